@@ -12,19 +12,19 @@ local watches = false
 
 -- ---- answering ---------------------------------------------------------------------------------
 
--- Sends a list before the answer itself, in halves if it is too large for the node's max_message.
-local function say_part(peer, number, list)
-  local sent, err = core.answer(peer, number, true, { value = list })
+-- Sends a list and what it is about before the answer itself, in halves if it is too large for the node's max_message.
+local function say_part(peer, number, list, about)
+  local sent, err = core.answer(peer, number, true, { value = list, about = about })
   if sent then return end
   local half = #list // 2
   if half == 0 then error(tostring(err), 0) end
-  say_part(peer, number, table.move(list, 1, half, 1, {}))
-  say_part(peer, number, table.move(list, half + 1, #list, 1, {}))
+  say_part(peer, number, table.move(list, 1, half, 1, {}), about)
+  say_part(peer, number, table.move(list, half + 1, #list, 1, {}), about)
 end
 
 -- A process of its own for each question.
 local function answer(peer, number, question)
-  local function say(list) say_part(peer, number, list) end
+  local function say(list, about) say_part(peer, number, list, about) end
   local ok, value, err = xpcall(require "phub.inspect".answer, debug.traceback, question, say)
   if not ok then
     core.log("error", "a question was not answered: " .. tostring(value))
@@ -61,7 +61,7 @@ local function wait_for(name, number, timeout, each)
     local said = message[4]
     if type(said) ~= "table" then return nil, core.error("malformed", "this is no answer") end
     if not message[3] then return said.value, said.err end
-    if each then each(said.value) end
+    if each then each(said.value, said.about) end
   end
 end
 
@@ -69,7 +69,7 @@ end
 ---@param name string
 ---@param question table  see phub.inspect
 ---@param timeout number  ms that the answer, or the next part of it, may take
----@param each? fun(part: any)  gets what comes before the answer itself
+---@param each? fun(part: any[], about: any)  gets what comes before the answer itself
 ---@return any
 ---@return phub.error?  `node_receive_timeout`, `noconnection`, `old_members`, or what the node answers
 function ask.node(name, question, timeout, each)

@@ -22,9 +22,8 @@ local inspect = {}
 ---@field nodes string[]  all in view, this one too
 ---@field hubs phub.inspect.hub[]  of this node
 
----@class phub.inspect.row  an instance, or a child without one
+---@class phub.inspect.place  where instances run, or what children without one wait for
 ---@field hub string
----@field id string
 ---@field node? string
 ---@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"
 
@@ -54,6 +53,8 @@ local function in_pages(read)
   end
 end
 
+local function is_node(place) return place:find("@", 1, true) end -- else it is what children wait for
+
 local function count(hub)
   local counts = {}
   in_pages(function(part) return core.count_page(hub, part, counts) end)
@@ -69,7 +70,7 @@ end
 local function hub_status(hub)
   local running, waiting = {}, {}
   for key, n in pairs(count(hub)) do
-    local where = key:find "@" and running or waiting -- a node, or a reason
+    local where = is_node(key) and running or waiting
     where[key] = n
   end
   return {
@@ -100,25 +101,39 @@ function inspect.status()
   return { node = core.node_self(), address = core.node_address(), version = core.version, nodes = nodes, hubs = hubs }
 end
 
---- Calls each(rows) for some children at a time, in no order.
+--- Calls each(ids, place) for some children at a time, in no order. They have no table each, as there may be a million.
 ---@param filter phub.inspect.filter
----@param each fun(rows: phub.inspect.row[])
+---@param each fun(ids: string[], place: phub.inspect.place)
 ---@return true?
 ---@return phub.error?  `not_alive`: this node does not run the hub
 function inspect.children(filter, each)
   local hubs, err = hubs_of(filter.hub)
   if not hubs then return nil, err end
   for _, hub in ipairs(hubs) do
-    local id = hub.hub_id
     in_pages(function(part)
-      local rows = {}
-      local next_part = core.children_page(hub, part, rows, filter.node, filter.tag)
-      for _, row in ipairs(rows) do row.hub = id end
-      if rows[1] then each(rows) end
+      local lists = {}
+      local next_part = core.children_page(hub, part, lists, filter.node, filter.tag)
+      for place, ids in pairs(lists) do
+        each(ids, { hub = hub.hub_id, [is_node(place) and "node" or "waiting"] = place })
+      end
       return next_part
     end)
   end
   return true
+end
+
+--- The processes of this node's children.
+---@param filter phub.inspect.filter  its `node` does not count
+---@return phub.pid[]?
+---@return phub.error?  `not_alive`
+function inspect.pids(filter)
+  local hubs, err = hubs_of(filter.hub)
+  if not hubs then return nil, err end
+  local pids = {}
+  for _, hub in ipairs(hubs) do
+    in_pages(function(part) return core.pids_page(hub, part, pids, core.node_self(), filter.tag) end)
+  end
+  return pids
 end
 
 local function started(pid)
@@ -237,7 +252,7 @@ end
 
 --- Answers { name, arguments... }, of another node or a hidden one (phub/ask.lua).
 ---@param question table
----@param say fun(part: any[])  sends a part of the answer before it is complete
+---@param say fun(part: any[], about: any)  sends a part of the answer before it is complete
 ---@return any
 ---@return phub.error?
 function inspect.answer(question, say)

@@ -19,6 +19,13 @@ local function as_utf8(text)
   return table.concat(parts) .. text:sub(from)
 end
 
+---@param text string
+---@return string
+function json.string(text)
+  if text:find "^[^\0-\31\"\\\127-\255]*$" then return '"' .. text .. '"' end -- ASCII without controls, quotes and backslashes
+  return '"' .. as_utf8(text):gsub('[%c"\\]', escape) .. '"'
+end
+
 local function number(value)
   if value ~= value or value == math.huge or value == -math.huge then return "null" end
   if math.type(value) == "integer" then return tostring(value) end
@@ -73,10 +80,8 @@ function add(out, value)
     out[#out + 1] = number(value)
   elseif kind == "boolean" or kind == "nil" then
     out[#out + 1] = value == nil and "null" or tostring(value)
-  elseif kind == "string" and not value:find '[%c"\\\x80-\xFF]' then
-    out[#out + 1] = '"' .. value .. '"'
   else
-    out[#out + 1] = '"' .. as_utf8(tostring(value)):gsub('[%c"\\]', escape) .. '"'
+    out[#out + 1] = json.string(tostring(value))
   end
 end
 

@@ -47,11 +47,11 @@ end
 function data.children(query)
   local rows, full = {}, {}
   local function given(key) return query[key] ~= "" and query[key] or nil end
-  local ok, err = pcall(inspect.children, { hub = given "hub", node = given "node" }, function(part)
-    for _, row in ipairs(part) do
-      if row.id:find(query.find or "", 1, true) then
+  local ok, err = pcall(inspect.children, { hub = given "hub", node = given "node" }, function(ids, place)
+    for _, id in ipairs(ids) do
+      if id:find(query.find or "", 1, true) then
         if #rows == ROWS then error(full, 0) end
-        rows[#rows + 1] = row
+        rows[#rows + 1] = { id = id, hub = place.hub, node = place.node, waiting = place.waiting }
       end
     end
   end)

@@ -242,6 +242,19 @@ describe("the command phub", function()
         start = { "spec.told", "start" } }) end ]]
     eventually(function() return c[1]:eval "return phub.metrics().local_children" == 2000 end)
     assert.equal(2001, select(2, says("ps", 0):gsub("\n", "")))
+    local rows = require "dkjson".decode((says("ps --json", 0)))
+    assert.equal(2000, #rows)
+    for i, row in ipairs(rows) do
+      assert.same({ hub = "h", id = ("child %04d "):format(i) .. ("x"):rep(100), node = c[1].name }, row)
+    end
+    local function piped(to)
+      local line = ("%s lua/bin/phub ps --at %s %s"):format(os_process.interpreter(), c[1].address, to)
+      local result, out, errors = os_process.sh(line, nil, { env = { PHUB_COOKIE = cluster.cookie } })
+      return { result.code, out, errors }
+    end
+    -- as a pager reads
+    assert.same({ 0, "2000\n", "" }, piped "| (read -r heading; sleep 1.5; wc -l)")
+    assert.same({ 1, "", "phub: the answer cannot be written: No space left on device\n" }, piped "> /dev/full")
     c:stop()
     c = nil
   end)

@@ -20,7 +20,9 @@ end
 
 local function children(filter)
   local rows = {}
-  local ok, err = inspect.children(filter, function(part) table.move(part, 1, #part, #rows + 1, rows) end)
+  local ok, err = inspect.children(filter, function(ids, place)
+    for _, id in ipairs(ids) do rows[#rows + 1] = { id = id, hub = place.hub, node = place.node } end
+  end)
   table.sort(rows, function(a, b) return a.hub .. a.id < b.hub .. b.id end)
   return ok and rows or err.code
 end
@@ -67,8 +69,8 @@ describe("phub.inspect", function()
         process.yield()
       end
     end)
-    assert(inspect.children({}, function(rows)
-      for _, row in ipairs(rows) do seen[row.id] = true end
+    assert(inspect.children({}, function(ids)
+      for _, id in ipairs(ids) do seen[id] = true end
     end))
     process.kill(other, "kill")
     for i = 1, 20000 do assert(seen["c" .. i], i) end

@@ -126,7 +126,10 @@ function command.main(words)
     return command.DONE
   end
   if not it.asks then return it.run(given) end
-  return run_asking(it, given) or command.DONE
+  local code = run_asking(it, given) or command.DONE
+  local written, why = out.flush()
+  if not written then out.complain("the answer cannot be written: " .. why) end
+  return written and code or command.NO
 end
 
 return command

@@ -88,7 +88,7 @@ end
 --- Puts a question of phub/inspect.lua or phub/control.lua to the node.
 ---@param question table
 ---@param timeout? number  ms, default 10000
----@param each? fun(part: any)
+---@param each? fun(part: any[], about: any)
 ---@return any
 ---@return phub.error?
 function link:ask(question, timeout, each)

@@ -1,10 +1,45 @@
 local command = require "phub.command"
+local json = require "phub.json"
 local out = require "phub.command.print"
 
-local function before(a, b)
-  if a.hub ~= b.hub then return a.hub < b.hub end
-  if a.id ~= b.id then return a.id < b.id end
-  return (a.node or "") < (b.node or "")
+-- There may be a million children. So a line is made of three strings, of which its part of the answer has two in
+-- common, and lines are sorted as text, which needs no function of Lua's. A part is { ids, place }.
+
+local function add_lines(lines, ids, before, shown, after)
+  local n = #lines
+  for i = 1, #ids do lines[n + i] = before .. shown(ids[i]) .. after end
+end
+
+local function show_json(parts)
+  local lines = {}
+  for _, part in ipairs(parts) do
+    local ids, place = table.unpack(part)
+    local after = (',"%s":%s}'):format(place.node and "node" or "waiting", json.string(place.node or place.waiting))
+    add_lines(lines, ids, ('{"hub":%s,"id":'):format(json.string(place.hub)), json.string, after)
+  end
+  table.sort(lines)
+  out.line("[" .. table.concat(lines, ",") .. "]")
+end
+
+local function show_text(parts)
+  local lines, hub_width, id_width = {}, #"HUB", #"ID"
+  for _, part in ipairs(parts) do
+    local ids, place = table.unpack(part)
+    hub_width = math.max(hub_width, out.width(out.plain(place.hub)))
+    for i = 1, #ids do
+      ids[i] = out.plain(ids[i])
+      if #ids[i] > id_width then id_width = math.max(id_width, out.width(ids[i])) end
+    end
+  end
+  local function padded(id) return out.padded(id, id_width) end
+  for _, part in ipairs(parts) do
+    local ids, place = table.unpack(part)
+    local where = out.plain(place.node or ("(%s)"):format(place.waiting))
+    add_lines(lines, ids, out.padded(out.plain(place.hub), hub_width), padded, where)
+  end
+  table.sort(lines)
+  table.insert(lines, 1, out.padded("HUB", hub_width) .. padded "ID" .. "NODE")
+  out.line(table.concat(lines, "\n"))
 end
 
 -- What takes most: { title, value as text }
@@ -26,7 +61,7 @@ local function run_measured(by, filter, given, node)
   local all, err = node:ask { "measure", by, filter }
   if not all then return command.failed(err) end
   for _, name in ipairs(all.silent) do out.complain(name .. " has not answered: its children are not shown") end
-  if given.json then return out.json_list(all.rows) end
+  if given.json then return out.json(all.rows) end
   show_measured(all.rows, by)
 end
 
@@ -42,17 +77,11 @@ return {
     large = { help = "the 20 that hold most memory, on all nodes" },
   },
   run = function(given, node)
-    local rows, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
+    local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
     if given.busy and given.large then return command.misused "--busy or --large expected, not both" end
     if given.busy or given.large then return run_measured(given.busy and "busy" or "memory", filter, given, node) end
-    local ok, err = node:ask({ "children", filter }, nil, function(part)
-      table.move(part, 1, #part, #rows + 1, rows)
-    end)
+    local ok, err = node:ask({ "children", filter }, nil, function(...) parts[#parts + 1] = { ... } end)
     if not ok then return command.failed(err) end
-    table.sort(rows, before)
-    if given.json then return out.json_list(rows) end
-    local lines = { { "HUB", "ID", "NODE" } }
-    for i, row in ipairs(rows) do lines[i + 1] = { row.hub, row.id, row.node or ("(%s)"):format(row.waiting) } end
-    out.columns(lines)
+    if given.json then show_json(parts) else show_text(parts) end
   end,
 }

@@ -15,6 +15,7 @@ enum { A_HUB = 1, A_PART, A_INTO, A_NODE, A_TAG, A_PAGE, A_NAMES };
 typedef struct noted { /* an instance, or a child without one; its id follows */
   const ph_nodeent *node;
   const char *waiting; /* node NULL */
+  ph_pid pid;
   size_t id_len;
 } noted;
 
@@ -35,8 +36,8 @@ void lph_page_open(lua_State *L) {
   lph_closable(L, PAGE, page_close);
 }
 
-static void note(page *p, const ph_looked *c, const ph_nodeent *node) {
-  noted one = {.node = node, .id_len = p->ids ? c->id_len : 0};
+static void note(page *p, const ph_looked *c, const ph_nodeent *node, ph_pid pid) {
+  noted one = {.node = node, .pid = pid, .id_len = p->ids ? c->id_len : 0};
   if (p->node &&
       (!node || node->name_len != p->node_len || memcmp(node->name, p->node, p->node_len)))
     return;
@@ -50,8 +51,8 @@ static void note_row(page *p, const ph_row *r) {
   lph_instances in; /* large: not cleared */
   if (!ph_row_look(p->hub, r, &c) || (p->tag && !ph_row_has_tag(r, p->tag, p->tag_len))) return;
   lph_instances_looked(p->hub, &c, &in);
-  if (in.count == 0) note(p, &c, NULL);
-  for (size_t i = 0; i < in.count; i++) note(p, &c, in.at[i].node);
+  if (in.count == 0) note(p, &c, NULL, 0);
+  for (size_t i = 0; i < in.count; i++) note(p, &c, in.at[i].node, in.at[i].pid);
 }
 
 /* Returns where the next page begins. */
@@ -72,12 +73,23 @@ static void push_place(lua_State *L, lph_names *names, const noted *one) {
     lua_pushstring(L, one->waiting);
 }
 
-static void add_row(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
-  lua_createtable(L, 0, 3); /* room for `hub` */
-  lua_pushlstring(L, (const char *)id, one->id_len);
-  lua_setfield(L, -2, "id");
+static void add_id(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
   push_place(L, names, one);
-  lua_setfield(L, -2, one->node ? "node" : "waiting");
+  if (lua_rawget(L, A_INTO) == LUA_TNIL) {
+    lua_pop(L, 1);
+    lua_newtable(L);
+    push_place(L, names, one);
+    lua_pushvalue(L, -2);
+    lua_rawset(L, A_INTO);
+  }
+  lua_pushlstring(L, (const char *)id, one->id_len);
+  lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+  lua_pop(L, 1);
+}
+
+static void add_pid(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
+  (void)names, (void)id;
+  lph_push_pid(L, one->pid);
   lua_rawseti(L, A_INTO, (lua_Integer)lua_rawlen(L, A_INTO) + 1);
 }
 
@@ -125,18 +137,24 @@ static int read_page(lua_State *L, bool ids, adder *add) {
   return 1;
 }
 
-/* children_page(hub, part, list[, node[, tag]]) adds { id=, node= } to the list for each instance,
- * and { id=, waiting= } for a child without one. */
+/* children_page(hub, part, lists[, node[, tag]]) lists ids by the node of each instance, and those
+ * of children without one by what they wait for, which is the name of no node. */
 static int children_page(lua_State *L) {
-  return read_page(L, true, add_row);
+  return read_page(L, true, add_id);
 }
 
-/* count_page(hub, part, counts) counts the instances by node, and children without one by what they
- * wait for, which is the name of no node. */
+/* count_page(hub, part, counts) counts them likewise. */
 static int count_page(lua_State *L) {
   return read_page(L, false, count_row);
 }
 
-/* Both return the part where the next page begins, or nil after the last; the first begins at 0. */
-const luaL_Reg lph_page_functions[] = {
-    {"children_page", children_page}, {"count_page", count_page}, {NULL, NULL}};
+/* pids_page(hub, part, list, node[, tag]) adds the pids of the instances on that node. */
+static int pids_page(lua_State *L) {
+  return read_page(L, false, add_pid);
+}
+
+/* All return the part where the next page begins, or nil after the last; the first begins at 0. */
+const luaL_Reg lph_page_functions[] = {{"children_page", children_page},
+                                       {"count_page", count_page},
+                                       {"pids_page", pids_page},
+                                       {NULL, NULL}};

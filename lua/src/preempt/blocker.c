@@ -59,6 +59,7 @@ void lph_find_blocker(void *p, char out[PH_BLOCKER]) {
   lph_ctx *ctx = p;
   const lph_level *v = ctx->level;
   lines at = {.text = ""};
+  if (ph_rt_started(ctx->rt) && !ph_rt_address(ctx->rt)) return; /* hidden: it holds nobody up */
   if (!v) {
     /* An interactive interpreter that waits for a line runs no Lua code, and a program with a loop
      * of its own has nothing to do for phub. */

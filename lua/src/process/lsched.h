@@ -503,7 +503,8 @@ bool lph_is_name(const char *s, size_t n); /* letters, digits and _, as in t.nam
 
 /* size.c */
 /* About how many bytes of Lua's memory a process of Lua's holds. Takes a millisecond at most. */
-size_t lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p);
+size_t lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p, int modules);
+void lph_modules_push(lua_State *L); /* for that: a set of the loaded ones [-0, +1] */
 
 /* text.c */
 void lph_open_text(lph_ctx *ctx, lua_State *L);

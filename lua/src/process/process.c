@@ -328,15 +328,17 @@ static void set_child(lua_State *L, const ph_proc *p) {
   lua_setfield(L, -2, "child");
 }
 
+/* On the top is what lph_modules_push has made. */
 static size_t memory_of(lph_ctx *ctx, lua_State *L, const ph_proc *p) {
   size_t memory = ph_proc_memory(p);
   if (!lph_is_lua(p)) return memory;
   const lph_proc *lp = p->data;
-  return memory + sizeof *lp + (lp->task ? sizeof *lp->task : 0) + lph_size(ctx, L, p);
+  return memory + sizeof *lp + (lp->task ? sizeof *lp->task : 0) +
+         lph_size(ctx, L, p, lua_gettop(L));
 }
 
-/* busy(pid) and memory(pid): these fields of `info` alone, for whoever asks many; nil: it is not
- * here */
+/* busy(pid) and memory(pid, modules()): these fields of `info` alone, for whoever asks many; nil:
+ * it is not here */
 static int process_busy(lua_State *L) {
   const ph_proc *p = ph_proc_find(lph_get(L)->sys, lph_check_pid(L, 1));
   if (!p) return 0;
@@ -344,8 +346,15 @@ static int process_busy(lua_State *L) {
   return 1;
 }
 
+static int process_modules(lua_State *L) {
+  lph_modules_push(L);
+  return 1;
+}
+
 static int process_memory(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
+  luaL_checktype(L, 2, LUA_TTABLE);
+  lua_settop(L, 2);
   const ph_proc *p = ph_proc_find(ctx->sys, lph_check_pid(L, 1));
   if (!p) return 0;
   lua_pushinteger(L, (lua_Integer)memory_of(ctx, L, p));
@@ -357,6 +366,7 @@ static int process_info(lua_State *L) {
   ph_pid pid = lph_check_pid(L, 1);
   if (ph_id_node(pid) != PH_SELF) return not_here(L);
   lph_main_turn(ctx, L);
+  lph_modules_push(L);
   const ph_proc *p = ph_proc_find(ctx->sys, pid);
   if (!p) return lph_error(L, PH_ENOPROC, NULL);
   size_t memory = memory_of(ctx, L, p);
@@ -416,6 +426,7 @@ static const luaL_Reg functions[] = {{"spawn", process_spawn},
                                      {"info", process_info},
                                      {"busy", process_busy},
                                      {"memory", process_memory},
+                                     {"modules", process_modules},
                                      {"sleep", process_sleep},
                                      {"yield", process_yield},
                                      {"wrap", lph_wrap},

@@ -27,7 +27,7 @@ enum {
  * are looked into, and as keys, with how many tables each stands for. */
 typedef struct measure {
   lua_State *L;
-  int found;
+  int found, modules;
   int count, at; /* of the tables found; the one under way */
   int looks, steps;
   double bytes;
@@ -37,18 +37,24 @@ static int min(int a, size_t b) {
   return (size_t)a < b ? a : (int)b;
 }
 
-/* Remembers the table on the top, unless it was found before [-1, +0]. */
+/* Is the value on the top a key of that table? [-0, +0] */
+static bool is_among(lua_State *L, int table) {
+  lua_pushvalue(L, -1);
+  bool is = lua_rawget(L, table) != LUA_TNIL;
+  lua_pop(L, 1);
+  return is;
+}
+
+/* Remembers the table on the top, unless it is a module or was found before [-1, +0]. */
 static void find(measure *m, double weight) {
   lua_State *L = m->L;
-  lua_pushvalue(L, -1);
-  if (lua_rawget(L, m->found) == LUA_TNIL) {
-    lua_pop(L, 1);
+  if (!is_among(L, m->modules) && !is_among(L, m->found)) {
     lua_pushvalue(L, -1);
     lua_rawseti(L, m->found, ++m->count);
     lua_pushnumber(L, weight);
     lua_rawset(L, m->found);
   } else {
-    lua_pop(L, 2);
+    lua_pop(L, 1);
   }
 }
 
@@ -113,21 +119,19 @@ static void open_table(measure *m) {
   lua_rawget(L, m->found);
   double weight = lua_tonumber(L, -1);
   lua_settop(L, table);
-  if (weight > 0) {
-    size_t list = lua_rawlen(L, table), pairs = count_pairs(m, table, list);
-    int most = share < 1 ? 1 : share < ITEMS ? share : ITEMS;
-    int items = min(most, list), others = min(most, pairs);
-    m->bytes += weight * (TABLE + (double)list * ITEM + (double)pairs * PAIR);
-    for (int i = 0; i < items; i++) {
-      lua_rawgeti(L, table, 1 + (lua_Integer)(list * (size_t)i / (size_t)items));
-      look(m, weight * (double)list / items);
-    }
-    push_start(L, table, list);
-    for (int i = 0; i < others && next_pair(L, table, list); i++) {
-      look(m, weight * (double)pairs / others);
-      lua_pushvalue(L, -1);
-      look(m, weight * (double)pairs / others);
-    }
+  size_t list = lua_rawlen(L, table), pairs = count_pairs(m, table, list);
+  int most = share < 1 ? 1 : share < ITEMS ? share : ITEMS;
+  int items = min(most, list), others = min(most, pairs);
+  m->bytes += weight * (TABLE + (double)list * ITEM + (double)pairs * PAIR);
+  for (int i = 0; i < items; i++) {
+    lua_rawgeti(L, table, 1 + (lua_Integer)(list * (size_t)i / (size_t)items));
+    look(m, weight * (double)list / items);
+  }
+  push_start(L, table, list);
+  for (int i = 0; i < others && next_pair(L, table, list); i++) {
+    look(m, weight * (double)pairs / others);
+    lua_pushvalue(L, -1);
+    look(m, weight * (double)pairs / others);
   }
   lua_settop(L, table - 1);
 }
@@ -162,25 +166,27 @@ static void look_at_messages(measure *m, lph_ctx *ctx, const ph_proc *p) {
   }
 }
 
-static void pass_over_modules(measure *m) {
-  lua_State *L = m->L;
+void lph_modules_push(lua_State *L) {
+  lua_newtable(L);
+  int set = lua_gettop(L);
   lua_getfield(L, LUA_REGISTRYINDEX, LUA_LOADED_TABLE);
-  int loaded = lua_gettop(L);
-  for (lua_pushnil(L); lua_next(L, loaded);)
-    if (lua_istable(L, -1))
-      find(m, 0);
-    else
+  for (lua_pushnil(L); lua_next(L, set + 1);) {
+    if (!lua_istable(L, -1)) {
       lua_pop(L, 1);
-  find(m, 0);
-  m->at = m->count;
+      continue;
+    }
+    lua_pushboolean(L, 1);
+    lua_rawset(L, set);
+  }
+  lua_pushboolean(L, 1);
+  lua_rawset(L, set); /* package.loaded itself */
 }
 
-size_t lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p) {
+size_t lph_size(lph_ctx *ctx, lua_State *L, const ph_proc *p, int modules) {
   const lph_proc *lp = p->data;
   luaL_checkstack(L, 10, NULL);
-  lua_newtable(L);
-  measure m = {.L = L, .found = lua_gettop(L), .looks = LOOKS, .steps = STEPS};
-  pass_over_modules(&m);
+  lua_createtable(L, 2, 2);
+  measure m = {.L = L, .found = lua_gettop(L), .modules = modules, .looks = LOOKS, .steps = STEPS};
   look_at_messages(&m, ctx, p);
   if (lp->state) {
     lph_slot_push(ctx, L, lp->state);
