@@ -58,7 +58,7 @@ static bool settle(ph_hub *h, ph_pending *p) {
   ph_member *arbiter = ph__arbiter_of(h, p->hash), *home = row ? ph__home_of(h, row) : NULL;
   ph_member *keeper = row ? keeper_of(row) : NULL;
   ph_member *to = keeper ? keeper : home ? home : arbiter;
-  if (!row && ph__is_needed(p, true)) return false; /* it is about to be started for them */
+  if (p->starts || (!row && ph__is_needed(p, true))) return false; /* it is started for them */
   if (row && (ph__reader(h, row) || has_fact(row, PH_FACT_STOPPING, PH_FACT_STOPPING)))
     return false;
   if (to && to != &h->self) {

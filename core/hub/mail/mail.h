@@ -37,7 +37,8 @@ typedef struct ph_pending { /* messages that wait for one id */
   bool own;      /* an operation of this node is about to start it */
   /* need.c */
   ph_origin origin;
-  bool starts;    /* it is being started for those that need it */
+  bool starts;    /* it is being started for those that need it, */
+  uint64_t start; /* by this node's start of that number */
   bool lived;     /* There was a child as they waited: if that was stopped, they start none. */
   uint64_t since; /* they wait, ns */
   uint8_t tries;  /* ph_msg.tries */
@@ -60,8 +61,9 @@ typedef struct ph_mail_room {
   bool own_answered; /* a start of this node's has its answer, and no row */
   /* requests/op.c: is an operation of this node about to start the child? */
   bool (*is_starting)(ph_hub *h, const char *id, size_t n);
-  /* requests/need.c: starts it, and calls ph__need_started later, unless it returns an error. */
-  int (*start)(ph_hub *h, const ph_pending *p);
+  /* requests/need.c: starts it, sets p->start, and calls ph__need_started later, unless it returns
+   * an error. */
+  int (*start)(ph_hub *h, ph_pending *p);
 } ph_mail_room;
 
 /* ---- pending.c */
@@ -110,8 +112,11 @@ bool ph__is_needed(const ph_pending *p, bool accepted); /* accepted: not only by
 int ph__need_start(ph_hub *h, ph_pending *p);
 /* The child has ended on another node, where it had read messages that need it. */
 void ph__need_served(ph_hub *h, const char *id, size_t n);
-/* That start is over. err: 0, or what those that wait are told; why: see ph_route; may be NULL. */
-void ph__need_started(ph_hub *h, const char *id, size_t n, int err, ph_bytes *why);
+/* Messages wait for the answer to their own start, though the child of another one may run: r. */
+bool ph__need_holds(const ph_pending *p, const ph_row *r);
+/* That start is over. err: 0, PH_EALREADY, or what those that wait are told; why: see ph_route; may
+ * be NULL. */
+void ph__need_started(ph_hub *h, ph_pending *p, int err, ph_bytes *why);
 
 /* ---- route.c */
 /* The process that reads messages for this child, or 0. One that is being killed reads none. */

@@ -40,7 +40,6 @@ bool ph__is_needed(const ph_pending *p, bool accepted) {
 }
 
 int ph__need_start(ph_hub *h, ph_pending *p) {
-  if (p->starts) return PH_EAGAIN;
   if (!ph__is_needed(p, false) || !p->origin.spec || (p->lived && p->stopped)) return PH_ENOCHILD;
   if (p->tries >= MOST_TRIES) return PH_EEXIT;
   if (h->life.stops && !ph__is_needed(p, true)) return PH_ENOTALIVE;
@@ -58,16 +57,21 @@ void ph__need_served(ph_hub *h, const char *id, size_t n) {
   if (p) p->tries = 0;
 }
 
+/* If they went to that child, it could end before the arbiter gets their start. The next child
+ * would begin with nothing to read, and never end. */
+bool ph__need_holds(const ph_pending *p, const ph_row *r) {
+  const ph_number own = {.node = PH_SELF, .counter = p->start};
+  return p->starts && !(r && ph_number_eq(r->live->num, own));
+}
+
 /* A child that this node does not know has ended again, or the news of it is yet to come. */
-void ph__need_started(ph_hub *h, const char *id, size_t n, int err, ph_bytes *why) {
-  ph_pending *p = ph__pending_find(h, id, n);
-  if (!p || !p->starts) return; /* nobody waits for it any more */
+void ph__need_started(ph_hub *h, ph_pending *p, int err, ph_bytes *why) {
   p->starts = p->denied = false;
-  if (err && err != PH_EPARTITIONED) {
+  if (err && err != PH_EPARTITIONED && err != PH_EALREADY) {
     ph_bytes_unref(h->env, p->why);
     p->why = ph_bytes_ref(why);
     ph__pending_answer(h, p, err);
-  } else if (ph_hub_find(h, id, n)) {
+  } else if (ph_hub_find(h, p->id, p->id_len)) {
     ph__pending_look(h, p);
   } else {
     if (!err && p->tries < MOST_TRIES) p->tries++;

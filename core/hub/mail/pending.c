@@ -250,6 +250,7 @@ void ph__mail_read(ph_hub *h, const ph_child *c) {
   const ph_row *r = c->row;
   ph_pending *p = ph__pending_find(h, r->id, r->id_len);
   if (!p || !c->proc || c->proc->killed || ph__row_reader(h, r) != c->proc->pid) return;
+  if (ph__need_holds(p, ph_hub_find(h, r->id, r->id_len))) return;
   for (ph_route *route; (route = PH_POP(ph_route, &p->mail, list));) {
     route->tries = p->tries;
     deliver(route, 0, c->proc->pid);
@@ -263,7 +264,7 @@ typedef struct last { /* an instance that has ended */
   ph_fence fence;     /* until every member knows, messages may come for it */
   ph_number num;      /* of its start */
   uint64_t serial;    /* of its process */
-  ph_origin over;     /* its start has ended with it: see ph__mail_ends */
+  ph_origin by;       /* how it was started */
   bool served;        /* ph_proc.served */
   bool back;          /* ... which go back to their senders */
   uint16_t id_len;
@@ -277,7 +278,7 @@ static bool by_serial(const void *item, const void *key) {
 static void last_free(ph_hub *h, ph_fence *f) {
   last *x = PH_CONTAINER(f, last, fence);
   ph_index_remove(&h->mail.last_at, ph_hash64(x->serial), x);
-  ph__origin_end(h, &x->over);
+  ph__origin_end(h, &x->by);
   ph_free(h->env, x);
 }
 
@@ -305,7 +306,8 @@ void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *ov
   uint64_t serial = ph_id_serial(p->pid);
   last *x = ph_index_new(&h->mail.last_at, ph_hash64(serial), sizeof *x + r->id_len);
   if (!x) return;
-  if (over) x->over = ph__origin_ref(over);
+  if (over || r->live)
+    x->by = ph__origin_ref(over ? over : &(ph_origin){r->live->spec, r->live->meta});
   x->served = served;
   x->back = back;
   x->num = ph__child_num(c);
@@ -352,8 +354,8 @@ bool ph__mail_late(ph_hub *h, uint64_t serial, ph_msg *m) {
     return true;
   }
   ph_msg_tried(m, x->served);
-  if (needs_another(h, x->id, x->id_len, m, &x->over)) {
-    if (begin_anew(h, x->id, x->id_len, m, &x->over)) lost(h, x->id, x->id_len, m);
+  if (needs_another(h, x->id, x->id_len, m, &x->by)) {
+    if (begin_anew(h, x->id, x->id_len, m, &x->by)) lost(h, x->id, x->id_len, m);
     return true;
   }
   x->back |= row && has_left(h, row);
@@ -381,7 +383,7 @@ void ph__mail_end(ph_hub *h) {
   ph_index_iter it = {0};
   for (last *x; (x = ph_index_next(&h->mail.last_at, &it));) {
     ph__fence_end(&x->fence);
-    ph__origin_end(h, &x->over);
+    ph__origin_end(h, &x->by);
     ph_free(h->env, x);
   }
   ph_index_deinit(&h->mail.last_at);

@@ -27,7 +27,7 @@ static void answer(ph_hub *h, ph_pending *p, int err, ph_pid pid) {
   ph_list_move(&routes, &p->routes);
   if (err != PH_ENOCHILD) ph_list_move(&routes, &p->late);
   for (ph_route *r; (r = PH_POP(ph_route, &routes, list));) answer_one(h, p, r, err, pid);
-  p->answering = p->lived = false;
+  p->answering = p->lived = p->starts = false;
   p->since = ph_now(h->env);
   if (!ph_list_empty(&p->late))
     ph__pending_ask(h, p);
@@ -101,6 +101,7 @@ static void try_answer(ph_hub *h, ph_pending *p) {
   ph_pid pid = ph__reader(h, r);
   if (r) p->denied = false;
   if (r && !p->dead) p->lived = true;
+  if (ph__need_holds(p, r)) return;
   if (pid && pid != p->dead)
     answer(h, p, 0, pid);
   else if (runs_no_more(h, r))

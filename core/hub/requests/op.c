@@ -287,9 +287,8 @@ static void work(ph_op *op) {
   ph__kick(op->hub);
 }
 
-static void again(ph_op *op, bool late) {
+static void again(ph_op *op) {
   if (op->cursor == 0) return;
-  op->late = late;
   op->resend = 0;
   work(op);
 }
@@ -331,7 +330,7 @@ static void op_timer(ph_timer *t) {
   if (late && ph__fence_waits(&op->fence) && all_sent(h))
     answer_alone(op);
   else if (!op->over)
-    again(op, true);
+    again(op);
 }
 
 static bool known(ph_hub *h, const ph_req *q) {
@@ -345,7 +344,7 @@ static bool needs_quorum(const ph_op *op) {
 
 int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *, ph_op *), void *ctx) {
   ph_hub *h = op->hub;
-  if (!h || (h->life.stops && !op->needed)) return PH_ENOTALIVE;
+  if (!h || (h->life.stops && !op->for_messages)) return PH_ENOTALIVE;
   if (h->rules.mismatch && !op->proposal) return ph__refusal(h);
   if (ph__partitioned(&h->self) && needs_quorum(op)) return PH_EPARTITIONED;
   op->opt = *o;
@@ -429,7 +428,7 @@ bool ph__ops_slice(ph_hub *h) {
 
 /* The arbiter of a request may be another one now, or may have lost it: requests go out again. */
 void ph__ops_view(ph_hub *h) {
-  PH_EACH(ph_op, op, &h->requests.ops, all) again(op, false);
+  PH_EACH(ph_op, op, &h->requests.ops, all) again(op);
 }
 
 /* Static children that have yet to be proposed are, once this hub no longer lacks a strategy. */
@@ -440,7 +439,7 @@ static bool waits(const ph_op *op) {
 
 void ph__ops_over(ph_hub *h, int err) {
   PH_EACH(ph_op, op, &h->requests.ops, all) {
-    bool goes_on = waits(op) || (op->needed && err == PH_ENOTALIVE);
+    bool goes_on = waits(op) || (op->for_messages && err == PH_ENOTALIVE);
     if ((err != PH_EPARTITIONED || needs_quorum(op)) && !goes_on) over(op, err);
   }
 }

@@ -127,10 +127,10 @@ static bool has_no_place(ph_hub *h, const ph_row *r) {
   return stays && !r->facts && h->view.agreed && !ph__home_of(h, r);
 }
 
-/* The arbiter has another start of this id. */
+/* The arbiter has another start of this id. Messages wait for that one by themselves. */
 static void meet(ph_hub *h, ph_req *q, ph_pid pid) {
   const ph_row *r = q->row;
-  bool soon = !has_no_place(h, r);
+  bool soon = !q->op->for_messages && !has_no_place(h, r);
   for (const ph_fact *f = r->facts; f; f = f->next)
     if (f->state == PH_FACT_BACKOFF) soon = false; /* for how long is not known */
   q->pid = pid ? pid : ph_row_pid(h, r);
@@ -153,8 +153,6 @@ static void check_start(ph_hub *h, ph_req *q, ph_row *r) {
   if (q->met && !ph__intent_find(r, num)) {
     if (r->live) {
       meet(h, q, 0);
-    } else if (ph__need_is_over(q->op)) {
-      (void)ph__req_error(h, q, PH_EALREADY);
     } else {
       q->met = false;
       send_out(h, q);
@@ -378,12 +376,6 @@ static void not_there(ph_hub *h, ph_req *q) {
   ph__row_dirty(h, q->row);
 }
 
-/* A start that messages need was asked for more than once. It is not withdrawn before its answer is
- * late: by then it is known whether an arbiter has accepted it, and the child may serve others. */
-static bool in_doubt(const ph_req *q) {
-  return q->op->for_messages && !q->op->late;
-}
-
 /* A stop that its arbiter has answered is not sent again: it would end what was started since. A
  * request whose answer follows from this node's registry does not wait for a silent arbiter, for
  * all that the others know has come by now. */
@@ -391,15 +383,11 @@ void ph__req_again(ph_hub *h, ph_req *q) {
   if (q->phase != PH_REQ_ASKED || q->answered) return;
   if (ph__observes(h) && h->members.others == 0) return; /* nobody is there to know */
   bool live = q->row->live != NULL;
-  if (in_doubt(q)) {
-    if (!ph__need_is_over(q->op)) send_out(h, q);
-  } else if (q->op->kind == PH_OP_STOP && !q->op->undoes && !live && !ended_since(q)) {
+  if (q->op->kind == PH_OP_STOP && !q->op->undoes && !live && !ended_since(q)) {
     (void)ph__req_error(h, q, PH_ENOTFOUND);
   } else if (ph__op_is_start(q->op) && live && !ph__intent_find(q->row, ph__req_number(q))) {
     q->again = true; /* The arbiter may still accept this start, so withdraw it. */
     meet(h, q, 0);
-  } else if (!live && ph__need_is_over(q->op)) {
-    (void)ph__req_error(h, q, PH_EALREADY);
   } else {
     send_out(h, q);
   }
@@ -433,8 +421,7 @@ void ph__req_result(ph_hub *h, const ph_answer *a) {
     return;
   }
   if (q->answered) return; /* This answers a repeated request that was settled already. */
-  if (a->code == PH_EALREADY && q->again && in_doubt(q)) return;
-  if (a->code == 0) { /* a stop: done by the arbiter */
+  if (a->code == 0) {      /* a stop: done by the arbiter */
     /* The news of what has ended may have been lost for lack of memory: it is asked again. */
     if (r->live && h->turns.lossy) return;
     if (!nothing_left(h, q)) return;

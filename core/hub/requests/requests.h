@@ -80,9 +80,7 @@ struct ph_op {
   ph_op *undo;   /* rollback: the stop of what had started, */
   ph_op *undoes; /* and there: whose starts it ends, by their numbers */
   bool submitted, finished, orphan, undone, rolled_back, proposal;
-  bool for_messages; /* a start that messages need: need.c */
-  bool needed;       /* some of these were accepted, so a hub that leaves does this, too */
-  bool late;         /* its answers are, so it is repeated */
+  bool for_messages; /* a start that messages need (need.c). It goes on in a hub that leaves. */
   bool alone;        /* its answers did not wait for that */
 };
 
@@ -147,10 +145,8 @@ int ph__instances_where(ph_hub *h, ph_req *q) PH_MUST_CHECK; /* of a stop: where
 void ph__instances_free(const ph_env *env, ph_req *q);
 
 /* ---- need.c */
-int ph__need_submit(ph_hub *h, const ph_pending *p) PH_MUST_CHECK; /* ph_mail_room.start */
-/* Another instance has read the messages that this start is for. A child that begins now would have
- * nothing to do, and never end. */
-bool ph__need_is_over(const ph_op *op);
+int ph__need_submit(ph_hub *h, ph_pending *p) PH_MUST_CHECK; /* ph_mail_room.start */
+bool ph__need_is_over(const ph_op *op); /* It was for messages, and none waits any more. */
 
 /* ---- arbiter.c */
 void ph__request_arrived(ph_hub *h, const ph_request *q);

@@ -10,22 +10,32 @@ enum {
   LOBBIES = 6,
   GUESTS = 40,
   LEAVES = 64, /* beside the number of a guest */
-  OPEN_MS = 3000,
-  BUSY_MS = 100, /* a node's Lua, at times */
+  EVENINGS = 6,
+  OPEN_MS = 1000,
+  STILL_MS = 2000, /* less than it takes until a start is asked for again */
+  BUSY_MS = 100,   /* a node's Lua, at times */
   HEAR_MS = 20000,
   CLOSE_MS = 60000
 };
 
 typedef struct guest {
   hs_call call;
-  bool inside; /* or about to enter, or unsure about that */
+  uint64_t since; /* it calls, ns */
+  bool inside;    /* or about to enter, or unsure about that */
 } guest;
+
+typedef struct lobby {
+  uint64_t in;       /* a bit for each guest */
+  uint64_t heard_at; /* anything, ns */
+  int host;          /* where that was */
+  int knocks;        /* casts that need it, which it has yet to hear */
+  bool crashed;      /* that host has */
+} lobby;
 
 struct sim_lobbies {
   sim *s;
   guest guests[GUESTS];
-  uint64_t in[LOBBIES]; /* a bit for each guest */
-  int knocks, heard;    /* casts that need the lobby */
+  lobby at[LOBBIES];
   bool crashed, closing;
 };
 
@@ -37,22 +47,34 @@ static bool runs_twice(const sim *s, const hs_kid *k) {
   return false;
 }
 
+/* A guest may wait long, behind others who each find the lobby empty. But not for nothing. */
+static void check_waits(struct sim_lobbies *l, int id) {
+  uint64_t now = sim_now(l->s), before = l->at[id - FIRST].heard_at;
+  if (l->crashed || now < before + PH_MS(STILL_MS)) return;
+  for (const guest *g = l->guests; g < l->guests + GUESTS; g++)
+    if (g->call.busy && g->call.id == id && now > g->since + PH_MS(STILL_MS))
+      sim_fail(l->s, "a guest of node %d waits, and c%d hears nothing", g->call.node, id);
+}
+
 void sim_lobby_hears(sim *s, hs_kid *k, const ph_msg *m) {
-  uint64_t *in = &s->lobbies->in[k->id - FIRST];
+  lobby *x = &s->lobbies->at[k->id - FIRST];
+  check_waits(s->lobbies, k->id);
+  x->heard_at = sim_now(s);
+  x->host = k->n->host;
   if (m->cls == PH_C_CAST) {
     TELL(s, k->n->host, "c%d hears a knock", k->id);
-    s->lobbies->heard++;
-    if (!*in) hs_kid_end(k, "shutdown");
+    if (x->knocks-- == 0) sim_fail(s, "c%d hears a knock twice", k->id);
+    if (!x->in) hs_kid_end(k, "shutdown");
     return;
   }
   uint64_t who = UINT64_C(1) << (m->data[1] % LEAVES);
   bool leaves = m->data[1] >= LEAVES;
   TELL(s, k->n->host, "guest %d %s c%d", m->data[1] % LEAVES, leaves ? "leaves" : "enters", k->id);
   if (runs_twice(s, k) && !s->lobbies->crashed) sim_fail(s, "lobby c%d is there twice", k->id);
-  *in = leaves ? *in & ~who : *in | who;
+  x->in = leaves ? x->in & ~who : x->in | who;
   ph_msg *reply = ph_msg_bytes(k->proc->sys, PH_C_REPLY, "\x01", 1);
   assert_int_equal(ph_reply(k->proc->sys, m->from, m->ref, reply), 0);
-  if (leaves && !*in) hs_kid_end(k, "shutdown");
+  if (leaves && !x->in) hs_kid_end(k, "shutdown");
 }
 
 static void act(struct sim_lobbies *l, int i);
@@ -62,7 +84,8 @@ static void answered(hs_call *c) {
   struct sim_lobbies *l = c->ctx;
   guest *g = PH_CONTAINER(c, guest, call);
   bool gone = c->err == PH_ENOCHILD && !c->fn; /* with the node that alone knew it */
-  if (c->err && !(l->crashed && (gone || c->err == PH_ENOCONN)))
+  bool shut = c->err == PH_ENOTALIVE && (l->s->n[c->node].leave_at || !sim_hub(l->s, c->node));
+  if (c->err && !shut && !(l->crashed && (gone || c->err == PH_ENOCONN)))
     sim_fail(l->s, "a guest of node %d cannot %s c%d: %s", c->node, c->fn ? "enter" : "leave",
              c->id, ph_err_code(c->err));
   if (!c->fn && (!c->err || gone)) g->inside = false;
@@ -80,6 +103,7 @@ static void act(struct sim_lobbies *l, int i) {
   c->value[0] = 0x91;
   c->value[1] = (uint8_t)(i | (c->fn ? 0 : LEAVES));
   g->inside = true;
+  g->since = sim_now(l->s);
   hs_call_begin(c);
 }
 
@@ -96,7 +120,7 @@ static void knock(struct sim_lobbies *l, int node, int id) {
   m->needs = true;
   if (err == 0 || err == PH_EAGAIN) err = ph_hub_cast(h, text, len, pid, m, false);
   TELL(s, node, "knocks at c%d: %s", id, err ? ph_err_code(err) : "ok");
-  l->knocks += !err;
+  l->at[id - FIRST].knocks += !err;
   if (err) ph_msg_free(&s->w->n[node].node.sys, m);
 }
 
@@ -132,11 +156,11 @@ static void event(struct sim_lobbies *l) {
     (void)sim_join(s, node);
     return;
   }
+  if (what == 2) sim_leave(s, node, sim_below(s, 2)); /* while its guests call */
   away_from(l, node);
-  if (what == 2) {
-    sim_leave(s, node, sim_below(s, 2));
-  } else {
+  if (what == 3) {
     l->crashed = true;
+    for (lobby *x = l->at; x < l->at + LOBBIES; x++) x->crashed = x->host == node;
     sim_crash(s, node);
   }
 }
@@ -152,25 +176,58 @@ static bool all_out(hs *w, void *arg) {
   return out;
 }
 
+/* No lobby is known, and nothing is under way that could start one. */
+static bool all_closed(hs *w, void *arg) {
+  const sim *s = arg;
+  for (int i = 0; i < w->count; i++) {
+    const ph_hub *h = sim_hub(s, i);
+    for (int id = FIRST; h && id < FIRST + LOBBIES; id++) {
+      const ph_row *r = hs_row(w, i, id);
+      if (w->runs[id] || (r && (r->live || r->reqs))) return false;
+    }
+    if (h && ph_index_count(&h->mail.last_at)) return false;
+  }
+  return true;
+}
+
 static bool all_heard(hs *w, void *arg) {
   const struct sim_lobbies *l = arg;
   (void)w;
-  return l->heard == l->knocks;
+  for (const lobby *x = l->at; x < l->at + LOBBIES; x++)
+    if (x->knocks) return false;
+  return true;
 }
 
-/* A few histories of a thousand fail, and more with the load balancer, which places a lobby
- * elsewhere each time: a knock is lost, or a lobby begins for one that was heard already. */
-void sim_lobbies(sim *s) {
-  if (s->guided || s->copies > 1 || s->oom || sim_ables(s) < 2) return;
-  struct sim_lobbies *l = calloc(1, sizeof *l);
-  l->s = s;
-  s->lobbies = l;
-  for (int i = 0; i < GUESTS; i++)
-    l->guests[i].call = (hs_call){.s = s->w, .node = other_than(s, -1), .over = answered, .ctx = l};
-  uint64_t end = sim_now(s) + PH_MS(OPEN_MS), then = sim_now(s) + PH_MS(sim_below(s, OPEN_MS));
+static bool is_formed(hs *w, void *arg) {
+  (void)arg;
+  return hs_formed(w, NULL);
+}
+
+/* A node that dies may take a knock with it, for which a lobby has begun. Or it may take the news
+ * of a lobby's end: then that begins again, like every child of the node. No other lobby may be
+ * left. */
+static void after_crash(struct sim_lobbies *l) {
+  sim *s = l->s;
+  if (!sim_until(s, is_formed, s, CLOSE_MS)) sim_fail(s, "nodes do not agree after a crash");
+  (void)sim_until(s, all_closed, s, HEAR_MS);
+  for (lobby *x = l->at; x < l->at + LOBBIES; x++) {
+    int id = FIRST + (int)(x - l->at);
+    if (s->w->runs[id] && (x->knocks || x->crashed)) hs_kill_child(s->w, id, "shutdown");
+    x->knocks = 0;
+  }
+  l->crashed = false;
+}
+
+/* Guests come and go for a while. A lobby that nobody needs shows only at the end, as later guests
+ * would end it. So there are several short evenings. */
+static void evening(struct sim_lobbies *l) {
+  sim *s = l->s;
+  int ms = 1 + sim_below(s, OPEN_MS), guests = sim_below(s, GUESTS / 2), knocks = sim_below(s, 6);
+  uint64_t end = sim_now(s) + PH_MS(ms), then = sim_now(s) + PH_MS(sim_below(s, 2 * ms));
+  l->closing = false;
   while (sim_now(s) < end) {
-    for (int i = sim_below(s, GUESTS / 2); i > 0; i--) act(l, sim_below(s, GUESTS));
-    for (int i = sim_below(s, 4); i > 0; i--)
+    for (int i = sim_below(s, guests + 2); i > 0; i--) act(l, sim_below(s, GUESTS));
+    for (int i = sim_below(s, knocks + 2); i > 0; i--)
       knock(l, other_than(s, -1), FIRST + sim_below(s, LOBBIES));
     if (sim_below(s, 10) == 0) hs_away(s->w, other_than(s, -1), (uint64_t)sim_below(s, BUSY_MS));
     sim_run(s, 1 + (uint64_t)sim_below(s, 20));
@@ -180,9 +237,24 @@ void sim_lobbies(sim *s) {
   }
   l->closing = true;
   if (!sim_until(s, all_out, l, CLOSE_MS)) sim_fail(s, "some guests cannot leave");
-  sim_run(s, 1000); /* the last lobbies end */
-  if (!l->crashed && !sim_until(s, all_heard, l, HEAR_MS))
-    sim_fail(s, "lobbies hear %d of %d knocks", l->heard, l->knocks);
+  (void)sim_until(s, all_heard, l, HEAR_MS);
+  if (l->crashed) after_crash(l);
+  bool closed = sim_until(s, all_closed, s, CLOSE_MS);
+  for (int id = FIRST; id < FIRST + LOBBIES; id++) {
+    if (l->at[id - FIRST].knocks) sim_fail(s, "a knock at c%d is lost", id);
+    if (s->w->runs[id]) sim_fail(s, "lobby c%d is left", id);
+  }
+  if (!closed) sim_fail(s, "a lobby is left that does not run");
+}
+
+void sim_lobbies(sim *s) {
+  if (s->guided || s->copies > 1 || s->oom || sim_ables(s) < 2) return;
+  struct sim_lobbies *l = calloc(1, sizeof *l);
+  l->s = s;
+  s->lobbies = l;
+  for (int i = 0; i < GUESTS; i++)
+    l->guests[i].call = (hs_call){.s = s->w, .node = other_than(s, -1), .over = answered, .ctx = l};
+  for (int i = 0; i < EVENINGS; i++) evening(l);
   sim_count(s, "guests enter and leave lobbies");
   s->lobbies = NULL;
   free(l);

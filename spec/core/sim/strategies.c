@@ -65,6 +65,10 @@ void sim_choose(sim *s) {
     if (w & SIM_COPIES) redundancy = s->seed & 1 ? ALL_ACT : ONE_ACTS;
     if (w & SIM_STATES) migration = s->seed & 1 ? COLD_WITH_STATE : HOT_WITH_STATE;
     if (w & SIM_QUORUM) tolerance = quorums[s->seed % 3];
+    if (w & SIM_LOBBIES && redundancy == ONE && s->seed % 3 == 0) {
+      distribution = BALANCED; /* a lobby begins elsewhere each time */
+      w &= ~(unsigned)SIM_OPTIONS;
+    }
   }
   if (w & SIM_GOSSIP) s->chosen[PH_SYNCHRONIZATION] = "gossip recipients=1 sync_interval=2000";
   s->weather = w;

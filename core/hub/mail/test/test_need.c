@@ -112,6 +112,125 @@ static void what_comes_too_late_begins_it_anew(void **state) {
   hs_free(s);
 }
 
+/* It has failed, begun again and ended for good while a cast to its first instance was on its way.
+ */
+static void what_comes_two_instances_late_begins_it_anew(void **state) {
+  (void)state;
+  hs *s = world(9, 2);
+  static hs_call first[2];
+  int id = 0, all = 2;
+  call(s, &first[0], 0, id, "ok");
+  assert_true(hs_until(s, all_done, first, 5000));
+  hs_ms(s, 100);
+  ph_memnet_delay(s->net, 0, 1, 50000, 50000);
+  cast(s, s->live[0][id] ? 1 : 0, id);
+  hs_kill_child(s, id, "oops");
+  hs_ms(s, 10);
+  assert_int_equal(s->starts[id], 2);
+  hs_kill_child(s, id, "shutdown");
+  assert_true(hs_until(s, has_heard, &all, 5000));
+  hs_free(s);
+}
+
+/* ---- Several nodes start one child */
+
+typedef struct places {
+  int id, arbiter, home, other;
+} places;
+
+/* Three nodes, and a child whose arbiter is not its home. */
+static hs *apart(uint64_t seed, places *p) {
+  hs *s = hs_new(seed);
+  hs_mirror(s, true);
+  hs_form(s, 3);
+  heard = 0;
+  s->hooks.message = on_message;
+  for (p->id = 0;; p->id++) {
+    char id[16];
+    size_t len = (size_t)snprintf(id, sizeof id, "c%d", p->id);
+    const ph_nodeent *e = ph__arbiter_of(s->n[0].hub, ph_ring_hash(id, len))->node;
+    p->arbiter = hs_node_at(s, e->name, e->incarnation);
+    p->home = hs_home(s, id, len, 0);
+    p->other = 3 - p->arbiter - p->home;
+    if (p->arbiter != p->home) return s;
+  }
+}
+
+static void ends_after_one(void *ctx, hs_kid *k, ph_msg *m) {
+  on_message(ctx, k, m);
+  hs_kid_end(k, "shutdown");
+}
+
+static void ends_after_two(void *ctx, hs_kid *k, ph_msg *m) {
+  on_message(ctx, k, m);
+  if (++k->heard == 2) hs_kid_end(k, "shutdown");
+}
+
+/* The far node hears of the arbiter's own start just after it has asked for one. Its call could be
+ * heard, and the child end, before its start reaches the arbiter. */
+static void none_begins_for_a_message_that_was_heard(void **state) {
+  (void)state;
+  places p;
+  hs *s = apart(10, &p);
+  static hs_call c[3];
+  s->hooks.message = ends_after_two;
+  ph_memnet_delay(s->net, p.other, p.arbiter, 50000, 50000);
+  call(s, &c[0], p.other, p.id, "ok");
+  hs_ms(s, 55); /* The arbiter has said that there is no such child. */
+  call(s, &c[1], p.arbiter, p.id, "ok");
+  assert_true(hs_until(s, all_done, c, 5000));
+  hs_ms(s, 5000);
+  assert_int_equal(heard, 2);
+  assert_int_equal(s->starts[p.id], 1);
+  assert_int_equal(s->runs[p.id], 0);
+  hs_free(s);
+}
+
+static int calls_left;
+static void call_again(hs_call *c) {
+  if (calls_left-- > 0) hs_call_begin(c);
+}
+
+/* Others are first again and again. Once they are done, the far node's call goes on at once: it
+ * does not wait until its start is repeated, which is after 3 seconds. */
+static void a_start_that_others_forestall_is_asked_for_again_at_once(void **state) {
+  (void)state;
+  for (int calls = 10; calls <= 60; calls++) {
+    places p;
+    hs *s = apart(11, &p);
+    static hs_call c[3];
+    s->hooks.message = ends_after_one;
+    ph_memnet_delay(s->net, p.arbiter, p.home, 2000, 2000);
+    ph_memnet_delay(s->net, p.other, p.arbiter, 20000, 20000);
+    s->n[p.other].slowness = PH_MS(10); /* it misses whole lives of the child */
+    calls_left = calls;
+    call(s, &c[0], p.other, p.id, "ok");
+    call(s, &c[1], p.arbiter, p.id, "ok");
+    c[1].over = call_again;
+    assert_true(hs_until(s, all_done, c, 2000));
+    assert_int_equal(c[0].err, 0);
+    hs_free(s);
+  }
+}
+
+/* The child runs, and others use it, but the node that has started it does not know yet. */
+static void a_hub_that_leaves_does_not_take_its_start_back(void **state) {
+  (void)state;
+  places p;
+  hs *s = apart(12, &p);
+  static hs_call c[2];
+  ph_memnet_delay(s->net, p.other, p.home, 50000, 50000);
+  call(s, &c[0], p.other, p.id, "ok");
+  assert_true(hs_until(s, runs, &p.id, 5000));
+  hs_leave(s, p.other);
+  assert_true(hs_until(s, all_done, c, 5000));
+  hs_ms(s, 1000);
+  assert_true(s->n[p.other].stopped);
+  assert_int_equal(s->runs[p.id], 1);
+  assert_int_equal(c[0].err, 0);
+  hs_free(s);
+}
+
 static int lost;
 static void on_log(void *ctx, hs_node *n, int level, const char *line) {
   (void)ctx, (void)n, (void)level;
@@ -243,6 +362,10 @@ int main(void) {
       cmocka_unit_test(a_child_is_started_once_however_many_need_it),
       cmocka_unit_test(one_that_ends_before_it_has_read_them_begins_anew),
       cmocka_unit_test(what_comes_too_late_begins_it_anew),
+      cmocka_unit_test(what_comes_two_instances_late_begins_it_anew),
+      cmocka_unit_test(none_begins_for_a_message_that_was_heard),
+      cmocka_unit_test(a_start_that_others_forestall_is_asked_for_again_at_once),
+      cmocka_unit_test(a_hub_that_leaves_does_not_take_its_start_back),
       cmocka_unit_test(one_that_never_reads_is_started_three_times),
       cmocka_unit_test(a_stop_answers_them),
       cmocka_unit_test(a_stop_answers_those_that_wait_for_its_next_start),
