@@ -309,7 +309,8 @@ bool ph_hub_locked(const ph_hub *h) {
 }
 
 bool ph_hub_rests(const ph_hub *h, ph_rest *out) {
-  *out = (ph_rest){h->members.others, {h->view.hash, h->registry.live_count, h->registry.top}};
+  *out = (ph_rest){
+      h->members.others, {h->view.hash, h->registry.live_count, h->registry.top}, ph__observes(h)};
   return h->view.agreed && h->view.settled && !h->turns.lossy && !ph_hub_locked(h) &&
          ph_list_empty(&h->requests.ops) && !h->registry.dirty &&
          ph_list_empty(&h->requests.deferred);

@@ -95,6 +95,7 @@ bool ph_hub_partitioned(const ph_hub *h); /* it runs no child for lack of a quor
  * many children, and the last change. */
 typedef struct ph_rest {
   uint64_t others, seen[3];
+  bool observes; /* then it is not among the others of any hub */
 } ph_rest;
 bool ph_hub_rests(const ph_hub *h, ph_rest *out);
 /* For children that run on when this process is stopped or busy: programs. `moved` is called with

@@ -262,20 +262,20 @@ end
 
 -- All hubs rest, and those of one id that are connected agree.
 local function is_quiet(cluster)
-  local groups = {} -- by side and id of the hub: { how many others each should see, what they have seen }
+  local groups = {} -- by side and id of the hub: how many run children, how many each sees, and what else
   for i, side in pairs(sides(cluster)) do
     local hubs = cluster.world:call(i, "rest")
     if not hubs then return false end
     for id, rest in pairs(hubs) do
       local key = side .. " " .. id
-      local group = groups[key] or { members = 0, others = rest[1], seen = rest[2] }
-      if rest[1] ~= group.others or rest[2] ~= group.seen then return false end
-      group.members = group.members + 1
+      local group = groups[key] or { members = 0, counted = rest[1], seen = rest[2] }
+      if rest[1] ~= group.counted or rest[2] ~= group.seen then return false end
+      group.members = group.members + (rest[3] and 1 or 0)
       groups[key] = group
     end
   end
   for _, group in pairs(groups) do
-    if group.others ~= group.members - 1 then return false end
+    if group.counted ~= group.members then return false end
   end
   return true
 end

@@ -176,7 +176,8 @@ static int method_run(lua_State *L) {
 
 /* ---- What clusters of OS processes need, too ---- */
 
-/* hubs_at_rest() -> by id { others, seen }, or nil: something is going on. See ph_hub_rests. */
+/* hubs_at_rest() -> by id { members, seen, is one }, or nil: something is going on. See
+ * ph_hub_rests. */
 static int core_hubs_at_rest(lua_State *L) {
   ph_node *node = lph_node(lph_get(L));
   ph_rest rest;
@@ -186,11 +187,13 @@ static int core_hubs_at_rest(lua_State *L) {
     if (!ph_hub_rests(h, &rest)) return 0;
     const char *id = ph_hub_id(h, &len);
     lua_pushlstring(L, id, len);
-    lua_createtable(L, 2, 0);
-    lua_pushinteger(L, (lua_Integer)rest.others);
+    lua_createtable(L, 3, 0);
+    lua_pushinteger(L, (lua_Integer)rest.others + !rest.observes);
     lua_rawseti(L, -2, 1);
     lua_pushlstring(L, (const char *)rest.seen, sizeof rest.seen);
     lua_rawseti(L, -2, 2);
+    lua_pushboolean(L, !rest.observes);
+    lua_rawseti(L, -2, 3);
     lua_rawset(L, -3);
   }
   return 1;
