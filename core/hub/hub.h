@@ -170,6 +170,15 @@ bool ph_row_is_here(const ph_row *r);
 ph_pid ph_row_pid(ph_hub *h, const ph_row *r);
 /* "backoff", "moving", "partitioned", "node_down", "state"; NULL: it runs */
 const char *ph_row_waiting(ph_hub *h, const ph_row *r);
+typedef struct ph_holder { /* a node that has the child; it may be about to enter the view */
+  const ph_nodeent *node;
+  const char *state; /* "running", "starting", "stopping"; as above "backoff", "state" */
+  ph_pid pid;        /* if it is running */
+  ph_bytes *reason;  /* after which it waits, on this node; borrowed. May be NULL */
+} ph_holder;
+bool ph_row_holder(ph_hub *h, const ph_row *r, size_t i, ph_holder *out); /* false: past the last */
+/* 0, or why none of the nodes where it may run can start it: PH_ENOMODULE, PH_ENOFUNCTION */
+int ph_row_lacks(ph_hub *h, const ph_row *r);
 /* The next node that the start of a guided child has named; `in` reads its spec's `nodes`, past the
  * count. False: there is no other. */
 bool ph_row_guide(const ph_hub *h, const ph_row *r, ph_reader *in, const char **name, size_t *n);

@@ -84,14 +84,14 @@ function ask.node(name, question, timeout, each)
   return wait_for(name, number, timeout, each)
 end
 
---- Puts a question to this node and to all others in view at once.
+--- Puts a question to several nodes at once, of which this one may be one.
+---@param names string[]
 ---@param question table
 ---@param timeout number  ms, see `ask.node`
 ---@return table<string, any>  answers by node
 ---@return table<string, phub.error>  errors by node, of those that have not answered or could not
-function ask.all(question, timeout)
+function ask.some(names, question, timeout)
   local answers, failed, me, ref, own = {}, {}, core.self(), core.new_ref(), core.node_self()
-  local names = { own, table.unpack(core.node_list()) }
   for _, name in ipairs(names) do
     core.spawn(function()
       local ok, value, err = pcall(function()
@@ -108,6 +108,14 @@ function ask.all(question, timeout)
     answers[message[2]], failed[message[2]] = message[3], message[4]
   end
   return answers, failed
+end
+
+--- The same to this node and to all others in view.
+---@param question table
+---@param timeout number
+---@return table<string, any>, table<string, phub.error>
+function ask.all(question, timeout)
+  return ask.some({ core.node_self(), table.unpack(core.node_list()) }, question, timeout)
 end
 
 return ask

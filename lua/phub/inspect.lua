@@ -4,6 +4,7 @@
 local ask = require "phub.ask"
 local core = require "phub.core"
 local watch = require "phub.watch"
+local why = require "phub.why"
 
 local inspect = {}
 
@@ -32,17 +33,8 @@ local inspect = {}
 ---@field node? string
 ---@field tag? string
 
----@class phub.inspect.reason
----@field hub string
----@field id string
----@field runs { node: string, started?: integer }[]  its instances, and since when; nil: that node has not said it
----@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"
----@field reason? string  of its last failure
-
-local REASON_MS = 300  -- for the word of the node that has the child
-local STARTED_MS = 500 -- for that of all nodes that run it
-local TRACES, TRACES_MS = 3, 1000
-local ALL_MS = 5000    -- for the answers of all nodes
+local TRACES, TRACES_MS = 3, 300
+local ALL_MS = 5000 -- for the answers of all nodes
 
 -- Calls read(part) for all parts of a hub's registry. The hub may end meanwhile: then that was all.
 local function in_pages(read)
@@ -136,53 +128,17 @@ function inspect.pids(filter)
   return pids
 end
 
-local function started(pid)
-  local info = core.info(pid)
-  return info and info.started
-end
-
--- Other nodes know that of their processes.
-local function runs_of(instances)
-  local runs, late = {}, core.now() + STARTED_MS
-  for node, pid in pairs(instances) do
-    local since
-    if node == core.node_self() then
-      since = started(pid)
-    elseif core.now() < late then
-      since = ask.node(node, { "started", pid }, late - core.now())
-    end
-    runs[#runs + 1] = { node = node, started = since }
-  end
-  table.sort(runs, function(a, b) return a.node < b.node end)
-  return runs
-end
-
--- At once if this node has the child, else when the node that has it has said so.
-local function last_failure(hub, id)
-  local reason = core.child_reason(hub, id, 0)
-  if reason == nil then reason = core.child_reason(hub, id, REASON_MS) end
-  return reason ~= nil and core.text(reason) or nil
-end
-
---- Why the child does not run, or where it does: an entry for each hub that knows it.
+--- Why the child does not run, or where it does: an entry for each hub that has it, or cannot tell.
 ---@param id string
 ---@param hub_id? string  only of this hub
----@return phub.inspect.reason[]?
+---@return phub.why.answer[]?
 ---@return phub.error?  `not_alive`
 function inspect.why(id, hub_id)
   local hubs, err = hubs_of(hub_id)
   if not hubs then return nil, err end
-  local found = {}
-  for _, hub in ipairs(hubs) do
-    local spec, instances, _, waiting = core.child_lookup(hub, id, { with_metadata = true })
-    if spec then
-      found[#found + 1] = {
-        hub = hub.hub_id, id = id, runs = runs_of(instances), waiting = waiting,
-        reason = (waiting == "backoff" or waiting == "state") and last_failure(hub, id) or nil,
-      }
-    end
-  end
-  return found
+  if not hubs[1] then return nil, core.error("not_alive", core.node_self() .. " runs no hub") end
+  for i, hub in ipairs(hubs) do hubs[i] = hub.hub_id end
+  return why.of(hubs, id)
 end
 
 --- What the logs of all nodes say of a child, the last lines first: of one that does not run any more, too.
@@ -238,7 +194,7 @@ local questions = {
   children = function(say, filter) return inspect.children(filter, say) end,
   why = function(_, id, hub_id) return inspect.why(id, hub_id) end,
   traces = function(_, id, hub_id) return inspect.traces(id, hub_id) end,
-  started = function(_, pid) return started(pid) end,
+  why_here = function(_, hub_id, id) return why.here(hub_id, id) end,
   watch_node = function() return watch.node() end,
   watch_child = function(_, hub_id, id) return watch.child(hub_id, id) end,
   lines = function(_, read, level) return inspect.lines(read[core.node_self()], level) end,

@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local ask = require "phub.ask"
 local inspect = require "phub.inspect"
+local why = require "phub.why"
 
 local data = {}
 
@@ -86,7 +87,8 @@ end
 function data.child(query)
   local hub, id = query.hub or "", query.id or ""
   local found = inspect.why(id, hub)
-  local answer = found and found[1] or { hub = hub, id = id, runs = {}, gone = true }
+  local answer = found and found[1] or { hub = hub, id = id, nodes = {}, gone = true }
+  answer.text = not answer.gone and why.text(answer) or nil
   answer.life, answer.lines, answer.processes = life(hub, id), {}, {}
   for name, part in pairs(of_all_nodes { "watch_child", hub, id }) do
     answer.processes[name] = part.process

@@ -205,9 +205,7 @@ async function show(row) {
   const child = await ask("child", { hub: row.hub, id: row.id })
   if (open !== row) return
   byId("name").textContent = `${row.id}, of hub ${row.hub}`
-  byId("place").textContent = child.gone ? "There is no such child any more." : child.runs.length
-    ? `It runs on ${child.runs.map(run => run.node).join(", ")}.`
-    : `It waits: ${child.waiting}${child.reason ? ": " + child.reason : ""}`
+  byId("place").textContent = child.gone ? "There is no such child any more." : `It ${child.text}.`
   byId("work").textContent = Object.values(child.processes).map(it => `${plural(it.received, "message")}, `
     + `${number.format(it.mailbox)} unread; busy for ${number.format(Math.round(it.busy))} ms; `
     + `about ${number.format(Math.ceil(it.memory / 1024))} KiB`).join("; ")

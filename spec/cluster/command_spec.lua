@@ -104,7 +104,7 @@ describe("the command phub", function()
       for _, node in ipairs(c) do node:eval "is_dry = true" end
       says("call dry fail", 1, "^$", "^phub: exit: .*ouch")
       eventually(function() return (phub { "why", "dry" }) == 1 end)
-      says("why dry", 1, "^hub house: dry fails, and waits for its next start: no water\n$")
+      says("why dry", 1, "^hub house: dry fails on %S+, and waits for its next start: no water\n$")
       says("status", 1, "1 backoff")
       says("ps", 0, "\nhouse  dry  %(backoff%)\n")
       says("stop dry", 0)

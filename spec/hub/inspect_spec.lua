@@ -81,10 +81,12 @@ describe("phub.inspect", function()
     start(hub, { spec "a", spec("c", "fail") })
     inside.soon(function() return select(4, hub:child_lookup("c", { with_metadata = true })) == "backoff" end)
     local runs = inspect.why "a"
-    assert.is_true(math.abs(runs[1].runs[1].started - os.time()) < 60)
-    runs[1].runs[1].started = nil
-    assert.same({ { hub = "h", id = "a", runs = { { node = NODE } } } }, runs)
-    assert.same({ { hub = "h", id = "c", runs = {}, waiting = "backoff", reason = "no water\27[1m" } },
+    assert.is_true(math.abs(runs[1].nodes[1].started - os.time()) < 60)
+    runs[1].nodes[1].started = nil
+    assert.same({ { hub = "h", id = "a", nodes = { { node = NODE, state = "running" } } } }, runs)
+    local reason = "no water\27[1m"
+    local fails = { node = NODE, state = "backoff", reason = reason }
+    assert.same({ { hub = "h", id = "c", nodes = { fails }, waiting = "backoff", reason = reason } },
       inspect.why("c", "h"))
     assert.same({}, inspect.why "nobody")
     assert.equal("not_alive", select(2, inspect.why("a", "g")).code)

@@ -234,6 +234,7 @@ static void begin_again(ph_child *c, const ph_fact *pass) {
   ph_extra *t = ph__child_extra(c);
   c->ran = pass->ran;
   if (t) t->backoffs = pass->serial < 5 ? (uint32_t)pass->serial : 5;
+  if (t) t->reason = ph_bytes_ref(ph__pass_of(pass)->reason);
   ph__child_waits(c);
 }
 

@@ -184,6 +184,11 @@ ph_member *ph__home_of(ph_hub *h, const ph_row *r) {
   return ph__homes_of(h, r, 1, &home) ? home : NULL;
 }
 
+ph_member *ph__first_place(ph_hub *h, const ph_row *r) {
+  ph_member *first;
+  return order(h, r, 1, &first) ? first : NULL;
+}
+
 ph_member *ph__next_home(ph_hub *h, const ph_row *r) {
   ph_member *home = ph__home_of(h, r);
   bool runs = r->child && r->child->proc;

@@ -163,17 +163,43 @@ size_t ph_hub_factor(ph_hub *h) {
   return h->placement.copies == SIZE_MAX ? ph_hub_instances(h) : h->placement.copies;
 }
 
+/* After a failure; NULL: it does not wait. */
+static const char *waits_for(const ph_fact *f) {
+  if (f->state != PH_FACT_BACKOFF && f->state != PH_FACT_FAILED) return NULL;
+  return f->serial == PH_STUCK ? "state" : "backoff";
+}
+
+static bool has_no_home(ph_hub *h, const ph_row *r) {
+  return !r->facts && !ph__partitioned(&h->self) && h->view.agreed && !ph__home_of(h, r);
+}
+
 const char *ph_row_waiting(ph_hub *h, const ph_row *r) {
-  bool partitioned = ph__partitioned(&h->self), lost = !r->facts && !partitioned && h->view.agreed;
-  const char *why = partitioned ? "partitioned" : "moving";
-  if (lost && !ph__home_of(h, r))
-    return r->live->spec->nodes && !r->live->spec->entry->lacking ? "node_down" : "backoff";
+  const char *why = ph__partitioned(&h->self) ? "partitioned" : "moving";
+  if (has_no_home(h, r))
+    return r->live->spec->nodes && !ph__first_place(h, r) ? "node_down" : "backoff";
   for (const ph_fact *f = r->facts; f; f = f->next) {
     if (runs(f)) return NULL;
-    if (f->state == PH_FACT_BACKOFF || f->state == PH_FACT_FAILED)
-      why = f->serial == PH_STUCK ? "state" : "backoff";
+    if (waits_for(f)) why = waits_for(f);
   }
   return why;
+}
+
+int ph_row_lacks(ph_hub *h, const ph_row *r) {
+  const ph_member *first = has_no_home(h, r) ? ph__first_place(h, r) : NULL;
+  return first ? ph__lacks(first, r->live->spec->entry) : 0;
+}
+
+bool ph_row_holder(ph_hub *h, const ph_row *r, size_t i, ph_holder *out) {
+  const ph_fact *f = r->facts;
+  while (f && i-- > 0) f = f->next;
+  if (!f) return false;
+  *out = (ph_holder){.node = f->owner->node, .state = waits_for(f)};
+  if (f->state == PH_FACT_RUNNING) out->pid = ph_pid_make(out->node->index, f->serial);
+  if (!out->state)
+    out->state = out->pid ? "running" : f->state == PH_FACT_STOPPING ? "stopping" : "starting";
+  else if (f->owner == &h->self && r->child->extra)
+    out->reason = r->child->extra->reason;
+  return true;
 }
 
 bool ph_row_guide(const ph_hub *h, const ph_row *r, ph_reader *in, const char **name, size_t *n) {

@@ -54,6 +54,8 @@ ph_member *ph__holder_of(const ph_hub *h, const ph_row *r);
 uint64_t ph__pinned(const ph_hub *h, const ph_row *r, const ph_member *m);
 bool ph__declines(ph_hub *h, const ph_row *r); /* see ph_distribution */
 ph_member *ph__home_of(ph_hub *h, const ph_row *r);
+/* The first node in the order of the strategy, whether it can start the child or not. */
+ph_member *ph__first_place(ph_hub *h, const ph_row *r);
 /* The nodes that can start the child, the ones that are to have it first: at most `max`. Returns
  * how many. */
 size_t ph__homes_of(ph_hub *h, const ph_row *r, size_t max, ph_member **out);

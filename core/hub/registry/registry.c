@@ -360,6 +360,7 @@ static ph_fact *fact_new(ph_hub *h, ph_row *r) {
 }
 
 static void fact_free(ph_hub *h, ph_row *r, ph_fact *f) {
+  if (f->state == PH_FACT_PASSED) ph_bytes_unref(h->env, ph__pass_of(f)->reason);
   if (f == &r->first_fact)
     r->first_fact_used = false;
   else
@@ -434,7 +435,7 @@ int ph__pass_set(ph_hub *h, ph_row *r, ph_member *owner, ph_number num, uint64_t
                  uint64_t since) {
   ph_fact *f = ph__pass_find(r, owner);
   if (!f) {
-    f = ph_zalloc(h->env, sizeof *f);
+    f = ph_zalloc(h->env, sizeof(ph_pass));
     if (!f) return PH_ENOMEM;
     f->row = r;
     f->owner = owner;

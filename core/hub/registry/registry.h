@@ -139,6 +139,15 @@ typedef struct ph_fact {
   uint64_t role : 2; /* ph_fact_role */
 } ph_fact;
 
+typedef struct ph_pass { /* what a fact PASSED is part of */
+  ph_fact fact;
+  ph_bytes *reason; /* this node's own: why the child could not be started here; may be NULL */
+} ph_pass;
+
+static inline ph_pass *ph__pass_of(const ph_fact *f) {
+  return PH_CONTAINER(f, ph_pass, fact);
+}
+
 /* A place among this node's own facts that stays good while they come and go. */
 typedef struct ph_cursor { /* all 0: past the last */
   ph_list all;             /* in hub->registry.cursors, unless it is past the last */

@@ -1,13 +1,6 @@
 local command = require "phub.command"
 local out = require "phub.command.print"
-
-local TEXTS = {
-  backoff = "fails, and waits for its next start: %s",
-  moving = "is being placed, started or moved; if that lasts, its start function hangs",
-  node_down = "may run on certain nodes only, and these are down",
-  partitioned = "waits for a quorum",
-  state = "fails with the state that it has kept, and waits until it is stopped: %s",
-}
+local why = require "phub.why"
 
 -- An error in a log says most about a child that is gone.
 local function show_traces(id, hub, node)
@@ -20,26 +13,12 @@ local function show_traces(id, hub, node)
   end
 end
 
-local UNKNOWN = "%s is not meant to run: it was never started, its first start has failed, it was stopped, " ..
-  "or it has ended for good"
-
-local function place(row)
-  if not row.started then return row.node end
-  return ("%s since %s"):format(row.node, os.date("%Y-%m-%d %H:%M:%S", row.started))
-end
-
-local function describe(found)
-  if not found.waiting then
-    local places = {}
-    for i, row in ipairs(found.runs) do places[i] = place(row) end
-    return "runs on " .. table.concat(places, ", ")
-  end
-  return (TEXTS[found.waiting] or found.waiting):format(found.reason or "the log of its node says why")
-end
+local GONE = "%s is not meant to run: no hub of %s has it. It was never started, its first start has failed, " ..
+  "it was stopped, or it has ended for good"
 
 return {
   summary = "why a child does not run, or where it runs and since when",
-  notes = "Exit code 1: it does not run.",
+  notes = "Exit code 1: it does not run. 3: the node cannot tell whether there is such a child.",
   arguments = "ID",
   least = 1,
   asks = true,
@@ -51,15 +30,15 @@ return {
       out.json(list)
     else
       for _, found in ipairs(list) do
-        out.line(out.plain(("hub %s: %s %s"):format(found.hub, found.id, describe(found))))
+        out.line(out.plain(("hub %s: %s %s"):format(found.hub, found.id, why.text(found))))
       end
       if not list[1] then
-        out.line(out.plain(UNKNOWN:format(given[1])))
+        out.line(out.plain(GONE:format(given[1], node.node)))
         show_traces(given[1], given.hub, node)
       end
     end
     for _, found in ipairs(list) do
-      if found.waiting then return command.NO end
+      if found.waiting then return found.waiting == "unknown" and command.UNREACHABLE or command.NO end
     end
     return list[1] and command.DONE or command.NO
   end,

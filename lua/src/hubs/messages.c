@@ -342,26 +342,28 @@ int lph_hub_stop(lua_State *L) {
   return err ? lph_hub_error(L, hub, err) : lph_server_stop(L, pid);
 }
 
-/* ---- Why a child does not run ---------------------------------------------------------------- */
+/* ---- Is there such a child? ------------------------------------------------------------------ */
 
-static int reason_known(lua_State *L, int status, lua_KContext k) {
+static int exists_routed(lua_State *L, int status, lua_KContext k) {
   (void)status, (void)k;
   const waiting *w = lua_touserdata(L, A_ROUTE);
-  lph_unpack_bytes(lph_get(L), L, w->why);
+  if (w->err) return lph_hub_error(L, lph_hub_to(L, lph_get(L), A_HUB), w->err);
+  lua_pushboolean(L, 1);
   return 1;
 }
 
-/* child_reason(hub, id, ms) -> why it has failed, if it waits for its next start; else nil. The
- * node that has the child may take so long to say it. */
-static int child_reason(lua_State *L) {
+/* child_await(hub, id, ms) -> true once it runs; or the error that a call would get */
+static int child_await(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_hub *hub = lph_hub_arg(L, ctx, A_HUB);
   (void)lph_id_arg(L, A_ID, &(size_t){0});
   uint64_t due = lph_due(ctx, lph_check_ms(L, 3, WAIT_MS));
   if (!hub) return lph_no_hub(L);
+  int refusal = ph_hub_state(hub->h, NULL);
+  if (refusal) return lph_hub_error(L, hub, refusal);
   lua_pushboolean(L, 1); /* in place of a message */
   lua_replace(L, A_MSG);
-  return route_wait(L, ctx, hub, 0, due, reason_known);
+  return route_wait(L, ctx, hub, 0, due, exists_routed);
 }
 
 bool lph_calls_by_id(lua_KFunction k) {
@@ -446,5 +448,5 @@ int lph_hub_send(lua_State *L) {
 const luaL_Reg lph_msg_functions[] = {{"hub_call", lph_hub_call},
                                       {"hub_cast", lph_hub_cast},
                                       {"hub_send", lph_hub_send},
-                                      {"child_reason", child_reason},
+                                      {"child_await", child_await},
                                       {NULL, NULL}};

@@ -1,6 +1,8 @@
 /* What a hub knows of one child, and of itself: this node's registry, no network. */
 #include <string.h>
 
+#include "process/lsched.h"
+
 #include "hubs/hubs.h"
 
 /* ---- Pieces of what is handed out ------------------------------------------------------------ */
@@ -173,6 +175,41 @@ static int get_pids(lua_State *L) {
   return 1;
 }
 
+/* ---- Who has a child --------------------------------------------------------------------------
+ */
+
+/* child_holder(hub, id, i) -> the i-th node that has the child, its state there, and its pid or the
+ * reason of its last failure; nothing past the last. See ph_holder. */
+static int child_holder(lua_State *L) {
+  size_t n;
+  ph_holder x;
+  lph_ctx *ctx = lph_get(L);
+  lph_hub *hub = lph_hub_arg(L, ctx, 1);
+  const char *id = lph_id_arg(L, 2, &n);
+  size_t i = (size_t)luaL_checkinteger(L, 3) - 1;
+  const ph_row *r = hub && lph_id_fits(n) ? ph_hub_find(hub->h, id, n) : NULL;
+  if (!r || !ph_row_holder(hub->h, r, i, &x)) return 0;
+  if (x.reason) /* first, as a finaliser may change the hub */
+    lph_take_reason(ctx, L, ph_bytes_ref(x.reason));
+  else
+    lph_push_pid(L, x.pid);
+  lua_pushlstring(L, x.node->name, x.node->name_len);
+  lua_pushstring(L, x.state);
+  lua_rotate(L, -3, -1);
+  return 3;
+}
+
+/* child_lacks(hub, id) -> the code of the error, if no node can start the child */
+static int child_lacks(lua_State *L) {
+  size_t n;
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  const char *id = lph_id_arg(L, 2, &n);
+  const ph_row *r = hub && lph_id_fits(n) ? ph_hub_find(hub->h, id, n) : NULL;
+  int err = r ? ph_row_lacks(hub->h, r) : 0;
+  lua_pushstring(L, err ? ph_err_code(err) : NULL);
+  return 1;
+}
+
 /* ---- The hub itself -------------------------------------------------------------------------- */
 
 static int nodes(lua_State *L) {
@@ -233,6 +270,8 @@ static int is_partitioned(lua_State *L) {
 
 static const luaL_Reg functions[] = {{"get_pid", get_pid},
                                      {"get_pids", get_pids},
+                                     {"child_holder", child_holder},
+                                     {"child_lacks", child_lacks},
                                      {"nodes", nodes},
                                      {"scoreboard", scoreboard},
                                      {"is_alive", is_alive},

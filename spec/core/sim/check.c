@@ -417,6 +417,7 @@ static void judge(sim *s) {
   for (int i = 0; i < s->w->count && !n; i++)
     if (sim_hub(s, i)) n = &s->w->n[i];
   sim_same(s);
+  sim_why(s, true);
   for (int id = 0; id < SIM_IDS; id++) judge_id(s, n, id);
   for (int id = 0; id < SIM_IDS; id++) settle_id(s, n, id);
   sim_static_settle(s, n->host);

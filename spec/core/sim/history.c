@@ -88,6 +88,7 @@ static void round_of(sim *s, int round) {
   /* now and then as long as it takes until it is forgotten what has ended */
   int most = sim_below(s, 50) ? waits[sim_below(s, 6)] : LONG_MS;
   sim_run(s, most == LONG_MS ? LONG_MS : (uint64_t)sim_below(s, 1 + most));
+  sim_why(s, false);
 }
 
 static void end(sim *s) {

@@ -177,6 +177,7 @@ static void check_sides(sim *s) {
   /* Their children may all have waited to start again, until they knew of the cut. */
   if (sim_now(s) > from + hb + takeover && !others_rest(s, &x))
     sim_fail(s, "children begin without a quorum");
+  sim_why_sides(s, x.most);
 }
 
 static bool is_meshed(hs *w, void *arg) {

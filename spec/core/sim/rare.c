@@ -16,6 +16,7 @@ static const char *const known[] = {
     "a start is withdrawn while it is under way",
     "a start is withdrawn that nobody serves",
     "a start is placed again",
+    SIM_HOMELESS,
     "a child begins elsewhere",
     "a list starts a static child",
     "a list replaces a static child",

@@ -138,6 +138,11 @@ typedef struct sim_seen { /* what a process, of the incarnation `by`, has had in
   uint64_t awake;             /* when its hub was last not away, ns */
 } sim_seen;
 
+typedef struct sim_event { /* the last one of a child on a host */
+  uint64_t at;             /* ns */
+  uint64_t failure; /* a hash of the reason for which it has ended or not begun; 0: it has not */
+} sim_event;
+
 typedef struct sim_rare {
   char what[SIM_WHAT];
   uint64_t count, seeds; /* how often, in how many seeds */
@@ -202,6 +207,8 @@ typedef struct sim {
   sim_last last[SIM_HOSTS][SIM_IDS]; /* by sender and child */
   sim_state states[SIM_IDS];
   sim_told told[SIM_IDS];
+  sim_event last_event[SIM_HOSTS][SIM_IDS + SIM_STATIC];
+  uint8_t instances[1 << 16]; /* a bit for each that has run, by a hash */
   uint64_t began_at[SIM_IDS]; /* when its child last did, and the others could hear of it, ns */
   bool shaken[SIM_IDS];       /* its child has ended, or may have, since all was last compared */
   bool calm;                  /* views were equal and agreed once since the last fault */
@@ -233,9 +240,10 @@ void sim_mix(sim *s, int node, int line);
 void sim_fail(sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3), noreturn));
 
 /* ---- rare.c */
-#define SIM_MERGES "holders of one start merge after a heal"
-#define SIM_MOVES  "a running child is to move"
-#define SIM_STAYS  "a child on its way runs, as its old place has gone"
+#define SIM_MERGES   "holders of one start merge after a heal"
+#define SIM_MOVES    "a running child is to move"
+#define SIM_STAYS    "a child on its way runs, as its old place has gone"
+#define SIM_HOMELESS "a node says why a child has no place"
 void sim_rares(sim_totals *t);            /* names all that are known */
 void sim_count(sim *s, const char *what); /* something rare has happened */
 void sim_rare_crash(sim *s, int i);       /* what a crash of that node now interrupts */
@@ -407,6 +415,12 @@ void sim_quiet(sim *s); /* heals all, waits and compares */
 void sim_merges(sim *s, const hs_node *n, const char *id, size_t len); /* its child there stops */
 void sim_begins(sim *s, hs_node *n, int id, ph_number num);            /* may it, here and now? */
 void sim_over(sim *s); /* stops everything: nothing may be left */
+
+/* ---- why.c */
+void sim_why_begins(sim *s, const hs_node *n, int id);
+void sim_why_kid(sim *s, const hs_kid *k, const ph_bytes *ended);
+void sim_why(sim *s, bool rests);                   /* at any time */
+void sim_why_sides(sim *s, const bool *has_quorum); /* by host, well after a cut */
 
 /* ---- forget.c */
 void sim_forget(sim *s); /* at rest */

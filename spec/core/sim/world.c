@@ -462,6 +462,7 @@ static void on_begins(void *ctx, hs_node *n, int id, ph_number num) {
   if (s->weather & SIM_BLOCKS && !s->resting && !s->start_blocks &&
       sim_below(s, BLOCKS_RARELY) == 0)
     stand_still(s, n, id);
+  sim_why_begins(s, n, id);
 }
 
 static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
@@ -506,6 +507,7 @@ static void on_log(void *ctx, hs_node *n, int level, const char *line) {
 static void on_kid(void *ctx, hs_kid *k, const ph_bytes *ended) {
   sim *s = ctx;
   sim_num *x = s->ending == k->n->host ? NULL : sim_num_of(s, k->n, k->id, k->num);
+  sim_why_kid(s, k, ended);
   if (!ended) {
     TELL(s, k->n->host, "c%d runs, by %s %llx", k->id, x ? x->name : "?",
          (unsigned long long)k->num.counter);

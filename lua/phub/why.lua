@@ -1,0 +1,145 @@
+-- Why a child does not run, or where it does.
+--
+-- The registry of this node says which nodes have the child. Each of these is asked, as it knows best: since when the
+-- child runs, and why it has failed.
+local ask = require "phub.ask"
+local core = require "phub.core"
+
+local why = {}
+
+local ASK_MS = 300 -- for the word of other nodes
+
+---@class phub.why.holder  a node that has the child
+---@field node string
+---@field state "running"|"starting"|"stopping"|"backoff"|"state"
+---@field started? integer  since when it runs, as os.time
+---@field reason? string  of the failure after which it waits
+---@field silent? true  the node has not answered: `state` is the last that it has told
+
+---@class phub.why.answer
+---@field hub string
+---@field id string
+---@field nodes phub.why.holder[]
+---@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"unknown"  nil: it runs
+---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
+
+-- What this node's registry says.
+local function holders(hub, id)
+  local list = {}
+  for i = 1, math.maxinteger do
+    local node, state, detail = core.child_holder(hub, id, i)
+    if not node then return list end
+    list[i] = { node = node, state = state }
+    if node == core.node_self() and state == "running" then
+      list[i].started = (core.info(detail) or {}).started
+    elseif node == core.node_self() and detail ~= nil then
+      list[i].reason = core.text(detail)
+    end
+  end
+end
+
+--- What this node says of itself.
+---@param hub string
+---@param id string
+---@return phub.why.holder|false  false: it does not have the child
+function why.here(hub, id)
+  for _, holder in ipairs(holders(hub, id)) do
+    if holder.node == core.node_self() then return holder end
+  end
+  return false
+end
+
+-- The same list by the word of each node. One that has lost the child meanwhile is left out.
+local function confirmed(hub, id, told)
+  local names, list = {}, {}
+  for i, holder in ipairs(told) do names[i] = holder.node end
+  local answers, failed = ask.some(names, { "why_here", hub, id }, ASK_MS)
+  for _, holder in ipairs(told) do
+    local err = failed[holder.node]
+    if err and err.code ~= "old_members" then holder.silent = true end
+    list[#list + 1] = err and holder or answers[holder.node] or nil
+  end
+  return list
+end
+
+local function known(hub, id)
+  local spec, _, _, waiting = core.child_lookup(hub, id, { with_metadata = true })
+  if not spec then return nil end
+  local lacks, told = core.child_lacks(hub, id), holders(hub, id)
+  local answer = { hub = hub, id = id, nodes = confirmed(hub, id, told), waiting = waiting }
+  answer.reason = lacks and ("%s: %s.%s"):format(lacks, spec.start[1], spec.start[2])
+  if told[1] and waiting ~= "partitioned" then answer.waiting = "moving" end
+  for _, holder in ipairs(answer.nodes) do
+    if holder.state == "running" then return { hub = hub, id = id, nodes = answer.nodes } end
+    if holder.state == "backoff" or holder.state == "state" then
+      answer.waiting, answer.reason = holder.state, holder.reason or answer.reason
+    end
+  end
+  return answer
+end
+
+-- This node has not heard of the child. Returns nil if its arbiter has not either, else why that is not certain.
+local function doubt(hub, id, ms)
+  if core.is_partitioned(hub) then return "it has no quorum" end
+  local _, err = core.child_await(hub, id, ms)
+  if err and err.code == "timeout" then return "the nodes do not agree yet, or one does not answer" end
+  if err and err.code ~= "no_child" then return tostring(err) end
+  if not (core.nodes(hub, { include_local = true }) or {})[1] then return "it sees no node that runs children" end
+end
+
+--- An answer for each of these hubs that has the child. If none has it, one for each that cannot tell.
+---@param hubs string[]
+---@param id string
+---@return phub.why.answer[]
+function why.of(hubs, id)
+  local found = {}
+  for _, hub in ipairs(hubs) do found[#found + 1] = known(hub, id) end
+  if found[1] then return found end
+  for _, hub in ipairs(hubs) do
+    local reason = doubt(hub, id, ASK_MS)
+    found[#found + 1] = known(hub, id) or
+      reason and { hub = hub, id = id, nodes = {}, waiting = "unknown", reason = reason }
+  end
+  return found
+end
+
+-- ---- in words ------------------------------------------------------------------------------------
+
+local ON_A_NODE = {
+  running = "runs on %s",
+  starting = "is being started on %s",
+  stopping = "is being stopped on %s, to move or to end",
+  backoff = "fails on %s, and waits for its next start",
+  state = "fails on %s with the state that it has kept, and waits until it is stopped",
+}
+
+local NOWHERE = {
+  moving = "is being placed, or is on its way to another node",
+  backoff = "has no node that can start it",
+  node_down = "may run on certain nodes only, and these are down or drained",
+  partitioned = "waits for a quorum here, and may run beyond a cut",
+  unknown = "is not known to this node, which cannot tell whether it should run",
+}
+
+local function with_reason(text, reason) return reason and ("%s: %s"):format(text, reason) or text end
+
+local function holder_text(holder)
+  local text = ON_A_NODE[holder.state]:format(holder.node)
+  if holder.started then return text .. os.date(" since %Y-%m-%d %H:%M:%S", holder.started) end
+  if holder.silent then return text .. ", as that node has last said: it does not answer now" end
+  return with_reason(text, holder.reason)
+end
+
+--- What follows the child's id in a sentence.
+---@param answer phub.why.answer
+---@return string
+function why.text(answer)
+  local parts = {}
+  for i, holder in ipairs(answer.nodes) do parts[i] = holder_text(holder) end
+  if not parts[1] or answer.waiting == "partitioned" then
+    parts[#parts + 1] = with_reason(NOWHERE[answer.waiting] or "waits: " .. answer.waiting, answer.reason)
+  end
+  return table.concat(parts, "; ")
+end
+
+return why
