@@ -80,7 +80,7 @@ function ask.node(name, question, timeout, each)
   local _ <close> = setmetatable({}, { __close = function() waiting[number] = nil end })
   waiting[number] = { pid = core.self(), node = name }
   local ok, err = core.ask(name, number, question)
-  if not ok then return nil, err end
+  if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
   return wait_for(name, number, timeout, each)
 end
 

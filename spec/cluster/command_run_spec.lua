@@ -42,7 +42,7 @@ describe("phub run", function()
       args = { "status", "--at", name .. "@127.0.0.1" }, env = { PHUB_COOKIE = cluster.cookie },
     })
     p:wait()
-    return tonumber(p.out:match "\n(%d+) nodes in view")
+    return tonumber(p.out:match "\n(%d+) nodes? in view")
   end
 
   local function lives(pid)

@@ -181,14 +181,16 @@ describe("the command phub", function()
       assert.equal("HUB  ID  NODE\n", (says("ps --node " .. c[2].name, 0)))
       assert.equal("", (says("drain --undo " .. c[2].name, 0)))
       eventually(function() return select(2, phub { "ps", "--node", c[2].name }):find "house" end)
-      says("drain nobody@nowhere", 3, "^$", "^phub: noconnection: ")
+      says("drain nobody@nowhere", 3, "^$", "^phub: noconnection: nobody@nowhere is not in view")
       for i = 1, 10 do says("stop d" .. i, 0) end
     end)
 
     it("forgets a node that is gone, and none that is there", function()
-      says("forget nobody@nowhere", 0)
+      says("forget nobody@nowhere --json", 0, '^{"node":"nobody@nowhere"}\n$')
       says("forget " .. c[2].name, 1, "^$", "^phub: in_view: ")
-      says("forget nobody", 1, "^$", "^phub: invalid_argument: ")
+      for _, line in ipairs { "forget", "drain", "ps --node" } do
+        says(line .. " two", 2, "^$", "^phub: two: the whole name of a node expected")
+      end
     end)
 
     it("shows names as text, whatever they hold", function()

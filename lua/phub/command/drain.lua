@@ -27,6 +27,7 @@ stay, KEPT those that no other node can run. Exit code 1: a hub could not be dra
   run = function(given, node)
     local seconds = tonumber(given.timeout or 60)
     if not seconds or seconds ~= seconds or seconds < 0 then return command.misused "--timeout: seconds expected" end
+    if command.refuse_node(given[1]) then return command.WRONG_USE end
     local ms = seconds * 1000
     local results, err = node:ask({ "drain", given[1], ms, given.undo }, ms + LATE_MS)
     if not results then return command.failed(err) end

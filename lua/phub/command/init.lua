@@ -100,6 +100,15 @@ function command.misused(problem)
   return command.WRONG_USE
 end
 
+--- `phub run --name two` is short for two@HOST, but other commands need all of that.
+---@param name? string
+---@return boolean  it is no node's name, and the user was told
+function command.refuse_node(name)
+  if not name or name:find "@" then return false end
+  out.complain(name .. ": the whole name of a node expected, as `phub status` shows it")
+  return true
+end
+
 ---@param words string[]
 ---@return integer?  an exit code; nil: the program ends as any program of Lua's
 function command.main(words)

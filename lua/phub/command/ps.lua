@@ -78,6 +78,7 @@ return {
   },
   run = function(given, node)
     local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
+    if command.refuse_node(given.node) then return command.WRONG_USE end
     if given.busy and given.large then return command.misused "--busy or --large expected, not both" end
     if given.busy or given.large then return run_measured(given.busy and "busy" or "memory", filter, given, node) end
     local ok, err = node:ask({ "children", filter }, nil, function(...) parts[#parts + 1] = { ... } end)

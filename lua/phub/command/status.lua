@@ -25,7 +25,8 @@ end
 
 local function show(status)
   out.line(("%s at %s, phub %s"):format(out.plain(status.node), status.address, status.version))
-  out.line(("%d nodes in view: %s"):format(#status.nodes, out.plain(table.concat(status.nodes, " "))))
+  local nodes = status.nodes[2] and #status.nodes .. " nodes" or "1 node"
+  out.line(("%s in view: %s"):format(nodes, out.plain(table.concat(status.nodes, " "))))
   local rows = { { "HUB", "NODE", "CHILDREN", "WAITING" } }
   for _, hub in ipairs(status.hubs) do
     rows[#rows + 1] = { hub.id, "all", tostring(hub.children), describe(hub) }
