@@ -166,8 +166,10 @@ static const char *child_wrong(sim *s, int asked, const ph_row *r, int id, bool 
   return NULL;
 }
 
+/* Most rounds end in the middle of a fault. Then the nodes take turns, which saves time. */
 void sim_why(sim *s, bool rests) {
   for (int i = 0; i < s->w->count; i++) {
+    if (!rests && !is_noticed(s) && s->events % (uint64_t)s->w->count != (uint64_t)i) continue;
     ph_index_iter it = {0};
     for (ph_looked c; sim_hub(s, i) && ph_hub_next(sim_hub(s, i), &it, &c);) {
       int id = hs_id_of(c.id, c.id_len);
