@@ -174,7 +174,7 @@ typedef struct ph_holder { /* a node that has the child; it may be about to ente
   const ph_nodeent *node;
   const char *state; /* "running", "starting", "stopping"; as above "backoff", "state" */
   ph_pid pid;        /* if it is running */
-  ph_bytes *reason;  /* after which it waits, on this node; borrowed. May be NULL */
+  ph_bytes *reason;  /* of its last failure on this node, until it runs again; borrowed, or NULL */
 } ph_holder;
 bool ph_row_holder(ph_hub *h, const ph_row *r, size_t i, ph_holder *out); /* false: past the last */
 /* 0, or why none of the nodes where it may run can start it: PH_ENOMODULE, PH_ENOFUNCTION */

@@ -13,7 +13,7 @@ local ASK_MS = 300 -- for the word of other nodes
 ---@field node string
 ---@field state "running"|"starting"|"stopping"|"backoff"|"state"
 ---@field started? integer  since when it runs, as os.time
----@field reason? string  of the failure after which it waits
+---@field reason? string  of its last failure there, if it has not run since
 ---@field silent? true  the node has not answered: `state` is the last that it has told
 
 ---@class phub.why.answer
@@ -109,6 +109,12 @@ local ON_A_NODE = {
   running = "runs on %s",
   starting = "is being started on %s",
   stopping = "is being stopped on %s, to move or to end",
+  backoff = "waits on %s for its next start",
+  state = "waits on %s because of its state",
+}
+
+local AFTER_A_FAILURE = {
+  starting = "has failed on %s, and is being started again",
   backoff = "fails on %s, and waits for its next start",
   state = "fails on %s with the state that it has kept, and waits until it is stopped",
 }
@@ -124,7 +130,7 @@ local NOWHERE = {
 local function with_reason(text, reason) return reason and ("%s: %s"):format(text, reason) or text end
 
 local function holder_text(holder)
-  local text = ON_A_NODE[holder.state]:format(holder.node)
+  local text = (holder.reason and AFTER_A_FAILURE[holder.state] or ON_A_NODE[holder.state]):format(holder.node)
   if holder.started then return text .. os.date(" since %Y-%m-%d %H:%M:%S", holder.started) end
   if holder.silent then return text .. ", as that node has last said: it does not answer now" end
   return with_reason(text, holder.reason)

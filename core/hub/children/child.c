@@ -303,6 +303,8 @@ void ph__child_runs(ph_hub *h, ph_child *c) {
   if (c->extra) {
     c->extra->started_at = ph_now(h->env);
     c->extra->failures = 0;
+    ph_bytes_unref(h->env, c->extra->reason);
+    c->extra->reason = NULL;
   }
   ph_fact *pass = ph__pass_find(c->row, &h->self);
   if (pass) ph__own_pass_over(h, pass);

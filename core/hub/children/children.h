@@ -38,7 +38,7 @@ typedef struct ph_extra { /* what only those have that have failed, move, have a
   uint64_t window_at;
   uint32_t restarts, backoffs; /* restarts: since window_at */
   uint32_t failures;           /* of its start function, since it was last passed over */
-  ph_bytes *reason;            /* of the failure after which it waits */
+  ph_bytes *reason;            /* of the failure after which it waits, until it runs again */
   struct ph_move *move;        /* NULL: it does not move with its state */
   struct ph_role *role;        /* NULL: it has none */
   struct ph_saver *saver;      /* NULL: it is not durable */

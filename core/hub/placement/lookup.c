@@ -197,8 +197,7 @@ bool ph_row_holder(ph_hub *h, const ph_row *r, size_t i, ph_holder *out) {
   if (f->state == PH_FACT_RUNNING) out->pid = ph_pid_make(out->node->index, f->serial);
   if (!out->state)
     out->state = out->pid ? "running" : f->state == PH_FACT_STOPPING ? "stopping" : "starting";
-  else if (f->owner == &h->self && r->child->extra)
-    out->reason = r->child->extra->reason;
+  if (f->owner == &h->self && r->child && r->child->extra) out->reason = r->child->extra->reason;
   return true;
 }
 

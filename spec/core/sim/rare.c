@@ -81,7 +81,7 @@ static const char *const known[] = {
     "the last who knew of a start crashes",
     "one node alone knows the start that a crashed one asked for",
     "the only node that knows of a start leaves",
-    "a start that was queued meets another holder",
+    SIM_PUT_OFF,
     "a crash interrupts a start that is queued",
     "a crash interrupts a start under way",
     "a crash interrupts a move: the old holder, before its fence",

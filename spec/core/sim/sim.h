@@ -141,6 +141,7 @@ typedef struct sim_seen { /* what a process, of the incarnation `by`, has had in
 typedef struct sim_event { /* the last one of a child on a host */
   uint64_t at;             /* ns */
   uint64_t failure; /* a hash of the reason for which it has ended or not begun; 0: it has not */
+  bool put_off;     /* its next start was, for another node has it, too */
 } sim_event;
 
 typedef struct sim_rare {
@@ -243,6 +244,7 @@ void sim_fail(sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3),
 #define SIM_MERGES   "holders of one start merge after a heal"
 #define SIM_MOVES    "a running child is to move"
 #define SIM_STAYS    "a child on its way runs, as its old place has gone"
+#define SIM_PUT_OFF  "a start that was queued meets another holder"
 #define SIM_HOMELESS "a node says why a child has no place"
 void sim_rares(sim_totals *t);            /* names all that are known */
 void sim_count(sim *s, const char *what); /* something rare has happened */
@@ -418,6 +420,7 @@ void sim_over(sim *s); /* stops everything: nothing may be left */
 
 /* ---- why.c */
 void sim_why_begins(sim *s, const hs_node *n, int id);
+void sim_why_put_off(sim *s, const hs_node *n, int id);
 void sim_why_kid(sim *s, const hs_kid *k, const ph_bytes *ended);
 void sim_why(sim *s, bool rests);                   /* at any time */
 void sim_why_sides(sim *s, const bool *has_quorum); /* by host, well after a cut */

@@ -23,18 +23,25 @@ static size_t bit_of(const sim *s, uint64_t incarnation, int id, ph_pid pid) {
          (8 * sizeof s->instances);
 }
 
-/* If no process follows, the start has failed as those of hubkids.c do. */
+static uint64_t refusal(void) { /* of the start functions in hubkids.c */
+  static const char packed[] = "\xa8will not";
+  return ph_ring_hash(packed, strlen(packed)) | 1;
+}
+
+/* If no process follows, the start has failed. */
 void sim_why_begins(sim *s, const hs_node *n, int id) {
-  static const char refusal[] = "\xa8will not";
-  if (id >= CHECKED) return;
-  s->last_event[n->host][id] = (sim_event){sim_now(s), ph_ring_hash(refusal, strlen(refusal)) | 1};
+  if (id < CHECKED) s->last_event[n->host][id] = (sim_event){sim_now(s), refusal(), false};
+}
+
+void sim_why_put_off(sim *s, const hs_node *n, int id) {
+  if (id < CHECKED) s->last_event[n->host][id].put_off = true;
 }
 
 void sim_why_kid(sim *s, const hs_kid *k, const ph_bytes *ended) {
   if (k->id >= CHECKED) return;
   size_t bit = bit_of(s, k->n->incarnation, k->id, k->proc->pid);
   s->instances[bit / 8] |= (uint8_t)(1 << bit % 8);
-  s->last_event[k->n->host][k->id] = (sim_event){sim_now(s), ended ? hash_of(ended) : 0};
+  s->last_event[k->n->host][k->id] = (sim_event){sim_now(s), ended ? hash_of(ended) : 0, false};
 }
 
 static bool is(const char *said, const char *word) {
@@ -74,12 +81,17 @@ static const char *running_wrong(const sim *s, int asked, int host, int id, cons
   return knows && !is_instance(s, host, id, x->pid) ? "runs, and has ended" : NULL;
 }
 
-/* Without memory a child waits for reasons of the hub's own. */
-static const char *waiting_wrong(sim *s, int host, int id, const ph_holder *x, bool rests) {
+/* Without memory a child waits for reasons of the hub's own, also beyond the next quiet time. */
+static const char *waiting_wrong(sim *s, int host, const ph_row *r, const ph_holder *x,
+                                 bool rests) {
+  int id = hs_id_of(r->id, r->id_len);
+  const sim_event *last = &s->last_event[host][id];
   if (s->w->live[host][id]) return "waits, and runs";
-  if (s->oom) return NULL;
-  if (!x->reason) return rests ? "waits for no reason" : NULL;
-  return hash_of(x->reason) == s->last_event[host][id].failure ? NULL : "has failed otherwise";
+  if (s->weather & SIM_OOM) return NULL;
+  if (!x->reason)
+    return rests && is(x->state, "backoff") && !last->put_off ? "waits for no reason" : NULL;
+  bool passed = ph__pass_find(r, &sim_hub(s, host)->self) && hash_of(x->reason) == refusal();
+  return passed || hash_of(x->reason) == last->failure ? NULL : "has failed otherwise";
 }
 
 static const char *holder_wrong(sim *s, int asked, int host, const ph_row *r, const ph_holder *x,
@@ -89,7 +101,7 @@ static const char *holder_wrong(sim *s, int asked, int host, const ph_row *r, co
     return rests || (is_noticed(s) && keeps_up(s, asked)) ? "is on a node that is no more" : NULL;
   if (is(x->state, "running")) return running_wrong(s, asked, host, id, x, rests);
   if (is(x->state, "backoff") || is(x->state, "state"))
-    return asked == host ? waiting_wrong(s, host, id, x, rests) : NULL;
+    return asked == host ? waiting_wrong(s, host, r, x, rests) : NULL;
   bool hangs = is(x->state, "starting") && r->live->spec->function[0] == 'n';
   return rests && !hangs ? "starts or stops, and is at rest" : NULL;
 }
