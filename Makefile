@@ -133,7 +133,7 @@ all: $(B)/phub/core.so
 GOALS := $(or $(MAKECMDGOALS),all)
 DEPS := $(sort $(if $(filter-out clean env format lint,$(GOALS)),build) \
   $(if $(filter deps demo test ctest check% specs bench,$(GOALS)),run) $(if $(filter bench,$(GOALS)),bench) \
-  $(if $(filter deps test ctest check% bench specs objects fuzz% sim%,$(GOALS)),test) \
+  $(if $(filter deps test ctest check% bench specs objects programs fuzz% sim%,$(GOALS)),test) \
   $(if $(filter fuzz%,$(GOALS)),fuzz) \
   $(if $(VALGRIND)$(filter check check-valgrind,$(GOALS)),valgrind) $(if $(filter lint,$(GOALS)),build run lint) \
   $(if $(filter format,$(GOALS)),lint))
@@ -391,6 +391,9 @@ sim-breakages:
 # Compiles everything, tests, fuzzers and simulator too, and links nothing. (Here, since make reads
 # what a target needs at once, and ALL_OBJ is complete only now.)
 objects: $(ALL_OBJ)
+# The same, and links the module, the tests and the simulator.
+.PHONY: programs
+programs: all objects $(call test_bin,$(TEST_SRC)) $(B)/sim
 
 # ---- installing ----------------------------------------------------------------------------
 
