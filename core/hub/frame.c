@@ -28,6 +28,12 @@ static const handler handlers[] = {
     [PH_H_VIEW] = {.read = ph__on_view},
     [PH_H_STRATEGY] = {.read = ph__on_strategy},
 
+    /* members whose Lua stands still */
+    [PH_H_SEALED] = {.read = ph__on_sealed, .from_any = true},
+    [PH_H_WAITS] = {.read = ph__on_waits},
+    [PH_H_INQUIRY] = {.read = ph__on_inquiry},
+    [PH_H_HEARSAY] = {.read = ph__on_hearsay},
+
     /* what should run, what runs where, what has ended */
     [PH_H_CHANGES] = {.row = ph__on_change},
     [PH_H_FACTS] = {.row = ph__on_fact},
@@ -60,8 +66,6 @@ static const handler handlers[] = {
     [PH_H_PERMIT_BACK] = {.row = ph__on_permit_back},
 
     /* moves, and messages by child id */
-    [PH_H_SEALED] = {.read = ph__on_sealed},
-    [PH_H_WAITS] = {.read = ph__on_waits},
     [PH_H_MOVE] = {.row = ph__on_move},
     [PH_H_PIN] = {.read = ph__on_pin},
     [PH_H_PINNED] = {.read = ph__on_pinned},
@@ -85,21 +89,13 @@ static const handler *handler_of(uint64_t type) {
   return x->read || x->row ? x : &unknown;
 }
 
-static int rows(ph_hub *h, ph_member *m, ph_on_row *row, ph_reader *r) {
-  ph_rows in;
-  int err = ph__rows_read(h, r, &in);
-  while (!err && (err = ph__rows_next(&in)) > 0) err = row(h, m, &in);
-  ph__rows_free(h, &in);
-  return err;
-}
-
 /* What follows on the same link would be taken for all that there is: it is dropped. */
 static void unreadable(ph_hub *h, ph_member *m, uint64_t type, int err) {
   const ph_nodeent *n = m->node;
   ph_logf(h->env, PH_LOG_ERROR, "hub %s: message %d of %s: %s", h->id, (int)type, n->name,
           ph_err_text(err));
   ph_note(h->env, "a message cannot be read", n->name, n->name_len);
-  m->unreadable = true;
+  m->unreadable = m->gap = true;
   m->snap_ok = m->rows_ok = false;
   ph__view_check(h);
   ph__link_reset(h, m);
@@ -108,7 +104,7 @@ static void unreadable(ph_hub *h, ph_member *m, uint64_t type, int err) {
 static void handle(ph_hub *h, ph_member *m, uint64_t type, ph_reader *r) {
   const handler *x = handler_of(type);
   if (m->unreadable || !(x->from_any || ph__hears(m))) return;
-  int err = x->row ? rows(h, m, x->row, r) : x->read(h, m, r);
+  int err = x->row ? ph__rows_each(h, m, x->row, r) : x->read(h, m, r);
   if (err) unreadable(h, m, type, err);
 }
 
@@ -130,7 +126,7 @@ static int on_relayed(ph_hub *h, ph_member *m, ph_reader *r) {
   (void)m;
   int err = ph__relayed_read(h, r, &x);
   if (err) return err;
-  if (ph__relayed_is_new(&x)) err = rows(h, x.by, ph__on_change, &x.rows);
+  if (ph__relayed_is_new(&x)) err = ph__rows_each(h, x.by, ph__on_change, &x.rows);
   if (!err) err = ph__relayed_taken(h, &x);
   if (x.by) go_on(h, x.by);
   return err;

@@ -5,18 +5,21 @@
 enum { ASK_MS = 100, ANSWER_MS = 1000 };
 
 /* Has everyone in view heard of the leave, and everything this node knows? Each has been sent what
- * it lacked, and has acknowledged that. Those that only join hold nobody up. */
+ * it lacked, and has acknowledged that. Those that only join hold nobody up. One that stands
+ * still may lack some of it, if another one stays that has all. */
 static bool everyone_knows(ph_hub *h) {
   ph_fence *f = &h->life.fence;
-  bool sent = true, known = f->flush != 0;
+  bool sent = true, known = f->flush != 0, lacks = false, kept = false;
   PH_EACH(ph_member, m, &h->members.all, all) {
     if (m->phase != PH_INCLUDED) continue;
     bool heard = m->view == h->view.hash && m->matched_at >= h->life.leave_at;
     if (!heard && !ph__left_out(m)) sent = false;
     if (!ph__knows(m, f->flush)) known = false;
+    if (!m->ready) lacks = true;
+    if (m->ready && !m->leaving) kept = true;
   }
   if (sent && !f->flush) ph__fence(h, f, PH_ALL, NULL);
-  return sent && known;
+  return sent && known && (kept || !lacks);
 }
 
 /* Hubs that stand apart are asked to take the children of the last one. */

@@ -43,7 +43,7 @@ uint64_t ph__known(const ph_hub *h, ph_audience who) {
   PH_EACH(const ph_member, m, &h->members.all, all) {
     bool joins = who == PH_ALL_SOON && m->phase == PH_MEETING && !m->ready;
     if (!is_waited_for(h, m, who) || (joins && is_slow(h, m))) continue;
-    uint64_t known = m->ready || joins || m->phase == PH_OBSERVES ? m->acked : 0;
+    uint64_t known = ph__is_told(m) || joins || m->phase == PH_OBSERVES ? m->acked : 0;
     if (known < least) least = known;
   }
   return least;

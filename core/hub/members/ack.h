@@ -37,7 +37,7 @@ void ph__fences_run(ph_hub *h);
 /* The last flush that they have. It falls when a member comes, or when its link breaks. */
 uint64_t ph__known(const ph_hub *h, ph_audience who);
 static inline bool ph__knows(const ph_member *m, uint64_t flush) {
-  return m->ready && m->acked >= flush;
+  return ph__is_told(m) && m->acked >= flush;
 }
 
 void ph__acks_ask(ph_hub *h);            /* at the end of a turn: for what fences wait for */

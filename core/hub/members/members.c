@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "wire/proto.h"
 
 void ph__members_begin(ph_hub *h) {
   ph_list_init(&h->members.all);
@@ -81,6 +82,14 @@ void ph__member_free(ph_hub *h, ph_member *m) {
   ph_free(h->env, m);
 }
 
+int ph__rows_each(ph_hub *h, ph_member *m, ph_on_row *row, ph_reader *r) {
+  ph_rows in;
+  int err = ph__rows_read(h, r, &in);
+  while (!err && (err = ph__rows_next(&in)) > 0) err = row(h, m, &in);
+  ph__rows_free(h, &in);
+  return err;
+}
+
 int ph__by_name(const void *a, const void *b) {
   const ph_member *x = *(ph_member *const *)a, *y = *(ph_member *const *)b;
   return strcmp(x->node->name, y->node->name);
@@ -105,6 +114,10 @@ bool ph__all_met(const ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (comes(h, m)) return false;
   return true;
+}
+
+bool ph__is_new(const ph_member *m) {
+  return m->node->knows & PH_KNOWS_NEW;
 }
 
 bool ph__left_out(const ph_member *m) {

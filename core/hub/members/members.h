@@ -131,6 +131,9 @@ typedef struct ph_member {
   bool snap_ok, rows_ok; /* its facts, its rows are here */
   bool ready;            /* it has everything of ours since the link was last made */
   bool ready_sent;
+  bool gap;           /* some of what it has said since its last snapshot may be lost */
+  uint32_t inquiries; /* how often others were asked for that: view/hearsay.c */
+  uint64_t promised;  /* its seals by its standby thread, until its hub speaks again; 0: none */
   bool sent_rows;
   bool unreadable; /* what follows something that could not be read is dropped, until its link is
                       made anew */
@@ -148,6 +151,11 @@ static inline bool ph__drained(const ph_member *m) {
 }
 /* Do the others go on without it? Not while some of them cannot: ph_view.all_new. */
 bool ph__left_out(const ph_member *m);
+/* Will its hub have read all that it was told before it acts? */
+static inline bool ph__is_told(const ph_member *m) {
+  return m->ready || m->promised;
+}
+bool ph__is_new(const ph_member *m); /* it is not of the release before */
 /* and may have children, or will */
 static inline bool ph__runs_hub(const ph_member *m) {
   return m->phase >= PH_MEETING;
@@ -183,6 +191,7 @@ ph_member *ph__member(ph_hub *h, const ph_nodeent *n); /* NULL: it is not in vie
 ph_member *ph__member_named(ph_hub *h, const char *name, size_t n); /* likewise */
 ph_member *ph__member_new(ph_hub *h, ph_nodeent *n);                /* NULL: no memory */
 void ph__member_free(ph_hub *h, ph_member *m);
+int ph__rows_each(ph_hub *h, ph_member *m, ph_on_row *row, ph_reader *r); /* of a message */
 int ph__by_name(const void *a, const void *b); /* for qsort, of pointers to members */
 /* Nobody can say any more whether this start was answered: its requester is not in view, or the hub
  * that asked is not there. */

@@ -264,6 +264,7 @@ ph_held_frame *ph__relay_next(ph_member *m) {
 }
 
 void ph__relay_end(ph_member *m) {
+  if (!ph_list_empty(&m->told.held)) m->gap = true;
   for (ph_held_frame *f; (f = PH_POP(ph_held_frame, &m->told.held, list));) ph_free(m->hub->env, f);
   m->told.waits_for = m->told.held_bytes = 0;
   ph_list_remove(&m->told.waiting);

@@ -72,7 +72,11 @@ enum {
   PH_H_WAITS = 106,   /* a number: an observer does, and a member stands still */
   PH_H_STATE = 107,   /* rows: what nodes tell each other about states of durable children */
   PH_H_PIN = 108,     /* token, child id, on: the receiver is to have the child, or no longer */
-  PH_H_PINNED = 109   /* token, 0 or the error's number, bin(reason): it runs there, or cannot */
+  PH_H_PINNED = 109,  /* token, 0 or the error's number, bin(reason): it runs there, or cannot */
+  PH_H_INQUIRY =
+      110, /* name, incarnation and seals of a node that stands still: what does it run? */
+  PH_H_HEARSAY = 111 /* the same; started, since, leaving, partitions, drains, ms of leases,
+                        bin(strategies), as in its HELLO and VIEW; rows, as in its FACTS */
 };
 
 /* ---- wire.c */

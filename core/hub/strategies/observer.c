@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "hub/internal.h"
-#include "wire/proto.h"
 
 /* Nothing can be started while no member that it sees has a quorum. */
 static bool may_run(void *self, ph_hub *h) {
@@ -34,7 +33,7 @@ const ph_strategy *ph__observers_own(ph_kind kind) {
 
 static const ph_nodeent *older_node(const ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all)
-    if (!(m->node->knows & PH_KNOWS_NEW)) return m->node;
+    if (!ph__is_new(m)) return m->node;
   return NULL;
 }
 

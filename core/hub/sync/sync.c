@@ -197,6 +197,7 @@ int ph__on_snap(ph_hub *h, ph_member *m, ph_reader *r) {
   PH_EACH_SAFE(ph_fact, f, &m->facts, in_owner)
     if (f->gen != m->gen && !PH_BROKEN(SNAPSHOT)) ph__fact_drop(h, f);
   m->snap_ok = true;
+  if (m->sync.spoke) m->gap = false; /* else its beginning may be lost */
   ph__include_check(h);
   return 0;
 }

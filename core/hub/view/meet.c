@@ -2,7 +2,6 @@
 #include "hub/internal.h"
 
 enum { AHEAD_MS = 1000, NEW_MS = 100 };
-#define MS_MOST (UINT64_C(1) << 44) /* of a time that others say */
 
 /* ---- Greetings */
 
@@ -65,7 +64,7 @@ static void hub_gone(ph_hub *h, ph_member *m) {
   m->standing = PH_AWAKE;
   m->snap_ok = m->rows_ok = m->ready = m->ready_sent = m->leaving = false;
   m->sent_rows = false;
-  m->view = m->drains = m->partitions = m->leases_over = m->owes_since = 0;
+  m->view = m->promised = m->drains = m->partitions = m->leases_over = m->owes_since = 0;
   ph__fence_end(&m->second);
   ph__exchange_end(h, m);
   ph__facts_drop_all(h, m);
@@ -110,14 +109,10 @@ void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until) {
   ph__settle_check(h);
 }
 
-/* Frames may have been lost either way: a greeting makes both sides send what the other lacks. */
-void ph__node_reset(ph_hub *h, ph_nodeent *n) {
-  ph_member *m = ph__member(h, n);
-  if (!m) {
-    ph__node_up(h, n);
-    return;
-  }
+/* A greeting makes both sides send what the other lacks. */
+void ph__meet_again(ph_hub *h, ph_member *m) {
   m->snap_ok = m->rows_ok = m->ready = m->ready_sent = m->unreadable = false;
+  m->promised = 0;
   ph__exchange_end(h, m);
   ph__relay_end(m);
   ph__able_forget(h, m); /* it says all of that again */
@@ -129,6 +124,17 @@ void ph__node_reset(ph_hub *h, ph_nodeent *n) {
   ph__route_view(h);
   ph__surveys_again(h);
   ph__kick(h); /* members may wait for this one's exchange to end */
+}
+
+/* Frames may have been lost either way. */
+void ph__node_reset(ph_hub *h, ph_nodeent *n) {
+  ph_member *m = ph__member(h, n);
+  if (!m) {
+    ph__node_up(h, n);
+    return;
+  }
+  m->gap = true;
+  ph__meet_again(h, m);
 }
 
 void ph__greet(ph_hub *h) {
@@ -168,7 +174,7 @@ bool ph__call_others(ph_hub *h, bool last) {
 /* ---- What others say of themselves */
 
 /* Most members were given the same strategies: these share their memory. */
-static int keep_strategies(ph_hub *h, ph_member *m, const uint8_t *p, size_t n) {
+int ph__keep_strategies(ph_hub *h, ph_member *m, const uint8_t *p, size_t n) {
   ph_bytes *known[] = {h->rules.given.data, h->rules.apply.data}, *own = NULL;
   for (size_t i = 0; i < 2 && !own; i++)
     if (ph_same(known[i]->data, known[i]->len, p, n)) own = ph_bytes_ref(known[i]);
@@ -194,6 +200,12 @@ static void counts_as_younger(ph_hub *h, const ph_member *than, uint64_t their_a
   ph__view_changed(h);
 }
 
+void ph__meeting_begins(ph_hub *h, ph_member *m) {
+  h->members.hellos++;
+  m->phase = PH_MEETING;
+  ph__event_node(h, PH_E_PRE_CLUSTER_JOIN, m->node);
+}
+
 int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t started, since, their_age, seals = 0;
   const uint8_t *data;
@@ -203,11 +215,13 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
       ph_r_bin(r, &data, &len, PH_STRATEGIES_MAX) || ph_value_check(data, len) ||
       ph_r_uint(r, &since) || ph_r_uint(r, &their_age) || ph_r_bool(r, &leaving) ||
       (ph_reader_left(r) && ph_r_uint(r, &seals)) ||
-      (ph_reader_left(r) && ph_r_bool(r, &observes)) || since >= MS_MOST || their_age >= MS_MOST)
+      (ph_reader_left(r) && ph_r_bool(r, &observes)) || since >= PH_MS_MOST ||
+      their_age >= PH_MS_MOST)
     return PH_EMALFORMED;
   if (ph__hears(m) && m->started != started) hub_gone(h, m); /* another hub than the one we knew */
   m->started = started;
-  int err = observes ? 0 : keep_strategies(h, m, data, len); /* an observer's never apply */
+  m->promised = 0;
+  int err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;
   bool other_rank = m->phase == PH_INCLUDED && m->since != since;
   m->since = since;
@@ -232,9 +246,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
     ph__include_check(h); /* others may have waited for this word */
     ph__settle_check(h);
   } else if (!known) {
-    h->members.hellos++;
-    m->phase = PH_MEETING;
-    ph__event_node(h, PH_E_PRE_CLUSTER_JOIN, m->node);
+    ph__meeting_begins(h, m);
   }
   if (answer) ph__permits_reset(h, m); /* it may have taken this node for lost */
   ph__meeting_check(h);
@@ -249,6 +261,8 @@ int ph__on_nohub(ph_hub *h, ph_member *m, ph_reader *r) {
   if (ph__hears(m)) hub_gone(h, m);
   forget_strategies(h, m);
   m->phase = PH_ABSENT;
+  m->gap = false;
+  m->promised = 0;
   come_back(h);
   ph__include_check(h);
   ph__settle_check(h);

@@ -7,16 +7,16 @@
  * waited for.
  *
  * A hub that finds itself sealed meets all others anew, while its children go on. Until it has met
- * them it starts nothing and decides about no id. A node that joins and has not met the member yet
- * waits until that one is back, for it does not know the member's children. */
+ * them it starts nothing and decides about no id.
+ *
+ * Nodes that are not in the view yet are asked, too: others may know what they run (hearsay.c). */
 #include "hub/internal.h"
-#include "wire/proto.h"
 
 enum { PATIENCE_MS = 300, AGAIN_MS = 250, AT_ONCE = 32 };
 
 /* Does something wait that a member which stands still may hold up? */
 static bool waits(const ph_hub *h) {
-  return !h->view.agreed || ph_now(h->env) < h->view.asked_until ||
+  return !h->view.agreed || h->view.meeting || ph_now(h->env) < h->view.asked_until ||
          !ph_list_empty(&h->requests.ops) || h->life.stage != PH_WORKS ||
          !ph_list_empty(&h->registry.undecided) || !ph_list_empty(&h->permits.all) ||
          !ph_list_empty(&h->moves.holding) || h->saves.open || !ph_list_empty(&h->saves.asking) ||
@@ -26,7 +26,7 @@ static bool waits(const ph_hub *h) {
 /* The release before waits for every member. */
 bool ph__all_new(const ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all)
-    if (m->phase == PH_INCLUDED && !(m->node->knows & PH_KNOWS_NEW)) return false;
+    if (m->phase == PH_INCLUDED && !ph__is_new(m)) return false;
   return true;
 }
 
@@ -39,13 +39,16 @@ static void ask(ph_hub *h, const ph_member *m) {
   if (err) ph__oom(h);
 }
 
-int ph__on_waits(ph_hub *h, ph_member *m, ph_reader *r) {
-  (void)r;
-  bool known = ph_now(h->env) < h->view.asked_until;
-  if (m->phase != PH_OBSERVES || ph__observes(h) || known) return 0;
+void ph__seals_wanted(ph_hub *h) {
+  if (ph__observes(h) || ph_now(h->env) < h->view.asked_until) return;
   h->view.ask_at = ph_now(h->env);
   h->view.asked_until = ph_due(h->env, AGAIN_MS);
   ph__kick(h);
+}
+
+int ph__on_waits(ph_hub *h, ph_member *m, ph_reader *r) {
+  (void)r;
+  if (m->phase == PH_OBSERVES) ph__seals_wanted(h);
   return 0;
 }
 
@@ -57,12 +60,18 @@ static void ask_some(ph_hub *h, ph_member *const *m, ph_vouch *v, size_t n) {
     if (v[i].stall >= PATIENCE_MS) ask(h, m[i]);
 }
 
+static bool is_asked(const ph_hub *h, const ph_member *m) {
+  if (m->phase == PH_INCLUDED) return m->standing != PH_SEALED || !m->promised || !h->view.agreed;
+  return (m->phase == PH_UNKNOWN || m->phase == PH_MEETING) && !m->promised && ph__is_new(m);
+}
+
 static void ask_all(ph_hub *h) {
   ph_member *at[AT_ONCE];
   ph_vouch v[AT_ONCE];
   size_t n = 0;
   PH_EACH(ph_member, m, &h->members.all, all) {
-    if (m->phase != PH_INCLUDED || (m->standing == PH_SEALED && h->view.agreed)) continue;
+    ph__hearsay_ask(h, m);
+    if (!is_asked(h, m)) continue;
     at[n] = m;
     v[n++] = (ph_vouch){.peer = m->node->peer};
     if (n < AT_ONCE) continue;
@@ -74,7 +83,7 @@ static void ask_all(ph_hub *h) {
 
 uint64_t ph__seals_look(ph_hub *h) {
   uint64_t now = ph_now(h->env);
-  if (h->members.others == 0 || !waits(h) || !h->view.all_new) {
+  if (h->members.hellos == 0 || !waits(h) || !h->view.all_new) {
     h->view.ask_at = 0;
     return PH_NEVER;
   }
@@ -86,8 +95,7 @@ uint64_t ph__seals_look(ph_hub *h) {
   return h->view.ask_at;
 }
 
-/* Its hub acts no more until it has met this one again. */
-static void seal(ph_hub *h, ph_member *m, uint64_t seals) {
+void ph__seal(ph_hub *h, ph_member *m, uint64_t seals) {
   ph__flush(h); /* what it is told now, it reads later */
   m->seals = seals;
   m->standing = PH_SEALED;
@@ -96,7 +104,6 @@ static void seal(ph_hub *h, ph_member *m, uint64_t seals) {
   ph__permits_gone(h, m);
   ph__deferred_drop(h, m);
   ph__acks_lost(h, m);
-  h->acks.again = true; /* its standby thread answers only from now on */
   ph__moves_avoid(h, m->node);
   ph__view_changed(h);
   ph__include_check(h);
@@ -107,10 +114,18 @@ int ph__on_sealed(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t seals, asked;
   if (ph_r_uint(r, &seals) || ph_r_uint(r, &asked)) return PH_EMALFORMED;
   bool is_new = seals > m->seals || (m->standing == PH_UNMET && seals == m->seals);
-  if (asked != h->self.seals || !is_new || m->phase != PH_INCLUDED) return 0;
+  if (asked != h->self.seals || m->phase == PH_ABSENT || m->phase == PH_OBSERVES) return 0;
+  if (seals != m->promised) {
+    m->promised = seals;
+    m->inquiries = 0;
+    h->acks.again = true; /* its standby thread answers only from now on */
+    ph__hearsay_ask(h, m);
+    ph__include_check(h);
+  }
+  if (!is_new || m->phase != PH_INCLUDED) return 0;
   ph_logf(h->env, PH_LOG_WARN, "hub %s: goes on without %s, whose Lua stands still", h->id,
           m->node->name);
-  seal(h, m, seals);
+  ph__seal(h, m, seals);
   return 0;
 }
 
@@ -122,7 +137,7 @@ bool ph__is_back(ph_hub *h, ph_member *m, uint64_t seals, bool answer) {
     m->ready_sent = false;
     return told && answer;
   }
-  if (again) seal(h, m, seals);
+  if (again) ph__seal(h, m, seals);
   if (m->standing == PH_AWAKE || !(again || answer)) return false;
   m->ready = m->ready_sent = false; /* both say so again */
   ph__include_check(h);
@@ -136,5 +151,5 @@ void ph__sealed(ph_hub *h) {
     if (m->phase == PH_INCLUDED) m->standing = PH_UNMET;
   h->view.settled = false;
   ph__view_changed(h);
-  PH_EACH(ph_member, m, &h->members.all, all) ph__node_reset(h, m->node);
+  PH_EACH(ph_member, m, &h->members.all, all) ph__meet_again(h, m);
 }

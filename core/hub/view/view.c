@@ -62,13 +62,16 @@ static void tell_distribution(ph_hub *h) {
   if (asked && asked->agreed) asked->agreed(c->self, h);
 }
 
+static bool agrees(const ph_hub *h, const ph_member *m) {
+  if (ph__left_out(m)) return !m->gap;
+  return m->standing != PH_UNMET && m->view == h->view.hash && m->rule == h->rules.leader &&
+         m->snap_ok && m->rows_ok;
+}
+
 void ph__view_check(ph_hub *h) {
   bool agreed = h->view.settled && !h->placement.ring_stale && !h->turns.lossy;
   PH_EACH(const ph_member, m, &h->members.all, all)
-    if (m->phase == PH_INCLUDED && !ph__left_out(m) &&
-        (m->standing == PH_UNMET || m->view != h->view.hash || m->rule != h->rules.leader ||
-         !m->snap_ok || !m->rows_ok))
-      agreed = false;
+    if (m->phase == PH_INCLUDED && !agrees(h, m)) agreed = false;
   if (agreed && !ph__ring_ready(h)) agreed = false;
   if (agreed == h->view.agreed) return;
   h->view.agreed = agreed;
@@ -95,15 +98,29 @@ void ph__settle_check(ph_hub *h) {
   ph__kick(h);
 }
 
+/* May children begin though it has yet to enter the view? It stands still, or another node does for
+ * which it may wait. Then what it has told must do. */
+static bool stays_outside(const ph_hub *h, const ph_member *m, bool some_stand_still) {
+  if (m->promised) return m->snap_ok || !ph__partition_tolerance(h)->leases;
+  return some_stand_still && m->snap_ok && m->rows_ok;
+}
+
 void ph__meeting_check(ph_hub *h) {
-  bool was = h->view.meeting;
-  bool closed = ph__some_sealed(h);
+  bool was = h->view.meeting, some_stand_still = false;
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->promised) some_stand_still = true;
   h->view.meeting = false;
-  PH_EACH(ph_member, m, &h->members.all, all) {
-    bool told = closed && m->snap_ok && m->rows_ok; /* it waits outside */
-    if (m->phase == PH_MEETING && !told) h->view.meeting = true;
-  }
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_MEETING && !stays_outside(h, m, some_stand_still)) h->view.meeting = true;
   if (was && !h->view.meeting && h->view.agreed) ph__place_agreed(h);
+}
+
+int ph__let_in(ph_hub *h, ph_member *m) {
+  int err = ph__partition_node(h, m, true);
+  if (err) return err;
+  m->phase = PH_INCLUDED;
+  ph__event_joined(h, m);
+  return 0;
 }
 
 /* Many come at once when a cluster starts or heals: each change of view is told to all, so those of
@@ -123,13 +140,10 @@ static bool include(ph_hub *h) {
       later = true;
       continue;
     }
-    if (ph__partition_node(h, m, true)) {
+    if (ph__let_in(h, m))
       ph__oom(h);
-      continue;
-    }
-    m->phase = PH_INCLUDED;
-    ph__event_joined(h, m);
-    changed = true;
+    else
+      changed = true;
   }
   h->view.include_due = later;
   if (!changed) return false;

@@ -5,11 +5,14 @@
  *
  * view.c: who is in the view, and do all of them act on the same one? meet.c: a node has come, or
  * has gone (ph__node_down). seal.c: the others go on without a member whose Lua stands still.
- * event_node.c: what hooks hear of that. unused_nodes.c: forgets nodes that nothing names. */
+ * hearsay.c: they tell what it runs. event_node.c: what hooks hear of that. unused_nodes.c: forgets
+ * nodes that nothing names. */
 #ifndef PH_HUB_VIEW_H
 #define PH_HUB_VIEW_H
 
 #include "hub/members/members.h"
+
+#define PH_MS_MOST (UINT64_C(1) << 44) /* of a time that others say */
 
 typedef struct ph_view {
   uint64_t hash; /* of its nodes and what counts of them: two hubs with one hash have one view */
@@ -20,7 +23,7 @@ typedef struct ph_view {
   bool include_due;                  /* the next turn looks at who may enter the view, */
   uint64_t include_at, include_wait; /* but lets nobody in before, ns */
   bool all_new;                      /* no node of the view is of the release before */
-  uint64_t asked_until;              /* an observer waits, ns */
+  uint64_t asked_until;              /* another hub waits, ns */
   uint64_t ask_at;   /* when members that stand still are asked (seal.c), ns; 0: nothing waits */
   ph_cursor welcome; /* over the children that a newcomer may get, too (event_node.c) */
 } ph_view;
@@ -29,27 +32,38 @@ typedef struct ph_view {
 /* Asks members that stand still for their promise. When to look again, ns; PH_NEVER: nothing waits.
  */
 uint64_t ph__seals_look(ph_hub *h);
-void ph__sealed(ph_hub *h);        /* this hub was sealed */
-bool ph__all_new(const ph_hub *h); /* see ph_view.all_new */
+void ph__seals_wanted(ph_hub *h); /* another hub waits: asks them for a while */
+void ph__seal(ph_hub *h, ph_member *m, uint64_t seals); /* it acts no more until both have met */
+void ph__sealed(ph_hub *h);                             /* this hub was sealed */
+bool ph__all_new(const ph_hub *h);                      /* see ph_view.all_new */
 /* It greets this hub. Was it sealed, so that both are to exchange all anew? */
 bool ph__is_back(ph_hub *h, ph_member *m, uint64_t seals, bool answer);
 ph_on_message ph__on_sealed, ph__on_waits;
+
+/* ---- hearsay.c */
+void ph__hearsay_ask(ph_hub *h,
+                     ph_member *m); /* if it has promised, and is not known well enough */
+ph_on_message ph__on_inquiry, ph__on_hearsay;
 
 /* ---- view.c */
 void ph__view_changed(ph_hub *h); /* a new ring; tells the others */
 void ph__view_check(ph_hub *h);   /* is it agreed on? */
 void ph__settle_check(ph_hub *h);
 void ph__meeting_check(ph_hub *h);
-void ph__include(ph_hub *h); /* takes into the view who may enter it */
+void ph__include(ph_hub *h);                           /* takes into the view who may enter it */
+int ph__let_in(ph_hub *h, ph_member *m) PH_MUST_CHECK; /* one of them; ph__view_changed follows */
 ph_on_message ph__on_view;
 
 /* ---- meet.c */
 void ph__node_up(ph_hub *h, ph_nodeent *n);
 void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until); /* see quorum.h */
 void ph__node_reset(ph_hub *h, ph_nodeent *n); /* its link was made anew: frames may be lost */
-void ph__greet(ph_hub *h);                     /* all nodes in view that it does not know yet */
-void ph__greet_again(ph_hub *h);               /* those that did not answer */
-void ph__step_aside(ph_hub *h);                /* it has given all away, and works with nobody */
+void ph__meet_again(ph_hub *h, ph_member *m);
+void ph__meeting_begins(ph_hub *h, ph_member *m); /* it runs the hub */
+int ph__keep_strategies(ph_hub *h, ph_member *m, const uint8_t *p, size_t n) PH_MUST_CHECK;
+void ph__greet(ph_hub *h);       /* all nodes in view that it does not know yet */
+void ph__greet_again(ph_hub *h); /* those that did not answer */
+void ph__step_aside(ph_hub *h);  /* it has given all away, and works with nobody */
 /* This hub leaves. Those that stand apart hear of it, and may take the children of the last one.
  * True: there are nodes that may run such a hub. */
 bool ph__call_others(ph_hub *h, bool last);

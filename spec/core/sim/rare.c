@@ -39,6 +39,7 @@ static const char *const known[] = {
     "something is lost for lack of memory",
     "a child that cannot be started is passed over",
     "a hub finds itself sealed",
+    "others tell what a member runs",
     "a node dies beside one that stands still",
     "a node leaves beside one that stands still",
     "children start and stop beside a node that stands still",
