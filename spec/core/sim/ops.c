@@ -250,12 +250,20 @@ static const char *outcome(const hs_op *o, int i) {
   return o->err[i] ? ph_err_code(o->err[i]) : "failed";
 }
 
+/* Has a hub ended since this was asked for? One that has just left is counted in the next step. */
+static bool lost_since(const sim *s, const sim_act *a) {
+  for (int i = 0; i < s->w->count; i++)
+    if (s->n[i].leave_at && !s->n[i].departing && s->w->n[i].stopped) return true;
+  return s->losses != a->losses;
+}
+
 /* An observer is none of the two nodes that are to know what it is told. The member that tells it
  * may have been alone a moment ago. */
 bool sim_enough(const sim *s, const sim_act *a, int holders) {
   const ph_hub *h = s->w->n[a->node].hub;
   size_t others = h->members.others;
   bool changes = !a->calm || a->faults != s->fault_count;
+  if (lost_since(s, a)) return true;
   return holders >= 2 || others == 0 || (ph__observes(h) && (changes || (size_t)holders >= others));
 }
 
@@ -265,7 +273,7 @@ static void check_holders(sim *s, const sim_act *a, const sim_num *x, bool ended
   ph_hub *h = s->w->n[a->node].hub;
   int n = holders(s, x, ended, -1);
   for (int i = 0; i < s->w->count; i++) n += sim_is_sealed(s, i);
-  if (sim_enough(s, a, n) || s->losses != a->losses || (!ended && displaced(s, x))) return;
+  if (sim_enough(s, a, n) || (!ended && displaced(s, x))) return;
   if (a->op.op->alone) return;
   if (ended && n == 0) return; /* there was nothing to withdraw */
   sim_fail(s, "node %d is told that c%d %s %llx has %s, and only %d of its %zu others know",

@@ -60,7 +60,7 @@ void sim_static_stopped(sim *s, const sim_act *a, int id) {
   if (s->newest) return; /* a list may have ended the stop since */
   s->statics[k] = n ? SIM_STOPPED : SIM_MAYBE;
   for (int i = 0; i < s->w->count; i++) n += sim_is_sealed(s, i);
-  if (sim_enough(s, a, n) || s->losses != a->losses) return;
+  if (sim_enough(s, a, n)) return;
   if (a->op.op->alone) return;
   sim_fail(s, "node %d is told that the static child c%d has ended, and only %d others know",
            a->node, id, n);
