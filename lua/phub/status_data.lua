@@ -88,6 +88,7 @@ function data.child(query)
   local hub, id = query.hub or "", query.id or ""
   local found = inspect.why(id, hub)
   local answer = found and found[1] or { hub = hub, id = id, nodes = {}, gone = true }
+  for _, holder in ipairs(answer.nodes) do holder.started = nil end -- `life` has that, in the browser's time zone
   answer.text = not answer.gone and why.text(answer) or nil
   answer.life, answer.lines, answer.processes = life(hub, id), {}, {}
   for name, part in pairs(of_all_nodes { "watch_child", hub, id }) do

@@ -9,7 +9,8 @@ local free_ports = require "spec.support.free_ports"
 
 local MS = 60000 -- for what a browser shows: it may get little of the machine
 local COUNT = 60
-local MARKUP = '<img src=x onerror="document.title=1"><b>&amp;'
+local PHONE = 360 -- pixels
+local MARKUP = '<img src=x onerror="document.title=1"><b>&amp;' .. ("W"):rep(40) -- and wider than that
 
 describe("the status page", function()
   local c, port
@@ -85,7 +86,7 @@ describe("the status page", function()
     assert.is_true(moves >= COUNT / 4) -- all of the second node, at least
   end)
 
-  it("shows a cut, and a child's life; names are text", function()
+  it("shows a cut, and a child's life, also on a phone; names are text", function()
     start(2)
     begin { children.spec(MARKUP) }
     local page <close> = setmetatable({ browser = browser.start() }, { __close = function(o) o.browser:stop() end })
@@ -105,6 +106,12 @@ describe("the status page", function()
     shows("#place", "It runs on ")
     shows("#lines", "crashed on purpose")
     shows("#life", "ended on ")
+    for scheme, color in pairs { light = "rgb(0, 0, 0)", dark = "rgb(255, 255, 255)" } do
+      tab:on_phone(PHONE, scheme)
+      assert.same({ color, PHONE, true }, tab:run [[ const child = document.querySelector("#child")
+        return [getComputedStyle(document.body).color, document.documentElement.scrollWidth,
+          child.scrollWidth <= child.clientWidth] ]])
+    end
     tab:run "document.querySelector('#child button').click()"
 
     assert.equal("", text "#gone")

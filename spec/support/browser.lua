@@ -85,6 +85,14 @@ end
 --- What a script in the page returns.
 function Page:run(script) return self:ask("/execute/sync", { script = script, args = {} }) end
 
+--- From now on the page is on the screen of a phone, so many pixels wide.
+---@param scheme "light"|"dark"
+function Page:on_phone(width, scheme)
+  local function emulate(what, how) self:ask("/goog/cdp/execute", { cmd = "Emulation." .. what, params = how }) end
+  emulate("setDeviceMetricsOverride", { width = width, height = 2 * width, deviceScaleFactor = 1, mobile = true })
+  emulate("setEmulatedMedia", { features = { { name = "prefers-color-scheme", value = scheme } } })
+end
+
 local browser = {}
 
 function browser.start()
