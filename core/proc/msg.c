@@ -3,6 +3,8 @@
 
 #include "proc/proc_int.h"
 
+enum { SPARE_LEAST = 64, SPARE_MOST = 65536, SPARE_AHEAD = 12, SPARE_MS = 100 };
+
 static ph_msg *msg_new(ph_sys *s, ph_class cls, ph_form form, size_t n) {
   if (n > UINT32_MAX) return NULL;
   ph_msg *m = ph_alloc(s->env, sizeof *m + n);
@@ -23,10 +25,44 @@ ph_msg *ph_msg_host(ph_sys *s, ph_class cls, uint64_t host) {
   return m;
 }
 
+/* Into the cache. A record may lie in two of its lines. */
+static void fetch(const ph_msg *m) {
+  __builtin_prefetch(m);
+  __builtin_prefetch(&m->host);
+}
+
+/* Spare records are in no cache. They stand in an array, so they can be fetched ahead. */
+static ph_msg *take_spare(ph_spares *x) {
+  if (x->count > SPARE_AHEAD) fetch(x->all[x->count - SPARE_AHEAD]);
+  return x->all[--x->count];
+}
+
+/* Room for one more; false: there is none. */
+static bool spares_grow(ph_sys *s) {
+  ph_spares *x = &s->spares;
+  uint32_t cap = x->cap ? 2 * x->cap : SPARE_LEAST;
+  if (cap > SPARE_MOST) return false;
+  if (!x->cap && ph_timer_start(&s->timers, &x->end, ph_due(s->env, SPARE_MS))) return false;
+  ph_msg **all = ph_realloc(s->env, x->all, cap * sizeof *all);
+  if (!all) return false;
+  x->all = all;
+  x->cap = cap;
+  return true;
+}
+
+void ph__spares_end(ph_timer *t) {
+  ph_sys *s = PH_CONTAINER(t, ph_sys, spares.end);
+  ph_spares *x = &s->spares;
+  while (x->count) ph_free(s->env, take_spare(x));
+  ph_free(s->env, x->all);
+  x->all = NULL;
+  x->cap = 0;
+}
+
 ph_msg *ph_msg_shared(ph_sys *s, ph_class cls, ph_bytes *value) {
-  ph_msg *m = msg_new(s, cls, PH_F_SHARED, 0);
+  ph_msg *m = s->spares.count ? take_spare(&s->spares) : ph_alloc(s->env, sizeof *m);
   if (!m) return NULL;
-  m->len = value->len;
+  *m = (ph_msg){.cls = (uint8_t)cls, .form = PH_F_SHARED, .spare = true, .len = value->len};
   m->value = ph_bytes_ref(value);
   return m;
 }
@@ -48,7 +84,10 @@ void ph_msg_free(ph_sys *s, ph_msg *m) {
     ph_bytes_unref(s->env, m->reason);
   else if (s->host.drop)
     s->host.drop(s->host.ctx, m->host);
-  ph_free(s->env, m);
+  if (m->spare && (s->spares.count < s->spares.cap || spares_grow(s)))
+    s->spares.all[s->spares.count++] = m;
+  else
+    ph_free(s->env, m);
 }
 
 void ph_deliver(ph_proc *p, ph_msg *m) {
@@ -66,7 +105,10 @@ static ph_msg *take(ph_msgq *q, ph_msg **at) {
   ph_msg *m = *at;
   if (!m) return NULL;
   *at = m->next;
-  if (!*at) q->tail = at;
+  if (*at)
+    fetch(*at); /* it is read next, and may have waited for long */
+  else
+    q->tail = at;
   q->count--;
   q->bytes -= m->len;
   return m;

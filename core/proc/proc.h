@@ -110,6 +110,7 @@ typedef struct ph_msg {
   /* Sent by id, it needs the child: one that ends by itself before it has read this begins anew. */
   bool needs : 1;
   uint8_t tries : 2; /* so many instances in a row have ended before they read any such message */
+  bool spare : 1;    /* its record is kept for another one: see ph_msg_shared */
   uint32_t len;
   ph_pid from;
   ph_ref ref;
@@ -124,6 +125,12 @@ typedef struct ph_msg {
 static inline bool ph_msg_hands_over(const ph_msg *m) {
   return m->cls == PH_C_CAPTURE || m->cls == PH_C_ALTER || m->cls == PH_C_MERGE;
 }
+
+typedef struct ph_spares { /* records of shared messages, for the next ones */
+  ph_msg **all;
+  uint32_t count, cap;
+  ph_timer end; /* frees them */
+} ph_spares;
 
 typedef struct ph_msgq {
   ph_msg *head, **tail;
@@ -306,6 +313,7 @@ typedef struct ph_sys {
   ph_list lossy;         /* ph_nodeent.lossy */
   ph_buf frame;          /* kept for the next frame */
   ph_buf id;             /* scratch of ph_w_id and ph_reason_str */
+  ph_spares spares;
   bool closing;
   ph_bytes *reasons[8];    /* by ph_reason */
   uint64_t unknown_frames; /* skipped: unknown, malformed, or speaking for another node */
@@ -405,7 +413,8 @@ const char *ph_proc_show(ph_sys *s, ph_pid pid, char out[PH_PROC_TEXT]);
  * n = 0 gives one without a value. A STOP carries its reason in m->reason, set by the caller. */
 ph_msg *ph_msg_bytes(ph_sys *s, ph_class cls, const void *p, size_t n);
 ph_msg *ph_msg_host(ph_sys *s, ph_class cls, uint64_t host);
-/* References the value, which counts in full towards the size of each mailbox. */
+/* References the value, which counts in full towards the size of each mailbox. Such messages come
+ * by the thousand, so their records are used again for a moment. */
 ph_msg *ph_msg_shared(ph_sys *s, ph_class cls, ph_bytes *value);
 void ph_msg_free(ph_sys *s, ph_msg *m); /* drops a host word, unrefs a reason */
 void ph_deliver(ph_proc *p, ph_msg *m); /* local; makes it runnable */

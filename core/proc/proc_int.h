@@ -33,6 +33,7 @@ void ph__ties_release(ph_proc *p); /* frees them if they are empty */
 ph_msg *ph__msg_notice(ph_sys *s, void *mem, ph_class cls, ph_pid from, ph_ref ref,
                        ph_bytes *reason);
 int ph__w_value(ph_sys *s, ph_buf *b, const ph_msg *m);
+void ph__spares_end(ph_timer *t); /* ph_sys.spares.end */
 
 /* link.c */
 /* An exit signal that has arrived. `mem` (or NULL) as for ph__msg_notice, freed when not needed;

@@ -25,6 +25,7 @@ static void free_all(ph_sys *s) {
   ph_index_deinit(&s->links);
   ph_index_deinit(&s->names);
   ph__flow_deinit(s);
+  ph__spares_end(&s->spares.end);
   ph_timers_deinit(&s->timers);
   ph_buf_deinit(&s->frame);
   ph_buf_deinit(&s->id);
@@ -47,6 +48,7 @@ int ph_sys_init(ph_sys *s, const ph_env *env, const ph_sys_host *host, const ph_
   s->guard_at = PH_NEVER;
   s->rq_tail = &s->rq_head;
   ph_timers_init(&s->timers, env);
+  ph_timer_init(&s->spares.end, ph__spares_end);
   ph_index_init(&s->node_ids, env);
   ph_index_init(&s->peers, env);
   ph_index_init(&s->ups, env);

@@ -82,10 +82,12 @@ static void give(ph__own *o, const ph__event *e) {
   bool room = unread->count < o->limit && unread->bytes < UNREAD_BYTES;
   if (o->untold && room) miss(o, 0);
   ph_msg *m = room && e->value ? ph_msg_shared(o->proc->sys, PH_C_INFO, e->value) : NULL;
-  if (m)
+  if (m) {
+    m->ref = e->presence ? 0 : e->number;
     ph_deliver(o->proc, m);
-  else
+  } else {
     miss(o, e->missed);
+  }
   if (unread->count == AHEAD || unread->count == (o->limit + 1) / 2)
     o->m.key.topic->ts->ahead = true;
 }

@@ -15,7 +15,8 @@
  *
  * Events are INFO messages to the subscriber, packed lists: "topic", name, message; "topic_missed",
  * name, count; and for those with `presence` "topic_joined" or "topic_left", name, pid and info of
- * another one. */
+ * another one. The first kind has a number in ph_msg.ref, the same for all its subscribers on this
+ * node; the others have 0. */
 #ifndef PH_TOPIC_TOPIC_H
 #define PH_TOPIC_TOPIC_H
 

@@ -3,6 +3,7 @@ local uv = require "luv"
 
 local eventually = require "spec.support.eventually"
 local measure = require "spec.bench.measure"
+local work = require "spec.bench.work.topics"
 
 local MOST, LEAST = 0.6, 20000
 local RUNS = 9
@@ -48,28 +49,14 @@ local function one_to_all(b, n)
   c:leave()
 end
 
--- What Lua alone takes for it: a new table each, and a coroutine that gets it, on all cores.
-local function resumed(seconds, n)
-  local all = {}
-  for i = 1, n do
-    all[i] = coroutine.wrap(function()
-      while coroutine.yield() do end
-    end)
-    all[i]()
-  end
-  return #uv.cpu_info() * measure.rate(seconds, 1, function()
-    for i = 1, n do all[i] { "topic", "some", i } end
-  end, measure.cpu)
-end
-
 local function many_to_some(b, n)
-  local lua = resumed(b.seconds, n)
+  local lua = #uv.cpu_info() * work.alone(b.seconds, n)
   local c = b:cluster(3)
   subscribe(b, c, "some", n, true)
   local rate, missed = b:on(c[1], "topics.rate", "some", b.seconds * 3), 0
   for _, node in ipairs(c) do missed = missed + b:on(node, "topics.missed") end
   b:row { key = "topic_rate", what = "messages that all subscribers hear", nodes = 3, n = n, unit = "/s", value = rate,
-    limit = { what = "coroutines resumed", value = lua } }
+    limit = { what = "callbacks alone", value = lua } }
   b:check(("%d subscribers on three nodes hear %d messages a second"):format(n, LEAST), rate >= LEAST and missed == 0,
     ("%.0f/s, %d missed"):format(rate, missed))
   c:leave()

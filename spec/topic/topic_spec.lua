@@ -1,5 +1,6 @@
 -- phub.topic on one node. Between nodes: spec/cluster/topic_spec.lua.
 local phub = require "phub"
+local util = require "luassert.util"
 local process, topic, gen_server = phub.process, phub.topic, phub.gen_server
 
 -- What has come so far, without the pids of presence.
@@ -51,6 +52,41 @@ describe("a topic", function()
     assert.same({ 1, 1 }, { process.receive(), process.receive() })
   end))
 
+  -- What has been unpacked for one subscriber is kept for the next, of some hundred messages.
+  it("gives many subscribers the same values in tables of their own, however far they are behind", inside(function()
+    local me, count, sent = process.self(), 1200, {}
+    local values = { 7, 0.5, false, "text", ("long"):rep(1000), me, { 1, { "in" } }, { key = "value" } }
+    local function listen(behind)
+      for i = 1, 3 do topic.subscribe("room" .. i, { limit = count }) end
+      process.send(me, "ready")
+      if behind then process.receive(function(message) return message == "go" end) end
+      local all = {}
+      for i = 1, count do
+        local message = process.receive()
+        all[i] = { table.unpack(message) }
+        if type(message[3]) == "table" then
+          all[i][3] = util.deepcopy(message[3])
+          message[3].seen = true
+        end
+        message[1], message[2], message[3] = "changed", "changed", "changed"
+      end
+      process.send(me, all)
+    end
+    local listeners = {}
+    for i = 1, 6 do
+      listeners[i] = process.spawn(listen, i > 3)
+      process.receive()
+    end
+    for i = 1, count do
+      sent[i] = { "topic", "room" .. i % 3 + 1, i % 9 == 0 and i or values[i % 9] }
+      topic.publish(sent[i][2], sent[i][3])
+    end
+    for i = 1, 6 do
+      if i > 3 then process.send(listeners[i], "go") end
+      assert.same(sent, process.receive())
+    end
+  end))
+
   it("tells who is there, who comes and who goes", inside(function()
     local me = process.self()
     assert.is_true(topic.subscribe("room", { presence = true, info = { name = "ann" } }))
@@ -79,6 +115,24 @@ describe("a topic", function()
     assert.same({ { "topic", "room", "hello" } }, gen_server.call(server, "heard"))
     gen_server.stop(server)
     assert.same({}, topic.subscribers "room")
+  end))
+
+  it("lets servers take turns whose callbacks are slow", inside(function()
+    local order = {}
+    local Server = {
+      init = function(name) topic.subscribe "room" return { name = name } end,
+      handle_info = function(state)
+        process.undisturbed(function()
+          local over = os.clock() + 0.001
+          repeat until os.clock() > over
+          order[#order + 1] = state.name
+        end)
+      end,
+    }
+    local servers = { assert(gen_server.start(Server, "a")), assert(gen_server.start(Server, "b")) }
+    publish_at_once(1, 5)
+    for _, server in ipairs(servers) do gen_server.stop(server) end
+    assert.equal(("ab"):rep(5), table.concat(order))
   end))
 
   it("tells a subscriber that does not read how many messages it has missed", inside(function()

@@ -155,6 +155,29 @@ static void one_that_does_not_read_costs_no_more_than_its_limit(void **state) {
   town_end(&x);
 }
 
+static void records_of_messages_are_used_again_and_then_freed(void **state) {
+  (void)state;
+  enum { N = 200 };
+  town x;
+  probe a;
+  town_init(&x);
+  assert_true(probe_start(&a, x.sys));
+  a.leave = true;
+  assert_int_equal(subscribe(&x, &a, "room", N, false), 0);
+  publish(&x, "room", 1);
+  long before = (long)x.r.t.live - 2; /* a record, and the value */
+  for (int round = 0; round < 3; round++) {
+    while (a.p->mailbox.count < N) publish(&x, "room", 1);
+    assert_in_range(x.r.t.live, before + 2 * N, before + 2 * N + 1);
+    for (ph_msg *m; (m = ph_recv(a.p));) ph_msg_free(x.sys, m);
+    assert_int_equal(x.r.t.live, before + N + 1);
+  }
+  x.r.t.now += PH_MS(1000);
+  rig_run(&x.r);
+  assert_int_equal(x.r.t.live, before);
+  town_end(&x);
+}
+
 static void large_messages_fill_a_mailbox_sooner(void **state) {
   (void)state;
   enum { SIZE = 300 * 1024 };
@@ -318,6 +341,7 @@ int main(void) {
       cmocka_unit_test(a_process_that_ends_has_left),
       cmocka_unit_test(subscribing_again_changes_options_and_info),
       cmocka_unit_test(one_that_does_not_read_costs_no_more_than_its_limit),
+      cmocka_unit_test(records_of_messages_are_used_again_and_then_freed),
       cmocka_unit_test(large_messages_fill_a_mailbox_sooner),
       cmocka_unit_test(a_large_topic_keeps_order_and_membership),
       cmocka_unit_test(options_change_while_messages_wait),

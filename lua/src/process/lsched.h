@@ -24,6 +24,7 @@ typedef struct lph_job lph_job;
 typedef struct lph_pool lph_pool;
 typedef struct lph_status lph_status;
 typedef struct lph_history lph_history;
+typedef struct lph_published lph_published;
 
 enum { LPH_OFFLOAD_THREADS = 4, LPH_MAX_NEST = 8, LPH_MAX_POOL = 1024 };
 
@@ -259,6 +260,8 @@ struct lph_ctx {
   atomic_bool logged;   /* there are lines to read */
   lph_status *status;   /* NULL: it is not served */
   lph_history *history; /* NULL: nobody will ask */
+
+  lph_published *published; /* Lua's memory; NULL: no topic has had several subscribers yet */
 };
 
 /* core.c */
@@ -500,6 +503,10 @@ void lph_path_error(lph_ctx *ctx, int err, char *path, size_t path_size);
 /* the kind of the table at idx by its metatable: 0 none, -1 one that does not travel */
 int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx);
 bool lph_is_name(const char *s, size_t n); /* letters, digits and _, as in t.name */
+
+/* published.c */
+bool lph_is_published(const lph_ctx *ctx, const ph_msg *m); /* to several subscribers here? */
+int lph_push_published(lph_ctx *ctx, lua_State *L, const ph_msg *m); /* as lph_unpack */
 
 /* size.c */
 /* About how many bytes of Lua's memory a process of Lua's holds. Takes a millisecond at most. */

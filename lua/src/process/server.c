@@ -8,7 +8,7 @@
 #include "process/reply.h"
 #include "process/save.h"
 
-enum { TURN_US = 500 };
+enum { TURN_US = 500, UNTIMED = 8 };
 
 /* the stack of a server's coroutine */
 enum { AT_MSGH = 1, AT_TASK, AT_MODULE, AT_STATE };
@@ -398,10 +398,22 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
   return m->cls == PH_C_CALL ? 3 : 2;
 }
 
+/* The clock costs a tenth of a quick callback. So in a flood of published messages it is read after
+ * the 1st, 2nd, 4th and every 8th one. A child reads it each time: its lease may be over. */
+static bool turn_is_over(const lph_task *t, unsigned count) {
+  const ph_proc *p = t->proc->p;
+  const ph_msg *next = ph_unread(p, NULL);
+  if (!next) return false;
+  bool looks = count <= 2 || count == 4 || count % UNTIMED == 0;
+  if (!looks && next->form == PH_F_SHARED && !p->parent) return false;
+  return ph_now(t->ctx->env) >= t->until;
+}
+
 /* Handles messages; in the coroutine, after each wait of a callback too. */
 static int serve(lua_State *L, lph_task *t) {
   lph_proc *lp = t->proc;
   lph_ctx *ctx = t->ctx;
+  unsigned count = 0;
   while (!lp->exit_reason && !lp->p->killed && (t->request = ph_recv(lp->p))) {
     if (lp->listens) lph_mail_taken(lp, t->request, NULL);
     const char *name = callback_of(lp, t->request);
@@ -419,7 +431,7 @@ static int serve(lua_State *L, lph_task *t) {
       drop_message(t);
       if (t->stop) return terminate(L, t);
     }
-    if (ph_unread(lp->p, NULL) && ph_now(ctx->env) >= t->until) break;
+    if (turn_is_over(t, ++count)) break;
   }
   return 0;
 }

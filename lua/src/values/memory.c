@@ -81,17 +81,21 @@ static void *outgrown(void *ud, void *block, size_t old, size_t size) {
   return moved;
 }
 
-/* A lua_Alloc. A block that shrinks stays with its allocator, so that this cannot fail. */
-static void *allocate(void *ud, void *block, size_t old, size_t size) {
-  if (!block) return new_block(ud, old, size);
-  if (!is_shifted(block)) return stock_alloc(ud, block, old, size);
-  if (size == 0) {
-    mi_free(unshifted(block));
-    return NULL;
-  }
+/* A block that shrinks stays with its allocator, so that this cannot fail. Not inlined: all other
+ * calls would save the registers that it needs. */
+__attribute__((noinline)) static void *resized(void *ud, void *block, size_t old, size_t size) {
   if (size > LARGE && size > old) return outgrown(ud, block, old, size);
   void *moved = shifted(mi_realloc(unshifted(block), size + SHIFT));
   return moved || size > old ? moved : block;
+}
+
+/* a lua_Alloc */
+static void *allocate(void *ud, void *block, size_t old, size_t size) {
+  if (!block) return new_block(ud, old, size);
+  if (!is_shifted(block)) return stock_alloc(ud, block, old, size);
+  if (size) return resized(ud, block, old, size);
+  mi_free(unshifted(block));
+  return NULL;
 }
 
 bool lph_push_block(lua_State *L, char *block, size_t len) {

@@ -180,7 +180,7 @@ int lph_msg_push(lph_ctx *ctx, lua_State *L, ph_msg *m, bool take) {
   ph_reader r;
   bool shared = m->form == PH_F_SHARED;
   ph_reader_init(&r, shared ? m->value->data : m->data, m->len);
-  int rc = lph_unpack(ctx, L, &r);
+  int rc = lph_is_published(ctx, m) ? lph_push_published(ctx, L, m) : lph_unpack(ctx, L, &r);
   if (rc == 0 && shared && take) {
     ph_bytes_unref(ctx->env, m->value);
     m->form = PH_F_NONE;

@@ -51,6 +51,16 @@ function Confirmer.handle_info(state, message)
   end
 end
 
+--- What no delivery can beat on one core: messages a second if a loop in Lua calls the callback of n subscribers, with a
+--- new table each. Not where subscribers run.
+function topics.alone(seconds, n)
+  local states, hear = {}, Confirmer.handle_info
+  for i = 1, n do states[i] = { heard = 0 } end
+  return measure.rate(seconds, 1, function()
+    for i = 1, n do hear(states[i], { "topic", "some", i }) end
+  end, measure.cpu)
+end
+
 --- Starts n subscribers, some at a time.
 function topics.subscribe(name, n, confirm)
   for i = 1, n do
