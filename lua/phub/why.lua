@@ -122,7 +122,7 @@ local AFTER_A_FAILURE = {
 local NOWHERE = {
   moving = "is being placed, or is on its way to another node",
   backoff = "has no node that can start it",
-  node_down = "may run on certain nodes only, and these are down or drained",
+  node_down = "may run on certain nodes only, and these are down, drained or without a quorum",
   partitioned = "waits for a quorum here, and may run beyond a cut",
   unknown = "is not known to this node, which cannot tell whether it should run",
 }

@@ -134,15 +134,21 @@ static bool is_named(const sim *s, const sim_num *x, int host) {
 static const char *homeless_wrong(sim *s, int asked, const ph_row *r, int id, bool rests) {
   ph_hub *h = sim_hub(s, asked);
   const sim_num *x = id < SIM_IDS ? sim_num_of(s, &s->w->n[asked], id, r->live->num) : NULL;
-  int places = 0, able = 0;
-  if (!rests && (!is_noticed(s) || h->placement.ring_due || ph_hub_partitioned(h))) return NULL;
+  size_t places = 0, able = 0, others = 0;
+  /* The question would make a ring, or be remembered. */
+  bool leaves_traces = h->placement.ring_due || ph__distribution(h)->place == ph__place_asked;
+  if (!rests && (!is_noticed(s) || leaves_traces || ph_hub_partitioned(h))) return NULL;
   for (int i = 0; i < s->w->count; i++) {
     if (!rests && !keeps_up(s, i)) return NULL;
-    if (!shares_view(s, asked, i) || !hs_takes_children(s->w, &s->w->n[i]) || !is_named(s, x, i))
+    if (!shares_view(s, asked, i) || !sim_member(s, i)) continue;
+    others += i != asked;
+    if (!hs_takes_children(s->w, &s->w->n[i]) || ph_hub_partitioned(sim_hub(s, i)) ||
+        !is_named(s, x, i))
       continue;
     places++;
     able += !(s->w->n[i].lacks & HS_KIND(r->live->spec->function[0]));
   }
+  if (others != h->members.others) return NULL; /* the view is about to change */
   const char *waiting = ph_row_waiting(h, r);
   if (is(waiting, "moving")) return rests ? "moves, and is at rest" : NULL;
   sim_count(s, SIM_HOMELESS);
