@@ -1,9 +1,10 @@
 -- Children that messages need, as a server of rooms has them: 1,000 guests on three nodes enter and leave 100 lobbies
--- at random, and each lobby ends when it is empty. PHUB_SPEC_FULL=1: for a minute.
-local cluster = require "spec.support.simulated"
+-- at random, and each lobby ends when it is empty. PHUB_SPEC_FULL=1: for a minute, and the nodes are OS processes.
+local FULL = os.getenv "PHUB_SPEC_FULL"
+
+local cluster = require("spec.support." .. (FULL and "cluster" or "simulated"))
 local eventually = require "spec.support.eventually"
 
-local FULL = os.getenv "PHUB_SPEC_FULL"
 local GUESTS, LOBBIES, MS = 1000, 100, FULL and 60000 or 2000
 local HUB = '{ hub_id = "h", migration_strategy = phub.strategy.migration.hot_swap { handover = true } }'
 

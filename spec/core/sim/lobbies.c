@@ -29,7 +29,7 @@ typedef struct lobby {
   uint64_t heard_at; /* anything, ns */
   int host;          /* where that was */
   int knocks;        /* casts that need it, which it has yet to hear */
-  bool crashed;      /* that host has */
+  bool may_stay;     /* after a crash: see after_crash */
 } lobby;
 
 struct sim_lobbies {
@@ -61,6 +61,7 @@ void sim_lobby_hears(sim *s, hs_kid *k, const ph_msg *m) {
   check_waits(s->lobbies, k->id);
   x->heard_at = sim_now(s);
   x->host = k->n->host;
+  x->may_stay |= s->lobbies->crashed && s->w->runs[k->id] > 1;
   if (m->cls == PH_C_CAST) {
     TELL(s, k->n->host, "c%d hears a knock", k->id);
     if (x->knocks-- == 0) sim_fail(s, "c%d hears a knock twice", k->id);
@@ -160,7 +161,7 @@ static void event(struct sim_lobbies *l) {
   away_from(l, node);
   if (what == 3) {
     l->crashed = true;
-    for (lobby *x = l->at; x < l->at + LOBBIES; x++) x->crashed = x->host == node;
+    for (lobby *x = l->at; x < l->at + LOBBIES; x++) x->may_stay = x->host == node;
     sim_crash(s, node);
   }
 }
@@ -204,15 +205,16 @@ static bool is_formed(hs *w, void *arg) {
 }
 
 /* A node that dies may take a knock with it, for which a lobby has begun. Or it may take the news
- * of a lobby's end: then that begins again, like every child of the node. No other lobby may be
- * left. */
+ * of a lobby's end: then that begins again, like every child of the node. Or it may have been
+ * the only way between others: then a lobby runs on both sides, and one of the two never sees the
+ * last guest leave. No other lobby may be left. */
 static void after_crash(struct sim_lobbies *l) {
   sim *s = l->s;
   if (!sim_until(s, is_formed, s, CLOSE_MS)) sim_fail(s, "nodes do not agree after a crash");
   (void)sim_until(s, all_closed, s, HEAR_MS);
   for (lobby *x = l->at; x < l->at + LOBBIES; x++) {
     int id = FIRST + (int)(x - l->at);
-    if (s->w->runs[id] && (x->knocks || x->crashed)) hs_kill_child(s->w, id, "shutdown");
+    if (s->w->runs[id] && (x->knocks || x->may_stay)) hs_kill_child(s->w, id, "shutdown");
     x->knocks = 0;
   }
   l->crashed = false;
