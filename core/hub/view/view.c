@@ -110,8 +110,11 @@ void ph__meeting_check(ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->promised) some_stand_still = true;
   h->view.meeting = false;
-  PH_EACH(const ph_member, m, &h->members.all, all)
-    if (m->phase == PH_MEETING && !stays_outside(h, m, some_stand_still)) h->view.meeting = true;
+  PH_EACH(ph_member, m, &h->members.all, all) {
+    if (h->members.hellos || m->phase != PH_OBSERVES) m->sees_others = false;
+    if (m->sees_others || (m->phase == PH_MEETING && !stays_outside(h, m, some_stand_still)))
+      h->view.meeting = true;
+  }
   if (was && !h->view.meeting && h->view.agreed) ph__place_agreed(h);
 }
 
@@ -184,6 +187,14 @@ void ph__include(ph_hub *h) {
   ph__meeting_check(h);
 }
 
+/* A member that has met only an observer gets the children of those that the observer sees, and
+ * would start them all again. So these count as being met from now on. */
+static void observer_sees(ph_hub *h, ph_member *m, uint64_t view) {
+  bool first = !m->view || m->sees_others;
+  m->sees_others = first && view && view != h->view.hash;
+  ph__meeting_check(h);
+}
+
 int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t view, rule, partitions, left, drains = 0;
   bool leaving;
@@ -193,6 +204,7 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
     return PH_EMALFORMED;
   m->leases_over = left ? ph_due(h->env, left) : 0;
   if (view != m->view) ph__deferred_drop(h, m); /* it asks again */
+  if (m->phase == PH_OBSERVES && !ph__observes(h)) observer_sees(h, m, view);
   m->view = view;
   m->rule = rule;
   if (leaving && !m->leaving && m->phase == PH_INCLUDED) ph__event_goes(h, m);

@@ -35,6 +35,26 @@ static void coming_and_going_moves_no_child(void **state) {
   hs_free(s);
 }
 
+/* It has all children from the observer before it hears of the members that run them. */
+static void a_member_that_joins_through_it_starts_no_child_twice(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    hs *s = with_children(seed, 2);
+    int o = hs_observer(s);
+    hs_rest(s, KIDS);
+    int member = hs_add_alone(s);
+    for (int i = 0; i < o; i++) {
+      ph_memnet_delay(s->net, i, o, 50000, 50000);
+      ph_memnet_delay(s->net, i, member, 50000, 50000);
+    }
+    hs_mark(s);
+    hs_join(s, member, o);
+    hs_rest(s, KIDS);
+    for (int id = 0; id < KIDS; id++) assert_int_equal(s->most[id], 1);
+    hs_free(s);
+  }
+}
+
 static void it_starts_reaches_and_stops_children_elsewhere(void **state) {
   (void)state;
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -401,6 +421,7 @@ static void beside_an_older_node_it_works_with_nobody(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(coming_and_going_moves_no_child),
+      cmocka_unit_test(a_member_that_joins_through_it_starts_no_child_twice),
       cmocka_unit_test(it_starts_reaches_and_stops_children_elsewhere),
       cmocka_unit_test(one_that_stands_still_or_dies_holds_nobody_up),
       cmocka_unit_test(its_starts_are_answered_beside_a_busy_member),
