@@ -124,6 +124,12 @@ void ph__stream_reset(ph__node *node) {
   ph__want(c, node->open_due);
 }
 
+/* Before an OPEN. The other end takes the session from the first OPEN of an epoch that it can use.
+ * So after a loss, which begins another session, the epoch is another one too. */
+static void choose_epoch(ph__node *node) {
+  if (!node->mine || (!node->stream && !node->kept.session)) node->mine = ++node->c->epoch;
+}
+
 static void open(ph__node *node, bool answer) {
   uint8_t bytes[OPEN_BYTES] = {answer, [OPEN_BYTES - 1] = PH_KNOWS_ALL};
   uint64_t said[3];
@@ -172,7 +178,7 @@ void ph__stream_scan(ph_cluster *c, uint64_t now) {
     }
     if (node->open_due == PH_NEVER || c->leaving) continue;
     if (now >= node->open_due) {
-      if (!node->mine) node->mine = ++c->epoch;
+      choose_epoch(node);
       open(node, true);
       uint32_t shift = node->open_tries < ASK_SHIFT ? node->open_tries++ : ASK_SHIFT;
       node->open_due = now + (PH_MS(ASK_AGAIN) << shift);
@@ -274,9 +280,7 @@ static void on_open(ph__node *node, const relay *m) {
     node->theirs = m->source;
     node->stream_window = m->number < PH__RELAY_WINDOW ? m->number : PH__RELAY_WINDOW;
   }
-  /* What the other one has heard of this session was said before something was lost. */
-  if (!node->stream && !node->kept.session) node->mine = 0;
-  if (!node->mine) node->mine = ++c->epoch;
+  choose_epoch(node);
   bool known = m->target == node->mine;
   int err = known && !node->stream ? establish(node, said) : 0;
   if (!err && (m->p[0] || !known)) open(node, !known);

@@ -439,18 +439,23 @@ static void reset_is_seen_at_both_ends(void **state) {
 }
 
 /* Something is lost after a way has been asked for, and before that is answered. Then a direct link
- * follows. sim_say notices what comes twice. */
+ * follows. sim_say notices what comes twice. In the last round the other end is stopped, and the
+ * way is asked for again before it answers. */
 static void a_loss_between_two_ways_repeats_nothing(void **state) {
   (void)state;
-  for (uint64_t ms = 0; ms < 10; ms++) {
+  for (uint64_t ms = 0; ms <= 10; ms++) {
     sim s;
+    bool stopped = ms == 10;
     chain(&s, 120 + ms, 3);
     for (int i = 0; i < 2; i++) ph_memnet_delay(s.net, i, i + 1, 2000, 2000);
     sim_ms(&s, 1000);
     uint64_t id = sim_peer_of(&s, 0, "n2@sim")->id;
+    if (stopped) sim_pause(&s, 2, true);
     ph__stream_reset(sim_node_at(&s, 0, 2));
     sim_ms(&s, ms);
     assert_int_equal(sim_command(&s, 0, PH_CMD_RESET, id, 0, NULL, 0), 0);
+    if (stopped) sim_ms(&s, 1000);
+    if (stopped) sim_pause(&s, 2, false);
     for (int i = 0; i < 12000; i++) {
       sim_say(&s, 0, "n2@sim");
       sim_say(&s, 2, "n0@sim");
