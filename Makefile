@@ -89,7 +89,7 @@ ALL_OBJ := $(CORE_OBJ) $(BIND_OBJ) $(call obj,$(CORE_TEST) $(BIND_TEST))
 
 # Asked of pkg-config only when a recipe needs it: `make clean` works on a bare machine.
 MSGPACK_PC = $(shell $(PKG_CONFIG) --exists msgpack && echo msgpack || echo msgpack-c)
-CORE_PC = libuv $(MSGPACK_PC) libssl libcrypto libxxhash
+CORE_PC = libuv $(MSGPACK_PC) libssl libcrypto libxxhash sqlite3
 once = $(eval $(1) := $(2))$($(1))
 CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PKG_CONFIG) --cflags $(CORE_PC)))
 CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PKG_CONFIG) --libs $(CORE_PC)))

@@ -16,7 +16,7 @@
 
 local LAYERS = { "base", "wire", "net", "cluster", "proc", "topic", "hub" }
 local ROOMS = { "base", "registry", "members", "placement", "saves", "mail", "children", "requests", "moves", "sync",
-  "quorum", "strategies", "view" } -- and then the files of core/hub itself
+  "storage", "quorum", "strategies", "view" } -- and then the files of core/hub itself
 local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/strategy.h"] = true }
 
 local function ranks(names)

@@ -91,6 +91,29 @@
     "one node alone keeps a count that was told") \
   X(ASKS, "a durable child begins with what its own node keeps", "a child has forgotten a count") \
   X(FORKS, "states from the other side of a cut are not merged", "a child has forgotten a count") \
+  X(RIVAL, "a node takes a save though it knows of another instance", \
+    "a child has forgotten a count") \
+  X(OWN_DISK, "an answer of a durable child does not wait for the disk of its own node", \
+    "a count that was told is on too few disks") \
+  X(SECOND_DISK, "nor for that of the second node", "a count that was told is on too few disks") \
+  X(OP_STORED, "starts and stops are answered before they are on disk", \
+    "a started child is gone, or a stopped one runs") \
+  X(ENDS_STORED, "ended starts are not on disk", "a stopped child runs") \
+  X(KEEPS_ENDS, "a forgotten node's ended starts are forgotten, though there are disks", \
+    "a stopped child runs") \
+  X(COMPANY, "a hub works with what its disk has, whoever is away", "a stopped child runs") \
+  X(FELLOW_STORED, "a node may go on alone before the others' disks know of it", \
+    "a stopped child runs") \
+  X(FOUNDED, "a new node works with the rows of one that waits for others", \
+    "a stopped child runs") \
+  X(MISSED, "a child begins with an old state while the nodes with its last one are away", \
+    "a child has forgotten a count") \
+  X(WHOLE, "a lost node is given up before its states are copied", \
+    "a child has forgotten a count") \
+  X(LATEST, "a state counts as the last one though another instance has asked for it", \
+    "a child has forgotten a count") \
+  X(UNTOLD, "states that nobody was told of count as forks when their disk comes back", \
+    "a child counts a call twice") \
   X(EQUAL, "a version must be newer where an equal one would do (> for >=)", \
     "a start has no answer")
 /* clang-format on */

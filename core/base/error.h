@@ -67,7 +67,12 @@
   X(OLDMEMBERS, 66, "old_members", "a node of an older release is in view")                        \
   X(NOTARGET, 67, "no_target_nodes", "no other node can take the children")                        \
   X(UNDRAINED, 68, "undrained", "undrain was called")                                              \
-  X(NOMEMBER, 69, "node_not_found", "no such node of the hub takes children")
+  X(NOMEMBER, 69, "node_not_found", "no such node of the hub takes children")                      \
+  X(STORAGEUSED, 70, "storage_in_use", "another hub uses this storage")                            \
+  X(STORAGENEWER, 71, "storage_version", "a newer release has written this storage")               \
+  X(DAMAGED, 72, "storage_damaged", "the storage is damaged")                                      \
+  X(DISKFULL, 73, "storage_full", "the disk of the storage is full")                               \
+  X(STORAGE, 74, "storage_failed", "the storage cannot be written")
 
 enum {
   PH_OK = 0,

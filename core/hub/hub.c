@@ -31,7 +31,7 @@ static void tell_forgotten(ph_hub *h) {
   ph_index_iter it = {0};
   ph_looked c;
   size_t n = 0;
-  if (ph__others_stay(h) || strcmp(h->self.node->name, PH_NO_NAME) == 0) return;
+  if (ph__others_stay(h) || h->cfg.store || strcmp(h->self.node->name, PH_NO_NAME) == 0) return;
   while (ph_hub_next(h, &it, &c)) n += !c.row->live->proposed;
   if (n > 0)
     ph_logf(h->env, PH_LOG_WARN, "hub %s: no node goes on with it: %zu child%s forgotten", h->id, n,
@@ -69,6 +69,10 @@ static bool events(ph_hub *h) {
   return ph__events_run(h);
 }
 
+static uint64_t earlier(uint64_t a, uint64_t b) {
+  return a < b ? a : b;
+}
+
 static void turn(ph_timer *t) {
   ph_hub *h = PH_CONTAINER(t, ph_hub, turns.next);
   ph_node *n = h->node;
@@ -76,7 +80,8 @@ static void turn(ph_timer *t) {
   ph_node_acts(n);
   h->turns.kicked = false;
   if (!h->proc) respawn(h);
-  if (ph__partition_look(h)) ph__view_changed(h);
+  if (ph__partition_look(h) || h->company.changed) ph__view_changed(h);
+  h->company.changed = false;
   bool more = ph__ended_sweep(h);
   if (events(h)) more = true;
   ph__include(h);
@@ -95,7 +100,9 @@ static void turn(ph_timer *t) {
   if (ph__tombs_slice(h)) more = true;
   ph__savers_run(h);
   ph__flush(h);
-  uint64_t next = ph__relays_run(h);
+  uint64_t next = earlier(ph__relays_run(h), ph__whole_look(h));
+  next = earlier(next, ph__storage_run(h));
+  next = earlier(next, ph__company_log(h));
   ph__acks_ask(h);
   ph__unused_nodes_forget(h->node);
   if (ph__event_moves(h, ph_hub_locked(h))) more = true;
@@ -111,14 +118,12 @@ static void turn(ph_timer *t) {
   if (more) ph__kick(h);
   if (h->view.include_due && h->registry.sweep == PH_BUCKETS && h->view.include_at < next)
     next = h->view.include_at;
-  if (ph__acks_late(h) < next) next = ph__acks_late(h);
-  if (ph__children_look_at(h) < next) next = ph__children_look_at(h);
-  if (h->moves.hold_until < next) next = h->moves.hold_until;
-  if (h->quorum.ask_at < next) next = h->quorum.ask_at;
-  if (h->saves.later_at && h->saves.later_at < next) next = h->saves.later_at;
-  if (h->placement.doubt_at < next) next = h->placement.doubt_at;
-  uint64_t ask_at = ph__seals_look(h);
-  if (ask_at < next) next = ask_at;
+  next = earlier(next, ph__acks_late(h));
+  next = earlier(next, ph__children_look_at(h));
+  next = earlier(next, earlier(h->moves.hold_until, h->quorum.ask_at));
+  if (h->saves.later_at) next = earlier(next, h->saves.later_at);
+  next = earlier(next, h->placement.doubt_at);
+  next = earlier(next, ph__seals_look(h));
   if (next < FAR && !h->turns.kicked) ph__arm(h, t, next);
   ph_node_rests(n);
 }
@@ -156,6 +161,7 @@ static int setup(ph_hub *h, const ph_hub_config *cfg) {
   if (err) return err;
   ph__arm(h, &h->turns.interval, ph_due(h->env, ph__sync_interval(h)));
   h->turns.kicked = true;
+  if (cfg->store && (err = ph__records_read(h))) return err;
   ph__view_changed(h); /* the view of this node alone */
   if (!cfg->begun) return 0;
   err = cfg->begun(h, cfg->begun_ctx);
@@ -208,12 +214,14 @@ int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out) {
   ph__children_begin(h);
   ph__requests_begin(h);
   ph__moves_begin(h);
+  ph__storage_begin(h);
   ph_timer_init(&h->turns.next, turn);
   ph_timer_init(&h->turns.interval, tick);
   ph_timer_init(&h->turns.mend, mend);
   ph_list_push(&n->hubs, &h->all);
   int err = setup(h, cfg);
   if (err) {
+    h->cfg.store = NULL; /* the host's yet */
     ph_hub_free(h);
     return err;
   }
@@ -246,6 +254,7 @@ void ph_hub_free(ph_hub *h) {
   h->life.stops = true;
   ph__enter(h, PH_ENDS);
   numbers_end(h);
+  ph__storage_end(h);
   ph_hub_deadline(h, NULL, NULL);
   ph__events_end(h);
   if (h->id) ph__tell_bye(h); /* else there was no memory for it, and nobody knows it */
@@ -297,6 +306,9 @@ ph_specs *ph_hub_specs(ph_hub *h) {
 }
 void *ph_hub_user(const ph_hub *h) {
   return h->cfg.user;
+}
+uint64_t ph_hub_founded(const ph_hub *h) {
+  return h->self.footing.founded;
 }
 bool ph_hub_stopping(const ph_hub *h) {
   return h->life.stops;

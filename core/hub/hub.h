@@ -17,6 +17,21 @@ typedef struct ph_row ph_row;       /* one child id in the registry */
 typedef struct ph_child ph_child;   /* one that is on this node */
 typedef struct ph_member ph_member; /* another node, or this one */
 
+/* Where a hub keeps what is to outlive all nodes: records, each a key and a value. The host brings
+ * it. */
+typedef struct ph_store {
+  bool always; /* answers wait for the disk; else it is written within a second */
+  /* The value of the next record, in any order, good until the next call: 1. 0: there is no other.
+   * Or an error, with which ph_hub_new fails. */
+  int (*read)(struct ph_store *s, ph_key *value);
+  /* All of these changes are to be synced to disk, or none: each a packed bin with the key, and one
+   * with the value or nil. anew: all other records go. The bytes stay until ph_hub_stored is
+   * called, which happens later. */
+  void (*write)(struct ph_store *s, const uint8_t *changes, size_t n, bool anew);
+  /* The hub ends, also during a write. Not called if ph_hub_new fails. */
+  void (*close)(struct ph_store *s);
+} ph_store;
+
 typedef struct ph_hub_config { /* times in ms */
   const char *hub_id;
   size_t hub_id_len;
@@ -37,6 +52,7 @@ typedef struct ph_hub_config { /* times in ms */
   void *begun_ctx;
   const void *votes; /* what ph_hub_host.keep_votes was last given; NULL: nothing */
   size_t votes_len;
+  ph_store *store; /* NULL: none */
 } ph_hub_config;
 
 /* PH_EALREADY: this node runs a hub of this id. */
@@ -46,6 +62,14 @@ int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out) PH_MUST_CHECK
 void ph_hub_stop(ph_hub *h, void (*done)(void *ctx), void *ctx);
 /* At once: children are killed, operations answered with PH_ENOTALIVE. */
 void ph_hub_free(ph_hub *h);
+
+/* The host answers ph_store.write. err: PH_EDISKFULL, PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM, and then
+ * `why` is a line for the log. */
+void ph_hub_stored(ph_hub *h, int err, const char *why);
+/* When the oldest hub of its cluster began, ms of the wall clock. A storage carries that on. */
+uint64_t ph_hub_founded(const ph_hub *h);
+/* The next node whose storage some children wait for; prev NULL: the first. NULL: past the last. */
+const char *ph_hub_awaited(const ph_hub *h, const char *prev);
 
 /* its supervisor, a C process: the parent of the children */
 ph_pid ph_hub_pid(const ph_hub *h);
@@ -336,6 +360,18 @@ int ph_hub_save(ph_proc *p, const void *state, size_t n) PH_MUST_CHECK;
 void ph_hub_reply(ph_proc *p, ph_ref ref, ph_msg *m);
 /* What it has answered since the last ph_hub_save shows no later state than that one. */
 void ph_hub_replied(ph_proc *p);
+
+/* ---- Any child may save by itself ---------------------------------------------------------- */
+
+ph_child *ph_child_of(const ph_proc *p);                /* NULL: it is no child */
+ph_child *ph_child_starting(ph_hub *h, uint64_t token); /* of that `start`; NULL: it is over */
+bool ph_child_is_durable(const ph_child *c);
+/* 0: *state is what the child has saved last (borrowed), or NULL. PH_EAGAIN: members are asked, and
+ * the waiter with that ref is woken when it is known. PH_EINCOMPATIBLE: the child has several
+ * instances. PH_ENOMEM */
+int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) PH_MUST_CHECK;
+/* Once ph_child_saved has said 0. The waiter is woken when two nodes have this packed value. */
+int ph_child_save(ph_child *c, ph_ref waiter, const void *state, size_t n) PH_MUST_CHECK;
 
 /* ---- Surveys: are all members there? What a member knew when it answered is in this node's
  * registry from then on. */

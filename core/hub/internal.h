@@ -17,6 +17,7 @@
  *   requests    starts and stops: one node asks, the arbiter of the id answers; static children
  *   moves       starts what should run here, ends what should not, moves children with their state
  *   sync        how two hubs come to know the same
+ *   storage     the same on disk, for the time after all nodes were down
  *   quorum      may children run here, while other nodes are out of view?
  *   strategies  the strategies, each a file; which of them apply
  *   view        nodes come and go; do all act on the same view?
@@ -35,6 +36,7 @@
 #include "hub/children/roles.h"
 #include "hub/mail/mail.h"
 #include "hub/members/ack.h"
+#include "hub/members/company.h"
 #include "hub/members/members.h"
 #include "hub/members/relay.h"
 #include "hub/moves/moves.h"
@@ -47,6 +49,7 @@
 #include "hub/requests/requests.h"
 #include "hub/requests/statics.h"
 #include "hub/saves/saves.h"
+#include "hub/storage/storage.h"
 #include "hub/strategies/strategies.h"
 #include "hub/sync/sync.h"
 #include "hub/view/view.h"
@@ -68,6 +71,9 @@ typedef struct ph_life {
   uint64_t children_due; /* it leaves: its children are to have gone before that, ns */
   uint64_t answers_due;  /* it leaves: for so long those matter that it has greeted in vain */
   bool called_others;    /* it is the last one, and has asked hubs that stand apart */
+  bool heir;             /* a member that stays was sent its states, */
+  bool handed_on;        /* ... and has all that it knew */
+  ph_fence stored;       /* it goes when its storage has all; flush 0: not waited for yet */
   ph_fence fence;        /* a leaver goes when others have what it sent; flush 0: not sent yet */
   void (*stop_done)(void *ctx);
   void *stop_ctx;
@@ -94,6 +100,7 @@ struct ph_hub {
   ph_events events;
   ph_registry registry;
   ph_members members;
+  ph_company company;
   ph_acks acks;
   ph_relays relays;
   ph_placement placement;
@@ -104,6 +111,7 @@ struct ph_hub {
   ph_static_lists statics;
   ph_moves moves;
   ph_permits permits;
+  ph_storage storage;
   ph_quorum quorum;
   ph_rules rules;
   ph_view view;
@@ -120,6 +128,22 @@ static inline int ph__refusal(const ph_hub *h) {
 /* Nobody hears what this hub tells. */
 static inline bool ph__alone(const ph_hub *h) {
   return h->members.hellos + h->members.observers == 0;
+}
+
+/* Has this hub a storage, or one that it knows of? */
+static inline bool ph__stores(const ph_hub *h) {
+  return h->cfg.store || !ph_list_empty(&h->company.all);
+}
+/* It starts nothing and decides nothing, for nodes that are missed may know more. */
+static inline bool ph__restores(const ph_hub *h) {
+  return h->self.footing.step < PH_STANDS;
+}
+/* May the last state of some child be on no node in view, but on the disk of one that is missed? */
+static inline bool ph__misses_states(const ph_hub *h) {
+  return h->company.missed > h->self.footing.doubled && !PH_BROKEN(MISSED);
+}
+static inline bool ph__is_unstored(const ph_hub *h) { /* Has something changed since a write? */
+  return h->registry.unstored.all || ph_index_count(&h->registry.unstored.keys) > 0;
 }
 
 /* The others hear only whether it leaves. */

@@ -33,6 +33,7 @@ void ph__leave_begin(ph_hub *h) {
   h->life.stops = true;
   if (h->life.stage == PH_WORKS) ph__enter(h, PH_LEAVES);
   ph__pins_drop(h);
+  ph__backups_passed_over(h);
   ph__event_shutdown(h, "shutdown");
   ph__leave_timed(h);
   h->life.answers_due = ph_due(h->env, ANSWER_MS);
@@ -55,7 +56,7 @@ static void ask_again(ph_hub *h, uint64_t now) {
   ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
 }
 
-bool ph__leave_done(ph_hub *h) {
+static bool has_left(ph_hub *h) {
   uint64_t now = ph_now(h->env);
   bool apart = h->life.stage == PH_APART;
   if (h->life.stage == PH_WORKS || (apart && !h->life.stops)) return false;
@@ -87,14 +88,28 @@ bool ph__leave_done(ph_hub *h) {
   }
   if (!h->life.leave_at) {
     h->life.leave_at = now;
-    ph__backup_hand_on(h);
+    h->life.heir = ph__backup_hand_on(h);
   }
   /* An observer is nobody's second holder, so it waits only briefly for members that are busy. */
   bool late = ph__observes(h) && now >= h->life.answers_due;
   if (everyone_knows(h) || late) {
     ph__enter(h, PH_CLOSED);
+    h->life.handed_on = h->life.heir && !ph__restores(h) && !h->company.missed;
     if (ph__mail_over(h)) return true;
   }
   ask_again(h, now);
   return false;
+}
+
+static bool is_stored(ph_hub *h) {
+  ph_fence *f = &h->life.stored;
+  if (!h->cfg.store || ph_now(h->env) >= h->life.stop_deadline) return true;
+  if (!f->flush) ph__fence(h, f, PH_DISK, NULL);
+  return !ph__fence_waits(f);
+}
+
+bool ph__leave_done(ph_hub *h) {
+  if (!has_left(h) || !is_stored(h)) return false;
+  h->life.stored.flush = 0;
+  return true;
 }

@@ -5,6 +5,7 @@ local builtin = require "phub.strategy.builtin"
 local strategy = require "phub.strategy"
 local own = require "phub.strategy.own"
 local departures = require "phub.strategy.departures"
+local storage = require "phub.storage"
 local handlers = require "phub.hook_handlers"
 
 local config = {}
@@ -18,6 +19,7 @@ local MOST_BYTES = 60000 -- of all options, packed
 ---@field child_specs? phub.hub_child_spec[]  children that the hub starts by itself
 ---@field child_specs_version? integer  default 0; a higher number than the cluster's changes its static children
 ---@field child_metadata? table<string, table>  of the children in `child_specs`, by id
+---@field storage? string|phub.storage  a folder where the hub outlives the end of all nodes (doc/storage.md)
 ---@field hooks? table<string, phub.hook_handler[]>  by key: called from the beginning
 ---@field redundancy_strategy? phub.redundancy  default `singularity`
 ---@field migration_strategy? phub.migration  default `cold_swap`
@@ -41,6 +43,7 @@ local rules = {
   child_specs = schema.table,
   child_specs_version = schema.integer(0, math.maxinteger),
   child_metadata = schema.table,
+  storage = storage.rule,
   hooks = schema.table,
   redundancy_strategy = schema.table,
   migration_strategy = schema.table,
@@ -220,7 +223,6 @@ end
 ---@return table? config  for the core
 ---@return any child_specs_or_err
 function config.check(given)
-  if given.storage ~= nil then return core.refuse("not_supported", "storage", "it is not supported yet") end
   local key, message = schema.check(given, rules)
   if key ~= nil then return refuse(key, message) end
   if given.hub_id == nil then return refuse("hub_id", "missing") end
@@ -242,6 +244,8 @@ function config.check(given)
     checked[name] = given[name] == nil and value or given[name]
   end
   failed, err = load_votes(checked, given.partition_tolerance_strategy)
+  if err then return failed, err end
+  failed, err = storage.configure(checked, given.storage)
   if err then return failed, err end
   checked.restart_all = checked.dsup_limit_action == "restart_all"
   return checked, specs

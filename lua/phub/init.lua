@@ -10,6 +10,7 @@ require "phub.error"
 local schema = require "phub.schema"
 local future = require "phub.future"
 local config = require "phub.config"
+local storage = require "phub.storage"
 require "phub.ask" -- this node answers the questions of others from now on
 
 ---@class phub : phub.hub_functions
@@ -67,11 +68,15 @@ for name, fn in pairs(require "phub.hub".functions) do rawset(phub, name, fn) en
 --- Starts a hub on this node; hubs of one id on connected nodes work together.
 ---@param given phub.config
 ---@return phub.hub? hub
----@return phub.error? err  `invalid_config` (`err.key`), `invalid_child_spec`, `already_started`, `not_supported`
+---@return phub.error? err  `invalid_config` (`err.key`), `invalid_child_spec`, `already_started`, `storage_in_use`,
+--- `storage_version`, `storage_damaged`, `storage_full`, `storage_failed`
 function phub.start_link(given)
   if type(given) ~= "table" then schema.argerror(1, "start_link", "table", given) end
   local checked, specs = config.check(given)
   if not checked then return nil, specs end
+  local hub, err = core.hub_start(checked, specs, given.child_metadata)
+  if hub then return hub end
+  if not storage.set_aside(checked, err) then return nil, err end
   return core.hub_start(checked, specs, given.child_metadata)
 end
 

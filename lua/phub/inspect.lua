@@ -195,6 +195,7 @@ local questions = {
   why = function(_, id, hub_id) return inspect.why(id, hub_id) end,
   traces = function(_, id, hub_id) return inspect.traces(id, hub_id) end,
   why_here = function(_, hub_id, id) return why.here(hub_id, id) end,
+  founded = function(_, hub_id) return (core.hub_past(hub_id)) end,
   watch_node = function() return watch.node() end,
   watch_child = function(_, hub_id, id) return watch.child(hub_id, id) end,
   lines = function(_, read, level) return inspect.lines(read[core.node_self()], level) end,

@@ -1,7 +1,6 @@
 -- Light processes: each has a pid and a mailbox, messages are copied, all share one Lua state.
 local core = require "phub.core"
 require "phub.error"
-local schema = require "phub.schema"
 
 ---@alias phub.pid lightuserdata  prints as <name@host.serial>; `pid.node` is the node's name
 ---@alias phub.ref lightuserdata
@@ -128,12 +127,14 @@ local process = {
   --- `max_defer_time` of the migration strategy is over. A node that leaves moves it all the same.
   ---@type fun(on: boolean): true
   stay = core.stay,
-  --- Planned: keeps a value for the next instance of a hub's child, the caller. Today `not_supported`.
+  --- For a hub's child, the caller: keeps a value for its next instance, on whichever node. Returns when this node and
+  --- another one have it (doc/durable.md). `nil, err`: `no_child`, `not_serialisable`, `too_large`, `storage_full`,
+  --- `storage_failed`, `incompatible_strategies` (replication), `invalid_argument` (a durable gen_server).
   ---@type fun(value: any): true?, phub.error?
-  save = schema.unsupported "save",
-  --- Planned: what the child has saved last. Today `not_supported`.
+  save = core.save,
+  --- What the child has saved last, or nil. `nil, err`: `no_child`, `incompatible_strategies`.
   ---@type fun(): any, phub.error?
-  saved = schema.unsupported "saved",
+  saved = core.saved,
 }
 
 return process

@@ -192,18 +192,4 @@ function schema.hub(name, hub)
   return nil, core.error("not_alive", "no such hub: " .. (type(hub) == "string" and hub or hub.hub_id))
 end
 
---- A function that phub does not have yet.
----@param name string
----@param of_hub? boolean  its first argument is a hub
----@return fun(...: any): nil, phub.error
-function schema.unsupported(name, of_hub)
-  return function(hub)
-    if of_hub then
-      local alive, err = schema.hub(name, hub)
-      if not alive then return nil, err end
-    end
-    return nil, core.error("not_supported", name .. " is not supported yet")
-  end
-end
-
 return schema

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "loop/command.h"
 #include "process/lsched.h"
+#include "storage/storage.h"
 
 static const char context_key = 0, service_key = 0;
 const char lph_waiting_key = 0;
@@ -265,6 +266,7 @@ static void outside(void *p) {
   lph_offload_ready(ctx->threads);
   lph_log_ready(ctx);
   lph_status_ready(ctx->status);
+  lph_storages_ready(ctx);
 }
 
 static int runtime_new(lph_ctx *ctx, const ph_sys_host *sys_host, const ph_hub_host *hub_host) {

@@ -404,9 +404,13 @@ static ph_bytes *refusal(ph_hub *h, const ph_proc *p, ph_bytes *reason) {
   return p ? reason_of(h, PH_EBADRESULT) : ph_bytes_ref(ph_reason_get(h->sys, PH_REASON_NOPROC));
 }
 
+ph_child *ph_child_starting(ph_hub *h, uint64_t token) {
+  return ph_index_find(&h->children.tokens, ph_hash64(token), by_token, &token);
+}
+
 /* The child whose start function has answered; NULL: there is none. */
 static ph_child *answered(ph_hub *h, uint64_t token) {
-  ph_child *c = ph_index_find(&h->children.tokens, ph_hash64(token), by_token, &token);
+  ph_child *c = ph_child_starting(h, token);
   if (!c) return NULL;
   ph_index_remove(&h->children.tokens, ph_hash64(token), c);
   h->children.starting--;
@@ -610,6 +614,10 @@ static const ph_parent supervisor = {child_exit, pid_of_parent, show_child, chil
 
 bool ph_is_child(const ph_proc *p) {
   return p->parent == &supervisor;
+}
+
+ph_child *ph_child_of(const ph_proc *p) {
+  return ph_is_child(p) ? p->owner : NULL;
 }
 
 bool ph_child_name_of(const ph_proc *p, ph_child_name *out) {

@@ -22,11 +22,16 @@ bool ph__saved_asks(ph_hub *h, ph_child *c) {
   if (!s || s->step == PH_SAVER_KNOWS) return false;
   ph_list_remove(&c->list);
   ph_list_push(&h->children.all, &c->list);
-  if (s->step == PH_SAVER_STUCK)
+  if (ph__saved_stuck(c))
     ph__child_becomes(c, PH_CH_BACKOFF);
   else if (s->step == PH_SAVER_NEW)
     ph__saver_asks(h, s);
   return true;
+}
+
+/* It was about to begin, and does so when its state is known. */
+static bool awaits_state(const ph_child *c, bool missed) {
+  return c->state == PH_CH_QUEUED || (c->state == PH_CH_BACKOFF && missed);
 }
 
 void ph__saved_run(ph_hub *h) {
@@ -34,18 +39,23 @@ void ph__saved_run(ph_hub *h) {
   ph_list_init(&ready);
   ph_list_move(&ready, &h->saves.ready);
   for (ph_saver *s; (s = PH_POP(ph_saver, &ready, due));) {
+    ph_child *c = s->child;
+    bool missed = s->misses, waits = awaits_state(c, missed);
     int err = ph__saver_chooses(h, s);
     if (err == PH_ENOMEM) ph__oom(h);
-    if (err)
-      ph_list_push(&h->saves.asking, &s->due);
-    else
-      ph__child_again(s->child);
+    if (err) ph_list_push(&h->saves.asking, &s->due);
+    if (s->misses && c->state == PH_CH_QUEUED)
+      ph__child_becomes(c, PH_CH_BACKOFF);
+    else if (waits && !s->misses && (!err || missed))
+      ph__child_again(c);
+    else if (!err)
+      ph__row_dirty(h, c->row); /* there may be forks */
   }
 }
 
 int ph__saved_begins(ph_hub *h, ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  if (!s || !s->own || ph__move_of(c)) return 0;
+  if (!c->spec->durable || !s || !s->own || ph__move_of(c)) return 0;
   ph_move *m = ph__child_departs(c, NULL);
   if (!m) return PH_ENOMEM;
   m->step = PH_MOVE_BEGINS;
@@ -57,13 +67,46 @@ int ph__saved_begins(ph_hub *h, ph_child *c) {
   return 0;
 }
 
+/* Is its state saved and taken over for it? Other children do that by themselves. */
+static bool is_served(const ph_child *c) {
+  return c->spec->durable && c->proc->handover == PH_HANDS_CALLS;
+}
+
 /* What `init` has made is saved, too. So if no node keeps anything, the child never ran for long.
  */
 void ph__saved_runs(ph_hub *h, ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  if (!s || s->own || c->proc->handover != PH_HANDS_CALLS) return;
+  if (!s || s->own || !is_served(c)) return;
   ph_msg *m = ph_msg_bytes(h->sys, PH_C_SAVE, NULL, 0);
   if (m) ph_deliver(c->proc, m); /* else after its first callback */
+}
+
+/* ---- Children that save by themselves */
+
+/* It has a saver from now on. PH_EAGAIN: that does not know yet what was saved. */
+static int know(ph_hub *h, ph_child *c) {
+  ph_saver *s = ph__saver_of(c);
+  if (!s && !ph_hub_is_single(h)) return PH_EINCOMPATIBLE;
+  if (!s && !(ph__child_extra(c) && (s = ph__saver_new(h, c)))) return PH_ENOMEM;
+  if (s->step == PH_SAVER_NEW) ph__saver_asks(h, s);
+  return s->step == PH_SAVER_ASKS ? PH_EAGAIN : 0;
+}
+
+bool ph_child_is_durable(const ph_child *c) {
+  return c->spec->durable;
+}
+
+int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
+  int err = know(c->hub, c);
+  ph_saver *s = ph__saver_of(c);
+  *state = !err && s->own ? s->own->state : NULL;
+  return err == PH_EAGAIN && ph__saver_wakes(s, waiter, true) ? PH_ENOMEM : err;
+}
+
+int ph_child_save(ph_child *c, ph_ref waiter, const void *state, size_t n) {
+  ph_saver *s = ph__saver_of(c);
+  int err = ph__saver_wakes(s, waiter, false);
+  return err ? err : ph__saver_saves(s, state, n);
 }
 
 /* ---- Failures */
@@ -79,7 +122,7 @@ static void stuck(ph_hub *h, ph_child *c, const char *why, ph_bytes *reason) {
 
 bool ph__saved_fails(ph_hub *h, ph_child *c, ph_bytes *reason) {
   ph_saver *s = ph__saver_of(c);
-  if (!s || !s->own || ++s->failures < FAILURES) return false;
+  if (!c->spec->durable || !s || !s->own || ++s->failures < FAILURES) return false;
   stuck(h, c, "fails again and again with the state that it has saved", reason);
   return true;
 }
@@ -90,7 +133,7 @@ void ph__saved_refused(ph_hub *h, ph_child *c, ph_bytes *reason) {
 
 bool ph__saved_stuck(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  return s && s->step == PH_SAVER_STUCK;
+  return s && (s->step == PH_SAVER_STUCK || s->misses);
 }
 
 /* ---- Merging */
@@ -99,9 +142,7 @@ bool ph__saved_stuck(const ph_child *c) {
 static const ph_backup *fork_of(const ph_hub *h, const ph_saver *s) {
   ph_number num = ph__child_num(s->child);
   for (const ph_backup *k = ph__backup_first(h, s->child->row); k; k = k->next)
-    if (k != s->own && ph_number_eq(k->num, num) &&
-        !(s->own && ph__covers(h, s->own, k->writer, k->n)))
-      return k;
+    if (k != s->own && ph_number_eq(k->num, num) && !(s->own && ph__covers(h, s->own, k))) return k;
   return NULL;
 }
 
@@ -137,13 +178,31 @@ static void merge(ph_hub *h, ph_child *c, const ph_backup *k) {
   ph_deliver(c->proc, mark);
 }
 
+/* A child that saves by itself keeps what it has saved. */
+static void supersede(ph_hub *h, ph_child *c, const ph_backup *k) {
+  ph_saver *s = ph__saver_of(c);
+  if (s->own)
+    s->merging = ph__line_add(h->env, s->own->line, k->line, h->sys->nodes[k->writer], k->n);
+  s->merging_since = UINT64_MAX;
+  if (s->own ? !s->merging : ph__saver_adopts(h, s, k) != 0)
+    ph__oom(h);
+  else
+    ph__saved_merged(c);
+}
+
+/* A state that no instance has asked for may have lost one of its nodes: it is saved anew. */
 void ph__saved_look(ph_hub *h, const ph_row *r) {
   ph_child *c = r->child;
-  ph_saver *s = c && c->state == PH_CH_RUNNING && !c->reads ? ph__saver_of(c) : NULL;
-  const ph_backup *k = s && !s->merging ? fork_of(h, s) : NULL;
+  if (!c || c->state != PH_CH_RUNNING || c->reads || know(h, c)) return;
+  ph_saver *s = ph__saver_of(c);
+  const ph_backup *k = s->merging ? NULL : fork_of(h, s);
+  if (!k && s->safe && !s->tell && s->disk >= 0) ph__backup_covered(h, s->own);
   if (!k || PH_BROKEN(FORKS)) return;
   ph__note(h, "a state from the other side of a cut is merged", r);
-  s->own ? merge(h, c, k) : replace(h, c, k);
+  if (!is_served(c))
+    supersede(h, c, k);
+  else
+    s->own ? merge(h, c, k) : replace(h, c, k);
 }
 
 bool ph__saved_merged(ph_child *c) {

@@ -39,6 +39,7 @@ static bool is_waited_for(const ph_hub *h, const ph_member *m, ph_audience who) 
 /* A member that is not ready may lack what it was told before its link broke. */
 uint64_t ph__known(const ph_hub *h, ph_audience who) {
   uint64_t least = PH_NEVER;
+  if (who == PH_DISK) return h->cfg.store ? h->storage.tried : PH_NEVER;
   if (who == PH_SECOND) return h->members.others > 0 ? h->acks.second : PH_NEVER;
   PH_EACH(const ph_member, m, &h->members.all, all) {
     bool joins = who == PH_ALL_SOON && m->phase == PH_MEETING && !m->ready;
@@ -63,7 +64,41 @@ void ph__fences_run(ph_hub *h) {
   for (int who = 0; who < PH_AUDIENCES; who++) run(h, (ph_audience)who);
 }
 
+/* ---- Disks */
+
+int ph__disk(const ph_hub *h) {
+  return h->storage.err ? h->storage.err : h->cfg.store != NULL;
+}
+
+bool ph__disk_waits(const ph_hub *h) {
+  return h->cfg.store && (h->cfg.store->always || h->storage.err) &&
+         (h->storage.writing || ph__is_unstored(h));
+}
+
+int ph__disk_there(const ph_hub *h, uint64_t flush) {
+  return h->acks.stored >= flush ? 1 : h->acks.failed >= flush ? h->acks.failure : 0;
+}
+
+void ph__w_disk(ph_buf *b, int disk) {
+  ph_w_uint(b, disk < 0 ? (uint64_t)-disk + 1 : (uint64_t)disk);
+}
+
+int ph__r_disk(ph_reader *r, int *disk) {
+  uint64_t x;
+  if (ph_r_uint(r, &x)) return PH_EMALFORMED;
+  *disk = x <= 1 ? (int)x : x == -PH_EDISKFULL + 1 ? PH_EDISKFULL : PH_ESTORAGE;
+  return 0;
+}
+
 /* ---- Asking */
+
+static void ask(ph_hub *h, const ph_member *to, uint64_t flush) { /* NULL: all */
+  ph_buf b;
+  ph__head(h, &b, PH_H_ACKREQ, 2);
+  ph_w_uint(&b, flush);
+  ph_w_bool(&b, !ph_list_empty(&h->acks.fences[PH_SECOND]));
+  if (ph__send(h, to, &b)) ph__oom(h);
+}
 
 /* the flush that the last of these fences waits for; 0: there is none */
 static uint64_t wanted(const ph_hub *h, ph_audience who) {
@@ -125,7 +160,7 @@ void ph__acks_ask(ph_hub *h) {
     note_debts(h);
   }
   if (a->holder) a->asked = flush;
-  if (ph__send_number(h, all ? NULL : a->holder, PH_H_ACKREQ, flush)) ph__oom(h);
+  ask(h, all ? NULL : a->holder, flush);
 }
 
 void ph__acks_lost(ph_hub *h, const ph_member *m) {
@@ -136,43 +171,84 @@ void ph__acks_lost(ph_hub *h, const ph_member *m) {
   h->acks.asked = 0;
 }
 
-/* What an observer knows from this hub is to outlive this node: the observer counts for nobody. */
-static void has_second(ph_hub *h, ph_fence *f) {
+/* ---- Answering */
+
+/* final: it says what the disk has, or that there is none */
+static int acknowledge(ph_hub *h, const ph_member *m, uint64_t flush, bool final) {
+  ph_buf b;
+  ph__head(h, &b, PH_H_ACK, 3);
+  ph_w_uint(&b, flush);
+  ph_w_bool(&b, false);
+  final ? ph__w_disk(&b, ph__disk(h)) : ph_w_nil(&b);
+  return ph__send(h, m, &b);
+}
+
+/* A disk that fails holds nobody up who may have a disk of their own. */
+static bool awaits_disk(const ph_hub *h, const ph_member *m) {
+  return ph__disk_waits(h) && (!h->storage.err || m->phase == PH_OBSERVES);
+}
+
+static void make_sure(ph_hub *h, ph_member *m);
+
+static void is_sure(ph_hub *h, ph_fence *f) {
   ph_member *m = PH_CONTAINER(f, ph_member, second);
-  uint64_t sure = m->sure;
-  if (m->asks_for > sure) {
-    m->sure = m->asks_for;
-    ph__fence(h, f, PH_SECOND, has_second);
-  }
-  if (ph__send_number(h, m, PH_H_ACK, sure)) ph__oom(h);
+  if (acknowledge(h, m, m->sure, true)) ph__oom(h);
+  if (m->asks_for > m->sure) make_sure(h, m);
+}
+
+static void has_second(ph_hub *h, ph_fence *f) {
+  bool waits = awaits_disk(h, PH_CONTAINER(f, ph_member, second));
+  waits ? ph__fence(h, f, PH_DISK, is_sure) : is_sure(h, f);
+}
+
+/* What an observer knows from this hub is to outlive this node: the observer counts for nobody. */
+static void make_sure(ph_hub *h, ph_member *m) {
+  m->sure = m->asks_for;
+  m->phase == PH_OBSERVES ? ph__fence(h, &m->second, PH_SECOND, has_second)
+                          : has_second(h, &m->second);
 }
 
 int ph__on_ackreq(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t flush;
-  if (ph_r_uint(r, &flush)) return PH_EMALFORMED;
+  bool on_disk = false;
+  if (ph_r_uint(r, &flush) || (ph_reader_left(r) && ph_r_bool(r, &on_disk))) return PH_EMALFORMED;
   /* What it covers may be lost here: the member asks again when its link has been made again. */
   if (h->turns.lossy && !PH_BROKEN(LOSSY_ACK)) return 0;
   /* Between two observers nothing rests on the answer. Each would only ask the others in turn. */
-  if (m->phase != PH_OBSERVES || ph__observes(h)) return ph__send_number(h, m, PH_H_ACK, flush);
-  m->asks_for = flush;
-  if (!ph__fence_waits(&m->second)) {
-    m->sure = flush;
-    ph__fence(h, &m->second, PH_SECOND, has_second);
+  if (m->phase != PH_OBSERVES || ph__observes(h)) {
+    bool later = awaits_disk(h, m);
+    int err = acknowledge(h, m, flush, !later);
+    if (err || !later || !on_disk) return err;
   }
+  m->asks_for = flush;
+  if (!ph__fence_waits(&m->second)) make_sure(h, m);
   return 0;
+}
+
+/* ---- Answers */
+
+static void note_disk(ph_acks *a, uint64_t flush, int disk) {
+  if (disk > 0 && flush > a->stored) a->stored = flush;
+  if (disk >= 0 || flush <= a->failed) return;
+  a->failed = flush;
+  a->failure = disk;
 }
 
 int ph__on_ack(ph_hub *h, ph_member *m, ph_reader *r) {
   ph_acks *a = &h->acks;
   uint64_t flush;
+  int disk = 0;
   bool unread = false; /* its hub has yet to read what it acknowledges: see standby.h */
   if (ph_r_uint(r, &flush) || (ph_reader_left(r) && ph_r_bool(r, &unread))) return PH_EMALFORMED;
-  if (flush >= a->flush || flush <= m->acked) return 0;
+  bool final = !ph_reader_left(r) || !ph_r_is_nil(r);
+  if (final && ph_reader_left(r) && ph__r_disk(r, &disk)) return PH_EMALFORMED;
+  if (flush >= a->flush || (flush <= m->acked && !disk)) return 0;
   if (m->acked < a->asked_all) ph__kick(h); /* fences may have waited for this one */
-  m->acked = flush;
+  if (flush > m->acked) m->acked = flush;
   if (m->phase == PH_OBSERVES) m->owes_since = flush < a->asked_all ? ph_now(h->env) : 0;
+  if (m->ready) note_disk(a, flush, disk);
   /* What it is told through others may not have come while nobody reads there. */
-  bool sure = !unread || (m == second_holder(h) && ph_list_empty(&h->relays.sent));
+  bool sure = final && (!unread || (m == second_holder(h) && ph_list_empty(&h->relays.sent)));
   bool counts = m->phase == PH_INCLUDED && m->ready && (m == a->holder || !m->leaving) && sure;
   if (counts && flush > a->second) {
     a->second = flush;
@@ -189,7 +265,7 @@ int ph__on_ready(ph_hub *h, ph_member *m, ph_reader *r) {
   (void)r;
   m->ready = true;
   bool asked = m->acked < h->acks.asked_all && !h->turns.lossy;
-  if (asked && ph__send_number(h, m, PH_H_ACKREQ, h->acks.flush - 1)) ph__oom(h);
+  if (asked) ask(h, m, h->acks.flush - 1);
   ph__kick(h);
   ph__include_check(h);
   return 0;

@@ -9,6 +9,7 @@
 #include "hub/members/members.h"
 
 typedef enum ph_audience {              /* who must have it before a fence fires */
+                           PH_DISK,     /* this hub's storage, or that has failed: see ph__disk */
                            PH_SECOND,   /* one other member; nobody while there is none */
                            PH_ALL,      /* every member, those that join, and prompt observers */
                            PH_ALL_SOON, /* the same, but those that join are not waited for long */
@@ -23,6 +24,9 @@ typedef struct ph_acks {
   uint64_t second;              /* the last that one other member has acknowledged */
   ph_member *holder;            /* the one that is asked: who answered first; NULL: nobody yet */
   uint64_t late;                /* when its answer is late, ns */
+  uint64_t stored;              /* the last that one other member has on disk */
+  uint64_t failed;              /* the last that one could not write, */
+  int failure;                  /* and why */
   bool again;                   /* some who were asked may answer only now */
 } ph_acks;
 
@@ -39,6 +43,17 @@ uint64_t ph__known(const ph_hub *h, ph_audience who);
 static inline bool ph__knows(const ph_member *m, uint64_t flush) {
   return ph__is_told(m) && m->acked >= flush;
 }
+
+/* What has become of something on a disk: 1: it is there, or will be within a second if the storage
+ * promises no more; 0: there is no storage; < 0: why it could not be written. */
+int ph__disk(const ph_hub *h);        /* here, by the last write */
+bool ph__disk_waits(const ph_hub *h); /* Is a fence needed before that can be said? */
+int ph__disk_there(const ph_hub *h, uint64_t flush); /* at other members, as they have said */
+static inline int ph__either_disk(int a, int b) {
+  return a > 0 || b > 0 ? 1 : a < b ? a : b;
+}
+void ph__w_disk(ph_buf *b, int disk);
+int ph__r_disk(ph_reader *r, int *disk) PH_MUST_CHECK;
 
 void ph__acks_ask(ph_hub *h);            /* at the end of a turn: for what fences wait for */
 uint64_t ph__acks_late(const ph_hub *h); /* when to ask again; PH_NEVER: nothing is urgent */

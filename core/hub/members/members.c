@@ -23,9 +23,11 @@ void ph__members_begin(ph_hub *h) {
   ph_list_init(&h->self.all);
   ph_list_init(&h->self.facts);
   ph_list_init(&h->self.able);
+  ph__company_begin(h);
 }
 
 void ph__members_end(ph_hub *h) {
+  ph__company_end(h);
   ph__relays_free(h);
   ph__batch_free(h, h->members.changes);
   ph__batch_free(h, h->members.passes);
@@ -148,4 +150,12 @@ bool ph__is_last(const ph_hub *h) {
 void ph__include_check(ph_hub *h) {
   h->view.include_due = true;
   ph__kick(h);
+}
+
+int ph__rows_each(ph_hub *h, ph_member *m, ph_on_row *row, ph_reader *r) {
+  ph_rows in;
+  int err = ph__rows_read(h, r, &in);
+  while (!err && (err = ph__rows_next(&in)) > 0) err = row(h, m, &in);
+  ph__rows_free(h, &in);
+  return err;
 }

@@ -6,7 +6,8 @@
  *
  * members.c: finding them. tell.c: messages to them; the rows of a turn are gathered, and go out in
  * the flush at its end or before anything that rests on them. relay.h: changes that reach most
- * members through others. ack.h: what they have for certain. survey.c: is every member there? */
+ * members through others. ack.h: what they have for certain. survey.c: is every member there?
+ * company.h: those whose storage is needed. */
 #ifndef PH_HUB_MEMBER_H
 #define PH_HUB_MEMBER_H
 
@@ -96,17 +97,32 @@ typedef enum ph_standing { /* of a member in the view: see view/seal.c */
                            PH_UNMET   /* this hub was sealed, and is to meet it again */
 } ph_standing;
 
+typedef enum ph_footing_step {            /* see company.h */
+                               PH_MISSES, /* it does not work yet, and misses some node */
+                               PH_MET,    /* it misses none, but other members may */
+                               PH_STANDS, /* it works */
+                               PH_WHOLE   /* and needs no lost node, in the view that it has told */
+} ph_footing_step;
+
+typedef struct ph_footing { /* what a hub says of its past; all 0: nothing yet */
+  uint64_t storage;         /* a random number that names it; 0: it has none */
+  uint64_t founded;         /* see ph_hub_founded */
+  ph_footing_step step;
+  bool doubled; /* each state was on two disks, and no disk has been given up since */
+} ph_footing;
+
 typedef struct ph_member {
   ph_list all; /* hub->members.all; self is not in it */
   ph_hub *hub;
   ph_nodeent *node;
-  uint64_t view;  /* the view it last said it acts on */
-  uint64_t acked; /* the last flush of ours it has acknowledged */
-  /* of an observer */
-  uint64_t owes_since; /* since when it has yet to acknowledge a flush of ours, ns; 0: none */
-  ph_fence second;     /* until another member has what ours rests on that it asks for, */
-  uint64_t sure,
-      asks_for;         /* up to which flush of its own; and the last one that it has asked for */
+  uint64_t view;       /* the view it last said it acts on */
+  uint64_t acked;      /* the last flush of ours it has acknowledged */
+  uint64_t owes_since; /* since when an observer has yet to acknowledge a flush, ns; 0: none */
+  /* Its flushes whose acknowledgement waits for a second member, or for the disk (ack.c) */
+  ph_fence second;
+  uint64_t sure, asks_for; /* the one that the fence is for, and the last one */
+  ph_footing footing;
+  struct ph_fellow *fellow; /* NULL: it has no storage */
   uint64_t matched_at;  /* since when it is known to have had no number as live that we had ended */
   ph_list facts;        /* ph_fact.in_owner */
   size_t held;          /* how many children it has, but for those that are about to end */
@@ -204,6 +220,8 @@ bool ph__others_stay(const ph_hub *h); /* in the view */
  * that leave at once must not wait for each other.) */
 bool ph__is_last(const ph_hub *h);
 void ph__include_check(ph_hub *h); /* somebody may enter the view, in the next turn */
+
+int ph__rows_each(ph_hub *h, ph_member *m, ph_on_row *row, ph_reader *r); /* of its message */
 
 /* ---- tell.c */
 /* To one member, or to all that hear this hub (NULL). Frees the buffer. */

@@ -226,13 +226,14 @@ void ph__tell_view(ph_hub *h, ph_member *to) {
   ph_buf b;
   uint64_t now = ph_now(h->env), over = h->self.leases_over;
   if (h->turns.lossy) return; /* told again when the links have been made again */
-  ph__head(h, &b, PH_H_VIEW, 6);
+  ph__head(h, &b, PH_H_VIEW, 6 + PH_COMPANY_FIELDS);
   ph_w_uint(&b, h->view.hash);
   ph_w_bool(&b, h->self.leaving);
   ph_w_uint(&b, h->rules.leader);
   ph_w_uint(&b, h->self.partitions);
   ph_w_uint(&b, over > now ? (over - now) / PH_MS(1) + 1 : 0);
   ph_w_uint(&b, h->self.drains);
+  ph__w_company(h, &b, false);
   if (ph__send(h, to, &b)) ph__oom(h);
 }
 
@@ -241,7 +242,8 @@ void ph__tell_view(ph_hub *h, ph_member *to) {
 void ph__tell_bye(ph_hub *h) {
   PH_EACH(ph_member, m, &h->members.all, all) {
     ph_buf b;
-    ph__head(h, &b, PH_H_BYE, 0);
+    ph__head(h, &b, PH_H_BYE, 1);
+    ph_w_bool(&b, h->life.handed_on);
     (void)!ph__send(h, m, &b);
   }
 }

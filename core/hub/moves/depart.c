@@ -99,6 +99,7 @@ static bool with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how 
     return true;
   }
   m->how = *how;
+  if (ph__saver_of(c)) m->how.hot = false; /* the next instance reads what this one saves last */
   m->merges = merges;
   begin(h, m);
   return true;

@@ -65,6 +65,22 @@ size_t ph__ended_bucket(const ph_requester *q, uint64_t counter) {
   return ph_hash64(q->hash ^ counter >> 12) % PH_ENDED_BUCKETS;
 }
 
+/* its first number and the requester's incarnation, 8 bytes each and the highest first; its name */
+size_t ph__ended_name(const ph_requester *q, ph_range r, char out[PH_ENDED_NAME]) {
+  for (int i = 0; i < 16; i++)
+    out[i] = (char)((i < 8 ? r.first : q->incarnation) >> (56 - i % 8 * 8));
+  memcpy(out + 16, q->name, q->name_len);
+  return 16 + q->name_len;
+}
+
+bool ph__ended_named(const ph_hub *h, const char *name, size_t n, const ph_requester **q,
+                     ph_range *r) {
+  uint64_t x[2] = {0};
+  for (int i = 0; i < 16; i++) x[i / 8] = x[i / 8] << 8 | (uint8_t)name[i];
+  *q = find(h, &(node_key){name + 16, n - 16, x[1]});
+  return *q && ph_ranges_next(&(*q)->ended, x[0], r) && r->first == x[0];
+}
+
 typedef struct change {
   ph_hub *h;
   const ph_requester *q;
@@ -73,6 +89,9 @@ typedef struct change {
 static void digest_flip(void *ctx, ph_range r) {
   const change *c = ctx;
   uint64_t x = ph_hash64(ph_hash64(c->q->hash ^ r.first) + r.last);
+  char name[PH_ENDED_NAME];
+  if (c->h->registry.unstored.noted && !PH_BROKEN(ENDS_STORED))
+    ph__unstored(c->h, PH_RECORD_ENDED, name, ph__ended_name(c->q, r, name));
   if (c->q->forgotten) return;
   c->h->registry.ended_digest[ph__ended_bucket(c->q, r.first)] ^= x;
   c->h->registry.ended_top ^= x;

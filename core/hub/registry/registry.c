@@ -32,6 +32,7 @@ void ph__registry_begin(ph_hub *h) {
   ph_list_init(&g->stops);
   ph_index_init(&g->rows, h->env);
   ph_index_init(&g->tags, h->env);
+  ph_index_init(&g->unstored.keys, h->env);
   g->last_dirty = &g->dirty;
   for (size_t i = 0; i < PH_SPOT_POOLS; i++)
     ph_pool_init(&g->spots[i], h->env, (size_t)PH_SPOT_LEAST << i, sizeof(ph_row));
@@ -187,6 +188,7 @@ static uint64_t intent_hash(const ph_hub *h, const ph_row *r, const ph_intent *i
 void ph__digest_flip(ph_hub *h, const ph_row *r, uint64_t x) {
   h->registry.digest[ph__bucket(r->hash)] ^= x;
   h->registry.top ^= x;
+  ph__row_unstored(h, r); /* the digests cover all that is stored of it */
 }
 
 static int by_node(const ph_hub *h, uint32_t a, uint32_t b) {
@@ -311,6 +313,7 @@ int ph__intent_add(ph_hub *h, ph_row *r, const ph_intent *in) {
 
 /* names enter the digests: they are made anew */
 void ph__digests_renew(ph_hub *h) {
+  ph__unstored_all(h);
   ph__ended_rename(h);
   memset(h->registry.digest, 0, sizeof h->registry.digest);
   h->registry.top = ph__statics_digest(h->statics.highest);
@@ -536,4 +539,5 @@ void ph__registry_end(ph_hub *h) {
   ph__meta_forget(h);
   ph_index_deinit(&h->registry.tags);
   ph__ended_deinit(h);
+  ph__record_keys_free(&h->registry.unstored.keys);
 }

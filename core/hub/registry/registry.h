@@ -12,7 +12,8 @@
  *
  * registry.c: rows, intents, running facts, digests, the clock of versions. ended.c: what has
  * ended. stopped.c: static children that were stopped. tag.c: children by metadata.tag. walk.c:
- * all rows, in parts. listed.h: lists of static children. wire.h: messages. */
+ * all rows, in parts. unstored.c: what the storage lacks. listed.h: lists of static children.
+ * wire.h: messages. */
 #ifndef PH_HUB_REGISTRY_H
 #define PH_HUB_REGISTRY_H
 
@@ -197,6 +198,26 @@ struct ph_row {
   ph_fact first_fact;
 };
 
+/* What a storage holds. The key of a record is this letter, and a name. */
+typedef enum ph_record_kind {
+  PH_RECORD_CHILD = 'c',  /* by id: what should run, or that it is static and was stopped */
+  PH_RECORD_STATES = 's', /* by id: those that this node keeps */
+  PH_RECORD_ENDED = 'e',  /* a range of ended numbers: see ph__ended_name */
+  PH_RECORD_LIST = 'l',   /* the highest list of static children */
+  PH_RECORD_COMPANY = 'n' /* members/company.h */
+} ph_record_kind;
+
+typedef struct ph_record_key {
+  uint16_t len;
+  char bytes[];
+} ph_record_key;
+
+typedef struct ph_unstored {
+  bool noted;    /* there is a storage, and it was read */
+  bool all;      /* it is to be written anew */
+  ph_index keys; /* of ph_record_key */
+} ph_unstored;
+
 typedef struct ph_registry {
   ph_index rows;                /* of ph_spot */
   ph_pool spots[PH_SPOT_POOLS]; /* of PH_SPOT_LEAST bytes, twice that, ...; longer ones are
@@ -225,6 +246,8 @@ typedef struct ph_registry {
   ph_list tombs; /* ph_ended.tombs */
   uint32_t bucket_tombs[PH_BUCKETS]; /* how many each bucket has */
   ph_list stops;                     /* ph_stopped.all */
+
+  ph_unstored unstored;
 } ph_registry;
 
 /* ---- registry.c */
@@ -288,6 +311,19 @@ void ph__ended_tick(ph_hub *h);
 size_t ph__ended_bucket(const ph_requester *q, uint64_t first); /* of the range that begins there */
 void ph__ended_free(ph_hub *h, ph_ended *e);
 bool ph__tombs_slice(ph_hub *h); /* drops old ones; true: there are more */
+/* The name of a range's record, and its length. */
+enum { PH_ENDED_NAME = 16 + 255 };
+size_t ph__ended_name(const ph_requester *q, ph_range r, char out[PH_ENDED_NAME]);
+bool ph__ended_named(const ph_hub *h, const char *name, size_t n, const ph_requester **q,
+                     ph_range *r); /* false: there is no such range any more */
+
+/* ---- unstored.c */
+void ph__unstored(ph_hub *h, ph_record_kind kind, const void *name, size_t n); /* it has changed */
+void ph__unstored_all(ph_hub *h);
+void ph__record_keys_free(ph_index *keys); /* it is empty then */
+static inline void ph__row_unstored(ph_hub *h, const ph_row *r) {
+  ph__unstored(h, PH_RECORD_CHILD, r->id, r->id_len);
+}
 
 /* ---- stopped.c */
 int ph__stopped_add(ph_hub *h, ph_row *r, const ph_stopped *s); /* as ph__intent_add */

@@ -12,6 +12,8 @@
  * the rows, and none after the last row that has any. A node passes rows on without what it did not
  * understand, so a missing field means "not known", never "none".
  *
+ * Storages hold some of these messages, for any number of releases: see storage/records.c.
+ *
  * wire.c: the messages with rows, and their tables. rows.c: each kind of row, written and read. */
 #ifndef PH_HUB_WIRE_H
 #define PH_HUB_WIRE_H
@@ -25,11 +27,12 @@ enum {
   PH_H_FACTS = 66,   /* rows */
   PH_H_CHANGES = 67, /* rows */
   PH_H_VIEW = 68,   /* view hash, leaving, whose strategies apply, ph_member.partitions, how many ms
-                        nodes that it has lost may have leases from it, ph_member.drains */
+                        nodes that it has lost may have leases from it, ph_member.drains;
+                        the fields of members/company.h */
   PH_H_SNAP = 69,   /* a snapshot of the sender's facts: begin (true) or end (false), registry
                        empty */
-  PH_H_ACKREQ = 70, /* flush */
-  PH_H_ACK = 71,    /* flush */
+  PH_H_ACKREQ = 70, /* flush, it is to be on disk */
+  PH_H_ACK = 71,    /* flush, nobody has read it, ph__w_disk or nil: it is not on disk yet */
   PH_H_START = 72,  /* rows, to an arbiter */
   PH_H_STOP = 73,   /* rows, to an arbiter */
   PH_H_RESULT = 74, /* rows, to a requester */
@@ -42,7 +45,7 @@ enum {
   PH_H_ASK = 79,      /* child id: to its arbiter */
   PH_H_ASKED = 80,    /* child id, ms since the last one was stopped (0: not); what the arbiter knew
                          came before */
-  PH_H_BYE = 81,      /* the hub has left */
+  PH_H_BYE = 81,      /* the hub has left; ph_life.handed_on */
   PH_H_SETTLED = 82,  /* rows: starts answered `started`, so their failures wait in backoff */
   PH_H_UNSURE = 83,   /* rows: are these starts settled? */
   PH_H_MAIL = 84,     /* rows: messages to children, kept by the receiver until these run */

@@ -255,8 +255,32 @@ static bool rollback(ph_op *op) {
   return true;
 }
 
+/* No disk has taken it, so it has failed. Starts are withdrawn; stops cannot be. Children that
+ * messages have started may have answered already, and go on. */
+static void fail_unstored(ph_op *op) {
+  ph_hub *h = op->hub;
+  if (op->disk >= 0 || op->unstored || op->for_messages || op->undoes || op->proposal) return;
+  op->unstored = true;
+  for (size_t i = 0; i < op->count; i++) {
+    ph_req *q = &op->rows[i];
+    if (q->status != PH_ROW_DONE) continue;
+    ph_row *r = op->kind == PH_OP_START ? ph__row_find(h, q->id, q->id_len) : NULL;
+    if (r && ph__end(h, r, ph__req_number(q))) {
+      ph__oom(h); /* it runs, as its answer says */
+      continue;
+    }
+    ph__instances_free(h->env, q);
+    q->status = PH_ROW_ERROR;
+    q->err = op->disk;
+    q->pid = 0;
+    if (r) ph__op_rests(op);
+  }
+}
+
 void ph__op_check(ph_op *op) {
   if (op->unsettled || op->undo || op->finished || ph__fence_waits(&op->fence)) return;
+  fail_unstored(op);
+  if (ph__fence_waits(&op->fence)) return;
   if (op->kind == PH_OP_START && op->opt.rollback && rollback(op)) return;
   op->finished = true;
   if (op->opt.asker) ph_index_remove(&op->hub->requests.askers, ph_hash64(op->opt.asker), op);
@@ -269,14 +293,28 @@ void ph__op_check(ph_op *op) {
     op_destroy(op);
 }
 
+static void is_stored(ph_hub *h, ph_fence *f) {
+  ph_op *op = PH_CONTAINER(f, ph_op, fence);
+  op->disk = ph__either_disk(op->disk, ph__disk(h));
+  ph__op_check(op);
+}
+
+/* A disk that fails is tried once more, unless another one has it. */
+static bool awaits_disk(const ph_op *op) {
+  const ph_hub *h = op->hub;
+  return ph__disk_waits(h) && !(ph__disk(h) < 0 && op->disk > 0) && !op->unstored &&
+         !PH_BROKEN(OP_STORED);
+}
+
 static void has_second(ph_hub *h, ph_fence *f) {
-  (void)h;
-  ph__op_check(PH_CONTAINER(f, ph_op, fence));
+  ph_op *op = PH_CONTAINER(f, ph_op, fence);
+  op->disk = ph__disk_there(h, f->flush);
+  awaits_disk(op) ? ph__fence(h, f, PH_DISK, is_stored) : is_stored(h, f);
 }
 
 void ph__op_rests(ph_op *op) {
   ph_hub *h = op->hub;
-  if (h->members.hellos && !PH_BROKEN(SECOND_HOLDER))
+  if ((h->members.hellos || h->cfg.store) && !PH_BROKEN(SECOND_HOLDER) && h->life.stage != PH_ENDS)
     ph__fence(h, &op->fence, ph__observes(h) ? PH_ALL_SOON : PH_SECOND, has_second);
 }
 
@@ -311,7 +349,10 @@ static bool all_sent(const ph_hub *h) {
 
 /* Its time is over, and no second holder has answered: its answers go out without one. */
 static void answer_alone(ph_op *op) {
+  const ph_hub *h = op->hub;
   op->alone = true;
+  op->disk =
+      ph__disk_waits(h) && ph__known(h, PH_DISK) < op->fence.flush ? PH_ESTORAGE : ph__disk(h);
   ph__fence_end(&op->fence);
   ph__op_check(op);
 }

@@ -69,7 +69,7 @@ static bool start_runs(ph_hub *h, ph_req *q, ph_row *r) {
       ph__tell_row(h, r); /* other nodes have two starts, and wait for this one to be confirmed */
     q->pid = ph_pid_make(f->owner->node->index, f->serial);
     q->node = f->owner->node;
-    if (in->writer == PH_SELF || ph__observes(h)) ph__op_rests(q->op);
+    if (in->writer == PH_SELF || ph__observes(h) || h->cfg.store) ph__op_rests(q->op);
     settle(h, q, PH_ROW_DONE);
     return true;
   }
@@ -187,7 +187,7 @@ void ph__req_row_changed(ph_hub *h, ph_row *r) {
     if (q->op->kind == PH_OP_START)
       check_start(h, q, r);
     else if (q->answered && !serves_ended(h, r)) {
-      if (q->sent_to == h->self.node || ph__observes(h)) ph__op_rests(q->op);
+      if (q->sent_to == h->self.node || ph__observes(h) || h->cfg.store) ph__op_rests(q->op);
       settle(h, q, PH_ROW_DONE);
     }
   }
@@ -381,7 +381,8 @@ static void not_there(ph_hub *h, ph_req *q) {
  * all that the others know has come by now. */
 void ph__req_again(ph_hub *h, ph_req *q) {
   if (q->phase != PH_REQ_ASKED || q->answered) return;
-  if (ph__observes(h) && h->members.others == 0) return; /* nobody is there to know */
+  if ((ph__observes(h) && h->members.others == 0) || ph__restores(h))
+    return; /* nobody is there to know */
   bool live = q->row->live != NULL;
   if (q->op->kind == PH_OP_STOP && !q->op->undoes && !live && !ended_since(q)) {
     (void)ph__req_error(h, q, PH_ENOTFOUND);

@@ -62,7 +62,8 @@ struct ph_op {
   uint64_t clock;     /* stop: at issue */
   uint64_t due;       /* of its answers */
   uint64_t await_due; /* of the whole, rollback included */
-  ph_fence fence;     /* until a second node has what this one alone knew */
+  ph_fence fence;     /* until a second node has what this one alone knew, and the disk has */
+  int disk;           /* as ph__disk says, of both */
   size_t count, cap, unsettled;
   size_t cursor; /* the next row to ask for, */
   size_t resend; /* to ask for again, if it has no answer, */
@@ -79,7 +80,7 @@ struct ph_op {
   void *ctx;
   ph_op *undo;   /* rollback: the stop of what had started, */
   ph_op *undoes; /* and there: whose starts it ends, by their numbers */
-  bool submitted, finished, orphan, undone, rolled_back, proposal;
+  bool submitted, finished, orphan, undone, rolled_back, proposal, unstored;
   bool for_messages; /* a start that messages need (need.c). It goes on in a hub that leaves. */
   bool alone;        /* its answers did not wait for that */
 };

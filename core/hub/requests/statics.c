@@ -87,6 +87,7 @@ static void take(ph_hub *h, ph_statics *l, bool own) {
   }
   h->registry.top ^= ph__statics_digest(old) ^ ph__statics_digest(l);
   h->statics.highest = l;
+  ph__unstored(h, PH_RECORD_LIST, "", 0);
   ph__clock_saw(h, l->clock);
   judge_stops(h);
   h->statics.compared = (ph_index_iter){0};
@@ -171,11 +172,15 @@ int ph__r_statics(ph_hub *h, ph_member *m, ph_reader *r) {
   return 0;
 }
 
+void ph__w_list(ph_hub *h, ph_buf *b) {
+  ph__head(h, b, PH_H_LIST, 4);
+  ph__w_statics(h, b);
+  ph_w_uint(b, ph_index_count(&h->statics.highest->at));
+}
+
 static int send_head(ph_hub *h, ph_member *m) {
   ph_buf b;
-  ph__head(h, &b, PH_H_LIST, 4);
-  ph__w_statics(h, &b);
-  ph_w_uint(&b, ph_index_count(&h->statics.highest->at));
+  ph__w_list(h, &b);
   return ph__send(h, m, &b);
 }
 

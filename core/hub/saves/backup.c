@@ -42,8 +42,14 @@ static ph_backup *add(ph_hub *h, ph_row *r) {
   return k;
 }
 
+void ph__backup_changed(ph_hub *h, const ph_backup *k) {
+  if (k->stored_base) ph__unstored(h, PH_RECORD_STATES, k->row->id, k->row->id_len);
+}
+
 void ph__backup_drop(ph_hub *h, ph_backup *k) {
   ph_row *r = k->row;
+  ph__backup_changed(h, k);
+  ph__fence_end(&k->disk);
   ph_shelf *s = shelf_of(h, r);
   ph_backup **at = &s->first;
   while (*at != k) at = &(*at)->next;
@@ -62,7 +68,7 @@ void ph__backup_drop(ph_hub *h, ph_backup *k) {
 
 int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) {
   ph_backup *k = ph__backup_by(h, r, x->num, x->writer);
-  if (k && k->n > x->n) return 0;
+  if (k && (k->n > x->n || (k->n == x->n && k->writer == PH_SELF))) return 0;
   ph_bytes *state = ph_bytes_new(h->env, x->state, x->state_len);
   ph_bytes *line = x->line ? ph_bytes_new(h->env, x->line, x->line_len) : NULL;
   if (state && (line || !x->line) && !k) k = add(h, r);
@@ -73,6 +79,10 @@ int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) {
   }
   ph_bytes_unref(h->env, k->state);
   ph_bytes_unref(h->env, k->line);
+  k->latest = x->latest || (k->latest && k->n == x->n);
+  if (x->latest) k->asker = 0;
+  k->base = x->base;
+  if (x->word) k->stored_base = x->base; /* else it is saved here: see saver.c */
   k->num = x->num;
   k->writer = x->writer;
   k->n = x->n;
@@ -82,11 +92,25 @@ int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) {
   k->state = state;
   k->line = line;
   ph__clock_saw(h, x->n);
+  ph__backup_changed(h, k);
   return 0;
 }
 
-bool ph__covers(const ph_hub *h, const ph_backup *k, uint32_t writer, uint64_t n) {
-  return k->writer == writer ? n <= k->n : ph__line_has(k->line, h->sys->nodes[writer], n);
+bool ph__covers(const ph_hub *h, const ph_backup *k, const ph_backup *other) {
+  if (k->writer == other->writer) return other->n <= k->n;
+  return ph__line_has(k->line, h->sys->nodes[other->writer],
+                      PH_BROKEN(UNTOLD) ? other->n : other->base);
+}
+
+bool ph__backup_asked(ph_backup *k, const ph_nodeent *by) {
+  uint64_t asker = ph_hash64(ph_ring_hash(by->name, by->name_len) + by->incarnation) | 1;
+  if (k->asker && k->asker != asker && !PH_BROKEN(LATEST)) k->latest = false;
+  k->asker = by->index == PH_SELF ? 0 : asker; /* what an instance here saves is here, too */
+  return k->latest;
+}
+
+void ph__backups_passed_over(ph_hub *h) {
+  PH_EACH(ph_backup, k, &h->saves.backups, all) k->latest &= k->writer == PH_SELF;
 }
 
 /* What a child here has saved last goes with the child. */
@@ -99,7 +123,7 @@ void ph__backup_covered(ph_hub *h, const ph_backup *k) {
   for (ph_backup *x = ph__backup_first(h, k->row), *next; x; x = next) {
     next = x->next;
     bool same = ph_number_eq(x->num, k->num);
-    if (x != k && same && !is_own(x) && ph__covers(h, k, x->writer, x->n)) ph__backup_drop(h, x);
+    if (x != k && same && !is_own(x) && ph__covers(h, k, x)) ph__backup_drop(h, x);
   }
 }
 
@@ -134,26 +158,31 @@ void ph__backup_look(ph_hub *h, ph_row *r) {
   }
 }
 
+bool ph__seconds(const ph_hub *h, const ph_backup *k) {
+  const ph_nodeent *writer = h->sys->nodes[k->writer];
+  const ph_fact *f = k->row->facts;
+  return f && f->owner->node == writer && k->losses == writer->losses;
+}
+
 void ph__backup_tick(ph_hub *h) {
   PH_EACH(ph_backup, k, &h->saves.backups, all) {
-    const ph_nodeent *writer = h->sys->nodes[k->writer];
-    const ph_fact *f = k->row->facts;
-    bool fine = f && f->owner->node == writer && k->losses == writer->losses;
-    if (fine && !ph__is_ended(h, k->num)) continue;
+    if (ph__seconds(h, k) && !ph__is_ended(h, k->num)) continue;
     k->offered = 0;
     ph__row_dirty(h, k->row);
   }
 }
 
-void ph__backup_hand_on(ph_hub *h) {
+bool ph__backup_hand_on(ph_hub *h) {
+  ph_member *to = NULL;
+  PH_EACH(ph_member, m, &h->members.all, all)
+    if (!to && ph__keeps_states(m)) to = m;
+  if (!to) return false;
   PH_EACH(ph_backup, k, &h->saves.backups, all) {
-    ph_member *to = NULL;
-    PH_EACH(ph_member, m, &h->members.all, all)
-      if (!to && ph__keeps_states(m)) to = m;
-    if (!to) return;
     ph_stating x = ph__state_of(k, PH_STATE_COPY);
+    x.latest = k->latest && !k->asker;
     ph__state_says(h, to, &x);
   }
+  return true;
 }
 
 /* ---- The room */

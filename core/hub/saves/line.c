@@ -31,9 +31,13 @@ static bool is_of(const entry *e, const ph_nodeent *writer) {
 
 bool ph__line_has(const ph_bytes *line, const ph_nodeent *writer, uint64_t n) {
   ph_reader r = entries(line);
-  for (entry e; next(&r, &e);)
+  uint64_t oldest = UINT64_MAX;
+  int count = 0;
+  for (entry e; next(&r, &e); count++) {
     if (is_of(&e, writer)) return n <= e.n;
-  return false;
+    if (e.n < oldest) oldest = e.n;
+  }
+  return count == MOST && n < oldest; /* it was forgotten, and may come from an old disk */
 }
 
 int ph__line_check(const uint8_t *p, size_t n) {

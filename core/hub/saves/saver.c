@@ -39,29 +39,58 @@ void ph__durable_starts(ph_hub *h) {
 
 /* ---- Replies */
 
-static void reply(ph_saver *s, bool refused) {
-  ph_sys *sys = s->child->hub->sys;
-  ph_msg *m = s->replies;
+/* Calls are answered, and others that wait are woken. */
+static void answer(ph_sys *sys, ph_msg *m, int err) {
   ph_ref ref = m->ref;
-  s->replies = m->next;
-  if (!s->replies) s->last_reply = &s->replies;
-  ph_bytes *why = ph_reason_get(sys, refused ? PH_REASON_SHUTDOWN : PH_REASON_NOMEM);
-  if (!refused && ph_reply(sys, 0, ref, m) == 0) return;
-  ph_refuse(sys, ref, refused ? PH_EEXIT : PH_ENOMEM, why);
+  if (!err && (err = ph_reply(sys, 0, ref, m)) == 0) return;
+  ph_refuse(sys, ref, err,
+            ph_reason_get(sys, err == PH_EEXIT ? PH_REASON_SHUTDOWN : PH_REASON_NOMEM));
+  ph_waiter *w = ph_id_node(ref) == PH_SELF ? ph_waiter_find(sys, ref) : NULL;
+  if (w) ph_wake(w, err, NULL);
   ph_msg_free(sys, m);
 }
 
-static void replies_go(ph_saver *s) {
-  while (s->replies && s->replies != s->unsaved && s->replies->from <= s->safe) reply(s, false);
+static void reply(ph_saver *s, int err) {
+  ph_msg *m = s->replies;
+  s->replies = m->next;
+  if (!s->replies) s->last_reply = &s->replies;
+  answer(s->child->hub->sys, m, err);
 }
 
-void ph_hub_reply(ph_proc *p, ph_ref ref, ph_msg *m) {
-  ph_saver *s = ((ph_child *)p->owner)->extra->saver;
+static void replies_go(ph_saver *s, int err) {
+  while (s->replies && s->replies != s->unsaved && s->replies->from <= s->safe) reply(s, err);
+}
+
+static void readers_go(ph_saver *s, int err) {
+  for (ph_msg *m; (m = s->readers);) {
+    s->readers = m->next;
+    answer(s->child->hub->sys, m, err);
+  }
+}
+
+static void reply_later(ph_saver *s, ph_ref ref, ph_msg *m) {
   m->ref = ref;
   m->next = NULL;
   *s->last_reply = m;
   s->last_reply = &m->next;
   if (!s->unsaved) s->unsaved = m;
+}
+
+int ph__saver_wakes(ph_saver *s, ph_ref waiter, bool reads) {
+  ph_msg *m = ph_msg_bytes(s->child->hub->sys, PH_C_REPLY, NULL, 0);
+  if (!m) return PH_ENOMEM;
+  if (!reads) {
+    reply_later(s, waiter, m);
+    return 0;
+  }
+  m->ref = waiter;
+  m->next = s->readers;
+  s->readers = m;
+  return 0;
+}
+
+void ph_hub_reply(ph_proc *p, ph_ref ref, ph_msg *m) {
+  reply_later(((ph_child *)p->owner)->extra->saver, ref, m);
 }
 
 /* The callback that has given them is over, and the child's end does not take them back. */
@@ -71,7 +100,7 @@ static void replies_wait(ph_saver *s) {
     ph_call_outlives(s->child->hub->sys, m->ref);
   }
   s->unsaved = NULL;
-  replies_go(s);
+  replies_go(s, 0);
 }
 
 /* ---- Saves */
@@ -79,9 +108,12 @@ static void replies_wait(ph_saver *s) {
 static int save(ph_saver *s, const ph_bytes *line, uint64_t since, const void *state, size_t n) {
   ph_child *c = s->child;
   ph_hub *h = c->hub;
+  uint64_t version = ph__clock(h);
   ph_stating x = {.num = ph__child_num(c),
                   .writer = PH_SELF,
-                  .n = ph__clock(h),
+                  .n = version,
+                  .base = version,
+                  .latest = true,
                   .since = since,
                   .line = line ? line->data : NULL,
                   .line_len = line ? line->len : 0,
@@ -98,8 +130,11 @@ static int save(ph_saver *s, const ph_bytes *line, uint64_t since, const void *s
 static bool replace(ph_saver *s, const void *state, size_t n) {
   ph_backup *k = s->own;
   if (!k || k->state->refs > 1 || k->state->len != n) return false;
-  memcpy(k->state->data, state, n);
-  k->n = ph__clock(s->child->hub);
+  memmove(k->state->data, state, n);
+  k->n = k->base = ph__clock(s->child->hub);
+  k->latest = true;
+  k->asker = 0;
+  ph__backup_changed(s->child->hub, k);
   look(s);
   return true;
 }
@@ -107,7 +142,8 @@ static bool replace(ph_saver *s, const void *state, size_t n) {
 int ph__saver_saves(ph_saver *s, const void *state, size_t n) {
   const ph_backup *k = s->own;
   bool same = k && ph_same(k->state->data, k->state->len, state, n);
-  if (!same && !replace(s, state, n)) {
+  bool again = s->disk < 0 && s->unsaved; /* no disk has it yet, and somebody is to hear of it */
+  if ((!same || again) && !replace(s, state, n)) {
     ph_bytes *line = k ? ph_bytes_ref(k->line) : NULL;
     int err = save(s, line, ph__own_fact(s->child)->since, state, n);
     ph_bytes_unref(s->child->hub->env, line);
@@ -162,6 +198,11 @@ static void no_answer(ph_saver *s) { /* is awaited any more */
   s->token = 0;
 }
 
+static void call_off(ph_saver *s) { /* the save that is under way */
+  no_answer(s);
+  ph__fence_end(&s->fence);
+}
+
 static ph_member *second(ph_hub *h, ph_saver *s) {
   ph_member *m = s->second ? ph__member(h, s->second) : NULL;
   if ((m && ph__keeps_states(m)) || (s->second && PH_BROKEN(SECOND))) return m;
@@ -179,35 +220,63 @@ static void tell(ph_hub *h, ph_saver *s) {
   if (!s->second) return;
   ph_stating x = ph__state_of(s->own, PH_STATE_COVERED);
   x.state = NULL;
-  x.n = s->safe;
   s->tell = 0;
-  PH_EACH(ph_member, m, &h->members.all, all)
-    if (m->phase == PH_INCLUDED && m->node != s->second && (m->node->knows & PH_KNOWS_NEW))
-      ph__state_says(h, m, &x);
+  PH_EACH(ph_member, m, &h->members.all, all) {
+    x.n = m->node == s->second ? 0 : s->safe; /* that one keeps this node's state */
+    if (m->phase == PH_INCLUDED && (m->node->knows & PH_KNOWS_NEW)) ph__state_says(h, m, &x);
+  }
 }
 
-static void is_safe(ph_hub *h, ph_saver *s, uint64_t n) {
-  s->safe = n;
-  if (s->tell && s->tell <= n) tell(h, s);
-  replies_go(s);
+/* Others keep what they have as long as no disk has the state that includes it. */
+static void is_safe(ph_hub *h, ph_saver *s) {
+  s->safe = s->sent;
+  if (s->tell && s->tell <= s->safe && s->disk >= 0) tell(h, s);
+  replies_go(s, s->disk < 0 ? s->disk : 0);
+  if (ph__saver_waits(s)) look(s);
+}
+
+static void is_stored(ph_hub *h, ph_fence *f) {
+  ph_saver *s = PH_CONTAINER(f, ph_saver, fence);
+  s->disk = ph__either_disk(s->disk, ph__disk(h));
+  if (!s->token) is_safe(h, s);
+}
+
+/* The second node has it, or there is none.
+ *
+ * What the disk here has may be newer than all that callers were told, and must not be taken for a
+ * fork when it comes back. So it says from which version on a second node had all of them. That
+ * changes only now, and is stored before any answer, as is a state for which others drop theirs. */
+static void has_second(ph_hub *h, ph_saver *s, int disk) {
+  s->disk = ph__either_disk(s->disk, disk);
+  if (s->settles) {
+    s->own->stored_base = s->sent;
+    ph__backup_changed(h, s->own);
+  }
+  bool failing = ph__disk(h) < 0, urgent = h->cfg.store && s->second && (s->settles || s->tell);
+  bool waits = failing ? s->disk <= 0 : s->settles && ph__disk_waits(h);
+  if (ph__fence_waits(&s->fence)) return;
+  if ((waits || (urgent && !failing)) && !PH_BROKEN(OWN_DISK))
+    ph__fence(h, &s->fence, PH_DISK, is_stored);
+  else
+    is_stored(h, &s->fence);
 }
 
 static void send(ph_hub *h, ph_saver *s) {
   ph_member *to = second(h, s);
-  if (!to) {
-    is_safe(h, s, s->own->n);
-    return;
-  }
   if (s->safe == s->own->n) return;
-  if (PH_BROKEN(SAVED)) {
-    is_safe(h, s, s->own->n);
+  s->sent = s->own->n;
+  s->settles = !s->safe || !s->own->stored_base;
+  s->disk = 0;
+  if (!to || PH_BROKEN(SAVED)) {
+    has_second(h, s, 0);
     return;
   }
   ph_stating x = ph__state_of(s->own, PH_STATE_SAVE);
   x.token = s->token = ++h->saves.next_token;
-  s->sent = x.n;
   h->saves.open++;
   ph__state_says(h, to, &x);
+  if (!s->settles && ph__disk(h) > 0 && ph__disk_waits(h) && !PH_BROKEN(OWN_DISK))
+    ph__fence(h, &s->fence, PH_DISK, is_stored);
 }
 
 /* Another instance of the child is known there. It is asked again. */
@@ -219,25 +288,18 @@ static void wait(ph_hub *h, ph_saver *s) {
 }
 
 /* A node has a state that it knows no use for. */
-static void offered(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x) {
-  if (s->step != PH_SAVER_KNOWS) return; /* it is offered to the next instance */
-  if (!s->own || !ph__covers(h, s->own, x->writer, x->n)) {
-    ph_stating ask = *x;
-    ask.word = PH_STATE_ASK;
-    ask.token = 0;
-    ask.line = NULL;
-    ph__state_says(h, from, &ask);
-    return;
-  }
-  if (from->node == s->second) return;
+bool ph__saver_needs(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *offer) {
+  const ph_backup k = {.writer = offer->writer, .n = offer->n, .base = offer->base};
+  if (s->step != PH_SAVER_KNOWS) return false; /* it is offered to the next instance */
+  if (!s->own || !ph__covers(h, s->own, &k)) return true;
+  if (from->node == s->second && offer->writer == PH_SELF) return false;
   s->tell = s->own->n;
-  if (s->safe >= s->tell) tell(h, s);
+  if (s->safe >= s->tell && s->disk >= 0) tell(h, s);
+  return false;
 }
 
 void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x) {
-  if (x->word == PH_STATE_OFFER) {
-    offered(h, s, from, x);
-  } else if (!x->token || x->token != s->token) {
+  if (!x->token || x->token != s->token) {
     return;
   } else if (x->word == PH_STATE_ALL && s->awaits > 0) {
     s->awaits--;
@@ -247,12 +309,11 @@ void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x
     ph_list_push(&h->saves.ready, &s->due);
     ph__kick(h);
   } else if (x->word == PH_STATE_BUSY) {
-    no_answer(s);
+    call_off(s);
     wait(h, s);
   } else if (x->word == PH_STATE_SAVED) {
     no_answer(s);
-    is_safe(h, s, s->sent);
-    if (ph__saver_waits(s)) look(s);
+    has_second(h, s, x->disk);
   }
 }
 
@@ -265,14 +326,14 @@ void ph__savers_run(ph_hub *h) {
     all->later_at = 0;
   }
   for (ph_saver *s; (s = PH_POP(ph_saver, &all->due, due));)
-    if (s->own && !s->token && s->step != PH_SAVER_ASKS) send(h, s);
+    if (s->own && !s->token && !ph__fence_waits(&s->fence) && s->step != PH_SAVER_ASKS) send(h, s);
 }
 
 void ph__savers_view(ph_hub *h) {
   PH_EACH(ph_saver, s, &h->saves.savers, all) {
     const ph_member *m = s->second ? ph__member(h, s->second) : NULL;
     if (s->step == PH_SAVER_ASKS || (m && ph__keeps_states(m))) continue;
-    no_answer(s);
+    call_off(s);
     look(s);
   }
 }
@@ -286,7 +347,7 @@ void ph__savers_agreed(ph_hub *h) {
     if (s->step == PH_SAVER_ASKS) {
       ph__saver_asks(h, s);
     } else if (s->token || !s->second) {
-      no_answer(s);
+      call_off(s);
       look(s);
     }
   }
@@ -309,7 +370,7 @@ static void ask(ph_hub *h, ph_saver *s) {
 }
 
 void ph__saver_asks(ph_hub *h, ph_saver *s) {
-  if (s->step != PH_SAVER_ASKS) no_answer(s);
+  if (s->step != PH_SAVER_ASKS) call_off(s);
   s->step = PH_SAVER_ASKS;
   s->token = ++h->saves.next_token;
   s->awaits = s->late = 0;
@@ -322,8 +383,8 @@ void ph__saver_asks(ph_hub *h, ph_saver *s) {
 
 /* An earlier line of states stays, as of two instances the one with the earlier state does. */
 static bool is_better(const ph_hub *h, const ph_backup *a, const ph_backup *b) {
-  if (ph__covers(h, a, b->writer, b->n)) return true;
-  if (ph__covers(h, b, a->writer, a->n)) return false;
+  if (ph__covers(h, a, b)) return true;
+  if (ph__covers(h, b, a)) return false;
   return a->since != b->since ? a->since < b->since : a->n > b->n;
 }
 
@@ -332,9 +393,12 @@ static bool is_better(const ph_hub *h, const ph_backup *a, const ph_backup *b) {
 static const ph_backup *best_of(const ph_hub *h, const ph_saver *s) {
   const ph_backup *best = NULL;
   ph_number num = ph__child_num(s->child);
-  for (const ph_backup *k = ph__backup_first(h, s->child->row); k; k = k->next)
-    if (ph_number_eq(k->num, num) && (!best || is_better(h, k, best))) best = k;
-  bool fork = s->own && best && !ph__covers(h, best, PH_SELF, s->own->n);
+  for (ph_backup *k = ph__backup_first(h, s->child->row); k; k = k->next) {
+    if (!ph_number_eq(k->num, num)) continue;
+    (void)ph__backup_asked(k, h->self.node);
+    if (!best || is_better(h, k, best)) best = k;
+  }
+  bool fork = s->own && best && !ph__covers(h, best, s->own);
   return fork ? s->own : best;
 }
 
@@ -352,14 +416,16 @@ int ph__saver_adopts(ph_hub *h, ph_saver *s, const ph_backup *k) {
 int ph__saver_chooses(ph_hub *h, ph_saver *s) {
   s->own = ph__backup_by(h, s->child->row, ph__child_num(s->child), PH_SELF);
   const ph_backup *best = best_of(h, s);
-  const ph_intent *in = ph__intent_find(s->child->row, ph__child_num(s->child));
-  bool ran = s->child->ran || (in && in->confirmed);
-  if (!h->view.agreed || (!best && s->awaits && ran)) return PH_EAGAIN;
+  /* May a node that stands still, or is missed, have a later one? */
+  bool doubt = best ? !best->latest : ph__own_fact(s->child)->since != 0;
+  s->misses = doubt && ph__misses_states(h);
+  if (!h->view.agreed || (doubt && s->awaits) || s->misses) return PH_EAGAIN;
   int err = best && best != s->own ? ph__saver_adopts(h, s, best) : 0;
   if (err) return err;
   s->step = PH_SAVER_KNOWS;
   s->token = 0;
   look(s);
+  readers_go(s, 0);
   return 0;
 }
 
@@ -398,9 +464,10 @@ void ph__saver_free(ph_saver *s) {
   if (!s) return;
   ph_hub *h = s->child->hub;
   ph__saver_ended(s);
-  no_answer(s);
+  call_off(s);
   bool over = h->life.stage != PH_ENDS && ph__is_ended(h, ph__child_num(s->child));
-  while (s->replies) reply(s, !over);
+  while (s->replies) reply(s, over ? 0 : PH_EEXIT);
+  readers_go(s, PH_EEXIT);
   ph_list_remove(&s->all);
   ph_list_remove(&s->due);
   s->child->extra->saver = NULL;

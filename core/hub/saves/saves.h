@@ -10,6 +10,10 @@
  * with each save. `line` says which states of other writers are included: this tells an ancestor,
  * which may go, from a fork after a cut, which the instance that runs has to merge first.
  *
+ * With a storage an answer also waits for the disks of both nodes. It is an error only if no disk
+ * has taken the state. While nodes are missed that may have a newer state (ph__misses_states), a
+ * child begins only with one that is known to be the latest.
+ *
  * backup.c: what this node keeps. saver.c: what a child here has saved, and the replies that wait
  * for the second node. talk.c: what nodes tell each other. line.c: which states are included. How
  * an instance gets its state is the task of children/saved.c. */
@@ -22,14 +26,24 @@ typedef struct ph_backup { /* a state that this node keeps */
   ph_list all;             /* hub->saves.backups */
   struct ph_backup *next;  /* of the same row */
   ph_row *row;
-  ph_number num;    /* of the start that it belongs to */
-  uint32_t writer;  /* node index */
-  uint64_t n;       /* by the clock of versions */
-  uint64_t since;   /* when its line of states began: see ph_fact */
-  uint64_t losses;  /* of the writer's node as this came */
-  uint64_t offered; /* to the instance with this pid; 0: to none */
-  ph_bytes *line;   /* NULL: it includes no other writer's */
-  ph_bytes *state;  /* a packed value, maybe with that of its timers behind it */
+  ph_number num;   /* of the start that it belongs to */
+  uint32_t writer; /* node index */
+  uint64_t n;      /* by the clock of versions */
+  /* A state that includes this version of the writer's includes all that callers were told. It is
+   * less than n only if this one comes from the disk of its writer. */
+  uint64_t base;
+  uint64_t stored_base; /* the same, as it goes to disk; 0: it does not yet */
+  uint64_t since;       /* when its line of states began: see ph_fact */
+  uint64_t losses;      /* of the writer's node as this came */
+  uint64_t offered;     /* to the instance with this pid; 0: to none */
+  ph_bytes *line;       /* NULL: it includes no other writer's */
+  ph_bytes *state;      /* a packed value, maybe with that of its timers behind it */
+  /* No later state can have been told: this one has stayed in memory since its writer saved it
+   * here, and only the node `asker` has asked for it since (a hash of that node; 0: none has). */
+  bool latest;
+  uint64_t asker;
+  ph_fence disk;  /* its save is answered then, */
+  uint64_t token; /* with this */
 } ph_backup;
 
 typedef struct ph_shelf { /* all that this node keeps of one child */
@@ -53,6 +67,10 @@ typedef struct ph_saver { /* of a durable child here: ph_extra.saver */
   uint64_t token;     /* of the save that is on its way there, or of the question; 0: none */
   uint64_t sent;      /* the version of that save */
   uint64_t safe;      /* both nodes have this version */
+  ph_fence fence;     /* until the disk here has the one that was sent */
+  int disk;           /* what has become of that one on the two disks: see ph__disk */
+  bool settles;       /* it is the first one for this second node, or there is none */
+  bool misses;        /* ASKS: the state may be on nodes that are missed */
   uint64_t tell;      /* once this one is safe, others may drop what it includes; 0: they know */
   /* ASKS: so many members have yet to answer, and so many of these stand still. If the others keep
    * nothing, one that stands still may have the only copy. */
@@ -60,6 +78,7 @@ typedef struct ph_saver { /* of a durable child here: ph_extra.saver */
   uint8_t step;                  /* ph_saver_step */
   uint8_t failures;              /* instances that have ended since the last save */
   ph_msg *replies, **last_reply; /* in `from` the version that each waits for */
+  ph_msg *readers;               /* their refs wait until the step is KNOWS */
   ph_msg *unsaved;               /* from here on the callback that gives them is not over */
   /* a state of another writer that the instance takes in at the moment */
   ph_bytes *merging; /* its line, itself included; NULL: there is none */
@@ -96,7 +115,9 @@ typedef struct ph_stating { /* a row of it */
   size_t id_len;
   ph_number num;
   uint32_t writer;
-  uint64_t n, since;
+  uint64_t n, since, base;
+  bool latest;                 /* COPY */
+  int disk;                    /* SAVED: see ph__disk */
   const uint8_t *line, *state; /* NULL: none */
   size_t line_len, state_len;
 } ph_stating;
@@ -120,13 +141,19 @@ ph_backup *ph__backup_by(const ph_hub *h, const ph_row *r, ph_number num, uint32
 /* A copy is kept: the last one of each writer. PH_ENOMEM: nothing has changed. */
 int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) PH_MUST_CHECK;
 void ph__backup_drop(ph_hub *h, ph_backup *k);
-/* Is that state of the writer included in this one? */
-bool ph__covers(const ph_hub *h, const ph_backup *k, uint32_t writer, uint64_t n);
+void ph__backup_changed(ph_hub *h, const ph_backup *k); /* it is to be stored again */
+/* Does k include all that callers were told of the other state? */
+bool ph__covers(const ph_hub *h, const ph_backup *k, const ph_backup *other);
+bool ph__seconds(const ph_hub *h,
+                 const ph_backup *k); /* Has its writer the child, and relies on it? */
+/* An instance on that node wants to begin with it. Is it the latest one? */
+bool ph__backup_asked(ph_backup *k, const ph_nodeent *by);
+void ph__backups_passed_over(ph_hub *h); /* their writers may have gone on without this node */
 /* Drops what k includes, but not k. */
 void ph__backup_covered(ph_hub *h, const ph_backup *k);
 void ph__backup_look(ph_hub *h, ph_row *r); /* drops what has ended, offers what is needed */
 void ph__backup_tick(ph_hub *h);            /* all of them again: an offer may have been lost */
-void ph__backup_hand_on(ph_hub *h);         /* this node leaves: another one is to have them */
+bool ph__backup_hand_on(ph_hub *h); /* this node leaves; false: no other one can have them */
 
 /* ---- saver.c */
 static inline bool ph__saver_waits(const ph_saver *s) { /* Has the second node yet to answer? */
@@ -135,15 +162,18 @@ static inline bool ph__saver_waits(const ph_saver *s) { /* Has the second node y
 ph_saver *ph__saver_new(ph_hub *h, ph_child *c); /* which has an `extra`; NULL: no memory */
 void ph__saver_free(ph_saver *s);                /* NULL allowed */
 void ph__saver_asks(ph_hub *h, ph_saver *s);     /* what members keep, before an instance begins */
-/* They have answered. What the instance begins with is in s->own then. PH_EAGAIN: another member
+/* They have answered. What the instance begins with is in s->own then. PH_EAGAIN: another node
  * may know more, or the view is not agreed on; PH_ENOMEM. Then it is called again. */
 int ph__saver_chooses(ph_hub *h, ph_saver *s) PH_MUST_CHECK;
 /* That state takes the place of what was saved here. */
 int ph__saver_adopts(ph_hub *h, ph_saver *s, const ph_backup *k) PH_MUST_CHECK;
 /* The state after a callback. It is sent if it has changed, and replies wait for it. */
 int ph__saver_saves(ph_saver *s, const void *state, size_t n) PH_MUST_CHECK;
+/* The waiter with that ref is woken: when the last save is safe, or when the step is KNOWS. */
+int ph__saver_wakes(ph_saver *s, ph_ref waiter, bool reads) PH_MUST_CHECK;
 void ph__saver_ended(ph_saver *s); /* the instance; what it has answered goes out all the same */
 void ph__saver_merged(ph_saver *s);
+bool ph__saver_needs(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *offer);
 void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x);
 void ph__savers_run(ph_hub *h);    /* in each turn */
 void ph__savers_view(ph_hub *h);   /* nodes have come, gone, or are about to */
@@ -151,6 +181,7 @@ void ph__savers_agreed(ph_hub *h); /* the view is agreed on: questions are asked
 
 /* ---- talk.c */
 bool ph__keeps_states(const ph_member *m); /* Can it keep some from now on? */
+void ph__w_state(ph_batch *b, const ph_stating *x);
 void ph__state_says(ph_hub *h, ph_member *to, const ph_stating *x);
 ph_stating ph__state_of(const ph_backup *k, ph_state_word word); /* all of it */
 ph_on_row ph__on_state;

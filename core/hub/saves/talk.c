@@ -1,12 +1,11 @@
 /* What nodes tell each other about states: a row of id, place and counter of the start's number,
- * word, token, place of the writer, version, since, line or nil, state or nil. */
+ * word, token, place of the writer, version, since, line or nil, state or nil, base, latest, disk.
+ */
 #include "hub/internal.h"
 
 /* ---- Written and read */
 
-void ph__state_says(ph_hub *h, ph_member *to, const ph_stating *x) {
-  ph_batch *b = ph__out(h, to, PH_OUT_STATE);
-  if (!b) return;
+void ph__w_state(ph_batch *b, const ph_stating *x) {
   b->rows++;
   ph_w_str(&b->body, x->id, x->id_len);
   ph_w_uint(&b->body, ph__batch_node(b, x->num.node));
@@ -18,6 +17,14 @@ void ph__state_says(ph_hub *h, ph_member *to, const ph_stating *x) {
   ph_w_uint(&b->body, x->since);
   ph__w_bytes(&b->body, x->line, x->line_len);
   ph__w_bytes(&b->body, x->state, x->state_len);
+  ph_w_uint(&b->body, x->base);
+  ph_w_bool(&b->body, x->latest);
+  ph__w_disk(&b->body, x->disk);
+}
+
+void ph__state_says(ph_hub *h, ph_member *to, const ph_stating *x) {
+  ph_batch *b = ph__out(h, to, PH_OUT_STATE);
+  if (b) ph__w_state(b, x);
 }
 
 ph_stating ph__state_of(const ph_backup *k, ph_state_word word) {
@@ -28,6 +35,8 @@ ph_stating ph__state_of(const ph_backup *k, ph_state_word word) {
                       .writer = k->writer,
                       .n = k->n,
                       .since = k->since,
+                      .base = k->base,
+                      .latest = word == PH_STATE_SAVE,
                       .line = k->line ? k->line->data : NULL,
                       .line_len = k->line ? k->line->len : 0,
                       .state = k->state->data,
@@ -57,7 +66,8 @@ static int read_row(ph_rows *in, ph_stating *x) {
   if (ph__r_numbered(in, &x->id, &x->id_len, &x->num) || ph_r_uint(r, &x->word) ||
       ph_r_uint(r, &x->token) || ph_r_u32(r, &writer) || writer >= in->node_count ||
       ph_r_uint(r, &x->n) || ph_r_uint(r, &x->since) || r_bytes(r, &x->line, &x->line_len) ||
-      r_bytes(r, &x->state, &x->state_len))
+      r_bytes(r, &x->state, &x->state_len) || ph_r_uint(r, &x->base) || ph_r_bool(r, &x->latest) ||
+      ph__r_disk(r, &x->disk))
     return PH_EMALFORMED;
   x->writer = in->nodes[writer];
   if (x->line && ph__line_check(x->line, x->line_len)) return PH_EMALFORMED;
@@ -68,7 +78,15 @@ static int read_row(ph_rows *in, ph_stating *x) {
 
 static void answer(ph_hub *h, ph_member *to, const ph_stating *x, ph_state_word word) {
   ph_stating y = {.word = word, .token = x->token, .id = x->id, .id_len = x->id_len, .num = x->num};
+  y.disk = ph__disk(h);
   ph__state_says(h, to, &y);
+}
+
+static void stored(ph_hub *h, ph_fence *f) {
+  const ph_backup *k = PH_CONTAINER(f, ph_backup, disk);
+  ph_member *to = ph__member(h, h->sys->nodes[k->writer]);
+  ph_stating x = {.token = k->token, .id = k->row->id, .id_len = k->row->id_len, .num = k->num};
+  if (to && ph__runs_hub(to)) answer(h, to, &x, PH_STATE_SAVED);
 }
 
 /* Does another instance work, or begin? It may have asked before this state came. */
@@ -80,13 +98,18 @@ static bool has_rival(const ph_row *r, const ph_member *writer, ph_number num) {
   return false;
 }
 
-static int keep(ph_hub *h, ph_member *from, const ph_stating *x) {
+static int keep(ph_hub *h, ph_member *from, ph_stating *x) {
   if (!x->state) return PH_EMALFORMED;
-  if (ph__is_ended(h, x->num)) return 0;
+  bool saves = x->word == PH_STATE_SAVE, single = h->placement.copies == 1;
+  if (ph__is_ended(h, x->num)) {
+    if (saves) answer(h, from, x, PH_STATE_SAVED); /* nobody needs it any more */
+    return 0;
+  }
   ph_row *r = ph__row_get(h, x->id, x->id_len);
   if (!r) return PH_ENOMEM;
-  bool saves = x->word == PH_STATE_SAVE, single = h->placement.copies == 1;
-  bool busy = saves && single && has_rival(r, from, x->num);
+  bool busy = saves && single && has_rival(r, from, x->num) && !PH_BROKEN(RIVAL);
+  /* The writer may have given this node up since it sent that. */
+  if (saves && (from->standing != PH_AWAKE || h->self.leaving)) x->latest = false;
   int err = busy ? 0 : ph__keep(h, r, x);
   if (err || busy) ph__row_dirty(h, r); /* there may be nothing else in it */
   if (err) return err;
@@ -94,16 +117,23 @@ static int keep(ph_hub *h, ph_member *from, const ph_stating *x) {
     ph__row_dirty(h, r);
     return 0;
   }
-  const ph_backup *k = busy ? NULL : ph__backup_by(h, r, x->num, x->writer);
+  ph_backup *k = busy ? NULL : ph__backup_by(h, r, x->num, x->writer);
   if (k) ph__backup_covered(h, k);
-  answer(h, from, x, busy ? PH_STATE_BUSY : PH_STATE_SAVED);
+  /* A disk that fails holds the writer up no more: that has one of its own. */
+  if (k && ph__disk_waits(h) && ph__disk(h) > 0 && !PH_BROKEN(SECOND_DISK)) {
+    k->token = x->token;
+    ph__fence(h, &k->disk, PH_DISK, stored);
+  } else {
+    answer(h, from, x, busy ? PH_STATE_BUSY : PH_STATE_SAVED);
+  }
   return 0;
 }
 
 static void tell_all(ph_hub *h, ph_member *to, const ph_stating *x, const ph_row *r) {
-  for (const ph_backup *k = r ? ph__backup_first(h, r) : NULL; k; k = k->next) {
+  for (ph_backup *k = r ? ph__backup_first(h, r) : NULL; k; k = k->next) {
     if (!ph_number_eq(k->num, x->num)) continue;
     ph_stating y = ph__state_of(k, PH_STATE_COPY);
+    y.latest = ph__backup_asked(k, to->node);
     ph__state_says(h, to, &y);
   }
   answer(h, to, x, PH_STATE_ALL);
@@ -117,6 +147,12 @@ static void covered(ph_hub *h, const ph_stating *x, const ph_row *r) {
   ph_bytes_unref(h->env, line);
 }
 
+/* It has a state that the instance here may need. */
+static void fetch(ph_hub *h, ph_member *from, const ph_stating *x) {
+  ph_stating ask = {.word = PH_STATE_ASK, .id = x->id, .id_len = x->id_len, .num = x->num};
+  ph__state_says(h, from, &ask);
+}
+
 int ph__on_state(ph_hub *h, ph_member *from, ph_rows *in) {
   ph_stating x;
   int err = read_row(in, &x);
@@ -127,8 +163,12 @@ int ph__on_state(ph_hub *h, ph_member *from, ph_rows *in) {
     tell_all(h, from, &x, r);
   else if (x.word == PH_STATE_COVERED && r)
     covered(h, &x, r);
-  else if (r && r->child && r->child->extra && r->child->extra->saver &&
-           ph_number_eq(ph__child_num(r->child), x.num))
-    ph__saver_told(h, r->child->extra->saver, from, &x);
+  else if (r && r->child && ph_number_eq(ph__child_num(r->child), x.num)) {
+    ph_saver *s = r->child->extra ? r->child->extra->saver : NULL;
+    if (x.word != PH_STATE_OFFER && s)
+      ph__saver_told(h, s, from, &x);
+    else if (x.word == PH_STATE_OFFER && (!s || ph__saver_needs(h, s, from, &x)))
+      fetch(h, from, &x);
+  }
   return 0; /* also to a word of a newer release */
 }

@@ -44,13 +44,17 @@ static int write_ranges(const ph_hub *h, ph_ended_told *x, ph_buf *out) {
   return looks;
 }
 
+void ph__w_ranges(ph_hub *h, ph_buf *b, const ph_requester *q, const ph_buf *ranges) {
+  ph__head(h, b, PH_H_ENDED, 3);
+  ph_w_str(b, q->name, q->name_len);
+  ph_w_uint(b, q->incarnation);
+  ph_w_bin(b, ph_buf_at(ranges), ph_buf_size(ranges));
+  if (ranges->oom) b->oom = true;
+}
+
 static void send_ranges(ph_hub *h, ph_member *m, const ph_requester *q, const ph_buf *ranges) {
   ph_buf b;
-  ph__head(h, &b, PH_H_ENDED, 3);
-  ph_w_str(&b, q->name, q->name_len);
-  ph_w_uint(&b, q->incarnation);
-  ph_w_bin(&b, ph_buf_at(ranges), ph_buf_size(ranges));
-  if (ranges->oom) b.oom = true;
+  ph__w_ranges(h, &b, q, ranges);
   if (ph__send(h, m, &b)) ph__oom(h);
 }
 

@@ -1,5 +1,6 @@
 /* Nodes that have gone for good. Hubs forget which of their starts have ended (ended.c), and the
- * cluster machine looks for them no more.
+ * cluster machine looks for them no more. Hubs with storages only stop waiting for them: an old
+ * disk may bring any start back, at any time.
  *
  * FORGET [name, incarnation] is about that one and older ones; 0: about all that the receiver
  * knows. It goes to every member in view, and for a while to members that come into view, or whose
@@ -33,8 +34,11 @@ void ph__forgotten_tell(ph_node *n, const ph_nodeent *to) {
 static int forget(ph_node *n, const char *name, size_t len, uint64_t incarnation) {
   const ph_port *port = &n->sys.port;
   int err = port->command(port->ctx, PH_CMD_FORGET, 0, 0, name, len);
-  PH_EACH(ph_hub, h, &n->hubs, all)
-    if (!err) err = ph__ended_forget(h, name, len, incarnation);
+  PH_EACH(ph_hub, h, &n->hubs, all) {
+    bool keeps = ph__stores(h) && !PH_BROKEN(KEEPS_ENDS);
+    if (!err && !keeps) err = ph__ended_forget(h, name, len, incarnation);
+    ph__company_forget(h, name, len);
+  }
   return err;
 }
 

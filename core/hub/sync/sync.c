@@ -140,7 +140,7 @@ static int intent_in(ph_hub *h, ph_member *m, ph_row *row, ph_rows *in) {
   int err = ph__r_intent(h, in, &x);
   if (err) return err;
   err = ph__intent_add(h, row, &x);
-  ph_batch *b = ph__is_ended(h, x.num) ? ph__out(h, m, PH_OUT_CHANGES) : NULL;
+  ph_batch *b = ph__is_ended(h, x.num) && m != &h->self ? ph__out(h, m, PH_OUT_CHANGES) : NULL;
   if (b) ph__w_ended(b, row, x.num); /* the member may lack ranges, and have forgotten that */
   ph_bytes_unref(h->env, x.meta);
   return err;

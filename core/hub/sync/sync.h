@@ -15,6 +15,8 @@ void ph__on_forget(ph_node *n, ph_reader *r);
 void ph__ended_digests(const ph_hub *h, ph_buf *b);           /* as a field of a message */
 int ph__ended_compare(ph_hub *h, ph_member *m, ph_reader *r); /* with the other hub's */
 bool ph__ended_tell(ph_hub *h, ph_member *m); /* tells what differs; true: there is more */
+/* Begins `b` with the message ENDED. */
+void ph__w_ranges(ph_hub *h, ph_buf *b, const ph_requester *q, const ph_buf *ranges);
 ph_on_message ph__on_ended;
 
 /* ---- sync.c */

@@ -285,6 +285,7 @@ void hs_hub(hs *s, int i) {
   if (s->mixes) hs_mirror(s, ph_hash64(s->mixes++) & 1);
   n->mirror = s->mirror;
   n->stopped = false;
+  s->config.store = s->disks && !s->config.observes ? hs_disk_open(&n->disk, s->always) : NULL;
   assert_int_equal(ph_hub_new(&n->node, &s->config, &n->hub), 0);
   n->until = PH_NEVER;
   if (!s->large) ph_hub_deadline(n->hub, on_deadline, n);
@@ -406,6 +407,7 @@ void hs_end(hs *s) {
     TE_END(&s->n[i].mem);
     TE_END(&s->n[i].te);
     free(s->n[i].points);
+    hs_disk_wipe(&s->n[i].disk);
   }
   ph_memnet_free(s->net);
   for (int k = 0; k < PH_KINDS; k++) ph_buf_deinit(&s->given[k]);

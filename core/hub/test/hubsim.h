@@ -29,6 +29,19 @@ enum { HS_NODES = 64, HS_IDS = 20000 }; /* of hs_init */
  * (reads its mailbox every 400 ms); hung (never reads it); brief (ends by itself within 8 s); maybe
  * (one start in three fails). Its first letter is the kind of the child. */
 #define HS_KIND(letter) (UINT32_C(1) << ((letter) - 'a'))
+
+typedef struct hs_disk { /* it stays when its node crashes */
+  int fails;             /* the error of each write; 0: none */
+  uint64_t ms;           /* a write takes up to so long */
+  uint64_t writes;       /* so far */
+  ph_store store;
+  ph_buf records;
+  size_t read;
+  ph_timer timer; /* of the write under way */
+  ph_reader changes;
+  bool anew;
+} hs_disk;
+
 typedef struct hs_node {
   struct hs *s;
   te te;      /* the cluster machine's */
@@ -41,6 +54,7 @@ typedef struct hs_node {
   ph_hub *hub;
   ph_handoff inbox;
   ph_standby standby;
+  hs_disk disk;
   ph_list slow; /* starts under way */
   ph_list kids; /* hs_kid.list */
   uint64_t incarnation, resets;
@@ -105,15 +119,16 @@ typedef struct hs {
   ph_hub_config config;               /* of hubs to come */
   ph_buf given[PH_KINDS], strategies; /* and their strategies: see hs_strategy */
   bool mirror;
-  bool durable;     /* so are children that start from now on */
-  uint64_t mixes;   /* not 0: they are given either of two distribution strategies, by chance */
-  const char *tag;  /* in the metadata of starts to come; NULL: they have none */
-  ph_buf guide;     /* those that starts to come name, see hs_guide; empty: none */
-  uint8_t **live;   /* [node][id]: processes of the child there */
-  uint32_t *runs;   /* [id]: over all nodes, now */
-  uint32_t *most;   /* [id]: the most at one time since hs_mark */
-  uint32_t *starts; /* [id]: since the beginning */
-  int running;      /* processes, over all */
+  bool durable;       /* so are children that start from now on */
+  bool disks, always; /* hubs to come have a storage, and answers wait for it */
+  uint64_t mixes;     /* not 0: they are given either of two distribution strategies, by chance */
+  const char *tag;    /* in the metadata of starts to come; NULL: they have none */
+  ph_buf guide;       /* those that starts to come name, see hs_guide; empty: none */
+  uint8_t **live;     /* [node][id]: processes of the child there */
+  uint32_t *runs;     /* [id]: over all nodes, now */
+  uint32_t *most;     /* [id]: the most at one time since hs_mark */
+  uint32_t *starts;   /* [id]: since the beginning */
+  int running;        /* processes, over all */
 } hs;
 
 void hs_init(hs *s, uint64_t seed);
@@ -211,6 +226,10 @@ void hs_cast(hs *s, int sender, int id, uint64_t number); /* to a child by its i
 void hs_stop_all(hs *s, int node, int from, int n);
 /* HELLO, as this hub says it, or would if it had been given these strategies */
 void hs_greeting(ph_hub *h, const void *strategies, size_t n, bool answer, ph_buf *out);
+
+/* ---- hubdisk.c */
+ph_store *hs_disk_open(hs_disk *d, bool always);
+void hs_disk_wipe(hs_disk *d);
 
 /* ---- hubcalls.c */
 typedef struct hs_call { /* the first fields are given, and the others 0 */

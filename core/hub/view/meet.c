@@ -54,7 +54,7 @@ static void forget_children(ph_hub *h) {
 }
 
 /* The member no longer runs the hub, though its node may still be there. */
-static void hub_gone(ph_hub *h, ph_member *m) {
+static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   bool was = m->phase == PH_INCLUDED, known = ph__runs_hub(m), told = m->sent_rows;
   ph__deferred_drop(h, m);
   if (known) h->members.hellos--;
@@ -66,6 +66,7 @@ static void hub_gone(ph_hub *h, ph_member *m) {
   m->sent_rows = false;
   m->view = m->promised = m->drains = m->partitions = m->leases_over = m->owes_since = 0;
   ph__fence_end(&m->second);
+  ph__company_gone(h, m, handed_on);
   ph__exchange_end(h, m);
   ph__facts_drop_all(h, m);
   ph__able_forget(h, m);
@@ -81,6 +82,7 @@ static void hub_gone(ph_hub *h, ph_member *m) {
   h->quorum.lost = m->node;
   if (known && ph__observes(h) && h->members.hellos == 0) forget_children(h);
   if (was) ph__view_changed(h);
+  if (known && !was && (ph__stores(h) || ph__restores(h))) ph__footing_check(h);
   h->quorum.lost = NULL;
   /* its last news may have reached only some of the others */
   if ((was || told) && h->life.stage != PH_ENDS) ph__send_digest(h, NULL, false);
@@ -100,7 +102,7 @@ void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until) {
   ph_member *m = ph__member(h, n);
   if (!m || m == &h->self) return;
   m->leased_until = leased_until;
-  hub_gone(h, m);
+  hub_gone(h, m, false);
   forget_strategies(h, m);
   ph__relay_end(m);
   ph__member_free(h, m);
@@ -151,12 +153,16 @@ void ph__step_aside(ph_hub *h) {
   ph__tell_bye(h);
   ph__enter(h, PH_APART);
   PH_EACH(ph_member, m, &h->members.all, all) {
-    hub_gone(h, m);
+    hub_gone(h, m, false);
     ph__relay_end(m);
     m->phase = PH_ABSENT;
   }
-  ph__registry_forget(h);
-  ph__backup_forget(h);
+  if (h->cfg.store) { /* What is stored is not to be lost by a wrong strategy. */
+    ph__company_restores(h);
+  } else {
+    ph__registry_forget(h);
+    ph__backup_forget(h);
+  }
   ph__view_changed(h);
 }
 
@@ -218,7 +224,8 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
       (ph_reader_left(r) && ph_r_bool(r, &observes)) || since >= PH_MS_MOST ||
       their_age >= PH_MS_MOST)
     return PH_EMALFORMED;
-  if (ph__hears(m) && m->started != started) hub_gone(h, m); /* another hub than the one we knew */
+  if (ph__hears(m) && m->started != started)
+    hub_gone(h, m, false); /* another hub than the one we knew */
   m->started = started;
   m->promised = 0;
   int err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
@@ -257,8 +264,9 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
 }
 
 int ph__on_nohub(ph_hub *h, ph_member *m, ph_reader *r) {
-  (void)r;
-  if (ph__hears(m)) hub_gone(h, m);
+  bool handed_on = false;
+  if (ph_reader_left(r) && ph_r_bool(r, &handed_on)) return PH_EMALFORMED;
+  if (ph__hears(m)) hub_gone(h, m, handed_on);
   forget_strategies(h, m);
   m->phase = PH_ABSENT;
   m->gap = false;

@@ -48,6 +48,8 @@ void ph__view_changed(ph_hub *h) {
   ph__copies_ask(h);
   ph__permits_view(h);
   ph__savers_view(h);
+  ph__whole_again(h);
+  (void)ph__company_look(h);
   ph__flush(h); /* what was done under the old view is told before the new one */
   ph__tell_view(h, NULL);
   ph__route_view(h);
@@ -72,7 +74,7 @@ void ph__view_check(ph_hub *h) {
   bool agreed = h->view.settled && !h->placement.ring_stale && !h->turns.lossy;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->phase == PH_INCLUDED && !agrees(h, m)) agreed = false;
-  if (agreed && !ph__ring_ready(h)) agreed = false;
+  if (agreed && !(ph__ring_ready(h) && ph__company_allows(h))) agreed = false;
   if (agreed == h->view.agreed) return;
   h->view.agreed = agreed;
   ph__kick(h);
@@ -85,6 +87,11 @@ void ph__view_check(ph_hub *h) {
   ph__ops_view(h);
   ph__route_view(h);
   ph__place_agreed(h);
+}
+
+void ph__footing_check(ph_hub *h) {
+  if (ph__company_look(h)) ph__tell_view(h, NULL);
+  ph__view_check(h);
 }
 
 /* First synchronised, or nobody there: who was to be joined has been reached or does not answer,
@@ -168,6 +175,7 @@ static bool is_known(const ph_hub *h, const ph_member *m) {
 
 void ph__include(ph_hub *h) {
   bool all = true;
+  if (ph__fence_waits(&h->company.fence) && !PH_BROKEN(FELLOW_STORED)) return;
   if (!h->view.include_due || h->registry.sweep < PH_BUCKETS) return;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (!is_known(h, m)) all = false;
@@ -202,6 +210,8 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
       ph_r_uint(r, &partitions) || ph_r_uint(r, &left) ||
       (ph_reader_left(r) && ph_r_uint(r, &drains)))
     return PH_EMALFORMED;
+  int err = ph_reader_left(r) ? ph__r_company(h, m, r) : 0;
+  if (err) return err;
   m->leases_over = left ? ph_due(h->env, left) : 0;
   if (view != m->view) ph__deferred_drop(h, m); /* it asks again */
   if (m->phase == PH_OBSERVES && !ph__observes(h)) observer_sees(h, m, view);
@@ -215,6 +225,6 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
     ph__acks_lost(h, m); /* another one's word is better */
     if (m->phase == PH_INCLUDED) ph__view_changed(h);
   }
-  ph__view_check(h);
+  ph__footing_check(h);
   return 0;
 }

@@ -46,8 +46,9 @@ void ph__hearsay_ask(ph_hub *h,
 ph_on_message ph__on_inquiry, ph__on_hearsay;
 
 /* ---- view.c */
-void ph__view_changed(ph_hub *h); /* a new ring; tells the others */
-void ph__view_check(ph_hub *h);   /* is it agreed on? */
+void ph__view_changed(ph_hub *h);  /* a new ring; tells the others */
+void ph__view_check(ph_hub *h);    /* is it agreed on? */
+void ph__footing_check(ph_hub *h); /* the same, after news of the company */
 void ph__settle_check(ph_hub *h);
 void ph__meeting_check(ph_hub *h);
 void ph__include(ph_hub *h);                           /* takes into the view who may enter it */

@@ -195,15 +195,28 @@ static bool has_made(const lph_task *t, ph_pid pid) {
   return m != NULL;
 }
 
+/* The start that the code which runs now belongs to, mostly the last one; NULL: none. */
+static const starting *current(lph_ctx *ctx) {
+  for (const ph_list *l = ctx->starts.prev; l != &ctx->starts; l = l->prev) {
+    const lph_task *t = PH_CONTAINER(l, lph_task, list);
+    const starting *st = t->done == started ? t->arg : NULL;
+    if (st && st->hub && (t == ctx->cur || has_made(t, ctx->cur->self))) return st;
+  }
+  return NULL;
+}
+
 bool lph_child_starts(lph_ctx *ctx, char *out, size_t size) {
   size_t n;
-  PH_EACH(lph_task, t, &ctx->starts, list) {
-    const starting *st = t->done == started ? t->arg : NULL;
-    if (!st || !st->hub || (t != ctx->cur && !has_made(t, ctx->cur->self))) continue;
-    snprintf(out, size, "the start of child %s of hub %s", st->id, ph_hub_id(st->hub->h, &n));
-    return true;
-  }
-  return false;
+  const starting *st = current(ctx);
+  if (st) snprintf(out, size, "the start of child %s of hub %s", st->id, ph_hub_id(st->hub->h, &n));
+  return st != NULL;
+}
+
+ph_child *lph_child_self(lph_ctx *ctx) {
+  const ph_proc *p = ph_proc_find(ctx->sys, ctx->cur->self);
+  if (p && ph_is_child(p)) return ph_child_of(p);
+  const starting *st = current(ctx);
+  return st ? ph_child_starting(st->hub->h, st->token) : NULL;
 }
 
 void lph_child_abandon(void *arg, ph_hub *h, uint64_t token) {

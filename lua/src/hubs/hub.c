@@ -4,6 +4,8 @@
 
 #include "hubs/hubs.h"
 #include "proc/supervisor.h"
+#include "process/save.h"
+#include "storage/storage.h"
 #include "strategy/own.h"
 
 #define HUB "phub.hub"
@@ -189,6 +191,8 @@ lph_hub *lph_hub_new(lua_State *L, lph_ctx *ctx, const ph_hub_config *given, int
     (void)lph_refuse(L, err, key, b.why);
   } else if (err == PH_EALREADY) {
     (void)lph_error(L, err, "a hub %s runs on this node", hub->id);
+  } else if (c.store && err != PH_ENOMEM) {
+    (void)lph_storage_refuse(L, c.store, err);
   } else {
     (void)lph_error(L, err, NULL);
   }
@@ -348,6 +352,8 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_msg_functions);
   lph_setfuncs(ctx, L, lph_strategy_functions);
   lph_setfuncs(ctx, L, lph_votes_functions);
+  lph_setfuncs(ctx, L, lph_storage_functions);
+  lph_setfuncs(ctx, L, lph_save_functions);
   lph_setfuncs(ctx, L, lph_hook_functions);
   lph_setfuncs(ctx, L, lph_history_functions);
   lph_setfuncs(ctx, L, lph_ring_functions);

@@ -17,14 +17,15 @@ typedef struct lph_hub {
   ph_hub *h; /* NULL: it has ended */
   ph_pid pid;
   uint32_t slot;
-  char *votes_file;  /* see votes.c; NULL: none */
-  ph_list starts;    /* start functions under way (child.c) */
-  uint32_t hooks;    /* slot of its handlers (hook.c); 0: it has had none */
-  bool alters;       /* ... one of child_data_alter among them */
-  uint32_t wanted;   /* the events that they are called for, a bit for each type */
-  int timer;         /* see deadline.c; 0: none */
-  lph_own *own;      /* by kind, in the object's user value; NULL: it has none */
-  uint32_t *waiting; /* futures of those that wait for its end */
+  char *votes_file;            /* see votes.c; NULL: none */
+  struct lph_storage *storage; /* storage/storage.h; NULL: none */
+  ph_list starts;              /* start functions under way (child.c) */
+  uint32_t hooks;              /* slot of its handlers (hook.c); 0: it has had none */
+  bool alters;                 /* ... one of child_data_alter among them */
+  uint32_t wanted;             /* the events that they are called for, a bit for each type */
+  int timer;                   /* see deadline.c; 0: none */
+  lph_own *own;                /* by kind, in the object's user value; NULL: it has none */
+  uint32_t *waiting;           /* futures of those that wait for its end */
   size_t waiting_count;
   size_t id_len;
   char id[];
@@ -48,6 +49,10 @@ static inline bool lph_id_fits(size_t len) {
 void lph_field(lua_State *L, const char *key, const char *value);
 /* nil, and an error with `key` (NULL: none): returns 2 */
 int lph_refuse(lua_State *L, int err, const char *key, const char *message);
+
+/* The child whose process runs now, or whose start function, or a process that this has begun.
+ * NULL: there is none. */
+ph_child *lph_child_self(lph_ctx *ctx);
 
 enum { LPH_VOTES_PATH = 4096 };
 bool lph_votes_keep(void *ctx, ph_hub *h, const ph_bytes *votes);

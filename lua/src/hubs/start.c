@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "hubs/hubs.h"
+#include "storage/storage.h"
 #include "values/pieces.h"
 
 enum { PIECE = 256 /* children */, MAX_SECONDS = 1000000000 /* in ns it still fits 64 bits */ };
@@ -56,7 +57,8 @@ typedef struct start {
   lph_pieces pieces;
   int (*next)(lua_State *L, struct start *s); /* does the next piece, as lph_pieces.piece */
   lph_ctx *ctx;
-  lph_hub *hub; /* nobody's until the start has returned */
+  lph_hub *hub;         /* nobody's until the start has returned */
+  lph_storage *storage; /* until the hub has it */
   size_t count, at;
   uint64_t version;
   ph_specs specs; /* while they are checked */
@@ -77,6 +79,8 @@ static void drop_metadata(start *s) {
 static void release(start *s) {
   if (s->op) ph_op_free(s->op);
   s->op = NULL;
+  lph_storage_close(s->storage);
+  s->storage = NULL;
   drop_metadata(s);
   ph_specs_deinit(&s->specs);
   ph_buf_deinit(&s->scratch);
@@ -134,17 +138,34 @@ static int refuse_file(lua_State *L, lph_ctx *ctx, const ph_hub_config *c, const
   return lph_refuse(L, PH_ECONFIG, "partition_tolerance_strategy.file", lua_tostring(L, -1));
 }
 
+/* 0, or 2 with nil, err pushed */
+static int open_storage(lua_State *L, start *s, ph_hub_config *c) {
+  lua_getfield(L, S_CONFIG, "storage_path");
+  const char *path = lua_tostring(L, -1); /* the table keeps it */
+  lua_getfield(L, S_CONFIG, "storage_always");
+  bool always = lua_toboolean(L, -1);
+  lua_pop(L, 2);
+  if (!path || ph_node_hub(lph_node(s->ctx), c->hub_id, c->hub_id_len)) return 0;
+  s->storage = lph_storage_new(s->ctx, always);
+  if (!s->storage) return lph_error(L, PH_ENOMEM, NULL);
+  c->store = lph_storage_store(s->storage);
+  int err = lph_storage_open(s->storage, path, c->hub_id, c->hub_id_len);
+  return err ? lph_storage_refuse(L, c->store, err) : 0;
+}
+
 static int begin(lua_State *L, start *s) {
   ph_hub_config c;
   read_config(L, S_CONFIG, &c);
   lua_getfield(L, S_CONFIG, "votes_file");
   const char *file = lua_tostring(L, -1); /* the table keeps it */
   lua_pop(L, 1);
-  if (refuse_file(L, s->ctx, &c, file)) return 2;
+  if (refuse_file(L, s->ctx, &c, file) || open_storage(L, s, &c)) return 2;
   lph_hub *hub = lph_hub_new(L, s->ctx, &c, S_CONFIG);
   if (!hub) return 2;
   lua_replace(L, S_SEEN);
   s->hub = hub;
+  if (s->storage) lph_storage_serves(s->storage, hub);
+  s->storage = NULL;
   if (file) hub->votes_file = ph_strndup(lph_env(s->ctx), file, strlen(file));
   if (file && !hub->votes_file) return lph_error(L, PH_ENOMEM, NULL);
   s->at = 0;

@@ -8,7 +8,7 @@
 
 enum { COPIED_MS = 3000 };
 
-static uint64_t count_of(const ph_backup *k) {
+uint64_t sim_count_of(const ph_backup *k) {
   ph_reader r;
   uint64_t n = 0;
   ph_reader_init(&r, k->state->data, k->state->len);
@@ -26,8 +26,8 @@ static uint64_t kept(const sim *s, int node, int id) {
   const ph_row *r = h ? hs_row(s->w, node, id) : NULL;
   uint64_t most = 0;
   for (const ph_backup *k = r ? ph__backup_first(h, r) : NULL; k; k = k->next)
-    if (sim_start_hash(h->sys, k->num) == s->told[id].start && count_of(k) > most)
-      most = count_of(k);
+    if (sim_start_hash(h->sys, k->num) == s->told[id].start && sim_count_of(k) > most)
+      most = sim_count_of(k);
   return most;
 }
 

@@ -123,6 +123,12 @@ void sim_history(sim_totals *sum, uint64_t seed, int nodes, int faults, unsigned
   if (!weather && seed % RARELY == RARELY - 1) s->weather |= SIM_LACKS;
   if (!weather && seed % RARELY == RARELY - 2) s->weather |= SIM_REFUSED;
   if (s->weather & SIM_OBSERVERS) s->limit += 2;
+  if (s->weather & SIM_DISKS) {
+    if (!nodes) s->nodes = 2 + sim_below(s, 4);
+    sim_outages(s);
+    end(s);
+    return;
+  }
   sim_choose(s);
   if (s->weather & SIM_QUORUM) s->limit = s->nodes; /* of which a quorum is the larger part */
   begin(s);

@@ -56,6 +56,7 @@ enum {
   SIM_LOBBIES = 1 << 24,   /* messages start their children: lobbies.c. Never drawn */
   SIM_DRAINS = 1 << 25,    /* moves on demand: demand.c. Never drawn */
   SIM_DURABLE = 1 << 26,   /* children are durable: durable.c. Never drawn */
+  SIM_DISKS = 1 << 29,     /* another kind of history: outages.c. It heeds SIM_CUTS alone */
   /* in each history whose weather is drawn */
   SIM_ALWAYS = SIM_AWAY | SIM_SHORT_CUTS | SIM_BLOCKS
 };
@@ -197,6 +198,7 @@ typedef struct sim {
   int newest, came_with[SIM_HOSTS];            /* of them; each node's hub */
   int stop_asked[SIM_STATIC]; /* how many releases there were when a stop was last under way */
   uint64_t picks;
+  uint64_t founded; /* SIM_DISKS: ph_hub_founded of the first cluster */
   sim_act *acts;
   sim_range *open; /* stops that nobody heard the answer of, since all was last compared */
   sim_msg **msgs;
@@ -331,10 +333,14 @@ void sim_moves(sim *s, const hs_node *n, const char *id, size_t len); /* to a no
 
 /* ---- durable.c */
 uint64_t sim_start_hash(const ph_sys *sys, ph_number num); /* the same on every node */
+uint64_t sim_count_of(const ph_backup *k);
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count);
 void sim_durable_crash(sim *s, int node); /* it is about to */
 void sim_durable_left(sim *s);            /* a hub has left */
 void sim_durable_check(sim *s);           /* at rest */
+
+/* ---- outages.c */
+void sim_outages(sim *s); /* a whole history */
 
 /* ---- share.c */
 void sim_share(sim *s); /* at rest: does an idle node get more children than busy ones? */

@@ -1,0 +1,51 @@
+/* The company of a hub: the other nodes whose storage may know more than the nodes in view.
+ *
+ * A member with a storage belongs to it from its first word on. When it is lost it is missed, until
+ * it is back, is forgotten, or the others are whole without it (storage/whole.c). One that has left
+ * and handed all on is not missed. The company is stored. Two rules rest on it:
+ *
+ *  - A hub that begins with a storage agrees on no view while it misses somebody, for that node may
+ *    have gone on alone. Nor does one that meets an older cluster with storages. It works as soon
+ *    as no member misses anybody, or it shares the view of a member that works, in a cluster at
+ *    least as old.
+ *  - Each state is on two disks, so one missed node takes none along. With more of them, the states
+ *    in view may be old: see ph__misses_states. */
+#ifndef PH_HUB_COMPANY_H
+#define PH_HUB_COMPANY_H
+
+#include "cluster/cluster.h"
+#include "hub/members/members.h"
+
+typedef struct ph_fellow { /* one of the company */
+  ph_list list;
+  uint64_t storage;  /* see ph_footing; it goes with the disk if the node gets another name */
+  ph_member *member; /* NULL: it does not run the hub in view */
+  bool missed;
+  bool told; /* a member that works misses it, too */
+  char name[PH_MAX_NAME + 1];
+} ph_fellow;
+
+typedef struct ph_company {
+  ph_list all; /* ph_fellow.list */
+  size_t missed;
+  bool changed;   /* somebody was forgotten: the view is to be looked at anew */
+  ph_fence fence; /* until a new fellow is stored: before that it must not go on without this hub */
+  uint64_t log_at; /* when the log names those that are missed, ns; 0: nobody is waited for */
+} ph_company;
+
+void ph__company_begin(ph_hub *h);
+void ph__company_end(ph_hub *h);
+/* PH_COMPANY_FIELDS of a message VIEW, and the same as a record of the storage */
+enum { PH_COMPANY_FIELDS = 5 };
+void ph__w_company(const ph_hub *h, ph_buf *b, bool record);
+int ph__r_company(ph_hub *h, ph_member *m, ph_reader *r) PH_MUST_CHECK; /* m is self: the record */
+void ph__company_gone(ph_hub *h, ph_member *m, bool handed_on);
+void ph__company_forget(ph_hub *h, const char *name, size_t n);
+void ph__company_restores(ph_hub *h); /* others may go on without this hub from now on */
+/* Draws conclusions from the view and from what members have said. true: others are to be told. */
+bool ph__company_look(ph_hub *h);
+/* All else is agreed on. May the hub work? If that begins now, the others are told. */
+bool ph__company_allows(ph_hub *h);
+uint64_t ph__company_log(ph_hub *h); /* names those that are waited for; when to call again, ns */
+
+#endif

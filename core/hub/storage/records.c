@@ -1,0 +1,200 @@
+/* The records of a storage (ph_record_kind). The value of each is one or more messages. */
+#include <string.h>
+
+#include "hub/internal.h"
+
+enum { COMPANY = 0 }; /* the type of a message that only storages have */
+
+typedef struct packer {
+  ph_hub *h;
+  ph_batch *rows;
+  ph_buf value, *out;
+} packer;
+
+/* ---- Written */
+
+/* Begins a message with rows. NULL: no memory */
+static ph_batch *rows(packer *p, uint64_t type) {
+  ph_batch *b = ph__batch(p->h, &p->rows, type);
+  if (b) b->type = type;
+  if (!b) p->out->oom = true;
+  return b;
+}
+
+static void append(packer *p, ph_buf *message) {
+  ph_w_raw(&p->value, ph_buf_at(message), ph_buf_size(message));
+  p->value.oom |= message->oom;
+  ph_buf_deinit(message);
+}
+
+static void append_rows(packer *p) {
+  ph_buf message;
+  if (!p->rows || p->rows->rows == 0) return;
+  if (ph__batch_pack(p->h, p->rows, &message)) message.oom = true;
+  append(p, &message);
+  ph__batch_reset(p->h, p->rows);
+}
+
+static void pack_child(packer *p, const ph_row *r) {
+  ph_batch *b = r && (r->live || r->stopped) ? rows(p, PH_H_CHANGES) : NULL;
+  if (b) ph__w_row(p->h, b, r, true, true);
+}
+
+static void pack_states(packer *p, const ph_row *r) {
+  for (const ph_backup *k = r ? ph__backup_first(p->h, r) : NULL; k; k = k->next) {
+    ph_stating x = ph__state_of(k, PH_STATE_COPY);
+    ph_batch *b = k->stored_base ? rows(p, PH_H_STATE) : NULL;
+    x.base = k->stored_base;
+    x.latest = false;
+    if (b) ph__w_state(b, &x);
+  }
+}
+
+static void pack_ended(packer *p, const char *name, size_t n) {
+  const ph_requester *q;
+  ph_range r;
+  ph_buf message, range;
+  if (!ph__ended_named(p->h, name, n, &q, &r)) return;
+  ph_buf_init(&range, p->h->env);
+  ph_w_uint(&range, r.first);
+  ph_w_uint(&range, r.last - r.first);
+  ph__w_ranges(p->h, &message, q, &range);
+  append(p, &message);
+  ph_buf_deinit(&range);
+}
+
+static void pack_list(packer *p) {
+  const ph_statics *l = p->h->statics.highest;
+  ph_index_iter it = {0};
+  ph_buf message;
+  if (!l) return;
+  ph__w_list(p->h, &message);
+  append(p, &message);
+  for (const ph_static *x; (x = ph_index_next(&l->at, &it));) {
+    ph_batch *b = rows(p, PH_H_STATICS);
+    if (b) ph__w_static(p->h, b, x);
+  }
+}
+
+static void pack_company(packer *p) {
+  ph_buf message;
+  ph__head(p->h, &message, COMPANY, PH_COMPANY_FIELDS);
+  ph__w_company(p->h, &message, true);
+  append(p, &message);
+}
+
+static void pack(packer *p, ph_record_kind kind, const char *name, size_t n) {
+  char key[1 + PH_MAX_ID];
+  key[0] = (char)kind;
+  memcpy(key + 1, name, n);
+  switch (kind) {
+  case PH_RECORD_CHILD:
+    pack_child(p, ph__row_find(p->h, name, n));
+    break;
+  case PH_RECORD_STATES:
+    pack_states(p, ph__row_find(p->h, name, n));
+    break;
+  case PH_RECORD_ENDED:
+    pack_ended(p, name, n);
+    break;
+  case PH_RECORD_LIST:
+    pack_list(p);
+    break;
+  case PH_RECORD_COMPANY:
+    pack_company(p);
+  }
+  append_rows(p);
+  ph_w_bin(p->out, key, 1 + n);
+  ph__w_bytes(p->out, ph_buf_size(&p->value) ? ph_buf_at(&p->value) : NULL, ph_buf_size(&p->value));
+  p->out->oom |= p->value.oom;
+  ph_buf_reset(&p->value);
+}
+
+static void pack_all(packer *p) {
+  ph_hub *h = p->h;
+  char name[PH_ENDED_NAME];
+  ph_range x;
+  pack(p, PH_RECORD_COMPANY, "", 0);
+  pack(p, PH_RECORD_LIST, "", 0);
+  for (const ph_requester *q = NULL; (q = ph__requester_after(h, q));)
+    for (uint64_t from = 0; ph_ranges_next(&q->ended, from, &x); from = x.last + 1)
+      pack(p, PH_RECORD_ENDED, name, ph__ended_name(q, x, name));
+  for (size_t i = 0; i < PH_BUCKETS; i++)
+    PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket) {
+      if (r->live || r->stopped) pack(p, PH_RECORD_CHILD, r->id, r->id_len);
+      if (r->backed_up) pack(p, PH_RECORD_STATES, r->id, r->id_len);
+    }
+}
+
+int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out) {
+  packer p = {.h = h, .out = out};
+  ph_index_iter it = {0};
+  ph_buf_init(&p.value, h->env);
+  if (!keys) pack_all(&p);
+  for (const ph_record_key *k; keys && (k = ph_index_next(keys, &it));)
+    pack(&p, (ph_record_kind)k->bytes[0], k->bytes + 1, k->len - 1u);
+  ph__batch_free(h, p.rows);
+  ph_buf_deinit(&p.value);
+  return out->oom ? PH_ENOMEM : 0;
+}
+
+/* ---- Read: as if this hub had told it to itself */
+
+static int read_message(ph_hub *h, const uint8_t *p, size_t n) {
+  ph_reader r;
+  uint32_t fields;
+  uint64_t type;
+  ph_reader_init(&r, p, n);
+  if (ph_r_array(&r, &fields) || ph_r_uint(&r, &type) || ph_r_skip(&r)) return PH_EMALFORMED;
+  switch (type) {
+  case PH_H_CHANGES:
+    return ph__rows_each(h, &h->self, ph__on_change, &r);
+  case PH_H_STATE:
+    return ph__rows_each(h, &h->self, ph__on_state, &r);
+  case PH_H_ENDED:
+    return ph__on_ended(h, &h->self, &r);
+  case PH_H_LIST:
+    return ph__on_list(h, &h->self, &r);
+  case PH_H_STATICS:
+    return ph__rows_each(h, &h->self, ph__on_static, &r);
+  case COMPANY:
+    return ph__r_company(h, &h->self, &r);
+  default:
+    return PH_EMALFORMED;
+  }
+}
+
+/* A node without a name is the same node in each run, and its clock may have been set back. */
+static void go_on_counting(ph_hub *h) {
+  uint64_t *next = &h->requests.next_start;
+  ph_range x;
+  while (ph_ranges_next(&h->registry.own.ended, *next, &x) && x.first >> 63 == 0)
+    *next = x.last + 1;
+  for (size_t i = 0; i < PH_BUCKETS; i++)
+    PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket)
+      for (const ph_intent *in = r->live; in; in = in->next)
+        if (in->num.node == PH_SELF && in->num.counter >= *next) *next = in->num.counter + 1;
+  PH_EACH(const ph_backup, k, &h->saves.backups, all)
+    if (k->writer == PH_SELF && k->n > h->registry.clock) h->registry.clock = k->n;
+}
+
+int ph__records_read(ph_hub *h) {
+  ph_store *store = h->cfg.store;
+  ph_key value;
+  int err;
+  while ((err = store->read(store, &value)) > 0) {
+    ph_reader r;
+    const uint8_t *message;
+    size_t n;
+    ph_reader_init(&r, value.p, value.n);
+    for (err = 0; !err && ph_reader_left(&r);)
+      err = ph_r_value(&r, &message, &n) ? PH_EMALFORMED : read_message(h, message, n);
+    if (err) break;
+  }
+  ph__exchange_end(h, &h->self);
+  if (err) return err == PH_EMALFORMED ? PH_EDAMAGED : err;
+  go_on_counting(h);
+  h->registry.unstored.noted = true;
+  ph__unstored(h, PH_RECORD_COMPANY, "", 0);
+  return 0;
+}

@@ -1,0 +1,47 @@
+/* A hub on disk: what should run, what has ended, the states that this node keeps, and its company.
+ *
+ * Guarantees. Each write has all that has changed, and is stored whole or not at all. So a storage
+ * holds what its hub knew at one moment. A write that fails is made again, and the hub goes on
+ * meanwhile. What must be on disk first waits at a fence (PH_DISK in members/ack.h); all else is
+ * written within a second.
+ *
+ * A record holds the messages by which this hub would tell a member the same, and is read by the
+ * handlers of these. Records of every earlier release have to be read as they are.
+ *
+ * write.c: when to write, and how that went. records.c: what is written, and how it is read.
+ * whole.c: when lost nodes are needed no more. members/company.h says whom a hub waits for. */
+#ifndef PH_HUB_STORAGE_H
+#define PH_HUB_STORAGE_H
+
+#include "hub/members/members.h"
+
+typedef struct ph_storage {
+  ph_buf changes;      /* of the write under way */
+  ph_index keys;       /* and their ph_record_key, in case it fails */
+  bool anew;           /* it has all records */
+  uint64_t writing;    /* it has what was changed up to this flush; 0: there is none */
+  uint64_t tried;      /* the same of the last one that is over */
+  int err;             /* of that one */
+  uint64_t due;        /* of the next one if nobody waits for it, ns; 0: nothing has changed */
+  uint64_t rest_until; /* after a failure */
+  uint64_t log_at;     /* when a failure is logged again */
+  /* whole.c */
+  uint64_t look_at, pause; /* ns */
+  ph_fence whole;
+} ph_storage;
+
+/* ---- write.c */
+void ph__storage_begin(ph_hub *h);
+void ph__storage_end(ph_hub *h);     /* First of all: nothing is written from now on. */
+uint64_t ph__storage_run(ph_hub *h); /* at the end of a turn; when to call again, ns */
+
+/* ---- records.c */
+int ph__records_read(ph_hub *h) PH_MUST_CHECK; /* PH_EDAMAGED, PH_ENOMEM, or as the store says */
+/* As ph_store.write wants them. keys NULL: all. */
+int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out) PH_MUST_CHECK;
+
+/* ---- whole.c */
+void ph__whole_again(ph_hub *h);    /* the view has changed */
+uint64_t ph__whole_look(ph_hub *h); /* when to call again, ns */
+
+#endif

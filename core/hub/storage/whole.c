@@ -1,0 +1,54 @@
+/* A hub is whole when it needs no lost node any more: each state that it keeps has a second node in
+ * view, or there is no other node, and all is on disk. It finds that out once in each view, and
+ * says so. When all members are whole, nobody is missed any more (members/company.h). */
+#include "hub/internal.h"
+
+enum { FIRST_MS = 20, LONGEST_MS = 2000 }; /* between two looks */
+
+static bool has_partner(const ph_hub *h, const ph_backup *k) {
+  const ph_saver *s = k->row->child ? ph__saver_of(k->row->child) : NULL;
+  if (s && s->own == k) return h->members.others == 0 || (s->second && s->safe);
+  return ph__seconds(h, k) || !ph__intent_find(k->row, k->num);
+}
+
+/* A child that has yet to begin may find that all its states are on nodes that are missed. */
+static bool some_begin(const ph_hub *h) {
+  return !ph_list_empty(&h->registry.undecided) || !ph_list_empty(&h->children.queue) ||
+         h->children.starting > 0 || !ph_list_empty(&h->saves.asking) ||
+         !ph_list_empty(&h->saves.ready);
+}
+
+static bool is_whole(const ph_hub *h) {
+  if (PH_BROKEN(WHOLE)) return true;
+  if (ph__misses_states(h) && some_begin(h)) return false;
+  PH_EACH(const ph_backup, k, &h->saves.backups, all)
+    if (!has_partner(h, k)) return false;
+  return true;
+}
+
+static void say_so(ph_hub *h, ph_fence *f) {
+  (void)f;
+  if (ph__disk(h) < 0 || ph__restores(h)) return;
+  h->self.footing.step = PH_WHOLE;
+  (void)ph__company_look(h);
+  ph__tell_view(h, NULL);
+}
+
+void ph__whole_again(ph_hub *h) {
+  ph_storage *s = &h->storage;
+  if (h->self.footing.step == PH_WHOLE) h->self.footing.step = PH_STANDS;
+  ph__fence_end(&s->whole);
+  s->pause = PH_MS(FIRST_MS);
+  s->look_at = ph_now(h->env) + s->pause;
+}
+
+uint64_t ph__whole_look(ph_hub *h) {
+  ph_storage *s = &h->storage;
+  if (!ph__stores(h) || h->self.footing.step != PH_STANDS || !h->view.agreed ||
+      h->life.stage != PH_WORKS || ph__partitioned(&h->self))
+    return PH_NEVER;
+  if (ph_now(h->env) < s->look_at) return s->look_at;
+  if (!ph__fence_waits(&s->whole) && is_whole(h)) ph__fence(h, &s->whole, PH_DISK, say_so);
+  s->pause = s->pause < PH_MS(LONGEST_MS) / 2 ? 2 * s->pause : PH_MS(LONGEST_MS);
+  return s->look_at = ph_now(h->env) + s->pause;
+}

@@ -1,0 +1,80 @@
+/* One write is under way at a time. What changes meanwhile goes into the next one, so many answers
+ * share a sync of the disk. */
+#include "hub/internal.h"
+
+enum {
+  UNHURRIED_MS = 500,
+  MANY = 8192, /* records: so many are written at once, or packing them would hold the node up */
+  REST_MS = 20,
+  REST_NS_A_BYTE = 100, /* writes that fail take a small part of the node's time */
+  LOG_MS = 60000
+};
+
+void ph__storage_begin(ph_hub *h) {
+  ph_buf_init(&h->storage.changes, h->env);
+  ph_index_init(&h->storage.keys, h->env);
+}
+
+void ph__storage_end(ph_hub *h) {
+  h->registry.unstored.noted = false;
+  if (h->cfg.store) h->cfg.store->close(h->cfg.store);
+  ph__fence_end(&h->storage.whole);
+  ph_buf_deinit(&h->storage.changes);
+  ph__record_keys_free(&h->storage.keys);
+}
+
+static void say(ph_hub *h, int err, const char *why) {
+  ph_storage *s = &h->storage;
+  if (!err && s->err) ph_logf(h->env, PH_LOG_WARN, "hub %s: its storage is written again", h->id);
+  if (!err || (s->err && ph_now(h->env) < s->log_at)) return;
+  s->log_at = ph_due(h->env, LOG_MS);
+  ph_logf(h->env, PH_LOG_ERROR, "hub %s: its storage cannot be written: %s", h->id, why);
+}
+
+void ph_hub_stored(ph_hub *h, int err, const char *why) {
+  ph_storage *s = &h->storage;
+  ph_index_iter it = {0};
+  say(h, err, why);
+  for (const ph_record_key *k; err && (k = ph_index_next(&s->keys, &it));)
+    ph__unstored(h, (ph_record_kind)k->bytes[0], k->bytes + 1, k->len - 1u);
+  if (err && s->anew) ph__unstored_all(h);
+  s->rest_until = err ? ph_due(h->env, REST_MS) + ph_buf_size(&s->changes) * REST_NS_A_BYTE : 0;
+  s->err = err;
+  s->tried = s->writing;
+  s->writing = 0;
+  ph__record_keys_free(&s->keys);
+  ph_buf_reset(&s->changes);
+  ph__kick(h);
+}
+
+static void write(ph_hub *h) {
+  ph_storage *s = &h->storage;
+  ph_unstored *u = &h->registry.unstored;
+  s->keys = u->keys;
+  s->anew = u->all;
+  s->writing = h->acks.flush;
+  s->due = 0;
+  ph_index_init(&u->keys, h->env);
+  u->all = false;
+  if (ph__records_pack(h, s->anew ? NULL : &s->keys, &s->changes))
+    ph_hub_stored(h, PH_ENOMEM, ph_err_text(PH_ENOMEM));
+  else
+    h->cfg.store->write(h->cfg.store, ph_buf_at(&s->changes), ph_buf_size(&s->changes), s->anew);
+}
+
+uint64_t ph__storage_run(ph_hub *h) {
+  ph_storage *s = &h->storage;
+  if (!h->cfg.store || s->writing) return PH_NEVER;
+  bool awaited = !ph_list_empty(&h->acks.fences[PH_DISK]);
+  if (!ph__is_unstored(h)) {
+    s->tried = h->acks.flush;
+    if (awaited) ph__kick(h);
+    return PH_NEVER;
+  }
+  if (!s->due) s->due = ph_due(h->env, UNHURRIED_MS);
+  bool many = ph_index_count(&h->registry.unstored.keys) >= MANY && !s->err;
+  uint64_t at = awaited || many || s->due < s->rest_until ? s->rest_until : s->due;
+  if (ph_now(h->env) < at) return at;
+  write(h);
+  return PH_NEVER;
+}

@@ -1,0 +1,93 @@
+/* The disks of a simulated world. A write takes some time. If its node crashes meanwhile, it is
+ * either there or torn, which a store takes as not there. */
+#include "hubsim.h"
+
+typedef struct record {
+  ph_bytes *key, *value;
+} record;
+
+static hs_disk *of(ph_store *store) {
+  return PH_CONTAINER(store, hs_disk, store);
+}
+
+static const ph_env *env_of(const hs_disk *d) {
+  return &PH_CONTAINER(d, const hs_node, disk)->s->te.env;
+}
+
+static record *records(const hs_disk *d, size_t *n) {
+  *n = ph_buf_size(&d->records) / sizeof(record);
+  return (record *)(void *)ph_buf_at(&d->records);
+}
+
+static void erase(hs_disk *d, record *r) {
+  size_t n;
+  record *all = records(d, &n);
+  ph_bytes_unref(env_of(d), r->key);
+  ph_bytes_unref(env_of(d), r->value);
+  *r = all[n - 1];
+  d->records.len -= sizeof *r;
+}
+
+void hs_disk_wipe(hs_disk *d) {
+  size_t n;
+  for (record *all; (all = records(d, &n)) && n > 0;) erase(d, all);
+  ph_buf_deinit(&d->records);
+}
+
+static void change(hs_disk *d, ph_reader *in) {
+  const uint8_t *key, *value;
+  size_t key_len, len, n;
+  record *all = records(d, &n);
+  assert_int_equal(ph_r_bin(in, &key, &key_len, UINT32_MAX), 0);
+  while (n > 0 && !ph_same(all[n - 1].key->data, all[n - 1].key->len, key, key_len)) n--;
+  if (n > 0) erase(d, &all[n - 1]);
+  if (ph_r_is_nil(in)) return;
+  assert_int_equal(ph_r_bin(in, &value, &len, UINT32_MAX), 0);
+  record r = {ph_bytes_new(env_of(d), key, key_len), ph_bytes_new(env_of(d), value, len)};
+  d->records.env = env_of(d);
+  assert_int_equal(ph_buf_append(&d->records, &r, sizeof r), 0);
+}
+
+static void land(hs_disk *d) {
+  if (d->anew) hs_disk_wipe(d);
+  while (ph_reader_left(&d->changes)) change(d, &d->changes);
+  d->writes++;
+}
+
+static void written(ph_timer *t) {
+  hs_node *n = PH_CONTAINER(t, hs_node, disk.timer);
+  if (!n->disk.fails) land(&n->disk);
+  ph_hub_stored(n->hub, n->disk.fails, "it fails");
+}
+
+static int disk_read(ph_store *store, ph_key *value) {
+  hs_disk *d = of(store);
+  size_t n;
+  const record *all = records(d, &n);
+  if (d->read == n) return 0;
+  *value = (ph_key){all[d->read].value->data, all[d->read].value->len};
+  d->read++;
+  return 1;
+}
+
+static void disk_write(ph_store *store, const uint8_t *changes, size_t size, bool anew) {
+  hs_node *n = PH_CONTAINER(store, hs_node, disk.store);
+  uint64_t ns = 100000 + te_below(&n->s->te, PH_MS(n->disk.ms) + 1);
+  ph_reader_init(&n->disk.changes, changes, size);
+  n->disk.anew = anew;
+  while (ph_timer_start(&n->node.sys.timers, &n->disk.timer, ph_now(&n->env) + ns))
+    assert_true(n->mem.failed > 0);
+}
+
+static void disk_close(ph_store *store) {
+  hs_node *n = PH_CONTAINER(store, hs_node, disk.store);
+  if (ph_timer_armed(&n->disk.timer) && !n->disk.fails && te_below(&n->s->te, 2)) land(&n->disk);
+  ph_timer_stop(&n->node.sys.timers, &n->disk.timer);
+}
+
+ph_store *hs_disk_open(hs_disk *d, bool always) {
+  d->store = (ph_store){always, disk_read, disk_write, disk_close};
+  d->read = 0;
+  ph_timer_init(&d->timer, written);
+  return &d->store;
+}

@@ -1,0 +1,68 @@
+-- The option `storage` of a hub: what it accepts, and what becomes of files that are damaged.
+local core = require "phub.core"
+local ask = require "phub.ask"
+local schema = require "phub.schema"
+
+local storage = {}
+
+local PATH_BYTES = 4000
+local LOOK_MS, PATIENCE_MS = 50, 5000 -- for others that start at the same time
+
+---@class phub.storage
+---@field path string  a folder of this hub on this node alone; it is made if need be
+---@field sync? "always"|"interval"  default "always": answers wait for the disk; "interval": it is written within a second
+
+local function is_path(value)
+  return schema.string(PATH_BYTES)(value) or value:find("\0", 1, true) and "a path without a zero byte" or nil
+end
+
+local rules = { path = is_path, sync = schema.one_of("always", "interval") }
+
+---@type phub.schema.rule
+storage.rule = schema.either(is_path, schema.table)
+
+--- Completes a hub's configuration for the core.
+---@param checked table
+---@param given? string|phub.storage
+---@return nil
+---@return phub.error?
+function storage.configure(checked, given)
+  if given == nil then return end
+  if type(given) == "string" then given = { path = given } end
+  local key, message = schema.check(given, rules)
+  if key == nil and given.path == nil then key, message = "path", "missing" end
+  if key ~= nil then return core.refuse("invalid_config", "storage." .. tostring(key), message) end
+  if not checked.runs_children then
+    return core.refuse("invalid_config", "storage", "a hub that runs no children stores nothing")
+  end
+  checked.storage_path, checked.storage_always = given.path, given.sync ~= "interval"
+end
+
+-- A node in view whose hub has a past that reaches back to that time, or nil.
+local function knows_better(hub_id, written)
+  local deadline = core.now() + PATIENCE_MS
+  while core.node_started() and core.now() < deadline and (core.node_joins() or core.node_list()[1]) do
+    for name, founded in pairs(ask.all({ "founded", hub_id }, PATIENCE_MS)) do
+      if math.type(founded) and founded <= written then return name end
+    end
+    core.sleep(LOOK_MS)
+  end
+end
+
+--- A hub could not start. If its storage is damaged and a member knows better, the files go into a folder beside them.
+---@param checked table  the hub's configuration
+---@param err any
+---@return boolean  the hub can be started again
+function storage.set_aside(checked, err)
+  if type(err) ~= "table" or err.code ~= "storage_damaged" or not pcall(core.check_wait) then return false end
+  local member = knows_better(checked.hub_id, core.storage_written(checked.storage_path))
+  if not member then return false end
+  local folder = checked.storage_path .. os.date "!/damaged-%Y%m%dT%H%M%SZ"
+  local moved, problem = core.storage_set_aside(checked.storage_path, folder)
+  local outcome = moved and ("it is set aside as %s, and made anew from what %s knows"):format(folder, member) or
+    "it cannot be set aside: " .. problem
+  core.log("error", ("hub %s: %s; %s"):format(checked.hub_id, err.message, outcome))
+  return moved == true
+end
+
+return storage

@@ -1,0 +1,46 @@
+/* The files of a storage: an SQLite database with the records of a hub, and a file that is locked.
+ * doc/storage.md has the format, and doc/dev/architecture.md says why it is SQLite.
+ *
+ * SQLite makes each write whole or undoes it. It does not notice all damage, and takes a damaged
+ * log for one that ends there. So each record has a checksum, the database has the sum of these and
+ * counts its writes, and the locked file repeats that count. Files that are refused stay as they
+ * are. One thread at a time may use a database. */
+#ifndef LPH_DATABASE_H
+#define LPH_DATABASE_H
+
+#include <limits.h>
+#include <sqlite3.h>
+#include <sys/types.h>
+
+#include "base/index.h"
+
+enum { LPH_DB_PATH = PATH_MAX - 64, LPH_DB_WHY = LPH_DB_PATH + 400 };
+
+typedef struct lph_db {
+  int lock; /* -1: it is not open */
+  sqlite3 *sql;
+  sqlite3_stmt *scan, *find, *insert, *update, *erase, *count;
+  uint64_t sum, writes; /* of all records; so far */
+  uint64_t read;        /* the sum of those that were read */
+  uint64_t log_size;    /* bytes of SQLite's log that the writes need */
+  uint64_t cut_off;     /* so many writes were synced, and the end of the log with them is gone */
+  char path[LPH_DB_PATH + 1];
+  char why[LPH_DB_WHY]; /* of the last error */
+} lph_db;
+
+/* Makes the folder and the files if need be. syncs false: for simulated nodes. PH_ESTORAGEUSED,
+ * PH_ESTORAGENEWER, PH_EDAMAGED, PH_EDISKFULL, PH_ESTORAGE, PH_ENOMEM; it is to be closed then,
+ * too.
+ */
+int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
+void lph_db_close(lph_db *db);
+/* as those of ph_store; all is read before the first write */
+int lph_db_read(lph_db *db, ph_key *value) PH_MUST_CHECK;
+int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew) PH_MUST_CHECK;
+
+/* When a hub last wrote to that folder, ms of the wall clock; 0: that is not known. */
+uint64_t lph_db_written(const char *path);
+/* They go into the new folder `to`. 0, or -1 and errno. */
+int lph_db_set_aside(const char *path, const char *to);
+
+#endif

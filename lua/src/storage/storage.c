@@ -1,0 +1,200 @@
+#include "storage/storage.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "base/thread.h"
+#include "process/lsched.h"
+#include "storage/database.h"
+
+enum { STACK = 1 << 20 };
+
+typedef enum state { IDLE, WRITES, WRITTEN } state;
+
+struct lph_storage {
+  ph_store store;
+  lph_ctx *ctx;
+  ph_env env;
+  lph_hub *hub; /* NULL: it has yet to begin */
+  lph_db db;    /* the thread's while it WRITES, and once it `ends` */
+  bool has_thread;
+  pthread_t thread;
+  pthread_mutex_t mutex; /* for the rest */
+  pthread_cond_t work;
+  state state;
+  bool ends;
+  const uint8_t *changes;
+  size_t size;
+  bool anew;
+  int err;
+};
+
+/* ---- The thread */
+
+static void write_now(lph_storage *s) {
+  int err = lph_db_write(&s->db, s->changes, s->size, s->anew);
+  pthread_mutex_lock(&s->mutex);
+  s->err = err;
+  s->state = WRITTEN;
+  pthread_mutex_unlock(&s->mutex);
+  ph_rt_ready(s->ctx->rt);
+}
+
+static bool await_work(lph_storage *s) { /* false: there is none any more */
+  pthread_mutex_lock(&s->mutex);
+  while (s->state != WRITES && !s->ends) pthread_cond_wait(&s->work, &s->mutex);
+  bool writes = s->state == WRITES;
+  pthread_mutex_unlock(&s->mutex);
+  return writes;
+}
+
+/* Closing writes, too. Here a limit on the size of files gives an error, and no signal. */
+static void *writer(void *arg) {
+  lph_storage *s = arg;
+  while (await_work(s)) write_now(s);
+  lph_db_close(&s->db);
+  return NULL;
+}
+
+/* ---- What the hub calls */
+
+static lph_storage *of(ph_store *store) {
+  return PH_CONTAINER(store, lph_storage, store);
+}
+
+static int store_read(ph_store *store, ph_key *value) {
+  return lph_db_read(&of(store)->db, value);
+}
+
+static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool anew) {
+  lph_storage *s = of(store);
+  pthread_mutex_lock(&s->mutex);
+  s->changes = changes;
+  s->size = n;
+  s->anew = anew;
+  s->state = WRITES;
+  pthread_mutex_unlock(&s->mutex);
+  if (s->has_thread)
+    pthread_cond_signal(&s->work);
+  else
+    write_now(s);
+}
+
+static void store_close(ph_store *store) {
+  lph_storage_close(of(store));
+}
+
+void lph_storages_ready(lph_ctx *ctx) {
+  for (ph_hub *h = NULL; (h = ph_node_hub_next(ctx->node, h));) {
+    const lph_hub *hub = ph_hub_user(h);
+    lph_storage *s = hub ? hub->storage : NULL;
+    if (!s) continue;
+    pthread_mutex_lock(&s->mutex);
+    bool written = s->state == WRITTEN;
+    if (written) s->state = IDLE;
+    pthread_mutex_unlock(&s->mutex);
+    if (written) ph_hub_stored(h, s->err, s->db.why);
+  }
+}
+
+/* ---- Opened and closed */
+
+lph_storage *lph_storage_new(lph_ctx *ctx, bool always) {
+  lph_storage *s = ph_zalloc(ctx->env, sizeof *s);
+  if (!s) return NULL;
+  s->store = (ph_store){always, store_read, store_write, store_close};
+  s->ctx = ctx;
+  s->env = *ctx->env;
+  s->db.lock = -1;
+  pthread_mutex_init(&s->mutex, NULL);
+  pthread_cond_init(&s->work, NULL);
+  return s;
+}
+
+int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n) {
+  bool real = !s->ctx->simulated;
+  ph_stdio_hold();
+  int err = lph_db_open(&s->db, path, (ph_key){hub, n}, real);
+  ph_stdio_release();
+  if (!err && real) err = ph_thread_start(&s->thread, STACK, writer, s);
+  s->has_thread = real && !err;
+  if (!err && s->db.cut_off)
+    ph_logf(&s->env, PH_LOG_WARN,
+            "hub %.*s: %s: the end of its log is cut off, with %" PRIu64 " writes that were synced",
+            (int)n, hub, s->db.path, s->db.cut_off);
+  return err;
+}
+
+ph_store *lph_storage_store(lph_storage *s) {
+  return &s->store;
+}
+
+void lph_storage_serves(lph_storage *s, lph_hub *hub) {
+  s->hub = hub;
+  hub->storage = s;
+}
+
+void lph_storage_close(lph_storage *s) {
+  if (!s) return;
+  ph_env env = s->env;
+  if (s->hub) s->hub->storage = NULL;
+  if (s->has_thread) {
+    pthread_mutex_lock(&s->mutex);
+    s->ends = true;
+    pthread_mutex_unlock(&s->mutex);
+    pthread_cond_signal(&s->work);
+    pthread_join(s->thread, NULL);
+  }
+  lph_db_close(&s->db);
+  pthread_cond_destroy(&s->work);
+  pthread_mutex_destroy(&s->mutex);
+  ph_free(&env, s);
+}
+
+int lph_storage_refuse(lua_State *L, ph_store *store, int err) {
+  const lph_db *db = &of(store)->db;
+  if (err == PH_ENOMEM) return lph_error(L, err, NULL);
+  if (*db->why)
+    lph_error(L, err, "%s: %s", ph_err_text(err), db->why);
+  else
+    lph_error(L, err, "%s: %s: a record cannot be read", ph_err_text(err), db->path);
+  lph_field(L, "key", "storage");
+  return 2;
+}
+
+/* ---- For lua/phub/storage.lua and inspect.lua */
+
+/* storage_written(path) -> when a hub last wrote there, ms of the wall clock, or 0 */
+static int storage_written(lua_State *L) {
+  lua_pushinteger(L, (lua_Integer)lph_db_written(luaL_checkstring(L, 1)));
+  return 1;
+}
+
+/* storage_set_aside(path, folder) -> true, or nil and a message */
+static int storage_set_aside(lua_State *L) {
+  const char *path = luaL_checkstring(L, 1), *to = luaL_checkstring(L, 2);
+  return luaL_fileresult(L, lph_db_set_aside(path, to) == 0, to);
+}
+
+/* hub_past(hub) -> ph_hub_founded, the names of ph_hub_awaited; or nil, err */
+static int hub_past(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_Integer n = 0;
+  if (!hub) return lph_no_hub(L);
+  lua_pushinteger(L, (lua_Integer)ph_hub_founded(hub->h));
+  lua_newtable(L);
+  for (const char *name = NULL; (name = ph_hub_awaited(hub->h, name));) {
+    lua_pushstring(L, name);
+    lua_rawseti(L, -2, ++n);
+  }
+  return 2;
+}
+
+static int hub_past_resting(lua_State *L) {
+  return lph_resting(lph_get(L), L, hub_past);
+}
+
+const luaL_Reg lph_storage_functions[] = {{"storage_written", storage_written},
+                                          {"storage_set_aside", storage_set_aside},
+                                          {"hub_past", hub_past_resting},
+                                          {NULL, NULL}};

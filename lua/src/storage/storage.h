@@ -1,0 +1,22 @@
+/* The `storage` of a hub: its ph_store. A thread of its own writes to the database (database.h), so
+ * Lua never waits for the disk once the hub has begun. Simulated nodes have no such thread. */
+#ifndef LPH_STORAGE_H
+#define LPH_STORAGE_H
+
+#include "hubs/hubs.h"
+
+typedef struct lph_storage lph_storage;
+
+lph_storage *lph_storage_new(lph_ctx *ctx, bool always); /* NULL: no memory */
+int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n) PH_MUST_CHECK;
+ph_store *lph_storage_store(lph_storage *s);
+/* The hub has begun with it, and closes it when it ends. */
+void lph_storage_serves(lph_storage *s, lph_hub *hub);
+void lph_storage_close(lph_storage *s); /* and frees it; NULL is allowed */
+/* nil, and the error with which it could not be opened or read: returns 2 */
+int lph_storage_refuse(lua_State *L, ph_store *store, int err);
+void lph_storages_ready(lph_ctx *ctx); /* writes may be over: their hubs are told */
+
+extern const luaL_Reg lph_storage_functions[];
+
+#endif

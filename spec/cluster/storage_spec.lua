@@ -1,0 +1,140 @@
+-- Hubs with storages on real nodes, which are killed all at once.
+local cluster = require "spec.support.cluster"
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local os_process = require "spec.support.os_process"
+
+local CHILDREN = 20
+
+local START = [[
+  local specs = require "spec.support.counter".specs(...)
+  for _, spec in ipairs(specs) do spec.durable = true end
+  return assert(phub.start_children("h", specs, { awaitable = true })):await()
+]]
+
+-- Calls each child, and returns the lowest and the highest answer.
+local ADD = [[
+  local low, high = math.huge, 0
+  for i = 1, ... do
+    local n = assert(phub.call("h", "c" .. i, "add", 60000))
+    low, high = math.min(low, n), math.max(high, n)
+  end
+  return { low, high }
+]]
+
+local WAITING = "return select(4, phub.child_lookup('h', ..., { with_metadata = true }))"
+
+describe("hubs with storages", function()
+  local c, disks
+  after_each(function()
+    c:stop()
+    folders.remove()
+  end)
+
+  -- A node with that disk. It has a new name, unless it is given one.
+  local function boot(disk, name)
+    disks[disk] = disks[disk] or folders.new()
+    return c:add { hub = ("{ hub_id = 'h', storage = %q }"):format(disks[disk]),
+      node = name and ("{ name = %q }"):format(name) }
+  end
+
+  local function start(nodes)
+    c, disks = cluster.start(0), {}
+    for disk = 1, nodes do boot(disk) end
+    c:settle()
+    assert.equal("ok", c[1]:eval(START, CHILDREN).status)
+    assert.same({ 1, 1 }, c[1]:eval(ADD, CHILDREN))
+  end
+
+  local function power_cut()
+    for _, node in ipairs(c:live()) do node:pause() end
+    for _, node in ipairs(c:live()) do node:kill() end
+  end
+
+  local function add(node, count) return node:eval_within(60000, ADD, count or CHILDREN) end
+
+  local function stop_last(node)
+    node:eval("assert(assert(phub.stop_child('h', ..., { awaitable = true })):await():format())", "c" .. CHILDREN)
+  end
+
+  it("run all children again with their states, once the last node is back", function()
+    start(3)
+    stop_last(c[2])
+    power_cut()
+    local first = boot(3)
+    boot(1)
+    c:settle()
+    assert.equal("state", first:eval(WAITING, "c1"))
+    boot(2)
+    assert.same({ 2, 2 }, add(first, CHILDREN - 1))
+    assert.is_nil(first:eval("return phub.child_lookup('h', ...)", "c" .. CHILDREN))
+  end)
+
+  it("name a node that does not come back, and go on when it is forgotten", function()
+    start(3)
+    power_cut()
+    local first = boot(1)
+    boot(2)
+    c:settle()
+    first.process:expect_error("all children wait for nodes whose storage may know more: " .. c[3].name:gsub("%p", "%%%0"))
+    first:eval("assert(phub.node.forget(...))", c[3].name)
+    assert.same({ 2, 2 }, add(first))
+  end)
+
+  it("revive nothing with the disk of a node that was forgotten", function()
+    start(3)
+    c[1]:kill()
+    c:settle()
+    stop_last(c[2])
+    c[2]:eval("assert(phub.node.forget(...))", c[1].name)
+    assert.same({ 2, 2 }, add(c[2], CHILDREN - 1))
+    power_cut()
+    local old = boot(1)
+    assert.equal("state", old:eval(WAITING, "c" .. CHILDREN))
+    boot(2)
+    boot(3)
+    assert.same({ 3, 3 }, add(old, CHILDREN - 1))
+    assert.is_nil(old:eval("return phub.child_lookup('h', ...)", "c" .. CHILDREN))
+  end)
+
+  it("lose nothing with one disk that is torn, and then one that is damaged", function()
+    start(3)
+    power_cut()
+    local log = folders.read(disks[1] .. "/hub.db-wal")
+    folders.write(disks[1] .. "/hub.db-wal", log:sub(1, math.random(#log // 2, #log - 1)))
+    for disk = 1, 3 do boot(disk) end
+    assert.same({ 2, 2 }, add(c[4]))
+    power_cut()
+    folders.write(disks[3] .. "/hub.db-wal", ("?"):rep(#folders.read(disks[3] .. "/hub.db-wal")))
+    for disk = 1, 3 do boot(disk, c[3 + disk].name) end
+    assert.same({ 3, 3 }, add(c[9]))
+    assert.equal(1, c[9]:logged "the storage is damaged: .* it is set aside as .*/damaged%-")
+  end)
+
+  it("answer with an error while no disk has room, and go on afterwards", function()
+    local function limit(node, bytes)
+      assert.equal(0, os_process.sh(("prlimit --pid %d --fsize=%s:"):format(node.process.pid, bytes)).code)
+    end
+    start(2)
+    limit(c[1], 1)
+    assert.same({ 2, 2 }, add(c[1]))
+    limit(c[2], 1)
+    for _, node in ipairs(c) do
+      local called, started, known = node:eval [[
+        local _, err = phub.call("h", "c1", "add")
+        local spec = { id = "new", start = { "spec.support.counter", "start" } }
+        local result = assert(phub.start_child("h", spec, { awaitable = true })):await()
+        return err.code, result.errors[1].reason, phub.child_lookup("h", "new")
+      ]]
+      assert.same({ "storage_full", "storage_full" }, { called, started, known })
+    end
+    assert.equal(1, c[1]:logged "its storage cannot be written: .*File too large")
+    for _, node in ipairs(c) do limit(node, "unlimited") end
+    assert.equal(4, c[1]:eval "return assert(phub.call('h', 'c1', 'state')).n")
+    eventually(function() return c[1]:eval "return true" and c[1]:logged "its storage is written again" == 1 end)
+    power_cut()
+    boot(1)
+    boot(2)
+    assert.same({ 3, 5 }, add(c[3]))
+  end)
+end)

@@ -1,0 +1,205 @@
+-- The storage of a hub on one node: what it keeps, and what becomes of files that are wrong.
+local uv = require "luv"
+local phub = require "phub"
+local folders = require "spec.support.folders"
+local inside = require "spec.support.inside"
+local os_process = require "spec.support.os_process"
+
+local DATABASE, LOG = "/hub.db", "/hub.db-wal"
+local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local random = math.random
+
+local function counter(id) return { id = id, start = { "spec.support.counter", "start" }, durable = true } end
+
+local function start(hub, spec, options)
+  options = options or {}
+  options.awaitable = true
+  return assert(hub:start_child(spec, options)):await()
+end
+
+local function ids(hub)
+  local list = {}
+  for id in pairs(hub:process_list()) do list[#list + 1] = id end
+  table.sort(list)
+  return list
+end
+
+describe("a storage", function()
+  local path, hub
+  before_each(function()
+    path = folders.new()
+    math.randomseed(SEED)
+  end)
+  after_each(function()
+    phub.run(function() return phub.is_alive "h" and assert(phub.stop "h") end)
+    os_process.finish()
+    folders.remove()
+  end)
+
+  local function open(storage, more)
+    local config = more or {}
+    config.hub_id, config.storage = "h", storage or path
+    local err
+    hub, err = phub.start_link(config)
+    return hub, err
+  end
+
+  local function again(more)
+    assert(phub.stop(hub))
+    assert(open(path, more))
+  end
+
+  -- The error's message. The files stay as they are.
+  local function refused(code, folder)
+    folder = folder or path
+    local before = folders.read(folder .. DATABASE)
+    local _, err = open(folder)
+    assert.equal(code, err and err.code)
+    assert.equal("storage", err.key)
+    assert.is_true(before == folders.read(folder .. DATABASE))
+    return err.message
+  end
+
+  -- One that has been written, and the same as kill -9 would leave it.
+  local function counted(n)
+    assert(open())
+    start(hub, counter "the counter")
+    for _ = 1, n do assert(hub:call("the counter", "add")) end
+    local killed = folders.copy(path)
+    assert(phub.stop(hub))
+    return killed
+  end
+
+  for _, sync in ipairs { "always", "interval" } do
+    it("keeps children, their metadata, their states and their stops, with sync = " .. sync, inside(function()
+      assert(open { path = path .. "/not/there/yet", sync = sync })
+      start(hub, counter "a", { metadata = { tag = "t" } })
+      start(hub, { id = "b", start = { "spec.support.keeper", "start" } })
+      start(hub, counter "c")
+      assert.same({ 1, 1, 2 }, { hub:call("a", "add"), hub:call("b", "add"), (hub:call("a", "add")) })
+      assert(hub:stop_child("c", { awaitable = true })):await()
+      assert(phub.stop(hub))
+      assert(open(path .. "/not/there/yet"))
+      assert.same({ "a", "b" }, ids(hub))
+      assert.same({ 3, 2 }, { hub:call("a", "add"), (hub:call("b", "add")) })
+      assert.same({ tag = "t" }, (select(3, hub:child_lookup("a", { with_metadata = true }))))
+    end))
+  end
+
+  it("is written within a second with sync = interval", inside(function()
+    assert(open { path = path, sync = "interval" })
+    assert.equal(1, hub:call(counter "a", "add"))
+    local size = #folders.read(path .. LOG)
+    inside.soon(function() return #folders.read(path .. LOG) > size end)
+    local killed = folders.copy(path)
+    assert(phub.stop(hub))
+    assert(open(killed))
+    assert.equal(2, hub:call("a", "add"))
+  end))
+
+  it("keeps static children stopped, and follows a newer list of them", inside(function()
+    local function list(version, ...) return { child_specs_version = version, child_specs = { ... } } end
+    assert(open(path, list(2, counter "a", counter "b", counter "c")))
+    inside.soon(function() return #ids(hub) == 3 end)
+    assert.equal(1, hub:call("a", "add"))
+    assert(hub:stop_child("b", { awaitable = true })):await()
+    again(list(1, counter "b", counter "d"))
+    assert.equal(2, hub:call("a", "add"))
+    assert.same({ "a", "c" }, ids(hub))
+    again(list(3, counter "a", counter "b", counter "d"))
+    inside.soon(function() return table.concat(ids(hub)) == "ad" end)
+    assert.equal(3, hub:call("a", "add"))
+  end))
+
+  it("of version 1 opens, whole", inside(function()
+    assert(open(folders.copy "spec/support/storage-1", { child_specs = { counter "stopped" } }))
+    assert.equal(4, hub:call("counter", "add"))
+    assert.equal(3, hub:call("keeper", "add"))
+    assert.is_number(hub:call("alarm", { "later" }))
+    assert.same({ "alarm", "counter", "keeper", "plain", "static" }, ids(hub))
+    local spec, _, metadata = hub:child_lookup("plain", { with_metadata = true })
+    assert.same({ "spec.support.counter", "start", { { n = 7 } } }, spec.start)
+    assert.same({ tag = "sample" }, metadata)
+  end))
+
+  it("opens wherever its last writes were cut off, with a state that it once had", inside(function()
+    local killed = counted(8)
+    local log, before = folders.read(killed .. LOG), 0
+    for i = 1, 8 do
+      local torn = folders.copy(killed)
+      folders.write(torn .. LOG, log:sub(1, #log * i // 8 - (i < 8 and random(#log // 8) or 0)))
+      assert(open(torn))
+      local n = hub:child_lookup "the counter" and hub:call("the counter", "state").n or 0
+      assert.is_true(n >= before, n)
+      before = n
+      assert(phub.stop(hub))
+    end
+    assert.equal(8, before)
+  end))
+
+  it("is refused when its log is damaged before its end", inside(function()
+    local killed = counted(8)
+    folders.patch(killed .. LOG, #folders.read(killed .. LOG) // 2, "damage")
+    local log = folders.read(killed .. LOG)
+    assert.matches("writes are not in hub.db", refused("storage_damaged", killed))
+    assert.is_true(log == folders.read(killed .. LOG))
+  end))
+
+  it("is refused when a record is damaged, which it names", inside(function()
+    counted(1)
+    local at = folders.read(path .. DATABASE):find("spec.support.counter", 1, true)
+    folders.patch(path .. DATABASE, at, "S")
+    assert.matches("the record of the child the counter has a wrong checksum", refused "storage_damaged")
+  end))
+
+  it("is refused, or is as before, whichever byte changes", inside(function()
+    counted(3)
+    local bytes = folders.read(path .. DATABASE)
+    for _ = 1, 40 do
+      local copy, at = folders.copy(path), bytes:find("[^\0]", random(#bytes)) or 1
+      folders.patch(copy .. DATABASE, at, string.char(bytes:byte(at) ~ 1 << random(8) - 1))
+      local opened, err = open(copy)
+      if opened then
+        assert.equal(3, hub:call("the counter", "state").n, at)
+        assert(phub.stop(hub))
+      else
+        assert.matches("^storage_", err.code)
+      end
+    end
+  end))
+
+  it("is refused when it is something else, cut short, empty, or of a newer release", inside(function()
+    counted(1)
+    local bytes = folders.read(path .. DATABASE)
+    for _, other in ipairs { ("text\n"):rep(1000), bytes:sub(1, #bytes - 5000), "" } do
+      folders.write(path .. DATABASE, other)
+      refused "storage_damaged"
+    end
+    folders.write(path .. DATABASE, bytes)
+    folders.patch(path .. DATABASE, 61, "\0\0\0\2")
+    assert.matches("version 2, and this release reads up to 1", refused "storage_version")
+  end))
+
+  it("is refused when it is another hub's, or in use", inside(function()
+    local other = assert(phub.start_link { hub_id = "other", storage = path })
+    assert.matches("it is open already", refused "storage_in_use")
+    local _, out = os_process.sh(([[%s -e 'print(select(2, require "phub".start_link { hub_id = "other", storage = %q }).code)']])
+      :format(os_process.interpreter(), path))
+    assert.equal("storage_in_use\n", out)
+    assert.equal("already_started", select(2, phub.start_link { hub_id = "other", storage = path }).code)
+    assert(phub.stop(other))
+    assert.matches("it belongs to the hub other", refused "storage_in_use")
+  end))
+
+  it("is refused where it cannot be written", inside(function()
+    folders.write(path .. "/file", "")
+    local _, err = open(path .. "/file/below")
+    assert.same({ "storage_failed", "storage" }, { err.code, err.key })
+    assert.matches("file/below: Not a directory", err.message)
+    counted(1)
+    assert(uv.fs_chmod(path .. DATABASE, tonumber("400", 8)))
+    local _, out = os_process.sh(([[%s %s -e 'print(select(2, require "phub".start_link { hub_id = "h", storage = %q }))']])
+      :format(uv.getuid() == 0 and "setpriv --bounding-set -dac_override" or "", os_process.interpreter(), path))
+    assert.matches("cannot be written: .*Permission denied", out)
+  end))
+end)

@@ -1,0 +1,48 @@
+-- Temporary folders, and the files in them.
+local uv = require "luv"
+
+local folders = {}
+
+local made = {}
+
+--- The path of a new, empty one.
+---@return string
+function folders.new()
+  made[#made + 1] = assert(uv.fs_mkdtemp "/tmp/phub-spec-XXXXXX")
+  return made[#made]
+end
+
+--- Removes all that were made.
+function folders.remove()
+  for _, path in ipairs(made) do assert(os.execute(("chmod -R u+w %s && rm -r %s"):format(path, path))) end
+  made = {}
+end
+
+---@return string
+function folders.read(path)
+  local file <close> = assert(io.open(path, "rb"))
+  return file:read "a"
+end
+
+function folders.write(path, bytes)
+  local file <close> = assert(io.open(path, "wb"))
+  assert(file:write(bytes))
+end
+
+--- Writes bytes over those of a file, the first one at this position.
+function folders.patch(path, at, bytes)
+  local old = folders.read(path)
+  folders.write(path, old:sub(1, at - 1) .. bytes .. old:sub(at + #bytes))
+end
+
+--- A new folder with the same files.
+---@return string
+function folders.copy(path)
+  local new = folders.new()
+  for name in uv.fs_scandir_next, assert(uv.fs_scandir(path)) do
+    folders.write(new .. "/" .. name, folders.read(path .. "/" .. name))
+  end
+  return new
+end
+
+return folders
