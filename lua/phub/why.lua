@@ -21,7 +21,14 @@ local ASK_MS = 300 -- for the word of other nodes
 ---@field id string
 ---@field nodes phub.why.holder[]
 ---@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"unknown"  nil: it runs
+---@field awaits? string[]  nodes that are away, and whose storage may know more
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
+
+-- Whose storage some children wait for, or nil.
+local function awaited(hub)
+  local _, names = core.hub_past(hub)
+  return names[1] and names
+end
 
 -- What this node's registry says.
 local function holders(hub, id)
@@ -75,6 +82,7 @@ local function known(hub, id)
       answer.waiting, answer.reason = holder.state, holder.reason or answer.reason
     end
   end
+  if answer.waiting == "state" and not answer.reason then answer.awaits = awaited(hub) end
   return answer
 end
 
@@ -82,6 +90,8 @@ end
 local function doubt(hub, id, ms)
   if core.is_partitioned(hub) then return "it has no quorum" end
   local _, err = core.child_await(hub, id, ms)
+  local away = err and err.code == "timeout" and awaited(hub)
+  if away then return "it waits for the storage of " .. table.concat(away, ", ") end
   if err and err.code == "timeout" then return "the nodes do not agree yet, or one does not answer" end
   if err and err.code ~= "no_child" then return tostring(err) end
   if not (core.nodes(hub, { include_local = true }) or {})[1] then return "it sees no node that runs children" end
@@ -124,6 +134,7 @@ local NOWHERE = {
   backoff = "has no node that can start it",
   node_down = "may run on certain nodes only, and these are down, drained or without a quorum",
   partitioned = "waits for a quorum here, and may run beyond a cut",
+  state = "waits until the nodes are back whose storage may know more",
   unknown = "is not known to this node, which cannot tell whether it should run",
 }
 
@@ -145,6 +156,7 @@ function why.text(answer)
   if not parts[1] or answer.waiting == "partitioned" then
     parts[#parts + 1] = with_reason(NOWHERE[answer.waiting] or "waits: " .. answer.waiting, answer.reason)
   end
+  if answer.awaits then parts[#parts + 1] = "start or forget " .. table.concat(answer.awaits, ", ") end
   return table.concat(parts, "; ")
 end
 

@@ -29,6 +29,11 @@ bool ph__saved_asks(ph_hub *h, ph_child *c) {
   return true;
 }
 
+static void set_reason(ph_child *c, ph_bytes *reason) { /* callers get it */
+  ph_bytes_unref(c->hub->env, c->extra->reason);
+  c->extra->reason = ph_bytes_ref(reason);
+}
+
 /* It was about to begin, and does so when its state is known. */
 static bool awaits_state(const ph_child *c, bool missed) {
   return c->state == PH_CH_QUEUED || (c->state == PH_CH_BACKOFF && missed);
@@ -44,6 +49,7 @@ void ph__saved_run(ph_hub *h) {
     int err = ph__saver_chooses(h, s);
     if (err == PH_ENOMEM) ph__oom(h);
     if (err) ph_list_push(&h->saves.asking, &s->due);
+    if (s->misses) set_reason(c, NULL); /* no failure is why it waits */
     if (s->misses && c->state == PH_CH_QUEUED)
       ph__child_becomes(c, PH_CH_BACKOFF);
     else if (waits && !s->misses && (!err || missed))
@@ -113,8 +119,7 @@ int ph_child_save(ph_child *c, ph_ref waiter, const void *state, size_t n) {
 
 static void stuck(ph_hub *h, ph_child *c, const char *why, ph_bytes *reason) {
   char text[PH_REASON_TEXT];
-  ph_bytes_unref(h->env, c->extra->reason);
-  c->extra->reason = ph_bytes_ref(reason); /* callers get it */
+  set_reason(c, reason);
   ph__saver_of(c)->step = PH_SAVER_STUCK;
   ph_logf(h->env, PH_LOG_ERROR, "hub %s: child %.*s %s, and waits until it is stopped: %s", h->id,
           (int)c->row->id_len, c->row->id, why, ph_reason_show(h->sys, reason, text));

@@ -151,11 +151,3 @@ void ph__include_check(ph_hub *h) {
   h->view.include_due = true;
   ph__kick(h);
 }
-
-int ph__rows_each(ph_hub *h, ph_member *m, ph_on_row *row, ph_reader *r) {
-  ph_rows in;
-  int err = ph__rows_read(h, r, &in);
-  while (!err && (err = ph__rows_next(&in)) > 0) err = row(h, m, &in);
-  ph__rows_free(h, &in);
-  return err;
-}

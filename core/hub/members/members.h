@@ -221,8 +221,6 @@ bool ph__others_stay(const ph_hub *h); /* in the view */
 bool ph__is_last(const ph_hub *h);
 void ph__include_check(ph_hub *h); /* somebody may enter the view, in the next turn */
 
-int ph__rows_each(ph_hub *h, ph_member *m, ph_on_row *row, ph_reader *r); /* of its message */
-
 /* ---- tell.c */
 /* To one member, or to all that hear this hub (NULL). Frees the buffer. */
 int ph__send(ph_hub *h, const ph_member *to, ph_buf *b);

@@ -174,7 +174,9 @@ static bool has_no_home(ph_hub *h, const ph_row *r) {
 }
 
 const char *ph_row_waiting(ph_hub *h, const ph_row *r) {
-  const char *why = ph__partitioned(&h->self) ? "partitioned" : ph__restores(h) ? "state" : "moving";
+  const char *why = ph__partitioned(&h->self) ? "partitioned"
+                    : ph__restores(h)         ? "state"
+                                              : "moving";
   if (has_no_home(h, r))
     return r->live->spec->nodes && !ph__first_place(h, r) ? "node_down" : "backoff";
   for (const ph_fact *f = r->facts; f; f = f->next) {
