@@ -2,6 +2,7 @@
 -- PHUB_SPEC_FULL=1: with 500 seeds.
 local testing = require "phub.testing"
 local phub = require "phub"
+local folders = require "spec.support.folders"
 
 local SEEDS = os.getenv "PHUB_SPEC_FULL" and 500 or 30
 local PLAYERS = 5
@@ -48,4 +49,21 @@ describe("a durable child", function()
       end)
     end)
   end
+
+  it("outlives the end of all nodes with a storage", function()
+    finally(folders.remove)
+    local folder = folders.new()
+    local function begin() assert(phub.start_link { hub_id = "h", storage = folder .. "/" .. phub.node.self() }) end
+    local function add()
+      return assert(phub.call("h", { id = "a", start = { "spec.support.counter", "start" }, durable = true }, "add"))
+    end
+    local cluster <close> = testing.cluster { nodes = 3 }
+    for count = 1, 2 do
+      for _, node in ipairs(cluster) do node:run(begin) end
+      cluster:settle()
+      assert.equal(count, cluster[1]:run(add))
+      for _, node in ipairs(cluster) do node:kill() end
+      for _, node in ipairs(cluster) do node:start() end
+    end
+  end)
 end)

@@ -263,6 +263,7 @@ static void a_member_never_stops_to_make_changes(void **state) {
   uint8_t *frame = calloc(1, BYTES), number = 1;
   assert_non_null(frame);
   frame[0] = 7;
+  frame[1] = 0xc2; /* false */
   say(h, m, PH_H_TOLD, &number, 1);
   while (number < 100) {
     say(h, m, PH_H_ACKREQ, frame, BYTES);
