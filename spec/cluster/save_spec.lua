@@ -107,7 +107,8 @@ describe("process.save", function()
   end)
 
   it("is refused with replication", function()
-    start(2, "start_late", { hub = [[{ hub_id = "h", redundancy_strategy = phub.strategy.redundancy.replication {} }]] })
+    start(2, "start_late", { hub = [[{ hub_id = "h",
+      redundancy_strategy = phub.strategy.redundancy.replication {} }]] })
     assert.matches("several instances", c[1]:eval "return tostring(select(2, phub.call('h', 'c1', 'add')))")
   end)
 end)

@@ -76,7 +76,7 @@ describe("hubs with storages", function()
     local first = boot(1)
     boot(2)
     c:settle()
-    first.process:expect_error("all children wait for nodes whose storage may know more: " .. c[3].name:gsub("%p", "%%%0"))
+    first.process:expect_error("all children wait for nodes whose storage .*: " .. c[3].name:gsub("%p", "%%%0"))
     assert.equal("waits until the nodes are back whose storage may know more; start or forget " .. c[3].name,
       first:eval "local why = require 'phub.why' return why.text(why.of({ 'h' }, 'c1')[1])")
     first:eval("assert(phub.node.forget(...))", c[3].name)

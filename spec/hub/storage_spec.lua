@@ -60,6 +60,13 @@ describe("a storage", function()
     return err.message
   end
 
+  -- What another process is told, which has to heed permissions.
+  local function refused_elsewhere(id)
+    local code = ("print(select(2, require 'phub'.start_link { hub_id = '%s', storage = '%s' }))"):format(id, path)
+    local user = uv.getuid() == 0 and "setpriv --bounding-set -dac_override" or ""
+    return (select(2, os_process.sh(("%s %s -e %q"):format(user, os_process.interpreter(), code))))
+  end
+
   -- One that has been written, and the same as kill -9 would leave it.
   local function counted(n)
     assert(open())
@@ -183,9 +190,7 @@ describe("a storage", function()
   it("is refused when it is another hub's, or in use", inside(function()
     local other = assert(phub.start_link { hub_id = "other", storage = path })
     assert.matches("it is open already", refused "storage_in_use")
-    local _, out = os_process.sh(([[%s -e 'print(select(2, require "phub".start_link { hub_id = "other", storage = %q }).code)']])
-      :format(os_process.interpreter(), path))
-    assert.equal("storage_in_use\n", out)
+    assert.matches("it is open already", refused_elsewhere "other")
     assert.equal("already_started", select(2, phub.start_link { hub_id = "other", storage = path }).code)
     assert(phub.stop(other))
     assert.matches("it belongs to the hub other", refused "storage_in_use")
@@ -198,8 +203,6 @@ describe("a storage", function()
     assert.matches("file/below: Not a directory", err.message)
     counted(1)
     assert(uv.fs_chmod(path .. DATABASE, tonumber("400", 8)))
-    local _, out = os_process.sh(([[%s %s -e 'print(select(2, require "phub".start_link { hub_id = "h", storage = %q }))']])
-      :format(uv.getuid() == 0 and "setpriv --bounding-set -dac_override" or "", os_process.interpreter(), path))
-    assert.matches("cannot be written: .*Permission denied", out)
+    assert.matches("cannot be written: .*Permission denied", refused_elsewhere "h")
   end))
 end)
