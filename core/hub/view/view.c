@@ -175,7 +175,8 @@ static bool is_known(const ph_hub *h, const ph_member *m) {
 
 void ph__include(ph_hub *h) {
   bool all = true;
-  if (ph__fence_waits(&h->company.fence) && !PH_BROKEN(FELLOW_STORED)) return;
+  if (ph__fence_waits(&h->company.fence) && !PH_BROKEN(FELLOW_STORED))
+    h->view.include_due = false; /* until then */
   if (!h->view.include_due || h->registry.sweep < PH_BUCKETS) return;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (!is_known(h, m)) all = false;
