@@ -52,8 +52,9 @@ static bool is_old(const sim *s, uint64_t at) {
   return sim_now(s) > at + PH_MS(NEWS_MS);
 }
 
+/* A node that hears nobody is heard for one timeout more. Then the news of it has to spread. */
 static bool is_noticed(const sim *s) {
-  return !s->oom && sim_now(s) > s->fault_at + 2 * PH_MS(s->w->hb_timeout);
+  return !s->oom && sim_now(s) > s->fault_at + PH_MS(2 * s->w->hb_timeout + NEWS_MS);
 }
 
 /* It has read and told all but the latest. */
