@@ -122,6 +122,7 @@ void sim_history(sim_totals *sum, uint64_t seed, int nodes, int faults, unsigned
   if (!weather && seed % RARELY == 0) s->weather |= SIM_COPIES;
   if (!weather && seed % RARELY == RARELY - 1) s->weather |= SIM_LACKS;
   if (!weather && seed % RARELY == RARELY - 2) s->weather |= SIM_REFUSED;
+  if (!weather && seed % (2 * RARELY) == RARELY - 3) s->weather |= SIM_LOBBIES;
   if (s->weather & SIM_OBSERVERS) s->limit += 2;
   if (s->weather & SIM_DISKS) {
     if (!nodes) s->nodes = 2 + sim_below(s, 4);

@@ -53,7 +53,7 @@ enum {
   SIM_SHORT_CUTS = 1 << 21,
   SIM_BLOCKS = 1 << 22,    /* start functions that stand still */
   SIM_OBSERVERS = 1 << 23, /* hubs that run no children come. Never drawn */
-  SIM_LOBBIES = 1 << 24,   /* messages start their children: lobbies.c. Never drawn */
+  SIM_LOBBIES = 1 << 24,   /* messages start their children: lobbies.c. Drawn rarely */
   SIM_DRAINS = 1 << 25,    /* moves on demand: demand.c. Never drawn */
   SIM_DURABLE = 1 << 26,   /* children are durable: durable.c. Never drawn */
   SIM_DISKS = 1 << 29,     /* another kind of history: outages.c. It heeds SIM_CUTS alone */
