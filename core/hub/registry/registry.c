@@ -300,6 +300,7 @@ int ph__intent_add(ph_hub *h, ph_row *r, const ph_intent *in) {
   ph_intent *x = intent_new(h, r, in);
   if (!x) return PH_ENOMEM;
   x->confirmed = confirmed;
+  x->unrun = old ? old->unrun : in->unrun && !r->facts;
   if (h->env->note && !old && in->writer != PH_SELF && !h->sys->nodes[in->writer]->peer)
     ph__note(h, "a start is learnt whose writer is not in view", r);
   if (old) ph__intent_drop(h, r, old);
@@ -399,6 +400,8 @@ void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
   f->serial = serial;
   count(f->row);
   if (state == PH_FACT_RUNNING) f->last = serial & PH_LAST;
+  for (ph_intent *in = state == PH_FACT_RUNNING ? f->row->live : NULL; in; in = in->next)
+    in->unrun = false;
   if (state != PH_FACT_RUNNING && state != PH_FACT_STOPPING) f->role = PH_STANDS_BY;
   spot_update(f->row);
 }

@@ -53,6 +53,7 @@ static void start(ph_hub *h, const ph_request *q) {
                     .clock = q->proposal ? 0 : ph__clock(h),
                     .writer = PH_SELF,
                     .fresh = true,
+                    .unrun = true,
                     .confirmed = q->proposal,
                     .proposed = q->proposal,
                     .spec = q->spec,

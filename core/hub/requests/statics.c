@@ -16,6 +16,7 @@ static ph_intent *start(ph_hub *h, ph_row *r, const ph_static *x) { /* NULL: no 
   ph_intent in = {.num = {.node = PH_SELF, .counter = h->requests.next_start++},
                   .writer = PH_SELF,
                   .fresh = true,
+                  .unrun = true,
                   .confirmed = true,
                   .proposed = true,
                   .spec = x->spec,

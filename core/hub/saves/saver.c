@@ -413,11 +413,16 @@ int ph__saver_adopts(ph_hub *h, ph_saver *s, const ph_backup *k) {
   return err;
 }
 
+static bool is_first(const ph_child *c) { /* instance of its start */
+  const ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
+  return !ph__own_fact(c)->since || (in && in->unrun);
+}
+
 int ph__saver_chooses(ph_hub *h, ph_saver *s) {
   s->own = ph__backup_by(h, s->child->row, ph__child_num(s->child), PH_SELF);
   const ph_backup *best = best_of(h, s);
   /* May a node that stands still, or is missed, have a later one? */
-  bool doubt = best ? !best->latest : ph__own_fact(s->child)->since != 0;
+  bool doubt = best ? !best->latest : !is_first(s->child);
   s->misses = doubt && ph__misses_states(h);
   if (!h->view.agreed || (doubt && s->awaits) || s->misses) return PH_EAGAIN;
   int err = best && best != s->own ? ph__saver_adopts(h, s, best) : 0;

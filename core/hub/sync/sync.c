@@ -139,6 +139,7 @@ static int intent_in(ph_hub *h, ph_member *m, ph_row *row, ph_rows *in) {
   ph_intent x;
   int err = ph__r_intent(h, in, &x);
   if (err) return err;
+  x.unrun = m != &h->self && m->phase == PH_INCLUDED && m->rows_ok && m->node->index == x.writer;
   err = ph__intent_add(h, row, &x);
   ph_batch *b = ph__is_ended(h, x.num) && m != &h->self ? ph__out(h, m, PH_OUT_CHANGES) : NULL;
   if (b) ph__w_ended(b, row, x.num); /* the member may lack ranges, and have forgotten that */
