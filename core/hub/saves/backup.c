@@ -123,7 +123,8 @@ void ph__backup_covered(ph_hub *h, const ph_backup *k) {
   for (ph_backup *x = ph__backup_first(h, k->row), *next; x; x = next) {
     next = x->next;
     bool same = ph_number_eq(x->num, k->num);
-    if (x != k && same && !is_own(x) && ph__covers(h, k, x)) ph__backup_drop(h, x);
+    bool covered = ph__covers(h, k, x) || (PH_BROKEN(WRITERS) && k->state);
+    if (x != k && same && !is_own(x) && covered) ph__backup_drop(h, x);
   }
 }
 
@@ -153,7 +154,7 @@ void ph__backup_look(ph_hub *h, ph_row *r) {
     next = k->next;
     if (!ph__is_ended(h, k->num))
       offer(h, k);
-    else if (!is_own(k))
+    else if (!is_own(k) && !PH_BROKEN(ENDED_STATES))
       ph__backup_drop(h, k);
   }
 }

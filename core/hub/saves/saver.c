@@ -94,9 +94,9 @@ void ph_hub_reply(ph_proc *p, ph_ref ref, ph_msg *m) {
 }
 
 /* The callback that has given them is over, and the child's end does not take them back. */
-static void replies_wait(ph_saver *s) {
+static void replies_wait(ph_saver *s, uint64_t version) {
   for (ph_msg *m = s->unsaved; m; m = m->next) {
-    m->from = s->own->n;
+    m->from = version;
     ph_call_outlives(s->child->hub->sys, m->ref);
   }
   s->unsaved = NULL;
@@ -150,7 +150,7 @@ int ph__saver_saves(ph_saver *s, const void *state, size_t n) {
     if (err) return err;
   }
   if (!same) s->failures = 0;
-  replies_wait(s);
+  replies_wait(s, same && PH_BROKEN(READS) ? 0 : s->own->n);
   return 0;
 }
 
@@ -383,6 +383,7 @@ void ph__saver_asks(ph_hub *h, ph_saver *s) {
 
 /* An earlier line of states stays, as of two instances the one with the earlier state does. */
 static bool is_better(const ph_hub *h, const ph_backup *a, const ph_backup *b) {
+  if (PH_BROKEN(LINES)) return a->n > b->n;
   if (ph__covers(h, a, b)) return true;
   if (ph__covers(h, b, a)) return false;
   return a->since != b->since ? a->since < b->since : a->n > b->n;

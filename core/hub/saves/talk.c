@@ -107,7 +107,7 @@ static int keep(ph_hub *h, ph_member *from, ph_stating *x) {
   }
   ph_row *r = ph__row_get(h, x->id, x->id_len);
   if (!r) return PH_ENOMEM;
-  bool busy = saves && single && has_rival(r, from, x->num) && !PH_BROKEN(RIVAL);
+  bool busy = saves && single && has_rival(r, from, x->num);
   /* The writer may have given this node up since it sent that. */
   if (saves && (from->standing != PH_AWAKE || h->self.leaving)) x->latest = false;
   int err = busy ? 0 : ph__keep(h, r, x);

@@ -11,12 +11,16 @@
 
 enum { KIDS = 12, CALL_MS = 3000, REST_MS = 90000, INTERVAL_MS = 1200, TOLD = 512, ROUNDS = 30 };
 
+enum { SKEW_MS = 400 };
+enum { COUNTS = 0x91, READS = 0xcc, UNHEEDED = 0xc0 }; /* calls are two bytes of msgpack */
+
 typedef enum fate { STOPPED, RUNS, EITHER } fate;
 
 typedef struct client {
   struct outages *o;
   int id;
   hs_call call;
+  hs_call unheeded; /* It counts, and then `call` only reads. */
   uint64_t next_at; /* when it calls again, or gives up, ns */
   hs_op op;         /* a start or stop; op.op NULL: none */
   bool starts;
@@ -55,8 +59,8 @@ static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
     c->start = start;
     c->calls = k->heard;
   }
-  c->calls++;
-  k->heard++;
+  c->calls += m->data[0] == COUNTS;
+  k->heard += m->data[0] == COUNTS;
   if (k->heard > c->calls && !o->cuts && o->w->always)
     sim_fail(o->s, "c%d counts %llu, and was called %llu times", c->id,
              (unsigned long long)k->heard, (unsigned long long)c->calls);
@@ -75,7 +79,7 @@ static void answered(hs_call *call) {
        call->err ? ph_err_code(call->err) : "ok");
   if (call->err || c->from != c->start) return;
   s->sum->heard++;
-  if (c->heard <= told(c) && !c->o->cuts)
+  if (c->heard < told(c) + (call->value[0] == COUNTS) && !c->o->cuts)
     sim_fail(s, "c%d has told %llu, and now %llu", c->id, (unsigned long long)told(c),
              (unsigned long long)c->heard);
   if (c->heard <= told(c)) return;
@@ -156,14 +160,21 @@ static void client_step(client *c) {
   if (c->op.op && c->op.done) op_over(c);
   if (sim_now(s) < c->next_at) return;
   hs_call_cancel(&c->call);
+  hs_call_cancel(&c->unheeded);
   int node = some(o, serves);
   c->next_at = sim_now(s) + PH_MS(node < 0 ? 50 : CALL_MS);
   if (node < 0) return;
   bool may = !o->calm && !c->op.op && (!o->cuts || hs_formed(o->w, NULL));
   if (may && sim_below(s, c->fate == STOPPED ? 60 : 200) == 0) start_or_stop(c, node);
   uint8_t number = (c->call.value[1] + 1) & 127;
-  c->call = (hs_call){
-      .s = o->w, .node = node, .id = c->id, .value = {0x91, number}, .over = answered, .ctx = c};
+  bool reads = sim_below(s, 3) == 0;
+  c->call = c->unheeded =
+      (hs_call){.s = o->w, .node = node, .id = c->id, .value = {COUNTS, UNHEEDED}};
+  if (reads) hs_call_begin(&c->unheeded);
+  c->call.value[0] = reads ? READS : COUNTS;
+  c->call.value[1] = number;
+  c->call.over = answered;
+  c->call.ctx = c;
   s->sum->msgs++;
   hs_call_begin(&c->call);
 }
@@ -174,8 +185,11 @@ static void crash(outages *o, int i) {
   sim *s = o->s;
   if (i < 0 || !o->w->n[i].up) return;
   TELL(s, i, "is down");
-  for (client *c = o->clients; c < o->clients + KIDS; c++)
-    if (c->call.node == i) hs_call_cancel(&c->call);
+  for (client *c = o->clients; c < o->clients + KIDS; c++) {
+    if (c->call.node != i) continue;
+    hs_call_cancel(&c->call);
+    hs_call_cancel(&c->unheeded);
+  }
   hs_crash(o->w, i);
   o->leaves[i] = false;
   for (client *c = o->clients; c < o->clients + KIDS; c++) {
@@ -220,6 +234,7 @@ static bool is_down(const outages *o, int i) {
 }
 
 static void meet_all(outages *o, int i) {
+  ph_memnet_skew(o->w->net, i, sim_below(o->s, SKEW_MS));
   o->w->n[i].disk.ms = (uint64_t)sim_below(o->s, 3) * 5;
   for (int k = 0; k < o->w->count; k++)
     if (k != i && is_up(o, k)) hs_join(o->w, i, k);
@@ -282,6 +297,12 @@ static void judge(outages *o) {
                  (unsigned long long)k->heard);
     }
   for (client *c = o->clients; c < o->clients + KIDS; c++) {
+    for (int i = 0; c->fate == STOPPED && i < o->w->count; i++) {
+      const ph_row *r = sim_hub(o->s, i) ? hs_row(o->w, i, c->id) : NULL;
+      bool long_ago = c->fate_at + PH_MS(INTERVAL_MS) < sim_now(o->s);
+      if (r && r->backed_up && !r->live && long_ago)
+        sim_fail(o->s, "node %d keeps a state of c%d, which was stopped", i, c->id);
+    }
     if (c->op.op) continue;
     fate is = o->w->runs[c->id] ? RUNS : STOPPED;
     if (c->fate != EITHER && c->fate != is)

@@ -49,7 +49,8 @@ void sim_short_cut_at_rest(sim *s) {
   uint64_t views[SIM_HOSTS], before = resets(s);
   for (int i = 0; i < s->w->count; i++) views[i] = sim_hub(s, i) ? sim_hub(s, i)->view.hash : 0;
   sim_short_cut(s);
-  if (!sim_until(s, is_answered, s, SOON_MS)) {
+  uint64_t copy_ms = s->w->durable ? 2 * (uint64_t)s->far_us / 1000 : 0;
+  if (!sim_until(s, is_answered, s, SOON_MS + copy_ms)) {
     sim_msgs_tell(s);
     sim_fail(s, "calls have no answer %.1f s after a short cut", SOON_MS / 1e3);
   }

@@ -145,6 +145,60 @@ static void a_node_that_is_left_alone_keeps_one_state_of_each_child(void **state
   hs_free(s);
 }
 
+static const ph_backup *kept(hs *s, int node, int id) {
+  const ph_row *r = hs_row(s, node, id);
+  return r ? ph__backup_first(s->n[node].hub, r) : NULL;
+}
+
+/* The other instance may have asked before this save came, and would never hear of it. */
+static void no_save_is_taken_beside_another_instance(void **state) {
+  (void)state;
+  hs *s = world(90, 3);
+  assert_true(hs_until(s, all_idle, NULL, 1000));
+  int home = hs_home(s, "c0", 2, 0), second = (home + 1) % 3;
+  if (!kept(s, second, 0)) second = (home + 2) % 3;
+  ph_hub *h = s->n[second].hub;
+  const char *name = s->n[3 - home - second].name;
+  ph_member *third = ph__member_named(h, name, strlen(name));
+  ph_row *r = hs_row(s, second, 0);
+  assert_int_equal(ph__fact_set(h, r, third, r->live->num, PH_FACT_STARTING, 0), 0);
+  hs_call_begin(&clients[0].call);
+  assert_false(hs_until(s, all_idle, NULL, 200));
+  ph__fact_drop(h, ph__fact_find(r, third));
+  assert_true(hs_until(s, all_idle, NULL, 200));
+  assert_int_equal(clients[0].failures, 0);
+  hs_free(s);
+}
+
+static uint8_t first_state; /* with which c0 has begun last */
+
+static void note_first_state(void *ctx, hs_kid *k, const ph_bytes *ended) {
+  (void)ctx;
+  if (k->id == 0 && !ended)
+    first_state = ph__saver_of(hs_row(k->n->s, k->n->host, 0)->child)->own->state->data[0];
+}
+
+/* Such a state is that of a node which has begun with nothing, behind a cut. */
+static void a_line_of_states_that_began_later_is_not_begun_with(void **state) {
+  (void)state;
+  hs *s = world(91, 2);
+  assert_true(hs_until(s, all_idle, NULL, 1000));
+  int home = hs_home(s, "c0", 2, 0);
+  ph_hub *h = s->n[1 - home].hub;
+  ph_stating x = ph__state_of(kept(s, 1 - home, 0), PH_STATE_COPY);
+  uint8_t told = clients[0].told, count = 0;
+  x.writer = ph_sys_node(h->sys, "far@sim", 7, 1)->index;
+  x.n = x.base = x.since = ph__clock(h);
+  x.state = &count;
+  x.state_len = 1;
+  assert_int_equal(ph__keep(h, hs_row(s, 1 - home, 0), &x), 0);
+  s->hooks.kid = note_first_state;
+  hs_crash(s, home);
+  hs_ms(s, 100);
+  assert_int_equal(first_state, told);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_killed_node_takes_no_told_state_along),
@@ -152,6 +206,8 @@ int main(void) {
       cmocka_unit_test(children_move_with_their_state),
       cmocka_unit_test(nothing_is_kept_for_longer_than_it_is_needed),
       cmocka_unit_test(a_node_that_is_left_alone_keeps_one_state_of_each_child),
+      cmocka_unit_test(no_save_is_taken_beside_another_instance),
+      cmocka_unit_test(a_line_of_states_that_began_later_is_not_begun_with),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

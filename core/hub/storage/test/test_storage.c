@@ -1,0 +1,158 @@
+/* Hubs with storages, where random histories (spec/core/sim/outages.c) do not get. */
+#include "hub/test/hubsim.h"
+
+enum { KIDS = 40 };
+
+static hs *world(uint64_t seed, int nodes) {
+  hs *s = hs_new(seed);
+  s->durable = s->disks = s->always = true;
+  hs_form(s, nodes);
+  hs_start_all(s, 0, 0, KIDS, "ok");
+  hs_ms(s, 1000);
+  return s;
+}
+
+static void power_cut(hs *s) {
+  for (int i = 0; i < s->count; i++)
+    if (s->n[i].up) hs_crash(s, i);
+}
+
+static void comes_back(hs *s, int i, int to) {
+  hs_restart(s, i);
+  if (to != i) hs_join(s, i, to);
+  hs_ms(s, 3000);
+}
+
+static void forget(hs *s, int by, int gone) {
+  assert_int_equal(ph_node_forget(&s->n[by].node, s->n[gone].name, strlen(s->n[gone].name)), 0);
+  hs_ms(s, 3000);
+}
+
+static int waiting_for_state(hs *s, int node) {
+  int n = 0;
+  for (int id = 0; id < KIDS; id++) {
+    const char *why = ph_row_waiting(s->n[node].hub, hs_row(s, node, id));
+    n += why && strcmp(why, "state") == 0;
+  }
+  return n;
+}
+
+static void each_node_that_is_missed_has_to_be_back_or_forgotten(void **state) {
+  (void)state;
+  hs *s = world(1, 4);
+  power_cut(s);
+  comes_back(s, 0, 0);
+  comes_back(s, 1, 0);
+  forget(s, 0, 2);
+  assert_int_equal(s->running, 0);
+  assert_int_equal(waiting_for_state(s, 1), KIDS);
+  assert_string_equal(ph_hub_awaited(s->n[1].hub, NULL), s->n[3].name);
+  forget(s, 0, 3);
+  assert_int_equal(s->running, KIDS);
+  hs_free(s);
+}
+
+static void nobody_waits_for_nodes_that_the_others_have_gone_on_without(void **state) {
+  (void)state;
+  hs *s = world(2, 3);
+  hs_crash(s, 2);
+  hs_ms(s, 2000);
+  hs_leave(s, 1);
+  hs_ms(s, 2000);
+  power_cut(s);
+  comes_back(s, 0, 0);
+  assert_int_equal(s->running, KIDS);
+  hs_free(s);
+}
+
+static void only_children_whose_two_nodes_are_lost_wait_for_them(void **state) {
+  (void)state;
+  hs *s = world(3, 3);
+  int elsewhere = 0;
+  for (int id = 0; id < KIDS; id++) elsewhere += !hs_row(s, 0, id)->backed_up;
+  assert_in_range(elsewhere, 1, KIDS - 1);
+  hs_crash(s, 1);
+  hs_crash(s, 2);
+  hs_ms(s, 3000);
+  hs_start_all(s, 0, KIDS, 1, "ok");
+  assert_int_equal(waiting_for_state(s, 0), elsewhere);
+  assert_int_equal(s->running, KIDS + 1 - elsewhere);
+  comes_back(s, 1, 0);
+  assert_int_equal(waiting_for_state(s, 1), elsewhere);
+  forget(s, 1, 2);
+  assert_int_equal(s->running, KIDS + 1);
+  hs_free(s);
+}
+
+static void a_hub_without_children_hears_of_full_disks_and_waits_with_the_others(void **state) {
+  (void)state;
+  hs *s = world(4, 2);
+  hs_op o;
+  int front = hs_observer(s);
+  hs_rest(s, KIDS);
+  s->n[0].disk.fails = s->n[1].disk.fails = PH_EDISKFULL;
+  assert_int_equal(hs_start(s, front, &o, KIDS, 1, "ok", "permanent"), 0);
+  hs_op_wait(s, &o, 10000);
+  assert_int_equal(o.err[0], PH_EDISKFULL);
+  hs_op_end(&o);
+  s->n[1].disk.fails = 0;
+  hs_start_all(s, front, KIDS + 1, 1, "ok");
+  s->n[0].disk.fails = 0;
+  hs_rest(s, KIDS + 1);
+  hs_ms(s, 1000);
+  hs_crash(s, 0);
+  hs_crash(s, 1);
+  comes_back(s, 0, front);
+  assert_int_equal(waiting_for_state(s, front), KIDS);
+  comes_back(s, 1, 0);
+  hs_rest(s, KIDS + 1);
+  hs_free(s);
+}
+
+static void a_hub_that_is_idle_writes_nothing(void **state) {
+  (void)state;
+  hs *s = world(5, 2);
+  uint64_t before = s->n[0].disk.writes;
+  hs_ms(s, 200000);
+  assert_int_equal(s->n[0].disk.writes, before);
+  hs_free(s);
+}
+
+/* Whichever allocation fails, a storage is read whole or refused, and written whole in the end. */
+static void nothing_is_lost_for_lack_of_memory(void **state) {
+  (void)state;
+  hs *s = hs_new(6);
+  s->durable = s->disks = s->always = true;
+  hs_form(s, 1);
+  hs_start_all(s, 0, 0, 3, "ok");
+  hs_stop_all(s, 0, 1, 1);
+  hs_node *n = &s->n[0];
+  for (long failing = 1, failed = -1; failed != n->mem.failed; failing++) {
+    failed = n->mem.failed;
+    hs_hub_free(s, 0);
+    hs_ms(s, 10);
+    s->config.store = hs_disk_open(&n->disk, true);
+    te_fail_in(&n->mem, failing);
+    int err = ph_hub_new(&n->node, &s->config, &n->hub);
+    assert_true(err == 0 || err == PH_ENOMEM);
+    if (err) n->hub = NULL;
+    hs_ms(s, 2000);
+    te_fail_in(&n->mem, 0);
+    if (err) hs_hub(s, 0);
+    hs_rest(s, 2);
+    assert_true(hs_row(s, 0, 0)->backed_up && hs_row(s, 0, 2)->backed_up);
+  }
+  hs_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(each_node_that_is_missed_has_to_be_back_or_forgotten),
+      cmocka_unit_test(nobody_waits_for_nodes_that_the_others_have_gone_on_without),
+      cmocka_unit_test(only_children_whose_two_nodes_are_lost_wait_for_them),
+      cmocka_unit_test(a_hub_without_children_hears_of_full_disks_and_waits_with_the_others),
+      cmocka_unit_test(a_hub_that_is_idle_writes_nothing),
+      cmocka_unit_test(nothing_is_lost_for_lack_of_memory),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
