@@ -92,10 +92,6 @@
   X(ASKS, "a durable child begins with what its own node keeps", "a child has forgotten a count") \
   X(FORKS, "states from the other side of a cut are not merged", "a child has forgotten a count") \
   X(READS, "an answer that changes nothing waits for no save", "a child has forgotten a count") \
-  X(WRITERS, "a save takes the place of the states of other writers", \
-    "a child has forgotten a count") \
-  X(LINES, "a child begins with the state of the highest version, whatever it includes", \
-    "a child counts a call twice") \
   X(ENDED_STATES, "the states of ended starts stay", "a node keeps a state of a stopped child") \
   X(OWN_DISK, "an answer of a durable child does not wait for the disk of its own node", \
     "a count that was told is on too few disks") \

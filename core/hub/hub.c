@@ -254,7 +254,6 @@ void ph_hub_free(ph_hub *h) {
   h->life.stops = true;
   ph__enter(h, PH_ENDS);
   numbers_end(h);
-  ph__storage_end(h);
   ph_hub_deadline(h, NULL, NULL);
   ph__events_end(h);
   if (h->id) ph__tell_bye(h); /* else there was no memory for it, and nobody knows it */
@@ -264,6 +263,7 @@ void ph_hub_free(ph_hub *h) {
   /* First what may run code of the host's, which finds the hub alive */
   ph__routes_end(h);
   ph__ops_end(h, PH_ENOTALIVE);
+  ph__storage_end(h);
   ph__surveys_end(h);
   ph__drains_end(h);
   ph__pins_end(h);
@@ -309,6 +309,9 @@ void *ph_hub_user(const ph_hub *h) {
 }
 uint64_t ph_hub_founded(const ph_hub *h) {
   return h->self.footing.founded;
+}
+bool ph_hub_restores(const ph_hub *h) {
+  return ph__restores(h);
 }
 bool ph_hub_stopping(const ph_hub *h) {
   return h->life.stops;

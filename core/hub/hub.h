@@ -68,6 +68,7 @@ void ph_hub_free(ph_hub *h);
 void ph_hub_stored(ph_hub *h, int err, const char *why);
 /* When the oldest hub of its cluster began, ms of the wall clock. A storage carries that on. */
 uint64_t ph_hub_founded(const ph_hub *h);
+bool ph_hub_restores(const ph_hub *h); /* Do all children wait for the storages of others? */
 /* The next node whose storage some children wait for; prev NULL: the first. NULL: past the last. */
 const char *ph_hub_awaited(const ph_hub *h, const char *prev);
 

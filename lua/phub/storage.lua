@@ -7,6 +7,7 @@ local storage = {}
 
 local PATH_BYTES = 4000
 local LOOK_MS, PATIENCE_MS = 50, 5000 -- for others that start at the same time
+local TOGETHER_MS = 2000              -- between the last writes of nodes that went down together
 
 ---@class phub.storage
 ---@field path string  a folder of this hub on this node alone; it is made if need be
@@ -38,12 +39,21 @@ function storage.configure(checked, given)
   checked.storage_path, checked.storage_always = given.path, given.sync ~= "interval"
 end
 
--- A node in view whose hub has a past that reaches back to that time, or nil.
+--- Has this node's hub been in its cluster at that time, or has it gone on with that cluster since?
+---@param hub_id string
+---@param time integer  ms of the wall clock
+---@return boolean
+function storage.knows_of(hub_id, time)
+  local founded, _, ended = core.hub_past(hub_id)
+  return founded ~= nil and founded <= time and time <= (ended or math.huge) + TOGETHER_MS
+end
+
+-- A node in view that knows of that time, or nil.
 local function knows_better(hub_id, written)
   local deadline = core.now() + PATIENCE_MS
   while core.node_started() and core.now() < deadline and (core.node_joins() or core.node_list()[1]) do
-    for name, founded in pairs(ask.all({ "founded", hub_id }, PATIENCE_MS)) do
-      if math.type(founded) and founded <= written then return name end
+    for name, knows in pairs(ask.all({ "knows_of", hub_id, written }, PATIENCE_MS)) do
+      if knows == true then return name end
     end
     core.sleep(LOOK_MS)
   end

@@ -24,9 +24,23 @@ local ASK_MS = 300 -- for the word of other nodes
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
 
--- Whose storage some children wait for, or nil.
+--- Whose storage this node waits for.
+---@param hub string
+---@return string[]
+function why.missed(hub)
+  local runs, names = core.hub_past(hub)
+  return runs and names or {}
+end
+
+-- Whose storage any node waits for, or nil.
 local function awaited(hub)
-  local _, names = core.hub_past(hub)
+  local names, seen = {}, {}
+  for _, missed in pairs(ask.all({ "missed", hub }, ASK_MS)) do
+    for _, name in ipairs(missed) do
+      if not seen[name] then seen[name], names[#names + 1] = true, name end
+    end
+  end
+  table.sort(names)
   return names[1] and names
 end
 

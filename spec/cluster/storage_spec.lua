@@ -1,4 +1,5 @@
 -- Hubs with storages on real nodes, which are killed all at once.
+local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
@@ -49,6 +50,11 @@ describe("hubs with storages", function()
   local function power_cut()
     for _, node in ipairs(c:live()) do node:pause() end
     for _, node in ipairs(c:live()) do node:kill() end
+  end
+
+  local function damage(disk)
+    local log = disks[disk] .. "/hub.db-wal"
+    folders.write(log, ("?"):rep(#folders.read(log)))
   end
 
   local function add(node, count) return node:eval_within(60000, ADD, count or CHILDREN) end
@@ -107,10 +113,45 @@ describe("hubs with storages", function()
     for disk = 1, 3 do boot(disk) end
     assert.same({ 2, 2 }, add(c[4]))
     power_cut()
-    folders.write(disks[3] .. "/hub.db-wal", ("?"):rep(#folders.read(disks[3] .. "/hub.db-wal")))
+    damage(3)
     for disk = 1, 3 do boot(disk, c[3 + disk].name) end
     assert.same({ 3, 3 }, add(c[9]))
     assert.equal(1, c[9]:logged "the storage is damaged: .* it is set aside as .*/damaged%-")
+  end)
+
+  it("keep their states when a node with an empty folder has begun first, and has started the same children", function()
+    start(3)
+    assert.same({ 2, 2 }, add(c[1]))
+    power_cut()
+    disks[3] = nil
+    assert.equal("ok", boot(3, c[3].name):eval(START, CHILDREN).status)
+    boot(1, c[1].name)
+    boot(2, c[2].name)
+    c:settle()
+    assert.same({ 3, 3 }, add(c[5]))
+  end)
+
+  it("say through any node whose storage is waited for", function()
+    start(3)
+    for node = 1, 3 do c[node]:stop() end
+    boot(1, c[1].name)
+    local last = boot(3, c[3].name)
+    eventually(function()
+      local answer = last:eval "return require('phub.why').of({ 'h' }, 'c1')[1]"
+      return answer.awaits and table.concat(answer.awaits) == c[2].name
+    end)
+  end)
+
+  it("are not repaired by a node that went down long before", function()
+    start(2)
+    power_cut()
+    assert(uv.fs_utime(disks[1] .. "/lock", os.time() - 60, os.time() - 60))
+    damage(2)
+    boot(1)
+    local node = c:add { hub = false }
+    c:settle()
+    assert.equal("storage_damaged", node:eval("return select(2, phub.start_link { hub_id = 'h', storage = ... }).code",
+      disks[2]))
   end)
 
   it("answer with an error while no disk has room, and go on afterwards", function()

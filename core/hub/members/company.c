@@ -85,7 +85,8 @@ static int meet(ph_hub *h, ph_member *m, uint64_t storage) {
   return 0;
 }
 
-/* A hub that leaves cannot know who will have the last word. */
+/* While this hub leaves or waits itself, it goes on missing even a member that has handed all on.
+ */
 void ph__company_gone(ph_hub *h, ph_member *m, bool handed_on) {
   ph_fellow *f = m->fellow;
   bool stays = h->life.stage == PH_WORKS && !ph__restores(h);
@@ -114,7 +115,7 @@ void ph__company_restores(ph_hub *h) {
 
 /* ---- Messages: storage, founded, step, doubled, [storage, name ...] */
 
-/* Only what a hub misses that works is of use to others. */
+/* A record has all fellows. A message has those that are missed, once this hub works. */
 static bool is_told(const ph_hub *h, const ph_fellow *f, bool record) {
   return record ? f->storage != 0 : f->missed && !ph__restores(h);
 }

@@ -255,11 +255,19 @@ static bool rollback(ph_op *op) {
   return true;
 }
 
+static void refuse(ph_req *q, int err) { /* that was done */
+  ph__instances_free(q->op->env, q);
+  q->status = PH_ROW_ERROR;
+  q->err = err;
+  q->pid = 0;
+}
+
 /* No disk has taken it, so it has failed. Starts are withdrawn; stops cannot be. Children that
  * messages have started may have answered already, and go on. */
 static void fail_unstored(ph_op *op) {
   ph_hub *h = op->hub;
   if (op->disk >= 0 || op->unstored || op->for_messages || op->undoes || op->proposal) return;
+  bool withdrawn = false;
   op->unstored = true;
   for (size_t i = 0; i < op->count; i++) {
     ph_req *q = &op->rows[i];
@@ -269,12 +277,10 @@ static void fail_unstored(ph_op *op) {
       ph__oom(h); /* it runs, as its answer says */
       continue;
     }
-    ph__instances_free(h->env, q);
-    q->status = PH_ROW_ERROR;
-    q->err = op->disk;
-    q->pid = 0;
-    if (r) ph__op_rests(op);
+    refuse(q, op->disk);
+    withdrawn |= r != NULL;
   }
+  if (withdrawn) ph__op_rests(op);
 }
 
 void ph__op_check(ph_op *op) {
@@ -314,6 +320,7 @@ static void has_second(ph_hub *h, ph_fence *f) {
 
 void ph__op_rests(ph_op *op) {
   ph_hub *h = op->hub;
+  op->disk = 0;
   if ((h->members.hellos || h->cfg.store) && !PH_BROKEN(SECOND_HOLDER) && h->life.stage != PH_ENDS)
     ph__fence(h, &op->fence, ph__observes(h) ? PH_ALL_SOON : PH_SECOND, has_second);
 }
@@ -351,8 +358,8 @@ static bool all_sent(const ph_hub *h) {
 static void answer_alone(ph_op *op) {
   const ph_hub *h = op->hub;
   op->alone = true;
-  op->disk =
-      ph__disk_waits(h) && ph__known(h, PH_DISK) < op->fence.flush ? PH_ESTORAGE : ph__disk(h);
+  bool late = ph__disk_waits(h) && ph__known(h, PH_DISK) < op->fence.flush;
+  op->disk = ph__either_disk(op->disk, late ? PH_ESTORAGE : ph__disk(h));
   ph__fence_end(&op->fence);
   ph__op_check(op);
 }
@@ -518,8 +525,10 @@ void ph__ops_end(ph_hub *h, int err) {
     op->opt.rollback = false;
     op->cursor = op->count;
     op->over = err;
+    bool unstored = h->cfg.store && h->cfg.store->always && ph__fence_waits(&op->fence);
     for (size_t i = 0; i < op->count; i++) {
       ph_req *q = &op->rows[i];
+      if (unstored && q->status == PH_ROW_DONE) refuse(q, err);
       if (q->phase == PH_REQ_FINAL) continue;
       q->status = PH_ROW_ERROR;
       q->err = err;

@@ -123,8 +123,7 @@ void ph__backup_covered(ph_hub *h, const ph_backup *k) {
   for (ph_backup *x = ph__backup_first(h, k->row), *next; x; x = next) {
     next = x->next;
     bool same = ph_number_eq(x->num, k->num);
-    bool covered = ph__covers(h, k, x) || (PH_BROKEN(WRITERS) && k->state);
-    if (x != k && same && !is_own(x) && covered) ph__backup_drop(h, x);
+    if (x != k && same && !is_own(x) && ph__covers(h, k, x)) ph__backup_drop(h, x);
   }
 }
 
@@ -194,6 +193,7 @@ void ph__saves_begin(ph_hub *h) {
                       &all->later,   &all->asking, &all->ready};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
   ph_index_init(&all->shelves, h->env);
+  ph_buf_init(&all->patched, h->env);
 }
 
 void ph__backup_forget(ph_hub *h) {
@@ -203,4 +203,5 @@ void ph__backup_forget(ph_hub *h) {
 void ph__saves_end(ph_hub *h) {
   ph__backup_forget(h);
   ph_index_deinit(&h->saves.shelves);
+  ph_buf_deinit(&h->saves.patched);
 }

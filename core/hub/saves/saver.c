@@ -139,9 +139,32 @@ static bool replace(ph_saver *s, const void *state, size_t n) {
   return true;
 }
 
+/* How many bytes are the same in both, from the first ones on, or (step -1) up to the last ones? */
+static size_t common(const uint8_t *a, const uint8_t *b, size_t most, ptrdiff_t step) {
+  size_t n = 0;
+  for (size_t run = 64; run > 0; run /= 8)
+    while (n + run <= most) {
+      ptrdiff_t at = step > 0 ? (ptrdiff_t)n : -(ptrdiff_t)(n + run);
+      if (memcmp(a + at, b + at, run) != 0) break;
+      n += run;
+    }
+  return n;
+}
+
+/* false: nothing has changed */
+static bool note_change(ph_saver *s, const uint8_t *state, size_t n) {
+  const ph_bytes *old = s->own->state;
+  size_t most = n < old->len ? n : old->len, head = common(old->data, state, most, 1);
+  if (head == n && n == old->len) return false;
+  size_t tail = common(old->data + old->len, state + n, most - head, -1);
+  if (head < s->head) s->head = head;
+  if (tail < s->tail) s->tail = tail;
+  return true;
+}
+
 int ph__saver_saves(ph_saver *s, const void *state, size_t n) {
   const ph_backup *k = s->own;
-  bool same = k && ph_same(k->state->data, k->state->len, state, n);
+  bool same = k && !note_change(s, state, n);
   bool again = s->disk < 0 && s->unsaved; /* no disk has it yet, and somebody is to hear of it */
   if ((!same || again) && !replace(s, state, n)) {
     ph_bytes *line = k ? ph_bytes_ref(k->line) : NULL;
@@ -237,41 +260,58 @@ static void is_safe(ph_hub *h, ph_saver *s) {
 
 static void is_stored(ph_hub *h, ph_fence *f) {
   ph_saver *s = PH_CONTAINER(f, ph_saver, fence);
+  s->written = true;
   s->disk = ph__either_disk(s->disk, ph__disk(h));
   if (!s->token) is_safe(h, s);
 }
 
-/* The second node has it, or there is none.
+/* The second node has the state that was sent, or there is no such node.
  *
- * What the disk here has may be newer than all that callers were told, and must not be taken for a
- * fork when it comes back. So it says from which version on a second node had all of them. That
- * changes only now, and is stored before any answer, as is a state for which others drop theirs. */
+ * The disk here may get a version that no caller is ever told of. When it comes back after a crash,
+ * that must not be taken for a fork. So `stored_base` names the first version that the present
+ * second node has confirmed: an instance that began with that one, or a later one, lacks nothing
+ * that was told. A new `stored_base` is on disk before any answer, and so is a state for which
+ * others are to drop theirs. */
 static void has_second(ph_hub *h, ph_saver *s, int disk) {
   s->disk = ph__either_disk(s->disk, disk);
   if (s->settles) {
     s->own->stored_base = s->sent;
     ph__backup_changed(h, s->own);
   }
-  bool failing = ph__disk(h) < 0, urgent = h->cfg.store && s->second && (s->settles || s->tell);
-  bool waits = failing ? s->disk <= 0 : s->settles && ph__disk_waits(h);
   if (ph__fence_waits(&s->fence)) return;
-  if ((waits || (urgent && !failing)) && !PH_BROKEN(OWN_DISK))
+  bool urgent = h->cfg.store && s->second && (s->settles || s->tell);
+  bool waits = ph__disk(h) < 0 ? s->disk <= 0 : urgent || ph__disk_waits(h);
+  if (waits && !s->written && !PH_BROKEN(OWN_DISK))
     ph__fence(h, &s->fence, PH_DISK, is_stored);
   else
     is_stored(h, &s->fence);
 }
 
+/* The second node has the version that was sent last. */
+static void shorten(const ph_saver *s, ph_stating *x) {
+  x->word = PH_STATE_PATCH;
+  x->from = s->safe;
+  x->head = (uint32_t)(s->head < x->state_len ? s->head : x->state_len);
+  x->state += x->head;
+  x->state_len -= x->head;
+  x->tail = (uint32_t)(s->tail < x->state_len ? s->tail : x->state_len);
+  x->state_len -= x->tail;
+}
+
 static void send(ph_hub *h, ph_saver *s) {
   ph_member *to = second(h, s);
   if (s->safe == s->own->n) return;
-  s->sent = s->own->n;
+  ph_stating x = ph__state_of(s->own, PH_STATE_SAVE);
+  if (s->safe && s->safe == s->sent) shorten(s, &x);
+  s->sent = x.n;
+  s->head = s->tail = SIZE_MAX;
   s->settles = !s->safe || !s->own->stored_base;
+  s->written = false;
   s->disk = 0;
   if (!to || PH_BROKEN(SAVED)) {
     has_second(h, s, 0);
     return;
   }
-  ph_stating x = ph__state_of(s->own, PH_STATE_SAVE);
   x.token = s->token = ++h->saves.next_token;
   h->saves.open++;
   ph__state_says(h, to, &x);
@@ -383,7 +423,6 @@ void ph__saver_asks(ph_hub *h, ph_saver *s) {
 
 /* An earlier line of states stays, as of two instances the one with the earlier state does. */
 static bool is_better(const ph_hub *h, const ph_backup *a, const ph_backup *b) {
-  if (PH_BROKEN(LINES)) return a->n > b->n;
   if (ph__covers(h, a, b)) return true;
   if (ph__covers(h, b, a)) return false;
   return a->since != b->since ? a->since < b->since : a->n > b->n;
@@ -411,6 +450,7 @@ int ph__saver_adopts(ph_hub *h, ph_saver *s, const ph_backup *k) {
   ph_bytes_unref(h->env, line);
   ph_bytes_unref(h->env, state);
   if (!err) s->tell = s->own->n;
+  s->head = s->tail = 0;
   return err;
 }
 

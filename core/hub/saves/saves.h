@@ -29,10 +29,10 @@ typedef struct ph_backup { /* a state that this node keeps */
   ph_number num;   /* of the start that it belongs to */
   uint32_t writer; /* node index */
   uint64_t n;      /* by the clock of versions */
-  /* A state that includes this version of the writer's includes all that callers were told. It is
-   * less than n only if this one comes from the disk of its writer. */
+  /* A state whose line has this version of the writer, or a later one, includes all that callers
+   * were told of this one. It is n, unless this one was read from the disk of its writer. */
   uint64_t base;
-  uint64_t stored_base; /* the same, as it goes to disk; 0: it does not yet */
+  uint64_t stored_base; /* what `base` is when this is read from disk; 0: it is not written yet */
   uint64_t since;       /* when its line of states began: see ph_fact */
   uint64_t losses;      /* of the writer's node as this came */
   uint64_t offered;     /* to the instance with this pid; 0: to none */
@@ -67,6 +67,8 @@ typedef struct ph_saver { /* of a durable child here: ph_extra.saver */
   uint64_t token;     /* of the save that is on its way there, or of the question; 0: none */
   uint64_t sent;      /* the version of that save */
   uint64_t safe;      /* both nodes have this version */
+  size_t head, tail;  /* so many bytes at the ends of the state are as they were in that one */
+  bool written;       /* the disk here has had its turn with that one */
   ph_fence fence;     /* until the disk here has the one that was sent */
   int disk;           /* what has become of that one on the two disks: see ph__disk */
   bool settles;       /* it is the first one for this second node, or there is none */
@@ -93,8 +95,9 @@ typedef struct ph_saves {
   ph_list asking; /* before an instance begins */
   ph_list ready;  /* it can begin */
   uint64_t later_at, next_token;
-  bool warned; /* that nodes of the release before keep no states */
-  size_t open; /* saves on their way */
+  bool warned;    /* that nodes of the release before keep no states */
+  size_t open;    /* saves on their way */
+  ph_buf patched; /* room for the state that a PATCH gives */
 } ph_saves;
 
 /* What two nodes tell each other in a row of PH_H_STATE. */
@@ -106,7 +109,9 @@ typedef enum ph_state_word {
   PH_STATE_COPY,     /* an answer, or from a node that leaves: keep this */
   PH_STATE_ALL,      /* that was the whole answer */
   PH_STATE_OFFER,    /* to the node that runs the child: do you need this one? */
-  PH_STATE_COVERED   /* from there: what this version includes is safe without you */
+  PH_STATE_COVERED,  /* from there: what this version includes is safe without you */
+  PH_STATE_PATCH /* SAVE, with the bytes that differ from an earlier version. BUSY: it is not here
+                  */
 } ph_state_word;
 
 typedef struct ph_stating { /* a row of it */
@@ -120,6 +125,9 @@ typedef struct ph_stating { /* a row of it */
   int disk;                    /* SAVED: see ph__disk */
   const uint8_t *line, *state; /* NULL: none */
   size_t line_len, state_len;
+  /* PATCH: `state` stands between the first and the last bytes of this version */
+  uint64_t from;
+  uint32_t head, tail;
 } ph_stating;
 
 void ph__saves_begin(ph_hub *h);

@@ -1,5 +1,6 @@
 /* What nodes tell each other about states: a row of id, place and counter of the start's number,
- * word, token, place of the writer, version, since, line or nil, state or nil, base, latest, disk.
+ * word, token, place of the writer, version, since, line or nil, state or nil, base, latest, disk;
+ * and of a PATCH from, head, tail.
  */
 #include "hub/internal.h"
 
@@ -20,6 +21,10 @@ void ph__w_state(ph_batch *b, const ph_stating *x) {
   ph_w_uint(&b->body, x->base);
   ph_w_bool(&b->body, x->latest);
   ph__w_disk(&b->body, x->disk);
+  if (x->word != PH_STATE_PATCH) return;
+  ph_w_uint(&b->body, x->from);
+  ph_w_uint(&b->body, x->head);
+  ph_w_uint(&b->body, x->tail);
 }
 
 void ph__state_says(ph_hub *h, ph_member *to, const ph_stating *x) {
@@ -71,6 +76,10 @@ static int read_row(ph_rows *in, ph_stating *x) {
     return PH_EMALFORMED;
   x->writer = in->nodes[writer];
   if (x->line && ph__line_check(x->line, x->line_len)) return PH_EMALFORMED;
+  if (x->word == PH_STATE_PATCH)
+    return !x->state || ph_r_uint(r, &x->from) || ph_r_u32(r, &x->head) || ph_r_u32(r, &x->tail)
+               ? PH_EMALFORMED
+               : 0;
   return x->state ? check_state(x->state, x->state_len) : 0;
 }
 
@@ -129,6 +138,27 @@ static int keep(ph_hub *h, ph_member *from, ph_stating *x) {
   return 0;
 }
 
+static int patch(ph_hub *h, ph_member *from, ph_stating *x) {
+  const ph_row *r = ph__row_find(h, x->id, x->id_len);
+  const ph_backup *k = r ? ph__backup_by(h, r, x->num, x->writer) : NULL;
+  if (!k || k->n != x->from) {
+    answer(h, from, x, PH_STATE_BUSY);
+    return 0;
+  }
+  const ph_bytes *old = k->state;
+  if ((uint64_t)x->head + x->tail > old->len) return PH_EMALFORMED;
+  ph_buf *b = &h->saves.patched;
+  ph_buf_reset(b);
+  ph_w_raw(b, old->data, x->head);
+  ph_w_raw(b, x->state, x->state_len);
+  ph_w_raw(b, old->data + old->len - x->tail, x->tail);
+  x->word = PH_STATE_SAVE;
+  x->state = ph_buf_at(b);
+  x->state_len = ph_buf_size(b);
+  int err = b->oom ? PH_ENOMEM : check_state(x->state, x->state_len);
+  return err ? err : keep(h, from, x);
+}
+
 static void tell_all(ph_hub *h, ph_member *to, const ph_stating *x, const ph_row *r) {
   for (ph_backup *k = r ? ph__backup_first(h, r) : NULL; k; k = k->next) {
     if (!ph_number_eq(k->num, x->num)) continue;
@@ -158,6 +188,7 @@ int ph__on_state(ph_hub *h, ph_member *from, ph_rows *in) {
   int err = read_row(in, &x);
   if (err) return err;
   if (x.word == PH_STATE_SAVE || x.word == PH_STATE_COPY) return keep(h, from, &x);
+  if (x.word == PH_STATE_PATCH) return patch(h, from, &x);
   ph_row *r = ph__row_find(h, x.id, x.id_len);
   if (x.word == PH_STATE_ASK)
     tell_all(h, from, &x, r);

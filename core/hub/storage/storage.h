@@ -20,6 +20,7 @@ typedef struct ph_storage {
   ph_index keys;       /* and their ph_record_key, in case it fails */
   bool anew;           /* it has all records */
   uint64_t writing;    /* it has what was changed up to this flush; 0: there is none */
+  uint64_t hangs_at;   /* it counts as failed from then on, until it is over, ns */
   uint64_t tried;      /* the same of the last one that is over */
   int err;             /* of that one */
   uint64_t due;        /* of the next one if nobody waits for it, ns; 0: nothing has changed */
@@ -32,7 +33,7 @@ typedef struct ph_storage {
 
 /* ---- write.c */
 void ph__storage_begin(ph_hub *h);
-void ph__storage_end(ph_hub *h);     /* First of all: nothing is written from now on. */
+void ph__storage_end(ph_hub *h);     /* before the other rooms: their end is not written */
 uint64_t ph__storage_run(ph_hub *h); /* at the end of a turn; when to call again, ns */
 
 /* ---- records.c */

@@ -4,7 +4,8 @@
 
 enum {
   UNHURRIED_MS = 500,
-  MANY = 8192, /* records: so many are written at once, or packing them would hold the node up */
+  MANY = 8192,      /* records that have changed: a write begins, before packing them takes long */
+  HANGS_MS = 10000, /* and 1 ms for each KB: a write that takes longer counts as failed meanwhile */
   REST_MS = 20,
   REST_NS_A_BYTE = 100, /* writes that fail take a small part of the node's time */
   LOG_MS = 60000
@@ -18,6 +19,7 @@ void ph__storage_begin(ph_hub *h) {
 void ph__storage_end(ph_hub *h) {
   h->registry.unstored.noted = false;
   if (h->cfg.store) h->cfg.store->close(h->cfg.store);
+  h->cfg.store = NULL;
   ph__fence_end(&h->storage.whole);
   ph_buf_deinit(&h->storage.changes);
   ph__record_keys_free(&h->storage.keys);
@@ -40,7 +42,7 @@ void ph_hub_stored(ph_hub *h, int err, const char *why) {
   if (err && s->anew) ph__unstored_all(h);
   s->rest_until = err ? ph_due(h->env, REST_MS) + ph_buf_size(&s->changes) * REST_NS_A_BYTE : 0;
   s->err = err;
-  s->tried = s->writing;
+  if (s->writing > s->tried) s->tried = s->writing;
   s->writing = 0;
   ph__record_keys_free(&s->keys);
   ph_buf_reset(&s->changes);
@@ -56,7 +58,9 @@ static void write(ph_hub *h) {
   s->due = 0;
   ph_index_init(&u->keys, h->env);
   u->all = false;
-  if (ph__records_pack(h, s->anew ? NULL : &s->keys, &s->changes))
+  int err = ph__records_pack(h, s->anew ? NULL : &s->keys, &s->changes);
+  s->hangs_at = ph_due(h->env, HANGS_MS + ph_buf_size(&s->changes) / 1024);
+  if (err)
     ph_hub_stored(h, PH_ENOMEM, ph_err_text(PH_ENOMEM));
   else
     h->cfg.store->write(h->cfg.store, ph_buf_at(&s->changes), ph_buf_size(&s->changes), s->anew);
@@ -64,9 +68,14 @@ static void write(ph_hub *h) {
 
 uint64_t ph__storage_run(ph_hub *h) {
   ph_storage *s = &h->storage;
-  if (!h->cfg.store || s->writing) return PH_NEVER;
+  if (!h->cfg.store) return PH_NEVER;
+  if (s->writing && ph_now(h->env) < s->hangs_at) return s->hangs_at;
   bool awaited = !ph_list_empty(&h->acks.fences[PH_DISK]);
-  if (!ph__is_unstored(h)) {
+  if (s->writing) {
+    say(h, PH_ESTORAGE, "the disk does not answer");
+    s->err = PH_ESTORAGE;
+  }
+  if (s->writing || !ph__is_unstored(h)) { /* there is nothing to wait for */
     s->tried = h->acks.flush;
     if (awaited) ph__kick(h);
     return PH_NEVER;
@@ -76,5 +85,5 @@ uint64_t ph__storage_run(ph_hub *h) {
   uint64_t at = awaited || many || s->due < s->rest_until ? s->rest_until : s->due;
   if (ph_now(h->env) < at) return at;
   write(h);
-  return PH_NEVER;
+  return s->writing ? s->hangs_at : PH_NEVER;
 }

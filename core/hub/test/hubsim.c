@@ -25,6 +25,7 @@ static void host_end(void *ctx, ph_hub *h) {
 static int command(void *ctx, uint32_t type, uint64_t a, uint64_t b, const void *p, size_t n) {
   hs_node *node = ctx;
   node->resets += type == PH_CMD_RESET;
+  node->s->sent += n;
   return node->c ? ph_cluster_command(node->c, type, a, b, p, n) : 0;
 }
 

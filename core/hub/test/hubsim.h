@@ -114,6 +114,7 @@ typedef struct hs {
   uint64_t step;      /* what happens within so many ns happens at once; 1, a large world's: 1 ms */
   ph_ring_pool rings; /* of all hubs: those that see the same nodes have one */
   uint64_t kids;      /* made so far */
+  uint64_t sent;      /* bytes that nodes have sent so far */
   bool touched;       /* by the condition of hs_until: all get a turn first */
   bool nameless;      /* nodes to come get their name later (before they join), by ph_node_name */
   ph_hub_config config;               /* of hubs to come */

@@ -151,6 +151,7 @@ void ph__step_aside(ph_hub *h) {
   ph__routes_end(h);
   ph__flush(h);
   ph__tell_bye(h);
+  h->life.heir = h->life.handed_on = false;
   ph__enter(h, PH_APART);
   PH_EACH(ph_member, m, &h->members.all, all) {
     hub_gone(h, m, false);

@@ -3,7 +3,9 @@ local out = require "phub.command.print"
 
 return {
   summary = "says that a node has gone for good: nobody looks for it any more",
-  notes = "For nodes that never come back under their name. One that does is a node like any other.",
+  notes = [[
+For nodes that never come back under their name. One that does is a node like any other.
+Children that wait for its storage go on without what only that one has.]],
   arguments = "NODE",
   least = 1,
   asks = true,

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "wire/reader.h"
@@ -195,15 +196,15 @@ static int check_hub(lph_db *db, ph_key hub) {
   return err;
 }
 
-/* Reading the records does not look at their index. */
-static int check_pages(lph_db *db) {
+/* Runs a statement that is to give this word. */
+static int expect(lph_db *db, const char *text, const char *word, int otherwise) {
   sqlite3_stmt *s = NULL;
-  int err = prepare(db, "PRAGMA integrity_check(1)", &s);
+  int err = prepare(db, text, &s);
   if (!err && (err = step(db, s)) > 0) {
     ph_key said = bytes_at(s, 0);
-    err = ph_key_is(&said, "ok", 2)
-              ? 0
-              : fail(db, PH_EDAMAGED, DATABASE ": %.*s", (int)said.n, (const char *)said.p);
+    err = ph_key_is(&said, word, strlen(word))
+              ? step(db, s)
+              : fail(db, otherwise, DATABASE ": %s: %.*s", text, (int)said.n, (const char *)said.p);
   }
   sqlite3_finalize(s);
   return err;
@@ -231,8 +232,8 @@ static int check_writes(lph_db *db, off_t log) {
               db->cut_off, writes);
 }
 
-/* SQLite would make it readable for all, open it for reading if it cannot be written, and remove
- * the log of one that is empty. */
+/* Makes the database's file, for this user alone, and checks that it can be written. An empty one
+ * is judged before SQLite sees it, for SQLite would remove its log. */
 static int make_file(lph_db *db) {
   int fd = open(file(db->path, DATABASE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return system_fails(db);
@@ -241,10 +242,18 @@ static int make_file(lph_db *db) {
   return empty ? check_writes(db, -1) : 0;
 }
 
+/* The log must leave the room that its pages may need in the database. */
+static bool log_is_long(const lph_db *db, int pages) {
+  struct statvfs disk;
+  if (pages >= LOG_PAGES) return true;
+  return fstatvfs(db->lock, &disk) == 0 && disk.f_blocks > 0 &&
+         (uint64_t)disk.f_bavail * disk.f_frsize < 2 * db->log_size;
+}
+
 static int has_committed(void *arg, sqlite3 *sql, const char *name, int pages) {
   lph_db *db = arg;
   db->log_size = LOG_HEAD + (uint64_t)pages * (PAGE_HEAD + PAGE);
-  if (pages >= LOG_PAGES) sqlite3_wal_checkpoint(sql, name); /* else after the next write */
+  if (log_is_long(db, pages)) sqlite3_wal_checkpoint(sql, name); /* may fail, and is tried again */
   return SQLITE_OK;
 }
 
@@ -286,12 +295,13 @@ int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
   if (snprintf(db->path, sizeof db->path, "%s", whole) > LPH_DB_PATH)
     return fail(db, PH_ESTORAGE, "%s", strerror(ENAMETOOLONG));
   if (stat(file(db->path, LOG).text, &log)) log.st_size = -1;
+  db->lacks_log = log.st_size < 0;
   err = make_file(db);
   if (!err) err = connect_to(db, syncs);
   if (!err) err = check_version(db);
   bool empty = err > 0;
   if (!err) err = check_hub(db, hub);
-  if (!err) err = check_pages(db);
+  if (!err) err = expect(db, "PRAGMA integrity_check(1)", "ok", PH_EDAMAGED); /* with the index */
   if (!err || empty) err = check_writes(db, log.st_size);
   if (!err && empty) err = make_tables(db, hub);
   return err ? err : prepare_all(db);
@@ -300,6 +310,8 @@ int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
 void lph_db_close(lph_db *db) {
   for (sqlite3_stmt *s; db->sql && (s = sqlite3_next_stmt(db->sql, NULL));) sqlite3_finalize(s);
   sqlite3_close(db->sql);
+  /* The empty one that SQLite has made would pass for one that was cut off. */
+  if (db->sql && db->lacks_log && db->cut_off) unlink(file(db->path, LOG).text);
   if (db->lock >= 0) close(db->lock);
   db->sql = NULL;
   db->lock = -1;
@@ -314,7 +326,7 @@ int lph_db_read(lph_db *db, ph_key *value) {
     sqlite3_reset(db->scan);
     if (db->read != db->sum) return fail(db, PH_EDAMAGED, DATABASE ": records are missing, or old");
     sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, NULL);
-    return 0;
+    return expect(db, "PRAGMA journal_mode = WAL", "wal", PH_ESTORAGE); /* a back-up has no log */
   }
   ph_key key = bytes_at(db->scan, 0);
   *value = bytes_at(db->scan, 2);
@@ -384,7 +396,7 @@ int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew) {
   }
   db->sum = sum;
   db->writes++;
-  (void)note_writes(db); /* a count that is too low does no harm */
+  if (db->works) (void)note_writes(db); /* a count that is too low does no harm */
   return 0;
 }
 

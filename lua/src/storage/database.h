@@ -24,6 +24,8 @@ typedef struct lph_db {
   uint64_t read;        /* the sum of those that were read */
   uint64_t log_size;    /* bytes of SQLite's log that the writes need */
   uint64_t cut_off;     /* so many writes were synced, and the end of the log with them is gone */
+  bool works;           /* the hub does, so writes count for lph_db_written; set by the caller */
+  bool lacks_log;       /* there was none before it was opened */
   char path[LPH_DB_PATH + 1];
   char why[LPH_DB_WHY]; /* of the last error */
 } lph_db;
@@ -38,7 +40,7 @@ void lph_db_close(lph_db *db);
 int lph_db_read(lph_db *db, ph_key *value) PH_MUST_CHECK;
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew) PH_MUST_CHECK;
 
-/* When a hub last wrote to that folder, ms of the wall clock; 0: that is not known. */
+/* When a hub that worked last wrote to that folder, ms of the wall clock; 0: that is not known. */
 uint64_t lph_db_written(const char *path);
 /* They go into the new folder `to`. 0, or -1 and errno. */
 int lph_db_set_aside(const char *path, const char *to);

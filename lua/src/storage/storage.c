@@ -72,6 +72,7 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
   s->changes = changes;
   s->size = n;
   s->anew = anew;
+  s->db.works = !ph_hub_restores(s->hub->h);
   s->state = WRITES;
   pthread_mutex_unlock(&s->mutex);
   if (s->has_thread)
@@ -176,7 +177,8 @@ static int storage_set_aside(lua_State *L) {
   return luaL_fileresult(L, lph_db_set_aside(path, to) == 0, to);
 }
 
-/* hub_past(hub) -> ph_hub_founded, the names of ph_hub_awaited; or nil, err */
+/* hub_past(hub) -> ph_hub_founded, the names of ph_hub_awaited, and for a hub that does not work
+ * yet when it last did; or nil, err */
 static int hub_past(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   lua_Integer n = 0;
@@ -187,7 +189,9 @@ static int hub_past(lua_State *L) {
     lua_pushstring(L, name);
     lua_rawseti(L, -2, ++n);
   }
-  return 2;
+  if (!ph_hub_restores(hub->h)) return 2;
+  lua_pushinteger(L, hub->storage ? (lua_Integer)lph_db_written(hub->storage->db.path) : 0);
+  return 3;
 }
 
 static int hub_past_resting(lua_State *L) {

@@ -1,5 +1,6 @@
 /* The `storage` of a hub: its ph_store. A thread of its own writes to the database (database.h), so
- * Lua never waits for the disk once the hub has begun. Simulated nodes have no such thread. */
+ * Lua waits for the disk only while the hub begins and ends. Simulated nodes have no such thread.
+ */
 #ifndef LPH_STORAGE_H
 #define LPH_STORAGE_H
 

@@ -20,7 +20,7 @@ typedef struct client {
   struct outages *o;
   int id;
   hs_call call;
-  hs_call unheeded; /* It counts, and then `call` only reads. */
+  hs_call unheeded; /* It counts and gets no answer, and then `call` only reads. */
   uint64_t next_at; /* when it calls again, or gives up, ns */
   hs_op op;         /* a start or stop; op.op NULL: none */
   bool starts;
@@ -68,7 +68,8 @@ static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
     c->heard = k->heard;
     c->from = start;
   }
-  ph_hub_reply(k->proc, m->ref, ph_msg_bytes(k->proc->sys, PH_C_REPLY, NULL, 0));
+  if (m->data[1] != UNHEEDED)
+    ph_hub_reply(k->proc, m->ref, ph_msg_bytes(k->proc->sys, PH_C_REPLY, NULL, 0));
 }
 
 static void answered(hs_call *call) {

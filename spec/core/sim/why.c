@@ -18,8 +18,9 @@ static uint64_t hash_of(const ph_bytes *reason) {
   return ph_ring_hash((const char *)reason->data, reason->len) | 1;
 }
 
-static size_t bit_of(const sim *s, uint64_t incarnation, int id, ph_pid pid) {
-  return ph_hash64(ph_hash64(incarnation + (uint64_t)id) ^ ph_id_serial(pid)) %
+/* By the name of its node: that may take another incarnation while the process runs. */
+static size_t bit_of(const sim *s, const char *node, int id, ph_pid pid) {
+  return ph_hash64(ph_hash64(ph_ring_hash(node, strlen(node)) + (uint64_t)id) ^ ph_id_serial(pid)) %
          (8 * sizeof s->instances);
 }
 
@@ -39,7 +40,7 @@ void sim_why_put_off(sim *s, const hs_node *n, int id) {
 
 void sim_why_kid(sim *s, const hs_kid *k, const ph_bytes *ended) {
   if (k->id >= CHECKED) return;
-  size_t bit = bit_of(s, k->n->incarnation, k->id, k->proc->pid);
+  size_t bit = bit_of(s, k->n->name, k->id, k->proc->pid);
   s->instances[bit / 8] |= (uint8_t)(1 << bit % 8);
   s->last_event[k->n->host][k->id] = (sim_event){sim_now(s), ended ? hash_of(ended) : 0, false};
 }
@@ -74,7 +75,7 @@ static bool is_instance(const sim *s, int host, int id, ph_pid pid) {
 
 static const char *running_wrong(const sim *s, int asked, int host, int id, const ph_holder *x,
                                  bool rests) {
-  size_t bit = bit_of(s, x->node->incarnation, id, x->pid);
+  size_t bit = bit_of(s, x->node->name, id, x->pid);
   if (!(s->instances[bit / 8] >> bit % 8 & 1)) return "runs as a process that there never was";
   uint64_t at = s->last_event[host][id].at;
   bool told = is_noticed(s) && keeps_up(s, asked) && keeps_up(s, host) && is_old(s, at);

@@ -178,24 +178,80 @@ static void note_first_state(void *ctx, hs_kid *k, const ph_bytes *ended) {
     first_state = ph__saver_of(hs_row(k->n->s, k->n->host, 0)->child)->own->state->data[0];
 }
 
-/* Such a state is that of a node which has begun with nothing, behind a cut. */
-static void a_line_of_states_that_began_later_is_not_begun_with(void **state) {
-  (void)state;
-  hs *s = world(91, 2);
+/* The second node of c0 gets a state with a later version, which has counted nothing. */
+static hs *world_with_another_state(uint64_t seed, bool own_line, int *home) {
+  hs *s = world(seed, 2);
   assert_true(hs_until(s, all_idle, NULL, 1000));
-  int home = hs_home(s, "c0", 2, 0);
-  ph_hub *h = s->n[1 - home].hub;
-  ph_stating x = ph__state_of(kept(s, 1 - home, 0), PH_STATE_COPY);
-  uint8_t told = clients[0].told, count = 0;
-  x.writer = ph_sys_node(h->sys, "far@sim", 7, 1)->index;
-  x.n = x.base = x.since = ph__clock(h);
+  *home = hs_home(s, "c0", 2, 0);
+  ph_hub *h = s->n[1 - *home].hub;
+  ph_row *r = hs_row(s, 1 - *home, 0);
+  ph_backup *k = ph__backup_first(h, r);
+  ph_stating x = ph__state_of(k, PH_STATE_COPY);
+  const ph_nodeent *far = ph_sys_node(h->sys, "far@sim", 7, 1);
+  uint8_t count = 0;
+  x.writer = far->index;
+  x.n = x.base = ph__clock(h);
   x.state = &count;
   x.state_len = 1;
-  assert_int_equal(ph__keep(h, hs_row(s, 1 - home, 0), &x), 0);
-  s->hooks.kid = note_first_state;
-  hs_crash(s, home);
-  hs_ms(s, 100);
-  assert_int_equal(first_state, told);
+  if (own_line) x.since = x.n;
+  if (!own_line) k->line = ph__line_add(h->env, NULL, NULL, far, x.base = 1);
+  assert_int_equal(ph__keep(h, r, &x), 0);
+  return s;
+}
+
+/* One has begun with nothing behind a cut. The other one is from the disk of an earlier instance,
+ * and was told to nobody. */
+static void a_later_version_does_not_make_a_state_the_one_to_begin_with(void **state) {
+  (void)state;
+  for (int own_line = 0, home; own_line < 2; own_line++) {
+    hs *s = world_with_another_state(91, own_line, &home);
+    s->hooks.kid = note_first_state;
+    hs_crash(s, home);
+    hs_ms(s, 100);
+    assert_int_equal(first_state, clients[0].told);
+    hs_free(s);
+  }
+}
+
+static void a_save_leaves_the_states_of_other_writers(void **state) {
+  (void)state;
+  int home;
+  hs *s = world_with_another_state(92, true, &home);
+  hs_call_begin(&clients[0].call);
+  assert_true(hs_until(s, all_idle, NULL, 200));
+  assert_non_null(kept(s, 1 - home, 0)->next);
+  hs_free(s);
+}
+
+/* Random edits, some of them while a save is on its way. Once the second node loses its copy. */
+static void only_what_has_changed_is_sent(void **state) {
+  (void)state;
+  enum { BYTES = 20000, ROUNDS = 200 };
+  static uint8_t text[BYTES];
+  hs *s = world(93, 2);
+  assert_true(hs_until(s, all_idle, NULL, 1000));
+  int home = hs_home(s, "c0", 2, 0);
+  ph_hub *second = s->n[1 - home].hub;
+  ph_proc *p = hs_row(s, home, 0)->child->proc;
+  uint64_t before = s->sent;
+  ph_buf b;
+  ph_buf_init(&b, &s->te.env);
+  for (int round = 0; round < ROUNDS; round++) {
+    size_t at = te_below(&s->te, BYTES - 200), len = BYTES - (round % 20 == 19 ? 100 : 0);
+    if (round == ROUNDS / 2)
+      ph__backup_drop(second, ph__backup_first(second, hs_row(s, 1 - home, 0)));
+    for (int i = 0; i < 3; i++) {
+      text[at + te_below(&s->te, 90)]++;
+      ph_buf_reset(&b);
+      ph_w_bin(&b, text, len);
+      assert_int_equal(ph_hub_save(p, ph_buf_at(&b), ph_buf_size(&b)), 0);
+      hs_ms(s, i == 2 ? 30 : 0);
+    }
+    const ph_bytes *copy = kept(s, 1 - home, 0)->state;
+    assert_true(ph_same(copy->data, copy->len, ph_buf_at(&b), ph_buf_size(&b)));
+  }
+  assert_true(s->sent - before < ROUNDS * BYTES / 4);
+  ph_buf_deinit(&b);
   hs_free(s);
 }
 
@@ -207,7 +263,9 @@ int main(void) {
       cmocka_unit_test(nothing_is_kept_for_longer_than_it_is_needed),
       cmocka_unit_test(a_node_that_is_left_alone_keeps_one_state_of_each_child),
       cmocka_unit_test(no_save_is_taken_beside_another_instance),
-      cmocka_unit_test(a_line_of_states_that_began_later_is_not_begun_with),
+      cmocka_unit_test(a_later_version_does_not_make_a_state_the_one_to_begin_with),
+      cmocka_unit_test(a_save_leaves_the_states_of_other_writers),
+      cmocka_unit_test(only_what_has_changed_is_sent),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -109,6 +109,35 @@ static void a_hub_without_children_hears_of_full_disks_and_waits_with_the_others
   hs_free(s);
 }
 
+static void a_disk_that_hangs_counts_as_one_that_fails(void **state) {
+  (void)state;
+  hs *s = world(7, 2);
+  s->n[1].disk.ms = 1000000000;
+  hs_add(s);
+  hs_ms(s, 11000);
+  assert_int_equal(ph__disk(s->n[1].hub), PH_ESTORAGE);
+  hs_rest(s, KIDS);
+  hs_start_all(s, 1, KIDS, KIDS, "ok");
+  hs_ms(s, 100);
+  PH_EACH(const ph_saver, x, &s->n[0].hub->saves.savers, all) assert_false(ph__saver_waits(x));
+  hs_free(s);
+}
+
+static void a_start_that_no_disk_has_yet_fails_with_its_hub(void **state) {
+  (void)state;
+  hs *s = world(8, 1);
+  hs_op o;
+  s->n[0].disk.ms = 1000000000;
+  assert_int_equal(hs_start(s, 0, &o, KIDS, 1, "ok", "permanent"), 0);
+  hs_ms(s, 100);
+  assert_int_equal(s->running, KIDS + 1);
+  hs_hub_free(s, 0);
+  assert_int_equal(o.started, 0);
+  assert_true(o.done);
+  hs_op_end(&o);
+  hs_free(s);
+}
+
 static void a_hub_that_is_idle_writes_nothing(void **state) {
   (void)state;
   hs *s = world(5, 2);
@@ -151,6 +180,8 @@ int main(void) {
       cmocka_unit_test(nobody_waits_for_nodes_that_the_others_have_gone_on_without),
       cmocka_unit_test(only_children_whose_two_nodes_are_lost_wait_for_them),
       cmocka_unit_test(a_hub_without_children_hears_of_full_disks_and_waits_with_the_others),
+      cmocka_unit_test(a_disk_that_hangs_counts_as_one_that_fails),
+      cmocka_unit_test(a_start_that_no_disk_has_yet_fails_with_its_hub),
       cmocka_unit_test(a_hub_that_is_idle_writes_nothing),
       cmocka_unit_test(nothing_is_lost_for_lack_of_memory),
   };
