@@ -210,7 +210,8 @@ int ph__number_compare(const ph_hub *h, ph_number a, ph_number b) {
 /* Of one start, by version. Of two, by their numbers, which two arbiters in two views give no other
  * order: so whoever decides which of them stays comes to the same. Proposals stand behind all
  * others, and the later behind the earlier: a node that was alone, and comes with its own, restarts
- * none that run. */
+ * none that run. So it is among durable children, which stand before all others: a state ends with
+ * its start, and such a node must not end those that the cluster has stored. */
 int ph__row_compare(const ph_hub *h, const ph_intent *a, const ph_intent *b) {
   int c;
   if (ph_number_eq(a->num, b->num)) {
@@ -219,7 +220,8 @@ int ph__row_compare(const ph_hub *h, const ph_intent *a, const ph_intent *b) {
   }
   if (a->proposed && b->proposed) return -ph__number_compare(h, a->num, b->num);
   c = b->proposed - a->proposed;
-  return c ? c : ph__number_compare(h, a->num, b->num);
+  if (!c) c = a->spec->durable - b->spec->durable;
+  return c ? c : ph__number_compare(h, a->num, b->num) * (a->spec->durable ? -1 : 1);
 }
 
 static ph_intent *intent_new(ph_hub *h, ph_row *r, const ph_intent *from) {
