@@ -65,7 +65,7 @@ describe("README.md", function()
 
   it("tells these commands and no others: each has its test here", function()
     assert.same({
-      "apt-get install -y make", "make deps", "make demo", "make test",
+      "apt-get update && apt-get install -y make", "make deps", "make demo", "make test",
       "luarocks --lua-version 5.4 --local make", 'eval "$(luarocks --lua-version 5.4 path)"', -- install_spec
       "make", 'eval "$(make env)"', "lua5.4 one.lua",
     }, commands())
