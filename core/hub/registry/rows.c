@@ -155,7 +155,7 @@ int ph__r_stopped(ph_rows *in, ph_stopped *out) {
   if (in->more_fields == 0) return 0;
   in->more_fields--;
   if (ph_r_array(&in->more, &fields) || fields < 5 || ph_r_u32(&in->more, &node) ||
-      node >= in->node_count || ph_r_uint(&in->more, &counter) ||
+      node >= in->node_count || r_counter(&in->more, &counter) ||
       ph_r_uint(&in->more, &out->version) || ph_r_uint(&in->more, &out->spec) ||
       ph_r_bool(&in->more, &out->over))
     return PH_EMALFORMED;
@@ -238,7 +238,7 @@ void ph__w_answer(ph_hub *h, ph_batch *b, const ph_answer *a) {
 int ph__r_answer(ph_hub *h, ph_rows *in, ph_answer *out) {
   ph_token tok;
   ph_reader *r = &in->r;
-  if (ph_r_uint(r, &out->counter) || ph__r_id(in, &out->id, &out->id_len) || ph_r_next(r, &tok) ||
+  if (r_counter(r, &out->counter) || ph__r_id(in, &out->id, &out->id_len) || ph_r_next(r, &tok) ||
       (tok.type != PH_T_UINT && tok.type != PH_T_INT))
     return PH_EMALFORMED;
   out->code = tok.type == PH_T_INT ? tok.i : (int64_t)tok.u;
