@@ -250,8 +250,10 @@ describe("the command phub", function()
       assert.same({ hub = "h", id = ("child %04d "):format(i) .. ("x"):rep(100), node = c[1].name }, row)
     end
     local function piped(to)
-      local line = ("%s lua/bin/phub ps --at %s %s"):format(os_process.interpreter(), c[1].address, to)
-      local result, out, errors = os_process.sh(line, nil, { env = { PHUB_COOKIE = cluster.cookie } })
+      local line = ("LD_PRELOAD='%s' %s lua/bin/phub ps --at %s %s"):format(os.getenv "LD_PRELOAD" or "",
+        os_process.interpreter(), c[1].address, to)
+      local env = { PHUB_COOKIE = cluster.cookie, LD_PRELOAD = false } -- a sanitizer is not meant for the shell
+      local result, out, errors = os_process.sh(line, nil, { env = env })
       return { result.code, out, errors }
     end
     -- as a pager reads

@@ -156,7 +156,8 @@ describe("hubs with storages", function()
 
   it("answer with an error while no disk has room, and go on afterwards", function()
     local function limit(node, bytes)
-      assert.equal(0, os_process.sh(("prlimit --pid %d --fsize=%s:"):format(node.process.pid, bytes)).code)
+      local command = ("prlimit --pid %d --fsize=%s:"):format(node.process.pid, bytes)
+      assert.equal(0, os_process.sh(command, nil, { env = { LD_PRELOAD = false } }).code)
     end
     start(2)
     limit(c[1], 1)

@@ -12,9 +12,16 @@ function folders.new()
   return made[#made]
 end
 
+local function remove(path)
+  if assert(uv.fs_lstat(path)).type ~= "directory" then return assert(uv.fs_unlink(path)) end
+  assert(uv.fs_chmod(path, tonumber("700", 8)))
+  for name in uv.fs_scandir_next, assert(uv.fs_scandir(path)) do remove(path .. "/" .. name) end
+  assert(uv.fs_rmdir(path))
+end
+
 --- Removes all that were made.
 function folders.remove()
-  for _, path in ipairs(made) do assert(os.execute(("chmod -R u+w %s && rm -r %s"):format(path, path))) end
+  for _, path in ipairs(made) do remove(path) end
   made = {}
 end
 
