@@ -131,6 +131,15 @@ static void altered(ph_hub *h, ph_move *m) {
     run(h, m);
 }
 
+/* In a turn, so that the report goes out before Lua can stand still. If it has stood still since
+ * COMMIT was said, the old place may have gone, or have given the move up. Else that says it again.
+ */
+static void obey(ph_hub *h, ph_move *m) {
+  const ph_member *from = ph__move_peer(m);
+  m->committed = false;
+  if (from && from->standing != PH_UNMET) run(h, m);
+}
+
 void ph__arrival_look(ph_hub *h, ph_move *m) {
   const ph_child *c = m->child;
   if (c->state != PH_CH_PARKED) return; /* its start is under way */
@@ -138,7 +147,9 @@ void ph__arrival_look(ph_hub *h, ph_move *m) {
     refuse(h, m);
     return;
   }
-  if (m->step == PH_MOVE_BEGINS)
+  if (m->committed && m->peer)
+    obey(h, m);
+  else if (m->step == PH_MOVE_BEGINS)
     started(h, m);
   else if (m->step == PH_MOVE_WAITS && m->state)
     alter(m);
@@ -241,7 +252,7 @@ int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
   if (m && (m->number != x->number || m->peer != from->node || m->step < PH_MOVE_BEGINS)) m = NULL;
   switch ((ph_move_word)x->word) {
   case PH_MOVE_MERGE:
-    if (!m) merge(h, from, r, x); /* else the answer follows */
+    if (!m && from->standing != PH_UNMET) merge(h, from, r, x); /* else see `takes`, `obey` */
     return 0;
   case PH_MOVE_BEGIN:
   case PH_MOVE_STATE:
@@ -256,10 +267,12 @@ int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
     if (m) ph__arrival_says(m);
     return x->word == PH_MOVE_STATE ? take_state(h, ph__move_of(r->child), x) : 0;
   case PH_MOVE_COMMIT:
-    if (!m)
+    if (!m) {
       ph__move_answer(h, from, x, has(r, x->num) ? PH_MOVE_TAKEN : PH_MOVE_REFUSED);
-    else if (m->child->proc && m->child->state == PH_CH_PARKED && from->standing != PH_UNMET)
-      run(h, m); /* else the old place may have gone since; it says so again */
+    } else if (m->child->state == PH_CH_PARKED && from->standing != PH_UNMET) {
+      m->committed = true;
+      ph__move_wake(m);
+    }
     return 0;
   case PH_MOVE_ABORT:
     if (m && ph__arrives(m)) ph__child_stop(h, m->child);

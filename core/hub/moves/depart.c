@@ -44,9 +44,16 @@ static bool is_heir(const ph_child *c) {
 
 /* ---- Words to the new place */
 
+/* Its Lua stands still. When it wakes, it obeys neither COMMIT nor MERGE before it has met this hub
+ * again. It does take a STATE, also into an instance that runs. */
+static bool is_silent(const ph_member *to) {
+  return to && ph__left_out(to) && !(to->snap_ok && to->rows_ok);
+}
+
 /* How long the new place may take. With the state it can go on alone when this node leaves. */
 static uint64_t patience(const ph_move *m) {
   if (m->step == PH_MOVE_COMMITS) return AGAIN_MS;
+  if (is_silent(ph__move_peer(m)) && (m->hub->self.leaving || !m->merges)) return 0;
   bool brief = m->step == PH_MOVE_HANDS && (m->how.hot || m->hub->self.leaving);
   return brief ? m->how.retention : m->how.start_wait;
 }
@@ -63,7 +70,9 @@ static void speak(ph_move *m, ph_move_step step) {
   m->said = m->hub->acks.flush;
   if (!retains(m)) ph__move_timer(m, patience(m));
   if (step == PH_MOVE_ASKS) ph__move_says(m, PH_MOVE_BEGIN, NULL);
-  if (step == PH_MOVE_HANDS) ph__move_says(m, m->merges ? PH_MOVE_MERGE : PH_MOVE_STATE, m->state);
+  m->insists = m->merges && is_silent(ph__move_peer(m));
+  bool merge = m->merges && !m->insists;
+  if (step == PH_MOVE_HANDS) ph__move_says(m, merge ? PH_MOVE_MERGE : PH_MOVE_STATE, m->state);
   if (step == PH_MOVE_COMMITS) ph__move_says(m, PH_MOVE_COMMIT, NULL);
 }
 
@@ -157,10 +166,19 @@ static bool is_bound_there(ph_hub *h, const ph_move *m) {
   return !to || to->node == m->peer;
 }
 
+/* A silent instance was to be the next active one, has not become that, and another one can. */
+static bool has_other_heir(ph_hub *h, const ph_move *m) {
+  const ph_member *to = m->merges && !m->insists ? ph__move_peer(m) : NULL;
+  const ph_fact *f = is_silent(to) ? ph__fact_find(m->child->row, to) : NULL;
+  return f && !f->role && h->placement.copies > 1 && heir(h, m->child) != to;
+}
+
 static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   const ph_child *c = m->child;
   bool hands = m->step == PH_MOVE_HANDS;
-  if (p == LATE && (m->step == PH_MOVE_COMMITS || (hands && m->merges))) return ASKED_AGAIN;
+  if (p == LATE && m->step == PH_MOVE_COMMITS) return ASKED_AGAIN;
+  if (p == LATE && hands && m->merges && !has_other_heir(h, m))
+    return h->self.leaving && m->insists ? GOES_AHEAD : ASKED_AGAIN;
   if (ph__is_over(c)) return OVER;
   if (m->step == PH_MOVE_ASKS) return gives_up(m, p) ? ENDS_FIRST : WORKS_ON;
   bool ends = h->self.leaving || !c->proc;
@@ -315,12 +333,18 @@ static void state_goes_on(ph_hub *h, ph_move *m) {
   hand(h, m);
 }
 
+static void heard(ph_hub *h, ph_fence *f) {
+  ph_move *m = PH_CONTAINER(f, ph_move, fence);
+  (void)h;
+  if (m->step == PH_MOVE_HANDS && is_silent(ph__move_peer(m))) ph__move_timer(m, 0);
+}
+
 static void late(ph_hub *h, ph_move *m) {
   m->late = false;
   if (h->self.leaving && (m->step == PH_MOVE_HOLDS || m->step == PH_MOVE_CAPTURES)) {
     ph__move_wake(m); /* it cannot stay: so it goes on as soon as it can */
   } else if (h->self.leaving && m->step == PH_MOVE_HANDS && !has_heard(m)) {
-    ph__fence(h, &m->fence, PH_ALL, NULL);
+    ph__fence(h, &m->fence, PH_ALL, heard);
     ph__move_timer(m, AGAIN_MS);
   } else if (m->step != PH_MOVE_RESTS) {
     bool holds = m->step == PH_MOVE_HOLDS;
@@ -455,6 +479,11 @@ bool ph__move_decides(ph_hub *h, ph_child *c) {
 
 /* ---- Words of the new place */
 
+static void taken(ph_hub *h, ph_move *m) {
+  if (!m->merges) m->child->extra->taken_by = m->peer;
+  ph__child_stop(h, m->child);
+}
+
 static void told(ph_hub *h, ph_member *from, const ph_moving *x) {
   const ph_row *r = ph__row_find(h, x->id, x->id_len);
   ph_move *m = r && r->child ? ph__move_of(r->child) : NULL;
@@ -474,8 +503,7 @@ static void told(ph_hub *h, ph_member *from, const ph_moving *x) {
   } else if (x->word == PH_MOVE_PREPARED && m->step == PH_MOVE_HANDS) {
     speak(m, PH_MOVE_COMMITS);
   } else if (x->word == PH_MOVE_TAKEN && m->step >= PH_MOVE_HANDS && m->step <= PH_MOVE_COMMITS) {
-    if (!m->merges) c->extra->taken_by = m->peer;
-    ph__child_stop(h, c);
+    taken(h, m);
   } else if (x->word == PH_MOVE_REFUSED && m->step == PH_MOVE_COMMITS && !is_only(c)) {
     ph__child_stop(h, c); /* it has run there, and goes on elsewhere */
   } else if (x->word == PH_MOVE_REFUSED) {
@@ -497,11 +525,25 @@ int ph__on_move(ph_hub *h, ph_member *from, ph_rows *in) {
 
 /* ---- In another view */
 
+/* All members have what a silent place has reported. If that is not the child, it has only its
+ * state, as before COMMIT. */
+static void commit_ends(ph_hub *h, ph_move *m, const ph_member *to) {
+  if (ph__fact_find(m->child->row, to) || !is_only(m->child)) {
+    taken(h, m);
+    return;
+  }
+  m->step = PH_MOVE_HANDS;
+  fails(h, m, LATE, "the new place is not ready in time");
+}
+
 void ph__departure_says(ph_hub *h, ph_move *m) {
+  const ph_member *to = ph__move_peer(m);
   bool waits = m->step == PH_MOVE_ASKS || m->step == PH_MOVE_HANDS || m->step == PH_MOVE_COMMITS;
   if (m->step == PH_MOVE_RESTS && h->self.leaving)
     ph__move_timer(m, 0); /* it may have failed for long, and has to go */
-  else if (waits && ph__move_peer(m))
+  else if (m->step == PH_MOVE_COMMITS && is_silent(to))
+    commit_ends(h, m, to);
+  else if (waits && to && !has_other_heir(h, m))
     speak(m, (ph_move_step)m->step);
   else if (waits && (m->step != PH_MOVE_COMMITS || ph__is_free(h))) /* else it may run there */
     fails(h, m, GONE, NULL);

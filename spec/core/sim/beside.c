@@ -4,6 +4,7 @@
 #include "sim.h"
 
 enum { STILL_MS = 55000, SOON_MS = 3000, DEAF_MS = 5000, TRIES_MS = 20000, GUESTS = 20 };
+enum { LEAVE_STEPS = 80 }; /* about as many as its first moves take */
 
 static bool some_wait(const ph_hub *h) {
   const ph_list *all = &h->registry.undecided;
@@ -38,7 +39,19 @@ static bool no_leaves(hs *w, void *arg) {
   return true;
 }
 
-static void leaves(sim *s, int still, int other) {
+static void stands_still(sim *s, int still, int other) {
+  TELL(s, still, "stands still beside %d", other);
+  hs_away(s->w, still, STILL_MS);
+  sim_fault(s);
+}
+
+static bool counts_down(hs *w, void *steps) {
+  (void)w;
+  return --*(int *)steps < 0;
+}
+
+/* steps >= 0: the node begins to stand still only after so many steps of the leave */
+static void leaves_within(sim *s, int still, int other, int steps) {
   uint64_t soon = SOON_MS;
   for (int id = 0; id < SIM_IDS; id++) {
     if (!s->w->live[other][id]) continue;
@@ -46,11 +59,19 @@ static void leaves(sim *s, int still, int other) {
     if (sim_is(s, id, 'm')) soon = TRIES_MS; /* Its start fails at times, and is tried again. */
   }
   sim_leave(s, other, sim_below(s, 2));
+  if (steps >= 0) {
+    (void)sim_until(s, counts_down, &steps, 10);
+    stands_still(s, still, other);
+  }
   if (!sim_until(s, no_leaves, s, soon) || !sim_until(s, goes_on, &still, SOON_MS)) {
     hs_dump(s->w);
     sim_fail(s, "node %d stands still, and holds up the leave of %d", still, other);
   }
   sim_count(s, "a node leaves beside one that stands still");
+}
+
+static void leaves(sim *s, int still, int other) {
+  leaves_within(s, still, other, -1);
 }
 
 static void starts(sim *s, int still, int other) {
@@ -64,9 +85,11 @@ void sim_beside(sim *s) {
   static void (*const events[])(sim * s, int still, int other) = {dies, leaves, starts};
   int still = sim_some(s), other = sim_some(s);
   if (s->guided || other == still || other < 0 || sim_ables(s) < 3) return;
-  TELL(s, still, "stands still beside %d", other);
-  hs_away(s->w, still, STILL_MS);
-  sim_fault(s);
+  if (s->variant % 4 == 3) {
+    leaves_within(s, still, other, sim_below(s, LEAVE_STEPS));
+    return;
+  }
+  stands_still(s, still, other);
   sim_run(s, (uint64_t)sim_below(s, 2000));
   events[sim_below(s, 3)](s, still, other);
 }

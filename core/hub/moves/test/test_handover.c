@@ -1,7 +1,7 @@
 /* Children that move with their state. */
 #include "hub/test/counters.h"
 
-enum { SEEDS = 40 };
+enum { SEEDS = 40, STILL_MS = 20000, SOON_MS = 2000 };
 
 static void a_node_joins(bool hot) {
   for (uint64_t seed = 1; seed < 20; seed++) {
@@ -179,6 +179,59 @@ static bool one_commits(hs *s, void *arg) {
   PH_EACH(const ph_move, m, moves, all)
     if (m->step == PH_MOVE_COMMITS) return true;
   return false;
+}
+
+static bool is_at_step(hs *s, void *step) { /* a move from node 1 to node 0 */
+  int node = *(ph_move_step *)step < PH_MOVE_BEGINS;
+  PH_EACH(const ph_move, m, &s->n[node].hub->moves.all, all)
+    if (m->step == *(ph_move_step *)step && m->peer && !strcmp(m->peer->name, s->n[!node].name))
+      return true;
+  return false;
+}
+
+/* Node 1 leaves. Node 0 stands still from that step on, and then comes back. */
+static void leave_beside(hs *s, ph_move_step step, uint64_t still_ms) {
+  hs_ms(s, 10);
+  hs_leave(s, 1);
+  assert_true(hs_until(s, is_at_step, &step, 5000));
+  hs_away(s, 0, still_ms);
+  hs_ms(s, SOON_MS);
+  assert_true(s->n[1].stopped);
+  hs_ms(s, STILL_MS);
+}
+
+/* It has yet to read the state, or COMMIT, or it runs children and has not said TAKEN. */
+static void a_new_place_that_stands_still_holds_up_no_leave(void **state) {
+  const ph_move_step steps[] = {PH_MOVE_HANDS, PH_MOVE_COMMITS, PH_MOVE_TAKES};
+  (void)state;
+  for (uint64_t seed = 0; seed < 6 * SEEDS; seed++) {
+    hs *s = ct_world(seed, 2 + (seed % 5 > 0), seed % 2);
+    ct_all_send(s, 1, 0);
+    leave_beside(s, steps[seed % 3], seed < 3 * SEEDS ? STILL_MS : 300 + te_below(&s->te, 1500));
+    ct_all_send(s, 1, 1);
+    hs_ms(s, 1000);
+    ct_expect(s, 1, 2);
+    assert_int_equal(ct.merged, 0);
+    hs_free(s);
+  }
+}
+
+/* Each node has an instance, so the state of an active one goes to one that stood by. */
+static void an_heir_that_stands_still_holds_up_no_leave(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    hs *s = ct_new(seed, seed % 2);
+    hs_strategy(s, PH_REDUNDANCY, CT_EACH_NODE);
+    ct_form(s, 2 + (int)(seed / 2 % 2));
+    hs_ms(s, 1000);
+    ct_all_send(s, 1, 0);
+    leave_beside(s, PH_MOVE_HANDS, STILL_MS);
+    int heard[CT_KIDS] = {0};
+    PH_EACH(const ct_counter, k, &ct.all, list) heard[k->id] += (int)k->got[0];
+    for (int id = 0; id < CT_KIDS; id++) assert_true(heard[id] > 0);
+    assert_int_equal(ct.merged, 0);
+    hs_free(s);
+  }
 }
 
 /* They are stopped and started on node 2, and their new place, node 3, hears that late. */
@@ -411,6 +464,8 @@ int main(void) {
       cmocka_unit_test(either_place_may_die),
       cmocka_unit_test(a_child_on_its_way_runs_once_when_its_old_place_dies),
       cmocka_unit_test(children_that_are_started_anew_as_their_moves_commit_run_once),
+      cmocka_unit_test(a_new_place_that_stands_still_holds_up_no_leave),
+      cmocka_unit_test(an_heir_that_stands_still_holds_up_no_leave),
       cmocka_unit_test(each_allocation_may_fail),
       cmocka_unit_test(random_moves),
       cmocka_unit_test(no_state_is_lost_without_need),
