@@ -146,7 +146,7 @@ bool ph__saved_stuck(const ph_child *c) {
 /* A state that the one here does not include; NULL: there is none. */
 static const ph_backup *fork_of(const ph_hub *h, const ph_saver *s) {
   ph_number num = ph__child_num(s->child);
-  for (const ph_backup *k = ph__backup_first(h, s->child->row); k; k = k->next)
+  for (const ph_backup *k = s->child->row->backups; k; k = k->next)
     if (k != s->own && ph_number_eq(k->num, num) && !(s->own && ph__covers(h, s->own, k))) return k;
   return NULL;
 }

@@ -167,8 +167,8 @@ static void look(ph_hub *h, ph_row *r) {
   if (r->live && r->live->next && h->view.agreed && ph__arbiter_of(h, r->hash) == &h->self)
     resolve(h, r);
   if (r->passes) check_pass(h, r);
-  if (r->backed_up) ph__backup_look(h, r);
-  if (r->backed_up) ph__saved_look(h, r);
+  if (r->backups) ph__backup_look(h, r);
+  if (r->backups) ph__saved_look(h, r);
   ph_child *c = r->child;
   if (c && c->report) {
     c->report = false;

@@ -186,12 +186,12 @@ struct ph_row {
   const char *id; /* in its ph_spot */
   uint16_t id_len;
   bool dirty, first_intent_used, first_fact_used;
-  uint8_t permits;     /* how many of hub->permits.all are about it */
-  bool backed_up;      /* this node keeps states of it: hub->saves.shelves */
-  ph_list undecided;   /* in hub->registry.undecided */
-  ph_row *next_dirty;  /* while it is dirty: something is to be looked at */
-  ph_child *child;     /* local */
-  struct ph_req *reqs; /* local requests that wait for this row */
+  uint8_t permits;           /* how many of hub->permits.all are about it */
+  ph_list undecided;         /* in hub->registry.undecided */
+  ph_row *next_dirty;        /* while it is dirty: something is to be looked at */
+  ph_child *child;           /* local */
+  struct ph_backup *backups; /* the states of it that this node keeps */
+  struct ph_req *reqs;       /* local requests that wait for this row */
   ph_ended *ended;
   ph_stopped *stopped; /* NULL: it is no static child, or was not stopped */
   ph_fact *passes;     /* PASSED, of the nodes that could not start it, or have it by choice */

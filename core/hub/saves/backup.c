@@ -2,42 +2,18 @@
 #include "hub/internal.h"
 #include "wire/proto.h"
 
-static uint64_t hash_of(const ph_hub *h, const ph_row *r) {
-  return ph_hash64(r->hash ^ h->seed);
-}
-
-static bool is_of(const void *item, const void *key) {
-  return ((const ph_shelf *)item)->row == key;
-}
-
-static ph_shelf *shelf_of(const ph_hub *h, const ph_row *r) {
-  return r->backed_up ? ph_index_find(&h->saves.shelves, hash_of(h, r), is_of, r) : NULL;
-}
-
-ph_backup *ph__backup_first(const ph_hub *h, const ph_row *r) {
-  const ph_shelf *s = shelf_of(h, r);
-  return s ? s->first : NULL;
-}
-
-ph_backup *ph__backup_by(const ph_hub *h, const ph_row *r, ph_number num, uint32_t writer) {
-  ph_backup *k = ph__backup_first(h, r);
+ph_backup *ph__backup_by(const ph_row *r, ph_number num, uint32_t writer) {
+  ph_backup *k = r->backups;
   while (k && !(k->writer == writer && ph_number_eq(k->num, num))) k = k->next;
   return k;
 }
 
 static ph_backup *add(ph_hub *h, ph_row *r) {
   ph_backup *k = ph_zalloc(h->env, sizeof *k);
-  ph_shelf *s = k ? shelf_of(h, r) : NULL;
-  if (k && !s) s = ph_index_new(&h->saves.shelves, hash_of(h, r), sizeof *s);
-  if (!s) {
-    ph_free(h->env, k);
-    return NULL;
-  }
-  s->row = r;
-  r->backed_up = true;
+  if (!k) return NULL;
   k->row = r;
-  k->next = s->first;
-  s->first = k;
+  k->next = r->backups;
+  r->backups = k;
   ph_list_push(&h->saves.backups, &k->all);
   return k;
 }
@@ -50,25 +26,26 @@ void ph__backup_drop(ph_hub *h, ph_backup *k) {
   ph_row *r = k->row;
   ph__backup_changed(h, k);
   ph__fence_end(&k->disk);
-  ph_shelf *s = shelf_of(h, r);
-  ph_backup **at = &s->first;
+  ph_backup **at = &r->backups;
   while (*at != k) at = &(*at)->next;
   *at = k->next;
-  if (!s->first) {
-    ph_index_remove(&h->saves.shelves, hash_of(h, r), s);
-    ph_free(h->env, s);
-    r->backed_up = false;
-    ph__row_dirty(h, r); /* nothing else may be left of it */
-  }
+  if (!r->backups) ph__row_dirty(h, r); /* nothing else may be left of it */
   ph_list_remove(&k->all);
   ph_bytes_unref(h->env, k->line);
   ph_bytes_unref(h->env, k->state);
   ph_free(h->env, k);
 }
 
+/* The disk here has this version. Or it answers a question: then it stays on the disk of the node
+ * that has answered, until a later one is safe. */
+static bool is_stored(const ph_backup *k, const ph_stating *x) {
+  return k && k->stored_base ? k->n == x->n : x->word == PH_STATE_COPY && x->token;
+}
+
 int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) {
-  ph_backup *k = ph__backup_by(h, r, x->num, x->writer);
+  ph_backup *k = ph__backup_by(r, x->num, x->writer);
   if (k && (k->n > x->n || (k->n == x->n && k->writer == PH_SELF))) return 0;
+  bool stored = is_stored(k, x);
   ph_bytes *state = ph_bytes_new(h->env, x->state, x->state_len);
   ph_bytes *line = x->line ? ph_bytes_new(h->env, x->line, x->line_len) : NULL;
   if (state && (line || !x->line) && !k) k = add(h, r);
@@ -82,7 +59,7 @@ int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) {
   k->latest = x->latest || (k->latest && k->n == x->n);
   if (x->latest) k->asker = 0;
   k->base = x->base;
-  if (x->word) k->stored_base = x->base; /* else it is saved here: see saver.c */
+  if (x->word && !stored) k->stored_base = x->base; /* else it is saved here: see saver.c */
   k->num = x->num;
   k->writer = x->writer;
   k->n = x->n;
@@ -92,7 +69,7 @@ int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) {
   k->state = state;
   k->line = line;
   ph__clock_saw(h, x->n);
-  ph__backup_changed(h, k);
+  if (!stored) ph__backup_changed(h, k);
   return 0;
 }
 
@@ -120,7 +97,7 @@ static bool is_own(const ph_backup *k) {
 }
 
 void ph__backup_covered(ph_hub *h, const ph_backup *k) {
-  for (ph_backup *x = ph__backup_first(h, k->row), *next; x; x = next) {
+  for (ph_backup *x = k->row->backups, *next; x; x = next) {
     next = x->next;
     bool same = ph_number_eq(x->num, k->num);
     if (x != k && same && !is_own(x) && ph__covers(h, k, x)) ph__backup_drop(h, x);
@@ -142,14 +119,16 @@ static void offer(ph_hub *h, ph_backup *k) {
   ph_pid pid = ph_pid_make(there->index, f->serial);
   bool second = k->writer == there->index && k->losses == there->losses;
   if (second || k->offered == pid || !(there->knows & PH_KNOWS_NEW)) return;
+  bool has_it = k->offered == ph_pid_make(there->index, 0);
   k->offered = pid;
+  if (has_it) return;
   ph_stating x = ph__state_of(k, PH_STATE_OFFER);
   x.state = NULL;
   ph__state_says(h, f->owner, &x);
 }
 
 void ph__backup_look(ph_hub *h, ph_row *r) {
-  for (ph_backup *k = ph__backup_first(h, r), *next; k; k = next) {
+  for (ph_backup *k = r->backups, *next; k; k = next) {
     next = k->next;
     if (!ph__is_ended(h, k->num))
       offer(h, k);
@@ -189,10 +168,9 @@ bool ph__backup_hand_on(ph_hub *h) {
 
 void ph__saves_begin(ph_hub *h) {
   ph_saves *all = &h->saves;
-  ph_list *lists[] = {&all->backups, &all->savers, &all->due,
+  ph_list *lists[] = {&all->backups, &all->savers, &all->due,  &all->unhurried,
                       &all->later,   &all->asking, &all->ready};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
-  ph_index_init(&all->shelves, h->env);
   ph_buf_init(&all->patched, h->env);
 }
 
@@ -202,6 +180,5 @@ void ph__backup_forget(ph_hub *h) {
 
 void ph__saves_end(ph_hub *h) {
   ph__backup_forget(h);
-  ph_index_deinit(&h->saves.shelves);
   ph_buf_deinit(&h->saves.patched);
 }

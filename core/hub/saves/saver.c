@@ -7,13 +7,18 @@
 #include "hub/internal.h"
 #include "wire/proto.h"
 
-enum { LATER_MS = 10 };
+enum { LATER_MS = 10, UNHURRIED_FEW = 16, UNHURRIED_MANY = 256 };
+
+static void goes_to(ph_saver *s, ph_list *list) {
+  ph_hub *h = s->child->hub;
+  s->unhurried = list == &h->saves.unhurried;
+  ph_list_remove(&s->due);
+  ph_list_push(list, &s->due);
+  ph__kick(h);
+}
 
 static void look(ph_saver *s) {
-  ph_hub *h = s->child->hub;
-  if (!ph_list_empty(&s->due)) return;
-  ph_list_push(&h->saves.due, &s->due);
-  ph__kick(h);
+  if (s->unhurried || ph_list_empty(&s->due)) goes_to(s, &s->child->hub->saves.due);
 }
 
 ph_saver *ph__saver_new(ph_hub *h, ph_child *c) {
@@ -21,7 +26,7 @@ ph_saver *ph__saver_new(ph_hub *h, ph_child *c) {
   if (!s) return NULL;
   s->child = c;
   s->last_reply = &s->replies;
-  s->own = ph__backup_by(h, c->row, ph__child_num(c), PH_SELF);
+  s->own = ph__backup_by(c->row, ph__child_num(c), PH_SELF);
   ph_list_init(&s->due);
   ph_list_push(&h->saves.savers, &s->all);
   return c->extra->saver = s;
@@ -101,6 +106,7 @@ static void replies_wait(ph_saver *s, uint64_t version) {
   }
   s->unsaved = NULL;
   replies_go(s, 0);
+  if (s->replies && s->unhurried) look(s);
 }
 
 /* ---- Saves */
@@ -121,7 +127,7 @@ static int save(ph_saver *s, const ph_bytes *line, uint64_t since, const void *s
                   .state_len = n};
   int err = ph__keep(h, c->row, &x);
   if (err) return err;
-  s->own = ph__backup_by(h, c->row, x.num, PH_SELF);
+  s->own = ph__backup_by(c->row, x.num, PH_SELF);
   look(s);
   return 0;
 }
@@ -321,10 +327,8 @@ static void send(ph_hub *h, ph_saver *s) {
 
 /* Another instance of the child is known there. It is asked again. */
 static void wait(ph_hub *h, ph_saver *s) {
-  ph_list_remove(&s->due);
-  ph_list_push(&h->saves.later, &s->due);
+  goes_to(s, &h->saves.later);
   if (!h->saves.later_at) h->saves.later_at = ph_due(h->env, LATER_MS);
-  ph__kick(h);
 }
 
 /* A node has a state that it knows no use for. */
@@ -344,10 +348,7 @@ void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x
   } else if (x->word == PH_STATE_ALL && s->awaits > 0) {
     s->awaits--;
     if (ph__left_out(from) && s->late > 0) s->late--;
-    if (s->awaits > s->late) return;
-    ph_list_remove(&s->due);
-    ph_list_push(&h->saves.ready, &s->due);
-    ph__kick(h);
+    if (s->awaits <= s->late) goes_to(s, &h->saves.ready);
   } else if (x->word == PH_STATE_BUSY) {
     call_off(s);
     wait(h, s);
@@ -359,12 +360,32 @@ void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x
 
 /* ---- The turns of a hub */
 
+bool ph__some_begin(const ph_hub *h) {
+  return !ph_list_empty(&h->registry.undecided) || !ph_list_empty(&h->children.queue) ||
+         h->children.starting > 0 || !ph_list_empty(&h->saves.asking) ||
+         !ph_list_empty(&h->saves.ready);
+}
+
+/* To save anew what an instance has begun with costs more than its start. So while children have
+ * yet to begin, here or at a second node that is slow to answer, only a few go each LATER_MS. */
+static void some_unhurried(ph_hub *h, size_t n) {
+  ph_saves *all = &h->saves;
+  if (!ph__some_begin(h) && all->open + n < UNHURRIED_MANY) n = UNHURRIED_MANY - all->open;
+  for (ph_saver *s; n > 0 && (s = PH_POP(ph_saver, &all->unhurried, due)); n--) {
+    s->unhurried = false;
+    ph_list_push(&all->due, &s->due);
+  }
+  if (!ph_list_empty(&all->unhurried) && !all->later_at) all->later_at = ph_due(h->env, LATER_MS);
+}
+
 void ph__savers_run(ph_hub *h) {
   ph_saves *all = &h->saves;
-  if (all->later_at && ph_now(h->env) >= all->later_at) {
+  bool is_later = all->later_at && ph_now(h->env) >= all->later_at;
+  if (is_later) {
     ph_list_move(&all->due, &all->later);
     all->later_at = 0;
   }
+  if (!ph_list_empty(&all->unhurried)) some_unhurried(h, is_later ? UNHURRIED_FEW : 0);
   for (ph_saver *s; (s = PH_POP(ph_saver, &all->due, due));)
     if (s->own && !s->token && !ph__fence_waits(&s->fence) && s->step != PH_SAVER_ASKS) send(h, s);
 }
@@ -415,10 +436,7 @@ void ph__saver_asks(ph_hub *h, ph_saver *s) {
   s->token = ++h->saves.next_token;
   s->awaits = s->late = 0;
   if (h->view.agreed && !PH_BROKEN(ASKS)) ask(h, s); /* else when it is */
-  ph_list_remove(&s->due);
-  ph_list_push(h->view.agreed && s->awaits == s->late ? &h->saves.ready : &h->saves.asking,
-               &s->due);
-  ph__kick(h);
+  goes_to(s, h->view.agreed && s->awaits == s->late ? &h->saves.ready : &h->saves.asking);
 }
 
 /* An earlier line of states stays, as of two instances the one with the earlier state does. */
@@ -433,7 +451,7 @@ static bool is_better(const ph_hub *h, const ph_backup *a, const ph_backup *b) {
 static const ph_backup *best_of(const ph_hub *h, const ph_saver *s) {
   const ph_backup *best = NULL;
   ph_number num = ph__child_num(s->child);
-  for (ph_backup *k = ph__backup_first(h, s->child->row); k; k = k->next) {
+  for (ph_backup *k = s->child->row->backups; k; k = k->next) {
     if (!ph_number_eq(k->num, num)) continue;
     (void)ph__backup_asked(k, h->self.node);
     if (!best || is_better(h, k, best)) best = k;
@@ -460,7 +478,7 @@ static bool is_first(const ph_child *c) { /* instance of its start */
 }
 
 int ph__saver_chooses(ph_hub *h, ph_saver *s) {
-  s->own = ph__backup_by(h, s->child->row, ph__child_num(s->child), PH_SELF);
+  s->own = ph__backup_by(s->child->row, ph__child_num(s->child), PH_SELF);
   const ph_backup *best = best_of(h, s);
   /* May a node that stands still, or is missed, have a later one? */
   bool doubt = best ? !best->latest : !is_first(s->child);
@@ -470,7 +488,7 @@ int ph__saver_chooses(ph_hub *h, ph_saver *s) {
   if (err) return err;
   s->step = PH_SAVER_KNOWS;
   s->token = 0;
-  look(s);
+  goes_to(s, s->replies ? &h->saves.due : &h->saves.unhurried);
   readers_go(s, 0);
   return 0;
 }
@@ -517,6 +535,6 @@ void ph__saver_free(ph_saver *s) {
   ph_list_remove(&s->all);
   ph_list_remove(&s->due);
   s->child->extra->saver = NULL;
-  if (s->child->row->backed_up) ph__row_dirty(h, s->child->row);
+  if (s->child->row->backups) ph__row_dirty(h, s->child->row);
   ph_free(h->env, s);
 }

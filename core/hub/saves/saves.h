@@ -35,7 +35,7 @@ typedef struct ph_backup { /* a state that this node keeps */
   uint64_t stored_base; /* what `base` is when this is read from disk; 0: it is not written yet */
   uint64_t since;       /* when its line of states began: see ph_fact */
   uint64_t losses;      /* of the writer's node as this came */
-  uint64_t offered;     /* to the instance with this pid; 0: to none */
+  uint64_t offered;     /* to the instance with this pid (serial 0: it has asked); 0: to none */
   ph_bytes *line;       /* NULL: it includes no other writer's */
   ph_bytes *state;      /* a packed value, maybe with that of its timers behind it */
   /* No later state can have been told: this one has stayed in memory since its writer saved it
@@ -46,11 +46,6 @@ typedef struct ph_backup { /* a state that this node keeps */
   uint64_t token; /* with this */
 } ph_backup;
 
-typedef struct ph_shelf { /* all that this node keeps of one child */
-  const ph_row *row;
-  ph_backup *first;
-} ph_shelf;
-
 typedef enum ph_saver_step {
   PH_SAVER_NEW,   /* the next instance does not know yet what was saved */
   PH_SAVER_ASKS,  /* members are asked what they keep */
@@ -60,7 +55,8 @@ typedef enum ph_saver_step {
 
 typedef struct ph_saver { /* of a durable child here: ph_extra.saver */
   ph_list all;            /* hub->saves.savers */
-  ph_list due;            /* in hub->saves.due, .later, .asking or .ready; else empty */
+  ph_list due;            /* in one of the lists of hub->saves from .due on; else empty */
+  bool unhurried;         /* in that one */
   ph_child *child;
   ph_backup *own;     /* NULL: nothing was saved yet */
   ph_nodeent *second; /* NULL: there is no other node that can keep it */
@@ -89,11 +85,11 @@ typedef struct ph_saver { /* of a durable child here: ph_extra.saver */
 
 typedef struct ph_saves {
   ph_list backups, savers;
-  ph_index shelves;
-  ph_list due;    /* savers with something to do in this turn */
-  ph_list later;  /* another instance of the child is known at the second node: asked again */
-  ph_list asking; /* before an instance begins */
-  ph_list ready;  /* it can begin */
+  ph_list due;       /* savers with something to do in this turn */
+  ph_list unhurried; /* its instance has begun with a state, and no answer waits for that */
+  ph_list later;     /* another instance of the child is known at the second node: asked again */
+  ph_list asking;    /* before an instance begins */
+  ph_list ready;     /* it can begin */
   uint64_t later_at, next_token;
   bool warned;    /* that nodes of the release before keep no states */
   size_t open;    /* saves on their way */
@@ -144,8 +140,7 @@ ph_bytes *ph__line_add(const ph_env *env, const ph_bytes *line, const ph_bytes *
 int ph__line_check(const uint8_t *p, size_t n) PH_MUST_CHECK;
 
 /* ---- backup.c */
-ph_backup *ph__backup_first(const ph_hub *h, const ph_row *r); /* NULL: nothing is kept of it */
-ph_backup *ph__backup_by(const ph_hub *h, const ph_row *r, ph_number num, uint32_t writer);
+ph_backup *ph__backup_by(const ph_row *r, ph_number num, uint32_t writer);
 /* A copy is kept: the last one of each writer. PH_ENOMEM: nothing has changed. */
 int ph__keep(ph_hub *h, ph_row *r, const ph_stating *x) PH_MUST_CHECK;
 void ph__backup_drop(ph_hub *h, ph_backup *k);
@@ -183,9 +178,10 @@ void ph__saver_ended(ph_saver *s); /* the instance; what it has answered goes ou
 void ph__saver_merged(ph_saver *s);
 bool ph__saver_needs(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *offer);
 void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x);
-void ph__savers_run(ph_hub *h);    /* in each turn */
-void ph__savers_view(ph_hub *h);   /* nodes have come, gone, or are about to */
-void ph__savers_agreed(ph_hub *h); /* the view is agreed on: questions are asked again */
+bool ph__some_begin(const ph_hub *h); /* Have children yet to begin, here or elsewhere? */
+void ph__savers_run(ph_hub *h);       /* in each turn */
+void ph__savers_view(ph_hub *h);      /* nodes have come, gone, or are about to */
+void ph__savers_agreed(ph_hub *h);    /* the view is agreed on: questions are asked again */
 
 /* ---- talk.c */
 bool ph__keeps_states(const ph_member *m); /* Can it keep some from now on? */

@@ -126,7 +126,7 @@ static int keep(ph_hub *h, ph_member *from, ph_stating *x) {
     ph__row_dirty(h, r);
     return 0;
   }
-  ph_backup *k = busy ? NULL : ph__backup_by(h, r, x->num, x->writer);
+  ph_backup *k = busy ? NULL : ph__backup_by(r, x->num, x->writer);
   if (k) ph__backup_covered(h, k);
   /* A disk that fails holds the writer up no more: that has one of its own. */
   if (k && ph__disk_waits(h) && ph__disk(h) > 0 && !PH_BROKEN(SECOND_DISK)) {
@@ -140,7 +140,7 @@ static int keep(ph_hub *h, ph_member *from, ph_stating *x) {
 
 static int patch(ph_hub *h, ph_member *from, ph_stating *x) {
   const ph_row *r = ph__row_find(h, x->id, x->id_len);
-  const ph_backup *k = r ? ph__backup_by(h, r, x->num, x->writer) : NULL;
+  const ph_backup *k = r ? ph__backup_by(r, x->num, x->writer) : NULL;
   if (!k || k->n != x->from) {
     answer(h, from, x, PH_STATE_BUSY);
     return 0;
@@ -160,10 +160,12 @@ static int patch(ph_hub *h, ph_member *from, ph_stating *x) {
 }
 
 static void tell_all(ph_hub *h, ph_member *to, const ph_stating *x, const ph_row *r) {
-  for (ph_backup *k = r ? ph__backup_first(h, r) : NULL; k; k = k->next) {
+  for (ph_backup *k = r ? r->backups : NULL; k; k = k->next) {
     if (!ph_number_eq(k->num, x->num)) continue;
     ph_stating y = ph__state_of(k, PH_STATE_COPY);
     y.latest = ph__backup_asked(k, to->node);
+    y.token = x->token;
+    if (x->token) k->offered = ph_pid_make(to->node->index, 0);
     ph__state_says(h, to, &y);
   }
   answer(h, to, x, PH_STATE_ALL);

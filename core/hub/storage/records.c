@@ -41,7 +41,7 @@ static void pack_child(packer *p, const ph_row *r) {
 }
 
 static void pack_states(packer *p, const ph_row *r) {
-  for (const ph_backup *k = r ? ph__backup_first(p->h, r) : NULL; k; k = k->next) {
+  for (const ph_backup *k = r ? r->backups : NULL; k; k = k->next) {
     ph_stating x = ph__state_of(k, PH_STATE_COPY);
     ph_batch *b = k->stored_base ? rows(p, PH_H_STATE) : NULL;
     x.base = k->stored_base;
@@ -122,7 +122,7 @@ static void pack_all(packer *p) {
   for (size_t i = 0; i < PH_BUCKETS; i++)
     PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket) {
       if (r->live || r->stopped) pack(p, PH_RECORD_CHILD, r->id, r->id_len);
-      if (r->backed_up) pack(p, PH_RECORD_STATES, r->id, r->id_len);
+      if (r->backups) pack(p, PH_RECORD_STATES, r->id, r->id_len);
     }
 }
 

@@ -25,7 +25,7 @@ static uint64_t kept(const sim *s, int node, int id) {
   ph_hub *h = sim_hub(s, node);
   const ph_row *r = h ? hs_row(s->w, node, id) : NULL;
   uint64_t most = 0;
-  for (const ph_backup *k = r ? ph__backup_first(h, r) : NULL; k; k = k->next)
+  for (const ph_backup *k = r ? r->backups : NULL; k; k = k->next)
     if (sim_start_hash(h->sys, k->num) == s->told[id].start && sim_count_of(k) > most)
       most = sim_count_of(k);
   return most;

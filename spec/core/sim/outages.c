@@ -96,7 +96,7 @@ static void trace_states(const outages *o, int id) {
     if (h)
       sim_say(o->s, i, "  c%d: step %d, %zu others, %zu missed%s", id, h->self.footing.step,
               h->members.others, h->company.missed, h->self.footing.doubled ? ", doubled" : "");
-    for (const ph_backup *k = r ? ph__backup_first(h, r) : NULL; k; k = k->next)
+    for (const ph_backup *k = r ? r->backups : NULL; k; k = k->next)
       sim_say(o->s, i, "  c%d: %llu by %s/%llu, version %llx, base %llx, stored %llx%s", id,
               (unsigned long long)sim_count_of(k), h->sys->nodes[k->writer]->name,
               (unsigned long long)h->sys->nodes[k->writer]->incarnation, (unsigned long long)k->n,
@@ -301,7 +301,7 @@ static void judge(outages *o) {
     for (int i = 0; c->fate == STOPPED && i < o->w->count; i++) {
       const ph_row *r = sim_hub(o->s, i) ? hs_row(o->w, i, c->id) : NULL;
       bool long_ago = c->fate_at + PH_MS(INTERVAL_MS) < sim_now(o->s);
-      if (r && r->backed_up && !r->live && long_ago)
+      if (r && r->backups && !r->live && long_ago)
         sim_fail(o->s, "node %d keeps a state of c%d, which was stopped", i, c->id);
     }
     if (c->op.op) continue;

@@ -147,7 +147,7 @@ static void a_node_that_is_left_alone_keeps_one_state_of_each_child(void **state
 
 static const ph_backup *kept(hs *s, int node, int id) {
   const ph_row *r = hs_row(s, node, id);
-  return r ? ph__backup_first(s->n[node].hub, r) : NULL;
+  return r ? r->backups : NULL;
 }
 
 /* The other instance may have asked before this save came, and would never hear of it. */
@@ -185,7 +185,7 @@ static hs *world_with_another_state(uint64_t seed, bool own_line, int *home) {
   *home = hs_home(s, "c0", 2, 0);
   ph_hub *h = s->n[1 - *home].hub;
   ph_row *r = hs_row(s, 1 - *home, 0);
-  ph_backup *k = ph__backup_first(h, r);
+  ph_backup *k = r->backups;
   ph_stating x = ph__state_of(k, PH_STATE_COPY);
   const ph_nodeent *far = ph_sys_node(h->sys, "far@sim", 7, 1);
   uint8_t count = 0;
@@ -238,8 +238,7 @@ static void only_what_has_changed_is_sent(void **state) {
   ph_buf_init(&b, &s->te.env);
   for (int round = 0; round < ROUNDS; round++) {
     size_t at = te_below(&s->te, BYTES - 200), len = BYTES - (round % 20 == 19 ? 100 : 0);
-    if (round == ROUNDS / 2)
-      ph__backup_drop(second, ph__backup_first(second, hs_row(s, 1 - home, 0)));
+    if (round == ROUNDS / 2) ph__backup_drop(second, hs_row(s, 1 - home, 0)->backups);
     for (int i = 0; i < 3; i++) {
       text[at + te_below(&s->te, 90)]++;
       ph_buf_reset(&b);

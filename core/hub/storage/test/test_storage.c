@@ -69,7 +69,7 @@ static void only_children_whose_two_nodes_are_lost_wait_for_them(void **state) {
   (void)state;
   hs *s = world(3, 3);
   int elsewhere = 0;
-  for (int id = 0; id < KIDS; id++) elsewhere += !hs_row(s, 0, id)->backed_up;
+  for (int id = 0; id < KIDS; id++) elsewhere += !hs_row(s, 0, id)->backups;
   assert_in_range(elsewhere, 1, KIDS - 1);
   hs_crash(s, 1);
   hs_crash(s, 2);
@@ -169,7 +169,7 @@ static void nothing_is_lost_for_lack_of_memory(void **state) {
     te_fail_in(&n->mem, 0);
     if (err) hs_hub(s, 0);
     hs_rest(s, 2);
-    assert_true(hs_row(s, 0, 0)->backed_up && hs_row(s, 0, 2)->backed_up);
+    assert_true(hs_row(s, 0, 0)->backups && hs_row(s, 0, 2)->backups);
   }
   hs_free(s);
 }
