@@ -384,7 +384,7 @@ static void judge_id(sim *s, const hs_node *n, int id) {
     if (x == live || x->fate != SIM_DONE || x->may_end || x->lost) continue;
     bool displaced = false;
     for (const sim_num *y = s->nums[id]; y; y = y->next)
-      displaced |= y != x && (y->fate != SIM_ERROR || y->lost) && sim_larger(y, x);
+      displaced |= y != x && (y->fate != SIM_ERROR || y->lost) && sim_displaces(s, y, x);
     if (!displaced) why = "was started, and nothing ended it";
   }
   if (!why) return;

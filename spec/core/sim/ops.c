@@ -16,7 +16,12 @@ sim_num *sim_num_of(sim *s, const hs_node *n, int id, ph_number num) {
 }
 
 /* the order of live starts, as of ph__row_compare */
-bool sim_larger(const sim_num *a, const sim_num *b) {
+bool sim_displaces(const sim *s, const sim_num *a, const sim_num *b) {
+  if (s->weather & SIM_DURABLE) { /* the lower number stays */
+    const sim_num *first = a;
+    a = b;
+    b = first;
+  }
   if (a->counter != b->counter) return a->counter > b->counter;
   int c = strcmp(a->name, b->name);
   return c ? c > 0 : a->incarnation > b->incarnation;
@@ -101,10 +106,10 @@ void sim_num_free(sim *s, sim_num *x) {
   free(x);
 }
 
-/* a larger start of the same id, in another view, may have ended it */
+/* another start of the same id, in another view, may have ended it */
 static bool displaced(const sim *s, const sim_num *x) {
   for (const sim_num *y = s->nums[x->id]; y; y = y->next)
-    if (y != x && sim_larger(y, x)) return true;
+    if (y != x && sim_displaces(s, y, x)) return true;
   return false;
 }
 
