@@ -52,6 +52,55 @@ static void each_node_that_is_missed_has_to_be_back_or_forgotten(void **state) {
   hs_free(s);
 }
 
+static bool run(hs *s, void *n) {
+  return s->running == *(int *)n;
+}
+
+static int unsaved(hs *s) { /* children whose second node does not have their state yet */
+  int n = 0;
+  for (int i = 0; i < s->count; i++)
+    PH_EACH(const ph_saver, x, &s->n[i].hub->saves.savers, all) n += !x->safe;
+  return n;
+}
+
+static void answers(void *ctx, hs_kid *k, ph_msg *m) {
+  (void)ctx;
+  if (m->cls == PH_C_CALL)
+    ph_hub_reply(k->proc, m->ref, ph_msg_bytes(k->proc->sys, PH_C_REPLY, "\x01", 1));
+}
+
+static bool is_answered(hs *s, void *call) {
+  (void)s;
+  return !((hs_call *)call)->busy;
+}
+
+static void children_begin_before_their_states_are_saved_anew(void **state) {
+  int many = 6000;
+  (void)state;
+  hs *s = world(1, 3);
+  hs_start_all(s, 0, KIDS, many - KIDS, "ok");
+  hs_ms(s, 1000);
+  power_cut(s);
+  for (int i = 0; i < 3; i++) s->n[i].disk.ms = 20;
+  comes_back(s, 0, 0);
+  comes_back(s, 1, 0);
+  hs_restart(s, 2);
+  hs_join(s, 2, 0);
+  assert_true(hs_until(s, run, &many, 5000));
+  assert_false(ph_list_empty(&s->n[0].hub->saves.unhurried));
+  const ph_saver *last = PH_CONTAINER(s->n[0].hub->saves.unhurried.prev, ph_saver, due);
+  hs_call call = {.s = s, .node = 1, .value = {1}};
+  call.id = hs_id_of(last->child->row->id, last->child->row->id_len);
+  s->hooks.message = answers;
+  hs_call_begin(&call);
+  assert_true(hs_until(s, is_answered, &call, 5000));
+  assert_int_equal(call.err, 0);
+  assert_true(unsaved(s) > 1000); /* the answer has not waited for them */
+  hs_ms(s, 2000);
+  assert_int_equal(unsaved(s), 0);
+  hs_free(s);
+}
+
 static void nobody_waits_for_nodes_that_the_others_have_gone_on_without(void **state) {
   (void)state;
   hs *s = world(2, 3);
@@ -177,6 +226,7 @@ static void nothing_is_lost_for_lack_of_memory(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(each_node_that_is_missed_has_to_be_back_or_forgotten),
+      cmocka_unit_test(children_begin_before_their_states_are_saved_anew),
       cmocka_unit_test(nobody_waits_for_nodes_that_the_others_have_gone_on_without),
       cmocka_unit_test(only_children_whose_two_nodes_are_lost_wait_for_them),
       cmocka_unit_test(a_hub_without_children_hears_of_full_disks_and_waits_with_the_others),
