@@ -327,6 +327,7 @@ typedef struct ph_sys {
   void (*guard)(struct ph_sys *s);
   size_t calls;       /* of ours to other nodes, without an answer yet */
   bool leaves;        /* see ph_calls_end */
+  bool some_save;     /* a process has had ph_proc.saves */
   size_t mailbox_max; /* memory that other nodes may fill in one mailbox; see flow.c */
 } ph_sys;
 

@@ -463,6 +463,7 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
   ph_adopt(p, &supervisor, c);
   if (c->extra) ph_timer_stop(&h->sys->timers, &c->extra->timer);
   p->saves = c->spec->durable;
+  h->sys->some_save |= p->saves;
   if (c->then == PH_THEN_NONE) {
     ph__child_ends(h, c);
   } else if (!waits_for_move(c, NULL)) {

@@ -23,6 +23,7 @@ int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
 int lph_save_reply(const lph_task *t, ph_ref from, ph_msg *m) {
   ph_sys *s = t->ctx->sys;
   const lph_proc *lp = t->proc;
+  if (!s->some_save) return ph_reply(s, 0, from, m);
   if (!lp || !lp->module || !lp->p->saves) {
     const ph_proc *p = ph_call_target(s, from);
     lp = p && p->saves && lph_is_lua(p) ? p->data : NULL;
