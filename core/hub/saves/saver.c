@@ -360,17 +360,12 @@ void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x
 
 /* ---- The turns of a hub */
 
-bool ph__some_begin(const ph_hub *h) {
-  return !ph_list_empty(&h->registry.undecided) || !ph_list_empty(&h->children.queue) ||
-         h->children.starting > 0 || !ph_list_empty(&h->saves.asking) ||
-         !ph_list_empty(&h->saves.ready);
-}
-
-/* To save anew what an instance has begun with costs more than its start. So while children have
- * yet to begin, here or at a second node that is slow to answer, only a few go each LATER_MS. */
+/* To save anew what an instance has begun with costs more than its start. So while children wait
+ * for their turn to begin here, or second nodes are slow to answer, only a few go each LATER_MS. */
 static void some_unhurried(ph_hub *h, size_t n) {
   ph_saves *all = &h->saves;
-  if (!ph__some_begin(h) && all->open + n < UNHURRIED_MANY) n = UNHURRIED_MANY - all->open;
+  if (ph_list_empty(&h->children.queue) && all->open + n < UNHURRIED_MANY)
+    n = UNHURRIED_MANY - all->open;
   for (ph_saver *s; n > 0 && (s = PH_POP(ph_saver, &all->unhurried, due)); n--) {
     s->unhurried = false;
     ph_list_push(&all->due, &s->due);

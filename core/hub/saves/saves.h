@@ -178,10 +178,9 @@ void ph__saver_ended(ph_saver *s); /* the instance; what it has answered goes ou
 void ph__saver_merged(ph_saver *s);
 bool ph__saver_needs(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *offer);
 void ph__saver_told(ph_hub *h, ph_saver *s, ph_member *from, const ph_stating *x);
-bool ph__some_begin(const ph_hub *h); /* Have children yet to begin, here or elsewhere? */
-void ph__savers_run(ph_hub *h);       /* in each turn */
-void ph__savers_view(ph_hub *h);      /* nodes have come, gone, or are about to */
-void ph__savers_agreed(ph_hub *h);    /* the view is agreed on: questions are asked again */
+void ph__savers_run(ph_hub *h);    /* in each turn */
+void ph__savers_view(ph_hub *h);   /* nodes have come, gone, or are about to */
+void ph__savers_agreed(ph_hub *h); /* the view is agreed on: questions are asked again */
 
 /* ---- talk.c */
 bool ph__keeps_states(const ph_member *m); /* Can it keep some from now on? */

@@ -11,10 +11,16 @@ static bool has_partner(const ph_hub *h, const ph_backup *k) {
   return ph__seconds(h, k) || !ph__intent_find(k->row, k->num);
 }
 
+/* A child that has yet to begin may find that all its states are on nodes that are missed. */
+static bool some_begin(const ph_hub *h) {
+  return !ph_list_empty(&h->registry.undecided) || !ph_list_empty(&h->children.queue) ||
+         h->children.starting > 0 || !ph_list_empty(&h->saves.asking) ||
+         !ph_list_empty(&h->saves.ready);
+}
+
 static bool is_whole(const ph_hub *h) {
   if (PH_BROKEN(WHOLE)) return true;
-  /* A child that has yet to begin may find that all its states are on nodes that are missed. */
-  if (ph__misses_states(h) && ph__some_begin(h)) return false;
+  if (ph__misses_states(h) && some_begin(h)) return false;
   PH_EACH(const ph_backup, k, &h->saves.backups, all)
     if (!has_partner(h, k)) return false;
   return true;
