@@ -52,8 +52,9 @@ static bool is_silent(const ph_member *to) {
 
 /* How long the new place may take. With the state it can go on alone when this node leaves. */
 static uint64_t patience(const ph_move *m) {
-  if (m->step == PH_MOVE_COMMITS) return AGAIN_MS;
-  if (is_silent(ph__move_peer(m)) && (m->hub->self.leaving || !m->merges)) return 0;
+  bool silent = is_silent(ph__move_peer(m));
+  if (m->step == PH_MOVE_COMMITS) return silent && m->hub->view.agreed ? 0 : AGAIN_MS;
+  if (silent && (m->hub->self.leaving || !m->merges)) return 0;
   bool brief = m->step == PH_MOVE_HANDS && (m->how.hot || m->hub->self.leaving);
   return brief ? m->how.retention : m->how.start_wait;
 }
@@ -256,7 +257,7 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
 static void hand(ph_hub *h, ph_move *m) {
   if (!m->how.hot && !m->merges && !m->state)
     ph__child_stop(h, m->child); /* it has parted, and begins anew */
-  else if (!ph__move_peer(m))
+  else if (!ph__move_peer(m) || has_other_heir(h, m))
     fails(h, m, GONE, NULL);
   else if (m->how.hot && !m->merges && !m->state)
     speak(m, PH_MOVE_COMMITS);
@@ -333,6 +334,23 @@ static void state_goes_on(ph_hub *h, ph_move *m) {
   hand(h, m);
 }
 
+static void taken(ph_hub *h, ph_move *m) {
+  if (!m->merges) m->child->extra->taken_by = m->peer;
+  ph__child_stop(h, m->child);
+}
+
+/* In an agreed view all members have what a silent place has reported. If that is not the child, it
+ * has only its state, as before COMMIT. A holder that is new to this one may have got it from
+ * there. */
+static void commit_ends(ph_hub *h, ph_move *m) {
+  if (ph__fact_find(m->child->row, ph__move_peer(m)) || !is_only(m->child)) {
+    taken(h, m);
+    return;
+  }
+  m->step = PH_MOVE_HANDS;
+  fails(h, m, LATE, "the new place is not ready in time");
+}
+
 static void heard(ph_hub *h, ph_fence *f) {
   ph_move *m = PH_CONTAINER(f, ph_move, fence);
   (void)h;
@@ -346,6 +364,8 @@ static void late(ph_hub *h, ph_move *m) {
   } else if (h->self.leaving && m->step == PH_MOVE_HANDS && !has_heard(m)) {
     ph__fence(h, &m->fence, PH_ALL, heard);
     ph__move_timer(m, AGAIN_MS);
+  } else if (m->step == PH_MOVE_COMMITS && h->view.agreed && is_silent(ph__move_peer(m))) {
+    commit_ends(h, m);
   } else if (m->step != PH_MOVE_RESTS) {
     bool holds = m->step == PH_MOVE_HOLDS;
     ph__move_reason(m, NULL);
@@ -479,11 +499,6 @@ bool ph__move_decides(ph_hub *h, ph_child *c) {
 
 /* ---- Words of the new place */
 
-static void taken(ph_hub *h, ph_move *m) {
-  if (!m->merges) m->child->extra->taken_by = m->peer;
-  ph__child_stop(h, m->child);
-}
-
 static void told(ph_hub *h, ph_member *from, const ph_moving *x) {
   const ph_row *r = ph__row_find(h, x->id, x->id_len);
   ph_move *m = r && r->child ? ph__move_of(r->child) : NULL;
@@ -525,25 +540,11 @@ int ph__on_move(ph_hub *h, ph_member *from, ph_rows *in) {
 
 /* ---- In another view */
 
-/* All members have what a silent place has reported. If that is not the child, it has only its
- * state, as before COMMIT. */
-static void commit_ends(ph_hub *h, ph_move *m, const ph_member *to) {
-  if (ph__fact_find(m->child->row, to) || !is_only(m->child)) {
-    taken(h, m);
-    return;
-  }
-  m->step = PH_MOVE_HANDS;
-  fails(h, m, LATE, "the new place is not ready in time");
-}
-
 void ph__departure_says(ph_hub *h, ph_move *m) {
-  const ph_member *to = ph__move_peer(m);
   bool waits = m->step == PH_MOVE_ASKS || m->step == PH_MOVE_HANDS || m->step == PH_MOVE_COMMITS;
   if (m->step == PH_MOVE_RESTS && h->self.leaving)
     ph__move_timer(m, 0); /* it may have failed for long, and has to go */
-  else if (m->step == PH_MOVE_COMMITS && is_silent(to))
-    commit_ends(h, m, to);
-  else if (waits && to && !has_other_heir(h, m))
+  else if (waits && ph__move_peer(m) && !has_other_heir(h, m))
     speak(m, (ph_move_step)m->step);
   else if (waits && (m->step != PH_MOVE_COMMITS || ph__is_free(h))) /* else it may run there */
     fails(h, m, GONE, NULL);

@@ -216,6 +216,20 @@ static void a_new_place_that_stands_still_holds_up_no_leave(void **state) {
   }
 }
 
+static void children_without_a_state_leave_for_one_that_stands_still(void **state) {
+  const ph_move_step steps[] = {PH_MOVE_ASKS, PH_MOVE_HOLDS, PH_MOVE_COMMITS, PH_MOVE_TAKES};
+  (void)state;
+  for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    hs *s = hs_new(seed);
+    hs_strategy(s, PH_MIGRATION, "hot_swap");
+    hs_form(s, seed / 4 % 2 && seed % 4 ? 2 : 3); /* No move begins towards the only other one. */
+    hs_start_all(s, 0, 0, CT_KIDS, "ok");
+    leave_beside(s, steps[seed % 4], STILL_MS);
+    hs_rest(s, CT_KIDS);
+    hs_free(s);
+  }
+}
+
 /* Each node has an instance, so the state of an active one goes to one that stood by. */
 static void an_heir_that_stands_still_holds_up_no_leave(void **state) {
   (void)state;
@@ -225,7 +239,7 @@ static void an_heir_that_stands_still_holds_up_no_leave(void **state) {
     ct_form(s, 2 + (int)(seed / 2 % 2));
     hs_ms(s, 1000);
     ct_all_send(s, 1, 0);
-    leave_beside(s, PH_MOVE_HANDS, STILL_MS);
+    leave_beside(s, seed / 4 % 2 ? PH_MOVE_HANDS : PH_MOVE_HOLDS, STILL_MS);
     int heard[CT_KIDS] = {0};
     PH_EACH(const ct_counter, k, &ct.all, list) heard[k->id] += (int)k->got[0];
     for (int id = 0; id < CT_KIDS; id++) assert_true(heard[id] > 0);
@@ -465,6 +479,7 @@ int main(void) {
       cmocka_unit_test(a_child_on_its_way_runs_once_when_its_old_place_dies),
       cmocka_unit_test(children_that_are_started_anew_as_their_moves_commit_run_once),
       cmocka_unit_test(a_new_place_that_stands_still_holds_up_no_leave),
+      cmocka_unit_test(children_without_a_state_leave_for_one_that_stands_still),
       cmocka_unit_test(an_heir_that_stands_still_holds_up_no_leave),
       cmocka_unit_test(each_allocation_may_fail),
       cmocka_unit_test(random_moves),
