@@ -310,6 +310,9 @@ void *ph_hub_user(const ph_hub *h) {
 uint64_t ph_hub_founded(const ph_hub *h) {
   return h->self.footing.founded;
 }
+int ph_hub_storage_error(const ph_hub *h) {
+  return h->storage.err;
+}
 bool ph_hub_restores(const ph_hub *h) {
   return ph__restores(h);
 }

@@ -15,6 +15,7 @@ local inspect = {}
 ---@field running table<string, integer>  instances by node
 ---@field waiting table<string, integer>  children without an instance, by what they wait for: see phub.child_lookup
 ---@field partitioned boolean  it has no quorum
+---@field storage_error? string  why its storage on this node cannot be written: "storage_full", "storage_failed", ...
 
 ---@class phub.inspect.status
 ---@field node string
@@ -68,6 +69,7 @@ local function hub_status(hub)
   return {
     id = hub.hub_id, nodes = core.nodes(hub, { include_local = true }) or {}, running = running, waiting = waiting,
     children = sum(waiting) + sum(running), partitioned = core.is_partitioned(hub) or false,
+    storage_error = core.storage_error(hub),
   }
 end
 

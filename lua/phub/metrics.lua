@@ -8,6 +8,7 @@ local ALL = {
   { "nodes", "gauge", "Nodes in view, this one included." },
   { "hubs", "gauge", "Hubs of this node." },
   { "partitioned_hubs", "gauge", "Those of them that have no quorum, so that their children do not run here." },
+  { "failing_storages", "gauge", "Storages of these hubs that cannot be written." },
   { "children", "gauge", "Children that should run in these hubs, on any node." },
   { "local_children", "gauge", "Those of them that this node runs or is about to start." },
   { "waiting_children", "gauge", "Those of them that have failed and wait for their next start." },
@@ -34,9 +35,10 @@ end
 ---@return table<string, number>
 function metrics.read()
   local values = core.counters()
-  values.partitioned_hubs = 0
+  values.partitioned_hubs, values.failing_storages = 0, 0
   for _, hub in ipairs(core.hubs()) do
     if core.is_partitioned(hub) then values.partitioned_hubs = values.partitioned_hubs + 1 end
+    if core.storage_error(hub) then values.failing_storages = values.failing_storages + 1 end
   end
   values.cpu_seconds_total = os.clock()
   values.memory_bytes = resident()

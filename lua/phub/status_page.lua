@@ -97,6 +97,7 @@ function problems(state) {
   for (const event of away(state)) if (event.event === "nodedown") list.push(`${event.node} was lost`)
   for (const hub of state.hubs) {
     if (hub.partitioned) list.push(`hub ${hub.id} has no quorum`)
+    if (hub.storage_error) list.push(`hub ${hub.id} cannot write its storage on this node (${hub.storage_error})`)
     for (const [why, n] of Object.entries(hub.waiting))
       if (n) list.push(`hub ${hub.id}: ${plural(n, "child waits", "children wait")} (${why})`)
   }

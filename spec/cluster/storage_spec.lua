@@ -162,6 +162,14 @@ describe("hubs with storages", function()
     start(2)
     limit(c[1], 1)
     assert.same({ 2, 2 }, add(c[1]))
+    local FAILING = "return phub.metrics().failing_storages"
+    eventually(function() return c[1]:eval(FAILING) == 1 end)
+    assert.equal(0, c[2]:eval(FAILING))
+    local status = os_process.script("lua/bin/phub", {
+      args = { "status", "--at", c[1].address }, env = { PHUB_COOKIE = cluster.cookie },
+    })
+    assert.equal(1, status:wait().code)
+    assert.matches("hub h: its storage cannot be written (storage_full)", status.out, 1, true)
     limit(c[2], 1)
     for _, node in ipairs(c) do
       local called, started, known = node:eval [[
@@ -176,6 +184,7 @@ describe("hubs with storages", function()
     for _, node in ipairs(c) do limit(node, "unlimited") end
     assert.equal(4, c[1]:eval "return assert(phub.call('h', 'c1', 'state')).n")
     eventually(function() return c[1]:eval "return true" and c[1]:logged "its storage is written again" == 1 end)
+    assert.equal(0, c[1]:eval(FAILING))
     power_cut()
     boot(1)
     boot(2)

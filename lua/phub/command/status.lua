@@ -14,7 +14,7 @@ local function is_well(hub)
   for why in pairs(hub.waiting) do
     if why ~= "moving" then return false end
   end
-  return not hub.partitioned
+  return not hub.partitioned and not hub.storage_error
 end
 
 local function describe(hub)
@@ -37,11 +37,15 @@ local function show(status)
   if not rows[2] then return out.line "no hubs" end
   out.line ""
   out.columns(rows)
+  for _, hub in ipairs(status.hubs) do
+    local why = hub.storage_error
+    if why then out.line(("hub %s: its storage cannot be written (%s)"):format(out.plain(hub.id), out.plain(why))) end
+  end
 end
 
 return {
   summary = "nodes in view, and how many children each hub runs on which node",
-  notes = "Exit code 1: a hub has no quorum, or children have failed or wait for a node.",
+  notes = "Exit code 1: a hub has no quorum or cannot write its storage, or children have failed or wait for a node.",
   asks = true,
   run = function(given, node)
     local status, err = node:ask { "status" }

@@ -177,6 +177,14 @@ static int storage_set_aside(lua_State *L) {
   return luaL_fileresult(L, lph_db_set_aside(path, to) == 0, to);
 }
 
+/* storage_error(hub) -> the code of the error with which its last write has failed, or nil */
+static int storage_error(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  int err = hub ? ph_hub_storage_error(hub->h) : 0;
+  lua_pushstring(L, err ? ph_err_code(err) : NULL);
+  return 1;
+}
+
 /* hub_past(hub) -> ph_hub_founded, the names of ph_hub_awaited, and for a hub that does not work
  * yet when it last did; or nil, err */
 static int hub_past(lua_State *L) {
@@ -200,5 +208,6 @@ static int hub_past_resting(lua_State *L) {
 
 const luaL_Reg lph_storage_functions[] = {{"storage_written", storage_written},
                                           {"storage_set_aside", storage_set_aside},
+                                          {"storage_error", storage_error},
                                           {"hub_past", hub_past_resting},
                                           {NULL, NULL}};
