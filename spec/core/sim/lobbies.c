@@ -86,6 +86,7 @@ static void answered(hs_call *c) {
   guest *g = PH_CONTAINER(c, guest, call);
   bool gone = c->err == PH_ENOCHILD && !c->fn; /* with the node that alone knew it */
   bool shut = c->err == PH_ENOTALIVE && (l->s->n[c->node].leave_at || !sim_hub(l->s, c->node));
+  shut |= c->err == PH_ENOCONN && l->s->n[c->node].departing; /* its own node has left */
   if (c->err && !shut && !(l->crashed && (gone || c->err == PH_ENOCONN)))
     sim_fail(l->s, "a guest of node %d cannot %s c%d: %s", c->node, c->fn ? "enter" : "leave",
              c->id, ph_err_code(c->err));
