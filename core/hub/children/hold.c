@@ -8,7 +8,7 @@
 #include "hub/internal.h"
 
 void ph__move_fence(ph_hub *h, ph_child *c) {
-  ph__fence(h, &h->moves.hold, PH_ALL, NULL);
+  ph__fence(h, &h->moves.hold, PH_ACTORS, NULL);
   c->flush = h->moves.hold.flush;
   ph_list_remove(&c->list);
   ph_list_push(&h->moves.holding, &c->list);

@@ -2,7 +2,7 @@
 
 #include "hub/internal.h"
 
-enum { LATE_MS = 100, JOIN_MS = 1000 /* less than calls wait */ };
+enum { LATE_MS = 100, STILL_MS = 300, JOIN_MS = 1000 /* less than calls wait */ };
 
 /* ---- Fences */
 
@@ -25,15 +25,22 @@ static bool is_slow(const ph_hub *h, const ph_member *m) {
   return ph_now(h->env) - m->sync.round_at >= PH_MS(JOIN_MS);
 }
 
+static bool may_be_late(const ph_member *m) {
+  return m->phase == PH_OBSERVES || ph__is_silent(m);
+}
+
 static uint64_t late_at(const ph_member *m) {
-  return m->owes_since ? m->owes_since + PH_MS(LATE_MS) : PH_NEVER;
+  if (!m->owes_since || !may_be_late(m)) return PH_NEVER;
+  return m->owes_since + PH_MS(m->phase == PH_OBSERVES ? LATE_MS : STILL_MS);
 }
 
 /* An observer that answers at once sends no message to where a child was. One that does not holds
  * nobody up: what it sends there comes back to it (mail/pending.c). */
 static bool is_waited_for(const ph_hub *h, const ph_member *m, ph_audience who) {
-  if (m->phase != PH_OBSERVES) return ph__runs_hub(m);
-  return who == PH_SENDERS || (m->ready && ph_now(h->env) < late_at(m));
+  bool late = m->owes_since && ph_now(h->env) >= late_at(m);
+  if (m->phase == PH_OBSERVES) return who == PH_SENDERS || (m->ready && !late);
+  bool acts = who == PH_ACTORS || (who == PH_ALL_SOON && !ph__observes(h));
+  return ph__runs_hub(m) && !(late && acts);
 }
 
 /* A member that is not ready may lack what it was told before its link broke. */
@@ -115,7 +122,7 @@ static bool is_urgent(const ph_hub *h) {
 
 uint64_t ph__acks_late(const ph_hub *h) {
   uint64_t at = is_urgent(h) ? h->acks.late : PH_NEVER, now = ph_now(h->env);
-  if (!h->members.observers) return at;
+  if (!h->members.observers && !wanted(h, PH_ACTORS) && !wanted(h, PH_ALL_SOON)) return at;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (late_at(m) > now && late_at(m) < at) at = late_at(m);
   return at;
@@ -123,7 +130,7 @@ uint64_t ph__acks_late(const ph_hub *h) {
 
 static void note_debts(ph_hub *h) {
   PH_EACH(ph_member, m, &h->members.all, all)
-    if (m->phase == PH_OBSERVES && !m->owes_since) m->owes_since = ph_now(h->env);
+    if (may_be_late(m) && !m->owes_since) m->owes_since = ph_now(h->env);
 }
 
 /* The second holder is one in the view that has all of ours; one that leaves, or whose Lua stands
@@ -245,7 +252,7 @@ int ph__on_ack(ph_hub *h, ph_member *m, ph_reader *r) {
   if (flush >= a->flush || (flush <= m->acked && !disk)) return 0;
   if (m->acked < a->asked_all) ph__kick(h); /* fences may have waited for this one */
   if (flush > m->acked) m->acked = flush;
-  if (m->phase == PH_OBSERVES) m->owes_since = flush < a->asked_all ? ph_now(h->env) : 0;
+  m->owes_since = may_be_late(m) && flush < a->asked_all ? ph_now(h->env) : 0;
   if (m->ready) note_disk(a, flush, disk);
   /* What it is told through others may not have come while nobody reads there. */
   bool sure = final && (!unread || (m == second_holder(h) && ph_list_empty(&h->relays.sent)));

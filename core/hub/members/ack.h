@@ -8,13 +8,16 @@
 
 #include "hub/members/members.h"
 
-typedef enum ph_audience {              /* who must have it before a fence fires */
-                           PH_DISK,     /* this hub's storage, or that has failed: see ph__disk */
-                           PH_SECOND,   /* one other member; nobody while there is none */
-                           PH_ALL,      /* every member, those that join, and prompt observers */
-                           PH_ALL_SOON, /* the same, but those that join are not waited for long */
-                           PH_SENDERS,  /* PH_ALL, and late observers: for what holds nobody up */
-                           PH_AUDIENCES
+/* Who must have it before a fence fires. A member that stands still reads nothing, so its link may
+ * be full. It sends nothing either, and meets this hub anew before it acts. */
+typedef enum ph_audience {
+  PH_DISK,     /* this hub's storage, or that has failed: see ph__disk */
+  PH_SECOND,   /* one other member; nobody while there is none */
+  PH_ALL,      /* every member, those that join, and prompt observers */
+  PH_ACTORS,   /* the same, but those that stand still are not waited for long */
+  PH_ALL_SOON, /* nor are those that join */
+  PH_SENDERS,  /* PH_ALL, and late observers: for what holds nobody up */
+  PH_AUDIENCES
 } ph_audience;
 
 typedef struct ph_acks {

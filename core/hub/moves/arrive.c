@@ -73,7 +73,7 @@ static void taken(ph_hub *h, ph_fence *f) {
 /* The old place hears that this instance works once every member knows. */
 static void takes(ph_hub *h, ph_move *m) {
   m->step = PH_MOVE_TAKES;
-  ph__fence(h, &m->fence, PH_ALL, taken);
+  ph__fence(h, &m->fence, PH_ACTORS, taken);
 }
 
 /* It has a process, and is the one that works from now on. */
@@ -195,8 +195,16 @@ void ph__arrival_says(ph_move *m) {
 
 /* ---- Words of the old place */
 
+/* An instance whose old place stands still is not in the way of a leaver's, which asks again. */
+static void make_room(ph_hub *h, const ph_member *from, ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  if (from->leaving && ph__is_secret(c) && !m->committed && ph__is_silent(ph__move_peer(m)))
+    ph__child_stop(h, c);
+}
+
 /* false: it cannot come here now */
 static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
+  if (r && r->child) make_room(h, from, r->child);
   bool busy = !ph__takes_children(h, &h->self) || !r || !r->live || r->child;
   if (busy || !ph_number_eq(r->live->num, x->num) || !ph__fact_find(r, from)) return false;
   if (ph__declines(h, r)) return false;

@@ -42,17 +42,14 @@ static bool is_heir(const ph_child *c) {
   return false;
 }
 
-/* ---- Words to the new place */
-
-/* Its Lua stands still. When it wakes, it obeys neither COMMIT nor MERGE before it has met this hub
- * again. It does take a STATE, also into an instance that runs. */
-static bool is_silent(const ph_member *to) {
-  return to && ph__left_out(to) && !(to->snap_ok && to->rows_ok);
-}
+/* ---- Words to the new place
+ *
+ * One that is silent obeys neither COMMIT nor MERGE when it wakes. It does take a STATE, also into
+ * an instance that runs. */
 
 /* How long the new place may take. With the state it can go on alone when this node leaves. */
 static uint64_t patience(const ph_move *m) {
-  bool silent = is_silent(ph__move_peer(m));
+  bool silent = ph__is_silent(ph__move_peer(m));
   if (m->step == PH_MOVE_COMMITS) return silent && m->hub->view.agreed ? 0 : AGAIN_MS;
   if (silent && (m->hub->self.leaving || !m->merges)) return 0;
   bool brief = m->step == PH_MOVE_HANDS && (m->how.hot || m->hub->self.leaving);
@@ -71,7 +68,7 @@ static void speak(ph_move *m, ph_move_step step) {
   m->said = m->hub->acks.flush;
   if (!retains(m)) ph__move_timer(m, patience(m));
   if (step == PH_MOVE_ASKS) ph__move_says(m, PH_MOVE_BEGIN, NULL);
-  m->insists = m->merges && is_silent(ph__move_peer(m));
+  m->insists = m->merges && ph__is_silent(ph__move_peer(m));
   bool merge = m->merges && !m->insists;
   if (step == PH_MOVE_HANDS) ph__move_says(m, merge ? PH_MOVE_MERGE : PH_MOVE_STATE, m->state);
   if (step == PH_MOVE_COMMITS) ph__move_says(m, PH_MOVE_COMMIT, NULL);
@@ -170,7 +167,7 @@ static bool is_bound_there(ph_hub *h, const ph_move *m) {
 /* A silent instance was to be the next active one, has not become that, and another one can. */
 static bool has_other_heir(ph_hub *h, const ph_move *m) {
   const ph_member *to = m->merges && !m->insists ? ph__move_peer(m) : NULL;
-  const ph_fact *f = is_silent(to) ? ph__fact_find(m->child->row, to) : NULL;
+  const ph_fact *f = ph__is_silent(to) ? ph__fact_find(m->child->row, to) : NULL;
   return f && !f->role && h->placement.copies > 1 && heir(h, m->child) != to;
 }
 
@@ -354,7 +351,7 @@ static void commit_ends(ph_hub *h, ph_move *m) {
 static void heard(ph_hub *h, ph_fence *f) {
   ph_move *m = PH_CONTAINER(f, ph_move, fence);
   (void)h;
-  if (m->step == PH_MOVE_HANDS && is_silent(ph__move_peer(m))) ph__move_timer(m, 0);
+  if (m->step == PH_MOVE_HANDS && ph__is_silent(ph__move_peer(m))) ph__move_timer(m, 0);
 }
 
 static void late(ph_hub *h, ph_move *m) {
@@ -364,7 +361,7 @@ static void late(ph_hub *h, ph_move *m) {
   } else if (h->self.leaving && m->step == PH_MOVE_HANDS && !has_heard(m)) {
     ph__fence(h, &m->fence, PH_ALL, heard);
     ph__move_timer(m, AGAIN_MS);
-  } else if (m->step == PH_MOVE_COMMITS && h->view.agreed && is_silent(ph__move_peer(m))) {
+  } else if (m->step == PH_MOVE_COMMITS && h->view.agreed && ph__is_silent(ph__move_peer(m))) {
     commit_ends(h, m);
   } else if (m->step != PH_MOVE_RESTS) {
     bool holds = m->step == PH_MOVE_HOLDS;

@@ -184,7 +184,7 @@ static void call_off(ph_hub *h) {
     }
   }
   h->moves.called_off++;
-  ph__fence(h, &h->moves.after, PH_ALL, go_on);
+  ph__fence(h, &h->moves.after, PH_ACTORS, go_on);
 }
 
 /* Nobody reaches a child that holds. So no member may hold it up for long: it works on, and moves
@@ -207,7 +207,7 @@ static void watch(ph_hub *h, bool some_went) {
  * `watch` lets them. */
 void ph__moves_run(ph_hub *h) {
   bool some_went = false;
-  uint64_t known = ph_list_empty(&h->moves.holding) ? 0 : ph__known(h, PH_ALL);
+  uint64_t known = ph_list_empty(&h->moves.holding) ? 0 : ph__known(h, PH_ACTORS);
   for (ph_child *c; (c = PH_FIRST(ph_child, &h->moves.holding, list));) {
     if ((c->flush > known && !PH_BROKEN(FENCE)) || !goes(h, c)) break;
     some_went = true;

@@ -689,9 +689,10 @@ void hs_dump(hs *s) {
     PH_EACH(const ph_member, m, &h->members.all, all)
       fprintf(stderr,
               "  %s: phase %d standing %d snap %d rows %d ready %d leaving %d view %llx "
-              "comparing %d\n",
+              "comparing %d acked %llu of %llu\n",
               m->node->name, m->phase, m->standing, m->snap_ok, m->rows_ok, m->ready, m->leaving,
-              (unsigned long long)m->view, m->sync.comparing);
+              (unsigned long long)m->view, m->sync.comparing, (unsigned long long)m->acked,
+              (unsigned long long)h->acks.asked_all);
     int shown = 0;
     for (size_t b = 0; b < PH_BUCKETS; b++)
       PH_EACH(ph_row, r, &h->registry.buckets[b], bucket) {

@@ -20,7 +20,7 @@ static bool waits(const ph_hub *h) {
          !ph_list_empty(&h->requests.ops) || h->life.stage != PH_WORKS ||
          !ph_list_empty(&h->registry.undecided) || !ph_list_empty(&h->permits.all) ||
          !ph_list_empty(&h->moves.holding) || h->saves.open || !ph_list_empty(&h->saves.asking) ||
-         !ph_list_empty(&h->acks.fences[PH_ALL]);
+         !ph_list_empty(&h->acks.fences[PH_ALL]) || !ph_list_empty(&h->acks.fences[PH_ACTORS]);
 }
 
 /* The release before waits for every member. */

@@ -230,6 +230,30 @@ static void children_without_a_state_leave_for_one_that_stands_still(void **stat
   }
 }
 
+static bool one_waits_for_node_0(hs *s, void *arg) {
+  PH_EACH(const ph_move, m, &s->n[*(int *)arg].hub->moves.all, all)
+    if (m->step == PH_MOVE_WAITS && !strcmp(m->peer->name, s->n[0].name)) return true;
+  return false;
+}
+
+/* The leaver has the other instance of that child, which belongs on the same node now. */
+static void an_instance_from_one_that_stands_still_makes_room(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    hs *s = ct_new(seed, true);
+    hs_strategy(s, PH_REDUNDANCY, "replication replication_factor=2");
+    ct_form(s, 3);
+    hs_ms(s, 1000);
+    int n = ct_add(s);
+    assert_true(hs_until(s, one_waits_for_node_0, &n, 5000));
+    hs_away(s, 0, STILL_MS);
+    hs_leave(s, 1);
+    hs_ms(s, SOON_MS);
+    assert_true(s->n[1].stopped);
+    hs_free(s);
+  }
+}
+
 /* Each node has an instance, so the state of an active one goes to one that stood by. */
 static void an_heir_that_stands_still_holds_up_no_leave(void **state) {
   (void)state;
@@ -480,6 +504,7 @@ int main(void) {
       cmocka_unit_test(children_that_are_started_anew_as_their_moves_commit_run_once),
       cmocka_unit_test(a_new_place_that_stands_still_holds_up_no_leave),
       cmocka_unit_test(children_without_a_state_leave_for_one_that_stands_still),
+      cmocka_unit_test(an_instance_from_one_that_stands_still_makes_room),
       cmocka_unit_test(an_heir_that_stands_still_holds_up_no_leave),
       cmocka_unit_test(each_allocation_may_fail),
       cmocka_unit_test(random_moves),

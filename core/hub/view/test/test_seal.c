@@ -63,17 +63,38 @@ static void children_of_a_dead_node_start_beside_it(void **state) {
   }
 }
 
-static void messages_may_have_filled_its_window(void **state) {
+static hs *beside_full_windows(uint64_t seed) {
   enum { WINDOW = 16384, MESSAGES = 1000, FREE = 3 };
+  int id = 0;
+  hs *s = beside_within(seed, 3, WINDOW);
+  while (!s->live[3][id]) id++;
+  for (int i = 0; i < FREE * MESSAGES; i++) hs_cast(s, i % FREE, id, (uint64_t)i);
+  hs_ms(s, 100);
+  return s;
+}
+
+static void messages_may_have_filled_its_window(void **state) {
   (void)state;
   for (uint64_t seed = 1; seed <= 5; seed++) {
-    int n = KIDS, id = 0;
-    hs *s = beside_within(seed, 3, WINDOW);
-    while (!s->live[3][id]) id++;
-    for (int i = 0; i < FREE * MESSAGES; i++) hs_cast(s, i % FREE, id, (uint64_t)i);
-    hs_ms(s, 100);
+    int n = KIDS;
+    hs *s = beside_full_windows(seed);
     hs_crash(s, 1);
     assert_true(hs_until(s, each_runs, &n, SOON_MS));
+    comes_back(s, n);
+  }
+}
+
+/* The leave itself waits, as the node has messages for the one that stands still. */
+static void children_move_though_its_window_is_full(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 5; seed++) {
+    int n = KIDS;
+    hs *s = beside_full_windows(seed);
+    hs_leave(s, 1);
+    hs_ms(s, SOON_MS);
+    assert_int_equal(hs_live_on(s, 1, KIDS), 0);
+    assert_true(each_runs(s, &n));
+    assert_false(s->n[1].stopped);
     comes_back(s, n);
   }
 }
@@ -396,6 +417,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(children_of_a_dead_node_start_beside_it),
       cmocka_unit_test(messages_may_have_filled_its_window),
+      cmocka_unit_test(children_move_though_its_window_is_full),
       cmocka_unit_test(starts_and_stops_are_answered_beside_it),
       cmocka_unit_test(a_node_leaves_beside_it),
       cmocka_unit_test(two_stand_still_and_one_dies),
