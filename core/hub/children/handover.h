@@ -73,11 +73,10 @@ typedef struct ph_move {
   uint64_t said;    /* the flush that tells the new place its last word */
   ph_fence fence;   /* TAKES: until every member knows; HANDS: asks whether that was heard */
   uint8_t step, tries;
-  bool answered;  /* the process that was asked has answered, or failed to: see err */
-  bool late;      /* the timer has fired */
-  bool committed; /* COMMIT has come, and is obeyed in the next turn */
-  bool merges;    /* an instance that runs there gets the state */
-  bool insists;   /* ... as STATE, for Lua stands still there */
+  bool answered; /* the process that was asked has answered, or failed to: see err */
+  bool late;     /* the timer has fired */
+  bool merges;   /* an instance that runs there gets the state */
+  bool insists;  /* ... as STATE, for Lua stands still there */
   int err;
 } ph_move;
 

@@ -9,7 +9,7 @@
 #include "hub/members/members.h"
 
 /* Who must have it before a fence fires. A member that stands still reads nothing, so its link may
- * be full. It sends nothing either, and meets this hub anew before it acts. */
+ * be full. Its hub meets this one anew before it acts. */
 typedef enum ph_audience {
   PH_DISK,     /* this hub's storage, or that has failed: see ph__disk */
   PH_SECOND,   /* one other member; nobody while there is none */

@@ -131,15 +131,6 @@ static void altered(ph_hub *h, ph_move *m) {
     run(h, m);
 }
 
-/* In a turn, so that the report goes out before Lua can stand still. If it has stood still since
- * COMMIT was said, the old place may have gone, or have given the move up. Else that says it again.
- */
-static void obey(ph_hub *h, ph_move *m) {
-  const ph_member *from = ph__move_peer(m);
-  m->committed = false;
-  if (from && from->standing != PH_UNMET) run(h, m);
-}
-
 void ph__arrival_look(ph_hub *h, ph_move *m) {
   const ph_child *c = m->child;
   if (c->state != PH_CH_PARKED) return; /* its start is under way */
@@ -147,9 +138,7 @@ void ph__arrival_look(ph_hub *h, ph_move *m) {
     refuse(h, m);
     return;
   }
-  if (m->committed && m->peer)
-    obey(h, m);
-  else if (m->step == PH_MOVE_BEGINS)
+  if (m->step == PH_MOVE_BEGINS)
     started(h, m);
   else if (m->step == PH_MOVE_WAITS && m->state)
     alter(m);
@@ -195,19 +184,20 @@ void ph__arrival_says(ph_move *m) {
 
 /* ---- Words of the old place */
 
-/* An instance whose old place stands still is not in the way of a leaver's, which asks again. */
-static void make_room(ph_hub *h, const ph_member *from, ph_child *c) {
-  const ph_move *m = ph__move_of(c);
-  if (from->leaving && ph__is_secret(c) && !m->committed && ph__is_silent(ph__move_peer(m)))
-    ph__child_stop(h, c);
+/* An instance whose old place stands still, and has the child yet, is not in the way of a leaver's.
+ */
+static void make_room(ph_hub *h, ph_child *c) {
+  const ph_member *old = ph__is_secret(c) ? ph__move_peer(ph__move_of(c)) : NULL;
+  const ph_fact *f = ph__is_silent(old) ? ph__fact_find(c->row, old) : NULL;
+  if (f && (f->state == PH_FACT_RUNNING || f->serial == PH_GIVES_BACK)) ph__child_stop(h, c);
 }
 
 /* false: it cannot come here now */
 static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
-  if (r && r->child) make_room(h, from, r->child);
-  bool busy = !ph__takes_children(h, &h->self) || !r || !r->live || r->child;
-  if (busy || !ph_number_eq(r->live->num, x->num) || !ph__fact_find(r, from)) return false;
-  if (ph__declines(h, r)) return false;
+  if (!ph__takes_children(h, &h->self) || !r || !r->live) return false;
+  if (!ph_number_eq(r->live->num, x->num) || !ph__fact_find(r, from)) return false;
+  if (r->child && from->leaving) make_room(h, r->child);
+  if (r->child || ph__declines(h, r)) return false;
   ph_move *m = ph__child_arrives(h, r, from->node);
   if (!m) return false;
   m->number = x->number;
@@ -258,9 +248,11 @@ int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
   ph_row *r = ph__row_find(h, x->id, x->id_len);
   ph_move *m = r && r->child ? ph__move_of(r->child) : NULL;
   if (m && (m->number != x->number || m->peer != from->node || m->step < PH_MOVE_BEGINS)) m = NULL;
+  /* After a seal the old place may have gone, or have given the move up. Else it speaks again. */
+  bool holds = from->standing == PH_AWAKE;
   switch ((ph_move_word)x->word) {
   case PH_MOVE_MERGE:
-    if (!m && from->standing != PH_UNMET) merge(h, from, r, x); /* else see `takes`, `obey` */
+    if (!m && holds) merge(h, from, r, x); /* with a record the answer follows */
     return 0;
   case PH_MOVE_BEGIN:
   case PH_MOVE_STATE:
@@ -275,12 +267,10 @@ int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
     if (m) ph__arrival_says(m);
     return x->word == PH_MOVE_STATE ? take_state(h, ph__move_of(r->child), x) : 0;
   case PH_MOVE_COMMIT:
-    if (!m) {
+    if (!m)
       ph__move_answer(h, from, x, has(r, x->num) ? PH_MOVE_TAKEN : PH_MOVE_REFUSED);
-    } else if (m->child->state == PH_CH_PARKED && from->standing != PH_UNMET) {
-      m->committed = true;
-      ph__move_wake(m);
-    }
+    else if (m->child->proc && m->child->state == PH_CH_PARKED && holds)
+      run(h, m);
     return 0;
   case PH_MOVE_ABORT:
     if (m && ph__arrives(m)) ph__child_stop(h, m->child);

@@ -171,6 +171,12 @@ static bool has_other_heir(ph_hub *h, const ph_move *m) {
   return f && !f->role && h->placement.copies > 1 && heir(h, m->child) != to;
 }
 
+/* ... than the silent one that it was to go to */
+static bool has_other_place(ph_hub *h, const ph_move *m) {
+  if (m->merges) return has_other_heir(h, m);
+  return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
+}
+
 static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   const ph_child *c = m->child;
   bool hands = m->step == PH_MOVE_HANDS;
@@ -358,7 +364,8 @@ static void late(ph_hub *h, ph_move *m) {
   m->late = false;
   if (h->self.leaving && (m->step == PH_MOVE_HOLDS || m->step == PH_MOVE_CAPTURES)) {
     ph__move_wake(m); /* it cannot stay: so it goes on as soon as it can */
-  } else if (h->self.leaving && m->step == PH_MOVE_HANDS && !has_heard(m)) {
+  } else if (h->self.leaving && m->step == PH_MOVE_HANDS && !has_heard(m) &&
+             !has_other_place(h, m)) {
     ph__fence(h, &m->fence, PH_ALL, heard);
     ph__move_timer(m, AGAIN_MS);
   } else if (m->step == PH_MOVE_COMMITS && h->view.agreed && ph__is_silent(ph__move_peer(m))) {

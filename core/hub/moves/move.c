@@ -107,7 +107,8 @@ void ph__moves_view(ph_hub *h) {
 /* Enough waits to be sent to its new place already. Room for more makes the hub look again. */
 static bool waits_for_room(const ph_move *m) {
   bool sends = !m->late || m->step == PH_MOVE_RESTS;
-  return sends && m->step < PH_MOVE_BEGINS && m->peer && m->peer->xoff;
+  bool full = m->step < PH_MOVE_BEGINS && m->peer && m->peer->xoff;
+  return sends && full && !ph__is_silent(ph__move_peer(m));
 }
 
 static void steps_run(ph_hub *h) {
