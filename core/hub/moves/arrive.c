@@ -184,8 +184,7 @@ void ph__arrival_says(ph_move *m) {
 
 /* ---- Words of the old place */
 
-/* An instance whose old place stands still, and has the child yet, is not in the way of a leaver's.
- */
+/* An instance gives way to that of a leaver if its old place is silent and still has the child. */
 static void make_room(ph_hub *h, ph_child *c) {
   const ph_member *old = ph__is_secret(c) ? ph__move_peer(ph__move_of(c)) : NULL;
   const ph_fact *f = ph__is_silent(old) ? ph__fact_find(c->row, old) : NULL;

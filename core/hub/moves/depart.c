@@ -171,7 +171,7 @@ static bool has_other_heir(ph_hub *h, const ph_move *m) {
   return f && !f->role && h->placement.copies > 1 && heir(h, m->child) != to;
 }
 
-/* ... than the silent one that it was to go to */
+/* Its new place is silent, and the child or its state can go to another one. */
 static bool has_other_place(ph_hub *h, const ph_move *m) {
   if (m->merges) return has_other_heir(h, m);
   return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
