@@ -40,6 +40,7 @@ typedef struct outages {
   hs *w;
   bool cuts, calm; /* calm: no more starts and stops */
   bool leaves[SIM_HOSTS];
+  uint64_t still_since[SIM_HOSTS]; /* ns */
   client clients[KIDS];
 } outages;
 
@@ -182,9 +183,15 @@ static void client_step(client *c) {
 
 /* ---- Nodes */
 
+/* A hub begins no write while its Lua stands still. */
+static bool is_behind(const outages *o, int i) {
+  return o->w->n[i].away + PH_MS(INTERVAL_MS) > sim_now(o->s);
+}
+
 static void crash(outages *o, int i) {
   sim *s = o->s;
   if (i < 0 || !o->w->n[i].up) return;
+  uint64_t worked = is_behind(o, i) ? o->still_since[i] : sim_now(s);
   TELL(s, i, "is down");
   for (client *c = o->clients; c < o->clients + KIDS; c++) {
     if (c->call.node != i) continue;
@@ -199,9 +206,9 @@ static void crash(outages *o, int i) {
       op_over(c);
     }
     if (o->w->always) continue;
-    while (told(c) && c->told[c->last % TOLD].at + PH_MS(INTERVAL_MS) > sim_now(s))
+    while (told(c) && c->told[c->last % TOLD].at + PH_MS(INTERVAL_MS) > worked)
       c->told[c->last-- % TOLD].count = 0;
-    if (c->fate_at + PH_MS(INTERVAL_MS) > sim_now(s)) c->fate = EITHER;
+    if (c->fate_at + PH_MS(INTERVAL_MS) > worked) c->fate = EITHER;
   }
 }
 
@@ -350,6 +357,7 @@ static void fault(outages *o) {
     meet_all(o, hs_add_alone(o->w));
   } else if (what < 18 && i >= 0) {
     TELL(s, i, "stands still");
+    if (!is_behind(o, i)) o->still_since[i] = sim_now(s);
     hs_away(o->w, i, (uint64_t)sim_below(s, 3000));
   } else if (o->cuts && i >= 0) {
     bool on = !sim_is_cut(s);
