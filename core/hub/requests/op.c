@@ -286,6 +286,7 @@ static void fail_unstored(ph_op *op) {
 void ph__op_check(ph_op *op) {
   if (op->unsettled || op->undo || op->finished || ph__fence_waits(&op->fence)) return;
   fail_unstored(op);
+  if (op->unshared && op->hub->members.others > 0 && !op->over) ph__op_rests(op);
   if (ph__fence_waits(&op->fence)) return;
   if (op->kind == PH_OP_START && op->opt.rollback && rollback(op)) return;
   op->finished = true;
@@ -315,12 +316,14 @@ static bool awaits_disk(const ph_op *op) {
 static void has_second(ph_hub *h, ph_fence *f) {
   ph_op *op = PH_CONTAINER(f, ph_op, fence);
   op->disk = ph__disk_there(h, f->flush);
+  op->unshared = h->members.others == 0;
   awaits_disk(op) ? ph__fence(h, f, PH_DISK, is_stored) : is_stored(h, f);
 }
 
 void ph__op_rests(ph_op *op) {
   ph_hub *h = op->hub;
   op->disk = 0;
+  op->unshared = true;
   if ((h->members.hellos || h->cfg.store) && !PH_BROKEN(SECOND_HOLDER) && h->life.stage != PH_ENDS)
     ph__fence(h, &op->fence, ph__observes(h) ? PH_ALL_SOON : PH_SECOND, has_second);
 }
