@@ -15,11 +15,13 @@ struct sim_msg {
   uint64_t faults;          /* so far, then */
   uint64_t hub;             /* that has sent it: ph_hub.started */
   uint64_t before;          /* the next message that was sent after its answer */
+  uint64_t unseen_by;       /* a bit for each host that did not have its sender in view then */
   int id, node;
   state state;
   bool call, accepted, heard, doubt, routing;
-  bool kept; /* its hub has the message, until the child runs */
-  bool calm; /* when it was sent */
+  bool kept;  /* its hub has the message, until the child runs */
+  bool calm;  /* when it was sent */
+  bool split; /* it is given back after a cut: by one of two instances, or to a node out of view */
   int err;
   ph_route route;
   ph_waiter waiter;
@@ -67,6 +69,12 @@ static sim_msg *msg_new(sim *s, int node, int id, bool call, size_t bytes) {
   x->faults = s->fault_count;
   x->hub = hub_of(x)->started;
   x->calm = sim_calm(s);
+  for (int i = 0; i < s->w->count; i++) {
+    const char *name = s->w->n[node].name;
+    const ph_member *m = sim_hub(s, i) ? ph__member_named(sim_hub(s, i), name, strlen(name)) : NULL;
+    if (i != node && !(m && (m->phase == PH_INCLUDED || m->phase == PH_OBSERVES)))
+      x->unseen_by |= UINT64_C(1) << i;
+  }
   x->doubt = s->shaken[id] || !x->calm;
   s->msgs[s->msg_count++] = x;
   s->sum->msgs++;
@@ -224,10 +232,10 @@ void sim_heard(sim *s, hs_kid *k, const ph_msg *m) {
     return;
   }
   sim_last *last = &s->last[x->node][x->id];
-  /* Casts that wait for their answers come from several processes, which have no order. Whatever
-   * has happened, one instance hears the others in the order in which they were accepted. */
+  /* Casts that wait for their answers come from several processes, which have no order. But for
+   * `split`, one instance hears the others in the order in which they were accepted. */
   bool follows = x->before <= last->number && (!x->doubt || last->serial == k->serial);
-  if (number < last->number && last->hub == x->hub && follows)
+  if (number < last->number && last->hub == x->hub && follows && !x->split)
     sim_fail(s, "c%d hears message %llu of node %d after %llu", k->id, (unsigned long long)number,
              x->node, (unsigned long long)last->number);
   if (number > last->number) *last = (sim_last){number, k->serial, x->hub};
@@ -264,6 +272,16 @@ void sim_msgs_doubt(sim *s, int id) {
     if (old) check_heard(x, " before the next fault");
     x->doubt = true;
   }
+}
+
+void sim_msgs_split(sim *s, int id) {
+  for (size_t i = 0; i < s->msg_count; i++) s->msgs[i]->split |= s->msgs[i]->id == id;
+}
+
+/* A move does not wait for a sender that is out of view. */
+void sim_msgs_back(sim *s, int host, int id) {
+  for (size_t i = 0; i < s->msg_count; i++)
+    if (s->msgs[i]->id == id && s->msgs[i]->unseen_by >> host & 1) s->msgs[i]->split = true;
 }
 
 void sim_shaken(sim *s, int id) {

@@ -383,8 +383,10 @@ size_t sim_static_tombs(const sim *s, int host);               /* rows that must
 void sim_cast(sim *s, int node, int id, size_t bytes);
 void sim_call(sim *s, int node, int id);
 void sim_heard(sim *s, hs_kid *k, const ph_msg *m);
-void sim_msgs_gone(sim *s, int node); /* its calls and casts end with it */
-void sim_msgs_doubt(sim *s, int id);  /* -1: all that have not arrived may be lost */
+void sim_msgs_gone(sim *s, int node);         /* its calls and casts end with it */
+void sim_msgs_doubt(sim *s, int id);          /* -1: all that have not arrived may be lost */
+void sim_msgs_split(sim *s, int id);          /* two holders of the child have met */
+void sim_msgs_back(sim *s, int host, int id); /* that node gives unread ones back */
 void sim_shaken(sim *s, int id);
 bool sim_msgs_open(const sim *s); /* some call has no answer yet */
 void sim_msgs_tell(const sim *s); /* to stderr: which */
