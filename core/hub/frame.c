@@ -106,7 +106,8 @@ static void handle(ph_hub *h, ph_member *m, uint64_t type, ph_reader *r) {
   if (m->unreadable || !(x->from_any || ph__hears(m))) return;
   int err = x->row ? ph__rows_each(h, m, x->row, r) : x->read(h, m, r);
   if (err) unreadable(h, m, type, err);
-  if (type == PH_H_MOVE) ph__flush(h); /* children may run by now: before Lua can stand still */
+  /* A child may run here now. The others must hear that before Lua can stand still. */
+  if (type == PH_H_MOVE) ph__flush(h);
 }
 
 /* What has waited for changes of this member's that are here now */

@@ -15,7 +15,7 @@ typedef enum ph_audience {
   PH_SECOND,   /* one other member; nobody while there is none */
   PH_ALL,      /* every member, those that join, and prompt observers */
   PH_ACTORS,   /* the same, but those that stand still are not waited for long */
-  PH_ALL_SOON, /* nor are those that join */
+  PH_ALL_SOON, /* PH_ACTORS, and those that join are not waited for long either */
   PH_SENDERS,  /* PH_ALL, and late observers: for what holds nobody up */
   PH_AUDIENCES
 } ph_audience;

@@ -115,10 +115,9 @@ typedef struct ph_member {
   ph_list all; /* hub->members.all; self is not in it */
   ph_hub *hub;
   ph_nodeent *node;
-  uint64_t view;  /* the view it last said it acts on */
-  uint64_t acked; /* the last flush of ours it has acknowledged */
-  uint64_t
-      owes_since; /* since when an observer or a silent one owes an acknowledgement, ns; or 0 */
+  uint64_t view;       /* the view it last said it acts on */
+  uint64_t acked;      /* the last flush of ours it has acknowledged */
+  uint64_t owes_since; /* an observer or silent member owes an ACK since then, ns; 0: none */
   /* Its flushes whose acknowledgement waits for a second member, or for the disk (ack.c) */
   ph_fence second;
   uint64_t sure, asks_for; /* the one that the fence is for, and the last one */
@@ -169,7 +168,7 @@ static inline bool ph__drained(const ph_member *m) {
 }
 /* Do the others go on without it? Not while some of them cannot: ph_view.all_new. */
 bool ph__left_out(const ph_member *m);
-/* ... and has yet to meet this hub again. NULL allowed */
+/* A silent member is left out, and has not met this hub again since. NULL allowed */
 static inline bool ph__is_silent(const ph_member *m) {
   return m && ph__left_out(m) && !(m->snap_ok && m->rows_ok);
 }

@@ -343,8 +343,8 @@ static void taken(ph_hub *h, ph_move *m) {
 }
 
 /* In an agreed view all members have what a silent place has reported. If that is not the child, it
- * has only its state, as before COMMIT. A holder that is new to this one may have got it from
- * there. */
+ * has only its state, as before COMMIT. If a third node has the child, the silent place may have
+ * run it and passed it on, so that counts as taken, too. */
 static void commit_ends(ph_hub *h, ph_move *m) {
   if (ph__fact_find(m->child->row, ph__move_peer(m)) || !is_only(m->child)) {
     taken(h, m);
