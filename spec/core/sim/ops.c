@@ -143,10 +143,22 @@ void sim_lost(sim *s, int i) {
     }
 }
 
-/* Its hub has left: what it knew, others know, if there are any. */
+/* May some hub know more than its registry shows? One that is sealed has yet to read it. One that
+ * has just left, too, without an heir, has taken it along. */
+static bool some_hide(const sim *s, int but) {
+  for (int i = 0; i < s->w->count; i++) {
+    const sim_node *x = &s->n[i];
+    bool left_alone = x->leave_at && s->w->n[i].stopped && !x->departing && x->heirs == 0;
+    if (i != but && (left_alone || (sim_member(s, i) && sim_is_sealed(s, i)))) return true;
+  }
+  return false;
+}
+
+/* Its hub has left: what it knew, others know, if there are any. If that cannot be seen yet, the
+ * start still counts, and later checks miss it. */
 void sim_left(sim *s, int i) {
   if (s->finale) return; /* nobody is left to know anything */
-  bool alone = s->n[i].heirs == 0;
+  bool alone = s->n[i].heirs == 0, hidden = some_hide(s, i);
   s->losses++;
   sim_static_lost(s, -1);
   for (int id = 0; id < SIM_IDS; id++)
@@ -154,7 +166,9 @@ void sim_left(sim *s, int i) {
       if (x->lost) continue;
       bool ended = x->must_end || x->fate == SIM_ERROR;
       if (holders(s, x, ended, -1) > 0) continue;
-      if (x->fate == SIM_DONE && !x->may_end && !alone && !s->oom && !displaced(s, x))
+      bool owed = x->fate == SIM_DONE && !x->may_end && !alone && !s->oom && !displaced(s, x);
+      if (owed && hidden) continue;
+      if (owed)
         sim_fail(s, "c%d %s %llx was started, and nobody knows it now that node %d has left", id,
                  x->name, (unsigned long long)x->counter, i);
       x->lost = true;

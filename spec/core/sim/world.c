@@ -135,12 +135,14 @@ static void leave_over(sim *s, int i) {
   *x = (sim_node){.wake = x->wake};
 }
 
-/* how many of those in its view live: to whom it can leave what it knows */
-static size_t heirs(const sim *s, const ph_hub *h) {
+/* How many of those in its view live: to whom it can leave what it knows. One that is cut off from
+ * it, and has never answered, does not count. */
+static size_t heirs(const sim *s, int i) {
   size_t count = 0;
-  PH_EACH(const ph_member, m, &h->members.all, all) {
+  PH_EACH(const ph_member, m, &s->w->n[i].hub->members.all, all) {
     int at = m->phase != PH_ABSENT ? hs_node_at(s->w, m->node->name, m->node->incarnation) : -1;
-    count += at >= 0 && sim_member(s, at);
+    if (at < 0 || !sim_member(s, at)) continue;
+    count += m->phase != PH_UNKNOWN || !(s->cut[i][at] || s->cut[at][i]);
   }
   return count;
 }
@@ -172,7 +174,7 @@ static void leave_step(sim *s, int i) {
   uint64_t last = since + PH_MS(LEAVE_MS + s->w->config.shutdown_timeout);
   if (n->paused) return;
   if (n->hub)
-    x->heirs = heirs(s, n->hub);
+    x->heirs = heirs(s, i);
   else if (!sees_hubs(s, n)) /* it was the last of them that it waited for */
     x->heirs = 0;
   /* A start that never ends is waited for, but not for ever. It may hold up others elsewhere. */
