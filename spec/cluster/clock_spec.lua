@@ -2,6 +2,7 @@
 -- former one, whose incarnation is a later one, take it in all the same.
 -- timeout: 120
 local cluster = require "spec.support.cluster"
+local compile = require "spec.support.compile"
 local eventually = require "spec.support.eventually"
 local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
@@ -19,13 +20,7 @@ local START = [[
 describe("a node that is started again with its clock set back", function()
   local c, shim, ids
 
-  setup(function()
-    shim = os.tmpname()
-    local compiler = os.getenv "CC" or "cc"
-    local result, _, errors = os_process.sh(compiler .. " -shared -fPIC -o " .. shim .. " spec/support/clock.c", 60000,
-      { env = { LD_PRELOAD = false } })
-    assert.same({ code = 0 }, result, errors)
-  end)
+  setup(function() shim = compile "clock" end)
 
   teardown(function() os.remove(shim) end)
 

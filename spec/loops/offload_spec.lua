@@ -2,6 +2,7 @@
 local uv = require "luv"
 local phub = require "phub"
 local process = require "phub.process"
+local compile = require "spec.support.compile"
 local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
 
@@ -201,6 +202,19 @@ describe("process.offload", function()
       [[print(require "phub".process.offload("spec.support.errands", "nest", 150))]]))
     assert.same({ code = 0 }, result, errors)
     assert.equal("innermost\n", out)
+  end)
+
+  it("lets libraries free what they keep for a thread, before they are unloaded and the program ends", function()
+    local library = compile "thread_data"
+    local p = os_process.lua(([[
+      local process = require "phub".process
+      package.cpath = package.cpath .. ";%s"
+      print(select(2, process.offload("thread_data", "none")).code)
+    ]]):format(library))
+    local result = p:wait()
+    os.remove(library)
+    assert.same({ code = 0 }, result, p.errors)
+    assert.equal("function_not_found\nfreed\n", p.out)
   end)
 
   it("does not keep a program from ending", function()

@@ -9,7 +9,15 @@
  * thread.
  *
  * Threads cannot be interrupted. When the Lua state closes, idle threads end first, and those that
- * work are left to themselves: the last of them frees the pool. */
+ * work are left to themselves: the last of them frees the pool.
+ *
+ * Libraries free their data for a thread after its function has returned (pthread_key_create). So
+ * they stay loaded when its Lua state closes, and idle threads are joined before the program can
+ * come to exit(). Each joins the one that has ended before it, and the interpreter joins the last.
+ */
+#include <dlfcn.h>
+#include <limits.h>
+#include <link.h>
 #include <lualib.h>
 #include <signal.h>
 #include <stdio.h>
@@ -40,6 +48,8 @@ struct lph_pool {
   unsigned threads, busy;
   sigset_t signals; /* that the interpreter's thread had blocked when the pool was made */
   size_t queued;
+  pthread_t ended; /* the last idle thread that has ended, if `some_ended` */
+  bool some_ended;
   bool left; /* the last thread frees the pool */
 };
 
@@ -147,6 +157,26 @@ static void give_back(lph_pool *p, lph_job *j) {
   if (p->rt) ph_rt_ready(p->rt);
 }
 
+typedef struct library {
+  size_t skip; /* this many of those that are loaded */
+  char path[PATH_MAX];
+} library;
+
+static int find_library(struct dl_phdr_info *info, size_t size, void *arg) {
+  library *l = arg;
+  (void)size;
+  if (l->skip-- > 0) return 0;
+  snprintf(l->path, sizeof l->path, "%s", info->dlpi_name);
+  return 1;
+}
+
+/* One at a time: dlopen within dl_iterate_phdr would take the loader's locks in the wrong order. */
+static void keep_libraries(void) {
+  library l;
+  for (size_t i = 0; l.skip = i, dl_iterate_phdr(find_library, &l); i++)
+    (void)dlopen(l.path, RTLD_LAZY | RTLD_NOLOAD);
+}
+
 static void *thread_main(void *arg) {
   lph_pool *p = arg;
   lua_State *L = luaL_newstate();
@@ -160,18 +190,30 @@ static void *thread_main(void *arg) {
     give_back(p, j);
   }
   pthread_mutex_unlock(&p->mutex);
-  if (L && !late) lua_close(L);
+  if (L && !late) {
+    keep_libraries();
+    lua_close(L);
+  }
   pthread_mutex_lock(&p->mutex);
+  pthread_t before = p->ended;
+  bool joins = !late && p->some_ended;
+  if (!late) {
+    p->ended = pthread_self();
+    p->some_ended = true;
+  }
   bool last = --p->threads == 0 && p->left;
   pthread_cond_broadcast(&p->changed);
   pthread_mutex_unlock(&p->mutex);
   if (last) pool_free(p);
+  if (late) pthread_detach(pthread_self());
+  if (joins) pthread_join(before, NULL);
   return NULL;
 }
 
 /* The mutex is held. */
 static int start_thread(lph_pool *p) {
-  int rc = ph_thread_start(NULL, STACK_SIZE, thread_main, p);
+  pthread_t thread;
+  int rc = ph_thread_start(&thread, STACK_SIZE, thread_main, p);
   if (rc == 0) p->threads++;
   return rc;
 }
@@ -206,6 +248,7 @@ void lph_offload_stop(lph_pool *p) {
   pthread_cond_broadcast(&p->changed);
   while (p->threads > p->busy) pthread_cond_wait(&p->changed, &p->mutex);
   pthread_mutex_unlock(&p->mutex);
+  if (p->some_ended) pthread_join(p->ended, NULL);
 }
 
 void lph_offload_free(lph_pool *p) {
