@@ -110,9 +110,14 @@ WERROR ?= $(if $(filter gcc12 clang14,$(COMPILER_VERSION)),-Werror)
 # gcc warns of what it does not know once sanitizers have changed the code.
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
   $(if $(SAN),$(if $(filter gcc,$(COMPILER)),-Wno-format-truncation -Wno-maybe-uninitialized)) $(WERROR)
-BASE_CFLAGS := -std=c11 -D_GNU_SOURCE -fPIC -fvisibility=hidden -pthread $(WARN) \
+BASE_CFLAGS := -std=c11 -D_GNU_SOURCE -fPIC -fno-plt -fvisibility=hidden -pthread $(WARN) \
   $(SAN_FLAGS_$(SAN)) -Icore
 LINK := $(SAN_LINK_$(SAN)) -pthread $(LDFLAGS)
+# gcc 10 and later optimise the module as a whole, which saves 5 % of a call's instructions; LTO= turns that off. The
+# module then has objects of its own, so that each of the tests still links in a moment.
+LTO ?= $(if $(SAN),,$(if $(filter gcc1% gcc2%,$(COMPILER_VERSION)),-flto=auto))
+MODULE_OBJ := $(patsubst $(B)/obj/%,$(B)/$(if $(LTO),lto,obj)/%,$(CORE_OBJ) $(BIND_OBJ))
+ALL_OBJ += $(MODULE_OBJ)
 
 # ---- targets -------------------------------------------------------------------------------
 
@@ -145,8 +150,8 @@ deps:
 # A change of compiler or flags rebuilds.
 $(B)/flags: FORCE | deps
 	@mkdir -p $(@D)
-	@echo '$(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK)' | cmp -s - $@ || \
-	  echo '$(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK)' > $@
+	@echo '$(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK) $(LTO)' | cmp -s - $@ || \
+	  echo '$(CC) $(CFLAGS) $(BASE_CFLAGS) $(LINK) $(LTO)' > $@
 
 $(B)/obj/core/%.o: core/%.c $(B)/flags
 	@mkdir -p $(@D)
@@ -156,19 +161,24 @@ $(B)/obj/lua/src/%.o: lua/src/%.c $(B)/flags
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(BASE_CFLAGS) -Ilua/src $(CORE_CFLAGS) $(LUA_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
+$(B)/lto/%.o: %.c $(B)/flags
+	@mkdir -p $(@D)
+	$(call say,CC,$<)$(CC) $(BASE_CFLAGS) -Ilua/src $(CORE_CFLAGS) $(LUA_CFLAGS) $(CFLAGS) $(LTO) -MMD -MP -c -o $@ $<
+
 # The program that lua/src/loop/program.c runs for each program of phub.os_process is a part of core.so.
 KEEPER_SRC := $(call find_c,lua/keeper)
 $(B)/keeper: $(KEEPER_SRC) lua/keeper/keeper.h $(B)/flags
 	@mkdir -p $(@D)
 	$(call say,CC,$@)$(CC) -std=c11 -D_GNU_SOURCE -O2 -s -pthread $(WARN) -o $@ $(KEEPER_SRC)
-$(B)/obj/lua/src/loop/program.o: $(B)/keeper
-$(B)/obj/lua/src/loop/program.o: BASE_CFLAGS += -DLPH_KEEPER='"$(CURDIR)/$(B)/keeper"'
+PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/loop/program.o)
+$(PROGRAM_OBJ): $(B)/keeper
+$(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(CURDIR)/$(B)/keeper"'
 
-$(B)/phub/core.so: $(CORE_OBJ) $(BIND_OBJ)
+$(B)/phub/core.so: $(MODULE_OBJ)
 	@mkdir -p $(@D)
 	@test -n '$(BIND_OBJ)' || { echo 'make: no C file in lua/src: nothing to link' >&2; exit 1; }
-	$(call say,LD,$@)$(CC) -shared -Wl,-z,nodelete $(SHARED_SAN_$(COMPILER)) $(LINK) -o $@.new $^ $(CORE_LIBS) \
-	  $(BIND_LIBS)
+	$(call say,LD,$@)$(CC) -shared -Wl,-z,nodelete $(SHARED_SAN_$(COMPILER)) $(LINK) $(LTO) -o $@.new $^ \
+	  $(CORE_LIBS) $(BIND_LIBS)
 	@mv $@.new $@  # at once: programs that run now keep the old one
 
 # One archive a layer, made afresh so that a deleted file leaves it.
@@ -275,7 +285,7 @@ demo: all
 C_FILES := $(CORE_ALL) $(BIND_ALL) $(HEADERS) $(KEEPER_SRC) lua/keeper/keeper.h
 LUA_CHECKED := $(sort $(wildcard lua/bin/phub lua spec examples .ci/*.lua .luacheckrc))
 
-lint: all
+lint: all $(CORE_OBJ) $(BIND_OBJ)
 	@echo '  clang-format'; clang-format --dry-run -Werror $(C_FILES)
 	@echo '  cppcheck'; mkdir -p $(B)/cppcheck; cppcheck --quiet --error-exitcode=1 --std=c11 \
 	  --cppcheck-build-dir=$(B)/cppcheck \

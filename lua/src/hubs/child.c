@@ -1,5 +1,6 @@
 /* Running the start functions of children, in the name of the hub's supervisor. */
 #include <stdio.h>
+#include <string.h>
 
 #include "process/lsched.h"
 #include "process/starter.h"
@@ -178,7 +179,9 @@ void lph_child_start(void *arg, ph_hub *h, const char *id, size_t id_len, const 
     return;
   }
   st->spec = spec;
-  snprintf(st->id, sizeof st->id, "%.*s", (int)id_len, id);
+  size_t shown = id_len < sizeof st->id ? id_len : sizeof st->id - 1;
+  memcpy(st->id, id, shown);
+  st->id[shown] = 0;
   lph_task *task = NULL;
   int err = lph_start(ctx, ph_hub_pid(h), prepare, st, started, &task);
   if (err)

@@ -28,6 +28,8 @@
 #define KEEPER ""
 #endif
 __asm__(".section .rodata\n"
+        ".globl lph_keeper, lph_keeper_end\n" /* the linker may compile their users apart */
+        ".hidden lph_keeper, lph_keeper_end\n"
         "lph_keeper: " KEEPER "lph_keeper_end: .previous\n");
 __attribute__((visibility("hidden"))) extern const char lph_keeper[], lph_keeper_end[];
 
