@@ -336,6 +336,33 @@ static void a_node_that_was_stopped_starts_none_of_its_children(void **state) {
   }
 }
 
+static void count_message(void *ctx, hs_kid *k, ph_msg *m) {
+  (void)k;
+  *(int *)ctx += m->cls == PH_C_CAST;
+}
+
+/* The child is slow to end there, and is to go on elsewhere. */
+static void a_leaver_has_mail_for_a_child_that_ends_there(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 20; seed++) {
+    int heard = 0, id = 0;
+    char name[16];
+    hs *s = hs_world(seed, 4);
+    s->hooks = (hs_hooks){.ctx = &heard, .message = count_message};
+    while (hs_home(s, name, (size_t)snprintf(name, sizeof name, "c%d", id), 'd') != 3) id++;
+    hs_start_all(s, 0, id, 1, "deaf");
+    hs_leave(s, 3);
+    hs_ms(s, 500);
+    hs_away(s, 3, STILL_MS);
+    hs_cast(s, 1, id, 1);
+    leaves_soon(s, 1);
+    hs_ms(s, 2 * STILL_MS);
+    assert_int_equal(s->runs[id], 1);
+    assert_int_equal(heard, 1);
+    hs_free(s);
+  }
+}
+
 typedef struct blocking { /* a start function */
   hs *s;
   bool over;
@@ -420,6 +447,7 @@ int main(void) {
       cmocka_unit_test(children_move_though_its_window_is_full),
       cmocka_unit_test(starts_and_stops_are_answered_beside_it),
       cmocka_unit_test(a_node_leaves_beside_it),
+      cmocka_unit_test(a_leaver_has_mail_for_a_child_that_ends_there),
       cmocka_unit_test(two_stand_still_and_one_dies),
       cmocka_unit_test(it_may_be_all_that_is_left),
       cmocka_unit_test(a_node_that_joins_beside_it_holds_nobody_up),
