@@ -34,13 +34,16 @@ static void take_over(ph_sys *s, hs_kid *k, const ph_msg *m) {
 }
 
 /* false: there is no memory for it, and the kid is about to end */
-static bool save(ph_proc *p, const hs_kid *k) {
+static bool save(ph_proc *p, hs_kid *k) {
   ph_buf b;
   ph_buf_init(&b, p->sys->env);
   ph_w_uint(&b, k->heard);
   int err = b.oom ? PH_ENOMEM : ph_hub_save(p, ph_buf_at(&b), ph_buf_size(&b));
   ph_buf_deinit(&b);
-  if (err) ph_exit(p, ph_reason_get(p->sys, PH_REASON_NOMEM));
+  if (err) {
+    k->ends = true;
+    ph_exit(p, ph_reason_get(p->sys, PH_REASON_NOMEM));
+  }
   return !err;
 }
 

@@ -419,6 +419,7 @@ static void judge(sim *s) {
   sim_same(s);
   sim_why(s, true);
   for (int id = 0; id < SIM_IDS; id++) judge_id(s, n, id);
+  sim_durable_check(s);
   for (int id = 0; id < SIM_IDS; id++) settle_id(s, n, id);
   sim_static_settle(s, n->host);
   while (s->open) {
@@ -427,7 +428,6 @@ static void judge(sim *s) {
     free(r);
   }
   sim_msgs_check(s);
-  sim_durable_check(s);
   s->oom = false;
 }
 

@@ -52,6 +52,13 @@ void sim_durable_crash(sim *s, int node) {
   }
 }
 
+/* Its next hub writes under the same name. If the second node is out of reach just then, that
+ * replaces what it keeps: see the known limits in doc/dev/testing.md. */
+void sim_durable_hub_ends(sim *s, int node) {
+  for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE && !sim_calm(s); id++)
+    if (s->w->live[node][id]) s->told[id].count = 0;
+}
+
 /* It may have been cut off, with nobody who could have its states. */
 void sim_durable_left(sim *s) {
   for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE && !sim_calm(s); id++) {
@@ -74,6 +81,9 @@ void sim_durable_check(sim *s) {
     const hs_kid *k = kid_of(s, id);
     int keepers = 0, nodes = 0;
     if (!k || sim_start_hash(k->proc->sys, k->num) != s->told[id].start) continue;
+    const sim_num *start = sim_num_of(s, k->n, id, k->num);
+    bool over = start && (start->must_end || start->fate == SIM_ERROR);
+    if (over) s->told[id].count = 0; /* it runs again, as all who knew of its end are lost */
     if (k->heard < s->told[id].count)
       sim_fail(s, "c%d has told %llu, and knows of %llu", id, (unsigned long long)s->told[id].count,
                (unsigned long long)k->heard);

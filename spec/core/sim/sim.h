@@ -336,6 +336,7 @@ uint64_t sim_start_hash(const ph_sys *sys, ph_number num); /* the same on every 
 uint64_t sim_count_of(const ph_backup *k);
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count);
 void sim_durable_crash(sim *s, int node); /* it is about to */
+void sim_durable_hub_ends(sim *s, int node);
 void sim_durable_left(sim *s);            /* a hub has left */
 void sim_durable_check(sim *s);           /* at rest */
 
