@@ -381,7 +381,6 @@ void ph__savers_run(ph_hub *h) {
     all->later_at = 0;
   }
   if (!ph_list_empty(&all->unhurried)) some_unhurried(h, is_later ? UNHURRIED_FEW : 0);
-  if (h->turns.lossy) return; /* others may not know the start, and would keep its state for ever */
   for (ph_saver *s; (s = PH_POP(ph_saver, &all->due, due));)
     if (s->own && !s->token && !ph__fence_waits(&s->fence) && s->step != PH_SAVER_ASKS) send(h, s);
 }

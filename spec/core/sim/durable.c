@@ -82,8 +82,8 @@ void sim_durable_check(sim *s) {
     int keepers = 0, nodes = 0;
     if (!k || sim_start_hash(k->proc->sys, k->num) != s->told[id].start) continue;
     const sim_num *start = sim_num_of(s, k->n, id, k->num);
-    bool over = start && (start->must_end || start->fate == SIM_ERROR);
-    if (over) s->told[id].count = 0; /* it runs again, as all who knew of its end are lost */
+    bool over = start && (start->may_end || start->fate == SIM_ERROR);
+    if (over) s->told[id].count = 0; /* if it has ended, all who knew that are lost */
     if (k->heard < s->told[id].count)
       sim_fail(s, "c%d has told %llu, and knows of %llu", id, (unsigned long long)s->told[id].count,
                (unsigned long long)k->heard);
@@ -94,4 +94,17 @@ void sim_durable_check(sim *s) {
     if (s->told[id].count && keepers < 2 && nodes > 1)
       sim_fail(s, "%d of %d nodes keep what c%d has told", keepers, nodes, id);
   }
+}
+
+size_t sim_durable_orphans(const sim *s, int node) {
+  size_t n = 0;
+  ph_hub *h = sim_hub(s, node);
+  for (int id = 0; id < SIM_IDS; id++) {
+    const ph_row *r = hs_row(s->w, node, id);
+    const ph_backup *k = r && !r->live ? r->backups : NULL;
+    if (!k || ph__is_ended(h, k->num)) continue;
+    const sim_num *start = sim_num_of(s, &s->w->n[node], id, k->num);
+    n += !start && s->unknown[id];
+  }
+  return n;
 }

@@ -6,7 +6,7 @@ enum { FEW = 6 }; /* ids in a history of few children */
 
 /* ---- Numbers */
 
-sim_num *sim_num_of(sim *s, const hs_node *n, int id, ph_number num) {
+sim_num *sim_num_of(const sim *s, const hs_node *n, int id, ph_number num) {
   const ph_nodeent *e = n->node.sys.nodes[num.node];
   sim_num *x = id < SIM_IDS ? s->nums[id] : NULL;
   while (x && (x->counter != num.counter || x->incarnation != e->incarnation ||
@@ -136,7 +136,7 @@ void sim_lost(sim *s, int i) {
       if (!knew || holders(s, x, ended, i) > 0) continue;
       TELL(s, i, "it alone knew that c%d %s %llx has %s", id, x->name,
            (unsigned long long)x->counter, ended ? "ended" : "begun");
-      x->lost = true;
+      x->lost = s->unknown[id] = true;
       if (ended) s->told[id] = (sim_told){0};
       sim_count(s, ended ? "the last who knew of an end crashes"
                          : "the last who knew of a start crashes");
@@ -171,7 +171,7 @@ void sim_left(sim *s, int i) {
       if (owed)
         sim_fail(s, "c%d %s %llx was started, and nobody knows it now that node %d has left", id,
                  x->name, (unsigned long long)x->counter, i);
-      x->lost = true;
+      x->lost = s->unknown[id] = true;
     }
 }
 

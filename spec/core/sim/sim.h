@@ -213,6 +213,7 @@ typedef struct sim {
   sim_event last_event[SIM_HOSTS][SIM_IDS + SIM_STATIC];
   uint8_t instances[1 << 16]; /* a bit for each that has run, by a hash */
   uint64_t began_at[SIM_IDS]; /* when its child last did, and the others could hear of it, ns */
+  bool unknown[SIM_IDS];      /* a start of it was lost with all who knew it */
   bool shaken[SIM_IDS];       /* its child has ended, or may have, since all was last compared */
   bool calm;                  /* views were equal and agreed once since the last fault */
   uint64_t fault_count;
@@ -337,8 +338,10 @@ uint64_t sim_count_of(const ph_backup *k);
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count);
 void sim_durable_crash(sim *s, int node); /* it is about to */
 void sim_durable_hub_ends(sim *s, int node);
-void sim_durable_left(sim *s);            /* a hub has left */
-void sim_durable_check(sim *s);           /* at rest */
+/* Its rows that keep only a state, of a start that was lost with all who knew it */
+size_t sim_durable_orphans(const sim *s, int node);
+void sim_durable_left(sim *s);  /* a hub has left */
+void sim_durable_check(sim *s); /* at rest */
 
 /* ---- outages.c */
 void sim_outages(sim *s); /* a whole history */
@@ -355,7 +358,7 @@ void sim_draw_ops(sim *s);
 void sim_start(sim *s, int node, int from, int n, const char *fn, const char *restart);
 void sim_stop(sim *s, int node, int from, int n);
 void sim_child_ends(sim *s);
-sim_num *sim_num_of(sim *s, const hs_node *n, int id, ph_number num); /* NULL: unknown */
+sim_num *sim_num_of(const sim *s, const hs_node *n, int id, ph_number num); /* NULL: unknown */
 bool sim_is_sealed(const sim *s, int i);
 /* Do so many nodes do for what this one is answered? */
 bool sim_enough(const sim *s, const sim_act *a, int holders);
