@@ -12,6 +12,7 @@ static const char *const known[] = {
     "a stream begins a new epoch",
     /* requests */
     "a leaver gives up a start",
+    "a child of the last node leaves messages unread",
     "a start is withdrawn while its child runs",
     "a start is withdrawn while it is under way",
     "a start is withdrawn that nobody serves",
