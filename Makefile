@@ -31,7 +31,7 @@ PKG_CONFIG ?= pkg-config
 
 # ---- flavour -------------------------------------------------------------------------------
 
-COMPILER := $(if $(findstring clang,$(notdir $(firstword $(CC)))),clang,gcc)
+COMPILER := $(if $(findstring clang,$(notdir $(firstword $(CC))) $(shell $(CC) --version 2>/dev/null)),clang,gcc)
 SAN_NAME_ := release
 SAN_NAME_address := asan
 SAN_NAME_thread := tsan
@@ -172,7 +172,7 @@ $(B)/keeper: $(KEEPER_SRC) lua/keeper/keeper.h $(B)/flags
 	$(call say,CC,$@)$(CC) -std=c11 -D_GNU_SOURCE -O2 -s -pthread $(WARN) -o $@ $(KEEPER_SRC)
 PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/loop/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
-$(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(CURDIR)/$(B)/keeper"'
+$(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
 
 $(B)/phub/core.so: $(MODULE_OBJ)
 	@mkdir -p $(@D)

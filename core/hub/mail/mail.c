@@ -36,9 +36,15 @@ static void pass_all(ph_hub *h, const ph_pending *p, ph_list *from, ph_member *t
   }
 }
 
-static bool has_fact(const ph_row *r, uint8_t a, uint8_t b) {
+static bool has_failed(const ph_row *r) {
   for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->state == a || f->state == b) return true;
+    if (f->state == PH_FACT_BACKOFF || f->state == PH_FACT_FAILED) return true;
+  return false;
+}
+
+static bool may_give_back(const ph_row *r) {
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->state == PH_FACT_STOPPING && !ph__is_silent(f->owner)) return true;
   return false;
 }
 
@@ -52,17 +58,15 @@ static ph_member *keeper_of(const ph_row *r) {
 
 /* Is it settled what becomes of those that wait for this id? While a child moves, what it has not
  * read may come back here, and goes first. Callers wait as long as the child is about to run.
- * Messages for one that no node can start wait at its arbiter. Nobody waits for a node that stands
- * still: it gets the messages for its child, and takes them along with those that it has. */
+ * Messages for one that no node can start wait at its arbiter. A node that stands still is not
+ * waited for: it gets the messages for its child, behind those that it has already. */
 static bool settle(ph_hub *h, ph_pending *p) {
   const ph_row *row = ph_hub_find(h, p->id, p->id_len);
   ph_member *arbiter = ph__arbiter_of(h, p->hash), *home = row ? ph__home_of(h, row) : NULL;
   ph_member *keeper = row ? keeper_of(row) : NULL;
   ph_member *to = keeper ? keeper : home ? home : arbiter;
   if (p->starts || (!row && ph__is_needed(p, true))) return false; /* it is started for them */
-  bool still = ph__is_silent(keeper);
-  if (row && (ph__reader(h, row) || (!still && has_fact(row, PH_FACT_STOPPING, PH_FACT_STOPPING))))
-    return false;
+  if (row && (ph__reader(h, row) || may_give_back(row))) return false;
   if (to && to != &h->self) {
     pass_all(h, p, &p->mail, to);
     pass_all(h, p, &p->routes, to);
@@ -70,7 +74,7 @@ static bool settle(ph_hub *h, ph_pending *p) {
   }
   bool nobody = ph_list_empty(&p->mail) && ph_list_empty(&p->routes) && ph_list_empty(&p->late);
   bool begins = row && (home || !arbiter); /* without an arbiter there is no quorum yet */
-  bool soon = begins && !still && !has_fact(row, PH_FACT_BACKOFF, PH_FACT_FAILED);
+  bool soon = begins && !ph__is_silent(keeper) && !has_failed(row);
   if (soon && !nobody) return false;
   ph__pending_end(h, p);
   return true;

@@ -217,7 +217,9 @@ static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m) {
     return 0;
   }
   const ph_child *c = row ? row->child : NULL;
-  bool here = c && (c->state == PH_CH_RUNNING || c->state == PH_CH_HOLDING) && c->proc;
+  /* What an instance that restarts has not read goes first, so this goes behind it. */
+  bool restarts = c && c->state == PH_CH_STOPPING && c->then == PH_THEN_HERE;
+  bool here = c && (c->state == PH_CH_RUNNING || c->state == PH_CH_HOLDING || restarts) && c->proc;
   if (here && ph__one_active(h)) here = ph__own_fact(c)->role == PH_ACTS; /* it may stand by */
   if (here && !c->proc->killed && (!p || ph_list_empty(&p->mail))) {
     ph_deliver(c->proc, m); /* also to one that is about to move: it goes with the others */

@@ -83,7 +83,7 @@ struct ph_op {
   bool submitted, finished, orphan, undone, rolled_back, proposal, unstored;
   bool for_messages; /* a start that messages need (need.c). It goes on in a hub that leaves. */
   bool alone;        /* its answers did not wait for that */
-  bool unshared;     /* there was no second node: one may come before the last answer is known */
+  bool unshared;     /* no second node has confirmed it: one may come before the last answer */
 };
 
 typedef struct ph_deferred { /* a request that waits here, at its arbiter, for one view */

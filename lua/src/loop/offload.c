@@ -12,8 +12,9 @@
  * work are left to themselves: the last of them frees the pool.
  *
  * Libraries free their data for a thread after its function has returned (pthread_key_create). So
- * they stay loaded when its Lua state closes, and idle threads are joined before the program can
- * come to exit(). Each joins the one that has ended before it, and the interpreter joins the last.
+ * before a thread closes its Lua state, it keeps all libraries of the program loaded for good. And
+ * idle threads are joined before the program can come to exit(): each joins the one that has ended
+ * before it, and the interpreter joins the last.
  */
 #include <dlfcn.h>
 #include <limits.h>

@@ -28,7 +28,7 @@
 #define KEEPER ""
 #endif
 __asm__(".section .rodata\n"
-        ".globl lph_keeper, lph_keeper_end\n" /* the linker may compile their users apart */
+        ".globl lph_keeper, lph_keeper_end\n" /* with -flto their users may be in another file */
         ".hidden lph_keeper, lph_keeper_end\n"
         "lph_keeper: " KEEPER "lph_keeper_end: .previous\n");
 __attribute__((visibility("hidden"))) extern const char lph_keeper[], lph_keeper_end[];

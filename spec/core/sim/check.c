@@ -86,7 +86,7 @@ void sim_begins(sim *s, hs_node *n, int id, ph_number num) {
   TELL(s, n->host, "c%d begins, by %s %llx", id, n->node.sys.nodes[num.node]->name,
        (unsigned long long)num.counter);
   const ph_row *row = hs_row(s->w, n->host, id);
-  if (s->n[n->host].held && h->members.others == 0)
+  if (h && s->n[n->host].held && h->members.others == 0)
     sim_fail(s, "c%d begins on node %d, which has not joined yet", id, n->host);
   /* one that runs here and there, after a heal, may end and begin again before the two merge */
   if (!h || !row || !row->child || row->child->ran) return;

@@ -55,7 +55,9 @@ void sim_durable_crash(sim *s, int node) {
 /* Its next hub writes under the same name. If the second node is out of reach just then, that
  * replaces what it keeps: see the known limits in doc/dev/testing.md. */
 void sim_durable_hub_ends(sim *s, int node) {
-  for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE && !sim_calm(s); id++)
+  bool apart = sim_is_cut(s);
+  for (int i = 0; i < s->w->count; i++) apart |= s->w->n[i].up && s->w->n[i].paused;
+  for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE && apart; id++)
     if (s->w->live[node][id]) s->told[id].count = 0;
 }
 
@@ -81,9 +83,13 @@ void sim_durable_check(sim *s) {
     const hs_kid *k = kid_of(s, id);
     int keepers = 0, nodes = 0;
     if (!k || sim_start_hash(k->proc->sys, k->num) != s->told[id].start) continue;
-    const sim_num *start = sim_num_of(s, k->n, id, k->num);
-    bool over = start && (start->may_end || start->fate == SIM_ERROR);
-    if (over) s->told[id].count = 0; /* if it has ended, all who knew that are lost */
+    /* A start that has ended loses its states. It may run again if all who knew of the end crash.
+     */
+    sim_num *start = sim_num_of(s, k->n, id, k->num);
+    if (start && start->has_ended) {
+      start->has_ended = false;
+      s->told[id].count = 0;
+    }
     if (k->heard < s->told[id].count)
       sim_fail(s, "c%d has told %llu, and knows of %llu", id, (unsigned long long)s->told[id].count,
                (unsigned long long)k->heard);
@@ -102,9 +108,7 @@ size_t sim_durable_orphans(const sim *s, int node) {
   for (int id = 0; id < SIM_IDS; id++) {
     const ph_row *r = hs_row(s->w, node, id);
     const ph_backup *k = r && !r->live ? r->backups : NULL;
-    if (!k || ph__is_ended(h, k->num)) continue;
-    const sim_num *start = sim_num_of(s, &s->w->n[node], id, k->num);
-    n += !start && s->unknown[id];
+    n += k && !ph__is_ended(h, k->num) && s->lost_starts[id] & sim_start_bit(k->num.counter);
   }
   return n;
 }

@@ -136,7 +136,8 @@ void sim_lost(sim *s, int i) {
       if (!knew || holders(s, x, ended, i) > 0) continue;
       TELL(s, i, "it alone knew that c%d %s %llx has %s", id, x->name,
            (unsigned long long)x->counter, ended ? "ended" : "begun");
-      x->lost = s->unknown[id] = true;
+      x->lost = true;
+      if (!ended) s->lost_starts[id] |= sim_start_bit(x->counter);
       if (ended) s->told[id] = (sim_told){0};
       sim_count(s, ended ? "the last who knew of an end crashes"
                          : "the last who knew of a start crashes");
@@ -155,7 +156,7 @@ static bool some_hide(const sim *s, int but) {
 }
 
 /* Its hub has left: what it knew, others know, if there are any. If that cannot be seen yet, the
- * start still counts, and later checks miss it. */
+ * start still counts: later checks fail unless some node has it then. */
 void sim_left(sim *s, int i) {
   if (s->finale) return; /* nobody is left to know anything */
   bool alone = s->n[i].heirs == 0, hidden = some_hide(s, i);
@@ -171,7 +172,8 @@ void sim_left(sim *s, int i) {
       if (owed)
         sim_fail(s, "c%d %s %llx was started, and nobody knows it now that node %d has left", id,
                  x->name, (unsigned long long)x->counter, i);
-      x->lost = s->unknown[id] = true;
+      x->lost = true;
+      if (!ended) s->lost_starts[id] |= sim_start_bit(x->counter);
     }
 }
 

@@ -79,6 +79,7 @@ typedef struct sim_num { /* one start of one id */
   uint64_t done_at;               /* when its start was answered, ns */
   bool may_end;                   /* a stop, or its child's own end, may have ended it */
   const struct sim_act *ender; /* the only stop that may, asked for after done_at; NULL: another */
+  bool has_ended;              /* one of its instances has ended with it */
   bool must_end;               /* has ended it: it never lives again */
   bool lost;                   /* all that knew what became of it crashed: either is right */
 } sim_num;
@@ -211,11 +212,11 @@ typedef struct sim {
   sim_state states[SIM_IDS];
   sim_told told[SIM_IDS];
   sim_event last_event[SIM_HOSTS][SIM_IDS + SIM_STATIC];
-  uint8_t instances[1 << 16]; /* a bit for each that has run, by a hash */
-  uint64_t began_at[SIM_IDS]; /* when its child last did, and the others could hear of it, ns */
-  bool unknown[SIM_IDS];      /* a start of it was lost with all who knew it */
-  bool shaken[SIM_IDS];       /* its child has ended, or may have, since all was last compared */
-  bool calm;                  /* views were equal and agreed once since the last fault */
+  uint8_t instances[1 << 16];    /* a bit for each that has run, by a hash */
+  uint64_t began_at[SIM_IDS];    /* when its child last did, and the others could hear of it, ns */
+  uint64_t lost_starts[SIM_IDS]; /* sim_start_bit of those that were lost with all who knew them */
+  bool shaken[SIM_IDS];          /* its child has ended, or may have, since all was last compared */
+  bool calm;                     /* views were equal and agreed once since the last fault */
   uint64_t fault_count;
   uint64_t fault_at;  /* the last one, ns */
   uint64_t losses;    /* nodes and hubs that ended, so far */
@@ -338,6 +339,9 @@ uint64_t sim_count_of(const ph_backup *k);
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count);
 void sim_durable_crash(sim *s, int node); /* it is about to */
 void sim_durable_hub_ends(sim *s, int node);
+static inline uint64_t sim_start_bit(uint64_t counter) {
+  return UINT64_C(1) << ph_hash64(counter) % 64;
+}
 /* Its rows that keep only a state, of a start that was lost with all who knew it */
 size_t sim_durable_orphans(const sim *s, int node);
 void sim_durable_left(sim *s);  /* a hub has left */

@@ -526,6 +526,7 @@ static void on_kid(void *ctx, hs_kid *k, const ph_bytes *ended) {
   }
   TELL(s, k->n->host, "c%d has ended%s", k->id, k->ends ? ", by itself" : "");
   sim_finale_ended(s, k, ended);
+  if (x && k->n->hub && ph__is_ended(k->n->hub, k->num)) x->has_ended = true;
   if (k->ends && k->id < SIM_IDS) s->states[k->id] = (sim_state){0}; /* its state goes with it */
   if (!k->ends || !x || !k->n->hub) return;
   if (k->restart == PH_RESTART_PERMANENT ||

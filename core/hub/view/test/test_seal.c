@@ -336,29 +336,44 @@ static void a_node_that_was_stopped_starts_none_of_its_children(void **state) {
   }
 }
 
-static void count_message(void *ctx, hs_kid *k, ph_msg *m) {
+static void hears_in_order(void *last, hs_kid *k, ph_msg *m) {
+  ph_reader r;
+  uint64_t number;
   (void)k;
-  *(int *)ctx += m->cls == PH_C_CAST;
+  if (m->cls != PH_C_CAST) return;
+  ph_reader_init(&r, m->data, m->len);
+  assert_int_equal(ph_r_uint(&r, &number), 0);
+  assert_int_equal(number, ++*(uint64_t *)last);
 }
 
-/* The child is slow to end there, and is to go on elsewhere. */
+/* The child is slow to end there. It is to go on elsewhere, or there with what it has not read. */
 static void a_leaver_has_mail_for_a_child_that_ends_there(void **state) {
   (void)state;
   for (uint64_t seed = 1; seed <= 20; seed++) {
-    int heard = 0, id = 0;
+    uint64_t heard = 0;
+    int id = 0;
     char name[16];
     hs *s = hs_world(seed, 4);
-    s->hooks = (hs_hooks){.ctx = &heard, .message = count_message};
+    s->hooks = (hs_hooks){.ctx = &heard, .message = hears_in_order};
     while (hs_home(s, name, (size_t)snprintf(name, sizeof name, "c%d", id), 'd') != 3) id++;
     hs_start_all(s, 0, id, 1, "deaf");
-    hs_leave(s, 3);
-    hs_ms(s, 500);
-    hs_away(s, 3, STILL_MS);
+    ph_child *c = hs_row(s, 3, id)->child;
+    ph_hold(c->proc, true);
     hs_cast(s, 1, id, 1);
+    hs_ms(s, 10);
+    if (seed % 2) {
+      hs_leave(s, 3);
+    } else {
+      ph__child_stop(c->hub, c);
+      ph__child_then(c, PH_THEN_HERE);
+    }
+    hs_ms(s, 500);
+    hs_away(s, 3, SOON_MS + 500);
+    hs_cast(s, 1, id, 2);
     leaves_soon(s, 1);
-    hs_ms(s, 2 * STILL_MS);
+    hs_ms(s, STILL_MS);
     assert_int_equal(s->runs[id], 1);
-    assert_int_equal(heard, 1);
+    assert_int_equal(heard, 2);
     hs_free(s);
   }
 }
