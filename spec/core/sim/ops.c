@@ -137,7 +137,7 @@ void sim_lost(sim *s, int i) {
       TELL(s, i, "it alone knew that c%d %s %llx has %s", id, x->name,
            (unsigned long long)x->counter, ended ? "ended" : "begun");
       x->lost = true;
-      if (!ended) s->lost_starts[id] |= sim_start_bit(x->counter);
+      s->lost_starts[id] |= sim_start_bit(x->counter);
       if (ended) s->told[id] = (sim_told){0};
       sim_count(s, ended ? "the last who knew of an end crashes"
                          : "the last who knew of a start crashes");
@@ -173,7 +173,7 @@ void sim_left(sim *s, int i) {
         sim_fail(s, "c%d %s %llx was started, and nobody knows it now that node %d has left", id,
                  x->name, (unsigned long long)x->counter, i);
       x->lost = true;
-      if (!ended) s->lost_starts[id] |= sim_start_bit(x->counter);
+      s->lost_starts[id] |= sim_start_bit(x->counter);
     }
 }
 

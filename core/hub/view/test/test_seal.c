@@ -358,7 +358,7 @@ static void a_leaver_has_mail_for_a_child_that_ends_there(void **state) {
     while (hs_home(s, name, (size_t)snprintf(name, sizeof name, "c%d", id), 'd') != 3) id++;
     hs_start_all(s, 0, id, 1, "deaf");
     ph_child *c = hs_row(s, 3, id)->child;
-    ph_hold(c->proc, true);
+    ((hs_kid *)c->proc->data)->kind = 'h'; /* this instance reads nothing */
     hs_cast(s, 1, id, 1);
     hs_ms(s, 10);
     if (seed % 2) {
