@@ -110,9 +110,10 @@ static void on_drain(void *ctx, ph_conn *c, void *user) {
   ((side *)user)->drained++;
 }
 
-static void begin(bool listening) {
+static void begin_with(uint64_t (*clock)(void *ctx), bool listening) {
   memset(&w, 0, sizeof w);
   ne_init(&w.t);
+  w.t.env.now = clock;
   w.loop = ne_loop(&w.t.env);
   assert_non_null(w.loop);
   w.tr = ph_loop_tcp(w.loop);
@@ -125,6 +126,10 @@ static void begin(bool listening) {
     assert_int_equal(w.tr->ops->listen(w.tr, "127.0.0.1:0", w.bound, sizeof w.bound), 0);
 }
 
+static void begin(bool listening) {
+  begin_with(ne_now, listening);
+}
+
 static void end(void) {
   ph_loop_free(w.loop);
   TE_END(&w.t);
@@ -133,7 +138,7 @@ static void end(void) {
 #define UNTIL(cond)                                                                                \
   do {                                                                                             \
     uint64_t limit_ = ne_now(NULL) + PH_MS(10000);                                                 \
-    while (!(cond) && ne_now(NULL) < limit_) ph_loop_poll(w.loop, ne_now(NULL) + PH_MS(5));        \
+    while (!(cond) && ne_now(NULL) < limit_) ph_loop_poll(w.loop, ph_due(&w.t.env, 5));            \
     assert_true(cond);                                                                             \
   } while (0)
 
@@ -371,10 +376,15 @@ static void a_dial_nobody_answers_times_out(void **state) {
   end();
 }
 
+/* A flush has one second. By this clock a slow machine sends 20 MB in that time, too. */
+static uint64_t slow_clock(void *ctx) {
+  return ne_now(ctx) / 30;
+}
+
 static void flushes_on_close(void **state) {
   (void)state;
   enum { SIZE = 20 << 20 };
-  begin(true);
+  begin_with(slow_clock, true);
   char *big = calloc(1, SIZE);
   assert_non_null(big);
   for (int round = 0; round < 3; round++) {
@@ -408,10 +418,10 @@ static void flushes_on_close(void **state) {
   if (pid == 0) {
     free(big);
     int fd = accept(l, NULL, NULL);
-    usleep(50000);
+    char buf[65536];
+    if (recv(fd, buf, 1, MSG_PEEK) != 1) _exit(1);
     shutdown(fd, SHUT_WR); /* its end comes before it has taken all: it still reads */
     usleep(50000);
-    char buf[65536];
     size_t got = 0;
     for (ssize_t rc; (rc = read(fd, buf, sizeof buf)) > 0;) got += (size_t)rc;
     _exit(got == SIZE ? 0 : 1);
