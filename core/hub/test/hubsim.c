@@ -588,21 +588,22 @@ static int facts_of(ph_hub *h) {
   return n;
 }
 
-/* Each live row runs once, on the node that every ring names; nothing else runs. */
-static bool rows_right(hs *s, ph_hub *h, int *count) {
+/* Each live row runs once, on the node that its fact names; nothing else runs. To work out where a
+ * child belongs takes a look at every node, so `homes` is asked for with one hub only. */
+static bool rows_right(hs *s, ph_hub *h, bool homes, int *count) {
   ph_index_iter it = {0};
   ph_looked c;
   *count = 0;
   while (ph_hub_next(h, &it, &c)) {
     const ph_row *r = c.row;
     int id = hs_id_of(r->id, r->id_len);
-    int host = hs_home(s, r->id, r->id_len, c.spec->function[0]);
     ++*count;
-    if (host < 0 || s->runs[id] != 1 || s->live[host][id] != 1) return false;
     if (r->live->next && ph__member(h, h->sys->nodes[r->live->num.node])) return false;
     if (!r->facts || r->facts->next || r->facts->state != PH_FACT_RUNNING) return false;
     const ph_nodeent *at = r->facts->owner->node;
-    if (hs_node_at(s, at->name, at->incarnation) != host) return false;
+    int host = hs_node_at(s, at->name, at->incarnation);
+    if (host < 0 || s->runs[id] != 1 || s->live[host][id] != 1) return false;
+    if (homes && host != hs_home(s, r->id, r->id_len, c.spec->function[0])) return false;
   }
   return true;
 }
@@ -650,7 +651,7 @@ bool hs_quiet(hs *s, void *arg) {
     if (rows >= 0 && h->registry.top != top) return false;
     top = h->registry.top;
     hs_check_reads(h);
-    if (!rows_right(s, h, &n) || n != s->running || facts_of(h) != n) return false;
+    if (!rows_right(s, h, rows < 0, &n) || n != s->running || facts_of(h) != n) return false;
     if (h->children.starting || h->moves.count || !ph_list_empty(&h->requests.ops)) return false;
     rows = n;
   }
