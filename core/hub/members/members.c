@@ -4,6 +4,8 @@
 #include "hub/internal.h"
 #include "wire/proto.h"
 
+enum { ANSWER_MS = 1000 };
+
 void ph__members_begin(ph_hub *h) {
   ph_list_init(&h->members.all);
   ph_list_init(&h->members.facts_to_tell);
@@ -103,6 +105,10 @@ bool ph__requester_gone(ph_hub *h, ph_number num) {
   if (PH_BROKEN(OLD_HUB)) return false;
   return m->phase == PH_ABSENT || ph__left_out(m) ||
          num.counter < (m == &h->self ? h->started : m->started) << 20;
+}
+
+void ph__await_answers(ph_hub *h) {
+  h->life.answers_due = ph_due(h->env, ANSWER_MS);
 }
 
 /* It may run the hub, and is not in the view yet. A leaver does not wait for long for one whose Lua

@@ -218,6 +218,7 @@ int ph__by_name(const void *a, const void *b); /* for qsort, of pointers to memb
  * that asked is not there. */
 bool ph__requester_gone(ph_hub *h, ph_number num);
 bool ph__some_sealed(const ph_hub *h); /* Is there a member that nobody waits for? */
+void ph__await_answers(ph_hub *h);     /* Nodes are greeted: a leaver gives them a second. */
 bool ph__all_met(const ph_hub *h);     /* Is nobody about to enter the view? */
 bool ph__others_stay(const ph_hub *h); /* in the view */
 /* This hub leaves, and nobody stays to take its children over: those that stop have gone. (Nodes

@@ -116,6 +116,34 @@ static void nobody_waits_twice_for_a_hung_one(void **state) {
   hs_free(s);
 }
 
+static bool sees_one_or_has_stopped(hs *s, void *arg) {
+  return has_stopped(s, arg) || !ph_list_empty(&((hs_node *)arg)->hub->members.all);
+}
+
+/* The leave takes 5 s, for the children ignore `shutdown`. In its last moments another node comes. */
+static void a_node_that_comes_into_view_is_waited_for(void **state) {
+  (void)state;
+  int seen = 0;
+  for (uint64_t ms = 4700; ms < 5000; ms += 10) {
+    hs *s = hs_world(ms, 1);
+    hs_node *leaver = &s->n[0];
+    hs_add_alone(s);
+    ph_memnet_delay(s->net, 0, 1, 20000, 20000);
+    hs_start_all(s, 0, 0, KIDS, "deaf");
+    hs_leave(s, 0);
+    hs_ms(s, ms);
+    hs_join(s, 1, 0);
+    assert_true(hs_until(s, sees_one_or_has_stopped, leaver, 1000));
+    if (!leaver->stopped) {
+      seen++;
+      assert_true(hs_until(s, has_stopped, leaver, 10000));
+      assert_int_equal(hs_known(s, 1), KIDS);
+    }
+    hs_free(s);
+  }
+  assert_in_range(seen, 10, 29); /* some have come too late */
+}
+
 typedef struct lines {
   const char *about;
   int count;
@@ -186,6 +214,7 @@ int main(void) {
       cmocka_unit_test(all_that_was_accepted_is_read),
       cmocka_unit_test(what_follows_from_that_is_read_too),
       cmocka_unit_test(nobody_waits_twice_for_a_hung_one),
+      cmocka_unit_test(a_node_that_comes_into_view_is_waited_for),
       cmocka_unit_test(the_last_node_says_how_many_it_forgets),
       cmocka_unit_test(children_that_give_way_end_with_the_last_node),
   };
