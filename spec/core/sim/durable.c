@@ -21,14 +21,25 @@ uint64_t sim_start_hash(const ph_sys *sys, ph_number num) {
 }
 
 /* the highest count of that start that the node keeps */
-static uint64_t kept(const sim *s, int node, int id) {
+static uint64_t kept_of(const sim *s, int node, int id, uint64_t start) {
   ph_hub *h = sim_hub(s, node);
   const ph_row *r = h ? hs_row(s->w, node, id) : NULL;
   uint64_t most = 0;
   for (const ph_backup *k = r ? r->backups : NULL; k; k = k->next)
-    if (sim_start_hash(h->sys, k->num) == s->told[id].start && sim_count_of(k) > most)
-      most = sim_count_of(k);
+    if (sim_start_hash(h->sys, k->num) == start && sim_count_of(k) > most) most = sim_count_of(k);
   return most;
+}
+
+static uint64_t kept(const sim *s, int node, int id) {
+  return kept_of(s, node, id, s->told[id].start);
+}
+
+uint64_t sim_durable_without(const sim *s, int node, int id, sim_told x) {
+  uint64_t most = 0;
+  if (kept_of(s, node, id, x.start) < x.count) return x.count; /* it takes nothing along */
+  for (int i = 0; i < s->w->count; i++)
+    if (i != node && kept_of(s, i, id, x.start) > most) most = kept_of(s, i, id, x.start);
+  return most < x.count ? most : x.count;
 }
 
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count) {
@@ -39,12 +50,10 @@ void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count) {
 void sim_durable_crash(sim *s, int node) {
   if (!(s->weather & SIM_DURABLE)) return;
   bool alone = sim_now(s) > s->fault_at + PH_MS(COPIED_MS) && sim_calm(s) && !s->oom;
+  if (!alone) sim_msgs_without(s, node);
   for (int id = 0; id < SIM_IDS; id++) {
-    uint64_t most = 0;
-    if (kept(s, node, id) < s->told[id].count) continue; /* it takes nothing along */
-    for (int i = 0; i < s->w->count; i++)
-      if (i != node && kept(s, i, id) > most) most = kept(s, i, id);
-    if (most >= s->told[id].count) continue;
+    uint64_t most = sim_durable_without(s, node, id, s->told[id]);
+    if (most == s->told[id].count) continue;
     if (alone && s->losses && sim_ables(s) > 2 && !s->shaken[id])
       sim_fail(s, "c%d has told %llu, and without node %d only %llu is left", id,
                (unsigned long long)s->told[id].count, node, (unsigned long long)most);

@@ -274,6 +274,14 @@ void sim_msgs_doubt(sim *s, int id) {
   }
 }
 
+void sim_msgs_without(sim *s, int node) {
+  for (size_t i = 0; i < s->msg_count; i++) {
+    sim_msg *x = s->msgs[i];
+    if (x->call && x->heard && x->state != OVER)
+      x->count = sim_durable_without(s, node, x->id, (sim_told){x->start, x->count});
+  }
+}
+
 void sim_msgs_split(sim *s, int id) {
   for (size_t i = 0; i < s->msg_count; i++) s->msgs[i]->split |= s->msgs[i]->id == id;
 }

@@ -338,6 +338,8 @@ uint64_t sim_start_hash(const ph_sys *sys, ph_number num); /* the same on every 
 uint64_t sim_count_of(const ph_backup *k);
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count);
 void sim_durable_crash(sim *s, int node); /* it is about to */
+/* what is left of that count if the node goes */
+uint64_t sim_durable_without(const sim *s, int node, int id, sim_told x);
 void sim_durable_hub_ends(sim *s, int node);
 static inline uint64_t sim_start_bit(uint64_t counter) {
   return UINT64_C(1) << ph_hash64(counter) % 64;
@@ -393,6 +395,7 @@ void sim_call(sim *s, int node, int id);
 void sim_heard(sim *s, hs_kid *k, const ph_msg *m);
 void sim_msgs_gone(sim *s, int node);         /* its calls and casts end with it */
 void sim_msgs_doubt(sim *s, int id);          /* -1: all that have not arrived may be lost */
+void sim_msgs_without(sim *s, int node);      /* it takes along what answers on their way tell of */
 void sim_msgs_split(sim *s, int id);          /* two holders of the child have met */
 void sim_msgs_back(sim *s, int host, int id); /* that node gives unread ones back */
 void sim_shaken(sim *s, int id);
