@@ -20,26 +20,67 @@ uint64_t sim_start_hash(const ph_sys *sys, ph_number num) {
   return ph_hash64(num.counter + ph_ring_hash(by->name, by->name_len)) + by->incarnation;
 }
 
-/* the highest count of that start that the node keeps */
-static uint64_t kept_of(const sim *s, int node, int id, uint64_t start) {
+typedef struct copy { /* a state that a node keeps */
+  ph_hub *hub;
+  const ph_backup *k;
+} copy;
+
+static copy first_copy(const sim *s, int node, int id) {
   ph_hub *h = sim_hub(s, node);
   const ph_row *r = h ? hs_row(s->w, node, id) : NULL;
+  return (copy){h, r ? r->backups : NULL};
+}
+
+#define EACH_COPY(c, s, node, id) for (copy c = first_copy(s, node, id); c.k; c.k = c.k->next)
+
+static uint64_t start_of(copy c) {
+  return sim_start_hash(c.hub->sys, c.k->num);
+}
+
+static bool includes(copy a, copy b) {
+  const ph_nodeent *x = a.hub->sys->nodes[a.k->writer], *y = b.hub->sys->nodes[b.k->writer];
+  bool same_writer = x->incarnation == y->incarnation && strcmp(x->name, y->name) == 0;
+  if (start_of(a) != start_of(b)) return false;
+  return same_writer ? b.k->n <= a.k->n : ph__line_has(a.k->line, y, b.k->n);
+}
+
+/* Is this node the last of the two that had the state? */
+static bool is_last(const sim *s, int node, int id, copy c) {
+  const ph_saver *own = c.k->row->child ? ph__saver_of(c.k->row->child) : NULL;
+  const ph_nodeent *by = own && own->own == c.k ? own->second : NULL;
+  int second = by ? hs_node_at(s->w, by->name, by->incarnation) : -1;
+  if (second >= 0 && first_copy(s, second, id).k) return false;
+  for (int i = 0; i < s->w->count; i++)
+    EACH_COPY(other, s, i, id)
+      if (i != node && includes(other, c)) return false;
+  return true;
+}
+
+/* Older copies are dropped once two nodes have a state that includes them. Word of that may be on
+ * its way when the last of the two goes. */
+static bool goes_with(const sim *s, int node, int id, copy older) {
+  EACH_COPY(c, s, node, id)
+    if (includes(c, older) && is_last(s, node, id, c)) return true;
+  return false;
+}
+
+/* the highest count of the start that was told of, which the node keeps */
+static uint64_t kept(const sim *s, int node, int id) {
   uint64_t most = 0;
-  for (const ph_backup *k = r ? r->backups : NULL; k; k = k->next)
-    if (sim_start_hash(h->sys, k->num) == start && sim_count_of(k) > most) most = sim_count_of(k);
+  EACH_COPY(c, s, node, id)
+    if (start_of(c) == s->told[id].start && sim_count_of(c.k) > most) most = sim_count_of(c.k);
   return most;
 }
 
-static uint64_t kept(const sim *s, int node, int id) {
-  return kept_of(s, node, id, s->told[id].start);
-}
-
 uint64_t sim_durable_without(const sim *s, int node, int id, sim_told x) {
-  uint64_t most = 0;
-  if (kept_of(s, node, id, x.start) < x.count) return x.count; /* it takes nothing along */
+  uint64_t here = 0, elsewhere = 0;
   for (int i = 0; i < s->w->count; i++)
-    if (i != node && kept_of(s, i, id, x.start) > most) most = kept_of(s, i, id, x.start);
-  return most < x.count ? most : x.count;
+    EACH_COPY(c, s, i, id) {
+      uint64_t *most = i == node ? &here : &elsewhere;
+      if (start_of(c) != x.start || (i != node && goes_with(s, node, id, c))) continue;
+      if (sim_count_of(c.k) > *most) *most = sim_count_of(c.k);
+    }
+  return here >= x.count && elsewhere < x.count ? elsewhere : x.count;
 }
 
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count) {
