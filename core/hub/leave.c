@@ -26,7 +26,7 @@ static bool everyone_knows(ph_hub *h) {
 static void look_for_heirs(ph_hub *h) {
   if (!h->life.stops || h->life.called_others || ph__observes(h) || !ph__is_last(h)) return;
   h->life.called_others = ph__call_others(h, true);
-  if (h->life.called_others) ph__await_answers(h);
+  if (h->life.called_others) h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
 }
 
 void ph__leave_begin(ph_hub *h) {
@@ -36,7 +36,7 @@ void ph__leave_begin(ph_hub *h) {
   ph__backups_passed_over(h);
   ph__event_shutdown(h, "shutdown");
   ph__leave_timed(h);
-  ph__await_answers(h);
+  h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
   if (h->life.stop_deadline > h->node->leave_due) h->node->leave_due = h->life.stop_deadline;
   ph__ops_over(h, PH_ENOTALIVE);
   look_for_heirs(h);

@@ -51,6 +51,19 @@ typedef struct te {
 
 enum { TE_HEADER = 16 }; /* before each allocation: its size; keeps malloc's alignment */
 
+/* how much slower than usual this runs, by what runs it: 3 under a sanitizer, 10 under valgrind */
+static inline int te_slower(void) {
+  const char *s = getenv("SPEC_SLOWER");
+  int n = s ? atoi(s) : 1;
+  return n > 0 ? n : 1;
+}
+
+/* From one seed of a test to the next. Valgrind gets every seventh: a prime, for tests choose cases
+ * by remainders. */
+static inline uint64_t te_stride(void) {
+  return te_slower() > 3 ? 7 : 1;
+}
+
 /* splitmix64 */
 static inline uint64_t te_random64(te *t) {
   uint64_t z = (t->seed += UINT64_C(0x9e3779b97f4a7c15));

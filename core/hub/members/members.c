@@ -4,8 +4,6 @@
 #include "hub/internal.h"
 #include "wire/proto.h"
 
-enum { ANSWER_MS = 1000 };
-
 void ph__members_begin(ph_hub *h) {
   ph_list_init(&h->members.all);
   ph_list_init(&h->members.facts_to_tell);
@@ -69,6 +67,7 @@ ph_member *ph__member_new(ph_hub *h, ph_nodeent *n) {
   if (!m) return NULL;
   m->hub = h;
   m->node = n;
+  m->answer_due = ph_due(h->env, PH_ANSWER_MS);
   ph_list_init(&m->facts);
   ph_list_init(&m->able);
   ph_list_init(&m->told.held);
@@ -107,15 +106,12 @@ bool ph__requester_gone(ph_hub *h, ph_number num) {
          num.counter < (m == &h->self ? h->started : m->started) << 20;
 }
 
-void ph__await_answers(ph_hub *h) {
-  h->life.answers_due = ph_due(h->env, ANSWER_MS);
-}
-
 /* It may run the hub, and is not in the view yet. A leaver does not wait for long for one whose Lua
  * is busy. */
 static bool comes(const ph_hub *h, const ph_member *m) {
-  if (m->phase == PH_UNKNOWN) return !h->self.leaving || ph_now(h->env) < h->life.answers_due;
-  return m->phase == PH_MEETING || m->standing == PH_UNMET;
+  if (m->phase != PH_UNKNOWN) return m->phase == PH_MEETING || m->standing == PH_UNMET;
+  uint64_t now = ph_now(h->env);
+  return !h->self.leaving || now < h->life.answers_due || now < m->answer_due;
 }
 
 bool ph__all_met(const ph_hub *h) {

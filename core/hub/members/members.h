@@ -111,10 +111,13 @@ typedef struct ph_footing { /* what a hub says of its past; all 0: nothing yet *
   bool doubled; /* each state was on two disks, and no disk has been given up since */
 } ph_footing;
 
+enum { PH_ANSWER_MS = 1000 }; /* so long a leaver waits for a node to say whether it has the hub */
+
 typedef struct ph_member {
   ph_list all; /* hub->members.all; self is not in it */
   ph_hub *hub;
   ph_nodeent *node;
+  uint64_t answer_due; /* to the first greeting, ns */
   uint64_t view;       /* the view it last said it acts on */
   uint64_t acked;      /* the last flush of ours it has acknowledged */
   uint64_t owes_since; /* an observer or silent member owes an ACK since then, ns; 0: none */
@@ -218,7 +221,6 @@ int ph__by_name(const void *a, const void *b); /* for qsort, of pointers to memb
  * that asked is not there. */
 bool ph__requester_gone(ph_hub *h, ph_number num);
 bool ph__some_sealed(const ph_hub *h); /* Is there a member that nobody waits for? */
-void ph__await_answers(ph_hub *h);     /* Nodes are greeted: a leaver gives them a second. */
 bool ph__all_met(const ph_hub *h);     /* Is nobody about to enter the view? */
 bool ph__others_stay(const ph_hub *h); /* in the view */
 /* This hub leaves, and nobody stays to take its children over: those that stop have gone. (Nodes

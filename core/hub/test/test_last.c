@@ -37,7 +37,7 @@ static bool one_moves(hs *s, void *arg) {
 /* Children are on their way to a third node when all three leave. */
 static void only_those_with_a_state_save_it(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = hs_new(seed);
     saved x = {0};
     hs_strategy(s, PH_MIGRATION, seed % 2 ? "hot_swap handover=true" : "cold_swap handover=true");
@@ -120,7 +120,8 @@ static bool sees_one_or_has_stopped(hs *s, void *arg) {
   return has_stopped(s, arg) || !ph_list_empty(&((hs_node *)arg)->hub->members.all);
 }
 
-/* The leave takes 5 s, for the children ignore `shutdown`. In its last moments another node comes. */
+/* The leave takes 5 s, for the children ignore `shutdown`. In its last moments another node comes.
+ */
 static void a_node_that_comes_into_view_is_waited_for(void **state) {
   (void)state;
   int seen = 0;
@@ -144,6 +145,24 @@ static void a_node_that_comes_into_view_is_waited_for(void **state) {
   assert_in_range(seen, 10, 29); /* some have come too late */
 }
 
+/* The Lua of one node is busy, so it never says whether it has the hub. Others say so at once. */
+static void nodes_that_come_do_not_renew_the_wait_for_a_busy_one(void **state) {
+  (void)state;
+  hs *s = hs_world(130, 1);
+  hs_start_all(s, 0, 0, KIDS, "ok");
+  int busy = hs_add_bare(s);
+  hs_away(s, busy, 60000);
+  hs_join(s, 0, busy);
+  hs_ms(s, 100);
+  hs_leave(s, 0);
+  for (int i = 0; i < 4; i++) {
+    hs_ms(s, 600);
+    hs_join(s, hs_add_bare(s), 0);
+  }
+  assert_true(s->n[0].stopped);
+  hs_free(s);
+}
+
 typedef struct lines {
   const char *about;
   int count;
@@ -162,7 +181,7 @@ static void keep(void *ctx, hs_node *n, int level, const char *line) {
  * each of them may be the last one. */
 static void the_last_node_says_how_many_it_forgets(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = hs_world(200 + seed, 3);
     lines x = {.about = "forgotten"};
     bool one_by_one = seed % 2;
@@ -192,7 +211,7 @@ static bool some_hold(hs *s, void *arg) {
 static void children_that_give_way_end_with_the_last_node(void **state) {
   (void)state;
   int held = 0;
-  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = hs_new(300 + seed);
     for (int i = 0; i < 2; i++) {
       hs_add_alone(s);
@@ -215,6 +234,7 @@ int main(void) {
       cmocka_unit_test(what_follows_from_that_is_read_too),
       cmocka_unit_test(nobody_waits_twice_for_a_hung_one),
       cmocka_unit_test(a_node_that_comes_into_view_is_waited_for),
+      cmocka_unit_test(nodes_that_come_do_not_renew_the_wait_for_a_busy_one),
       cmocka_unit_test(the_last_node_says_how_many_it_forgets),
       cmocka_unit_test(children_that_give_way_end_with_the_last_node),
   };

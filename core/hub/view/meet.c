@@ -42,7 +42,6 @@ void ph__node_up(ph_hub *h, ph_nodeent *n) {
     return;
   }
   if (ph__beside_older(h) && h->life.stage == PH_WORKS) ph__step_aside(h);
-  ph__await_answers(h);
   hello(h, m, true);
 }
 
