@@ -19,7 +19,7 @@ int ph__saved_new(ph_hub *h, ph_child *c) {
 
 bool ph__saved_asks(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
-  if (!s || s->step == PH_SAVER_KNOWS) return false;
+  if (!s || (s->step == PH_SAVER_KNOWS && !s->stuck)) return false;
   ph_list_remove(&c->list);
   ph_list_push(&h->children.all, &c->list);
   if (ph__saved_stuck(c))
@@ -35,8 +35,8 @@ static void set_reason(ph_child *c, ph_bytes *reason) { /* callers get it */
 }
 
 /* It was about to begin, and does so when its state is known. */
-static bool awaits_state(const ph_child *c, bool missed) {
-  return c->state == PH_CH_QUEUED || (c->state == PH_CH_BACKOFF && missed);
+static bool awaits_state(const ph_child *c) {
+  return c->state == PH_CH_QUEUED || (c->state == PH_CH_BACKOFF && ph__saved_stuck(c));
 }
 
 void ph__saved_run(ph_hub *h) {
@@ -45,14 +45,14 @@ void ph__saved_run(ph_hub *h) {
   ph_list_move(&ready, &h->saves.ready);
   for (ph_saver *s; (s = PH_POP(ph_saver, &ready, due));) {
     ph_child *c = s->child;
-    bool missed = s->misses, waits = awaits_state(c, missed);
+    bool missed = s->misses, waits = awaits_state(c);
     int err = ph__saver_chooses(h, s);
     if (err == PH_ENOMEM) ph__oom(h);
     if (err) ph_list_push(&h->saves.asking, &s->due);
-    if (s->misses) set_reason(c, NULL); /* no failure is why it waits */
+    if (s->misses && !s->stuck) set_reason(c, NULL); /* no failure is why it waits */
     if (s->misses && c->state == PH_CH_QUEUED)
       ph__child_becomes(c, PH_CH_BACKOFF);
-    else if (waits && !s->misses && (!err || missed))
+    else if (waits && !ph__saved_stuck(c) && (!err || missed))
       ph__child_again(c);
     else if (!err)
       ph__row_dirty(h, c->row); /* there may be forks */
@@ -120,7 +120,7 @@ int ph_child_save(ph_child *c, ph_ref waiter, const void *state, size_t n) {
 static void stuck(ph_hub *h, ph_child *c, const char *why, ph_bytes *reason) {
   char text[PH_REASON_TEXT];
   set_reason(c, reason);
-  ph__saver_of(c)->step = PH_SAVER_STUCK;
+  ph__saver_of(c)->stuck = true;
   ph_logf(h->env, PH_LOG_ERROR, "hub %s: child %.*s %s, and waits until it is stopped: %s", h->id,
           (int)c->row->id_len, c->row->id, why, ph_reason_show(h->sys, reason, text));
 }
@@ -138,7 +138,7 @@ void ph__saved_refused(ph_hub *h, ph_child *c, ph_bytes *reason) {
 
 bool ph__saved_stuck(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  return s && (s->step == PH_SAVER_STUCK || s->misses);
+  return s && (s->stuck || s->misses);
 }
 
 /* ---- Merging */

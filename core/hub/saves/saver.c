@@ -400,7 +400,7 @@ void ph__savers_view(ph_hub *h) {
 void ph__savers_agreed(ph_hub *h) {
   ph__backup_tick(h);
   PH_EACH(ph_saver, s, &h->saves.savers, all) {
-    if (s->step == PH_SAVER_ASKS) {
+    if (s->step == PH_SAVER_ASKS || s->stuck) {
       ph__saver_asks(h, s);
     } else if (s->token || !s->second) {
       call_off(s);
@@ -462,9 +462,12 @@ int ph__saver_adopts(ph_hub *h, ph_saver *s, const ph_backup *k) {
   int err = line ? save(s, line, k->since, state->data, state->len) : PH_ENOMEM;
   ph_bytes_unref(h->env, line);
   ph_bytes_unref(h->env, state);
-  if (!err) s->tell = s->own->n;
   s->head = s->tail = 0;
-  return err;
+  if (err) return err;
+  s->tell = s->own->n;
+  if (s->stuck) s->failures = 0;
+  s->stuck = false;
+  return 0;
 }
 
 static bool is_first(const ph_child *c) { /* instance of its start */

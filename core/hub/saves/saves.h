@@ -47,10 +47,9 @@ typedef struct ph_backup { /* a state that this node keeps */
 } ph_backup;
 
 typedef enum ph_saver_step {
-  PH_SAVER_NEW,   /* the next instance does not know yet what was saved */
-  PH_SAVER_ASKS,  /* members are asked what they keep */
-  PH_SAVER_KNOWS, /* `own` is what the next instance begins with, or this one works with */
-  PH_SAVER_STUCK  /* instances fail with that state: it waits until the child is stopped */
+  PH_SAVER_NEW,  /* the next instance does not know yet what was saved */
+  PH_SAVER_ASKS, /* members are asked what they keep */
+  PH_SAVER_KNOWS /* `own` is what the next instance begins with, or this one works with */
 } ph_saver_step;
 
 typedef struct ph_saver { /* of a durable child here: ph_extra.saver */
@@ -69,6 +68,7 @@ typedef struct ph_saver { /* of a durable child here: ph_extra.saver */
   int disk;           /* what has become of that one on the two disks: see ph__disk */
   bool settles;       /* it is the first one for this second node, or there is none */
   bool misses;        /* ASKS: the state may be on nodes that are missed */
+  bool stuck;         /* instances fail with `own`: none begins unless a later state is found */
   uint64_t tell;      /* once this one is safe, others may drop what it includes; 0: they know */
   /* ASKS: so many members have yet to answer, and so many of these stand still. If the others keep
    * nothing, one that stands still may have the only copy. */

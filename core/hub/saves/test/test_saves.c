@@ -223,6 +223,46 @@ static void a_save_leaves_the_states_of_other_writers(void **state) {
   hs_free(s);
 }
 
+static bool c0_runs(hs *s, void *arg) {
+  (void)arg;
+  return s->live[0][0] || s->live[1][0] || s->live[2][0];
+}
+
+/* It has gone on behind a cut. When the sides meet, only the state of that instance is left. */
+static void a_child_that_waits_for_its_state_begins_with_a_later_one(void **state) {
+  (void)state;
+  hs *s = world(94, 3);
+  assert_true(hs_until(s, all_idle, NULL, 1000));
+  int home = hs_home(s, "c0", 2, 0), a = (home + 1) % 3, b = (home + 2) % 3;
+  for (int i = 0; i < 3; i++) {
+    hs_kill_child(s, 0, "oops");
+    hs_ms(s, 100);
+  }
+  int starts = s->starts[0];
+  hs_crash(s, b);
+  hs_restart(s, b);
+  hs_join(s, b, a);
+  assert_false(hs_until(s, c0_runs, NULL, 10000));
+  assert_int_equal(s->starts[0], starts); /* a new view alone is no reason */
+
+  hs_cut(s, home, a, true);
+  hs_cut(s, home, b, true);
+  assert_true(hs_until(s, c0_runs, NULL, 20000));
+  int runs = s->live[a][0] ? a : b, keeps = a + b - runs;
+  clients[0].call.node = keeps;
+  hs_call_begin(&clients[0].call);
+  assert_true(hs_until(s, all_idle, NULL, 1000));
+  s->n[keeps].lacks = HS_KIND('o');
+  hs_crash(s, runs);
+  hs_ms(s, 5000);
+  hs_cut(s, home, keeps, false);
+  s->hooks.kid = note_first_state;
+  assert_true(hs_until(s, c0_runs, NULL, 20000));
+  assert_true(s->live[home][0]);
+  assert_int_equal(first_state, clients[0].told);
+  hs_free(s);
+}
+
 /* Random edits, some of them while a save is on its way. Once the second node loses its copy. */
 static void only_what_has_changed_is_sent(void **state) {
   (void)state;
@@ -264,6 +304,7 @@ int main(void) {
       cmocka_unit_test(no_save_is_taken_beside_another_instance),
       cmocka_unit_test(a_later_version_does_not_make_a_state_the_one_to_begin_with),
       cmocka_unit_test(a_save_leaves_the_states_of_other_writers),
+      cmocka_unit_test(a_child_that_waits_for_its_state_begins_with_a_later_one),
       cmocka_unit_test(only_what_has_changed_is_sent),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
