@@ -44,24 +44,21 @@ static bool includes(copy a, copy b) {
   return same_writer ? b.k->n <= a.k->n : ph__line_has(a.k->line, y, b.k->n);
 }
 
-/* Is this node the last of the two that had the state? */
-static bool is_last(const sim *s, int node, int id, copy c) {
-  const ph_saver *own = c.k->row->child ? ph__saver_of(c.k->row->child) : NULL;
-  const ph_nodeent *by = own && own->own == c.k ? own->second : NULL;
-  int second = by ? hs_node_at(s->w, by->name, by->incarnation) : -1;
-  if (second >= 0 && first_copy(s, second, id).k) return false;
-  for (int i = 0; i < s->w->count; i++)
-    EACH_COPY(other, s, i, id)
-      if (i != node && includes(other, c)) return false;
-  return true;
-}
-
-/* Older copies are dropped once two nodes have a state that includes them. Word of that may be on
- * its way when the last of the two goes. */
-static bool goes_with(const sim *s, int node, int id, copy older) {
-  EACH_COPY(c, s, node, id)
-    if (includes(c, older) && is_last(s, node, id, c)) return true;
-  return false;
+/* Once two nodes have a state, the others are told to drop what it includes. Both of the two may
+ * crash while word of that is on its way. So such copies count no more. */
+static void note_given_up(sim *s, int node, int id) {
+  const ph_row *r = sim_hub(s, node) ? hs_row(s->w, node, id) : NULL;
+  const ph_saver *saver = r && r->child ? ph__saver_of(r->child) : NULL;
+  if (!saver || !saver->own || !saver->second || saver->tell) return;
+  int second = hs_node_at(s->w, saver->second->name, saver->second->incarnation);
+  for (int i = 0; i < s->w->count; i++) {
+    uint64_t *upto = &s->given_up[i][id];
+    if (i == node || i == second) *upto = 0;
+    EACH_COPY(c, s, i, id)
+      if (i != node && i != second && c.k->n > *upto &&
+          includes((copy){sim_hub(s, node), saver->own}, c))
+        *upto = c.k->n;
+  }
 }
 
 /* the highest count of the start that was told of, which the node keeps */
@@ -77,7 +74,7 @@ uint64_t sim_durable_without(const sim *s, int node, int id, sim_told x) {
   for (int i = 0; i < s->w->count; i++)
     EACH_COPY(c, s, i, id) {
       uint64_t *most = i == node ? &here : &elsewhere;
-      if (start_of(c) != x.start || (i != node && goes_with(s, node, id, c))) continue;
+      if (start_of(c) != x.start || (i != node && c.k->n <= s->given_up[i][id])) continue;
       if (sim_count_of(c.k) > *most) *most = sim_count_of(c.k);
     }
   return here >= x.count && elsewhere < x.count ? elsewhere : x.count;
@@ -91,11 +88,13 @@ void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count) {
 void sim_durable_crash(sim *s, int node) {
   if (!(s->weather & SIM_DURABLE)) return;
   bool alone = sim_now(s) > s->fault_at + PH_MS(COPIED_MS) && sim_calm(s) && !s->oom;
-  if (!alone) sim_msgs_without(s, node);
+  for (int id = 0; id < SIM_IDS; id++)
+    for (int i = 0; i < s->w->count; i++) note_given_up(s, i, id);
+  if (!alone) sim_msgs_lower_counts(s, node);
   for (int id = 0; id < SIM_IDS; id++) {
     uint64_t most = sim_durable_without(s, node, id, s->told[id]);
     if (most == s->told[id].count) continue;
-    if (alone && s->losses && sim_ables(s) > 2 && !s->shaken[id])
+    if (alone && sim_ables(s) > 2 && !s->shaken[id])
       sim_fail(s, "c%d has told %llu, and without node %d only %llu is left", id,
                (unsigned long long)s->told[id].count, node, (unsigned long long)most);
     s->told[id].count = most;

@@ -274,7 +274,7 @@ void sim_msgs_doubt(sim *s, int id) {
   }
 }
 
-void sim_msgs_without(sim *s, int node) {
+void sim_msgs_lower_counts(sim *s, int node) {
   for (size_t i = 0; i < s->msg_count; i++) {
     sim_msg *x = s->msgs[i];
     if (x->call && x->heard && x->state != OVER)

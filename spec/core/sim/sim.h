@@ -211,6 +211,7 @@ typedef struct sim {
   sim_last last[SIM_HOSTS][SIM_IDS]; /* by sender and child */
   sim_state states[SIM_IDS];
   sim_told told[SIM_IDS];
+  uint64_t given_up[SIM_HOSTS][SIM_IDS]; /* it is told to drop its copies up to this version */
   sim_event last_event[SIM_HOSTS][SIM_IDS + SIM_STATIC];
   uint8_t instances[1 << 16];    /* a bit for each that has run, by a hash */
   uint64_t began_at[SIM_IDS];    /* when its child last did, and the others could hear of it, ns */
@@ -395,7 +396,7 @@ void sim_call(sim *s, int node, int id);
 void sim_heard(sim *s, hs_kid *k, const ph_msg *m);
 void sim_msgs_gone(sim *s, int node);         /* its calls and casts end with it */
 void sim_msgs_doubt(sim *s, int id);          /* -1: all that have not arrived may be lost */
-void sim_msgs_without(sim *s, int node);      /* it takes along what answers on their way tell of */
+void sim_msgs_lower_counts(sim *s, int node); /* of answers on their way, to what outlives it */
 void sim_msgs_split(sim *s, int id);          /* two holders of the child have met */
 void sim_msgs_back(sim *s, int host, int id); /* that node gives unread ones back */
 void sim_shaken(sim *s, int id);
