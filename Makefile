@@ -103,7 +103,8 @@ else
 LUA_CFLAGS = $(call once,LUA_CFLAGS,$(shell $(PKG_CONFIG) --cflags lua$(LUA_VERSION)))
 endif
 
-CFLAGS ?= -g
+# The reports of sanitizers need lines and no variables, which compiles faster.
+CFLAGS ?= $(if $(SAN),-g1,-g)
 # Warnings are errors with the compilers of Debian 12; another one may warn of more, and builds all the same.
 COMPILER_VERSION := $(COMPILER)$(shell $(CC) -dumpversion 2>/dev/null | cut -d. -f1)
 WERROR ?= $(if $(filter gcc12 clang14,$(COMPILER_VERSION)),-Werror)
@@ -243,7 +244,8 @@ test: all $(SHIM) $(call test_bin,$(filter %.c,$(RUN)))
 # not in a simulated cluster, whose memory is its own. install and README compile and measure nothing, loops/ runs other
 # libraries but for offload, and what starts many interpreters, makes many random calls or closes its descriptors, where
 # valgrind has its log, is left to ASan. Valgrind runs one thread at a time, for up to 200 ms, so tests of preemption and of
-# debug hooks would measure valgrind. Some tests of the hub run many histories: ASan has them.
+# debug hooks would measure valgrind. Some tests of the hub run long histories: ASan has them. Of other
+# tests with many seeds valgrind gets a part (te_stride).
 CLUSTER_SPECS := $(if $(SPECS),$(shell grep -l 'spec\.support\.cluster' $(SPECS)))
 SIMULATED_SPECS := spec/testing/% %/testing_spec.lua $(if $(SPECS),$(shell grep -l 'spec\.support\.simulated' $(SPECS)))
 TSAN_TESTS := $(filter core/base/test/test_handoff.c core/base/test/test_env.c core/net/% core/test/% \
@@ -251,7 +253,7 @@ TSAN_TESTS := $(filter core/base/test/test_handoff.c core/base/test/test_env.c c
 TSAN_SPECS := $(sort $(filter-out %/network_spec.lua %/quorum_spec.lua %/hostile_spec.lua,$(CLUSTER_SPECS)) \
   $(foreach s,process/future process/gen_server process/preempt process/process process/process_end node/run,spec/$(s)_spec.lua))
 VALGRIND_TESTS := $(filter-out %/test_preempt.c %/test_handover.c %/test_heirs.c %/test_gossip.c %/test_views.c %/test_saves.c \
-  %/test_move.c,$(TEST_SRC))
+  %/test_move.c %/test_ended.c %/test_renew.c,$(TEST_SRC))
 VALGRIND_SPECS := $(filter-out $(CLUSTER_SPECS) $(SIMULATED_SPECS) spec/cluster/% $(filter-out %/offload_spec.lua,$(wildcard spec/loops/*)) \
   $(foreach s,install readme run wild debug_hook hub_model examples services doc stdio uncaught program_node,%/$(s)_spec.lua),$(SPECS))
 check: check-asan check-tsan check-valgrind
@@ -305,7 +307,7 @@ format: deps
 # it learns in build/fuzz/learnt; FUZZ=node: one of them only. fuzz-smoke: in CI.
 FUZZ ?= frame value handshake tls node
 SECONDS ?= 60
-FUZZ_FLAVOUR := B=build/fuzz CC=clang SAN=address CFLAGS='-g -fsanitize=fuzzer-no-link'
+FUZZ_FLAVOUR := B=build/fuzz CC=clang SAN=address CFLAGS='-g1 -fsanitize=fuzzer-no-link'
 FUZZ_SRC := $(call find_c,spec/core/fuzz)
 FUZZ_HELP := $(filter-out spec/core/fuzz/fuzz_% %/record.c %/shapes.c,$(FUZZ_SRC))
 C_FILES += $(FUZZ_SRC) $(wildcard spec/core/fuzz/*.h)
@@ -401,9 +403,9 @@ sim-breakages:
 # Compiles everything, tests, fuzzers and simulator too, and links nothing. (Here, since make reads
 # what a target needs at once, and ALL_OBJ is complete only now.)
 objects: $(ALL_OBJ)
-# The same, and links the module, the tests and the simulator.
+# The same, and links the module, the tests and the simulator. With TSan: only what runs under it.
 .PHONY: programs
-programs: all objects $(call test_bin,$(TEST_SRC)) $(B)/sim
+programs: all $(if $(filter thread,$(SAN)),$(call test_bin,$(TSAN_TESTS)),objects $(call test_bin,$(TEST_SRC)) $(B)/sim)
 
 # ---- installing ----------------------------------------------------------------------------
 

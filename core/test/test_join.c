@@ -48,7 +48,7 @@ static bool held(ph_rt *rt) {
 }
 
 static void await_free(ph_rt *rt) {
-  uint64_t until = ne_now(NULL) + PH_MS(10000) * (uint64_t)ne_slower();
+  uint64_t until = ne_now(NULL) + PH_MS(10000) * (uint64_t)te_slower();
   while (held(rt)) {
     assert_true(ne_now(NULL) < until);
     ph_rt_step(rt, until);

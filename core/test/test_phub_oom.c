@@ -68,7 +68,7 @@ static bool meet(ph_rt *a, ph_rt *b, uint64_t ms) {
 
 static int leave(ph_rt *a, ph_rt *b) {
   int err = ph_rt_leave(a);
-  uint64_t until = ne_now(NULL) + PH_MS(10000) * (uint64_t)ne_slower();
+  uint64_t until = ne_now(NULL) + PH_MS(10000) * (uint64_t)te_slower();
   while (!err && !ph_rt_left(a)) {
     assert_true(ne_now(NULL) < until);
     ph_rt_step(a, 0);
@@ -92,14 +92,14 @@ static int scenario(ph_rt **a, ph_rt **b, bool *met) {
   /* where a link fails for want of memory it is dialled again: each point of failure but a few
    * costs less than this */
   *met = meet(*a, *b, 300);
-  if (!*met && !te_tripped(&mem)) *met = meet(*a, *b, 10000 * (uint64_t)ne_slower());
+  if (!*met && !te_tripped(&mem)) *met = meet(*a, *b, 10000 * (uint64_t)te_slower());
   return leave(*a, *b);
 }
 
 static void each_allocation_may_fail(void **state) {
   (void)state;
   int fds = ne_count("/proc/self/fd"), threads = ne_count("/proc/self/task");
-  long step = ne_slower() > 3 ? 7 : 1, n = 1; /* valgrind sees a part of them */
+  long step = te_slower() > 3 ? 7 : 1, n = 1; /* valgrind sees a part of them */
   for (bool tripped = true; tripped; n += step) {
     ph_rt *a = NULL, *b = NULL;
     bool met;

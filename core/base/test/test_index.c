@@ -118,14 +118,18 @@ static void run_waves(uint64_t seed, hash_fn hash, size_t items, int steps, bool
 
 static void agrees_with_a_model(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 4; seed++) run_waves(seed, good_hash, ITEMS, 40000, false);
-  for (uint64_t seed = 1; seed <= 10; seed++) run_waves(seed, good_hash, 40, 5000, false);
+  for (uint64_t seed = 1; seed <= 4; seed += te_stride())
+    run_waves(seed, good_hash, ITEMS, 40000, false);
+  for (uint64_t seed = 1; seed <= 10; seed += te_stride())
+    run_waves(seed, good_hash, 40, 5000, false);
 }
 
 static void agrees_with_a_model_under_collisions(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 4; seed++) run_waves(seed, crowded_hash, 200, 15000, false);
-  for (uint64_t seed = 1; seed <= 4; seed++) run_waves(seed, grouped_hash, ITEMS, 20000, false);
+  for (uint64_t seed = 1; seed <= 4; seed += te_stride())
+    run_waves(seed, crowded_hash, 200, 15000, false);
+  for (uint64_t seed = 1; seed <= 4; seed += te_stride())
+    run_waves(seed, grouped_hash, ITEMS, 20000, false);
 }
 
 /* an item that changes its key is put with the new hash before it is removed with the old one */
@@ -153,8 +157,10 @@ static void an_item_may_be_there_under_two_hashes(void **state) {
 
 static void stays_usable_without_memory(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 8; seed++) run_waves(seed, good_hash, ITEMS, 20000, true);
-  for (uint64_t seed = 1; seed <= 8; seed++) run_waves(seed, crowded_hash, 100, 10000, true);
+  for (uint64_t seed = 1; seed <= 8; seed += te_stride())
+    run_waves(seed, good_hash, ITEMS, 20000, true);
+  for (uint64_t seed = 1; seed <= 8; seed += te_stride())
+    run_waves(seed, crowded_hash, 100, 10000, true);
 }
 
 static void fills_up_when_it_cannot_grow(void **state) {

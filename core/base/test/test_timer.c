@@ -137,12 +137,12 @@ static void run_model(uint64_t seed, bool failing) {
 
 static void agrees_with_a_model(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) run_model(seed, false);
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) run_model(seed, false);
 }
 
 static void agrees_with_a_model_without_memory(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) run_model(seed, true);
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) run_model(seed, true);
 }
 
 static int freed;

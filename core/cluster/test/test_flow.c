@@ -17,7 +17,7 @@ static ph__link *link_of(sim *s, int i) {
 
 static void messages_arrive_whole_and_in_order(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 20; seed++) {
+  for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
     pair(&s, seed);
     static uint8_t bytes[300 * KIB];
@@ -220,7 +220,7 @@ static void overrun_closes_the_link(void **state) {
 /* The first message is there with the WELCOME, in one piece. */
 static void data_right_behind_the_welcome(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 30; seed++) {
+  for (uint64_t seed = 0; seed < 30; seed += te_stride()) {
     sim s;
     sim_init(&s, seed);
     for (int i = 0; i < 2; i++) sim_add(&s);

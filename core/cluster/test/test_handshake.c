@@ -59,7 +59,7 @@ static void empty_cookies_agree(void **state) {
 static void cookie_changes_node_by_node(void **state) {
   (void)state;
   static const ph_cookie old = {"old", 3};
-  for (uint64_t seed = 0; seed < 20; seed++) {
+  for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
     sim_init(&s, seed);
     s.cfg.cookie = old.p;
@@ -255,7 +255,7 @@ static void oldest_stranger_goes(void **state) {
 
 static void garbage_before_proof(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 300; seed++) {
+  for (uint64_t seed = 0; seed < 300; seed += te_stride()) {
     sim s;
     sim_init(&s, seed);
     sim_add(&s);
@@ -394,7 +394,7 @@ static void wrong_fields(ph_buf *b, te *t, uint32_t type) {
 
 static void every_control_type_with_wrong_fields(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 400; seed++) {
+  for (uint64_t seed = 0; seed < 400; seed += te_stride()) {
     sim s;
     pair(&s, seed);
     ph_buf b;

@@ -47,7 +47,7 @@ static int ups_when_connected(sim *s, int i, uint64_t request) {
 /* Once `connect` has succeeded, each node in the view of the peer can be reached. */
 static void connected_to_all(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 50; seed++) {
+  for (uint64_t seed = 0; seed < 50; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, 5);
     int late = sim_add(&s);
@@ -135,7 +135,7 @@ static void join_of_oneself_rests(void **state) {
 static void one_name_leads_to_all(void **state) {
   (void)state;
   static const int hosts[] = {0, 1, 2, 3, 4};
-  for (uint64_t seed = 0; seed < 100; seed++) {
+  for (uint64_t seed = 0; seed < 100; seed += te_stride()) {
     sim s;
     sim_init(&s, seed);
     assert_int_equal(ph_memnet_name(s.net, "all", hosts, 5), 0);
@@ -223,7 +223,7 @@ static bool both_reset(sim *s) {
 
 static void break_resets_the_link(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 50; seed++) {
+  for (uint64_t seed = 0; seed < 50; seed += te_stride()) {
     sim s;
     pair(&s, seed);
     sim_ms(&s, 7000);
@@ -262,7 +262,7 @@ static void crash_is_down_at_once(void **state) {
 /* The stopped node does not say that it has lost its link to the dead one, too. */
 static void crash_is_down_beside_a_stopped_node(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 20; seed++) {
+  for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, 4);
     sim_pause(&s, 2, true);
@@ -284,7 +284,7 @@ static void crash_is_down_beside_a_stopped_node(void **state) {
 
 static void what_was_said_before_a_crash_arrives(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 20; seed++) {
+  for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, 3);
     sim_last_words(&s);

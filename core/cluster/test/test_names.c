@@ -167,7 +167,7 @@ static void known_node_meets_who_remembers(void **state) {
 /* n1 meets both at once: what it said to n0 before n2 knew it does not count. */
 static void becomes_known_while_it_meets_who_remembers(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 300; seed++) {
+  for (uint64_t seed = 0; seed < 300; seed += te_stride()) {
     sim s;
     pair(&s, seed);
     sim_crash(&s, 1);

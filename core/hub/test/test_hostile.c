@@ -210,12 +210,12 @@ static void flood(uint64_t seed, bool has_hub) {
 
 static void a_member_that_lies(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) flood(seed, true);
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) flood(seed, true);
 }
 
 static void a_node_without_the_hub_that_lies(void **state) {
   (void)state;
-  for (uint64_t seed = 101; seed <= 110; seed++) flood(seed, false);
+  for (uint64_t seed = 101; seed <= 110; seed += te_stride()) flood(seed, false);
 }
 
 static void digest(ph_hub *h, uint64_t x, ph_buf *out) {

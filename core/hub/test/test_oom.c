@@ -74,7 +74,7 @@ static bool scenario(long n, bool rest) {
 static void each_allocation_may_fail(void **state) {
   (void)state;
   const char *from = getenv("OOM_FROM");
-  long step = ne_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
+  long step = te_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
   for (long n = from ? atol(from) : 1; scenario(n, false); n += step) {
   }
 }
@@ -114,7 +114,7 @@ static bool refusals(long n, bool rest) {
 
 static void what_was_refused_is_withdrawn_whatever_fails(void **state) {
   (void)state;
-  long step = ne_slower() > 3 ? 7 : 1;
+  long step = te_slower() > 3 ? 7 : 1;
   for (long n = 1; refusals(n, false); n += step) {
   }
   for (long n = 1; refusals(n, true); n += 7) {

@@ -29,13 +29,6 @@ static inline void ne_init(te *t) {
   t->env.now = ne_now;
 }
 
-/* how much slower than usual this runs, by what runs it: under valgrind, say */
-static inline int ne_slower(void) {
-  const char *s = getenv("SPEC_SLOWER");
-  int n = s ? atoi(s) : 1;
-  return n > 0 ? n : 1;
-}
-
 /* entries of a directory: /proc/self/fd, /proc/self/task */
 static inline int ne_count(const char *path) {
   DIR *d = opendir(path);

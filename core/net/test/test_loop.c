@@ -192,7 +192,7 @@ static void the_standby_answers_while_lua_is_busy(void **state) {
   (void)state;
   begin(true);
   client *c = client_start(10000);
-  uint64_t until = ne_now(NULL) + PH_MS(100) * (uint64_t)ne_slower();
+  uint64_t until = ne_now(NULL) + PH_MS(100) * (uint64_t)te_slower();
   while (ne_now(NULL) < until) ph_loop_poll(w.loop, until);
   assert_true(atomic_load(&w.messages) > 0);
   assert_int_equal(atomic_load(&w.other_thread), 0);
@@ -211,8 +211,8 @@ static void the_standby_answers_while_lua_is_busy(void **state) {
   print_message("%d answers in 1 s without the interpreter, worst %llu ms; back in %llu us\n",
                 answered, (unsigned long long)(worst / PH_MS(1)),
                 (unsigned long long)(back / 1000));
-  assert_true(answered >= 20 / ne_slower());
-  assert_true(others >= 20 / ne_slower());
+  assert_true(answered >= 20 / te_slower());
+  assert_true(others >= 20 / te_slower());
   assert_int_equal(later, 0);
   assert_true(back < PH_MS(100));
   assert_true(worst < PH_MS(PH_AWAY_MS + 500));
@@ -270,7 +270,7 @@ static void lock_takes_the_loop_from_the_standby(void **state) {
   uint64_t start = ne_now(NULL);
   while (atomic_load(&w.messages) < before + 5) busy(1);
   /* it goes on soon after each, not after another PH_AWAY_MS */
-  assert_in_range(ms_since(start), 0, PH_AWAY_MS * ne_slower() - 1);
+  assert_in_range(ms_since(start), 0, PH_AWAY_MS * te_slower() - 1);
   client_stop(c);
   end();
 }
@@ -346,7 +346,7 @@ static void nobody_wakes_while_the_interpreter_rests(void **state) {
   assert_true(atomic_load(&w.turns) - turns < 20);
   /* and leaving wakes the standby up again */
   client *c = client_start(1000);
-  busy(300 * (uint64_t)ne_slower());
+  busy(300 * (uint64_t)te_slower());
   assert_true(atomic_load(&w.other_thread) > 10);
   client_stop(c);
   end();

@@ -71,7 +71,7 @@ static void on_signal(void *ctx, int signum) {
 
 #define UNTIL(cond)                                                                                \
   do {                                                                                             \
-    uint64_t limit_ = ne_now(NULL) + PH_MS(10000) * (uint64_t)ne_slower();                         \
+    uint64_t limit_ = ne_now(NULL) + PH_MS(10000) * (uint64_t)te_slower();                         \
     while (!(cond) && ne_now(NULL) < limit_) ph_loop_poll(w.loop, ne_now(NULL) + PH_MS(5));        \
     assert_true(cond);                                                                             \
   } while (0)

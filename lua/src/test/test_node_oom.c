@@ -73,7 +73,7 @@ static const char check[] = "local node = phub.node\n"
 static void a_node_may_run_out_of_memory(void **state) {
   (void)state;
   int fds = ne_count("/proc/self/fd"), threads = ne_count("/proc/self/task");
-  long step = ne_slower() > 3 ? 7 : 1, n = 1; /* valgrind sees a part of them */
+  long step = te_slower() > 3 ? 7 : 1, n = 1; /* valgrind sees a part of them */
   for (bool tripped = true; tripped; n += step) {
     lua_State *L = open_state();
     te_fail_in(&mem, n);

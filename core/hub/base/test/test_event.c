@@ -212,7 +212,7 @@ static void check_moves(world *w) {
 
 static void nodes_come_and_go(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) {
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     world *w = make(seed, 3);
     start(w, 1);
     int begun = 0, runs = 0;

@@ -353,7 +353,7 @@ static bool without_memory(long n) {
 
 static void each_allocation_may_fail(void **state) {
   (void)state;
-  long step = ne_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
+  long step = te_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
   for (long n = 1; without_memory(n); n += step) continue;
 }
 

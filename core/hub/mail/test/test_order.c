@@ -264,7 +264,7 @@ static void a_stop_that_comes_twice_counts_once(void **state) {
 
 static void the_node_that_decides_dies_between(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 20; seed++) {
+  for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
     hs *s = world(10 + seed, 3);
     hs_op a, b;
     assert_int_equal(hs_start(s, 0, &a, 0, 200, "ok", "permanent"), 0);

@@ -38,7 +38,7 @@ static void coming_and_going_moves_no_child(void **state) {
 /* It has all children from the observer before it hears of the members that run them. */
 static void a_member_that_joins_through_it_starts_no_child_twice(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = with_children(seed, 2);
     int o = hs_observer(s);
     hs_rest(s, KIDS);
@@ -57,7 +57,7 @@ static void a_member_that_joins_through_it_starts_no_child_twice(void **state) {
 
 static void it_starts_reaches_and_stops_children_elsewhere(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = with_children(seed, 3);
     int o = hs_observer(s);
     hs_rest(s, KIDS);
@@ -130,7 +130,7 @@ static bool is_answered(hs *s, void *arg) {
 /* The arbiters of some ids are on a node whose Lua stands still. */
 static void its_starts_are_answered_beside_a_busy_member(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed += te_stride()) {
     hs *s = with_children(seed, 4);
     int o = hs_observer(s);
     (void)hs_observer(s);
@@ -152,7 +152,7 @@ static void its_starts_are_answered_beside_a_busy_member(void **state) {
 /* What it was told that it has started, two members know: it counts for none of them. */
 static void its_starts_outlive_it_and_the_node_that_runs_them(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 3 * SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= 3 * SEEDS; seed += te_stride()) {
     hs *s = hs_world(seed, 3);
     hs_op op;
     int o = hs_observer(s), at = 0, one = 1;
@@ -263,7 +263,7 @@ static void many_of_them_far_away_come_to_rest(void **state) {
 /* Children move with their state while an observer sends to them. */
 static void its_messages_keep_their_order_while_children_move(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 2 * SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= 2 * SEEDS; seed += te_stride()) {
     uint32_t sent = 0;
     hs *s = ct_world(seed, 2, seed % 2);
     s->config.observes = true;
@@ -296,7 +296,7 @@ static void its_messages_keep_their_order_while_children_move(void **state) {
 /* Each turn of its takes longer than the others wait. */
 static void none_of_its_messages_is_lost_if_it_is_slow(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 2 * SEEDS; seed++) {
+  for (uint64_t seed = 1; seed <= 2 * SEEDS; seed += te_stride()) {
     uint32_t sent = 0;
     hs *s = ct_world(seed, 2, seed % 2);
     int o = hs_observer(s);

@@ -132,7 +132,7 @@ static void what_a_strategy_loses_is_no_later(void **state) {
 /* Its last changes have reached some, and all come to the same. */
 static void the_writer_ends_at_once(void **state) {
   (void)state;
-  for (uint64_t seed = 10; seed < 22; seed++) {
+  for (uint64_t seed = 10; seed < 22; seed += te_stride()) {
     hs_op o, p;
     hs *s = world(seed);
     hs_start_all(s, 1, 0, 50, "ok");

@@ -198,7 +198,7 @@ static void links_break_meanwhile(void **state) {
 
 static void a_node_with_active_ones_dies(void **state) {
   (void)state;
-  for (uint64_t seed = 11; seed < 16; seed++) {
+  for (uint64_t seed = 11; seed < 16; seed += te_stride()) {
     world *w = make(seed, 4, 2, true);
     for (int node = 3; node > 1; node--) {
       hs_ms(&w->s, 100);

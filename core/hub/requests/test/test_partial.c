@@ -9,7 +9,7 @@ static void pair_is_cut_while_children_start(void **state) {
   (void)state;
   uint64_t before = hs_options.timeout;
   hs_options.timeout = patient;
-  for (uint64_t seed = 0; seed < 5; seed++) {
+  for (uint64_t seed = 0; seed < 5; seed += te_stride()) {
     hs *s = hs_world(100 + seed, 3);
     hs_op o[60];
     hs_cut(s, 0, 1, true);
@@ -66,7 +66,7 @@ static void random_pairs(void **state) {
   uint64_t first = from_seed ? strtoull(from_seed, NULL, 10) : 0;
   uint64_t count = seeds ? strtoull(seeds, NULL, 10) : 40, before = hs_options.timeout;
   hs_options.timeout = patient;
-  for (uint64_t seed = first; seed < first + count; seed++) {
+  for (uint64_t seed = first; seed < first + count; seed += te_stride()) {
     if (seeds) fprintf(stderr, "seed %d\n", (int)seed);
     hs *s = hs_world(2000 + seed, 3 + (int)(seed % 3));
     int nodes = s->count, middle = (int)te_below(&s->te, (uint64_t)nodes), should = 0;

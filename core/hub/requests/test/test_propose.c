@@ -10,7 +10,7 @@ static hs *world(uint64_t seed, int nodes) {
 
 static void three_nodes_propose_and_one_starts(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 10; seed++) {
+  for (uint64_t seed = 0; seed < 10; seed += te_stride()) {
     hs *s = world(seed, 0);
     for (int i = 0; i < 3; i++) hs_add_bare(s);
     for (int i = 1; i < 3; i++) hs_join(s, i, 0);

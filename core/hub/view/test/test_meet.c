@@ -143,7 +143,7 @@ static hs *one_apart(uint64_t seed) {
 static void the_last_ones_leave_their_children_to_one_that_stands_apart(void **state) {
   static const uint64_t ms[] = {0, 1, 2, 50, 200, 950};
   (void)state;
-  for (uint64_t seed = 1; seed <= 60; seed++) {
+  for (uint64_t seed = 1; seed <= 60; seed += te_stride()) {
     hs *s = one_apart(seed);
     hs_leave(s, 0);
     hs_ms(s, ms[seed % 6]); /* that hub may have ended, and its node stays */

@@ -54,7 +54,7 @@ static void leaves_soon(hs *s, int node) {
 
 static void children_of_a_dead_node_start_beside_it(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
     hs_crash(s, 1);
@@ -75,7 +75,7 @@ static hs *beside_full_windows(uint64_t seed) {
 
 static void messages_may_have_filled_its_window(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) {
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside_full_windows(seed);
     hs_crash(s, 1);
@@ -87,7 +87,7 @@ static void messages_may_have_filled_its_window(void **state) {
 /* The leave itself waits, as the node has messages for the one that stands still. */
 static void children_move_though_its_window_is_full(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) {
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside_full_windows(seed);
     hs_leave(s, 1);
@@ -101,7 +101,7 @@ static void children_move_though_its_window_is_full(void **state) {
 
 static void starts_and_stops_are_answered_beside_it(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = 2 * KIDS;
     hs *s = beside(seed, 3);
     starts_are_answered(s);
@@ -112,7 +112,7 @@ static void starts_and_stops_are_answered_beside_it(void **state) {
 
 static void a_node_leaves_beside_it(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
     leaves_soon(s, 1);
@@ -123,7 +123,7 @@ static void a_node_leaves_beside_it(void **state) {
 
 static void two_stand_still_and_one_dies(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
     hs_away(s, 2, STILL_MS / 2);
@@ -136,7 +136,7 @@ static void two_stand_still_and_one_dies(void **state) {
 
 static void it_may_be_all_that_is_left(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     hs *s = beside(seed, 3);
     hs_crash(s, 1);
     hs_ms(s, SOON_MS);
@@ -149,7 +149,7 @@ static void it_may_be_all_that_is_left(void **state) {
 /* The hub that joins has run alone before, or waits for its join. */
 static void a_node_that_joins_beside_it_holds_nobody_up(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 6; seed++) {
+  for (uint64_t seed = 1; seed <= 6; seed += te_stride()) {
     int n = KIDS;
     hs *s = beside(seed, 3);
     int newcomer = hs_add(s);
@@ -187,7 +187,7 @@ static bool is_met(hs *s, void *arg) {
 
 static void one_that_stands_still_while_it_joins_holds_nobody_up(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) {
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int n = KIDS;
     hs *s = hs_world(seed, 4);
     hs_start_all(s, 0, 0, KIDS, "ok");
@@ -249,7 +249,7 @@ static bool each_runs_but_on(hs *s, void *arg) {
 
 static void a_cut_heals_beside_it(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) {
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int node = 2;
     hs *s = apart(seed, node);
     hs_away(s, 3, STILL_MS);
@@ -266,7 +266,7 @@ static void a_cut_heals_beside_it(void **state) {
 
 static void a_cut_heals_beside_one_without_the_hub(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 5; seed++) {
+  for (uint64_t seed = 1; seed <= 5; seed += te_stride()) {
     int node = 2, n = KIDS;
     hs *s = apart(seed, node);
     int shell = hs_add_bare(s);
@@ -313,7 +313,7 @@ static void only_leases_wait_if_nobody_knows_what_it_runs(void **state) {
 /* Children begin on node 3 while node 2 is stopped. When node 2 wakes, node 3 stands still. */
 static void a_node_that_was_stopped_starts_none_of_its_children(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 6; seed++) {
+  for (uint64_t seed = 1; seed <= 6; seed += te_stride()) {
     int n = KIDS;
     hs *s = with_leases(seed);
     if (seed % 2) { /* Node 2 has an earlier promise. */
@@ -349,7 +349,7 @@ static void hears_in_order(void *last, hs_kid *k, ph_msg *m) {
 /* The child is slow to end there. It is to go on elsewhere, or there with what it has not read. */
 static void a_leaver_has_mail_for_a_child_that_ends_there(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     uint64_t heard = 0;
     int id = 0;
     char name[16];
@@ -403,7 +403,7 @@ static void begins(void *ctx, hs_node *n, int id, ph_number num) {
 
 static void start_functions_may_block(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     hs_op o;
     hs *s = hs_world(seed, 4);
     blocking x = {.s = s};
@@ -432,7 +432,7 @@ static void event(void *ctx, ph_hub *hub, uint32_t type, const uint8_t *data, si
 
 static void hooks_may_block(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
+  for (uint64_t seed = 1; seed <= 20; seed += te_stride()) {
     hs_op o;
     hs *s = hs_world(seed, 4);
     blocking x = {.s = s};
