@@ -244,7 +244,7 @@ test: all $(SHIM) $(call test_bin,$(filter %.c,$(RUN)))
 # not in a simulated cluster, whose memory is its own. install and README compile and measure nothing, loops/ runs other
 # libraries but for offload, and what starts many interpreters, makes many random calls or closes its descriptors, where
 # valgrind has its log, is left to ASan. Valgrind runs one thread at a time, for up to 200 ms, so tests of preemption and of
-# debug hooks would measure valgrind. Some tests of the hub run long histories: ASan has them. Of other
+# debug hooks would measure valgrind. Some tests of cluster and hub run long histories: ASan has them. Of other
 # tests with many seeds valgrind gets a part (te_stride).
 CLUSTER_SPECS := $(if $(SPECS),$(shell grep -l 'spec\.support\.cluster' $(SPECS)))
 SIMULATED_SPECS := spec/testing/% %/testing_spec.lua $(if $(SPECS),$(shell grep -l 'spec\.support\.simulated' $(SPECS)))
@@ -252,10 +252,10 @@ TSAN_TESTS := $(filter core/base/test/test_handoff.c core/base/test/test_env.c c
   lua/src/test/%,$(TEST_SRC))
 TSAN_SPECS := $(sort $(filter-out %/network_spec.lua %/quorum_spec.lua %/hostile_spec.lua,$(CLUSTER_SPECS)) \
   $(foreach s,process/future process/gen_server process/preempt process/process process/process_end node/run,spec/$(s)_spec.lua))
-VALGRIND_TESTS := $(filter-out %/test_preempt.c %/test_handover.c %/test_heirs.c %/test_gossip.c %/test_views.c %/test_saves.c \
-  %/test_move.c %/test_ended.c %/test_renew.c,$(TEST_SRC))
+VALGRIND_TESTS := $(filter-out core/cluster/test/test_tls.c $(foreach t,preempt handover heirs gossip views saves move ended renew \
+  lost routes quorum hub,%/test_$(t).c),$(TEST_SRC))
 VALGRIND_SPECS := $(filter-out $(CLUSTER_SPECS) $(SIMULATED_SPECS) spec/cluster/% $(filter-out %/offload_spec.lua,$(wildcard spec/loops/*)) \
-  $(foreach s,install readme run wild debug_hook hub_model examples services doc stdio uncaught program_node,%/$(s)_spec.lua),$(SPECS))
+  $(foreach s,install readme run wild debug_hook bulk hub_model examples services doc stdio uncaught program_node,%/$(s)_spec.lua),$(SPECS))
 check: check-asan check-tsan check-valgrind
 check-asan:
 	@$(MAKE) --no-print-directory SAN=address test

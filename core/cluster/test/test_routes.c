@@ -24,7 +24,7 @@ static void expect_warnings(sim *s, int n, const char *last) {
 
 static void cut_pair_goes_on_over_a_third(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
+  for (uint64_t seed = 0; seed < 20; seed++) {
     sim s;
     sim_world(&s, seed, 3);
     sim_cut(&s, 0, 1, true);
@@ -170,7 +170,7 @@ static int shorter_way(sim *s, uint64_t seed) {
 /* Then both can link each other. sim_say notices what is missing. */
 static void a_shorter_way_loses_nothing(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 20; seed += te_stride()) {
+  for (uint64_t seed = 0; seed < 20; seed++) {
     sim s;
     chain(&s, 30 + seed, 4);
     int more = shorter_way(&s, seed);
@@ -404,7 +404,7 @@ static bool four_of_five(sim *s) {
 static void killed_node_is_down_everywhere_at_once(void **state) {
   (void)state;
   uint64_t worst = 0;
-  for (uint64_t seed = 0; seed < 100; seed += te_stride()) {
+  for (uint64_t seed = 0; seed < 100; seed++) {
     sim s;
     sim_world(&s, 100 + seed, 5);
     sim_ms(&s, 1000 + seed * 7);

@@ -182,7 +182,7 @@ static void views_become_the_components(void **state) {
   (void)state;
   const char *from = getenv("ROUTES_SEED"), *seeds = getenv("ROUTES_SEEDS");
   uint64_t first = from ? strtoull(from, NULL, 10) : 0;
-  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : ne_slower() > 3 ? 20 : 500;
+  uint64_t count = seeds ? strtoull(seeds, NULL, 10) : te_slower() > 3 ? 20 : 500;
   for (uint64_t seed = first; seed < first + count; seed++) {
     if (seeds) fprintf(stderr, "seed %d\n", (int)seed);
     run_chaos(seed);
@@ -193,7 +193,7 @@ static void views_become_the_components(void **state) {
 
 static void allocations_fail_on_the_way(void **state) {
   (void)state;
-  long step = ne_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
+  long step = te_slower() > 3 ? 7 : 1; /* valgrind sees a part of them */
   for (int who = 0; who < 3; who++) {
     bool tripped = true;
     for (long n = 1; tripped; n += step) {

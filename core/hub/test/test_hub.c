@@ -42,7 +42,7 @@ static void three_nodes_share(void **state) {
 static void crash_after_an_awaited_start(void **state) {
   (void)state;
   for (int victim = 0; victim < 3; victim++)
-    for (uint64_t seed = 0; seed < 10; seed += te_stride()) {
+    for (uint64_t seed = 0; seed < 10; seed++) {
       hs *s = hs_world(100 + seed, 3);
       hs_op o;
       assert_int_equal(hs_start(s, 0, &o, 0, 300, "ok", seed % 2 ? "temporary" : "permanent"), 0);
@@ -315,7 +315,7 @@ static void a_deaf_child_is_killed(void **state) {
 /* both sides run everything; after the heal each child runs once again */
 static void a_cut_and_a_heal(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 5; seed += te_stride()) {
+  for (uint64_t seed = 0; seed < 5; seed++) {
     hs *s = hs_world(300 + seed, 3);
     hs_start_all(s, 0, 0, 500, "ok");
     hs_rest(s, 500);
@@ -351,7 +351,7 @@ static void links_break_and_come_back(void **state) {
 
 static void links_break_while_children_move(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 40; seed += te_stride()) {
+  for (uint64_t seed = 0; seed < 40; seed++) {
     hs *s = hs_world(2000 + seed, 3);
     hs_start_all(s, 0, 0, 300, "ok");
     hs_add(s);
@@ -385,7 +385,7 @@ static void random_faults(void **state) {
   const char *from_seed = getenv("HUB_SEED"), *seeds = getenv("HUB_SEEDS"); /* to look for more */
   uint64_t first = from_seed ? strtoull(from_seed, NULL, 10) : 0;
   uint64_t count = seeds ? strtoull(seeds, NULL, 10) : 40;
-  for (uint64_t seed = first; seed < first + count; seed += te_stride()) {
+  for (uint64_t seed = first; seed < first + count; seed++) {
     if (seeds) fprintf(stderr, "seed %d\n", (int)seed);
     hs *s = hs_world(1000 + seed, 3);
     uint8_t should[400] = {0};

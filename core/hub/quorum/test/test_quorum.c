@@ -155,7 +155,7 @@ static hs *begin_static(uint64_t seed, int nodes, const char *strategy) {
 
 static void no_child_runs_on_both_sides(void **state) {
   (void)state;
-  for (uint64_t seed = 10; seed < 20; seed += te_stride()) {
+  for (uint64_t seed = 10; seed < 20; seed++) {
     hs *s = begin_static(seed, 5, "static_quorum quorum_size=3 startup_confirm=true");
     for (unsigned side = 1 + (unsigned)seed % 5; side < 31; side += 7) {
       unsigned larger = __builtin_popcount(side) > 2 ? side : ~side & 31;
@@ -618,7 +618,7 @@ static void a_rolling_restart_brings_a_quorum(void **state) {
   (void)state;
   static const char *const strategies[] = {"majority_quorum", "static_quorum quorum_size=2",
                                            "dynamic_quorum quorum_size=51"};
-  for (uint64_t seed = 0; seed < 12; seed += te_stride()) {
+  for (uint64_t seed = 0; seed < 12; seed++) {
     hs *s = sides_begin(70 + seed, 3, "divergence");
     hs_strategy(s, PH_PARTITION_TOLERANCE, strategies[seed % 3]);
     for (int k = 0; k < 3; k++) {
