@@ -447,7 +447,7 @@ describe("supervisor.start_child", function()
     assert.equal(5000, #supervisor.which_children(sup))
     for _, child in ipairs(supervisor.which_children(sup)) do process.kill(child.pid, "kill") end
     soon(function() return supervisor.count_children(sup).specs == 0 end)
-    assert.is_true(process.now() - t0 < 10000)
+    assert.is_true(process.now() - t0 < 10000 * require "spec.support.slower")
   end))
 end)
 
