@@ -12,7 +12,8 @@ local SHELL = {
   SAN = false, LUA = false, LD_PRELOAD = false, PHUB_MALLOC = false,
 }
 
--- All trees here hold the same sources, so each is compiled once: $KEPT has the object files.
+-- All trees here hold the same sources, so each is compiled once: $KEPT has the object files. It also has the
+-- module, for each command that links it: gcc optimises it as a whole then, which takes as long.
 local COMPILER = [[
 #!/bin/bash
 for word; do
@@ -20,8 +21,9 @@ for word; do
   last=$word
 done
 kept=$KEPT/${out//\//_}
+[ "${out#*core.so}" = "$out" ] || kept=$kept.$(cksum <<<"$*" | tr ' ' _)
 case $out in
-  *.o) [ -e "$kept" ] || { gcc "$@" && cp "$out" "$kept"; } && cp "$kept" "$out" ;;
+  *.o | *core.so*) [ -e "$kept" ] || { gcc "$@" && cp "$out" "$kept"; } && cp "$kept" "$out" ;;
   *) gcc "$@" ;;
 esac
 ]]
