@@ -117,7 +117,7 @@ typedef struct ph_member {
   ph_list all; /* hub->members.all; self is not in it */
   ph_hub *hub;
   ph_nodeent *node;
-  uint64_t answer_due; /* to the first greeting, ns */
+  uint64_t answer_due; /* a leaver waits until then for its first answer, ns */
   uint64_t view;       /* the view it last said it acts on */
   uint64_t acked;      /* the last flush of ours it has acknowledged */
   uint64_t owes_since; /* an observer or silent member owes an ACK since then, ns; 0: none */
