@@ -7,10 +7,13 @@
 --   function M.terminate(state, reason) end
 --   function M.prepare_handover_state(state) return handover end
 --   function M.alter_handover_state(state, handover) return new_state end
+--   M.state_version = 2                                     -- of states that are saved or handed over; default 1
+--   function M.migrate_state(saved, from_version) return migrated end
 --
 -- All but init are optional: a call or cast to a module without the callback ends the server by an
 -- error, other messages are ignored. A new state of nil keeps the old one. Callbacks may wait. The
--- last two serve children that move with their state; without them the whole state is handed over.
+-- handover callbacks serve children that move with their state; without them the whole state is
+-- handed over.
 local core = require "phub.core"
 require "phub.internal.error"
 

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "hubs/hubs.h"
+#include "hubs/state.h"
 #include "io/command.h"
 #include "io/io.h"
 #include "modules/modules.h"
@@ -244,6 +245,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_status(ctx, L);
   lph_open_node(ctx, L);
   lph_open_ask(ctx, L);
+  lph_open_state(ctx, L);
   lph_hub_open(ctx, L);
 }
 

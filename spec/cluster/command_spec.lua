@@ -386,7 +386,7 @@ describe("the command phub", function()
       assert.same({ code = 0 }, result, errors)
       return out
     end
-    assert.equal("status start stop\n", completes "st")
+    assert.equal("status start stop state\n", completes "st")
     assert.equal("--hub --help\n", (completes("why", "x", "--h"):gsub("%-%-help %-%-hub", "--hub --help")))
     assert.equal("\n", completes("call", "x"))
   end)

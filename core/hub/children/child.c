@@ -185,6 +185,7 @@ static void begin_again(ph_child *c, const ph_fact *pass) {
   c->ran = pass->ran;
   if (t) t->backoffs = pass->serial < 5 ? (uint32_t)pass->serial : 5;
   if (t) t->reason = ph_bytes_ref(ph__pass_of(pass)->reason);
+  if (t) t->restore_failed = ph__pass_of(pass)->restore_failed;
   ph__child_waits(c);
 }
 
@@ -249,7 +250,7 @@ void ph__child_runs(ph_hub *h, ph_child *c) {
   if (c->extra) {
     c->extra->started_at = ph_now(h->env);
     c->extra->failures = 0;
-    c->extra->restore_failed = false;
+    c->extra->restore_failed = c->extra->needs_other_code = false;
     ph_bytes_unref(h->env, c->extra->reason);
     c->extra->reason = NULL;
   }
@@ -279,8 +280,9 @@ static bool waits_for_move(ph_child *c, ph_bytes *reason) {
 static bool pass_over(ph_hub *h, ph_child *c) {
   ph_extra *t = ph__child_extra(c);
   ph_member *const *home;
-  if (!t || ++t->failures < (c->ran ? TRIES : 1)) return false;
+  if (!t || ++t->failures < (c->ran && !t->needs_other_code ? TRIES : 1)) return false;
   t->failures = 0;
+  t->needs_other_code = false;
   if (ph__own_pass(c)) return false; /* tried again here */
   size_t n = h->view.agreed ? ph__homes(h, c->row, &home) : 0, i = 0;
   while (i < n && home[i] != &h->self) i++;
@@ -491,7 +493,10 @@ static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
   } else if (c->then == PH_THEN_HERE) {
     ph__child_then(c, PH_THEN_OPEN);
     ph__mail_ends(h, c, p, NULL);
-    c->extra && c->extra->restore_failed ? ph__child_waits(c) : ph__child_again(c);
+    if (c->extra && c->extra->needs_other_code)
+      ph__child_failed(h, c);
+    else
+      c->extra && c->extra->restore_failed ? ph__child_waits(c) : ph__child_again(c);
   } else {
     if (!ph__intent_find(c->row, ph__child_num(c))) ph_refuse_needing(p, PH_ENOCHILD);
     gone(c);

@@ -41,6 +41,7 @@ typedef struct ph_extra { /* what only those have that have failed, move, have a
   uint32_t restarts, backoffs; /* restarts: since window_at */
   uint32_t failures;           /* of its start function, since it was last passed over */
   bool restore_failed;         /* the last instance could not take over the saved state */
+  bool needs_other_code;       /* ... or a fork, because of its version: another node is to try */
   ph_bytes *reason;            /* of the failure after which it waits, until it runs again */
   struct ph_move *move;        /* NULL: it does not move with its state */
   struct ph_role *role;        /* NULL: it has none */

@@ -5,6 +5,7 @@
  * An instance that cannot take the state over ends, and the child backs off and tries again. It
  * never starts without its state. */
 #include "hub/internal.h"
+#include "hub/state.h"
 
 enum { TAKE_MS = 3000 };
 
@@ -150,6 +151,13 @@ void ph__restore_failed(ph_hub *h, ph_child *c, ph_bytes *reason) {
           h->id, (int)c->row->id_len, c->row->id, ph_reason_show(h->sys, reason, text));
 }
 
+void ph_hub_cannot_migrate(ph_proc *p, ph_bytes *reason) {
+  ph_child *c = ph_child_of(p);
+  if (!c) return;
+  c->extra->needs_other_code = true;
+  ph__restore_failed(c->hub, c, reason);
+}
+
 bool ph__waits_for_state(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
   return s && (c->extra->restore_failed || s->waits);
@@ -214,7 +222,10 @@ bool ph__saved_merged(ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (!s || !s->merging) return false;
   s->merging = false;
-  if (s->handle.state == PH_HANDLE_OPEN) merged(c, s, !s->has_merged);
+  if (c->extra->needs_other_code)
+    ph__row_dirty(c->hub, c->row); /* the fork stays, and the instance ends */
+  else if (s->handle.state == PH_HANDLE_OPEN)
+    merged(c, s, !s->has_merged);
   return true;
 }
 
@@ -319,7 +330,12 @@ static bool needs_handle(const ph_child *c) {
 
 static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
   if (c->state != PH_CH_RUNNING || c->reads || s->merging || s->end || ph__is_over(c)) return;
-  if (!merge_next(h, c, s) && s->handle.state == PH_HANDLE_OPEN) resolve(h, c, s);
+  if (c->extra->needs_other_code) {
+    ph__child_stop(h, c);
+    ph__child_then(c, PH_THEN_HERE);
+  } else if (!merge_next(h, c, s) && s->handle.state == PH_HANDLE_OPEN) {
+    resolve(h, c, s);
+  }
 }
 
 void ph__saved_look(ph_hub *h, ph_child *c) {

@@ -145,6 +145,7 @@ int ph__saver_await_value(ph_saver *s, ph_ref waiter) {
 /* state.p NULL: nothing has changed. After the handle has ended, the instance is about to be
  * stopped, and its replies fail then. */
 static int save(ph_saver *s, ph_key state) {
+  if (s->replaced) return 0; /* its callers hear of the exit */
   ph_handle *handle = &s->handle;
   uint64_t before = handle->written;
   ph_write w = {state, {ph_buf_at(&s->changes), ph_buf_size(&s->changes)}, s->child->blank};
@@ -191,6 +192,17 @@ bool ph_hub_is_committed(const ph_proc *p) {
   return is_writable(s) && ph__handle_is_committed(&s->handle) && !s->handle.error;
 }
 
+/* The message waits for the last write, ahead of the replies of the running callback. */
+static void hold_ahead(ph_saver *s, ph_msg *m) {
+  m->from = last_write(s);
+  m->next = *s->unsaved;
+  *s->unsaved = m;
+  s->unsaved = &m->next;
+  if (!m->next) s->last_reply = &m->next;
+  s->needed = s->handle.written;
+  if (is_writable(s)) s->handle.backend->hurry(&s->handle);
+}
+
 int ph_hub_await_commit(ph_proc *p, ph_commit *commit) {
   ph_saver *s = saver_of(p);
   ph_handle *handle = &s->handle;
@@ -201,14 +213,31 @@ int ph_hub_await_commit(ph_proc *p, ph_commit *commit) {
     ph_msg_free(handle->hub->sys, mark);
     return PH_ENOMEM;
   }
-  mark->from = last_write(s);
-  mark->next = *s->unsaved; /* ahead of the replies of the running callback */
-  *s->unsaved = mark;
-  s->unsaved = &mark->next;
-  if (!mark->next) s->last_reply = &mark->next;
-  s->needed = handle->written;
-  if (is_writable(s)) handle->backend->hurry(handle);
+  hold_ahead(s, mark);
   return 0;
+}
+
+static int write_for(ph_saver *s, ph_ref waiter, const ph_write *w, ph_key reply) {
+  ph_handle *handle = &s->handle;
+  ph_msg *m = ph_msg_bytes(handle->hub->sys, PH_C_REPLY, reply.p, reply.n);
+  if (!m || handle->backend->write(handle, w)) {
+    ph_msg_free(handle->hub->sys, m);
+    return PH_ENOMEM;
+  }
+  m->ref = waiter;
+  hold_ahead(s, m);
+  send_replies(s, handle->committed, 0);
+  return 0;
+}
+
+int ph__saver_confirm(ph_saver *s, ph_ref waiter, ph_key reply) {
+  return write_for(s, waiter, NULL, reply);
+}
+
+int ph__saver_replace(ph_saver *s, ph_ref waiter, ph_key state) {
+  int err = write_for(s, waiter, &(ph_write){.state = state}, (ph_key){0});
+  if (!err) s->replaced = s->child->proc != NULL;
+  return err;
 }
 
 void ph_hub_merged(ph_proc *p) {
@@ -240,7 +269,7 @@ void ph__saver_exited(ph_saver *s) {
     ph_msg_free(s->handle.hub->sys, m);
   }
   ph_buf_deinit(&s->changes);
-  s->merging = false;
+  s->merging = s->replaced = false;
   s->had_instance = true;
 }
 

@@ -38,6 +38,7 @@ typedef struct ph_saver { /* ph_extra.saver */
   bool has_merged : 1;   /* and has taken it in */
   bool respecs : 1;      /* the next instance waits until its new spec is committed */
   bool gathers : 1;      /* the handle was refreshed for the states of other live starts */
+  bool replaced : 1;     /* an operator has replaced the instance's state: it saves no more */
 } ph_saver;
 
 ph_saver *ph__saver_new(ph_child *c); /* c has an `extra`; the handle is closed. NULL: no memory */
@@ -49,5 +50,10 @@ void ph__saver_release(ph_saver *s, int err);  /* sends all replies, or fails th
 bool ph__saver_can_read(const ph_saver *s);
 /* The waiter with that ref is woken when the value can be read. PH_ENOMEM */
 int ph__saver_await_value(ph_saver *s, ph_ref waiter) PH_MUST_CHECK;
+/* For operators, while the value can be read. The waiter gets the reply when the value is committed
+ * and the fence has held. PH_ENOMEM: nothing has changed. */
+int ph__saver_confirm(ph_saver *s, ph_ref waiter, ph_key reply) PH_MUST_CHECK;
+/* The same after a write of this state. The caller has to end the instance. */
+int ph__saver_replace(ph_saver *s, ph_ref waiter, ph_key state) PH_MUST_CHECK;
 
 #endif

@@ -5,7 +5,8 @@
  *
  * op.c: an operation as a whole: made, worked on in slices, repeated, timed out, rolled back,
  * answered. request.c: one request, at the node that asks. arbiter.c: the same at its arbiter.
- * stop.c: stops that need a tombstone. need.c: starts for messages that need their child. */
+ * stop.c: stops that need a tombstone. need.c: starts for messages that need their child.
+ * restart.c: restarts on demand. state.c: operators read and replace saved states. */
 #ifndef PH_HUB_REQUEST_H
 #define PH_HUB_REQUEST_H
 
@@ -197,5 +198,10 @@ void ph__report_lacking(ph_hub *h, const ph_row *r); /* no node can start this c
 void ph__settled_send(ph_hub *h, ph_nodeent *to, ph_row *r, ph_number num);
 void ph__unsure_send(ph_hub *h, ph_member *to, const ph_row *r, ph_number num);
 ph_on_row ph__on_start, ph__on_stop, ph__on_result, ph__on_settled, ph__on_unsure;
+
+/* ---- restart.c */
+/* 0 if the child is settled on this node, or no node has it. Errors as of ph_hub_restart. */
+int ph__restart_check(ph_hub *h, const ph_row *r) PH_MUST_CHECK;
+void ph__restart_here(ph_hub *h, ph_child *c); /* after that check */
 
 #endif

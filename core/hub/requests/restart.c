@@ -28,7 +28,11 @@ static int check(ph_hub *h, const ph_row *r, const ph_spec *spec) {
                                                                                       : PH_EAGAIN;
 }
 
-static void restart(ph_hub *h, ph_child *c) {
+int ph__restart_check(ph_hub *h, const ph_row *r) {
+  return check(h, r, NULL);
+}
+
+void ph__restart_here(ph_hub *h, ph_child *c) {
   bool runs = c->state == PH_CH_RUNNING;
   ph_fact *pass = ph__pass_find(c->row, &h->self);
   if (pass) ph__own_pass_over(h, pass); /* earlier failures count no more */
@@ -52,7 +56,7 @@ static void restart(ph_hub *h, ph_child *c) {
 int ph_hub_restart(ph_hub *h, const char *id, size_t len) {
   ph_row *r = ph_hub_find(h, id, len);
   int err = check(h, r, NULL);
-  if (!err && r->child) restart(h, r->child);
+  if (!err && r->child) ph__restart_here(h, r->child);
   return err;
 }
 
@@ -86,7 +90,7 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
     *why = spec_refusal(r->live, q->spec);
     err = *why ? PH_ESPEC : change_spec(h, r, q->spec);
   }
-  if (!err && r->child) restart(h, r->child);
+  if (!err && r->child) ph__restart_here(h, r->child);
   return err;
 }
 

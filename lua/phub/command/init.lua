@@ -19,7 +19,7 @@ local command = {
 
 --- In the order of the help.
 local NAMES = {
-  "run", "status", "ps", "why", "call", "start", "restart", "stop", "logs", "drain", "forget", "completion",
+  "run", "status", "ps", "why", "call", "start", "restart", "stop", "state", "logs", "drain", "forget", "completion",
 }
 command.names = NAMES
 

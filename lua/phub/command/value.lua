@@ -5,17 +5,17 @@ local LITERALS = { ["true"] = true, ["false"] = false }
 local ESCAPES = { b = "\b", f = "\f", n = "\n", r = "\r", t = "\t", ['"'] = '"', ["\\"] = "\\", ["/"] = "/" }
 local MAX_DEPTH = 100
 
-local function fail(text, at, expected)
-  error { problem = ("%s expected at character %d of %s"):format(expected, at, text) }
+local function fail(at, expected)
+  error { problem = ("%s expected at character %d of "):format(expected, at) }
 end
 
 local function skip(text, at) return text:find("[^ \t\r\n]", at) or #text + 1 end
 
 local function code_point(text, at)
-  local high = tonumber(text:match("^%x%x%x%x", at) or fail(text, at, "four hexadecimal digits"), 16)
+  local high = tonumber(text:match("^%x%x%x%x", at) or fail(at, "four hexadecimal digits"), 16)
   if high < 0xD800 or high > 0xDFFF then return utf8.char(high), at + 4 end
   local low = high < 0xDC00 and tonumber(text:match("^\\u([dD][c-fC-F]%x%x)", at + 4) or "", 16)
-  if not low then fail(text, at, "a pair of surrogates") end
+  if not low then fail(at, "a pair of surrogates") end
   return utf8.char(0x10000 + ((high - 0xD800) << 10) + (low - 0xDC00)), at + 10
 end
 
@@ -23,16 +23,16 @@ end
 local function read_string(text, at)
   local parts = {}
   while true do
-    local stop = text:find('["\\\0-\31]', at) or fail(text, #text + 1, "the end of a string")
+    local stop = text:find('["\\\0-\31]', at) or fail(#text + 1, "the end of a string")
     local char = text:sub(stop, stop)
-    if char:byte() < 32 then fail(text, stop, "an escape such as \\n in place of a control character") end
+    if char:byte() < 32 then fail(stop, "an escape such as \\n in place of a control character") end
     parts[#parts + 1], at = text:sub(at, stop - 1), stop + 1
     if char == '"' then return table.concat(parts), at end
     local escape = text:sub(at, at)
     if escape == "u" then
       parts[#parts + 1], at = code_point(text, at + 1)
     else
-      parts[#parts + 1] = ESCAPES[escape] or fail(text, at, "an escape")
+      parts[#parts + 1] = ESCAPES[escape] or fail(at, "an escape")
       at = at + 1
     end
   end
@@ -49,7 +49,7 @@ local function read_list(text, at, depth)
     list[n], at = read(text, at, depth)
     local char = text:sub(at, at)
     if char == "]" then return list, at + 1 end
-    if char ~= "," then fail(text, at, "a comma or ]") end
+    if char ~= "," then fail(at, "a comma or ]") end
     at = at + 1
   end
 end
@@ -60,15 +60,15 @@ local function read_object(text, at, depth)
   if text:sub(at, at) == "}" then return object, at + 1 end
   while true do
     at = skip(text, at)
-    if text:sub(at, at) ~= '"' then fail(text, at, "a name in quotes") end
+    if text:sub(at, at) ~= '"' then fail(at, "a name in quotes") end
     local name
     name, at = read_string(text, at + 1)
     at = skip(text, at)
-    if text:sub(at, at) ~= ":" then fail(text, at, "a colon") end
+    if text:sub(at, at) ~= ":" then fail(at, "a colon") end
     object[name], at = read(text, at + 1, depth)
     local char = text:sub(at, at)
     if char == "}" then return object, at + 1 end
-    if char ~= "," then fail(text, at, "a comma or }") end
+    if char ~= "," then fail(at, "a comma or }") end
     at = at + 1
   end
 end
@@ -79,13 +79,13 @@ local function read_plain(text, at)
   local whole, rest = word:match "^(%-?%d+)(.*)$"
   local is_number = whole and not whole:find "^%-?0%d" and
     (rest == "" or rest:find "^%.%d+$" or rest:find "^[eE][+-]?%d+$" or rest:find "^%.%d+[eE][+-]?%d+$")
-  if not is_number then fail(text, at, "a value (null is none)") end
+  if not is_number then fail(at, "a value (null is none)") end
   local number = tonumber(word)
   if not number or math.abs(number) == math.huge or number == 0 and word:find "^[^eE]*[1-9]" then
-    fail(text, at, "a number in the range of a 64-bit float")
+    fail(at, "a number in the range of a 64-bit float")
   end
   if rest == "" and math.type(number) == "float" and ("%.0f"):format(number) ~= word then
-    fail(text, at, "an integer of at most 64 bits, or the digits in quotes,")
+    fail(at, "an integer of at most 64 bits, or the digits in quotes,")
   end
   return number, at + #word
 end
@@ -93,7 +93,7 @@ end
 -- A value, and the place of what follows it.
 function read(text, at, depth)
   at = skip(text, at)
-  if depth > MAX_DEPTH then fail(text, at, "fewer levels") end
+  if depth > MAX_DEPTH then fail(at, "fewer levels") end
   local char = text:sub(at, at)
   local found
   if char == '"' then
@@ -110,15 +110,17 @@ end
 
 --- A value from JSON. Lua has none for null.
 ---@param text string
+---@param name? string  what a problem calls the text; by default it quotes the text
 ---@return any value
 ---@return string? problem
-function value.parse(text)
+function value.parse(text, name)
+  name = name or text
   local ok, found, at = pcall(read, text, 1, 1)
   if not ok then
     if type(found) ~= "table" then error(found, 0) end
-    return nil, found.problem
+    return nil, found.problem .. name
   end
-  if at <= #text then return nil, ("one value expected, and more follows at character %d of %s"):format(at, text) end
+  if at <= #text then return nil, ("one value expected, and more follows at character %d of %s"):format(at, name) end
   return found
 end
 

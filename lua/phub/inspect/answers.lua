@@ -4,6 +4,7 @@
 local ask = require "phub.inspect.ask"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
+local states = require "phub.inspect.states"
 local watch = require "phub.inspect.watch"
 local why = require "phub.inspect.why"
 
@@ -202,6 +203,11 @@ local questions = {
   logs = function(_, read, level) return all_lines(read, level) end,
   measure_here = function(_, by, filter) return require "phub.inspect.measure".here(by, filter) end,
   measure = function(_, by, filter) return require "phub.inspect.measure".all(by, filter, ALL_MS) end,
+  state_ids = function(_, hub_id, part) return states.ids(hub_id, part) end,
+  states = function(say, hub_id, ids, ms) return states.read(hub_id, ids, ms, say) end,
+  states_here = function(say, hub_id, ids, ms) return states.read_here(hub_id, ids, ms, say) end,
+  set_state = function(_, hub_id, id, change, ms) return states.replace(hub_id, id, change, ms) end,
+  set_state_here = function(_, hub_id, id, change, ms) return states.replace_here(hub_id, id, change, ms) end,
 }
 for name, fn in pairs(require "phub.inspect.control") do
   questions[name] = function(_, ...) return fn(...) end

@@ -29,6 +29,19 @@ local function hub_of(id, hub_id)
   return choose(hub_id, knows, "no hub here knows the child " .. id)
 end
 
+--- The id of the hub that knows the child, or else of the only hub.
+---@param id? string
+---@param hub_id? string
+---@return string?, phub.error?
+function control.which_hub(id, hub_id)
+  local hub, err
+  if id then hub, err = hub_of(id, hub_id) end
+  if hub then return hub.hub_id end
+  local only, problem = choose(hub_id, function() return true end, core.node_self() .. " runs no hub")
+  if only then return only.hub_id end
+  return nil, err or problem
+end
+
 --- A call of a child.
 ---@param id string
 ---@param message any

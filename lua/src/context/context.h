@@ -93,6 +93,7 @@ struct lph_task {
 /* What the module table of a gen_server is to C: kept once for all its servers. */
 typedef struct lph_module {
   uint32_t slot, refs;
+  uint32_t version;   /* its state_version when these servers started */
   bool shares_tables; /* one of its states held a table in two places, and the log has said so */
 } lph_module;
 

@@ -4,6 +4,7 @@
 
 #include "hub/hub.h"
 #include "process/lsched.h"
+#include "values/versioned.h"
 #include "wire/writer.h"
 
 void lph_handover_failed(lph_ctx *ctx, ph_ref from, ph_bytes *why) {
@@ -95,7 +96,9 @@ void lph_hand_over(lph_proc *lp, lua_State *L, int idx, ph_ref from) {
   char path[LPH_PATH] = "state";
   ph_buf b;
   ph_buf_init(&b, ctx->env);
+  lph_versioned_begin(&b, lp->module->version);
   int err = lph_pack(ctx, L, idx, &b, path, sizeof path);
+  if (!err) lph_versioned_end(&b, lp->module->version);
   if (!err) err = pack_attachments(L, lp, &b);
   if (err == PH_ENOTSERIAL || err == PH_ETOOLARGE) {
     ph_bytes *why = ph_reason_str(ctx->sys, path, strlen(path));

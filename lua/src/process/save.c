@@ -8,6 +8,7 @@
 
 #include "process/handover.h"
 #include "process/lsched.h"
+#include "values/versioned.h"
 
 static const char warned_key = 0;
 
@@ -32,6 +33,11 @@ static bool is_first_warning(lua_State *L, const lph_proc *lp) {
   return is_first;
 }
 
+static void begin_state(ph_buf *b, const lph_proc *lp) {
+  ph_buf_reset(b);
+  lph_versioned_begin(b, lp->module->version);
+}
+
 /* Packs the state into ctx->packed. The next instance gets a copy of a shared table for each place,
  * so a program that relies on the sharing would go wrong only after a restart. */
 static int pack_state(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
@@ -39,12 +45,12 @@ static int pack_state(lua_State *L, lph_proc *lp, int idx, char *path, size_t pa
   ph_buf *b = &ctx->packed;
   char shared[LPH_PATH], name[PH_PROC_TEXT];
   memcpy(shared, "state", sizeof "state");
-  ph_buf_reset(b);
+  begin_state(b, lp);
   if (lp->module->shares_tables) return lph_pack(ctx, L, idx, b, path, path_len);
   int err = lph_pack_tree(ctx, L, idx, b, shared, sizeof shared);
   if (err == 0) return 0;
   bool may_share = err == PH_ENOTSERIAL;
-  ph_buf_reset(b);
+  begin_state(b, lp);
   err = lph_pack(ctx, L, idx, b, path, path_len);
   if (err || !may_share) return err;
   lp->module->shares_tables = true;
@@ -59,6 +65,7 @@ int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   ph_buf *b = &ctx->packed;
   int err = pack_state(L, lp, idx, path, path_len);
+  if (!err) lph_versioned_end(b, lp->module->version);
   if (!err) err = lph_timers_save(L, lp);
   if (!err) err = lph_save_subscriptions(lp);
   if (!err && b->oom) err = PH_ENOMEM;

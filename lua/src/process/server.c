@@ -3,7 +3,9 @@
  * empty or the turn's time is over; it keeps it only while a callback waits. */
 #include <string.h>
 
+#include "hub/state.h"
 #include "process/handover.h"
+#include "process/migrate.h"
 #include "process/outbox.h"
 #include "process/reply.h"
 #include "process/save.h"
@@ -21,7 +23,7 @@ static int serve(lua_State *L, lph_task *t);
 /* ---- Modules
  * -------------------------------------------------------------------------------------- */
 
-static lph_module *module_new(lph_ctx *ctx, lua_State *L, int idx) {
+static lph_module *module_new(lph_ctx *ctx, lua_State *L, int idx, uint32_t version) {
   lua_pushvalue(L, idx);
   uint32_t slot = lph_slot_new(ctx, L);
   lph_module *m = ph_alloc(ctx->env, sizeof *m);
@@ -29,14 +31,16 @@ static lph_module *module_new(lph_ctx *ctx, lua_State *L, int idx) {
     lph_slot_drop(ctx, slot);
     luaL_error(L, "not enough memory");
   }
-  *m = (lph_module){.slot = slot};
+  *m = (lph_module){.slot = slot, .version = version};
   return m;
 }
 
-/* the record of the module table at idx, a reference more; raises for lack of memory */
+/* The record of the module table at idx, a reference more; raises. If the table's state_version has
+ * changed, servers that run keep the old record, since their states have the old version. */
 static lph_module *module_get(lph_ctx *ctx, lua_State *L, int idx) {
   const void *ptr = lua_topointer(L, idx);
-  if (ctx->module && ctx->module_ptr == ptr) {
+  uint32_t version = lph_module_version(L, idx);
+  if (ctx->module && ctx->module_ptr == ptr && ctx->module->version == version) {
     ctx->module->refs++;
     return ctx->module;
   }
@@ -47,12 +51,13 @@ static lph_module *module_get(lph_ctx *ctx, lua_State *L, int idx) {
     lua_rawsetp(L, LUA_REGISTRYINDEX, &modules_key);
   }
   lua_pushvalue(L, idx);
-  if (lua_rawget(L, -2) != LUA_TLIGHTUSERDATA) {
+  if (lua_rawget(L, -2) != LUA_TLIGHTUSERDATA ||
+      ((const lph_module *)lua_touserdata(L, -1))->version != version) {
     lua_pop(L, 1);
     lua_pushvalue(L, idx);
     lua_pushboolean(L, 0);
     lua_rawset(L, -3); /* room for the key: from here on nothing fails half-way */
-    lua_pushlightuserdata(L, module_new(ctx, L, idx));
+    lua_pushlightuserdata(L, module_new(ctx, L, idx, version));
     lua_pushvalue(L, idx);
     lua_pushvalue(L, -2);
     lua_rawset(L, -4);
@@ -72,8 +77,11 @@ static void module_put(lph_ctx *ctx, lph_module *m) {
     lua_checkstack(L, 4);
     lua_rawgetp(L, LUA_REGISTRYINDEX, &modules_key);
     lph_slot_push(ctx, L, m->slot);
+    lua_pushvalue(L, -1);
+    bool is_current = lua_rawget(L, -3) != LUA_TNIL && lua_touserdata(L, -1) == m;
+    lua_pop(L, 1);
     lua_pushnil(L);
-    lua_rawset(L, -3);
+    is_current ? lua_rawset(L, -3) : lua_pop(L, 2);
     lua_pop(L, 1);
     lph_slot_drop(ctx, m->slot);
   }
@@ -288,6 +296,16 @@ static bool saves(lua_State *L, lph_task *t, int *status) {
   return true;
 }
 
+/* The callback has raised the error on the top. The server goes on with the state that it has. */
+static void handover_raised(lua_State *L, lph_task *t, int status) {
+  ph_ref from = t->request->ref; /* 0: nobody hears of the error, as after a cut */
+  bool needs_other_code = t->proc->p->saves && lph_needs_migration(t->proc, t->request);
+  lph_failure(L, status);
+  ph_bytes *reason = lph_error_reason(t->ctx, L, 0, from || needs_other_code);
+  if (needs_other_code) ph_hub_cannot_migrate(t->proc->p, reason);
+  lph_handover_failed(t->ctx, from, reason);
+}
+
 /* true: the next message; false: the turn is over (then *out is what the body returns) */
 static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   lph_proc *lp = t->proc;
@@ -301,9 +319,7 @@ static bool handled(lua_State *L, lph_task *t, int status, int *out) {
     *out = 0;
     return false;
   } else if (failed(status) && ph_msg_hands_over(t->request)) {
-    ph_ref from = t->request->ref; /* 0: nobody hears of the error, as after a cut */
-    lph_failure(L, status);        /* it goes on with the state that it has */
-    lph_handover_failed(t->ctx, from, lph_error_reason(t->ctx, L, 0, from != 0));
+    handover_raised(L, t, status);
   } else if (failed(status)) {
     t->stop = reason_of_failure(L, t, status);
   } else {
@@ -381,7 +397,7 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
   }
   if (m->cls == PH_C_TIMER && !lph_timer_fires(L, t->proc, m)) return -1;
   if (ph_msg_hands_over(m)) lph_timers_alter(t->proc);
-  if (lua_getfield(L, AT_MODULE, name) != LUA_TFUNCTION) {
+  if (!lph_push_migration(L, t) && lua_getfield(L, AT_MODULE, name) != LUA_TFUNCTION) {
     lua_pop(L, 1);
     if (m->cls == PH_C_SAVE) {
       save(L, t, AT_STATE);

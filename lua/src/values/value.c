@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "values/values.h"
+#include "values/versioned.h"
 
 /* ---- Where a value that cannot travel stands ------------------------------------------------- */
 
@@ -461,9 +462,12 @@ static int unpack_map(lph_ctx *ctx, lua_State *L, ph_reader *r, uint32_t n, int 
 static int unpack_object(lph_ctx *ctx, lua_State *L, const ph_token *t, int depth) {
   ph_reader r;
   ph_token inner;
-  uint64_t kind;
+  uint64_t kind, version;
   ph_reader_init(&r, t->ptr, t->len);
-  if (ph_r_uint(&r, &kind) || ph_value_check(r.p, ph_reader_left(&r))) return PH_EMALFORMED;
+  if (ph_r_uint(&r, &kind) || (kind == LPH_KIND_VERSIONED && ph_r_uint(&r, &version)) ||
+      ph_value_check(r.p, ph_reader_left(&r)))
+    return PH_EMALFORMED;
+  if (kind == LPH_KIND_VERSIONED) return unpack_value(ctx, L, &r, depth + 1);
   if (kind == 0) {
     lua_pushlightuserdata(L, NULL);
     return 0;

@@ -1,0 +1,68 @@
+/* Reads and replacements of a saved state from outside its child, for operators.
+ *
+ * Both go through the saver of the node that holds the child, so they are fenced and committed like
+ * the child's own reads and writes. The host finds that node. */
+#include "hub/state.h"
+#include "hub/internal.h"
+
+static bool saves(const ph_row *r) {
+  return r->live->spec->durable || ph__has_claims(r) || r->backups;
+}
+
+/* No node holds a child whose module is missing everywhere. Its arbiter then takes the child, which
+ * backs off once, tries to start and is let go again. */
+static int hold_unstartable(ph_hub *h, ph_row *r) {
+  if (!ph_row_lacks(h, r) || !ph__lacks(&h->self, r->live->spec->entry) || !ph__may_attend(h, r) ||
+      ph__is_being_removed(h, r))
+    return PH_EBUSY;
+  int err = ph__child_start(h, r, false);
+  if (!err && r->child->state == PH_CH_QUEUED) ph__child_waits(r->child);
+  return err;
+}
+
+/* The saver of a child that is settled on this node, with a value that can be read. */
+static int find_saver(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_saver **out) {
+  ph_row *r = ph_hub_find(h, id, len);
+  int err = r && !saves(r) ? PH_ENOTFOUND : ph__restart_check(h, r);
+  if (!err && !r->child) err = hold_unstartable(h, r);
+  if (err) return err == PH_EAGAIN ? PH_EBUSY : err;
+  if (r->facts->next) return PH_EBUSY; /* two holders have yet to merge */
+  err = ph_child_saved(r->child, waiter, NULL);
+  if (err) return err == PH_EEXIT ? PH_EBUSY : err;
+  *out = ph__saver_of(r->child);
+  return (*out)->end == PH_END_NONE ? 0 : PH_EBUSY;
+}
+
+static int read_value(ph_handle *handle, ph_bytes **state) {
+  *state = handle->has_state ? handle->backend->read(handle) : NULL;
+  return handle->has_state && !*state ? PH_ENOMEM : 0;
+}
+
+int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_bytes **state) {
+  ph_saver *s;
+  int err = find_saver(h, id, len, waiter, &s);
+  return err ? err : read_value(&s->handle, state);
+}
+
+int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter) {
+  ph_saver *s;
+  ph_bytes *state = NULL;
+  int err = find_saver(h, id, len, waiter, &s);
+  if (!err) err = read_value(&s->handle, &state);
+  if (!err)
+    err = ph__saver_confirm(s, waiter, state ? (ph_key){state->data, state->len} : (ph_key){0});
+  ph_bytes_unref(h->env, state);
+  return err;
+}
+
+int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_key value) {
+  ph_saver *s;
+  int err = find_saver(h, id, len, waiter, &s);
+  if (!err) err = ph__saver_replace(s, waiter, value);
+  if (err) return err;
+  ph_logf(h->env, PH_LOG_INFO, "hub %s: the saved state of child %.*s is replaced on request",
+          h->id, (int)len, id);
+  s->child->blank = true; /* `terminate` must not run with the old state */
+  ph__restart_here(h, s->child);
+  return 0;
+}

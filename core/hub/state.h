@@ -1,0 +1,31 @@
+/* Saved states as hosts see them from outside a child's callbacks: states that the code cannot use,
+ * and reads and replacements by operators. */
+#ifndef PH_HUB_STATE_H
+#define PH_HUB_STATE_H
+
+#include "hub/hub.h"
+
+/* A durable instance cannot use the state of its PH_C_ALTER or PH_C_MERGE, which other code may be
+ * able to. The hub keeps that state, ends the instance and lets another node try. reason: borrowed
+ */
+void ph_hub_cannot_migrate(ph_proc *p, ph_bytes *reason);
+
+/* ---- For operators, on the node that holds the child: requests/state.c
+ *
+ * A state is a packed value followed by a map of its records, if it has any. The errors are:
+ * PH_EAGAIN: the waiter with that ref is woken when the function can be called again. PH_EBUSY: the
+ * child starts, ends or moves, or another node has it. PH_ENOTFOUND: the child does not save.
+ * PH_ENOCHILD, PH_EPARTITIONED, PH_ENOMEM. */
+
+/* The waiter gets the state as a reply, once it is committed and is known to have been the latest
+ * one. The reply is empty if the child has saved nothing yet. */
+int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter) PH_MUST_CHECK;
+/* The state that ph_hub_replace_state would replace now (owned), or NULL. It may be uncommitted. */
+int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
+                      ph_bytes **state) PH_MUST_CHECK;
+/* Writes a packed value, and keeps the records. The instance is killed and the child restarts. The
+ * waiter is woken once the write is committed; with PH_EEXIT if that is unknown. */
+int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
+                         ph_key value) PH_MUST_CHECK;
+
+#endif

@@ -1,0 +1,142 @@
+-- `phub state get`, `set` and `export`. The node's side is phub/inspect/states.lua.
+local command = require "phub.command"
+local out = require "phub.command.print"
+
+local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
+local RETRY_MS = 1000  -- the timeout of an export, once a state could not be read
+
+---@class phub.command.state.session
+---@field node phub.command.link
+---@field hub string
+---@field ms number  the timeout
+---@field given table
+
+---@param id string
+---@param err phub.error
+local function complain(id, err)
+  out.complain(err.code == "not_found" and id .. " has no saved state" or ("%s: %s"):format(id, tostring(err)))
+end
+
+--- Prints the states of these children.
+---@param session phub.command.state.session
+---@param ids string[]
+---@param failed fun(id: string, err: phub.error)
+---@return true?, phub.error?
+local function print_states(session, ids, failed)
+  local state_json, done = require "phub.command.state_json", {}
+  local function show(entry)
+    local line, err = nil, entry.err
+    if not err then line, err = state_json.encode(session.hub, entry.id, entry.packed) end
+    if line then out.line(line) else failed(entry.id, err) end
+  end
+  while ids[1] do
+    local question = { "states", session.hub, ids, session.ms }
+    local ok, err = session.node:ask(question, session.ms + ANSWER_MS, function(entries)
+      for _, entry in ipairs(entries) do
+        if not done[entry.id] then show(entry) end
+        done[entry.id] = true
+      end
+    end)
+    if not ok then return nil, err end
+    local rest = {}
+    for _, id in ipairs(ids) do rest[#rest + 1] = not done[id] and id or nil end
+    ids = rest
+  end
+  return true
+end
+
+---@param session phub.command.state.session
+---@return integer?
+local function get(session)
+  local code
+  local ok, err = print_states(session, { session.given[2] }, function(id, problem)
+    complain(id, problem)
+    code = command.NO
+  end)
+  return not ok and command.failed(err --[[@as phub.error]]) or code
+end
+
+---@param session phub.command.state.session
+---@return integer?
+local function export(session)
+  local missing, part = 0, 0 ---@type integer, integer?
+  local function failed(id, err)
+    if err.code == "not_found" or err.code == "no_child" then return end
+    complain(id, err)
+    missing, session.ms = missing + 1, math.min(session.ms, RETRY_MS)
+  end
+  while part and out.flush() do
+    local page, err = session.node:ask { "state_ids", session.hub, part }
+    if page then err = select(2, print_states(session, page.ids, failed)) end
+    if err then
+      out.complain "the export is incomplete"
+      return command.failed(err)
+    end
+    part = page.next
+  end
+  if missing == 0 then return end
+  out.complain(("the export is incomplete: %d of the states could not be read"):format(missing))
+  return command.NO
+end
+
+local HINTS = {
+  state_changed = "nothing was replaced. Get the state again, or use --force to discard the newer changes",
+  noconnection = "the state may have been replaced",
+  node_receive_timeout = "the state may have been replaced",
+}
+
+---@param session phub.command.state.session
+---@return integer?
+local function set(session)
+  local given, id = session.given, session.given[2]
+  local change, problem = require "phub.command.state_json".decode(given[3] or io.stdin:read "a" or "", id)
+  if not change then return command.misused(problem --[[@as string]]) end
+  if given.force then change.revision = nil end
+  local changed, err = session.node:ask({ "set_state", session.hub, id, change, session.ms }, session.ms + ANSWER_MS)
+  if err and err.code == "not_found" then
+    complain(id, err)
+    return command.NO
+  elseif err then
+    local code = command.failed(err)
+    if HINTS[err.code] then out.complain(HINTS[err.code]) end
+    return code
+  end
+  if given.json then return out.json { id = id, changed = changed } end
+  out.line(out.plain((changed and "the state of %s is replaced" or "%s has that state already"):format(id)))
+end
+
+local ACTIONS = {
+  get = { run = get, least = 2, most = 2 },
+  set = { run = set, least = 2, most = 3 },
+  export = { run = export, least = 1, most = 1 },
+}
+local ARGUMENTS = "get ID | set ID [JSON] | export"
+
+return {
+  summary = "prints or replaces the saved state of a child, or prints those of a whole hub",
+  notes = [[
+get prints one line of JSON, and export prints such a line for each child. set reads the same form, from its argument or
+from standard input, and restarts the child. It keeps the timers, and refuses if "revision" is not the current one:
+  phub state get ann | jq '.state.balance = 10' | phub state set ann
+  phub state set ann '{"state": {"balance": 10}}'
+  phub state export --hub bank > bank.jsonl]],
+  arguments = ARGUMENTS,
+  least = 1,
+  most = 3,
+  asks = true,
+  options = {
+    hub = { value = "ID", help = "the hub, if the node has several" },
+    force = { help = "set: replace the state even if it has changed since it was read" },
+    timeout = { value = "SECONDS", help = "how long to wait for a state (default: 10)" },
+  },
+  run = function(given, node)
+    local action, seconds = ACTIONS[given[1]], tonumber(given.timeout or 10)
+    if not action or #given < action.least or #given > action.most then
+      return command.misused(("state: %s expected"):format(ARGUMENTS))
+    end
+    if not seconds or seconds ~= seconds or seconds < 0 then return command.misused "--timeout: seconds expected" end
+    local hub, err = node:ask { "which_hub", given[2] or false, given.hub }
+    if not hub then return command.failed(err) end
+    return action.run { node = node, hub = hub, ms = seconds * 1000, given = given }
+  end,
+}

@@ -1,0 +1,185 @@
+-- Saved states as JSON and back, without loss.
+--
+-- What JSON has no form for becomes an object with a single key, a tag: see TAGS. A table that would look like such an
+-- object is written with "$table".
+local core = require "phub.core"
+local json = require "phub.inspect.json"
+local value = require "phub.command.value"
+require "phub" -- the metatables of its objects, which states may hold
+
+local state_json = {}
+
+local MAX_VERSION = 0xFFFFFFFF
+
+-- ---- tags ----------------------------------------------------------------------------------------
+
+---@param problem string
+local function refuse(problem) error { problem = problem } end
+
+---@param bytes string
+---@return string
+local function to_hex(bytes) return (bytes:gsub(".", function(byte) return ("%02x"):format(byte:byte()) end)) end
+
+---@param text any
+---@return string
+local function from_hex(text)
+  if type(text) ~= "string" or #text % 2 == 1 or text:find "%X" then refuse "pairs of hexadecimal digits expected" end
+  return (text:gsub("..", function(pair) return string.char(tonumber(pair, 16)) end))
+end
+
+local CONSTANTS = { inf = math.huge, ["-inf"] = -math.huge, nan = 0 / 0 }
+
+local untag
+
+--- How the content of each tag is read.
+---@type table<string, fun(content: any): any>
+local TAGS = {
+  ["$bytes"] = from_hex,
+  ["$lua"] = function(name)
+    return name ~= "nil" and (CONSTANTS[name] or refuse '"inf", "-inf", "nan" or "nil" expected after "$lua"') or nil
+  end,
+  ["$packed"] = function(text)
+    return (core.state_unpack(from_hex(text)) or refuse 'a value from phub state get expected after "$packed"').state
+  end,
+  ["$table"] = function(list)
+    local result = {}
+    for at, pair in pairs(type(list) == "table" and list or { list }) do
+      if type(at) ~= "number" or type(pair) ~= "table" or #pair ~= 2 then
+        refuse 'a list of [key, value] expected after "$table"'
+      end
+      local key = untag(pair[1])
+      if key == nil or key ~= key or result[key] ~= nil then refuse 'a key in "$table" is invalid or occurs twice' end
+      result[key] = untag(pair[2])
+    end
+    return result
+  end,
+}
+
+---@param t table
+---@return string?  the table's only key, if that is a tag
+local function tag_of(t)
+  local key = next(t)
+  return TAGS[key] and next(t, key) == nil and key or nil
+end
+
+---@param parsed any
+---@return any
+function untag(parsed)
+  if type(parsed) ~= "table" then return parsed end
+  local tag = tag_of(parsed)
+  if tag then return TAGS[tag](parsed[tag]) end
+  for key, item in pairs(parsed) do parsed[key] = untag(item) end
+  return parsed
+end
+
+-- ---- writing -------------------------------------------------------------------------------------
+
+local encode
+
+---@param tag string
+---@param text string
+---@return string
+local function tagged(tag, text) return ('{"%s":"%s"}'):format(tag, text) end
+
+---@param x number
+---@return string
+local function encode_float(x)
+  if x ~= x then return tagged("$lua", "nan") end
+  if math.abs(x) == math.huge then return tagged("$lua", x > 0 and "inf" or "-inf") end
+  local text = json.encode(x)
+  return text:find "[.e]" and text or text .. ".0"
+end
+
+--- Keys are sorted, so that equal states have equal texts.
+---@param t table
+---@return string
+local function encode_table(t)
+  local items, count, is_list, is_object = {}, 0, true, not tag_of(t)
+  for key in pairs(t) do
+    count = count + 1
+    is_list = is_list and t[count] ~= nil
+    is_object = is_object and type(key) == "string" and utf8.len(key) ~= nil
+  end
+  if is_list then
+    for i = 1, count do items[i] = encode(t[i]) end
+    return "[" .. table.concat(items, ",") .. "]"
+  end
+  for key, item in pairs(t) do items[#items + 1] = encode(key) .. (is_object and ":" or ",") .. encode(item) end
+  table.sort(items)
+  return is_object and "{" .. table.concat(items, ",") .. "}" or '{"$table":[[' .. table.concat(items, "],[") .. "]]}"
+end
+
+---@param x any
+---@return string
+function encode(x)
+  local kind = math.type(x) or type(x)
+  if kind == "string" then return utf8.len(x) and json.string(x) or tagged("$bytes", to_hex(x)) end
+  if kind == "integer" or kind == "boolean" then return tostring(x) end
+  if kind == "float" then return encode_float(x) end
+  if kind == "table" and not getmetatable(x) then return encode_table(x) end
+  if x == nil then return tagged("$lua", "nil") end
+  return tagged("$packed", to_hex(assert(core.state_pack(x))))
+end
+
+--- The timers that have yet to fire, or nil.
+---@param records table<string, integer[]>
+---@return table<string, { due: integer, every: integer? }>?
+local function running(records)
+  local timers = {}
+  for name, fields in pairs(records) do
+    if fields[3] then timers[name] = { due = fields[3], every = fields[2] ~= 0 and fields[2] or nil } end
+  end
+  return next(timers) and timers
+end
+
+--- The line that `phub state get` prints.
+---@param hub_id string
+---@param id string
+---@param packed string
+---@return string?, phub.error?
+function state_json.encode(hub_id, id, packed)
+  local saved, err = core.state_unpack(packed)
+  if not saved then return nil, err end
+  local timers = running(saved.timers)
+  return ('{"hub":%s,"id":%s,"version":%d,"revision":"%s","state":%s%s}'):format(encode(hub_id), encode(id),
+    saved.version, saved.revision, encode(saved.state), timers and ',"timers":' .. encode(timers) or "")
+end
+
+-- ---- reading -------------------------------------------------------------------------------------
+
+local FIELDS = { hub = true, id = true, version = true, revision = true, state = true, timers = true }
+local EXPECTED = 'an object such as {"state": ...} expected, as phub state get prints it'
+
+---@param line any
+---@param id string
+---@return phub.states.change
+local function change_of(line, id)
+  if type(line) ~= "table" or line.state == nil then refuse(EXPECTED) end
+  for key in pairs(line) do
+    if not FIELDS[key] then refuse(("there is no field %s: %s"):format(encode(key), EXPECTED)) end
+  end
+  local version, revision = line.version, line.revision
+  if version ~= nil and not (math.type(version) == "integer" and version >= 1 and version <= MAX_VERSION) then
+    refuse(('"version": an integer from 1 to %d expected'):format(MAX_VERSION))
+  end
+  if revision ~= nil and type(revision) ~= "string" then refuse '"revision": a string expected' end
+  if line.id ~= nil and untag(line.id) ~= id then refuse(('"id" is not %s'):format(encode(id))) end
+  local packed, err = core.state_pack(untag(line.state))
+  return { packed = packed or refuse(err.message), version = version, revision = revision }
+end
+
+--- The change that the input of `phub state set` asks for.
+---@param text string
+---@param id string
+---@return phub.states.change?
+---@return string? problem
+function state_json.decode(text, id)
+  local line, problem = value.parse(text, "the input")
+  if problem then return nil, "invalid JSON: " .. problem end
+  local ok, result = pcall(change_of, line, id)
+  if ok then return result end
+  if type(result) ~= "table" then error(result, 0) end
+  return nil, result.problem
+end
+
+return state_json

@@ -1,0 +1,207 @@
+-- The node's side of `phub state`: reads and replaces saved states.
+--
+-- The node that the command asks finds the holder of each child, which does the work (core/hub/requests/state.c). While
+-- a child starts or moves, its holder answers `busy` and has changed nothing, so the request is repeated.
+local ask = require "phub.inspect.ask"
+local core = require "phub.core"
+local why = require "phub.inspect.why"
+
+local states = {}
+
+local POLL_MS = 10
+local ANSWER_MS = 1000        -- for a holder's answer, after its own timeout
+local WINDOW = 32             -- reads that a holder has under way for one request
+local ANSWER_BYTES = 1 << 20  -- a holder begins no further window after this much
+
+---@class phub.states.entry
+---@field id string
+---@field packed? string  for core.state_unpack
+---@field err? phub.error  instead. `not_found`: the child has no saved state
+
+---@class phub.states.change
+---@field packed string  from core.state_pack
+---@field version? integer  default: that of the saved state
+---@field revision? string  the change is refused unless the saved state has this revision
+
+---@param deadline number
+---@return number
+local function left(deadline) return math.max(deadline - core.now(), 0) end
+
+---@param err phub.error?
+---@return boolean  the node has done nothing, and is not the child's holder now
+local function is_busy(err) return err ~= nil and (err.code == "busy" or err.code == "no_child") end
+
+--- The nodes to ask. If no node holds the child, its arbiter may take it.
+---@param hub_id string
+---@param id string
+---@param deadline number
+---@return string[]?, phub.error?
+local function nodes_for(hub_id, id, deadline)
+  if core.is_partitioned(hub_id) then return nil, core.error("partitioned", "the hub has no quorum here") end
+  local holder = core.child_holder(hub_id, id, 1)
+  if holder then return { holder } end
+  if not core.child_lookup(hub_id, id) then
+    local _, err = core.child_await(hub_id, id, left(deadline))
+    if err then return nil, err end
+  end
+  return core.nodes(hub_id, { include_local = true })
+end
+
+---@param hub_id string
+---@param id string
+---@return phub.error
+local function timed_out(hub_id, id)
+  local waiting = select(4, core.child_lookup(hub_id, id, { with_metadata = true }))
+  local hint = waiting and (", and the child waits (%s): see phub why"):format(waiting) or ""
+  return core.error("timeout", "no node could reach the state in time" .. hint)
+end
+
+---@param node string
+---@param question table
+---@param deadline number
+---@param say? fun(part: any[])
+---@return any, phub.error?
+local function ask_holder(node, question, deadline, say)
+  if node == core.node_self() then return require "phub.inspect.answers".answer(question, say --[[@as function]]) end
+  return ask.node(node, question, left(deadline) + ANSWER_MS, say)
+end
+
+-- ---- reads ---------------------------------------------------------------------------------------
+
+--- The ids of some of the hub's children. Each child that lives from the first page to the last is on exactly one.
+---@param hub_id string
+---@param part integer  0, or `next` of the previous page
+---@return { ids: string[], next: integer? }?, phub.error?
+function states.ids(hub_id, part)
+  local lists, seen, page = {}, {}, { ids = {} }
+  page.next = core.children_page(hub_id, part, lists)
+  local nodes, err = core.nodes(hub_id)
+  if not nodes then return nil, err end
+  if core.is_partitioned(hub_id) then return nil, core.error("partitioned", "the hub has no quorum here") end
+  local missed = table.concat(why.missed(hub_id), ", ")
+  if missed ~= "" then return nil, core.error("timeout", "the hub waits for the storage of " .. missed) end
+  for _, ids in pairs(lists) do
+    for _, id in ipairs(ids) do
+      if not seen[id] then seen[id], page.ids[#page.ids + 1] = true, id end
+    end
+  end
+  return page
+end
+
+--- Reads these children's states concurrently, so that they share round trips and disk reads.
+---@param hub_id string
+---@param ids string[]
+---@param ms number
+---@return phub.states.entry[]
+local function read_window(hub_id, ids, ms)
+  local entries, me, ref = {}, core.self(), core.new_ref()
+  for _, id in ipairs(ids) do
+    core.spawn(function()
+      local ok, packed, err = pcall(core.state_read, hub_id, id, ms)
+      if not ok then packed, err = nil, core.error("exit", tostring(packed)) end
+      entries[#entries + 1] = not is_busy(err) and { id = id, packed = packed, err = err } or nil
+      core.send(me, ref)
+    end)
+  end
+  for _ = 1, #ids do core.receive(function(message) return message == ref end) end
+  return entries
+end
+
+--- Passes entries for some of the children that this node holds to `say`.
+---@param hub_id string
+---@param ids string[]
+---@param ms number
+---@param say fun(entries: phub.states.entry[])
+---@return true
+function states.read_here(hub_id, ids, ms, say)
+  local bytes, deadline = 0, core.now() + ms
+  for first = 1, #ids, WINDOW do
+    local entries = read_window(hub_id, table.move(ids, first, math.min(first + WINDOW - 1, #ids), 1, {}), ms)
+    for _, entry in ipairs(entries) do bytes = bytes + #(entry.packed or "") end
+    if entries[1] then say(entries) end
+    if bytes >= ANSWER_BYTES or core.now() >= deadline then break end
+  end
+  return true
+end
+
+---@param hub_id string
+---@param ids string[]
+---@param deadline number
+---@return table<string, string[]> ids  by the node to ask
+---@return phub.states.entry[] failed
+local function by_node(hub_id, ids, deadline)
+  local groups, failed = {}, {}
+  for _, id in ipairs(ids) do
+    local nodes, err = nodes_for(hub_id, id, deadline)
+    if not nodes then failed[#failed + 1] = { id = id, err = err } end
+    for _, node in ipairs(nodes or {}) do
+      groups[node] = groups[node] or {}
+      table.insert(groups[node], id)
+    end
+  end
+  return groups, failed
+end
+
+--- Passes entries for at least one of the children to `say`. The caller asks again for the others, so the memory that a
+--- request takes is bounded, and a slow reader slows the nodes down.
+---@param hub_id string
+---@param ids string[]
+---@param ms number
+---@param say fun(entries: phub.states.entry[])
+---@return true?, phub.error?
+function states.read(hub_id, ids, ms, say)
+  local deadline, has_answered = core.now() + ms, false
+  local function pass_on(entries)
+    has_answered = true
+    say(entries)
+  end
+  repeat
+    local groups, failed = by_node(hub_id, ids, deadline)
+    if failed[1] then pass_on(failed) end
+    for node, its_ids in pairs(groups) do
+      local _, err = ask_holder(node, { "states_here", hub_id, its_ids, left(deadline) }, deadline, pass_on)
+      if err and err.code ~= "noconnection" and err.code ~= "node_receive_timeout" then return nil, err end
+      if has_answered then break end
+    end
+    if has_answered then return true end
+    core.sleep(POLL_MS)
+  until core.now() >= deadline
+  local late = {}
+  for i, id in ipairs(ids) do late[i] = { id = id, err = timed_out(hub_id, id) } end
+  say(late)
+  return true
+end
+
+-- ---- replacements --------------------------------------------------------------------------------
+
+---@param hub_id string
+---@param id string
+---@param change phub.states.change
+---@param ms number
+---@return boolean?, phub.error?
+function states.replace_here(hub_id, id, change, ms)
+  return core.state_replace(hub_id, id, ms, change.packed, change.version, change.revision)
+end
+
+--- Replaces a child's state. After any failure but `busy` the write may have happened, so it is not repeated.
+---@param hub_id string
+---@param id string
+---@param change phub.states.change
+---@param ms number
+---@return boolean? changed  false: the child has that state already
+---@return phub.error?
+function states.replace(hub_id, id, change, ms)
+  local deadline = core.now() + ms
+  repeat
+    local nodes, err = nodes_for(hub_id, id, deadline)
+    if not nodes then return nil, err end
+    for _, node in ipairs(nodes) do
+      local changed, problem = ask_holder(node, { "set_state_here", hub_id, id, change, left(deadline) }, deadline)
+      if not is_busy(problem) then return changed, problem end
+    end
+    core.sleep(POLL_MS)
+  until core.now() >= deadline
+  return nil, timed_out(hub_id, id)
+end
+
+return states

@@ -1,0 +1,126 @@
+-- `phub state get`, `set` and `export`.
+local cluster = require "spec.support.cluster"
+local os_process = require "spec.support.os_process"
+local value = require "phub.command.value"
+
+-- A server whose state is whatever a chunk returns.
+local BOX = [[
+  local box = {}
+  package.loaded.box = box
+  function box.start() return phub.gen_server.start_link(box) end
+  function box.init() return {} end
+  function box.handle_call(state, chunk) return assert(load(chunk))(state) end
+  function _G.run(id, chunk)
+    local reply, err = phub.call("h", { id = id, start = { "box", "start" }, durable = true }, chunk)
+    assert(not err, err)
+    return reply
+  end ]]
+
+local ODD = [=[{
+  floats = { 1.0, -0.0, 0.1 + 0.2, 1e300, 5e-324, 2.0 ^ 63, math.huge, -math.huge },
+  integers = { 0, math.maxinteger, math.mininteger },
+  texts = { "", "a\0\n\"\\\27 é\u{2028}\u{1F600}", "\xFF\xFE", "\u{D800}" },
+  keys = { [1] = "one", ["1"] = "text", [3] = "gap", [1.5] = 0, [true] = false, [false] = true, ["\xFF"] = {} },
+  tags = { { ["$bytes"] = "00" }, { ["$table"] = {} }, { ["$lua"] = "nan", other = 1 }, { ["$other"] = 1 } },
+  empty = {}, no = false,
+}]=]
+
+describe("the command phub state", function()
+  local c
+
+  local function phub_with(input, code, ...)
+    local env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = c[1].address }
+    local p = os_process.script("lua/bin/phub", { args = { "state", ... }, env = env })
+    if input then p:write(input) end
+    p:close_stdin()
+    assert.equal(code, p:wait().code, p.out .. p.errors)
+    return p.out .. p.errors
+  end
+  local function phub(...) return phub_with(nil, ...) end
+  local function run(id, chunk) return c[2]:eval("return run(...)", id, chunk) end
+
+  setup(function()
+    c = cluster.start(2):settle()
+    for _, node in ipairs(c) do node:eval(BOX) end
+  end)
+  teardown(function() c:stop() end)
+
+  it("prints a state with its timers, and replaces it unless it has changed", function()
+    run("ann", "require 'phub'.gen_server.timer('rent', 3600000, { every = true }) return true, { balance = 7 }")
+    local line = phub(0, "get", "ann")
+    assert.matches('^{"hub":"h","id":"ann","version":1,"revision":"%x+","state":{"balance":7},' ..
+      '"timers":{"rent":{"due":%d+,"every":3600000}}}\n$', line)
+    assert.equal("ann has that state already\n", phub_with(line, 0, "set", "ann"))
+    assert.equal("the state of ann is replaced\n", phub_with(line:gsub('"balance":7', '"balance":8'), 0, "set", "ann"))
+    assert.equal(8, run("ann", "return (...).balance"))
+    assert.matches("state_changed.*nothing was replaced", phub_with(line, 1, "set", "ann"))
+    assert.equal(8, run("ann", "return (...).balance"))
+    assert.same({ id = "ann", changed = true }, value.parse(phub_with(line, 0, "set", "ann", "--force", "--json")))
+    assert.equal(line, phub(0, "get", "ann"))
+  end)
+
+  it("changes nothing in a round trip of what JSON has no form for", function()
+    run("odd", ([[
+      local phub, state = require "phub", %s
+      state.pid, state.err, state.deep = phub.process.self(), select(2, phub.call("none", "a", 1)), {}
+      state.nan = 0 / 0
+      for _ = 1, 62 do state.deep = { state.deep } end
+      return true, state ]]):format(ODD))
+    local before = run("odd", "local state = ... return { tostring(state.pid), tostring(state.err) }")
+    local line = phub(0, "get", "odd")
+    phub(0, "set", "odd", '{"state": {}}')
+    assert.is_nil(run("odd", "return (next((...)))"))
+    phub_with(line, 0, "set", "odd", "--force")
+    assert.same(before, run("odd", "local state = ... return { tostring(state.pid), tostring(state.err) }"))
+    assert.is_true(run("odd", "local nan = (...).nan return nan ~= nan"))
+    for key, expected in pairs(load("return " .. ODD)()) do
+      local found = ("local expected, found = (%s).%s, (...).%s\n"):format(ODD, key, key)
+      assert.is_true(run("odd", found .. [[
+        local function same(a, b)
+          if type(a) ~= "table" then return ("%q"):format(a) == ("%q"):format(b) end
+          for k in pairs(b) do if a[k] == nil then return false end end
+          for k in pairs(a) do if not same(a[k], b[k]) then return false end end
+          return true
+        end
+        return same(expected, found) ]]), key .. " " .. tostring(expected))
+    end
+  end)
+
+  it("refuses bad input, and the state stays", function()
+    run("bob", "return true, { balance = 7 }")
+    local line = phub(0, "get", "bob")
+    for input, problem in pairs {
+      [""] = "invalid JSON: a value .* expected at character 1 of the input",
+      ['{"state": {"balance": 1}'] = "invalid JSON: a comma or } expected",
+      ['{"state": {"balance": null}}'] = "null is none",
+      ['{"balance": 1}'] = 'an object such as {"state": ...} expected',
+      ['{"state": "paid", "total": 3}'] = 'there is no field "total"',
+      ['{"state": 1, "version": 0}'] = '"version": an integer from 1',
+      ['{"state": 1, "id": "ann"}'] = '"id" is not "bob"',
+      ['{"state": {"$bytes": "xy"}}'] = "hexadecimal digits",
+      ['{"state": {"$packed": "c1"}}'] = "a value from phub state get",
+      ['{"state": {"$table": [[1, 2], [1, 3]]}}'] = "occurs twice",
+      ['{"state": ' .. ("["):rep(70) .. ("]"):rep(70) .. "}"] = "nested deeper than 64 levels",
+    } do
+      assert.matches(problem, phub_with(input, 2, "set", "bob"))
+    end
+    assert.matches("get ID | set ID", phub(2, "get"), 1, true)
+    assert.matches("no_child", phub(1, "get", "nobody"))
+    assert.equal(line, phub(0, "get", "bob"))
+  end)
+
+  it("exports each saved state once, from several pages and answers", function()
+    c[2]:eval_within(60000, [[
+      for i = 1, 1500 do
+        run("w" .. i, ("return true, { n = %d, text = ('x'):rep(%d) }"):format(i, i % 10 == 0 and 40000 or 1))
+      end
+      assert(phub.call("h", { id = "plain", start = { "box", "start" } }, "return true")) ]])
+    local seen, count = {}, 0
+    for id, n in phub(0, "export"):gmatch '"id":"w(%d+)"[^\n]-"n":(%d+)[^\n]*\n' do
+      assert.same({ id, nil }, { n, seen[id] })
+      seen[id], count = true, count + 1
+    end
+    assert.equal(1500, count)
+    assert.equal("phub: plain has no saved state\n", phub(1, "get", "plain"))
+  end)
+end)
