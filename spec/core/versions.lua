@@ -37,7 +37,9 @@ local function run(alters)
 
   old:eval "assert(phub.undrain 'h')"
   new:stop(WAIT_MS)
-  for i = 1, WALLETS do eventually(function() return old:eval(WAITS, "w" .. i), "a wallet does not wait" end, WAIT_MS) end
+  for i = 1, WALLETS do
+    eventually(function() return old:eval(WAITS, "w" .. i), "a wallet does not wait" end, WAIT_MS)
+  end
 
   new = boot(2)
   eventually(function() return #old:eval "return phub.nodes 'h'" == 1 end, WAIT_MS)
