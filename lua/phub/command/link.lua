@@ -85,6 +85,7 @@ end
 
 ---@class phub.command.link
 ---@field node string
+---@field ask fun(self: phub.command.link, question: table, timeout?: number, each?: function): any, phub.error?
 
 --- Puts a question of phub/inspect/answers.lua or phub/inspect/control.lua to the node.
 ---@param question table

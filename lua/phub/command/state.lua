@@ -27,7 +27,7 @@ local function print_states(session, ids, failed)
   local function show(entry)
     local line, err = nil, entry.err
     if not err then line, err = state_json.encode(session.hub, entry.id, entry.packed) end
-    if line then out.line(line) else failed(entry.id, err) end
+    if line then out.line(line) else failed(entry.id, assert(err)) end
   end
   while ids[1] do
     local question = { "states", session.hub, ids, session.ms }

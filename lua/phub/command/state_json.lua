@@ -48,8 +48,11 @@ local TAGS = {
         refuse 'a list of [key, value] expected after "$table"'
       end
       local key = untag(pair[1])
-      if key == nil or key ~= key or result[key] ~= nil then refuse 'a key in "$table" is invalid or occurs twice' end
-      result[key] = untag(pair[2])
+      if key ~= nil and key == key and result[key] == nil then
+        result[key] = untag(pair[2])
+      else
+        refuse 'a key in "$table" is invalid or occurs twice'
+      end
     end
     return result
   end,
@@ -178,8 +181,7 @@ function state_json.decode(text, id)
   if problem then return nil, "invalid JSON: " .. problem end
   local ok, result = pcall(change_of, line, id)
   if ok then return result end
-  if type(result) ~= "table" then error(result, 0) end
-  return nil, result.problem
+  return nil, type(result) == "table" and rawget(result, "problem") or error(result, 0)
 end
 
 return state_json
