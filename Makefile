@@ -38,7 +38,7 @@ FLAVOUR := $(SAN_NAME_$(SAN))$(if $(filter clang,$(COMPILER)),-clang)$(patsubst 
 B := build/$(FLAVOUR)
 
 SAN_FLAGS_ := -O2
-SAN_FLAGS_address := -O1 -fno-omit-frame-pointer -fsanitize=address,undefined
+SAN_FLAGS_address := -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 SAN_FLAGS_thread := -O1 -fno-omit-frame-pointer -fsanitize=thread
 SAN_LINK_ := -O2
 SAN_LINK_address := -fsanitize=address,undefined
