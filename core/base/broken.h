@@ -13,6 +13,9 @@
   X(SNAPSHOT, "an old snapshot's facts stand beside the new one's", "no rest after a heal") \
   X(WITHDRAWAL, "an error answer withdraws nothing", \
     "a child lives whose start was answered with an error") \
+  X(MARK, "a change leaves the sleep mark", "a timer of a sleeper never fires") \
+  X(FORK_WAKES, "a sleeper ignores forks", "writes of the other side are not merged") \
+  X(EVICT, "a state leaves memory before the storage has it", "a sleeper wakes with an old state") \
   X(FENCE, "a move waits for no acknowledgement", "an accepted message is lost") \
   X(RELAY, "nothing is passed on for others", "nodes that are connected have different views") \
   X(MERGE, "each of two holders takes the other one for the one that stays", \

@@ -74,6 +74,7 @@ static const handler handlers[] = {
     [PH_H_ASK] = {.read = ph__on_ask},
     [PH_H_ASKED] = {.read = ph__on_asked},
     [PH_H_WHY] = {.read = ph__on_why},
+    [PH_H_WAKE] = {.read = ph__on_wake},
     [PH_H_BECAUSE] = {.read = ph__on_because},
 
     /* saved states */

@@ -88,6 +88,7 @@ static void turn(ph_timer *t) {
   ph__include(h);
   ph__fences_run(h);
   if (ph__ops_slice(h)) more = true;
+  if (ph__alarms_run(h)) more = true;
   if (ph__place_slice(h)) more = true;
   if (events(h)) more = true;
   bool told = !h->events.last[PH_E_PRE_CHILDREN_START]; /* of all children that are to start */
@@ -120,7 +121,7 @@ static void turn(ph_timer *t) {
   if (h->view.include_due && h->registry.sweep == PH_BUCKETS && h->view.include_at < next)
     next = h->view.include_at;
   next = earlier(next, ph__acks_late(h));
-  next = earlier(next, ph__children_look_at(h));
+  next = earlier(next, earlier(ph__children_look_at(h), ph__alarms_look_at(h)));
   next = earlier(next, earlier(h->moves.hold_until, h->quorum.ask_at));
   next = earlier(next, h->placement.doubt_at);
   next = earlier(next, ph__seals_look(h));

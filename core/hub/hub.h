@@ -28,6 +28,9 @@ typedef struct ph_store {
    * with the value or nil. anew: all other records go. The bytes stay until ph_hub_stored is
    * called, which happens later. */
   void (*write)(struct ph_store *s, const uint8_t *changes, size_t n, bool anew);
+  /* The value of one record as it was last written, good until the next call: 1. 0: there is none.
+   * Or an error. During a write it may be either version. NULL: the hub keeps all in memory. */
+  int (*get)(struct ph_store *s, ph_key key, ph_key *value);
   /* The hub ends, also during a write. Not called if ph_hub_new fails. */
   void (*close)(struct ph_store *s);
   /* The format that the next write needs, set by the hub: 1 (or 0) or 2. The first write in format
@@ -202,11 +205,11 @@ bool ph_row_instance(ph_hub *h, const ph_row *r, size_t i, ph_pid *pid, const ph
 bool ph_row_is_here(const ph_row *r);
 /* a local instance first, else by node name; 0: none */
 ph_pid ph_row_pid(ph_hub *h, const ph_row *r);
-/* "backoff", "moving", "partitioned", "node_down", "state"; NULL: it runs */
+/* "backoff", "moving", "partitioned", "node_down", "state", "asleep"; NULL: it runs */
 const char *ph_row_waiting(ph_hub *h, const ph_row *r);
 typedef struct ph_holder { /* a node that has the child; it may be about to enter the view */
   const ph_nodeent *node;
-  const char *state; /* "running", "starting", "stopping"; as above "backoff", "state" */
+  const char *state; /* "running", "starting", "stopping"; as above "backoff", "state", "asleep" */
   ph_pid pid;        /* if it is running */
   ph_bytes *reason;  /* of its last failure on this node, until it runs again; borrowed, or NULL */
 } ph_holder;
@@ -289,8 +292,8 @@ bool ph_op_has(const ph_op *op, const char *id, size_t len); /* Was it added? */
 int ph_op_place(ph_op *op, const void *nodes, size_t n) PH_MUST_CHECK;
 /* Runs it. On success `done(ctx, op)` comes once, later, from the loop (never from inside); the op
  * is the caller's and ends with ph_op_free. Errors: PH_EALREADY (the rows concerned have status
- * ERROR, err PH_EALREADY), PH_EMISMATCH, PH_EPARTITIONED, PH_ENOTALIVE (stopping), PH_ENOMEM; the
- * op is then the caller's, unsubmitted. */
+ * ERROR, err PH_EALREADY), PH_EMISMATCH, PH_EPARTITIONED, PH_EOLDMEMBERS, PH_ENOTALIVE (stopping),
+ * PH_ENOMEM; the op is then the caller's, unsubmitted. */
 int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *ctx, ph_op *op),
                  void *ctx) PH_MUST_CHECK;
 /* Is an operation with this `asker` under way, in any hub of the node? */

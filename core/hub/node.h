@@ -30,6 +30,9 @@ typedef struct ph_hub_host {
   /* How many of the hub's starts under way have done nothing but wait for one child of a hub since
    * this was last asked? NULL: none ever does. */
   size_t (*waiting)(void *ctx, struct ph_hub *hub);
+  /* May this durable server fall asleep? Then *wake_at is when its earliest timer is due, in ms of
+   * the wall clock; UINT64_MAX: it has none. NULL: none ever may. */
+  bool (*is_idle)(void *ctx, ph_proc *p, uint64_t *wake_at);
   /* Another node has taken this one's place: ph_hub_free this hub, now. NULL: done without it. */
   void (*end)(void *ctx, struct ph_hub *hub);
   /* Who has a vote under majority_quorum: to be kept for the next start. False: it could not be,

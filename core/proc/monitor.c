@@ -162,9 +162,10 @@ ph_msg *ph_demonitor(ph_proc *watcher, ph_ref ref, ph_msg **before) {
   return NULL;
 }
 
-int ph__remote_monitor(ph_sys *s, ph_nodeent *e, ph_proc *p, ph_ref ref) {
+int ph__remote_monitor(ph_sys *s, ph_nodeent *e, ph_proc *p, ph_ref ref, bool is_call) {
   ph_refobj *o = obj_new(s, PH_R_REMOTE_MONITOR, ref, p->pid);
   if (!o) return PH_ENOMEM;
+  o->is_call = is_call;
   ph_list_push(&p->watched, &o->target);
   ph_list_push(&e->in, &o->node);
   return 0;

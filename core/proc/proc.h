@@ -228,6 +228,7 @@ typedef enum ph_refkind { PH_R_MONITOR, PH_R_REMOTE_MONITOR, PH_R_WAITER, PH_R_T
 typedef struct ph_refobj {
   ph_ref ref; /* key in ph_sys.refs; of a REMOTE_MONITOR the remote node's own ref */
   uint8_t kind;
+  bool is_call;      /* of a REMOTE_MONITOR: it ends with the reply */
   ph_pid target_pid; /* serial 0: a name on a remote node */
   ph_list target;    /* in the local target's `watched` */
   ph_list watcher;   /* in the local watcher's ties */
@@ -521,6 +522,7 @@ void ph_refuse(ph_sys *s, ph_ref ref, int err, ph_bytes *why);
 /* The process here that the call went to, which others may answer for; NULL: there is none (any
  * more) */
 ph_proc *ph_call_target(ph_sys *s, ph_ref ref);
+bool ph_has_unanswered_calls(const ph_proc *p); /* whose callers still wait */
 /* The call will be answered by one of these, though the process that it went to may end before. */
 void ph_call_outlives(ph_sys *s, ph_ref ref);
 

@@ -61,7 +61,8 @@ int ph__ref_put(ph_sys *s, ph_refobj *o) PH_MUST_CHECK;
 void ph__ref_remove(ph_sys *s, ph_refobj *o); /* out of the index and of all lists */
 void ph__refobj_init(ph_refobj *o, ph_refkind kind, ph_ref ref, ph_pid target);
 /* a remote node's monitor or call on the local p */
-int ph__remote_monitor(ph_sys *s, ph_nodeent *e, ph_proc *p, ph_ref ref) PH_MUST_CHECK;
+int ph__remote_monitor(ph_sys *s, ph_nodeent *e, ph_proc *p, ph_ref ref,
+                       bool is_call) PH_MUST_CHECK;
 /* the target of a monitor or call ended: DOWN, a frame, or a woken waiter */
 void ph__watched_end(ph_sys *s, ph_refobj *o, ph_bytes *reason);
 void ph__monitors_end(ph_proc *p, ph_bytes *reason);

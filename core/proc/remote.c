@@ -151,7 +151,7 @@ static int on_call(ph_sys *s, ph_nodeent *e, ph_reader *r) {
   }
   if (!takes(s, e, to)) return 0;
   ph_msg *m = message(s, k.cls, p, n);
-  if (!m || ph__remote_monitor(s, e, to, ref)) {
+  if (!m || ph__remote_monitor(s, e, to, ref, true)) {
     ph_msg_free(s, m);
     return PH_ENOMEM;
   }
@@ -182,7 +182,7 @@ static int on_monitor(ph_sys *s, ph_nodeent *e, ph_reader *r) {
   if (r_dest(s, r, &to, &by) || r_serial(r, &watcher) || r_serial(r, &serial)) return PH_EMALFORMED;
   ph_ref ref = peers_ref(e, serial);
   if (ph__ref_find(s, ref)) return PH_EMALFORMED;
-  if (to) return ph__remote_monitor(s, e, to, ref);
+  if (to) return ph__remote_monitor(s, e, to, ref, false);
   ph__tell_down(s, e, ref, ph_reason_get(s, PH_REASON_NOPROC), 0);
   return 0;
 }

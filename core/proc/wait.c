@@ -311,6 +311,12 @@ ph_proc *ph_call_target(ph_sys *s, ph_ref ref) {
   return here ? ph_proc_find(s, o->target_pid) : NULL;
 }
 
+bool ph_has_unanswered_calls(const ph_proc *p) {
+  PH_EACH(const ph_refobj, o, &p->watched, target)
+    if (o->kind == PH_R_WAITER || o->is_call) return true;
+  return false;
+}
+
 void ph_call_outlives(ph_sys *s, ph_ref ref) {
   ph_refobj *o = ph__ref_find(s, ref);
   if (o) ph_list_remove(&o->target);

@@ -10,6 +10,7 @@ void ph_specs_init(ph_specs *s, const ph_env *env, uint64_t seed) {
   s->seed = seed;
   ph_index_init(&s->index, env);
   ph_index_init(&s->entries, env);
+  s->extended = 0;
   s->forget = NULL;
 }
 
@@ -154,13 +155,25 @@ static int field_durable(ph_spec *s, ph_reader *r) {
   return ph_r_bool(r, &s->durable) ? PH_ESPEC : 0;
 }
 
+/* The limit keeps the time in ns from overflowing. */
+static int field_sleep_after(ph_spec *s, ph_reader *r) {
+  const double least = 1000, most = 1e12;
+  ph_token t;
+  if (ph_r_next(r, &t)) return PH_ESPEC;
+  double ms = t.type == PH_T_UINT ? (double)t.u : t.type == PH_T_DOUBLE ? t.d : 0;
+  if (!(ms >= least)) return PH_ESPEC;
+  s->sleep_after = (uint64_t)(ms < most ? ms : most);
+  s->extended = true;
+  return 0;
+}
+
 static const struct {
   const char *key;
   int (*read)(ph_spec *s, ph_reader *r);
 } known_fields[] = {{"start", field_start},       {"restart", field_restart},
                     {"shutdown", field_shutdown}, {"modules", field_modules},
                     {"type", field_type},         {"nodes", field_nodes},
-                    {"durable", field_durable}};
+                    {"durable", field_durable},   {"sleep_after", field_sleep_after}};
 enum { FIELDS = sizeof known_fields / sizeof *known_fields };
 
 static int parse(ph_spec *s, const char **bad) {
@@ -183,6 +196,7 @@ static int parse(ph_spec *s, const char **bad) {
   }
   *bad = "durable";
   if (s->durable && s->supervisor) return PH_ESPEC;
+  if (!s->durable) s->sleep_after = 0; /* specs travel without `durable` */
   *bad = "start";
   if (!s->module) return PH_ESPEC;
   if (!has_shutdown) s->shutdown = s->supervisor ? PH_SHUTDOWN_INFINITY : 5000;
@@ -241,6 +255,7 @@ int ph_spec_get(ph_specs *ss, const void *blob, size_t n, ph_spec **out, const c
     return err;
   }
   s->entry->specs++;
+  ss->extended += s->extended;
   *out = s;
   return 0;
 }
@@ -295,6 +310,7 @@ void ph_spec_unref(ph_specs *ss, ph_spec *s) {
   if (ss->forget) ss->forget(ss->forget_ctx, s);
   ph_index_remove(&ss->index, s->hash, s);
   s->entry->specs--;
+  ss->extended -= s->extended;
   ph_entry_unref(ss, s->entry);
   ph_free(ss->env, s);
 }

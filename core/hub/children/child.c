@@ -40,6 +40,7 @@ static void extra_free(ph_child *c) {
   ph_hub *h = c->hub;
   if (!c->extra) return;
   ph_timer_stop(&h->sys->timers, &c->extra->timer);
+  ph__sleep_disarm(c);
   ph_bytes_unref(h->env, c->extra->reason);
   ph_ranges_deinit(&c->extra->merged);
   ph__move_free(c->extra->move);
@@ -87,9 +88,18 @@ static void gone(ph_child *c) {
   ph__kick(h);
 }
 
+bool ph__child_announce(ph_child *c) {
+  if (c->announced) return false;
+  c->announced = true;
+  ph__event_begins(c);
+  return c->hub->events.last[PH_E_PRE_CHILDREN_START] != NULL;
+}
+
 void ph__child_again(ph_child *c) {
-  ph__child_becomes(c, PH_CH_QUEUED);
   ph__kick(c->hub);
+  if (ph__child_sleeps(c)) return;
+  if (c->wanted && c->row->live) (void)ph__child_announce(c);
+  ph__child_becomes(c, PH_CH_QUEUED);
 }
 
 /* reconcile.c tells the requester that its start failed. */
@@ -159,7 +169,7 @@ static ph_child *child_new(ph_hub *h, ph_row *r, ph_fact_state state) {
   ph_list_init(&c->to_tell);
   r->child = c;
   h->children.count++;
-  ph__event_begins(c);
+  if (!c->spec->sleep_after) (void)ph__child_announce(c);
   return c;
 }
 
@@ -193,6 +203,7 @@ int ph__child_start(ph_hub *h, ph_row *r, bool first) {
   ph_child *c = child_new(h, r, PH_FACT_STARTING);
   if (!c) return PH_ENOMEM;
   if (!first) ph__own_fact(c)->since = ph__clock(h);
+  c->wanted = first;
   if (ph__saved_new(h, c)) {
     gone(c);
     return PH_ENOMEM;
@@ -258,6 +269,7 @@ void ph__child_runs(ph_hub *h, ph_child *c) {
   if (pass) ph__own_pass_over(h, pass);
   ph__child_becomes(c, PH_CH_RUNNING);
   ph__saved_runs(h, c);
+  ph__sleep_runs(c);
   ph__mail_read(h, c);
 }
 
@@ -353,6 +365,13 @@ static ph_bytes *refusal(ph_hub *h, const ph_proc *p, ph_bytes *reason) {
   return p ? reason_of(h, PH_EBADRESULT) : ph_bytes_ref(ph_reason_get(h->sys, PH_REASON_NOPROC));
 }
 
+/* Kills the process, and returns the reason; owned. */
+static ph_bytes *refuse_sleeper(ph_hub *h, const ph_proc *p) {
+  static const char why[] = "a child with sleep_after must be a gen_server";
+  (void)!ph_signal(h->sys, h->pid, p->pid, ph_reason_get(h->sys, PH_REASON_KILL), true);
+  return ph_reason_str(h->sys, why, sizeof why - 1);
+}
+
 ph_child *ph_child_starting(ph_hub *h, uint64_t token) {
   return ph_index_find(&h->children.tokens, ph_hash64(token), by_token, &token);
 }
@@ -401,6 +420,10 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
   ph_child *c = answered(h, token);
   ph_proc *p = pid ? ph_proc_find(h->sys, pid) : NULL;
   bool fits = p && !p->parent && p != h->proc; /* no child already, nor the children's supervisor */
+  if (c && fits && c->spec->sleep_after && p->handover != PH_HANDS_CALLS) {
+    fits = false;
+    reason = refuse_sleeper(h, p);
+  }
   if (c && !fits) {
     ph_bytes *why = refusal(h, p, reason);
     not_started(h, c, why);
@@ -493,6 +516,7 @@ static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
   } else if (c->then == PH_THEN_HERE) {
     ph__child_then(c, PH_THEN_OPEN);
     ph__mail_ends(h, c, p, NULL);
+    c->dozes = false;
     if (c->extra && c->extra->needs_other_code)
       ph__child_failed(h, c);
     else
@@ -595,14 +619,21 @@ void ph__child_timer(ph_child *c, uint64_t ms) {
   if (timer_start(c, ms) && c->reads) ph__child_read(c, false);
 }
 
+static int ask_to_end(ph_hub *h, const ph_child *c) {
+  static const char sleep[] = "\x92\xa8shutdown\xa5sleep"; /* { "shutdown", "sleep" }, packed */
+  ph_bytes *reason = c->dozes ? ph_bytes_new(h->env, sleep, sizeof sleep - 1)
+                              : ph_bytes_ref(ph_reason_get(h->sys, PH_REASON_SHUTDOWN));
+  int err = reason ? ph_signal(h->sys, h->pid, c->proc->pid, reason, true) : PH_ENOMEM;
+  ph_bytes_unref(h->env, reason);
+  return err;
+}
+
 void ph__child_signal(ph_hub *h, ph_child *c) {
   uint64_t ms = c->spec->shutdown, left = ph__leave_left(h);
   /* What `terminate` does with a state must not be done without it. */
   bool brutal = ms == PH_SHUTDOWN_BRUTAL || has_lapsed(h) || (c->blank && !PH_BROKEN(BLANK));
   if (h->self.leaving && left < ms) ms = left; /* the rest of a leave needs some time, too */
-  int err = brutal ? kill_process(h, c)
-                   : ph_signal(h->sys, h->pid, c->proc->pid,
-                               ph_reason_get(h->sys, PH_REASON_SHUTDOWN), true);
+  int err = brutal ? kill_process(h, c) : ask_to_end(h, c);
   if (err) ms = VERDICT_MS; /* no memory for a signal: it is killed soon */
   if ((!brutal || err) && ms != PH_SHUTDOWN_INFINITY && timer_start(c, ms))
     (void)!kill_process(h, c);
@@ -617,7 +648,10 @@ void ph__child_ends(ph_hub *h, ph_child *c) {
 }
 
 void ph__child_stop(ph_hub *h, ph_child *c) {
-  if (c->then == PH_THEN_HERE) ph__child_then(c, PH_THEN_OPEN);
+  if (c->then == PH_THEN_HERE) {
+    ph__child_then(c, PH_THEN_OPEN);
+    c->dozes = false;
+  }
   if (c->extra) {
     ph__move_free(c->extra->move);
     c->extra->move = NULL;
@@ -635,6 +669,7 @@ void ph__child_stop(ph_hub *h, ph_child *c) {
   case PH_CH_BACKOFF:
   case PH_CH_FAILED:
   case PH_CH_COMMITTING:
+  case PH_CH_ASLEEP:
     gone(c);
     return;
   case PH_CH_RUNNING:
@@ -664,10 +699,12 @@ void ph__children_begin(ph_hub *h) {
   ph_list_init(&h->children.pinnings);
   ph_index_init(&h->children.tokens, h->env);
   ph_index_init(&h->children.unattended, h->env);
+  ph_timers_init(&h->children.alarms, h->env);
 }
 
 void ph__children_end(ph_hub *h) {
   ph_index_deinit(&h->children.tokens);
+  ph_timers_deinit(&h->children.alarms);
 }
 
 /* the hub goes at once: the processes are killed, nobody is told */

@@ -16,7 +16,7 @@ static ph_fact_state fact_state(const ph_child *c) {
                 (c->state == PH_CH_PARKED && m && ph__arrives(m));
   if (begins) return ph__is_secret(c) ? PH_FACT_ARRIVING : PH_FACT_STARTING;
   if (c->state == PH_CH_RUNNING) return PH_FACT_RUNNING;
-  if (c->state == PH_CH_BACKOFF) return PH_FACT_BACKOFF;
+  if (c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP) return PH_FACT_BACKOFF;
   return c->state == PH_CH_FAILED ? PH_FACT_FAILED : PH_FACT_STOPPING;
 }
 
@@ -27,6 +27,7 @@ void ph__child_tell(ph_child *c) {
   bool moves = c->state == PH_CH_HOLDING || ph__move_of(c);
   if (state == PH_FACT_STOPPING) serial = moves ? PH_GIVES_BACK : 0;
   if (state == PH_FACT_BACKOFF) serial = ph__waits_for_state(c) ? PH_STUCK : 0;
+  if (c->state == PH_CH_ASLEEP) serial = PH_ASLEEP;
   ph__fact_update(ph__own_fact(c), state, serial);
   ph__own_fact_changed(c);
   ph__row_dirty(c->hub, c->row);
@@ -50,19 +51,22 @@ static const struct {
   unsigned next;
 } states[] = {
     [PH_CH_QUEUED] = {"queued", NULL,
-                      TO(QUEUED) | TO(STARTING) | TO(BACKOFF) | TO(HOLDING) | TO(PARKED)},
+                      TO(QUEUED) | TO(STARTING) | TO(BACKOFF) | TO(HOLDING) | TO(PARKED) |
+                          TO(ASLEEP)},
     [PH_CH_STARTING] = {"starting", NULL,
                         TO(RUNNING) | TO(PARKED) | TO(STOPPING) | TO(BACKOFF) | TO(FAILED)},
     [PH_CH_RUNNING] = {"running", "runs", TO(HOLDING) | TO(STOPPING) | TO(QUEUED) | TO(BACKOFF)},
     [PH_CH_HOLDING] = {"holding", "is about to move",
-                       TO(PARKED) | TO(STOPPING) | TO(RUNNING) | TO(QUEUED)},
+                       TO(PARKED) | TO(STOPPING) | TO(RUNNING) | TO(QUEUED) | TO(ASLEEP)},
     [PH_CH_PARKED] = {"parked", NULL,
                       TO(PARKED) | TO(RUNNING) | TO(STOPPING) | TO(QUEUED) | TO(BACKOFF)},
-    [PH_CH_STOPPING] = {"stopping", "is to end", TO(PARKED) | TO(QUEUED) | TO(BACKOFF)},
+    [PH_CH_STOPPING] = {"stopping", "is to end",
+                        TO(PARKED) | TO(QUEUED) | TO(BACKOFF) | TO(ASLEEP)},
     [PH_CH_BACKOFF] = {"backoff", "waits before it starts again",
-                       TO(QUEUED) | TO(HOLDING) | TO(PARKED)},
+                       TO(QUEUED) | TO(HOLDING) | TO(PARKED) | TO(ASLEEP)},
     [PH_CH_FAILED] = {"failed", "did not start", TO(BACKOFF)},
     [PH_CH_COMMITTING] = {"committing", "commits its last write", 0},
+    [PH_CH_ASLEEP] = {"asleep", "sleeps", TO(ASLEEP) | TO(QUEUED) | TO(HOLDING)},
 };
 
 ph_list *ph__child_list(ph_hub *h, ph_child_state state) {

@@ -2,11 +2,11 @@
  *
  * child_state.c: the states of a child. child.c: one child's life: queued, started by the host,
  * watched, restarted, stopped. queue.c: which of the queued ones begin next. durable.c: durable
- * ones begin with their last state. unattended.c: registers without a child. stay.c: its process
- * puts a move off. pin.c: it moves to a node of the user's choice. mail_barrier.c: how it leaves
- * this node, once its unread messages are back with their senders. last.c: how all of them end with
- * the last node. handover.h: how its state goes with it. roles.h: which of several instances is the
- * active one. */
+ * ones begin with their last state. unattended.c: registers without a child. sleep.c: idle ones
+ * sleep. stay.c: its process puts a move off. pin.c: it moves to a node of the user's choice.
+ * mail_barrier.c: how it leaves this node, once its unread messages are back with their senders.
+ * last.c: how all of them end with the last node. handover.h: how its state goes with it. roles.h:
+ * which of several instances is the active one. */
 #ifndef PH_HUB_CHILD_H
 #define PH_HUB_CHILD_H
 
@@ -21,7 +21,8 @@ typedef enum ph_child_state {
   PH_CH_STOPPING,
   PH_CH_BACKOFF,
   PH_CH_FAILED,
-  PH_CH_COMMITTING /* it has no process, and goes once its last write or tombstone is committed */
+  PH_CH_COMMITTING, /* it has no process, and goes once its last write or tombstone is committed */
+  PH_CH_ASLEEP      /* it has no process until it is wanted (sleep.c) */
 } ph_child_state;
 
 /* What follows once this instance has ended? */
@@ -36,6 +37,7 @@ typedef struct ph_extra { /* what only those have that have failed, move, have a
                              stopped */
   ph_child *child;
   ph_timer timer;      /* backoff, or the end of the shutdown time */
+  ph_timer sleep;      /* sleep.c: the end of its idle time, or its alarm */
   uint64_t started_at; /* after a failure */
   uint64_t window_at;
   uint32_t restarts, backoffs; /* restarts: since window_at */
@@ -65,16 +67,24 @@ typedef struct ph_child { /* its row has a fact of hub->self */
   ph_extra *extra; /* NULL: none */
   uint32_t placed; /* Of the view in which its place was last chosen: see consistent_hashing.c. */
   uint8_t state;
-  uint8_t then : 2; /* ph_child_then */
-  bool ran : 1;     /* it has run here, and nowhere else since */
-  bool report : 1;  /* FAILED: its requester is to be told */
-  bool fresh : 1;   /* it has come here since the hub last looked at all children */
-  bool reads : 1;   /* it has yet to come to a mark in its mailbox (last.c), */
-  bool stuck : 1;   /* ... or has taken too long: nobody waits for it again */
-  bool served : 1;  /* its last process had read messages that need their child */
-  bool blank : 1;   /* its process is to take a state over, and has yet to do so */
-  bool urged : 1;   /* it moves though its process asks to stay (stay.c) */
+  uint8_t then : 2;   /* ph_child_then */
+  bool ran : 1;       /* it has run here, and nowhere else since */
+  bool report : 1;    /* FAILED: its requester is to be told */
+  bool fresh : 1;     /* it has come here since the hub last looked at all children */
+  bool reads : 1;     /* it has yet to come to a mark in its mailbox (last.c), */
+  bool stuck : 1;     /* ... or has taken too long: nobody waits for it again */
+  bool served : 1;    /* its last process had read messages that need their child */
+  bool blank : 1;     /* its process is to take a state over, and has yet to do so */
+  bool urged : 1;     /* it moves though its process asks to stay (stay.c) */
+  bool announced : 1; /* hooks have heard that it is about to start here */
+  bool wanted : 1;    /* it is to have a process, although its register may have a sleep mark */
+  bool dozes : 1;     /* STOPPING: its process ends because it falls asleep */
 } ph_child;
+
+static inline void ph__child_wanted(ph_child *c) {
+  if (!c->wanted) ph__row_dirty(c->hub, c->row);
+  c->wanted = true;
+}
 
 static inline struct ph_move *ph__move_of(const ph_child *c) {
   return c->extra ? c->extra->move : NULL;
@@ -103,6 +113,7 @@ typedef struct ph_children {
   unsigned rounds;     /* of marks that have begun, */
   uint64_t more_until; /* and when the last one may begin, ns */
   ph_index unattended; /* of the jobs of unattended.c */
+  ph_timers alarms;    /* of sleepers; due in ms of the wall clock */
   /* pin.c */
   ph_list pins, pinnings; /* ph_pin.list; what other nodes have asked this one for */
 } ph_children;
@@ -129,7 +140,9 @@ int ph__child_merges(ph_child *c, const ph_nodeent *from, uint64_t number, const
 /* A new child that comes from that node, and its move. No other member is told. NULL: no memory. */
 struct ph_move *ph__child_arrives(ph_hub *h, ph_row *r, ph_nodeent *from);
 void ph__child_ends(ph_hub *h, ph_child *c); /* PARKED: its process is stopped, it stays */
-void ph__child_again(ph_child *c);           /* it is to start here: it is queued */
+void ph__child_again(ph_child *c);           /* it is to start here: it is queued, or sleeps */
+/* Tells hooks that it is about to start, once. True: they have yet to run. */
+bool ph__child_announce(ph_child *c);
 /* STARTING, and this node leaves: it has as long as for its shutdown. */
 void ph__child_hurry(ph_hub *h, ph_child *c);
 void ph__child_waits(ph_child *c); /* alone, and then starts again */
@@ -200,6 +213,15 @@ int ph__end_start(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_C
 /* Of several live starts the first one stays. If there is a register, its owner ends the others,
  * and otherwise the arbiter does. */
 void ph__end_other_starts(ph_hub *h, ph_row *r);
+
+/* ---- sleep.c */
+void ph__sleep_runs(ph_child *c);       /* its idle time begins */
+bool ph__child_sleeps(ph_child *c);     /* It is about to start. True: it is ASLEEP instead. */
+void ph__sleep_look(ph_child *c);       /* its row is dirty; it has a saver */
+void ph__sleep_prioritise(ph_child *c); /* sets ph_handle.dormant */
+void ph__sleep_disarm(ph_child *c);     /* it has an `extra` */
+bool ph__alarms_run(ph_hub *h);         /* true: more may be due */
+uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
 
 /* ---- unattended.c */
 void ph__unattended_look(ph_hub *h, ph_row *r);  /* the row is dirty */

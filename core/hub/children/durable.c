@@ -4,6 +4,8 @@
  *
  * An instance that cannot take the state over ends, and the child backs off and tries again. It
  * never starts without its state. */
+#include <string.h>
+
 #include "hub/internal.h"
 #include "hub/state.h"
 
@@ -14,6 +16,7 @@ static int open_register(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (!s && !(ph__child_extra(c) && (s = ph__saver_new(c)))) return PH_ENOMEM;
   ph__unattended_cancel(h, c->row);
+  ph__sleep_prioritise(c);
   return ph__saver_open(s);
 }
 
@@ -44,10 +47,29 @@ static bool may_start(ph_saver *s) {
   return !s->respecs;
 }
 
+/* True: the child backs off, or is passed over. */
+static bool fails_to_load(ph_hub *h, ph_child *c, ph_handle *handle) {
+  int err = handle->backend->load ? handle->backend->load(handle) : 0;
+  if (!err) return false;
+  ph_bytes *reason = ph_reason_str(h->sys, ph_err_code(err), strlen(ph_err_code(err)));
+  set_reason(c, reason);
+  ph_bytes_unref(h->env, reason);
+  ph__child_failed(h, c);
+  return true;
+}
+
+/* The register is open. True: the child does not start after all. */
+static bool stays_without_process(ph_hub *h, ph_child *c, ph_saver *s) {
+  if (ph__child_sleeps(c)) return true;
+  c->wanted = true;
+  return fails_to_load(h, c, &s->handle);
+}
+
 bool ph__saved_waits(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (s && may_be_outdated(s)) ph__saver_close(s);
-  if (!s || !c->spec->durable || may_start(s)) return false;
+  if (!s || !c->spec->durable) return false;
+  if (may_start(s)) return stays_without_process(h, c, s);
   s->waits = true;
   ph_list_remove(&c->list);
   ph_list_push(&h->children.all, &c->list);
@@ -360,6 +382,7 @@ void ph__saved_look(ph_hub *h, ph_child *c) {
   default:
     break;
   }
+  ph__sleep_look(c);
   if (s->waits) look_at_waiting(c, s);
   if (c->state == PH_CH_COMMITTING) ph__child_stop(h, c);
 }

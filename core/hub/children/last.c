@@ -61,11 +61,12 @@ bool ph__child_reads(ph_hub *h, ph_child *c) {
          (h->children.end && !c->blank && ph__leave_left(h) && !PH_BROKEN(UNREAD) && mark(h, c));
 }
 
-/* It has failed, and starts again: its next instance reads what it has not. */
+/* It has failed or slept, and starts again: its next instance reads what waits for it. */
 static bool comes_back(ph_hub *h, const ph_child *c) {
   const ph_row *r = c->row;
   bool begins = c->state == PH_CH_QUEUED || c->state == PH_CH_STARTING;
-  return begins && c->ran && ph__pending_find(h, r->id, r->id_len);
+  bool wakes = c->spec->sleep_after && !ph__has_failed(c);
+  return ((begins && c->ran) || wakes) && ph__pending_find(h, r->id, r->id_len);
 }
 
 /* Their new place leaves, too: it refuses them soon, or runs the child. */

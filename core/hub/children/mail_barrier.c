@@ -21,7 +21,7 @@ void ph__move_cold(ph_hub *h, ph_child *c) {
 }
 
 void ph__end_cold(ph_hub *h, ph_child *c) {
-  bool waits = c->state == PH_CH_QUEUED || c->state == PH_CH_BACKOFF;
+  bool waits = c->state == PH_CH_QUEUED || c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP;
   if (c->state == PH_CH_RUNNING || (waits && c->ran))
     ph__move_cold(h, c);
   else if (c->state != PH_CH_HOLDING)

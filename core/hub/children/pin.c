@@ -54,7 +54,7 @@ static void answer(ph_hub *h, pinning *x, int err, ph_bytes *why) {
 static bool is_superseded(const ph_hub *h, const ph_row *r) {
   uint64_t own = ph__pinned(r, &h->self);
   for (const ph_fact *f = r->passes; f; f = f->next)
-    if (ph__pinned(r, f->owner) > own) return true;
+    if (f->owner != &h->self && ph__pinned(r, f->owner) >= own) return true;
   return false;
 }
 
@@ -82,7 +82,7 @@ static void look_here(ph_timer *t) {
   ph_row *r = ph_hub_find(h, x->id, x->len);
   int err = refusal(h, x, r);
   if (!err) err = pin(h, r);
-  if (err || (r->child && r->child->state == PH_CH_RUNNING && h->view.agreed))
+  if (err || (r->child && ph__has_run(ph__own_fact(r->child)) && h->view.agreed))
     answer(h, x, err, NULL);
   else
     (void)!ph_timer_start(&h->sys->timers, t, ph_due(h->env, LOOK_MS)); /* it has just fired */

@@ -115,6 +115,7 @@ bool ph__children_slice(ph_hub *h) {
       continue;
     }
     if (ph__saved_waits(h, c)) continue;
+    if (ph__child_announce(c)) return true; /* its hook runs first */
     if (begin(h, c)) {
       ph__oom(h);
       return false;

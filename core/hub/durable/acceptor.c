@@ -28,11 +28,19 @@ static bool is_wanted(const ph_hub *h, const response *x, const ph_copy *c) {
   return c->epoch.counter == x->have[0] ? c->version > x->have[1] : ph__roster_size(h) == 0;
 }
 
+/* A grant without the copies would hide writes, so there is none if they cannot be read. */
+static bool load_wanted(ph_hub *h, const response *x, const ph_reg *reg) {
+  for (ph_copy *c = reg->copies; c; c = c->next)
+    if (c->is_evicted && is_wanted(h, x, c) && ph__copy_load(h, c)) return false;
+  return true;
+}
+
 static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
   const ph_reg *reg = ph__register_find(h, id);
   const ph_claim *granted = reg ? ph__claim_find(reg, x->epoch) : NULL;
   bool current = x->roster == h->durable.roster.number && !h->durable.transfer.behind;
   if (!current && !PH_BROKEN(SAME_ROSTER)) return;
+  if (granted && !load_wanted(h, x, reg)) return;
   ph_batch *b = ph__register_row(h, to, granted ? PH_R_GRANT : PH_R_REFUSE, id);
   if (!b) return;
   if (!granted) {
@@ -240,7 +248,8 @@ int ph__on_patch(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   x.epoch.second = h->durable.peers.self->status.id;
   ph_reg *reg = ph__register_find(h, id);
   ph_copy *c = may_write(h, reg, x.epoch) ? ph__copy_find(reg, x.epoch) : NULL;
-  if (!c || c->version != patch.from) return refuse(h, from, id, x.epoch);
+  if (!c || c->version != patch.from || (patch.middle.p && ph__copy_load(h, c)))
+    return refuse(h, from, id, x.epoch);
   int err = ph__copy_patch(h, c, &patch);
   return err ? err : respond(h, from, &x, id, sync);
 }

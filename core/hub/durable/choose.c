@@ -70,7 +70,7 @@ static bool is_head(const choice *x, const ph_copy *c) {
 /* Like the instances after a partition: the one whose lineage began first stays. */
 static bool goes_before(const choice *x, const ph_copy *a, const ph_copy *b) {
   ph_number num = x->w->handle->num;
-  if (!a->state != !b->state) return a->state != NULL;
+  if (ph__has_state(a) != ph__has_state(b)) return ph__has_state(a);
   if (ph_number_eq(a->num, num) != ph_number_eq(b->num, num)) return ph_number_eq(a->num, num);
   if (a->since != b->since) return a->since < b->since;
   if (a == x->w->own || b == x->w->own) return a == x->w->own;
@@ -218,7 +218,7 @@ static int collect_forks(const choice *x, ph_unmerged **out) {
     fork->next = *out;
     *out = fork;
     fork->lineage = ph_bytes_ref(c->lineage);
-    if (c->state && !(fork->state = ph__copy_read(x->h, c))) return PH_ENOMEM;
+    if (ph__has_state(c) && !(fork->state = ph__copy_read(x->h, c))) return PH_ENOMEM;
   }
   return 0;
 }
@@ -284,8 +284,8 @@ static int take_over(choice *x) {
  * start that the registry prefers takes the state over instead. */
 static bool belongs_to_other_start(const choice *x) {
   const ph_handle *handle = x->w->handle;
-  return x->strict && x->base && x->base->state && !ph_number_eq(x->base->num, handle->num) &&
-         ph__intent_find(x->reg->row, x->base->num);
+  return x->strict && x->base && ph__has_state(x->base) &&
+         !ph_number_eq(x->base->num, handle->num) && ph__intent_find(x->reg->row, x->base->num);
 }
 
 void ph__claim_decide(ph_hub *h, ph_writer *w) {

@@ -100,6 +100,7 @@ int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) {
   if (next) {
     ph_bytes_unref(h->env, c->state);
     c->state = next;
+    c->is_evicted = false;
   }
   if (!changed && !state.p) return 0;
   ph__copy_changed(h, c);
@@ -111,7 +112,17 @@ void ph__copy_erase(ph_hub *h, ph_copy *c) {
   ph__keyed_clear(h->env, &c->records);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
+  c->is_evicted = false;
+  c->wake_at = 0;
   ph__copy_changed(h, c);
+}
+
+bool ph__copy_mark(ph_hub *h, ph_copy *c, uint64_t wake_at) {
+  if (c->wake_at == wake_at) return false;
+  c->wake_at = wake_at;
+  h->durable.registers.has_marks = true;
+  ph__copy_changed(h, c);
+  return true;
 }
 
 /* The new state is in the hub's scratch buffer. */
@@ -141,10 +152,12 @@ int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) {
   }
   if (c->version != p->to && !state.p) ph__copy_changed(h, c);
   c->version = p->to;
+  (void)ph__copy_mark(h, c, p->wake_at);
   return 0;
 }
 
-ph_bytes *ph__copy_read(const ph_hub *h, const ph_copy *c) {
+ph_bytes *ph__copy_read(ph_hub *h, ph_copy *c) {
+  if (ph__copy_load(h, c)) return NULL;
   if (ph__keyed_count(&c->records) == 0) return ph_bytes_ref(c->state);
   return ph__keyed_join(h->env, (ph_key){c->state->data, c->state->len}, &c->records);
 }
@@ -195,7 +208,7 @@ static void tidy_import(ph_hub *h, ph_copy *c) {
 static void drop_ended(ph_hub *h, ph_reg *reg) {
   for (ph_claim *c = reg->claims, *next; c; c = next) {
     next = c->next;
-    const ph_copy *copy = ph__copy_find(reg, c->epoch);
+    ph_copy *copy = ph__copy_find(reg, c->epoch);
     /* The ended numbers of a forgotten requester may go before the orphan's time is over. */
     bool has_expired = copy && copy->is_orphan && !ph__ended_find(reg->row, c->num);
     if (!has_expired && !ph__is_obsolete(h, reg, c->num)) continue;
@@ -234,7 +247,10 @@ void ph__copies_tidy(ph_hub *h, ph_reg *reg) {
   }
 }
 
-/* ---- In rows: epoch, version, since, start, kind, spec, metadata, lineage, state, records */
+/* ---- In rows: epoch, version, since, start, kind, the sleep mark if the kind has HAS_MARK, spec,
+ * metadata, lineage, state, records */
+
+enum { HAS_MARK = 8 };
 
 static void w_bytes(ph_buf *b, const ph_bytes *x) {
   ph__w_bytes(b, x ? x->data : NULL, x ? x->len : 0);
@@ -242,11 +258,13 @@ static void w_bytes(ph_buf *b, const ph_bytes *x) {
 
 void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records) {
   ph_buf *body = &b->body;
+  PH_ASSERT(!c->is_evicted);
   ph__w_epoch(body, c->epoch);
   ph_w_uint(body, c->version);
   ph_w_uint(body, c->since);
   ph__w_number(b, c->num);
-  ph_w_uint(body, c->kind);
+  ph_w_uint(body, c->kind | (c->wake_at ? HAS_MARK : 0));
+  if (c->wake_at) ph_w_uint(body, c->wake_at);
   if (c->spec)
     ph_w_uint(body, ph__batch_spec(h, b, c->spec));
   else
@@ -281,12 +299,14 @@ static int read_copy(ph_hub *h, ph_rows *in, ph_copy *c) {
   ph_spec *spec = NULL;
   ph_key lineage, state, records;
   ph_lineage parsed;
-  uint64_t kind;
+  uint64_t kind, wake_at = 0;
   if (ph__r_epoch(h, r, &c->epoch) || ph_r_uint(r, &c->version) || ph_r_uint(r, &c->since) ||
-      ph__r_number(in, &c->num) || ph_r_uint(r, &kind) || kind > PH_COPY_CONTESTED ||
-      (!ph_r_is_nil(r) && ph__r_spec(in, &spec)))
+      ph__r_number(in, &c->num) || ph_r_uint(r, &kind) ||
+      (kind & ~(uint64_t)HAS_MARK) > PH_COPY_CONTESTED ||
+      (kind & HAS_MARK && ph_r_uint(r, &wake_at)) || (!ph_r_is_nil(r) && ph__r_spec(in, &spec)))
     return PH_EMALFORMED;
-  c->kind = (uint8_t)kind;
+  c->kind = (uint8_t)(kind & ~(uint64_t)HAS_MARK);
+  (void)ph__copy_mark(h, c, wake_at);
   c->spec = ph_spec_ref(spec);
   int err = ph__r_meta(h, r, &c->meta);
   if (err) return err;
@@ -308,6 +328,7 @@ int ph__r_copy(ph_hub *h, ph_rows *in, ph_copy **out) {
 void ph__w_patch(ph_buf *b, const ph_patch *p) {
   ph_w_uint(b, p->from);
   ph_w_uint(b, p->to);
+  ph_w_uint(b, p->wake_at);
   ph_w_uint(b, p->head);
   ph_w_uint(b, p->tail);
   ph__w_bytes(b, p->middle.p, p->middle.n);
@@ -317,9 +338,9 @@ void ph__w_patch(ph_buf *b, const ph_patch *p) {
 
 int ph__r_patch(ph_reader *r, ph_patch *out) {
   ph_lineage parsed;
-  if (ph_r_uint(r, &out->from) || ph_r_uint(r, &out->to) || ph_r_u32(r, &out->head) ||
-      ph_r_u32(r, &out->tail) || ph__r_bytes(r, &out->middle) || ph__r_bytes(r, &out->changes) ||
-      ph__r_bytes(r, &out->lineage))
+  if (ph_r_uint(r, &out->from) || ph_r_uint(r, &out->to) || ph_r_uint(r, &out->wake_at) ||
+      ph_r_u32(r, &out->head) || ph_r_u32(r, &out->tail) || ph__r_bytes(r, &out->middle) ||
+      ph__r_bytes(r, &out->changes) || ph__r_bytes(r, &out->lineage))
     return PH_EMALFORMED;
   return ph__keyed_check(out->changes) ? PH_EMALFORMED : ph__lineage_parse(out->lineage, &parsed);
 }

@@ -37,7 +37,7 @@ int ph__handle_open(ph_handle *handle) {
   PH_ASSERT(handle->state == PH_HANDLE_CLOSED);
   bool is_v1 = handle->row->child && ph__uses_v1(handle->hub);
   handle->backend = is_v1 ? &ph__v1_backend : &ph__register_backend;
-  handle->written = handle->committed = 0;
+  handle->written = handle->committed = handle->wake_at = 0;
   handle->error = 0;
   handle->blocked = handle->has_state = handle->removes = false;
   handle->state = PH_HANDLE_OPENING;
@@ -57,6 +57,7 @@ void ph__handle_remove(ph_handle *handle, uint64_t cause) {
   if (handle->removes || handle->state == PH_HANDLE_CLOSED || handle->state > PH_HANDLE_OPEN)
     return;
   handle->removes = true;
+  handle->dormant = false;
   handle->cause = cause;
   handle->backend->remove(handle);
 }
@@ -78,7 +79,7 @@ bool ph__has_claims(const ph_row *r) {
 
 bool ph__has_copy(const ph_row *r) {
   const ph_copy *c = r->reg ? r->reg->copies : NULL;
-  while (c && !c->state) c = c->next;
+  while (c && !ph__has_state(c)) c = c->next;
   return c != NULL;
 }
 
@@ -127,10 +128,11 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   if (r->backups && !h->durable.cluster.wanted_at) h->durable.changed = true;
   if (!reg) return;
   ph__copies_tidy(h, reg);
+  ph__copies_evict(h, reg);
   ph_writer *w = reg->writer;
   bool is_settled = w && w->step == PH_WRITER_WRITES && reg->claims && !reg->claims->next &&
                     !w->refreshes && ph__epoch_compare(reg->claims->epoch, w->epoch) == 0;
-  if (w && !is_settled && !w->unhurried) ph__writer_wake(h, w);
+  if (w && !is_settled && !w->unhurried && !w->deferred) ph__writer_wake(h, w);
   ph__register_list(h, reg, list_for(h, reg));
   ph__register_release(h, reg);
 }
@@ -246,7 +248,7 @@ bool ph__durable_waits(const ph_hub *h) {
 bool ph__durable_recovers(const ph_hub *h) {
   const ph_durable *d = &h->durable;
   PH_EACH(const ph_writer, w, &d->writers.all, all) {
-    if (w->step == PH_WRITER_CLAIMS && !w->handle->blocked) return true;
+    if (w->deferred || (w->step == PH_WRITER_CLAIMS && !w->handle->blocked)) return true;
     if (w->step == PH_WRITER_WRITES && w->retires && !w->unstored) return true;
   }
   return d->transfer.behind || d->roster.step != PH_PAXOS_IDLE;
@@ -336,6 +338,7 @@ void ph__durable_init(ph_hub *h) {
                       &d->writers.due,
                       &d->writers.unhurried,
                       &d->writers.delayed,
+                      &d->writers.deferred,
                       &d->peers.all,
                       &d->peers.busy,
                       &d->reports.discarded,

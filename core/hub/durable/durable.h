@@ -25,6 +25,9 @@ typedef enum ph_handle_state {
   PH_HANDLE_STATES
 } ph_handle_state;
 
+/* A sleep mark says that the child needs no process until `wake_at`, in ms of the wall clock. */
+#define PH_WAKE_NEVER UINT64_MAX
+
 typedef struct ph_handle {
   ph_hub *hub;
   ph_row *row;
@@ -39,7 +42,9 @@ typedef struct ph_handle {
   uint8_t state; /* ph_handle_state */
   bool blocked;  /* progress needs nodes that are unreachable: see ph_hub_awaited */
   bool has_state, removes;
-  uint64_t cause; /* of the tombstone (ph_ended.cause). That of an earlier one replaces it. */
+  bool dormant;     /* set by the user: nobody waits for the handle, so others may go first */
+  uint64_t wake_at; /* the sleep mark of the last write; 0: there is none */
+  uint64_t cause;   /* of the tombstone (ph_ended.cause). That of an earlier one replaces it. */
 
   const struct ph_backend *backend;
   void *impl;
@@ -49,6 +54,8 @@ typedef struct ph_write {
   ph_key state;   /* a packed value */
   ph_key changes; /* pairs of packed key and value; a nil value removes the record */
   bool restores;  /* the instance has only just read the stored state, and served nobody yet */
+  /* Not 0: the write only sets the sleep mark. Other writes clear it if they change something. */
+  uint64_t wake_at;
 } ph_write;
 
 typedef struct ph_fork { /* a state from the other side of a partition, to be merged */
@@ -60,11 +67,13 @@ typedef struct ph_backend {
   bool fences; /* False: an open handle does not learn of a later owner. */
   int (*open)(ph_handle *handle);
   void (*close)(ph_handle *handle);
-  /* The rest needs an open handle, except for `remove`.
-   * The state, followed by a map of the records if there are any. NULL: no memory. */
+  /* The rest needs an open handle, except for `hurry` and `remove`.
+   * Optional: brings the state into memory. PH_ENOMEM, or the error of the storage. */
+  int (*load)(ph_handle *handle);
+  /* The state, followed by a map of the records if there are any. NULL: `load` has failed. */
   ph_bytes *(*read)(ph_handle *handle);
   /* Atomic. NULL, or an unchanged value, only checks the fence; `written` does not advance if the
-   * fence is known to hold. PH_ENOMEM: nothing has changed. */
+   * fence is known to hold. After an error, as of `load`, nothing has changed. */
   int (*write)(ph_handle *handle, const ph_write *w);
   void (*hurry)(ph_handle *handle);   /* somebody waits for `written` */
   void (*remove)(ph_handle *handle);  /* writes a tombstone: DELETED, or FENCED */
@@ -174,8 +183,9 @@ void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n
 void ph__durable_each_record(
     ph_hub *h, void (*each)(void *ctx, ph_record_kind kind, const char *name, size_t n), void *ctx);
 int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) PH_MUST_CHECK; /* one such message */
-int ph__durable_loaded(ph_hub *h) PH_MUST_CHECK;    /* all records have been read */
-void ph__durable_stored(ph_hub *h, uint64_t flush); /* all up to this flush is on disk */
+int ph__durable_loaded(ph_hub *h) PH_MUST_CHECK;         /* all records have been read */
+void ph__durable_stored(ph_hub *h, uint64_t flush);      /* all up to this flush is on disk */
+void ph__durable_evict(ph_hub *h, const ph_index *keys); /* these records are; NULL: all are */
 unsigned ph__storage_format(const ph_hub *h);
 
 #endif

@@ -52,10 +52,10 @@ static void import_copies(ph_hub *h, ph_reg *reg, ph_copy_kind kind) {
     next = c->next;
     bool is_own = w && w->own == c;
     if (ph__is_import(c)) continue;
-    if (c->kind == PH_COPY_TOMBSTONE || !(c->state || is_own))
+    if (c->kind == PH_COPY_TOMBSTONE || !(ph__has_state(c) || is_own))
       ph__copy_drop(h, c);
     else
-      ph__copy_set_kind(h, c, c->state ? kind : PH_COPY_IMPORTED);
+      ph__copy_set_kind(h, c, ph__has_state(c) ? kind : PH_COPY_IMPORTED);
   }
   while (reg->claims) ph__claim_drop(h, reg, reg->claims);
   if (w && w->step != PH_WRITER_DONE) ph__writer_enter(h, w, PH_WRITER_WAITS);
@@ -206,7 +206,7 @@ int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r, ph_admission
   if (ph__knows_register(m) && ph_reader_left(r)) {
     if (ph__r_status(h, &copy, &theirs)) return PH_EMALFORMED;
     *out = ph__clusters_meet(h, m, &theirs);
-  } else if (h->durable.cluster.id) {
+  } else if (h->durable.cluster.id || (h->specs.extended && !ph__knows_register(m))) {
     if (!m->refuses)
       ph_logf(h->env, PH_LOG_ERROR,
               "hub %s: %s runs the previous release of phub, which cannot read this hub's saved "

@@ -7,10 +7,12 @@
  *
  *   table.c     the claims that this node knows, by child
  *   copy.c      the values that this node keeps; keyed.h: their records
+ *   eviction.c  the states of sleeping children leave memory
  *   lineage.c   which writes a copy includes
  *   acceptor.c  this node as a voter on claims, and as a second
  *   claim.c     this node as a claimant; choose.c: which copy a claim continues
  *   writer.c    this node as an owner: the implementation of handles
+ *   pacing.c    limits the claims that nobody waits for
  *   peers.c     the identities of members, their status, and their deaths
  *   founding.c  the cluster's id, and what happens when two clusters meet
  *   roster.c    one round of Paxos for each change of the roster
@@ -80,13 +82,15 @@ typedef struct ph_copy {
   ph_number num;
   uint8_t kind;   /* ph_copy_kind */
   bool is_orphan; /* its start has ended without a tombstone: unless it is merged, that is a loss */
-  ph_spec *spec;  /* NULL: the start was not known */
+  bool is_evicted;  /* it has a state, which only the storage keeps: see ph__copy_load */
+  uint64_t wake_at; /* see ph_handle */
+  ph_spec *spec;    /* NULL: the start was not known */
   ph_bytes *meta, *state, *lineage;
   ph_keyed records; /* its seed also names the copy in the storage */
 } ph_copy;
 
 typedef struct ph_patch { /* turns one version of a copy into a later one */
-  uint64_t from, to;
+  uint64_t from, to, wake_at;
   uint32_t head, tail;             /* so many bytes at the ends of the state stay */
   ph_key middle, changes, lineage; /* middle.p, lineage.p NULL: unchanged */
 } ph_patch;
@@ -176,14 +180,23 @@ typedef struct ph_writer { /* ph_handle.impl */
   bool sent_retires : 1;  /* and they do when the write under way is */
   bool outbid : 1;        /* another node has refused this epoch */
   bool refreshes : 1;     /* a new claim is wanted */
-  bool unhurried : 1, delayed : 1; /* it is in that queue */
+  bool unhurried : 1, delayed : 1, deferred : 1; /* it is in that queue */
+  uint32_t paced; /* its claim counts in this ph_pacing.round; 0: in none */
 } ph_writer;
+
+typedef struct ph_pacing { /* of the claims of dormant handles */
+  uint32_t round;
+  size_t under_way;     /* of this round */
+  uint64_t progress_at; /* when one last began or ended, ns */
+} ph_pacing;
 
 typedef struct ph_writers {
   ph_list all;
   ph_list due;       /* to be looked at in this turn */
   ph_list unhurried; /* nobody waits for their first write */
   ph_list delayed;   /* they were outbid, or lacked memory, and wait for `retry_at` */
+  ph_list deferred;  /* their handles are dormant, and they wait for their turn to claim */
+  ph_pacing pacing;
   uint64_t retry_at, unhurried_at;
   size_t claiming, writing, blocked;
   bool recheck; /* members or the roster have changed: all are looked at */
@@ -336,6 +349,7 @@ typedef struct ph_registers {
   size_t count, tombstones, imports;
   uint64_t counter; /* the highest of any epoch or ballot */
   uint64_t next_seed;
+  bool has_marks; /* some copy has had a sleep mark */
 } ph_registers;
 
 typedef struct ph_reports {
@@ -343,7 +357,7 @@ typedef struct ph_reports {
   ph_index by_serial;
   uint64_t window_end; /* of the log's limit, ns */
   uint32_t in_window;
-  uint64_t blocked_log_at;
+  uint64_t blocked_log_at, unreadable_log_at;
 } ph_reports;
 
 typedef struct ph_durable {
@@ -425,6 +439,9 @@ static inline ph_key ph__register_id(const ph_reg *reg) {
 static inline bool ph__is_import(const ph_copy *c) {
   return c->kind >= PH_COPY_IMPORTED;
 }
+static inline bool ph__has_state(const ph_copy *c) {
+  return c->state || c->is_evicted;
+}
 ph_copy *ph__copy_new(ph_hub *h);          /* NULL: no memory */
 void ph__copy_free(ph_hub *h, ph_copy *c); /* one that is not kept; NULL allowed */
 void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c);
@@ -435,18 +452,31 @@ ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);    /* never an import */
 int ph__copy_compare(const ph_copy *a, const ph_copy *b); /* by epoch and version */
 /* Atomic: 1 if something has changed, else 0 or PH_ENOMEM. state.p NULL: the state stays. */
 int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) PH_MUST_CHECK;
-void ph__copy_erase(ph_hub *h, ph_copy *c); /* its state and records */
-int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) PH_MUST_CHECK;
-ph_bytes *ph__copy_read(const ph_hub *h, const ph_copy *c); /* see ph_backend.read */
+void ph__copy_erase(ph_hub *h, ph_copy *c);                  /* its state and records */
+bool ph__copy_mark(ph_hub *h, ph_copy *c, uint64_t wake_at); /* false: it had that mark */
+int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) PH_MUST_CHECK; /* a loaded one */
+ph_bytes *ph__copy_read(ph_hub *h, ph_copy *c); /* see ph_backend.read */
 size_t ph__copy_size(const ph_copy *c);
 /* True if the copy's start has ended, and no later start of the id is to inherit the state. */
 bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num);
 void ph__copies_tidy(ph_hub *h, ph_reg *reg); /* drops those that are obsolete, or have lost */
-void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records);
+void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records); /* a loaded one */
 int ph__r_copy(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK;
 void ph__w_patch(ph_buf *b, const ph_patch *p);
 int ph__r_patch(ph_reader *r, ph_patch *out) PH_MUST_CHECK;
 int ph__r_bytes(ph_reader *r, ph_key *out) PH_MUST_CHECK; /* a bin, or nil: p NULL */
+
+/* ---- eviction.c */
+/* The state is in memory until the row is next looked at. PH_ENOMEM, or the storage's error. */
+int ph__copy_load(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
+void ph__copy_evict(ph_hub *h, ph_copy *c); /* if it is asleep; the storage must have its state */
+void ph__copies_evict(ph_hub *h, ph_reg *reg); /* those that nothing needs in memory */
+
+/* ---- pacing.c */
+bool ph__pacing_has_room(ph_hub *h);
+void ph__pacing_begin(ph_hub *h, ph_writer *w); /* its claim has begun */
+void ph__pacing_end(ph_hub *h, ph_writer *w);   /* it is committed or given up, if there was one */
+uint64_t ph__pacing_due(const ph_hub *h);       /* when there is room at the latest, ns */
 
 /* ---- lineage.c */
 enum { PH_LINEAGE_MOST = 32 };
@@ -565,7 +595,8 @@ bool ph__purge_needs_round(const ph_hub *h);
 /* ---- report.c */
 void ph__report_lost(ph_hub *h, const ph_row *r); /* r NULL: states of any child may be */
 void ph__report_dropped(ph_hub *h, const ph_row *r, const ph_bytes *state, const char *why);
-void ph__report_copy(ph_hub *h, const ph_copy *c, const char *why);
+void ph__report_unreadable(ph_hub *h, const ph_row *r, int err); /* an evicted state is */
+void ph__report_copy(ph_hub *h, ph_copy *c, const char *why);
 uint64_t ph__reports_run(ph_hub *h);
 void ph__reports_end(ph_hub *h);
 const ph_bytes *ph__discarded_state(ph_hub *h, const char *name, size_t n);
@@ -577,6 +608,8 @@ enum { PH_S_CLUSTER = 1, PH_S_CLAIMS, PH_S_COPIES, PH_S_KEYED }; /* types of mes
 void ph__cluster_unstored(ph_hub *h);
 void ph__name_serial(uint64_t serial, char out[8]); /* numbers in the names of records */
 uint64_t ph__named_serial(const char *name);
+/* Reads the state of the kept copy from the storage; owned. PH_EDAMAGED: it is not there. */
+int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) PH_MUST_CHECK;
 void ph__record_unstored(ph_hub *h, const ph_copy *c, uint64_t hash);
 
 #endif

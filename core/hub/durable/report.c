@@ -43,6 +43,15 @@ void ph__report_lost(ph_hub *h, const ph_row *r) {
             h->id, (int)r->id_len, r->id);
 }
 
+void ph__report_unreadable(ph_hub *h, const ph_row *r, int err) {
+  uint64_t *log_at = &h->durable.reports.unreadable_log_at;
+  if (ph_now(h->env) < *log_at) return;
+  *log_at = ph_due(h->env, WINDOW_MS);
+  ph_logf(h->env, PH_LOG_ERROR,
+          "hub %s: the state of child %.*s cannot be read from the storage: %s", h->id,
+          (int)r->id_len, r->id, ph_err_text(err));
+}
+
 /* ---- Dropped states, which wait here until the storage has them */
 
 typedef struct discarded {
@@ -83,8 +92,8 @@ void ph__report_dropped(ph_hub *h, const ph_row *r, const ph_bytes *state, const
             kept ? ". This node's storage keeps it in the table `discarded`" : "");
 }
 
-void ph__report_copy(ph_hub *h, const ph_copy *c, const char *why) {
-  if (!c->state) return;
+void ph__report_copy(ph_hub *h, ph_copy *c, const char *why) {
+  if (!ph__has_state(c)) return;
   ph_bytes *state = ph__copy_read(h, c);
   ph__report_dropped(h, c->reg->row, state, why);
   ph_bytes_unref(h->env, state);

@@ -148,7 +148,10 @@ static int save(ph_saver *s, ph_key state) {
   if (s->replaced) return 0; /* its callers hear of the exit */
   ph_handle *handle = &s->handle;
   uint64_t before = handle->written;
-  ph_write w = {state, {ph_buf_at(&s->changes), ph_buf_size(&s->changes)}, s->child->blank};
+  ph_write w = {.state = state,
+                .changes = {ph_buf_at(&s->changes), ph_buf_size(&s->changes)},
+                .restores = s->child->blank};
+  if (s->child->spec->sleep_after) s->saved_at = ph_now(handle->hub->env);
   int err = is_writable(s) ? handle->backend->write(handle, state.p ? &w : NULL) : 0;
   if (state.p && w.changes.n) ph_buf_deinit(&s->changes);
   if (err) return err;

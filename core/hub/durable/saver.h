@@ -28,6 +28,7 @@ typedef struct ph_saver { /* ph_extra.saver */
   uint64_t needed;               /* the child stays on this node until this write is committed */
   /* For the commit latency: the oldest uncommitted change, and the first one after it; ns */
   uint64_t timed_write, timed_at, later_at;
+  uint64_t saved_at;     /* of a child with sleep_after: when its last callback ended, ns */
   uint64_t cause;        /* of the end, once that is decided */
   uint8_t end;           /* ph_saver_end */
   bool was_open : 1;     /* the handle has been open: an instance may have its value */

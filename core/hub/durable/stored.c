@@ -93,6 +93,8 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
 
 static void pack_rows(ph_hub *h, const ph_reg *reg, uint64_t type, ph_buf *value) {
   ph_batch *b = ph__batch(h, &h->durable.stored_rows, type);
+  for (ph_copy *c = type == PH_S_COPIES ? reg->copies : NULL; b && c; c = c->next)
+    if (ph__copy_load(h, c)) b = NULL;
   if (!b) {
     value->oom = true;
     return;
@@ -194,6 +196,7 @@ static int read_copy(ph_hub *h, ph_member *self, ph_rows *in) {
     ph__copy_drop(h, early);
   }
   ph__copy_keep(h, reg, c);
+  ph__copy_evict(h, c);
   return 0;
 }
 
@@ -227,6 +230,40 @@ int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) {
     return PH_EMALFORMED;
   }
 }
+
+/* ---- Read again */
+
+/* 1: the next row is the copy with that seed, and *out is its state. */
+static int read_state(ph_hub *h, ph_rows *in, uint64_t wanted, ph_bytes **out) {
+  uint64_t seed;
+  ph_copy *c;
+  if (ph_r_skip(&in->r) || ph_r_uint(&in->r, &seed)) return PH_EMALFORMED;
+  int err = ph__r_copy(h, in, &c);
+  if (err) return err;
+  *out = seed == wanted ? ph_bytes_ref(c->state) : NULL;
+  ph__copy_free(h, c);
+  return *out != NULL;
+}
+
+int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) {
+  ph_store *store = h->cfg.store;
+  char key[1 + PH_RECORD_NAME];
+  ph_key id = ph__register_id(c->reg), value;
+  ph_reader r;
+  ph_rows in;
+  uint32_t fields;
+  int found = store ? store->get(store, ph__record_key(PH_RECORD_COPIES, id.p, id.n, key), &value)
+                    : PH_ENOTALIVE;
+  if (found <= 0) return found ? found : PH_EDAMAGED;
+  ph_reader_init(&r, value.p, value.n);
+  if (ph_r_array(&r, &fields) || ph_r_skip(&r) || ph_r_skip(&r)) return PH_EDAMAGED;
+  found = ph__rows_read(h, &r, &in);
+  while (!found && ph__rows_next(&in) > 0) found = read_state(h, &in, c->records.seed, out);
+  ph__rows_free(h, &in);
+  return found > 0 ? 0 : found == PH_ENOMEM ? found : PH_EDAMAGED;
+}
+
+/* ---- All is read */
 
 /* After a crash, the disk of a lazy node may lack writes that the node had acknowledged. */
 static void forget_witness(ph_hub *h, ph_reg *reg) {

@@ -141,7 +141,7 @@ void ph__transfer_look(ph_hub *h) {
 static void drop_claim(ph_hub *h, ph_reg *reg, ph_claim *c, const ph_epoch *floor) {
   ph_copy *copy = ph__copy_find(reg, c->epoch);
   bool is_retired = floor && ph__epoch_compare(c->epoch, *floor) < 0;
-  if (copy && copy->state && !is_retired && ph__roster_size(h) == 0)
+  if (copy && ph__has_state(copy) && !is_retired && ph__roster_size(h) == 0)
     ph__copy_set_kind(h, copy, PH_COPY_CONTESTED);
   ph__claim_drop(h, reg, c);
 }

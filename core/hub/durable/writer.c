@@ -31,6 +31,7 @@ void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step) {
   h->durable.writers.claiming += (size_t)(step <= PH_WRITER_CLAIMS);
   h->durable.writers.claiming -= (size_t)(w->step <= PH_WRITER_CLAIMS);
   if (step != PH_WRITER_CLAIMS) ph__attempt_end(h, w);
+  if (step != PH_WRITER_WRITES) ph__pacing_end(h, w);
   cancel_write(h, w);
   w->step = (uint8_t)step;
 }
@@ -39,6 +40,7 @@ static void enqueue(ph_hub *h, ph_writer *w, ph_list *queue) {
   ph_writers *all = &h->durable.writers;
   w->unhurried = queue == &all->unhurried;
   w->delayed = queue == &all->delayed;
+  w->deferred = queue == &all->deferred;
   ph_list_remove(&w->due);
   ph_list_push(queue, &w->due);
   ph__kick(h);
@@ -67,6 +69,7 @@ static void stop(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_DONE);
   ph__writer_block(h, w, false);
   ph_list_remove(&w->due);
+  w->deferred = false;
   w->own = NULL;
 }
 
@@ -126,6 +129,7 @@ static void commit(ph_hub *h, ph_writer *w, int error) {
   h->durable.writers.writing--;
   w->sent = 0;
   w->retries = 0;
+  ph__pacing_end(h, w);
   w->acked_version = w->sent_version;
   w->unstored = error != 0;
   w->dirty = w->own->version != w->acked_version || w->unstored;
@@ -174,7 +178,7 @@ static ph_key key_of(const ph_bytes *b) {
 }
 
 static ph_patch patch_of(const ph_writer *w) {
-  ph_patch p = {.from = w->acked_version, .to = w->own->version};
+  ph_patch p = {.from = w->acked_version, .to = w->own->version, .wake_at = w->own->wake_at};
   p.changes = (ph_key){ph_buf_at(&w->changes), ph_buf_size(&w->changes)};
   if (w->sends_lineage) p.lineage = key_of(w->own->lineage);
   if (w->head == SIZE_MAX) return p;
@@ -209,6 +213,10 @@ static void send_write(ph_hub *h, ph_writer *w) {
   if (second && !ph__has_room(h, second)) {
     enqueue(h, w, &second->backlog);
     ph__peer_busy(h, second);
+    return;
+  }
+  if (second && w->sends_whole && ph__copy_load(h, w->own)) {
+    ph__writer_delay(h, w);
     return;
   }
   bool changed = w->sends_whole || w->dirty;
@@ -260,24 +268,36 @@ static void lose(ph_hub *h, ph_writer *w) {
     ph__writer_delay(h, w);
 }
 
+/* False: the writer may not claim now. */
+static bool claim(ph_hub *h, ph_writer *w) {
+  if (!w->handle->dormant) return ph__claim_begin(h, w);
+  if (!ph__pacing_has_room(h)) {
+    enqueue(h, w, &h->durable.writers.deferred);
+    return false;
+  }
+  bool began = ph__claim_begin(h, w);
+  if (began && (w->step == PH_WRITER_CLAIMS || w->step == PH_WRITER_WRITES)) ph__pacing_begin(h, w);
+  return began;
+}
+
 static void claim_anew(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_WAITS);
-  (void)ph__claim_begin(h, w);
+  (void)claim(h, w);
 }
 
 static void keep_writing(ph_hub *h, ph_writer *w) {
   look_at_lower_claims(h, w);
   bool wants_claim = !w->forks && (w->refreshes || ph__has_better_pair(h, w));
-  if (wants_claim && ph__claim_begin(h, w)) return;
+  if (wants_claim && claim(h, w)) return;
   if (w->awaits_second && ph__peer(h, w->epoch.second)->generation != w->second_generation)
     cancel_write(h, w);
   if (!w->sent && (w->sends_whole || !ph__handle_is_committed(w->handle))) send_write(h, w);
 }
 
 static void advance(ph_hub *h, ph_writer *w) {
-  w->unhurried = w->delayed = false;
+  w->unhurried = w->delayed = w->deferred = false;
   if (w->step == PH_WRITER_WAITS)
-    (void)ph__claim_begin(h, w);
+    (void)claim(h, w);
   else if (is_outbid(w))
     lose(h, w);
   else if (ph__pair_is_broken(h, w))
@@ -293,8 +313,22 @@ static void advance(ph_hub *h, ph_writer *w) {
 static void recheck(ph_hub *h) {
   h->durable.writers.recheck = false;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->awaited = false;
-  PH_EACH(ph_writer, w, &h->durable.writers.all, all)
-    if (!w->unhurried) ph__writer_wake(h, w);
+  PH_EACH(ph_writer, w, &h->durable.writers.all, all) {
+    if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
+    bool can_wait = w->handle->dormant && !w->paced && !w->sent && !w->attempt;
+    enqueue(h, w, can_wait ? &h->durable.writers.deferred : &h->durable.writers.due);
+  }
+}
+
+/* Returns when to call again, ns. */
+static uint64_t advance_deferred(ph_hub *h) {
+  ph_list *deferred = &h->durable.writers.deferred;
+  for (int i = 0; i < SLICE && !ph_list_empty(deferred); i++) {
+    if (!ph__pacing_has_room(h)) return ph__pacing_due(h);
+    advance(h, PH_POP(ph_writer, deferred, due));
+  }
+  if (!ph_list_empty(deferred)) ph__kick(h);
+  return PH_NEVER;
 }
 
 /* To write again what an instance has begun with costs more than its start. */
@@ -335,8 +369,9 @@ uint64_t ph__writers_run(ph_hub *h) {
   serve_busy_peers(h);
   ph_writer *w;
   for (int i = 0; i < SLICE && (w = PH_POP(ph_writer, &all->due, due)); i++) advance(h, w);
+  uint64_t next = advance_deferred(h);
   if (!ph_list_empty(&all->due)) ph__kick(h);
-  uint64_t next = all->retry_at ? all->retry_at : PH_NEVER;
+  if (all->retry_at && all->retry_at < next) next = all->retry_at;
   return all->unhurried_at && all->unhurried_at < next ? all->unhurried_at : next;
 }
 
@@ -346,7 +381,8 @@ static void note_change(ph_writer *w) {
   w->own->version++;
   w->dirty = true;
   w->handle->written++;
-  w->handle->has_state = w->own->state != NULL;
+  w->handle->has_state = ph__has_state(w->own);
+  w->handle->wake_at = w->own->wake_at;
 }
 
 static void make_tombstone(ph_hub *h, ph_writer *w) {
@@ -377,7 +413,8 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
     if (!all->unhurried_at) all->unhurried_at = ph_due(h->env, UNHURRIED_MS);
     handle->written++;
     handle->since = w->own->since;
-    handle->has_state = w->own->state != NULL;
+    handle->has_state = ph__has_state(w->own);
+    handle->wake_at = w->own->wake_at;
     ph__handle_enter(handle, PH_HANDLE_OPEN);
   }
 }
@@ -427,9 +464,13 @@ static void keep_changes(ph_writer *w, ph_key changes) {
   if (is_long || ph_buf_append(&w->changes, changes.p, changes.n)) w->sends_whole = true;
 }
 
-/* 1: the value has changed; 0: it has not; PH_ENOMEM */
+/* 1: the value has changed; 0: it has not; or an error. A sleep mark is no change for the lineage,
+ * or a child that only falls asleep during a partition would fork. */
 static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
   ph_copy *own = w->own;
+  if (x->wake_at) return ph__copy_mark(h, own, x->wake_at);
+  int err = ph__copy_load(h, own);
+  if (err) return err;
   bool had_state = own->state != NULL;
   bool differs = !had_state || ph__narrow_patch(own->state, x->state, &w->head, &w->tail);
   if (!differs && x->changes.n == 0) return 0;
@@ -442,6 +483,7 @@ static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
     return changed;
   }
   if (marks) set_lineage(h, w, lineage);
+  if (!PH_BROKEN(MARK)) (void)ph__copy_mark(h, own, 0);
   if (!had_state) w->sends_whole = true;
   if (x->changes.n) keep_changes(w, x->changes);
   return 1;
@@ -493,13 +535,18 @@ static void close_handle(ph_handle *handle) {
   ph_free(h->env, w);
 }
 
+static int load_value(ph_handle *handle) {
+  return ph__copy_load(handle->hub, ((const ph_writer *)handle->impl)->own);
+}
+
 static ph_bytes *read_value(ph_handle *handle) {
   return ph__copy_read(handle->hub, ((const ph_writer *)handle->impl)->own);
 }
 
 static void hurry(ph_handle *handle) {
   ph_writer *w = handle->impl;
-  if (w->unhurried || (!w->sent && ph_list_empty(&w->due) && w->step == PH_WRITER_WRITES))
+  if (w->unhurried || w->deferred ||
+      (!w->sent && ph_list_empty(&w->due) && w->step == PH_WRITER_WRITES))
     ph__writer_wake(handle->hub, w);
 }
 
@@ -578,6 +625,7 @@ static bool next_fork(ph_handle *handle, ph_fork *out) {
 const ph_backend ph__register_backend = {.fences = true,
                                          .open = open_handle,
                                          .close = close_handle,
+                                         .load = load_value,
                                          .read = read_value,
                                          .write = write_value,
                                          .hurry = hurry,

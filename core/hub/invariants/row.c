@@ -93,7 +93,11 @@ static void check_child(const ph_hub *h, const ph_row *r) {
   CHECK(r, c->row == r && c->hub == h && !ph_list_empty(&c->list));
   check_process(r, c);
   CHECK(r, (own->state == PH_FACT_RUNNING) == (c->state == PH_CH_RUNNING));
-  CHECK(r, (own->state == PH_FACT_BACKOFF) == (c->state == PH_CH_BACKOFF));
+  CHECK(r,
+        (own->state == PH_FACT_BACKOFF) == (c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP));
+  CHECK(r, ph__is_asleep(own) == (c->state == PH_CH_ASLEEP));
+  CHECK(r, c->state != PH_CH_ASLEEP || (c->spec->sleep_after && !ph__move_of(c)));
+  CHECK(r, !c->dozes || c->state == PH_CH_STOPPING);
   CHECK(r, (own->state == PH_FACT_FAILED) == (c->state == PH_CH_FAILED));
   CHECK(r, c->state != PH_CH_RUNNING || own->serial == ph_id_serial(c->proc->pid));
   CHECK(r, c->state != PH_CH_PARKED || ph__move_of(c));

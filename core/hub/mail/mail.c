@@ -38,7 +38,8 @@ static void pass_all(ph_hub *h, const ph_pending *p, ph_list *from, ph_member *t
 
 static bool has_failed(const ph_row *r) {
   for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->state == PH_FACT_BACKOFF || f->state == PH_FACT_FAILED) return true;
+    if ((f->state == PH_FACT_BACKOFF && !ph__is_asleep(f)) || f->state == PH_FACT_FAILED)
+      return true;
   return false;
 }
 

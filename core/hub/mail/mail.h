@@ -10,7 +10,8 @@
  *
  * pending.c: what waits for a child, and what a child has not read. route.c: to which process
  * messages go, now or once the child runs. need.c: those that need it. mail.c: messages that are
- * accepted here. call.c: when a call is repeated. last_failure.c: why the child does not run. */
+ * accepted here. call.c: when a call is repeated. last_failure.c: why the child does not run.
+ * wake.c: messages wake a sleeping child. */
 #ifndef PH_HUB_POST_H
 #define PH_HUB_POST_H
 
@@ -76,6 +77,7 @@ ph_pending *ph__pending_new(ph_hub *h, const char *id, size_t n);
 void ph__pending_check(ph_hub *h, ph_pending *p); /* frees it when nothing waits */
 void ph__pending_look(ph_hub *h, ph_pending *p);  /* in the next turn: can its messages go? */
 void ph__pending_ask_later(ph_pending *p);
+void ph__pending_look_later(ph_pending *p);
 void ph__pending_dead(ph_pending *p, ph_pid dead);
 void ph__pendings_take(ph_hub *h, ph_list *all); /* ph_pending.ready: each is to be looked at */
 ph_mail *ph__mail_new(ph_hub *h, ph_msg *m);     /* NULL: no memory */
@@ -138,6 +140,10 @@ ph_bytes *ph__why(ph_hub *h, const ph_pending *p); /* owned; NULL: it has not fa
 /* Asks the node where the child waits after a failure, if it does. */
 void ph__why_ask(ph_hub *h, const ph_pending *p, const ph_row *r);
 ph_on_message ph__on_why, ph__on_because;
+
+/* ---- wake.c */
+bool ph__wake(ph_hub *h, const ph_row *r); /* if it sleeps. True: another node was asked. */
+ph_on_message ph__on_wake;
 
 /* ---- mail.c */
 /* This hub is about to end. Messages that wait here go to the nodes that start their children, or

@@ -14,7 +14,7 @@
 
 #include "hub/internal.h"
 
-enum { NEWS_MS = 100 /* of the end of a process */, ASK_AGAIN_MS = 250 };
+enum { NEWS_MS = 100 /* of the end of a process */, ASK_AGAIN_MS = 250, LOOK_AGAIN_MS = 1000 };
 
 /* ---- Those that wait for one id */
 
@@ -61,6 +61,12 @@ void ph__pending_ask_later(ph_pending *p) {
   const ph_hub *h = p->hub;
   p->asks_later = true;
   if (ph_timer_start(&h->sys->timers, &p->news, ph_due(h->env, ASK_AGAIN_MS))) ph__oom(p->hub);
+}
+
+void ph__pending_look_later(ph_pending *p) {
+  const ph_hub *h = p->hub;
+  if (ph_timer_armed(&p->news)) return;
+  if (ph_timer_start(&h->sys->timers, &p->news, ph_due(h->env, LOOK_AGAIN_MS))) ph__oom(p->hub);
 }
 
 void ph__pending_dead(ph_pending *p, ph_pid dead) {
@@ -296,9 +302,10 @@ void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *ov
   const ph_row *r = c->row;
   ph_msg *at = NULL, *m;
   bool served = p->served;
-  if (!PH_BROKEN(NEEDS)) ph_refuse_needing(p, served ? PH_EAGAIN : PH_ENOPROC);
+  if (!PH_BROKEN(NEEDS) && !c->dozes) ph_refuse_needing(p, served ? PH_EAGAIN : PH_ENOPROC);
   if (PH_BROKEN(MAIL)) return;
-  while ((m = ph_take_by_id_of_dead(p, &at))) {
+  /* Falling asleep fails no call: the callers repeat theirs. */
+  while ((m = c->dozes ? ph_take_by_id(p, &at) : ph_take_by_id_of_dead(p, &at))) {
     if (over && !m->needs) {
       ph_msg_free(h->sys, m);
       continue;

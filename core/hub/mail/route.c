@@ -120,6 +120,11 @@ static void nobody(ph_hub *h, ph_pending *p) {
   if (err != PH_EAGAIN) answer(h, p, err, 0);
 }
 
+static void await_instance(ph_hub *h, ph_pending *p, const ph_row *r) {
+  if (ph__wake(h, r)) ph__pending_look_later(p);
+  ph__why_ask(h, p, r);
+}
+
 /* A child that has just ended may have been started again: its arbiter is asked. */
 static void try_answer(ph_hub *h, ph_pending *p) {
   ph_row *r = ph_hub_find(h, p->id, p->id_len);
@@ -136,7 +141,7 @@ static void try_answer(ph_hub *h, ph_pending *p) {
   else if (!r && !p->asking)
     await_own(h, p);
   else if (r)
-    ph__why_ask(h, p, r);
+    await_instance(h, p, r);
 }
 
 static void timeout(ph_timer *t) {
@@ -187,7 +192,7 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
     p = ph__pending_new(h, id, len);
     if (!p) return PH_ENOMEM;
     if (known)
-      ph__why_ask(h, p, known);
+      await_instance(h, p, known);
     else
       await_own(h, p);
   }

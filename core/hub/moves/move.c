@@ -86,6 +86,9 @@ void ph__move(ph_hub *h, ph_child *c) {
   case PH_CH_FAILED: /* its requester decides, or waits for the node that takes its place */
     if (h->placement.copies > 1) ph__child_stop(h, c);
     return;
+  case PH_CH_ASLEEP:
+    ph__move_cold(h, c);
+    return;
   case PH_CH_QUEUED:
   case PH_CH_BACKOFF:
     if (!c->ran) ph__event_leaves(c);

@@ -163,9 +163,10 @@ size_t ph_hub_factor(ph_hub *h) {
   return h->placement.copies == SIZE_MAX ? ph_hub_instances(h) : h->placement.copies;
 }
 
-/* After a failure; NULL: it does not wait. */
+/* After a failure, or asleep; NULL: it does not wait. */
 static const char *waits_for(const ph_fact *f) {
   if (f->state != PH_FACT_BACKOFF && f->state != PH_FACT_FAILED) return NULL;
+  if (ph__is_asleep(f)) return "asleep";
   return f->serial == PH_STUCK ? "state" : "backoff";
 }
 
@@ -177,11 +178,13 @@ const char *ph_row_waiting(ph_hub *h, const ph_row *r) {
   const char *why = ph__partitioned(&h->self) ? "partitioned"
                     : ph__restores(h)         ? "state"
                                               : "moving";
+  bool has_failed = false;
   if (has_no_home(h, r))
     return r->live->spec->nodes && !ph__first_place(h, r) ? "node_down" : "backoff";
   for (const ph_fact *f = r->facts; f; f = f->next) {
     if (runs(f)) return NULL;
-    if (waits_for(f)) why = waits_for(f);
+    if (waits_for(f) && !(has_failed && ph__is_asleep(f))) why = waits_for(f);
+    has_failed |= waits_for(f) && !ph__is_asleep(f);
   }
   return why;
 }

@@ -61,7 +61,8 @@ static void held_here(ph_hub *h, ph_row *r) {
   if (!h->view.agreed || c->state == PH_CH_COMMITTING || ph__is_ending(c)) return;
   ph_member *other = h->placement.copies == 1 ? ph__other_stays(h, r) : NULL;
   /* One that waits gives way, whatever became of its move. */
-  bool waits = c->state == PH_CH_BACKOFF || (c->state == PH_CH_QUEUED && ph__waits_for_state(c));
+  bool waits = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP ||
+               (c->state == PH_CH_QUEUED && ph__waits_for_state(c));
   bool gives_way = other && waits;
   if (!gives_way && (ph__arrival_decides(h, r) || ph__move_decides(h, c))) return;
   if (ph__is_last(h)) { /* children/last.c ends it */
@@ -144,7 +145,7 @@ static void look_for_start(ph_hub *h, ph_row *r, const ph_permit *p) {
 static bool is_given_elsewhere(const ph_hub *h, const ph_row *r) {
   uint64_t own = r->live ? ph__pinned(r, &h->self) : 0;
   for (const ph_fact *x = own ? r->facts : NULL; x; x = x->next)
-    if (x->state == PH_FACT_RUNNING && ph__pinned(r, x->owner) > own) return true;
+    if (ph__has_run(x) && x->owner != &h->self && ph__pinned(r, x->owner) >= own) return true;
   return false;
 }
 

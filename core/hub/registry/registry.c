@@ -402,8 +402,10 @@ void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
   f->serial = serial;
   count(f->row);
   if (state == PH_FACT_RUNNING) f->last = serial & PH_LAST;
-  for (ph_intent *in = state == PH_FACT_RUNNING ? f->row->live : NULL; in; in = in->next)
+  for (ph_intent *in = ph__has_run(f) ? f->row->live : NULL; in; in = in->next) {
     in->unrun = false;
+    in->awake = state == PH_FACT_RUNNING;
+  }
   if (state != PH_FACT_RUNNING && state != PH_FACT_STOPPING) f->role = PH_STANDS_BY;
   spot_update(f->row);
 }

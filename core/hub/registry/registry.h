@@ -46,6 +46,7 @@ typedef struct ph_intent {
   uint32_t warned : 1; /* see ph_hub_expect_durable */
   uint32_t left : 1;   /* its child has moved away from this node: drain.c */
   uint32_t unrun : 1;  /* this node has heard of it as it was accepted, and has never seen it run */
+  uint32_t awake : 1;  /* this node has seen it run, and not asleep since */
   /* When its arbiter accepted the start; nothing raises it later, for a stop ends no younger start.
    * 0 if it is proposed: other nodes know it by that. */
   uint64_t clock;
@@ -126,6 +127,7 @@ enum { PH_GIVES_BACK = 1 };
 /* The serial of a fact BACKOFF when the child's saved state is out of reach, or the last instance
  * could not take it over. */
 enum { PH_STUCK = 1 };
+enum { PH_ASLEEP = 2 }; /* the serial of a fact BACKOFF of a sleeper: see children/sleep.c */
 /* The serial of a fact that is gone, if its process had read messages that need their child. */
 enum { PH_HAS_SERVED = 1 };
 
@@ -155,6 +157,13 @@ typedef struct ph_fact {
   uint64_t held : 1; /* it is among owner->held */
   uint64_t role : 2; /* ph_fact_role */
 } ph_fact;
+
+static inline bool ph__is_asleep(const ph_fact *f) {
+  return f->state == PH_FACT_BACKOFF && f->serial == PH_ASLEEP;
+}
+static inline bool ph__has_run(const ph_fact *f) {
+  return f->state == PH_FACT_RUNNING || ph__is_asleep(f);
+}
 
 typedef struct ph_pass { /* what a fact PASSED is part of */
   ph_fact fact;
@@ -348,6 +357,9 @@ bool ph__ended_named(const ph_hub *h, const char *name, size_t n, const ph_reque
 
 /* ---- unstored.c */
 void ph__unstored(ph_hub *h, ph_record_kind kind, const void *name, size_t n); /* it has changed */
+/* out has room for 1 + PH_RECORD_NAME bytes. */
+ph_key ph__record_key(ph_record_kind kind, const void *name, size_t n, char *out);
+bool ph__record_keys_have(const ph_hub *h, const ph_index *keys, ph_key key);
 void ph__unstored_all(ph_hub *h);
 void ph__record_keys_free(ph_index *keys); /* it is empty then */
 static inline void ph__row_unstored(ph_hub *h, const ph_row *r) {

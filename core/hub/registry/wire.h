@@ -86,7 +86,8 @@ enum {
   PH_H_VOTE = 115,
   PH_H_PULL = 116, /* see durable/transfer.c */
   PH_H_PULLED = 117,
-  PH_H_REMOVE = 118 /* rows: see requests/stop.c */
+  PH_H_REMOVE = 118, /* rows: see requests/stop.c */
+  PH_H_WAKE = 119    /* child id: to the node where it sleeps */
 };
 
 /* ---- wire.c */

@@ -210,8 +210,8 @@ static void check_start(ph_hub *h, ph_req *q, ph_row *r) {
     int err = p->err;
     ph__instances_free(h->env, q);
     (void)ph__req_error(h, q, err);
-  } else if (some == 0) {
-    (void)start_runs(h, q, r);
+  } else if (some == 0 && !start_runs(h, q, r)) {
+    (void)ph__wake(h, r); /* it may have run and fallen asleep while this node was cut off */
   }
 }
 
@@ -223,7 +223,7 @@ static void confirm_without_request(ph_row *r) {
   ph_intent *in = r->live;
   if (!in || in->next || in->num.node != PH_SELF || !in->spec->durable) return;
   for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->state == PH_FACT_RUNNING && ph_number_eq(f->num, in->num)) in->confirmed = true;
+    if (ph__has_run(f) && ph_number_eq(f->num, in->num)) in->confirmed = true;
 }
 
 void ph__req_row_changed(ph_hub *h, ph_row *r) {

@@ -9,8 +9,9 @@
  */
 static bool is_settled(const ph_child *c) {
   const ph_move *m = ph__move_of(c);
-  return (c->state == PH_CH_RUNNING ? !m : c->state == PH_CH_BACKOFF && !(m && m->peer)) &&
-         !ph__is_ending(c) && ph_number_eq(ph__child_num(c), c->row->live->num);
+  bool waits = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP;
+  return (c->state == PH_CH_RUNNING ? !m : waits && !(m && m->peer)) && !ph__is_ending(c) &&
+         ph_number_eq(ph__child_num(c), c->row->live->num);
 }
 
 /* A start function that hangs must not keep the child from getting a corrected spec. */
@@ -40,6 +41,7 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
     c->extra->backoffs = c->extra->restarts = 0;
     ph_timer_stop(&h->sys->timers, &c->extra->timer);
   }
+  c->wanted = true;
   if (runs) { /* with the shutdown time of the old spec */
     ph__child_stop(h, c);
     ph__child_then(c, PH_THEN_HERE);

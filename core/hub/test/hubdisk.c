@@ -78,6 +78,17 @@ static int disk_read(ph_store *store, ph_key *value) {
   return 1;
 }
 
+static int disk_get(ph_store *store, ph_key key, ph_key *value) {
+  size_t n;
+  if (of(store)->unreadable) return PH_ESTORAGE;
+  for (const record *r = records(of(store), &n); n > 0; n--, r++) {
+    if (!ph_key_is(&key, r->key->data, r->key->len)) continue;
+    *value = (ph_key){r->value->data, r->value->len};
+    return 1;
+  }
+  return 0;
+}
+
 static void disk_write(ph_store *store, const uint8_t *changes, size_t size, bool anew) {
   hs_node *n = PH_CONTAINER(store, hs_node, disk.store);
   uint64_t ns = 100000 + te_below(&n->s->te, PH_MS(n->disk.ms) + 1);
@@ -94,8 +105,11 @@ static void disk_close(ph_store *store) {
 }
 
 ph_store *hs_disk_open(hs_disk *d, bool always) {
-  d->store =
-      (ph_store){.always = always, .read = disk_read, .write = disk_write, .close = disk_close};
+  d->store = (ph_store){.always = always,
+                        .read = disk_read,
+                        .write = disk_write,
+                        .get = disk_get,
+                        .close = disk_close};
   d->read = 0;
   ph_timer_init(&d->timer, written);
   return &d->store;

@@ -234,6 +234,12 @@ static void host_abandon(void *ctx, ph_hub *hub, uint64_t token) {
   }
 }
 
+static bool host_is_idle(void *ctx, ph_proc *p, uint64_t *wake_at) {
+  const hs_hooks *hooks = &((hs_node *)ctx)->s->hooks;
+  *wake_at = PH_WAKE_NEVER;
+  return !hooks->is_idle || hooks->is_idle(hooks->ctx, p->data, wake_at);
+}
+
 static void no_drop(void *ctx, uint64_t host) {
   (void)ctx;
   (void)host;
@@ -251,5 +257,9 @@ ph_sys_host hs_sys_host(hs_node *n) {
 }
 
 ph_hub_host hs_hub_host(hs_node *n) {
-  return (ph_hub_host){.ctx = n, .start = host_start, .check = host_check, .abandon = host_abandon};
+  return (ph_hub_host){.ctx = n,
+                       .start = host_start,
+                       .check = host_check,
+                       .abandon = host_abandon,
+                       .is_idle = host_is_idle};
 }

@@ -41,6 +41,7 @@ typedef struct hs_disk { /* it stays when its node crashes */
   ph_timer timer; /* of the write under way */
   ph_reader changes;
   bool anew;
+  bool unreadable; /* ph_store.get fails */
 } hs_disk;
 
 typedef struct hs_node {
@@ -102,6 +103,7 @@ typedef struct hs_hooks {
   void (*log)(void *ctx, hs_node *n, int level, const char *line);
   /* A frame of a peer arrives. true: the hook has passed it to the node, or has dropped it. */
   bool (*frame)(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len);
+  bool (*is_idle)(void *ctx, hs_kid *k, uint64_t *wake_at); /* NULL: always, without a timer */
 } hs_hooks;
 
 typedef struct hs {
@@ -124,6 +126,7 @@ typedef struct hs {
   ph_buf given[PH_KINDS], strategies; /* and their strategies: see hs_strategy */
   bool mirror;
   bool durable;          /* so are children that start from now on */
+  uint64_t sleep_after;  /* of these, ms; 0: they do not sleep */
   bool declines_forks;   /* they do not merge the state from the other side of a partition */
   bool previous_release; /* nodes that meet now take each other for nodes of 8abd0d3 */
   bool disks, always;    /* hubs to come have a storage, and answers wait for it */

@@ -4,6 +4,7 @@
 
 #include "hubs/hubs.h"
 #include "proc/supervisor.h"
+#include "process/sleep.h"
 #include "storage/storage.h"
 #include "strategy/own.h"
 
@@ -212,6 +213,7 @@ void lph_hub_host(lph_ctx *ctx, ph_hub_host *out) {
   out->check = lph_child_check;
   out->abandon = lph_child_abandon;
   out->waiting = lph_children_waiting;
+  out->is_idle = lph_server_is_idle;
   out->event = lph_hook_event;
 }
 

@@ -10,11 +10,12 @@ enum {
   F_SHUTDOWN,
   F_TYPE,
   F_MODULES,
-  F_DURABLE,
+  F_SLEEP_AFTER,
+  F_DURABLE, /* the last one, where ph_spec_durable puts it */
   F_COUNT = LPH_SPEC_FIELDS
 };
-static const char *const field_names[F_COUNT] = {"id",   "start",   "restart", "shutdown",
-                                                 "type", "modules", "durable"};
+static const char *const field_names[F_COUNT] = {"id",   "start",   "restart",     "shutdown",
+                                                 "type", "modules", "sleep_after", "durable"};
 
 /* Modules whose functions run commands, read files or reach into the interpreter: no start. */
 static const char *const forbidden[] = {"_G",    "bit",     "bit32",  "coroutine", "debug",
@@ -38,6 +39,7 @@ static const char *may_be(const char *key) {
   if (strcmp(key, "modules") == 0)
     return "modules must be a list of module names of at most 1,024 bytes";
   if (strcmp(key, "durable") == 0) return "durable must be true or false, of a supervisor false";
+  if (strcmp(key, "sleep_after") == 0) return "sleep_after must be at least 1,000 milliseconds";
   if (strcmp(key, "spec") == 0)
     return "a spec has at most 64 levels of tables, its arguments included";
   return key;
@@ -182,6 +184,8 @@ static int pack_modules(lua_State *L, int idx, ph_buf *out, lph_spec_error *e) {
 
 static int pack_fields(lph_ctx *ctx, lua_State *L, int base, ph_buf *out, lph_spec_error *e) {
   uint32_t given = 0;
+  if (!lua_isnil(L, base + F_SLEEP_AFTER) && !lua_toboolean(L, base + F_DURABLE))
+    return wrong(e, PH_ESPEC, "sleep_after", "sleep_after needs durable = true");
   for (int f = F_START; f < F_COUNT; f++) given += !lua_isnil(L, base + f);
   ph_w_map(out, given);
   for (int f = F_START; f < F_COUNT; f++) {
@@ -309,7 +313,9 @@ int lph_specs_check_at(lph_ctx *ctx, lua_State *L, int seen, ph_specs *specs, ph
   size_t id_len;
   const char *id = take_spec(ctx, L, lua_gettop(L), specs, scratch, &id_len, &s, &e);
   if (!id) return refuse_spec(L, &e, index);
+  if (s->sleep_after) wrong(&e, PH_ESPEC, "sleep_after", "a static child cannot have sleep_after");
   ph_spec_unref(specs, s);
+  if (e.err) return refuse_spec(L, &e, index);
   lua_pushvalue(L, -1);
   if (lua_rawget(L, seen) != LUA_TNIL) return refuse_duplicate(L, id, id_len, index);
   lua_pushvalue(L, -2);

@@ -266,6 +266,10 @@ void lph_timers_end(lph_proc *lp) {
 
 /* ---- Saves ---- */
 
+static uint64_t wall_of(const lph_proc *lp, const record *r) {
+  return r->wall ? r->wall : lph_wall_of(lph_proc_ctx(lp), r->due);
+}
+
 /* Writes the record of the name on the top of the stack, or removes it if r is NULL. */
 static int save_timer(lua_State *L, lph_proc *lp, const record *r, ph_buf *b) {
   size_t n;
@@ -277,7 +281,7 @@ static int save_timer(lua_State *L, lph_proc *lp, const record *r, ph_buf *b) {
   if (r && r->ref) {
     ph_w_uint(b, 0);
     ph_w_uint(b, r->every / PH_MS(1));
-    ph_w_uint(b, r->wall ? r->wall : lph_wall_of(lph_proc_ctx(lp), r->due));
+    ph_w_uint(b, wall_of(lp, r));
     ph_w_uint(b, r->length);
   }
   if (b->oom) return PH_ENOMEM;
@@ -305,10 +309,31 @@ static int save_timers(lua_State *L, lph_proc *lp, uint32_t names) {
   return err;
 }
 
+bool lph_timers_are_saved(const lph_proc *lp) {
+  const lph_rare *rare = rare_of(lp);
+  return !rare || !rare->timers || (rare->all_saved && !rare->changed);
+}
+
+int lph_timers_earliest(lph_proc *lp, uint64_t *wall) {
+  lph_ctx *ctx = lph_proc_ctx(lp);
+  const lph_rare *rare = rare_of(lp);
+  lua_State *L = ctx->service;
+  *wall = UINT64_MAX;
+  if (!rare || !rare->running) return 0;
+  if (!lua_checkstack(L, 4)) return PH_ENOMEM;
+  lph_slot_push(ctx, L, rare->timers);
+  for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
+    const record *r = lua_touserdata(L, -1);
+    if (r->ref && wall_of(lp, r) < *wall) *wall = wall_of(lp, r);
+  }
+  lua_pop(L, 1);
+  return 0;
+}
+
 int lph_timers_save(lua_State *L, lph_proc *lp) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   lph_rare *rare = rare_of(lp);
-  if (!rare || !rare->timers || (rare->all_saved && !rare->changed)) return 0;
+  if (lph_timers_are_saved(lp)) return 0;
   if (!lua_checkstack(L, 8)) return PH_ENOMEM;
   lph_wall_refresh(ctx);
   int err = rare->changed ? save_timers(L, lp, rare->changed) : 0;

@@ -98,10 +98,6 @@ static uint64_t number_at(sqlite3_stmt *s, int at) {
   return (uint64_t)sqlite3_column_int64(s, at);
 }
 
-static uint64_t checksum(ph_key key, ph_key value) {
-  return ph_hash(value.p, value.n, ph_hash(key.p, key.n, 0));
-}
-
 /* ---- Opening */
 
 static int take_lock(lph_db *db) {
@@ -282,6 +278,7 @@ int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
 }
 
 static void disconnect(lph_db *db) {
+  if (db->lookup) lph_lookup_disconnect(db->lookup);
   lph_files_unwatch(&db->files);
   for (sqlite3_stmt *s; db->sql && (s = sqlite3_next_stmt(db->sql, NULL));) sqlite3_finalize(s);
   sqlite3_close(db->sql);
@@ -303,6 +300,8 @@ static int begin_writing(lph_db *db) {
   int err = expect(db, "PRAGMA journal_mode = WAL", "wal", PH_ESTORAGE);
   if (!err) err = run(db, "SELECT writes FROM storage");
   ph_stdio_hold();
+  if (!err && db->lookup && (err = lph_lookup_connect(db->lookup, db->path)))
+    err = fail(db, err, LPH_DATABASE " cannot be opened for reading");
   if (!err && lph_files_watch(&db->files, db->path)) err = system_fails(db);
   ph_stdio_release();
   return err;
@@ -381,7 +380,11 @@ int lph_db_check_files(lph_db *db) {
   ph_stdio_hold();
   int err = take_lock(db);
   if (!err && !switches) err = copy_database(db);
-  if (!err) err = switch_to_copy(db);
+  if (!err) {
+    if (db->lookup) lph_lookup_pause(db->lookup);
+    err = switch_to_copy(db);
+    if (db->lookup) lph_lookup_resume(db->lookup);
+  }
   ph_stdio_release();
   return err == PH_ESTORAGEUSED ? PH_ESTORAGE : err;
 }
@@ -400,7 +403,7 @@ int lph_db_read(lph_db *db, ph_key *value) {
   }
   ph_key key = bytes_at(db->scan, 0);
   *value = bytes_at(db->scan, 2);
-  uint64_t sum = checksum(key, *value);
+  uint64_t sum = lph_record_checksum(key, *value);
   db->read ^= sum;
   if (sum == number_at(db->scan, 1)) return 1;
   const char *name = key.p;
@@ -474,7 +477,7 @@ static int change(lph_db *db, ph_key key, ph_key value, uint64_t *total) {
   int found = step(db, db->find);
   uint64_t row = found > 0 ? number_at(db->find, 0) : 0,
            old = found > 0 ? number_at(db->find, 1) : 0;
-  uint64_t sum = value.p ? checksum(key, value) : 0;
+  uint64_t sum = value.p ? lph_record_checksum(key, value) : 0;
   sqlite3_reset(db->find);
   if (found < 0 || (!found && !value.p)) return found;
   sqlite3_stmt *s = !value.p ? db->erase : found ? db->update : db->insert;

@@ -12,12 +12,14 @@
 
 #include "base/index.h"
 #include "storage/files.h"
+#include "storage/lookup.h"
 
 enum { LPH_DB_WHY = LPH_DB_PATH + 400 };
 
 typedef struct lph_db {
   int lock; /* -1: it is not open */
   lph_files files;
+  lph_lookup *lookup; /* connected while the database is written; set by the caller, may be NULL */
   sqlite3 *sql;
   sqlite3_stmt *scan, *find, *insert, *update, *erase, *pages, *count;
   uint64_t sum, writes; /* of all records; so far */

@@ -20,6 +20,7 @@ struct lph_storage {
   ph_env env;
   lph_hub *hub; /* NULL: it has yet to begin */
   lph_db db;    /* the thread's once it `is_read` or `ends` */
+  lph_lookup lookup;
   uint64_t logged_rewrites;
   bool logged_format_1;
   bool has_thread;
@@ -129,6 +130,10 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
     write_now(s);
 }
 
+static int store_get(ph_store *store, ph_key key, ph_key *value) {
+  return lph_lookup_get(&of(store)->lookup, key, value);
+}
+
 static void store_close(ph_store *store) {
   lph_storage_close(of(store));
 }
@@ -173,11 +178,15 @@ void lph_storages_ready(lph_ctx *ctx) {
 lph_storage *lph_storage_new(lph_ctx *ctx, bool always) {
   lph_storage *s = ph_zalloc(ctx->env, sizeof *s);
   if (!s) return NULL;
-  s->store =
-      (ph_store){.always = always, .read = store_read, .write = store_write, .close = store_close};
+  s->store = (ph_store){.always = always,
+                        .read = store_read,
+                        .write = store_write,
+                        .get = store_get,
+                        .close = store_close};
   s->ctx = ctx;
   s->env = *ctx->env;
   s->db.lock = -1;
+  lph_lookup_init(&s->lookup, ctx->env);
   pthread_mutex_init(&s->mutex, NULL);
   pthread_condattr_t monotonic;
   pthread_condattr_init(&monotonic);
@@ -192,6 +201,7 @@ int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n
   ph_stdio_hold();
   int err = lph_db_open(&s->db, path, (ph_key){hub, n}, real);
   ph_stdio_release();
+  s->db.lookup = &s->lookup;
   if (!err && real) err = ph_thread_start(&s->thread, STACK, writer, s);
   s->has_thread = real && !err;
   if (!err && s->db.cut_off)
@@ -222,6 +232,7 @@ void lph_storage_close(lph_storage *s) {
     pthread_join(s->thread, NULL);
   }
   lph_db_close(&s->db);
+  lph_lookup_deinit(&s->lookup);
   pthread_cond_destroy(&s->work);
   pthread_mutex_destroy(&s->mutex);
   ph_free(&env, s);

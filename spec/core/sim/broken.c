@@ -10,6 +10,7 @@
 #define FOUNDING "core/hub/durable/test/test_founding"
 #define LOSSES   "core/hub/durable/test/test_losses"
 #define FORKS    "core/hub/durable/test/test_forks"
+#define SLEEP    "core/hub/durable/test/test_sleep"
 #define STORAGE  "core/hub/storage/test/test_storage"
 #define OPS      "core/hub/requests/test/test_ops"
 #define ORDER    "core/hub/mail/test/test_order"
@@ -62,6 +63,9 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_COMPANY] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_FOUNDED] = HISTORIES(SIM_DISKS, 100),
     [PH_BREAK_EQUAL] = HISTORIES(0, 50),
+    [PH_BREAK_MARK] = HISTORIES(SIM_DURABLE | SIM_SLEEP | SIM_CRASHES | SIM_LEAVES, 50),
+    [PH_BREAK_FORK_WAKES] = TEST(SLEEP, a_fork_wakes_a_sleeper),
+    [PH_BREAK_EVICT] = TEST(SLEEP, a_state_leaves_memory_once_it_is_stored),
 
     [PH_BREAK_SAVED] = TEST(CLAIMS, a_reply_waits_for_the_second_node),
     [PH_BREAK_READS] = TEST(CLAIMS, a_read_waits_for_earlier_writes),

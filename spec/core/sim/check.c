@@ -343,6 +343,7 @@ static bool is_quiet(hs *w, void *arg) {
   if (sim_now(s) < s->heard_at + PH_MS(READ_MS)) return false; /* a flood may go on */
   if (sim_now(s) < s->looked_at || !looks_quiet(s) || s->acts || sim_msgs_open(s)) return false;
   s->looked_at = sim_now(s) + PH_MS(LOOK_MS);
+  sim_wake_all(s);
   for (int i = 0; i < s->w->count; i++)
     if (sim_hub(s, i) && hub_wrong(s, i, &id)) return false;
   return !sim_watch_waits(s, false);

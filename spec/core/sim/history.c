@@ -30,6 +30,7 @@ static void begin(sim *s) {
   hs_strategy(w, PH_SYNCHRONIZATION, syncs[sim_below(s, 3)]);
   sim_strategies(s);
   w->durable = s->weather & SIM_DURABLE;
+  if (w->durable && s->weather & SIM_SLEEP) sim_sleep_enable(s);
   s->few = sim_below(s, 4) == 0;
   if (s->weather & SIM_OPTIONS) w->mixes = s->seed | 1;
   s->far_us = s->weather & SIM_DELAYS ? distances[sim_below(s, 4)] : distances[0];

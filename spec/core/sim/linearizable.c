@@ -460,9 +460,10 @@ static void configure(sim *s) {
   snprintf(majority, sizeof majority, "majority_quorum initial_cluster_size=%d", s->nodes);
   const char *const quorums[] = {fixed, majority, "dynamic_quorum quorum_size=51"};
   hs_init_sized(s->w, ph_hash64(s->seed), s->nodes + NEW_MEMBERS + OBSERVERS, CLIENTS_IDS);
-  s->w->hooks = (hs_hooks){.ctx = s, .kid = on_kid, .log = on_log};
+  s->w->hooks = (hs_hooks){.ctx = s, .kid = on_kid, .is_idle = sim_is_idle, .log = on_log};
   s->w->hb_timeout = 2000;
   s->w->durable = s->w->disks = s->w->always = true;
+  if (s->seed % 2) sim_sleep_enable(s);
   s->far_us = sim_below(s, 3) ? 200 : 5000;
   choose_strategy(s, PH_PARTITION_TOLERANCE, quorums, 3);
   choose_strategy(s, PH_MIGRATION, migrations, 4);

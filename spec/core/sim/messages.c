@@ -271,7 +271,8 @@ void sim_msgs_doubt(sim *s, int id) {
     sim_msg *x = s->msgs[i];
     if (id >= 0 && x->id != id) continue;
     uint64_t since = x->at > s->began_at[x->id] ? x->at : s->began_at[x->id];
-    bool old = sim_now(s) > since + PH_MS(HEARD_MS) && s->w->runs[x->id] == 1 && sim_roomy(s);
+    bool old = sim_now(s) > since + PH_MS(HEARD_MS) && sim_roomy(s) && !x->heard &&
+               (s->w->runs[x->id] == 1 || sim_is_asleep(s, x->id));
     if (old) check_heard(x, " before the next fault");
     x->doubt = true;
   }

@@ -15,7 +15,8 @@ static unsigned draw_default(uint64_t seed) {
 
 /* Swarm testing: a random subset of the faults, and each of these features in half of the seeds. */
 static unsigned draw_swarm(uint64_t seed) {
-  unsigned features = SIM_DURABLE | SIM_LOBBIES | SIM_OBSERVERS | SIM_DRAINS | SIM_QUORUM;
+  unsigned features =
+      SIM_DURABLE | SIM_LOBBIES | SIM_OBSERVERS | SIM_DRAINS | SIM_QUORUM | SIM_SLEEP;
   return sim_draw_weather(seed) | ((unsigned)ph_hash64(~seed) & features);
 }
 
@@ -29,7 +30,9 @@ const sim_profile sim_profiles[] = {
     {"observers", "hubs that run no children", USUAL | SIM_OBSERVERS, .share = 15},
     {"drains", "drains and moves on demand", USUAL | SIM_DRAINS, .share = 15},
     {"durable", "durable children", SIM_ALL | SIM_DURABLE, .faults = 50, .share = 50},
-    {"swarm", "a random subset of the faults and of the five features", .draw = draw_swarm,
+    {"sleep", "durable children that sleep", SIM_ALL | SIM_DURABLE | SIM_SLEEP, .faults = 50,
+     .share = 30},
+    {"swarm", "a random subset of the faults and of the six features", .draw = draw_swarm,
      .faults = 50, .share = 250},
     {"storage", "storages, and outages of the whole cluster", SIM_DISKS, .faults = 100,
      .share = 40},

@@ -46,6 +46,8 @@ static const char *const known[] = {
     "children start and stop beside a node that stands still",
     "another node is permitted to start a child",
     SIM_MOVES,
+    "an idle child falls asleep",
+    "a sleeper wakes",
     /* moves and messages */
     "a move is called off",
     "a child is on its way here",

@@ -23,6 +23,14 @@ static uint64_t count_of(copy c) {
   return ph_r_uint(&r, &n) ? 0 : n;
 }
 
+uint64_t sim_replica_own_count(const ph_row *r) {
+  return count_of((copy){r->child->hub, r->reg->writer->own});
+}
+
+bool sim_replica_has_forks(const ph_row *r) {
+  return r->reg->writer->forks != NULL;
+}
+
 static uint64_t start_of(copy c) {
   return sim_start_hash(c.hub->sys, c.k->num);
 }

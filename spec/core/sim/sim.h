@@ -58,6 +58,7 @@ enum {
   SIM_DRAINS = 1 << 25,       /* moves on demand: demand.c */
   SIM_DURABLE = 1 << 26,      /* children are durable: durable.c */
   SIM_LINEARIZABLE = 1 << 27, /* another kind of history: linearizable.c. It heeds no other bit */
+  SIM_SLEEP = 1 << 28,        /* durable children sleep: sleep.c */
   SIM_DISKS = 1 << 29,        /* another kind of history: outages.c. It heeds SIM_CUTS alone */
   /* in each history whose weather is drawn */
   SIM_ALWAYS = SIM_AWAY | SIM_SHORT_CUTS | SIM_BLOCKS
@@ -215,8 +216,9 @@ typedef struct sim {
   sim_told told[SIM_IDS];
   uint64_t given_up[SIM_HOSTS][SIM_IDS]; /* it is told to drop its copies up to this version */
   sim_event last_event[SIM_HOSTS][SIM_IDS + SIM_STATIC];
-  uint8_t instances[1 << 16];    /* a bit for each that has run, by a hash */
-  uint64_t began_at[SIM_IDS];    /* when its child last did, and the others could hear of it, ns */
+  uint8_t instances[1 << 16]; /* a bit for each that has run, by a hash */
+  /* When its child last did, and the others could hear of it, ns */
+  uint64_t began_at[SIM_IDS + SIM_STATIC + SIM_GUESTS];
   uint64_t lost_starts[SIM_IDS]; /* sim_start_bit of those that were lost with all who knew them */
   uint64_t most_told[SIM_IDS];   /* the highest count of any start since all was last compared */
   bool dropped[SIM_IDS];         /* a node has reported since then that it has dropped a state */
@@ -369,7 +371,15 @@ bool sim_pair_is_outside(const sim *s, const bool *nodes, int id);
 bool sim_replicas_lack_nodes(const sim *s);
 bool sim_replicas_are_complete(const ph_hub *h); /* It waits for no other node's storage. */
 uint64_t sim_cluster_of(const ph_hub *h);        /* differs between clusters founded apart */
+uint64_t sim_replica_own_count(const ph_row *r); /* of the state that this owner has in memory */
+bool sim_replica_has_forks(const ph_row *r);
 void sim_replicas_trace(sim *s, int id);
+
+/* ---- sleep.c */
+void sim_sleep_enable(sim *s);                             /* for children that start from now on */
+bool sim_is_idle(void *ctx, hs_kid *k, uint64_t *wake_at); /* hs_hooks.is_idle */
+bool sim_is_asleep(const sim *s, int id);
+void sim_wake_all(sim *s); /* when all is healed */
 
 /* ---- outages.c */
 void sim_outages(sim *s); /* a whole history */

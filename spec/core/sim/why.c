@@ -104,6 +104,8 @@ static const char *holder_wrong(sim *s, int asked, int host, const ph_row *r, co
   if (is(x->state, "running")) return running_wrong(s, asked, host, id, x, rests);
   if (is(x->state, "backoff") || is(x->state, "state"))
     return asked == host ? waiting_wrong(s, host, r, x, rests) : NULL;
+  if (is(x->state, "asleep"))
+    return asked == host && s->w->live[host][id] ? "sleeps, and runs" : NULL;
   bool hangs = is(x->state, "starting") && r->live->spec->function[0] == 'n';
   return rests && !hangs ? "starts or stops, and is at rest" : NULL;
 }

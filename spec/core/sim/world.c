@@ -516,8 +516,7 @@ static void on_note(void *ctx, hs_node *n, const char *what, const char *about, 
   if (strcmp(what, SIM_MOVES) == 0) sim_moves(s, n, about, len);
   if (strcmp(what, SIM_DROPPED) == 0 && hs_id_of(about, len) < SIM_IDS)
     s->dropped[hs_id_of(about, len)] = true;
-  int id = strcmp(what, SIM_STAYS) == 0 ? hs_id_of(about, len) : SIM_IDS;
-  if (id < SIM_IDS) s->began_at[id] = sim_now(s);
+  if (strcmp(what, SIM_STAYS) == 0) s->began_at[hs_id_of(about, len)] = sim_now(s);
   TELL(s, n->host, "* %s%s%.*s", what, len ? ": " : "", (int)len, about ? about : "");
 }
 
@@ -537,9 +536,8 @@ static void on_kid(void *ctx, hs_kid *k, const ph_bytes *ended) {
     TELL(s, k->n->host, "c%d runs, by %s %llx", k->id, x ? x->name : "?",
          (unsigned long long)k->num.counter);
     sim_quorum_begins(s, k);
-    if (!x) return;
-    x->ran = true;
-    s->began_at[k->id] = sim_now(s);
+    if (x) x->ran = true;
+    if (x || k->id >= SIM_IDS) s->began_at[k->id] = sim_now(s);
     return;
   }
   TELL(s, k->n->host, "c%d has ended%s", k->id, k->ends ? ", by itself" : "");
@@ -563,5 +561,6 @@ void sim_hooks(sim *s) {
                            .done = on_done,
                            .replaced = on_replaced,
                            .note = on_note,
+                           .is_idle = sim_is_idle,
                            .log = on_log};
 }

@@ -1,0 +1,138 @@
+/* Children with `sleep_after`: an idle child's process ends, and a message or a timer wakes it.
+ *
+ * The register's sleep mark decides. An idle child writes the mark and restarts, and a child that
+ * is about to start becomes ASLEEP instead if it finds the mark. So a sleeper stays asleep on
+ * whichever node holds it next. Any change of the state or the timers clears the mark, and a mark
+ * that is lost only causes a needless start.
+ *
+ * A sleeper keeps its holder and its open handle. Messages on their way to the last instance wait
+ * there, as after any restart (mail/pending.c), and later ones wait at their senders, which ask the
+ * holder to wake the child (mail/wake.c).
+ *
+ * Alarms are ordered by the wall clock, like the saved timers that they stand for. */
+#include "hub/internal.h"
+
+enum {
+  SOON_MS = 1000,      /* a timer that is due so soon keeps the child awake */
+  WALL_POLL_MS = 1000, /* the wall clock may be stepped */
+  SLICE = 2048
+};
+
+static ph_child *child_of(ph_timer *t) {
+  return PH_CONTAINER(t, ph_extra, sleep)->child;
+}
+
+static void alarm_fires(ph_timer *t) {
+  ph__child_wanted(child_of(t));
+}
+
+static void idle_fires(ph_timer *t);
+
+void ph__sleep_disarm(ph_child *c) {
+  ph_timer *t = &c->extra->sleep;
+  ph_timer_stop(t->fire == alarm_fires ? &c->hub->children.alarms : &c->hub->sys->timers, t);
+}
+
+/* ---- Falling asleep */
+
+/* Without memory for the timer the child stays awake. */
+static void look_again_at(ph_child *c, uint64_t due) {
+  ph__sleep_disarm(c);
+  ph_timer_init(&c->extra->sleep, idle_fires);
+  (void)!ph_timer_start(&c->hub->sys->timers, &c->extra->sleep, due);
+}
+
+/* Only a process can merge a fork, or the state of another start. */
+static bool needs_process(const ph_child *c, ph_saver *s) {
+  ph_fork fork;
+  if (s->handle.state != PH_HANDLE_OPEN || s->handle.removes || s->end || s->respecs) return true;
+  if (!c->row->live || c->row->live->next) return true;
+  return !PH_BROKEN(FORK_WAKES) && s->handle.backend->fork(&s->handle, &fork);
+}
+
+static bool is_idle(ph_hub *h, ph_child *c, ph_saver *s, uint64_t *wake_at) {
+  const ph_hub_host *host = &h->node->hub_host;
+  ph_proc *p = c->proc;
+  if (h->life.stage != PH_WORKS || ph__move_of(c) || ph__is_over(c) || s->merging) return false;
+  if (p->mailbox.count || p->killed || p->stays || ph_is_subscriber(p)) return false;
+  if (ph_has_unanswered_calls(p) || !ph_hub_is_committed(p) || !s->handle.has_state) return false;
+  if (ph__uses_v1(h) || needs_process(c, s) || !host->is_idle) return false;
+  return host->is_idle(host->ctx, p, wake_at) && *wake_at > ph_wall(h->env) + SOON_MS;
+}
+
+/* False: the child stays awake. */
+static bool fall_asleep(ph_hub *h, ph_child *c, ph_saver *s) {
+  ph_write mark = {0};
+  if (!is_idle(h, c, s, &mark.wake_at) || s->handle.backend->write(&s->handle, &mark)) return false;
+  ph__note(h, "an idle child falls asleep", c->row);
+  s->needed = s->handle.written;
+  c->wanted = false;
+  c->dozes = true;
+  ph__child_stop(h, c);
+  ph__child_then(c, PH_THEN_HERE);
+  return true;
+}
+
+static void idle_fires(ph_timer *t) {
+  ph_child *c = child_of(t);
+  ph_hub *h = c->hub;
+  ph_saver *s = ph__saver_of(c);
+  if (c->state != PH_CH_RUNNING || !c->spec->sleep_after) return;
+  uint64_t due = s->saved_at + PH_MS(c->spec->sleep_after);
+  if (ph_now(h->env) < due)
+    look_again_at(c, due);
+  else if (!fall_asleep(h, c, s))
+    look_again_at(c, ph_due(h->env, c->spec->sleep_after));
+}
+
+void ph__sleep_runs(ph_child *c) {
+  if (c->spec->sleep_after) look_again_at(c, ph_due(c->hub->env, c->spec->sleep_after));
+}
+
+/* ---- Asleep */
+
+/* Also moves the alarm to the mark. */
+static bool may_sleep(ph_child *c) {
+  ph_saver *s = ph__saver_of(c);
+  ph_timer *alarm = &c->extra->sleep;
+  if (c->wanted || s->handle.wake_at <= ph_wall(c->hub->env) || needs_process(c, s)) return false;
+  if (alarm->fire != alarm_fires) ph__sleep_disarm(c);
+  alarm->fire = alarm_fires;
+  return ph_timer_start(&c->hub->children.alarms, alarm, s->handle.wake_at) == 0;
+}
+
+bool ph__child_sleeps(ph_child *c) {
+  if (!c->spec->sleep_after || !ph__saver_of(c) || !may_sleep(c)) return false;
+  ph__child_becomes(c, PH_CH_ASLEEP);
+  return true;
+}
+
+void ph__sleep_prioritise(ph_child *c) {
+  ph_handle *handle = &ph__saver_of(c)->handle;
+  const ph_intent *in = c->row->live;
+  bool was_dormant = handle->dormant;
+  handle->dormant = c->spec->sleep_after && !c->wanted && in && !in->awake && !handle->removes;
+  bool is_active = handle->state == PH_HANDLE_OPENING || handle->state == PH_HANDLE_OPEN;
+  if (was_dormant && !handle->dormant && is_active) handle->backend->hurry(handle);
+}
+
+void ph__sleep_look(ph_child *c) {
+  ph__sleep_prioritise(c);
+  if (c->state != PH_CH_ASLEEP || ph__is_over(c) || ph__is_ending(c) || may_sleep(c)) return;
+  ph__note(c->hub, "a sleeper wakes", c->row);
+  ph__sleep_disarm(c);
+  ph__child_again(c);
+}
+
+/* ---- Alarms */
+
+bool ph__alarms_run(ph_hub *h) {
+  ph_timers *alarms = &h->children.alarms;
+  return alarms->count && ph_timers_run(alarms, ph_wall(h->env), SLICE) == SLICE;
+}
+
+uint64_t ph__alarms_look_at(const ph_hub *h) {
+  if (!h->children.alarms.count) return PH_NEVER;
+  uint64_t next = ph_timers_next(&h->children.alarms), now = ph_wall(h->env);
+  return ph_due(h->env, next <= now ? 0 : next - now < WALL_POLL_MS ? next - now : WALL_POLL_MS);
+}

@@ -1,0 +1,60 @@
+/* With a storage, the state of a sleeping child leaves memory on both nodes of its pair.
+ *
+ * A copy is evicted only while the storage has its record as it is. Whatever needs the state reads
+ * it back synchronously, and marks the row dirty, so that it is evicted again. The record may be
+ * written again meanwhile, but with the same state, since a change needs the state in memory. */
+#include "hub/internal.h"
+
+int ph__copy_load(ph_hub *h, ph_copy *c) {
+  if (!c->is_evicted) return 0;
+  int err = ph__stored_state(h, c, &c->state);
+  if (err) {
+    ph__report_unreadable(h, c->reg->row, err);
+    return err;
+  }
+  c->is_evicted = false;
+  ph__row_dirty(h, c->reg->row);
+  return 0;
+}
+
+void ph__copy_evict(ph_hub *h, ph_copy *c) {
+  if (!c->wake_at || !c->state || !h->cfg.store || !h->cfg.store->get) return;
+  ph__note(h, "a sleeper's state leaves memory", c->reg->row);
+  ph_bytes_unref(h->env, c->state);
+  c->state = NULL;
+  c->is_evicted = true;
+}
+
+static bool is_stored(const ph_hub *h, const ph_reg *reg) {
+  const ph_unstored *unstored = &h->registry.unstored;
+  char bytes[1 + PH_RECORD_NAME];
+  ph_key key = ph__record_key(PH_RECORD_COPIES, reg->row->id, reg->row->id_len, bytes);
+  if (!unstored->noted || unstored->all || ph__record_keys_have(h, &unstored->keys, key))
+    return PH_BROKEN(EVICT);
+  return !h->storage.writing ||
+         !(h->storage.anew || ph__record_keys_have(h, &h->storage.keys, key));
+}
+
+/* An instance that has woken keeps the mark until it changes something. */
+static bool is_in_use(const ph_writer *w, const ph_copy *c) {
+  if (!w || w->own != c) return false;
+  bool has_unsent_patch = w->head != SIZE_MAX;
+  return has_unsent_patch || !w->handle->dormant;
+}
+
+void ph__copies_evict(ph_hub *h, ph_reg *reg) {
+  for (ph_copy *c = h->cfg.store ? reg->copies : NULL; c; c = c->next)
+    if (c->wake_at && c->state && !is_in_use(reg->writer, c) && is_stored(h, reg))
+      ph__copy_evict(h, c);
+}
+
+void ph__durable_evict(ph_hub *h, const ph_index *keys) {
+  ph_index_iter it = {0};
+  if (!h->durable.registers.has_marks) return;
+  for (ph_reg *reg = NULL; !keys && (reg = ph__register_next(h, reg));) ph__copies_evict(h, reg);
+  for (const ph_record_key *k; keys && (k = ph_index_next(keys, &it));) {
+    if (k->bytes[0] != PH_RECORD_COPIES) continue;
+    ph_reg *reg = ph__register_find(h, (ph_key){k->bytes + 1, k->len - 1u});
+    if (reg) ph__copies_evict(h, reg);
+  }
+}

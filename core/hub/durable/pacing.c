@@ -1,0 +1,41 @@
+/* Limits the claims of dormant handles.
+ *
+ * When a node comes or goes, every sleeping child on it needs a new claim and a new replica. All at
+ * once, these would queue ahead of the children that are being called, and bring all their states
+ * into memory. So only WINDOW of them are under way at a time. Claims that wait for absent nodes
+ * must not hold up the rest: after STALLED_MS without progress a new round begins without them. */
+#include "hub/internal.h"
+
+enum { WINDOW = 1024, STALLED_MS = 500 };
+
+uint64_t ph__pacing_due(const ph_hub *h) {
+  return h->durable.writers.pacing.progress_at + PH_MS(STALLED_MS);
+}
+
+bool ph__pacing_has_room(ph_hub *h) {
+  ph_pacing *p = &h->durable.writers.pacing;
+  if (p->under_way < WINDOW) return true;
+  if (ph_now(h->env) < ph__pacing_due(h)) return false;
+  p->round++;
+  p->under_way = 0;
+  return true;
+}
+
+void ph__pacing_begin(ph_hub *h, ph_writer *w) {
+  ph_pacing *p = &h->durable.writers.pacing;
+  ph__pacing_end(h, w);
+  if (!p->round) p->round = 1;
+  w->paced = p->round;
+  p->under_way++;
+  p->progress_at = ph_now(h->env);
+}
+
+void ph__pacing_end(ph_hub *h, ph_writer *w) {
+  ph_pacing *p = &h->durable.writers.pacing;
+  if (w->paced && w->paced == p->round) {
+    p->under_way--;
+    p->progress_at = ph_now(h->env);
+    ph__kick(h);
+  }
+  w->paced = 0;
+}

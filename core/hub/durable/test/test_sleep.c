@@ -1,0 +1,128 @@
+/* Sleeping children: their marks, their states on disk, and forks. */
+#include "scenario.h"
+
+enum { SLEEP_AFTER_MS = 1000 };
+
+static sc *with_a_sleeper(const char *strategy, sc_storage storage) {
+  sc *s = sc_new(3, strategy, storage);
+  sc_found(s);
+  hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+  s->w->sleep_after = SLEEP_AFTER_MS;
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 3);
+  hs_ms(s->w, 2 * SLEEP_AFTER_MS);
+  assert_int_equal(s->w->runs[s->id], 0);
+  return s;
+}
+
+static const ph_copy *copy_at(const sc *s, int node) {
+  return hs_row(s->w, node, s->id)->reg->copies;
+}
+
+static void a_state_leaves_memory_once_it_is_stored(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_INTERVAL);
+  for (int node = 0; node < 2; node++)
+    assert_true(copy_at(s, node)->is_evicted && !copy_at(s, node)->state);
+  s->w->n[0].disk.fails = PH_EDISKFULL;
+  sc_count_to(s, 2, 3, 5);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->runs[s->id], 0);
+  assert_non_null(copy_at(s, 0)->state);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 5);
+  sc_free(s);
+}
+
+static void a_node_keeps_no_sleeping_state_that_it_reads_at_its_start(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_crash(s, "012");
+  sc_restart(s, "0");
+  assert_true(copy_at(s, 0)->is_evicted);
+  sc_restart(s, "12");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->starts[s->id], 1);
+  assert_true(copy_at(s, 0)->is_evicted && copy_at(s, 1)->is_evicted);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 3);
+  sc_free(s);
+}
+
+static void a_read_of_a_sleeper_writes_nothing(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
+  uint64_t version = copy_at(s, 1)->version;
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 3);
+  hs_ms(s->w, 2 * SLEEP_AFTER_MS);
+  assert_int_equal(copy_at(s, 1)->version, version);
+  assert_true(copy_at(s, 0)->is_evicted);
+  sc_free(s);
+}
+
+static void an_unreadable_state_is_taken_from_the_other_replica(void **state) {
+  (void)state;
+  for (int node = 0; node < 2; node++) {
+    sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
+    s->w->n[node].disk.unreadable = true;
+    assert_int_equal(sc_call(s, 2, SC_INCREMENT, SC_PATIENCE_MS), 4);
+    assert_true(s->errors > 0);
+    assert_int_equal(s->replicas_lost, 0);
+    sc_free(s);
+  }
+}
+
+static void a_sleeper_waits_while_no_replica_is_readable(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
+  s->w->n[0].disk.unreadable = s->w->n[1].disk.unreadable = true;
+  assert_int_equal(sc_call(s, 2, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
+  s->w->n[0].disk.unreadable = s->w->n[1].disk.unreadable = false;
+  assert_int_equal(sc_read(s, 2, 2 * SC_PATIENCE_MS), 3);
+  sc_free(s);
+}
+
+/* The counter merges by adding. */
+static void a_fork_wakes_a_sleeper(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper(SC_NO_QUORUM, SC_ALWAYS);
+  sc_partition(s, "02|1");
+  sc_await_view(s, "1");
+  sc_count_to(s, 0, 3, 10);
+  sc_count_to(s, 1, 3, 4);
+  hs_ms(s->w, 2 * SLEEP_AFTER_MS);
+  unsigned starts = s->w->starts[s->id];
+  sc_heal(s);
+  sc_await_view(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->starts[s->id], starts + 1);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 10 + 4);
+  sc_free(s);
+}
+
+static void a_sleeper_does_not_fork_in_a_partition(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper(SC_NO_QUORUM, SC_MEMORY);
+  sc_partition(s, "02|1");
+  sc_await_view(s, "1");
+  sc_count_to(s, 1, 3, 4);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 3);
+  hs_ms(s->w, 2 * SLEEP_AFTER_MS);
+  sc_heal(s);
+  sc_await_view(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 4);
+  assert_int_equal(s->conflicts, 0);
+  sc_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_state_leaves_memory_once_it_is_stored),
+      cmocka_unit_test(a_node_keeps_no_sleeping_state_that_it_reads_at_its_start),
+      cmocka_unit_test(a_read_of_a_sleeper_writes_nothing),
+      cmocka_unit_test(an_unreadable_state_is_taken_from_the_other_replica),
+      cmocka_unit_test(a_sleeper_waits_while_no_replica_is_readable),
+      cmocka_unit_test(a_fork_wakes_a_sleeper),
+      cmocka_unit_test(a_sleeper_does_not_fork_in_a_partition),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,32 @@
+/* Messages that wait for a sleeping child ask its holder to wake it: each new holder, and again
+ * after a while, since a request may be lost with its link. A request that is not needed any more
+ * does no harm. */
+#include "hub/internal.h"
+
+/* A holder that is opening the register may be about to find the sleep mark. */
+static bool may_be_asleep(const ph_row *r, const ph_fact *f) {
+  if (f->state != PH_FACT_STARTING) return ph__is_asleep(f);
+  return !r->live->awake && !r->live->unrun;
+}
+
+bool ph__wake(ph_hub *h, const ph_row *r) {
+  bool has_asked = false;
+  if (!r->live || !r->live->spec->sleep_after) return false;
+  if (r->child) ph__child_wanted(r->child);
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    if (f->owner == &h->self || !may_be_asleep(r, f) || !ph__runs_hub(f->owner)) continue;
+    has_asked = true;
+    if (ph__send_id(h, f->owner, PH_H_WAKE, r->id, r->id_len)) ph__oom(h);
+  }
+  return has_asked;
+}
+
+int ph__on_wake(ph_hub *h, ph_member *m, ph_reader *r) {
+  const char *id;
+  size_t n;
+  (void)m;
+  if (ph_r_str(r, &id, &n, PH_MAX_ID)) return PH_EMALFORMED;
+  const ph_row *row = ph_hub_find(h, id, n);
+  if (row && row->child) ph__child_wanted(row->child);
+  return 0;
+}

@@ -1,0 +1,19 @@
+#include "process/sleep.h"
+
+#include "process/outbox.h"
+
+/* A callback is under way, or a coroutine of the server's waits. */
+static bool is_working(const lph_proc *lp) {
+  return lp->task || lp->exit_reason || (lp->foreign && !ph_list_empty(lp->foreign));
+}
+
+bool lph_server_is_idle(void *ctx, ph_proc *p, uint64_t *wake_at) {
+  lph_proc *lp = p->data;
+  (void)ctx;
+  if (p->bh != &lph_server_bh || is_working(lp) || lph_has_held_effects(lp)) return false;
+  if (lph_timers_are_saved(lp)) return lph_timers_earliest(lp, wake_at) == 0;
+  /* The next instance would not know the timers that `init` has set. */
+  ph_msg *save = ph_msg_bytes(p->sys, PH_C_SAVE, NULL, 0);
+  if (save) ph_deliver(p, save);
+  return false;
+}

@@ -1,0 +1,39 @@
+/* Reads single records of a storage on the hub's thread, while another thread writes.
+ *
+ * It is a second SQLite connection. With a write-ahead log a reader does not wait for the writer,
+ * and sees the last commit. The connection stays open, so it also works if the files are removed.
+ */
+#ifndef LPH_LOOKUP_H
+#define LPH_LOOKUP_H
+
+#include <pthread.h>
+#include <sqlite3.h>
+
+#include "base/buf.h"
+#include "base/index.h"
+
+typedef struct lph_lookup {
+  pthread_mutex_t mutex; /* recursive; for the connection */
+  sqlite3 *sql;          /* NULL: not connected */
+  sqlite3_stmt *select;
+  ph_buf value; /* of the last lph_lookup_get */
+} lph_lookup;
+
+static inline uint64_t lph_record_checksum(ph_key key, ph_key value) {
+  return ph_hash(value.p, value.n, ph_hash(key.p, key.n, 0));
+}
+
+void lph_lookup_init(lph_lookup *l, const ph_env *env);
+void lph_lookup_deinit(lph_lookup *l);
+/* As ph_store.get: also PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM. */
+int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) PH_MUST_CHECK;
+
+/* For the thread that writes. */
+int lph_lookup_connect(lph_lookup *l,
+                       const char *folder) PH_MUST_CHECK; /* PH_ESTORAGE, PH_ENOMEM */
+void lph_lookup_disconnect(lph_lookup *l);
+/* Between these two, lph_lookup_get waits: the files are being replaced. */
+void lph_lookup_pause(lph_lookup *l);
+void lph_lookup_resume(lph_lookup *l);
+
+#endif

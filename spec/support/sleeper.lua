@@ -1,0 +1,90 @@
+-- A durable wallet that sleeps, for specs on simulated and real nodes.
+local phub = require "phub"
+local gen_server, process = phub.gen_server, phub.process
+
+local sleeper = { inits = 0, ends = {} }
+
+function sleeper.start(options) return gen_server.start_link(sleeper, options) end
+
+function sleeper.init(options)
+  sleeper.inits = sleeper.inits + 1
+  process.trap_exit(true)
+  if options.tick then gen_server.timer("tick", options.tick, { every = true }) end
+  return { sum = 0, fired = 0, casts = {}, linger = options.linger, padding = ("x"):rep(options.bytes or 0) }
+end
+
+local requests = {}
+
+function requests.add(state, amount)
+  state.sum = state.sum + amount
+  return state.sum
+end
+
+function requests.get(state) return state end
+
+function requests.alarm(_, ms) return gen_server.timer("alarm", ms) end
+
+function requests.stay(_, on) return process.stay(on) or true end
+
+function requests.subscribe(_, on) return (on and phub.topic.subscribe or phub.topic.unsubscribe) "news" or true end
+
+function requests.work(_, ms) return process.sleep(ms) or true end
+
+function requests.hang() return gen_server.noreply end
+
+function sleeper.handle_call(state, request) return requests[request[1]](state, request[2]) end
+
+function sleeper.handle_cast(state, value) state.casts[#state.casts + 1] = value end
+
+function sleeper.handle_info(state, message)
+  if message[1] == "timer" then state.fired = state.fired + 1 end
+end
+
+function sleeper.terminate(state, reason)
+  sleeper.ends[1] = reason
+  if state.linger then process.sleep(state.linger) end
+end
+
+--- Options: `after` (sleep_after), `tick` (a timer that init sets), `linger` (ms in terminate), `bytes` of padding.
+function sleeper.spec(id, options)
+  options = options or {}
+  return { id = id, start = { "spec.support.sleeper", "start", { options } }, durable = true,
+    sleep_after = options.after or 1000 }
+end
+
+--- Starts the hub "h".
+function sleeper.start_hub(storage, quorum, observes)
+  local tolerance = phub.strategy.partition_tolerance
+  assert(phub.start_link {
+    hub_id = "h",
+    storage = storage or nil,
+    runs_children = not observes,
+    partition_tolerance_strategy = quorum and tolerance.static_quorum { quorum_size = quorum, startup_confirm = true } or nil,
+  })
+end
+
+function sleeper.call(target, request, argument)
+  return assert(phub.call("h", target, { request, argument }, 30000))
+end
+
+--- Why the child has no process; nil if it has one.
+function sleeper.waiting(id) return (select(4, phub.child_lookup("h", id, { with_metadata = true }))) end
+
+--- Runs fn(1) to fn(count), in so many processes.
+function sleeper.each(count, processes, fn)
+  local taken, left, failure = 0, processes, nil
+  for _ = 1, processes do
+    process.spawn(function()
+      while taken < count and not failure do
+        taken = taken + 1
+        local ok, err = pcall(fn, taken)
+        if not ok then failure = err end
+      end
+      left = left - 1
+    end)
+  end
+  while left > 0 do process.sleep(5) end
+  if failure then error(tostring(failure), 0) end
+end
+
+return sleeper
