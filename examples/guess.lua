@@ -1,5 +1,5 @@
 -- A lobby in which players chat and guess numbers, run as a child of the hub. It starts when the first player enters,
--- and exits if it is empty at the end of a round. Players who reconnect before then keep their points.
+-- and keeps the points for good. If it is empty at the end of a round, the next round waits for a player.
 local phub = require "phub"
 local gen_server, topic = phub.gen_server, phub.topic
 
@@ -13,11 +13,7 @@ local function new_round(state)
   gen_server.timer("round", ROUND)
 end
 
-function guess.init(name)
-  local state = { name = name, points = {} }
-  new_round(state)
-  return state
-end
+function guess.init(name) return { name = name, points = {} } end
 
 -- Builds an update for the players. `points` is nil if the points have not changed.
 local function news(text, points)
@@ -27,6 +23,7 @@ end
 local function tell(state, ...) topic.publish(state.name, news(...)) end
 
 function guess.handle_call(state, message)
+  if not state.number then new_round(state) end
   if message == "enter" then return news("I think of a number from 1 to 100. Which one?", state.points) end
   local player, number = message.player, tonumber(message.text)
   tell(state, player .. ": " .. message.text)
@@ -41,9 +38,12 @@ function guess.handle_call(state, message)
 end
 
 function guess.handle_info(state) -- { "timer", "round" }
-  if not next(topic.subscribers(state.name)) then return gen_server.stopping "normal" end
-  tell(state, "Time is up, it was " .. state.number .. ". Now I think of another number.", state.points)
-  new_round(state)
+  if next(topic.subscribers(state.name)) then
+    tell(state, "Time is up, it was " .. state.number .. ". Now I think of another number.", state.points)
+    new_round(state)
+  else
+    state.number = nil
+  end
 end
 
 return guess

@@ -42,7 +42,7 @@ local function play(browser, hub, path)
   local player = #path < 256 and hear(browser) -- a topic name has at most 255 bytes
   if not player then return end
   topic.subscribe(path, { info = player, presence = true })
-  local lobby = { id = path, start = { "guess", "start", { path } }, restart = "transient" }
+  local lobby = { id = path, start = { "guess", "start", { path } }, durable = true, sleep_after = 5000 }
   local news = hub:call(lobby, "enter")
   if not news then return end
   process.spawn_link(function() pass_on(browser, hub, lobby, player) end)
@@ -77,10 +77,7 @@ end
 phub.run(function()
   local name, port = arg[1], arg[2]
   assert(phub.node.start { name = name .. "@127.0.0.1", join = { "one@127.0.0.1", "two@127.0.0.1" } })
-  local hub = assert(phub.start_link {
-    hub_id = "lobbies",
-    migration_strategy = phub.strategy.migration.hot_swap { handover = true },
-  })
+  local hub = assert(phub.start_link { hub_id = "lobbies" })
   local file <close> = assert(io.open(folder .. "lobby.html"))
   local page = file:read "a"
   local server = assert(http_server.listen {

@@ -14,19 +14,12 @@ package.path = "examples/?.lua;" .. package.path
 
 local MS = 60000 -- for what a browser shows: it may get little of the machine
 
--- Each node tells on stdout where lobbies run. The number to guess is always 42, and no round ends by its timer.
+-- The number to guess is always 42, and no round ends by its timer.
 local WATCH = [[
 local phub = require "phub"
-local random, start_link, timer = math.random, phub.start_link, phub.gen_server.timer
+local random, timer = math.random, phub.gen_server.timer
 function math.random(...) return ... == 100 and 42 or random(...) end
 function phub.gen_server.timer(name) return timer(name, 3600000) end
-function phub.start_link(config)
-  config.hooks = { [phub.hook.registry_pid_inserted] = { { id = "watch", fn = function(new)
-    print(new.id .. " " .. next(new.instances))
-    io.stdout:flush()
-  end } } }
-  return start_link(config)
-end
 ]]
 
 -- 30 players in 6 lobbies, who speak until one lobby has moved twice. Each hears all that is said, once and in order.
@@ -99,16 +92,25 @@ describe("a lobby", function()
   local timer = gen_server.timer
   after_each(function() gen_server.timer = timer end)
 
-  it("ends each round by a timer, and itself when nobody is there", inside.hub(function(hub)
+  it("ends each round by a timer, and starts no round while nobody is there", inside.hub(function(hub)
+    local guess, state = require "guess", nil
+    local init = guess.init
+    finally(function() guess.init = init end)
+    function guess.init(...)
+      state = init(...)
+      return state
+    end
     function gen_server.timer(name) return timer(name, 20) end
     topic.subscribe "tea"
-    assert(hub:call({ id = "tea", start = { "guess", "start", { "tea" } }, restart = "transient" }, "enter"))
+    assert(hub:call({ id = "tea", start = { "guess", "start", { "tea" } } }, "enter"))
     for _ = 1, 2 do
       assert.matches("^Time is up, it was %d+%.", assert(process.receive(10000))[3].text)
     end
-    assert.is_table(hub:child_lookup "tea")
     topic.unsubscribe "tea"
-    inside.soon(function() return not hub:child_lookup "tea" end)
+    inside.soon(function() return not state.number end)
+    topic.subscribe "tea"
+    assert(hub:call("tea", "enter"))
+    assert.is_number(state.number)
   end))
 end)
 
@@ -145,7 +147,30 @@ describe("doc/tutorial.md", function()
       end_server("8002", "term")
     elseif command == "kill -9 $!\n" then
       end_server("8002", "kill")
-      points = {}
+    end
+  end
+
+  -- What the command prints.
+  local function phub_says(words)
+    local args = {}
+    for word in words:gmatch "%S+" do args[#args + 1] = word end
+    local p = os_process.script("lua/bin/phub", { args = args, env = { XDG_RUNTIME_DIR = dir } })
+    p:wait()
+    return p.out
+  end
+
+  -- Each command prints what the text shows, apart from times and hashes.
+  local function look(text)
+    local function plain(out)
+      return (out:gsub("%d+%-%d+%-%d+ [%d:]+", "TIME"):gsub('"revision":"%x+"', "HASH"):gsub('"due":%d+', "TIME"))
+    end
+    for words, expected in text:gmatch "%$ phub ([^\n]+)\n([^$]*)" do
+      eventually(function()
+        local out = phub_says(words)
+        if plain(out) == plain(expected) then return true end
+        process.sleep(500)
+        return false, out
+      end, MS)
     end
   end
 
@@ -180,7 +205,12 @@ describe("doc/tutorial.md", function()
   -- Each player types what the text has behind the name, and has read before what stands above.
   local function talk(text)
     local node = text:match "This lobby runs on (%S+)%.\n$"
-    if node ~= home then servers["8001"]:expect("^/friends " .. node .. "$", MS) end
+    if home and node ~= home then
+      eventually(function()
+        local out = phub_says "why /friends"
+        return out:find("runs on " .. node, 1, true) or out:find("asleep on " .. node, 1, true), out
+      end, MS)
+    end
     home = node
     local above, last = "", nil
     for line in text:gmatch "[^\n]+\n" do
@@ -221,16 +251,18 @@ describe("doc/tutorial.md", function()
       if name then enter(port, lobby, name) end
       if language == "sh" then
         run(text)
+      elseif language == "console" then
+        look(text)
       elseif language == "text" then
         talk(text)
       end
     end
-    assert.same({ "one@127.0.0.1", { ann = 1 } }, { home, points })
+    assert.same({ "one@127.0.0.1", { ann = 3, bob = 1 } }, { home, points })
 
     -- Text stays text.
     enter("8001", "friends", "<b>bo</b>")
     players.ann.page:type("#text", "<i>hello</i> &amp;\n")
-    shows("ann", "ann: <i>hello</i> &amp;\n", "ann: 1\n<b>bo</b>: 0\n")
+    shows("ann", "ann: <i>hello</i> &amp;\n", "ann: 3\n<b>bo</b>: 0\n")
     end_server("8001", "term")
   end)
 end)
