@@ -10,6 +10,9 @@
  */
 void ph_hub_cannot_migrate(ph_proc *p, ph_bytes *reason);
 
+/* When a timer wakes the child that sleeps on this node, in ms of the wall clock. 0: none does. */
+uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len);
+
 /* ---- For operators, on the node that holds the child: requests/state.c
  *
  * A state is a packed value followed by a map of its records, if it has any. The errors are:

@@ -154,6 +154,20 @@ describe("the status page", function()
       return text "#name" == "pump, of hub h"
     end, MS)
     shows("#place", "no water")
+    tab:run "document.querySelector('#child button').click()"
+
+    c[1]:eval [[
+      phub.stop_child("h", "pump")
+      local spec = { id = "cat", start = { "spec.support.counter", "start" }, durable = true, sleep_after = 1000 }
+      assert(phub.call("h", spec, "add"))
+    ]]
+    shows("#summary", ", 1 of them asleep")
+    eventually(function() return tab:run "return document.querySelector('#summary').className" == "" end, MS)
+    tab:run [[ document.querySelector("#find").value = ""
+      const filter = document.querySelector("#waiting")
+      filter.value = "asleep"
+      filter.onchange() ]]
+    shows("#children", "cat\th\tasleep")
     assert.equal("phub on " .. c[1].name, tab:run "return document.title")
     assert.same({}, tab:run [[ return performance.getEntriesByType("resource").map(it => it.name)
       .filter(name => !name.startsWith(location.origin)) ]])

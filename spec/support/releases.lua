@@ -36,8 +36,9 @@ function releases.load(version, more)
 end
 
 --- Adds to a wallet, which is started if need be. Returns its balance in euros.
-function releases.add(id, euros, timeout)
+function releases.add(id, euros, timeout, sleep_after)
   local spec = { id = id, start = { "wallet", "start" }, durable = true, restart = "temporary" }
+  spec.sleep_after = sleep_after
   return phub.call("h", spec, euros, timeout)
 end
 

@@ -167,6 +167,7 @@ describe("a replaced state", function()
   end)
 
   -- Callers and operators both add tokens to a set. Each token whose addition was acknowledged must stay.
+  -- The child "c" often sleeps in between.
   it("loses no acknowledged write, neither its own nor a caller's, while nodes fail", function()
     testing.seeds(os.getenv "PHUB_SPEC_FULL" and 300 or 8, function()
       local cluster <close> = cluster_of(3, 1, { handle_call = function(state, token) state[token] = true end }, true)
@@ -196,8 +197,9 @@ describe("a replaced state", function()
         end
         for _, id in ipairs { "a", "b", "c" } do
           told.acknowledged[id] = {}
-          repeat_with(id, 1000, function(_, token) return not select(2, add(id, token, 2000)) end)
-          repeat_with(id, 1500, edit)
+          local slowness = id == "c" and 4 or 1
+          repeat_with(id, 1000 * slowness, function(_, token) return not select(2, add(id, token, 2000, 1000)) end)
+          repeat_with(id, 1500 * slowness, edit)
         end
       end)
       cluster:faults { n = 6, kinds = { "kill", "stop", "pause", "cut", "slow" }, nodes = { 2 } }

@@ -151,6 +151,40 @@ describe("a durable server with a state_version", function()
     assert.equal(7, cluster[1]:run(add, "w", 0, 1000))
   end)
 
+  it("sleeps through two deploys, and is migrated when a message or a timer wakes it", function()
+    finally(folders.remove)
+    local options = { storage = folders.new() }
+    local cluster <close> = cluster_of({ 1, 1 }, nil, options)
+    for _, id in ipairs { "called", "timed" } do cluster[1]:run(add, id, 7, nil, 1000) end
+    cluster[1]:run(add, "timed", "interest")
+    cluster:sleep(3000)
+    local function migrations()
+      return table.concat(cluster[1]:run(releases.migrations)) .. table.concat(cluster[2]:run(releases.migrations))
+    end
+    for version = 2, 3 do
+      for _, node in ipairs(cluster) do deploy(node, version, nil, options) end
+    end
+    assert.equal("", migrations())
+    assert.equal(7, cluster[1]:run(add, "called", 0))
+    assert.equal("1", migrations())
+    cluster:sleep(600000)
+    assert.equal("11", migrations())
+    assert.equal(8, cluster[1]:run(add, "timed", 0))
+  end)
+
+  it("wakes on the only node with the newer code, by a message or a timer", function()
+    testing.seeds(3, function()
+      local cluster <close> = cluster_of { 2 }
+      for i = 1, 10 do cluster[1]:run(add, "w" .. i, i, nil, 1000) end
+      for i = 1, 5 do cluster[1]:run(add, "w" .. i, "interest") end
+      cluster:sleep(3000)
+      for _ = 1, 2 do cluster:add():run(boot, 1) end
+      cluster:sleep(610000)
+      for i = 1, 10 do assert.equal("asleep", (cluster[2]:run(releases.why, "w" .. i))) end
+      for i = 1, 10 do assert.equal(i <= 5 and i + 1 or i, cluster[2]:run(add, "w" .. i, 0, 1000)) end
+    end)
+  end)
+
   it("goes on with the old code when the new code's migration fails", function()
     local cluster <close> = cluster_of { 1, 1 }
     for i = 1, 10 do cluster[1]:run(add, "w" .. i, i) end

@@ -5,6 +5,13 @@
 #include "hub/state.h"
 #include "hub/internal.h"
 
+uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len) {
+  const ph_row *r = ph_hub_find(h, id, len);
+  if (!r || !r->child || r->child->state != PH_CH_ASLEEP) return 0;
+  uint64_t at = ph__saver_of(r->child)->handle.wake_at;
+  return at == PH_WAKE_NEVER ? 0 : at;
+}
+
 static bool saves(const ph_row *r) {
   return r->live->spec->durable || ph__has_claims(r) || r->backups;
 }
@@ -34,6 +41,8 @@ static int find_saver(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_s
 }
 
 static int read_value(ph_handle *handle, ph_bytes **state) {
+  int err = handle->backend->load ? handle->backend->load(handle) : 0;
+  if (err) return err;
   *state = handle->has_state ? handle->backend->read(handle) : NULL;
   return handle->has_state && !*state ? PH_ENOMEM : 0;
 }

@@ -43,6 +43,7 @@ local function show(status)
     for _, node in ipairs(keys(hub.running)) do
       rows[#rows + 1] = { "", node, tostring(hub.running[node]), "" }
     end
+    if hub.asleep then rows[#rows + 1] = { "", "(asleep)", tostring(hub.asleep), "" } end
   end
   if not rows[2] then return out.line "no hubs" end
   out.line ""

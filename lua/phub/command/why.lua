@@ -18,7 +18,7 @@ local GONE = "%s is not meant to run: no hub of %s has it. It was never started,
 
 return {
   summary = "explains why a child is not running, or shows where and since when it runs",
-  notes = "Exits with 1 if the child is not running, and with 3 if the node cannot tell whether the child exists.",
+  notes = "Exits with 1 if the child neither runs nor sleeps, and with 3 if the node cannot tell whether it exists.",
   arguments = "ID",
   least = 1,
   asks = true,
@@ -38,7 +38,8 @@ return {
       end
     end
     for _, found in ipairs(list) do
-      if found.waiting then return found.waiting == "unknown" and command.UNREACHABLE or command.NO end
+      if found.waiting == "unknown" then return command.UNREACHABLE end
+      if found.waiting and found.waiting ~= "asleep" then return command.NO end
     end
     return list[1] and command.DONE or command.NO
   end,

@@ -16,6 +16,7 @@ local inspect = {}
 ---@field children integer  that should run
 ---@field running table<string, integer>  instances by node
 ---@field waiting table<string, integer>  children without an instance, by what they wait for: see phub.child_lookup
+---@field asleep? integer  children that sleep, if there are any; they do not count as waiting
 ---@field drained? string[]  those of `nodes` that are drained, if there are any
 ---@field missing? string[]  likewise, nodes that are down, and for whose storage children wait
 ---@field partitioned boolean  it has no quorum
@@ -31,7 +32,7 @@ local inspect = {}
 ---@class phub.inspect.place  where instances run, or what children without one wait for
 ---@field hub string
 ---@field node? string
----@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"
+---@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"asleep"
 
 ---@class phub.inspect.filter
 ---@field hub? string
@@ -51,11 +52,12 @@ end
 
 local function hub_status(hub)
   local running, waiting = census.take(hub)
-  local stats = core.hub_stats(hub)
+  local stats, children, asleep = core.hub_stats(hub), sum(waiting) + sum(running), waiting.asleep
+  waiting.asleep = nil
   local drained, missing = stats and stats.drained_nodes or {}, why.missed(hub)
   return {
     id = hub.hub_id, nodes = core.nodes(hub, { include_local = true }) or {}, running = running, waiting = waiting,
-    children = sum(waiting) + sum(running), partitioned = core.is_partitioned(hub) or false,
+    children = children, asleep = asleep, partitioned = core.is_partitioned(hub) or false,
     storage_error = core.storage_error(hub), drained = drained[1] and drained, missing = missing[1] and missing,
   }
 end

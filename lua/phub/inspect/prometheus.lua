@@ -108,6 +108,9 @@ local function write_hubs(lines)
         add(counts[reason] or 0, hub .. "," .. label("reason", reason))
       end
     end)
+  for_hubs("sleeping_children", "gauge", "Children that sleep, on any node in view.", function(add, hub, stats)
+    if waiting[stats.hub] then add(waiting[stats.hub].asleep or 0, hub) end
+  end)
   for i, counter in ipairs(all[1].counters) do
     for_hubs(counter.name .. "_total", "counter", counter.help,
       function(add, hub, stats) add(stats.counters[i].value, hub) end)

@@ -69,7 +69,8 @@ return [==[
 <form id="search">
   <input id="find" type="search" placeholder="part of an id" aria-label="part of an id" maxlength="1024">
   <select id="hub" aria-label="hub"><option value="">all hubs</option></select>
-  <select id="waiting" aria-label="what children wait for"><option value="">running or waiting</option>
+  <select id="waiting" aria-label="what children wait for"><option value="">running, asleep or waiting</option>
+    <option value="asleep">asleep</option>
     <option value="backoff">waiting: backoff</option><option value="moving">waiting: moving</option>
     <option value="node_down">waiting: node_down</option><option value="partitioned">waiting: partitioned</option>
     <option value="state">waiting: state</option></select>
@@ -146,7 +147,9 @@ function problems(state) {
 function showSummary(state) {
   const wrong = problems(state), children = state.hubs.reduce((sum, hub) => sum + hub.children, 0)
   const all = `${plural(Object.keys(state.nodes).length, "node")} in view, ${plural(children, "child", "children")}`
-  const summary = make("p", {}, ...wrong.flatMap(parts => [...parts, "; "]), all)
+  const asleep = state.hubs.reduce((sum, hub) => sum + (hub.asleep || 0), 0)
+  const summary = make("p", {}, ...wrong.flatMap(parts => [...parts, "; "]), all,
+    asleep ? `, ${number.format(asleep)} of them asleep` : "")
   byId("title").textContent = document.title = `phub on ${state.node}`
   byId("summary").className = wrong.length ? "bad" : ""
   // A link that stays keeps the focus.
@@ -272,7 +275,8 @@ async function list() {
   byId("children").replaceChildren(...rows.map(row => make("tr", {},
     make("td", {}, make("button", { type: "button", onclick: () => show(row) }, row.id)),
     make("td", { className: "faint" }, row.hub),
-    make("td", { className: row.node ? "" : "waits" }, row.node || `waits: ${row.waiting}`))))
+    row.waiting === "asleep" ? make("td", { className: "faint" }, "asleep")
+      : make("td", { className: row.node ? "" : "waits" }, row.node || `waits: ${row.waiting}`))))
   byId("more").textContent = more ? `The first ${rows.length} found. There are more.` : rows.length ? "" : "none"
   return rows
 }

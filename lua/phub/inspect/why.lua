@@ -18,8 +18,9 @@ local ASK_MS = 300 -- for the word of other nodes
 
 ---@class phub.why.holder  a node that has the child
 ---@field node string
----@field state "running"|"starting"|"stopping"|"backoff"|"state"
+---@field state "running"|"starting"|"stopping"|"backoff"|"state"|"asleep"
 ---@field started? integer  since when it runs, as os.time
+---@field wakes? integer  when a timer wakes the sleeping child, as os.time; nil: only a message does
 ---@field mailbox? integer  messages that are queued for it, if there are any
 ---@field call? phub.why.call
 ---@field reason? string  of its last failure there, if it has not run since
@@ -29,7 +30,7 @@ local ASK_MS = 300 -- for the word of other nodes
 ---@field hub string
 ---@field id string
 ---@field nodes phub.why.holder[]
----@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"unknown"  nil: it runs
+---@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"asleep"|"unknown"  nil: it runs
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
 
@@ -64,6 +65,8 @@ local function holders(hub, id)
       local info = core.info(detail) or {}
       list[i].started, list[i].call = info.started, core.pending_call(detail)
       list[i].mailbox = info.mailbox ~= 0 and info.mailbox or nil
+    elseif node == core.node_self() and state == "asleep" then
+      list[i].wakes = core.child_wakes(hub, id)
     elseif node == core.node_self() and detail ~= nil then
       list[i].reason = core.text(detail)
     end
@@ -103,7 +106,7 @@ local function known(hub, id)
   if told[1] and waiting ~= "partitioned" then answer.waiting = "moving" end
   for _, holder in ipairs(answer.nodes) do
     if holder.state == "running" then return { hub = hub, id = id, nodes = answer.nodes } end
-    if holder.state == "backoff" or holder.state == "state" then
+    if holder.state == "backoff" or holder.state == "state" or holder.state == "asleep" then
       answer.waiting, answer.reason = holder.state, holder.reason or answer.reason
     end
   end
@@ -146,6 +149,7 @@ local ON_A_NODE = {
   stopping = "is being stopped on %s, to move or to end",
   backoff = "waits on %s for its next start",
   state = "waits on %s because of its state",
+  asleep = "is asleep on %s",
 }
 
 local AFTER_A_FAILURE = {
@@ -169,6 +173,8 @@ local function holder_text(holder)
   local text = (holder.reason and AFTER_A_FAILURE[holder.state] or ON_A_NODE[holder.state]):format(holder.node)
   if holder.started then return text .. os.date(" since %Y-%m-%d %H:%M:%S", holder.started) end
   if holder.silent then return text .. ", as that node has last said: it does not answer now" end
+  if holder.wakes then return text .. os.date(" until %Y-%m-%d %H:%M:%S or its next message", holder.wakes) end
+  if holder.state == "asleep" then return text .. " until its next message" end
   return with_reason(text, holder.reason)
 end
 

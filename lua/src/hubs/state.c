@@ -172,6 +172,16 @@ static int state_replace(lua_State *L) {
   return err ? lph_error(L, err, NULL) : replace_again(L, LUA_OK, 0);
 }
 
+/* child_wakes(hub, id) -> when a timer wakes the child that sleeps here, as os.time; or nothing */
+static int child_wakes(lua_State *L) {
+  size_t len;
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), A_HUB);
+  const char *id = lph_id_arg(L, A_ID, &len);
+  uint64_t at = hub && lph_id_fits(len) ? ph_hub_wake_at(hub->h, id, len) : 0;
+  lua_pushinteger(L, (lua_Integer)(at / 1000));
+  return at ? 1 : 0;
+}
+
 /* ---- For the command */
 
 /* Pushes the records that are timers: those whose keys are strings [-0, +1]. */
@@ -221,11 +231,9 @@ static int state_pack(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {{"state_read", state_read},
-                                     {"state_replace", state_replace},
-                                     {"state_unpack", state_unpack},
-                                     {"state_pack", state_pack},
-                                     {NULL, NULL}};
+static const luaL_Reg functions[] = {
+    {"child_wakes", child_wakes},   {"state_read", state_read}, {"state_replace", state_replace},
+    {"state_unpack", state_unpack}, {"state_pack", state_pack}, {NULL, NULL}};
 
 void lph_open_state(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
