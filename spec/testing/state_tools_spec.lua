@@ -191,6 +191,7 @@ describe("a replaced state", function()
           if not saved then return false end
           if last and not saved.state[last] then table.insert(told.stale, last) end
           saved.state[token] = true
+          phub.process.sleep(math.random(0, 200)) -- callers write meanwhile
           local done = set(id, saved.state, { revision = saved.revision })
           told.sets = told.sets + (done and 1 or 0)
           return done
