@@ -67,7 +67,7 @@ ALL_OBJ := $(CORE_OBJ) $(BIND_OBJ)
 MSGPACK_PC = $(shell $(PKG_CONFIG) --exists msgpack && echo msgpack || echo msgpack-c)
 CORE_PC = libuv $(MSGPACK_PC) libssl libcrypto libxxhash sqlite3
 once = $(eval $(1) := $(2))$($(1))
-CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PKG_CONFIG) --cflags $(CORE_PC)))
+CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PKG_CONFIG) --cflags $(CORE_PC) libpq))
 CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PKG_CONFIG) --libs $(CORE_PC)))
 # It has a malloc, too: after libc's, so that only Lua's memory comes from it (lua/src/values/memory.c).
 BIND_LIBS := -lc -lmimalloc
@@ -144,6 +144,8 @@ $(B)/keeper: $(KEEPER_SRC) lua/keeper/keeper.h $(B)/flags
 PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
 $(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
+
+$(foreach d,obj lto,$(B)/$(d)/lua/src/storage/postgres.o): lua/src/storage/schema.sql
 
 $(B)/phub/core.so: $(MODULE_OBJ)
 	@mkdir -p $(@D)

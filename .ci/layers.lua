@@ -24,7 +24,8 @@ local BINDING = { "context", "values", "preempt", "process", "arguments", "stora
   "io", "node", "testing" }
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
 local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/state.h"] = true, ["hub/stats.h"] = true,
-  ["hub/strategy.h"] = true }
+  ["hub/strategy.h"] = true,
+  ["hub/database.h"] = true }
 
 local function ranks(names)
   local rank = {}

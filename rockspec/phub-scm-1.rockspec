@@ -14,7 +14,8 @@ description = {
   detailed = [[
     phub runs child processes on the nodes of a cluster: each child has its place, every node
     knows where everything runs, and a node that joins, leaves or dies moves only what must move.
-    Needs the libraries libmicrohttpd, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and xxHash with their headers.]],
+    Needs the libraries libmicrohttpd, libpq, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and xxHash with their
+    headers.]],
   license = "MIT",
 }
 supported_platforms = { "linux" }

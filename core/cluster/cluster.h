@@ -48,8 +48,9 @@ typedef struct ph_cluster_config {
 enum {                    /* events, to the other machine */
        PH_EV_NODE_UP = 1, /* a = peer, in the top byte its feature bits (wire/proto.h); b =
                              incarnation, bytes = name */
-       PH_EV_NODE_DOWN,   /* a = peer, b = 1 when it left gracefully, bytes = uint64_t: how long it
-                             may still have a lease from this node, ns */
+       PH_EV_NODE_DOWN,   /* a = peer, b = 1 when it left gracefully, bytes = two uint64_t: how
+                             long it may still have a lease from this node, ns; 1 if its address
+                             refuses connections */
        PH_EV_LINK_RESET,  /* as NODE_UP: the link was lost and made again, frames may be lost either
                              way */
        PH_EV_FRAME,  /* a = peer, b = bytes on the wire (to give back by CONSUMED), bytes = message

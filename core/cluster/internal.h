@@ -230,6 +230,7 @@ struct ph__node {
   uint64_t lost_until; /* told to others before this, and dialled if `by_word` */
   bool lost;           /* went without leaving: to be redialled */
   bool by_word;        /* lost, and never linked: counted in c->by_word */
+  bool refuses;        /* nothing listens at its address since it was last up */
   bool fell;           /* was told to be down, without having left: its return is told too */
   uint64_t apart_due; /* others connect it: when the log tells so; PH_NEVER: it has. 0: it is linked
                          or gone */

@@ -228,7 +228,9 @@ void ph__member_down(ph__node *node, bool graceful) {
           graceful ? "left" : "is down", (unsigned long long)peer);
   uint64_t left = graceful ? 0 : ph__vouch_left(node);
   ph__vouch_down(node, left);
-  if (ph__is_told(node)) ph__tell(c, PH_EV_NODE_DOWN, peer, graceful, &left, sizeof left);
+  const uint64_t fields[] = {left, node->refuses};
+  node->refuses = false;
+  if (ph__is_told(node)) ph__tell(c, PH_EV_NODE_DOWN, peer, graceful, fields, sizeof fields);
 }
 
 void ph__member_lost(ph__node *node) {

@@ -261,6 +261,7 @@ void ph__target_failed(ph__target *t, int err) {
   t->why &= ~PH__USER;
   /* Nothing listens there any more: it is not a broken link but a dead node. */
   if (err == PH_EREFUSED && (t->why & PH__LOST) && node && !node->link) {
+    node->refuses = node->peer != 0;
     ph__view_doubt(node);
     ph__edge_down(node);
   }

@@ -84,6 +84,7 @@ static const handler handlers[] = {
     [PH_H_VOTE] = {.read = ph__on_vote},
     [PH_H_PULL] = {.read = ph__on_pull},
     [PH_H_PULLED] = {.read = ph__on_pulled},
+    [PH_H_SESSION] = {.read = ph__on_session},
     [PH_H_STATE] = {.row = ph__on_state},
 };
 

@@ -32,7 +32,8 @@ static void tell_forgotten(ph_hub *h) {
   ph_index_iter it = {0};
   ph_looked c;
   size_t n = 0;
-  if (ph__others_stay(h) || h->cfg.store || strcmp(h->self.node->name, PH_NO_NAME) == 0) return;
+  bool is_stored = h->cfg.store || h->cfg.database;
+  if (ph__others_stay(h) || is_stored || strcmp(h->self.node->name, PH_NO_NAME) == 0) return;
   while (ph_hub_next(h, &it, &c)) n += !c.row->live->proposed;
   if (n > 0)
     ph_logf(h->env, PH_LOG_WARN, "hub %s: no node goes on with it: %zu child%s forgotten", h->id, n,
@@ -87,6 +88,7 @@ static void turn(ph_timer *t) {
   if (events(h)) more = true;
   ph__include(h);
   ph__fences_run(h);
+  ph__session_receive(h);
   if (ph__ops_slice(h)) more = true;
   if (ph__alarms_run(h)) more = true;
   if (ph__place_slice(h)) more = true;
@@ -99,7 +101,8 @@ static void turn(ph_timer *t) {
   if (ph__statics_slice(h)) more = true;
   if (ph__sync_slice(h)) more = true;
   if (ph__tombs_slice(h)) more = true;
-  uint64_t next = ph__durable_run(h);
+  uint64_t next = ph__poll_run(h);
+  next = earlier(next, ph__durable_run(h));
   ph__flush(h);
   ph__greet_clusters(h);
   next = earlier(next, earlier(ph__relays_run(h), ph__whole_look(h)));
@@ -225,6 +228,7 @@ int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out) {
   int err = setup(h, cfg);
   if (err) {
     h->cfg.store = NULL; /* the host's yet */
+    h->cfg.database = NULL;
     ph_hub_free(h);
     return err;
   }
@@ -315,7 +319,7 @@ uint64_t ph_hub_founded(const ph_hub *h) {
   return h->self.footing.founded;
 }
 int ph_hub_storage_error(const ph_hub *h) {
-  return h->storage.err;
+  return h->session ? ph__session_error(h) : h->storage.err;
 }
 bool ph_hub_restores(const ph_hub *h) {
   return ph__restores(h);
@@ -339,7 +343,7 @@ bool ph_hub_rests(const ph_hub *h, ph_rest *out) {
 }
 
 bool ph_hub_recovers(const ph_hub *h) {
-  return ph__awaits_leases(h) || ph__durable_recovers(h);
+  return ph__awaits_leases(h) || ph__durable_recovers(h) || ph__poll_recovers(h);
 }
 
 const char *ph_hub_id(const ph_hub *h, size_t *len) {

@@ -60,7 +60,8 @@ typedef struct ph_hub_config { /* times in ms */
   void *begun_ctx;
   const void *votes; /* what ph_hub_host.keep_votes was last given; NULL: nothing */
   size_t votes_len;
-  ph_store *store; /* NULL: none */
+  ph_store *store;              /* NULL: none */
+  struct ph_database *database; /* instead of a store: see database.h. NULL: none */
 } ph_hub_config;
 
 /* PH_EALREADY: this node runs a hub of this id. */
@@ -74,7 +75,7 @@ void ph_hub_free(ph_hub *h);
 /* The host answers ph_store.write. err: PH_EDISKFULL, PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM, and then
  * `why` is a line for the log. */
 void ph_hub_stored(ph_hub *h, int err, const char *why);
-int ph_hub_storage_error(const ph_hub *h); /* of the last write; 0: none */
+int ph_hub_storage_error(const ph_hub *h); /* of the last write or request; 0: none */
 /* When the oldest hub of its cluster began, ms of the wall clock. A storage carries that on. */
 uint64_t ph_hub_founded(const ph_hub *h);
 bool ph_hub_restores(const ph_hub *h); /* Do all children wait for the storages of others? */

@@ -11,7 +11,7 @@
  *   registry    what should run, what runs where, what has ended; the rows of messages
  *   members     the other nodes, what they are told, and what they have acknowledged
  *   placement   where a child belongs: the arbiter of its id, and the nodes that are to run it
- *   durable     saved states: a fenced, replicated register for each child that saves
+ *   durable     saved states: a fenced register for each child, on replicas or in a database
  *   mail        messages by child id, which wait while the child starts, moves or has failed
  *   children    the life of a child on this node
  *   requests    starts and stops: one node asks, the arbiter of the id answers; static children
@@ -27,8 +27,8 @@
  * The files beside this one tie the rooms together: hub.c, a hub's beginning, its turns and its
  * end; leave.c, its orderly end; drain.c, all children go and the hub stays; frame.c gives each
  * message to its room; node.c has all hubs of a node, and tells them which nodes come and go;
- * standby.c answers for them while Lua is stalled; stats.c reports to operators. hub.h, stats.h
- * and strategy.h are for those who host a hub. */
+ * standby.c answers for them while Lua is stalled; stats.c reports to operators. hub.h, stats.h,
+ * database.h and strategy.h are for those who host a hub. */
 #ifndef PH_HUB_INTERNAL_H
 #define PH_HUB_INTERNAL_H
 
@@ -36,6 +36,7 @@
 #include "hub/children/children.h"
 #include "hub/children/handover.h"
 #include "hub/children/roles.h"
+#include "hub/durable/database/session.h"
 #include "hub/durable/register.h"
 #include "hub/durable/saver.h"
 #include "hub/durable/v1/v1.h"
@@ -112,6 +113,7 @@ struct ph_hub {
   ph_relays relays;
   ph_placement placement;
   ph_durable durable;
+  ph_session *session; /* NULL: it has no database */
   ph_saves saves;
   ph_mail_room mail;
   ph_children children;
@@ -137,6 +139,12 @@ static inline int ph__refusal(const ph_hub *h) {
 /* Nobody hears what this hub tells. */
 static inline bool ph__alone(const ph_hub *h) {
   return h->members.hellos + h->members.observers == 0;
+}
+
+/* True if the backend has a directory: a row for every child, which says whether the child exists.
+ * The registry then lists only children that are awake, and every child has a handle. */
+static inline bool ph__has_directory(const ph_hub *h) {
+  return h->session != NULL;
 }
 
 /* Has this hub a storage, or one that it knows of? */
@@ -192,6 +200,10 @@ static inline ph_number ph__child_num(const ph_child *c) { /* of the start that 
 
 static inline ph_saver *ph__saver_of(const ph_child *c) { /* NULL: it has not used its register */
   return c->extra ? c->extra->saver : NULL;
+}
+static inline bool ph__may_save(const ph_child *c) { /* False: at most it holds its row. */
+  const ph_saver *s = ph__saver_of(c);
+  return s && (!s->only_holds || s->handle.has_state);
 }
 /* Is a child of that spec started again after it has exited for this reason? */
 static inline bool ph__restarts(const ph_spec *spec, const ph_bytes *reason) {

@@ -130,13 +130,14 @@ static void up(ph_node *n, uint64_t peer, uint64_t incarnation, const char *name
 }
 
 static void down(ph_node *n, uint64_t peer, bool graceful, const uint8_t *p, size_t len) {
-  uint64_t left = 0;
+  uint64_t fields[2] = {0};
   ph_nodeent *ent = ph_sys_peer(&n->sys, peer);
   if (!ent) return;
-  if (len == sizeof left) memcpy(&left, p, len);
+  if (len && len <= sizeof fields) memcpy(fields, p, len);
+  uint64_t leased_until = fields[0] ? ph_now(n->env) + fields[0] : 0;
   ph_sys_node_down(&n->sys, peer);
   ph_topics_down(&n->topics, ent);
-  PH_EACH(ph_hub, h, &n->hubs, all) ph__node_down(h, ent, left ? ph_now(n->env) + left : 0);
+  PH_EACH(ph_hub, h, &n->hubs, all) ph__node_down(h, ent, leased_until, graceful || fields[1]);
   if (n->on_node) n->on_node(n->on_node_ctx, false, graceful, ent->name, ent->name_len);
 }
 

@@ -13,6 +13,7 @@
 #include "io/io.h"
 #include "modules/modules.h"
 #include "node/node.h"
+#include "storage/client.h"
 #include "storage/storage.h"
 #include "testing/testing.h"
 
@@ -136,6 +137,7 @@ static void outside(void *p) {
   lph_log_ready(ctx);
   lph_status_ready(ctx->status);
   lph_storages_ready(ctx);
+  lph_clients_ready(ctx);
 }
 
 static int runtime_new(lph_ctx *ctx, const ph_sys_host *sys_host, const ph_hub_host *hub_host) {

@@ -21,14 +21,19 @@ local Server = {}
 Server.__index = Server
 
 -- Options of os_process for a program that runs as an ordinary user.
-local function ordinary(args)
-  local within = uv.getuid() == 0 and { "setpriv", "--reuid=" .. USER, "--regid=nogroup", "--clear-groups" } or nil
+local function ordinary(args, outer)
+  local within = { table.unpack(outer or {}) }
+  if uv.getuid() == 0 then
+    table.move({ "setpriv", "--reuid=" .. USER, "--regid=nogroup", "--clear-groups" }, 1, 4, #within + 1, within)
+  end
+  within = within[1] and within or nil
   -- No sanitizer watches it, and it speaks English.
   return { args = args, within = within, env = { LD_PRELOAD = false, LC_ALL = "C" } }
 end
 
-local function run(file, args)
-  local p = os_process.start(file, ordinary(args))
+local function run(file, args, within, input)
+  local p = os_process.start(file, ordinary(args, within))
+  if input then p:write(input) end
   p:close_stdin()
   local result = p:wait(60000)
   assert(result.code == 0, p.errors)
@@ -66,18 +71,94 @@ local function newest(folder)
   return ("%s/%s/bin/"):format(folder, best)
 end
 
---- Its `database` is what clients connect to.
----@return spec.server
-function servers.postgres()
-  local bin, self = newest(POSTGRES), new { signal = "int" }
-  local data = self.folder .. "/data"
-  run(bin .. "initdb", { "-D", data, "-U", "phub", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C" })
-  self.process = os_process.start(bin .. "postgres", ordinary {
-    "-D", data, "-p", tostring(self.port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=",
-    "-c", "fsync=off",
-  })
+---@class spec.postgres : spec.server
+---@field database string  what clients connect to
+---@field url string  the same as a URL
+local Postgres = setmetatable({}, { __index = Server })
+Postgres.__index = Postgres
+
+--- Starts the server, also after `halt` or `crash`.
+function Postgres:start()
+  local args = {
+    "-D", self.folder .. "/data", "-p", tostring(self.port), "-c", "listen_addresses=" .. self.host,
+    "-c", "unix_socket_directories=", "-c", "fsync=off",
+  }
+  for name, value in pairs(self.settings) do table.move({ "-c", name .. "=" .. value }, 1, 2, #args + 1, args) end
+  self.process = os_process.start(self.bin .. "postgres", ordinary(args, self.within))
   self.process:expect_error("ready to accept connections", 60000)
-  self.database = ("host=127.0.0.1 port=%d user=phub dbname=postgres"):format(self.port)
+end
+
+--- Shuts the server down, and keeps its files.
+function Postgres:halt()
+  self.process:signal(self.signal)
+  self.process:wait(60000)
+end
+
+--- Sends SIGKILL to all processes of the server.
+function Postgres:crash()
+  local pid = self.process.pid
+  self.process:signal "stop"
+  local children <close> = assert(io.open(("/proc/%d/task/%d/children"):format(pid, pid)))
+  for child in children:read "a":gmatch "%d+" do uv.kill(math.tointeger(child), "sigkill") end
+  self.process:kill()
+end
+
+--- Runs SQL as the superuser, and returns the rows as lines with | between the fields.
+---@param text string
+---@param database? string
+---@return string
+function Postgres:sql(text, database)
+  local target = database and self.database .. " dbname=" .. database or self.database
+  local args = { "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", target, "-f", "-" }
+  return (run(self.bin .. "psql", args, self.within, text):gsub("\n$", ""))
+end
+
+--- Creates an empty database, and returns its URL.
+---@param name string
+---@return string
+function Postgres:create(name)
+  self:sql("create database " .. name)
+  return (self.url:gsub("postgres$", name))
+end
+
+---@class spec.postgres.options
+---@field host? string  the address to listen on
+---@field within? string[]  see os_process.options
+---@field settings? table<string, string>
+---@field logins? string  lines of pg_hba.conf, before the one that trusts everybody
+
+---@param options? spec.postgres.options
+---@return spec.postgres
+function servers.postgres(options)
+  local o = options or {}
+  local self = new { signal = "int", bin = newest(POSTGRES), host = o.host or "127.0.0.1", within = o.within,
+    settings = o.settings or {} }
+  setmetatable(self, Postgres)
+  local data = self.folder .. "/data"
+  run(self.bin .. "initdb", { "-D", data, "-U", "phub", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C" })
+  run("tee", { data .. "/pg_hba.conf" }, nil, (o.logins or "") .. "\nhost all all samenet trust\n")
+  self.database = ("host=%s port=%d user=phub dbname=postgres"):format(self.host, self.port)
+  self.url = ("postgresql://phub@%s:%d/postgres"):format(self.host, self.port)
+  self:start()
+  return self --[[@as spec.postgres]]
+end
+
+--- PgBouncer in transaction mode, with fewer connections to the server than a cluster has hubs.
+---@param postgres spec.postgres
+---@param user string
+---@return spec.server
+function servers.pgbouncer(postgres, user)
+  local self = new { signal = "term" }
+  local config = self.folder .. "/pgbouncer.ini"
+  run("tee", { self.folder .. "/users" }, nil, ('"%s" ""\n'):format(user))
+  run("tee", { config }, nil, table.concat({
+    "[databases]", ("* = host=%s port=%d"):format(postgres.host, postgres.port),
+    "[pgbouncer]", "listen_addr = 127.0.0.1", "listen_port = " .. self.port, "unix_socket_dir =", "auth_type = trust",
+    ("auth_file = %s/users"):format(self.folder), "pool_mode = transaction", "default_pool_size = 2",
+    "server_round_robin = 1", "",
+  }, "\n"))
+  self.process = os_process.start("/usr/sbin/pgbouncer", ordinary { config })
+  self.process:expect_error("process up", 60000)
   return self
 end
 

@@ -398,7 +398,7 @@ describe("faults", function()
     assert.matches("3   %-%- is killed", cluster:log())
     for given, expected in pairs {
       [{ n = -1 }] = "n: an integer of at least 0 expected, got -1",
-      [{ kinds = { "fire" } }] = "kinds: cut, kill, memory, pause, slow or stop expected, got fire",
+      [{ kinds = { "fire" } }] = "kinds: cut, database, kill, memory, pause, slow or stop expected, got fire",
       [{ nodes = { 4 } }] = "nodes: numbers of nodes expected, got 4",
       [{ kind = "cut" }] = "kind: n, kinds or nodes expected, got cut",
     } do

@@ -62,6 +62,7 @@ typedef struct ph_child { /* its row has a fact of hub->self */
   union {
     uint64_t token; /* STARTING */
     uint64_t flush; /* HOLDING: until all members have this one */
+    uint64_t slept; /* ASLEEP: the serial of its last process here */
     uint64_t left;  /* while it reads: the messages that it had when last.c last looked */
   };
   ph_extra *extra; /* NULL: none */

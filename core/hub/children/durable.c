@@ -14,7 +14,9 @@ enum { TAKE_MS = 3000 };
 /* PH_ENOMEM: the child may have a saver whose handle is closed. */
 static int open_register(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
+  bool is_new = !s;
   if (!s && !(ph__child_extra(c) && (s = ph__saver_new(c)))) return PH_ENOMEM;
+  if (is_new) s->only_holds = ph__has_directory(h) && !c->spec->durable;
   ph__unattended_cancel(h, c->row);
   ph__sleep_prioritise(c);
   return ph__saver_open(s);
@@ -27,7 +29,7 @@ static bool is_closed(const ph_saver *s) {
 /* ---- Starts */
 
 int ph__saved_new(ph_hub *h, ph_child *c) {
-  return c->spec->durable ? open_register(h, c) : 0;
+  return c->spec->durable || ph__has_directory(h) ? open_register(h, c) : 0;
 }
 
 static void set_reason(ph_child *c, ph_bytes *reason) { /* callers get it */
@@ -68,7 +70,8 @@ static bool stays_without_process(ph_hub *h, ph_child *c, ph_saver *s) {
 bool ph__saved_waits(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (s && may_be_outdated(s)) ph__saver_close(s);
-  if (!s || !c->spec->durable) return false;
+  /* A child that arrives with its state claims its row once its old node has let it go. */
+  if (!s || !(c->spec->durable || (ph__has_directory(h) && !ph__is_secret(c)))) return false;
   if (may_start(s)) return stays_without_process(h, c, s);
   s->waits = true;
   ph_list_remove(&c->list);
@@ -142,6 +145,7 @@ int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
   if (!s && !ph_hub_is_single(h)) return PH_EINCOMPATIBLE;
   if (is_closed(s) && open_register(h, c)) return PH_ENOMEM;
   s = ph__saver_of(c);
+  s->only_holds = false;
   if (s->handle.state > PH_HANDLE_OPEN && s->was_open) return PH_EEXIT;
   if (!ph__saver_can_read(s)) return ph__saver_await_value(s, waiter) ? PH_ENOMEM : PH_EAGAIN;
   if (!state) return 0;
@@ -307,6 +311,7 @@ bool ph__saved_exited(ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (!s) return false;
   ph__saver_exited(s);
+  if (ph__move_of(c)) ph__row_dirty(c->hub, c->row); /* see has_handed_over */
   if (s->end != PH_END_ANNOUNCED) return false;
   s->end = PH_END_NONE;
   if (s->handle.state == PH_HANDLE_OPEN && !ph__is_over(c)) return true;
@@ -346,11 +351,20 @@ static void deleted(ph_hub *h, ph_child *c, ph_saver *s) {
 static bool needs_handle(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
   if (s && (s->waits || s->readers)) return true;
-  bool has_value = c->row->backups || ph__has_claims(c->row);
+  bool has_value = c->row->backups || ph__has_claims(c->row) || ph__has_directory(c->hub);
   return has_value && c->state == PH_CH_RUNNING && !ph__is_over(c) && ph_hub_is_single(c->hub);
 }
 
+/* The next instance of a move may read the saved state as it starts, and cannot take a held row. */
+static bool has_handed_over(const ph_child *c, const ph_saver *s) {
+  const ph_move *m = ph__move_of(c);
+  return ph__has_directory(c->hub) && m && ph__is_departing(m) && c->state == PH_CH_PARKED &&
+         !c->proc && !s->end && ph__handle_is_committed(&s->handle);
+}
+
 static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
+  if (s->handle.is_stopped && ph__saved_ends(h, c, PH_CAUSE_STOP)) ph__oom(h);
+  if (has_handed_over(c, s)) ph__saver_close(s);
   if (c->state != PH_CH_RUNNING || c->reads || s->merging || s->end || ph__is_over(c)) return;
   if (c->extra->needs_other_code) {
     ph__child_stop(h, c);

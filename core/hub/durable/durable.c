@@ -37,9 +37,10 @@ int ph__handle_open(ph_handle *handle) {
   PH_ASSERT(handle->state == PH_HANDLE_CLOSED);
   bool is_v1 = handle->row->child && ph__uses_v1(handle->hub);
   handle->backend = is_v1 ? &ph__v1_backend : &ph__register_backend;
+  if (handle->hub->session) handle->backend = &ph__database_backend;
   handle->written = handle->committed = handle->wake_at = 0;
   handle->error = 0;
-  handle->blocked = handle->has_state = handle->removes = false;
+  handle->blocked = handle->has_state = handle->removes = handle->is_stopped = false;
   handle->state = PH_HANDLE_OPENING;
   int err = handle->backend->open(handle);
   if (err) handle->state = PH_HANDLE_CLOSED;
@@ -85,6 +86,7 @@ bool ph__has_copy(const ph_row *r) {
 
 bool ph__has_register(const ph_hub *h, const ph_row *r) {
   if (h->placement.copies > 1) return false;
+  if (ph__has_directory(h)) return true;
   bool saves = ph__has_claims(r) || (r->reg && r->reg->writer) || r->backups;
   for (const ph_intent *in = r->live; in; in = in->next) saves |= in->spec->durable;
   return saves && !ph__uses_v1(h);
@@ -206,6 +208,7 @@ uint64_t ph__durable_run(ph_hub *h) {
   if (!d->poll_at && is_under_way(d)) d->poll_at = ph_due(h->env, POLL_MS);
   next = earlier(next, d->poll_at ? d->poll_at : PH_NEVER);
   next = earlier(next, age_unattended(h));
+  next = earlier(next, ph__session_run(h));
   return earlier(next, ph__reports_run(h));
 }
 
@@ -233,6 +236,7 @@ void ph__durable_tick(ph_hub *h) {
 
 void ph__durable_view(ph_hub *h) {
   if (h->view.agreed) look_at_unattended(h);
+  if (h->view.agreed && h->session) h->session->watch.survey_at = 0;
   h->view.agreed ? ph__savers_agreed(h) : ph__savers_view(h);
   ph__membership_changed(h);
 }
@@ -251,7 +255,7 @@ bool ph__durable_recovers(const ph_hub *h) {
     if (w->deferred || (w->step == PH_WRITER_CLAIMS && !w->handle->blocked)) return true;
     if (w->step == PH_WRITER_WRITES && w->retires && !w->unstored) return true;
   }
-  return d->transfer.behind || d->roster.step != PH_PAXOS_IDLE;
+  return d->transfer.behind || d->roster.step != PH_PAXOS_IDLE || ph__session_recovers(h);
 }
 
 void ph__durable_use_nodes(ph_hub *h) {
@@ -359,7 +363,8 @@ int ph__durable_begin(ph_hub *h) {
   /* A hub without a storage has no id that must outlive it, so its seed will do. */
   uint64_t id = h->cfg.store ? h->self.footing.storage : (ph_hash64(h->seed) & ~UINT64_C(1)) | 2;
   if (PH_BROKEN(IDENTITY)) id = ph_ring_hash(h->self.node->name, h->self.node->name_len) << 1;
-  return ph__identity_new(h, id);
+  int err = ph__identity_new(h, id);
+  return err ? err : ph__session_begin(h);
 }
 
 static void drop_registers(ph_hub *h) {
@@ -382,6 +387,7 @@ void ph__durable_reset(ph_hub *h) {
 void ph__durable_end(ph_hub *h) {
   ph_durable *d = &h->durable;
   PH_ASSERT(ph_list_empty(&d->writers.all));
+  ph__session_end(h);
   ph__saves_end(h);
   drop_registers(h);
   ph__reports_end(h);

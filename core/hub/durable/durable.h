@@ -6,8 +6,9 @@
  * the handle's callback.
  *
  * A backend implements handles. register.h describes the one that replicates between the hub's
- * nodes. v1/ holds the backend of the previous release, which is used only while nodes of that
- * release take part. saver.h holds a child's replies until its writes are committed. */
+ * nodes, and database/session.h the one in a database. v1/ holds the backend of the previous
+ * release, which is used only while nodes of that release take part. saver.h holds a child's
+ * replies until its writes are committed. */
 #ifndef PH_HUB_DURABLE_H
 #define PH_HUB_DURABLE_H
 
@@ -42,6 +43,7 @@ typedef struct ph_handle {
   uint8_t state; /* ph_handle_state */
   bool blocked;  /* progress needs nodes that are unreachable: see ph_hub_awaited */
   bool has_state, removes;
+  bool is_stopped;  /* a stop has marked the row in the directory, and waits for `remove` */
   bool dormant;     /* set by the user: nobody waits for the handle, so others may go first */
   uint64_t wake_at; /* the sleep mark of the last write; 0: there is none */
   uint64_t cause;   /* of the tombstone (ph_ended.cause). That of an earlier one replaces it. */

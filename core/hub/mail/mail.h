@@ -11,11 +11,12 @@
  * pending.c: what waits for a child, and what a child has not read. route.c: to which process
  * messages go, now or once the child runs. need.c: those that need it. mail.c: messages that are
  * accepted here. call.c: when a call is repeated. last_failure.c: why the child does not run.
- * wake.c: messages wake a sleeping child. */
+ * wake.c: messages wake a sleeping child. lookup.c: children that only the directory knows. */
 #ifndef PH_HUB_POST_H
 #define PH_HUB_POST_H
 
-#include "hub/members/members.h"
+#include "hub/database.h"
+#include "hub/durable/durable.h"
 
 typedef struct ph_origin { /* how a child is started; spec NULL: it is not known */
   ph_spec *spec;
@@ -55,12 +56,22 @@ typedef struct ph_mail { /* a message among them */
   ph_msg *m;
 } ph_mail;
 
+typedef struct ph_poll { /* see lookup.c */
+  ph_query query;
+  uint64_t next_at; /* ns */
+  size_t rows;      /* of the page under way */
+  size_t lookups;   /* that wait for the database */
+  bool is_under_way;
+  char last_id[PH_MAX_ID];
+} ph_poll;
+
 typedef struct ph_mail_room {
   ph_index pendings; /* ph_pending */
   ph_list routed;    /* ph_pending.ready */
   size_t count;      /* messages that wait here */
   size_t unread;     /* those that nobody will read, as the hub ends */
   ph_index last_at;  /* processes that have ended, whose messages may still come: pending.c */
+  ph_poll poll;
   bool own_answered; /* a start of this node's has its answer, and no row */
   /* requests/op.c: is an operation of this node about to start the child? */
   bool (*is_starting)(ph_hub *h, const char *id, size_t n);
@@ -94,7 +105,8 @@ void ph__mail_read(ph_hub *h, const ph_child *c);
  * child waits, which begins it anew. NULL: it begins again. */
 void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *over);
 bool ph__mail_late(ph_hub *h, uint64_t serial, ph_msg *m); /* on its way to p; false: not a child */
-bool ph__mail_served(const ph_hub *h, uint64_t serial);    /* Had p served messages that need it? */
+bool ph__mail_is_expected(const ph_hub *h, uint64_t serial); /* May some still come for p? */
+bool ph__mail_served(const ph_hub *h, uint64_t serial); /* Had p served messages that need it? */
 /* Its start has ended, and it has no process: what others have sent to it is dropped. If it waited,
  * it could overtake what they send to a later start. */
 void ph__mail_drop(ph_hub *h, const struct ph_row *r);
@@ -133,7 +145,17 @@ void ph__route_row(ph_hub *h, ph_row *r); /* a row changed: can its pending mess
 void ph__route_view(ph_hub *h); /* another view: ask the new arbiters, look for new holders */
 void ph__routes_run(ph_hub *h);
 void ph__routes_end(ph_hub *h);
+/* Answers the question whether there is such a child, also to this node itself. PH_ENOMEM */
+int ph__ask_answer(ph_hub *h, ph_member *to, const char *id, size_t n,
+                   ph_certainty certainty) PH_MUST_CHECK;
 ph_on_message ph__on_ask, ph__on_asked;
+
+/* ---- lookup.c: for hubs with a directory */
+int ph__look_up(ph_hub *h, ph_member *asker, const char *id,
+                size_t n) PH_MUST_CHECK;                /* PH_ENOMEM */
+void ph__wake_row(ph_hub *h, const char *id, size_t n); /* through its arbiter; may be lost */
+uint64_t ph__poll_run(ph_hub *h);                       /* in each turn; when to call again, ns */
+bool ph__poll_recovers(const ph_hub *h);                /* Are children about to come back? */
 
 /* ---- last_failure.c */
 ph_bytes *ph__why(ph_hub *h, const ph_pending *p); /* owned; NULL: it has not failed, or unknown */

@@ -225,7 +225,7 @@ static void lost(ph_hub *h, const char *id, size_t n, ph_msg *m) {
 static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m) {
   ph_row *row = ph_hub_find(h, id, n);
   const ph_pending *p = ph__pending_find(h, id, n);
-  if (!row && !p) { /* stopped meanwhile */
+  if (!row && !p && !ph__has_directory(h)) { /* stopped meanwhile */
     ph_note(h->env, "mail comes for a child that was stopped", id, n);
     ph_msg_free(h->sys, m);
     return 0;
@@ -240,7 +240,8 @@ static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m) {
     return 0;
   }
   int err = wait_first(h, id, n, m);
-  if (!err && row) ph__row_dirty(h, row); /* it may run by now */
+  if (!err && row) ph__row_dirty(h, row);                                  /* it may run by now */
+  if (!err && !row && !p) ph__pending_look(h, ph__pending_find(h, id, n)); /* it may be asleep */
   return err;
 }
 
@@ -293,6 +294,8 @@ static bool by_serial(const void *item, const void *key) {
 
 static void last_free(ph_hub *h, ph_fence *f) {
   last *x = PH_CONTAINER(f, last, fence);
+  ph_row *r = ph__has_directory(h) ? ph__row_find(h, x->id, x->id_len) : NULL;
+  if (r) ph__row_dirty(h, r); /* a sleeper may leave the registry now */
   ph_index_remove(&h->mail.last_at, ph_hash64(x->serial), x);
   ph__origin_end(h, &x->by);
   ph_free(h->env, x);
@@ -383,6 +386,10 @@ bool ph__mail_late(ph_hub *h, uint64_t serial, ph_msg *m) {
   } else if (mail_in(h, x->id, x->id_len, m))
     lost(h, x->id, x->id_len, m);
   return true;
+}
+
+bool ph__mail_is_expected(const ph_hub *h, uint64_t serial) {
+  return ph_index_find(&h->mail.last_at, ph_hash64(serial), by_serial, &serial) != NULL;
 }
 
 bool ph__mail_served(const ph_hub *h, uint64_t serial) {

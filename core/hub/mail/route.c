@@ -68,7 +68,7 @@ static void barrier_done(ph_hub *h, ph_fence *f) {
 static void denied(ph_hub *h, ph_pending *p, uint64_t stopped_ago, ph_certainty certainty) {
   uint64_t waited = (ph_now(h->env) - p->since) / PH_MS(1);
   p->stopped = stopped_ago > 0 && stopped_ago <= waited;
-  if (certainty == PH_CERTAIN || ph__is_needed(p, false))
+  if (certainty == PH_CERTAIN || (ph__is_needed(p, false) && !ph__has_directory(h)))
     deny(h, p);
   else if (certainty == PH_NEEDS_BARRIER)
     ph__fence(h, &p->barrier, PH_ACTORS, barrier_done);
@@ -85,8 +85,11 @@ void ph__pending_ask(ph_hub *h, ph_pending *p) {
   ph_list_move(&p->routes, &p->late);
   if (!to || to == &h->self) {
     /* This node is the arbiter, and knows no such child. Without a quorum there is none to ask. */
-    if (h->view.agreed && !ph__partitioned(&h->self))
+    if (!h->view.agreed || ph__partitioned(&h->self)) return;
+    if (!ph__has_directory(h))
       denied(h, p, stopped_ago(h, p->id, p->id_len), ph__certainty(h));
+    else if (ph__look_up(h, &h->self, p->id, p->id_len))
+      ph__oom(h);
     return;
   }
   if (ph__send_id(h, to, PH_H_ASK, p->id, p->id_len)) ph__oom(h);
@@ -175,6 +178,7 @@ int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) {
   /* Without a quorum, the child may have been started on the other side of a partition. */
   bool alone = h->view.settled && !ph__restores(h) && !ph__partitioned(&h->self) &&
                (h->members.others == 0 || PH_BROKEN(ASK)) && ph__certainty(h) == PH_CERTAIN;
+  if (ph__has_directory(h)) return later;
   return !row && alone && !h->mail.is_starting(h, id, len) ? PH_ENOCHILD : later;
 }
 
@@ -264,20 +268,31 @@ void ph__routes_end(ph_hub *h) {
 
 /* ---- Messages */
 
-int ph__on_ask(ph_hub *h, ph_member *m, ph_reader *r) {
-  const char *id;
-  size_t n;
+int ph__ask_answer(ph_hub *h, ph_member *m, const char *id, size_t n, ph_certainty certainty) {
   ph_buf b;
-  if (ph_r_str(r, &id, &n, PH_MAX_ID)) return PH_EMALFORMED;
   const ph_row *row = ph_hub_find(h, id, n);
+  if (row && ph__has_directory(h)) certainty = PH_UNCERTAIN; /* it may be asleep by then */
+  if (m == &h->self) {
+    ph_pending *p = ph__pending_find(h, id, n);
+    if (p && p->asking) denied(h, p, stopped_ago(h, id, n), certainty);
+    return 0;
+  }
   ph_batch *changes = row ? ph__out(h, m, PH_OUT_CHANGES) : NULL;
   if (changes) ph__w_row(h, changes, row, true, false);
   if (changes) ph__flush(h); /* the row goes first */
   ph__head(h, &b, PH_H_ASKED, 3);
   ph_w_str(&b, id, n);
   ph_w_uint(&b, stopped_ago(h, id, n));
-  ph_w_uint(&b, row ? PH_CERTAIN : ph__certainty(h));
+  ph_w_uint(&b, certainty);
   return ph__send(h, m, &b);
+}
+
+int ph__on_ask(ph_hub *h, ph_member *m, ph_reader *r) {
+  const char *id;
+  size_t n;
+  if (ph_r_str(r, &id, &n, PH_MAX_ID)) return PH_EMALFORMED;
+  if (ph__has_directory(h)) return ph__look_up(h, m, id, n);
+  return ph__ask_answer(h, m, id, n, ph_hub_find(h, id, n) ? PH_CERTAIN : ph__certainty(h));
 }
 
 /* Only the arbiter of a view that all act on knows that there is no such child. While views differ

@@ -75,6 +75,8 @@ bool ph__partition_look(ph_hub *h) {
    * vote away, too. */
   bool asks = !h->rules.mismatch || h->life.stops;
   bool may = (asks && t->may_run(ph__self(h, PH_PARTITION_TOLERANCE), h)) || h->rules.mismatch;
+  bool lacks_database = ph_hub_is_cut_off(h) && !ph__observes(h);
+  if (lacks_database) may = false;
   tell_deadline(h, may);
   bool leased = may && !h->rules.mismatch && t->leases;
   if (leased && h->quorum.ask_at < h->sys->guard_at) h->sys->guard_at = h->quorum.ask_at;
@@ -85,11 +87,12 @@ bool ph__partition_look(ph_hub *h) {
   if (may != ph__partitioned(&h->self)) return false;
   h->self.partitions++;
   if (!may) h->quorum.stopped_some = h->children.count > 0;
-  ph_logf(h->env, h->quorum.stopped_some ? PH_LOG_WARN : PH_LOG_INFO,
-          may                      ? "hub %s: there is a quorum again, its children may run"
-          : h->quorum.stopped_some ? "hub %s: there is no quorum, its children are stopped"
-                                   : "hub %s: there is no quorum, no child may run here",
-          h->id);
+  if (!lacks_database)
+    ph_logf(h->env, h->quorum.stopped_some ? PH_LOG_WARN : PH_LOG_INFO,
+            may                      ? "hub %s: there is a quorum again, its children may run"
+            : h->quorum.stopped_some ? "hub %s: there is no quorum, its children are stopped"
+                                     : "hub %s: there is no quorum, no child may run here",
+            h->id);
   if (!may) {
     ph__ops_over(h, PH_EPARTITIONED);
     ph__children_stop(h);

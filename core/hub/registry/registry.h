@@ -86,6 +86,7 @@ enum {
   PH_CAUSE_UNASKED,    /* a tombstone for which no request waits */
   PH_CAUSE_FAILED,     /* a tombstone because the first start function has failed */
   PH_CAUSE_UNLISTED,   /* a tombstone because the list of static children lacks the child */
+  PH_CAUSE_MARKED,     /* no end, but the hint that a stop has marked the row in the directory */
   PH_CAUSE_STOP = 8    /* this value and all higher ones identify a stop request */
 };
 

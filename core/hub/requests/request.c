@@ -33,6 +33,7 @@ void ph__forget_unless_stopping(ph_hub *h, ph_row *r) {
 void ph__req_forget(ph_hub *h, ph_req *q) {
   ph_row *r = q->row;
   if (!r) return;
+  ph__directory_forget(h, q);
   ph_req **at = &r->reqs;
   while (*at != q) at = &(*at)->next_of_row;
   *at = q->next_of_row;
@@ -80,7 +81,7 @@ static bool start_runs(ph_hub *h, ph_req *q, ph_row *r) {
   ph_intent *in = ph__intent_find(r, num);
   for (ph_fact *f = in ? r->facts : NULL; f; f = f->next) {
     if (f->state != PH_FACT_RUNNING || !ph_number_eq(f->num, num)) continue;
-    in->confirmed = true;
+    in->confirmed = q->has_run = true;
     if (r->live->next)
       ph__tell_row(h, r); /* other nodes have two starts, and wait for this one to be confirmed */
     q->pid = ph_pid_make(f->owner->node->index, f->serial);
@@ -101,7 +102,8 @@ static bool is_several(const ph_hub *h, const ph_req *q) {
 bool ph__req_must_stay(const ph_req *q) {
   if (!q->spec || !q->sent_to || q->met || PH_BROKEN(START_STAYS)) return false;
   bool is_known = q->row && ph__intent_find(q->row, ph__req_number(q));
-  if (is_known && ph__has_register(q->op->hub, q->row)) return true;
+  const ph_hub *h = q->op->hub; /* A directory withdraws only rows without a state. */
+  if (is_known && ph__has_register(h, q->row) && !ph__has_directory(h)) return true;
   return q->spec->durable && !q->op->opt.rollback;
 }
 
@@ -113,7 +115,7 @@ int ph__req_withdraw(ph_hub *h, const ph_req *q, bool gives_up) {
 
 bool ph__req_error(ph_hub *h, ph_req *q, int err) {
   if (err) forget_failure(h, q);
-  if (err == PH_ENODETIMEOUT && q->met && q->row->live) err = PH_EALREADY;
+  if (err == PH_ENODETIMEOUT && q->met && q->row->live && !ph__has_created(q)) err = PH_EALREADY;
   if (err == PH_ENODETIMEOUT && is_several(h, q) && !ph__instances_check(h, q, true) &&
       start_runs(h, q, q->row))
     return true;
@@ -132,7 +134,7 @@ bool ph__req_error(ph_hub *h, ph_req *q, int err) {
       ph__op_rests(q->op);
     }
   }
-  q->err = err;
+  q->err = ph__directory_error(h, q, err);
   q->node = ph__req_node(h, q);
   settle(h, q, PH_ROW_ERROR);
   return true;
@@ -167,7 +169,21 @@ static void meet(ph_hub *h, ph_req *q, ph_pid pid) {
     if (f->state == PH_FACT_BACKOFF) soon = false; /* for how long is not known */
   q->pid = pid ? pid : ph_row_pid(h, r);
   q->met = !q->pid && soon && !stop_behind(q);
-  if (!q->met) (void)ph__req_error(h, q, PH_EALREADY);
+  if (!ph__has_created(q)) {
+    if (!q->met) (void)ph__req_error(h, q, PH_EALREADY);
+    return;
+  }
+  /* The other start either serves this request's row, or finds no row of its own and ends. */
+  q->met = true;
+  if (!q->pid) return;
+  q->stays = true;
+  q->node = ph__req_node(h, q);
+  if (ph__end(h, q->row, ph__req_number(q))) ph__oom(h);
+  settle(h, q, PH_ROW_DONE);
+}
+
+void ph__req_meet(ph_hub *h, ph_req *q) {
+  meet(h, q, 0);
 }
 
 static void send_out(ph_hub *h, ph_req *q);
@@ -321,6 +337,7 @@ static void tell_ends(ph_hub *h, ph_member *to, const ph_row *r) {
 }
 
 static void send_out(ph_hub *h, ph_req *q) {
+  if (q->op->kind == PH_OP_STOP && !ph__directory_passes(h, q)) return;
   if (q->op->undoes) {
     undo(h, q);
     return;
@@ -332,6 +349,7 @@ static void send_out(ph_hub *h, ph_req *q) {
     return;
   }
   q->follows = ph__op_is_start(q->op) && !q->sent_to && is_behind_stop(q);
+  if (!stops && !q->follows && !ph__directory_passes(h, q)) return;
   ph_member *to = h->view.agreed && !q->follows ? ph__arbiter_of(h, r->hash) : NULL;
   if (!to) return;
   if (q->binding == PH_WAS_BOUND) tell_ends(h, to, r);
@@ -355,6 +373,10 @@ static void send_out(ph_hub *h, ph_req *q) {
   }
   ph_batch *b = ph__out(h, to, q->op->kind == PH_OP_START ? PH_OUT_START : PH_OUT_STOP);
   if (b) ph__w_request(h, b, &ask); /* else asked again by the repeat timer */
+}
+
+void ph__req_send(ph_hub *h, ph_req *q) {
+  send_out(h, q);
 }
 
 /* True if the stop could overtake an earlier start of this node. A bound stop does not pass the

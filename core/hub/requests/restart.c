@@ -70,7 +70,7 @@ static const char *spec_refusal(const ph_intent *in, const ph_spec *spec) {
 }
 
 /* The clock rises by one only: a stop that was asked for since the start still ends the child. */
-static int change_spec(ph_hub *h, ph_row *r, ph_spec *spec) {
+int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) {
   const ph_intent *old = r->live;
   ph_intent in = {.num = old->num,
                   .clock = old->clock + 1,
@@ -90,7 +90,9 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   int err = check(h, r, q->spec);
   if (!err && q->spec != r->live->spec) {
     *why = spec_refusal(r->live, q->spec);
-    err = *why ? PH_ESPEC : change_spec(h, r, q->spec);
+    if (*why) return PH_ESPEC;
+    bool is_free = ph__has_directory(h) && !r->child; /* a claim would restore the stored spec */
+    err = is_free ? ph__directory_respec(h, r, q->spec) : ph__change_spec(h, r, q->spec);
   }
   if (!err && r->child) ph__restart_here(h, r->child);
   return err;

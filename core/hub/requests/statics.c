@@ -75,8 +75,11 @@ static void log_another(const ph_hub *h, const ph_statics *l) {
 /* Lists may come so close together that some members never have the one in between, which ended a
  * stop: so whoever had it tells them. */
 static void judge_stops(ph_hub *h) {
-  PH_EACH(ph_stopped, s, &h->registry.stops, all)
-    if (ph__stop_judge(h, s)) ph__tell_stopped(h, s->row);
+  PH_EACH(ph_stopped, s, &h->registry.stops, all) {
+    if (!ph__stop_judge(h, s)) continue;
+    ph__tell_stopped(h, s->row);
+    if (!ph__static_of(h->statics.highest, s->row)) ph__static_unlist(h, s->row);
+  }
 }
 
 /* `own`: this hub brings it, and tells all. Else the member that has brought it does. */

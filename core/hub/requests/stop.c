@@ -90,6 +90,11 @@ static void carry_out(ph_hub *h, stop *x) {
   ph_member *holder = holder_of(r), *arbiter = h->view.agreed ? ph__arbiter_of(h, r->hash) : NULL;
   bool is_known = ph__intent_find(r, x->start) != NULL;
   int err = 0;
+  if (x->cause == PH_CAUSE_MARKED) {
+    if (r->child && ph__has_directory(h)) ph__marks_look(h);
+    pass_on(h, x, r->child ? NULL : holder);
+    return;
+  }
   if (x->cause == PH_CAUSE_FAILED && holder == &h->self)
     err = delete_failed(h, x);
   else if (x->cause == PH_CAUSE_FAILED)

@@ -19,7 +19,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
   if (h->life.stage == PH_APART) {
     ph__head(h, &b, PH_H_NOHUB, 0);
   } else {
-    ph__head(h, &b, PH_H_HELLO, 11);
+    ph__head(h, &b, PH_H_HELLO, 11 + (h->cfg.database != NULL));
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
     ph_w_cstr(&b, "");
     ph_w_uint(&b, h->started);
@@ -31,6 +31,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_uint(&b, h->self.seals);
     ph_w_bool(&b, ph__observes(h));
     ph__w_status(h, m, &b);
+    if (h->cfg.database) ph_w_uint(&b, h->cfg.database->identity);
   }
   if (ph__send(h, m, &b)) ph__oom(h);
 }
@@ -100,10 +101,11 @@ static void come_back(ph_hub *h) {
   PH_EACH(ph_member, m, &h->members.all, all) hello(h, m, true);
 }
 
-void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until) {
+void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until, bool has_ended) {
   ph_member *m = ph__member(h, n);
   if (!m || m == &h->self) return;
   m->leased_until = leased_until;
+  if (has_ended) ph__session_ended(h, m);
   hub_gone(h, m, false);
   forget_strategies(h, m);
   ph__relay_end(m);
@@ -253,13 +255,15 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
       their_age >= PH_MS_MOST)
     return PH_EMALFORMED;
   if (ph__hears(m) && m->started != started) { /* another hub than the one we knew */
+    ph__session_ended(h, m);
     ph__durable_gone(h, m, true);
     hub_gone(h, m, false);
   }
   m->started = started;
   m->promised = 0;
-  ph_admission verdict = PH_ADMIT;
-  int err = observes || h->life.stage == PH_APART ? 0 : ph__durable_admits(h, m, r, &verdict);
+  ph_admission verdict = ph__shares_database(h, m, r) ? PH_ADMIT : PH_REFUSE;
+  bool is_decided = verdict == PH_REFUSE || observes || h->life.stage == PH_APART;
+  int err = is_decided ? 0 : ph__durable_admits(h, m, r, &verdict);
   if (err) return err;
   if (verdict > PH_ADMIT_ANEW) {
     keep_out(h, m, verdict, answer);
@@ -306,6 +310,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
 int ph__on_nohub(ph_hub *h, ph_member *m, ph_reader *r) {
   bool handed_on = false;
   if (ph_reader_left(r) && ph_r_bool(r, &handed_on)) return PH_EMALFORMED;
+  if (ph__hears(m)) ph__session_ended(h, m);
   if (ph__hears(m)) ph__durable_gone(h, m, true);
   if (ph__hears(m)) hub_gone(h, m, handed_on);
   forget_strategies(h, m);

@@ -55,7 +55,8 @@ ph_on_message ph__on_view;
 
 /* ---- meet.c */
 void ph__node_up(ph_hub *h, ph_nodeent *n);
-void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until); /* see quorum.h */
+/* leased_until: see quorum.h. has_ended: it has left, or its address refuses connections. */
+void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until, bool has_ended);
 void ph__node_reset(ph_hub *h, ph_nodeent *n); /* its link was made anew: frames may be lost */
 void ph__meet_again(ph_hub *h, ph_member *m);
 void ph__meeting_begins(ph_hub *h, ph_member *m); /* it runs the hub */

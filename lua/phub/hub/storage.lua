@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local ask = require "phub.inspect.ask"
 local schema = require "phub.internal.schema"
+local secrets = require "phub.internal.secrets"
 
 local storage = {}
 
@@ -10,7 +11,8 @@ local LOOK_MS, PATIENCE_MS = 50, 5000 -- for others that start at the same time
 local TOGETHER_MS = 2000              -- between the last writes of nodes that went down together
 
 ---@class phub.storage
----@field path string  a folder of this hub on this node alone; it is made if need be
+---@field postgresql? string  instead of the other fields: any connection string of libpq (doc/postgresql.md)
+---@field path? string  a folder of this hub on this node alone; it is made if need be
 ---@field sync? "always"|"interval"  default "always": answers wait for the disk; "interval": it is written within a second
 
 local function is_path(value)
@@ -19,8 +21,33 @@ end
 
 local rules = { path = is_path, sync = schema.one_of("always", "interval") }
 
+--- Messages must not show such a value, which may contain a password.
+---@param value any
+---@return boolean
+function storage.is_url(value)
+  return type(value) == "string" and (value:find "^postgresql://" or value:find "^postgres://") ~= nil
+end
+
+local is_folder_or_table = schema.either(is_path, schema.table)
+
 ---@type phub.schema.rule
-storage.rule = schema.either(is_path, schema.table)
+function storage.rule(value)
+  if not storage.is_url(value) then return is_folder_or_table(value) end
+end
+
+local function configure_database(checked, given)
+  local target = given.postgresql
+  for key in next, given do
+    if key ~= "postgresql" then
+      return core.refuse("invalid_config", "storage." .. tostring(key), "it does not go with storage.postgresql")
+    end
+  end
+  if type(target) ~= "string" or target:find("\0", 1, true) then
+    return core.refuse("invalid_config", "storage.postgresql", "a connection string without a zero byte expected")
+  end
+  secrets.remember_database(target)
+  checked.database = target
+end
 
 local function exists(path)
   local allowed, file = pcall(io.open, path) -- a simulated node refuses io.open
@@ -52,7 +79,11 @@ end
 ---@return phub.error?
 function storage.configure(checked, given)
   if given == nil then return end
-  if type(given) == "string" then given = { path = given } end
+  if type(given) == "string" then given = { [storage.is_url(given) and "postgresql" or "path"] = given } end
+  if given.postgresql ~= nil then return configure_database(checked, given) end
+  if storage.is_url(given.path) then
+    return core.refuse("invalid_config", "storage.path", "a folder expected; a URL belongs in storage.postgresql")
+  end
   local key, message = schema.check(given, rules)
   if key == nil and given.path == nil then key, message = "path", "missing" end
   if key ~= nil then return core.refuse("invalid_config", "storage." .. tostring(key), message) end
@@ -89,6 +120,7 @@ end
 ---@param err any
 ---@return boolean  the hub can be started again
 function storage.set_aside(checked, err)
+  if checked.database then return false end
   if type(err) ~= "table" or err.code ~= "storage_damaged" or not pcall(core.check_wait) then return false end
   local member = knows_better(checked.hub_id, core.storage_written(checked.storage_path))
   if not member then return false end

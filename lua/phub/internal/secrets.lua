@@ -18,6 +18,14 @@ function secrets.remember(options)
   if token then known[token] = true end
 end
 
+--- Remembers the password of a database: in its connection string, or in PGPASSWORD.
+---@param target string
+function secrets.remember_database(target)
+  if target:find "password%s*=" or target:find "://[^/]*:.*@" then known[target] = true end
+  local password = os.getenv "PGPASSWORD"
+  if password then known[password] = true end
+end
+
 ---@param name string
 ---@return boolean
 local function has_secret_name(name)

@@ -1,6 +1,7 @@
 -- Clusters of tests. Their nodes are Lua states in this OS process, in simulated time (lua/src/testing), or OS processes
 -- (processes.lua). Both have the same methods: `world` below.
 local core = require "phub.core"
+local database = require "phub.testing.database"
 local faults = require "phub.testing.faults"
 local schema = require "phub.internal.schema"
 local values = require "phub.testing.values"
@@ -15,6 +16,7 @@ Node.__index = Node
 ---@class phub.testing.cluster
 ---@field [integer] phub.testing.node
 ---@field seed integer
+---@field database phub.testing.database
 local Cluster = {}
 Cluster.__index = Cluster
 
@@ -181,7 +183,8 @@ local function groups_of(cluster, ...)
   local group = {}
   for i, numbers in ipairs { ... } do
     for _, number in ipairs(type(numbers) == "table" and numbers or { false }) do
-      if not rawget(cluster, number) or group[number] then
+      local is_known = number == "database" or math.type(number) and cluster[number]
+      if not is_known or group[number] then
         error(("bad argument #%d to 'cut' (a list of numbers of nodes expected, each once)"):format(i), 3)
       end
       group[number] = i
@@ -191,7 +194,8 @@ local function groups_of(cluster, ...)
 end
 
 --- Cuts the network between these groups of nodes, as cut({ 1 }, { 2, 3 }). Nothing tells them: bytes stay away.
----@param ... integer[]
+--- "database" may stand in a group like a node.
+---@param ... (integer|"database")[]
 function Cluster:cut(...)
   check_network(self, "cut")
   local group = groups_of(self, ...)
@@ -200,6 +204,12 @@ function Cluster:cut(...)
       self.world:link(a, b, false)
       self.cuts[a .. " " .. b] = true
       self:note(("is cut off from %s"):format(self[b].name), a)
+    end
+  end
+  for a = 1, group.database and #self or 0 do
+    if group[a] and group[a] ~= group.database then
+      self.world:database_link(a, false)
+      self:note("is cut off from the database", a)
     end
   end
 end
@@ -226,6 +236,7 @@ function Cluster:heal()
     self.world:link(a, b, true)
     self.world:delay(a, b, 0.05, 0.2)
   end
+  for a = 1, #self do self.world:database_link(a, true) end
   self:note("the network is well", 0)
 end
 
@@ -332,6 +343,7 @@ return function(options)
     cuts = {},
     rounds = 0, -- of faults
   }, Cluster)
+  cluster.database = database(cluster)
   for _ = 1, options.nodes do cluster:add() end
   cluster:settle()
   return cluster

@@ -3,7 +3,7 @@ local faults = {}
 
 ---@class phub.testing.faults
 ---@field n? integer  how many, default 5
----@field kinds? ("cut"|"kill"|"memory"|"pause"|"slow"|"stop")[]  default: all
+---@field kinds? ("cut"|"database"|"kill"|"memory"|"pause"|"slow"|"stop")[]  default: all but "database"
 ---@field nodes? integer[]  which may be hit, but by cuts and slow links; default: all
 
 ---@class phub.testing.fault
@@ -42,6 +42,19 @@ local KINDS = {
     begin = function(cluster, _, draw) cluster:cut(halves(cluster, draw)) end,
     mend = function(cluster) cluster:heal() end,
   },
+  database = {
+    begin = function(cluster, node, draw)
+      local trouble = draw(3)
+      if trouble == 1 then cluster.database:stop() end
+      if trouble == 2 then cluster.database:disturb(draw(50) / 100) end
+      if trouble == 3 then cluster:cut({ node.number }, { "database" }) end
+    end,
+    mend = function(cluster, node)
+      cluster.database:start()
+      cluster.database:disturb(0)
+      cluster.world:database_link(node.number, true)
+    end,
+  },
   slow = {
     begin = function(cluster, _, draw) cluster:slow(draw(100), 100 + draw(900)) end,
     mend = function(cluster) cluster:heal() end,
@@ -58,7 +71,8 @@ local function generator(seed)
 end
 
 local LONGEST, PAUSE = 30000, 10000 -- ms: how long one lasts; until the next
-local NETWORK = "network" -- in the place of a node
+-- In the place of a node
+local SHARED = { [KINDS.cut] = "network", [KINDS.slow] = "network", [KINDS.database] = "database" }
 
 -- Short times are as likely as long ones: 1 to 10 ms, 10 to 100 ms, ...
 local function duration(draw, most) return most ^ (draw(1000) / 1000) end
@@ -78,17 +92,17 @@ function Faults:pass(ms)
     local fault = self.under_way[first]
     self.cluster:sleep(math.max(0, fault.at - self.cluster:now()))
     self.under_way[first] = nil
-    if first ~= NETWORK then self.down = self.down - 1 end
+    if math.type(first) then self.down = self.down - 1 end
     fault.kind.mend(self.cluster, fault.node)
   end
   self.cluster:sleep(math.max(0, till - self.cluster:now()))
 end
 
 function Faults:begin(kind, node)
-  local key = (kind == KINDS.cut or kind == KINDS.slow) and NETWORK or node.number
-  local all_down = key ~= NETWORK and self.down == #self.cluster - 1
+  local key = SHARED[kind] or node.number
+  local all_down = not SHARED[kind] and self.down == #self.cluster - 1
   if self.under_way[key] or all_down then return end
-  if key ~= NETWORK then self.down = self.down + 1 end
+  if not SHARED[kind] then self.down = self.down + 1 end
   kind.begin(self.cluster, node, self.draw)
   self.under_way[key] = { at = self.cluster:now() + duration(self.draw, LONGEST), kind = kind, node = node }
 end
@@ -107,7 +121,7 @@ local function check(cluster, options)
   local all = cluster.options.real and { "kill", "pause", "stop" }
     or { "cut", "kill", "memory", "pause", "slow", "stop" }
   for i, name in ipairs(options.kinds or all) do
-    kinds[i] = KINDS[name] or fail("kinds", "cut, kill, memory, pause, slow or stop", name)
+    kinds[i] = KINDS[name] or fail("kinds", "cut, database, kill, memory, pause, slow or stop", name)
   end
   for i = 1, #(options.nodes or cluster) do
     local number = options.nodes and options.nodes[i] or i

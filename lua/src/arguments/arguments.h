@@ -19,6 +19,7 @@ typedef struct lph_hub {
   uint32_t slot;
   char *votes_file;            /* see votes.c; NULL: none */
   struct lph_storage *storage; /* storage/storage.h; NULL: none */
+  struct lph_client *client;   /* storage/client.h; NULL: none */
   ph_list starts;              /* start functions under way (child.c) */
   uint32_t hooks;              /* slot of its handlers (hook.c); 0: it has had none */
   bool alters;                 /* ... one of child_data_alter among them */

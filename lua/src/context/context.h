@@ -184,6 +184,7 @@ typedef struct lph_chunk { /* 256 slots */
  * phub is loaded there (testing/node.c). */
 typedef struct lph_simulated {
   ph_world *world;
+  struct ph_memdb *database;
   int host;
 } lph_simulated;
 extern const char lph_simulated_key;

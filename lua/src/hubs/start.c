@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "hubs/hubs.h"
+#include "storage/client.h"
 #include "storage/storage.h"
 #include "values/pieces.h"
 
@@ -58,8 +59,9 @@ typedef struct start {
   lph_pieces pieces;
   int (*next)(lua_State *L, struct start *s); /* does the next piece, as lph_pieces.piece */
   lph_ctx *ctx;
-  lph_hub *hub;         /* nobody's until the start has returned */
-  lph_storage *storage; /* until the hub has it */
+  lph_hub *hub;          /* nobody's until the start has returned */
+  lph_storage *storage;  /* until the hub has it */
+  ph_database *database; /* likewise */
   size_t count, at;
   uint64_t version;
   ph_specs specs; /* while they are checked */
@@ -82,6 +84,8 @@ static void release(start *s) {
   s->op = NULL;
   lph_storage_close(s->storage);
   s->storage = NULL;
+  if (s->database) s->database->close(s->database);
+  s->database = NULL;
   drop_metadata(s);
   ph_specs_deinit(&s->specs);
   ph_buf_deinit(&s->scratch);
@@ -154,19 +158,34 @@ static int open_storage(lua_State *L, start *s, ph_hub_config *c) {
   return err ? lph_storage_refuse(L, c->store, err) : 0;
 }
 
+/* likewise */
+static int open_database(lua_State *L, start *s, ph_hub_config *c) {
+  lua_getfield(L, S_CONFIG, "database");
+  const char *target = lua_tostring(L, -1); /* the table keeps it */
+  lua_pop(L, 1);
+  if (!target || ph_node_hub(lph_node(s->ctx), c->hub_id, c->hub_id_len)) return 0;
+  int refused =
+      lph_client_open(L, s->ctx, target, (ph_key){c->hub_id, c->hub_id_len}, &s->database);
+  c->database = s->database;
+  return refused;
+}
+
 static int begin(lua_State *L, start *s) {
   ph_hub_config c;
   read_config(L, S_CONFIG, &c);
   lua_getfield(L, S_CONFIG, "votes_file");
   const char *file = lua_tostring(L, -1); /* the table keeps it */
   lua_pop(L, 1);
-  if (refuse_file(L, s->ctx, &c, file) || open_storage(L, s, &c)) return 2;
+  if (refuse_file(L, s->ctx, &c, file) || open_storage(L, s, &c) || open_database(L, s, &c))
+    return 2;
   lph_hub *hub = lph_hub_new(L, s->ctx, &c, S_CONFIG);
   if (!hub) return 2;
   lua_replace(L, S_SEEN);
   s->hub = hub;
   if (s->storage) lph_storage_serves(s->storage, hub);
+  if (s->database) lph_client_serves(s->database, hub);
   s->storage = NULL;
+  s->database = NULL;
   if (file) hub->votes_file = ph_strndup(lph_env(s->ctx), file, strlen(file));
   if (file && !hub->votes_file) return lph_error(L, PH_ENOMEM, NULL);
   s->at = 0;

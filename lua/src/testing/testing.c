@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "memdb.h"
 #include "testing/node.h"
 #include "testing/testing.h"
 
@@ -14,6 +15,7 @@ enum { NODES = 64, LOG_SIZE = 512 * 1024 };
 typedef struct cluster {
   ph_env env;
   ph_world *w; /* NULL: closed */
+  ph_memdb *database;
   lph_sim_node *nodes[NODES];
   int count;
   uint64_t seed;
@@ -74,6 +76,7 @@ static member *new_member(cluster *c) {
   m->c = c;
   m->node.log = node_log;
   m->node.at.world = c->w;
+  m->node.at.database = c->database;
   m->node.at.host = ph_world_host(c->w);
   ph_buf_init(&m->node.values, &c->env);
   if (m->node.at.host >= 0) return m;
@@ -161,7 +164,29 @@ static int method_delay(lua_State *L) {
   return 0;
 }
 
+/* ---- The database ---- */
+
+/* database_link(node, up) */
+static int method_database_link(lua_State *L) {
+  int host = check_node(L, 2)->at.host;
+  ph_memdb_faults_of(check(L)->database)->is_cut[host] = !lua_toboolean(L, 3);
+  return 0;
+}
+
+/* database_faults(is_down, is_full, unreliable) */
+static int method_database_faults(lua_State *L) {
+  ph_memdb_faults *f = ph_memdb_faults_of(check(L)->database);
+  f->is_down = lua_toboolean(L, 2);
+  f->is_full = lua_toboolean(L, 3);
+  f->unreliable = luaL_checknumber(L, 4);
+  return 0;
+}
+
 /* ---- Time ---- */
+
+static uint64_t cluster_now(void *ctx) {
+  return ph_world_now(((const cluster *)ctx)->w);
+}
 
 static int method_now(lua_State *L) {
   lua_pushinteger(L, (lua_Integer)ph_world_now(check(L)->w));
@@ -228,6 +253,7 @@ static int method_close(lua_State *L) {
   cluster *c = luaL_checkudata(L, 1, type_name);
   if (!c->w) return 0;
   for (int i = 0; i < c->count; i++) lph_sim_kill(c->nodes[i]);
+  ph_memdb_free(c->database);
   ph_world_free(c->w);
   c->w = NULL;
   for (int i = 0; i < c->count; i++) {
@@ -238,13 +264,22 @@ static int method_close(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg methods[] = {{"begin", method_begin}, {"kill", method_kill},
-                                   {"is_up", method_is_up}, {"refuse_memory", method_refuse_memory},
-                                   {"pause", method_pause}, {"call", method_call},
-                                   {"link", method_link},   {"delay", method_delay},
-                                   {"now", method_now},     {"run", method_run},
-                                   {"log", method_log},     {"close", method_close},
-                                   {"__gc", method_close},  {NULL, NULL}};
+static const luaL_Reg methods[] = {{"begin", method_begin},
+                                   {"kill", method_kill},
+                                   {"is_up", method_is_up},
+                                   {"refuse_memory", method_refuse_memory},
+                                   {"pause", method_pause},
+                                   {"call", method_call},
+                                   {"link", method_link},
+                                   {"delay", method_delay},
+                                   {"now", method_now},
+                                   {"run", method_run},
+                                   {"log", method_log},
+                                   {"close", method_close},
+                                   {"database_link", method_database_link},
+                                   {"database_faults", method_database_faults},
+                                   {"__gc", method_close},
+                                   {NULL, NULL}};
 
 /* simulate(seed) */
 static int core_simulate(lua_State *L) {
@@ -262,7 +297,11 @@ static int core_simulate(lua_State *L) {
   }
   lua_setmetatable(L, -2);
   c->w = ph_world_new(&c->env, c->seed);
-  return c->w ? 1 : luaL_error(L, "not enough memory");
+  ph_env shared = c->env;
+  shared.ctx = c;
+  shared.now = cluster_now;
+  if (c->w) c->database = ph_memdb_new(&shared, c->seed);
+  return c->database ? 1 : luaL_error(L, "not enough memory");
 }
 
 static const luaL_Reg functions[] = {{"simulate", core_simulate},

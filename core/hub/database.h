@@ -1,0 +1,152 @@
+/* A database that holds the children of a hub, for hosts that bring one.
+ *
+ * The hub sends one request at a time. Requests and replies are self-contained MessagePack, so an
+ * implementation only executes them: lua/src/storage/postgres.c with the SQL of schema.sql, and
+ * core/memdb.c in memory. doc/dev/database.md has the rules.
+ *
+ * A request is a sequence of values: type, session, batch, node name, start time of the hub, and
+ * then six values for each operation: kind, child id, n, m, a, b. A reply is an array of rows, each
+ * [operation, kind, x, y, z, a, b]. Operations count from 1, and absent bytes are empty.
+ *
+ * An empty reply means that the session is closed, and that this transmission has had no effect.
+ * Any other reply has a row PH_DB_OPEN. */
+#ifndef PH_HUB_DATABASE_H
+#define PH_HUB_DATABASE_H
+
+#include "base/buf.h"
+#include "base/index.h"
+#include "base/list.h"
+#include "wire/reader.h"
+
+typedef enum ph_db_type {
+  /* One transaction, which requires that the session's last batch is `batch` - 1. A repetition of
+   * the last batch returns the same outcomes again. Batch 0 opens the session. A batch has at most
+   * one operation for each child, apart from PH_DB_RECORD. */
+  PH_DB_WRITE = 1,
+  PH_DB_READ /* requires that the session's last batch is `batch`, unless the session is 0 */
+} ph_db_type;
+
+/* The column `due` of a child. Positive values are a sleeper's earliest timer, in wall-clock ms. */
+#define PH_DB_NEVER INT64_MAX /* a sleeper without timers */
+enum {
+  PH_DB_RUNS = 0,       /* the child must run */
+  PH_DB_STOPPED = -1,   /* a stop waits for the holder to delete the row */
+  PH_DB_WITHDRAWN = -2, /* the row is deleted when it is released, unless it has a state by then */
+  PH_DB_NEW = -3        /* its owner has created the row, and any session may claim it */
+};
+enum { PH_DB_DYNAMIC = -1 }; /* in place of a version of child_specs: the child is not static */
+enum { PH_DB_PAGE = 1000 };
+
+typedef enum ph_db_outcome {
+  PH_DB_NO,
+  PH_DB_DONE,
+  PH_DB_BUSY,
+  PH_DB_MARKED,
+  PH_DB_ASLEEP
+} ph_db_outcome;
+
+/* The numbers are part of the format: see schema.sql. */
+typedef enum ph_db_kind {
+  /* n: a token for this start; a: spec; b: metadata. NO: the child exists. ASLEEP: it exists and
+   * sleeps. BUSY: it is being created or stopped. */
+  PH_DB_CREATE = 1,
+  /* The creator gives up the start with token n. m = 1: the row is withdrawn; 0: it is to run. */
+  PH_DB_ABANDON,
+  /* n: only the start with this token; 0: any. DONE: deleted. MARKED: the holder is to delete the
+   * row. BUSY: another stop has marked it. NO: there is no such child. */
+  PH_DB_STOP,
+  PH_DB_CLAIM, /* BUSY: another session holds the row. NO: there is no such child. */
+  /* A claim for a static child, whose row is created once for each spec. n: version of child_specs;
+   * m: hash of the spec; a: spec; b: metadata. */
+  PH_DB_PROPOSE,
+  PH_DB_SAVE,    /* a: state; m = 1: only a holder may delete the row. NO: the row is not held. */
+  PH_DB_RECORD,  /* a: key; b: value, or empty to remove the record */
+  PH_DB_RESPEC,  /* a: spec. NO: there is no such child, or another session holds the row. */
+  PH_DB_RELEASE, /* n: due */
+  PH_DB_DELETE,  /* of a held row. n > 0: also PH_DB_UNLIST */
+  PH_DB_UNLIST,  /* version n of child_specs lacks the child, so a later one may create it again */
+  PH_DB_CLOSE,   /* session n, if its last batch is m or m is -1; frees its rows */
+  PH_DB_DECLARE, /* PH_DB_PROPOSE without the claim */
+
+  PH_DB_FIND = 20, /* a row CHILD, if there is such a child */
+  PH_DB_LOAD,      /* the same, and its rows STATE and KEYED */
+  PH_DB_SESSIONS,  /* a row SESSION for each session of the hub */
+  PH_DB_MARKS,     /* a row ID for each child of this session that is PH_DB_STOPPED */
+  /* Rows ID: a page of the free children with due <= m, in the order of (due, id), after (n, id).
+   */
+  PH_DB_DUE,
+  PH_DB_LIST /* rows ID: a page of all children, in the order of their ids, after this id */
+} ph_db_kind;
+
+typedef enum ph_db_row_kind {
+  PH_DB_OPEN,    /* a: one ph_db_outcome for each operation of a write */
+  PH_DB_CHILD,   /* x: due; y: version of child_specs; z: owner, or 0; a: spec; b: metadata */
+  PH_DB_STATE,   /* a: state */
+  PH_DB_KEYED,   /* a: key; b: value */
+  PH_DB_SESSION, /* x: id; y: last batch; z: start time of its hub; a: node name */
+  PH_DB_ID       /* x: due; a: child id */
+} ph_db_row_kind;
+
+typedef struct ph_db_head {
+  int64_t type, session, batch;
+  ph_key node;
+  int64_t started;
+} ph_db_head;
+
+typedef struct ph_db_op {
+  int64_t kind;
+  ph_key id;
+  int64_t n, m;
+  ph_key a, b;
+} ph_db_op;
+
+typedef struct ph_db_row {
+  int64_t op, kind, x, y, z;
+  ph_key a, b;
+} ph_db_row;
+
+void ph_db_w_head(ph_buf *b, const ph_db_head *head);
+void ph_db_w_op(ph_buf *b, const ph_db_op *op);
+void ph_db_w_row(ph_buf *b, const ph_db_row *row);
+/* PH_EMALFORMED. Bytes stay in the reader's input. */
+int ph_db_r_head(ph_reader *r, ph_db_head *out) PH_MUST_CHECK;
+int ph_db_r_op(ph_reader *r, ph_db_op *out) PH_MUST_CHECK;
+int ph_db_r_row(ph_reader *r, ph_db_row *out) PH_MUST_CHECK;
+
+typedef struct ph_database {
+  uint64_t identity; /* of the hub in this database, not 0. Hubs meet only if they have the same. */
+  /* ph_hub_database_replied follows, later and exactly once. The bytes stay valid until then. */
+  void (*send)(struct ph_database *db, ph_key request);
+  /* The hub ends, also during a request. Not called if ph_hub_new fails. */
+  void (*close)(struct ph_database *db);
+} ph_database;
+
+struct ph_hub;
+/* err 0: `reply` stays valid until the next request. Otherwise the request may or may not take
+ * effect, now or later, and `why` is a line for the log. */
+void ph_hub_database_replied(struct ph_hub *h, int err, const char *why, ph_key reply);
+
+/* An operation of the hub's session. Operations on one child are executed in their order. */
+typedef struct ph_query {
+  ph_db_op op; /* its bytes must stay valid until the query is sent or cancelled */
+  /* For each row that a read returns, before `done`. An error fails the query. May be NULL. */
+  int (*row)(struct ph_hub *h, struct ph_query *q, const ph_db_row *row);
+  /* A ph_db_outcome for a write, and 0 for a read. PH_ESTORAGE: the session was closed, and the
+   * write may have taken effect. PH_ENOTALIVE: the hub ends. May free or submit the query. */
+  void (*done)(struct ph_hub *h, struct ph_query *q, int result);
+  /* Called just before the query is sent. May change `op`, and append records. May be NULL. */
+  void (*prepare)(struct ph_hub *h, struct ph_query *q, ph_buf *records);
+  ph_list list; /* this field and the rest are the hub's, and begin as 0 */
+  uint64_t due;
+  uint32_t place; /* its number in the request under way; 0: it is not part of that */
+  int err;
+} ph_query;
+
+bool ph_hub_has_database(const struct ph_hub *h);
+/* The rest needs a hub with a database. A query that is under way is cancelled first. */
+void ph_hub_query(struct ph_hub *h, ph_query *q);
+void ph_hub_query_cancel(struct ph_hub *h, ph_query *q); /* A write may still take effect. */
+/* True while this node has lost the database and other nodes have it. It runs no children then. */
+bool ph_hub_is_cut_off(const struct ph_hub *h);
+
+#endif

@@ -1,0 +1,359 @@
+/* Handles on rows of the database.
+ *
+ * A claim takes only a free row, and the row stays with the session until the claim releases it or
+ * the session is closed. So the session is the fence: any later request that the database accepts
+ * shows that the handle was still valid. */
+#include "hub/internal.h"
+
+enum { RETRY_MS = 1000, PATIENT_TRIES = 8 };
+
+typedef enum step { CLAIMS, LOADS, HOLDS, ENDED, RELEASES, STEPS } step;
+
+typedef struct claim {
+  ph_list all;       /* in ph_session.claims while it has a handle */
+  ph_handle *handle; /* NULL: closed */
+  ph_query query;
+  step step;
+  bool is_active; /* the query was submitted, and has no result yet */
+  bool is_sent;   /* and later writes are not part of it */
+  bool may_hold;  /* a claim was sent, and was not refused */
+  uint8_t tries;
+  ph_found found; /* while it holds the row, `spec` is the one to be stored */
+  ph_bytes *state;
+  ph_keyed records;
+  ph_buf changes; /* of records, not committed yet */
+  size_t sent_changes;
+  /* Numbers of writes: the last one in the query, that changed the value, that changed the spec,
+   * and whose spec is stored */
+  uint64_t sent, changed, respecced, spec_stored;
+  char id[];
+} claim;
+
+static claim *claim_of(ph_query *q) {
+  return PH_CONTAINER(q, claim, query);
+}
+
+static void enter(claim *c, step next) {
+  static const uint8_t permitted[STEPS] = {[CLAIMS] = 1 << LOADS | 1 << ENDED | 1 << RELEASES,
+                                           [LOADS] = 1 << HOLDS | 1 << ENDED | 1 << RELEASES,
+                                           [HOLDS] = 1 << ENDED | 1 << RELEASES,
+                                           [ENDED] = 1 << RELEASES};
+  PH_ASSERT(permitted[c->step] >> next & 1);
+  c->step = next;
+  c->tries = 0;
+}
+
+static void drop_value(ph_hub *h, claim *c) {
+  ph__found_end(h, &c->found);
+  ph_bytes_unref(h->env, c->state);
+  c->state = NULL;
+  ph__keyed_clear(h->env, &c->records);
+  ph_buf_deinit(&c->changes);
+  c->changes.oom = false;
+}
+
+static void end(ph_hub *h, claim *c, ph_handle_state state) {
+  ph_hub_query_cancel(h, &c->query);
+  c->is_active = false;
+  c->may_hold &= state == PH_HANDLE_SUPERSEDED;
+  if (state == PH_HANDLE_DELETED && !c->handle->removes) c->handle->cause = PH_CAUSE_UNASKED;
+  enter(c, ENDED);
+  ph__handle_enter(c->handle, state);
+}
+
+static const ph_intent *intent_of(const claim *c) {
+  return ph__intent_find(c->handle->row, c->handle->num);
+}
+
+/* ---- Queries */
+
+static void submit(ph_hub *h, claim *c, int64_t kind) {
+  if (c->is_active && (c->is_sent || c->query.op.kind == kind)) return;
+  c->query.op = (ph_db_op){.kind = kind, .id = c->query.op.id};
+  c->is_active = true;
+  c->is_sent = false;
+  ph_hub_query(h, &c->query);
+}
+
+static void retry(ph_hub *h, claim *c) {
+  c->is_active = true;
+  ph__query_later(h, &c->query, &c->tries, RETRY_MS);
+}
+
+/* A deletion stands for all writes before it. */
+static void advance(ph_hub *h, claim *c) {
+  const ph_handle *handle = c->handle;
+  if (c->step != HOLDS) return;
+  if (handle->removes)
+    submit(h, c, PH_DB_DELETE);
+  else if (c->respecced > c->spec_stored)
+    submit(h, c, PH_DB_RESPEC);
+  else if (c->changed > handle->committed)
+    submit(h, c, PH_DB_SAVE);
+  else if (!ph__handle_is_committed(handle))
+    submit(h, c, PH_DB_CHECK);
+}
+
+static void write_records(const claim *c, ph_buf *out) {
+  ph_reader r;
+  const uint8_t *key, *value;
+  ph_db_op op = {.kind = PH_DB_RECORD, .id = c->query.op.id};
+  ph_reader_init(&r, ph_buf_at(&c->changes), c->sent_changes);
+  while (ph_reader_left(&r) && ph_r_value(&r, &key, &op.a.n) == 0) {
+    op.a.p = key;
+    op.b = (ph_key){0};
+    if (!ph_r_is_nil(&r) && ph_r_value(&r, &value, &op.b.n) == 0) op.b.p = value;
+    ph_db_w_op(out, &op);
+  }
+}
+
+static void prepare_claim(ph_hub *h, claim *c, ph_db_op *op) {
+  const ph_intent *in = intent_of(c);
+  *op = (ph_db_op){.kind = PH_DB_CLAIM, .id = op->id};
+  if (in && ph__static_op(h, c->handle->row, in, op)) op->kind = PH_DB_PROPOSE;
+  c->may_hold = true;
+}
+
+static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
+  claim *c = claim_of(q);
+  ph_db_op *op = &q->op;
+  c->is_sent = true;
+  if (c->step == CLAIMS) prepare_claim(h, c, op);
+  if (c->step == LOADS) drop_value(h, c);
+  if (c->step != HOLDS) return;
+  c->sent = op->kind == PH_DB_RESPEC ? c->respecced : c->handle->written;
+  if (op->kind == PH_DB_RESPEC) op->a = (ph_key){c->found.spec->blob, c->found.spec->blob_len};
+  if (op->kind == PH_DB_DELETE && c->handle->cause == PH_CAUSE_UNLISTED)
+    op->n = ph__list_version(h);
+  if (op->kind != PH_DB_SAVE) return;
+  op->a = (ph_key){c->state->data, c->state->len};
+  c->sent_changes = ph_buf_size(&c->changes);
+  if (c->sent_changes) write_records(c, records);
+}
+
+static bool is_value(ph_key bytes) {
+  return ph_value_check(bytes.p, bytes.n) == 0;
+}
+
+static int take_row(ph_hub *h, ph_query *q, const ph_db_row *row) {
+  claim *c = claim_of(q);
+  if (row->kind == PH_DB_CHILD) return ph__found_read(h, q->op.id, row, &c->found);
+  if (!is_value(row->a) || (row->kind == PH_DB_KEYED && !is_value(row->b))) return PH_EDAMAGED;
+  if (row->kind == PH_DB_STATE && !c->state)
+    return (c->state = ph_bytes_new(h->env, row->a.p, row->a.n)) ? 0 : PH_ENOMEM;
+  if (row->kind != PH_DB_KEYED) return PH_EDAMAGED;
+  ph_w_raw(&c->changes, row->a.p, row->a.n);
+  ph_w_raw(&c->changes, row->b.p, row->b.n);
+  return c->changes.oom ? PH_ENOMEM : 0;
+}
+
+/* ---- Results */
+
+/* The state is read only after the claim has committed, so no lock ever waits for this node. */
+static void claimed(ph_hub *h, claim *c, int outcome) {
+  c->may_hold = outcome == PH_DB_DONE;
+  if (outcome == PH_DB_NO) {
+    end(h, c, PH_HANDLE_DELETED);
+  } else if (outcome == PH_DB_DONE) {
+    enter(c, LOADS);
+    submit(h, c, PH_DB_LOAD);
+  } else {
+    retry(h, c);
+  }
+}
+
+static void hold(ph_hub *h, claim *c, const ph_intent *in) {
+  ph_handle *handle = c->handle;
+  ph_spec_unref(&h->specs, c->found.spec);
+  c->found.spec = ph_spec_ref(in->spec);
+  ph_buf_deinit(&c->changes);
+  enter(c, HOLDS);
+  handle->written = handle->committed = 1;
+  handle->has_state = c->state != NULL;
+  handle->is_stopped = c->found.due == PH_DB_STOPPED;
+  ph__handle_enter(handle, PH_HANDLE_OPEN);
+  advance(h, c);
+}
+
+/* If the registry is stale, the row gets a start that matches it. */
+static void loaded(ph_hub *h, claim *c, int err) {
+  const ph_intent *in = intent_of(c);
+  ph_key records = {ph_buf_at(&c->changes), ph_buf_size(&c->changes)};
+  if (!err && ph__keyed_apply(h->env, &c->records, records, NULL, NULL) < 0) err = PH_ENOMEM;
+  bool exists = c->found.spec != NULL, matches = in && exists && ph__found_is(h, &c->found, in);
+  if (!err && exists && in && !matches) err = ph__found_start(h, c->handle->row, &c->found);
+  if (err == PH_EDAMAGED && c->tries == 0)
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s: child %.*s waits, as its rows in the database are damaged", h->id,
+            (int)c->query.op.id.n, c->id);
+  if (err)
+    retry(h, c);
+  else if (matches)
+    hold(h, c, in);
+  else
+    end(h, c, exists ? PH_HANDLE_SUPERSEDED : PH_HANDLE_DELETED);
+}
+
+static void written(ph_hub *h, claim *c, int outcome) {
+  ph_handle *handle = c->handle;
+  int64_t kind = c->query.op.kind;
+  if (kind != PH_DB_CHECK && outcome != PH_DB_DONE) { /* somebody has edited the table */
+    end(h, c, PH_HANDLE_FENCED);
+    return;
+  }
+  if (kind == PH_DB_DELETE) {
+    end(h, c, PH_HANDLE_DELETED);
+    return;
+  }
+  if (kind == PH_DB_SAVE) ph_buf_consume(&c->changes, c->sent_changes);
+  if (ph_buf_size(&c->changes) == 0) ph_buf_deinit(&c->changes);
+  if (kind == PH_DB_RESPEC)
+    c->spec_stored = c->sent;
+  else
+    handle->committed = c->sent;
+  handle->changed(handle);
+  advance(h, c);
+}
+
+static void done(ph_hub *h, ph_query *q, int result) {
+  claim *c = claim_of(q);
+  c->is_active = c->is_sent = false;
+  if (c->step == RELEASES)
+    ph_free(h->env, c);
+  else if (c->step == CLAIMS)
+    claimed(h, c, result);
+  else if (c->step == LOADS)
+    loaded(h, c, result);
+  else
+    written(h, c, result);
+}
+
+bool ph__claims_are_opening(const ph_hub *h) {
+  PH_EACH(const claim, c, &h->session->claims, all)
+    if (c->step < HOLDS && c->tries < PATIENT_TRIES) return true;
+  return false;
+}
+
+void ph__claims_fence(ph_hub *h) {
+  PH_EACH(claim, c, &h->session->claims, all)
+    if (c->step < ENDED) end(h, c, PH_HANDLE_FENCED);
+}
+
+void ph__claims_block(ph_hub *h, bool blocked) {
+  PH_EACH(claim, c, &h->session->claims, all) ph__handle_block(c->handle, blocked);
+}
+
+/* ---- The backend */
+
+static int open_handle(ph_handle *handle) {
+  ph_hub *h = handle->hub;
+  const ph_row *r = handle->row;
+  claim *c = ph_zalloc(h->env, sizeof *c + r->id_len);
+  if (!c) return PH_ENOMEM;
+  memcpy(c->id, r->id, r->id_len);
+  c->handle = handle;
+  c->query =
+      (ph_query){.op.id = {c->id, r->id_len}, .row = take_row, .done = done, .prepare = prepare};
+  c->records.seed = h->seed;
+  ph_buf_init(&c->changes, h->env);
+  ph_list_push(&h->session->claims, &c->all);
+  handle->impl = c;
+  handle->written = 1;
+  handle->blocked = h->session->is_lost;
+  submit(h, c, PH_DB_CLAIM);
+  return 0;
+}
+
+/* The sleep mark is stored only here. After a crash the child is woken once more. */
+static void close_handle(ph_handle *handle) {
+  ph_hub *h = handle->hub;
+  claim *c = handle->impl;
+  uint64_t due = ph__handle_is_committed(handle) ? handle->wake_at : PH_DB_RUNS;
+  ph_hub_query_cancel(h, &c->query);
+  ph_list_remove(&c->all);
+  drop_value(h, c);
+  c->handle = handle->impl = NULL;
+  if (!c->may_hold) {
+    ph_free(h->env, c);
+    return;
+  }
+  enter(c, RELEASES);
+  c->query.op = (ph_db_op){.kind = PH_DB_RELEASE,
+                           .id = c->query.op.id,
+                           .n = due < PH_DB_NEVER ? (int64_t)due : PH_DB_NEVER};
+  ph_hub_query(h, &c->query);
+}
+
+static ph_bytes *read_value(ph_handle *handle) {
+  const claim *c = handle->impl;
+  return ph__keyed_join(handle->hub->env, (ph_key){c->state->data, c->state->len}, &c->records);
+}
+
+/* 1: the value has changed. PH_ENOMEM: it has not. */
+static int update(const ph_env *env, claim *c, const ph_write *w) {
+  bool is_same = c->state && ph_same(c->state->data, c->state->len, w->state.p, w->state.n);
+  ph_bytes *state = is_same ? ph_bytes_ref(c->state) : ph_bytes_new(env, w->state.p, w->state.n);
+  int touched = state && (!w->changes.n || ph_buf_reserve(&c->changes, w->changes.n))
+                    ? ph__keyed_apply(env, &c->records, w->changes, NULL, NULL)
+                    : PH_ENOMEM;
+  c->changes.oom = false;
+  ph_bytes_unref(env, touched < 0 ? state : c->state);
+  if (touched < 0) return touched;
+  c->state = state;
+  if (touched) ph_w_raw(&c->changes, w->changes.p, w->changes.n);
+  return touched || !is_same;
+}
+
+static int write_value(ph_handle *handle, const ph_write *w) {
+  claim *c = handle->impl;
+  if (w && w->wake_at) {
+    handle->wake_at = w->wake_at;
+    return 0;
+  }
+  int changed = w ? update(handle->hub->env, c, w) : 0;
+  if (changed < 0) return changed;
+  handle->written++;
+  if (changed) {
+    c->changed = handle->written;
+    handle->has_state = true;
+    handle->wake_at = 0;
+  }
+  advance(handle->hub, c);
+  return 0;
+}
+
+static void hurry(ph_handle *handle) { /* Every write goes with the next batch. */
+  (void)handle;
+}
+
+static void remove_row(ph_handle *handle) {
+  advance(handle->hub, handle->impl);
+}
+
+static void refresh(ph_handle *handle) {
+  claim *c = handle->impl;
+  const ph_intent *in = intent_of(c);
+  handle->written++;
+  if (in && in->spec != c->found.spec) {
+    ph_spec_unref(&handle->hub->specs, c->found.spec);
+    c->found.spec = ph_spec_ref(in->spec);
+    c->respecced = handle->written;
+    handle->wake_at = 0;
+  }
+  advance(handle->hub, c);
+}
+
+static bool has_fork(ph_handle *handle, ph_fork *out) {
+  (void)handle, (void)out;
+  return false;
+}
+
+const ph_backend ph__database_backend = {.fences = true,
+                                         .open = open_handle,
+                                         .close = close_handle,
+                                         .read = read_value,
+                                         .write = write_value,
+                                         .hurry = hurry,
+                                         .remove = remove_row,
+                                         .refresh = refresh,
+                                         .fork = has_fork};

@@ -1,0 +1,97 @@
+/* From a child's row to a start in the registry, and from a static child's start to its row. */
+#include "hub/internal.h"
+
+void ph__found_end(ph_hub *h, ph_found *f) {
+  ph_spec_unref(&h->specs, f->spec);
+  ph_bytes_unref(h->env, f->meta);
+  *f = (ph_found){0};
+}
+
+int ph__found_read(ph_hub *h, ph_key id, const ph_db_row *row, ph_found *out) {
+  const char *field = "metadata";
+  ph_spec *spec = NULL;
+  bool is_packed = ph_value_check(row->a.p, row->a.n) == 0 &&
+                   (!row->b.n || ph_value_check(row->b.p, row->b.n) == 0);
+  int err = is_packed ? ph_spec_get(&h->specs, row->a.p, row->a.n, &spec, &field) : PH_ESPEC;
+  if (err == PH_ENOMEM) return err;
+  if (err) {
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s: the database has a spec for child %.*s that cannot be read", h->id, (int)id.n,
+            (const char *)id.p);
+    return PH_EDAMAGED;
+  }
+  ph__found_end(h, out);
+  *out = (ph_found){spec, row->b.n ? ph__meta_get(h, row->b.p, row->b.n) : NULL, row->x, row->y,
+                    row->z};
+  return row->b.n && !out->meta ? PH_ENOMEM : 0;
+}
+
+int64_t ph__list_version(const ph_hub *h) {
+  return h->statics.highest ? (int64_t)h->statics.highest->version : 0;
+}
+
+/* A list must not change or delete a child that a later list has applied to. */
+static bool follows_list(const ph_hub *h, const ph_found *f) {
+  return f->version != PH_DB_DYNAMIC && f->version <= ph__list_version(h);
+}
+
+static uint64_t meta_hash(const ph_bytes *meta) {
+  return meta ? ph_value_hash(meta->data, meta->len) : 0;
+}
+
+bool ph__found_is(const ph_hub *h, const ph_found *f, const ph_intent *in) {
+  bool has_spec = f->spec == in->spec || (f->spec->durable == in->spec->durable &&
+                                          ph__spec_hash(f->spec) == ph__spec_hash(in->spec));
+  return has_spec && (f->meta == in->meta || meta_hash(f->meta) == meta_hash(in->meta)) &&
+         follows_list(h, f) == in->proposed;
+}
+
+int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) {
+  bool is_static = follows_list(h, f);
+  ph_intent in = {.num = {.node = PH_SELF, .counter = h->requests.next_start},
+                  .clock = is_static ? 0 : ph__clock(h),
+                  .writer = PH_SELF,
+                  .fresh = true,
+                  .confirmed = true,
+                  .proposed = is_static,
+                  .spec = f->spec,
+                  .meta = f->meta};
+  ph__able_look(h, in.spec->entry);
+  if (ph__intent_add(h, r, &in) < 0) return PH_ENOMEM;
+  h->requests.next_start++;
+  ph__note(h, "a start comes from the database", r);
+  ph__tell_row(h, r);
+  return 0;
+}
+
+bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op) {
+  if (!in->proposed || !ph__static_agrees(h, r, in->spec, in->meta)) return false;
+  op->n = ph__list_version(h);
+  op->m = (int64_t)(ph__spec_hash(in->spec) >> 1 | 1);
+  op->a = (ph_key){in->spec->blob, in->spec->blob_len};
+  op->b = in->meta ? (ph_key){in->meta->data, in->meta->len} : (ph_key){0};
+  return true;
+}
+
+typedef struct unlisting {
+  ph_query query;
+  char id[];
+} unlisting;
+
+static void unlisted(ph_hub *h, ph_query *q, int result) {
+  if (result == PH_ESTORAGE)
+    ph_hub_query(h, q);
+  else
+    ph_free(h->env, q);
+}
+
+/* Every member does this, so one that lacks the memory may leave it out. */
+void ph__static_unlist(ph_hub *h, const ph_row *r) {
+  unlisting *x = h->session ? ph_zalloc(h->env, sizeof *x + r->id_len) : NULL;
+  if (!x) return;
+  memcpy(x->id, r->id, r->id_len);
+  x->query.op =
+      (ph_db_op){.kind = PH_DB_UNLIST, .id = {x->id, r->id_len}, .n = ph__list_version(h)};
+  x->query.done = unlisted;
+  ph_hub_query(h, &x->query);
+}

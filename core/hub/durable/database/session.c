@@ -1,0 +1,408 @@
+/* The hub's session with the database: queries are gathered into requests, one at a time.
+ *
+ * A request that fails is sent again unchanged, until the database answers it. Re-reading rows
+ * instead would prove nothing, since a lost statement may still commit later. */
+#include "hub/internal.h"
+
+enum {
+  BEAT_MS = 1000,
+  TICK_MS = 500,
+  LOST_TICKS = 6,
+  LEAVE_TICKS = 3,
+  RETRY_MS = 8,
+  RETRY_DOUBLINGS = 6,
+  REQUEST_BYTES = 4 << 20,
+  MOST_LOADS = 200,
+  FILTER_BITS = 1 << 16
+};
+
+static uint64_t earlier(uint64_t a, uint64_t b) {
+  return a < b ? a : b;
+}
+
+/* ---- Queries */
+
+bool ph_hub_has_database(const ph_hub *h) {
+  return h->session != NULL;
+}
+
+bool ph_hub_is_cut_off(const ph_hub *h) {
+  return h->session && h->session->is_cut_off;
+}
+
+void ph_hub_query_cancel(ph_hub *h, ph_query *q) {
+  if (q->place) h->session->sent[q->place - 1] = NULL;
+  q->place = 0;
+  if (q->list.next) ph_list_remove(&q->list);
+}
+
+static ph_list *queue_for(ph_session *s, const ph_query *q) {
+  if (q->op.kind == PH_DB_CHECK) return &s->checks;
+  return q->op.kind < PH_DB_FIND ? &s->writes : &s->reads;
+}
+
+void ph_hub_query(ph_hub *h, ph_query *q) {
+  ph_hub_query_cancel(h, q);
+  ph_list_push(queue_for(h->session, q), &q->list);
+  if (h->session->step == PH_SESSION_IDLE) ph__kick(h);
+}
+
+void ph__query_later(ph_hub *h, ph_query *q, uint8_t *tries, uint64_t most_ms) {
+  ph_session *s = h->session;
+  uint64_t ms = UINT64_C(2) << *tries;
+  *tries += ms < most_ms;
+  ph_hub_query_cancel(h, q);
+  q->due = ph_due(h->env, earlier(ms, most_ms));
+  ph_list_push(&s->delayed, &q->list);
+  s->delayed_at = earlier(s->delayed_at, q->due);
+  ph__kick(h);
+}
+
+static void end_delays(ph_hub *h, uint64_t until) {
+  ph_session *s = h->session;
+  s->delayed_at = PH_NEVER;
+  PH_EACH_SAFE(ph_query, q, &s->delayed, list) {
+    if (q->due <= until)
+      ph_hub_query(h, q);
+    else
+      s->delayed_at = earlier(s->delayed_at, q->due);
+  }
+}
+
+void ph__queries_hurry(ph_hub *h) {
+  end_delays(h, PH_NEVER);
+}
+
+static ph_query *take_sent(ph_session *s, uint32_t i) {
+  ph_query *q = s->sent[i];
+  s->sent[i] = NULL;
+  if (q) q->place = 0;
+  return q;
+}
+
+/* ---- Requests */
+
+static void transmit(ph_session *s) {
+  s->step = PH_SESSION_AWAITS;
+  s->db->send(s->db, (ph_key){ph_buf_at(&s->request), ph_buf_size(&s->request)});
+}
+
+static void write_head(ph_hub *h, ph_db_type type, int64_t session, int64_t batch) {
+  ph_session *s = h->session;
+  s->head = (ph_db_head){
+      type, session, batch, {h->self.node->name, h->self.node->name_len}, (int64_t)h->started};
+  s->sent_count = 0;
+  ph_buf_reset(&s->request);
+  ph_buf_reset(&s->records);
+  ph_db_w_head(&s->request, &s->head);
+}
+
+/* Each attempt has an id of its own, so a late duplicate cannot reopen a closed session. */
+static void open_session(ph_hub *h) {
+  ph_session *s = h->session;
+  write_head(h, PH_DB_WRITE, (int64_t)(ph_random64(h->env) >> 2 | 1), 0);
+  s->request.oom ? ph__oom(h) : transmit(s);
+}
+
+/* False if the batch may have an operation on that child already. After a collision, the query
+ * and all later ones of its child wait for the next batch, and so keep their order. */
+static bool admit(uint8_t *filter, const ph_query *q, uint64_t seed) {
+  size_t bit = ph_hash(q->op.id.p, q->op.id.n, seed) % FILTER_BITS;
+  if (q->op.id.n && filter[bit / 8] >> bit % 8 & 1) return false;
+  filter[bit / 8] |= (uint8_t)(1 << bit % 8);
+  return true;
+}
+
+static void gather(ph_hub *h, const ph_list *queue) {
+  ph_session *s = h->session;
+  uint8_t filter[FILTER_BITS / 8];
+  bool filters = queue == &s->writes && queue->next != queue->prev;
+  unsigned looked = 0, loads = 0;
+  if (filters) memset(filter, 0, sizeof filter);
+  PH_EACH(ph_query, q, queue, list) {
+    size_t bytes = ph_buf_size(&s->request) + ph_buf_size(&s->records);
+    if (looked++ == PH_SESSION_QUERIES || bytes >= REQUEST_BYTES || loads == MOST_LOADS) return;
+    if (filters && !admit(filter, q, h->seed + (uint64_t)s->batch)) continue;
+    if (q->prepare) q->prepare(h, q, &s->records);
+    ph_db_w_op(&s->request, &q->op);
+    loads += q->op.kind == PH_DB_LOAD;
+    s->sent[s->sent_count++] = q;
+  }
+}
+
+static void send_queries(ph_hub *h, ph_db_type type) {
+  ph_session *s = h->session;
+  write_head(h, type, s->id, s->batch + (type == PH_DB_WRITE));
+  gather(h, type == PH_DB_WRITE ? &s->writes : &s->reads);
+  if (ph_buf_size(&s->records))
+    ph_w_raw(&s->request, ph_buf_at(&s->records), ph_buf_size(&s->records));
+  if (s->request.oom || s->records.oom) {
+    s->sent_count = 0;
+    ph__oom(h);
+    return;
+  }
+  for (uint32_t i = 0; i < s->sent_count; i++) {
+    ph_list_remove(&s->sent[i]->list);
+    s->sent[i]->place = i + 1;
+    s->sent[i]->err = 0;
+  }
+  PH_EACH(ph_query, q, &s->checks, list) q->prepare(h, q, NULL);
+  ph_list_move(&s->checking, &s->checks);
+  if (type == PH_DB_WRITE) s->beat_at = ph_due(h->env, BEAT_MS);
+  transmit(s);
+}
+
+/* Reads and writes take turns. Checks go with either. */
+static void send_next(ph_hub *h) {
+  ph_session *s = h->session;
+  bool reads = !ph_list_empty(&s->reads), has_writes = !ph_list_empty(&s->writes);
+  bool writes = has_writes || ph_now(h->env) >= s->beat_at;
+  if (!s->id) {
+    if (!s->is_closed || has_writes) open_session(h);
+  } else if (writes && (!reads || s->head.type == PH_DB_READ)) {
+    send_queries(h, PH_DB_WRITE);
+  } else if (reads || !ph_list_empty(&s->checks)) {
+    send_queries(h, PH_DB_READ);
+  }
+}
+
+/* ---- Replies */
+
+void ph_hub_database_replied(ph_hub *h, int err, const char *why, ph_key reply) {
+  ph_session *s = h->session;
+  PH_ASSERT(s->step == PH_SESSION_AWAITS);
+  if (err && err != s->err)
+    ph_logf(h->env, PH_LOG_WARN,
+            "hub %s: a request to its database has failed, and is repeated: %s", h->id, why);
+  if (!err && s->err) ph_logf(h->env, PH_LOG_WARN, "hub %s: its database answers again", h->id);
+  s->err = err;
+  s->reply = reply;
+  s->step = PH_SESSION_REPLIED;
+  ph__kick(h);
+}
+
+/* A write that was transmitted before may have been applied before the session was closed. */
+static void recall_queries(ph_hub *h, bool may_be_applied) {
+  ph_session *s = h->session;
+  ph_list *queue = s->head.type == PH_DB_WRITE ? &s->writes : &s->reads;
+  bool fails = may_be_applied && s->head.type == PH_DB_WRITE;
+  for (uint32_t i = s->sent_count; i-- > 0;) {
+    ph_query *q = take_sent(s, i);
+    if (q && fails) q->done(h, q, PH_ESTORAGE);
+    if (q && !fails) ph_list_push(queue->next, &q->list);
+  }
+  s->sent_count = 0;
+}
+
+static void end_session(ph_hub *h, bool may_be_applied) {
+  ph_session *s = h->session;
+  if (s->id && !s->closes)
+    ph_logf(h->env, PH_LOG_WARN,
+            "hub %s: its session in the database was closed, so its children here are stopped",
+            h->id);
+  s->id = s->batch = 0;
+  ph__claims_fence(h);
+  recall_queries(h, may_be_applied);
+}
+
+void ph__session_give_up(ph_hub *h) {
+  ph_session *s = h->session;
+  s->is_void = s->step == PH_SESSION_AWAITS || s->step == PH_SESSION_REPLIED;
+  end_session(h, true);
+}
+
+/* The outcomes of a write. p NULL: the session is closed. PH_EMALFORMED */
+static int check_reply(const ph_session *s, ph_key *outcomes) {
+  ph_reader r;
+  uint32_t count;
+  ph_db_row row;
+  *outcomes = (ph_key){0};
+  ph_reader_init(&r, s->reply.p, s->reply.n);
+  if (ph_r_array(&r, &count)) return PH_EMALFORMED;
+  if (count == 0) return 0;
+  if (ph_db_r_row(&r, &row) || row.kind != PH_DB_OPEN) return PH_EMALFORMED;
+  *outcomes = row.a;
+  while (--count > 0)
+    if (ph_db_r_row(&r, &row) || row.op < 1 || row.op > s->sent_count) return PH_EMALFORMED;
+  return s->head.type == PH_DB_WRITE && outcomes->n < s->sent_count ? PH_EMALFORMED : 0;
+}
+
+static void deliver_rows(ph_hub *h) {
+  ph_session *s = h->session;
+  ph_reader r;
+  uint32_t count;
+  ph_reader_init(&r, s->reply.p, s->reply.n);
+  if (ph_r_array(&r, &count)) return;
+  for (ph_db_row row; count-- > 0 && ph_db_r_row(&r, &row) == 0;) {
+    ph_query *q = row.op ? s->sent[row.op - 1] : NULL;
+    if (q && q->row && !q->err) q->err = q->row(h, q, &row);
+  }
+}
+
+static void deliver(ph_hub *h, ph_key outcomes) {
+  ph_session *s = h->session;
+  bool writes = s->head.type == PH_DB_WRITE;
+  s->id = s->head.session;
+  s->batch = s->head.batch;
+  if (!writes) deliver_rows(h);
+  for (uint32_t i = 0; i < s->sent_count; i++) {
+    ph_query *q = take_sent(s, i);
+    if (q) q->done(h, q, writes ? ((const uint8_t *)outcomes.p)[i] : q->err);
+  }
+  for (ph_query *q; (q = PH_POP(ph_query, &s->checking, list));) q->done(h, q, 0);
+}
+
+static void regain_contact(ph_hub *h) {
+  ph_session *s = h->session;
+  s->failures = s->silent_ticks = 0;
+  if (!s->healthy_since) s->healthy_since = ph_now(h->env) | 1;
+  if (s->is_lost) ph__claims_block(h, false);
+  if (s->is_cut_off) ph__kick(h);
+  s->is_lost = s->was_released = s->is_cut_off = false;
+}
+
+static void back_off(ph_hub *h) {
+  ph_session *s = h->session;
+  s->healthy_since = 0;
+  s->retry_at = ph_due(h->env, (uint64_t)RETRY_MS << earlier(s->failures++, RETRY_DOUBLINGS));
+  s->step = PH_SESSION_RESTS;
+}
+
+void ph__session_receive(ph_hub *h) {
+  ph_session *s = h->session;
+  ph_key outcomes = {0};
+  if (!s || s->step != PH_SESSION_REPLIED) return;
+  bool is_void = s->is_void, is_repeated = s->failures > 0;
+  s->is_void = false;
+  if (!s->err && !is_void && check_reply(s, &outcomes)) s->err = PH_EDAMAGED;
+  if (s->err || is_void) {
+    back_off(h);
+    return;
+  }
+  s->step = PH_SESSION_IDLE;
+  regain_contact(h);
+  outcomes.p ? deliver(h, outcomes) : end_session(h, is_repeated);
+}
+
+/* ---- Turns */
+
+/* Counts ticks rather than time, so a hub that was stalled does not blame the database. */
+static void tick(ph_hub *h) {
+  ph_session *s = h->session;
+  s->tick_at = ph_due(h->env, TICK_MS);
+  if (s->step == PH_SESSION_IDLE || ++s->silent_ticks < LOST_TICKS) return;
+  s->healthy_since = 0;
+  if (!s->is_lost) {
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s: its database does not answer. No child starts, and durable children do not "
+            "reply",
+            h->id);
+    s->is_lost = true;
+    ph__claims_block(h, true);
+  }
+  if (!s->was_released) ph__session_report_loss(h);
+}
+
+uint64_t ph__session_run(ph_hub *h) {
+  ph_session *s = h->session;
+  if (!s) return PH_NEVER;
+  uint64_t now = ph_now(h->env), next = ph__watch_run(h);
+  if (now >= s->tick_at) tick(h);
+  if (now >= s->delayed_at) end_delays(h, now);
+  if (s->was_released && !s->is_cut_off && !h->registry.dirty) {
+    s->is_cut_off = true;
+    ph__kick(h);
+  }
+  if (s->step == PH_SESSION_RESTS && now >= s->retry_at) {
+    if (s->id)
+      transmit(s);
+    else
+      s->step = PH_SESSION_IDLE;
+  }
+  if (s->step == PH_SESSION_IDLE) send_next(h);
+  if (s->step == PH_SESSION_RESTS) next = earlier(next, s->retry_at);
+  if (s->step == PH_SESSION_IDLE && s->beat_at > now) next = earlier(next, s->beat_at);
+  return earlier(next, earlier(s->tick_at, s->delayed_at));
+}
+
+static bool has_writes(const ph_session *s) {
+  bool is_under_way = s->step != PH_SESSION_IDLE && s->head.type == PH_DB_WRITE && s->sent_count;
+  return is_under_way || !ph_list_empty(&s->writes);
+}
+
+int ph__session_error(const ph_hub *h) {
+  return h->session->err ? h->session->err : h->session->is_lost ? PH_ESTORAGE : 0;
+}
+
+bool ph__shares_database(ph_hub *h, ph_member *m, const ph_reader *r) {
+  ph_reader rest = *r;
+  uint64_t own = h->cfg.database ? h->cfg.database->identity : 0, theirs;
+  if (!ph_reader_left(&rest) || ph_r_skip(&rest) || ph_r_uint(&rest, &theirs)) theirs = 0;
+  if (own != theirs && !m->kept_out)
+    ph_logf(h->env, PH_LOG_ERROR, "hub %s: it does not meet the hub of %s, which %s", h->id,
+            m->node->name,
+            !theirs ? "has no database as its `storage`"
+            : own   ? "uses another database"
+                    : "has a database as its `storage`");
+  return own == theirs;
+}
+
+bool ph__session_recovers(const ph_hub *h) {
+  const ph_session *s = h->session;
+  if (!s || s->is_lost) return false;
+  return !s->id || s->err || has_writes(s) || ph__claims_are_opening(h) || ph__watch_suspects(h);
+}
+
+/* ---- Beginning and end */
+
+static void closed(ph_hub *h, ph_query *q, int result) {
+  (void)q, (void)result;
+  h->session->id = h->session->batch = 0;
+  h->session->is_closed = true;
+}
+
+bool ph__session_leaves(ph_hub *h) {
+  ph_session *s = h->session;
+  if (!s || s->silent_ticks >= LEAVE_TICKS) return true;
+  if (has_writes(s)) return false;
+  if (s->is_closed || !s->id) return true;
+  s->closes = true;
+  s->close = (ph_query){.op = {.kind = PH_DB_CLOSE, .n = s->id, .m = -1}, .done = closed};
+  ph_hub_query(h, &s->close);
+  return false;
+}
+
+int ph__session_begin(ph_hub *h) {
+  if (!h->cfg.database) return 0;
+  ph_session *s = h->session = ph_zalloc(h->env, sizeof *s);
+  if (!s) return PH_ENOMEM;
+  ph_list *lists[] = {&s->writes, &s->reads, &s->checks, &s->delayed, &s->checking, &s->claims};
+  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
+  ph_buf_init(&s->request, h->env);
+  ph_buf_init(&s->records, h->env);
+  s->db = h->cfg.database;
+  s->delayed_at = PH_NEVER;
+  s->has_freed_rows = true;
+  ph__watch_begin(h);
+  return 0;
+}
+
+void ph__session_end(ph_hub *h) {
+  ph_session *s = h->session;
+  if (!s) return;
+  if (h->cfg.database) s->db->close(s->db);
+  ph__watch_end(h);
+  s->step = PH_SESSION_AWAITS; /* no more turns */
+  for (uint32_t i = 0; i < s->sent_count; i++) {
+    ph_query *q = take_sent(s, i);
+    if (q) ph_list_push(&s->writes, &q->list);
+  }
+  ph_list_move(&s->writes, &s->reads);
+  ph_list_move(&s->writes, &s->delayed);
+  for (ph_query *q; (q = PH_POP(ph_query, &s->writes, list));) q->done(h, q, PH_ENOTALIVE);
+  PH_ASSERT(ph_list_empty(&s->claims));
+  ph_buf_deinit(&s->request);
+  ph_buf_deinit(&s->records);
+  ph_free(h->env, s);
+  h->session = NULL;
+}

@@ -1,0 +1,118 @@
+/* The backend for a hub whose children are rows of a database (hub/database.h). The rules are in
+ * doc/dev/database.md.
+ *
+ * The rows say which children exist. The registry only lists those that are awake, and a start
+ * number stands for one waking period. A stale registry costs time, and never changes a row.
+ *
+ * session.c: the hub's session, and its requests. claim.c: handles. watch.c: the sessions of other
+ * hubs, marks of stops, and nodes that have lost the database. origin.c: from a row to a start. */
+#ifndef PH_HUB_SESSION_H
+#define PH_HUB_SESSION_H
+
+#include "hub/database.h"
+#include "hub/durable/durable.h"
+
+enum { PH_SESSION_QUERIES = 1000 }; /* in one request */
+enum { PH_DB_CHECK = 0 };           /* the kind of a query that only checks the session */
+
+typedef enum ph_session_step {
+  PH_SESSION_IDLE,
+  PH_SESSION_AWAITS,  /* the host has the request */
+  PH_SESSION_REPLIED, /* the next turn handles the reply */
+  PH_SESSION_RESTS    /* the request has failed, and is sent again at `retry_at` */
+} ph_session_step;
+
+typedef struct ph_watch {
+  ph_index others; /* the sessions of other hubs, by id */
+  ph_list all;     /* the same */
+  ph_query survey, marks;
+  uint64_t survey_at, surveyed_at; /* the next one is due; the last one was sent; ns */
+  bool surveys, has_surveyed, reads_marks, rereads_marks;
+} ph_watch;
+
+typedef struct ph_session {
+  ph_database *db;
+  int64_t id, batch; /* id 0: no session is open. batch: the last one that is known to be applied */
+
+  ph_list writes, reads, checks; /* ph_query.list: waiting to be sent */
+  ph_list delayed;
+  uint64_t delayed_at;
+
+  /* The request under way */
+  ph_session_step step;
+  ph_db_head head;
+  ph_buf request, records;
+  ph_query *sent[PH_SESSION_QUERIES]; /* NULL: cancelled */
+  uint32_t sent_count;
+  ph_list checking;
+  bool is_void; /* its session was given up, so its reply is ignored */
+  unsigned failures;
+  uint64_t retry_at;
+  ph_key reply;
+
+  /* Contact with the database; times in ns */
+  int err; /* of the last request */
+  uint64_t beat_at, tick_at;
+  unsigned silent_ticks;  /* since the last reply */
+  uint64_t healthy_since; /* 0: the last request has failed, or is overdue */
+  bool is_lost;           /* no reply for seconds */
+  bool was_released;      /* another node has closed the session of this lost one, */
+  bool is_cut_off;        /* and the children have been fenced since */
+
+  ph_list claims;
+  ph_watch watch;
+  bool has_freed_rows; /* a session has ended since the last poll began: see mail/lookup.c */
+  ph_query close;      /* of this session, by a hub that leaves */
+  bool closes, is_closed;
+} ph_session;
+
+/* ---- session.c */
+int ph__session_begin(ph_hub *h) PH_MUST_CHECK; /* if the hub has a database */
+void ph__session_end(ph_hub *h);
+void ph__session_receive(ph_hub *h);        /* early in each turn */
+uint64_t ph__session_run(ph_hub *h);        /* late in each turn; when to call again, ns */
+void ph__session_give_up(ph_hub *h);        /* It is closed: all handles are fenced. */
+bool ph__session_recovers(const ph_hub *h); /* see ph_hub_recovers */
+int ph__session_error(const ph_hub *h);
+/* Of a member that greets, with r at the status in its HELLO. Also true if neither has a database.
+ */
+bool ph__shares_database(ph_hub *h, ph_member *m, const ph_reader *r);
+bool ph__session_leaves(ph_hub *h); /* True once the session is closed, or out of reach. */
+/* Submits the query after a delay that doubles with `*tries`, up to `most_ms`. */
+void ph__query_later(ph_hub *h, ph_query *q, uint8_t *tries, uint64_t most_ms);
+void ph__queries_hurry(ph_hub *h); /* ends all such delays */
+
+/* ---- claim.c */
+extern const ph_backend ph__database_backend;
+bool ph__claims_are_opening(const ph_hub *h); /* and have not been refused for long */
+void ph__claims_fence(ph_hub *h);
+void ph__claims_block(ph_hub *h, bool blocked);
+
+/* ---- watch.c */
+void ph__watch_begin(ph_hub *h);
+void ph__watch_end(ph_hub *h);
+uint64_t ph__watch_run(ph_hub *h);
+bool ph__watch_suspects(const ph_hub *h); /* Is some session about to be closed? */
+void ph__marks_look(ph_hub *h);           /* a stop may have marked a row that this hub holds */
+void ph__session_ended(ph_hub *h, const ph_member *m); /* its hub or its OS process has */
+void ph__session_report_loss(ph_hub *h);
+ph_on_message ph__on_session;
+
+/* ---- origin.c */
+typedef struct ph_found { /* a child's row; spec NULL: there is none */
+  ph_spec *spec;
+  ph_bytes *meta;
+  int64_t due, version, owner;
+} ph_found;
+
+/* From a row PH_DB_CHILD. PH_ENOMEM, PH_EDAMAGED */
+int ph__found_read(ph_hub *h, ph_key id, const ph_db_row *row, ph_found *out) PH_MUST_CHECK;
+void ph__found_end(ph_hub *h, ph_found *f);
+bool ph__found_is(const ph_hub *h, const ph_found *f, const ph_intent *in);
+int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) PH_MUST_CHECK; /* PH_ENOMEM */
+int64_t ph__list_version(const ph_hub *h); /* of the child_specs in force */
+/* Fills n, m, a and b for PH_DB_PROPOSE or PH_DB_DECLARE. False: the start is not as listed. */
+bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op);
+void ph__static_unlist(ph_hub *h, const ph_row *r); /* the list in force lacks this stopped child */
+
+#endif

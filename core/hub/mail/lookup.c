@@ -1,0 +1,107 @@
+/* Children that only the directory knows (ph__has_directory). The arbiter of an unknown id looks
+ * for the child's row before it denies the child, and starts a waking period if there is one.
+ *
+ * One member polls for free rows that are due, and asks their arbiters in the same way. That wakes
+ * sleepers for their timers, and brings children back after all nodes were down. */
+#include "hub/internal.h"
+
+enum { POLL_MS = 1000 };
+
+typedef struct lookup {
+  ph_query query;
+  ph_found found;
+  uint64_t asker; /* a peer; 0: this node */
+  char id[];
+} lookup;
+
+static bool is_arbiter(ph_hub *h, uint64_t hash) {
+  return h->view.agreed && h->life.stage == PH_WORKS && ph__arbiter_of(h, hash) == &h->self;
+}
+
+static int take_child(ph_hub *h, ph_query *q, const ph_db_row *row) {
+  return ph__found_read(h, q->op.id, row, &PH_CONTAINER(q, lookup, query)->found);
+}
+
+/* A new row is started by its creator, and a marked one is deleted by its holder. */
+static void wake(ph_hub *h, ph_key id, const ph_found *f) {
+  bool is_taken_care_of = f->owner && f->due < PH_DB_RUNS;
+  if (is_taken_care_of || !is_arbiter(h, ph_ring_hash(id.p, id.n))) return;
+  ph_row *r = ph__row_get(h, id.p, id.n);
+  if (r && !r->live && ph__found_start(h, r, f)) ph__oom(h);
+  if (r) ph__row_dirty(h, r);
+}
+
+static void looked_up(ph_hub *h, ph_query *q, int err) {
+  lookup *x = PH_CONTAINER(q, lookup, query);
+  h->mail.poll.lookups--;
+  if (!err && x->found.spec) wake(h, q->op.id, &x->found);
+  const ph_nodeent *node = x->asker ? ph_sys_peer(h->sys, x->asker) : h->self.node;
+  ph_member *asker = node && err != PH_ENOTALIVE ? ph__member(h, node) : NULL;
+  ph_certainty certainty = err || x->found.spec ? PH_UNCERTAIN : PH_CERTAIN;
+  if (asker && ph__ask_answer(h, asker, x->id, q->op.id.n, certainty)) ph__oom(h);
+  ph__found_end(h, &x->found);
+  ph_free(h->env, x);
+}
+
+int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n) {
+  /* Without the database, questions would pile up. Their askers repeat them. */
+  if (ph_hub_find(h, id, n) || h->session->is_lost)
+    return ph__ask_answer(h, asker, id, n, PH_UNCERTAIN);
+  lookup *x = ph_zalloc(h->env, sizeof *x + n);
+  if (!x) return PH_ENOMEM;
+  memcpy(x->id, id, n);
+  x->asker = asker == &h->self ? 0 : asker->node->peer;
+  x->query = (ph_query){
+      .op = {.kind = PH_DB_FIND, .id = {x->id, n}}, .row = take_child, .done = looked_up};
+  h->mail.poll.lookups++;
+  ph_hub_query(h, &x->query);
+  return 0;
+}
+
+void ph__wake_row(ph_hub *h, const char *id, size_t n) {
+  ph_member *to = ph_hub_find(h, id, n) ? NULL : ph__arbiter_of(h, ph_ring_hash(id, n));
+  if (to) (void)!(to == &h->self ? ph__look_up(h, to, id, n) : ph__send_id(h, to, PH_H_ASK, id, n));
+}
+
+/* ---- The poll */
+
+static int take_due(ph_hub *h, ph_query *q, const ph_db_row *row) {
+  ph_poll *p = &h->mail.poll;
+  if (row->a.n == 0 || row->a.n > PH_MAX_ID) return 0;
+  p->rows++;
+  memcpy(p->last_id, row->a.p, q->op.id.n = row->a.n);
+  q->op.n = row->x;
+  ph__wake_row(h, row->a.p, row->a.n);
+  return 0;
+}
+
+static void polled(ph_hub *h, ph_query *q, int err) {
+  ph_poll *p = &h->mail.poll;
+  p->is_under_way = !err && p->rows == PH_DB_PAGE && is_arbiter(h, 0);
+  p->rows = 0;
+  p->next_at = ph_due(h->env, POLL_MS);
+  if (p->is_under_way) ph_hub_query(h, q);
+}
+
+/* A child is woken up to a second early, so that its timer fires on time. */
+uint64_t ph__poll_run(ph_hub *h) {
+  ph_poll *p = &h->mail.poll;
+  if (!ph__has_directory(h) || p->is_under_way || !h->view.agreed) return PH_NEVER;
+  bool is_urgent = h->session->has_freed_rows;
+  h->session->has_freed_rows = false;
+  if (!is_arbiter(h, 0)) return PH_NEVER;
+  if (!is_urgent && ph_now(h->env) < p->next_at) return p->next_at;
+  ph_db_op op = {.kind = PH_DB_DUE,
+                 .id = {p->last_id, 0},
+                 .n = PH_DB_STOPPED,
+                 .m = (int64_t)ph_wall(h->env) + POLL_MS};
+  p->query = (ph_query){.op = op, .row = take_due, .done = polled};
+  p->is_under_way = true;
+  ph_hub_query(h, &p->query);
+  return PH_NEVER;
+}
+
+bool ph__poll_recovers(const ph_hub *h) {
+  if (!ph__has_directory(h) || h->session->is_lost) return false;
+  return h->session->has_freed_rows || h->mail.poll.is_under_way || h->mail.poll.lookups;
+}

@@ -1,0 +1,408 @@
+#include "memdb_tables.h"
+
+#include <stdlib.h>
+
+#include "hub/durable/keyed.h"
+#include "wire/writer.h"
+
+typedef struct session {
+  ph_list list;
+  uint64_t hub;
+  int64_t id, started, batch;
+  ph_bytes *node, *outcome;
+} session;
+
+typedef struct entry { /* a row of phub.child, and one of phub.static */
+  ph_list list;
+  uint64_t hub;
+  ph_bytes *id;
+  ph_bytes *spec; /* NULL: there is no child */
+  ph_bytes *meta, *state;
+  int64_t start, owner, due, version;
+  bool lingers;
+  ph_keyed records;
+  bool was_listed;
+  int64_t listed_version, listed_hash;
+} entry;
+
+typedef struct call { /* a request that is being executed */
+  ph_memdb_tables *t;
+  uint64_t hub;
+  int64_t me;
+  int64_t op; /* the number of the current one */
+  ph_buf rows;
+  uint32_t row_count;
+} call;
+
+/* A transaction cannot be undone here, and a simulation with half of one would mislead. */
+static void *must(void *p) {
+  if (!p) abort();
+  return p;
+}
+
+static ph_key key_of(const ph_bytes *b) {
+  return b ? (ph_key){b->data, b->len} : (ph_key){"", 0};
+}
+
+static void assign(const call *c, ph_bytes **field, ph_key value) {
+  ph_bytes_unref(c->t->env, *field);
+  *field = value.n ? must(ph_bytes_new(c->t->env, value.p, value.n)) : NULL;
+}
+
+static void emit(call *c, ph_db_row row) {
+  row.op = c->op;
+  ph_db_w_row(&c->rows, &row);
+  c->row_count++;
+}
+
+/* ---- Rows */
+
+static session *find_session(const call *c, int64_t id) {
+  PH_EACH(session, s, &c->t->sessions, list)
+    if (s->id == id) return s;
+  return NULL;
+}
+
+static void session_free(const ph_env *env, session *s) {
+  ph_list_remove(&s->list);
+  ph_bytes_unref(env, s->node);
+  ph_bytes_unref(env, s->outcome);
+  ph_free(env, s);
+}
+
+typedef struct name {
+  uint64_t hub;
+  ph_key id;
+} name;
+
+static bool has_name(const void *item, const void *key) {
+  const entry *e = item;
+  const name *n = key;
+  return e->hub == n->hub && ph_key_is(&n->id, e->id->data, e->id->len);
+}
+
+static entry *find(const call *c, ph_key id) {
+  return ph_index_find(&c->t->by_id, ph_hash(id.p, id.n, c->hub), has_name, &(name){c->hub, id});
+}
+
+static entry *get(const call *c, ph_key id) {
+  entry *e = find(c, id);
+  if (e) return e;
+  e = must(ph_index_new(&c->t->by_id, ph_hash(id.p, id.n, c->hub), sizeof *e));
+  e->hub = c->hub;
+  e->id = must(ph_bytes_new(c->t->env, id.p, id.n));
+  ph_list_push(&c->t->entries, &e->list);
+  return e;
+}
+
+static void insert(const call *c, entry *e, const ph_db_op *op) {
+  assign(c, &e->spec, op->a);
+  assign(c, &e->meta, op->b);
+  e->start = e->owner = e->due = 0;
+  e->version = PH_DB_DYNAMIC;
+  e->lingers = false;
+}
+
+static void erase(const ph_env *env, entry *e) {
+  ph_bytes_unref(env, e->spec);
+  ph_bytes_unref(env, e->meta);
+  ph_bytes_unref(env, e->state);
+  ph__keyed_clear(env, &e->records);
+  e->spec = e->meta = e->state = NULL;
+}
+
+static bool is_held(const call *c, const entry *e) {
+  return e->spec && e->owner == c->me && e->due != PH_DB_NEW;
+}
+
+static bool is_free_or_own(const call *c, const entry *e) {
+  return e->spec && (e->owner == 0 || e->owner == c->me);
+}
+
+static void release(const call *c, entry *e, int64_t due) {
+  if ((e->due == PH_DB_STOPPED && !e->lingers) || (e->due == PH_DB_WITHDRAWN && !e->state))
+    erase(c->t->env, e);
+  e->owner = 0;
+  if (e->due != PH_DB_STOPPED) e->due = due;
+}
+
+/* ---- Writes */
+
+static ph_db_outcome create(const call *c, entry *e, const ph_db_op *op) {
+  if (e->spec && e->due > 0) return PH_DB_ASLEEP;
+  if (e->spec)
+    return e->due == 0 || (e->due == PH_DB_WITHDRAWN && e->state) ? PH_DB_NO : PH_DB_BUSY;
+  insert(c, e, op);
+  e->start = op->n;
+  e->owner = c->me;
+  e->due = PH_DB_NEW;
+  return PH_DB_DONE;
+}
+
+static void abandon(const call *c, entry *e, const ph_db_op *op) {
+  if (!e->spec || e->start != op->n) return;
+  if (op->m == 0 && e->due == PH_DB_NEW) e->owner = e->due = 0;
+  if (op->m == 0 || e->state) return;
+  if (e->due == PH_DB_NEW || e->owner == 0)
+    erase(c->t->env, e);
+  else if (e->due == PH_DB_RUNS)
+    e->due = PH_DB_WITHDRAWN;
+}
+
+static ph_db_outcome stop(const call *c, entry *e, const ph_db_op *op) {
+  if (!e->spec || (op->n && op->n != e->start)) return PH_DB_NO;
+  if (e->due == PH_DB_NEW || (e->owner == 0 && !e->lingers)) {
+    erase(c->t->env, e);
+    return PH_DB_DONE;
+  }
+  if (e->due == PH_DB_STOPPED) return PH_DB_BUSY;
+  e->due = PH_DB_STOPPED;
+  return PH_DB_MARKED;
+}
+
+static ph_db_outcome claim(const call *c, entry *e) {
+  if (!e->spec) return PH_DB_NO;
+  if (!is_free_or_own(c, e) && e->due != PH_DB_NEW) return PH_DB_BUSY;
+  e->owner = c->me;
+  if (e->due != PH_DB_STOPPED) e->due = PH_DB_RUNS;
+  return PH_DB_DONE;
+}
+
+static void propose(const call *c, entry *e, const ph_db_op *op) {
+  bool is_later = !e->was_listed || e->listed_version < op->n;
+  if (is_later && (!e->was_listed || e->listed_hash != op->m) && !e->spec) {
+    insert(c, e, op);
+    e->version = op->n;
+  }
+  if (is_later) {
+    e->was_listed = true;
+    e->listed_version = op->n;
+    e->listed_hash = op->m;
+  }
+  if (!is_free_or_own(c, e) || op->n <= 0 || e->version == PH_DB_DYNAMIC || e->version > op->n)
+    return;
+  e->version = op->n;
+  assign(c, &e->spec, op->a);
+  assign(c, &e->meta, op->b);
+}
+
+static void unlist(entry *e, int64_t version) {
+  if (!e->was_listed || e->listed_version >= version) return;
+  e->listed_version = version;
+  e->listed_hash = 0;
+}
+
+/* Keys and values are wrapped, so they may be any bytes. */
+static void put_record(const call *c, entry *e, const ph_db_op *op) {
+  ph_buf change;
+  ph_buf_init(&change, c->t->env);
+  ph_w_bin(&change, op->a.p, op->a.n);
+  op->b.n ? ph_w_bin(&change, op->b.p, op->b.n) : ph_w_nil(&change);
+  ph_key bytes = {ph_buf_at(&change), ph_buf_size(&change)};
+  if (change.oom || ph__keyed_apply(c->t->env, &e->records, bytes, NULL, NULL) < 0) abort();
+  ph_buf_deinit(&change);
+}
+
+static ph_db_outcome close_session(const call *c, const ph_db_op *op) {
+  session *s = find_session(c, op->n);
+  if (!s) return PH_DB_DONE;
+  if (s->hub != c->hub || (op->m != -1 && op->m != s->batch)) return PH_DB_NO;
+  session_free(c->t->env, s);
+  PH_EACH(entry, e, &c->t->entries, list)
+    if (e->spec && e->owner == op->n) release(c, e, PH_DB_RUNS);
+  return PH_DB_DONE;
+}
+
+static ph_db_outcome write_child(const call *c, entry *e, const ph_db_op *op) {
+  bool held = is_held(c, e);
+  switch (op->kind) {
+  case PH_DB_CREATE:
+    return create(c, e, op);
+  case PH_DB_ABANDON:
+    abandon(c, e, op);
+    return PH_DB_NO;
+  case PH_DB_STOP:
+    return stop(c, e, op);
+  case PH_DB_PROPOSE:
+    propose(c, e, op);
+    return claim(c, e);
+  case PH_DB_DECLARE:
+    propose(c, e, op);
+    return PH_DB_NO;
+  case PH_DB_CLAIM:
+    return claim(c, e);
+  case PH_DB_RESPEC:
+    if (!is_free_or_own(c, e)) return PH_DB_NO;
+    assign(c, &e->spec, op->a);
+    return PH_DB_DONE;
+  case PH_DB_SAVE:
+    if (held) assign(c, &e->state, op->a);
+    if (held) e->lingers = op->m == 1;
+    break;
+  case PH_DB_RECORD:
+    if (held) put_record(c, e, op);
+    return PH_DB_NO;
+  case PH_DB_RELEASE:
+    if (held) release(c, e, op->n);
+    break;
+  case PH_DB_DELETE:
+    if (held) erase(c->t->env, e);
+    unlist(e, op->n);
+    break;
+  case PH_DB_UNLIST:
+    unlist(e, op->n);
+    return PH_DB_NO;
+  default:
+    return PH_DB_NO;
+  }
+  return held ? PH_DB_DONE : PH_DB_NO;
+}
+
+/* Sessions are closed first. */
+static void write_batch(call *c, ph_reader ops, size_t count, const ph_db_head *head) {
+  uint8_t *outcomes = must(ph_zalloc(c->t->env, count + 1));
+  for (int closes = 1; closes >= 0; closes--) {
+    ph_reader r = ops;
+    ph_db_op op;
+    for (size_t i = 0; i < count && ph_db_r_op(&r, &op) == 0; i++)
+      if ((op.kind == PH_DB_CLOSE) == closes)
+        outcomes[i] = closes ? close_session(c, &op) : write_child(c, get(c, op.id), &op);
+  }
+  session *s = find_session(c, c->me);
+  if (s) {
+    s->batch = head->batch;
+    assign(c, &s->node, head->node);
+    assign(c, &s->outcome, (ph_key){outcomes, count});
+  }
+  emit(c, (ph_db_row){.kind = PH_DB_OPEN, .a = {outcomes, count}});
+  ph_free(c->t->env, outcomes);
+}
+
+static void execute_write(call *c, ph_reader ops, size_t count, const ph_db_head *head) {
+  session *s = find_session(c, c->me);
+  if (head->batch == 0 && !s) {
+    s = must(ph_zalloc(c->t->env, sizeof *s));
+    *s = (session){.hub = c->hub, .id = c->me, .started = head->started};
+    assign(c, &s->node, head->node);
+    ph_list_push(&c->t->sessions, &s->list);
+  }
+  if (head->batch == 0)
+    emit(c, (ph_db_row){.kind = PH_DB_OPEN});
+  else if (s && s->batch == head->batch)
+    emit(c, (ph_db_row){.kind = PH_DB_OPEN, .a = key_of(s->outcome)});
+  else if (s && s->batch == head->batch - 1)
+    write_batch(c, ops, count, head);
+}
+
+/* ---- Reads */
+
+static ph_key unwrap(const uint8_t *p, size_t n) {
+  ph_reader r;
+  ph_token t;
+  ph_reader_init(&r, p, n);
+  return ph_r_next(&r, &t) ? key_of(NULL) : (ph_key){t.ptr, t.len};
+}
+
+static void read_child(call *c, const ph_db_op *op) {
+  const entry *e = find(c, op->id);
+  ph_index_iter it = {0};
+  if (!e || !e->spec) return;
+  emit(c,
+       (ph_db_row){0, PH_DB_CHILD, e->due, e->version, e->owner, key_of(e->spec), key_of(e->meta)});
+  if (op->kind != PH_DB_LOAD) return;
+  if (e->state) emit(c, (ph_db_row){.kind = PH_DB_STATE, .a = key_of(e->state)});
+  for (const ph_keyed_record *x; (x = ph__keyed_next(&e->records, &it));)
+    emit(c, (ph_db_row){.kind = PH_DB_KEYED,
+                        .a = unwrap(x->key, x->key_len),
+                        .b = unwrap(x->value->data, x->value->len)});
+}
+
+static int compare_ids(ph_key a, ph_key b) {
+  int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
+  return order ? order : (a.n > b.n) - (a.n < b.n);
+}
+
+static int by_id(const void *a, const void *b) {
+  return compare_ids(((const ph_db_row *)a)->a, ((const ph_db_row *)b)->a);
+}
+
+static int by_due(const void *a, const void *b) {
+  int64_t x = ((const ph_db_row *)a)->x, y = ((const ph_db_row *)b)->x;
+  return x != y ? (x > y) - (x < y) : by_id(a, b);
+}
+
+static bool is_selected(const call *c, const entry *e, const ph_db_op *op) {
+  if (e->hub != c->hub || !e->spec) return false;
+  if (op->kind == PH_DB_MARKS) return e->owner == c->me && e->due == PH_DB_STOPPED;
+  bool has_later_id = compare_ids(key_of(e->id), op->id) > 0;
+  if (op->kind == PH_DB_LIST) return has_later_id;
+  return e->owner == 0 && e->due != PH_DB_NEVER && e->due <= op->m &&
+         (e->due > op->n || (e->due == op->n && has_later_id));
+}
+
+static void read_ids(call *c, const ph_db_op *op) {
+  ph_db_row *rows = must(ph_alloc(c->t->env, (ph_index_count(&c->t->by_id) + 1) * sizeof *rows));
+  size_t count = 0;
+  PH_EACH(const entry, e, &c->t->entries, list)
+    if (is_selected(c, e, op))
+      rows[count++] = (ph_db_row){.kind = PH_DB_ID, .x = e->due, .a = key_of(e->id)};
+  qsort(rows, count, sizeof *rows, op->kind == PH_DB_LIST ? by_id : by_due);
+  for (size_t i = 0; i < count && (i < PH_DB_PAGE || op->kind == PH_DB_MARKS); i++)
+    emit(c, rows[i]);
+  ph_free(c->t->env, rows);
+}
+
+static void read_sessions(call *c) {
+  PH_EACH(const session, s, &c->t->sessions, list)
+    if (s->hub == c->hub)
+      emit(c, (ph_db_row){0, PH_DB_SESSION, s->id, s->batch, s->started, key_of(s->node), {0}});
+}
+
+static void execute_read(call *c, ph_reader r, const ph_db_head *head) {
+  const session *s = find_session(c, c->me);
+  if (c->me && (!s || s->batch != head->batch)) return;
+  emit(c, (ph_db_row){.kind = PH_DB_OPEN});
+  for (ph_db_op op; ph_reader_left(&r) && ph_db_r_op(&r, &op) == 0;) {
+    c->op++;
+    if (op.kind == PH_DB_FIND || op.kind == PH_DB_LOAD) read_child(c, &op);
+    if (op.kind == PH_DB_SESSIONS) read_sessions(c);
+    if (op.kind >= PH_DB_MARKS && op.kind <= PH_DB_LIST) read_ids(c, &op);
+  }
+}
+
+/* ---- Requests */
+
+int ph__memdb_execute(ph_memdb_tables *t, uint64_t hub, ph_key request, ph_buf *reply) {
+  ph_reader r;
+  ph_db_head head;
+  ph_db_op op;
+  size_t count = 0;
+  ph_reader_init(&r, request.p, request.n);
+  if (ph_db_r_head(&r, &head)) return PH_EMALFORMED;
+  for (ph_reader rest = r; ph_reader_left(&rest); count++)
+    if (ph_db_r_op(&rest, &op)) return PH_EMALFORMED;
+  call c = {.t = t, .hub = hub, .me = head.session};
+  ph_buf_init(&c.rows, t->env);
+  head.type == PH_DB_WRITE ? execute_write(&c, r, count, &head) : execute_read(&c, r, &head);
+  ph_w_array(reply, c.row_count);
+  if (c.row_count) ph_w_raw(reply, ph_buf_at(&c.rows), ph_buf_size(&c.rows));
+  if (reply->oom || c.rows.oom) abort();
+  ph_buf_deinit(&c.rows);
+  return 0;
+}
+
+void ph__memdb_tables_init(ph_memdb_tables *t, const ph_env *env) {
+  t->env = env;
+  ph_list_init(&t->sessions);
+  ph_list_init(&t->entries);
+  ph_index_init(&t->by_id, env);
+}
+
+void ph__memdb_tables_deinit(ph_memdb_tables *t) {
+  for (session *s; (s = PH_FIRST(session, &t->sessions, list));) session_free(t->env, s);
+  for (entry *e; (e = PH_POP(entry, &t->entries, list)); ph_free(t->env, e)) {
+    erase(t->env, e);
+    ph_bytes_unref(t->env, e->id);
+  }
+  ph_index_deinit(&t->by_id);
+}

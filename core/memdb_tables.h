@@ -1,0 +1,20 @@
+/* The tables of the simulated database, and the operations of hub/database.h on them. They mirror
+ * lua/src/storage/schema.sql, and spec/hub/database_contract_spec.lua compares the two. */
+#ifndef PH_MEMDB_TABLES_H
+#define PH_MEMDB_TABLES_H
+
+#include "hub/database.h"
+
+typedef struct ph_memdb_tables {
+  const ph_env *env;
+  ph_list sessions;
+  ph_list entries; /* one for each hub and child id that was ever written */
+  ph_index by_id;  /* the same */
+} ph_memdb_tables;
+
+void ph__memdb_tables_init(ph_memdb_tables *t, const ph_env *env);
+void ph__memdb_tables_deinit(ph_memdb_tables *t);
+int ph__memdb_execute(ph_memdb_tables *t, uint64_t hub, ph_key request,
+                      ph_buf *reply) PH_MUST_CHECK;
+
+#endif

@@ -1,0 +1,180 @@
+/* Lua's access to a hub's rows in the database: reads through a running hub, for `phub why` and
+ * `phub state export`, and connections of their own, for `phub import` and tests. */
+#include "memdb.h"
+#include "storage/client.h"
+#include "storage/postgres.h"
+#include "wire/writer.h"
+
+/* ---- Reads through a hub */
+
+typedef struct reading {
+  ph_query query;
+  lph_ctx *ctx;
+  uint32_t future, count;
+  int err;
+  ph_buf rows;
+  char id[];
+} reading;
+
+static int take_row(ph_hub *h, ph_query *q, const ph_db_row *row) {
+  reading *x = PH_CONTAINER(q, reading, query);
+  (void)h;
+  ph_db_w_row(&x->rows, row);
+  x->count++;
+  return x->rows.oom ? PH_ENOMEM : 0;
+}
+
+static int make_rows(lua_State *L) {
+  const reading *x = lua_touserdata(L, 1);
+  ph_reader r;
+  if (x->err) return lph_error(L, x->err, NULL);
+  ph_reader_init(&r, ph_buf_at(&x->rows), ph_buf_size(&x->rows));
+  lua_createtable(L, (int)x->count, 0);
+  for (uint32_t i = 1; i <= x->count && lph_unpack(x->ctx, L, &r) == 0; i++) lua_rawseti(L, -2, i);
+  return 1;
+}
+
+static void has_read(ph_hub *h, ph_query *q, int err) {
+  reading *x = PH_CONTAINER(q, reading, query);
+  (void)h;
+  x->err = err;
+  if (!lph_closing(x->ctx)) lph_future_resolve(x->ctx, x->future, make_rows, x);
+  ph_buf_deinit(&x->rows);
+  ph_free(lph_env(x->ctx), x);
+}
+
+/* database_read(hub, "find"|"list", id) -> a future of the rows, as in hub/database.h; or nil, err.
+ */
+static int database_read(lua_State *L) {
+  static const char *const names[] = {"find", "list", NULL};
+  static const int64_t kinds[] = {PH_DB_FIND, PH_DB_LIST};
+  lph_ctx *ctx = lph_get(L);
+  size_t n;
+  int64_t kind = kinds[luaL_checkoption(L, 2, NULL, names)];
+  const char *id = luaL_checklstring(L, 3, &n);
+  uint32_t future = lph_future_new(ctx, L);
+  const lph_hub *hub = lph_hub_to(L, ctx, 1);
+  int err = !hub                           ? PH_ENOTALIVE
+            : !ph_hub_has_database(hub->h) ? PH_ENOTSUP
+                                           : ph_hub_storage_error(hub->h);
+  reading *x = err ? NULL : ph_zalloc(lph_env(ctx), sizeof *x + n);
+  if (!x) {
+    lph_future_drop(ctx, future);
+    return lph_error(L, err ? err : PH_ENOMEM, NULL);
+  }
+  memcpy(x->id, id, n);
+  x->ctx = ctx;
+  x->future = future;
+  ph_buf_init(&x->rows, lph_env(ctx));
+  x->query = (ph_query){.op = {.kind = kind, .id = {x->id, n}}, .row = take_row, .done = has_read};
+  ph_hub_query(hub->h, &x->query);
+  return 1;
+}
+
+/* hub_database(hub) -> whether it has a database, and whether this node alone has lost that */
+static int hub_database(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushboolean(L, hub && ph_hub_has_database(hub->h));
+  lua_pushboolean(L, hub && ph_hub_is_cut_off(hub->h));
+  return 2;
+}
+
+/* ---- Connections, whose methods block */
+
+#define CONNECTION "phub.database"
+
+typedef struct connection {
+  lph_pg pg;
+  ph_memdb *memory; /* instead of `pg` */
+  ph_buf reply;
+} connection;
+
+static int connection_close(lua_State *L) {
+  connection *c = luaL_checkudata(L, 1, CONNECTION);
+  ph_buf_deinit(&c->reply);
+  if (c->pg.target) lph_pg_deinit(&c->pg);
+  ph_memdb_free(c->memory);
+  c->memory = NULL;
+  return 0;
+}
+
+static connection *check_open(lua_State *L) {
+  connection *c = luaL_checkudata(L, 1, CONNECTION);
+  luaL_argcheck(L, c->pg.target || c->memory, 1, "the connection is closed");
+  return c;
+}
+
+static int results(lua_State *L, const connection *c, int err, int count) {
+  return err ? lph_client_refuse(L, err, c->pg.why) : count;
+}
+
+static ph_key check_bytes(lua_State *L, int arg) {
+  ph_key bytes;
+  bytes.p = luaL_checklstring(L, arg, &bytes.n);
+  return bytes;
+}
+
+/* attach(hub_id) -> whether the hub is new */
+static int connection_attach(lua_State *L) {
+  connection *c = check_open(L);
+  ph_key hub = check_bytes(L, 2);
+  bool is_new = true;
+  int err = c->memory ? 0 : lph_pg_attach(&c->pg, hub, &is_new);
+  if (c->memory) c->pg.identity = ph_memdb_identity(hub, hub);
+  lua_pushboolean(L, is_new);
+  return results(L, c, err, 1);
+}
+
+/* exchange(request) -> reply */
+static int connection_exchange(lua_State *L) {
+  connection *c = check_open(L);
+  ph_key request = check_bytes(L, 2);
+  ph_buf_reset(&c->reply);
+  int err = c->memory ? ph_memdb_execute(c->memory, c->pg.identity, request, &c->reply)
+                      : lph_pg_execute(&c->pg, request, &c->reply);
+  if (!err) lua_pushlstring(L, (const char *)ph_buf_at(&c->reply), ph_buf_size(&c->reply));
+  return results(L, c, err, 1);
+}
+
+/* transaction("begin"|"commit") -> true */
+static int connection_transaction(lua_State *L) {
+  static const char *const commands[] = {"begin", "commit", NULL};
+  connection *c = check_open(L);
+  int err = lph_pg_command(&c->pg, commands[luaL_checkoption(L, 2, NULL, commands)]);
+  lua_pushboolean(L, true);
+  return results(L, c, err, 1);
+}
+
+static const luaL_Reg methods[] = {{"attach", connection_attach},
+                                   {"exchange", connection_exchange},
+                                   {"transaction", connection_transaction},
+                                   {"close", connection_close},
+                                   {"__close", connection_close},
+                                   {"__gc", connection_close},
+                                   {NULL, NULL}};
+
+/* database_connect([target]) -> a connection, or nil, err. Without a target it leads to a simulated
+ * database of its own. */
+static int database_connect(lua_State *L) {
+  lph_get(L);
+  const char *target = luaL_optstring(L, 1, NULL);
+  connection *c = lua_newuserdatauv(L, sizeof *c, 0);
+  memset(c, 0, sizeof *c);
+  ph_env_real(&c->pg.env);
+  ph_buf_init(&c->reply, &c->pg.env);
+  if (luaL_newmetatable(L, CONNECTION)) {
+    luaL_setfuncs(L, methods, 0);
+    lua_pushvalue(L, -1);
+    lua_setfield(L, -2, "__index");
+  }
+  lua_setmetatable(L, -2);
+  if (!target) return results(L, c, (c->memory = ph_memdb_new(&c->pg.env, 0)) ? 0 : PH_ENOMEM, 1);
+  int err = lph_pg_init(&c->pg, target);
+  if (!err) err = lph_pg_connect(&c->pg);
+  return results(L, c, err ? err : lph_pg_set_up(&c->pg), 1);
+}
+
+const luaL_Reg lph_client_functions[] = {{"database_read", database_read},
+                                         {"hub_database", hub_database},
+                                         {"database_connect", database_connect},
+                                         {NULL, NULL}};

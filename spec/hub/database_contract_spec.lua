@@ -1,0 +1,235 @@
+-- The contract of core/hub/database.h. The same examples run on the simulated database and on PostgreSQL, and both have to
+-- give the same replies to random requests. PHUB_SPEC_FULL=1 sends more of these, and PHUB_SPEC_SEED=n others.
+local core = require "phub.core"
+local os_process = require "spec.support.os_process"
+local servers = require "spec.support.servers"
+
+local WRITE, READ = 1, 2
+local CREATE, ABANDON, STOP, CLAIM, PROPOSE, SAVE, RECORD, RESPEC, RELEASE, DELETE, UNLIST, CLOSE, DECLARE =
+  1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
+local FIND, LOAD, SESSIONS, MARKS, DUE, LIST = 20, 21, 22, 23, 24, 25
+local NO, DONE, BUSY, MARKED, ASLEEP = 0, 1, 2, 3, 4
+local NEVER = math.maxinteger
+local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+
+--- The rows of the reply, without their order. An operation is { kind, id, n =, m =, a =, b = }.
+local function exchange(db, type, session, batch, ops)
+  local parts = {}
+  local function add(...)
+    for _, value in ipairs { ... } do parts[#parts + 1] = core.to_bytes(value) end
+  end
+  add(type, session, batch, "node" .. session, 7)
+  for _, op in ipairs(ops) do add(op[1], op[2] or "", op.n or 0, op.m or 0, op.a or "", op.b or "") end
+  local rows = core.from_bytes(assert(db:exchange(table.concat(parts))))
+  table.sort(rows, function(a, b)
+    for i = 1, 7 do
+      if a[i] ~= b[i] then return a[i] < b[i] end
+    end
+    return false
+  end)
+  return rows
+end
+
+local Session = {}
+Session.__index = Session
+local sessions = 0
+
+local function open(db)
+  sessions = sessions + 1
+  exchange(db, WRITE, sessions, 0, {})
+  return setmetatable({ db = db, id = sessions, batch = 0 }, Session)
+end
+
+--- The outcomes, or "closed".
+function Session:transmit(batch, ...)
+  local row = exchange(self.db, WRITE, self.id, batch, { ... })[1]
+  if not row then return "closed" end
+  return row[6]:byte(1, -1)
+end
+
+function Session:write(...)
+  self.batch = self.batch + 1
+  return self:transmit(self.batch, ...)
+end
+
+--- The bytes `a` of the rows that an operation returns, or "closed".
+function Session:read(op)
+  local rows, found = exchange(self.db, READ, self.id, self.batch, { op }), {}
+  for i = 2, #rows do found[i - 1] = rows[i][6] end
+  return rows[1] and found or "closed"
+end
+
+function Session:start(id)
+  assert.equal(DONE, self:write { CREATE, id, n = 1, a = "spec" })
+  assert.equal(DONE, self:write { CLAIM, id })
+end
+
+local function examples(connect)
+  local db, a, b
+  before_each(function()
+    db = connect()
+    a, b = open(db), open(db)
+  end)
+  after_each(function() db:close() end)
+
+  it("answers a repeated batch with its first outcome, and applies it once", function()
+    local create = { CREATE, "x", n = 1, a = "spec" }
+    assert.equal(DONE, a:write(create))
+    assert.equal(DONE, b:write { STOP, "x" })
+    assert.equal(DONE, a:transmit(1, create))
+    assert.same({}, b:read { FIND, "x" })
+  end)
+
+  it("ignores a batch that arrives after a later one", function()
+    a:start "x"
+    a:write { SAVE, "x", a = "old" }
+    a:write { SAVE, "x", a = "new" }
+    assert.equal("closed", a:transmit(3, { SAVE, "x", a = "old" }))
+    assert.same({ "spec", "new" }, a:read { LOAD, "x" })
+  end)
+
+  it("gives a row to one session, until that is closed and refused", function()
+    a:start "x"
+    assert.equal(BUSY, b:write { CLAIM, "x" })
+    assert.equal(NO, b:write { SAVE, "x", a = "theirs" })
+    assert.equal(NO, b:write { CLOSE, n = a.id, m = a.batch - 1 })
+    assert.equal(DONE, b:write { CLOSE, n = a.id, m = a.batch })
+    assert.equal("closed", a:read { FIND, "x" })
+    assert.equal("closed", a:write { SAVE, "x", a = "late" })
+    assert.same({ "x" }, b:read { DUE, n = -1, m = 0 })
+    assert.equal(DONE, b:write { CLAIM, "x" })
+    assert.same({ "spec" }, b:read { LOAD, "x" })
+  end)
+
+  it("creates no row for a claim", function()
+    assert.equal(NO, a:write { CLAIM, "x" })
+    assert.same({}, a:read { LIST })
+  end)
+
+  it("marks a held row for a stop, and deletes it with its records when it is released", function()
+    a:start "x"
+    a:write({ SAVE, "x", a = "state" }, { RECORD, "x", a = "key", b = "value" })
+    assert.equal(MARKED, b:write { STOP, "x" })
+    assert.equal(BUSY, b:write { STOP, "x" })
+    assert.same({ "x" }, a:read { MARKS })
+    a:write { RELEASE, "x", n = NEVER }
+    a:start "x"
+    assert.same({ "spec" }, a:read { LOAD, "x" })
+  end)
+
+  it("withdraws a start only if it has saved nothing", function()
+    for _, id in ipairs { "x", "y" } do
+      a:start(id)
+      a:write { ABANDON, id, n = 1, m = 1 }
+    end
+    a:write { SAVE, "y", a = "state" }
+    a:write({ RELEASE, "x" }, { RELEASE, "y" })
+    assert.same({ "y" }, a:read { LIST })
+  end)
+
+  it("lists a sleeper once it is due", function()
+    a:start "x"
+    a:write { RELEASE, "x", n = 100 }
+    assert.equal(ASLEEP, b:write { CREATE, "x", n = 2, a = "other" })
+    assert.same({}, b:read { DUE, n = -1, m = 99 })
+    assert.same({ "x" }, b:read { DUE, n = -1, m = 100 })
+  end)
+
+  it("creates a static child once for each spec", function()
+    assert.equal(DONE, a:write { PROPOSE, "x", n = 1, m = 11, a = "spec" })
+    a:write { DELETE, "x" }
+    assert.equal(NO, a:write { PROPOSE, "x", n = 2, m = 11, a = "spec" })
+    assert.equal(NO, a:write { PROPOSE, "x", n = 1, m = 13, a = "older" })
+    assert.equal(DONE, a:write { PROPOSE, "x", n = 3, m = 13, a = "newer" })
+  end)
+
+  it("takes any bytes as ids, keys and states", function()
+    local id, key = "'); drop schema phub cascade; --\0\255\\", {}
+    for i = 1, 3000 do key[i] = string.pack("j", math.random(0)) end
+    a:start(id)
+    a:write({ SAVE, id, a = id }, { RECORD, id, a = table.concat(key), b = id })
+    assert.same({ "spec", id, table.concat(key) }, a:read { LOAD, id })
+  end)
+
+  it("lists children in pages", function()
+    local ops = {}
+    for i = 1, 1001 do ops[i] = { DECLARE, ("%04d"):format(i), m = 1, a = "spec" } end
+    exchange(db, WRITE, a.id, 1, ops)
+    for _, kind in ipairs { LIST, DUE } do
+      assert.equal(1000, #b:read { kind })
+      assert.same({ "1001" }, b:read { kind, "1000" })
+    end
+  end)
+end
+
+local function pick(list) return list[math.random(#list)] end
+
+local IDS = { "a", "b", "c\0", "\255" }
+local KINDS = { CREATE, CREATE, ABANDON, STOP, CLAIM, CLAIM, CLAIM, PROPOSE, SAVE, SAVE, RESPEC, RELEASE, DELETE, UNLIST,
+  DECLARE }
+
+local function random_write(all, own)
+  local ops = {}
+  for _, id in ipairs(IDS) do
+    local kind, bytes = pick(KINDS), "v" .. math.random(100)
+    local op = { kind, id, n = math.random(0, 3), m = math.random(0, 1), a = bytes, b = pick { "", "meta" } }
+    if kind == RELEASE then op.n = pick { 0, 5, 9, NEVER } end
+    if kind == PROPOSE or kind == DECLARE then op.m = math.random(3) end
+    if math.random(2) == 1 then ops[#ops + 1] = op end
+    for _ = 1, ops[#ops] == op and kind == SAVE and math.random(0, 3) or 0 do
+      ops[#ops + 1] = { RECORD, id, a = pick { "k", "l" }, b = pick { "", bytes, "w" } }
+    end
+  end
+  local other = pick(all)
+  if math.random(15) == 1 and other ~= own then
+    ops[#ops + 1] = { CLOSE, n = other.id, m = pick { -1, other.batch, other.batch + 1 } }
+  end
+  return ops
+end
+
+describe("the database of a hub", function()
+  local server, hubs = nil, 0
+  setup(function() server = servers.postgres() end)
+  teardown(function()
+    server:stop()
+    os_process.finish()
+  end)
+
+  local function connect(url)
+    local db = assert(core.database_connect(url))
+    hubs = hubs + 1
+    assert(db:attach("hub" .. hubs))
+    return db
+  end
+
+  describe("when simulated", function() examples(connect) end)
+  describe("on PostgreSQL", function() examples(function() return connect(server.url) end) end)
+
+  it("gives the same replies to random requests in both, seed " .. SEED, function()
+    math.randomseed(SEED)
+    for _ = 1, os.getenv "PHUB_SPEC_FULL" and 200 or 8 do
+      local simulated <close> = connect()
+      local real <close> = connect(server.url)
+      local function both(...)
+        local rows = exchange(real, ...)
+        assert.same(rows, exchange(simulated, ...), require "spec.support.values".line { ... })
+        return rows[1] ~= nil
+      end
+      local function begin()
+        sessions = sessions + 1
+        both(WRITE, sessions, 0, {})
+        return { id = sessions, batch = 0 }
+      end
+      local all = { begin(), begin() }
+      for _ = 1, 100 do
+        local i = math.random(#all)
+        local s, step = all[i], pick { 1, 1, 1, 1, 1, 1, 1, 1, 0, 2 }
+        local is_open = both(WRITE, s.id, s.batch + step, random_write(all, s))
+        if is_open then s.batch = s.batch + step elseif step == 1 then all[i] = begin() end
+        local reads = { { SESSIONS }, { MARKS }, { LIST, pick(IDS) }, { DUE, pick(IDS), n = pick { -1, 0 }, m = 5 } }
+        for _, id in ipairs(IDS) do reads[#reads + 1] = { LOAD, id } end
+        both(READ, all[i].id, all[i].batch, reads)
+      end
+    end
+  end)
+end)
