@@ -7,7 +7,7 @@ local sleeper = { inits = 0, ends = {} }
 function sleeper.start(options) return gen_server.start_link(sleeper, options) end
 
 function sleeper.init(options)
-  sleeper.inits = sleeper.inits + 1
+  if not options.uncounted then sleeper.inits = sleeper.inits + 1 end
   process.trap_exit(true)
   if options.tick then gen_server.timer("tick", options.tick, { every = true }) end
   return { sum = 0, fired = 0, casts = {}, linger = options.linger, padding = ("x"):rep(options.bytes or 0) }
@@ -45,7 +45,8 @@ function sleeper.terminate(state, reason)
   if state.linger then process.sleep(state.linger) end
 end
 
---- Options: `after` (sleep_after), `tick` (a timer that init sets), `linger` (ms in terminate), `bytes` of padding.
+--- Options: `after` (sleep_after), `tick` (a timer that init sets), `linger` (ms in terminate), `bytes` of padding,
+--- `uncounted` (in `inits`).
 function sleeper.spec(id, options)
   options = options or {}
   return { id = id, start = { "spec.support.sleeper", "start", { options } }, durable = true,
@@ -85,6 +86,18 @@ function sleeper.each(count, processes, fn)
   end
   while left > 0 do process.sleep(5) end
   if failure then error(tostring(failure), 0) end
+end
+
+--- Starts the wallets <prefix>1 to <prefix>count, and adds its number to each one.
+function sleeper.open_all(prefix, count, options)
+  sleeper.each(count, 500, function(i) sleeper.call(sleeper.spec(prefix .. i, options), "add", i) end)
+end
+
+--- Waits until none of them has a process.
+function sleeper.await_asleep(prefix, count)
+  for i = 1, count do
+    while sleeper.waiting(prefix .. i) ~= "asleep" do process.sleep(20) end
+  end
 end
 
 return sleeper
