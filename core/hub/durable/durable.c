@@ -7,7 +7,7 @@ enum {
   UNATTENDED_AGE = 2,
   LEAVE_PATIENCE_MS = 3000, /* for the next replica to move away from a leaver */
   LEAVE_STALLED_MS = 500,   /* the same while a member is stalled, which may be what it waits for */
-  LEAVE_COUNT_NS = 200      /* a register: counting takes a small part of a leaver's time */
+  LEAVE_COUNT_NS = 4000     /* a register: counting takes a small part of a leaver's time */
 };
 
 static uint64_t earlier(uint64_t a, uint64_t b) {

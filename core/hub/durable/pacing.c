@@ -2,11 +2,12 @@
  *
  * When a node comes or goes, every sleeping child on it needs a new claim and a new replica. All at
  * once, these would queue ahead of the children that are being called, and bring all their states
- * into memory. So only WINDOW of them are under way at a time. Claims that wait for absent nodes
- * must not hold up the rest: after STALLED_MS without progress a new round begins without them. */
+ * into memory. So only WINDOW of them are under way at a time. A claim that waits for absent nodes
+ * does not count. Should the others make no progress for STALLED_MS, a new round begins without
+ * them; that is longer than a slow disk takes, which more claims would only slow down further. */
 #include "hub/internal.h"
 
-enum { WINDOW = 1024, STALLED_MS = 500 };
+enum { WINDOW = 256, STALLED_MS = 10000 };
 
 uint64_t ph__pacing_due(const ph_hub *h) {
   return h->durable.writers.pacing.progress_at + PH_MS(STALLED_MS);

@@ -62,6 +62,7 @@ void ph__writer_delay(ph_hub *h, ph_writer *w) {
 
 void ph__writer_block(ph_hub *h, ph_writer *w, bool blocked) {
   h->durable.writers.blocked += (size_t)blocked - (size_t)w->handle->blocked;
+  if (blocked) ph__pacing_end(h, w);
   ph__handle_block(w->handle, blocked);
 }
 
@@ -276,7 +277,8 @@ static bool claim(ph_hub *h, ph_writer *w) {
     return false;
   }
   bool began = ph__claim_begin(h, w);
-  if (began && (w->step == PH_WRITER_CLAIMS || w->step == PH_WRITER_WRITES)) ph__pacing_begin(h, w);
+  bool is_under_way = w->step == PH_WRITER_CLAIMS || w->step == PH_WRITER_WRITES;
+  if (began && is_under_way && !w->handle->blocked) ph__pacing_begin(h, w);
   return began;
 }
 
