@@ -2,7 +2,7 @@
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 
-local sleeper = { inits = 0, ends = {} }
+local sleeper = { inits = 0, fired = 0, ends = {} }
 
 function sleeper.start(options) return gen_server.start_link(sleeper, options) end
 
@@ -37,7 +37,7 @@ function sleeper.handle_call(state, request) return requests[request[1]](state, 
 function sleeper.handle_cast(state, value) state.casts[#state.casts + 1] = value end
 
 function sleeper.handle_info(state, message)
-  if message[1] == "timer" then state.fired = state.fired + 1 end
+  if message[1] == "timer" then state.fired, sleeper.fired = state.fired + 1, sleeper.fired + 1 end
 end
 
 function sleeper.terminate(state, reason)
