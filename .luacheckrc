@@ -6,6 +6,7 @@ exclude_files = { "build" }
 
 files["spec"] = { std = "+busted" }
 files["examples/guess_spec.lua"] = { std = "+busted" }
+files["examples/shop/shop_spec.lua"] = { std = "+busted" }
 files[".luacheckrc"] = { std = "luacheckrc" }
 -- phub replaces these three (preemption passes through nested coroutines)
 files["lua/phub"] = { globals = { "coroutine.resume", "coroutine.wrap", "coroutine.close" } }

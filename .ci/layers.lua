@@ -23,8 +23,8 @@ local ROOMS = { "base", "registry", "members", "placement", "durable", "mail", "
 local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
   "io", "node", "testing" }
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
-local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/state.h"] = true, ["hub/stats.h"] = true,
-  ["hub/strategy.h"] = true,
+local PUBLIC = { ["hub/hub.h"] = true, ["hub/node.h"] = true, ["hub/once.h"] = true, ["hub/state.h"] = true,
+  ["hub/stats.h"] = true, ["hub/strategy.h"] = true,
   ["hub/database.h"] = true }
 
 local function ranks(names)

@@ -202,13 +202,14 @@ typedef struct ph_proc {
   const ph_parent *parent; /* it is somebody's child: see ph_adopt */
   void *owner;             /* the parent's record of it */
   uint8_t queued : 1, running : 1, trap_exit : 1;
-  uint8_t tied : 1;        /* linked to its parent */
-  uint8_t waiting_msg : 1; /* the behaviour's own, as trap_exit is its to set */
-  uint8_t held : 1;        /* see ph_hold */
-  uint8_t handover : 2;    /* ph_handover, set by whoever spawns it */
-  uint8_t served : 1;      /* it has read a message that needs it */
-  uint8_t stays : 1;       /* it asks not to be moved: ph_stay of the hubs sets it */
-  uint8_t saves : 1;       /* a hub's durable child: see ph_hub_save */
+  uint8_t tied : 1;         /* linked to its parent */
+  uint8_t waiting_msg : 1;  /* the behaviour's own, as trap_exit is its to set */
+  uint8_t held : 1;         /* see ph_hold */
+  uint8_t handover : 2;     /* ph_handover, set by whoever spawns it */
+  uint8_t served : 1;       /* it has read a message that needs it */
+  uint8_t stays : 1;        /* it asks not to be moved: ph_stay of the hubs sets it */
+  uint8_t saves : 1;        /* a hub's durable child: see ph_hub_save */
+  uint8_t exactly_once : 1; /* ... whose spec has that field: see hub/once.h */
   uint16_t taken;    /* changes as ph_take_by_id takes a message: places in the mailbox end there */
   uint32_t born;     /* when it was started, seconds of ph_now */
   uint64_t busy;     /* how long it has run, ns */

@@ -235,6 +235,13 @@ bool ph_unsubscribe(ph_topics *ts, const ph_proc *p, const char *name, size_t n)
   return true;
 }
 
+void ph_unsubscribe_all(const ph_proc *p) {
+  for (ph__own *o; (o = ph__next_subscription(p, NULL));) {
+    ph_unhook_end(o->proc, &o->end);
+    ph__own_leave(o);
+  }
+}
+
 void ph_publish(ph_topics *ts, const char *name, size_t n, const void *value, size_t len) {
   ph__topic *t = ph__topic_find(ts, name, n);
   ph__early_keep(ts, name, n, value, len);

@@ -76,6 +76,7 @@ int ph_subscribe(ph_topics *ts, ph_proc *p, const char *name, size_t n,
                  const ph_topic_options *o) PH_MUST_CHECK;
 bool ph_unsubscribe(ph_topics *ts, const ph_proc *p, const char *name,
                     size_t n); /* false: it had not */
+void ph_unsubscribe_all(const ph_proc *p);
 /* to all who are subscribed now, one packed value */
 void ph_publish(ph_topics *ts, const char *name, size_t n, const void *value, size_t len);
 /* Has somebody who publishes got ahead of a subscriber here since this was last asked? Then it

@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: "Hub {{ $labels.hub }} waits for the storage of a node that is down. `phub status` names the node."
 
+      - alert: PhubStuckCallbacks
+        expr: phub_suspended_children + phub_failing_casts > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has a suspended child or a failing cast. Its log names the child."
+
       - alert: PhubNoQuorum
         expr: phub_hub_partitioned == 1
         for: 1m

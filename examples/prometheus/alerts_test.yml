@@ -42,6 +42,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - { series: 'phub_suspended_children{job="phub",instance="a"}', values: 0x10 1x30 }
+      - { series: 'phub_failing_casts{job="phub",instance="a"}', values: 0x40 }
+    alert_rule_test:
+      - { alertname: PhubStuckCallbacks, eval_time: 12m, exp_alerts: [] }
+      - alertname: PhubStuckCallbacks
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { job: phub, instance: a, severity: critical }
+            exp_annotations:
+              summary: "a has a suspended child or a failing cast. Its log names the child."
+
+  - interval: 1m
+    input_series:
       - { series: 'phub_hub_partitioned{job="phub",instance="a",hub="h"}', values: 0x10 1x30 }
     alert_rule_test:
       - { alertname: PhubNoQuorum, eval_time: 11m, exp_alerts: [] }

@@ -53,6 +53,10 @@ local gen_server = {
   --- there is none.
   ---@type fun(name: string): number|false
   cancel_timer = core.server_cancel_timer,
+  --- For callbacks of a child with `exactly_once`: calls fn(key) and records its results, which a replay gets instead.
+  --- fn runs at least once, always with the same key (doc/exactly_once.md).
+  ---@type fun(fn: fun(key: string): ...): ...
+  step = core.server_step,
   --- As the reply of handle_call: it comes later, by `reply`.
   noreply = core.noreply,
   --- As the result of a callback (the reply of handle_call): the server stops with that reason, and

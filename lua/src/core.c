@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "hubs/hubs.h"
+#include "hubs/once.h"
 #include "hubs/state.h"
 #include "io/command.h"
 #include "io/io.h"
@@ -249,6 +250,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_ask(ctx, L);
   lph_open_state(ctx, L);
   lph_hub_open(ctx, L);
+  lph_once_open(ctx, L);
 }
 
 /* Errors name a function by the loaded module that has it as a field: people know sleep as

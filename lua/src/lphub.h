@@ -113,6 +113,7 @@ enum {
   LPH_KIND_ERROR,
   LPH_KIND_START_RESULT,
   LPH_KIND_STOP_RESULT,
+  LPH_KIND_ENVELOPE, /* process/once.h */
   LPH_KIND_COUNT
 };
 /* the table on the top becomes the metatable of that kind [-1, +0]; Lua: core.object(kind, mt) */

@@ -232,6 +232,7 @@ describe("every function:", function()
       R("only the callbacks of a gen_server", "a", 1) },
     ["gen_server.cancel_timer"] = { R("#1 to 'cancel_timer' %(string expected, got nil", nil),
       R("only the callbacks of a gen_server", "a") },
+    ["gen_server.step"] = { R("#1 to 'step' %(function expected, got nil", nil), R("exactly_once = true", fn) },
     ["gen_server.stopping"] = {}, -- takes any reason
 
     ["supervisor.start_link"] = { R("#1 to 'start_link' %(table expected, got nil", nil), R("table expected", "x"),

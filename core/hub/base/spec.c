@@ -167,13 +167,23 @@ static int field_sleep_after(ph_spec *s, ph_reader *r) {
   return 0;
 }
 
+static int field_exactly_once(ph_spec *s, ph_reader *r) {
+  s->extended = true;
+  return ph_r_bool(r, &s->exactly_once) ? PH_ESPEC : 0;
+}
+
 static const struct {
   const char *key;
   int (*read)(ph_spec *s, ph_reader *r);
-} known_fields[] = {{"start", field_start},       {"restart", field_restart},
-                    {"shutdown", field_shutdown}, {"modules", field_modules},
-                    {"type", field_type},         {"nodes", field_nodes},
-                    {"durable", field_durable},   {"sleep_after", field_sleep_after}};
+} known_fields[] = {{"start", field_start},
+                    {"restart", field_restart},
+                    {"shutdown", field_shutdown},
+                    {"modules", field_modules},
+                    {"type", field_type},
+                    {"nodes", field_nodes},
+                    {"durable", field_durable},
+                    {"sleep_after", field_sleep_after},
+                    {"exactly_once", field_exactly_once}};
 enum { FIELDS = sizeof known_fields / sizeof *known_fields };
 
 static int parse(ph_spec *s, const char **bad) {
@@ -197,6 +207,7 @@ static int parse(ph_spec *s, const char **bad) {
   *bad = "durable";
   if (s->durable && s->supervisor) return PH_ESPEC;
   if (!s->durable) s->sleep_after = 0; /* specs travel without `durable` */
+  if (!s->durable) s->exactly_once = false;
   *bad = "start";
   if (!s->module) return PH_ESPEC;
   if (!has_shutdown) s->shutdown = s->supervisor ? PH_SHUTDOWN_INFINITY : 5000;

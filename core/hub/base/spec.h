@@ -28,6 +28,7 @@ typedef struct ph_spec {
   ph_restart restart;
   bool supervisor;               /* type */
   bool durable;                  /* its state outlives its node: saves/saves.h */
+  bool exactly_once;             /* see hub/once.h */
   bool has_durable;              /* that field was given, true or false */
   bool extended;                 /* it has a field that the previous release cannot read */
   uint64_t sleep_after;          /* ms without a callback, see children/sleep.c; 0: never */

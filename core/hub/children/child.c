@@ -367,7 +367,7 @@ static ph_bytes *refusal(ph_hub *h, const ph_proc *p, ph_bytes *reason) {
 
 /* Kills the process, and returns the reason; owned. */
 static ph_bytes *refuse_sleeper(ph_hub *h, const ph_proc *p) {
-  static const char why[] = "a child with sleep_after must be a gen_server";
+  static const char why[] = "a child with sleep_after or exactly_once must be a gen_server";
   (void)!ph_signal(h->sys, h->pid, p->pid, ph_reason_get(h->sys, PH_REASON_KILL), true);
   return ph_reason_str(h->sys, why, sizeof why - 1);
 }
@@ -420,7 +420,8 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
   ph_child *c = answered(h, token);
   ph_proc *p = pid ? ph_proc_find(h->sys, pid) : NULL;
   bool fits = p && !p->parent && p != h->proc; /* no child already, nor the children's supervisor */
-  if (c && fits && c->spec->sleep_after && p->handover != PH_HANDS_CALLS) {
+  if (c && fits && (c->spec->sleep_after || c->spec->exactly_once) &&
+      p->handover != PH_HANDS_CALLS) {
     fits = false;
     reason = refuse_sleeper(h, p);
   }
@@ -435,6 +436,7 @@ void ph_hub_started(ph_hub *h, uint64_t token, ph_pid pid, ph_bytes *reason) {
   ph_adopt(p, &supervisor, c);
   if (c->extra) ph_timer_stop(&h->sys->timers, &c->extra->timer);
   p->saves = c->spec->durable;
+  p->exactly_once = c->spec->exactly_once;
   h->sys->some_save |= p->saves;
   if (c->then == PH_THEN_NONE) {
     ph__child_ends(h, c);
@@ -494,11 +496,13 @@ static void log_repeated_end(ph_hub *h, const ph_child *c, const ph_bytes *reaso
           (int)c->row->id_len, c->row->id, ph_reason_show(h->sys, reason, why));
 }
 
-static void restart(ph_hub *h, ph_child *c, ph_bytes *reason) {
+static void restart(ph_hub *h, ph_child *c, ph_bytes *reason, bool rolls_back) {
   uint64_t now = ph_now(h->env);
   ph_tally_add(&h->node->restarts, now);
   h->stats.child_restarts++;
-  if (h->cfg.restart_all) {
+  if (rolls_back) {
+    ph__child_again(c);
+  } else if (h->cfg.restart_all) {
     in_budget(h, now) ? ph__child_again(c) : restart_all(h, c);
   } else if (is_quick(c, now) && in_budget(h, now)) {
     ph__child_again(c);
@@ -537,7 +541,7 @@ static int end_for_good(ph_hub *h, ph_child *c, ph_proc *p) {
   }
   ph_origin by = ph__origin_ref(&(ph_origin){in->spec, in->meta});
   bool saves = (ph__saver_of(c) || ph__has_register(h, c->row)) && !PH_BROKEN(END);
-  int err = saves ? ph__saved_ends(h, c, PH_CAUSE_UNASKED)
+  int err = saves ? ph__saved_ends(h, c, ph__once_end_cause(c))
                   : ph__end_start(h, c->row, in->num, PH_CAUSE_PLAIN);
   if (!err) ph__mail_ends(h, c, p, &by);
   ph__origin_end(h, &by);
@@ -549,7 +553,7 @@ static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
   ph_hub *h = c->hub;
   if (c->reads) ph__child_read(c, false);
   c->stuck = false;
-  bool has_ended_itself = ph__saved_exited(c);
+  bool has_ended_itself = ph__saved_exited(c), rolls_back = ph__once_exited(c);
   c->served = p->served;
   if (c->state == PH_CH_STOPPING && h->children.end) ph__mail_unread(h, p);
   c->proc = NULL;
@@ -560,7 +564,8 @@ static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
     stopped(h, c, p);
     return;
   }
-  bool again = !has_ended_itself && (ph__restarts(c->spec, reason) || ph__is_fenced(c));
+  bool again =
+      !has_ended_itself && (ph__restarts(c->spec, reason) || ph__is_fenced(c) || p->exactly_once);
   if (has_ended_itself) ph__child_then(c, PH_THEN_OPEN);
   if (!again && h->life.stage != PH_ENDS) {
     if (!end_for_good(h, c, p)) {
@@ -575,7 +580,7 @@ static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
   }
   if (h->life.stage != PH_ENDS) ph__mail_ends(h, c, p, NULL);
   if (c->state != PH_CH_RUNNING) return; /* it starts again where it was about to go */
-  restart(h, c, reason);
+  restart(h, c, reason, rolls_back);
 }
 
 static ph_pid pid_of_parent(const void *owner) {
@@ -634,7 +639,7 @@ void ph__child_signal(ph_hub *h, ph_child *c) {
   /* What `terminate` does with a state must not be done without it. */
   bool brutal = ms == PH_SHUTDOWN_BRUTAL || has_lapsed(h) || (c->blank && !PH_BROKEN(BLANK));
   if (h->self.leaving && left < ms) ms = left; /* the rest of a leave needs some time, too */
-  int err = brutal ? kill_process(h, c) : ask_to_end(h, c);
+  int err = brutal ? kill_process(h, c) : ph__once_delays_signal(c) ? 0 : ask_to_end(h, c);
   if (err) ms = VERDICT_MS; /* no memory for a signal: it is killed soon */
   if ((!brutal || err) && ms != PH_SHUTDOWN_INFINITY && timer_start(c, ms))
     (void)!kill_process(h, c);

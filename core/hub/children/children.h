@@ -3,10 +3,10 @@
  * child_state.c: the states of a child. child.c: one child's life: queued, started by the host,
  * watched, restarted, stopped. queue.c: which of the queued ones begin next. durable.c: durable
  * ones begin with their last state. unattended.c: registers without a child. sleep.c: idle ones
- * sleep. stay.c: its process puts a move off. pin.c: it moves to a node of the user's choice.
- * mail_barrier.c: how it leaves this node, once its unread messages are back with their senders.
- * last.c: how all of them end with the last node. handover.h: how its state goes with it. roles.h:
- * which of several instances is the active one. */
+ * sleep. once.c: those with exactly_once. stay.c: its process puts a move off. pin.c: it moves to a
+ * node of the user's choice. mail_barrier.c: how it leaves this node, once its unread messages are
+ * back with their senders. last.c: how all of them end with the last node. handover.h: how its
+ * state goes with it. roles.h: which of several instances is the active one. */
 #ifndef PH_HUB_CHILD_H
 #define PH_HUB_CHILD_H
 
@@ -44,12 +44,14 @@ typedef struct ph_extra { /* what only those have that have failed, move, have a
   uint32_t failures;           /* of its start function, since it was last passed over */
   bool restore_failed;         /* the last instance could not take over the saved state */
   bool needs_other_code;       /* ... or a fork, because of its version: another node is to try */
-  ph_bytes *reason;            /* of the failure after which it waits, until it runs again */
-  struct ph_move *move;        /* NULL: it does not move with its state */
-  struct ph_role *role;        /* NULL: it has none */
-  struct ph_saver *saver;      /* NULL: it has not used its register */
-  const ph_nodeent *taken_by;  /* where it runs now, if that is over */
-  ph_ranges merged;            /* moves that have brought another instance's state: their hashes */
+  bool busy, signal_waits, rolls_back, is_asked; /* once.c */
+  uint64_t end_cause;         /* of the end that its instance has announced; 0: nobody has asked */
+  ph_bytes *reason;           /* of the failure after which it waits, until it runs again */
+  struct ph_move *move;       /* NULL: it does not move with its state */
+  struct ph_role *role;       /* NULL: it has none */
+  struct ph_saver *saver;     /* NULL: it has not used its register */
+  const ph_nodeent *taken_by; /* where it runs now, if that is over */
+  ph_ranges merged;           /* moves that have brought another instance's state: their hashes */
 } ph_extra;
 
 typedef struct ph_child { /* its row has a fact of hub->self */
@@ -223,6 +225,14 @@ void ph__sleep_prioritise(ph_child *c); /* sets ph_handle.dormant */
 void ph__sleep_disarm(ph_child *c);     /* it has an `extra` */
 bool ph__alarms_run(ph_hub *h);         /* true: more may be due */
 uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
+
+/* ---- once.c */
+void ph__once_runs(ph_hub *h, ph_child *c); /* its first message makes it read its journal */
+bool ph__once_exited(ph_child *c);          /* True if the instance has announced a rollback. */
+bool ph__once_delays_signal(ph_child *c);   /* True: ph__child_signal is called again later. */
+uint64_t ph__once_end_cause(const ph_child *c);
+bool ph__once_must_ask(const ph_child *c); /* True if a stop must not simply delete its state. */
+void ph__once_ask_to_stop(ph_hub *h, ph_child *c, uint64_t cause); /* once for each instance */
 
 /* ---- unattended.c */
 void ph__unattended_look(ph_hub *h, ph_row *r);  /* the row is dirty */

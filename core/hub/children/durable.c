@@ -122,7 +122,8 @@ static bool is_served(const ph_child *c) {
 /* What `init` has made is saved, too. So if the register is empty, the child never ran for long. */
 void ph__saved_runs(ph_hub *h, ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  if (!s || s->handle.has_state || !is_served(c)) return;
+  if (c->spec->exactly_once) ph__once_runs(h, c);
+  if (!s || s->handle.has_state || !is_served(c) || c->spec->exactly_once) return;
   ph_msg *m = ph_msg_bytes(h->sys, PH_C_SAVE, NULL, 0);
   if (m) ph_deliver(c->proc, m); /* else after its first callback */
 }
@@ -363,7 +364,10 @@ static bool has_handed_over(const ph_child *c, const ph_saver *s) {
 }
 
 static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
-  if (s->handle.is_stopped && ph__saved_ends(h, c, PH_CAUSE_STOP)) ph__oom(h);
+  if (s->handle.is_stopped && ph__once_must_ask(c))
+    ph__once_ask_to_stop(h, c, PH_CAUSE_STOP);
+  else if (s->handle.is_stopped && ph__saved_ends(h, c, PH_CAUSE_STOP))
+    ph__oom(h);
   if (has_handed_over(c, s)) ph__saver_close(s);
   if (c->state != PH_CH_RUNNING || c->reads || s->merging || s->end || ph__is_over(c)) return;
   if (c->extra->needs_other_code) {

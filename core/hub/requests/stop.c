@@ -84,6 +84,20 @@ static int delete_failed(ph_hub *h, stop *x) {
   return 0;
 }
 
+/* A child with exactly_once ends by itself, once nobody needs its records. The stop stays in the
+ * list until then, so that each instance is asked. */
+static int stop_here(ph_hub *h, const stop *x) {
+  ph_child *c = x->row->child;
+  if (!ph__once_must_ask(c)) return ph__saved_ends(h, c, x->cause);
+  ph__once_ask_to_stop(h, c, x->cause);
+  return 0;
+}
+
+/* ... so the arbiter deletes such a child only if no node has its code. */
+static bool awaits_holder(ph_hub *h, const ph_row *r) {
+  return r->live->spec->exactly_once && !ph_row_lacks(h, r);
+}
+
 /* Carries the stop out, or passes it on to the node that is to do so. */
 static void carry_out(ph_hub *h, stop *x) {
   ph_row *r = x->row;
@@ -103,12 +117,12 @@ static void carry_out(ph_hub *h, stop *x) {
     err = ph__end_start(h, r, x->start, x->cause);
   else if (!is_known || !ph__has_register(h, r))
     pass_on(h, x, arbiter);
-  else if (holder != &h->self && ph__may_attend(h, r))
+  else if (holder != &h->self && ph__may_attend(h, r) && !awaits_holder(h, r))
     err = ph__unattended_remove(h, r, x->start, x->cause);
   else if (holder != &h->self)
     pass_on(h, x, holder ? holder : arbiter);
   else if (ph_number_eq(ph__child_num(r->child), x->start))
-    err = ph__saved_ends(h, r->child, x->cause);
+    err = stop_here(h, x);
   if (err) ph__oom(h);
 }
 

@@ -14,6 +14,7 @@ The child receives MSG in handle_call, as a string. With --value, MSG is parsed 
   asks = true,
   options = {
     hub = { value = "ID", help = "the child's hub, if several hubs have a child with this id" },
+    key = { value = "KEY", help = "an idempotency key: the call takes effect once, however often it is repeated" },
     value = { help = "parse MSG as JSON" },
     timeout = { value = "SECONDS", help = "how long to wait for the reply (default: 5)" },
   },
@@ -23,7 +24,8 @@ The child receives MSG in handle_call, as a string. With --value, MSG is parsed 
     local message, problem = value.all(given, 2, given.value)
     if not message then return command.misused(problem) end
     local ms = seconds * 1000
-    local reply, err = node:ask({ "call", given[1], message[1], ms, given.hub }, ms + 5000)
+    local question = { given.key and "keyed_call" or "call", given[1], message[1], ms, given.hub, given.key }
+    local reply, err = node:ask(question, ms + 5000)
     if err then return command.failed(err) end
     if given.json then return out.json(reply) end
     out.line(out.plain(type(reply) == "string" and reply or core.whole_text(reply)))

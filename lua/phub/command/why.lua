@@ -40,6 +40,8 @@ return {
     for _, found in ipairs(list) do
       if found.waiting == "unknown" then return command.UNREACHABLE end
       if found.waiting and found.waiting ~= "asleep" then return command.NO end
+      local once = found.nodes[1] and found.nodes[1].once
+      if once and once.suspended then return command.NO end
     end
     return list[1] and command.DONE or command.NO
   end,

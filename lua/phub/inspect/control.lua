@@ -47,10 +47,24 @@ end
 ---@param message any
 ---@param timeout number
 ---@param hub_id? string
-function control.call(id, message, timeout, hub_id)
+---@param key? string
+function control.call(id, message, timeout, hub_id, key)
   local hub, err = hub_of(id, hub_id)
   if not hub then return nil, err end
-  return core.hub_call(hub, id, message, timeout)
+  return core.hub_call(hub, id, message, { timeout = timeout, key = key })
+end
+
+--- The same with a key. It is a question of its own, because the previous release would ignore the key.
+control.keyed_call = control.call
+
+--- Discards a suspended callback or a failing cast.
+---@param id string
+---@param hub_id? string
+---@return phub.once.status?, phub.error?
+function control.abandon(id, hub_id)
+  local hub, err = hub_of(id, hub_id)
+  if not hub then return nil, err end
+  return require "phub.inspect.stuck".abandon(hub.hub_id, id)
 end
 
 --- Starts a child, and waits until it runs: where.

@@ -1,5 +1,6 @@
 -- phub.metrics: what this node does, in numbers.
 local core = require "phub.core"
+local stuck = require "phub.inspect.stuck"
 
 local metrics = {}
 
@@ -35,6 +36,9 @@ metrics.TOTALS = {
   { "children", "gauge", "Children that should run in these hubs, on any node." },
   { "local_children", "gauge", "Those of them that this node runs or is about to start." },
   { "waiting_children", "gauge", "Those of them that have failed and wait for their next start." },
+  { "suspended_children", "gauge",
+    "Children of this node with exactly_once whose callback has failed and is retried." },
+  { "failing_casts", "gauge", "Casts of this node's children with exactly_once that have failed and are retried." },
   { "child_restarts_total", "counter", "Children of this node that have ended and were to start again." },
   { "child_moves_total", "counter", "Children that have come to this node after they had run on another one." },
   { "processes", "gauge", "Processes of this node." },
@@ -73,6 +77,7 @@ function metrics.read()
     if stats.storage_failing then values.failing_storages = values.failing_storages + 1 end
     values.missing_nodes = values.missing_nodes + stats.missing_nodes
   end
+  values.suspended_children, values.failing_casts = stuck.count()
   values.cpu_seconds_total = os.clock()
   values.memory_bytes = resident()
   values.lua_memory_bytes = math.floor(collectgarbage "count" * 1024)

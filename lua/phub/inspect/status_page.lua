@@ -131,6 +131,10 @@ function problems(state) {
   const found = []
   for (const [name, node] of Object.entries(state.nodes))
     if (node.error) found.push([`${name} does not answer (${node.error})`])
+  for (const child of Object.values(state.nodes).flatMap(node => node.stuck || [])) {
+    const link = make("a", { href: "#search", onclick: () => { show(child) } }, child.id)
+    found.push([`hub ${child.hub}: `, link, child.suspended ? " is suspended" : " has a failing cast"])
+  }
   for (const event of away(state, "nodedown")) found.push([`${event.node} was lost`])
   for (const hub of state.hubs) {
     if (hub.partitioned) found.push([`hub ${hub.id} has no quorum`])

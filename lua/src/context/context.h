@@ -49,19 +49,20 @@ struct lph_task {
   lua_State *L;
   uint32_t slot; /* anchors L, unless its loop does */
   uint8_t kind;
-  bool waits;     /* yielded by lph_wait or receive, as against a yield of the user's own */
-  bool over;      /* what it waits for has come: err, msg, reason hold it */
-  bool receiving; /* waits for a message too */
-  bool failed;    /* the body ended by an error: { "error", message, traceback } is on the stack */
-  bool abandoned; /* START: nobody wants its end any more. FOREIGN: its loop is gone */
-  bool known;     /* the user's code may hold its coroutine */
-  bool hooked;    /* its coroutine has the debug hook that its server has set itself */
-  bool pooled;    /* FOREIGN: its coroutine is from the pool, and goes back there */
-  uint16_t taken; /* ph_proc.taken as `scan` was set */
-  bool hold;      /* its next resume must not be preempted: whoever resumes it cannot wait */
-  int frozen;     /* coroutines that its preemption has stopped, its own among them */
-  int nargs;      /* on its stack for the next resume */
-  lph_proc *proc; /* NULL in the name of a process that is not Lua's */
+  bool waits;      /* yielded by lph_wait or receive, as against a yield of the user's own */
+  bool over;       /* what it waits for has come: err, msg, reason hold it */
+  bool receiving;  /* waits for a message too */
+  bool failed;     /* the body ended by an error: { "error", message, traceback } is on the stack */
+  bool abandoned;  /* START: nobody wants its end any more. FOREIGN: its loop is gone */
+  bool known;      /* the user's code may hold its coroutine */
+  bool hooked;     /* its coroutine has the debug hook that its server has set itself */
+  bool pooled;     /* FOREIGN: its coroutine is from the pool, and goes back there */
+  bool dispatched; /* gen_server: `request` has gone to lua/phub/once, which saves by itself */
+  uint16_t taken;  /* ph_proc.taken as `scan` was set */
+  bool hold;       /* its next resume must not be preempted: whoever resumes it cannot wait */
+  int frozen;      /* coroutines that its preemption has stopped, its own among them */
+  int nargs;       /* on its stack for the next resume */
+  lph_proc *proc;  /* NULL in the name of a process that is not Lua's */
   ph_pid self;
   uint32_t loop;    /* FOREIGN: the slot of what its loop has answered, or 0 (foreign.c) */
   bool looped;      /* ... that loop resumes its coroutine */
@@ -124,6 +125,11 @@ typedef struct lph_rare {
   uint32_t changed; /* the slot of the set of timer names that the next save has to write, or 0 */
   bool all_saved;   /* false: the next save writes every timer */
   size_t held_bytes; /* of a durable gen_server: memory of its effects in outbox.c */
+  /* of a durable gen_server, for process/once.h */
+  uint32_t instance; /* the slot of its phub.once.instance, or 0 */
+  bool has_work;     /* an outbox or receipts keep it awake */
+  ph_bytes *saved;   /* the state that it has saved last */
+  ph_bytes *args;    /* of its init, packed */
 } lph_rare;
 
 /* Behind its ph_proc in memory, all but the main chunk's. There may be a million of them: what is
@@ -143,6 +149,9 @@ struct lph_proc {
   bool computes : 1;     /* preemption has stopped it, or one of its callbacks (callbacks.c) */
   bool held : 1;         /* ... and its own, which was to go on, goes next */
   bool unsaved : 1;      /* gen_server: a callback has failed, and may have changed its state */
+  bool intercepted : 1;  /* its calls and sends go through lua/phub/once/intercept.lua */
+  bool has_records : 1;  /* gen_server: lph_rare.instance is set */
+  bool ended : 1;        /* gen_server with exactly_once: its state has ended, with `terminate` */
   ph_pid parent;         /* who started it */
 };
 
@@ -231,6 +240,7 @@ struct lph_ctx {
 
   int fork_gen;
   bool closing;
+  bool has_once; /* a child with exactly_once has been started here */
   size_t max_message;
   int64_t copied; /* left of max_message in the copy under way */
 

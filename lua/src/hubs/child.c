@@ -2,8 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hubs/once.h"
 #include "hubs/starter.h"
-#include "process/lsched.h"
+#include "process/once.h"
 
 typedef struct starting {
   ph_list list; /* lph_hub.starts */
@@ -70,6 +71,9 @@ static int prepare(lua_State *L) {
   starting *st = lua_touserdata(L, 1);
   const ph_spec *s = st->spec;
   lua_settop(L, 0);
+  if (s->exactly_once && !lph_once_is_possible(st->ctx, st->hub->h))
+    return lph_error(L, PH_EINCOMPATIBLE, "%s", lph_once_impossible);
+  if (s->exactly_once) lph_once_begin(st->ctx, L);
   int n = push_function(L, st, s->entry);
   return st->lacks ? n : n + push_args(st->ctx, L, s);
 }

@@ -11,6 +11,7 @@
 #include "hub/stats.h"
 #include "hubs/held_cast.h"
 #include "hubs/hubs.h"
+#include "process/once.h"
 #include "process/outbox.h"
 
 /* The stack of each function. A_SPEC: nil if an id was given. A_CLASS: of what is no call. A_TRIES:
@@ -172,6 +173,8 @@ static int read_options(lua_State *L, uint64_t *ms) {
   for (lua_pushnil(L); lua_next(L, A_OPTIONS); lua_pop(L, 1)) {
     const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "?";
     if (strcmp(key, "metadata") == 0) continue;
+    if (strcmp(key, "key") == 0)
+      return lph_refuse(L, PH_EOPTION, key, "only a call can have a key: use call");
     if (strcmp(key, "timeout") != 0)
       return lph_refuse(L, PH_EOPTION, key, "there is no such option");
     if (lph_to_ms(L, -1, ms))
@@ -373,10 +376,22 @@ static int call_committed(lua_State *L, int status, lua_KContext k) {
   return counted(L, ctx, call_route(L, ctx, lph_hub_to(L, ctx, A_HUB), 0, due_of(k)));
 }
 
-int lph_hub_call(lua_State *L) {
+static int call_directly(lua_State *L);
+
+static bool has_key(lua_State *L) {
+  lua_pushliteral(L, "key");
+  bool is_given = lua_rawget(L, A_OPTIONS) != LUA_TNIL;
+  lua_pop(L, 1);
+  return is_given;
+}
+
+static int call(lua_State *L, bool may_intercept) {
   lph_ctx *ctx = lph_get(L);
   lph_hub *hub = check_args(L, ctx);
-  uint64_t ms = lua_istable(L, A_OPTIONS) ? WAIT_MS : lph_check_ms(L, A_OPTIONS, WAIT_MS);
+  bool has_options = lua_istable(L, A_OPTIONS);
+  uint64_t ms = has_options ? WAIT_MS : lph_check_ms(L, A_OPTIONS, WAIT_MS);
+  if (may_intercept && (lph_is_intercepted(ctx) || (has_options && has_key(L))))
+    return lph_intercept(L, "hub_call", call_directly);
   int refused = take_args(L, hub, &ms);
   if (refused) return refused;
   uint64_t now = ph_now(ctx->env);
@@ -384,6 +399,14 @@ int lph_hub_call(lua_State *L) {
   lua_replace(L, A_BEGAN);
   if (lph_must_hold(ctx)) return lph_await_commit(L, ctx, ph_after(now, ms), call_committed);
   return counted(L, ctx, call_route(L, ctx, hub, 0, ph_after(now, ms)));
+}
+
+static int call_directly(lua_State *L) {
+  return call(L, false);
+}
+
+int lph_hub_call(lua_State *L) {
+  return call(L, true);
 }
 
 /* ---- stop ------------------------------------------------------------------------------------ */
@@ -512,7 +535,7 @@ static int post_cast(lua_State *L) {
 }
 
 int lph_hub_cast(lua_State *L) {
-  return lph_when_room(L, post_cast);
+  return lph_when_room(L, "hub_cast", post_cast);
 }
 
 static int post_info(lua_State *L) {
@@ -520,7 +543,7 @@ static int post_info(lua_State *L) {
 }
 
 int lph_hub_send(lua_State *L) {
-  return lph_when_room(L, post_info);
+  return lph_when_room(L, "hub_send", post_info);
 }
 
 const luaL_Reg lph_msg_functions[] = {{"hub_call", lph_hub_call},

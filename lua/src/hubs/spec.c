@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "hubs/hubs.h"
+#include "hubs/once.h"
 
 /* The fields of a spec in the order in which they are packed: equal specs give equal bytes. */
 enum {
@@ -11,11 +12,13 @@ enum {
   F_TYPE,
   F_MODULES,
   F_SLEEP_AFTER,
+  F_EXACTLY_ONCE,
   F_DURABLE, /* the last one, where ph_spec_durable puts it */
   F_COUNT = LPH_SPEC_FIELDS
 };
-static const char *const field_names[F_COUNT] = {"id",   "start",   "restart",     "shutdown",
-                                                 "type", "modules", "sleep_after", "durable"};
+static const char *const field_names[F_COUNT] = {"id",          "start",        "restart",
+                                                 "shutdown",    "type",         "modules",
+                                                 "sleep_after", "exactly_once", "durable"};
 
 /* Modules whose functions run commands, read files or reach into the interpreter: no start. */
 static const char *const forbidden[] = {"_G",    "bit",     "bit32",  "coroutine", "debug",
@@ -40,6 +43,7 @@ static const char *may_be(const char *key) {
     return "modules must be a list of module names of at most 1,024 bytes";
   if (strcmp(key, "durable") == 0) return "durable must be true or false, of a supervisor false";
   if (strcmp(key, "sleep_after") == 0) return "sleep_after must be at least 1,000 milliseconds";
+  if (strcmp(key, "exactly_once") == 0) return "exactly_once must be true or false";
   if (strcmp(key, "spec") == 0)
     return "a spec has at most 64 levels of tables, its arguments included";
   return key;
@@ -186,6 +190,8 @@ static int pack_fields(lph_ctx *ctx, lua_State *L, int base, ph_buf *out, lph_sp
   uint32_t given = 0;
   if (!lua_isnil(L, base + F_SLEEP_AFTER) && !lua_toboolean(L, base + F_DURABLE))
     return wrong(e, PH_ESPEC, "sleep_after", "sleep_after needs durable = true");
+  if (lua_toboolean(L, base + F_EXACTLY_ONCE) && !lua_toboolean(L, base + F_DURABLE))
+    return wrong(e, PH_ESPEC, "exactly_once", "exactly_once needs durable = true");
   for (int f = F_START; f < F_COUNT; f++) given += !lua_isnil(L, base + f);
   ph_w_map(out, given);
   for (int f = F_START; f < F_COUNT; f++) {
@@ -337,6 +343,10 @@ static int add_at(lua_State *L, lph_hub *hub, ph_op *op, ph_statics *list, ph_by
   if (spec->durable && !ph_hub_is_single(hub->h)) {
     ph_spec_unref(specs, spec);
     return lph_refuse(L, PH_EINCOMPATIBLE, "durable", "a durable child has one instance");
+  }
+  if (spec->exactly_once && !lph_once_is_possible(hub->ctx, hub->h)) {
+    ph_spec_unref(specs, spec);
+    return lph_refuse(L, PH_EINCOMPATIBLE, "exactly_once", lph_once_impossible);
   }
   int err = list ? ph_statics_add(list, id, id_len, spec, metadata) : 0;
   if (!err) err = ph_op_add(op, id, id_len, spec, metadata);

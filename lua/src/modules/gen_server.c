@@ -2,7 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hubs/once.h"
 #include "modules/modules.h"
+#include "process/once.h"
 #include "process/outbox.h"
 #include "process/reply.h"
 
@@ -119,6 +121,7 @@ static int start(lua_State *L, bool link) {
   if (!lp) return lph_error(L, PH_ENOMEM, NULL);
   /* the main chunk's process stands for the OS process: it is linked to nothing by a start */
   rc = prepare(ctx, lp, &o, link && ctx->cur->proc != &ctx->main_proc);
+  if (rc == 0 && ctx->has_once) rc = lph_once_keep_args(L, lp, 2);
   if (rc < 0) {
     ph_exit(lp->p, ph_reason_get(ctx->sys, PH_REASON_KILLED));
     return lph_error(L, rc, NULL);
@@ -248,16 +251,22 @@ static int call_now(lua_State *L, int status, lua_KContext k) {
                             : call(L, ctx, now, due);
 }
 
+static int call_by_pid(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_dest to;
+  (void)lph_check_ms(L, 3, CALL_TIMEOUT); /* options are for children of a hub */
+  lph_check_dest(ctx, L, 1, &to);
+  return lph_when_seen(L, ctx, &to, call_now);
+}
+
 static int server_call(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   if (lua_isnoneornil(L, 2)) luaL_argerror(L, 2, "a message cannot be nil");
   if (!lua_istable(L, 3)) (void)lph_check_ms(L, 3, CALL_TIMEOUT);
   lua_settop(L, 3);
   if (by_child(L, true)) return lph_hub_call(L);
-  (void)lph_check_ms(L, 3, CALL_TIMEOUT); /* options are for children of a hub */
-  lph_dest to;
-  lph_check_dest(ctx, L, 1, &to);
-  return lph_when_seen(L, ctx, &to, call_now);
+  if (lph_is_intercepted(ctx)) return lph_intercept(L, "server_call", call_by_pid);
+  return call_by_pid(L);
 }
 
 static int cast(lua_State *L) {
@@ -269,10 +278,10 @@ static int cast(lua_State *L) {
 }
 
 static int server_cast(lua_State *L) {
-  return lph_when_room(L, cast);
+  return lph_when_room(L, "server_cast", cast);
 }
 
-static int server_reply(lua_State *L) {
+static int reply_to_ref(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_ref ref;
   if (!lph_to_ref(L, 1, &ref)) luaL_typeerror(L, 1, "from (of handle_call)");
@@ -281,6 +290,13 @@ static int server_reply(lua_State *L) {
   if (lph_reply(ctx, L, 2, ref)) return 2;
   lua_pushboolean(L, 1);
   return 1;
+}
+
+/* The `from` of a call that has a receipt is a table. */
+static int server_reply(lua_State *L) {
+  if (lph_is_intercepted(lph_get(L)) || lua_istable(L, 1))
+    return lph_intercept(L, "reply", reply_to_ref);
+  return reply_to_ref(L);
 }
 
 /* ---- stop

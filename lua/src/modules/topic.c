@@ -109,7 +109,7 @@ static int publish(lua_State *L) {
 }
 
 static int topic_publish(lua_State *L) {
-  return lph_when_room(L, publish);
+  return lph_when_room(L, "send", publish);
 }
 
 static int list_subscribers(lua_State *L) {

@@ -123,7 +123,11 @@ bool lph_timer_fires(lua_State *L, lph_proc *lp, ph_msg *m);
 /* True if m, a TIMER message to a durable server, may belong to a timer that an uncommitted state
  * has set. The caller then waits for the commit, and asks again. */
 bool lph_timer_awaits_commit(lua_State *L, lph_proc *lp, ph_msg *m);
-void lph_timers_end(lph_proc *lp); /* with the process */
+bool lph_timer_is_running(lua_State *L, lph_proc *lp, int name);
+/* The tick that is due has been handled by an earlier instance, which could not save that. */
+void lph_timer_skip(lua_State *L, lph_proc *lp, int name);
+void lph_timers_clear(lua_State *L, lph_proc *lp, int except); /* forgets all but that name */
+void lph_timers_end(lph_proc *lp);                             /* with the process */
 /* For a move: appends them to the packed state, unless the server has never had one. */
 void lph_timers_pack(lua_State *L, lph_proc *lp, ph_buf *out);
 /* Passes those that have changed since the last save to ph_hub_record. Never raises. PH_ENOMEM */

@@ -133,7 +133,7 @@ static int send_info(lua_State *L) {
 }
 
 static int process_send(lua_State *L) {
-  return lph_when_room(L, send_info);
+  return lph_when_room(L, "send", send_info);
 }
 
 /* ---- receive

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "process/once.h"
 #include "topic/topic.h"
 
 enum { MAX_HELD_BYTES = 8 << 20 }; /* of one server */
@@ -181,7 +182,9 @@ int lph_after_commit(lua_State *L, lua_CFunction f) {
   return lph_await_commit(L, ctx, PH_NEVER, call_committed);
 }
 
-int lph_when_room(lua_State *L, lua_CFunction f) {
-  const lph_rare *rare = rare_of(lph_get(L)->cur->proc);
+int lph_when_room(lua_State *L, const char *name, lua_CFunction f) {
+  const lph_ctx *ctx = lph_get(L);
+  if (lph_is_intercepted(ctx)) return lph_intercept(L, name, f);
+  const lph_rare *rare = rare_of(ctx->cur->proc);
   return rare && rare->held_bytes >= MAX_HELD_BYTES ? lph_after_commit(L, f) : f(L);
 }

@@ -48,8 +48,9 @@ int lph_await_commit(lua_State *L, lph_ctx *ctx, uint64_t due, lua_KFunction k);
 
 /* Calls f(L) now, or after the commit if lph_must_hold and the caller can wait. */
 int lph_after_commit(lua_State *L, lua_CFunction f);
-/* The same for an f that holds an effect: it waits only if too much is held already. */
-int lph_when_room(lua_State *L, lua_CFunction f);
+/* The same for an f that holds an effect: it waits only if too much is held already. `name` is for
+ * lph_intercept. */
+int lph_when_room(lua_State *L, const char *name, lua_CFunction f);
 bool lph_has_held_effects(const lph_proc *lp);
 
 #endif

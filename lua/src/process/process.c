@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "hub/hub.h"
+#include "process/once.h"
 #include "process/outbox.h"
 
 /* the record of the process in whose name L runs; raises when it has ended */
@@ -107,7 +108,7 @@ static int exit_main(lph_ctx *ctx, lua_State *L, ph_bytes *reason) {
   return 0;
 }
 
-static int process_exit(lua_State *L) {
+static int exit_now(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_task *t = ctx->cur;
   int err;
@@ -121,6 +122,14 @@ static int process_exit(lua_State *L) {
   ph_bytes_unref(ctx->env, *mark);
   *mark = reason;
   return lph_yield_exit(L);
+}
+
+static int process_exit(lua_State *L) {
+  const lph_proc *lp = lph_get(L)->cur->proc;
+  if (lp && lp->intercepted && lp->p && lp->p->exactly_once)
+    return lph_raise(L, PH_EINVAL,
+                     "a callback of an exactly_once child ends it with gen_server.stopping");
+  return exit_now(L);
 }
 
 static int send_signal(lua_State *L) {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "process/handover.h"
-#include "process/lsched.h"
+#include "process/once.h"
 #include "values/versioned.h"
 
 static const char warned_key = 0;
@@ -61,15 +61,25 @@ static int pack_state(lua_State *L, lph_proc *lp, int idx, char *path, size_t pa
   return pack_state(L, lp, idx, path, path_len); /* a finalizer may have used the buffer */
 }
 
-int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
-  lph_ctx *ctx = lph_proc_ctx(lp);
-  ph_buf *b = &ctx->packed;
+int lph_save_pack(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
+  ph_buf *b = &lph_proc_ctx(lp)->packed;
   int err = pack_state(L, lp, idx, path, path_len);
   if (!err) lph_versioned_end(b, lp->module->version);
-  if (!err) err = lph_timers_save(L, lp);
+  return !err && b->oom ? PH_ENOMEM : err;
+}
+
+int lph_save_packed(lua_State *L, lph_proc *lp, const void *state, size_t n) {
+  int err = lph_timers_save(L, lp);
   if (!err) err = lph_save_subscriptions(lp);
-  if (!err && b->oom) err = PH_ENOMEM;
-  if (!err) err = ph_hub_save(lp->p, ph_buf_at(b), ph_buf_size(b));
+  if (!err) err = ph_hub_save(lp->p, state, n);
+  if (!err && lp->has_records) lph_once_saved(lp, state, n);
+  return err;
+}
+
+int lph_save(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
+  const ph_buf *b = &lph_proc_ctx(lp)->packed;
+  int err = lph_save_pack(L, lp, idx, path, path_len);
+  if (!err) err = lph_save_packed(L, lp, ph_buf_at(b), ph_buf_size(b));
   if (err == PH_ENOMEM) snprintf(path, path_len, "%s", ph_err_text(err));
   return err;
 }

@@ -10,12 +10,19 @@ enum { START_STACK = 3 * LUA_MINSTACK };
 /* ---- Processes ---------------------------------------------------------------------------------
  */
 
+/* A replay of a callback starts its processes again, and those start theirs. */
+static bool is_repeatable(const lph_proc *starter) {
+  return starter && starter->p && starter->intercepted &&
+         (starter->p->exactly_once || !starter->has_records);
+}
+
 lph_proc *lph_proc_new(lph_ctx *ctx, const ph_behaviour *bh, ph_pid parent) {
   ph_proc *p = ph_spawn_with(ctx->sys, bh, sizeof(lph_proc));
   if (!p) return NULL;
   lph_proc *lp = p->data;
   lp->p = p;
   lp->parent = parent;
+  if (ctx->has_once) lp->intercepted = is_repeatable(ctx->cur->proc);
   p->handover = bh == &lph_server_bh ? PH_HANDS_CALLS : PH_HANDS_MESSAGES;
   if (ctx->slices) ph_rt_standby(ctx->rt); /* there is somebody to give way to */
   return lp;

@@ -6,6 +6,7 @@
 #include "hub/state.h"
 #include "process/handover.h"
 #include "process/migrate.h"
+#include "process/once.h"
 #include "process/outbox.h"
 #include "process/reply.h"
 #include "process/save.h"
@@ -90,6 +91,7 @@ static void module_put(lph_ctx *ctx, lph_module *m) {
 
 void lph_server_release(lph_proc *lp) {
   lph_timers_end(lp);
+  if (lp->foreign) lph_once_release(lp);
   module_put(lph_proc_ctx(lp), lp->module);
   lph_slot_drop(lph_proc_ctx(lp), lp->state);
   lp->module = NULL;
@@ -176,7 +178,10 @@ static void save(lua_State *L, lph_task *t, int idx) {
 /* two results after AT_STATE */
 static void take_results(lua_State *L, lph_task *t) {
   int first = AT_STATE + 1, second = AT_STATE + 2;
-  if (t->request->cls == PH_C_SAVE) {
+  if (t->dispatched) {
+    take_state(L, t, first);
+    take_state(L, t, second);
+  } else if (t->request->cls == PH_C_SAVE) {
     save(L, t, first);
   } else if (t->request->cls == PH_C_CAPTURE) {
     lph_hand_over(t->proc, L, first, t->request->ref);
@@ -262,7 +267,7 @@ static int terminate(lua_State *L, lph_task *t) {
   lp->phase = LPH_G_TERM;
   lua_settop(L, AT_STATE);
   int status = LUA_OK;
-  if (lua_getfield(L, AT_MODULE, "terminate") == LUA_TFUNCTION) {
+  if (!lp->ended && lua_getfield(L, AT_MODULE, "terminate") == LUA_TFUNCTION) {
     lua_pushvalue(L, AT_STATE);
     lph_unpack_bytes(t->ctx, L, t->stop);
     status = lua_pcallk(L, 2, 0, AT_MSGH, (lua_KContext)t, terminated);
@@ -277,6 +282,7 @@ static int terminate_body(lua_State *L) {
 static void drop_message(lph_task *t) {
   ph_msg_free(t->ctx->sys, t->request);
   t->request = NULL;
+  t->dispatched = false;
 }
 
 static int went_on(lua_State *L, int status, lua_KContext k);
@@ -309,7 +315,7 @@ static void handover_raised(lua_State *L, lph_task *t, int status) {
 /* true: the next message; false: the turn is over (then *out is what the body returns) */
 static bool handled(lua_State *L, lph_task *t, int status, int *out) {
   lph_proc *lp = t->proc;
-  bool changes = lp->p->saves && !failed(status) && t->request->cls != PH_C_SAVE;
+  bool changes = lp->p->saves && !failed(status) && t->request->cls != PH_C_SAVE && !t->dispatched;
   if (failed(status)) lp->unsaved = true;
   if (failed(status) && lp->exit_reason) { /* process.exit, where it could only raise */
     t->stop = lp->exit_reason;
@@ -350,7 +356,7 @@ static const char *callback_of(lph_proc *lp, const ph_msg *m) {
   case PH_C_CAST:
     return "handle_cast";
   case PH_C_STOP:
-    return NULL;
+    return lp->p->exactly_once ? "terminate" : NULL;
   case PH_C_EXIT:
     return m->from == lp->parent ? NULL : "handle_info";
   case PH_C_CAPTURE:
@@ -385,6 +391,11 @@ static void hand_over_whole(lua_State *L, lph_task *t) {
   lua_settop(L, top);
 }
 
+static bool is_for_dispatcher(lua_State *L, const lph_task *t) {
+  return t->proc->p->exactly_once ||
+         (t->request->cls == PH_C_TIMER && lph_is_keys_timer(t->ctx, L, t->request));
+}
+
 /* Pushes the callback for t->request and its arguments. Their number, or -1: nothing to call. */
 static int push_callback(lua_State *L, lph_task *t, const char *name) {
   lph_ctx *ctx = t->ctx;
@@ -396,7 +407,15 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     return -1;
   }
   if (m->cls == PH_C_TIMER && !lph_timer_fires(L, t->proc, m)) return -1;
-  if (ph_msg_hands_over(m)) lph_timers_alter(t->proc);
+  if (ph_msg_hands_over(m)) {
+    lph_timers_alter(t->proc);
+    if (lph_is_ended_state(t->proc, m)) {
+      hand_over_whole(L, t);
+      return -1;
+    }
+  } else if (t->proc->p->saves && is_for_dispatcher(L, t)) {
+    return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, 0);
+  }
   if (!lph_push_migration(L, t) && lua_getfield(L, AT_MODULE, name) != LUA_TFUNCTION) {
     lua_pop(L, 1);
     if (m->cls == PH_C_SAVE) {
@@ -424,8 +443,11 @@ static int push_callback(lua_State *L, lph_task *t, const char *name) {
     lua_pop(L, 2);
     return -1;
   }
-  if (m->cls == PH_C_CALL) lph_push_pid(L, m->ref);
-  return m->cls == PH_C_CALL ? 3 : 2;
+  if (m->cls != PH_C_CALL) return 2;
+  if (m->by_id && lph_is_envelope(ctx, L, -1))
+    return lph_push_dispatch(L, t, AT_MODULE, AT_STATE, lua_gettop(L));
+  lph_push_pid(L, m->ref);
+  return 3;
 }
 
 /* The clock costs a tenth of a quick callback. So in a flood of published messages it is read after
@@ -453,13 +475,20 @@ static bool has_changed_saved_state(const lph_proc *lp, const ph_msg *m) {
          (!m->ref || (ph_is_subscriber(lp->p) && !lp->unsaved));
 }
 
+/* The next instance reads its keys from the register, so they have to be there before the state is
+ * handed over. */
+static bool awaits_commit(lua_State *L, lph_proc *lp, ph_msg *m) {
+  if (m->cls == PH_C_TIMER) return lph_timer_awaits_commit(L, lp, m);
+  return m->cls == PH_C_CAPTURE && lp->has_records && lph_must_hold(lph_proc_ctx(lp));
+}
+
 /* Handles messages; in the coroutine, after each wait of a callback too. */
 static int serve(lua_State *L, lph_task *t) {
   lph_proc *lp = t->proc;
   lph_ctx *ctx = t->ctx;
   unsigned count = 0;
   for (ph_msg *m; !lp->exit_reason && !lp->p->killed && (m = ph_unread(lp->p, NULL));) {
-    if (m->cls == PH_C_TIMER && lp->p->saves && lph_timer_awaits_commit(L, lp, m))
+    if (lp->p->saves && awaits_commit(L, lp, m))
       return lph_await_commit(L, ctx, PH_NEVER, serve_committed);
     t->request = ph_recv(lp->p);
     if (lp->listens) lph_mail_taken(lp, t->request, NULL);

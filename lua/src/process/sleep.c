@@ -2,9 +2,11 @@
 
 #include "process/outbox.h"
 
-/* A callback is under way, or a coroutine of the server's waits. */
+/* A callback is under way, a coroutine of the server's waits, or it has an outbox or receipts. */
 static bool is_working(const lph_proc *lp) {
-  return lp->task || lp->exit_reason || (lp->foreign && !ph_list_empty(lp->foreign));
+  if (lp->task || lp->exit_reason) return true;
+  return lp->foreign &&
+         (!ph_list_empty(lp->foreign) || PH_CONTAINER(lp->foreign, lph_rare, foreign)->has_work);
 }
 
 bool lph_server_is_idle(void *ctx, ph_proc *p, uint64_t *wake_at) {

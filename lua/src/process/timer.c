@@ -248,6 +248,41 @@ bool lph_timer_fires(lua_State *L, lph_proc *lp, ph_msg *m) {
   return fires;
 }
 
+bool lph_timer_is_running(lua_State *L, lph_proc *lp, int name) {
+  (void)push_records(L, lp);
+  const record *r = find(L, name);
+  lua_pop(L, 1);
+  return r && r->ref;
+}
+
+void lph_timer_skip(lua_State *L, lph_proc *lp, int name) {
+  (void)push_records(L, lp);
+  record *r = find(L, name);
+  if (r && r->ref && !r->every)
+    cancel(L, lp, name, r);
+  else if (r && r->ref && (r->wall || r->due <= ph_now(lph_proc_ctx(lp)->env)) &&
+           repeat(L, lp, name, r))
+    luaL_error(L, "not enough memory");
+  lua_pop(L, 1);
+}
+
+void lph_timers_clear(lua_State *L, lph_proc *lp, int except) {
+  lph_rare *rare = push_records(L, lp);
+  for (lua_pushnil(L); lua_next(L, -2);) {
+    const record *r = lua_touserdata(L, -1);
+    lua_pop(L, 1);
+    if (lua_rawequal(L, -1, except)) continue;
+    mark_changed(L, lp, lua_gettop(L));
+    if (r->ref) (void)ph_cancel_timer(lph_proc_ctx(lp)->sys, r->ref, NULL);
+    rare->running -= r->ref != 0;
+    rare->over -= r->over == rare->age;
+    lua_pushvalue(L, -1);
+    lua_pushnil(L);
+    lua_rawset(L, -4);
+  }
+  lua_pop(L, 1);
+}
+
 void lph_timers_end(lph_proc *lp) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   lph_rare *rare = rare_of(lp);

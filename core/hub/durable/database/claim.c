@@ -127,6 +127,7 @@ static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
     op->n = ph__list_version(h);
   if (op->kind != PH_DB_SAVE) return;
   op->a = (ph_key){c->state->data, c->state->len};
+  op->m = c->found.spec->exactly_once;
   c->sent_changes = ph_buf_size(&c->changes);
   if (c->sent_changes) write_records(c, records);
 }

@@ -1,0 +1,77 @@
+-- The exactly_once children that need an operator: those with a suspended callback or a failing cast.
+local core = require "phub.core"
+
+local stuck = {}
+
+local ASK_MS, POLL_MS = 5000, 50
+
+-- A node that has never run such a child does not load the modules.
+local function control() return package.loaded["phub.once.server"] and require "phub.once.control" end
+
+---@return { hub: string, id: string, suspended: boolean, failing_casts: integer }[]  of this node, sorted
+function stuck.children() return control() and control().stuck() or {} end
+
+---@param pid phub.pid  of this node
+---@return phub.once.status?
+function stuck.status(pid) return control() and control().status(pid) or nil end
+
+--- The numbers of suspended children and of failing casts on this node.
+---@return integer, integer
+function stuck.count()
+  local suspended, casts = 0, 0
+  for _, child in ipairs(stuck.children()) do
+    suspended, casts = suspended + (child.suspended and 1 or 0), casts + child.failing_casts
+  end
+  return suspended, casts
+end
+
+--- Discards a child's suspended callback, or else its oldest failing cast. Waits if the child is between two instances.
+---@param hub string
+---@param id string
+---@return phub.once.status?  what was discarded
+---@return phub.error?  `not_found`: the child is not stuck
+function stuck.abandon(hub, id)
+  local ask = require "phub.inspect.ask" -- which needs this module, through phub.node
+  local deadline = core.now() + ASK_MS
+  repeat
+    local spec, _, _, waiting = core.child_lookup(hub, id, { with_metadata = true })
+    if not spec then return nil, core.error("no_child", "there is no child " .. id) end
+    if not spec.exactly_once or waiting == "asleep" then
+      return nil, core.error("not_found", ("child %s has neither a suspended callback nor a failing cast"):format(id))
+    end
+    local pid = core.get_pid(hub, id)
+    if pid then
+      local answers, errors = ask.some({ pid.node }, { "once", "abandon", hub, id }, ASK_MS)
+      local err = errors[pid.node]
+      if not err or err.code ~= "again" then return answers[pid.node], err end
+    end
+    core.sleep(POLL_MS)
+  until core.now() > deadline
+  return nil, core.error("timeout", ("child %s does not run: see phub why"):format(id))
+end
+
+---@param cast phub.once.failing_cast
+---@return string
+function stuck.cast_text(cast)
+  return ("cast to %s of hub %s with %s, which has failed %d times: %s")
+    :format(cast.child, cast.hub, cast.message, cast.attempts, cast.error)
+end
+
+--- What `phub why` adds about an instance.
+---@param status phub.once.status
+---@return string[]
+function stuck.texts(status)
+  local texts, suspended, call = {}, status.suspended, status.waits_for
+  if status.ended then texts[1] = "has ended, and stays only for its outbox, receipts and keys" end
+  if suspended then
+    texts[#texts + 1] = ("is suspended after %d attempts: %s; its journal is: %s")
+      :format(suspended.attempts, suspended.error, table.concat(suspended.journal, "; "))
+  end
+  if call then texts[#texts + 1] = ("waits for the reply of child %s of hub %s"):format(call.child, call.hub) end
+  if status.outbox then texts[#texts + 1] = ("has %d in its outbox"):format(status.outbox) end
+  for _, cast in ipairs(status.failing_casts or {}) do texts[#texts + 1] = "retries a " .. stuck.cast_text(cast) end
+  if suspended or status.failing_casts then texts[#texts + 1] = "deploy a fix, or give up with phub abandon" end
+  return texts
+end
+
+return stuck

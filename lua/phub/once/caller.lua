@@ -1,0 +1,85 @@
+-- Calls with an idempotency key, and late replies to them.
+local core = require "phub.core"
+local schema = require "phub.internal.schema"
+local values = require "phub.once.values"
+
+local caller = {}
+
+local TIMEOUT_MS, REPLY_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS = 5000, 60000, 5, 250
+local MOST_KEY_BYTES = 255
+
+-- After these the call may or may not have run, or may run in a moment.
+local RESENT = { noconnection = true, exit = true, noproc = true, busy = true, partitioned = true }
+
+local NOT_DURABLE = "a key needs a durable gen_server: add durable = true to the spec of %s"
+local OLD_MEMBERS = "a key needs this release on every node of the hub: finish the upgrade first"
+
+local function check_options(options)
+  local key = options.key
+  if type(key) ~= "string" or #key == 0 or #key > MOST_KEY_BYTES then
+    return core.refuse("invalid_option", "key", "a string of 1 to 255 bytes expected")
+  end
+  local wrong, message = schema.check({ timeout = options.timeout }, { timeout = schema.ms })
+  if wrong then return core.refuse("invalid_option", "timeout", message) end
+  return true
+end
+
+local function attempt(call, hub, target, envelope, options)
+  local kind, err = values.kind_of(hub, target, options.timeout)
+  if not kind then return nil, err end
+  if kind == "plain" then return { plain = true } end
+  if core.once_has_old_members(hub) then return nil, core.error("old_members", OLD_MEMBERS) end
+  return call(hub, target, envelope, options)
+end
+
+--- Sends the call again until it has an outcome or its time is over.
+---@param call function  hub:call itself
+---@param hub string
+---@param target string|phub.hub_child_spec
+---@param message any
+---@param options phub.message_options
+---@return any
+---@return phub.error?
+function caller.call(call, hub, target, message, options)
+  local ok, err = check_options(options)
+  if not ok then return nil, err end
+  local body
+  body, err = core.once_pack(message, "message")
+  if not body then return nil, err end
+  local envelope, rest = values.envelope { op = "keyed", key = options.key, body = body }, {}
+  for name, value in next, options do rest[name] = value end
+  rest.key, rest.timeout = nil, options.timeout or TIMEOUT_MS
+  local deadline, pause = core.now() + rest.timeout, FIRST_PAUSE_MS
+  while true do
+    local answer
+    answer, err = attempt(call, hub, target, envelope, rest)
+    if answer and answer.plain then
+      return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target)))
+    end
+    if answer then return values.result(answer.outcome) end
+    if not RESENT[err.code] then return nil, err end
+    core.sleep(math.max(0, math.min(pause, deadline - core.now())))
+    pause, rest.timeout = math.min(2 * pause, MOST_PAUSE_MS), deadline - core.now()
+    if rest.timeout <= 0 then
+      return nil, core.error("timeout", ("the outcome is unknown (%s); call again with the same key"):format(err.code))
+    end
+  end
+end
+
+--- Passes a reply on to the durable server that has to record it.
+---@param from phub.once.from
+---@param body string  packed
+function caller.reply(from, body)
+  core.spawn(function()
+    core.once_intercept(false)
+    local deadline = core.now() + REPLY_MS
+    repeat
+      local _, err =
+        core.hub_call(from.hub, from.child, values.envelope { op = "reply", from = from, body = body }, REPLY_MS)
+      if not err or not RESENT[err.code] then return end
+      core.sleep(MOST_PAUSE_MS)
+    until core.now() > deadline
+  end)
+end
+
+return caller

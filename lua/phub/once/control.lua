@@ -1,0 +1,149 @@
+-- What a node tells about its exactly_once children, and `phub abandon`. A child that is suspended or waits cannot read
+-- its mailbox, so these functions work on its instance from another process.
+local callback = require "phub.once.callback"
+local core = require "phub.core"
+local deadlock = require "phub.once.deadlock"
+local instances = require "phub.once.instance"
+local journal = require "phub.once.journal"
+local outbox = require "phub.once.outbox"
+local values = require "phub.once.values"
+
+local control = {}
+
+---@class phub.once.suspension
+---@field error string
+---@field attempts integer
+---@field journal string[]  the message, and then each entry
+
+---@class phub.once.failing_cast
+---@field hub string
+---@field child string
+---@field message string
+---@field error string
+---@field attempts integer
+
+---@class phub.once.status
+---@field suspended? phub.once.suspension
+---@field failing_casts? phub.once.failing_cast[]
+---@field waits_for? { hub: string, child: string }
+---@field outbox? integer  casts that are not delivered
+---@field receipts? integer  messages of other children whose outcome is remembered
+---@field keys? integer
+---@field ended? true
+
+local function text_of(packed) return core.text(core.once_unpack(packed)) end
+
+local function entry_text(entry)
+  local text, outcome = journal.describe(entry), entry.outcome
+  if entry.kind == "cast" then return text .. (entry.sent and ": sent" or ": not sent") end
+  if not outcome then return text .. ": outcome unknown" end
+  if outcome.error ~= nil then return text .. ": failed with " .. core.text(outcome.error) end
+  return text .. ": " .. text_of(outcome.reply)
+end
+
+local function suspension_of(self)
+  local head = self.journal and self.journal.head
+  if not head or not head.error or head.abandoned then return nil end
+  local lines = { ("%s with %s"):format(head.message.callback, text_of(head.message.body)) }
+  for number, entry in ipairs(self.journal.entries) do
+    lines[number + 1] = ("%d. %s"):format(number, entry_text(entry))
+  end
+  return { error = head.error, attempts = head.attempts, journal = lines }
+end
+
+local function failing_cast(item)
+  local message = item.message
+  return { hub = message.hub, child = values.id_of(message.to), message = text_of(message.body), error = item.failure,
+    attempts = item.attempts }
+end
+
+local function count(map)
+  local n = 0
+  for _ in next, map do n = n + 1 end
+  return n > 0 and n or nil
+end
+
+---@param pid phub.pid  of this node
+---@return phub.once.status?
+function control.status(pid)
+  local self = core.once_instance(pid)
+  if not self then return nil end
+  local casts, item = {}, self.run and self.run.waits_for
+  for i, failed in ipairs(outbox.failures(self)) do casts[i] = failing_cast(failed) end
+  return {
+    suspended = suspension_of(self), failing_casts = casts[1] and casts, ended = self.ended and true or nil,
+    waits_for = item and { hub = item.message.hub, child = values.id_of(item.message.to) },
+    outbox = self.outbox.count > 0 and self.outbox.count or nil,
+    receipts = count(self.receipts), keys = count(self.keys),
+  }
+end
+
+--- The children on this node that need an operator, sorted.
+---@return { hub: string, id: string, suspended: boolean, failing_casts: integer }[]
+function control.stuck()
+  local list, seen = {}, {}
+  for _, set in ipairs { callback.suspended, outbox.failing } do
+    for self in next, set do
+      local is_suspended, casts = suspension_of(self) ~= nil, #outbox.failures(self)
+      if not self:is_alive() or not is_suspended and casts == 0 then
+        set[self] = nil
+      elseif not seen[self] then
+        seen[self] = true
+        list[#list + 1] = { hub = self.hub, id = self.id, suspended = is_suspended, failing_casts = casts }
+      end
+    end
+  end
+  table.sort(list, function(a, b) return a.hub < b.hub or a.hub == b.hub and a.id < b.id end)
+  return list
+end
+
+-- The next instance discards the journal, because only that one has the state from before the callback.
+local function abandon_callback(self, suspension)
+  local head = self.journal.head
+  head.abandoned = true
+  self:put(instances.JOURNAL, head)
+  self:log("warn",
+    ("abandons its suspended callback: %s\n%s"):format(head.error, table.concat(suspension.journal, "\n")))
+  if not self:checkpoint() then return nil end
+  core.once_roll_back(self.pid, true)
+  core.once_crash(self.pid)
+  return { suspended = suspension }
+end
+
+local function abandon_cast(self, item)
+  local cast = failing_cast(item)
+  self:log("warn",
+    ("abandons a cast to %s of hub %s with %s: %s"):format(cast.child, cast.hub, cast.message, cast.error))
+  outbox.interrupt(self, item, function() return {} end)
+  return self:checkpoint() and { failing_casts = { cast } } or nil
+end
+
+local function abandon(self)
+  local suspension, item = suspension_of(self), outbox.failures(self)[1]
+  if not suspension and not item then
+    return nil,
+      core.error("not_found", ("child %s has neither a suspended callback nor a failing cast"):format(self.id))
+  end
+  local done
+  if suspension then done = abandon_callback(self, suspension) else done = abandon_cast(self, item) end
+  if done then return done end
+  return nil, core.error("exit", "the instance has ended meanwhile: see with phub why whether the child is still stuck")
+end
+
+local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, abandon = abandon }
+
+--- Answers a question about a child on this node.
+---@param question "probe"|"revoke"|"abandon"
+---@param hub string
+---@param id string
+---@param call? string  a message id
+---@return any
+---@return phub.error?  `again`: the child does not run here at this moment
+function control.answer(question, hub, id, call)
+  local pid = core.get_pid(hub, id)
+  local self = pid and core.once_instance(pid)
+  if not self then return nil, core.error("again", ("child %s does not run on %s"):format(id, core.node_self())) end
+  return QUESTIONS[question](self, call)
+end
+
+return control

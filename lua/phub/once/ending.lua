@@ -1,0 +1,84 @@
+-- The end of an exactly_once child. Its state ends at once. Its process stays until the outbox is empty and no receipt
+-- is needed, and a message with a spec gives it a new state meanwhile.
+local core = require "phub.core"
+local inbox = require "phub.once.inbox"
+local instances = require "phub.once.instance"
+local values = require "phub.once.values"
+
+local ending = {}
+
+---@class phub.once.ended
+---@field reason any
+---@field stopped? true  on request: the keys are given up, and no message gives the child a new state
+---@field cause? integer  of the stop_child that has asked
+
+ending.NO_STATE = values.pack(nil, "state")
+
+---@param self phub.once.instance
+local function is_needed(self)
+  return self.outbox.count > 0 or next(self.receipts) ~= nil or next(self.keys) ~= nil and not self.ended.stopped
+end
+
+--- Removes timers and subscriptions, also those that `init` has just made.
+---@param self phub.once.instance
+function ending.silence(self)
+  core.once_set_ended(true)
+  self.state = {}
+end
+
+--- Ends the state, atomically with the next save, which has to write NO_STATE. Returns a function for after that save.
+---@param self phub.once.instance
+---@param ended phub.once.ended
+---@return function
+function ending.begin(self, ended)
+  local state, terminate = self.state, not self.ended and self.module.terminate
+  self.ended = ended
+  self:put(instances.ENDED, ended)
+  inbox.resolve_all(self, values.failure("exit", "the child has ended without a reply", ended.reason))
+  ending.silence(self)
+  if not is_needed(self) then core.once_announce_end(ended.cause) end
+  return function()
+    if not terminate then return end
+    local ok, err = pcall(terminate, state, ended.reason)
+    if not ok then self:log("error", "has failed in terminate: " .. core.text(err)) end
+  end
+end
+
+--- True if a message finds no state, and does not bring one about.
+---@param self phub.once.instance
+---@param needs boolean  the message was sent with a spec
+---@return boolean
+function ending.refuses(self, needs) return self.ended ~= nil and (not needs or self.ended.stopped == true) end
+
+--- Gives an ended child a new state. The end is undone with the next save, if the callback commits.
+---@param self phub.once.instance
+function ending.revive(self)
+  core.once_set_ended(false)
+  local state, reason = self.module.init(core.once_args())
+  if state == nil or values.is_stopping(state) then error("init has refused the start: " .. core.text(reason), 0) end
+  self.state = state
+end
+
+--- What a callback returns if the process can exit now.
+---@param self phub.once.instance
+---@return table?
+function ending.exit_if_done(self)
+  if not self.ended or is_needed(self) then return nil end
+  core.once_announce_end(self.ended.cause)
+  return core.stopping(self.ended.reason)
+end
+
+--- Handles stop_child or gen_server.stop.
+---@param self phub.once.instance
+---@param reason any
+---@param cause? integer
+---@return table?
+function ending.stop(self, reason, cause)
+  if not cause and not self.ended and core.once_restarts(reason) then return core.stopping(reason) end
+  local terminate =
+    ending.begin(self, { reason = reason, stopped = true, cause = self.ended and self.ended.cause or cause })
+  self:save(ending.NO_STATE)
+  terminate()
+end
+
+return ending

@@ -1,0 +1,151 @@
+-- The receiving side: receipts, which answer a repeated message, and tickets, which keep late duplicates out.
+--
+-- A message from another child runs only with a ticket, which is good for one execution by this instance. The sender
+-- uses a ticket only after it has checked its fence. So a copy that arrives after its receipt was dropped has no valid
+-- ticket, however late it is, and a message that changes nothing needs no receipt.
+local core = require "phub.core"
+local instances = require "phub.once.instance"
+local values = require "phub.once.values"
+
+local inbox = {}
+
+---@class phub.once.receipt
+---@field outcome? phub.once.outcome  nil: the callback has returned `noreply`
+---@field sender? { hub: string, id: string }  of a message from another child
+---@field digest? integer  of a message with a key
+---@field expires? integer  of a key, by the child's clock
+
+---@class phub.once.from  the `from` of a call that has a receipt; it can be saved in a state
+---@field hub string
+---@field child string
+---@field call? string  the message id
+---@field key? string
+---@field exactly_once? true
+
+local TICKET_TICKS = 60
+local REMIND_TICKS, MOST_REMIND_TICKS = 5, 300
+local MOST_REMINDERS, REMINDER_MS = 256, 10000
+
+local reminders = setmetatable({}, { __mode = "k" }) -- by receipt: { at = tick, pause = ticks }
+
+--- The receipt of a call, and the name of its record.
+---@param self phub.once.instance
+---@param from phub.once.from
+---@return phub.once.receipt?, string
+function inbox.find(self, from)
+  if from.key then return self.keys[from.key], instances.KEY .. from.key end
+  return self.receipts[from.call], instances.RECEIPT .. from.call
+end
+
+--- Keeps a receipt, atomically with the next save.
+---@param self phub.once.instance
+---@param from phub.once.from
+---@param receipt phub.once.receipt
+function inbox.keep(self, from, receipt)
+  (from.key and self.keys or self.receipts)[from.key or from.call] = receipt
+  self:put(select(2, inbox.find(self, from)), receipt)
+end
+
+--- Answers a caller after the next save, or later if the receipt has no outcome yet.
+---@param self phub.once.instance
+---@param receipt phub.once.receipt
+---@param caller phub.ref
+function inbox.answer(self, receipt, caller)
+  if receipt.outcome then
+    core.server_reply(caller, { outcome = receipt.outcome, holder = receipt.sender and self.pid })
+  else
+    self.waiters[receipt] = self.waiters[receipt] or {}
+    table.insert(self.waiters[receipt], caller)
+  end
+end
+
+--- Gives a call that was left with `noreply` its outcome. As with any call, the first reply counts.
+---@param self phub.once.instance
+---@param from phub.once.from
+---@param outcome phub.once.outcome
+function inbox.resolve(self, from, outcome)
+  local receipt, name = inbox.find(self, from)
+  if not receipt or receipt.outcome then return end
+  receipt.outcome = outcome
+  self:put(name, receipt)
+  for _, caller in ipairs(self.waiters[receipt] or {}) do inbox.answer(self, receipt, caller) end
+  self.waiters[receipt] = nil
+end
+
+---@param self phub.once.instance
+---@param outcome phub.once.outcome
+function inbox.resolve_all(self, outcome)
+  for id in next, self.receipts do inbox.resolve(self, { hub = self.hub, child = self.id, call = id }, outcome) end
+  for key in next, self.keys do inbox.resolve(self, { hub = self.hub, child = self.id, key = key }, outcome) end
+end
+
+--- Answers the first half of a transmission. A ticket shows nothing of the state, so it waits for no commit.
+---@param self phub.once.instance
+---@param id string
+---@param caller phub.ref
+function inbox.prepare(self, id, caller)
+  local receipt = self.receipts[id]
+  if receipt then
+    inbox.answer(self, receipt, caller)
+    self:flush()
+  else
+    self.tickets[id] = { value = values.new_id(), tick = self.ticks }
+    core.once_answer(caller, { ticket = self.tickets[id].value })
+  end
+end
+
+--- Uses a ticket up. False: it is not valid.
+---@param self phub.once.instance
+---@param id string
+---@param ticket string
+---@return boolean
+function inbox.redeem(self, id, ticket)
+  local issued = self.tickets[id]
+  if not issued or issued.value ~= ticket then return false end
+  self.tickets[id] = nil
+  return true
+end
+
+--- The sender has saved the outcome.
+---@param self phub.once.instance
+---@param id string
+function inbox.release(self, id)
+  if not self.receipts[id] then return end
+  self.receipts[id] = nil
+  self:put(instances.RECEIPT .. id, nil)
+end
+
+-- Only a certain answer counts. A hub that is stopping says `no_child` of children that exist.
+local function is_unneeded(sender, id)
+  local kind, err = values.kind_of(sender.hub, sender.id, REMINDER_MS)
+  if kind and kind ~= "exactly_once" then return true end
+  local needed
+  if kind then
+    needed, err = core.hub_call(sender.hub, sender.id, values.envelope { op = "needs", id = id }, REMINDER_MS)
+  end
+  return needed == false or err ~= nil and err.code == "no_child" and not core.once_is_stopping(sender.hub)
+end
+
+local function remind(self, id, receipt, reminder)
+  self.reminders, reminder.at = self.reminders + 1, math.huge
+  self:spawn(function()
+    if is_unneeded(receipt.sender, id) then core.server_cast(self.pid, values.envelope { op = "release", id = id }) end
+    reminder.pause = math.min(2 * reminder.pause, MOST_REMIND_TICKS)
+    self.reminders, reminder.at = self.reminders - 1, self.ticks + reminder.pause
+  end)
+end
+
+--- Drops unused tickets, and asks the senders of old receipts whether their release was lost.
+---@param self phub.once.instance
+function inbox.tick(self)
+  for id, ticket in next, self.tickets do
+    if self.ticks - ticket.tick > TICKET_TICKS then self.tickets[id] = nil end
+  end
+  for id, receipt in next, self.receipts do
+    local reminder = reminders[receipt] or { at = self.ticks + REMIND_TICKS, pause = REMIND_TICKS }
+    reminders[receipt] = reminder
+    if reminder.at <= self.ticks and self.reminders < MOST_REMINDERS then remind(self, id, receipt, reminder) end
+  end
+end
+
+return inbox

@@ -1,0 +1,168 @@
+-- What one instance of a server knows of its keyed records, and how it saves them.
+--
+-- A change of a record is atomic with the next save. A `save` writes a new state. A `flush` or a `checkpoint` repeats
+-- the last state, so both are safe in the middle of a callback, and from other processes. phub's own code is preempted
+-- only where it waits, so changes that have no wait between them are saved together.
+local core = require "phub.core"
+local values = require "phub.once.values"
+
+---@class phub.once.instance
+---@field pid phub.pid
+---@field hub string
+---@field id string
+---@field exactly_once boolean  false: a durable server that has been called with a key
+---@field sleeps boolean  its spec has sleep_after
+---@field module table
+---@field state any  the server's state, during a dispatch
+---@field journal? phub.once.journal  of the callback that has begun and is not committed
+---@field run? phub.once.run  the callback that is running
+---@field receipts table<string, phub.once.receipt>  of messages from other children, by message id
+---@field keys table<string, phub.once.receipt>  by idempotency key
+---@field tickets table<string, { value: string, tick: integer }>  by message id
+---@field waiters table<phub.once.receipt, phub.ref[]>  callers of calls that have no reply yet
+---@field queues table<string, phub.once.queue>  by target
+---@field outbox { casts: table<string, phub.once.item>, count: integer, bytes: integer, last: integer }
+---@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
+---@field clock? phub.once.clock
+---@field ended? phub.once.ended
+---@field dirty boolean  records have changed since the last save
+---@field ticks integer
+---@field ticking? boolean
+---@field reminders integer  questions to senders that are under way
+---@field counted_at number  process.now() up to which `clock` has counted
+local Instance = {}
+Instance.__index = Instance
+
+local instances = {}
+
+--- The first byte of a record's name.
+instances.JOURNAL, instances.ENTRY, instances.CAST, instances.RECEIPT = "J", "j", "o", "r"
+instances.KEY, instances.CLOCK, instances.ENDED = "k", "C", "E"
+
+local RETRY_MS, TICK_MS = 500, 1000
+
+local function sort_records(records)
+  local kinds = setmetatable({}, { __index = function(t, kind) t[kind] = {} return t[kind] end })
+  for name, value in next, records do kinds[name:sub(1, 1)][name:sub(2)] = value end
+  return kinds
+end
+
+--- Reads the records of the calling server, which must be a durable child.
+---@return phub.once.instance
+---@return table<string, table>  the records by kind and name, for the modules that own them
+function instances.load()
+  local hub, id, kind, sleeps = core.once_child()
+  local self = setmetatable({
+    pid = core.self(), hub = hub, id = id, exactly_once = kind == "exactly_once", sleeps = sleeps,
+    tickets = {}, waiters = {}, queues = {}, releases = {}, outbox = { casts = {}, count = 0, bytes = 0, last = 0 },
+    dirty = false, ticks = 0, reminders = 0, counted_at = core.now(),
+  }, Instance)
+  local records = sort_records(core.once_attach(self))
+  self.receipts, self.keys = records[instances.RECEIPT], records[instances.KEY]
+  self.clock, self.ended = records[instances.CLOCK][""], records[instances.ENDED][""]
+  return self, records
+end
+
+--- Puts a record, or removes it if the value is nil.
+---@param name string
+---@param value any
+function Instance:put(name, value)
+  self.dirty = true
+  core.once_record(self.pid, name, value)
+end
+
+---@return boolean
+function Instance:is_alive() return core.once_instance(self.pid) == self end
+
+--- Asks the target of a message to drop its receipt, once the changes so far are committed.
+---@param answer { holder?: phub.pid }
+---@param id string
+function Instance:release(answer, id)
+  if answer.holder then self.releases[#self.releases + 1] = { pid = answer.holder, id = id } end
+end
+
+function Instance:begin_save()
+  local releases = self.releases
+  if releases[1] then self.releases = {} end
+  self.dirty = false
+  return releases
+end
+
+-- A release that is lost is made up for by the target's reminder.
+local function send_releases(releases)
+  for i = 1, #releases do
+    core.server_cast(releases[i].pid, values.envelope { op = "release", id = releases[i].id }, 0)
+  end
+end
+
+--- Saves a state with the timers and the changed records. Only for the server, whose messages wait for the commit.
+---@param packed string
+function Instance:save(packed)
+  local releases = self:begin_save()
+  core.once_save(packed)
+  send_releases(releases)
+end
+
+--- Saves the changed records. Only for the server.
+function Instance:flush()
+  local releases = self:begin_save()
+  core.once_flush()
+  send_releases(releases)
+end
+
+--- Saves the changed records, and waits until they are committed and the fence has held.
+---@return boolean  false: the instance has ended
+function Instance:checkpoint()
+  local releases = self:begin_save()
+  while not core.once_checkpoint(self.pid) do
+    if not self:is_alive() then return false end
+    core.sleep(RETRY_MS)
+  end
+  send_releases(releases)
+  return true
+end
+
+--- Packs the state as a durable server saves it. Raises if that is impossible.
+---@return string
+---@return boolean  whether the state or a timer differs from what was saved last
+function Instance:pack_state()
+  local prepare, state = self.module.prepare_handover_state, self.state
+  if prepare then state = prepare(state) end
+  local packed, changed = core.once_pack_state(state)
+  if not packed then error("a durable child cannot save its state: " .. changed.message, 0) end
+  return packed, changed
+end
+
+--- Has the server do its housekeeping soon.
+function Instance:schedule_tick()
+  if self.ticking then return end
+  self.ticking = core.send_after(TICK_MS, self.pid, values.envelope { op = "tick" }) ~= nil
+end
+
+--- Calls fn(...). An error, such as a lack of memory, may leave records half changed, so it kills the instance.
+---@param fn function
+---@return any
+function Instance:or_crash(fn, ...)
+  local ok, result = pcall(fn, ...)
+  if ok then return result end
+  core.once_crash(self.pid)
+  error(result, 0)
+end
+
+local function help(self, fn)
+  core.once_intercept(false)
+  self:or_crash(fn)
+end
+
+--- The same in a process of its own.
+---@param fn function
+---@return phub.pid
+function Instance:spawn(fn)
+  return assert(core.spawn(function() help(self, fn) end))
+end
+
+---@param level "error"|"warn"|"info"
+---@param text string
+function Instance:log(level, text) core.log(level, ("hub %s: child %s %s"):format(self.hub, self.id, text)) end
+
+return instances

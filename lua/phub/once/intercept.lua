@@ -1,0 +1,203 @@
+-- What phub's functions do inside a callback that has a journal, and in the processes that such a callback spawns.
+--
+-- lua/src/process/once.c calls these with the function's own implementation, followed by its arguments.
+local caller = require "phub.once.caller"
+local core = require "phub.core"
+local inbox = require "phub.once.inbox"
+local instances = require "phub.once.instance"
+local journal = require "phub.once.journal"
+local outbox = require "phub.once.outbox"
+local values = require "phub.once.values"
+
+local intercept = {}
+
+local IN_A_STEP = "call it inside gen_server.step, or give it exactly_once = true"
+
+local function misuse(text, ...) error(core.error("invalid_argument", text:format(...)), 0) end
+
+-- The instance and its run, if this code is a callback of an exactly_once child, and outside of a step.
+local function current()
+  local self = core.once_instance(core.self())
+  local run = self and self.exactly_once and self.run
+  if run and not run.in_step then return self, run end
+end
+
+-- A step's function, or a process that a callback has spawned. A replay may run these again.
+local function may_be_repeated()
+  local self = core.once_instance(core.self())
+  return core.once_is_intercepted() and (not self or self.exactly_once)
+end
+
+-- The hub's id, or nil if the arguments are ones that the function itself refuses.
+local function hub_id_of(hub, target, message)
+  local id = values.id_of(target)
+  if message == nil or values.is_envelope(message) or type(id) ~= "string" or #id == 0 then return nil end
+  return type(hub) == "string" and hub or core.is_hub(hub) and hub.hub_id or nil
+end
+
+local function is_exactly_once(hub, target)
+  local kind = core.once_kind(hub, values.id_of(target))
+  if kind then return kind == "exactly_once" end
+  if type(target) == "table" then return target.exactly_once == true end
+  return nil
+end
+
+local function require_key(hub, target)
+  if not may_be_repeated() then return end
+  local known = is_exactly_once(hub, target)
+  if known or known == nil and values.kind_of(hub, target, 5000) == "exactly_once" then
+    misuse("a replay would repeat this message to %s: from a step, or from a process that a callback has spawned, " ..
+      "use call with the option key", values.id_of(target))
+  end
+end
+
+-- The message for the outbox, or nil and an error that every replay gets as well.
+local function prepare(kind, run, hub, target, message, options)
+  if type(options) ~= "table" then options = { timeout = options } end
+  for name, value in next, options do
+    if name == "key" then
+      misuse("a message from a callback of an exactly_once child takes effect once already: leave out the option key")
+    elseif name == "timeout" and kind == "call" and value ~= math.huge then
+      misuse("a call from a callback of an exactly_once child waits until its outcome is known: " ..
+        "leave out the timeout, or use a cast and a timer")
+    elseif name ~= "timeout" and name ~= "metadata" then
+      return core.refuse("invalid_option", tostring(name), "there is no such option")
+    end
+  end
+  if journal.is_new(run) and not core.is_alive(hub) then
+    misuse("hub %s does not run on this node: start it on every node that runs this child", hub)
+  end
+  local body, err = core.once_pack(message, "message")
+  if not body then return nil, err end
+  if type(target) == "table" then
+    local valid
+    valid, err = core.once_check_spec(target)
+    if not valid then return nil, err end
+  end
+  local metadata
+  metadata, err = core.copy(options.metadata, "metadata")
+  if err then return nil, err end
+  return { kind = kind, hub = hub, to = core.copy(target), body = body, metadata = metadata }
+end
+
+local function nested_call(self, run, hub, target, message, options)
+  local id = values.id_of(target)
+  if hub == self.hub and id == self.id then
+    return nil, core.error("calling_self", "a process cannot answer its own call")
+  end
+  local outgoing, err = prepare("call", run, hub, target, message, options)
+  if not outgoing then return nil, err end
+  local is_refused = journal.is_new(run) and is_exactly_once(hub, target) == false
+  local outcome = not is_refused and journal.call(self, run, outgoing)
+  if not outcome then misuse("child %s is not exactly_once, so a replay would repeat this call: %s", id, IN_A_STEP) end
+  return values.result(outcome --[[@as phub.once.outcome]])
+end
+
+function intercept.hub_call(call, hub, target, message, options)
+  local hub_id = hub_id_of(hub, target, message)
+  if not hub_id then return call(hub, target, message, options) end
+  local self, run = current()
+  if self then return nested_call(self, run, hub_id, target, message, options) end
+  if type(options) == "table" and options.key ~= nil then return caller.call(call, hub_id, target, message, options) end
+  require_key(hub_id, target)
+  return call(hub, target, message, options)
+end
+
+function intercept.hub_cast(cast, hub, target, message, options)
+  local hub_id = hub_id_of(hub, target, message)
+  local self, run = current()
+  if hub_id and not self then require_key(hub_id, target) end
+  if not hub_id or not self then return cast(hub, target, message, options) end
+  local outgoing, err = prepare("cast", run, hub_id, target, message, options)
+  if not outgoing then return nil, err end
+  if journal.is_new(run) and outbox.is_full(self) then
+    error(core.error("busy", ("the outbox is full with %d casts of %d bytes: see with phub why what they wait for")
+      :format(self.outbox.count, self.outbox.bytes)), 0)
+  end
+  journal.cast(self, run, outgoing)
+  return true
+end
+
+function intercept.server_call(call, ...)
+  if current() then misuse("a replay would repeat a call by pid or name: call a child by its id, or %s", IN_A_STEP) end
+  return call(...)
+end
+
+-- Sends after the commit, with the arguments as they are now. The message is argument number `at`.
+local function hold(at, send, ...)
+  local _, run = current()
+  local arguments = table.pack(...)
+  if not run or arguments[at] == nil or values.is_envelope(arguments[at]) then return send(...) end
+  for i = 1, arguments.n do
+    if type(arguments[i]) == "table" then
+      local copy, err = core.copy(arguments[i], i == at and "message" or "argument")
+      if not copy then return nil, err end
+      arguments[i] = copy
+    end
+  end
+  local _, err = core.copy(arguments[at], "message")
+  if err then return nil, err end
+  run.held[#run.held + 1] = function() return send(table.unpack(arguments, 1, arguments.n)) end
+  return true
+end
+
+function intercept.send(send, ...) return hold(2, send, ...) end
+
+function intercept.hub_send(send, ...) return hold(3, send, ...) end
+
+function intercept.server_cast(cast, dest, ...)
+  if type(dest) == "table" and dest.hub ~= nil then return cast(dest, ...) end -- it comes back as hub_cast
+  return hold(2, cast, dest, ...)
+end
+
+local function is_from(from)
+  return type(from.hub) == "string" and type(from.child) == "string" and type(from.call or from.key) == "string"
+end
+
+function intercept.reply(reply, from, value)
+  local self = core.once_instance(core.self())
+  local run = self and self.run and not self.run.in_step and self.run
+  local has_receipt = type(from) == "table" and is_from(from)
+  if not has_receipt and (not run or type(from) ~= "userdata") then return reply(from, value) end
+  local body, err = core.once_pack(value, "reply")
+  if not body then return nil, err end
+  local hub, id, kind = core.once_child()
+  local is_own = not has_receipt or from.hub == hub and from.child == id and kind ~= "plain"
+  if run and is_own then
+    run.replies[#run.replies + 1] = { from = core.copy(from), body = body }
+  elseif from.exactly_once then
+    misuse("only a callback of child %s can reply to this call: send the result to that child, which replies",
+      from.child)
+  elseif is_own then -- the server saves when this callback returns
+    inbox.resolve(self or instances.load(), from, { reply = body })
+  else
+    caller.reply(from, body)
+  end
+  return true
+end
+
+function intercept.step(_, fn)
+  local self, run = current()
+  if self then return journal.step(self, run, fn) end
+  misuse("gen_server.step works only in handle_call, handle_cast and handle_info of a child with " ..
+    "exactly_once = true, and not inside another step: elsewhere call the function directly")
+end
+
+local function is_before(a, b)
+  local kind = type(a)
+  if kind ~= type(b) then return kind < type(b) end
+  if kind == "string" or kind == "number" then return a < b end
+  return tostring(a) < tostring(b)
+end
+
+function intercept.pairs(_, t)
+  local sorted, i = {}, 0
+  for key in next, t do sorted[#sorted + 1] = key end
+  table.sort(sorted, is_before)
+  return function()
+    repeat i = i + 1 until sorted[i] == nil or rawget(t, sorted[i]) ~= nil
+    if sorted[i] ~= nil then return sorted[i], rawget(t, sorted[i]) end
+  end, t, nil
+end
+
+return intercept

@@ -1,0 +1,237 @@
+-- The sending side: a queue for each target, and a courier process that delivers its messages one at a time.
+--
+-- Casts are records of their own. A call is saved in the journal, and only takes its place in the queue, behind the
+-- earlier casts. The courier sends a message again until its outcome is known.
+local core = require "phub.core"
+local instances = require "phub.once.instance"
+local values = require "phub.once.values"
+
+local outbox = {}
+
+---@class phub.once.message  what a callback sends
+---@field kind "call"|"cast"
+---@field id string
+---@field hub string
+---@field to string|phub.hub_child_spec
+---@field body string  packed
+---@field metadata? phub.metadata
+
+---@class phub.once.item
+---@field message phub.once.message
+---@field record? string  of a cast: its name
+---@field done? phub.future.object  of a call: gets the target's answer
+---@field failure? string  of a cast: why its last attempt has failed
+---@field attempts? integer
+
+---@class phub.once.queue
+---@field name string
+---@field first integer
+---@field last integer
+---@field courier? phub.pid
+---@field [integer] phub.once.item
+
+outbox.MOST_CASTS, outbox.MOST_BYTES = 10000, 16 << 20
+
+local ATTEMPT_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS, MOST_FAILURE_PAUSE_MS = 60000, 10, 1000, 30000
+
+-- Errors with which a child is not started. They say nothing about an earlier transmission.
+local NOT_STARTED = {
+  start_failed = true, invalid_child_spec = true, invalid_option = true, incompatible_strategies = true,
+  not_serialisable = true, too_large = true, missing_child_mapping = true, invalid_placement = true,
+}
+
+--- The instances on this node that have had a failing cast.
+---@type table<phub.once.instance, true>
+outbox.failing = setmetatable({}, { __mode = "k" })
+
+-- ---- One transmission
+
+local function request(message, target, envelope)
+  return core.hub_call(message.hub, target, values.envelope(envelope),
+    { timeout = ATTEMPT_MS, metadata = message.metadata })
+end
+
+-- A hub that is stopping says `no_child` of children that exist.
+local function is_absent(message, err)
+  return err ~= nil and err.code == "no_child" and not core.once_is_stopping(message.hub)
+end
+
+-- A target that has executed the message lives until its receipt is released. So without a child there was no effect.
+local function explain(message, err)
+  if type(message.to) == "string" then return is_absent(message, err) and { outcome = { error = err } } or nil end
+  if not NOT_STARTED[err.code] then return nil end
+  local answer, again = request(message, message.to.id, { op = "prepare", id = message.id })
+  if answer and answer.outcome then return answer end
+  if not is_absent(message, again) then return nil end
+  return message.kind == "call" and { outcome = { error = err } } or { failure = tostring(err) }
+end
+
+-- Returns { outcome, holder }, { failure } for a cast that has to be retried, { plain }, or nil if nothing is known.
+local function transmit(self, message)
+  local kind, err = values.kind_of(message.hub, message.to, ATTEMPT_MS)
+  if not kind then return explain(message, err) end
+  if kind ~= "exactly_once" then return { plain = true } end
+  local answer
+  answer, err = request(message, message.to, { op = "prepare", id = message.id })
+  if answer and answer.ticket then
+    if not self:checkpoint() then return nil end
+    answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
+      kind = message.kind, body = message.body, sender = { hub = self.hub, id = self.id } })
+  end
+  if err then return explain(message, err) end
+  return answer
+end
+
+-- ---- Queues
+
+local function describe(message) return ("%s of hub %s"):format(values.id_of(message.to), message.hub) end
+
+local function forget_cast(self, item)
+  local box = self.outbox
+  box.casts[item.message.id], box.count, box.bytes = nil, box.count - 1, box.bytes - #item.message.body
+  self:put(item.record, nil)
+end
+
+local function pop(queue) queue[queue.first], queue.first = nil, queue.first + 1 end
+
+-- A target without exactly_once gets the cast at most once, so its removal is committed first.
+local function finish_cast(self, item, answer)
+  local message = item.message
+  forget_cast(self, item)
+  self:release(answer, message.id)
+  local err = answer.outcome and answer.outcome.error
+  if answer.plain and self:checkpoint() then
+    local value = core.once_unpack(message.body)
+    err = select(2, core.hub_cast(message.hub, message.to, value, { metadata = message.metadata }))
+  end
+  if err then self:log("warn", ("drops a cast to %s: %s"):format(describe(message), tostring(err))) end
+end
+
+local function note_failure(self, item, failure)
+  if not item.failure then
+    self:log("warn", ("keeps a cast to %s and sends it again: %s"):format(describe(item.message), failure))
+  end
+  item.failure, item.attempts, outbox.failing[self] = failure, (item.attempts or 0) + 1, true
+end
+
+local function deliver(self, queue, item)
+  local pause = FIRST_PAUSE_MS
+  while self:is_alive() do
+    local answer = transmit(self, item.message)
+    if not self:is_alive() then return end
+    if answer and not answer.failure then
+      pop(queue)
+      if item.done then return item.done:resolve(answer) end
+      return finish_cast(self, item, answer)
+    end
+    if answer then note_failure(self, item, answer.failure) end
+    core.sleep(pause)
+    pause = math.min(answer and 10 * pause or 2 * pause, answer and MOST_FAILURE_PAUSE_MS or MOST_PAUSE_MS)
+  end
+end
+
+local function start_courier(self, queue)
+  queue.courier = self:spawn(function()
+    local last
+    while queue[queue.first] and self:is_alive() do
+      last = queue[queue.first]
+      deliver(self, queue, last)
+    end
+    self.queues[queue.name] = nil
+    if not last or last.record then -- the outcome of a call is saved by its callback
+      if self:checkpoint() then self:schedule_tick() end
+    end
+  end)
+end
+
+local function queue_name(message) return ("%d %s%s"):format(#message.hub, message.hub, values.id_of(message.to)) end
+
+local function push(self, item)
+  local name = queue_name(item.message)
+  local queue = self.queues[name] or { name = name, first = 1, last = 0 }
+  self.queues[name], queue.last = queue, queue.last + 1
+  queue[queue.last] = item
+  if not queue.courier then start_courier(self, queue) end
+end
+
+local function push_cast(self, message, number)
+  local box, item = self.outbox, { message = message, record = instances.CAST .. number }
+  box.casts[message.id], box.count, box.bytes, box.last = item, box.count + 1, box.bytes + #message.body, number
+  push(self, item)
+  return item
+end
+
+--- Resumes the delivery of the saved casts.
+---@param self phub.once.instance
+---@param records table<string, phub.once.message>  by their number
+function outbox.load(self, records)
+  local numbers = {}
+  for number in next, records do numbers[#numbers + 1] = math.tointeger(tonumber(number)) end
+  table.sort(numbers)
+  for _, number in ipairs(numbers) do push_cast(self, records[tostring(number)], number) end
+end
+
+--- Adds a cast, atomically with the next save.
+---@param self phub.once.instance
+---@param message phub.once.message
+function outbox.add_cast(self, message)
+  self:put(push_cast(self, message, self.outbox.last + 1).record, message)
+end
+
+--- Queues a call that is in the journal.
+---@param self phub.once.instance
+---@param message phub.once.message
+---@return phub.once.item
+function outbox.add_call(self, message)
+  local item = { message = message, done = core.future_new() }
+  push(self, item)
+  return item
+end
+
+---@param self phub.once.instance
+---@return boolean
+function outbox.is_full(self)
+  return self.outbox.count >= outbox.MOST_CASTS or self.outbox.bytes >= outbox.MOST_BYTES
+end
+
+--- Takes a message away from its courier. If `decide` returns an answer, the delivery ends with it; otherwise it goes on.
+---@param self phub.once.instance
+---@param item phub.once.item
+---@param decide fun(): table?  may wait
+function outbox.interrupt(self, item, decide)
+  local queue = self.queues[queue_name(item.message)]
+  if not queue or queue[queue.first] ~= item then return end
+  core.kill(queue.courier, "kill")
+  local answer = decide()
+  if not self:is_alive() then return end
+  if answer then pop(queue) end
+  if answer and item.done then item.done:resolve(answer) elseif answer then forget_cast(self, item) end
+  start_courier(self, queue)
+end
+
+--- Ends a call that still waits behind casts, and so was never sent. False: it does not.
+---@param self phub.once.instance
+---@param item phub.once.item
+---@param answer table
+---@return boolean
+function outbox.withdraw(self, item, answer)
+  local queue = self.queues[queue_name(item.message)]
+  if not queue or queue[queue.last] ~= item or queue.last == queue.first then return false end
+  queue[queue.last], queue.last = nil, queue.last - 1
+  return item.done:resolve(answer)
+end
+
+--- The casts whose last attempt has failed, the oldest first.
+---@param self phub.once.instance
+---@return phub.once.item[]
+function outbox.failures(self)
+  local items = {}
+  for _, queue in next, self.queues do
+    local item = queue[queue.first]
+    if item and item.failure then items[#items + 1] = item end
+  end
+  table.sort(items, function(a, b) return tonumber(a.record:sub(2)) < tonumber(b.record:sub(2)) end)
+  return items
+end
+
+return outbox

@@ -1,0 +1,164 @@
+-- Handles every message of an exactly_once server, and the envelopes that other servers get (doc/dev/exactly_once.md).
+local callback = require "phub.once.callback"
+local core = require "phub.core"
+local ending = require "phub.once.ending"
+local inbox = require "phub.once.inbox"
+local instances = require "phub.once.instance"
+local journal = require "phub.once.journal"
+local keys = require "phub.once.keys"
+local outbox = require "phub.once.outbox"
+local values = require "phub.once.values"
+
+local server = {}
+
+local function no_child(self) return values.failure("no_child", ("child %s has ended"):format(self.id)) end
+
+local function reply_now(self, caller, answer)
+  core.server_reply(caller, answer)
+  self:flush()
+end
+
+local function new_from(self, call, key)
+  return { hub = self.hub, child = self.id, call = call, key = key, exactly_once = self.exactly_once or nil }
+end
+
+-- ---- Envelopes. `needs`: the message was sent with a spec.
+
+local operations = {}
+
+function operations.prepare(self, envelope, caller) inbox.prepare(self, envelope.id, caller) end
+
+function operations.execute(self, envelope, caller, needs)
+  if not inbox.redeem(self, envelope.id, envelope.ticket) then return core.once_answer(caller, false) end
+  if ending.refuses(self, needs) then -- a cast with a spec is for the next child
+    local retry = needs and envelope.kind == "cast" and { failure = "the child is being stopped" }
+    return reply_now(self, caller, retry or { outcome = no_child(self) })
+  end
+  local message = { callback = envelope.kind == "call" and "handle_call" or "handle_cast", body = envelope.body,
+    from = new_from(self, envelope.id), sender = envelope.sender }
+  return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
+end
+
+function operations.release(self, envelope) inbox.release(self, envelope.id) end
+
+-- No callback runs at this moment, so only the outbox can need a receipt.
+function operations.needs(self, envelope, caller) reply_now(self, caller, self.outbox.casts[envelope.id] ~= nil) end
+
+function operations.keyed(self, envelope, caller, needs)
+  local receipt, digest = self.keys[envelope.key], values.digest(envelope.body)
+  if receipt and receipt.digest ~= digest then
+    local outcome = values.failure("key_reused", "this key was used for another message: give each request its own key")
+    return reply_now(self, caller, { outcome = outcome })
+  elseif receipt then
+    inbox.answer(self, receipt, caller)
+    return self:flush()
+  elseif ending.refuses(self, needs) then
+    return reply_now(self, caller, { outcome = no_child(self) })
+  end
+  local message =
+    { callback = "handle_call", body = envelope.body, from = new_from(self, nil, envelope.key), digest = digest }
+  return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
+end
+
+function operations.reply(self, envelope, caller)
+  inbox.resolve(self, envelope.from, { reply = envelope.body })
+  reply_now(self, caller, true)
+end
+
+function operations.tick(self)
+  self.ticking, self.ticks = false, self.ticks + 1
+  inbox.tick(self)
+  if self.dirty then self:flush() end
+end
+
+-- ---- Other messages
+
+local function save(self) self:save(self.ended and ending.NO_STATE or self:pack_state()) end
+
+local function handle_plain(self, name, value, from, needs, by_id)
+  if ending.refuses(self, needs) then
+    if from and self:checkpoint() then core.once_refuse(from, no_child(self).error) end
+    return nil
+  end
+  local timer = name == "timer" and value[2] or nil
+  local message =
+    { callback = timer and "handle_info" or name, body = core.once_pack(value, "message"), from = from, timer = timer }
+  return callback.run(self, message, value, nil, by_id)
+end
+
+local function handle(self, name, value, from, needs, by_id)
+  if values.is_envelope(value) then return operations[value.op](self, value, from, needs) end
+  if name == "save" then return save(self) end
+  if name == "stop" then return ending.stop(self, value, from) end
+  if name ~= "timer" or value[2] ~= core.once_timer then return handle_plain(self, name, value, from, needs, by_id) end
+  keys.expire(self)
+  save(self)
+end
+
+-- ---- The instance
+
+local function load(state)
+  local self, records = instances.load()
+  self.state = state
+  if self.ended then ending.silence(self) end
+  if self.exactly_once then
+    journal.load(self, records)
+    outbox.load(self, records[instances.CAST])
+  end
+  return self
+end
+
+-- The hub puts a save first in the mailbox of an exactly_once child, so a replay comes before any other message.
+local function resume(self, name)
+  assert(name == "save", "an exactly_once child has got a message before its journal was read")
+  if self.journal then return callback.replay(self) end
+  if not core.once_has_state() then save(self) end
+end
+
+local function settle(self)
+  local has_work = self.dirty or next(self.receipts) ~= nil or next(self.tickets) ~= nil
+  if has_work then self:schedule_tick() end
+  core.once_set_idle(not has_work and self.outbox.count == 0)
+  return ending.exit_if_done(self)
+end
+
+-- What a server answers that has no records, or none of that kind.
+local function refuse(envelope, caller)
+  core.once_answer(caller, envelope.op ~= "needs" and { plain = true })
+end
+
+local function may_handle(value)
+  local _, _, kind = core.once_child()
+  if kind == "exactly_once" or not values.is_envelope(value) then return true end
+  return kind == "durable" and (value.op == "keyed" or value.op == "reply")
+end
+
+--- The callback that lua/src/process/once.c calls. It saves by itself.
+---@param name "handle_call"|"handle_cast"|"handle_info"|"timer"|"save"|"stop"
+---@param module table
+---@param state any
+---@param value any  the message, or the reason of a stop
+---@param from any  of a call; the cause of a stop
+---@param needs boolean
+---@param by_id boolean
+---@return any state
+---@return table? stopping
+function server.dispatch(name, module, state, value, from, needs, by_id)
+  local self = core.once_instance(core.self())
+  if not (self and self.exactly_once) and not may_handle(value) then return nil, refuse(value, from) end
+  self = self or load(state)
+  local is_first = not self.module
+  self.module = module
+  if not self.ended then self.state = state end
+  if is_first and name ~= "timer" then keys.resume(self) end
+  local exit
+  if is_first and self.exactly_once then
+    exit = resume(self, name)
+  else
+    exit = handle(self, name, value, from, needs, by_id)
+  end
+  if not values.is_stopping(exit) then exit = self.exactly_once and settle(self) or nil end
+  return self.state, exit
+end
+
+return server

@@ -1,0 +1,110 @@
+-- The values that exactly-once messages are made of: ids, envelopes, packed bodies and outcomes.
+local core = require "phub.core"
+
+local values = {}
+
+---@class phub.once.outcome  the result of a call or a step
+---@field reply? string  packed
+---@field error? any
+
+local prefix, count = nil, 0
+
+--- An id that no other node, and no other run of this one, makes.
+---@return string
+function values.new_id()
+  prefix = prefix or ("%016x%016x-"):format(core.once_random(), core.once_random())
+  count = count + 1
+  return prefix .. count
+end
+
+local Envelope = core.once_envelope
+
+--- Marks a message as one of the protocol, which no callback sees.
+---@param message table
+---@return table
+function values.envelope(message) return setmetatable(message, Envelope) end
+
+---@param message any
+---@return boolean
+function values.is_envelope(message) return getmetatable(message) == Envelope end
+
+local Stopping = getmetatable(core.stopping())
+
+---@param value any
+---@return boolean  true for a result of gen_server.stopping
+function values.is_stopping(value) return getmetatable(value) == Stopping end
+
+--- Raises `not_serialisable` or `too_large`.
+---@param value any
+---@param name string  for the error
+---@return string
+function values.pack(value, name)
+  local packed, err = core.once_pack(value, name)
+  return packed or error(err, 0)
+end
+
+local function strip_metatables(value)
+  if type(value) ~= "table" then return value end
+  for _, field in next, value do strip_metatables(field) end
+  return setmetatable(value, nil)
+end
+
+local EXTENSION_BYTE = "[\xc7-\xc9\xd4-\xd8]"
+
+--- A hash that does not depend on the order of table fields. The core hashes phub's error objects as opaque bytes, so
+--- a value that may contain one is hashed as plain tables.
+---@param packed string
+---@return integer
+function values.digest(packed)
+  if packed:find(EXTENSION_BYTE) then packed = values.pack(strip_metatables(core.once_unpack(packed)), "message") end
+  return core.once_hash(packed)
+end
+
+---@param code string
+---@param message string
+---@param reason? any
+---@return phub.once.outcome
+function values.failure(code, message, reason)
+  local err = core.error(code, message)
+  err.reason = reason
+  return { error = err }
+end
+
+--- What a call with this outcome returns.
+---@param outcome phub.once.outcome
+---@return any
+---@return phub.error?
+function values.result(outcome)
+  if outcome.error ~= nil then return nil, (core.copy(outcome.error)) end
+  return (core.once_unpack(outcome.reply))
+end
+
+--- An error value that can be saved and sent.
+---@param err any
+---@return any
+function values.portable(err)
+  if err ~= nil and core.once_pack(err, "error") then return err end
+  return core.text(err)
+end
+
+---@param target string|phub.hub_child_spec
+---@return string
+function values.id_of(target) return type(target) == "table" and target.id or target --[[@as string]] end
+
+--- Asks the hub what kind of child a target is. A spec decides only if there is no child.
+---@param hub string
+---@param target string|phub.hub_child_spec
+---@param timeout number
+---@return "exactly_once"|"durable"|"plain"|nil
+---@return phub.error?
+function values.kind_of(hub, target, timeout)
+  local id, spec = values.id_of(target), type(target) == "table" and target or nil
+  local kind = core.once_kind(hub, id)
+  if kind or spec and spec.exactly_once then return kind or "exactly_once" end
+  local runs, err = core.child_await(hub, id, timeout)
+  if runs then return core.once_kind(hub, id) or "exactly_once" end -- if it has ended again, the call will say so
+  if spec and err.code == "no_child" then return spec.durable and "durable" or "plain" end
+  return nil, err
+end
+
+return values

@@ -1,0 +1,451 @@
+/* Records have binary keys, which sets them apart from timers and subscriptions. Functions that
+ * take a pid also work from other processes of the node; the others are for the server itself. */
+#include "hubs/once.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "hub/once.h"
+#include "hubs/hubs.h"
+#include "process/once.h"
+#include "process/save.h"
+#include "topic/topic.h"
+
+enum { MARGIN = 4096 }; /* of max_message: for what an envelope or a record adds to a body */
+
+const char lph_once_impossible[] =
+    "exactly_once needs a hub with a quorum strategy or with PostgreSQL as its storage";
+
+bool lph_once_is_possible(lph_ctx *ctx, ph_hub *h) {
+  return !ph_rt_started(ctx->rt) || ph_hub_is_linearizable(h);
+}
+
+static lph_rare *rare_of(const lph_proc *lp) {
+  return lp->foreign ? PH_CONTAINER(lp->foreign, lph_rare, foreign) : NULL;
+}
+
+int lph_once_keep_args(lua_State *L, lph_proc *lp, int idx) {
+  lph_ctx *ctx = lph_proc_ctx(lp);
+  const ph_child *c = lph_child_self(ctx);
+  ph_buf *b = &ctx->packed;
+  if (!c || !ph_child_spec(c)->exactly_once) return 0;
+  ph_buf_reset(b);
+  int err = lph_foreign(ctx, lp) ? lph_pack(ctx, L, idx, b, NULL, 0) : PH_ENOMEM;
+  if (err) return err;
+  rare_of(lp)->args = b->oom ? NULL : ph_bytes_new(ctx->env, ph_buf_at(b), ph_buf_size(b));
+  return rare_of(lp)->args ? 0 : PH_ENOMEM;
+}
+
+/* ---- Servers */
+
+static bool is_durable_server(const lph_proc *lp) {
+  return lp && lp->p && lp->module && lp->p->saves && ph_child_of(lp->p);
+}
+
+static lph_proc *own_server(lua_State *L) {
+  lph_proc *lp = lph_get(L)->cur->proc;
+  if (!is_durable_server(lp)) lph_raise(L, PH_ENOCHILD, "the caller is no durable gen_server");
+  return lp;
+}
+
+/* The server with the pid at index 1. NULL: it has ended, or its records may be half changed. */
+static lph_proc *live_server(lua_State *L) {
+  const ph_proc *p = ph_proc_find(lph_get(L)->sys, lph_check_pid(L, 1));
+  lph_proc *lp = p && !p->killed && lph_is_lua(p) ? p->data : NULL;
+  return is_durable_server(lp) && lp->has_records && lp->phase == LPH_G_RUN ? lp : NULL;
+}
+
+static int push_boolean(lua_State *L, bool value) {
+  lua_pushboolean(L, value);
+  return 1;
+}
+
+static int push_kind(lua_State *L, const ph_spec *s) {
+  lua_pushstring(L, s->exactly_once ? "exactly_once" : s->durable ? "durable" : "plain");
+  return 1;
+}
+
+/* child() -> hub, id, kind, whether it sleeps; nothing if the caller is no server of a hub */
+static int child(lua_State *L) {
+  const lph_proc *lp = lph_get(L)->cur->proc;
+  ph_child_name name;
+  if (!lp || !lp->module || !ph_child_name_of(lp->p, &name)) return 0;
+  const ph_spec *spec = ph_child_spec(ph_child_of(lp->p));
+  bool sleeps = spec->sleep_after > 0;
+  lua_pushlstring(L, name.hub, name.hub_len);
+  lua_pushlstring(L, name.id, name.id_len);
+  lua_pushstring(L, lp->p->exactly_once ? "exactly_once" : lp->p->saves ? "durable" : "plain");
+  lua_pushboolean(L, sleeps);
+  return 4;
+}
+
+static int instance(lua_State *L) {
+  const lph_proc *lp = live_server(L);
+  if (lp) lph_slot_push(lph_get(L), L, rare_of(lp)->instance);
+  return lp != NULL;
+}
+
+static void push_records(lph_ctx *ctx, lua_State *L, ph_reader *r) {
+  uint32_t count = 0;
+  ph_token key;
+  lua_newtable(L);
+  if (ph_reader_left(r) && ph_r_map(r, &count)) lph_raise(L, PH_EMALFORMED, NULL);
+  while (count-- > 0) {
+    int err = ph_r_next(r, &key);
+    bool is_ours = !err && key.type == PH_T_BIN;
+    if (is_ours) lua_pushlstring(L, (const char *)key.ptr, key.len);
+    if (!err) err = is_ours ? lph_unpack(ctx, L, r) : ph_r_skip(r);
+    if (err) lph_raise(L, err, "a saved record cannot be read");
+    if (is_ours) lua_rawset(L, -3);
+  }
+}
+
+/* attach(instance) -> the saved records by name */
+static int attach(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_proc *lp = own_server(L);
+  ph_bytes *value = NULL;
+  int err = lph_foreign(ctx, lp) ? ph_child_read(ph_child_of(lp->p), &value) : PH_ENOMEM;
+  if (err) return lph_raise(L, err, NULL);
+  lph_rare *rare = rare_of(lp);
+  ph_bytes_unref(ctx->env, rare->saved);
+  rare->saved = value; /* so that an error frees it */
+  ph_reader r;
+  const uint8_t *state = NULL;
+  size_t n = 0;
+  ph_reader_init(&r, value ? value->data : NULL, value ? value->len : 0);
+  if (value && ph_r_value(&r, &state, &n)) return lph_raise(L, PH_EMALFORMED, NULL);
+  push_records(ctx, L, &r);
+  rare->saved = value ? ph_bytes_new(ctx->env, state, n) : NULL;
+  ph_bytes_unref(ctx->env, value);
+  if (value && !rare->saved) return lph_raise(L, PH_ENOMEM, NULL);
+  lua_pushvalue(L, 1);
+  rare->instance = lph_slot_new(ctx, L);
+  lp->has_records = true;
+  return 1;
+}
+
+static int has_state(lua_State *L) {
+  return push_boolean(L, rare_of(own_server(L))->saved != NULL);
+}
+
+static int args(lua_State *L) {
+  lph_unpack_bytes(lph_get(L), L, rare_of(own_server(L))->args);
+  return 1;
+}
+
+/* ---- Values */
+
+static int push_packed(lua_State *L, const ph_buf *b) {
+  lua_pushlstring(L, (const char *)ph_buf_at(b), ph_buf_size(b));
+  return 1;
+}
+
+/* pack(value, name) -> string; or nil, err */
+static int pack(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  ph_buf *b = &ctx->packed;
+  char path[LPH_PATH];
+  const char *name = luaL_checkstring(L, 2);
+  snprintf(path, sizeof path, "%s", name);
+  ph_buf_reset(b);
+  int err = lph_pack(ctx, L, 1, b, path, sizeof path);
+  if (err == PH_ENOMEM || b->oom) return lph_raise(L, PH_ENOMEM, NULL);
+  if (err) return lph_error(L, err, "%s", path);
+  if (ph_buf_size(b) + MARGIN > ctx->max_message && ph_buf_size(b) > ctx->max_message / 2)
+    return lph_error(L, PH_ETOOLARGE, "%s: larger than max_message, less %d bytes", name, MARGIN);
+  return push_packed(L, b);
+}
+
+static ph_key check_packed(lua_State *L, int arg) {
+  ph_key packed;
+  packed.p = luaL_checklstring(L, arg, &packed.n);
+  return packed;
+}
+
+static int unpack(lua_State *L) {
+  ph_key packed = check_packed(L, 1);
+  ph_reader r;
+  ph_reader_init(&r, packed.p, packed.n);
+  int err = lph_unpack(lph_get(L), L, &r);
+  return err ? lph_raise(L, err, NULL) : 1;
+}
+
+static int hash(lua_State *L) {
+  ph_key packed = check_packed(L, 1);
+  if (ph_value_check(packed.p, packed.n)) return lph_raise(L, PH_EMALFORMED, NULL);
+  lua_pushinteger(L, (lua_Integer)ph_value_hash(packed.p, packed.n));
+  return 1;
+}
+
+static int random_integer(lua_State *L) {
+  lua_pushinteger(L, (lua_Integer)ph_random64(lph_get(L)->env));
+  return 1;
+}
+
+/* check_spec(spec) -> true; or nil, err. The values of the fields are checked by the start. */
+static int check_spec(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_spec_error e;
+  size_t n;
+  if (lph_spec_pack(ctx, L, 1, &ctx->packed, &n, &e)) return push_boolean(L, true);
+  return e.err == PH_ENOMEM ? lph_raise(L, e.err, NULL) : lph_refuse(L, e.err, e.key, e.message);
+}
+
+/* ---- Saves */
+
+static void kill_server(const lph_proc *lp) { /* of this node, which takes no memory */
+  ph_sys *sys = lp->p->sys;
+  (void)!ph_signal(sys, lp->p->pid, lp->p->pid, ph_reason_get(sys, PH_REASON_KILL), true);
+}
+
+/* crash(pid) */
+static int crash(lua_State *L) {
+  const lph_proc *lp = live_server(L);
+  if (lp) kill_server(lp);
+  return 0;
+}
+
+/* record(pid, name, value). After an error the server saves nothing more. */
+static int record(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_proc *lp = live_server(L);
+  ph_key name = check_packed(L, 2);
+  ph_buf *b = &ctx->packed;
+  char path[LPH_PATH] = "record";
+  if (!lp) return 0;
+  ph_buf_reset(b);
+  int err = lph_pack(ctx, L, 3, b, path, sizeof path); /* nil removes the record */
+  size_t value_len = ph_buf_size(b);
+  ph_w_bin(b, name.p, name.n);
+  if (!err && b->oom) err = PH_ENOMEM;
+  if (!err)
+    err = ph_hub_record(lp->p, (ph_key){ph_buf_at(b) + value_len, ph_buf_size(b) - value_len},
+                        (ph_key){ph_buf_at(b), value_len});
+  if (!err) return 0;
+  kill_server(lp);
+  return err == PH_ENOMEM ? lph_raise(L, err, NULL) : lph_raise(L, err, "%s", path);
+}
+
+/* pack_state(state) -> string, whether it or a timer has changed; or nil, err */
+static int pack_state(lua_State *L) {
+  lph_proc *lp = own_server(L);
+  const ph_buf *b = &lph_get(L)->packed;
+  char path[LPH_PATH] = "state";
+  lua_settop(L, 1);
+  int err = lph_save_pack(L, lp, 1, path, sizeof path);
+  if (err) return lph_error(L, err, "%s", path);
+  const ph_bytes *saved = rare_of(lp)->saved;
+  bool is_same = saved && ph_same(saved->data, saved->len, ph_buf_at(b), ph_buf_size(b));
+  push_packed(L, b);
+  lua_pushboolean(L, !is_same || !lph_timers_are_saved(lp));
+  return 2;
+}
+
+/* A server that has been killed may have missed some of its changes to records. */
+static int save(lua_State *L) {
+  lph_proc *lp = own_server(L);
+  ph_key state = check_packed(L, 1);
+  int err = lp->p->killed ? 0 : lph_save_packed(L, lp, state.p, state.n);
+  return err ? lph_raise(L, err, NULL) : 0;
+}
+
+static int flush(lua_State *L) {
+  lph_proc *lp = own_server(L);
+  const ph_bytes *state = rare_of(lp)->saved;
+  int err = lp->p->killed ? 0 : state ? ph_hub_save(lp->p, state->data, state->len) : PH_ENOMEM;
+  return err ? lph_raise(L, err, NULL) : 0;
+}
+
+static int checkpointed(lua_State *L, int status, lua_KContext k) {
+  (void)status;
+  return push_boolean(L, ((const lph_task *)k)->err == 0);
+}
+
+/* checkpoint(pid) -> true once the records are committed; false: they may not be */
+static int checkpoint(lua_State *L) {
+  lph_task *t = lph_wait_begin(L, lph_get(L));
+  const lph_proc *lp = live_server(L);
+  const ph_bytes *state = lp ? rare_of(lp)->saved : NULL;
+  int err = !lp ? PH_EEXIT : state ? ph_wait(lph_waiter(t), PH_NEVER) : PH_ENOMEM;
+  if (!err) err = ph_child_save(ph_child_of(lp->p), t->w.obj.ref, state->data, state->len);
+  if (!err) return lph_wait(L, t, checkpointed);
+  lph_wait_drop(t);
+  return err == PH_ENOMEM ? lph_raise(L, err, NULL) : push_boolean(L, false);
+}
+
+/* ---- Answers that wait for no commit */
+
+static ph_ref check_caller(lua_State *L) {
+  ph_ref ref;
+  if (!lph_to_ref(L, 1, &ref)) luaL_typeerror(L, 1, "from (of handle_call)");
+  return ref;
+}
+
+static int answer(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  ph_ref ref = check_caller(L);
+  int err;
+  ph_msg *m = lph_msg(ctx, L, 2, PH_C_REPLY, ph_id_node(ref) != PH_SELF, NULL, 0, &err);
+  if (m && (err = ph_reply(ctx->sys, 0, ref, m)) == 0) return 0;
+  ph_msg_free(ctx->sys, m);
+  return lph_raise(L, err, NULL);
+}
+
+/* refuse(from, err): the call returns nil and that error */
+static int refuse(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  ph_ref ref = check_caller(L);
+  int err;
+  ph_bytes *why = lph_pack_reason(ctx, L, 2, NULL, 0, &err);
+  if (!why) return lph_raise(L, err, NULL);
+  ph_refuse(ctx->sys, ref, PH_ENOCHILD, why);
+  ph_bytes_unref(ctx->env, why);
+  return 0;
+}
+
+/* ---- The life of an instance */
+
+static int restarts(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  const lph_proc *lp = own_server(L);
+  int err;
+  ph_bytes *reason = lph_pack_reason(ctx, L, 1, NULL, 0, &err);
+  if (!reason) return lph_raise(L, err, NULL);
+  bool again = ph_child_restarts(ph_child_of(lp->p), reason);
+  ph_bytes_unref(ctx->env, reason);
+  return push_boolean(L, again);
+}
+
+static int announce_end(lua_State *L) {
+  ph_child_announce_end(ph_child_of(own_server(L)->p), (uint64_t)luaL_optinteger(L, 1, 0));
+  return 0;
+}
+
+/* roll_back(pid, without delay) */
+static int roll_back(lua_State *L) {
+  lph_proc *lp = live_server(L);
+  if (lp) lp->unsaved = true;
+  if (lp && lua_toboolean(L, 2)) ph_child_expect_rollback(ph_child_of(lp->p));
+  return 0;
+}
+
+static int set_busy(lua_State *L) {
+  ph_child_set_busy(ph_child_of(own_server(L)->p), lua_toboolean(L, 1));
+  return 0;
+}
+
+static int set_idle(lua_State *L) {
+  rare_of(own_server(L))->has_work = !lua_toboolean(L, 1);
+  return 0;
+}
+
+/* An ended child has no subscriptions, no timers but that of its keys, and no `terminate`. */
+static int set_ended(lua_State *L) {
+  lph_proc *lp = own_server(L);
+  lp->ended = lua_toboolean(L, 1);
+  if (!lp->ended) return 0;
+  ph_unsubscribe_all(lp->p);
+  lua_pushlstring(L, LPH_KEYS_TIMER, sizeof LPH_KEYS_TIMER - 1);
+  lph_timers_clear(L, lp, lua_gettop(L));
+  return 0;
+}
+
+static int has_timer(lua_State *L) {
+  lua_pushlstring(L, LPH_KEYS_TIMER, sizeof LPH_KEYS_TIMER - 1);
+  return push_boolean(L, lph_timer_is_running(L, own_server(L), lua_gettop(L)));
+}
+
+static int skip_timer(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TSTRING);
+  lph_timer_skip(L, own_server(L), 1);
+  return 0;
+}
+
+static int intercept(lua_State *L) {
+  lph_proc *lp = lph_get(L)->cur->proc;
+  if (lp) lp->intercepted = lua_toboolean(L, 1);
+  return 0;
+}
+
+static int is_intercepted(lua_State *L) {
+  return push_boolean(L, lph_is_intercepted(lph_get(L)));
+}
+
+/* ---- Hubs */
+
+static const ph_hub *hub_of(lua_State *L) {
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  return hub ? hub->h : NULL;
+}
+
+/* kind(hub, id) -> "exactly_once", "durable" or "plain"; nothing if this node does not know it */
+static int kind(lua_State *L) {
+  size_t n;
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  const char *id = luaL_checklstring(L, 2, &n);
+  const ph_row *row = hub && lph_id_fits(n) ? ph_hub_find(hub->h, id, n) : NULL;
+  return row ? push_kind(L, ph_row_spec(row)) : 0;
+}
+
+static int is_stopping(lua_State *L) {
+  const ph_hub *h = hub_of(L);
+  return push_boolean(L, !h || ph_hub_is_stopping(h));
+}
+
+static int has_old_members(lua_State *L) {
+  const ph_hub *h = hub_of(L);
+  return push_boolean(L, h && ph_hub_has_old_members(h));
+}
+
+/* gen_server.step(fn) */
+static int step(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TFUNCTION);
+  return lph_intercept(L, "step", NULL);
+}
+
+static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
+                                     {"once_answer", answer},
+                                     {"once_args", args},
+                                     {"once_attach", attach},
+                                     {"once_check_spec", check_spec},
+                                     {"once_checkpoint", checkpoint},
+                                     {"once_child", child},
+                                     {"once_crash", crash},
+                                     {"once_flush", flush},
+                                     {"once_has_old_members", has_old_members},
+                                     {"once_has_state", has_state},
+                                     {"once_has_timer", has_timer},
+                                     {"once_hash", hash},
+                                     {"once_instance", instance},
+                                     {"once_intercept", intercept},
+                                     {"once_is_intercepted", is_intercepted},
+                                     {"once_is_stopping", is_stopping},
+                                     {"once_kind", kind},
+                                     {"once_pack", pack},
+                                     {"once_pack_state", pack_state},
+                                     {"once_random", random_integer},
+                                     {"once_record", record},
+                                     {"once_refuse", refuse},
+                                     {"once_restarts", restarts},
+                                     {"once_roll_back", roll_back},
+                                     {"once_save", save},
+                                     {"once_set_busy", set_busy},
+                                     {"once_set_ended", set_ended},
+                                     {"once_set_idle", set_idle},
+                                     {"once_skip_timer", skip_timer},
+                                     {"once_unpack", unpack},
+                                     {"server_step", step},
+                                     {NULL, NULL}};
+
+void lph_once_open(lph_ctx *ctx, lua_State *L) {
+  lph_setfuncs(ctx, L, functions);
+  lua_pushlstring(L, LPH_KEYS_TIMER, sizeof LPH_KEYS_TIMER - 1);
+  lua_setfield(L, -2, "once_timer");
+  if (!ctx->kind_slots[LPH_KIND_ENVELOPE]) {
+    lua_newtable(L);
+    lph_kind_set(ctx, L, LPH_KIND_ENVELOPE);
+  }
+  lph_kind_push(ctx, L, LPH_KIND_ENVELOPE);
+  lua_setfield(L, -2, "once_envelope");
+}

@@ -1,0 +1,15 @@
+/* The primitives that lua/phub/once is built on: core.once_*. */
+#ifndef LPH_HUBS_ONCE_H
+#define LPH_HUBS_ONCE_H
+
+#include "lphub.h"
+
+void lph_once_open(lph_ctx *ctx, lua_State *L);
+/* True if this hub can run children with `exactly_once`. */
+bool lph_once_is_possible(lph_ctx *ctx, ph_hub *h);
+extern const char lph_once_impossible[]; /* the message otherwise */
+/* A server that may become a child with `exactly_once` keeps the argument of `init`, which is at
+ * idx, for a new state after its end. Never raises. PH_ENOMEM */
+int lph_once_keep_args(lua_State *L, lph_proc *lp, int idx) PH_MUST_CHECK;
+
+#endif

@@ -1,0 +1,41 @@
+/* The way into lua/phub/once, which implements `exactly_once` and idempotency keys
+ * (doc/dev/exactly_once.md). Its modules are loaded when they are first needed. */
+#ifndef LPH_ONCE_H
+#define LPH_ONCE_H
+
+#include "process/lsched.h"
+
+#define LPH_KEYS_TIMER "\0phub.keys" /* the name of the timer that expires keys */
+
+/* ---- Messages to a server */
+
+/* A table of this kind is a message of the protocol, which no callback of the user's sees. */
+static inline bool lph_is_envelope(const lph_ctx *ctx, lua_State *L, int idx) {
+  if (!lua_getmetatable(L, idx)) return false;
+  bool is_envelope = lua_topointer(L, -1) == ctx->kinds[LPH_KIND_ENVELOPE];
+  lua_pop(L, 1);
+  return is_envelope;
+}
+
+bool lph_is_keys_timer(lph_ctx *ctx, lua_State *L, ph_msg *m);
+/* True for the state that an ended child has saved, which is not for the module's callbacks. */
+bool lph_is_ended_state(const lph_proc *lp, const ph_msg *m);
+/* Pushes the dispatcher and its arguments in place of a callback, and returns their number. `value`
+ * is the index of the request's value, or 0 if that has not been pushed. -1: it is malformed. */
+int lph_push_dispatch(lua_State *L, lph_task *t, int module, int state, int value);
+void lph_once_saved(lph_proc *lp, const void *state, size_t n); /* for lph_proc.has_records */
+void lph_once_release(lph_proc *lp);
+
+/* ---- Functions that a callback calls */
+
+static inline bool lph_is_intercepted(const lph_ctx *ctx) {
+  return ctx->cur->proc && ctx->cur->proc->intercepted;
+}
+
+/* Calls the function `name` of phub.once.intercept with f, followed by the arguments. As lph_wait.
+ */
+int lph_intercept(lua_State *L, const char *name, lua_CFunction f);
+/* Replaces the global `pairs` by one that is sorted in the callbacks of exactly_once children. */
+void lph_once_begin(lph_ctx *ctx, lua_State *L);
+
+#endif
