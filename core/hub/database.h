@@ -149,4 +149,15 @@ void ph_hub_query_cancel(struct ph_hub *h, ph_query *q); /* A write may still ta
 /* True while this node has lost the database and other nodes have it. It runs no children then. */
 bool ph_hub_is_cut_off(const struct ph_hub *h);
 
+typedef struct ph_export {
+  int (*write)(struct ph_export *e,
+               ph_key request); /* executes it at once; an error ends the export */
+  size_t children, states;      /* so far */
+  char why[600];
+} ph_export;
+/* Writes the children of a hub that has just read its store, and has had no turn, to a database
+ * that lacks them. PH_ECONFLICT, before any write: the store alone is not the whole hub, and `why`
+ * explains. */
+int ph_hub_export(struct ph_hub *h, ph_export *to) PH_MUST_CHECK;
+
 #endif

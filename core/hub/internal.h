@@ -28,7 +28,7 @@
  * end; leave.c, its orderly end; drain.c, all children go and the hub stays; frame.c gives each
  * message to its room; node.c has all hubs of a node, and tells them which nodes come and go;
  * standby.c answers for them while Lua is stalled; stats.c reports to operators. hub.h, stats.h,
- * database.h and strategy.h are for those who host a hub. */
+ * database.h, state.h and strategy.h are for those who host a hub. */
 #ifndef PH_HUB_INTERNAL_H
 #define PH_HUB_INTERNAL_H
 

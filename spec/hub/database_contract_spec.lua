@@ -165,8 +165,8 @@ end
 local function pick(list) return list[math.random(#list)] end
 
 local IDS = { "a", "b", "c\0", "\255" }
-local KINDS = { CREATE, CREATE, ABANDON, STOP, CLAIM, CLAIM, CLAIM, PROPOSE, SAVE, SAVE, RESPEC, RELEASE, DELETE, UNLIST,
-  DECLARE }
+local KINDS = { CREATE, CREATE, ABANDON, STOP, CLAIM, CLAIM, CLAIM, PROPOSE, SAVE, SAVE, RESPEC, RELEASE, DELETE,
+  UNLIST, DECLARE }
 
 local function random_write(all, own)
   local ops = {}

@@ -9,22 +9,28 @@ local history = {}
 
 local NEVER = math.huge
 
+--- Adds the operations of one journal to `counters`. Other kinds of lines are skipped.
+---@param next_line fun(): string?  each with its newline
+function history.parse(counters, next_line)
+  local open = {}
+  for line in next_line do
+    local kind, token, time, rest = line:match "^(%a+) (%S+) (%d+) (.*)\n$" -- a kill may cut the last line off
+    if kind == "reply" then
+      local op, count, writer = open[token], rest:match "^(%d+) (%S+)$"
+      op.returned, op.count, op.writer, open[token] = tonumber(time), tonumber(count), writer, nil
+    elseif kind == "increment" or kind == "read" then
+      open[token] = { token = token, increments = kind == "increment", invoked = tonumber(time) }
+      counters[rest] = counters[rest] or {}
+      table.insert(counters[rest], open[token])
+    end
+  end
+end
+
 --- The operations in a folder of journals, by the id of their counter.
 function history.read(folder)
   local counters = {}
   for name in uv.fs_scandir_next, assert(uv.fs_scandir(folder)) do
-    local open = {}
-    for line in io.lines(folder .. "/" .. name, "L") do
-      local kind, token, time, rest = line:match "^(%a+) (%S+) (%d+) (.*)\n$" -- a kill may cut the last line off
-      if kind == "reply" then
-        local op, count, writer = open[token], rest:match "^(%d+) (%S+)$"
-        op.returned, op.count, op.writer, open[token] = tonumber(time), tonumber(count), writer, nil
-      elseif kind then
-        open[token] = { token = token, increments = kind == "increment", invoked = tonumber(time) }
-        counters[rest] = counters[rest] or {}
-        table.insert(counters[rest], open[token])
-      end
-    end
+    history.parse(counters, (io.lines(folder .. "/" .. name, "L")))
   end
   return counters
 end

@@ -113,6 +113,11 @@ function Postgres:sql(text, database)
   return (run(self.bin .. "psql", args, self.within, text):gsub("\n$", ""))
 end
 
+--- Writes a file into the server's data directory, which only the server can read.
+function Postgres:put(name, bytes)
+  run("sh", { "-c", 'umask 077; cat > "$0"', self.folder .. "/data/" .. name }, nil, bytes)
+end
+
 --- Creates an empty database, and returns its URL.
 ---@param name string
 ---@return string

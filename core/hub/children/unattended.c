@@ -73,7 +73,7 @@ int ph__unattended_remove(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) {
   job *j = begin(h, r, num);
   if (!j) return PH_ENOMEM;
   j->is_for_stop = true;
-  ph__handle_remove(&j->handle, cause);
+  if (cause != PH_CAUSE_MARKED) ph__handle_remove(&j->handle, cause); /* else see `advance` */
   return 0;
 }
 
@@ -107,7 +107,9 @@ static bool advance(ph_hub *h, ph_handle *handle) {
   /* Without a roster the end of the start is as good as a tombstone. */
   if (!ph__roster_size(h) && ph__is_ended(h, handle->num) && !ph__is_withdrawn(r, handle->num))
     return false;
+  if (handle->is_stopped) ph__handle_remove(handle, PH_CAUSE_STOP);
   if (handle->state == PH_HANDLE_OPENING || handle->removes) return true;
+  if (ph__has_directory(h)) return false;
   if (!r->live && !revive(h, handle)) {
     if (!ph__roster_size(h)) return false; /* the start may live behind a partition */
     ph__handle_remove(handle, PH_CAUSE_UNASKED);

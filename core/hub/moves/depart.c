@@ -455,7 +455,8 @@ static bool is_committed(const ph_move *m) {
   return m && m->step == PH_AWAITS_TAKEN && ph__move_peer(m);
 }
 
-/* A list has given a static child another spec. The new instance reads what this one has not. */
+/* A list has given a static child another spec, or the row in the directory has another waking
+ * period. The new instance reads what this one has not. */
 static void replaced(ph_hub *h, ph_child *c, ph_move *m) {
   if (m && (c->state == PH_CH_RUNNING || c->state == PH_CH_HOLDING)) ph__move_end(h, m);
   ph__end_cold(h, c);
@@ -472,7 +473,7 @@ void ph__child_over(ph_hub *h, ph_child *c) {
   const ph_intent *next = c->row->live;
   if (is_committed(m))
     speak(m, PH_AWAITS_TAKEN);
-  else if (next && next->proposed && !ph__is_ending(c))
+  else if (next && (next->proposed || ph__has_directory(h)) && !ph__is_ending(c))
     replaced(h, c, m);
   else
     ended(h, c);

@@ -12,8 +12,8 @@ uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len) {
   return at == PH_WAKE_NEVER ? 0 : at;
 }
 
-static bool saves(const ph_row *r) {
-  return r->live->spec->durable || ph__has_claims(r) || r->backups;
+static bool may_save(const ph_hub *h, const ph_row *r) {
+  return r->live->spec->durable || ph__has_claims(r) || r->backups || ph__has_directory(h);
 }
 
 /* No node holds a child whose module is missing everywhere. Its arbiter then takes the child, which
@@ -30,7 +30,7 @@ static int hold_unstartable(ph_hub *h, ph_row *r) {
 /* The saver of a child that is settled on this node, with a value that can be read. */
 static int find_saver(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_saver **out) {
   ph_row *r = ph_hub_find(h, id, len);
-  int err = r && !saves(r) ? PH_ENOTFOUND : ph__restart_check(h, r);
+  int err = r && !may_save(h, r) ? PH_ENOTFOUND : ph__restart_check(h, r);
   if (!err && !r->child) err = hold_unstartable(h, r);
   if (err) return err == PH_EAGAIN ? PH_EBUSY : err;
   if (r->facts->next) return PH_EBUSY; /* two holders have yet to merge */

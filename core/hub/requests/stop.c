@@ -98,6 +98,16 @@ static bool awaits_holder(ph_hub *h, const ph_row *r) {
   return r->live->spec->exactly_once && !ph_row_lacks(h, r);
 }
 
+/* The directory has the stop. Whoever holds the row is to look for its mark. */
+static void pass_hint(ph_hub *h, stop *x, ph_member *to) {
+  ph_row *r = x->row;
+  pass_on(h, x, r->child ? NULL : to);
+  if (!ph__has_directory(h)) return;
+  if (r->child) ph__marks_look(h);
+  bool has_no_holder = r->live && ph__may_attend(h, r) && ph_row_lacks(h, r);
+  if (has_no_holder && ph__unattended_remove(h, r, r->live->num, PH_CAUSE_MARKED)) ph__oom(h);
+}
+
 /* Carries the stop out, or passes it on to the node that is to do so. */
 static void carry_out(ph_hub *h, stop *x) {
   ph_row *r = x->row;
@@ -105,8 +115,7 @@ static void carry_out(ph_hub *h, stop *x) {
   bool is_known = ph__intent_find(r, x->start) != NULL;
   int err = 0;
   if (x->cause == PH_CAUSE_MARKED) {
-    if (r->child && ph__has_directory(h)) ph__marks_look(h);
-    pass_on(h, x, r->child ? NULL : holder);
+    pass_hint(h, x, holder ? holder : arbiter);
     return;
   }
   if (x->cause == PH_CAUSE_FAILED && holder == &h->self)

@@ -1,6 +1,7 @@
 -- Restarts on demand, for phub/hub/functions.lua. Each node that has an instance of the child is asked in turn to
 -- restart it (core/hub/requests/restart.c), so replicas are never all down at once.
 local core = require "phub.core"
+local rows = require "phub.hub.rows"
 local schema = require "phub.internal.schema"
 
 local restart = {}
@@ -72,6 +73,8 @@ end
 ---@param deadline number
 ---@return true?, phub.error?
 local function restart_all(hub_id, id, child, deadline)
+  local problem = rows.wake(hub_id, id, deadline)
+  if problem then return nil, problem end
   local left = math.max(#holders(hub_id, id), 1)
   local done = {} ---@type table<string, true>
   while left > 0 do

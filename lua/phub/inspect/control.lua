@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local moves = require "phub.hub.moves"
 local restart = require "phub.hub.restart"
+local rows = require "phub.hub.rows"
 
 local control = {}
 
@@ -24,8 +25,20 @@ local function choose(hub_id, wanted, none)
   return nil, core.error("no_child", none)
 end
 
+--- The child's spec, also if it sleeps in a database.
+---@param hub phub.hub
+---@param id string
+---@return table?
+local function spec_of(hub, id)
+  local spec = core.child_lookup(hub, id)
+  local row = not spec and rows.find(hub, id)
+  if not row then return spec end
+  row.spec.id = id
+  return row.spec
+end
+
 local function hub_of(id, hub_id)
-  local function knows(hub) return core.child_lookup(hub, id) ~= nil end
+  local function knows(hub) return spec_of(hub, id) ~= nil end
   return choose(hub_id, knows, "no hub here knows the child " .. id)
 end
 
@@ -115,7 +128,7 @@ function control.restart(child, timeout, hub_id)
   local id = type(child) == "table" and child.id or child --[[@as string]]
   local hub, err = hub_of(id, hub_id)
   if not hub then return nil, err end
-  local old = core.child_lookup(hub, id)
+  local old = spec_of(hub, id)
   if type(child) == "table" and old then -- the command changes the start function alone
     old.start, old.modules = child.start, nil
     child = old
@@ -143,7 +156,7 @@ function control.restart_here(hub_id, child) return core.child_restart(hub_id, c
 function control.is_durable(id, hub_id)
   local hub, err = hub_of(id, hub_id)
   if not hub then return nil, err end
-  local spec = core.child_lookup(hub, id)
+  local spec = spec_of(hub, id)
   return spec ~= nil and spec.durable == true
 end
 

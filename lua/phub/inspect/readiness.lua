@@ -36,6 +36,7 @@ function readiness.obstacle()
   if core.node_joins() then return "the node looks for others" end
   local hubs = core.hubs()
   for _, hub in ipairs(hubs) do
+    if select(2, core.hub_database(hub)) then return ("hub %s has lost its database"):format(hub.hub_id) end
     if core.is_partitioned(hub) then return ("hub %s is partitioned"):format(hub.hub_id) end
   end
   return core.now() - started_at < STARTUP_MS and starting(hubs) or nil

@@ -2,14 +2,17 @@
 --
 -- The node that the command asks finds the holder of each child, which does the work (core/hub/requests/state.c). While
 -- a child starts or moves, its holder answers `busy` and has changed nothing, so the request is repeated.
+-- With PostgreSQL, states are read from their rows.
 local ask = require "phub.inspect.ask"
 local core = require "phub.core"
+local rows = require "phub.hub.rows"
 local why = require "phub.inspect.why"
 
 local states = {}
 
 local POLL_MS = 10
 local ANSWER_MS = 1000        -- for a holder's answer, after its own timeout
+local PAGE_MS = 4000          -- for a page of ids from the database
 local WINDOW = 32             -- reads that a holder has under way for one request
 local ANSWER_BYTES = 1 << 20  -- a holder begins no further window after this much
 
@@ -40,6 +43,8 @@ local function nodes_for(hub_id, id, deadline)
   if core.is_partitioned(hub_id) then return nil, core.error("partitioned", "the hub has no quorum here") end
   local holder = core.child_holder(hub_id, id, 1)
   if holder then return { holder } end
+  local problem = rows.wake(hub_id, id, deadline)
+  if problem then return nil, problem end
   if not core.child_lookup(hub_id, id) then
     local _, err = core.child_await(hub_id, id, left(deadline))
     if err then return nil, err end
@@ -70,9 +75,10 @@ end
 
 --- The ids of some of the hub's children. Each child that lives from the first page to the last is on exactly one.
 ---@param hub_id string
----@param part integer  0, or `next` of the previous page
----@return { ids: string[], next: integer? }?, phub.error?
+---@param part integer|string  0, or `next` of the previous page
+---@return { ids: string[], next: (integer|string)? }?, phub.error?
 function states.ids(hub_id, part)
+  if rows.exist(hub_id) then return rows.ids(hub_id, part == 0 and "" or part --[[@as string]], PAGE_MS) end
   local lists, seen, page = {}, {}, { ids = {} }
   page.next = core.children_page(hub_id, part, lists)
   local nodes, err = core.nodes(hub_id)
@@ -150,6 +156,10 @@ end
 ---@param say fun(entries: phub.states.entry[])
 ---@return true?, phub.error?
 function states.read(hub_id, ids, ms, say)
+  if rows.exist(hub_id) then
+    say(rows.states(hub_id, table.move(ids, 1, math.min(WINDOW, #ids), 1, {}), ms))
+    return true
+  end
   local deadline, has_answered = core.now() + ms, false
   local function pass_on(entries)
     has_answered = true

@@ -4,10 +4,12 @@
 -- child runs, and why it has failed.
 local ask = require "phub.inspect.ask"
 local core = require "phub.core"
+local rows = require "phub.hub.rows"
 
 local why = {}
 
 local ASK_MS = 300 -- for the word of other nodes
+local NO_DATABASE = "the database does not answer"
 
 ---@class phub.why.call  a call that a child is blocked in
 ---@field ms integer  how long it has waited
@@ -31,6 +33,7 @@ local ASK_MS = 300 -- for the word of other nodes
 ---@field id string
 ---@field nodes phub.why.holder[]
 ---@field waiting? "backoff"|"moving"|"node_down"|"partitioned"|"state"|"asleep"|"unknown"  nil: it runs
+---@field wakes? integer  as that of a holder, for a child that sleeps in the database
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
 
@@ -111,11 +114,23 @@ local function known(hub, id)
     end
   end
   if answer.waiting == "state" and not answer.reason then answer.awaits = awaited(hub) end
+  if rows.exist(hub) and core.storage_error(hub) then
+    answer.reason = answer.reason or NO_DATABASE
+  end
   return answer
+end
+
+---@param hub string
+---@param id string
+---@return phub.why.answer?
+local function in_database(hub, id)
+  local row = rows.find(hub, id)
+  return row and row.sleeps and { hub = hub, id = id, nodes = {}, waiting = "asleep", wakes = row.wakes } or nil
 end
 
 -- This node has not heard of the child. Returns nil if its arbiter has not either, else why that is not certain.
 local function doubt(hub, id, ms)
+  if rows.exist(hub) and core.storage_error(hub) then return "it cannot use its database" end
   if core.is_partitioned(hub) then return "it has no quorum" end
   local _, err = core.child_await(hub, id, ms)
   local away = err and err.code == "timeout" and awaited(hub)
@@ -131,7 +146,7 @@ end
 ---@return phub.why.answer[]
 function why.of(hubs, id)
   local found = {}
-  for _, hub in ipairs(hubs) do found[#found + 1] = known(hub, id) end
+  for _, hub in ipairs(hubs) do found[#found + 1] = known(hub, id) or in_database(hub, id) end
   if found[1] then return found end
   for _, hub in ipairs(hubs) do
     local reason = doubt(hub, id, ASK_MS)
@@ -169,12 +184,18 @@ local NOWHERE = {
 
 local function with_reason(text, reason) return reason and ("%s: %s"):format(text, reason) or text end
 
+---@param sleeper phub.why.holder|phub.why.answer
+---@return string
+local function sleep_text(sleeper)
+  if not sleeper.wakes then return " until its next message" end
+  return os.date(" until %Y-%m-%d %H:%M:%S or its next message", sleeper.wakes) --[[@as string]]
+end
+
 local function holder_text(holder)
   local text = (holder.reason and AFTER_A_FAILURE[holder.state] or ON_A_NODE[holder.state]):format(holder.node)
   if holder.started then return text .. os.date(" since %Y-%m-%d %H:%M:%S", holder.started) end
   if holder.silent then return text .. ", as that node has last said: it does not answer now" end
-  if holder.wakes then return text .. os.date(" until %Y-%m-%d %H:%M:%S or its next message", holder.wakes) end
-  if holder.state == "asleep" then return text .. " until its next message" end
+  if holder.state == "asleep" then return text .. sleep_text(holder) end
   return with_reason(text, holder.reason)
 end
 
@@ -201,9 +222,14 @@ end
 ---@param answer phub.why.answer
 ---@return string
 function why.text(answer)
+  if answer.waiting == "asleep" and not answer.nodes[1] then
+    return "is asleep in the database" .. sleep_text(answer)
+  end
   local parts = {}
   for i, holder in ipairs(answer.nodes) do parts[i] = holder_text(holder) .. load_text(holder) end
-  if not parts[1] or answer.waiting == "partitioned" then
+  if answer.reason == NO_DATABASE and not parts[1] then return "waits, as " .. NO_DATABASE end
+  if answer.reason == NO_DATABASE then parts[#parts + 1] = NO_DATABASE end
+  if not parts[1] or answer.waiting == "partitioned" and answer.reason ~= NO_DATABASE then
     parts[#parts + 1] = with_reason(NOWHERE[answer.waiting] or "waits: " .. answer.waiting, answer.reason)
   end
   if answer.awaits then parts[#parts + 1] = "start or forget " .. table.concat(answer.awaits, ", ") end

@@ -134,7 +134,7 @@ void lph_client_serves(ph_database *db, lph_hub *hub) {
 int lph_client_refuse(lua_State *L, int err, const char *why) {
   if (err == PH_ENOMEM) return lph_error(L, err, NULL);
   if (err == PH_ECONFIG) return lph_refuse(L, err, "storage", why);
-  lph_error(L, err, "%s: %s", ph_err_text(err), why);
+  lph_error(L, err, "the database cannot be used: %s", why);
   lph_field(L, "key", "storage");
   return 2;
 }

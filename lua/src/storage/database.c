@@ -155,7 +155,11 @@ static int check_hub(lph_db *db, ph_key hub) {
     ph_key owner = bytes_at(s, 0);
     db->sum = number_at(s, 1);
     db->writes = number_at(s, 2);
-    err = ph_key_is(&hub, owner.p, owner.n)
+    if (!hub.p && owner.n > 0 && owner.n <= PH_MAX_ID) {
+      memcpy(db->hub, owner.p, db->hub_len = owner.n);
+      hub = owner;
+    }
+    err = hub.p && ph_key_is(&hub, owner.p, owner.n)
               ? 0
               : fail(db, PH_ESTORAGEUSED, "it belongs to the hub %.*s", (int)owner.n,
                      (const char *)owner.p);
@@ -269,6 +273,7 @@ int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
   err = make_file(db);
   if (!err) err = connect_to(db);
   if (!err) err = check_version(db);
+  if (err > 0 && !hub.p) return fail(db, PH_EDAMAGED, LPH_DATABASE " names no hub");
   bool empty = err > 0;
   if (!err) err = check_hub(db, hub);
   if (!err) err = expect(db, "PRAGMA integrity_check(1)", "ok", PH_EDAMAGED); /* with the index */

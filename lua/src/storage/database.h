@@ -10,7 +10,7 @@
 
 #include <sqlite3.h>
 
-#include "base/index.h"
+#include "hub/hub.h"
 #include "storage/files.h"
 #include "storage/lookup.h"
 
@@ -30,15 +30,17 @@ typedef struct lph_db {
   unsigned version;     /* of the format */
   bool kept_format_1;   /* the conversion to format 2 is committed, and has left LPH_FORMAT_1 */
   bool syncs;
-  bool works;     /* the hub does, so writes count for lph_files_written; set by the caller */
-  bool lacks_log; /* there was none before it was opened */
+  bool works;          /* the hub does, so writes count for lph_files_written; set by the caller */
+  bool lacks_log;      /* there was none before it was opened */
+  char hub[PH_MAX_ID]; /* whose it is, if it was opened without a hub */
+  size_t hub_len;
   char path[LPH_DB_PATH + 1];
   char why[LPH_DB_WHY]; /* of the last error */
 } lph_db;
 
-/* Makes the folder and the files if need be. syncs false: for simulated nodes. PH_ESTORAGEUSED,
- * PH_ESTORAGENEWER, PH_EDAMAGED, PH_EDISKFULL, PH_ESTORAGE, PH_ENOMEM; it is to be closed then,
- * too.
+/* Makes the folder and the files if need be. hub.p NULL: of whichever hub. syncs false: for
+ * simulated nodes. PH_ESTORAGEUSED, PH_ESTORAGENEWER, PH_EDAMAGED, PH_EDISKFULL, PH_ESTORAGE,
+ * PH_ENOMEM; it is to be closed then, too.
  */
 int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
 void lph_db_close(lph_db *db);

@@ -1,7 +1,8 @@
 /* Lua's access to a hub's rows in the database: reads through a running hub, for `phub why` and
- * `phub state export`, and connections of their own, for `phub import` and tests. */
+ * `phub state export`, and connections of their own, for the contract test. */
 #include "memdb.h"
 #include "storage/client.h"
+#include "storage/import.h"
 #include "storage/postgres.h"
 #include "wire/writer.h"
 
@@ -43,11 +44,12 @@ static void has_read(ph_hub *h, ph_query *q, int err) {
   ph_free(lph_env(x->ctx), x);
 }
 
-/* database_read(hub, "find"|"list", id) -> a future of the rows, as in hub/database.h; or nil, err.
+/* database_read(hub, "find"|"load"|"list", id) -> a future of the rows, as in hub/database.h; or
+ * nil, err.
  */
 static int database_read(lua_State *L) {
-  static const char *const names[] = {"find", "list", NULL};
-  static const int64_t kinds[] = {PH_DB_FIND, PH_DB_LIST};
+  static const char *const names[] = {"find", "load", "list", NULL};
+  static const int64_t kinds[] = {PH_DB_FIND, PH_DB_LOAD, PH_DB_LIST};
   lph_ctx *ctx = lph_get(L);
   size_t n;
   int64_t kind = kinds[luaL_checkoption(L, 2, NULL, names)];
@@ -136,22 +138,9 @@ static int connection_exchange(lua_State *L) {
   return results(L, c, err, 1);
 }
 
-/* transaction("begin"|"commit") -> true */
-static int connection_transaction(lua_State *L) {
-  static const char *const commands[] = {"begin", "commit", NULL};
-  connection *c = check_open(L);
-  int err = lph_pg_command(&c->pg, commands[luaL_checkoption(L, 2, NULL, commands)]);
-  lua_pushboolean(L, true);
-  return results(L, c, err, 1);
-}
-
-static const luaL_Reg methods[] = {{"attach", connection_attach},
-                                   {"exchange", connection_exchange},
-                                   {"transaction", connection_transaction},
-                                   {"close", connection_close},
-                                   {"__close", connection_close},
-                                   {"__gc", connection_close},
-                                   {NULL, NULL}};
+static const luaL_Reg methods[] = {{"attach", connection_attach}, {"exchange", connection_exchange},
+                                   {"close", connection_close},   {"__close", connection_close},
+                                   {"__gc", connection_close},    {NULL, NULL}};
 
 /* database_connect([target]) -> a connection, or nil, err. Without a target it leads to a simulated
  * database of its own. */
@@ -177,4 +166,5 @@ static int database_connect(lua_State *L) {
 const luaL_Reg lph_client_functions[] = {{"database_read", database_read},
                                          {"hub_database", hub_database},
                                          {"database_connect", database_connect},
+                                         {"storage_import", lph_storage_import},
                                          {NULL, NULL}};

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -129,4 +130,31 @@ int lph_files_set_aside(const char *folder, const char *to) {
     if (rename(lph_file(folder, names[i]).text, lph_file(to, names[i]).text) && errno != ENOENT)
       return -1;
   return lph_sync_file(folder);
+}
+
+static int copy_file(const char *from, const char *to) {
+  ssize_t sent = -1;
+  int in = open(from, O_RDONLY | O_CLOEXEC);
+  if (in < 0) return -1;
+  int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  while (out >= 0 && (sent = sendfile(out, in, NULL, 1 << 30)) > 0) continue;
+  if (out >= 0) (void)close_and_fail(out);
+  (void)close_and_fail(in);
+  return sent < 0 ? -1 : 0;
+}
+
+/* A backup has nothing but the database. */
+int lph_files_copy(const char *folder, const char *to) {
+  int lock = open(lph_file(folder, LPH_LOCK).text, O_RDONLY | O_CLOEXEC);
+  int failed = lock < 0 ? errno != ENOENT : flock(lock, LOCK_SH | LOCK_NB) != 0;
+  for (size_t i = 0; i < LPH_FILE_COUNT && !failed; i++)
+    failed = copy_file(lph_file(folder, names[i]).text, lph_file(to, names[i]).text) &&
+             (errno != ENOENT || i == DATABASE_AT);
+  if (lock >= 0) (void)close_and_fail(lock);
+  return failed ? -1 : 0;
+}
+
+void lph_files_remove(const char *folder) {
+  for (size_t i = 0; i < LPH_FILE_COUNT; i++) unlink(lph_file(folder, names[i]).text);
+  rmdir(folder);
 }

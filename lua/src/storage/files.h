@@ -52,6 +52,9 @@ lph_files_state lph_files_check(const lph_files *f, const char *folder);
 
 /* When a hub that worked last wrote to that folder, ms of the wall clock; 0: that is not known. */
 uint64_t lph_files_written(const char *folder);
+/* Copies the files of a storage that no hub has open (EWOULDBLOCK) into an empty folder. */
+int lph_files_copy(const char *folder, const char *to);
+void lph_files_remove(const char *folder); /* and the folder, if nothing else is in it */
 /* Moves the files into the new folder `to`. */
 int lph_files_set_aside(const char *folder, const char *to);
 

@@ -27,10 +27,13 @@ enum { BYTEA = 17, INT8 = 20, BYTEA_ARRAY = 1001, INT8_ARRAY = 1016 }; /* the ty
 #define FUNCTIONS(X)                                                                               \
   X(PQconninfoParse)                                                                               \
   X(PQconninfoFree)                                                                                \
-  X(PQconnectdbParams) X(PQstatus) X(PQerrorMessage) X(PQfinish) X(PQsetnonblocking)               \
-      X(PQsetNoticeProcessor) X(PQsocket) X(PQsendQuery) X(PQsendQueryParams) X(PQflush)           \
-          X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus) X(PQresultErrorField)     \
-              X(PQntuples) X(PQnfields) X(PQgetvalue) X(PQgetlength) X(PQgetisnull) X(PQclear)
+  X(PQconnectdbParams)                                                                             \
+  X(PQstatus)                                                                                      \
+  X(PQerrorMessage)                                                                                \
+  X(PQfinish) X(PQsetnonblocking) X(PQsetNoticeProcessor) X(PQsocket) X(PQsendQuery)               \
+      X(PQsendQueryParams) X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult)                 \
+          X(PQresultStatus) X(PQresultErrorField) X(PQntuples) X(PQnfields) X(PQgetvalue)          \
+              X(PQgetlength) X(PQgetisnull) X(PQclear)
 
 static struct {
 #define FIELD(name) __typeof__(name) *name;
@@ -150,7 +153,7 @@ int lph_pg_connect(lph_pg *pg) {
 static int await_server(lph_pg *pg, bool writes) {
   struct pollfd fds[] = {{pq.PQsocket(pg->conn), POLLIN | (writes ? POLLOUT : 0), 0},
                          {pg->interrupt, POLLIN, 0}};
-  int ready = poll(fds, 2, PATIENCE_MS << pg->timeouts);
+  int ready = poll(fds, 2, pg->is_patient ? -1 : PATIENCE_MS << pg->timeouts);
   if (ready < 0) return errno == EINTR ? 0 : fail(pg, PH_ENOMEM, "out of memory");
   pg->timeouts += ready == 0 && pg->timeouts < MOST_DOUBLINGS;
   if (!fds[0].revents || fds[1].revents) return fail(pg, PH_ESTORAGE, "the server does not answer");

@@ -15,6 +15,7 @@ typedef struct lph_pg {
   char *target; /* the connection string */
   struct pg_conn *conn;
   int interrupt;     /* a descriptor: a wait fails when it can be read. -1: none */
+  bool is_patient;   /* waits have no time limit */
   unsigned timeouts; /* in a row; each one doubles the patience */
   uint64_t identity;
   ph_buf columns[LPH_PG_COLUMNS];

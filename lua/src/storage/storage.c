@@ -207,8 +207,16 @@ int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n
   if (!err && s->db.cut_off)
     ph_logf(&s->env, PH_LOG_WARN,
             "hub %.*s: %s: the end of its log is cut off, with %" PRIu64 " writes that were synced",
-            (int)n, hub, s->db.path, s->db.cut_off);
+            (int)(hub ? n : s->db.hub_len), hub ? hub : s->db.hub, s->db.path, s->db.cut_off);
   return err;
+}
+
+ph_key lph_storage_hub(const lph_storage *s) {
+  return (ph_key){s->db.hub, s->db.hub_len};
+}
+
+const char *lph_storage_why(const lph_storage *s) {
+  return s->db.why;
 }
 
 ph_store *lph_storage_store(lph_storage *s) {

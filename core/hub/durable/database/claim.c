@@ -94,11 +94,12 @@ static void advance(ph_hub *h, claim *c) {
     submit(h, c, PH_DB_CHECK);
 }
 
-static void write_records(const claim *c, ph_buf *out) {
+void ph__records_write(ph_key id, ph_key changes, ph_buf *out) {
   ph_reader r;
   const uint8_t *key, *value;
-  ph_db_op op = {.kind = PH_DB_RECORD, .id = c->query.op.id};
-  ph_reader_init(&r, ph_buf_at(&c->changes), c->sent_changes);
+  ph_db_op op = {.kind = PH_DB_RECORD, .id = id};
+  if (!changes.n) return;
+  ph_reader_init(&r, changes.p, changes.n);
   while (ph_reader_left(&r) && ph_r_value(&r, &key, &op.a.n) == 0) {
     op.a.p = key;
     op.b = (ph_key){0};
@@ -129,7 +130,7 @@ static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
   op->a = (ph_key){c->state->data, c->state->len};
   op->m = c->found.spec->exactly_once;
   c->sent_changes = ph_buf_size(&c->changes);
-  if (c->sent_changes) write_records(c, records);
+  ph__records_write(op->id, (ph_key){ph_buf_at(&c->changes), c->sent_changes}, records);
 }
 
 static bool is_value(ph_key bytes) {
@@ -279,9 +280,7 @@ static void close_handle(ph_handle *handle) {
     return;
   }
   enter(c, RELEASES);
-  c->query.op = (ph_db_op){.kind = PH_DB_RELEASE,
-                           .id = c->query.op.id,
-                           .n = due < PH_DB_NEVER ? (int64_t)due : PH_DB_NEVER};
+  c->query.op = (ph_db_op){.kind = PH_DB_RELEASE, .id = c->query.op.id, .n = ph__due_of(due)};
   ph_hub_query(h, &c->query);
 }
 

@@ -67,7 +67,7 @@ int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) {
 bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op) {
   if (!in->proposed || !ph__static_agrees(h, r, in->spec, in->meta)) return false;
   op->n = ph__list_version(h);
-  op->m = (int64_t)(ph__spec_hash(in->spec) >> 1 | 1);
+  op->m = ph__static_hash(ph__spec_hash(in->spec));
   op->a = (ph_key){in->spec->blob, in->spec->blob_len};
   op->b = in->meta ? (ph_key){in->meta->data, in->meta->len} : (ph_key){0};
   return true;

@@ -85,6 +85,10 @@ void ph__queries_hurry(ph_hub *h); /* ends all such delays */
 /* ---- claim.c */
 extern const ph_backend ph__database_backend;
 bool ph__claims_are_opening(const ph_hub *h); /* and have not been refused for long */
+void ph__records_write(ph_key id, ph_key changes, ph_buf *out); /* as operations PH_DB_RECORD */
+static inline int64_t ph__due_of(uint64_t wake_at) {
+  return wake_at < PH_DB_NEVER ? (int64_t)wake_at : PH_DB_NEVER;
+}
 void ph__claims_fence(ph_hub *h);
 void ph__claims_block(ph_hub *h, bool blocked);
 
@@ -110,7 +114,10 @@ int ph__found_read(ph_hub *h, ph_key id, const ph_db_row *row, ph_found *out) PH
 void ph__found_end(ph_hub *h, ph_found *f);
 bool ph__found_is(const ph_hub *h, const ph_found *f, const ph_intent *in);
 int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) PH_MUST_CHECK; /* PH_ENOMEM */
-int64_t ph__list_version(const ph_hub *h); /* of the child_specs in force */
+int64_t ph__list_version(const ph_hub *h);                  /* of the child_specs in force */
+static inline int64_t ph__static_hash(uint64_t spec_hash) { /* as it is stored; never 0 */
+  return (int64_t)(spec_hash >> 1 | 1);
+}
 /* Fills n, m, a and b for PH_DB_PROPOSE or PH_DB_DECLARE. False: the start is not as listed. */
 bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op);
 void ph__static_unlist(ph_hub *h, const ph_row *r); /* the list in force lacks this stopped child */

@@ -1,0 +1,214 @@
+/* Copies a hub from its storage into a database, with the same batches that a running hub sends. */
+#include <stdio.h>
+
+#include "hub/internal.h"
+
+enum { PAGE_BYTES = 8 << 20 };
+
+/* One batch for each step, as a batch has one operation for each child. A stopped static child is
+ * declared and stopped, so that its entry stays. */
+enum { DECLARES, STOPS, CREATES, CLAIMS, SAVES, RELEASES, STEPS };
+
+typedef struct exporter {
+  ph_hub *h;
+  ph_export *to;
+  int64_t session, batch;
+  ph_buf steps[STEPS], request;
+  size_t waiting; /* children in `steps` */
+} exporter;
+
+typedef struct saved { /* a child as it is to be imported; spec NULL: there is none */
+  ph_spec *spec;
+  ph_bytes *meta;
+  bool is_static;
+  ph_copy *copy;
+  const ph_backup *backup; /* instead, in format 1 */
+} saved;
+
+static int refuse(const exporter *x, const ph_row *r, const char *problem) {
+  snprintf(x->to->why, sizeof x->to->why, "child %.*s %s", r->id_len < 200 ? r->id_len : 200, r->id,
+           problem);
+  return PH_ECONFLICT;
+}
+
+/* ---- What the storage says of a child */
+
+static bool counts(const ph_hub *h, const ph_copy *c) {
+  return !ph__is_obsolete(h, c->reg, c->num);
+}
+
+static bool is_later(const ph_copy *a, const ph_copy *b) {
+  if (ph__is_import(a) != ph__is_import(b)) return ph__is_import(b);
+  return ph__epoch_compare(a->epoch, b->epoch) > 0;
+}
+
+/* Under a roster, lower copies of a start are its ancestors. */
+static bool is_fork(const ph_hub *h, const ph_copy *c, const ph_copy *latest) {
+  ph_lineage included;
+  if (c == latest || !ph__has_state(c) || (ph__is_import(c) && !ph__is_import(latest)))
+    return false;
+  ph__lineage_of(latest->lineage, &included);
+  return (!ph__roster_size(h) || ph__is_import(c)) && !ph__lineage_includes(&included, c);
+}
+
+static int choose_copy(const exporter *x, const ph_row *r, ph_copy **out) {
+  const ph_hub *h = x->h;
+  ph_copy *latest = NULL;
+  for (ph_copy *c = r->reg->copies; c; c = c->next)
+    if (counts(h, c) && (!latest || is_later(c, latest))) latest = c;
+  for (const ph_claim *c = r->reg->claims; c; c = c->next) {
+    bool is_behind =
+        !latest || ph__is_import(latest) || ph__epoch_compare(c->epoch, latest->epoch) > 0;
+    bool has_value = c->flags & PH_CLAIM_COMMITTED && !(c->flags & PH_CLAIM_DELETED);
+    if (is_behind && has_value && !ph__is_obsolete(h, r->reg, c->num))
+      return refuse(x, r, "has its latest state in another node's folder");
+  }
+  for (const ph_copy *c = r->reg->copies; c; c = c->next)
+    if (counts(h, c) && is_fork(h, c, latest))
+      return refuse(x, r, "has states from both sides of a partition that are not merged yet");
+  *out = latest;
+  return 0;
+}
+
+static int choose_backup(const exporter *x, const ph_row *r, const ph_backup **out) {
+  for (const ph_backup *k = r->backups; k; k = k->next) {
+    if (ph__is_ended(x->h, k->num) && !(r->live && r->live->proposed)) continue;
+    if (*out) return refuse(x, r, "has states of several nodes that are not merged yet");
+    *out = k;
+  }
+  return 0;
+}
+
+static bool is_deleted(const ph_row *r, const ph_intent *in, const ph_copy *c) {
+  const ph_claim *last = r->reg ? r->reg->claims : NULL;
+  if (last && last->flags & PH_CLAIM_DELETED && ph_number_eq(last->num, in->num)) return true;
+  return c && c->kind == PH_COPY_TOMBSTONE && ph_number_eq(c->num, in->num);
+}
+
+/* A register may know a start that the registry has lost. */
+static int read_child(const exporter *x, const ph_row *r, saved *out) {
+  const ph_intent *in = r->live;
+  *out = (saved){0};
+  if (in && in->next) return refuse(x, r, "has two starts that are not merged yet");
+  int err = r->reg ? choose_copy(x, r, &out->copy) : 0;
+  if (err || (!out->copy && (err = choose_backup(x, r, &out->backup)))) return err;
+  const ph_copy *c = out->copy;
+  if (in && !is_deleted(r, in, c) && !(in->proposed && ph__is_stopped(r)))
+    *out = (saved){in->spec, in->meta, in->proposed, out->copy, out->backup};
+  else if (!in && c && ph__has_state(c) && ph__has_claims(r))
+    *out = (saved){c->spec, c->meta, false, out->copy, NULL};
+  return 0;
+}
+
+static int check(const exporter *x) {
+  ph_hub *h = x->h;
+  const ph_fellow *other = PH_FIRST(ph_fellow, &h->company.all, list);
+  if (other) {
+    snprintf(x->to->why, sizeof x->to->why,
+             "%s was still a member when this node stopped, and may have newer data", other->name);
+    return PH_ECONFLICT;
+  }
+  while (ph__ended_sweep(h)) continue;
+  int err = h->turns.lossy ? PH_ENOMEM : 0;
+  for (size_t i = 0; i < PH_BUCKETS; i++)
+    PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket)
+      if (!err) err = read_child(x, r, &(saved){0});
+  return err;
+}
+
+/* ---- Batches */
+
+static int send(exporter *x, ph_buf *ops) {
+  ph_db_head head = {.type = PH_DB_WRITE, .session = x->session, .batch = x->batch++};
+  ph_buf_reset(&x->request);
+  ph_db_w_head(&x->request, &head);
+  if (ph_buf_size(ops)) ph_w_raw(&x->request, ph_buf_at(ops), ph_buf_size(ops));
+  if (ops->oom || x->request.oom) return PH_ENOMEM;
+  ph_buf_reset(ops);
+  return x->to->write(x->to, (ph_key){ph_buf_at(&x->request), ph_buf_size(&x->request)});
+}
+
+static int send_page(exporter *x) {
+  int err = 0;
+  for (int i = 0; i < STEPS && !err; i++) err = send(x, &x->steps[i]);
+  x->waiting = 0;
+  return err;
+}
+
+static ph_key key_of(const ph_bytes *b) {
+  return b ? (ph_key){b->data, b->len} : (ph_key){0};
+}
+
+static void add_stop(exporter *x, const ph_row *r) {
+  ph_key id = {r->id, r->id_len}, nil = {"\xc0", 1};
+  const ph_stopped *s = r->stopped;
+  ph_db_op op = {PH_DB_DECLARE, id, (int64_t)s->version, ph__static_hash(s->spec), nil, {0}};
+  ph_db_w_op(&x->steps[DECLARES], &op);
+  ph_db_w_op(&x->steps[STOPS], &(ph_db_op){.kind = PH_DB_STOP, .id = id});
+}
+
+static int add_state(exporter *x, ph_key id, const saved *s) {
+  ph_copy *c = s->copy;
+  ph_key state, records;
+  int err = s->backup ? 0 : ph__copy_load(x->h, c);
+  if (err) return err;
+  ph_bytes *value = s->backup ? ph_bytes_ref(s->backup->state)
+                              : ph__keyed_join(x->h->env, key_of(c->state), &c->records);
+  if (!value) return PH_ENOMEM;
+  ph__keyed_split(value, &state, &records);
+  ph_db_w_op(&x->steps[SAVES],
+             &(ph_db_op){.kind = PH_DB_SAVE, .id = id, .m = s->spec->exactly_once, .a = state});
+  ph__records_write(id, records, &x->steps[SAVES]);
+  ph_bytes_unref(x->h->env, value);
+  x->to->states++;
+  return 0;
+}
+
+static int add_child(exporter *x, const ph_row *r, const saved *s) {
+  ph_key id = {r->id, r->id_len};
+  ph_db_op op = {PH_DB_CREATE, id, 0, 0, {s->spec->blob, s->spec->blob_len}, key_of(s->meta)};
+  bool has_state = s->backup || (s->copy && ph__has_state(s->copy));
+  uint64_t wake_at = has_state && s->copy && !s->is_static ? s->copy->wake_at : PH_DB_RUNS;
+  if (s->is_static) {
+    op.kind = PH_DB_DECLARE;
+    op.n = ph__list_version(x->h);
+    op.m = ph__static_hash(ph__spec_hash(s->spec));
+  }
+  ph_db_w_op(&x->steps[CREATES], &op);
+  ph_db_w_op(&x->steps[CLAIMS], &(ph_db_op){.kind = PH_DB_CLAIM, .id = id});
+  ph_db_w_op(&x->steps[RELEASES],
+             &(ph_db_op){.kind = PH_DB_RELEASE, .id = id, .n = ph__due_of(wake_at)});
+  x->to->children++;
+  return has_state ? add_state(x, id, s) : 0;
+}
+
+static int add_row(exporter *x, const ph_row *r) {
+  saved s;
+  int err = read_child(x, r, &s);
+  if (!err && ph__is_stopped(r)) add_stop(x, r);
+  if (!err && s.spec) err = add_child(x, r, &s);
+  bool is_full = ++x->waiting == PH_DB_PAGE ||
+                 ph_buf_size(&x->steps[SAVES]) + ph_buf_size(&x->steps[CREATES]) >= PAGE_BYTES;
+  return !err && is_full ? send_page(x) : err;
+}
+
+static int send_all(exporter *x) {
+  int err = send(x, &x->steps[0]); /* opens the session */
+  for (size_t i = 0; i < PH_BUCKETS; i++)
+    PH_EACH(const ph_row, r, &x->h->registry.buckets[i], bucket)
+      if (!err) err = add_row(x, r);
+  if (err || (err = send_page(x))) return err;
+  ph_db_w_op(&x->steps[0], &(ph_db_op){.kind = PH_DB_CLOSE, .n = x->session, .m = -1});
+  return send(x, &x->steps[0]);
+}
+
+int ph_hub_export(ph_hub *h, ph_export *to) {
+  exporter x = {.h = h, .to = to, .session = (int64_t)(h->seed >> 2 | 1)};
+  for (int i = 0; i < STEPS; i++) ph_buf_init(&x.steps[i], h->env);
+  ph_buf_init(&x.request, h->env);
+  int err = check(&x);
+  if (!err) err = send_all(&x);
+  for (int i = 0; i < STEPS; i++) ph_buf_deinit(&x.steps[i]);
+  ph_buf_deinit(&x.request);
+  return err;
+}

@@ -1,0 +1,106 @@
+-- The rows of a hub's children in PostgreSQL. A sleeper is nothing but such a row, so the registry does not know it.
+local core = require "phub.core"
+
+local rows = {}
+
+local KIND, X, Z, A, B = 2, 3, 5, 6, 7 -- the fields of a row in core/hub/database.h
+local CHILD, STATE, KEYED = 1, 2, 3
+local PAGE, POLL_MS, FIND_MS = 1000, 50, 2000
+
+---@param hub phub.hub_or_id
+---@return boolean
+function rows.exist(hub) return (core.hub_database(hub)) end
+
+---@param future? phub.future
+---@param err? phub.error
+---@param ms number
+---@return any[][]?, phub.error?
+local function await(future, err, ms)
+  if not future then return nil, err end
+  return future:await(ms)
+end
+
+---@param hub phub.hub_or_id
+---@param what "find"|"load"|"list"
+---@param id string
+---@param ms number
+---@return any[][]?, phub.error?
+local function read(hub, what, id, ms)
+  local future, err = core.database_read(hub, what, id)
+  return await(future, err, ms)
+end
+
+---@class phub.rows.child
+---@field spec table  without its id
+---@field sleeps boolean
+---@field wakes? integer  when a timer wakes the sleeper, as os.time
+
+--- What the child's row says. nil: there is no such row, or no database that answers. Wakes nobody.
+---@param hub phub.hub_or_id
+---@param id string
+---@return phub.rows.child?
+function rows.find(hub, id)
+  local row = rows.exist(hub) and (read(hub, "find", id, FIND_MS) or {})[1]
+  if not row then return nil end
+  local sleeps = row[Z] == 0 and row[X] > 0
+  local wakes = sleeps and row[X] ~= math.maxinteger and row[X] // 1000 or nil
+  return { spec = core.from_bytes(row[A]) or {}, sleeps = sleeps, wakes = wakes }
+end
+
+--- A page of the ids that follow `after`, and the `after` of the next page if there may be one.
+---@param hub phub.hub_or_id
+---@param after string
+---@param ms number
+---@return { ids: string[], next: string? }?, phub.error?
+function rows.ids(hub, after, ms)
+  local found, err = read(hub, "list", after, ms)
+  if not found then return nil, err end
+  local ids = {}
+  for i, row in ipairs(found) do ids[i] = row[A] end
+  return { ids = ids, next = ids[PAGE] }
+end
+
+---@param found any[][]
+---@return string?, phub.error?
+local function join(found)
+  local exists, state, records = false, nil, {}
+  for _, row in ipairs(found) do
+    exists = exists or row[KIND] == CHILD
+    if row[KIND] == STATE then state = row[A] end
+    if row[KIND] == KEYED then records[#records + 1] = row[A] .. row[B] end
+  end
+  if not exists then return nil, core.error("no_child", "no such child") end
+  if not state then return nil, core.error("not_found", "the child has no saved state") end
+  return records[1] and state .. string.pack(">BI4", 0xdf, #records) .. table.concat(records) or state
+end
+
+--- The last committed states of these children, read together. Wakes nobody.
+---@param hub phub.hub_or_id
+---@param ids string[]
+---@param ms number
+---@return phub.states.entry[]
+function rows.states(hub, ids, ms)
+  local deadline, futures, errors, entries = core.now() + ms, {}, {}, {}
+  for i, id in ipairs(ids) do futures[i], errors[i] = core.database_read(hub, "load", id) end
+  for i, id in ipairs(ids) do
+    local found, err = await(futures[i], errors[i], math.max(deadline - core.now(), 0))
+    local packed
+    if found then packed, err = join(found) end
+    entries[i] = { id = id, packed = packed, err = err }
+  end
+  return entries
+end
+
+--- Brings the child into the registry if it is only a row. It need not be able to start.
+---@param hub phub.hub_or_id
+---@param id string
+---@param deadline number
+---@return phub.error?
+function rows.wake(hub, id, deadline)
+  while rows.exist(hub) and not core.child_lookup(hub, id) do
+    local _, err = core.child_await(hub, id, POLL_MS + math.max(deadline - core.now(), 0) // 10)
+    if err and (err.code ~= "timeout" or core.now() >= deadline) then return err end
+  end
+end
+
+return rows

@@ -1,0 +1,302 @@
+-- Hubs with a real PostgreSQL: set-up, errors, passwords, poolers, sleepers that are only rows, and the import.
+-- PHUB_SPEC_FULL=1: with a million sleepers.
+-- timeout: 400
+local uv = require "luv"
+local http = require "socket.http"
+local json = require "dkjson"
+local certificates = require "spec.support.certificates"
+local cluster = require "spec.support.cluster"
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local free_ports = require "spec.support.free_ports"
+local network = require "spec.support.network"
+local os_process = require "spec.support.os_process"
+local servers = require "spec.support.servers"
+local tally = require "spec.support.tally"
+
+local SLEEPERS = os.getenv "PHUB_SPEC_FULL" and 1000000 or 30000
+local PASSWORD = "hunter2horse"
+local SAMPLE = "spec/support/storage-postgres-1/phub.sql"
+
+local START = [[
+  local config = ...
+  config.hub_id = "h"
+  local started, err = phub.start_link(config)
+  hub = started
+  if not started then return err.code, tostring(err) end
+  return "ok" ]]
+
+local ADD = [[
+  local id, sleep_after = ...
+  local spec = { id = id, start = { "spec.support.counter", "start" }, durable = true, sleep_after = sleep_after }
+  return assert(phub.call("h", spec, "add", 60000)) ]]
+
+local IDS = [[
+  local ids = {}
+  for id in pairs(phub.process_list "h") do ids[#ids + 1] = id end
+  table.sort(ids)
+  return table.concat(ids, " ") ]]
+
+local server, c
+local databases = 0
+
+local function new_database()
+  databases = databases + 1
+  return server:create("d" .. databases), "d" .. databases
+end
+
+local function boot(storage, options)
+  local node = c:add(options)
+  assert.same({ "ok" }, { node:eval(START, { storage = storage }) })
+  return node
+end
+
+local function command(code, ...)
+  local node = c:live()[1]
+  local env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = node and node.address }
+  local p = os_process.script("lua/bin/phub", { args = { ... }, env = env })
+  p:close_stdin()
+  assert.equal(code, p:wait().code, p.out .. p.errors)
+  return p.out .. p.errors
+end
+
+local function await_ids(node, ids) eventually(function() return node:eval(IDS) == ids, node:eval(IDS) end) end
+
+describe("PostgreSQL as a storage", function()
+  setup(function()
+    server = servers.postgres { logins = "host all guarded samenet scram-sha-256" }
+    server:sql(("create user guarded password '%s'; create user tenant"):format(PASSWORD))
+  end)
+  teardown(function()
+    server:stop()
+    os_process.finish()
+  end)
+  before_each(function() c = cluster.start(0, { hub = false }) end)
+  after_each(function()
+    c:leave()
+    folders.remove()
+  end)
+
+  it("is set up by nodes that start at once, through PgBouncer, for a user who owns only the schema", function()
+    local _, name = new_database()
+    server:sql("create schema phub authorization tenant", name)
+    local pooler = servers.pgbouncer(server, "tenant")
+    finally(function() pooler:stop() end)
+    local config, starts = { storage = ("postgres://tenant@127.0.0.1:%d/%s"):format(pooler.port, name) }, {}
+    for _ = 1, 4 do c:add() end
+    for i, node in ipairs(c) do starts[i] = node:send(START, config) end
+    for _, await in ipairs(starts) do assert.same({ "ok" }, { await() }) end
+    tally.hubs(c)
+    local id = "'); drop schema phub cascade; --\0\255"
+    for i, node in ipairs(c) do assert.equal(i, node:eval(ADD, id)) end
+    c:leave()
+    assert.equal("0|1", server:sql("select (select count(*) from phub.session), count(*) from phub.child", name))
+    assert.equal(5, boot(config.storage):eval(ADD, id))
+  end)
+
+  it("loads libpq only when a hub needs it", function()
+    local node = c:add()
+    local function has_libpq() return folders.read(("/proc/%d/maps"):format(node.process.pid)):find "libpq" ~= nil end
+    assert.is_false(has_libpq())
+    node:eval(START, { storage = new_database() })
+    assert.is_true(has_libpq())
+  end)
+
+  it("takes libpq's keywords, environment variables and TLS", function()
+    local _, name = new_database()
+    for from, to in pairs { ["127.0.0.1.pem"] = "server.crt", ["127.0.0.1.key"] = "server.key" } do
+      server:put(to, folders.read(certificates.dir() .. "/" .. from))
+    end
+    server:sql(("alter database %s owner to guarded; alter system set ssl = on; select pg_reload_conf()"):format(name))
+    eventually(function() return server:sql "show ssl" == "on" end)
+    local env = { PGHOST = server.host, PGPORT = tostring(server.port), PGUSER = "guarded", PGPASSWORD = PASSWORD }
+    local target = ("dbname=%s sslmode=verify-full sslrootcert=%s/ca.pem"):format(name, certificates.dir())
+    assert.equal(1, boot({ postgresql = target }, { env = env }):eval(ADD, "c"))
+    assert.equal("t", server:sql [[
+      select ssl from pg_stat_ssl join pg_stat_activity using (pid) where usename = 'guarded' ]])
+  end)
+
+  it("commits synchronously, even if the server's default is not to", function()
+    local url, name = new_database()
+    server:sql(("alter database %s set synchronous_commit = off"):format(name))
+    local node = boot(url)
+    server:sql([[
+      create table public.seen (setting text);
+      create function note() returns trigger language plpgsql as
+        $$ begin insert into public.seen values (current_setting('synchronous_commit')); return null; end $$;
+      create constraint trigger at_commit after update on phub.child initially deferred
+        for each row execute function note() ]], name)
+    node:eval(ADD, "c")
+    assert.equal("on", server:sql("select distinct setting from seen", name))
+  end)
+
+  it("refuses a wrong URL, a login, missing rights and a newer schema, and shows no password", function()
+    local url, name = new_database()
+    local node, at = boot(url), ("127.0.0.1:%d/%s"):format(server.port, name)
+    node:eval(ADD, "c")
+    node:eval "assert(phub.stop 'h')"
+    local function refused(code, text, storage)
+      local got, message = node:eval(START, { storage = storage })
+      assert.equal(code, got, message)
+      assert.matches(text, message)
+      assert.not_matches("hunter", message)
+      assert.not_matches("horse", message)
+    end
+    refused("invalid_config", "connection string", "postgresql://guarded:hunter%zzhorse@" .. at)
+    refused("invalid_config", "connection string", { postgresql = "password=hunter horse host=127.0.0.1" })
+    refused("invalid_config", "storage.postgresql", { path = "postgresql://guarded:hunter@" .. at })
+    refused("invalid_config", "storage.sync", { postgresql = url, sync = "interval" })
+    refused("storage_failed", "invalid integer", "postgresql://127.0.0.1:hunter/horse@" .. at)
+    refused("storage_failed", "refused", ("postgresql://guarded:hunter@127.0.0.1:%d/x"):format(free_ports(1)[1]))
+    refused("storage_failed", "does not exist", url .. "x")
+    refused("storage_failed", "password authentication failed", "postgresql://guarded:hunter@" .. at)
+    refused("storage_failed", "permission denied", ("postgresql://guarded:%s@%s"):format(PASSWORD, at))
+    refused("storage_failed", "permission denied", (server.url:gsub("phub@", "tenant@")))
+    server:sql("update phub.format set version = 2", name)
+    refused("storage_version", "format 2", url)
+    server:sql("update phub.format set version = 1", name)
+    assert.equal("ok", node:eval(START, { storage = url }))
+    assert.equal(2, node:eval(ADD, "c"))
+  end)
+
+  it("shows a crash of the server without the password, and then goes on", function()
+    local _, name = new_database()
+    server:sql(("alter database %s owner to guarded"):format(name))
+    local port = free_ports(1)[1]
+    local url = ("postgresql://guarded:%s@127.0.0.1:%d/%s"):format(PASSWORD, server.port, name)
+    local node = boot(url, { node = ('{ status = "127.0.0.1:%d" }'):format(port), env = { DATABASE_URL = url } })
+    node:eval(ADD, "c")
+    local pid = node:eval "return tostring(phub.get_pid('h', 'c'))"
+    server:crash()
+    local added = node:send(ADD, "c")
+    node.process:expect_error "a request to its database has failed"
+    local shown = command(1, "status") .. assert(http.request(("http://127.0.0.1:%d/state"):format(port)))
+    assert.matches("storage_failed", shown)
+    server:start()
+    assert.equal(2, added(60000))
+    assert.equal(pid, node:eval "return tostring(phub.get_pid('h', 'c'))")
+    assert.not_matches(PASSWORD, shown .. node.process.errors)
+    assert.equal(url, node:eval [[ return require "phub.internal.secrets".variables().DATABASE_URL ]])
+  end)
+
+  it("reports a full disk, and loses nothing", function()
+    local problem = network.missing() -- a mount namespace needs the same rights
+    if problem then return pending(problem) end
+    local mount = folders.new()
+    local script = 'mount -t tmpfs -o size=2m,uid=nobody,mode=700 tmpfs "$0" && exec "$@"'
+    local small = servers.postgres { within = { "unshare", "--mount", "sh", "-c", script, mount } }
+    finally(function() small:stop() end)
+    small:sql(("create tablespace small location '%s'; alter user phub set default_tablespace = small"):format(mount))
+    local node, filler = boot(small.url), ("/proc/%d/root%s/filler"):format(small.process.pid, mount)
+    node:eval(ADD, "c")
+    local fd = assert(uv.fs_open(filler, "w", tonumber("600", 8)))
+    while uv.fs_write(fd, ("x"):rep(4096)) do end
+    uv.fs_close(fd)
+    assert.equal("storage_full", node:eval [[
+      local noise = {}
+      for i = 1, 10000 do noise[i] = math.random(0) end
+      local spec = { id = "large", start = { "spec.support.counter", "start", { { noise = noise } } } }
+      return phub.start_child("h", spec, { awaitable = true, timeout = 1000 }):await().errors[1].reason ]])
+    assert.matches("storage_full", command(1, "status"))
+    assert(os.remove(filler))
+    assert.equal(2, node:eval(ADD, "c"))
+    assert.equal("c", node:eval(IDS))
+    c:leave()
+  end)
+
+  it("lets the command explain, read, replace and stop sleepers", function()
+    local node = boot((new_database()))
+    for i = 1, 3 do node:eval(ADD, "s" .. i, 1000) end
+    await_ids(node, "")
+    assert.equal("hub h: s1 is asleep in the database until its next message\n", command(0, "why", "s1"))
+    assert.matches("is not meant to run", command(1, "why", "s4"))
+    local line = command(0, "state", "get", "s1")
+    assert.equal(1, json.decode(line).state.n)
+    assert.equal(3, select(2, command(0, "state", "export"):gsub('"n":1', "")))
+    assert.equal("", node:eval(IDS))
+    command(0, "state", "set", "s1", (line:gsub('"n":1', '"n":10')))
+    assert.matches("11", command(0, "call", "s1", "add"))
+    assert.matches("2", command(0, "call", "s2", "add"))
+    assert.matches("its saved state is deleted", command(0, "stop", "s3"))
+    assert.matches("no such child", command(1, "state", "get", "s3"))
+  end)
+
+  it(("starts with %d sleepers without reading their rows, in the memory of an empty hub"):format(SLEEPERS), function()
+    local url, name = new_database()
+    local function rows_read()
+      eventually(function()
+        return server:sql(("select count(*) from pg_stat_activity where datname = '%s'"):format(name)) == "0"
+      end)
+      return tonumber(server:sql([[
+        select seq_tup_read + (select sum(idx_tup_read) from pg_stat_user_indexes i where i.relid = t.relid)
+        from pg_stat_user_tables t where relname = 'child' ]], name))
+    end
+    -- After the hub has polled for due rows, and has woken one sleeper.
+    local function memory()
+      local node = boot(url)
+      eventually(function() return node:eval [[ return require "phub.core".hubs_at_rest() ~= nil ]] end)
+      node:eval(ADD, "s", 1000)
+      local kb = tonumber(folders.read(("/proc/%d/status"):format(node.process.pid)):match "VmRSS:%s*(%d+)")
+      await_ids(node, "")
+      node:stop()
+      return kb
+    end
+    local empty = memory()
+    server:sql(([[
+      insert into phub.child (hub, id, due, spec, state)
+      select hub, ('s' || i)::bytea, case when i %% 2 = 0 then 4e12::bigint + i end, spec, state
+      from phub.child, generate_series(1, %d) i ]]):format(SLEEPERS), name)
+    local before = rows_read()
+    local full = memory()
+    local read = rows_read() - before
+    print(("# %d KB without sleepers, %d KB with them; %d rows read"):format(empty, full, read))
+    assert.is_true(full <= empty * 1.1, full)
+    assert.is_true(read < 100, read)
+    assert.equal(2, boot(url):eval(ADD, "s" .. SLEEPERS, 1000))
+  end)
+
+  local function check_sample(url, counter, keeper)
+    local node = c:add()
+    local static = { id = "stopped", start = { "spec.support.counter", "start" }, durable = true }
+    assert.equal("ok", node:eval(START, { storage = url, child_specs = { static } }))
+    assert.equal(counter, node:eval [[ return hub:call("counter", "add") ]])
+    assert.equal(keeper, node:eval [[ return hub:call("keeper", "add") ]])
+    assert.is_number(node:eval [[ return hub:call("alarm", { "later" }) ]])
+    await_ids(node, "alarm counter keeper plain static")
+    local metadata = node:eval [[ return (select(3, hub:child_lookup("plain", { with_metadata = true }))) ]]
+    assert.same({ tag = "sample" }, metadata)
+  end
+
+  it("of format 1 opens, whole", function()
+    local url, name = new_database()
+    server:sql(folders.read(SAMPLE), name)
+    check_sample(url, 5, 4)
+  end)
+
+  for format = 1, 2 do
+    it(("imports a folder of format %d once, and leaves it unchanged"):format(format), function()
+      local url, folder = new_database(), folders.copy("spec/support/storage-" .. format)
+      assert.matches("^hub h is imported: 5 children, %d saved states", command(0, "import", folder, url))
+      assert.matches("has a hub of this id already", command(1, "import", folder, url))
+      assert.equal(folders.read(("spec/support/storage-%d/hub.db"):format(format)), folders.read(folder .. "/hub.db"))
+      assert.equal("hub.db\n", select(2, os_process.sh("ls " .. folder)))
+      check_sample(url, 3 + format, 2 + format)
+    end)
+  end
+
+  it("imports a cluster from the node that was stopped last, and from no other", function()
+    local url, disks = new_database(), { folders.new(), folders.new(), folders.new() }
+    for _, disk in ipairs(disks) do boot(disk) end
+    tally.hubs(c)
+    for i = 1, 20 do c[i % 3 + 1]:eval(ADD, "c" .. i, i > 10 and 1000 or nil) end
+    assert.matches("running hub", command(1, "import", disks[1], url))
+    eventually(function() return command(0, "status"):find "%(asleep%) +10" end)
+    c:leave()
+    assert.matches("was still a member", command(1, "import", disks[3], url))
+    assert.matches("no hub.db", command(1, "import", folders.new(), url))
+    assert.matches("20 children, 20 saved states", command(0, "import", disks[1], url))
+    local node = boot(url)
+    await_ids(node, "c1 c10 c2 c3 c4 c5 c6 c7 c8 c9")
+    for i = 1, 20 do assert.equal(2, node:eval(ADD, "c" .. i)) end
+  end)
+end)

@@ -1,0 +1,408 @@
+-- Hubs with a database, on simulated nodes: what each function does, and what happens when the database fails.
+local testing = require "phub.testing"
+local phub = require "phub"
+
+local URL = "postgresql:///test"
+
+-- ---- On the nodes ------------------------------------------------------------------------------
+
+local function start_hub(config)
+  local counter = require "spec.support.counter"
+  package.loaded.alarm = package.loaded.alarm or setmetatable({
+    start = function() return phub.gen_server.start_link(package.loaded.alarm, {}) end,
+    start_badly = function() return nil, "no" end,
+    handle_call = function(state, request)
+      if math.type(request) then return phub.gen_server.timer("alarm", request) end
+      return counter.handle_call(state, request)
+    end,
+    handle_info = function(state) state.rang = os.time() end,
+  }, { __index = counter })
+  config = config or {}
+  config.hub_id, config.storage = "h", config.storage == nil and URL or config.storage or nil
+  local hub, err = phub.start_link(config)
+  return hub ~= nil, err and err.code
+end
+
+local function spec(id, fields)
+  local child = { id = id, start = { "alarm", "start" }, durable = true }
+  for key, value in pairs(fields or {}) do child[key] = value end
+  return child
+end
+
+local function reason_of(future, err)
+  if not future then return err.code end
+  local result = future:await(math.huge)
+  return result.status == "ok" and "ok" or result.errors[1].reason
+end
+
+local function start(child, options)
+  options = options or {}
+  options.awaitable = true
+  return reason_of(phub.start_child("h", child, options))
+end
+
+local function stop(id) return reason_of(phub.stop_child("h", id, { awaitable = true })) end
+
+local function call(child, request, timeout)
+  local reply, err = phub.call("h", child, request, timeout)
+  return err and err.code or reply
+end
+
+local function listed()
+  local ids = {}
+  for id in pairs(phub.process_list "h") do ids[#ids + 1] = id end
+  table.sort(ids)
+  return ids
+end
+
+local function pid_of(id) return tostring(phub.get_pid("h", id)) end
+
+local function obstacle() return require "phub.inspect.readiness".obstacle() end
+
+local function move_here(id) assert(phub.migrate_child("h", id, phub.node.self())) end
+
+-- ---- In the spec -------------------------------------------------------------------------------
+
+local function cluster_of(nodes, config)
+  local cluster = testing.cluster { nodes = nodes, timeout = 200000 }
+  for _, node in ipairs(cluster) do assert(node:run(start_hub, config)) end
+  cluster:settle()
+  return cluster
+end
+
+local function restart_all(cluster, how, config)
+  for _, node in ipairs(cluster) do node[how](node) end
+  for _, node in ipairs(cluster) do
+    node:start()
+    assert(node:run(start_hub, config))
+  end
+  cluster:settle()
+end
+
+local PLAIN, SLEEPER = { durable = false }, { sleep_after = 1000 }
+
+describe("a hub with a database", function()
+  for _, how in ipairs { "kill", "stop" } do
+    it("keeps its children and their states through a " .. how .. " of all nodes", function()
+      local cluster <close> = cluster_of(3)
+      assert.equal("ok", cluster[1]:run(start, spec("plain", PLAIN), { metadata = { tag = "t" } }))
+      assert.equal("ok", cluster[1]:run(start, { id = "keeper", start = { "spec.support.keeper", "start" } }))
+      for _, id in ipairs { "keeper", spec "durable", spec "stopped" } do
+        assert.equal(1, cluster[2]:run(call, id, "add"))
+      end
+      assert.equal("ok", cluster[3]:run(stop, "stopped"))
+      restart_all(cluster, how)
+      assert.same({ "durable", "keeper", "plain" }, cluster[3]:run(listed))
+      assert.equal(2, cluster[3]:run(call, "durable", "add"))
+      assert.equal(2, cluster[3]:run(call, "keeper", "add"))
+      assert.equal("plain", cluster[1]:run(function() return (next(phub.tag_query("h", "t"))) and "plain" end))
+    end)
+  end
+
+  it("starts with one node after an outage, and waits for no other", function()
+    local cluster <close> = cluster_of(3)
+    for i = 1, 9 do cluster[1]:run(call, spec("c" .. i), "add") end
+    for _, node in ipairs(cluster) do node:kill() end
+    cluster[2]:start()
+    cluster[2]:run(start_hub)
+    for i = 1, 9 do assert.equal(2, cluster[2]:run(call, "c" .. i, "add", 10000)) end
+  end)
+
+  it("takes over from a killed node without waiting for its session to fall silent", function()
+    local cluster <close> = cluster_of(3)
+    cluster[1]:run(call, spec "c", "add")
+    cluster[1]:run(move_here, "c")
+    cluster[1]:kill()
+    cluster:sleep(100)
+    assert.equal(2, cluster[2]:run(call, "c", "add", 900))
+  end)
+
+  it("runs a child on one side of a partition only, and stops it from the other", function()
+    local cluster <close> = cluster_of(3)
+    cluster[1]:run(call, spec "c", "add")
+    cluster[1]:run(move_here, "c")
+    cluster:cut({ 1 }, { 2, 3 })
+    cluster:sleep(20000)
+    assert.equal("timeout", cluster[2]:run(call, "c", "add"))
+    assert.equal(2, cluster[1]:run(call, "c", "add"))
+    assert.equal("ok", cluster[2]:run(stop, "c"))
+    assert.equal("no_child", cluster[1]:run(call, "c", "add"))
+    cluster:heal()
+    cluster:sleep(20000)
+    assert.same({}, cluster[3]:run(listed))
+  end)
+
+  it("leaves nothing behind of a start that fails, or that is rolled back", function()
+    local cluster <close> = cluster_of(2)
+    local bad = spec("bad", { start = { "alarm", "start_badly" } })
+    assert.equal("no", cluster[1]:run(start, bad))
+    assert.equal("module_not_found", cluster[1]:run(start, spec("missing", { start = { "missing", "start" } })))
+    assert.is_true(cluster[1]:run(function(specs)
+      return phub.start_children("h", specs, { awaitable = true, on_failure = "rollback" }):await().rollback
+    end, { spec "good", bad }))
+    restart_all(cluster, "kill")
+    assert.same({}, cluster[1]:run(listed))
+    assert.equal("ok", cluster[2]:run(start, spec "bad"))
+  end)
+
+  it("lets one of two concurrent starts, and of two concurrent stops, succeed", function()
+    local cluster <close> = cluster_of(2)
+    local function race(fn, argument)
+      for _, node in ipairs(cluster) do
+        node:run(function() phub.process.spawn(function() package.loaded.result = fn(argument) end) end)
+      end
+      cluster:sleep(2000)
+      local results = {}
+      for i, node in ipairs(cluster) do results[i] = node:run(function() return package.loaded.result end) end
+      table.sort(results)
+      return results
+    end
+    assert.same({ "already_started", "ok" }, race(start, spec "c"))
+    assert.same({ "not_found", "ok" }, race(stop, "c"))
+  end)
+
+  it("stores the spec of a restart", function()
+    local cluster <close> = cluster_of(2)
+    local changed = spec("c", { start = { "spec.support.counter", "start" }, sleep_after = 1000 })
+    cluster[1]:run(call, spec("c", SLEEPER), "add")
+    cluster:sleep(3000)
+    assert.is_true(cluster[1]:run(function() return phub.restart_child("h", changed) end))
+    restart_all(cluster, "kill")
+    assert.equal(2, cluster[1]:run(call, "c", "add"))
+    assert.same(changed.start, cluster[1]:run(function() return phub.child_lookup("h", "c").start end))
+  end)
+
+  it("corrects the spec of a child that no node can start", function()
+    local cluster <close> = cluster_of(2)
+    cluster[1]:run(call, spec "c", "add")
+    for _, node in ipairs(cluster) do node:kill() end
+    for _, node in ipairs(cluster) do
+      node:start()
+      node:run(function() assert(phub.start_link { hub_id = "h", storage = URL }) end)
+    end
+    cluster:sleep(5000)
+    local changed = spec("c", { start = { "spec.support.counter", "start" } })
+    assert.is_true(cluster[1]:run(function() return phub.restart_child("h", changed) end))
+    assert.equal(2, cluster[2]:run(call, "c", "add"))
+  end)
+
+  for _, has_code in ipairs { true, false } do
+    it(("stops a sleeper with exactly_once %s its code"):format(has_code and "by waking" or "without"), function()
+      local cluster <close> = cluster_of(2)
+      cluster[1]:run(call, spec("c", { exactly_once = true, sleep_after = 1000 }), "add")
+      cluster:sleep(3000)
+      assert.same({}, cluster[1]:run(listed))
+      for _, node in ipairs(cluster) do
+        node:run(function() package.loaded.alarm = has_code and package.loaded.alarm or nil end)
+      end
+      assert.equal("ok", cluster[1]:run(stop, "c"))
+      assert.equal("no_child", cluster[2]:run(call, "c", "add"))
+    end)
+  end
+
+  for _, name in ipairs { "cold_swap", "hot_swap" } do
+    it("moves plain children with their states by " .. name, function()
+      local cluster <close> = testing.cluster { nodes = 2, setup = function()
+        local options = { handover = true }
+        assert(start_hub { migration_strategy = phub.strategy.migration[name](options) })
+      end }
+      cluster[1]:run(start, spec("plain", PLAIN))
+      cluster[1]:run(start, { id = "keeper", start = { "spec.support.keeper", "start" } })
+      for round = 1, 4 do
+        for _, id in ipairs { "plain", "keeper" } do
+          assert.equal(round, cluster[1]:run(call, id, "add"))
+          cluster[round % 2 + 1]:run(move_here, id)
+        end
+      end
+      assert.equal(4, cluster[1]:run(call, "keeper", "state").unsaved)
+      assert.equal("ok", cluster[2]:run(stop, "plain"))
+    end)
+  end
+
+  it("meets no hub with another database, or without one", function()
+    local cluster <close> = testing.cluster { nodes = 4 }
+    cluster[1]:run(start_hub)
+    cluster[2]:run(start_hub, { storage = "postgresql:///other" })
+    cluster[3]:run(start_hub, { storage = false })
+    cluster[4]:run(start_hub, { storage = false, runs_children = false })
+    cluster:sleep(5000)
+    for i = 1, 2 do assert.same({}, cluster[i]:run(function() return phub.nodes "h" end)) end
+    assert.same({ cluster[3].name }, cluster[4]:run(function() return phub.nodes "h" end))
+    assert.matches("uses another database", cluster:log())
+    assert.matches("has no database", cluster:log())
+  end)
+
+  it("refuses the strategy replication", function()
+    local cluster <close> = testing.cluster { nodes = 1 }
+    assert.same({ false, "incompatible_strategies" }, { cluster[1]:run(function()
+      return start_hub { redundancy_strategy = phub.strategy.redundancy.replication {} }
+    end) })
+  end)
+end)
+
+describe("a sleeper in a database", function()
+  local function asleep(nodes)
+    local cluster = cluster_of(nodes)
+    cluster[1]:run(call, spec("s", SLEEPER), "add")
+    cluster:sleep(3000)
+    for _, node in ipairs(cluster) do assert.same({}, node:run(listed)) end
+    return cluster
+  end
+
+  it("wakes for calls and casts by id, and not for a restart of the nodes", function()
+    local cluster <close> = asleep(3)
+    restart_all(cluster, "kill")
+    assert.same({}, cluster[1]:run(listed))
+    assert.equal(2, cluster[2]:run(call, "s", "add"))
+    cluster:sleep(3000)
+    assert.is_true(cluster[3]:run(function() return phub.cast("h", "s", 10) end))
+    assert.equal(13, cluster[3]:run(call, "s", "add"))
+  end)
+
+  it("cannot be started again, and is stopped without waking", function()
+    local cluster <close> = asleep(2)
+    assert.equal("already_started", cluster[2]:run(start, spec("s", SLEEPER)))
+    assert.same({}, cluster[2]:run(listed))
+    assert.equal("ok", cluster[2]:run(stop, "s"))
+    assert.equal("not_found", cluster[1]:run(stop, "s"))
+    assert.equal("no_child", cluster[1]:run(call, "s", "add"))
+  end)
+
+  it("wakes for its timer on time, also after all nodes were down", function()
+    local cluster <close> = asleep(2)
+    local due = cluster[1]:run(function() return call("s", 60000) and os.time() + 60 end)
+    cluster:sleep(3000)
+    local why = cluster[2]:run(function() return require "phub.inspect.why".of({ "h" }, "s")[1] end)
+    assert.equal("asleep", why.waiting)
+    assert.near(due, why.wakes, 1)
+    restart_all(cluster, "kill")
+    cluster:sleep(120000)
+    assert.same({}, cluster[1]:run(listed))
+    assert.near(due, cluster[1]:run(call, "s", "state").rang, 1)
+  end)
+
+  it("loses no cast, whenever it comes", function()
+    testing.seeds(3, function()
+      local cluster <close> = asleep(2)
+      cluster:add():run(start_hub, { runs_children = false })
+      cluster:settle()
+      cluster:slow(1, 20)
+      for round = 1, 60 do
+        cluster[round % 3 + 1]:run(function() assert(phub.cast("h", "s", 1)) end)
+        cluster:sleep(960 + 3 * round)
+      end
+      assert.equal(62, cluster[1]:run(call, "s", "add"))
+    end)
+  end)
+end)
+
+describe("static children in a database", function()
+  local function list(version, ...) return { child_specs = { ... }, child_specs_version = version } end
+  local OTHER = { start = { "spec.support.counter", "start" } }
+
+  it("stay stopped after an outage, until a list changes them", function()
+    local cluster <close> = cluster_of(2, list(1, spec "a", spec "b"))
+    assert.equal(1, cluster[1]:run(call, "b", "add"))
+    assert.equal("ok", cluster[1]:run(stop, "a"))
+    restart_all(cluster, "kill", list(2, spec "a", spec "b"))
+    assert.same({ "b" }, cluster[2]:run(listed))
+    restart_all(cluster, "kill", list(3, spec("a", OTHER), spec("b", OTHER)))
+    assert.equal(1, cluster[2]:run(call, "a", "add"))
+    assert.equal(2, cluster[2]:run(call, "b", "add"))
+    assert.same(OTHER.start, cluster[1]:run(function() return phub.child_lookup("h", "b").start end))
+  end)
+
+  it("are deleted by a later list that lacks them, and never by an earlier one", function()
+    local cluster <close> = cluster_of(2, list(2, spec "a", spec "b"))
+    cluster[1]:run(call, "b", "add")
+    restart_all(cluster, "kill", list(1, spec "a"))
+    assert.equal(2, cluster[1]:run(call, "b", "add"))
+    restart_all(cluster, "kill", list(3, spec "a"))
+    assert.same({ "a" }, cluster[1]:run(listed))
+    restart_all(cluster, "kill", list(4, spec "a", spec "b"))
+    assert.equal(1, cluster[1]:run(call, "b", "add"))
+  end)
+
+  it("stay stopped if they have never run", function()
+    local config = list(0, spec("a", { start = { "missing", "start" } }))
+    local cluster <close> = cluster_of(1, config)
+    assert.equal("ok", cluster[1]:run(stop, "a"))
+    cluster[1]:kill()
+    cluster[1]:start()
+    cluster[1]:run(function() package.loaded.missing = require "spec.support.counter" end)
+    cluster[1]:run(start_hub, config)
+    cluster:settle()
+    assert.same({}, cluster[1]:run(listed))
+  end)
+end)
+
+describe("trouble with the database", function()
+  it("stops no child, and calls go on afterwards", function()
+    local cluster <close> = cluster_of(3)
+    cluster[1]:run(start, spec("plain", PLAIN))
+    cluster[1]:run(call, spec "durable", "add")
+    local pids = { cluster[1]:run(pid_of, "plain"), cluster[1]:run(pid_of, "durable") }
+    cluster.database:stop()
+    assert.equal("timeout", cluster[1]:run(call, "durable", "state"))
+    assert.equal("timeout", cluster[1]:run(call, "unknown", "state"))
+    assert.equal("storage_failed", cluster[1]:run(start, spec "new"))
+    assert.equal("storage_failed", cluster[2]:run(stop, "durable"))
+    assert.equal(1, cluster[2]:run(call, "plain", "add"))
+    assert.equal("storage_failed", cluster[3]:run(function() return require "phub.core".storage_error "h" end))
+    assert.is_nil(cluster[3]:run(obstacle))
+    cluster.database:start()
+    assert.equal(2, cluster[3]:run(call, "durable", "add"))
+    cluster:sleep(10000)
+    assert.same(pids, { cluster[1]:run(pid_of, "plain"), cluster[1]:run(pid_of, "durable") })
+  end)
+
+  it("of one node alone moves its children, and makes it not ready", function()
+    local cluster <close> = cluster_of(3)
+    for i = 1, 9 do cluster[1]:run(call, spec("c" .. i, i > 6 and PLAIN or nil), "add") end
+    cluster[1]:run(move_here, "c1")
+    cluster:cut({ 1 }, { "database" })
+    cluster:sleep(6000)
+    assert.equal("hub h has lost its database", cluster[1]:run(obstacle))
+    assert.is_nil(cluster[2]:run(obstacle))
+    for i = 1, 9 do assert.not_equal(cluster[1].name, cluster[1]:run(call, "c" .. i, "where")) end
+    for i = 1, 6 do assert.equal(2, cluster[1]:run(call, "c" .. i, "add")) end
+    cluster:heal()
+    cluster:sleep(10000)
+    assert.is_nil(cluster[1]:run(obstacle))
+    cluster[1]:run(move_here, "c1")
+    assert.equal(3, cluster[1]:run(call, "c1", "add"))
+  end)
+
+  it("leaves a node that has lost its session unable to answer from an old state", function()
+    local cluster <close> = cluster_of(2)
+    cluster[1]:run(call, spec "c", "add")
+    cluster[1]:run(move_here, "c")
+    cluster:cut({ 1 }, { 2, "database" })
+    cluster:sleep(20000)
+    assert.equal(2, cluster[2]:run(call, "c", "add"))
+    assert.equal("timeout", cluster[1]:run(call, "c", "state"))
+  end)
+
+  it("of a full disk is reported, and loses nothing", function()
+    local cluster <close> = cluster_of(2)
+    cluster[1]:run(call, spec "c", "add")
+    cluster.database:fill(true)
+    assert.equal("storage_full", cluster[1]:run(start, spec("new", PLAIN)))
+    cluster.database:fill(false)
+    cluster:sleep(10000)
+    assert.equal(2, cluster[1]:run(call, "c", "add"))
+    assert.same({ "c" }, cluster[1]:run(listed))
+  end)
+
+  it("keeps a hub from starting, but not from leaving", function()
+    local cluster <close> = cluster_of(1)
+    cluster[1]:run(call, spec "c", "add")
+    cluster.database:stop()
+    cluster[1]:stop()
+    cluster[1]:start()
+    assert.same({ false, "storage_failed" }, { cluster[1]:run(start_hub) })
+    cluster.database:start()
+    cluster[1]:run(start_hub)
+    assert.equal(2, cluster[1]:run(call, "c", "add"))
+  end)
+end)
