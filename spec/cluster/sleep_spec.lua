@@ -65,7 +65,7 @@ describe("sleeping wallets on real nodes", function()
     folders.remove()
   end)
 
-  it("stay asleep in a rolling restart that fails no call, and keep their balances when all nodes are killed", function()
+  it("stay asleep in a rolling restart that fails no call, and keep their balances in an outage", function()
     c, nodes, disks = cluster.start(0), {}, folders.new()
     front = c:add { hub = [[{ hub_id = "h", runs_children = false }]] }
     for i = 1, 3 do launch(i) end

@@ -60,7 +60,8 @@ function sleeper.start_hub(storage, quorum, observes)
     hub_id = "h",
     storage = storage or nil,
     runs_children = not observes,
-    partition_tolerance_strategy = quorum and tolerance.static_quorum { quorum_size = quorum, startup_confirm = true } or nil,
+    partition_tolerance_strategy = quorum and
+      tolerance.static_quorum { quorum_size = quorum, startup_confirm = true } or nil,
   })
 end
 

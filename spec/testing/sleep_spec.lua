@@ -125,7 +125,9 @@ for _, mode in ipairs { "memory", "storage", "quorum and storage" } do
       open(cluster[1], "w")
       cluster[1]:run(sleeper.call, "w", "alarm", 30000)
       cluster:sleep(2000)
-      assert.is_true(cluster[2]:run(function() return phub.stop_child("h", "w", { awaitable = true }):await().status == "ok" end))
+      assert.equal("ok", cluster[2]:run(function()
+        return phub.stop_child("h", "w", { awaitable = true }):await().status
+      end))
       assert.equal(1, inits(cluster))
       for _, node in ipairs(cluster) do restart(node, "kill") end
       assert.is_nil((cluster[3]:run(function() return (phub.child_lookup("h", "w")) end)))
@@ -306,7 +308,8 @@ describe("sleep_after", function()
     assert.same({ "moved", "pre_children_start", "post_children_start" }, cluster[2]:run(function()
       local seen = {}
       for _, key in ipairs { "pre_children_start", "post_children_start" } do
-        assert(phub.register_hook_handlers("h", phub.hook[key], { { id = key, fn = function() seen[#seen + 1] = key end } }))
+        local handler = { id = key, fn = function() seen[#seen + 1] = key end }
+        assert(phub.register_hook_handlers("h", phub.hook[key], { handler }))
       end
       assert(phub.migrate_child("h", "w", phub.node.self()))
       seen[#seen + 1] = "moved"

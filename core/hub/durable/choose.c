@@ -247,6 +247,7 @@ static void relabel(const choice *x, ph_copy *own, ph_bytes *lineage) {
   own->num = x->w->handle->num;
   own->version = 1;
   own->is_orphan = false;
+  own->may_be_fork &= h->durable.peers.may_be_split;
   if (own->kind != PH_COPY_TOMBSTONE) ph__copy_set_kind(h, own, PH_COPY_VALUE);
   ph__copy_changed(h, own);
 }

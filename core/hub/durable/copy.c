@@ -152,6 +152,7 @@ int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) {
   }
   if (c->version != p->to && !state.p) ph__copy_changed(h, c);
   c->version = p->to;
+  c->may_be_fork = p->may_be_fork;
   (void)ph__copy_mark(h, c, p->wake_at);
   return 0;
 }
@@ -212,7 +213,7 @@ static void drop_ended(ph_hub *h, ph_reg *reg) {
     /* The ended numbers of a forgotten requester may go before the orphan's time is over. */
     bool has_expired = copy && copy->is_orphan && !ph__ended_find(reg->row, c->num);
     if (!has_expired && !ph__is_obsolete(h, reg, c->num)) continue;
-    if (copy && copy->is_orphan)
+    if (copy && (copy->is_orphan || (copy->may_be_fork && !has_tombstone(reg, c->num))))
       ph__report_copy(h, copy, "its start was ended by a node that had not reached this one");
     ph__claim_drop(h, reg, c);
   }
@@ -250,7 +251,7 @@ void ph__copies_tidy(ph_hub *h, ph_reg *reg) {
 /* ---- In rows: epoch, version, since, start, kind, the sleep mark if the kind has HAS_MARK, spec,
  * metadata, lineage, state, records */
 
-enum { HAS_MARK = 8 };
+enum { KIND = 7, HAS_MARK = 8, MAY_BE_FORK = 16 }; /* bits of the kind's field */
 
 static void w_bytes(ph_buf *b, const ph_bytes *x) {
   ph__w_bytes(b, x ? x->data : NULL, x ? x->len : 0);
@@ -263,7 +264,7 @@ void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records) {
   ph_w_uint(body, c->version);
   ph_w_uint(body, c->since);
   ph__w_number(b, c->num);
-  ph_w_uint(body, c->kind | (c->wake_at ? HAS_MARK : 0));
+  ph_w_uint(body, c->kind | (c->wake_at ? HAS_MARK : 0) | (c->may_be_fork ? MAY_BE_FORK : 0));
   if (c->wake_at) ph_w_uint(body, c->wake_at);
   if (c->spec)
     ph_w_uint(body, ph__batch_spec(h, b, c->spec));
@@ -302,10 +303,11 @@ static int read_copy(ph_hub *h, ph_rows *in, ph_copy *c) {
   uint64_t kind, wake_at = 0;
   if (ph__r_epoch(h, r, &c->epoch) || ph_r_uint(r, &c->version) || ph_r_uint(r, &c->since) ||
       ph__r_number(in, &c->num) || ph_r_uint(r, &kind) ||
-      (kind & ~(uint64_t)HAS_MARK) > PH_COPY_CONTESTED ||
+      (kind & ~(uint64_t)(HAS_MARK | MAY_BE_FORK)) > PH_COPY_CONTESTED ||
       (kind & HAS_MARK && ph_r_uint(r, &wake_at)) || (!ph_r_is_nil(r) && ph__r_spec(in, &spec)))
     return PH_EMALFORMED;
-  c->kind = (uint8_t)(kind & ~(uint64_t)HAS_MARK);
+  c->kind = kind & KIND;
+  c->may_be_fork = kind & MAY_BE_FORK;
   (void)ph__copy_mark(h, c, wake_at);
   c->spec = ph_spec_ref(spec);
   int err = ph__r_meta(h, r, &c->meta);
@@ -329,6 +331,7 @@ void ph__w_patch(ph_buf *b, const ph_patch *p) {
   ph_w_uint(b, p->from);
   ph_w_uint(b, p->to);
   ph_w_uint(b, p->wake_at);
+  ph_w_bool(b, p->may_be_fork);
   ph_w_uint(b, p->head);
   ph_w_uint(b, p->tail);
   ph__w_bytes(b, p->middle.p, p->middle.n);
@@ -339,8 +342,9 @@ void ph__w_patch(ph_buf *b, const ph_patch *p) {
 int ph__r_patch(ph_reader *r, ph_patch *out) {
   ph_lineage parsed;
   if (ph_r_uint(r, &out->from) || ph_r_uint(r, &out->to) || ph_r_uint(r, &out->wake_at) ||
-      ph_r_u32(r, &out->head) || ph_r_u32(r, &out->tail) || ph__r_bytes(r, &out->middle) ||
-      ph__r_bytes(r, &out->changes) || ph__r_bytes(r, &out->lineage))
+      ph_r_bool(r, &out->may_be_fork) || ph_r_u32(r, &out->head) || ph_r_u32(r, &out->tail) ||
+      ph__r_bytes(r, &out->middle) || ph__r_bytes(r, &out->changes) ||
+      ph__r_bytes(r, &out->lineage))
     return PH_EMALFORMED;
   return ph__keyed_check(out->changes) ? PH_EMALFORMED : ph__lineage_parse(out->lineage, &parsed);
 }

@@ -330,6 +330,8 @@ void ph__durable_gone(ph_hub *h, ph_member *m, bool ended) {
     h->durable.cluster.old_member_lost_at = ph_now(h->env) + 1;
   ph__membership_changed(h);
   if (!p) return;
+  p->lost = !ended && !m->leaving;
+  h->durable.peers.may_be_split |= p->lost;
   detach(h, m);
   if (!h->durable.cluster.id && !p->forgotten)
     ph__peer_drop(h, p);
@@ -344,6 +346,12 @@ static void bury_predecessors(ph_hub *h, const ph_peer *p, bool is_new) {
     if (!old->member && strcmp(old->name, p->name) == 0 &&
         (is_new || !ph__id_has_storage(old->status.id)))
       die(h, old, false);
+}
+
+static bool has_lost_peer(const ph_hub *h) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (p->lost && !p->member && !p->dead) return true;
+  return false;
 }
 
 static int attach(ph_hub *h, ph_member *m, uint64_t id) {
@@ -369,6 +377,7 @@ static int attach(ph_hub *h, ph_member *m, uint64_t id) {
   m->peer = p;
   if (p->dead) m->status_serial = UINT64_MAX; /* it has yet to hear of that */
   bury_predecessors(h, p, !known);
+  h->durable.peers.may_be_split = has_lost_peer(h);
   ph__cluster_unstored(h);
   return 0;
 }

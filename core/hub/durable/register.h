@@ -82,6 +82,7 @@ typedef struct ph_copy {
   ph_number num;
   uint8_t kind;   /* ph_copy_kind */
   bool is_orphan; /* its start has ended without a tombstone: unless it is merged, that is a loss */
+  bool may_be_fork; /* without a roster, it was last changed while a peer was lost */
   bool is_evicted;  /* it has a state, which only the storage keeps: see ph__copy_load */
   uint64_t wake_at; /* see ph_handle */
   ph_spec *spec;    /* NULL: the start was not known */
@@ -91,6 +92,7 @@ typedef struct ph_copy {
 
 typedef struct ph_patch { /* turns one version of a copy into a later one */
   uint64_t from, to, wake_at;
+  bool may_be_fork;
   uint32_t head, tail;             /* so many bytes at the ends of the state stay */
   ph_key middle, changes, lineage; /* middle.p, lineage.p NULL: unchanged */
 } ph_patch;
@@ -247,6 +249,7 @@ typedef struct ph_peer { /* a member of the hub, present or past; or this node *
   uint64_t named_at;   /* when a claim or the roster was last seen to name it, ns */
   bool named;          /* so it was at the last sweep, or it has been present since */
   bool dead, forgotten;
+  bool lost;    /* it is absent, and has not said that it leaves */
   bool voter;   /* it is in the roster */
   bool awaited; /* a claim is blocked for it */
   bool pull_due;
@@ -269,6 +272,7 @@ typedef struct ph_peers {
   uint32_t slots;
   uint64_t generation;
   bool has_non_voter; /* among the members, this node included */
+  bool may_be_split;  /* a peer was lost, and not all lost ones have returned */
   bool announces;     /* the status is to be sent although it has not changed */
   uint64_t serial;    /* of the last status that was announced */
 } ph_peers;

@@ -283,7 +283,11 @@ int ph__durable_loaded(ph_hub *h) {
     ph__peer_drop(h, fresh);
   }
   ph__roster_mark_voters(h);
-  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->named = true;
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
+    p->named = true;
+    p->lost = !p->member && !p->dead;
+    h->durable.peers.may_be_split |= p->lost;
+  }
   for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
     if (!h->durable.cluster.id) return PH_EDAMAGED;
     for (const ph_copy *c = reg->copies; c; c = c->next)

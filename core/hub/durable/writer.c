@@ -179,7 +179,10 @@ static ph_key key_of(const ph_bytes *b) {
 }
 
 static ph_patch patch_of(const ph_writer *w) {
-  ph_patch p = {.from = w->acked_version, .to = w->own->version, .wake_at = w->own->wake_at};
+  ph_patch p = {.from = w->acked_version,
+                .to = w->own->version,
+                .wake_at = w->own->wake_at,
+                .may_be_fork = w->own->may_be_fork};
   p.changes = (ph_key){ph_buf_at(&w->changes), ph_buf_size(&w->changes)};
   if (w->sends_lineage) p.lineage = key_of(w->own->lineage);
   if (w->head == SIZE_MAX) return p;
@@ -485,6 +488,7 @@ static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
     return changed;
   }
   if (marks) set_lineage(h, w, lineage);
+  if (!x->restores) own->may_be_fork = h->durable.peers.may_be_split && ph__roster_size(h) == 0;
   if (!PH_BROKEN(MARK)) (void)ph__copy_mark(h, own, 0);
   if (!had_state) w->sends_whole = true;
   if (x->changes.n) keep_changes(w, x->changes);

@@ -1,5 +1,4 @@
 -- The nodes' side of spec/bench/sleep.lua.
-local phub = require "phub"
 local measure = require "spec.bench.measure"
 local sleeper = require "spec.support.sleeper"
 

@@ -47,6 +47,38 @@ static void a_fork_that_is_not_merged_is_reported_and_kept(void **state) {
   sc_free(s);
 }
 
+static void a_stop_reports_the_fork_of_a_node_that_was_down(void **state) {
+  (void)state;
+  sc *s = with_a_fork(SC_ALWAYS);
+  sc_crash(s, "1");
+  hs_stop_all(s->w, 0, s->id, 1);
+  sc_heal(s);
+  sc_restart(s, "1");
+  meet_again(s);
+  assert_int_equal(s->w->runs[s->id], 0);
+  assert_int_equal(s->conflicts, 1);
+  assert_int_equal(sc_discarded(s, 1), 3);
+  sc_free(s);
+}
+
+static void a_stop_reports_no_copy_that_is_only_old(void **state) {
+  (void)state;
+  sc *s = with_a_fork(SC_ALWAYS);
+  meet_again(s);
+  for (int node = 0; node < 2; node++) {
+    const char *name = node ? "1" : "0";
+    if (node) sc_start(s, 2);
+    assert_true(sc_call(s, 2, SC_INCREMENT, SC_PATIENCE_MS) > 0);
+    sc_crash(s, name);
+    sc_await_view(s, node ? "02" : "12");
+    hs_stop_all(s->w, 2, s->id, 1);
+    sc_restart(s, name);
+    meet_again(s);
+  }
+  assert_int_equal(s->conflicts + s->errors, 0);
+  sc_free(s);
+}
+
 static bool is_merging(hs *w, void *arg) {
   const ph_reg *reg = hs_row(w, 0, ((sc *)arg)->id)->reg;
   return reg->writer && reg->writer->forks;
@@ -101,6 +133,8 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(both_sides_of_a_partition_are_merged_once),
       cmocka_unit_test(a_fork_that_is_not_merged_is_reported_and_kept),
+      cmocka_unit_test(a_stop_reports_the_fork_of_a_node_that_was_down),
+      cmocka_unit_test(a_stop_reports_no_copy_that_is_only_old),
       cmocka_unit_test(a_fork_survives_an_owner_that_crashes_before_merging_it),
       cmocka_unit_test(a_claim_waits_for_all_members_in_view),
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
