@@ -211,6 +211,15 @@ for _, mode in ipairs { "memory", "storage", "quorum and storage" } do
         assert.equal(100, cluster[2]:run(sleeper.call, "w", "add", 0))
       end)
 
+      it("is restarted on another node if it cannot start where it sleeps", function()
+        local cluster <close> = new_cluster()
+        open(cluster[1], "w")
+        cluster:sleep(2000)
+        holder(cluster, "w"):run(function() sleeper.start = function() return nil, "broken" end end)
+        assert.is_true(cluster[1]:run(function() return assert(phub.restart_child("h", "w")) end))
+        assert.equal(100, cluster[2]:run(sleeper.call, "w", "add", 0))
+      end)
+
       it("loses no timer that was set on the other side of a partition", function()
         local cluster <close> = new_cluster()
         for i = 1, 9 do open(cluster[1], "w" .. i) end
@@ -265,7 +274,7 @@ describe("sleep_after", function()
 
   it("is a number of at least 1,000", function()
     for _, value in ipairs { 999, 0, -1, 0 / 0, "5000", true, {} } do
-      assert.matches("at least 1,000 milliseconds", (select(2, refusal { sleep_after = value })))
+      assert.matches("a number of milliseconds, at least 1,000", (select(2, refusal { sleep_after = value })))
     end
   end)
 

@@ -152,8 +152,9 @@ bool ph__retire_below(ph_hub *h, ph_reg *reg, ph_epoch e, const ph_lineage *l) {
       forked |= may_be_fork;
       continue;
     }
-    if (may_be_fork && ph__lineage_has_forgotten(l, c))
-      ph__report_copy(h, c, "it is too old to tell whether the current state includes it");
+    if (may_be_fork && ph__lineage_has_forgotten(l, c) &&
+        !ph__report_copy(h, c, "it is too old to tell whether the current state includes it"))
+      continue;
     ph__copy_drop(h, c);
   }
   const ph_claim *mine = strict ? NULL : ph__claim_find(reg, e);
@@ -248,8 +249,7 @@ int ph__on_patch(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   x.epoch.second = h->durable.peers.self->status.id;
   ph_reg *reg = ph__register_find(h, id);
   ph_copy *c = may_write(h, reg, x.epoch) ? ph__copy_find(reg, x.epoch) : NULL;
-  if (!c || c->version != patch.from || (patch.middle.p && ph__copy_load(h, c)))
-    return refuse(h, from, id, x.epoch);
+  if (!c || c->version != patch.from || ph__copy_load(h, c)) return refuse(h, from, id, x.epoch);
   int err = ph__copy_patch(h, c, &patch);
   return err ? err : respond(h, from, &x, id, sync);
 }

@@ -112,13 +112,16 @@ static void await(choice *x, ph_peer *p) {
   if (p) p->awaited = true;
 }
 
-/* Without a roster both sides of a partition go on, unless an absent storage has the state. */
+/* Without a roster both sides of a partition go on, unless an absent storage has the state, or the
+ * child sleeps and nobody needs it on this side. */
 static bool awaits_node(choice *x, uint64_t id) {
   if (!id || has_answered(x, id)) return false;
   ph_peer *p = ph__peer(x->h, id);
   if (p && p->dead) return false;
-  if (!x->strict && !(p && p->member) && (!ph__id_has_storage(id) || x->w->handle->removes))
-    return false;
+  const ph_handle *handle = x->w->handle;
+  bool is_worth_waiting =
+      !handle->removes && (ph__id_has_storage(id) || (handle->dormant && !x->base));
+  if (!x->strict && !(p && p->member) && !is_worth_waiting) return false;
   await(x, p);
   return true;
 }

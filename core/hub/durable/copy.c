@@ -201,8 +201,8 @@ static void tidy_import(ph_hub *h, ph_copy *c) {
                   ph__epoch_compare(last->epoch, c->epoch) != 0;
   bool is_unwanted = !c->reg->row->live && ph__is_unattended(c->reg->row);
   if (!has_lost && !is_unwanted && !ph__is_obsolete(h, c->reg, c->num)) return;
-  if (c->kind == PH_COPY_CONTESTED) ph__report_copy(h, c, "another cluster has the same child");
-  ph__copy_drop(h, c);
+  if (c->kind != PH_COPY_CONTESTED || ph__report_copy(h, c, "another cluster has the same child"))
+    ph__copy_drop(h, c);
 }
 
 /* Without a roster the registry's ended starts serve as tombstones, which are kept for good. */
@@ -213,8 +213,10 @@ static void drop_ended(ph_hub *h, ph_reg *reg) {
     /* The ended numbers of a forgotten requester may go before the orphan's time is over. */
     bool has_expired = copy && copy->is_orphan && !ph__ended_find(reg->row, c->num);
     if (!has_expired && !ph__is_obsolete(h, reg, c->num)) continue;
-    if (copy && (copy->is_orphan || (copy->may_be_fork && !has_tombstone(reg, c->num))))
-      ph__report_copy(h, copy, "its start was ended by a node that had not reached this one");
+    bool is_loss = copy && (copy->is_orphan || (copy->may_be_fork && !has_tombstone(reg, c->num)));
+    if (is_loss &&
+        !ph__report_copy(h, copy, "its start was ended by a node that had not reached this one"))
+      continue;
     ph__claim_drop(h, reg, c);
   }
 }

@@ -129,6 +129,7 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   if (r->backups) ph__backup_look(h, r);
   if (r->backups && !h->durable.cluster.wanted_at) h->durable.changed = true;
   if (!reg) return;
+  ph__copies_drop_damaged(h, reg);
   ph__copies_tidy(h, reg);
   ph__copies_evict(h, reg);
   ph_writer *w = reg->writer;

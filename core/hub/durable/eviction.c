@@ -8,13 +8,35 @@
 int ph__copy_load(ph_hub *h, ph_copy *c) {
   if (!c->is_evicted) return 0;
   int err = ph__stored_state(h, c, &c->state);
-  if (err) {
-    ph__report_unreadable(h, c->reg->row, err);
-    return err;
-  }
-  c->is_evicted = false;
+  if (err) ph__report_unreadable(h, c->reg->row, err);
+  if (err && err != PH_EDAMAGED) return err;
+  c->is_evicted = c->is_damaged = err != 0;
   ph__row_dirty(h, c->reg->row);
-  return 0;
+  return err;
+}
+
+/* This node may have acknowledged writes that it has no more, like a lazy node after a crash. So it
+ * settles none of its claims, and the other node of each pair has to answer. */
+static void disown_claims(ph_hub *h, ph_reg *reg) {
+  uint64_t self = h->durable.peers.self->status.id;
+  for (ph_claim *c = reg->claims; c; c = c->next) {
+    ph_claim lazy = *c;
+    lazy.flags = (c->epoch.owner == self ? PH_CLAIM_LAZY_OWNER : 0) |
+                 (c->epoch.second == self ? PH_CLAIM_LAZY_SECOND : 0);
+    c->flags &= (uint8_t)~PH_CLAIM_WITNESSED;
+    (void)!ph__claim_insert(h, reg, &lazy); /* it is known, so this takes no memory */
+  }
+  ph__unstored(h, PH_RECORD_CLAIMS, reg->row->id, reg->row->id_len);
+}
+
+void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg) {
+  for (ph_copy *c = reg->copies, *next; c; c = next) {
+    next = c->next;
+    if (!c->is_damaged || !c->is_evicted) continue;
+    if (ph__is_import(c)) ph__report_lost(h, reg->row);
+    disown_claims(h, reg);
+    ph__copy_drop(h, c);
+  }
 }
 
 void ph__copy_evict(ph_hub *h, ph_copy *c) {

@@ -84,6 +84,7 @@ typedef struct ph_copy {
   bool is_orphan; /* its start has ended without a tombstone: unless it is merged, that is a loss */
   bool may_be_fork; /* without a roster, it was last changed while a peer was lost */
   bool is_evicted;  /* it has a state, which only the storage keeps: see ph__copy_load */
+  bool is_damaged;  /* and the storage has lost it; the copy is about to be dropped */
   uint64_t wake_at; /* see ph_handle */
   ph_spec *spec;    /* NULL: the start was not known */
   ph_bytes *meta, *state, *lineage;
@@ -475,6 +476,7 @@ int ph__r_bytes(ph_reader *r, ph_key *out) PH_MUST_CHECK; /* a bin, or nil: p NU
 int ph__copy_load(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
 void ph__copy_evict(ph_hub *h, ph_copy *c); /* if it is asleep; the storage must have its state */
 void ph__copies_evict(ph_hub *h, ph_reg *reg); /* those that nothing needs in memory */
+void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg);
 
 /* ---- pacing.c */
 bool ph__pacing_has_room(ph_hub *h);
@@ -600,7 +602,8 @@ bool ph__purge_needs_round(const ph_hub *h);
 void ph__report_lost(ph_hub *h, const ph_row *r); /* r NULL: states of any child may be */
 void ph__report_dropped(ph_hub *h, const ph_row *r, const ph_bytes *state, const char *why);
 void ph__report_unreadable(ph_hub *h, const ph_row *r, int err); /* an evicted state is */
-void ph__report_copy(ph_hub *h, ph_copy *c, const char *why);
+/* False: the state cannot be read at the moment, so the copy has to stay. */
+bool ph__report_copy(ph_hub *h, ph_copy *c, const char *why) PH_MUST_CHECK;
 uint64_t ph__reports_run(ph_hub *h);
 void ph__reports_end(ph_hub *h);
 const ph_bytes *ph__discarded_state(ph_hub *h, const char *name, size_t n);

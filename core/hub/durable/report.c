@@ -92,11 +92,13 @@ void ph__report_dropped(ph_hub *h, const ph_row *r, const ph_bytes *state, const
             kept ? ". This node's storage keeps it in the table `discarded`" : "");
 }
 
-void ph__report_copy(ph_hub *h, ph_copy *c, const char *why) {
-  if (!ph__has_state(c)) return;
+bool ph__report_copy(ph_hub *h, ph_copy *c, const char *why) {
+  if (!ph__has_state(c)) return true;
+  if (ph__copy_load(h, c) && !c->is_damaged) return false;
   ph_bytes *state = ph__copy_read(h, c);
   ph__report_dropped(h, c->reg->row, state, why);
   ph_bytes_unref(h->env, state);
+  return true;
 }
 
 const ph_bytes *ph__discarded_state(ph_hub *h, const char *name, size_t n) {

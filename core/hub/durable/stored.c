@@ -91,10 +91,19 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   ph__w_peers(h, b, true);
 }
 
+/* False: its state cannot be read. An evicted state does not stay, since all may be written. */
+static bool pack_copy(ph_hub *h, ph_batch *b, ph_copy *c) {
+  bool was_evicted = c->is_evicted;
+  if (ph__copy_load(h, c)) return false;
+  ph_w_str(&b->body, c->reg->row->id, c->reg->row->id_len);
+  ph_w_uint(&b->body, c->records.seed);
+  ph__w_copy(h, b, c, false);
+  if (was_evicted) ph__copy_evict(h, c);
+  return true;
+}
+
 static void pack_rows(ph_hub *h, const ph_reg *reg, uint64_t type, ph_buf *value) {
   ph_batch *b = ph__batch(h, &h->durable.stored_rows, type);
-  for (ph_copy *c = type == PH_S_COPIES ? reg->copies : NULL; b && c; c = c->next)
-    if (ph__copy_load(h, c)) b = NULL;
   if (!b) {
     value->oom = true;
     return;
@@ -104,11 +113,8 @@ static void pack_rows(ph_hub *h, const ph_reg *reg, uint64_t type, ph_buf *value
     ph_w_str(&b->body, reg->row->id, reg->row->id_len);
     ph__w_claims(b, reg, NULL, PH_CLAIM_SHARED | PH_CLAIM_WITNESSED);
   }
-  for (const ph_copy *c = type == PH_S_COPIES ? reg->copies : NULL; c; c = c->next) {
-    ph_w_str(&b->body, reg->row->id, reg->row->id_len);
-    ph_w_uint(&b->body, c->records.seed);
-    ph__w_copy(h, b, c, false);
-  }
+  for (ph_copy *c = type == PH_S_COPIES ? reg->copies : NULL; c; c = c->next)
+    value->oom |= !pack_copy(h, b, c);
   ph_buf message;
   value->oom |= ph__batch_pack(h, b, &message) != 0;
   ph_w_raw(value, ph_buf_at(&message), ph_buf_size(&message));

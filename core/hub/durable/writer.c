@@ -551,7 +551,8 @@ static ph_bytes *read_value(ph_handle *handle) {
 
 static void hurry(ph_handle *handle) {
   ph_writer *w = handle->impl;
-  if (w->unhurried || w->deferred ||
+  bool may_stop_waiting = handle->blocked && w->step == PH_WRITER_CLAIMS && !w->own;
+  if (w->unhurried || w->deferred || may_stop_waiting ||
       (!w->sent && ph_list_empty(&w->due) && w->step == PH_WRITER_WRITES))
     ph__writer_wake(handle->hub, w);
 }

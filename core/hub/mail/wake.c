@@ -5,7 +5,9 @@
 
 /* A holder that is opening the register may be about to find the sleep mark. */
 static bool may_be_asleep(const ph_row *r, const ph_fact *f) {
-  if (f->state != PH_FACT_STARTING) return ph__is_asleep(f);
+  bool opens =
+      f->state == PH_FACT_STARTING || (f->state == PH_FACT_BACKOFF && f->serial == PH_STUCK);
+  if (!opens) return ph__is_asleep(f);
   return !r->live->awake && !r->live->unrun;
 }
 

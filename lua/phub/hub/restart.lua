@@ -35,6 +35,8 @@ local function pause(hub_id, id, deadline)
     return select(2, core.child_await(hub_id, id, REASON_MS)) or
       core.error("timeout", "the child has not restarted in time")
   end
+  -- A child that failed to start on one node would fall asleep again on the next one.
+  if select(2, core.child_holder(hub_id, id, 1)) == "asleep" then core.child_await(hub_id, id, POLL_MS) end
   core.sleep(POLL_MS)
 end
 

@@ -42,7 +42,8 @@ static const char *may_be(const char *key) {
   if (strcmp(key, "modules") == 0)
     return "modules must be a list of module names of at most 1,024 bytes";
   if (strcmp(key, "durable") == 0) return "durable must be true or false, of a supervisor false";
-  if (strcmp(key, "sleep_after") == 0) return "sleep_after must be at least 1,000 milliseconds";
+  if (strcmp(key, "sleep_after") == 0)
+    return "sleep_after must be a number of milliseconds, at least 1,000";
   if (strcmp(key, "exactly_once") == 0) return "exactly_once must be true or false";
   if (strcmp(key, "spec") == 0)
     return "a spec has at most 64 levels of tables, its arguments included";

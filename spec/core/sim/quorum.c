@@ -139,7 +139,13 @@ static bool can_start(const sim *s, const side *x, int host) {
   return x->most[host] && sim_member(s, host) && !(s->w->n[host].lacks & HS_KIND('o'));
 }
 
-/* Do all of these run that can? One that is guided needs its own node. -1, or one that does not */
+static bool sleeps_at(const sim *s, int host, int id) {
+  const ph_row *r = sim_hub(s, host) ? hs_row(s->w, host, id) : NULL;
+  return r && r->child && r->child->state == PH_CH_ASLEEP;
+}
+
+/* Do all of these run or sleep that can? One that is guided needs its own node. -1, or one that
+ * does not */
 static int missing(const sim *s, const side *x) {
   bool any = false;
   for (int i = 0; i < s->w->count; i++) any |= can_start(s, x, i);
@@ -147,7 +153,8 @@ static int missing(const sim *s, const side *x) {
     int runs = 0;
     const sim_num *num = s->nums[id];
     if (!num || num->next || num->kind != 'o' || sim_pair_is_outside(s, x->most, id)) continue;
-    for (int i = 0; i < s->w->count; i++) runs += x->most[i] && s->w->live[i][id];
+    for (int i = 0; i < s->w->count; i++)
+      runs += x->most[i] && (s->w->live[i][id] || sleeps_at(s, i, id));
     if (runs != (s->guided ? can_start(s, x, num->guided[0]) : any)) return id;
   }
   return -1;

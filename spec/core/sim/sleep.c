@@ -47,9 +47,17 @@ static void check_sleeper(sim *s, int host, int id, const ph_child *c) {
     sim_fail(s, "c%d sleeps on node %d with the mark of another state", id, host);
 }
 
+/* Both of its replicas have gone. It starts afresh, and reports that, only when it is needed. */
+static void want_if_blocked(const sim *s, int host, int id) {
+  const ph_row *r = sim_hub(s, host) ? hs_row(s->w, host, id) : NULL;
+  const ph_saver *saver = r && r->child ? ph__saver_of(r->child) : NULL;
+  if (saver && saver->handle.blocked && !is_awaited(s, r)) ph__child_wanted(r->child);
+}
+
 void sim_wake_all(sim *s) {
   for (int i = 0; i < s->w->count && s->w->sleep_after; i++)
     for (int id = 0; id < SIM_IDS; id++) {
+      want_if_blocked(s, i, id);
       ph_child *c = sleeper_at(s, i, id);
       if (!c || c->row->dirty || is_awaited(s, c->row)) continue;
       check_sleeper(s, i, id, c);

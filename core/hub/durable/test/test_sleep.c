@@ -70,6 +70,56 @@ static void an_unreadable_state_is_taken_from_the_other_replica(void **state) {
   }
 }
 
+static int get_damaged(ph_store *store, ph_key key, ph_key *value) {
+  (void)store, (void)key, (void)value;
+  return PH_EDAMAGED;
+}
+
+static void a_damaged_state_is_taken_from_the_other_replica(void **state) {
+  (void)state;
+  for (int i = 0; i < 8; i++) {
+    int node = i & 1;
+    sc *s = with_a_sleeper(i & 2 ? SC_TWO_OF_THREE : SC_NO_QUORUM, SC_ALWAYS);
+    s->w->n[node].disk.store.get = get_damaged;
+    if (i & 4) {
+      sc_crash(s, node ? "0" : "1");
+      hs_ms(s->w, SC_SILENCE_MS);
+      assert_int_equal(ph_hub_storage_error(s->w->n[node].hub), 0);
+      assert_int_equal(sc_call(s, 2, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
+      sc_restart(s, node ? "0" : "1");
+    }
+    assert_int_equal(sc_call(s, 2, SC_INCREMENT, 2 * SC_PATIENCE_MS), 4);
+    assert_int_equal(s->replicas_lost, 0);
+    sc_free(s);
+  }
+}
+
+static void damage_to_both_replicas_is_reported_as_a_loss(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
+  s->w->n[0].disk.store.get = s->w->n[1].disk.store.get = get_damaged;
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 0);
+  assert_true(s->replicas_lost > 0);
+  sc_free(s);
+}
+
+static void a_side_without_a_copy_starts_a_sleeper_only_for_a_message(void **state) {
+  (void)state;
+  for (int is_called = 0; is_called < 2; is_called++) {
+    sc *s = with_a_sleeper(SC_NO_QUORUM, SC_MEMORY);
+    sc_partition(s, "01|2");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(s->w->starts[s->id], 1);
+    if (is_called) sc_count_to(s, 2, 0, 1);
+    sc_heal(s);
+    sc_await_view(s, "012");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 3 + is_called);
+    assert_int_equal(s->replicas_lost, is_called);
+    sc_free(s);
+  }
+}
+
 static void a_sleeper_waits_while_no_replica_is_readable(void **state) {
   (void)state;
   sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
@@ -120,6 +170,9 @@ int main(void) {
       cmocka_unit_test(a_node_keeps_no_sleeping_state_that_it_reads_at_its_start),
       cmocka_unit_test(a_read_of_a_sleeper_writes_nothing),
       cmocka_unit_test(an_unreadable_state_is_taken_from_the_other_replica),
+      cmocka_unit_test(a_damaged_state_is_taken_from_the_other_replica),
+      cmocka_unit_test(damage_to_both_replicas_is_reported_as_a_loss),
+      cmocka_unit_test(a_side_without_a_copy_starts_a_sleeper_only_for_a_message),
       cmocka_unit_test(a_sleeper_waits_while_no_replica_is_readable),
       cmocka_unit_test(a_fork_wakes_a_sleeper),
       cmocka_unit_test(a_sleeper_does_not_fork_in_a_partition),
