@@ -19,8 +19,8 @@ local command = {
 
 --- In the order of the help.
 local NAMES = {
-  "run", "status", "ps", "why", "call", "start", "restart", "stop", "state", "logs", "drain", "forget", "import",
-  "completion",
+  "run", "status", "ps", "why", "call", "start", "restart", "stop", "state", "abandon", "logs", "drain", "forget",
+  "import", "completion",
 }
 command.names = NAMES
 

@@ -4,6 +4,7 @@
 -- child runs, and why it has failed.
 local ask = require "phub.inspect.ask"
 local core = require "phub.core"
+local stuck = require "phub.inspect.stuck"
 local rows = require "phub.hub.rows"
 
 local why = {}
@@ -25,6 +26,7 @@ local NO_DATABASE = "the database does not answer"
 ---@field wakes? integer  when a timer wakes the sleeping child, as os.time; nil: only a message does
 ---@field mailbox? integer  messages that are queued for it, if there are any
 ---@field call? phub.why.call
+---@field once? phub.once.status  of a child with exactly_once, or with keys
 ---@field reason? string  of its last failure there, if it has not run since
 ---@field silent? true  the node has not answered: `state` is the last that it has told
 
@@ -68,6 +70,7 @@ local function holders(hub, id)
       local info = core.info(detail) or {}
       list[i].started, list[i].call = info.started, core.pending_call(detail)
       list[i].mailbox = info.mailbox ~= 0 and info.mailbox or nil
+      list[i].once = stuck.status(detail)
     elseif node == core.node_self() and state == "asleep" then
       list[i].wakes = core.child_wakes(hub, id)
     elseif node == core.node_self() and detail ~= nil then
@@ -226,7 +229,10 @@ function why.text(answer)
     return "is asleep in the database" .. sleep_text(answer)
   end
   local parts = {}
-  for i, holder in ipairs(answer.nodes) do parts[i] = holder_text(holder) .. load_text(holder) end
+  for _, holder in ipairs(answer.nodes) do
+    parts[#parts + 1] = holder_text(holder) .. load_text(holder)
+    for _, text in ipairs(holder.once and stuck.texts(holder.once) or {}) do parts[#parts + 1] = text end
+  end
   if answer.reason == NO_DATABASE and not parts[1] then return "waits, as " .. NO_DATABASE end
   if answer.reason == NO_DATABASE then parts[#parts + 1] = NO_DATABASE end
   if not parts[1] or answer.waiting == "partitioned" and answer.reason ~= NO_DATABASE then
