@@ -49,6 +49,4 @@ function books.audit(visits)
   return wrong, paid
 end
 
-books.EXACT = { money = 0, goods = 0, sold = 0, held = 0, open = 0 }
-
 return books

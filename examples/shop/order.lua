@@ -26,7 +26,7 @@ local function pay(state)
   local amount = state.quantity * shop.PRICE
   local wallet = assert(phub.call(shop.HUB, shop.spec("wallet", state.customer), { op = "charge", amount = amount }))
   if wallet.refused then return wallet end
-  state.status, state.paid_at = "paid", gen_server.step(function() return os.time() end)
+  state.status, state.paid_at = "paid", gen_server.step(os.time)
   gen_server.cancel_timer "hold"
   end_hold(state, "sold")
   return state

@@ -13,18 +13,19 @@ local phub = require "phub"
 local http = require "shop.http"
 local shop = require "shop"
 
+local NODES = { "one@127.0.0.1", "two@127.0.0.1", "three@127.0.0.1" }
 local name, port, folder = arg[1], arg[2], arg[3]
 assert(folder, "usage: server.lua one|two|three PORT FOLDER")
 
 phub.run(function()
-  assert(phub.node.start { name = name .. "@127.0.0.1", join = "one@127.0.0.1,two@127.0.0.1,three@127.0.0.1" })
+  assert(phub.node.start { name = name .. "@127.0.0.1", join = NODES })
   assert(phub.start_link {
     hub_id = shop.HUB,
     storage = folder .. "/" .. name,
     partition_tolerance_strategy =
       phub.strategy.partition_tolerance.static_quorum { quorum_size = 2, startup_confirm = true },
   })
-  local server = assert(phub.socket.serve("127.0.0.1", port, http.serve))
+  local server = assert(phub.socket.serve("127.0.0.1", port, http.serve)) --[[@as table]]
   print("ready", (select(2, server:getsockname())))
   io.stdout:flush()
   phub.process.sleep(math.huge)

@@ -61,8 +61,8 @@ describe("the shop", function()
         end
         cluster:sleep(2 * HOLD_MS)
         local differences, paid = cluster[1]:run(books.audit, ROUNDS * VISITS)
-        assert.same(books.EXACT, differences)
-        assert.is_true(paid > VISITS)
+        for what, difference in pairs(differences) do assert(difference == 0, ("%s: %+d"):format(what, difference)) end
+        assert(paid > VISITS, "too few orders were paid")
       end)
     end)
   end

@@ -94,8 +94,9 @@ static void begin(ph_hub *h, ph_move *m) {
   ph__move_cold(h, m->child);
 }
 
+/* The state of a child with exactly_once belongs to its records, and comes from the register. */
 static bool has_state(const ph_child *c, const ph_move_how *how) {
-  return how->handover && c->proc->handover != PH_HANDS_NOTHING;
+  return how->handover && !c->spec->exactly_once && c->proc->handover != PH_HANDS_NOTHING;
 }
 
 /* Can the state of this child go there, or does it only part from here? */

@@ -50,20 +50,22 @@ function caller.call(call, hub, target, message, options)
   for name, value in next, options do rest[name] = value end
   rest.key, rest.timeout = nil, options.timeout or TIMEOUT_MS
   local deadline, pause = core.now() + rest.timeout, FIRST_PAUSE_MS
-  while true do
+  local doubt -- why an earlier attempt may have run
+  repeat
     local answer
     answer, err = attempt(call, hub, target, envelope, rest)
     if answer and answer.plain then
       return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target)))
     end
     if answer then return values.result(answer.outcome) end
+    ---@cast err -nil
+    if doubt and err.code == "timeout" then break end
     if not RESENT[err.code] then return nil, err end
+    doubt = err.code
     core.sleep(math.max(0, math.min(pause, deadline - core.now())))
     pause, rest.timeout = math.min(2 * pause, MOST_PAUSE_MS), deadline - core.now()
-    if rest.timeout <= 0 then
-      return nil, core.error("timeout", ("the outcome is unknown (%s); call again with the same key"):format(err.code))
-    end
-  end
+  until rest.timeout <= 0
+  return nil, core.error("timeout", ("the outcome is unknown (%s); call again with the same key"):format(doubt))
 end
 
 --- Passes a reply on to the durable server that has to record it.

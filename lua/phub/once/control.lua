@@ -136,7 +136,7 @@ local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, abandon = 
 ---@param question "probe"|"revoke"|"abandon"
 ---@param hub string
 ---@param id string
----@param call? string  a message id
+---@param call string  a message id; nil for abandon
 ---@return any
 ---@return phub.error?  `again`: the child does not run here at this moment
 function control.answer(question, hub, id, call)

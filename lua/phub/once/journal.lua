@@ -222,9 +222,14 @@ function journal.call(self, run, message)
   return entry.outcome
 end
 
+local function call_step(fn, key)
+  if fn == os.time or fn == os.date or fn == math.random then return fn() end -- they would misread a key
+  return fn(key)
+end
+
 local function run_step(run, fn, key)
   run.in_step = true
-  local results = table.pack(pcall(fn, key))
+  local results = table.pack(pcall(call_step, fn, key))
   run.in_step = false
   if not results[1] then return { error = values.portable(results[2]) } end
   local packed, err = core.once_pack({ n = results.n - 1, table.unpack(results, 2, results.n) }, "the step's results")
