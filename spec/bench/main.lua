@@ -9,7 +9,7 @@ local measure = require "spec.bench.measure"
 
 local SECTIONS = {
   "start", "single", "reads", "change", "move", "memory", "messages", "tls", "preempt", "idle", "sockets", "outer",
-  "offload", "topics", "durable", "postgres", "sleep", "outages", "command",
+  "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
 }
 
 local largest = math.tointeger(tonumber(os.getenv "N" or 100000))
