@@ -2,7 +2,7 @@
  *
  * The hub sends one request at a time. Requests and replies are self-contained MessagePack, so an
  * implementation only executes them: lua/src/storage/postgres.c with the SQL of schema.sql, and
- * core/memdb.c in memory. doc/dev/database.md has the rules.
+ * memdb.c in memory. doc/dev/database.md has the rules.
  *
  * A request is a sequence of values: type, session, batch, node name, start time of the hub, and
  * then six values for each operation: kind, child id, n, m, a, b. A reply is an array of rows, each

@@ -27,8 +27,8 @@
  * The files beside this one tie the rooms together: hub.c, a hub's beginning, its turns and its
  * end; leave.c, its orderly end; drain.c, all children go and the hub stays; frame.c gives each
  * message to its room; node.c has all hubs of a node, and tells them which nodes come and go;
- * standby.c answers for them while Lua is stalled; stats.c reports to operators. hub.h, stats.h,
- * database.h, state.h and strategy.h are for those who host a hub. */
+ * standby.c answers for them while Lua is stalled; stats.c reports to operators; memdb.c simulates
+ * a database. hub.h, stats.h, database.h, state.h and strategy.h are for those who host a hub. */
 #ifndef PH_HUB_INTERNAL_H
 #define PH_HUB_INTERNAL_H
 

@@ -10,7 +10,7 @@
  * holder to wake the child (mail/wake.c).
  *
  * In a hub with a directory, that lasts only a moment: then the sleeper is just a row, which
- * mail/lookup.c wakes. Static children stay, as their list would start them again.
+ * mail/lookup.c wakes.
  *
  * Alarms are ordered by the wall clock, like the saved timers that they stand for. */
 #include "hub/internal.h"
@@ -123,8 +123,7 @@ void ph__sleep_prioritise(ph_child *c) {
  * the handle then stores the mark in the child's row. */
 static void leave_registry(ph_hub *h, ph_child *c) {
   const ph_row *r = c->row;
-  if (!ph__has_directory(h) || r->live->proposed) return;
-  if (!ph__handle_is_committed(&ph__saver_of(c)->handle)) return;
+  if (!ph__has_directory(h) || !ph__handle_is_committed(&ph__saver_of(c)->handle)) return;
   if (ph__mail_is_expected(h, c->slept) || ph__pending_find(h, r->id, r->id_len)) return;
   if (ph__end(h, c->row, ph__child_num(c))) ph__oom(h);
 }

@@ -3,7 +3,9 @@
  *
  *  - Its children are stopped. What should run stays in the registry, so they start again later.
  *  - Starts and stops that were asked for here are refused.
- *  - It tells the others. The ring leaves it out, so members with a quorum run its children. */
+ *  - It tells the others. The ring leaves it out, so members with a quorum run its children.
+ *
+ * The same holds for a node that has lost a database which the others reach. */
 #include <string.h>
 
 #include "hub/internal.h"
@@ -67,6 +69,14 @@ void ph_hub_deadline(ph_hub *h, void (*moved)(void *ctx, uint64_t at), void *ctx
   if (moved) ph__kick(h);
 }
 
+static void log_quorum(const ph_hub *h, bool may) {
+  ph_logf(h->env, h->quorum.stopped_some ? PH_LOG_WARN : PH_LOG_INFO,
+          may                      ? "hub %s: there is a quorum again, its children may run"
+          : h->quorum.stopped_some ? "hub %s: there is no quorum, its children are stopped"
+                                   : "hub %s: there is no quorum, no child may run here",
+          h->id);
+}
+
 bool ph__partition_look(ph_hub *h) {
   const ph_partition_tolerance *t = ph__partition_tolerance(h);
   h->quorum.ask_at = PH_NEVER;
@@ -87,12 +97,8 @@ bool ph__partition_look(ph_hub *h) {
   if (may != ph__partitioned(&h->self)) return false;
   h->self.partitions++;
   if (!may) h->quorum.stopped_some = h->children.count > 0;
-  if (!lacks_database)
-    ph_logf(h->env, h->quorum.stopped_some ? PH_LOG_WARN : PH_LOG_INFO,
-            may                      ? "hub %s: there is a quorum again, its children may run"
-            : h->quorum.stopped_some ? "hub %s: there is no quorum, its children are stopped"
-                                     : "hub %s: there is no quorum, no child may run here",
-            h->id);
+  if (!lacks_database && !h->quorum.lacked_database) log_quorum(h, may);
+  h->quorum.lacked_database = lacks_database;
   if (!may) {
     ph__ops_over(h, PH_EPARTITIONED);
     ph__children_stop(h);

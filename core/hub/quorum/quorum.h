@@ -15,11 +15,12 @@ typedef struct ph_quorum { /* times in ns */
   /* When the partition tolerance strategy is asked again. Without a quorum, PH_NEVER: too few nodes
    * are in view. Else it comes with their leases. */
   uint64_t ask_at;
-  uint64_t free_at;    /* no child begins here before, for a lost node may run it; 0: none waits */
-  uint64_t strays_end; /* nodes that have gone before they were in the view have no lease then */
-  bool stopped_some;   /* the last lack of a quorum has stopped children here */
-  bool announce;       /* self.leases_over changes within a view, which must be sent again */
-  ph_bytes *votes;     /* the last list of votes, as data; NULL: none */
+  uint64_t free_at;     /* no child begins here before, for a lost node may run it; 0: none waits */
+  uint64_t strays_end;  /* nodes that have gone before they were in the view have no lease then */
+  bool stopped_some;    /* the last lack of a quorum has stopped children here */
+  bool lacked_database; /* that is why it is partitioned */
+  bool announce;        /* self.leases_over changes within a view, which must be sent again */
+  ph_bytes *votes;      /* the last list of votes, as data; NULL: none */
   /* The node that leaves the view at this moment; another strategy may take over. NULL: nobody */
   const ph_nodeent *lost;
   /* The leases that allow children to run, for the host (ph_hub_deadline). NULL: none are needed */

@@ -120,6 +120,8 @@ bool ph__req_error(ph_hub *h, ph_req *q, int err) {
       start_runs(h, q, q->row))
     return true;
   q->stays = err && err == q->op->over && ph__req_must_stay(q);
+  bool is_unseen = err == PH_EALREADY && ph__has_created(q); /* the child is this start's own */
+  if (is_unseen) err = PH_ENOTFOUND;
   if (ph__op_is_start(q->op) && q->phase == PH_REQ_ASKED && !q->stays) {
     /* A start that was asked for once and refused has nothing to withdraw. Its number ends all the
      * same: a gap among ended numbers would take memory on every node. */
@@ -134,6 +136,7 @@ bool ph__req_error(ph_hub *h, ph_req *q, int err) {
       ph__op_rests(q->op);
     }
   }
+  q->stays |= is_unseen;
   q->err = ph__directory_error(h, q, err);
   q->node = ph__req_node(h, q);
   settle(h, q, PH_ROW_ERROR);
@@ -198,6 +201,10 @@ static void check_start(ph_hub *h, ph_req *q, ph_row *r) {
     /* Another start has the register, or this one was stopped before it was seen to run. */
     const ph_ended *e = ph__ended_find(r, num);
     bool has_lost = e && e->cause == PH_CAUSE_SUPERSEDED;
+    if (has_lost && r->live && ph__has_created(q)) {
+      meet(h, q, 0);
+      return;
+    }
     if (has_lost) q->pid = ph_row_pid(h, r);
     if (q->has_failed && !has_lost)
       (void)ph__req_error(h, q, q->reason ? 0 : PH_EBADRESULT);

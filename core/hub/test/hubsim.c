@@ -288,6 +288,7 @@ void hs_hub(hs *s, int i) {
   n->mirror = s->mirror;
   n->stopped = false;
   s->config.store = s->disks && !s->config.observes ? hs_disk_open(&n->disk, s->always) : NULL;
+  s->config.database = s->database ? hs_database_connect(n) : NULL;
   assert_int_equal(ph_hub_new(&n->node, &s->config, &n->hub), 0);
   n->until = PH_NEVER;
   if (!s->large) ph_hub_deadline(n->hub, on_deadline, n);
@@ -411,6 +412,7 @@ void hs_end(hs *s) {
     free(s->n[i].points);
     hs_disk_wipe(&s->n[i].disk);
   }
+  ph_memdb_free(s->database);
   ph_memnet_free(s->net);
   for (int k = 0; k < PH_KINDS; k++) ph_buf_deinit(&s->given[k]);
   ph_buf_deinit(&s->strategies);

@@ -20,6 +20,7 @@
 #include "hub/hub.h"
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
+#include "hub/memdb.h"
 #include "hub/standby.h"
 #include "net/memnet.h"
 
@@ -130,6 +131,7 @@ typedef struct hs {
   bool declines_forks;   /* they do not merge the state from the other side of a partition */
   bool previous_release; /* nodes that meet now take each other for nodes of 8abd0d3 */
   bool disks, always;    /* hubs to come have a storage, and answers wait for it */
+  ph_memdb *database;    /* that hubs to come use; freed by hs_end. NULL: none */
   uint64_t mixes;   /* not 0: they are given either of two distribution strategies, by chance */
   const char *tag;  /* in the metadata of starts to come; NULL: they have none */
   ph_buf guide;     /* those that starts to come name, see hs_guide; empty: none */
@@ -236,6 +238,10 @@ void hs_cast(hs *s, int sender, int id, uint64_t number); /* to a child by its i
 void hs_stop_all(hs *s, int node, int from, int n);
 /* HELLO, as this hub says it, or would if it had been given these strategies */
 void hs_greeting(ph_hub *h, const void *strategies, size_t n, bool answer, ph_buf *out);
+
+/* ---- hubdatabase.c */
+void hs_database(hs *s, uint64_t seed);       /* sets hs.database */
+ph_database *hs_database_connect(hs_node *n); /* also while the database is out of reach */
 
 /* ---- hubdisk.c */
 ph_store *hs_disk_open(hs_disk *d, bool always);

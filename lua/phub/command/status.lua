@@ -29,7 +29,9 @@ local function show_remarks(hub)
   local function remark(text, ...) out.line(out.plain(("hub %s: " .. text):format(hub.id, ...))) end
   for _, node in ipairs(hub.drained or {}) do remark("%s is drained, until `phub drain --undo %s`", node, node) end
   for _, node in ipairs(hub.missing or {}) do remark("waits for the storage of %s; start or forget that node", node) end
-  if hub.partitioned then remark "has no quorum on this node" end
+  if hub.partitioned then
+    remark(hub.lost_database and "has lost its database on this node" or "has no quorum on this node")
+  end
   if hub.storage_error then remark("its storage cannot be written (%s)", hub.storage_error) end
 end
 

@@ -20,6 +20,7 @@ local inspect = {}
 ---@field drained? string[]  those of `nodes` that are drained, if there are any
 ---@field missing? string[]  likewise, nodes that are down, and for whose storage children wait
 ---@field partitioned boolean  it has no quorum
+---@field lost_database? true  other nodes reach its database, and this one does not
 ---@field storage_error? string  why its storage on this node cannot be written: "storage_full", "storage_failed", ...
 
 ---@class phub.inspect.status
@@ -58,6 +59,7 @@ local function hub_status(hub)
   return {
     id = hub.hub_id, nodes = core.nodes(hub, { include_local = true }) or {}, running = running, waiting = waiting,
     children = children, asleep = asleep, partitioned = core.is_partitioned(hub) or false,
+    lost_database = select(2, core.hub_database(hub)) or nil,
     storage_error = core.storage_error(hub), drained = drained[1] and drained, missing = missing[1] and missing,
   }
 end

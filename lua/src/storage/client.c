@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/thread.h"
-#include "memdb.h"
+#include "hub/memdb.h"
 #include "process/lsched.h"
 #include "storage/postgres.h"
 
@@ -132,7 +132,7 @@ void lph_client_serves(ph_database *db, lph_hub *hub) {
 }
 
 int lph_client_refuse(lua_State *L, int err, const char *why) {
-  if (err == PH_ENOMEM) return lph_error(L, err, NULL);
+  if (err == PH_ENOMEM || err == PH_EFILES) return lph_error(L, err, NULL);
   if (err == PH_ECONFIG) return lph_refuse(L, err, "storage", why);
   lph_error(L, err, "the database cannot be used: %s", why);
   lph_field(L, "key", "storage");
@@ -146,8 +146,8 @@ static int begin(lph_client *c, const char *target, ph_key hub) {
   if (err) return err;
   ph_stdio_hold();
   c->pg.interrupt = eventfd(0, EFD_CLOEXEC);
-  err = c->pg.interrupt < 0 ? PH_EFILES : lph_pg_connect(&c->pg);
   ph_stdio_release();
+  err = c->pg.interrupt < 0 ? PH_EFILES : lph_pg_connect(&c->pg);
   if (!err) err = lph_pg_set_up(&c->pg);
   if (!err) err = lph_pg_attach(&c->pg, hub, &is_new);
   c->database = (ph_database){c->pg.identity, send_request, close_client};

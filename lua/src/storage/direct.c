@@ -1,6 +1,6 @@
 /* Lua's access to a hub's rows in the database: reads through a running hub, for `phub why` and
  * `phub state export`, and connections of their own, for the contract test. */
-#include "memdb.h"
+#include "hub/memdb.h"
 #include "storage/client.h"
 #include "storage/import.h"
 #include "storage/postgres.h"

@@ -30,10 +30,12 @@ enum { BYTEA = 17, INT8 = 20, BYTEA_ARRAY = 1001, INT8_ARRAY = 1016 }; /* the ty
   X(PQconnectdbParams)                                                                             \
   X(PQstatus)                                                                                      \
   X(PQerrorMessage)                                                                                \
-  X(PQfinish) X(PQsetnonblocking) X(PQsetNoticeProcessor) X(PQsocket) X(PQsendQuery)               \
-      X(PQsendQueryParams) X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult)                 \
-          X(PQresultStatus) X(PQresultErrorField) X(PQntuples) X(PQnfields) X(PQgetvalue)          \
-              X(PQgetlength) X(PQgetisnull) X(PQclear)
+  X(PQfinish)                                                                                      \
+  X(PQsetnonblocking)                                                                              \
+  X(PQsetNoticeProcessor)                                                                          \
+  X(PQsocket) X(PQsendQuery) X(PQsendQueryParams) X(PQflush) X(PQconsumeInput) X(PQisBusy)         \
+      X(PQgetResult) X(PQresultStatus) X(PQresultErrorField) X(PQntuples) X(PQnfields)             \
+          X(PQgetvalue) X(PQgetlength) X(PQgetisnull) X(PQclear)
 
 static struct {
 #define FIELD(name) __typeof__(name) *name;
@@ -140,8 +142,10 @@ int lph_pg_connect(lph_pg *pg) {
   const char *keys[] = {"fallback_application_name", "connect_timeout", "dbname", NULL};
   const char *values[] = {"phub", getenv("PGCONNECT_TIMEOUT") ? "" : "5", pg->target, NULL};
   if (pg->conn) return 0;
-  if (!(pg->conn = pq.PQconnectdbParams(keys, values, 1)))
-    return fail(pg, PH_ENOMEM, "out of memory");
+  ph_stdio_hold();
+  pg->conn = pq.PQconnectdbParams(keys, values, 1);
+  ph_stdio_release();
+  if (!pg->conn) return fail(pg, PH_ENOMEM, "out of memory");
   if (pq.PQstatus(pg->conn) != CONNECTION_OK || pq.PQsetnonblocking(pg->conn, 1))
     return fail_connection(pg);
   pq.PQsetNoticeProcessor(pg->conn, ignore_notice, NULL);

@@ -5,6 +5,9 @@
  * faults all nodes come back. Then every operation must get a definite result again, and the whole
  * history must be linearizable. Nothing is excused.
  *
+ * The profile `database` has a database instead, which fails too, and in half of its histories no
+ * quorum strategy.
+ *
  * This file and clients.c use only what hub.h offers to a host. */
 #include "clients.h"
 
@@ -297,6 +300,34 @@ static void crash_child(cluster *c, int i) {
   hs_kid_end(k, "oops");
 }
 
+static bool has_database(const cluster *c, int i) {
+  return c->w->database && is_up(c, i);
+}
+
+static void mend_database(cluster *c, int i) {
+  (void)i;
+  TELL(c->s, -1, "the database works");
+  *ph_memdb_faults_of(c->w->database) = (ph_memdb_faults){0};
+}
+
+static void stop_database(cluster *c, int i) {
+  (void)i;
+  TELL(c->s, -1, "the database stops");
+  ph_memdb_faults_of(c->w->database)->is_down = true;
+}
+
+static void disturb_database(cluster *c, int i) {
+  int percent = 1 + sim_below(c->s, 40);
+  (void)i;
+  TELL(c->s, -1, "the database fails for %d %% of its requests", percent);
+  ph_memdb_faults_of(c->w->database)->unreliable = percent / 100.0;
+}
+
+static void cut_database(cluster *c, int i) {
+  TELL(c->s, i, "is cut off from the database");
+  ph_memdb_faults_of(c->w->database)->is_cut[c->w->n[i].host] = true;
+}
+
 static const struct fault {
   void (*inject)(cluster *c, int i);
   node_test *test;
@@ -321,6 +352,10 @@ static const struct fault {
     {drain_or_undrain, is_active_member, 2, true},
     {migrate_child, is_active_member, 2, true},
     {crash_child, is_active_member, 1, true},
+    {mend_database, has_database, 5, false},
+    {stop_database, has_database, 1, true},
+    {disturb_database, has_database, 4, true},
+    {cut_database, has_database, 4, true},
 };
 enum { FAULT_KINDS = sizeof faults / sizeof *faults };
 
@@ -393,6 +428,7 @@ static void await(cluster *c, obstacle *what) {
 static void end_faults(cluster *c) {
   TELL(c->s, -1, "all faults end");
   clients_on_reply(c->clients, NULL, NULL);
+  if (c->w->database) mend_database(c, 0);
   sim_heal(c->s);
   for (int i = 0; i < c->w->count; i++) {
     wake(c, i);
@@ -462,10 +498,12 @@ static void configure(sim *s) {
   hs_init_sized(s->w, ph_hash64(s->seed), s->nodes + NEW_MEMBERS + OBSERVERS, CLIENTS_IDS);
   s->w->hooks = (hs_hooks){.ctx = s, .kid = on_kid, .is_idle = sim_is_idle, .log = on_log};
   s->w->hb_timeout = 2000;
-  s->w->durable = s->w->disks = s->w->always = true;
+  s->w->durable = true;
+  s->w->disks = s->w->always = !(s->weather & SIM_DATABASE);
+  if (!s->w->disks) hs_database(s->w, s->seed);
   if (s->seed % 2) sim_sleep_enable(s);
   s->far_us = sim_below(s, 3) ? 200 : 5000;
-  choose_strategy(s, PH_PARTITION_TOLERANCE, quorums, 3);
+  if (s->w->disks || sim_below(s, 2)) choose_strategy(s, PH_PARTITION_TOLERANCE, quorums, 3);
   choose_strategy(s, PH_MIGRATION, migrations, 4);
   choose_strategy(s, PH_DISTRIBUTION, distributions, 3);
   choose_strategy(s, PH_SYNCHRONIZATION, synchronizations, 3);
@@ -475,8 +513,10 @@ void sim_linearizable(sim *s) {
   configure(s);
   cluster *c = calloc(1, sizeof *c);
   *c = (cluster){.s = s, .w = s->w, .clients = clients_new(s), .victim = -1};
-  for (int kind = 0; kind < FAULT_KINDS; kind++)
+  for (int kind = 0; kind < FAULT_KINDS; kind++) {
+    if (faults[kind].test == has_database && !s->w->database) continue;
     if (!faults[kind].optional || sim_below(s, 3)) c->enabled |= 1u << kind;
+  }
   for (int i = 0; i < s->nodes; i++) (void)add_node(c, false);
   recover(c);
   for (int done = 1; done <= s->faults; done++) {

@@ -40,6 +40,8 @@ const sim_profile sim_profiles[] = {
      .share = 20},
     {"linearizable", "durable children under a quorum, judged by what callers saw",
      SIM_LINEARIZABLE, .faults = 60, .share = 300},
+    {"database", "the same with a database that fails, with and without a quorum",
+     SIM_LINEARIZABLE | SIM_DATABASE, .faults = 60, .share = 100},
     {.name = NULL},
 };
 

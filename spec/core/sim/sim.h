@@ -52,14 +52,16 @@ enum {
   SIM_EACH = 1 << 19,    /* each seed has another combination of strategies */
   SIM_GOSSIP = 1 << 20,  /* changes reach most hubs through others */
   SIM_SHORT_CUTS = 1 << 21,
-  SIM_BLOCKS = 1 << 22,       /* start functions that stand still */
-  SIM_OBSERVERS = 1 << 23,    /* hubs that run no children come */
-  SIM_LOBBIES = 1 << 24,      /* messages start their children: lobbies.c */
-  SIM_DRAINS = 1 << 25,       /* moves on demand: demand.c */
-  SIM_DURABLE = 1 << 26,      /* children are durable: durable.c */
-  SIM_LINEARIZABLE = 1 << 27, /* another kind of history: linearizable.c. It heeds no other bit */
-  SIM_SLEEP = 1 << 28,        /* durable children sleep: sleep.c */
-  SIM_DISKS = 1 << 29,        /* another kind of history: outages.c. It heeds SIM_CUTS alone */
+  SIM_BLOCKS = 1 << 22,    /* start functions that stand still */
+  SIM_OBSERVERS = 1 << 23, /* hubs that run no children come */
+  SIM_LOBBIES = 1 << 24,   /* messages start their children: lobbies.c */
+  SIM_DRAINS = 1 << 25,    /* moves on demand: demand.c */
+  SIM_DURABLE = 1 << 26,   /* children are durable: durable.c */
+  SIM_LINEARIZABLE =
+      1 << 27,            /* another kind of history: linearizable.c. It heeds SIM_DATABASE alone */
+  SIM_SLEEP = 1 << 28,    /* durable children sleep: sleep.c */
+  SIM_DISKS = 1 << 29,    /* another kind of history: outages.c. It heeds SIM_CUTS alone */
+  SIM_DATABASE = 1 << 30, /* a database in place of the storages */
   /* in each history whose weather is drawn */
   SIM_ALWAYS = SIM_AWAY | SIM_SHORT_CUTS | SIM_BLOCKS
 };

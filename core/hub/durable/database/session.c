@@ -12,6 +12,7 @@ enum {
   RETRY_MS = 8,
   RETRY_DOUBLINGS = 6,
   REQUEST_BYTES = 4 << 20,
+  LOOK_NS = 1000,
   MOST_LOADS = 200,
   FILTER_BITS = 1 << 16
 };
@@ -58,15 +59,19 @@ void ph__query_later(ph_hub *h, ph_query *q, uint8_t *tries, uint64_t most_ms) {
   ph__kick(h);
 }
 
+/* The more queries wait, the less often they are looked at. */
 static void end_delays(ph_hub *h, uint64_t until) {
   ph_session *s = h->session;
+  uint64_t not_before = ph_now(h->env);
   s->delayed_at = PH_NEVER;
   PH_EACH_SAFE(ph_query, q, &s->delayed, list) {
     if (q->due <= until)
       ph_hub_query(h, q);
     else
       s->delayed_at = earlier(s->delayed_at, q->due);
+    not_before += LOOK_NS;
   }
+  if (s->delayed_at < not_before) s->delayed_at = not_before;
 }
 
 void ph__queries_hurry(ph_hub *h) {

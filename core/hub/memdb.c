@@ -1,8 +1,8 @@
 /* The simulated database as a server: connections, delays and faults. memdb_tables.c executes the
  * requests. */
-#include "memdb.h"
+#include "hub/memdb.h"
 
-#include "memdb_tables.h"
+#include "hub/memdb_tables.h"
 
 enum {
   LEAST_NS = 50000,

@@ -2,8 +2,8 @@
  *
  * Requests and replies take a seeded time. A request that has left its node is executed even if the
  * node has crashed or has given the request up by then. Nothing that was executed is ever lost. */
-#ifndef PH_MEMDB_H
-#define PH_MEMDB_H
+#ifndef PH_HUB_MEMDB_H
+#define PH_HUB_MEMDB_H
 
 #include "base/timer.h"
 #include "hub/database.h"

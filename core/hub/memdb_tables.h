@@ -1,7 +1,7 @@
 /* The tables of the simulated database, and the operations of hub/database.h on them. They mirror
  * lua/src/storage/schema.sql, and spec/hub/database_contract_spec.lua compares the two. */
-#ifndef PH_MEMDB_TABLES_H
-#define PH_MEMDB_TABLES_H
+#ifndef PH_HUB_MEMDB_TABLES_H
+#define PH_HUB_MEMDB_TABLES_H
 
 #include "hub/database.h"
 

@@ -1,4 +1,4 @@
-#include "memdb_tables.h"
+#include "hub/memdb_tables.h"
 
 #include <stdlib.h>
 
