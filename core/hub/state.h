@@ -10,6 +10,8 @@
  */
 void ph_hub_cannot_migrate(ph_proc *p, ph_bytes *reason);
 
+bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len);
+
 /* When a timer wakes the child that sleeps on this node, in ms of the wall clock. 0: none does. */
 uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len);
 

@@ -86,6 +86,44 @@ describe("the command phub state", function()
     end
   end)
 
+  it("prints timers that never fire", function()
+    run("far", [[
+      local timer = require "phub".gen_server.timer
+      timer("a", math.huge)
+      timer("b", 1e15)
+      timer("c", math.huge, { every = true })
+      return true ]])
+    local line, never = phub(0, "get", "far"), { ["$lua"] = "inf" }
+    assert.same({ a = { due = never }, b = { due = never }, c = { due = never, every = never } },
+      value.parse(line).timers)
+    assert.matches(line, phub(0, "export"), 1, true)
+    assert.equal("far has that state already\n", phub_with(line, 0, "set", "far"))
+  end)
+
+  it("reads back the deepest state", function()
+    run("deep", [[
+      local state = "\xFF"
+      for _ = 1, 64 do state = { [5] = state } end
+      return true, state ]])
+    assert.equal("deep has that state already\n", phub_with(phub(0, "get", "deep"), 0, "set", "deep"))
+  end)
+
+  -- With this timeout, a Lua callback for each byte of a string fails as it does by default for many megabytes.
+  it("converts long strings and keys without a stretch in which Lua cannot yield", function()
+    local p = os_process.lua [[
+      local phub, core = require "phub", require "phub.core"
+      local state_json = require "phub.command.state_json"
+      phub.run(function()
+        assert(phub.node.start { name = "long@127.0.0.1", listen = "127.0.0.1:0", unyieldable_timeout = 20 })
+        for _, piece in ipairs { "\xFF", '"\1', "\u{85}\u{2028}" } do
+          local long = piece:rep(500000)
+          local packed = core.state_pack { [long] = long }
+          assert(state_json.decode(state_json.encode("h", "a", packed), "a").packed == packed)
+        end
+      end) ]]
+    assert.same({ code = 0 }, p:wait(60000), p.errors)
+  end)
+
   it("refuses bad input, and the state stays", function()
     run("bob", "return true, { balance = 7 }")
     local line = phub(0, "get", "bob")
@@ -100,10 +138,15 @@ describe("the command phub state", function()
       ['{"state": {"$bytes": "xy"}}'] = "hexadecimal digits",
       ['{"state": {"$packed": "c1"}}'] = "a value from phub state get",
       ['{"state": {"$table": [[1, 2], [1, 3]]}}'] = "occurs twice",
+      ['{"state": 1, "state": 2}'] = "a name that the object does not have yet expected at character 14",
+      ['{"state": [{"a": false, "\\u0061": 2}]}'] = "a name that the object does not have yet",
+      ['{"state": [1, {"$lua": "nil"}, 3]}'] = "a table cannot hold nil",
+      ['{"state": {"$table": [[1, {"$packed": "c0"}], [1, 3]]}}'] = "a table cannot hold nil",
       ['{"state": ' .. ("["):rep(70) .. ("]"):rep(70) .. "}"] = "nested deeper than 64 levels",
     } do
       assert.matches(problem, phub_with(input, 2, "set", "bob"))
     end
+    assert.matches("durable child cannot be set to nil", phub(1, "set", "bob", '{"state": {"$lua": "nil"}}'))
     assert.matches("get ID | set ID", phub(2, "get"), 1, true)
     assert.matches("no_child", phub(1, "get", "nobody"))
     assert.equal(line, phub(0, "get", "bob"))

@@ -166,6 +166,22 @@ describe("a replaced state", function()
     assert.equal(2, cluster[1]:run(call, "plain", "spec.support.counter"))
   end)
 
+  it("may be nil for a child that saves by itself, and for a durable child only if it is nil already", function()
+    local cluster <close> = cluster_of(2, 1)
+    local function call() return phub.call("h", { id = "keeper", start = { "spec.support.keeper", "start" } }, "add") end
+    assert.equal(1, cluster[1]:run(call))
+    assert.is_true(cluster[2]:run(set, "keeper", nil))
+    assert.equal(1, cluster[1]:run(call))
+    cluster[1]:run(add, "w", 7)
+    assert.equal("invalid_argument", select(2, cluster[2]:run(set, "w", nil, { version = 2 })).code)
+    assert.equal(7, cluster[1]:run(add, "w", 0))
+    for _, node in ipairs(cluster) do
+      node:run(function() releases.load(1, { prepare_handover_state = function() end }) end)
+    end
+    cluster[1]:run(add, "nothing", 7)
+    assert.is_false(cluster[2]:run(set, "nothing", nil))
+  end)
+
   -- Callers and operators both add tokens to a set. Each token whose addition was acknowledged must stay.
   -- The child "c" often sleeps in between.
   it("loses no acknowledged write, neither its own nor a caller's, while nodes fail", function()

@@ -5,6 +5,11 @@
 #include "hub/state.h"
 #include "hub/internal.h"
 
+bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len) {
+  const ph_row *r = ph_hub_find(h, id, len);
+  return r && r->live && r->live->spec->durable;
+}
+
 uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len) {
   const ph_row *r = ph_hub_find(h, id, len);
   if (!r || !r->child || r->child->state != PH_CH_ASLEEP) return 0;

@@ -1,5 +1,6 @@
 -- `phub state get`, `set` and `export`. The node's side is phub/inspect/states.lua.
 local command = require "phub.command"
+local core = require "phub.core"
 local out = require "phub.command.print"
 
 local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
@@ -17,16 +18,26 @@ local function complain(id, err)
   out.complain(err.code == "not_found" and id .. " has no saved state" or ("%s: %s"):format(id, tostring(err)))
 end
 
+--- A state that cannot be converted, for example for lack of memory, must not end an export.
+---@param hub string
+---@param entry phub.states.entry
+---@return string?, phub.error?
+local function line_of(hub, entry)
+  if entry.err then return nil, entry.err end
+  local ok, line, err = pcall(require "phub.command.state_json".encode, hub, entry.id, entry.packed)
+  if ok then return line, err end
+  return nil, core.error("exit", tostring(line))
+end
+
 --- Prints the states of these children.
 ---@param session phub.command.state.session
 ---@param ids string[]
 ---@param failed fun(id: string, err: phub.error)
 ---@return true?, phub.error?
 local function print_states(session, ids, failed)
-  local state_json, done = require "phub.command.state_json", {}
+  local done = {}
   local function show(entry)
-    local line, err = nil, entry.err
-    if not err then line, err = state_json.encode(session.hub, entry.id, entry.packed) end
+    local line, err = line_of(session.hub, entry)
     if line then out.line(line) else failed(entry.id, assert(err)) end
   end
   while ids[1] do

@@ -10,26 +10,45 @@ require "phub" -- the metatables of its objects, which states may hold
 local state_json = {}
 
 local MAX_VERSION = 0xFFFFFFFF
+local MAX_TABLES = 64 -- levels of a state
+
+-- "$table" takes three levels of JSON. The line, a tag in the innermost table and the tag's text take one each.
+local JSON_RULES = { max_depth = 3 * MAX_TABLES + 3, unique_names = true }
 
 -- ---- tags ----------------------------------------------------------------------------------------
 
 ---@param problem string
 local function refuse(problem) error { problem = problem } end
 
+-- Tables, because gsub with a function cannot yield, and would exceed unyieldable_timeout on a long string.
+local HEX_OF, BYTE_OF = {}, {}
+for code = 0, 255 do
+  local byte, hex = string.char(code), ("%02x"):format(code)
+  HEX_OF[byte], BYTE_OF[hex] = hex, byte
+end
+
 ---@param bytes string
 ---@return string
-local function to_hex(bytes) return (bytes:gsub(".", function(byte) return ("%02x"):format(byte:byte()) end)) end
+local function to_hex(bytes) return (bytes:gsub(".", HEX_OF)) end
 
 ---@param text any
 ---@return string
 local function from_hex(text)
   if type(text) ~= "string" or #text % 2 == 1 or text:find "%X" then refuse "pairs of hexadecimal digits expected" end
-  return (text:gsub("..", function(pair) return string.char(tonumber(pair, 16)) end))
+  return (text:lower():gsub("..", BYTE_OF))
 end
 
 local CONSTANTS = { inf = math.huge, ["-inf"] = -math.huge, nan = 0 / 0 }
 
 local untag
+
+---@param parsed any  a value in a table
+---@return any
+local function untag_item(parsed)
+  local item = untag(parsed)
+  if item == nil then refuse "a table cannot hold nil: leave the field out" end
+  return item
+end
 
 --- How the content of each tag is read.
 ---@type table<string, fun(content: any): any>
@@ -49,7 +68,7 @@ local TAGS = {
       end
       local key = untag(pair[1])
       if key ~= nil and key == key and result[key] == nil then
-        result[key] = untag(pair[2])
+        result[key] = untag_item(pair[2])
       else
         refuse 'a key in "$table" is invalid or occurs twice'
       end
@@ -71,13 +90,11 @@ function untag(parsed)
   if type(parsed) ~= "table" then return parsed end
   local tag = tag_of(parsed)
   if tag then return TAGS[tag](parsed[tag]) end
-  for key, item in pairs(parsed) do parsed[key] = untag(item) end
+  for key, item in pairs(parsed) do parsed[key] = untag_item(item) end
   return parsed
 end
 
 -- ---- writing -------------------------------------------------------------------------------------
-
-local encode
 
 ---@param tag string
 ---@param text string
@@ -93,46 +110,73 @@ local function encode_float(x)
   return text:find "[.e]" and text or text .. ".0"
 end
 
---- Keys are sorted, so that equal states have equal texts.
----@param t table
+---@param x any  no plain table
 ---@return string
-local function encode_table(t)
-  local items, count, is_list, is_object = {}, 0, true, not tag_of(t)
+local function encode_leaf(x)
+  local kind = math.type(x) or type(x)
+  if kind == "string" then return utf8.len(x) and json.string(x) or tagged("$bytes", to_hex(x)) end
+  if kind == "integer" or kind == "boolean" then return tostring(x) end
+  if kind == "float" then return encode_float(x) end
+  if x == nil then return tagged("$lua", "nil") end
+  return tagged("$packed", to_hex(assert(core.state_pack(x))))
+end
+
+---@param t table
+---@return "list"|"object"|"pairs"
+local function form_of(t)
+  local count, is_list, is_object = 0, true, not tag_of(t)
   for key in pairs(t) do
     count = count + 1
     is_list = is_list and t[count] ~= nil
     is_object = is_object and type(key) == "string" and utf8.len(key) ~= nil
   end
-  if is_list then
-    for i = 1, count do items[i] = encode(t[i]) end
-    return "[" .. table.concat(items, ",") .. "]"
+  return is_list and "list" or is_object and "object" or "pairs"
+end
+
+local PUNCTUATION = {
+  object = { open = "{", after_key = ":", between = ",", close = "}" },
+  pairs = { open = '{"$table":[[', after_key = ",", between = "],[", close = "]]}" },
+}
+
+--- Appends the pieces of a value's text, so that no text is copied once for each table around it.
+--- Keys are sorted, so that equal states have equal texts.
+---@param pieces string[]
+---@param x any
+local function append(pieces, x)
+  if type(x) ~= "table" or getmetatable(x) then
+    pieces[#pieces + 1] = encode_leaf(x)
+    return
   end
-  for key, item in pairs(t) do items[#items + 1] = encode(key) .. (is_object and ":" or ",") .. encode(item) end
-  table.sort(items)
-  return is_object and "{" .. table.concat(items, ",") .. "}" or '{"$table":[[' .. table.concat(items, "],[") .. "]]}"
+  local marks = PUNCTUATION[form_of(x)]
+  if not marks then
+    pieces[#pieces + 1] = "["
+    for i, item in ipairs(x) do
+      if i > 1 then pieces[#pieces + 1] = "," end
+      append(pieces, item)
+    end
+    pieces[#pieces + 1] = "]"
+    return
+  end
+  local labels, items = {}, {}
+  for key, item in pairs(x) do
+    local label = encode_leaf(key) .. marks.after_key
+    labels[#labels + 1], items[label] = label, item
+  end
+  table.sort(labels)
+  for i, label in ipairs(labels) do
+    pieces[#pieces + 1] = i == 1 and marks.open or marks.between
+    pieces[#pieces + 1] = label
+    append(pieces, items[label])
+  end
+  pieces[#pieces + 1] = marks.close
 end
 
 ---@param x any
 ---@return string
-function encode(x)
-  local kind = math.type(x) or type(x)
-  if kind == "string" then return utf8.len(x) and json.string(x) or tagged("$bytes", to_hex(x)) end
-  if kind == "integer" or kind == "boolean" then return tostring(x) end
-  if kind == "float" then return encode_float(x) end
-  if kind == "table" and not getmetatable(x) then return encode_table(x) end
-  if x == nil then return tagged("$lua", "nil") end
-  return tagged("$packed", to_hex(assert(core.state_pack(x))))
-end
-
---- The timers that have yet to fire, or nil.
----@param records table<string, integer[]>
----@return table<string, { due: integer, every: integer? }>?
-local function running(records)
-  local timers = {}
-  for name, fields in pairs(records) do
-    if fields[3] then timers[name] = { due = fields[3], every = fields[2] ~= 0 and fields[2] or nil } end
-  end
-  return next(timers) and timers
+local function encode(x)
+  local pieces = {}
+  append(pieces, x)
+  return table.concat(pieces)
 end
 
 --- The line that `phub state get` prints.
@@ -143,7 +187,7 @@ end
 function state_json.encode(hub_id, id, packed)
   local saved, err = core.state_unpack(packed)
   if not saved then return nil, err end
-  local timers = running(saved.timers)
+  local timers = next(saved.timers) and saved.timers
   return ('{"hub":%s,"id":%s,"version":%d,"revision":"%s","state":%s%s}'):format(encode(hub_id), encode(id),
     saved.version, saved.revision, encode(saved.state), timers and ',"timers":' .. encode(timers) or "")
 end
@@ -177,7 +221,7 @@ end
 ---@return phub.states.change?
 ---@return string? problem
 function state_json.decode(text, id)
-  local line, problem = value.parse(text, "the input")
+  local line, problem = value.parse(text, "the input", JSON_RULES)
   if problem then return nil, "invalid JSON: " .. problem end
   local ok, result = pcall(change_of, line, id)
   if ok then return result end

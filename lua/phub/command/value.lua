@@ -3,7 +3,14 @@ local value = {}
 
 local LITERALS = { ["true"] = true, ["false"] = false }
 local ESCAPES = { b = "\b", f = "\f", n = "\n", r = "\r", t = "\t", ['"'] = '"', ["\\"] = "\\", ["/"] = "/" }
-local MAX_DEPTH = 100
+local MAX_PARTS = 4096 -- of a string, before they are joined
+
+---@class phub.command.value.rules
+---@field max_depth integer
+---@field unique_names? boolean  refuse an object that has a name twice
+
+---@type phub.command.value.rules
+local DEFAULT_RULES = { max_depth = 100 }
 
 local function fail(at, expected)
   error { problem = ("%s expected at character %d of "):format(expected, at) }
@@ -21,8 +28,14 @@ end
 
 -- `at`: behind the first quote. Gives the place behind the last one, too.
 local function read_string(text, at)
-  local parts = {}
+  local parts, joined = {}, 0
   while true do
+    if #parts - joined >= MAX_PARTS then
+      local chunk = table.concat(parts, "", joined + 1)
+      for i = #parts, joined + 1, -1 do parts[i] = nil end
+      joined = joined + 1
+      parts[joined] = chunk
+    end
     local stop = text:find('["\\\0-\31]', at) or fail(#text + 1, "the end of a string")
     local char = text:sub(stop, stop)
     if char:byte() < 32 then fail(stop, "an escape such as \\n in place of a control character") end
@@ -40,13 +53,13 @@ end
 
 local read
 
-local function read_list(text, at, depth)
+local function read_list(text, at, depth, rules)
   local list, n = {}, 0
   at = skip(text, at)
   if text:sub(at, at) == "]" then return list, at + 1 end
   while true do
     n = n + 1
-    list[n], at = read(text, at, depth)
+    list[n], at = read(text, at, depth, rules)
     local char = text:sub(at, at)
     if char == "]" then return list, at + 1 end
     if char ~= "," then fail(at, "a comma or ]") end
@@ -54,18 +67,18 @@ local function read_list(text, at, depth)
   end
 end
 
-local function read_object(text, at, depth)
+local function read_object(text, at, depth, rules)
   local object = {}
   at = skip(text, at)
   if text:sub(at, at) == "}" then return object, at + 1 end
   while true do
     at = skip(text, at)
     if text:sub(at, at) ~= '"' then fail(at, "a name in quotes") end
-    local name
-    name, at = read_string(text, at + 1)
-    at = skip(text, at)
+    local name, after = read_string(text, at + 1)
+    if rules.unique_names and object[name] ~= nil then fail(at, "a name that the object does not have yet") end
+    at = skip(text, after)
     if text:sub(at, at) ~= ":" then fail(at, "a colon") end
-    object[name], at = read(text, at + 1, depth)
+    object[name], at = read(text, at + 1, depth, rules)
     local char = text:sub(at, at)
     if char == "}" then return object, at + 1 end
     if char ~= "," then fail(at, "a comma or }") end
@@ -91,17 +104,17 @@ local function read_plain(text, at)
 end
 
 -- A value, and the place of what follows it.
-function read(text, at, depth)
+function read(text, at, depth, rules)
   at = skip(text, at)
-  if depth > MAX_DEPTH then fail(at, "fewer levels") end
+  if depth > rules.max_depth then fail(at, "fewer levels") end
   local char = text:sub(at, at)
   local found
   if char == '"' then
     found, at = read_string(text, at + 1)
   elseif char == "[" then
-    found, at = read_list(text, at + 1, depth + 1)
+    found, at = read_list(text, at + 1, depth + 1, rules)
   elseif char == "{" then
-    found, at = read_object(text, at + 1, depth + 1)
+    found, at = read_object(text, at + 1, depth + 1, rules)
   else
     found, at = read_plain(text, at)
   end
@@ -111,11 +124,12 @@ end
 --- A value from JSON. Lua has none for null.
 ---@param text string
 ---@param name? string  what a problem calls the text; by default it quotes the text
+---@param rules? phub.command.value.rules
 ---@return any value
 ---@return string? problem
-function value.parse(text, name)
+function value.parse(text, name, rules)
   name = name or text
-  local ok, found, at = pcall(read, text, 1, 1)
+  local ok, found, at = pcall(read, text, 1, 1, rules or DEFAULT_RULES)
   if not ok then
     if type(found) ~= "table" then error(found, 0) end
     return nil, found.problem .. name

@@ -1,6 +1,7 @@
 #include "hubs/state.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -113,6 +114,14 @@ static int write_state(lph_ctx *ctx, const request *q, lph_versioned state) {
   return err;
 }
 
+/* A server that is given nil keeps the state from init, and would save that state. */
+static bool would_reset(const request *q, lph_versioned state) {
+  ph_reader r;
+  ph_token t;
+  ph_reader_init(&r, state.value, state.len);
+  return ph_r_next(&r, &t) == 0 && t.type == PH_T_NIL && ph_hub_is_durable(q->hub, q->id, q->len);
+}
+
 /* Lua does not run between the comparison and the write, so no save can come between them. */
 static int replace_again(lua_State *L, int status, lua_KContext k) {
   lph_ctx *ctx = lph_get(L);
@@ -133,6 +142,10 @@ static int replace_again(lua_State *L, int status, lua_KContext k) {
 
   if (strcmp(revision_of(new).text, current.text) == 0)
     return await(L, &q, ph_hub_read_state(q.hub, q.id, q.len, q.waiter), was_kept, replace_again);
+  if (would_reset(&q, new)) {
+    lph_wait_drop(q.task);
+    return lph_error(L, PH_EINVAL, "the state of a durable child cannot be set to nil");
+  }
   if (lua_isnil(L, A_REVISION) || strcmp(lua_tostring(L, A_REVISION), current.text) == 0)
     return await(L, &q, write_state(ctx, &q, new), was_replaced, replace_again);
   lph_wait_drop(q.task);
@@ -184,6 +197,32 @@ static int child_wakes(lua_State *L) {
 
 /* ---- For the command */
 
+static void set_ms(lua_State *L, const char *field, uint64_t ms, bool is_infinite) {
+  if (is_infinite)
+    lua_pushnumber(L, (lua_Number)HUGE_VAL);
+  else
+    lua_pushinteger(L, (lua_Integer)ms);
+  lua_setfield(L, -2, field);
+}
+
+/* Pushes { due=, every= } for a record of process/timer.c, or nil if the timer is over [-0, +1]. */
+static int push_timer(lua_State *L, ph_reader *r) {
+  enum { LEFT, EVERY, DUE, KNOWN };
+  uint64_t fields[KNOWN] = {0};
+  uint32_t count = 0;
+  int err = ph_r_array(r, &count);
+  for (uint32_t i = 0; !err && i < count; i++)
+    err = i < KNOWN ? ph_r_uint(r, &fields[i]) : ph_r_skip(r);
+  if (err || count < KNOWN) {
+    lua_pushnil(L);
+    return err;
+  }
+  lua_createtable(L, 0, 2);
+  set_ms(L, "due", fields[DUE], fields[DUE] > INT64_MAX);
+  if (fields[EVERY]) set_ms(L, "every", fields[EVERY], fields[EVERY] >= PH_NEVER / PH_MS(1));
+  return 0;
+}
+
 /* Pushes the records that are timers: those whose keys are strings [-0, +1]. */
 static int push_timers(lua_State *L, ph_reader *r) {
   uint32_t count = 0;
@@ -194,7 +233,7 @@ static int push_timers(lua_State *L, ph_reader *r) {
     if (ph_r_next(&look, &key) == 0 && key.type == PH_T_STR) {
       *r = look;
       lua_pushlstring(L, (const char *)key.ptr, key.len);
-      if (!(err = lph_unpack(lph_get(L), L, r))) lua_rawset(L, -3);
+      if (!(err = push_timer(L, r))) lua_rawset(L, -3);
     } else if (!(err = ph_r_skip(r))) {
       err = ph_r_skip(r);
     }
@@ -202,7 +241,7 @@ static int push_timers(lua_State *L, ph_reader *r) {
   return err;
 }
 
-/* state_unpack(packed) -> { state=, timers=, version=, revision= }; timers as in process/timer.c */
+/* state_unpack(packed) -> { state=, timers=, version=, revision= }; the pending timers by name */
 static int state_unpack(lua_State *L) {
   ph_reader r;
   lua_settop(L, 1);
