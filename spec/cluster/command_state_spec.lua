@@ -166,4 +166,20 @@ describe("the command phub state", function()
     assert.equal(1500, count)
     assert.equal("phub: plain has no saved state\n", phub(1, "get", "plain"))
   end)
+
+  it("reads and replaces a state of max_message bytes, and exports the others if one is too large to send", function()
+    c:stop() -- only one cluster can run at a time
+    c = cluster.start(2, { node = "{ max_message = 100000 }" }):settle()
+    for _, node in ipairs(c) do node:eval(BOX) end
+    for _, id in ipairs { "a", "b", "c", "d" } do
+      run(id, "return true, ('x'):rep(100000 - 5)") -- a string's header has five bytes
+      local line = phub(0, "get", id):gsub("xx", "yy")
+      phub_with(line, 0, "set", id)
+      assert.equal("y", run(id, "return (...):sub(1, 1)"))
+    end
+    for i = 1, 30 do run("timers", ("return require 'phub'.gen_server.timer(('t'):rep(8000) .. %d, 1e9)"):format(i)) end
+    local output = phub(1, "export")
+    assert.equal(4, select(2, output:gsub('"state":"yy', "")))
+    assert.matches("phub: timers: too_large", output)
+  end)
 end)

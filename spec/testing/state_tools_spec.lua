@@ -168,7 +168,9 @@ describe("a replaced state", function()
 
   it("may be nil for a child that saves by itself, and for a durable child only if it is nil already", function()
     local cluster <close> = cluster_of(2, 1)
-    local function call() return phub.call("h", { id = "keeper", start = { "spec.support.keeper", "start" } }, "add") end
+    local function call()
+      return phub.call("h", { id = "keeper", start = { "spec.support.keeper", "start" } }, "add")
+    end
     assert.equal(1, cluster[1]:run(call))
     assert.is_true(cluster[2]:run(set, "keeper", nil))
     assert.equal(1, cluster[1]:run(call))

@@ -6,7 +6,7 @@ local ask = {}
 
 local ANSWER, DOWN = "phub.answer", "phub.down" -- the first item of what an asking process gets
 local LATE = " has not answered in time; if a call of Lua blocks it, its log says which"
-local waiting = {}                              -- by number: { pid =, node = }
+local waiting = {}                              -- by number: { pid =, node =, parts =, received = }
 local last = 0
 local watches = false
 
@@ -34,12 +34,15 @@ local function answer(peer, number, question)
   if not sent then core.answer(peer, number, false, { err = problem }) end
 end
 
+-- A question or an answer may be slightly larger than max_message, so neither is copied in a local message.
 core.on_ask(function(peer, number, more, value)
   local entry = waiting[number]
   if peer then
-    core.spawn(answer, peer, number, value)
+    core.spawn(function() answer(peer, number, value) end)
   elseif entry then
-    core.send(entry.pid, { ANSWER, number, more, value })
+    entry.received = entry.received + 1
+    entry.parts[entry.received] = value
+    core.send(entry.pid, { ANSWER, number, more, entry.received })
   end
 end)
 
@@ -58,7 +61,9 @@ local function wait_for(name, number, timeout, each)
     local message = core.receive(is_mine, timeout)
     if not message then return nil, core.error("node_receive_timeout", name .. LATE) end
     if message[1] == DOWN then return nil, core.error("noconnection", name .. " has gone") end
-    local said = message[4]
+    local parts = waiting[number].parts
+    local said = parts[message[4]]
+    parts[message[4]] = nil
     if type(said) ~= "table" then return nil, core.error("malformed", "this is no answer") end
     if not message[3] then return said.value, said.err end
     if each then each(said.value, said.about) end
@@ -78,7 +83,7 @@ function ask.node(name, question, timeout, each)
   last = last + 1
   local number = last
   local _ <close> = setmetatable({}, { __close = function() waiting[number] = nil end })
-  waiting[number] = { pid = core.self(), node = name }
+  waiting[number] = { pid = core.self(), node = name, parts = {}, received = 0 }
   local ok, err = core.ask(name, number, question)
   if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
   return wait_for(name, number, timeout, each)

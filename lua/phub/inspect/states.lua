@@ -113,6 +113,18 @@ local function read_window(hub_id, ids, ms)
   return entries
 end
 
+--- Passes entries to `say`. A state with so many timers that no message can hold it becomes an error of that child alone.
+---@param entries phub.states.entry[]
+---@param say fun(entries: phub.states.entry[])  raises an error if an entry is too large
+local function deliver(entries, say)
+  if pcall(say, entries) then return end
+  for _, entry in ipairs(entries) do
+    if not pcall(say, { entry }) then
+      say { { id = entry.id, err = core.error("too_large", "the state and its timers exceed max_message") } }
+    end
+  end
+end
+
 --- Passes entries for some of the children that this node holds to `say`.
 ---@param hub_id string
 ---@param ids string[]
@@ -124,7 +136,7 @@ function states.read_here(hub_id, ids, ms, say)
   for first = 1, #ids, WINDOW do
     local entries = read_window(hub_id, table.move(ids, first, math.min(first + WINDOW - 1, #ids), 1, {}), ms)
     for _, entry in ipairs(entries) do bytes = bytes + #(entry.packed or "") end
-    if entries[1] then say(entries) end
+    if entries[1] then deliver(entries, say) end
     if bytes >= ANSWER_BYTES or core.now() >= deadline then break end
   end
   return true
@@ -157,7 +169,7 @@ end
 ---@return true?, phub.error?
 function states.read(hub_id, ids, ms, say)
   if rows.exist(hub_id) then
-    say(rows.states(hub_id, table.move(ids, 1, math.min(WINDOW, #ids), 1, {}), ms))
+    deliver(rows.states(hub_id, table.move(ids, 1, math.min(WINDOW, #ids), 1, {}), ms), say)
     return true
   end
   local deadline, has_answered = core.now() + ms, false

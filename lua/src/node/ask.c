@@ -10,7 +10,7 @@ static const char handler_key = 0;
 static int send_value(lua_State *L, lph_ctx *ctx, uint64_t peer, ph_buf *b) {
   const ph_port *port = &ctx->sys->port;
   char path[LPH_PATH] = "value";
-  int err = lph_pack(ctx, L, -1, b, path, sizeof path);
+  int err = lph_pack_envelope(ctx, L, -1, b, path, sizeof path);
   bool wrong = err == PH_ENOTSERIAL || err == PH_ETOOLARGE;
   if (!err) err = port->command(port->ctx, PH_CMD_SEND, peer, 0, ph_buf_at(b), ph_buf_size(b));
   if (err) return wrong ? lph_error(L, err, "%s", path) : lph_error(L, err, NULL);

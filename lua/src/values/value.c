@@ -374,9 +374,9 @@ static int pack_value(packer *pk, int idx, int depth) {
   return check_room(pk, 0);
 }
 
-static int pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, table_set *seen, char *path,
-                size_t path_size) {
-  packer pk = {ctx, L, out, out->len + ctx->max_message, seen};
+static int pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, size_t max_size, table_set *seen,
+                char *path, size_t path_size) {
+  packer pk = {ctx, L, out, out->len + max_size, seen};
   int rc = lua_checkstack(L, 8) ? pack_value(&pk, lua_absindex(L, idx), 1) : PH_ENOMEM;
   if (rc == 0 && out->oom) rc = PH_ENOMEM;
   if (rc < 0) lph_path_error(ctx, rc, path, path_size);
@@ -384,13 +384,19 @@ static int pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, table_set *see
 }
 
 int lph_pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path, size_t path_size) {
-  return pack(ctx, L, idx, out, NULL, path, path_size);
+  return pack(ctx, L, idx, out, ctx->max_message, NULL, path, path_size);
+}
+
+int lph_pack_envelope(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
+                      size_t path_size) {
+  enum { ENVELOPE = 128 * 1024 }; /* half of FRAME_OVERHEAD in core/phub.c */
+  return pack(ctx, L, idx, out, ctx->max_message + ENVELOPE, NULL, path, path_size);
 }
 
 int lph_pack_tree(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path, size_t path_size) {
   table_set seen = {0};
   ph_index_init(&seen.others, ctx->env);
-  int rc = pack(ctx, L, idx, out, &seen, path, path_size);
+  int rc = pack(ctx, L, idx, out, ctx->max_message, &seen, path, path_size);
   ph_index_deinit(&seen.others);
   return rc;
 }

@@ -13,6 +13,9 @@ void lph_take_reason(lph_ctx *ctx, lua_State *L, ph_bytes *reason);
 /* As lph_pack, but a table that appears in two places is PH_ENOTSERIAL, too. */
 int lph_pack_tree(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
                   size_t path_size) PH_MUST_CHECK;
+/* Like lph_pack, with room for phub's own fields around a value of max_message bytes. */
+int lph_pack_envelope(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, char *path,
+                      size_t path_size) PH_MUST_CHECK;
 void lph_path_error(lph_ctx *ctx, int err, char *path, size_t path_size);
 /* the kind of the table at idx by its metatable: 0 none, -1 one that does not travel */
 int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx);
