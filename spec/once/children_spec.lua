@@ -292,6 +292,19 @@ describe("an exactly_once child that has ended", function()
     end)
   end
 
+  it("tells a caller that it has ended without a reply", function()
+    local c <close> = start(function(callbacks)
+      code(callbacks)
+      function callbacks.leave()
+        once.cast("b", "add", 1)
+        return gen_server.stopping "normal"
+      end
+    end)
+    c:cast("b", "block")
+    local _, err = c:call("a", "leave")
+    assert.same({ "exit", "normal" }, { err.code, err.reason })
+  end)
+
   it("is gone with its reply if nothing needs it, and restarts with its state if it is permanent", function()
     local c <close> = start(function(callbacks)
       function callbacks.close() return gen_server.stopping("normal", true) end

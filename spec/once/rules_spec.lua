@@ -321,7 +321,7 @@ describe("exactly_once", function()
   end)
 
   rule("10: lets a call wait for earlier casts to its target, and no other cast leave before the commit", {
-    ["casts after the call"] = { "journal", "  send_casts_before(self, run, entry)\n", "" },
+    ["casts after the call"] = { "journal", "if run.casts[1] then", "if false then" },
     ["casts to others before it"] =
       { "journal", "if entry.hub == call.hub and entry.child == call.child then", "if true then" },
     ["casts again in a replay"] = { "journal", "if not entry.sent then", "if true then" },
@@ -592,7 +592,7 @@ describe("exactly_once", function()
 
   rule("18: resends a call with a key, which takes effect once", {
     ["no resend"] = { "caller", "if not RESENT[err.code] then return nil, err end", "do return nil, err end" },
-    ["keys in memory"] = { "inbox", "  self:put(name, receipt)\n", "" },
+    ["keys in memory"] = { "inbox", "  self:put(select(2, inbox.find(self, from)), receipt)", "" },
   }, function()
     local c <close> = start(nil, { a = 2 })
     c:slow(100, 100)

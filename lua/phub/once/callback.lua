@@ -82,13 +82,26 @@ local function is_read(self, run, result)
   return #run.replies == 1 and run.replies[1].from == run.message.from
 end
 
+local function is_same_call(a, b)
+  if type(a) ~= "table" or type(b) ~= "table" then return a == b end
+  return a.call == b.call and a.key == b.key
+end
+
+-- The outcome of the run's own message; nil if the reply comes later.
+local function outcome_of(run, result)
+  if run.message.callback ~= "handle_call" then return DONE end
+  for _, reply in ipairs(run.replies) do
+    if is_same_call(reply.from, run.message.from) then return { reply = reply.body } end
+  end
+  return result.stopping and values.failure("exit", "the child has ended without a reply", result.reason)
+end
+
 local function record_outcomes(self, run, result, caller)
   local message = run.message
   if message.sender and is_read(self, run, result) then
-    return core.server_reply(caller, { outcome = run.replies[1] and { reply = run.replies[1].body } or DONE })
+    return core.server_reply(caller, { outcome = outcome_of(run, result) })
   end
-  local receipt =
-    type(message.from) == "table" and keep_receipt(self, message, message.callback == "handle_cast" and DONE or nil)
+  local receipt = type(message.from) == "table" and keep_receipt(self, message, outcome_of(run, result))
   if receipt and caller then inbox.answer(self, receipt, caller) end
   for _, reply in ipairs(run.replies) do
     if type(reply.from) == "table" then
@@ -96,9 +109,6 @@ local function record_outcomes(self, run, result, caller)
     else
       core.server_reply(reply.from, core.once_unpack(reply.body))
     end
-  end
-  if receipt and result.stopping then
-    inbox.resolve(self, message.from, values.failure("exit", "the child has ended without a reply", result.reason))
   end
 end
 
@@ -124,6 +134,9 @@ local function commit(self, run, result, caller)
   send_held(self, run)
   if not terminate then return result.stopping and core.stopping(result.reason) end
   terminate()
+  -- A caller without a receipt would hear of the exit only when the process has nothing left to do.
+  local unanswered = type(run.message.from) == "userdata" and outcome_of(run, result).error
+  if unanswered and ending.is_needed(self) and self:checkpoint() then core.once_refuse(run.message.from, unanswered) end
 end
 
 -- ---- Failing

@@ -14,8 +14,10 @@ local ending = {}
 
 ending.NO_STATE = values.pack(nil, "state")
 
+--- True while the process of an ended child has to stay.
 ---@param self phub.once.instance
-local function is_needed(self)
+---@return boolean
+function ending.is_needed(self)
   return self.outbox.count > 0 or next(self.receipts) ~= nil or next(self.keys) ~= nil and not self.ended.stopped
 end
 
@@ -36,7 +38,7 @@ function ending.begin(self, ended)
   self:put(instances.ENDED, ended)
   inbox.resolve_all(self, values.failure("exit", "the child has ended without a reply", ended.reason))
   ending.silence(self)
-  if not is_needed(self) then core.once_announce_end(ended.cause) end
+  if not ending.is_needed(self) then core.once_announce_end(ended.cause) end
   return function()
     if not terminate then return end
     local ok, err = pcall(terminate, state, ended.reason)
@@ -63,7 +65,7 @@ end
 ---@param self phub.once.instance
 ---@return table?
 function ending.exit_if_done(self)
-  if not self.ended or is_needed(self) then return nil end
+  if not self.ended or ending.is_needed(self) then return nil end
   core.once_announce_end(self.ended.cause)
   return core.stopping(self.ended.reason)
 end

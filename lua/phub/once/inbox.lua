@@ -26,6 +26,7 @@ local TICKET_TICKS = 60
 local REMIND_TICKS, MOST_REMIND_TICKS = 5, 300
 local MOST_REMINDERS, REMINDER_MS = 256, 10000
 
+local last_ticket = core.once_random() -- so that no other run of a node issues the same ones
 local reminders = setmetatable({}, { __mode = "k" }) -- by receipt: { at = tick, pause = ticks }
 
 --- The receipt of a call, and the name of its record.
@@ -89,15 +90,16 @@ function inbox.prepare(self, id, caller)
     inbox.answer(self, receipt, caller)
     self:flush()
   else
-    self.tickets[id] = { value = values.new_id(), tick = self.ticks }
-    core.once_answer(caller, { ticket = self.tickets[id].value })
+    last_ticket = last_ticket + 1
+    self.tickets[id] = { value = last_ticket, tick = self.ticks }
+    core.once_answer(caller, { ticket = last_ticket })
   end
 end
 
 --- Uses a ticket up. False: it is not valid.
 ---@param self phub.once.instance
 ---@param id string
----@param ticket string
+---@param ticket integer
 ---@return boolean
 function inbox.redeem(self, id, ticket)
   local issued = self.tickets[id]

@@ -10,6 +10,7 @@ local values = require "phub.once.values"
 ---@field pid phub.pid
 ---@field hub string
 ---@field id string
+---@field address { hub: string, id: string }
 ---@field exactly_once boolean  false: a durable server that has been called with a key
 ---@field sleeps boolean  its spec has sleep_after
 ---@field module table
@@ -18,7 +19,7 @@ local values = require "phub.once.values"
 ---@field run? phub.once.run  the callback that is running
 ---@field receipts table<string, phub.once.receipt>  of messages from other children, by message id
 ---@field keys table<string, phub.once.receipt>  by idempotency key
----@field tickets table<string, { value: string, tick: integer }>  by message id
+---@field tickets table<string, { value: integer, tick: integer }>  by message id
 ---@field waiters table<phub.once.receipt, phub.ref[]>  callers of calls that have no reply yet
 ---@field queues table<string, phub.once.queue>  by target
 ---@field outbox { casts: table<string, phub.once.item>, count: integer, bytes: integer, last: integer }
@@ -41,10 +42,17 @@ instances.KEY, instances.CLOCK, instances.ENDED = "k", "C", "E"
 
 local RETRY_MS, TICK_MS = 500, 1000
 
+local EMPTY = {}
+local OR_EMPTY = { __index = function() return EMPTY end }
+
 local function sort_records(records)
-  local kinds = setmetatable({}, { __index = function(t, kind) t[kind] = {} return t[kind] end })
-  for name, value in next, records do kinds[name:sub(1, 1)][name:sub(2)] = value end
-  return kinds
+  local kinds = {}
+  for name, value in next, records do
+    local kind = name:sub(1, 1)
+    kinds[kind] = kinds[kind] or {}
+    kinds[kind][name:sub(2)] = value
+  end
+  return setmetatable(kinds, OR_EMPTY)
 end
 
 --- Reads the records of the calling server, which must be a durable child.
@@ -53,12 +61,13 @@ end
 function instances.load()
   local hub, id, kind, sleeps = core.once_child()
   local self = setmetatable({
-    pid = core.self(), hub = hub, id = id, exactly_once = kind == "exactly_once", sleeps = sleeps,
+    pid = core.self(), hub = hub, id = id, address = { hub = hub, id = id },
+    exactly_once = kind == "exactly_once", sleeps = sleeps,
     tickets = {}, waiters = {}, queues = {}, releases = {}, outbox = { casts = {}, count = 0, bytes = 0, last = 0 },
     dirty = false, ticks = 0, reminders = 0, counted_at = core.now(),
   }, Instance)
   local records = sort_records(core.once_attach(self))
-  self.receipts, self.keys = records[instances.RECEIPT], records[instances.KEY]
+  self.receipts, self.keys = rawget(records, instances.RECEIPT) or {}, rawget(records, instances.KEY) or {}
   self.clock, self.ended = records[instances.CLOCK][""], records[instances.ENDED][""]
   return self, records
 end

@@ -11,6 +11,7 @@ local values = require "phub.once.values"
 
 local intercept = {}
 
+local NO_OPTIONS = {}
 local IN_A_STEP = "call it inside gen_server.step, or give it exactly_once = true"
 
 local function misuse(text, ...) error(core.error("invalid_argument", text:format(...)), 0) end
@@ -53,7 +54,7 @@ end
 
 -- The message for the outbox, or nil and an error that every replay gets as well.
 local function prepare(kind, run, hub, target, message, options)
-  if type(options) ~= "table" then options = { timeout = options } end
+  if type(options) ~= "table" then options = options == nil and NO_OPTIONS or { timeout = options } end
   for name, value in next, options do
     if name == "key" then
       misuse("a message from a callback of an exactly_once child takes effect once already: leave out the option key")
@@ -69,15 +70,16 @@ local function prepare(kind, run, hub, target, message, options)
   end
   local body, err = core.once_pack(message, "message")
   if not body then return nil, err end
-  if type(target) == "table" then
-    local valid
-    valid, err = core.once_check_spec(target)
+  return { kind = kind, hub = hub, to = target, body = body, metadata = options.metadata }
+end
+
+-- A cast is sent after its callback has gone on, so its spec is checked and copied at once.
+local function detach(cast)
+  if type(cast.to) == "table" then
+    local valid, err = core.once_check_spec(cast.to)
     if not valid then return nil, err end
   end
-  local metadata
-  metadata, err = core.copy(options.metadata, "metadata")
-  if err then return nil, err end
-  return { kind = kind, hub = hub, to = core.copy(target), body = body, metadata = metadata }
+  return core.copy(cast, "cast")
 end
 
 local function nested_call(self, run, hub, target, message, options)
@@ -109,6 +111,7 @@ function intercept.hub_cast(cast, hub, target, message, options)
   if hub_id and not self then require_key(hub_id, target) end
   if not hub_id or not self then return cast(hub, target, message, options) end
   local outgoing, err = prepare("cast", run, hub_id, target, message, options)
+  if outgoing then outgoing, err = detach(outgoing) end
   if not outgoing then return nil, err end
   if journal.is_new(run) and outbox.is_full(self) then
     error(core.error("busy", ("the outbox is full with %d casts of %d bytes: see with phub why what they wait for")

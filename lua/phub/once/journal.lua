@@ -51,17 +51,18 @@ local DIVERGED = "the replay differs from the journal: entry %d was %s, and now 
 ---@param records table<string, table>
 function journal.load(self, records)
   local head, entries = records[instances.JOURNAL][""], {}
+  if not head then return end
   for number, entry in next, records[instances.ENTRY] do entries[tonumber(number)] = entry end
-  self.journal = head and { head = head, entries = entries }
+  self.journal = { head = head, entries = entries }
 end
 
 ---@param self phub.once.instance
 ---@param message phub.once.input
 ---@return phub.once.run
 function journal.new_run(self, message)
-  local known = self.journal and self.journal.entries or {}
-  return { message = message, entries = table.move(known, 1, #known, 1, {}), position = 0, unsaved = {}, casts = {},
-    held = {}, replies = {} }
+  local known = self.journal and self.journal.entries
+  local entries = known and table.move(known, 1, #known, 1, {}) or {}
+  return { message = message, entries = entries, position = 0, unsaved = {}, casts = {}, held = {}, replies = {} }
 end
 
 --- Creates the journal of a run, unless it has one.
@@ -183,7 +184,7 @@ end
 
 local function send(self, run, entry, message)
   write_unsaved(self, run)
-  send_casts_before(self, run, entry)
+  if run.casts[1] then send_casts_before(self, run, entry) end
   return outbox.add_call(self, message)
 end
 

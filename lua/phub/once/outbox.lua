@@ -47,8 +47,8 @@ outbox.failing = setmetatable({}, { __mode = "k" })
 -- ---- One transmission
 
 local function request(message, target, envelope)
-  return core.hub_call(message.hub, target, values.envelope(envelope),
-    { timeout = ATTEMPT_MS, metadata = message.metadata })
+  local options = message.metadata ~= nil and { timeout = ATTEMPT_MS, metadata = message.metadata } or ATTEMPT_MS
+  return core.hub_call(message.hub, target, values.envelope(envelope), options)
 end
 
 -- A hub that is stopping says `no_child` of children that exist.
@@ -76,7 +76,7 @@ local function transmit(self, message)
   if answer and answer.ticket then
     if not self:checkpoint() then return nil end
     answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
-      kind = message.kind, body = message.body, sender = { hub = self.hub, id = self.id } })
+      kind = message.kind, body = message.body, sender = self.address })
   end
   if err then return explain(message, err) end
   return answer
@@ -144,7 +144,7 @@ local function start_courier(self, queue)
   end)
 end
 
-local function queue_name(message) return ("%d %s%s"):format(#message.hub, message.hub, values.id_of(message.to)) end
+local function queue_name(message) return string.pack("s2", message.hub) .. values.id_of(message.to) end
 
 local function push(self, item)
   local name = queue_name(item.message)

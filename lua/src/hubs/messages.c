@@ -204,10 +204,10 @@ static int take_spec(lua_State *L, const lph_hub *hub) {
 }
 
 /* Completes the stack: 0, or 2 with nil, err pushed. */
-static int take_args(lua_State *L, const lph_hub *hub, uint64_t *ms) {
-  lua_settop(L, A_OPTIONS);
+static int take_args(lua_State *L, const lph_hub *hub, bool has_options, uint64_t *ms) {
+  if (lua_gettop(L) > A_OPTIONS) lua_settop(L, A_OPTIONS);
   lua_settop(L, A_TRIES);
-  int refused = lua_istable(L, A_OPTIONS) ? read_options(L, ms) : 0;
+  int refused = has_options ? read_options(L, ms) : 0;
   if (refused || lua_type(L, A_ID) != LUA_TTABLE) return refused;
   return hub ? take_spec(L, hub) : lph_no_hub(L);
 }
@@ -392,7 +392,7 @@ static int call(lua_State *L, bool may_intercept) {
   uint64_t ms = has_options ? WAIT_MS : lph_check_ms(L, A_OPTIONS, WAIT_MS);
   if (may_intercept && (lph_is_intercepted(ctx) || (has_options && has_key(L))))
     return lph_intercept(L, "hub_call", call_directly);
-  int refused = take_args(L, hub, &ms);
+  int refused = take_args(L, hub, has_options, &ms);
   if (refused) return refused;
   uint64_t now = ph_now(ctx->env);
   lua_pushinteger(L, (lua_Integer)now);
@@ -523,7 +523,7 @@ static int post(lua_State *L, ph_class cls) {
   lph_ctx *ctx = lph_get(L);
   lph_hub *hub = check_args(L, ctx);
   uint64_t ms = WAIT_MS;
-  int refused = take_args(L, hub, &ms);
+  int refused = take_args(L, hub, lua_istable(L, A_OPTIONS), &ms);
   if (refused) return refused;
   lua_pushinteger(L, cls);
   lua_replace(L, A_CLASS);

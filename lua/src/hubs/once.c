@@ -2,7 +2,6 @@
  * take a pid also work from other processes of the node; the others are for the server itself. */
 #include "hubs/once.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "hub/once.h"
@@ -146,8 +145,10 @@ static int pack(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_buf *b = &ctx->packed;
   char path[LPH_PATH];
-  const char *name = luaL_checkstring(L, 2);
-  snprintf(path, sizeof path, "%s", name);
+  size_t n;
+  const char *name = luaL_checklstring(L, 2, &n);
+  luaL_argcheck(L, n < sizeof path, 2, "a short name expected");
+  memcpy(path, name, n + 1);
   ph_buf_reset(b);
   int err = lph_pack(ctx, L, 1, b, path, sizeof path);
   if (err == PH_ENOMEM || b->oom) return lph_raise(L, PH_ENOMEM, NULL);

@@ -251,22 +251,26 @@ static int call_now(lua_State *L, int status, lua_KContext k) {
                             : call(L, ctx, now, due);
 }
 
-static int call_by_pid(lua_State *L) {
-  lph_ctx *ctx = lph_get(L);
+static int call_dest(lua_State *L, lph_ctx *ctx) {
   lph_dest to;
-  (void)lph_check_ms(L, 3, CALL_TIMEOUT); /* options are for children of a hub */
   lph_check_dest(ctx, L, 1, &to);
   return lph_when_seen(L, ctx, &to, call_now);
+}
+
+static int call_directly(lua_State *L) {
+  return call_dest(L, lph_get(L));
 }
 
 static int server_call(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   if (lua_isnoneornil(L, 2)) luaL_argerror(L, 2, "a message cannot be nil");
-  if (!lua_istable(L, 3)) (void)lph_check_ms(L, 3, CALL_TIMEOUT);
+  bool has_options = lua_istable(L, 3);
+  if (!has_options) (void)lph_check_ms(L, 3, CALL_TIMEOUT);
   lua_settop(L, 3);
   if (by_child(L, true)) return lph_hub_call(L);
-  if (lph_is_intercepted(ctx)) return lph_intercept(L, "server_call", call_by_pid);
-  return call_by_pid(L);
+  if (has_options) (void)lph_check_ms(L, 3, CALL_TIMEOUT); /* they are for children of a hub */
+  if (lph_is_intercepted(ctx)) return lph_intercept(L, "server_call", call_directly);
+  return call_dest(L, ctx);
 }
 
 static int cast(lua_State *L) {
