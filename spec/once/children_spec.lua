@@ -116,6 +116,23 @@ describe("a callback of an exactly_once child", function()
     assert.is_nil(c:why "a".outbox)
   end)
 
+  it("makes a failed call again if it has raised its error, and so recovers with the target", function()
+    local c <close> = start(function(code)
+      function code.picky(state) state.n = state.n + assert(once.node.fixed, "a bug") end
+      function code.pay(state)
+        once.call("b", "add", 10)
+        local _, err = once.call("b", "picky")
+        assert(not err, err)
+        state.n = -1
+      end
+    end)
+    c:cast("a", "pay")
+    c:sleep(10000)
+    assert.matches("failed with exit", c:why "a".suspended.journal[3])
+    c:set("fixed", 1, 3)
+    assert.same({ -1, 11 }, { c:state "a".n, c:state "b".n })
+  end)
+
   it("gets the same error from a step in a replay, if it has caught that", function()
     local c <close> = start(function(code)
       function code.try(state)

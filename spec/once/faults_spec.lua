@@ -28,7 +28,7 @@ local function code(callbacks)
 
   -- A courier is a child that ends with its payment.
   function callbacks.carry(_, to)
-    once.cast(to, "add", 1)
+    assert(once.cast(to, "add", 1))
     return gen_server.stopping("normal", true)
   end
 
@@ -36,11 +36,11 @@ local function code(callbacks)
     local way, id = gen_server.step(function(key) return math.random(4), key end)
     state.n = state.n - 1
     count(state, "payments")
-    if way == 1 then return once.cast(to, "credit", state.id, count(state, "to " .. to)) end
-    if way == 2 then return once.call("courier " .. id, "carry", to) end
+    if way == 1 then return assert(once.cast(to, "credit", state.id, count(state, "to " .. to))) end
+    if way == 2 then return assert(once.call("courier " .. id, "carry", to)) end
     if way == 3 then
       count(state, "owed")
-      return gen_server.timer("repay", 3000)
+      return assert(gen_server.timer("repay", 3000))
     end
     local _, err = once.call(to, "credit", state.id, count(state, "to " .. to))
     if not err then return true end
@@ -50,7 +50,7 @@ local function code(callbacks)
   end
 
   function callbacks.repay(state)
-    once.cast("a1", "add", state.owed)
+    assert(once.cast("a1", "add", state.owed))
     state.owed, state.repaid_at = 0, gen_server.step(os.time)
   end
 end
@@ -101,7 +101,7 @@ describe("exactly_once under random faults", function()
         c:slow(1, 10)
         c[1]:run(start_clients)
         c:faults { n = 6, nodes = { 2, 3 },
-          kinds = { "kill", "stop", "pause", "cut", has_database and "database" or "slow" } }
+          kinds = { "kill", "stop", "pause", "cut", "memory", has_database and "database" or "slow" } }
         c:set("is_over", true, 1)
         c:sleep(120000)
         local books, payments = c[1]:run(audit)

@@ -52,7 +52,7 @@ end
 
 describe("exactly_once", function()
   rule("2: journals a call before it leaves", {
-    ["no journal"] = { "journal", "self:put(instances.JOURNAL, head)", "" },
+    ["no journal"] = { "journal", "self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)", "" },
     ["no wait for its commit"] = { "outbox", "if not self:checkpoint() then return nil end", "" },
   }, function()
     local c <close> = start(transfers)

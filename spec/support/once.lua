@@ -147,7 +147,13 @@ function once.cluster(code, options)
     local config = { hub_id = "h", partition_tolerance_strategy =
       phub.strategy.partition_tolerance.static_quorum { quorum_size = nodes // 2 + 1, startup_confirm = true } }
     if configure then configure(config) end
-    assert(phub.start_link(config))
+    local hub, err = phub.start_link(config)
+    if hub then return end
+    assert(err.code == "storage_failed", err)
+    phub.process.spawn(function() -- as a service manager would, until the database is back
+      repeat phub.process.sleep(1000) until phub.start_link(config)
+      phub.process.sleep(math.huge)
+    end)
   end }
   for name, method in pairs(Cluster) do rawset(cluster, name, method) end
   if not broken then return cluster end

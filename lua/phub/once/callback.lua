@@ -93,7 +93,7 @@ local function outcome_of(run, result)
   for _, reply in ipairs(run.replies) do
     if is_same_call(reply.from, run.message.from) then return { reply = reply.body } end
   end
-  return result.stopping and values.failure("exit", "the child has ended without a reply", result.reason)
+  return result.stopping and values.unanswered(result.reason)
 end
 
 local function record_outcomes(self, run, result, caller)
@@ -141,6 +141,12 @@ end
 
 -- ---- Failing
 
+-- That is no verdict on the message, so it counts as a crash. Lua calls no message handler for its own such errors.
+local function lacks_memory(reason)
+  if type(reason) ~= "table" then return true end
+  return reason[2] == "not enough memory" or type(reason[2]) == "table" and reason[2].code == "no_memory"
+end
+
 local function roll_back(self, reason, at_once)
   core.once_roll_back(self.pid, at_once)
   return core.stopping(reason)
@@ -152,6 +158,7 @@ local function suspend(self, run, reason)
   if head.error ~= text then
     self:log("error", ("is suspended, and will run its callback again: %s\n%s"):format(text, reason[3]))
   end
+  journal.mark_retry(self, run)
   head.error, head.attempts = text, (head.attempts or 0) + 1
   self:put(instances.JOURNAL, head)
   callback.suspended[self] = true
@@ -190,6 +197,7 @@ function callback.run(self, message, value, caller, by_id)
   local ok, result = xpcall(attempt, as_reason, self, run, value)
   core.once_intercept(false)
   self.run = nil
+  if not ok and lacks_memory(result) then error(type(result) == "table" and result[2] or result, 0) end
   if not ok and (self.journal or message.timer) then return suspend(self, run, result) end
   local exit
   if ok then exit = commit(self, run, result, caller) else exit = fail(self, run, result, caller, by_id) end
@@ -199,8 +207,8 @@ end
 
 local function discard(self, message)
   if type(message.from) == "table" then
-    keep_receipt(self, message,
-      values.failure("abandoned", "the callback was abandoned, and may have had some effects"))
+    local err = core.error("abandoned", "the callback was abandoned, and may have had some effects")
+    keep_receipt(self, message, { error = err, had_effect = true })
   end
   journal.remove(self)
   self:save(self.ended and ending.NO_STATE or self:pack_state())
@@ -214,6 +222,7 @@ function callback.replay(self)
   if head.message.timer then core.once_skip_timer(head.message.timer) end
   if head.abandoned then return discard(self, head.message) end
   callback.suspended[self] = head.error and true or nil
+  journal.forget_failed_call(self)
   return callback.run(self, head.message, core.once_unpack(head.message.body))
 end
 

@@ -9,7 +9,7 @@ local TIMEOUT_MS, REPLY_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS = 5000, 60000, 5, 250
 local MOST_KEY_BYTES = 255
 
 -- After these the call may or may not have run, or may run in a moment.
-local RESENT = { noconnection = true, exit = true, noproc = true, busy = true, partitioned = true }
+local RESENT = { noconnection = true, exit = true, noproc = true, busy = true, partitioned = true, no_memory = true }
 
 local NOT_DURABLE = "a key needs a durable gen_server: add durable = true to the spec of %s"
 local OLD_MEMBERS = "a key needs this release on every node of the hub: finish the upgrade first"

@@ -36,7 +36,7 @@ function ending.begin(self, ended)
   local state, terminate = self.state, not self.ended and self.module.terminate
   self.ended = ended
   self:put(instances.ENDED, ended)
-  inbox.resolve_all(self, values.failure("exit", "the child has ended without a reply", ended.reason))
+  inbox.resolve_all(self, values.unanswered(ended.reason))
   ending.silence(self)
   if not ending.is_needed(self) then core.once_announce_end(ended.cause) end
   return function()

@@ -28,7 +28,7 @@ local journal = {}
 ---@field sent? true  a cast that is in the outbox, or has been
 
 ---@class phub.once.journal
----@field head { message: phub.once.input, error?: string, attempts?: integer, abandoned?: true }
+---@field head { message: phub.once.input, error?: string, attempts?: integer, retries_call?: true, abandoned?: true }
 ---@field entries phub.once.entry[]
 
 ---@class phub.once.run  one attempt at a callback
@@ -73,9 +73,8 @@ function journal.begin(self, run)
   if not run.message.body then
     error(core.error("too_large", "the message of this callback is too large to be saved"), 0)
   end
-  local head = { message = run.message }
-  self:put(instances.JOURNAL, head)
-  self.journal = { head = head, entries = {} }
+  self.journal = { head = { message = run.message }, entries = {} }
+  self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
 end
 
 --- Removes the journal, atomically with the next save.
@@ -87,10 +86,33 @@ function journal.remove(self)
   self.journal = nil
 end
 
-local function write(self, run, number)
-  self:put(instances.ENTRY .. number, run.entries[number])
-  self.journal.entries[number] = run.entries[number]
+--- Has the next attempt make the journal's last call again, if that call has failed without effect. The callback
+--- has raised an error after it, and would get the same failure for ever.
+---@param self phub.once.instance
+---@param run phub.once.run
+function journal.mark_retry(self, run)
+  local entries = self.journal.entries
+  local outcome = entries[1] and entries[#entries].kind == "call" and entries[#entries].outcome
+  local has_failed = outcome and outcome.error ~= nil and not outcome.had_effect
+  self.journal.head.retries_call = has_failed and not run.diverged and run.position >= #entries or nil
 end
+
+--- Removes that call.
+---@param self phub.once.instance
+function journal.forget_failed_call(self)
+  local head, entries = self.journal.head, self.journal.entries
+  if not head.retries_call then return end
+  self:put(instances.ENTRY .. #entries, nil)
+  head.retries_call, entries[#entries] = nil, nil
+  self:put(instances.JOURNAL, head)
+end
+
+local function put_entry(self, number, entry)
+  self:put(instances.ENTRY .. number, entry)
+  self.journal.entries[number] = entry
+end
+
+local function write(self, run, number) self:or_crash(put_entry, self, number, run.entries[number]) end
 
 local function write_unsaved(self, run)
   for _, number in ipairs(run.unsaved) do write(self, run, number) end
@@ -247,7 +269,7 @@ function journal.step(self, run, fn)
   local entry, number = next_entry(self, run, { kind = "step" })
   if not entry.outcome then
     journal.begin(self, run)
-    self:or_crash(write_unsaved, self, run)
+    write_unsaved(self, run)
     if not self:checkpoint() then error("the instance has ended", 0) end
     local outcome = run_step(run, fn, entry.id)
     entry = { kind = "step", id = entry.id, outcome = outcome }

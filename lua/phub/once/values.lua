@@ -6,6 +6,7 @@ local values = {}
 ---@class phub.once.outcome  the result of a call or a step
 ---@field reply? string  packed
 ---@field error? any
+---@field had_effect? true  in spite of the error
 
 local prefix, count = nil, 0
 
@@ -68,6 +69,13 @@ function values.failure(code, message, reason)
   local err = core.error(code, message)
   err.reason = reason
   return { error = err }
+end
+
+--- The outcome of a call whose callback has run, and whose child has ended without a reply.
+---@param reason any
+---@return phub.once.outcome
+function values.unanswered(reason)
+  return { error = values.failure("exit", "the child has ended without a reply", reason).error, had_effect = true }
 end
 
 --- What a call with this outcome returns.
