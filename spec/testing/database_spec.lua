@@ -99,6 +99,33 @@ describe("a hub with a database", function()
     end)
   end
 
+  it("does not deny a child because of an answer that is older than the call", function()
+    local cluster <close>, LATENCY, IDS = cluster_of(3), 200, 12
+    local function call_all(name, on_demand)
+      _G[name] = {}
+      for i = 1, IDS do
+        phub.process.spawn(function() _G[name][i] = call(on_demand and spec("c" .. i) or "c" .. i, "add", 20000) end)
+      end
+    end
+    local function results(name) return _G[name] end
+    cluster:slow(LATENCY, LATENCY)
+    cluster[3]:kill()
+    cluster:sleep(3 * LATENCY) -- just before the others find that it refuses connections
+    cluster[1]:pause()
+    cluster:sleep(LATENCY)
+    cluster[2]:run(call_all, "early")
+    cluster:sleep(2 * LATENCY)
+    cluster[1]:resume() -- its new view arrives before its answers, and makes node 2 repeat the questions
+    cluster:sleep(LATENCY / 4)
+    cluster[1]:run(call_all, "starting", true)
+    cluster:sleep(LATENCY / 4)
+    local started = cluster[1]:run(results, "starting")
+    assert.truthy(next(started))
+    cluster[2]:run(call_all, "late")
+    cluster:sleep(20000)
+    for i in pairs(started) do assert.is_number(cluster[2]:run(results, "late")[i]) end
+  end)
+
   it("starts with one node after an outage, and waits for no other", function()
     local cluster <close> = cluster_of(3)
     for i = 1, 9 do cluster[1]:run(call, spec("c" .. i), "add") end

@@ -11,6 +11,7 @@ typedef struct lookup {
   ph_query query;
   ph_found found;
   uint64_t asker; /* a peer; 0: this node */
+  uint64_t question;
   char id[];
 } lookup;
 
@@ -38,19 +39,20 @@ static void looked_up(ph_hub *h, ph_query *q, int err) {
   const ph_nodeent *node = x->asker ? ph_sys_peer(h->sys, x->asker) : h->self.node;
   ph_member *asker = node && err != PH_ENOTALIVE ? ph__member(h, node) : NULL;
   ph_certainty certainty = err || x->found.spec ? PH_UNCERTAIN : PH_CERTAIN;
-  if (asker && ph__ask_answer(h, asker, x->id, q->op.id.n, certainty)) ph__oom(h);
+  if (asker && ph__ask_answer(h, asker, x->id, q->op.id.n, x->question, certainty)) ph__oom(h);
   ph__found_end(h, &x->found);
   ph_free(h->env, x);
 }
 
-int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n) {
+int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n, uint64_t question) {
   /* Without the database, questions would pile up. Their askers repeat them. */
   if (ph_hub_find(h, id, n) || h->session->is_lost)
-    return ph__ask_answer(h, asker, id, n, PH_UNCERTAIN);
+    return ph__ask_answer(h, asker, id, n, question, PH_UNCERTAIN);
   lookup *x = ph_zalloc(h->env, sizeof *x + n);
   if (!x) return PH_ENOMEM;
   memcpy(x->id, id, n);
   x->asker = asker == &h->self ? 0 : asker->node->peer;
+  x->question = question;
   x->query = (ph_query){
       .op = {.kind = PH_DB_FIND, .id = {x->id, n}}, .row = take_child, .done = looked_up};
   h->mail.poll.lookups++;
@@ -60,7 +62,7 @@ int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n) {
 
 void ph__wake_row(ph_hub *h, const char *id, size_t n) {
   ph_member *to = ph_hub_find(h, id, n) ? NULL : ph__arbiter_of(h, ph_ring_hash(id, n));
-  if (to) (void)!(to == &h->self ? ph__look_up(h, to, id, n) : ph__send_id(h, to, PH_H_ASK, id, n));
+  if (to) (void)!(to == &h->self ? ph__look_up : ph__ask)(h, to, id, n, ph__question(h));
 }
 
 /* ---- The poll */

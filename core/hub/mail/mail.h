@@ -34,11 +34,12 @@ typedef struct ph_pending { /* messages that wait for one id */
   ph_timer news;    /* Then it says so soon, or the process was only about to move, and works on. */
   ph_bytes *why;    /* the child failed on another node, for this reason; NULL: none is known */
   ph_fence barrier; /* the arbiter's denial counts once it has fired: see ph_certainty */
-  bool asking;      /* unknown here: its arbiter was asked, */
-  bool denied;      /* and has said that there is no such child, */
-  bool stopped;     /* and that a stop has ended it since they wait */
-  bool asks_later;  /* the arbiter was uncertain: it is asked again when `news` fires */
-  bool own;         /* an operation of this node is about to start it */
+  uint64_t question; /* the number of the last question to its arbiter: see ph__question */
+  bool asking;       /* unknown here: its arbiter was asked, */
+  bool denied;       /* and has said that there is no such child, */
+  bool stopped;      /* and that a stop has ended it since they wait */
+  bool asks_later;   /* the arbiter was uncertain: it is asked again when `news` fires */
+  bool own;          /* an operation of this node is about to start it */
   /* need.c */
   ph_origin origin;
   bool starts;    /* it is being started for those that need it, */
@@ -66,11 +67,12 @@ typedef struct ph_poll { /* see lookup.c */
 } ph_poll;
 
 typedef struct ph_mail_room {
-  ph_index pendings; /* ph_pending */
-  ph_list routed;    /* ph_pending.ready */
-  size_t count;      /* messages that wait here */
-  size_t unread;     /* those that nobody will read, as the hub ends */
-  ph_index last_at;  /* processes that have ended, whose messages may still come: pending.c */
+  ph_index pendings;  /* ph_pending */
+  ph_list routed;     /* ph_pending.ready */
+  size_t count;       /* messages that wait here */
+  size_t unread;      /* those that nobody will read, as the hub ends */
+  ph_index last_at;   /* processes that have ended, whose messages may still come: pending.c */
+  uint64_t questions; /* so far */
   ph_poll poll;
   bool own_answered; /* a start of this node's has its answer, and no row */
   /* requests/op.c: is an operation of this node about to start the child? */
@@ -145,14 +147,20 @@ void ph__route_row(ph_hub *h, ph_row *r); /* a row changed: can its pending mess
 void ph__route_view(ph_hub *h); /* another view: ask the new arbiters, look for new holders */
 void ph__routes_run(ph_hub *h);
 void ph__routes_end(ph_hub *h);
+/* A number for a new question to an arbiter. An answer may arrive after the question was repeated
+ * for later messages, and must not deny those. Older releases answer without the number. */
+uint64_t ph__question(ph_hub *h);
+/* Asks another node whether there is such a child. PH_ENOMEM */
+int ph__ask(ph_hub *h, ph_member *to, const char *id, size_t n, uint64_t question) PH_MUST_CHECK;
 /* Answers the question whether there is such a child, also to this node itself. PH_ENOMEM */
-int ph__ask_answer(ph_hub *h, ph_member *to, const char *id, size_t n,
+int ph__ask_answer(ph_hub *h, ph_member *to, const char *id, size_t n, uint64_t question,
                    ph_certainty certainty) PH_MUST_CHECK;
 ph_on_message ph__on_ask, ph__on_asked;
 
 /* ---- lookup.c: for hubs with a directory */
-int ph__look_up(ph_hub *h, ph_member *asker, const char *id,
-                size_t n) PH_MUST_CHECK;                /* PH_ENOMEM */
+/* PH_ENOMEM */
+int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n,
+                uint64_t question) PH_MUST_CHECK;
 void ph__wake_row(ph_hub *h, const char *id, size_t n); /* through its arbiter; may be lost */
 uint64_t ph__poll_run(ph_hub *h);                       /* in each turn; when to call again, ns */
 bool ph__poll_recovers(const ph_hub *h);                /* Are children about to come back? */

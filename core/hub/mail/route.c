@@ -78,6 +78,7 @@ static void denied(ph_hub *h, ph_pending *p, uint64_t stopped_ago, ph_certainty 
 
 void ph__pending_ask(ph_hub *h, ph_pending *p) {
   ph_member *to = ph__arbiter_of(h, p->hash);
+  p->question = ph__question(h);
   p->asking = true;
   p->denied = false;
   p->asks_later = false;
@@ -88,11 +89,11 @@ void ph__pending_ask(ph_hub *h, ph_pending *p) {
     if (!h->view.agreed || ph__partitioned(&h->self)) return;
     if (!ph__has_directory(h))
       denied(h, p, stopped_ago(h, p->id, p->id_len), ph__certainty(h));
-    else if (ph__look_up(h, &h->self, p->id, p->id_len))
+    else if (ph__look_up(h, &h->self, p->id, p->id_len, p->question))
       ph__oom(h);
     return;
   }
-  if (ph__send_id(h, to, PH_H_ASK, p->id, p->id_len)) ph__oom(h);
+  if (ph__ask(h, to, p->id, p->id_len, p->question)) ph__oom(h);
 }
 
 /* An operation of this node may be about to start the child: then its answer decides. */
@@ -268,31 +269,48 @@ void ph__routes_end(ph_hub *h) {
 
 /* ---- Messages */
 
-int ph__ask_answer(ph_hub *h, ph_member *m, const char *id, size_t n, ph_certainty certainty) {
+uint64_t ph__question(ph_hub *h) {
+  return (uint32_t)(h->seed + h->mail.questions++) + UINT64_C(1);
+}
+
+int ph__ask(ph_hub *h, ph_member *to, const char *id, size_t n, uint64_t question) {
+  ph_buf b;
+  ph__head(h, &b, PH_H_ASK, 2);
+  ph_w_str(&b, id, n);
+  ph_w_uint(&b, question);
+  return ph__send(h, to, &b);
+}
+
+int ph__ask_answer(ph_hub *h, ph_member *m, const char *id, size_t n, uint64_t question,
+                   ph_certainty certainty) {
   ph_buf b;
   const ph_row *row = ph_hub_find(h, id, n);
   if (row && ph__has_directory(h)) certainty = PH_UNCERTAIN; /* it may be asleep by then */
   if (m == &h->self) {
     ph_pending *p = ph__pending_find(h, id, n);
-    if (p && p->asking) denied(h, p, stopped_ago(h, id, n), certainty);
+    if (p && p->asking && p->question == question) denied(h, p, stopped_ago(h, id, n), certainty);
     return 0;
   }
   ph_batch *changes = row ? ph__out(h, m, PH_OUT_CHANGES) : NULL;
   if (changes) ph__w_row(h, changes, row, true, false);
   if (changes) ph__flush(h); /* the row goes first */
-  ph__head(h, &b, PH_H_ASKED, 3);
+  ph__head(h, &b, PH_H_ASKED, 4);
   ph_w_str(&b, id, n);
   ph_w_uint(&b, stopped_ago(h, id, n));
   ph_w_uint(&b, certainty);
+  ph_w_uint(&b, question);
   return ph__send(h, m, &b);
 }
 
 int ph__on_ask(ph_hub *h, ph_member *m, ph_reader *r) {
   const char *id;
   size_t n;
-  if (ph_r_str(r, &id, &n, PH_MAX_ID)) return PH_EMALFORMED;
-  if (ph__has_directory(h)) return ph__look_up(h, m, id, n);
-  return ph__ask_answer(h, m, id, n, ph_hub_find(h, id, n) ? PH_CERTAIN : ph__certainty(h));
+  uint64_t question = 0;
+  if (ph_r_str(r, &id, &n, PH_MAX_ID) || (ph_reader_left(r) && ph_r_uint(r, &question)))
+    return PH_EMALFORMED;
+  if (ph__has_directory(h)) return ph__look_up(h, m, id, n, question);
+  return ph__ask_answer(h, m, id, n, question,
+                        ph_hub_find(h, id, n) ? PH_CERTAIN : ph__certainty(h));
 }
 
 /* Only the arbiter of a view that all act on knows that there is no such child. While views differ
@@ -300,12 +318,14 @@ int ph__on_ask(ph_hub *h, ph_member *m, ph_reader *r) {
 int ph__on_asked(ph_hub *h, ph_member *m, ph_reader *r) {
   const char *id;
   size_t n;
-  uint64_t stopped, certainty = PH_CERTAIN;
+  uint64_t stopped, certainty = PH_CERTAIN, question = 0;
   if (ph_r_str(r, &id, &n, PH_MAX_ID) || ph_r_uint(r, &stopped) ||
-      (ph_reader_left(r) && ph_r_uint(r, &certainty)) || certainty > PH_UNCERTAIN)
+      (ph_reader_left(r) && ph_r_uint(r, &certainty)) || certainty > PH_UNCERTAIN ||
+      (ph_reader_left(r) && ph_r_uint(r, &question)))
     return PH_EMALFORMED;
   ph_pending *p = ph__pending_find(h, id, n);
-  if (!p || !h->view.agreed || m != ph__arbiter_of(h, p->hash)) return 0;
+  if (!p || (question && question != p->question)) return 0;
+  if (!h->view.agreed || m != ph__arbiter_of(h, p->hash)) return 0;
   denied(h, p, stopped, (ph_certainty)certainty);
   try_answer(h, p);
   return 0;

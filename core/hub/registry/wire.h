@@ -42,7 +42,7 @@ enum {
   PH_H_SYNCED = 77,   /* round, asks: all rows asked for by that BUCKETS were sent; if it asks, one
                          of its own follows */
   PH_H_READY = 78,    /* the sender has everything of everyone it knows */
-  PH_H_ASK = 79,      /* child id: to its arbiter */
+  PH_H_ASK = 79,      /* child id, number of the question: to its arbiter */
   PH_H_ASKED = 80,    /* child id, ms since the last one was stopped (0: not); what the arbiter knew
                          came before */
   PH_H_BYE = 81,      /* the hub has left; ph_life.handed_on */
