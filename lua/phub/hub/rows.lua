@@ -11,7 +11,7 @@ local PAGE, POLL_MS, FIND_MS = 1000, 50, 2000
 ---@return boolean
 function rows.exist(hub) return (core.hub_database(hub)) end
 
----@param future? phub.future
+---@param future? phub.future.object
 ---@param err? phub.error
 ---@param ms number
 ---@return any[][]?, phub.error?

@@ -1,7 +1,7 @@
 -- The simulated database of a cluster. Every hub whose `storage` is a PostgreSQL connection string uses it.
 
 ---@class phub.testing.database
----@field package cluster phub.testing.cluster
+---@field package cluster table  a phub.testing.cluster, with its private fields
 ---@field package is_down boolean
 ---@field package is_full boolean
 ---@field package share number
