@@ -255,6 +255,31 @@ describe("PostgreSQL as a storage", function()
     assert.equal(2, boot(url):eval(ADD, "s" .. SLEEPERS, 1000))
   end)
 
+  it("is backed up, restored, counted and deleted as the manual says", function()
+    local url, name = new_database()
+    local manual, folder = folders.read "doc/postgresql.md", folders.new()
+    local function shell(tool)
+      local line = manual:match("\n    (" .. tool .. " [^\n]*) shop\n")
+      local result, _, errors = os_process.sh(("%s%s %s"):format(server.bin, line, url), nil, { cwd = folder })
+      assert.equal(0, result.code, errors)
+    end
+    local function statement(start) return server:sql((manual:match(start .. "[^;]*;"):gsub("orders", "h")), name) end
+    local node = boot(url)
+    node:eval(ADD, "awake")
+    node:eval(ADD, "asleep", 1000)
+    await_ids(node, "awake")
+    assert.equal("h|1", statement "SELECT convert_from")
+    shell "pg_dump"
+    assert.equal(2, node:eval(ADD, "awake"))
+    node:stop()
+    shell "psql"
+    node = boot(url)
+    assert.same({ 2, 2 }, { node:eval(ADD, "awake"), node:eval(ADD, "asleep", 1000) })
+    node:stop()
+    statement "WITH h AS"
+    assert.equal("0", server:sql("select (select count(*) from phub.hub) + count(*) from phub.child", name))
+  end)
+
   local function check_sample(url, counter, keeper)
     local node = c:add()
     local static = { id = "stopped", start = { "spec.support.counter", "start" }, durable = true }
