@@ -3,6 +3,7 @@
 -- PHUB_SPEC_CALLERS=n: how many children call one child.
 -- timeout: 600
 local once = require "spec.support.once"
+local core = require "phub.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 
@@ -75,6 +76,11 @@ describe("a callback of an exactly_once child", function()
     local c <close> = start(function(code)
       function code.key() phub.call("h", "b", { "get" }, { key = "k" }) end
       function code.exit() process.exit "normal" end
+      function code.stop() gen_server.stop { hub = "h", child = "b" } end
+      function code.arguments() gen_server.step(math.random, 1, 6) end
+      function code.timer()
+        return gen_server.step(function() return select(2, pcall(gen_server.timer, "t", 1)).message end)
+      end
       function code.hub() phub.call("nowhere", "b", { "get" }) end
       function code.nested()
         return gen_server.step(function() return select(2, pcall(gen_server.step, os.time)).message end)
@@ -88,6 +94,9 @@ describe("a callback of an exactly_once child", function()
     end)
     assert.matches("leave out the option key", error_of(c, "a", "key"))
     assert.matches("gen_server.stopping", error_of(c, "a", "exit"))
+    assert.matches("or use stop_child", error_of(c, "a", "stop"))
+    assert.matches("wrap the call in a function", error_of(c, "a", "arguments"))
+    assert.matches("change it after the step", c:call("a", "timer"))
     assert.matches("start it on every node", error_of(c, "a", "hub"))
     assert.matches("call the function directly", c:call("a", "nested"))
     assert.matches("one after the other", c:call("a", "parallel"))
@@ -131,6 +140,65 @@ describe("a callback of an exactly_once child", function()
     assert.matches("failed with exit", c:why "a".suspended.journal[3])
     c:set("fixed", 1, 3)
     assert.same({ -1, 11 }, { c:state "a".n, c:state "b".n })
+  end)
+
+  it("gets the same refusal in a replay, if it has caught that", function()
+    local c <close> = start(function(code)
+      function code.try(state)
+        state.log = { (pcall(phub.call, "h", "plain", { "add", 1 })), (pcall(phub.cast, "late", "b", { "add", 1 })) }
+        once.call("b", "add", 1)
+        once.gate "commit"
+      end
+    end)
+    c:place({ plain = 3 }, { exactly_once = false })
+    c:cast("a", "try")
+    c:sleep(500)
+    c[2]:run(function()
+      process.spawn(function() process.sleep(assert(phub.start_link { hub_id = "late" }) and math.huge) end)
+    end)
+    crash(c, "a")
+    c:set("commit", true, 2)
+    assert.same({ { false, false }, 1, 0 }, { c:state "a".log, c:state "b".n, c:state "plain".n })
+  end)
+
+  it("has saved the result of a step before it spawns a process", function()
+    local c <close> = start(function(code)
+      function code.pay()
+        local key = gen_server.step(function() return tostring(math.random(1 << 40)) end)
+        process.spawn(phub.call, "h", "b", { "add", 1 }, { key = key })
+        once.gate "commit"
+      end
+    end)
+    c:cast("a", "pay")
+    c:sleep(500)
+    c:set("commit", true, 2)
+    crash(c, "a")
+    c:sleep(500)
+    assert.equal(1, c:state "b".n)
+  end)
+
+  it("can stop a child that it has called", function()
+    local c <close> = start(function(code)
+      function code.close()
+        once.call("b", "add", 1)
+        return phub.stop_child("h", "b", { awaitable = true }):await().status
+      end
+    end)
+    assert.equal("ok", c:call("a", "close"))
+  end)
+
+  it("passes the error of a late reply on to the caller", function()
+    local c <close> = start(function(code)
+      function code.ask() return select(2, once.call("b", "later")).code end
+      function code.later(state)
+        state.from = once.node.from
+        gen_server.timer("answer", 100)
+        return gen_server.noreply
+      end
+      function code.answer(state) state.log = { select(2, gen_server.reply(state.from, print)).code } end
+    end)
+    assert.same({ "not_serialisable", { "not_serialisable" } }, { c:call("a", "ask"), c:state "b".log })
+    assert.equal("not_serialisable", select(2, c:call("b", "later")).code)
   end)
 
   it("gets the same error from a step in a replay, if it has caught that", function()
@@ -262,6 +330,20 @@ describe("a node that leaves", function()
     end)
   end
 
+  it("lets a callback finish its calls to other children as the last one", function()
+    local c <close> = start(function(callbacks)
+      function callbacks.pay(_, ms)
+        process.sleep(ms)
+        core.log("warn", "has paid " .. once.call("b", "add", 1))
+      end
+    end, { a = 1, b = 1, slow = 1 }, { nodes = 1 })
+    c:cast("a", "pay", 1000)
+    c:cast("slow", "pay", 7000)
+    c:sleep(100)
+    c[1]:stop()
+    assert.same({ 1, 0 }, { c:logged "has paid 1", c:logged "has paid 2" })
+  end)
+
   it("drops no cast as the last one", function()
     local folders = require "spec.support.folders"
     local folder = folders.new()
@@ -308,6 +390,24 @@ describe("an exactly_once child that has ended", function()
       assert.same({ { id = "a", n = 1, log = { "rung" } }, 1 }, { c:state "a", c:state "b".n })
     end)
   end
+
+  it("is replayed on the state that `init` has given it anew", function()
+    local c <close> = start(function(callbacks)
+      code(callbacks)
+      function once.init() return { n = 0, log = {}, born = process.now() } end
+      function callbacks.report(state)
+        once.call("c", "note", state.born)
+        once.gate "commit"
+      end
+    end, { a = 2, b = 3, c = 3 })
+    c:cast("b", "block")
+    c:call("a", "close")
+    c[1]:run(once.cast, "a", "report")
+    c:sleep(500)
+    crash(c, "a")
+    c:set("commit", true, 2)
+    assert.same({ c:state "a".born }, c:state "c".log)
+  end)
 
   it("tells a caller that it has ended without a reply", function()
     local c <close> = start(function(callbacks)
@@ -409,6 +509,26 @@ describe("an operator", function()
     assert.same({ 0, 0 }, gauges(c))
     assert.equal(1, c:logged "abandons its suspended callback")
     assert.equal("not_found", select(2, abandon(c, "a")).code)
+  end)
+
+  it("cannot replace the state under a journal, or that of a child that has ended", function()
+    local c <close> = start(function(callbacks)
+      code(callbacks)
+      function callbacks.close() return gen_server.stopping("normal", true) end
+    end)
+    local function replace(id)
+      return c[1]:run(function()
+        local change = { packed = core.once_pack({ n = 77, log = {} }, "state") }
+        return require "phub.inspect.states".replace("h", id, change, 5000)
+      end)
+    end
+    c:cast("a", "pay")
+    c:sleep(500)
+    assert.matches("phub abandon", select(2, replace "a").message)
+    assert(abandon(c, "a"))
+    assert.same({ true, 77 }, { replace "a", c:state "a".n })
+    c[1]:run(phub.call, "h", "b", { "close" }, { key = "k" })
+    assert.matches("has ended", select(2, replace "b").message)
   end)
 
   it("abandons the callback of a timer, which does not fire again", function()

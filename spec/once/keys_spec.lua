@@ -1,5 +1,6 @@
 -- Idempotency keys, mostly on durable children without exactly_once.
 local once = require "spec.support.once"
+local core = require "phub.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 
@@ -68,6 +69,18 @@ describe("a call with a key", function()
     assert.equal(1, c:state "a".n)
   end)
 
+  it("keeps the state if its reply cannot be sent, as any call does", function()
+    local c <close> = start(function(code) function code.bad(state) state.n = state.n + 1 return print end end)
+    for _ = 1, 2 do assert.equal("not_serialisable", code_of(keyed(c, "k", "bad"))) end
+    assert.equal(1, c:state "a".n)
+  end)
+
+  it("leaves no timer that an operator sees", function()
+    local c <close> = start()
+    keyed(c, "k", "add", 1)
+    assert.same({}, c[2]:run(function() return core.state_unpack(core.state_read("h", "a", 1000)).timers end))
+  end)
+
   it("recognises a message whatever the order of its fields, also inside an error", function()
     local c <close> = start()
     local function send(from)
@@ -96,10 +109,36 @@ describe("a call with a key", function()
         end
       end)
       assert.equal("timeout", code_of(c[1]:run(phub.call, "h", "a", { "later" }, { key = "k", timeout = 100 })))
+      assert.equal("late", keyed(c, "k", "later"))
+      assert.equal("timeout", code_of(c[1]:run(phub.call, "h", "a", { "later" }, { key = "lost", timeout = 100 })))
       c[2]:kill()
-      assert.same({ "late", "late", 1 }, { keyed(c, "k", "later"), keyed(c, "k", "later"), c:state "a".n })
+      assert.equal("late", keyed(c, "k", "later"))
+      assert.matches("has ended before the reply", select(2, keyed(c, "lost", "later")).message)
+      assert.equal(2, c:state "a".n)
     end)
   end
+
+  it("is not resent to a new child if the callback may have ended the old one", function()
+    local c <close> = start(function(code)
+      function code.close()
+        phub.send("h", "witness", "closed")
+        return gen_server.stopping("normal", true)
+      end
+    end)
+    c:place({ witness = 1 }, { exactly_once = false })
+    local err = c[1]:run(function()
+      local call = core.hub_call -- the first reply is lost
+      local function lossy(...)
+        call(...)
+        lossy = call
+        return nil, core.error("noconnection", "lost")
+      end
+      local spec, options = once.spec("a", { exactly_once = false }), { key = "k" }
+      local function send(...) return lossy(...) end
+      return select(2, require "phub.once.caller".call(send, "h", spec, { "close" }, options))
+    end)
+    assert.same({ "noconnection", { "closed" } }, { err and err.code, c:state "witness".log })
+  end)
 
   it("starts its child from a spec, also through gen_server.call", function()
     local c <close> = once.cluster()

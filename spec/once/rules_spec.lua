@@ -157,7 +157,7 @@ describe("exactly_once", function()
   end)
 
   rule("6: calls only exactly_once children", {
-    ["calls by pid"] = { "intercept", "if current() then misuse(", "if false then misuse(" },
+    ["calls by pid"] = { "intercept", "(call, ...)\n  if current() then", "(call, ...)\n  if false then" },
     ["calls to any child"] = { "intercept", "  local self, run = current()\n  if self then return nested_call",
       "  local self, run = current()\n  if self and is_exactly_once(hub_id, target) then return nested_call" },
   }, function()
@@ -169,7 +169,7 @@ describe("exactly_once", function()
     end, { a = 2 })
     c:place({ other = 3 }, { exactly_once = false })
     for _, name in ipairs { "by_id", "by_spec", "by_pid" } do
-      assert.matches("inside gen_server.step, or give it exactly_once = true", error_of(c, "a", name))
+      assert.matches("inside gen_server.step", error_of(c, "a", name))
     end
     assert.equal(1, c:call("a", "in_step"))
   end)
@@ -177,7 +177,7 @@ describe("exactly_once", function()
   for change, breakage in pairs {
     target = { "journal", " or old.child ~= new.child then", " then" },
     message = { "journal", "return old.body == new.body or", "return true or" },
-    omission = { "journal", 'if not journal.is_new(run) then diverge(run, run.position + 1, "is left out") end', "" },
+    omission = { "journal", "if run.position < #run.entries then", "if false then" },
     caught = { "journal", "if run.diverged then error(run.diverged, 0) end",
       "run.position = run.diverged and #run.entries or run.position" },
   } do
@@ -591,7 +591,7 @@ describe("exactly_once", function()
   end
 
   rule("18: resends a call with a key, which takes effect once", {
-    ["no resend"] = { "caller", "if not RESENT[err.code] then return nil, err end", "do return nil, err end" },
+    ["no resend"] = { "caller", "if not RESENT[err.code] then return nil, doubt or err end", "do return nil, err end" },
     ["keys in memory"] = { "inbox", "  self:put(select(2, inbox.find(self, from)), receipt)", "" },
   }, function()
     local c <close> = start(nil, { a = 2 })

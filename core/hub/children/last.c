@@ -12,8 +12,9 @@
 
 enum { MORE_MS = 1000, PATIENCE_MS = 5000 };
 
-/* Messages by child id, and states of other instances */
+/* Messages by child id, states of other instances, and a callback that may call other children */
 static bool has_mail(const ph_child *c) {
+  if (c->extra && c->extra->busy) return true;
   const ph_msg *m = c->proc && c->proc->handover != PH_HANDS_NOTHING ? c->proc->mailbox.head : NULL;
   while (m && !m->by_id && !ph_msg_hands_over(m)) m = m->next;
   return m != NULL;

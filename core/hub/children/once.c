@@ -22,6 +22,8 @@ int ph_child_read(ph_child *c, ph_bytes **value) {
   ph_handle *handle = &ph__saver_of(c)->handle;
   *value = NULL;
   if (handle->state != PH_HANDLE_OPEN) return PH_EEXIT;
+  int err = handle->backend->load ? handle->backend->load(handle) : 0;
+  if (err) return err;
   if (handle->has_state) *value = handle->backend->read(handle);
   return handle->has_state && !*value ? PH_ENOMEM : 0;
 }
@@ -47,6 +49,7 @@ void ph_child_set_busy(ph_child *c, bool busy) {
 
 bool ph__once_delays_signal(ph_child *c) {
   if (!c->extra || !c->extra->busy || c->proc->trap_exit) return false;
+  if (c->stuck) return false; /* the last node has waited for it already */
   return c->extra->signal_waits = true;
 }
 

@@ -46,7 +46,9 @@ local function attempt(self, run, value)
   end
   if state ~= nil then self.state = state end
   if reply ~= core.noreply then
-    run.replies[#run.replies + 1] = { from = message.from, body = values.pack(reply, "reply") }
+    local outcome, err = values.reply(reply)
+    if err and self.exactly_once then error(err, 0) end -- its caller's error has to mean no effect
+    run.replies[#run.replies + 1] = { from = message.from, outcome = outcome }
   end
   if result.stopping then
     result.reason = result.stopping[1] == nil and "normal" or result.stopping[1]
@@ -75,9 +77,7 @@ end
 
 -- A repetition of such a message may simply run again.
 local function is_read(self, run, result)
-  if self.journal or self.ended or result.changed or result.stopping or run.casts[1] or run.held[1] then
-    return false
-  end
+  if self.journal or result.changed or result.stopping or run.casts[1] or run.held[1] then return false end
   if run.message.callback == "handle_cast" then return not run.replies[1] end
   return #run.replies == 1 and run.replies[1].from == run.message.from
 end
@@ -91,7 +91,7 @@ end
 local function outcome_of(run, result)
   if run.message.callback ~= "handle_call" then return DONE end
   for _, reply in ipairs(run.replies) do
-    if is_same_call(reply.from, run.message.from) then return { reply = reply.body } end
+    if is_same_call(reply.from, run.message.from) then return reply.outcome end
   end
   return result.stopping and values.unanswered(result.reason)
 end
@@ -105,9 +105,11 @@ local function record_outcomes(self, run, result, caller)
   if receipt and caller then inbox.answer(self, receipt, caller) end
   for _, reply in ipairs(run.replies) do
     if type(reply.from) == "table" then
-      inbox.resolve(self, reply.from, { reply = reply.body })
+      inbox.resolve(self, reply.from, reply.outcome)
+    elseif reply.outcome.error then
+      core.once_refuse(reply.from, reply.outcome.error)
     else
-      core.server_reply(reply.from, core.once_unpack(reply.body))
+      core.server_reply(reply.from, core.once_unpack(reply.outcome.reply))
     end
   end
 end
@@ -125,10 +127,6 @@ local function commit(self, run, result, caller)
   for _, cast in ipairs(run.casts) do outbox.add_cast(self, cast.message) end
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
-  if self.ended then
-    self.ended = nil
-    self:put(instances.ENDED, nil)
-  end
   local terminate = result.ends and self.exactly_once and ending.begin(self, { reason = result.reason })
   self:save(result.packed)
   send_held(self, run)
@@ -172,7 +170,8 @@ end
 local function fail(self, run, reason, caller, by_id)
   local message = run.message
   self:log("error", ("has failed in %s: %s\n%s"):format(message.callback, core.text(reason), reason[3]))
-  local outcome = values.failure("exit", "the callback has failed, and has had no effect", reason)
+  local text = "the callback has failed" .. (self.exactly_once and ", and has had no effect" or "")
+  local outcome = values.failure("exit", text, reason)
   if message.sender then
     local retry = message.callback == "handle_cast" and { failure = core.text(reason) }
     core.server_reply(caller, retry or { outcome = outcome })
@@ -211,7 +210,7 @@ local function discard(self, message)
     keep_receipt(self, message, { error = err, had_effect = true })
   end
   journal.remove(self)
-  self:save(self.ended and ending.NO_STATE or self:pack_state())
+  self:save((self:pack_state()))
 end
 
 --- Runs the callback of the journal again, or discards it if it was abandoned.

@@ -8,7 +8,7 @@ local caller = {}
 local TIMEOUT_MS, REPLY_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS = 5000, 60000, 5, 250
 local MOST_KEY_BYTES = 255
 
--- After these the call may or may not have run, or may run in a moment.
+local IN_DOUBT = { noconnection = true, exit = true, no_memory = true } -- the call may have run
 local RESENT = { noconnection = true, exit = true, noproc = true, busy = true, partitioned = true, no_memory = true }
 
 local NOT_DURABLE = "a key needs a durable gen_server: add durable = true to the spec of %s"
@@ -24,7 +24,9 @@ local function check_options(options)
   return true
 end
 
-local function attempt(call, hub, target, envelope, options)
+-- A child without exactly_once ends with its keys, so a resend must not start it again.
+local function attempt(call, hub, target, envelope, options, doubt)
+  if doubt and type(target) == "table" and not target.exactly_once then target = target.id end
   local kind, err = values.kind_of(hub, target, options.timeout)
   if not kind then return nil, err end
   if kind == "plain" then return { plain = true } end
@@ -50,34 +52,34 @@ function caller.call(call, hub, target, message, options)
   for name, value in next, options do rest[name] = value end
   rest.key, rest.timeout = nil, options.timeout or TIMEOUT_MS
   local deadline, pause = core.now() + rest.timeout, FIRST_PAUSE_MS
-  local doubt -- why an earlier attempt may have run
+  local doubt -- the error of an attempt that may have run
   repeat
     local answer
-    answer, err = attempt(call, hub, target, envelope, rest)
+    answer, err = attempt(call, hub, target, envelope, rest, doubt)
     if answer and answer.plain then
       return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target)))
     end
     if answer then return values.result(answer.outcome) end
     ---@cast err -nil
     if doubt and err.code == "timeout" then break end
-    if not RESENT[err.code] then return nil, err end
-    doubt = err.code
+    if not RESENT[err.code] then return nil, doubt or err end
+    doubt = IN_DOUBT[err.code] and err or doubt
     core.sleep(math.max(0, math.min(pause, deadline - core.now())))
     pause, rest.timeout = math.min(2 * pause, MOST_PAUSE_MS), deadline - core.now()
   until rest.timeout <= 0
-  return nil, core.error("timeout", ("the outcome is unknown (%s); call again with the same key"):format(doubt))
+  return nil, core.error("timeout", ("no outcome after %s; call again with the same key"):format((doubt or err).code))
 end
 
 --- Passes a reply on to the durable server that has to record it.
 ---@param from phub.once.from
----@param body string  packed
-function caller.reply(from, body)
+---@param outcome phub.once.outcome
+function caller.reply(from, outcome)
   core.spawn(function()
     core.once_intercept(false)
     local deadline = core.now() + REPLY_MS
     repeat
       local _, err =
-        core.hub_call(from.hub, from.child, values.envelope { op = "reply", from = from, body = body }, REPLY_MS)
+        core.hub_call(from.hub, from.child, values.envelope { op = "reply", from = from, outcome = outcome }, REPLY_MS)
       if not err or not RESENT[err.code] then return end
       core.sleep(MOST_PAUSE_MS)
     until core.now() > deadline

@@ -35,6 +35,7 @@ local function text_of(packed) return core.text(core.once_unpack(packed)) end
 
 local function entry_text(entry)
   local text, outcome = journal.describe(entry), entry.outcome
+  if entry.refusal then return text .. ": refused" end
   if entry.kind == "cast" then return text .. (entry.sent and ": sent" or ": not sent") end
   if not outcome then return text .. ": outcome unknown" end
   if outcome.error ~= nil then return text .. ": failed with " .. core.text(outcome.error) end

@@ -52,13 +52,17 @@ end
 ---@return boolean
 function ending.refuses(self, needs) return self.ended ~= nil and (not needs or self.ended.stopped == true) end
 
---- Gives an ended child a new state. The end is undone with the next save, if the callback commits.
+--- Gives an ended child a new state. The state is saved at once, because a replay needs the same one.
 ---@param self phub.once.instance
 function ending.revive(self)
   core.once_set_ended(false)
   local state, reason = self.module.init(core.once_args())
   if state == nil or values.is_stopping(state) then error("init has refused the start: " .. core.text(reason), 0) end
   self.state = state
+  local packed = self:pack_state()
+  self.ended = nil
+  self:put(instances.ENDED, nil)
+  self:save(packed)
 end
 
 --- What a callback returns if the process can exit now.

@@ -36,7 +36,7 @@ Instance.__index = Instance
 
 local instances = {}
 
---- The first byte of a record's name.
+--- The first byte of a record's name. lua/src/hubs/once.c knows those of the journal and the end.
 instances.JOURNAL, instances.ENTRY, instances.CAST, instances.RECEIPT = "J", "j", "o", "r"
 instances.KEY, instances.CLOCK, instances.ENDED = "k", "C", "E"
 
@@ -158,16 +158,18 @@ function Instance:or_crash(fn, ...)
   error(result, 0)
 end
 
-local function help(self, fn)
-  core.once_intercept(false)
-  self:or_crash(fn)
-end
+local function spawn(fn) return assert(core.spawn(fn)) end
 
 --- The same in a process of its own.
 ---@param fn function
 ---@return phub.pid
 function Instance:spawn(fn)
-  return assert(core.spawn(function() help(self, fn) end))
+  local function body() self:or_crash(fn) end
+  local is_intercepted = core.once_is_intercepted()
+  core.once_intercept(false) -- which the new process would inherit
+  local pid = self:or_crash(spawn, body)
+  core.once_intercept(is_intercepted)
+  return pid
 end
 
 ---@param level "error"|"warn"|"info"

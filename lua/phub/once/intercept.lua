@@ -4,7 +4,6 @@
 local caller = require "phub.once.caller"
 local core = require "phub.core"
 local inbox = require "phub.once.inbox"
-local instances = require "phub.once.instance"
 local journal = require "phub.once.journal"
 local outbox = require "phub.once.outbox"
 local values = require "phub.once.values"
@@ -12,7 +11,6 @@ local values = require "phub.once.values"
 local intercept = {}
 
 local NO_OPTIONS = {}
-local IN_A_STEP = "call it inside gen_server.step, or give it exactly_once = true"
 
 local function misuse(text, ...) error(core.error("invalid_argument", text:format(...)), 0) end
 
@@ -53,7 +51,7 @@ local function require_key(hub, target)
 end
 
 -- The message for the outbox, or nil and an error that every replay gets as well.
-local function prepare(kind, run, hub, target, message, options)
+local function prepare(kind, hub, target, message, options)
   if type(options) ~= "table" then options = options == nil and NO_OPTIONS or { timeout = options } end
   for name, value in next, options do
     if name == "key" then
@@ -64,9 +62,6 @@ local function prepare(kind, run, hub, target, message, options)
     elseif name ~= "timeout" and name ~= "metadata" then
       return core.refuse("invalid_option", tostring(name), "there is no such option")
     end
-  end
-  if journal.is_new(run) and not core.is_alive(hub) then
-    misuse("hub %s does not run on this node: start it on every node that runs this child", hub)
   end
   local body, err = core.once_pack(message, "message")
   if not body then return nil, err end
@@ -82,17 +77,27 @@ local function detach(cast)
   return core.copy(cast, "cast")
 end
 
+local function missing_hub(hub)
+  if core.is_alive(hub) then return nil end
+  return core.error("invalid_argument",
+    ("hub %s does not run on this node: start it on every node that runs this child"):format(hub))
+end
+
+local function full_outbox(self)
+  if not outbox.is_full(self) then return nil end
+  return core.error("busy", ("the outbox is full with %d casts of %d bytes: see with phub why what they wait for")
+    :format(self.outbox.count, self.outbox.bytes))
+end
+
 local function nested_call(self, run, hub, target, message, options)
   local id = values.id_of(target)
   if hub == self.hub and id == self.id then
     return nil, core.error("calling_self", "a process cannot answer its own call")
   end
-  local outgoing, err = prepare("call", run, hub, target, message, options)
+  local outgoing, err = prepare("call", hub, target, message, options)
   if not outgoing then return nil, err end
-  local is_refused = journal.is_new(run) and is_exactly_once(hub, target) == false
-  local outcome = not is_refused and journal.call(self, run, outgoing)
-  if not outcome then misuse("child %s is not exactly_once, so a replay would repeat this call: %s", id, IN_A_STEP) end
-  return values.result(outcome --[[@as phub.once.outcome]])
+  local refusal = missing_hub(hub) or is_exactly_once(hub, target) == false and journal.wrong_target(id) or nil
+  return values.result(journal.call(self, run, outgoing, refusal))
 end
 
 function intercept.hub_call(call, hub, target, message, options)
@@ -110,19 +115,18 @@ function intercept.hub_cast(cast, hub, target, message, options)
   local self, run = current()
   if hub_id and not self then require_key(hub_id, target) end
   if not hub_id or not self then return cast(hub, target, message, options) end
-  local outgoing, err = prepare("cast", run, hub_id, target, message, options)
+  local outgoing, err = prepare("cast", hub_id, target, message, options)
   if outgoing then outgoing, err = detach(outgoing) end
   if not outgoing then return nil, err end
-  if journal.is_new(run) and outbox.is_full(self) then
-    error(core.error("busy", ("the outbox is full with %d casts of %d bytes: see with phub why what they wait for")
-      :format(self.outbox.count, self.outbox.bytes)), 0)
-  end
-  journal.cast(self, run, outgoing)
+  journal.cast(self, run, outgoing, missing_hub(hub_id) or full_outbox(self))
   return true
 end
 
 function intercept.server_call(call, ...)
-  if current() then misuse("a replay would repeat a call by pid or name: call a child by its id, or %s", IN_A_STEP) end
+  if current() then
+    misuse("a replay would repeat a call by pid or name: call an exactly_once child by its id, " ..
+      "and any other process inside gen_server.step")
+  end
   return call(...)
 end
 
@@ -162,21 +166,41 @@ function intercept.reply(reply, from, value)
   local run = self and self.run and not self.run.in_step and self.run
   local has_receipt = type(from) == "table" and is_from(from)
   if not has_receipt and (not run or type(from) ~= "userdata") then return reply(from, value) end
-  local body, err = core.once_pack(value, "reply")
-  if not body then return nil, err end
+  local outcome, err = values.reply(value)
   local hub, id, kind = core.once_child()
   local is_own = not has_receipt or from.hub == hub and from.child == id and kind ~= "plain"
   if run and is_own then
-    run.replies[#run.replies + 1] = { from = core.copy(from), body = body }
+    run.replies[#run.replies + 1] = { from = core.copy(from), outcome = outcome }
   elseif from.exactly_once then
     misuse("only a callback of child %s can reply to this call: send the result to that child, which replies",
       from.child)
-  elseif is_own then -- the server saves when this callback returns
-    inbox.resolve(self or instances.load(), from, { reply = body })
-  else
-    caller.reply(from, body)
+  elseif not is_own then
+    caller.reply(from, outcome)
+  elseif self then -- otherwise the call went to an earlier instance, and has failed with it
+    inbox.resolve(self, from, outcome)
   end
+  if err then return nil, err end
   return true
+end
+
+-- Spawns, starts, stops and signals happen at once. They must not act on results that a replay would not get.
+function intercept.effect(act, ...)
+  local self = current()
+  if self and coroutine.isyieldable() and not self:checkpoint() then error("the instance has ended", 0) end
+  return act(...)
+end
+
+function intercept.server_stop(stop, ...)
+  if current() then
+    misuse("gen_server.stop waits without a limit, and the other child may need this one in order to end: cast a " ..
+      "message that makes it return gen_server.stopping, or use stop_child")
+  end
+  return stop(...)
+end
+
+function intercept.timer(change, ...)
+  if not current() then misuse("a replay skips a step, and would lose this timer: change it after the step") end
+  return change(...)
 end
 
 function intercept.step(_, fn)

@@ -25,6 +25,7 @@ local journal = {}
 ---@field child? string
 ---@field body? string  packed
 ---@field outcome? phub.once.outcome
+---@field refusal? phub.error  was raised instead, for a reason that a replay may not find
 ---@field sent? true  a cast that is in the outbox, or has been
 
 ---@class phub.once.journal
@@ -38,7 +39,7 @@ local journal = {}
 ---@field unsaved integer[]  the numbers of entries that differ from their records
 ---@field casts { number: integer, message: phub.once.message }[]  that are not in the outbox
 ---@field held function[]  other sends, for after the commit
----@field replies { from: phub.ref|phub.once.from, body: string }[]
+---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]
 ---@field waits_for? phub.once.item
 ---@field in_step? boolean
 ---@field diverged? string
@@ -147,11 +148,6 @@ local function check_may_go_on(self, run)
   end
 end
 
---- True if the next call, cast or step is not in the journal.
----@param run phub.once.run
----@return boolean
-function journal.is_new(run) return run.position == #run.entries end
-
 -- The journal's next entry, which has to match; or else the new one.
 local function next_entry(self, run, entry)
   check_may_go_on(self, run)
@@ -165,9 +161,12 @@ local function next_entry(self, run, entry)
   return entry, number
 end
 
-local function entry_for(self, run, message)
-  local new = { kind = message.kind, hub = message.hub, child = values.id_of(message.to), body = message.body }
+-- A refusal is saved only if the callback catches it and goes on.
+local function entry_for(self, run, message, refusal)
+  local child = values.id_of(message.to)
+  local new = { kind = message.kind, hub = message.hub, child = child, body = message.body, refusal = refusal }
   local entry, number = next_entry(self, run, new)
+  if entry.refusal then error(core.copy(entry.refusal), 0) end
   message.id = entry.id
   return entry, number
 end
@@ -177,14 +176,15 @@ end
 ---@param run phub.once.run
 function journal.check_complete(self, run)
   check_may_go_on(self, run)
-  if not journal.is_new(run) then diverge(run, run.position + 1, "is left out") end
+  if run.position < #run.entries then diverge(run, run.position + 1, "is left out") end
 end
 
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param message phub.once.message  without an id
-function journal.cast(self, run, message)
-  local entry, number = entry_for(self, run, message)
+---@param refusal? phub.error  is raised, unless the journal has the cast
+function journal.cast(self, run, message, refusal)
+  local entry, number = entry_for(self, run, message, refusal)
   if not entry.sent then run.casts[#run.casts + 1] = { number = number, message = message } end
 end
 
@@ -228,17 +228,30 @@ local function await(self, run, item)
   return answer
 end
 
---- Returns nil if the target has turned out not to be an exactly_once child.
+--- The error for a call to a child without exactly_once.
+---@param id string
+---@return phub.error
+function journal.wrong_target(id)
+  return core.error("invalid_argument", ("child %s is not exactly_once, so a replay would repeat this call: call it " ..
+    "inside gen_server.step, or give it exactly_once = true"):format(id))
+end
+
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param message phub.once.message  without an id
----@return phub.once.outcome?
-function journal.call(self, run, message)
+---@param refusal? phub.error  is raised, unless the journal has the call
+---@return phub.once.outcome
+function journal.call(self, run, message, refusal)
   core.check_wait()
-  local entry, number = entry_for(self, run, message)
+  local entry, number = entry_for(self, run, message, refusal)
   if entry.outcome then return entry.outcome end
   journal.begin(self, run)
   local answer = await(self, run, self:or_crash(send, self, run, entry, message))
+  if answer.plain then
+    local refused = core.copy(entry)
+    refused.refusal, run.entries[number], run.unsaved = journal.wrong_target(entry.child), refused, { number }
+    error(core.copy(refused.refusal), 0)
+  end
   entry.outcome = answer.outcome
   write(self, run, number)
   self:release(answer, entry.id)

@@ -61,7 +61,7 @@ function operations.keyed(self, envelope, caller, needs)
 end
 
 function operations.reply(self, envelope, caller)
-  inbox.resolve(self, envelope.from, { reply = envelope.body })
+  inbox.resolve(self, envelope.from, envelope.outcome)
   reply_now(self, caller, true)
 end
 
@@ -97,13 +97,15 @@ end
 
 -- ---- The instance
 
-local function load(state)
+local function load(module, state)
   local self, records = instances.load()
-  self.state = state
+  self.module, self.state = module, state
   if self.ended then ending.silence(self) end
   if self.exactly_once then
     journal.load(self, records)
     outbox.load(self, records[instances.CAST])
+  else -- as with any call to such a child, the reply may have died with the instance
+    inbox.resolve_all(self, values.failure("exit", "the callback has run, and its instance has ended before the reply"))
   end
   return self
 end
@@ -146,9 +148,8 @@ end
 function server.dispatch(name, module, state, value, from, needs, by_id)
   local self = core.once_instance(core.self())
   if not (self and self.exactly_once) and not may_handle(value) then return nil, refuse(value, from) end
-  self = self or load(state)
-  local is_first = not self.module
-  self.module = module
+  local is_first = not self
+  self = self or load(module, state)
   if not self.ended then self.state = state end
   if is_first and name ~= "timer" then keys.resume(self) end
   local exit

@@ -71,6 +71,15 @@ function values.failure(code, message, reason)
   return { error = err }
 end
 
+--- The outcome of a call with this reply. A value that cannot be sent is an error for the caller and for the server.
+---@param value any
+---@return phub.once.outcome
+---@return phub.error?
+function values.reply(value)
+  local packed, err = core.once_pack(value, "reply")
+  return { reply = packed, error = err, had_effect = err and true }, err
+end
+
 --- The outcome of a call whose callback has run, and whose child has ended without a reply.
 ---@param reason any
 ---@return phub.once.outcome

@@ -99,6 +99,24 @@ static void push_records(lph_ctx *ctx, lua_State *L, ph_reader *r) {
   }
 }
 
+/* The names are those of lua/phub/once/instance.lua. */
+const char *lph_once_refuses_replacement(const ph_bytes *saved) {
+  ph_reader r;
+  ph_token key;
+  uint32_t count;
+  ph_reader_init(&r, saved->data, saved->len);
+  if (ph_r_skip(&r) || ph_r_map(&r, &count)) return NULL;
+  while (count-- > 0 && ph_r_next(&r, &key) == 0 && ph_r_skip(&r) == 0) {
+    if (key.type != PH_T_BIN) continue;
+    if (ph_same(key.ptr, key.len, "J", 1))
+      return "a callback of the child has made calls and is not committed: try again later, or "
+             "discard a suspended one with phub abandon";
+    if (ph_same(key.ptr, key.len, "E", 1))
+      return "the child has ended: a message with its spec gives it a new state";
+  }
+  return NULL;
+}
+
 /* attach(instance) -> the saved records by name */
 static int attach(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
@@ -402,6 +420,7 @@ static int has_old_members(lua_State *L) {
 /* gen_server.step(fn) */
 static int step(lua_State *L) {
   luaL_checktype(L, 1, LUA_TFUNCTION);
+  luaL_argcheck(L, lua_gettop(L) == 1, 2, "a step takes no arguments: wrap the call in a function");
   return lph_intercept(L, "step", NULL);
 }
 

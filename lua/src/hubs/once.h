@@ -11,5 +11,8 @@ extern const char lph_once_impossible[]; /* the message otherwise */
 /* A server that may become a child with `exactly_once` keeps the argument of `init`, which is at
  * idx, for a new state after its end. Never raises. PH_ENOMEM */
 int lph_once_keep_args(lua_State *L, lph_proc *lp, int idx) PH_MUST_CHECK;
+/* Why an operator must not replace the state in this saved value; NULL: nothing speaks against it.
+ */
+const char *lph_once_refuses_replacement(const ph_bytes *saved);
 
 #endif

@@ -7,7 +7,8 @@
 
 #include "hub/state.h"
 #include "hubs/hubs.h"
-#include "process/lsched.h"
+#include "hubs/once.h"
+#include "process/once.h"
 #include "values/versioned.h"
 #include "wire/writer.h"
 
@@ -136,15 +137,17 @@ static int replace_again(lua_State *L, int status, lua_KContext k) {
   lph_versioned old = {.version = LPH_FIRST_VERSION}, new;
   if (saved) old = lph_versioned_read(saved->data, saved->len);
   revision current = saved ? revision_of(old) : (revision){""};
+  const char *refusal = saved ? lph_once_refuses_replacement(saved) : NULL;
   ph_bytes_unref(ctx->env, saved);
   new.version = lua_isnil(L, A_VERSION) ? old.version : (uint32_t)lua_tointeger(L, A_VERSION);
   new.value = (const uint8_t *)lua_tolstring(L, A_VALUE, &new.len);
 
   if (strcmp(revision_of(new).text, current.text) == 0)
     return await(L, &q, ph_hub_read_state(q.hub, q.id, q.len, q.waiter), was_kept, replace_again);
-  if (would_reset(&q, new)) {
+  if (would_reset(&q, new)) refusal = "the state of a durable child cannot be set to nil";
+  if (refusal) {
     lph_wait_drop(q.task);
-    return lph_error(L, PH_EINVAL, "the state of a durable child cannot be set to nil");
+    return lph_error(L, PH_EINVAL, "%s", refusal);
   }
   if (lua_isnil(L, A_REVISION) || strcmp(lua_tostring(L, A_REVISION), current.text) == 0)
     return await(L, &q, write_state(ctx, &q, new), was_replaced, replace_again);
@@ -230,7 +233,8 @@ static int push_timers(lua_State *L, ph_reader *r) {
   lua_newtable(L);
   for (ph_token key; !err && count > 0; count--) {
     ph_reader look = *r;
-    if (ph_r_next(&look, &key) == 0 && key.type == PH_T_STR) {
+    if (ph_r_next(&look, &key) == 0 && key.type == PH_T_STR &&
+        !ph_same(key.ptr, key.len, LPH_KEYS_TIMER, sizeof LPH_KEYS_TIMER - 1)) {
       *r = look;
       lua_pushlstring(L, (const char *)key.ptr, key.len);
       if (!(err = push_timer(L, r))) lua_rawset(L, -3);

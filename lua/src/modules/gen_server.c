@@ -322,6 +322,7 @@ static int stop_committed(lua_State *L) {
 }
 
 static int server_stop(lua_State *L) {
+  if (lph_is_journalled(lph_get(L))) return lph_intercept(L, "server_stop", stop_committed);
   return lph_after_commit(L, stop_committed);
 }
 

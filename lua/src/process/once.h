@@ -32,6 +32,10 @@ static inline bool lph_is_intercepted(const lph_ctx *ctx) {
   return ctx->cur->proc && ctx->cur->proc->intercepted;
 }
 
+static inline bool lph_is_journalled(const lph_ctx *ctx) { /* a callback with exactly_once runs */
+  return lph_is_intercepted(ctx) && ctx->cur->proc->p && ctx->cur->proc->p->exactly_once;
+}
+
 /* Calls the function `name` of phub.once.intercept with f, followed by the arguments. As lph_wait.
  */
 int lph_intercept(lua_State *L, const char *name, lua_CFunction f);

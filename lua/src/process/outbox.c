@@ -177,6 +177,7 @@ static int call_committed(lua_State *L, int status, lua_KContext k) {
 
 int lph_after_commit(lua_State *L, lua_CFunction f) {
   lph_ctx *ctx = lph_get(L);
+  if (lph_is_journalled(ctx)) return lph_intercept(L, "effect", f);
   if (!lph_must_hold(ctx) || !lph_can_wait(L, ctx)) return f(L);
   lua_pushcfunction(L, f);
   return lph_await_commit(L, ctx, PH_NEVER, call_committed);

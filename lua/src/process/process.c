@@ -53,7 +53,7 @@ static lph_proc *spawn(lua_State *L, lph_ctx *ctx) {
   return NULL;
 }
 
-static int process_spawn(lua_State *L) {
+static int spawn_now(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_proc *lp = spawn(L, ctx);
   if (!lp) return 2;
@@ -61,7 +61,7 @@ static int process_spawn(lua_State *L) {
   return 1;
 }
 
-static int process_spawn_link(lua_State *L) {
+static int spawn_link_now(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   (void)self_proc(L, ctx);
   lph_proc *lp = spawn(L, ctx);
@@ -72,7 +72,7 @@ static int process_spawn_link(lua_State *L) {
   return 1;
 }
 
-static int process_spawn_monitor(lua_State *L) {
+static int spawn_monitor_now(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_proc *self = self_proc(L, ctx);
   lph_proc *lp = spawn(L, ctx);
@@ -83,6 +83,23 @@ static int process_spawn_monitor(lua_State *L) {
   lph_push_pid(L, lp->p->pid);
   lph_push_pid(L, ref);
   return 2;
+}
+
+/* A callback with a journal commits that first. */
+static int journal_first(lua_State *L, lua_CFunction f) {
+  return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "effect", f) : f(L);
+}
+
+static int process_spawn(lua_State *L) {
+  return journal_first(L, spawn_now);
+}
+
+static int process_spawn_link(lua_State *L) {
+  return journal_first(L, spawn_link_now);
+}
+
+static int process_spawn_monitor(lua_State *L) {
+  return journal_first(L, spawn_monitor_now);
 }
 
 /* ---- ends
@@ -125,8 +142,7 @@ static int exit_now(lua_State *L) {
 }
 
 static int process_exit(lua_State *L) {
-  const lph_proc *lp = lph_get(L)->cur->proc;
-  if (lp && lp->intercepted && lp->p && lp->p->exactly_once)
+  if (lph_is_journalled(lph_get(L)))
     return lph_raise(L, PH_EINVAL,
                      "a callback of an exactly_once child ends it with gen_server.stopping");
   return exit_now(L);

@@ -17,6 +17,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "process/once.h"
 #include "process/outbox.h"
 
 /* A server remembers what init has set, and at least so many of the others that ended last. */
@@ -490,7 +491,7 @@ static bool check_options(lua_State *L, int arg) {
 }
 
 /* timer(name, ms[, { every = true }]) */
-static int server_timer(lua_State *L) {
+static int set_timer(lua_State *L) {
   check_name(L);
   if (lua_isnoneornil(L, 2)) luaL_typeerror(L, 2, "number of milliseconds");
   uint64_t ms = lph_check_ms(L, 2, 0);
@@ -510,7 +511,7 @@ static int server_timer(lua_State *L) {
 }
 
 /* cancel_timer(name): the ms that were left, or false */
-static int server_cancel_timer(lua_State *L) {
+static int cancel_timer(lua_State *L) {
   check_name(L);
   lph_proc *lp = check_server(L);
   (void)push_records(L, lp);
@@ -526,6 +527,14 @@ static int server_cancel_timer(lua_State *L) {
   else
     lua_pushinteger(L, (lua_Integer)left);
   return 1;
+}
+
+static int server_timer(lua_State *L) {
+  return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "timer", set_timer) : set_timer(L);
+}
+
+static int server_cancel_timer(lua_State *L) {
+  return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "timer", cancel_timer) : cancel_timer(L);
 }
 
 static const luaL_Reg functions[] = {
