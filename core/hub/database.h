@@ -149,6 +149,12 @@ void ph_hub_query_cancel(struct ph_hub *h, ph_query *q); /* A write may still ta
 /* True while this node has lost the database and other nodes have it. It runs no children then. */
 bool ph_hub_is_cut_off(const struct ph_hub *h);
 
+struct ph_op;
+typedef enum ph_respec { PH_RESPEC_ABSENT, PH_RESPEC_PENDING, PH_RESPEC_STORED } ph_respec;
+/* How far has the spec of a restart got? `op` is as for ph_hub_restart_as, and is freed. `stored`
+ * is the spec in the child's row. A claim replaces a pending spec with the stored one. */
+ph_respec ph_hub_respec_progress(struct ph_op *op, ph_key stored);
+
 typedef struct ph_export {
   int (*write)(struct ph_export *e,
                ph_key request); /* executes it at once; an error ends the export */

@@ -179,8 +179,7 @@ static void propose(const call *c, entry *e, const ph_db_op *op) {
     e->listed_version = op->n;
     e->listed_hash = op->m;
   }
-  if (!is_free_or_own(c, e) || op->n <= 0 || e->version == PH_DB_DYNAMIC || e->version > op->n)
-    return;
+  if (!is_free_or_own(c, e) || e->version == PH_DB_DYNAMIC || e->version >= op->n) return;
   e->version = op->n;
   assign(c, &e->spec, op->a);
   assign(c, &e->meta, op->b);

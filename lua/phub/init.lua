@@ -74,6 +74,7 @@ function phub.start_link(given)
   if type(given) ~= "table" then schema.argerror(1, "start_link", "table", given) end
   local checked, specs = config.check(given)
   if not checked then return nil, specs end
+  local _ <close> = storage.connect(checked)
   local hub, err = core.hub_start(checked, specs, given.child_metadata)
   if hub then return hub end
   if not storage.set_aside(checked, err) then return nil, err end

@@ -5,7 +5,7 @@
  * sleepers for their timers, and brings children back after all nodes were down. */
 #include "hub/internal.h"
 
-enum { POLL_MS = 1000 };
+enum { POLL_MS = 1000, MOST_WOKEN = 10000 /* by one poll */ };
 
 typedef struct lookup {
   ph_query query;
@@ -73,13 +73,14 @@ static int take_due(ph_hub *h, ph_query *q, const ph_db_row *row) {
   p->rows++;
   memcpy(p->last_id, row->a.p, q->op.id.n = row->a.n);
   q->op.n = row->x;
+  p->woken += !ph_hub_find(h, row->a.p, row->a.n);
   ph__wake_row(h, row->a.p, row->a.n);
   return 0;
 }
 
 static void polled(ph_hub *h, ph_query *q, int err) {
   ph_poll *p = &h->mail.poll;
-  p->is_under_way = !err && p->rows == PH_DB_PAGE && is_arbiter(h, 0);
+  p->is_under_way = !err && p->rows == PH_DB_PAGE && p->woken < MOST_WOKEN && is_arbiter(h, 0);
   p->rows = 0;
   p->next_at = ph_due(h->env, POLL_MS);
   if (p->is_under_way) ph_hub_query(h, q);
@@ -91,7 +92,10 @@ uint64_t ph__poll_run(ph_hub *h) {
   if (!ph__has_directory(h) || p->is_under_way || !h->view.agreed) return PH_NEVER;
   bool is_urgent = h->session->has_freed_rows;
   h->session->has_freed_rows = false;
-  if (!is_arbiter(h, 0)) return PH_NEVER;
+  if (!is_arbiter(h, 0)) {
+    p->woken = 0;
+    return PH_NEVER;
+  }
   if (!is_urgent && ph_now(h->env) < p->next_at) return p->next_at;
   ph_db_op op = {.kind = PH_DB_DUE,
                  .id = {p->last_id, 0},
@@ -99,11 +103,13 @@ uint64_t ph__poll_run(ph_hub *h) {
                  .m = (int64_t)ph_wall(h->env) + POLL_MS};
   p->query = (ph_query){.op = op, .row = take_due, .done = polled};
   p->is_under_way = true;
+  p->woken = 0;
   ph_hub_query(h, &p->query);
   return PH_NEVER;
 }
 
 bool ph__poll_recovers(const ph_hub *h) {
+  const ph_poll *p = &h->mail.poll;
   if (!ph__has_directory(h) || h->session->is_lost) return false;
-  return h->session->has_freed_rows || h->mail.poll.is_under_way || h->mail.poll.lookups;
+  return h->session->has_freed_rows || p->is_under_way || p->lookups || p->woken >= MOST_WOKEN;
 }

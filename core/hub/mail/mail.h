@@ -61,6 +61,7 @@ typedef struct ph_poll { /* see lookup.c */
   ph_query query;
   uint64_t next_at; /* ns */
   size_t rows;      /* of the page under way */
+  size_t woken;     /* by the last poll */
   size_t lookups;   /* that wait for the database */
   bool is_under_way;
   char last_id[PH_MAX_ID];

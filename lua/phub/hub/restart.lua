@@ -110,7 +110,13 @@ function restart.restart_child(hub, child, options)
   if type(id) ~= "string" then return core.refuse("invalid_child_spec", "id", "a child id is a string") end
   core.check_wait()
   local hub_id = type(hub) == "string" and hub or hub.hub_id
-  return restart_all(hub_id, id, child, core.now() + (options and rawget(options, "timeout") or TIMEOUT_MS))
+  local deadline = core.now() + (options and rawget(options, "timeout") or TIMEOUT_MS)
+  local done, problem
+  repeat
+    done, problem = restart_all(hub_id, id, child, deadline)
+    if done and type(child) == "table" then done, problem = rows.await_spec(hub_id, child, deadline) end
+  until done ~= false
+  return done, problem
 end
 
 return restart

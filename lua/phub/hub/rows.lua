@@ -103,4 +103,22 @@ function rows.wake(hub, id, deadline)
   end
 end
 
+--- Waits until the spec of a restart is in the child's row. False: a failure has undone the restart.
+---@param hub phub.hub_or_id
+---@param spec phub.hub_child_spec
+---@param deadline number
+---@return boolean?, phub.error?
+function rows.await_spec(hub, spec, deadline)
+  while rows.exist(hub) do
+    local found = read(hub, "find", spec.id, math.max(deadline - core.now(), FIND_MS))
+    if found and not found[1] then return nil, core.error("no_child", "there is no child " .. spec.id) end
+    local progress, err = core.respec_progress(hub, spec, found and found[1][A] or "")
+    if not progress then return nil, err end
+    if found and progress ~= "pending" then return progress == "stored" end
+    if core.now() >= deadline then return nil, core.error("timeout", "the new spec has not been stored in time") end
+    core.sleep(POLL_MS)
+  end
+  return true
+end
+
 return rows

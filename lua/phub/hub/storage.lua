@@ -7,6 +7,7 @@ local secrets = require "phub.internal.secrets"
 local storage = {}
 
 local PATH_BYTES = 4000
+local CONNECT_MS = 5
 local LOOK_MS, PATIENCE_MS = 50, 5000 -- for others that start at the same time
 local TOGETHER_MS = 2000              -- between the last writes of nodes that went down together
 
@@ -54,6 +55,16 @@ local function exists(path)
   return allowed and file ~= nil and file:close()
 end
 
+local KEYWORDS = { host = true, hostaddr = true, dbname = true, user = true, password = true, service = true }
+
+-- Would a connection string of another form be taken for a new folder?
+local function is_meant_for_database(value)
+  for word in value:gmatch "%f[^%s\0]([%a_]+)%s*=" do
+    if KEYWORDS[word] then return not exists(value) end
+  end
+  return value:lower():find "postgres[%w+]*://" ~= nil and not exists(value)
+end
+
 -- No shell has seen the path, so "~" is expanded here. Earlier releases took it for the name of a folder.
 local function expand(path)
   local rest = path == "~" and "" or path:match "^~(/.*)$"
@@ -79,6 +90,10 @@ end
 ---@return phub.error?
 function storage.configure(checked, given)
   if given == nil then return end
+  if type(given) == "string" and not storage.is_url(given) and is_meant_for_database(given) then
+    return core.refuse("invalid_config", "storage",
+      "a folder or a postgresql:// URL expected; other connection strings belong in storage.postgresql")
+  end
   if type(given) == "string" then given = { [storage.is_url(given) and "postgresql" or "path"] = given } end
   if given.postgresql ~= nil then return configure_database(checked, given) end
   if storage.is_url(given.path) then
@@ -93,6 +108,16 @@ function storage.configure(checked, given)
   local path = expand(given.path)
   if not path then return core.refuse("invalid_config", "storage.path", "it begins with ~, and HOME is not set") end
   checked.storage_path, checked.storage_always = path, given.sync ~= "interval"
+end
+
+--- Connects to the hub's database while other processes run. Where nothing can wait, `core.hub_start` connects.
+---@param checked table  the hub's configuration
+---@return userdata?  closes the connection, unless a hub has taken it
+function storage.connect(checked)
+  if not checked.database or not pcall(core.check_wait) then return nil end
+  checked.client = core.client_open(checked.database, checked.hub_id)
+  while checked.client and core.client_connects(checked.client) do core.sleep(CONNECT_MS) end
+  return checked.client
 end
 
 --- Has this node's hub been in its cluster at that time, or has it gone on with that cluster since?

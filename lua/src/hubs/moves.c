@@ -1,5 +1,6 @@
 /* Moves on demand: this node is drained (core/hub/drain.c), or a child goes to a node that was
  * chosen for it (core/hub/children/pin.c). Also restarts on demand. */
+#include "hub/database.h"
 #include "hubs/hubs.h"
 
 typedef struct moving {
@@ -136,7 +137,22 @@ static int child_restart(lua_State *L) {
   return 1;
 }
 
-const luaL_Reg lph_move_functions[] = {{"child_restart", child_restart},
+/* respec_progress(hub, spec, the spec in its row) -> "absent", "pending" or "stored"; nil, err */
+static int respec_progress(lua_State *L) {
+  static const char *const names[] = {"absent", "pending", "stored"};
+  ph_key stored;
+  stored.p = luaL_checklstring(L, 3, &stored.n);
+  lph_pushfunction(lph_get(L), L, lph_op_need);
+  lua_pushvalue(L, 1);
+  lua_pushvalue(L, 2);
+  lua_call(L, 2, 2);
+  if (!lua_islightuserdata(L, -2)) return 2;
+  lua_pushstring(L, names[ph_hub_respec_progress(lua_touserdata(L, -2), stored)]);
+  return 1;
+}
+
+const luaL_Reg lph_move_functions[] = {{"respec_progress", respec_progress},
+                                       {"child_restart", child_restart},
                                        {"hub_drain", hub_drain},
                                        {"undrain", undrain},
                                        {"hub_migrate", hub_migrate},

@@ -164,8 +164,11 @@ static int open_database(lua_State *L, start *s, ph_hub_config *c) {
   const char *target = lua_tostring(L, -1); /* the table keeps it */
   lua_pop(L, 1);
   if (!target || ph_node_hub(lph_node(s->ctx), c->hub_id, c->hub_id_len)) return 0;
+  lua_getfield(L, S_CONFIG, "client");
+  lph_opening *opening = lph_opening_at(L, -1); /* the table keeps it */
+  lua_pop(L, 1);
   int refused =
-      lph_client_open(L, s->ctx, target, (ph_key){c->hub_id, c->hub_id_len}, &s->database);
+      lph_client_open(L, s->ctx, opening, target, (ph_key){c->hub_id, c->hub_id_len}, &s->database);
   c->database = s->database;
   return refused;
 }

@@ -17,14 +17,16 @@ typedef struct lph_client {
   ph_rt *rt;
   lph_hub *hub; /* NULL: it has yet to begin */
   pthread_t thread;
-  lph_pg pg; /* the thread's, with the next three, from ASKED until ANSWERED */
+  char hub_id[PH_MAX_ID];
+  size_t hub_id_len;
+  lph_pg pg; /* the thread's, with the next three, unless it is IDLE or ANSWERED */
   ph_key request;
   ph_buf reply;
   int err;
   pthread_mutex_t mutex; /* for the rest */
   pthread_cond_t work;
   state state;
-  bool ends, is_detached;
+  bool has_thread, ends, is_detached;
 } lph_client;
 
 static void client_free(lph_client *c) {
@@ -38,6 +40,17 @@ static void client_free(lph_client *c) {
 }
 
 /* ---- The thread. Its functions are called with the mutex. */
+
+static void attach(lph_client *c) {
+  bool is_new;
+  pthread_mutex_unlock(&c->mutex);
+  c->err = lph_pg_connect(&c->pg);
+  if (!c->err) c->err = lph_pg_set_up(&c->pg);
+  if (!c->err) c->err = lph_pg_attach(&c->pg, (ph_key){c->hub_id, c->hub_id_len}, &is_new);
+  pthread_mutex_lock(&c->mutex);
+  c->state = IDLE;
+  pthread_cond_signal(&c->work);
+}
 
 static void connect_first(lph_client *c) {
   c->state = CONNECTS;
@@ -56,6 +69,7 @@ static void execute(lph_client *c) {
 static void *serve(void *arg) {
   lph_client *c = arg;
   pthread_mutex_lock(&c->mutex);
+  attach(c);
   while (!c->ends) {
     if (c->state != ASKED) {
       pthread_cond_wait(&c->work, &c->mutex);
@@ -94,6 +108,10 @@ static void send_request(ph_database *db, ph_key request) {
 static void close_client(ph_database *db) {
   lph_client *c = of(db);
   pthread_t thread = c->thread;
+  if (!c->has_thread) {
+    client_free(c);
+    return;
+  }
   if (c->hub) c->hub->client = NULL;
   pthread_mutex_lock(&c->mutex);
   bool detaches = c->is_detached = c->state == CONNECTS;
@@ -139,19 +157,76 @@ int lph_client_refuse(lua_State *L, int err, const char *why) {
   return 2;
 }
 
-static int begin(lph_client *c, const char *target, ph_key hub) {
-  bool is_new;
-  int err = lph_pg_init(&c->pg, target);
-  ph_buf_init(&c->reply, &c->pg.env);
-  if (err) return err;
+static int start_thread(lph_client *c) {
   ph_stdio_hold();
   c->pg.interrupt = eventfd(0, EFD_CLOEXEC);
   ph_stdio_release();
-  err = c->pg.interrupt < 0 ? PH_EFILES : lph_pg_connect(&c->pg);
-  if (!err) err = lph_pg_set_up(&c->pg);
-  if (!err) err = lph_pg_attach(&c->pg, hub, &is_new);
-  c->database = (ph_database){c->pg.identity, send_request, close_client};
-  return err ? err : ph_thread_start(&c->thread, STACK, serve, c);
+  if (c->pg.interrupt < 0) return PH_EFILES;
+  c->state = CONNECTS;
+  int err = ph_thread_start(&c->thread, STACK, serve, c);
+  if (err) c->state = IDLE;
+  return err;
+}
+
+/* NULL: no memory. Any other error is the client's. */
+static lph_client *client_new(lph_ctx *ctx, const char *target, ph_key hub) {
+  ph_env env;
+  ph_env_real(&env);
+  lph_client *c = ph_zalloc(&env, sizeof *c);
+  if (!c) return NULL;
+  c->database = (ph_database){.send = send_request, .close = close_client};
+  c->rt = ctx->rt;
+  memcpy(c->hub_id, hub.p, c->hub_id_len = hub.n);
+  pthread_mutex_init(&c->mutex, NULL);
+  pthread_cond_init(&c->work, NULL);
+  int err = lph_pg_init(&c->pg, target);
+  ph_buf_init(&c->reply, &c->pg.env);
+  if (!err) err = start_thread(c);
+  if (err) c->err = err;
+  c->has_thread = !err;
+  return c;
+}
+
+#define OPENING "phub.client"
+struct lph_opening {
+  lph_client *client; /* NULL: closed, or taken by a hub */
+};
+
+static int opening_close(lua_State *L) {
+  lph_opening *o = luaL_checkudata(L, 1, OPENING);
+  if (o->client) close_client(&o->client->database);
+  o->client = NULL;
+  return 0;
+}
+
+int lph_opening_new(lua_State *L) {
+  static const luaL_Reg methods[] = {
+      {"__close", opening_close}, {"__gc", opening_close}, {NULL, NULL}};
+  lph_ctx *ctx = lph_get(L);
+  ph_key hub;
+  const char *target = luaL_checkstring(L, 1);
+  hub.p = luaL_checklstring(L, 2, &hub.n);
+  if (ctx->simulated || hub.n > PH_MAX_ID || ph_node_hub(lph_node(ctx), hub.p, hub.n)) return 0;
+  lph_opening *o = lua_newuserdatauv(L, sizeof *o, 0);
+  o->client = NULL;
+  if (luaL_newmetatable(L, OPENING)) luaL_setfuncs(L, methods, 0);
+  lua_setmetatable(L, -2);
+  o->client = client_new(ctx, target, hub);
+  return 1;
+}
+
+int lph_opening_connects(lua_State *L) {
+  lph_client *c = ((lph_opening *)luaL_checkudata(L, 1, OPENING))->client;
+  if (!c) return 0;
+  pthread_mutex_lock(&c->mutex);
+  bool connects = c->state == CONNECTS;
+  pthread_mutex_unlock(&c->mutex);
+  lua_pushboolean(L, connects);
+  return 1;
+}
+
+lph_opening *lph_opening_at(lua_State *L, int idx) {
+  return luaL_testudata(L, idx, OPENING);
 }
 
 static int open_simulated(lua_State *L, lph_ctx *ctx, const char *target, ph_key hub,
@@ -162,22 +237,23 @@ static int open_simulated(lua_State *L, lph_ctx *ctx, const char *target, ph_key
   return err ? lph_client_refuse(L, err, "the simulated database is out of reach") : 0;
 }
 
-int lph_client_open(lua_State *L, lph_ctx *ctx, const char *target, ph_key hub, ph_database **out) {
+int lph_client_open(lua_State *L, lph_ctx *ctx, lph_opening *opening, const char *target,
+                    ph_key hub, ph_database **out) {
   if (ctx->simulated) return open_simulated(L, ctx, target, hub, out);
   char why[LPH_PG_WHY];
-  ph_env env;
-  ph_env_real(&env);
-  lph_client *c = ph_zalloc(&env, sizeof *c);
+  lph_client *c = opening ? opening->client : client_new(ctx, target, hub);
   if (!c) return lph_error(L, PH_ENOMEM, NULL);
-  c->rt = ctx->rt;
-  pthread_mutex_init(&c->mutex, NULL);
-  pthread_cond_init(&c->work, NULL);
-  int err = begin(c, target, hub);
+  if (opening) opening->client = NULL;
+  pthread_mutex_lock(&c->mutex);
+  while (c->state == CONNECTS) pthread_cond_wait(&c->work, &c->mutex);
+  pthread_mutex_unlock(&c->mutex);
+  int err = c->err;
+  c->database.identity = c->pg.identity;
   if (!err) {
     *out = &c->database;
     return 0;
   }
   memcpy(why, c->pg.why, sizeof why);
-  client_free(c);
+  close_client(&c->database);
   return lph_client_refuse(L, err, why);
 }

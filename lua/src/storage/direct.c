@@ -166,5 +166,7 @@ static int database_connect(lua_State *L) {
 const luaL_Reg lph_client_functions[] = {{"database_read", database_read},
                                          {"hub_database", hub_database},
                                          {"database_connect", database_connect},
+                                         {"client_open", lph_opening_new},
+                                         {"client_connects", lph_opening_connects},
                                          {"storage_import", lph_storage_import},
                                          {NULL, NULL}};

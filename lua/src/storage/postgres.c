@@ -33,9 +33,11 @@ enum { BYTEA = 17, INT8 = 20, BYTEA_ARRAY = 1001, INT8_ARRAY = 1016 }; /* the ty
   X(PQfinish)                                                                                      \
   X(PQsetnonblocking)                                                                              \
   X(PQsetNoticeProcessor)                                                                          \
-  X(PQsocket) X(PQsendQuery) X(PQsendQueryParams) X(PQflush) X(PQconsumeInput) X(PQisBusy)         \
-      X(PQgetResult) X(PQresultStatus) X(PQresultErrorField) X(PQntuples) X(PQnfields)             \
-          X(PQgetvalue) X(PQgetlength) X(PQgetisnull) X(PQclear)
+  X(PQsocket)                                                                                      \
+  X(PQsendQuery)                                                                                   \
+  X(PQsendQueryParams) X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus)   \
+      X(PQresultErrorField) X(PQntuples) X(PQnfields) X(PQgetvalue) X(PQgetlength) X(PQgetisnull)  \
+          X(PQclear)
 
 static struct {
 #define FIELD(name) __typeof__(name) *name;
@@ -139,8 +141,10 @@ static void ignore_notice(void *arg, const char *message) {
 
 /* The connection string overrides the values before it. */
 int lph_pg_connect(lph_pg *pg) {
-  const char *keys[] = {"fallback_application_name", "connect_timeout", "dbname", NULL};
-  const char *values[] = {"phub", getenv("PGCONNECT_TIMEOUT") ? "" : "5", pg->target, NULL};
+  const char *keys[] = {"fallback_application_name", "connect_timeout", "target_session_attrs",
+                        "dbname", NULL};
+  const char *values[] = {"phub", getenv("PGCONNECT_TIMEOUT") ? "" : "5",
+                          getenv("PGTARGETSESSIONATTRS") ? "" : "read-write", pg->target, NULL};
   if (pg->conn) return 0;
   ph_stdio_hold();
   pg->conn = pq.PQconnectdbParams(keys, values, 1);
@@ -253,13 +257,16 @@ static int64_t number_at(const PGresult *result, int row, int column) {
 
 /* The lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the right to
  * create schemas even if the schema exists. */
-static const char SET_UP_BEGIN[] = "begin isolation level read committed;"
-                                   "select pg_advisory_xact_lock(1885893986);"
-                                   "do $set_up$ begin "
-                                   "if not exists (select from pg_namespace where nspname = "
-                                   "'phub') then create schema phub; end if;"
-                                   "if not exists (select from pg_tables where schemaname = 'phub' "
-                                   "and tablename = 'format') then\n";
+static const char SET_UP_BEGIN[] =
+    "begin isolation level read committed;"
+    "select pg_advisory_xact_lock(1885893986);"
+    "do $set_up$ begin "
+    "if current_setting('default_transaction_isolation') not like 'read %' then "
+    "raise 'default_transaction_isolation must be read committed for this user'; end if;"
+    "if not exists (select from pg_namespace where nspname = "
+    "'phub') then create schema phub; end if;"
+    "if not exists (select from pg_tables where schemaname = 'phub' "
+    "and tablename = 'format') then\n";
 static const char SET_UP_END[] = "end if; end $set_up$; commit";
 
 int lph_pg_set_up(lph_pg *pg) {

@@ -67,11 +67,13 @@ returns boolean language sql immutable
 as 'select (due = -1 and not lingers) or (due = -2 and not has_state)';
 
 -- The plans must not depend on statistics: a table that was empty a moment ago may be huge.
+-- A client gives up after 5 s and connects again, so no statement may wait longer for a lock.
 create function phub.write(h bigint, me bigint, number bigint, node_name bytea, hub_started bigint,
   kinds bigint[], ids bytea[], ns bigint[], ms bigint[], a_bytes bytea[], b_bytes bytea[])
 returns bytea language plpgsql
 set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off
-set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan
+set lock_timeout = '4s' as $$
 declare
   last bigint;
   o bytea;
@@ -165,8 +167,7 @@ begin
         where k in (5, 13) and hub = h and s.id = u.id and version < n;
       update phub.child c set static = n, spec = a, meta = nullif(b, '')
         from unnest(kinds, ids, ns, a_bytes, b_bytes) u(k, id, n, a, b)
-        where k in (5, 13) and hub = h and c.id = u.id and n > 0 and static <= n
-          and owner + 0 in (0, me);
+        where k in (5, 13) and hub = h and c.id = u.id and static < n and owner + 0 in (0, me);
     end if;
 
     if kinds && '{4,5}' then -- CLAIM
@@ -239,7 +240,8 @@ create function phub.read(h bigint, me bigint, number bigint,
 returns table (op bigint, kind bigint, x bigint, y bigint, z bigint, a bytea, b bytea)
 language plpgsql stable
 set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off
-set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan
+set lock_timeout = '4s' as $$
 declare
   none constant bytea := '';
   zero constant bigint := 0;

@@ -182,7 +182,8 @@ static void loaded(ph_hub *h, claim *c, int err) {
   const ph_intent *in = intent_of(c);
   ph_key records = {ph_buf_at(&c->changes), ph_buf_size(&c->changes)};
   if (!err && ph__keyed_apply(h->env, &c->records, records, NULL, NULL) < 0) err = PH_ENOMEM;
-  bool exists = c->found.spec != NULL, matches = in && exists && ph__found_is(h, &c->found, in);
+  bool exists = c->found.spec != NULL,
+       matches = in && exists && ph__found_is(h, c->handle->row, &c->found, in);
   if (!err && exists && in && !matches) err = ph__found_start(h, c->handle->row, &c->found);
   if (err == PH_EDAMAGED && c->tries == 0)
     ph_logf(h->env, PH_LOG_ERROR,

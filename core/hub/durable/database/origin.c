@@ -30,24 +30,30 @@ int64_t ph__list_version(const ph_hub *h) {
   return h->statics.highest ? (int64_t)h->statics.highest->version : 0;
 }
 
-/* A list must not change or delete a child that a later list has applied to. */
-static bool follows_list(const ph_hub *h, const ph_found *f) {
-  return f->version != PH_DB_DYNAMIC && f->version <= ph__list_version(h);
+/* Has a different list of the same version written the row? */
+static bool contradicts_list(ph_hub *h, const ph_row *r, const ph_found *f) {
+  return f->version == ph__list_version(h) && !ph__static_agrees(h, r, f->spec, f->meta);
+}
+
+/* Only a later list may change or delete a child that a list has applied to. */
+static bool follows_list(ph_hub *h, const ph_row *r, const ph_found *f) {
+  return f->version != PH_DB_DYNAMIC && f->version <= ph__list_version(h) &&
+         !contradicts_list(h, r, f);
 }
 
 static uint64_t meta_hash(const ph_bytes *meta) {
   return meta ? ph_value_hash(meta->data, meta->len) : 0;
 }
 
-bool ph__found_is(const ph_hub *h, const ph_found *f, const ph_intent *in) {
+bool ph__found_is(ph_hub *h, const ph_row *r, const ph_found *f, const ph_intent *in) {
   bool has_spec = f->spec == in->spec || (f->spec->durable == in->spec->durable &&
                                           ph__spec_hash(f->spec) == ph__spec_hash(in->spec));
   return has_spec && (f->meta == in->meta || meta_hash(f->meta) == meta_hash(in->meta)) &&
-         follows_list(h, f) == in->proposed;
+         follows_list(h, r, f) == in->proposed;
 }
 
 int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) {
-  bool is_static = follows_list(h, f);
+  bool is_static = follows_list(h, r, f);
   ph_intent in = {.num = {.node = PH_SELF, .counter = h->requests.next_start},
                   .clock = is_static ? 0 : ph__clock(h),
                   .writer = PH_SELF,
@@ -59,6 +65,11 @@ int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) {
   ph__able_look(h, in.spec->entry);
   if (ph__intent_add(h, r, &in) < 0) return PH_ENOMEM;
   h->requests.next_start++;
+  if (contradicts_list(h, r, f))
+    ph_logf(h->env, PH_LOG_WARN,
+            "hub %s: child %.*s stays as it is in the database, since child_specs has changed "
+            "without a higher child_specs_version",
+            h->id, (int)r->id_len, r->id);
   ph__note(h, "a start comes from the database", r);
   ph__tell_row(h, r);
   return 0;

@@ -112,7 +112,7 @@ typedef struct ph_found { /* a child's row; spec NULL: there is none */
 /* From a row PH_DB_CHILD. PH_ENOMEM, PH_EDAMAGED */
 int ph__found_read(ph_hub *h, ph_key id, const ph_db_row *row, ph_found *out) PH_MUST_CHECK;
 void ph__found_end(ph_hub *h, ph_found *f);
-bool ph__found_is(const ph_hub *h, const ph_found *f, const ph_intent *in);
+bool ph__found_is(ph_hub *h, const ph_row *r, const ph_found *f, const ph_intent *in);
 int ph__found_start(ph_hub *h, ph_row *r, const ph_found *f) PH_MUST_CHECK; /* PH_ENOMEM */
 int64_t ph__list_version(const ph_hub *h);                  /* of the child_specs in force */
 static inline int64_t ph__static_hash(uint64_t spec_hash) { /* as it is stored; never 0 */
