@@ -79,7 +79,7 @@ static void enter_cluster(ph_hub *h, uint64_t id, uint64_t founded) {
   c->at = founded;
   c->flags = c->wanted_at = c->grows_at = 0;
   c->entered_at = c->greeted_at = ph_now(h->env);
-  c->hasty = false;
+  c->hasty = c->grown = false; /* the members of a cluster that has grown say so */
   if (c->waits_until == PH_NEVER) c->waits_until = ph_now(h->env);
   ph__v1_upgrade(h);
   ph__cluster_unstored(h);
