@@ -75,7 +75,8 @@ typedef enum ph_db_kind {
   /* Rows ID: a page of the free children with due <= m, in the order of (due, id), after (n, id).
    */
   PH_DB_DUE,
-  PH_DB_LIST /* rows ID: a page of all children, in the order of their ids, after this id */
+  PH_DB_LIST, /* rows ID: a page of all children, in the order of their ids, after this id */
+  PH_DB_STOPS /* rows ID: the stopped static children whose last list is below version n. x: that */
 } ph_db_kind;
 
 typedef enum ph_db_row_kind {

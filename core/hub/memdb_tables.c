@@ -351,6 +351,13 @@ static void read_ids(call *c, const ph_db_op *op) {
   ph_free(c->t->env, rows);
 }
 
+static void read_stops(call *c, const ph_db_op *op) {
+  PH_EACH(const entry, e, &c->t->entries, list)
+    if (e->hub == c->hub && e->was_listed && e->listed_version < op->n && e->listed_hash &&
+        !e->spec)
+      emit(c, (ph_db_row){.kind = PH_DB_ID, .x = e->listed_version, .a = key_of(e->id)});
+}
+
 static void read_sessions(call *c) {
   PH_EACH(const session, s, &c->t->sessions, list)
     if (s->hub == c->hub)
@@ -364,6 +371,7 @@ static void execute_read(call *c, ph_reader r, const ph_db_head *head) {
   for (ph_db_op op; ph_reader_left(&r) && ph_db_r_op(&r, &op) == 0;) {
     c->op++;
     if (op.kind == PH_DB_FIND || op.kind == PH_DB_LOAD) read_child(c, &op);
+    if (op.kind == PH_DB_STOPS) read_stops(c, &op);
     if (op.kind == PH_DB_SESSIONS) read_sessions(c);
     if (op.kind >= PH_DB_MARKS && op.kind <= PH_DB_LIST) read_ids(c, &op);
   }

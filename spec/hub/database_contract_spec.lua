@@ -7,7 +7,7 @@ local servers = require "spec.support.servers"
 local WRITE, READ = 1, 2
 local CREATE, ABANDON, STOP, CLAIM, PROPOSE, SAVE, RECORD, RESPEC, RELEASE, DELETE, UNLIST, CLOSE, DECLARE =
   1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
-local FIND, LOAD, SESSIONS, MARKS, DUE, LIST = 20, 21, 22, 23, 24, 25
+local FIND, LOAD, SESSIONS, MARKS, DUE, LIST, STOPS = 20, 21, 22, 23, 24, 25, 26
 local NO, DONE, BUSY, MARKED, ASLEEP = 0, 1, 2, 3, 4
 local NEVER = math.maxinteger
 local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
@@ -227,6 +227,7 @@ describe("the database of a hub", function()
         local is_open = both(WRITE, s.id, s.batch + step, random_write(all, s))
         if is_open then s.batch = s.batch + step elseif step == 1 then all[i] = begin() end
         local reads = { { SESSIONS }, { MARKS }, { LIST, pick(IDS) }, { DUE, pick(IDS), n = pick { -1, 0 }, m = 5 } }
+        reads[#reads + 1] = { STOPS, n = math.random(4) }
         for _, id in ipairs(IDS) do reads[#reads + 1] = { LOAD, id } end
         both(READ, all[i].id, all[i].batch, reads)
       end

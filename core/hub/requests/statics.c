@@ -96,6 +96,7 @@ static void take(ph_hub *h, ph_statics *l, bool own) {
   ph__unstored(h, PH_RECORD_LIST, "", 0);
   ph__clock_saw(h, l->clock);
   judge_stops(h);
+  ph__stored_stops_judge(h);
   h->statics.compared = (ph_index_iter){0};
   h->statics.compared_bucket = 0;
   PH_EACH(ph_member, m, &h->members.all, all) {

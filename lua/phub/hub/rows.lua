@@ -35,13 +35,16 @@ end
 ---@field sleeps boolean
 ---@field wakes? integer  when a timer wakes the sleeper, as os.time
 
---- What the child's row says. nil: there is no such row, or no database that answers. Wakes nobody.
+--- What the child's row says. nil without an error: there is no such row. Wakes nobody.
 ---@param hub phub.hub_or_id
 ---@param id string
----@return phub.rows.child?
+---@return phub.rows.child?, phub.error?
 function rows.find(hub, id)
-  local row = rows.exist(hub) and (read(hub, "find", id, FIND_MS) or {})[1]
-  if not row then return nil end
+  if not rows.exist(hub) then return nil end
+  local found, err = read(hub, "find", id, FIND_MS)
+  if err and err.code == "timeout" then err = core.error("storage_failed", "the database does not answer") end
+  local row = found and found[1]
+  if not row then return nil, err end
   local sleeps = row[Z] == 0 and row[X] > 0
   local wakes = sleeps and row[X] ~= math.maxinteger and row[X] // 1000 or nil
   return { spec = core.from_bytes(row[A]) or {}, sleeps = sleeps, wakes = wakes }

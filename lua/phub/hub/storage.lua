@@ -62,7 +62,8 @@ local function is_meant_for_database(value)
   for word in value:gmatch "%f[^%s\0]([%a_]+)%s*=" do
     if KEYWORDS[word] then return not exists(value) end
   end
-  return value:lower():find "postgres[%w+]*://" ~= nil and not exists(value)
+  local lower = value:lower()
+  return (lower:find "postgres[%w+]*://" or lower:find "^%s*postgresq?l?:") ~= nil and not exists(value)
 end
 
 -- No shell has seen the path, so "~" is expanded here. Earlier releases took it for the name of a folder.

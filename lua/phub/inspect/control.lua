@@ -28,18 +28,25 @@ end
 --- The child's spec, also if it sleeps in a database.
 ---@param hub phub.hub
 ---@param id string
----@return table?
+---@return table?, phub.error?
 local function spec_of(hub, id)
   local spec = core.child_lookup(hub, id)
-  local row = not spec and rows.find(hub, id)
-  if not row then return spec end
+  if spec then return spec end
+  local row, err = rows.find(hub, id)
+  if not row then return nil, err end
   row.spec.id = id
   return row.spec
 end
 
 local function hub_of(id, hub_id)
-  local function knows(hub) return spec_of(hub, id) ~= nil end
-  return choose(hub_id, knows, "no hub here knows the child " .. id)
+  local problem
+  local function knows(hub)
+    local spec, err = spec_of(hub, id)
+    problem = problem or err
+    return spec ~= nil
+  end
+  local hub, err = choose(hub_id, knows, "no hub here knows the child " .. id)
+  return hub, err and err.code == "no_child" and problem or err
 end
 
 --- The id of the hub that knows the child, or else of the only hub.
@@ -128,7 +135,8 @@ function control.restart(child, timeout, hub_id)
   local id = type(child) == "table" and child.id or child --[[@as string]]
   local hub, err = hub_of(id, hub_id)
   if not hub then return nil, err end
-  local old = spec_of(hub, id)
+  local old, problem = spec_of(hub, id)
+  if problem then return nil, problem end
   if type(child) == "table" and old then -- the command changes the start function alone
     old.start, old.modules = child.start, nil
     child = old

@@ -1,5 +1,6 @@
 -- The exactly_once children that need an operator: those with a suspended callback or a failing cast.
 local core = require "phub.core"
+local rows = require "phub.hub.rows"
 
 local stuck = {}
 
@@ -35,8 +36,10 @@ function stuck.abandon(hub, id)
   local deadline = core.now() + ASK_MS
   repeat
     local spec, _, _, waiting = core.child_lookup(hub, id, { with_metadata = true })
-    if not spec then return nil, core.error("no_child", "there is no child " .. id) end
-    if not spec.exactly_once or waiting == "asleep" then
+    local row, problem
+    if not spec then row, problem = rows.find(hub, id) end
+    if not spec and not row then return nil, problem or core.error("no_child", "there is no child " .. id) end
+    if not spec or not spec.exactly_once or waiting == "asleep" then
       return nil, core.error("not_found", ("child %s has neither a suspended callback nor a failing cast"):format(id))
     end
     local pid = core.get_pid(hub, id)

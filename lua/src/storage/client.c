@@ -248,7 +248,7 @@ int lph_client_open(lua_State *L, lph_ctx *ctx, lph_opening *opening, const char
   while (c->state == CONNECTS) pthread_cond_wait(&c->work, &c->mutex);
   pthread_mutex_unlock(&c->mutex);
   int err = c->err;
-  c->database.identity = c->pg.identity;
+  c->database.identity = (c->pg.identity ^ c->pg.place) | 1;
   if (!err) {
     *out = &c->database;
     return 0;

@@ -62,7 +62,9 @@ static int database_read(lua_State *L) {
   reading *x = err ? NULL : ph_zalloc(lph_env(ctx), sizeof *x + n);
   if (!x) {
     lph_future_drop(ctx, future);
-    return lph_error(L, err ? err : PH_ENOMEM, NULL);
+    bool is_down = err == PH_ESTORAGE;
+    return is_down ? lph_error(L, err, "the database cannot be reached")
+                   : lph_error(L, err ? err : PH_ENOMEM, NULL);
   }
   memcpy(x->id, id, n);
   x->ctx = ctx;

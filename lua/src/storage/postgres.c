@@ -35,9 +35,10 @@ enum { BYTEA = 17, INT8 = 20, BYTEA_ARRAY = 1001, INT8_ARRAY = 1016 }; /* the ty
   X(PQsetNoticeProcessor)                                                                          \
   X(PQsocket)                                                                                      \
   X(PQsendQuery)                                                                                   \
-  X(PQsendQueryParams) X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus)   \
-      X(PQresultErrorField) X(PQntuples) X(PQnfields) X(PQgetvalue) X(PQgetlength) X(PQgetisnull)  \
-          X(PQclear)
+  X(PQsendQueryParams)                                                                             \
+  X(PQflush)                                                                                       \
+  X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus) X(PQresultErrorField)             \
+      X(PQntuples) X(PQnfields) X(PQgetvalue) X(PQgetlength) X(PQgetisnull) X(PQclear)
 
 static struct {
 #define FIELD(name) __typeof__(name) *name;
@@ -87,7 +88,9 @@ static int fail(lph_pg *pg, int err, const char *message) {
       pg->why[n++] = ' ';
     }
   }
-  pg->why[n - (n && pg->why[n - 1] == ' ')] = '\0';
+  n -= n && pg->why[n - 1] == ' ';
+  snprintf(pg->why + n, sizeof pg->why - n, "%s",
+           after ? " (an @, / or ? in a password needs percent-encoding)" : "");
   if (pg->conn) pq.PQfinish(pg->conn);
   pg->conn = NULL;
   return err;
@@ -295,8 +298,9 @@ int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new) {
   parameters p = {0};
   PGresult *result;
   add(&p, BYTEA, hub);
-  int err = run(pg, "select * from phub.attach($1)", &p, 2, &result);
+  int err = run(pg, "select * from phub.attach($1)", &p, 3, &result);
   if (!err) pg->identity = (uint64_t)number_at(result, 0, 0);
+  if (!err) pg->place = (uint64_t)number_at(result, 0, 2);
   if (!err) *is_new = number_at(result, 0, 1) != 0;
   pq.PQclear(result);
   return err;

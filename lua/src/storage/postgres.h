@@ -14,10 +14,10 @@ typedef struct lph_pg {
   ph_env env;
   char *target; /* the connection string */
   struct pg_conn *conn;
-  int interrupt;     /* a descriptor: a wait fails when it can be read. -1: none */
-  bool is_patient;   /* waits have no time limit */
-  unsigned timeouts; /* in a row; each one doubles the patience */
-  uint64_t identity;
+  int interrupt;            /* a descriptor: a wait fails when it can be read. -1: none */
+  bool is_patient;          /* waits have no time limit */
+  unsigned timeouts;        /* in a row; each one doubles the patience */
+  uint64_t identity, place; /* of the hub, and of its database: see phub.attach */
   ph_buf columns[LPH_PG_COLUMNS];
   char why[LPH_PG_WHY]; /* of the last error */
 } lph_pg;

@@ -53,13 +53,18 @@ create table phub.static (
   primary key (hub, id)
 );
 
--- The id of a hub, which is added if it is new.
-create function phub.attach(hub_name bytea, out hub_id bigint, out is_new boolean)
+-- The id of a hub, which is added if it is new. `place` differs in a restored dump, but not in a
+-- standby.
+create function phub.attach(hub_name bytea, out hub_id bigint, out is_new boolean, out place bigint)
 language plpgsql as $$
 begin
   insert into phub.hub values (1 + floor(random() * 2 ^ 52), hub_name) on conflict (name) do nothing;
   is_new := found;
   select id into strict hub_id from phub.hub where name = hub_name;
+  select oid::bigint into strict place from pg_database where datname = current_database();
+  if has_function_privilege('pg_control_system()', 'execute') then
+    place := hashint8extended(place, (select system_identifier from pg_control_system()));
+  end if;
 end $$;
 
 create function phub.ends_with_release(due bigint, lingers boolean, has_state boolean)
@@ -272,7 +277,7 @@ begin
       join phub.record r on hub = h and r.id = u.id where k = 21;
   end if;
 
-  if not kinds && '{22,23,24,25}' then return; end if;
+  if not kinds && '{22,23,24,25,26}' then return; end if;
   foreach place in array array_positions(kinds, 22) loop -- SESSIONS
     return query select zero + place, zero + 4, id, batch, started, node, none
       from phub.session where hub = h;
@@ -289,5 +294,10 @@ begin
   foreach place in array array_positions(kinds, 25) loop -- LIST
     return query select zero + place, zero + 5, coalesce(due, never), zero, zero, id, none
       from phub.child where hub = h and id > ids[place] order by id limit 1000;
+  end loop;
+  foreach place in array array_positions(kinds, 26) loop -- STOPS
+    return query select zero + place, zero + 5, version, zero, zero, id, none from phub.static s
+      where hub = h and version < ns[place] and hash <> 0
+        and not exists (select from phub.child c where c.hub = h and c.id = s.id);
   end loop;
 end $$;

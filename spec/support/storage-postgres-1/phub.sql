@@ -12,13 +12,17 @@ SET row_security = off;
 
 CREATE SCHEMA phub;
 
-CREATE FUNCTION phub.attach(hub_name bytea, OUT hub_id bigint, OUT is_new boolean) RETURNS record
+CREATE FUNCTION phub.attach(hub_name bytea, OUT hub_id bigint, OUT is_new boolean, OUT place bigint) RETURNS record
     LANGUAGE plpgsql
     AS $$
 begin
   insert into phub.hub values (1 + floor(random() * 2 ^ 52), hub_name) on conflict (name) do nothing;
   is_new := found;
   select id into strict hub_id from phub.hub where name = hub_name;
+  select oid::bigint into strict place from pg_database where datname = current_database();
+  if has_function_privilege('pg_control_system()', 'execute') then
+    place := hashint8extended(place, (select system_identifier from pg_control_system()));
+  end if;
 end $$;
 
 CREATE FUNCTION phub.ends_with_release(due bigint, lingers boolean, has_state boolean) RETURNS boolean
@@ -65,7 +69,7 @@ begin
       join phub.record r on hub = h and r.id = u.id where k = 21;
   end if;
 
-  if not kinds && '{22,23,24,25}' then return; end if;
+  if not kinds && '{22,23,24,25,26}' then return; end if;
   foreach place in array array_positions(kinds, 22) loop -- SESSIONS
     return query select zero + place, zero + 4, id, batch, started, node, none
       from phub.session where hub = h;
@@ -82,6 +86,11 @@ begin
   foreach place in array array_positions(kinds, 25) loop -- LIST
     return query select zero + place, zero + 5, coalesce(due, never), zero, zero, id, none
       from phub.child where hub = h and id > ids[place] order by id limit 1000;
+  end loop;
+  foreach place in array array_positions(kinds, 26) loop -- STOPS
+    return query select zero + place, zero + 5, version, zero, zero, id, none from phub.static s
+      where hub = h and version < ns[place] and hash <> 0
+        and not exists (select from phub.child c where c.hub = h and c.id = s.id);
   end loop;
 end $$;
 
@@ -307,26 +316,26 @@ CREATE TABLE phub.static (
     id bytea NOT NULL
 );
 
-INSERT INTO phub.child VALUES (1363279600501615, 0, 0, 0, NULL, false, '\x616c61726d', '\x82a5737461727492b2737065632e737570706f72742e616c61726da57374617274a764757261626c65c3', NULL, '\x86a6756e72656164cc86a9756e746f756368656401a57469636b7301a4646f6e6501a7616c746572656401a963616e63656c6c656401');
-INSERT INTO phub.child VALUES (1363279600501615, 0, 0, 0, NULL, false, '\x636f756e746572', '\x82a5737461727492b4737065632e737570706f72742e636f756e746572a57374617274a764757261626c65c3', NULL, '\x82a16e04a5626567756eb073616d706c65403132372e302e302e31');
-INSERT INTO phub.child VALUES (1363279600501615, 0, 0, 0, NULL, false, '\x6b6565706572', '\x81a5737461727492b3737065632e737570706f72742e6b6565706572a57374617274', NULL, '\x03');
-INSERT INTO phub.child VALUES (1363279600501615, 0, 0, 0, NULL, false, '\x706c61696e', '\x81a5737461727493b4737065632e737570706f72742e636f756e746572a573746172749181a16e07', '\x81a3746167a673616d706c65', NULL);
-INSERT INTO phub.child VALUES (1363279600501615, 0, 0, 0, 1, false, '\x737461746963', '\x82a5737461727492b4737065632e737570706f72742e636f756e746572a57374617274a764757261626c65c3', NULL, '\x82a5626567756eb073616d706c65403132372e302e302e31a16e00');
+INSERT INTO phub.child VALUES (2109330995860621, 0, 0, 0, NULL, false, '\x616c61726d', '\x82a5737461727492b2737065632e737570706f72742e616c61726da57374617274a764757261626c65c3', NULL, '\x86a6756e72656164cc86a9756e746f756368656401a57469636b7301a4646f6e6501a7616c746572656401a963616e63656c6c656401');
+INSERT INTO phub.child VALUES (2109330995860621, 0, 0, 0, NULL, false, '\x636f756e746572', '\x82a5737461727492b4737065632e737570706f72742e636f756e746572a57374617274a764757261626c65c3', NULL, '\x82a16e04a5626567756eb073616d706c65403132372e302e302e31');
+INSERT INTO phub.child VALUES (2109330995860621, 0, 0, 0, NULL, false, '\x6b6565706572', '\x81a5737461727492b3737065632e737570706f72742e6b6565706572a57374617274', NULL, '\x03');
+INSERT INTO phub.child VALUES (2109330995860621, 0, 0, 0, NULL, false, '\x706c61696e', '\x81a5737461727493b4737065632e737570706f72742e636f756e746572a573746172749181a16e07', '\x81a3746167a673616d706c65', NULL);
+INSERT INTO phub.child VALUES (2109330995860621, 0, 0, 0, 1, false, '\x737461746963', '\x82a5737461727492b4737065632e737570706f72742e636f756e746572a57374617274a764757261626c65c3', NULL, '\x82a5626567756eb073616d706c65403132372e302e302e31a16e00');
 
 INSERT INTO phub.format VALUES (1);
 
-INSERT INTO phub.hub VALUES (1363279600501615, '\x68');
+INSERT INTO phub.hub VALUES (2109330995860621, '\x68');
 
-INSERT INTO phub.record VALUES (1363279600501615, '\x616c61726d', DEFAULT, '\xa4646f6e65', '\x90');
-INSERT INTO phub.record VALUES (1363279600501615, '\x616c61726d', DEFAULT, '\xa56c61746572', '\x940000cf00000480efcfc42acfffffffffffffffff');
-INSERT INTO phub.record VALUES (1363279600501615, '\x616c61726d', DEFAULT, '\xa57469636b73', '\x90');
-INSERT INTO phub.record VALUES (1363279600501615, '\x616c61726d', DEFAULT, '\xa6756e72656164', '\x940000cf000001a2b2e921c600');
-INSERT INTO phub.record VALUES (1363279600501615, '\x616c61726d', DEFAULT, '\xa7616c7465726564', '\x90');
-INSERT INTO phub.record VALUES (1363279600501615, '\x616c61726d', DEFAULT, '\xa963616e63656c6c6564', '\x90');
-INSERT INTO phub.record VALUES (1363279600501615, '\x616c61726d', DEFAULT, '\xa9756e746f7563686564', '\x90');
+INSERT INTO phub.record VALUES (2109330995860621, '\x616c61726d', DEFAULT, '\xa4646f6e65', '\x90');
+INSERT INTO phub.record VALUES (2109330995860621, '\x616c61726d', DEFAULT, '\xa56c61746572', '\x940000cf00000480efcfc42acfffffffffffffffff');
+INSERT INTO phub.record VALUES (2109330995860621, '\x616c61726d', DEFAULT, '\xa57469636b73', '\x90');
+INSERT INTO phub.record VALUES (2109330995860621, '\x616c61726d', DEFAULT, '\xa6756e72656164', '\x940000cf000001a2b2e921c600');
+INSERT INTO phub.record VALUES (2109330995860621, '\x616c61726d', DEFAULT, '\xa7616c7465726564', '\x90');
+INSERT INTO phub.record VALUES (2109330995860621, '\x616c61726d', DEFAULT, '\xa963616e63656c6c6564', '\x90');
+INSERT INTO phub.record VALUES (2109330995860621, '\x616c61726d', DEFAULT, '\xa9756e746f7563686564', '\x90');
 
-INSERT INTO phub.static VALUES (1363279600501615, 1, 512484478833377867, '\x73746f70706564');
-INSERT INTO phub.static VALUES (1363279600501615, 1, 512484478833377867, '\x737461746963');
+INSERT INTO phub.static VALUES (2109330995860621, 1, 512484478833377867, '\x73746f70706564');
+INSERT INTO phub.static VALUES (2109330995860621, 1, 512484478833377867, '\x737461746963');
 
 ALTER TABLE ONLY phub.child
     ADD CONSTRAINT child_pkey PRIMARY KEY (hub, id);

@@ -106,3 +106,27 @@ void ph__static_unlist(ph_hub *h, const ph_row *r) {
   x->query.done = unlisted;
   ph_hub_query(h, &x->query);
 }
+
+static int take_stop(ph_hub *h, ph_query *q, const ph_db_row *row) {
+  (void)q;
+  if (row->a.n == 0 || row->a.n > PH_MAX_ID || !h->statics.highest) return 0;
+  ph_row *r = ph__row_get(h, row->a.p, row->a.n);
+  if (!r) return PH_ENOMEM;
+  if (!ph__static_of(h->statics.highest, r)) ph__static_unlist(h, r);
+  ph__row_dirty(h, r);
+  return 0;
+}
+
+static void stops_read(ph_hub *h, ph_query *q, int err) {
+  (void)err;
+  ph_free(h->env, q);
+}
+
+/* After a full outage, only the database knows these stops. */
+void ph__stored_stops_judge(ph_hub *h) {
+  ph_query *q = h->session ? ph_zalloc(h->env, sizeof *q) : NULL;
+  if (!q) return;
+  *q = (ph_query){
+      .op = {.kind = PH_DB_STOPS, .n = ph__list_version(h)}, .row = take_stop, .done = stops_read};
+  ph_hub_query(h, q);
+}
