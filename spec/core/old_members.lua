@@ -22,7 +22,8 @@ local TRY = [[
     local sum, err = phub.call("h", spec, 1, { timeout = 30000, key = key })
     return sum or err.code
   end
-  return ("%s %s %s"):format(try("a", "sleep_after", 1000), try("b", "exactly_once", true), try("c", "durable", true, "k")) ]]
+  local sleeps, once = try("a", "sleep_after", 1000), try("b", "exactly_once", true)
+  return ("%s %s %s"):format(sleeps, once, try("c", "durable", true, "k")) ]]
 
 local c = cluster.start(0)
 local old, new = c:add { hub = HUB, env = OLD }, c:add { hub = HUB }
