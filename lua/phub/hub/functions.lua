@@ -22,6 +22,7 @@ local restart = require "phub.hub.restart"
 ---@field start { [1]: string, [2]: string, [3]?: any[] }  a module that every node can require, a function of it, its arguments
 ---@field durable? boolean  its state outlives its node (doc/durable.md), default false
 ---@field exactly_once? boolean  its messages to other such children take effect once (doc/exactly_once.md), default false
+---@field sleep_after? integer  ms without a message until a durable gen_server sleeps (doc/sleep.md), default never
 
 ---@class phub.stop_options
 ---@field awaitable? boolean  a future instead of "stop_initiated", default false
