@@ -24,21 +24,14 @@ enum { BYTEA = 17, INT8 = 20, BYTEA_ARRAY = 1001, INT8_ARRAY = 1016 }; /* the ty
 
 /* ---- libpq */
 
-#define FUNCTIONS(X)                                                                               \
-  X(PQconninfoParse)                                                                               \
-  X(PQconninfoFree)                                                                                \
-  X(PQconnectdbParams)                                                                             \
-  X(PQstatus)                                                                                      \
-  X(PQerrorMessage)                                                                                \
-  X(PQfinish)                                                                                      \
-  X(PQsetnonblocking)                                                                              \
-  X(PQsetNoticeProcessor)                                                                          \
-  X(PQsocket)                                                                                      \
-  X(PQsendQuery)                                                                                   \
-  X(PQsendQueryParams)                                                                             \
-  X(PQflush)                                                                                       \
-  X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus) X(PQresultErrorField)             \
-      X(PQntuples) X(PQnfields) X(PQgetvalue) X(PQgetlength) X(PQgetisnull) X(PQclear)
+/* clang-format off */
+#define FUNCTIONS(X) \
+  X(PQconninfoParse) X(PQconninfoFree) X(PQconnectdbParams) X(PQstatus) X(PQerrorMessage) \
+  X(PQfinish) X(PQsetnonblocking) X(PQsetNoticeProcessor) X(PQsocket) X(PQsendQuery) \
+  X(PQsendQueryParams) X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) X(PQresultStatus) \
+  X(PQresultErrorField) X(PQntuples) X(PQnfields) X(PQgetvalue) X(PQgetlength) X(PQgetisnull) \
+  X(PQclear)
+/* clang-format on */
 
 static struct {
 #define FIELD(name) __typeof__(name) *name;
