@@ -17,6 +17,7 @@ local tally = require "spec.support.tally"
 local SLEEPERS = os.getenv "PHUB_SPEC_FULL" and 1000000 or 30000
 local PASSWORD = "hunter2horse"
 local SAMPLE = "spec/support/storage-postgres-1/phub.sql"
+local NO_SANITIZER = { LD_PRELOAD = false } -- PostgreSQL's programs hang under a preloaded sanitizer
 
 local START = [[
   local config = ...
@@ -182,7 +183,7 @@ describe("PostgreSQL as a storage", function()
     local url, name = new_database()
     local node = boot(url)
     node:eval(ADD, "c")
-    local lock = os_process.start(server.bin .. "psql", { args = { "-XAt", url } })
+    local lock = os_process.start(server.bin .. "psql", { args = { "-XAt", url }, env = NO_SANITIZER })
     lock:write "begin; lock phub.session; select 'locked';\n"
     lock:expect "locked"
     local added = node:send(ADD, "c")
@@ -298,7 +299,7 @@ describe("PostgreSQL as a storage", function()
     local function shell(tool, target)
       local line = manual:match("\n    (" .. tool .. " [^\n]*) shop\n")
       line = ("%s%s %s"):format(server.bin, line, target or url)
-      local result, _, errors = os_process.sh(line, nil, { cwd = folder })
+      local result, _, errors = os_process.sh(line, nil, { cwd = folder, env = NO_SANITIZER })
       assert.equal(0, result.code, errors)
     end
     local function statement(start) return server:sql((manual:match(start .. "[^;]*;"):gsub("orders", "h")), name) end
