@@ -86,7 +86,8 @@ static bool revive(ph_hub *h, ph_handle *handle) {
   if (!handle->has_state || !in.spec || ph__is_stopped(r)) return false;
   if (has_ended && !in.spec->durable && !ph__is_withdrawn(r, in.num)) return false;
   if (has_ended) in.num = (ph_number){.node = PH_SELF, .counter = h->requests.next_start++};
-  in.clock = ph__clock(h);
+  in.proposed = ph__is_listed(h, r);
+  in.clock = in.proposed ? 0 : ph__clock(h);
   ph__note(h, "a start comes back from its register", r);
   ph__able_look(h, in.spec->entry);
   if (ph__intent_add(h, r, &in) > 0) ph__tell_row(h, r);

@@ -17,6 +17,11 @@ ph_static *ph__static_of(const ph_statics *l, const ph_row *r) {
   return find(l, r->id, r->id_len, r->hash);
 }
 
+bool ph__is_listed(const ph_hub *h, const ph_row *r) {
+  const ph_statics *l = h->statics.highest ? h->statics.highest : h->statics.durable;
+  return l && ph__static_of(l, r);
+}
+
 /* ---- Made and freed */
 
 ph_statics *ph__statics_new(ph_hub *h, uint64_t version) {

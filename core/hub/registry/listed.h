@@ -30,6 +30,8 @@ int ph__statics_compare(const ph_statics *a, const ph_statics *b);
 uint64_t ph__statics_digest(const ph_statics *l); /* 0: there is no list */
 /* Does the row differ from what the hub's list says of this child? */
 bool ph__static_differs(ph_hub *h, const ph_row *r);
+/* Is the child in the highest list or, without one, a durable child of this hub's child_specs? */
+bool ph__is_listed(const ph_hub *h, const ph_row *r);
 /* Does this proposal agree with the list? */
 bool ph__static_agrees(ph_hub *h, const ph_row *r, ph_spec *spec, ph_bytes *meta);
 

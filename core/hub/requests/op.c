@@ -581,10 +581,23 @@ static void proposal_done(void *ctx, ph_op *op) {
   ph_op_free(op);
 }
 
+/* A register does not record whether its child is static, so a start that returns from one is
+ * looked up here. */
+static int remember_durable(ph_hub *h, const ph_op *op) {
+  for (size_t i = 0; i < op->count; i++) {
+    const ph_req *q = &op->rows[i];
+    if (!q->spec->durable) continue;
+    if (!h->statics.durable && !(h->statics.durable = ph__statics_new(h, 0))) return PH_ENOMEM;
+    if (ph_statics_add(h->statics.durable, q->id, q->id_len, q->spec, NULL) == PH_ENOMEM)
+      return PH_ENOMEM;
+  }
+  return 0;
+}
+
 void ph_hub_propose(ph_hub *h, ph_op *op) {
   ph_op_options o = {.timeout = UINT64_MAX, .await_timeout = UINT64_MAX};
   op->proposal = h->statics.own_listed = true;
-  if (ph_op_submit(op, &o, proposal_done, NULL)) {
+  if (remember_durable(h, op) || ph_op_submit(op, &o, proposal_done, NULL)) {
     ph_logf(h->env, PH_LOG_ERROR, "hub %s: its static children could not be proposed", h->id);
     ph_op_free(op);
   }

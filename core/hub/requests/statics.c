@@ -116,7 +116,8 @@ void ph__statics_forget(ph_hub *h) {
 void ph__statics_free(ph_hub *h) {
   ph__statics_drop(h->statics.highest);
   ph__statics_drop(h->statics.own);
-  h->statics.highest = h->statics.own = NULL;
+  ph__statics_drop(h->statics.durable);
+  h->statics.highest = h->statics.own = h->statics.durable = NULL;
 }
 
 /* Looks at the rows of the listed children, which are made if need be, then at those of all others

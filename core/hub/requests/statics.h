@@ -16,6 +16,7 @@ typedef struct ph_static_lists {
   ph_statics *highest; /* of all hubs; NULL: no list has a version */
   ph_statics *own;     /* this hub's, until it is published */
   bool own_listed;     /* it is complete */
+  ph_statics *durable; /* the durable children that this hub has proposed, with any version */
   /* How far the highest list was compared with the rows: first child by child of the list, then
    * bucket by bucket of the rows. */
   ph_index_iter compared;

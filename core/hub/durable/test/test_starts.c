@@ -49,6 +49,25 @@ SCENARIO(a_changed_static_spec_keeps_the_state) {
   assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 2);
 }
 
+/* When clusters merge, two starts can end each other. Under a quorum only a tombstone ends a child,
+ * so the child returns from its register. */
+static void a_static_child_that_returns_from_its_register_stays_static(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  for (int node = 0; node < 3; node++) hs_release(s->w, node, s->id, 0, "o");
+  hs_ms(s->w, 1000);
+  sc_count_to(s, 0, 0, 2);
+  ph_row *row = hs_row(s->w, 0, s->id);
+  assert_int_equal(ph__end(s->w->n[0].hub, row, row->live->num), 0);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 2);
+  hs_stop_all(s->w, 0, s->id, 1);
+  hs_release(s->w, 1, s->id, 0, "o");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->runs[s->id], 0);
+  sc_free(s);
+}
+
 /* The requester hears nothing, while the child answers another caller. */
 SCENARIO(a_start_that_times_out_is_not_withdrawn) {
   hs_op op;
@@ -154,6 +173,7 @@ int main(void) {
       cmocka_unit_test(a_stop_deletes_the_state),
       cmocka_unit_test(the_end_of_a_child_deletes_its_state),
       cmocka_unit_test(a_changed_static_spec_keeps_the_state),
+      cmocka_unit_test(a_static_child_that_returns_from_its_register_stays_static),
       cmocka_unit_test(a_start_that_times_out_is_not_withdrawn),
       cmocka_unit_test(a_rollback_deletes_the_state_of_its_own_start),
       cmocka_unit_test(a_rollback_spares_the_state_of_an_earlier_start),
