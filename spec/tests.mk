@@ -8,7 +8,7 @@
 #   make sim-scale [SCALE=10:10000 100:10000]   how costs grow with nodes and children; doc/dev/scale.md
 #   make fuzz SECONDS=n     libFuzzer on what comes from peers (fuzz-smoke, fuzz-corpus)
 #   make shapes mixed       compatibility with the previous release
-#   make bench [N=1000]     measurements; doc/dev/bench.md
+#   make bench [N=1000] [AGAINST=revision]   measurements; doc/dev/bench.md
 #
 # VALGRIND=1 runs the tests of a flavour without SAN under memcheck.
 
@@ -129,8 +129,18 @@ specs: all $(SHIM)
 # N: the largest number of children; ONLY: some of the sections, by name (spec/bench/main.lua)
 N ?= 100000
 ONLY ?=
-bench: all $(call test_bin,$(BENCH_SRC))
-	@$(IN_TREE) LUA='$(LUA)' N='$(N)' ONLY='$(ONLY)' BENCH_BIN='$(B)/test' $(LUA) spec/bench/main.lua
+# AGAINST: a revision whose nodes run each section too. It is built from the history, with the flags of this tree.
+AGAINST ?=
+AGAINST_COMMIT = $(or $(shell git rev-parse -q --verify '$(AGAINST)^{commit}'),$(error AGAINST: no revision '$(AGAINST)'))
+AGAINST_TREE := $(if $(AGAINST),build/against/$(AGAINST_COMMIT))
+bench: all $(call test_bin,$(BENCH_SRC)) $(AGAINST_TREE:=/Makefile)
+	@$(if $(AGAINST),$(MAKE) --no-print-directory -C $(AGAINST_TREE) AGAINST= B=build/release LTO='$(LTO)' all)
+	@$(IN_TREE) LUA='$(LUA)' N='$(N)' ONLY='$(ONLY)' BENCH_BIN='$(B)/test' AGAINST='$(AGAINST)' \
+	  AGAINST_TREE='$(abspath $(AGAINST_TREE))' $(LUA) spec/bench/main.lua
+build/against/%/Makefile:
+	@rm -rf $(@D).new; mkdir -p $(@D).new
+	@git archive $* | tar -x -C $(@D).new
+	@mv $(@D).new $(@D)
 
 # ---- checking ------------------------------------------------------------------------------
 

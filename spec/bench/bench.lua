@@ -3,7 +3,6 @@ local cluster = require "spec.support.cluster"
 local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
 local child = require "spec.bench.child"
-local report = require "spec.bench.report"
 
 ---@class bench
 ---@field sizes integer[]  numbers of children: 1,000 and tenfold, up to the largest
@@ -61,7 +60,8 @@ function Bench:check(...) return self.report:check(...) end
 local bench = {}
 
 ---@param largest integer
-function bench.new(largest)
+---@param report table  of spec.bench.report
+function bench.new(largest, report)
   local sizes = {}
   local n = 1000
   while n < largest do
@@ -72,7 +72,7 @@ function bench.new(largest)
   local full = largest > 1000
   return setmetatable({
     sizes = sizes, largest = largest, full = full, seconds = full and 1 or 0.3, nodes = { 1, 3 },
-    report = report.new(), machine = {},
+    report = report, machine = {},
   }, Bench)
 end
 

@@ -38,6 +38,17 @@ function child.ids(first, last)
   return ids
 end
 
+--- The ids of the children 1 to n, always in the same random order.
+function child.shuffled_ids(n)
+  local ids = child.ids(1, n)
+  math.randomseed(1)
+  for i = n, 2, -1 do
+    local j = math.random(i)
+    ids[i], ids[j] = ids[j], ids[i]
+  end
+  return ids
+end
+
 --- Some of the children 1 to n: a share of them, at least so many, always the same.
 function child.sample(n, share, least)
   local count = math.min(n, math.max(least, math.floor(n * share)))

@@ -1,11 +1,13 @@
--- Calls to durable children with a state of a kilobyte, on one node of three: beside the same calls to plain ones, and
--- with a storage beside those without one, or beside what the disk syncs.
+-- Calls to durable children with a state of a kilobyte, on one node of three: beside the same calls to plain ones and
+-- beside Redis, and with a storage beside those without one, or beside what the disk syncs.
 local uv = require "luv"
 local folders = require "spec.support.folders"
 local tally = require "spec.support.tally"
 local measure = require "spec.bench.measure"
+local redis = require "spec.bench.redis"
 
 local CHILDREN, CALLERS = 900, 200
+local TURNS, LEAST = 5, 0.6
 
 local function callers_text(n) return ("%d caller%s"):format(n, n == 1 and "" or "s") end
 
@@ -24,8 +26,8 @@ local function with_storage(b, sync, in_memory)
   tally.hubs(c)
   b:on(c[1], "durable.start", CHILDREN, true)
   for _, callers in ipairs { 1, CALLERS } do
-    local limit = sync == "interval" and { what = "the same without a storage", value = in_memory[callers] } or
-      { what = "syncs of the disk by one writer, times the callers", value = syncs(b.seconds) * callers }
+    local limit = sync == "interval" and { what = "without a storage", value = in_memory[callers] } or
+      { what = "disk syncs times callers", value = syncs(b.seconds) * callers }
     b:row { key = ("durable_%s_%d"):format(sync, callers), nodes = 3, n = CHILDREN, unit = "/s", limit = limit,
       what = ("... with sync = %s, %s"):format(sync, callers_text(callers)),
       value = b:on(c[1], "durable.rate", callers, b.seconds, true) }
@@ -34,16 +36,35 @@ local function with_storage(b, sync, in_memory)
   folders.remove()
 end
 
-return function(b)
-  local c, in_memory = b:cluster(3), {}
-  for _, keeps in ipairs { false, true } do b:on(c[1], "durable.start", CHILDREN, keeps) end
+local function without_storage(b, c)
+  local in_memory = {}
+  local pair <close> = redis.start(CALLERS)
   for _, callers in ipairs { 1, CALLERS } do
-    local plain = b:on(c[1], "durable.rate", callers, b.seconds, false)
-    in_memory[callers] = b:on(c[1], "durable.rate", callers, b.seconds, true)
-    b:row { key = "durable_" .. callers, nodes = 3, n = CHILDREN, unit = "/s", value = in_memory[callers],
+    local seconds = b.seconds / 2
+    local plain, durable, separate, pipelined = measure.in_turns(TURNS,
+      function() return b:on(c[1], "durable.rate", callers, seconds, false) end,
+      function() return b:on(c[1], "durable.rate", callers, seconds, true) end,
+      function() return pair:rate(callers, callers, seconds) end,
+      function() return pair:rate(callers, 1, seconds) end)
+    in_memory[callers] = durable
+    local row = b:row { key = "durable_" .. callers, nodes = 3, n = CHILDREN, unit = "/s", value = durable,
       what = "calls of durable children, " .. callers_text(callers),
-      limit = { what = "the same of plain children", value = plain } }
+      limit = { what = "plain children", value = plain } }
+    b:row { key = "durable_redis_" .. callers, nodes = 3, n = CHILDREN, unit = "/s", value = durable,
+      what = "... beside Redis with WAIT", limit = { what = "a connection each", value = separate } }
+    if callers == CALLERS then
+      b:row { key = "durable_redis_pipeline", nodes = 3, n = CHILDREN, unit = "/s", value = durable,
+        what = "... beside Redis with WAIT", limit = { what = "one pipeline", value = pipelined } }
+      b.report:check_ratio(row, LEAST)
+    end
   end
+  return in_memory
+end
+
+return function(b)
+  local c = b:cluster(3)
+  for _, keeps in ipairs { false, true } do b:on(c[1], "durable.start", CHILDREN, keeps) end
+  local in_memory = without_storage(b, c)
   c:stop()
   for _, sync in ipairs { "interval", "always" } do with_storage(b, sync, in_memory) end
 end

@@ -1,20 +1,23 @@
 -- Measures phub: prints a table and writes it as JSON. See doc/dev/bench.md.
 --
---   make bench [N=1000] [ONLY="start reads"]
+--   make bench [N=1000] [ONLY="start reads"] [AGAINST=revision]
 --
 -- Ends with 1 when something did not work; a slow figure is told and fails nothing.
+local uv = require "luv"
 local os_process = require "spec.support.os_process"
 local bench = require "spec.bench.bench"
 local measure = require "spec.bench.measure"
+local report = require "spec.bench.report"
 
 local SECTIONS = {
-  "start", "single", "reads", "change", "move", "memory", "messages", "tls", "preempt", "idle", "sockets", "outer",
-  "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
+  "start", "pauses", "single", "reads", "change", "move", "memory", "growth", "calls", "messages", "tls", "preempt",
+  "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
 }
 
 local largest = math.tointeger(tonumber(os.getenv "N" or 100000))
 local only = os.getenv "ONLY" or ""
 local path = os.getenv "BENCH_JSON" or "build/bench.json"
+local against, against_tree = os.getenv "AGAINST" or "", os.getenv "AGAINST_TREE"
 
 local function wanted(name)
   return only == "" or (" " .. only .. " "):find(" " .. name .. " ", 1, true) ~= nil
@@ -26,17 +29,36 @@ local function read(file)
 end
 
 local function load_average()
-  return (require "luv".loadavg())
+  return (uv.loadavg())
 end
 
--- Runs a section; what it leaves behind when it fails is ended.
-local function run(b, name)
-  b.report:print(("-- %s (load %.2f)"):format(name, load_average()))
+-- Runs a section, and ends the processes that a failure leaves behind. Returns the error, if any.
+local function attempt(b, name)
   local ok, err = xpcall(require("spec.bench." .. name), debug.traceback, b)
   local ended, left = pcall(os_process.finish)
-  if ok and ended then return true end
-  b.report:print(("FAILED  %s: %s"):format(name, ok and left or err))
-  return false
+  if not ok then return err end
+  if not ended then return left end
+end
+
+-- The same with the other revision's modules in every OS process that the section starts.
+local function attempt_against(other, name)
+  local lua_path, lua_cpath = assert(os.getenv "LUA_PATH"), assert(os.getenv "LUA_CPATH")
+  uv.os_setenv("LUA_PATH", ("%s/lua/?.lua;%s/lua/?/init.lua;;"):format(against_tree, against_tree))
+  uv.os_setenv("LUA_CPATH", against_tree .. "/build/release/?.so;;")
+  local err = attempt(other, name)
+  uv.os_setenv("LUA_PATH", lua_path)
+  uv.os_setenv("LUA_CPATH", lua_cpath)
+  return err
+end
+
+-- An older revision may lack what a section measures, so its errors fail nothing.
+local function run(b, other, name)
+  b.report:print(("-- %s (load %.2f)"):format(name, load_average()))
+  local err = other and attempt_against(other, name)
+  if err then b.report:print(("%s did not complete this section: %s"):format(against, err:match "[^\n]*")) end
+  err = attempt(b, name)
+  if err then b.report:print(("FAILED  %s: %s"):format(name, err)) end
+  return not err
 end
 
 if not largest or largest < 1000 then
@@ -44,12 +66,20 @@ if not largest or largest < 1000 then
   os.exit(2)
 end
 
-local b = bench.new(largest)
+for name in only:gmatch "%S+" do
+  if name ~= "machine" and not (" " .. table.concat(SECTIONS, " ") .. " "):find(" " .. name .. " ", 1, true) then
+    io.stderr:write(("bench: no section '%s'; ONLY takes some of: %s\n"):format(name, table.concat(SECTIONS, " ")))
+    os.exit(2)
+  end
+end
+
+local other = against ~= "" and bench.new(largest, report.new { revision = against }) or nil
+local b = bench.new(largest, report.new { against = other and other.report })
 local began, load_before, failed = measure.now(), load_average(), {}
 b.report:header()
 for _, name in ipairs { "machine", table.unpack(SECTIONS) } do
   if name == "machine" or wanted(name) then
-    if not run(b, name) then failed[#failed + 1] = name end
+    if not run(b, other, name) then failed[#failed + 1] = name end
     if name == "machine" and #failed > 0 then break end
   end
 end
@@ -57,6 +87,7 @@ b.report:print_checks()
 local seconds = measure.now() - began
 b.report:write(path, {
   date = os.date "!%Y-%m-%dT%H:%M:%SZ", seconds = seconds, largest = largest, lua = _VERSION,
+  against = other and against,
   cpu = read "/proc/cpuinfo":match "model name%s*:%s*([^\n]+)",
   cores = select(2, read "/proc/cpuinfo":gsub("processor%s*:", "")),
   load = { before = load_before, after = load_average() }, failed = failed,

@@ -60,6 +60,23 @@ function measure.median(list)
   return measure.percentile(list, 0.5)
 end
 
+--- Runs each function `turns` times, alternating, so that a change of the machine's speed affects all of them alike.
+--- Returns the median of each function's results.
+---@param turns integer
+---@param ... fun(): number
+---@return number ...
+function measure.in_turns(turns, ...)
+  local functions, results = { ... }, {}
+  for turn = 1, turns do
+    for i, fn in ipairs(functions) do
+      results[i] = results[i] or {}
+      results[i][turn] = fn()
+    end
+  end
+  for i, list in ipairs(results) do results[i] = measure.median(list) end
+  return table.unpack(results)
+end
+
 --- What is told of many samples: `{ median=, p99=, max=, count= }`.
 function measure.summary(list)
   return {

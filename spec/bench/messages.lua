@@ -2,25 +2,20 @@
 local measure = require "spec.bench.measure"
 local round_trips = require "spec.bench.round_trips"
 
-local HALF, LEAST, TURNS = 0.5, 30000, 3
+local HALF, TURNS = 0.5, 3
 
-local function rows(b, where, nodes, rates)
-  local callback = { what = "pcall callback", value = b.machine.callback }
-  local raw = { what = "raw round trip", value = b.machine.raw }
-  local call_limit = where == "local" and callback or raw
-  b:row { key = "call_" .. where, what = "calls, " .. where, nodes = nodes, unit = "/s",
-    value = rates.call, limit = call_limit }
-  b:row { key = "call_table_" .. where, what = "calls of a small table, " .. where, nodes = nodes,
-    unit = "/s", value = rates.call_table, limit = call_limit }
+local function casts(b, c, where, nodes)
   b:row { key = "cast_" .. where, what = "casts, " .. where, nodes = nodes, unit = "/s",
-    value = rates.cast, limit = callback }
+    value = b:on(c[1], "messages.casts", c[nodes].name, b.seconds),
+    limit = { what = "pcall callback", value = b.machine.callback } }
 end
 
-local function check(b, where, rate, raw)
-  local share = where == "one" and HALF or 1
-  b:check(("remote calls on %s: %sas many as raw round trips, and %d/s or more"):format(
-    where == "one" and "one core" or "two cores", where == "one" and "half " or "", LEAST),
-    rate >= share * raw and rate >= LEAST, ("%.0f/s, raw %.0f/s"):format(rate, raw))
+local function remote_calls(b, c)
+  local raw = { what = "raw round trip", value = b.machine.raw }
+  b:row { key = "call_remote", what = "calls, remote", nodes = 2, unit = "/s", limit = raw,
+    value = b:on(c[1], "messages.calls", c[2].name, b.seconds) }
+  b:row { key = "call_table_remote", what = "calls with a small table, remote", nodes = 2, unit = "/s", limit = raw,
+    value = b:on(c[1], "messages.table_calls", c[2].name, b.seconds) }
 end
 
 -- The scheduler's choice of cores makes these differ fourfold: so they are pinned. Raw ones and
@@ -41,16 +36,15 @@ local function pinned(b, c)
   for where, runs in pairs(rates) do
     if #runs > 0 then
       local rate, raw = measure.median(runs), measure.median(raws[where])
-      b:row { key = "call_" .. where, nodes = 2, unit = "/s", value = rate, runs = runs,
+      local row = b:row { key = "call_" .. where, nodes = 2, unit = "/s", value = rate, runs = runs,
         what = where == "one" and "calls, remote, on one core" or "calls, remote, on two cores",
         limit = { what = "raw round trip", value = raw, runs = raws[where] } }
-      check(b, where, rate, raw)
+      b.report:check_ratio(row, where == "one" and HALF or 1)
     end
   end
 end
 
 local function alone(b, node)
-  rows(b, "local", 1, b:on(node, "messages.rates", node.name, b.seconds))
   local rates = b:on(node, "messages.processes", b.seconds)
   local limit = { what = "pcall callback", value = b.machine.callback }
   for _, m in ipairs { { "send", "send and receive, there and back" }, { "spawn", "spawn to end" },
@@ -84,8 +78,10 @@ end
 return function(b)
   local c = b:cluster(2)
   for _, node in ipairs(c) do b:on(node, "messages.serve") end
+  casts(b, c, "local", 1)
   alone(b, c[1])
-  rows(b, "remote", 2, b:on(c[1], "messages.rates", c[2].name, b.seconds))
+  remote_calls(b, c)
+  casts(b, c, "remote", 2)
   b:on(c[1], "bulk.fill", 100)
   to_child(b, c)
   pinned(b, c)

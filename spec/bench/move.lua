@@ -1,6 +1,7 @@
 -- Children move with a state of a kilobyte: a second node joins one that holds all of them, and leaves
 -- again.
 local measure = require "spec.bench.measure"
+local membership = require "spec.bench.membership"
 
 local CHILDREN = 20000 -- of which one half moves
 local ROUNDS = 3
@@ -24,7 +25,7 @@ return function(b)
   local n = b:at_most(CHILDREN)
   local c = b:cluster(2, { hub = HUB })
   b:on(c[1], "move.fill", n)
-  local held = { n = n, counts = b:on(c[1], "change.counts", n), places = b:on(c[1], "change.places", n) }
+  local held = membership.placement(b, c, n)
   local moved, joins, leaves = held.counts[c[2].name], {}, {}
   for i = 1, ROUNDS do
     leaves[i] = measure.timed(c[#c].stop, c[#c], LIMIT_MS)

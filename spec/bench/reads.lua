@@ -2,8 +2,6 @@
 local replicas = require "spec.bench.replicas"
 
 local TAGGED = 100
-local LEAST = 1.4e6          -- get_pid a second at 100,000 children
-local LOOKUP_FLOOR = 1e6     -- child_lookup builds tables
 local MORE = 2               -- get_pid may slow that many times as much as t[id] does
 local SMALL, LARGE = 1000, 100000
 
@@ -13,8 +11,7 @@ local function rate_rows(b, nodes, n, rates)
     for _, ids in ipairs { "hot", "all" } do
       b:row { key = ids == "all" and name or name .. "_hot", nodes = nodes, n = n, unit = "/s",
         what = ids == "all" and name .. ", any id" or name .. ", 1,000 hot ids",
-        value = rates[name][ids], limit = { what = limit[1], value = limit[2][ids] },
-        floor = name == "child_lookup" and LOOKUP_FLOOR or nil }
+        value = rates[name][ids], limit = { what = limit[1], value = limit[2][ids] } }
     end
   end
 end
@@ -32,10 +29,7 @@ end
 -- both share, and moves their ratio.
 local function check(b, nodes, key, ids)
   local small, large = b.report:find(key, nodes, SMALL), b.report:find(key, nodes, LARGE)
-  if not large then return end
-  b:check(("%d nodes: get_pid of %s at 100,000 children is at least 1.4 M/s"):format(nodes, ids),
-    large.value >= LEAST, ("%.2f M/s"):format(large.value / 1e6))
-  if not small then return end
+  if not small or not large then return end
   local slows, plain = small.value / large.value, small.limit.value / large.limit.value
   b:check(("%d nodes: get_pid of %s slows from 1,000 to 100,000 at most %d times as much as t[id]"):format(
     nodes, ids, MORE), slows <= MORE * plain, ("%.2f times, t[id] %.2f times"):format(slows, plain))

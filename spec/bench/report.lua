@@ -3,13 +3,13 @@
 -- A ratio says how many times better phub is than what it stands beside, whether more or less is
 -- better: 2.00 is twice as fast, or half the memory.
 local json = require "spec.bench.json"
-local original = require "spec.bench.original"
 
 local report = {}
 local Report = {}
 Report.__index = Report
 
-local FORMAT = "%-34s %5s %8s %16s %11s | %-27s %7s | %10s %7s"
+local FORMAT = "%-44s %5s %9s %14s %10s %10s | %-38s %7s"
+local AGAINST_FORMAT = " | %14s %10s %7s"
 
 local function grouped(v)
   local s = ("%.0f"):format(v)
@@ -18,7 +18,6 @@ end
 
 local function short(v, unit)
   if v == nil then return "" end
-  if type(v) == "string" then return v end
   if unit == "s" then
     if v >= 1 then return ("%.2f s"):format(v) end
     return v >= 1e-3 and ("%.2f ms"):format(v * 1e3) or ("%.2f us"):format(v * 1e6)
@@ -28,7 +27,7 @@ local function short(v, unit)
 end
 
 local function ratio(value, reference, unit)
-  if type(value) ~= "number" or type(reference) ~= "number" then return nil end
+  if value == 0 or reference == 0 then return nil end
   return unit == "/s" and value / reference or reference / value
 end
 
@@ -37,14 +36,8 @@ local function figure(v)
   return v >= 100 and grouped(v) or ("%.2f"):format(v)
 end
 
-local function known(key, nodes, n)
-  local by_nodes = original[key]
-  local by_n = by_nodes and (by_nodes[nodes] or by_nodes.any)
-  return by_n and (by_n[n] or by_n.any)
-end
-
 ---@class bench.row
----@field key string  names the measure; the original's figures are found by it
+---@field key string  names the measure; with `nodes` and `n` it identifies the row
 ---@field what string
 ---@field nodes integer
 ---@field n? integer  children
@@ -54,36 +47,56 @@ end
 ---@field max? number
 ---@field runs? number[]  what value is the median of
 ---@field limit? { what: string, value: number, unit?: string }  what the machine can do
----@field floor? number  slower than the original down to this is as meant
 ---@field load? number  the machine's load average when it was measured
 
 ---@param r bench.row
 function Report:row(r)
   r.load = require "luv".loadavg()
-  r.original = known(r.key, r.nodes, r.n)
   r.to_limit = r.limit and ratio(r.value, r.limit.value, r.unit)
-  r.to_original = ratio(r.value, r.original, r.unit)
   self.rows[#self.rows + 1] = r
   local limit = r.limit and ("%s %s"):format(short(r.limit.value, r.unit), r.limit.what) or ""
-  self:print(FORMAT:format(r.what, r.nodes, r.n and grouped(r.n) or "", short(r.value, r.unit),
-    short(r.p99, r.unit), limit, figure(r.to_limit), short(r.original, r.unit), figure(r.to_original)))
+  local line = FORMAT:format(r.what, r.nodes, r.n and grouped(r.n) or "", short(r.value, r.unit),
+    short(r.p99, r.unit), short(r.max, r.unit), limit, figure(r.to_limit))
+  local other = self.against and self.against:find(r.key, r.nodes, r.n)
+  if other then
+    r.against = { value = other.value, p99 = other.p99, max = other.max, to_limit = other.to_limit }
+    r.to_against = ratio(r.value, other.value, r.unit)
+    line = line .. AGAINST_FORMAT:format(short(other.value, r.unit), short(other.p99, r.unit), figure(r.to_against))
+  end
+  self:print(line)
   return r
 end
 
-function Report.print(_, line)
+function Report:print(line)
+  if self.revision then return end
   print((line:gsub("%s+$", "")))
   io.stdout:flush()
 end
 
 function Report:header()
-  self:print(FORMAT:format("", "nodes", "children", "phub", "p99", "the machine", "ratio",
-    "original", "ratio"))
+  self:print(FORMAT:format("", "nodes", "children", "phub", "p99", "longest", "baseline", "ratio")
+    .. (self.against and AGAINST_FORMAT:format(self.against.revision, "p99", "ratio") or ""))
 end
 
 --- A comparison that should hold; a miss is told and fails nothing.
 ---@param ok boolean
 function Report:check(name, ok, detail)
   self.checks[#self.checks + 1] = { name = name, ok = ok, detail = detail }
+end
+
+--- Checks that a row reaches a ratio to its baseline.
+---@param r bench.row
+---@param least number
+function Report:check_ratio(r, least)
+  self:check(("%s: %.2f of the baseline (%s)"):format(r.what, least, r.limit.what), r.to_limit >= least,
+    ("%.2f"):format(r.to_limit))
+end
+
+--- Checks that a latency stays within a bound.
+---@param seconds number
+---@param most number
+function Report:check_latency(name, seconds, most)
+  self:check(("%s: at most %g ms"):format(name, most * 1000), seconds <= most, short(seconds, "s"))
 end
 
 --- The row with this key.
@@ -93,20 +106,7 @@ function Report:find(key, nodes, n)
   end
 end
 
-local function slower_than_original(rows)
-  local slow = {}
-  for _, r in ipairs(rows) do
-    local enough = r.floor and r.value >= r.floor
-    if r.to_original and r.to_original < 1 and not enough then
-      slow[#slow + 1] = ("%s, %d nodes%s"):format(r.what, r.nodes, r.n and ", " .. grouped(r.n) or "")
-    end
-  end
-  return slow
-end
-
 function Report:print_checks()
-  local slow = slower_than_original(self.rows)
-  self:check("no row is slower than the original's figure", #slow == 0, table.concat(slow, "; "))
   self:print("")
   for _, c in ipairs(self.checks) do
     self:print(("%-6s  %s: %s"):format(c.ok and "holds" or "MISSED", c.name, c.detail))
@@ -119,8 +119,10 @@ function Report:write(path, about)
   assert(file:write(json.encode { about = about, rows = self.rows, checks = self.checks }))
 end
 
-function report.new()
-  return setmetatable({ rows = {}, checks = {} }, Report)
+---@param options { against?: table, revision?: string }  `revision`: the report collects the rows of that revision
+---  and prints nothing. `against`: such a report, whose rows are printed beside these.
+function report.new(options)
+  return setmetatable({ rows = {}, checks = {}, against = options.against, revision = options.revision }, Report)
 end
 
 return report

@@ -14,17 +14,6 @@ local function rows(b, nodes, n, rates, own)
   end
 end
 
--- How the requester's node answers others meanwhile.
-local function probed(b, c, n)
-  b:on(c[1], "probe.start")
-  b:on(c[1], "bulk.rates", n, 1)
-  local calls = b:on(c[1], "probe.stop")
-  b:row { key = "probe_start", what = "a call each ms meanwhile", nodes = #c, n = n, unit = "s",
-    value = calls.median, p99 = calls.p99 }
-  b:row { key = "probe_start_max", what = "the longest of these calls", nodes = #c, n = n, unit = "s",
-    value = calls.max }
-end
-
 local function check_growth(b, nodes)
   local small, large = b.report:find("start", nodes, FROM), b.report:find("start", nodes, TO)
   if not small or not large then return end
@@ -38,7 +27,6 @@ return function(b)
     for _, n in ipairs(b.sizes) do
       local c = b:cluster(nodes)
       rows(b, nodes, n, b:on(c[1], "bulk.rates", n, TIMES), b:on(c[1], "bulk.rates", n, TIMES, true))
-      if n >= b:at_most(FROM) then probed(b, c, n) end
       c:stop()
     end
     check_growth(b, nodes)

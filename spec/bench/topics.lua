@@ -5,8 +5,8 @@ local eventually = require "spec.support.eventually"
 local measure = require "spec.bench.measure"
 local work = require "spec.bench.work.topics"
 
-local MOST, LEAST = 0.6, 20000
-local RUNS = 9
+local MOST, LEAST = 0.6, 0.8
+local RUNS, TURNS = 9, 5
 
 local COUNT = [[
   local n = 0
@@ -49,16 +49,28 @@ local function one_to_all(b, n)
   c:leave()
 end
 
+local function cpu_of_nodes(c)
+  local sum = 0
+  for _, node in ipairs(c) do sum = sum + measure.cpu_of(node.process.pid) end
+  return sum
+end
+
 local function many_to_some(b, n)
-  local lua = #uv.cpu_info() * work.alone(b.seconds, n)
-  local c = b:cluster(3)
+  local c, seconds, per_cpu = b:cluster(3), b.seconds / 2, {}
   subscribe(b, c, "some", n, true)
-  local rate, missed = b:on(c[1], "topics.rate", "some", b.seconds * 3), 0
-  for _, node in ipairs(c) do missed = missed + b:on(node, "topics.missed") end
+  local function publish()
+    local before = cpu_of_nodes(c)
+    local count, elapsed = b:on(c[1], "topics.publish_for", "some", seconds)
+    per_cpu[#per_cpu + 1] = count * n / (cpu_of_nodes(c) - before)
+    return count / elapsed
+  end
+  local alone, rate = measure.in_turns(TURNS, function() return work.alone(seconds, n) end, publish)
+  for _, node in ipairs(c) do assert(b:on(node, "topics.missed") == 0, "a subscriber has missed messages") end
   b:row { key = "topic_rate", what = "messages that all subscribers hear", nodes = 3, n = n, unit = "/s", value = rate,
-    limit = { what = "callbacks alone", value = lua } }
-  b:check(("%d subscribers on three nodes hear %d messages a second"):format(n, LEAST), rate >= LEAST and missed == 0,
-    ("%.0f/s, %d missed"):format(rate, missed))
+    limit = { what = "callbacks on all cores", value = math.min(#c, #uv.cpu_info()) * alone } }
+  b.report:check_ratio(b:row { key = "topic_deliveries", what = "deliveries per second of CPU time", nodes = 3, n = n,
+    unit = "/s", value = measure.median(per_cpu), runs = per_cpu,
+    limit = { what = "callbacks alone", value = alone * n } }, LEAST)
   c:leave()
 end
 

@@ -53,11 +53,12 @@ function Server:stop()
   run("rm", { "-r", self.folder })
 end
 
+---@param more? string[]  further arguments of redis-server
 ---@return spec.server
-function servers.redis()
+function servers.redis(more)
   local self = new { signal = "term" }
   self.process = os_process.start("redis-server", ordinary {
-    "--port", tostring(self.port), "--bind", "127.0.0.1", "--save", "", "--dir", self.folder,
+    "--port", tostring(self.port), "--bind", "127.0.0.1", "--save", "", "--dir", self.folder, table.unpack(more or {}),
   })
   self.process:expect("Ready to accept connections", 60000)
   return self

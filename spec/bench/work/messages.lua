@@ -8,6 +8,7 @@ local measure = require "spec.bench.measure"
 local messages = {}
 
 local BATCH = 1000
+local SMALL_TABLE = { id = 1, name = "x", list = { 1, 2, 3 } }
 
 local Echo = { init = function() return {} end, handle_call = function(_, msg) return msg end }
 
@@ -17,13 +18,13 @@ function messages.serve()
   assert(gen_server.start(Echo, nil, { name = "echo" }))
 end
 
-local function calls(server, msg, seconds)
+local function calls(server, msg, seconds, clock)
   return measure.rate(seconds, BATCH, function()
     for _ = 1, BATCH do
       local reply, err = gen_server.call(server, msg)
       if reply == nil then error(err) end
     end
-  end)
+  end, clock)
 end
 
 -- The call at the end of a batch waits until all its casts are handled.
@@ -35,17 +36,22 @@ local function casts(server, seconds)
   end)
 end
 
---- Calls and casts a second to the server on a node, this one or another.
-function messages.rates(node, seconds)
-  local counter, echo = { "counter", node }, { "echo", node }
-  if node == phub.node.self() then
-    counter, echo = process.whereis "counter", process.whereis "echo"
+--- Local calls per second of CPU time: with a number, with a small table that the server returns, and as a `pcall` of
+--- the first callback.
+function messages.local_calls(seconds, turns)
+  local counter, echo, state = process.whereis "counter", process.whereis "echo", child.init "x"
+  local function pcalls()
+    for _ = 1, BATCH do pcall(child.handle_call, state, 1) end
   end
-  return {
-    call = calls(counter, 1, seconds),
-    call_table = calls(echo, { id = 1, name = "x", list = { 1, 2, 3 } }, seconds),
-    cast = casts(counter, seconds),
-  }
+  return measure.in_turns(turns,
+    function() return calls(counter, 1, seconds / turns, measure.cpu) end,
+    function() return calls(echo, SMALL_TABLE, seconds / turns, measure.cpu) end,
+    function() return measure.rate(seconds / turns, BATCH, pcalls, measure.cpu) end)
+end
+
+--- Calls per second with a small table that the server returns.
+function messages.table_calls(node, seconds)
+  return calls({ "echo", node }, SMALL_TABLE, seconds)
 end
 
 --- Calls a second alone.
@@ -65,7 +71,7 @@ end
 
 --- Casts a second alone.
 function messages.casts(node, seconds)
-  return casts({ "counter", node }, seconds)
+  return casts(node == phub.node.self() and process.whereis "counter" or { "counter", node }, seconds)
 end
 
 --- Calls a second to one of the hub's children on that node, by its id or with its spec.

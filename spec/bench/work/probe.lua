@@ -26,11 +26,28 @@ function probe.start()
   end)
 end
 
+-- Ends the calls and returns their latencies. Waits for the call that is due, which a pause at the very end has delayed.
+local function finish()
+  local taken, count = samples, #samples
+  repeat process.sleep(EACH * 1000) until #taken > count
+  samples = nil
+  return taken
+end
+
 --- Ends it: a summary, in seconds.
 function probe.stop()
-  local summary = measure.summary(samples)
-  samples = nil
-  return summary
+  return measure.summary(finish())
+end
+
+--- Adds to a list the latencies of the calls that are made while `fn(...)` runs.
+---@param latencies number[]
+---@param fn function
+function probe.during(latencies, fn, ...)
+  probe.start()
+  process.yield() -- the first call is due from now on
+  fn(...)
+  local taken = finish()
+  table.move(taken, 1, #taken, #latencies + 1, latencies)
 end
 
 return probe

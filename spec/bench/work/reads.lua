@@ -7,16 +7,6 @@ local reads = {}
 
 local HOT, TURNS = 1000, 5
 
-local function shuffled(n)
-  local ids = child.ids(1, n)
-  math.randomseed(1)
-  for i = n, 2, -1 do
-    local j = math.random(i)
-    ids[i], ids[j] = ids[j], ids[i]
-  end
-  return ids
-end
-
 -- Functions of a list of ids: each looks every one of them up.
 local function lookup(read)
   return function(ids)
@@ -51,7 +41,7 @@ end
 --- `{ all=, hot= }`; `table` is t[id], `answer` that and the tables of a child_lookup. They take
 --- turns, so that what else the machine does falls on all of them; medians.
 function reads.rates(n, seconds)
-  local lists = { all = shuffled(n) }
+  local lists = { all = child.shuffled_ids(n) }
   lists.hot = table.move(lists.all, 1, math.min(n, HOT), 1, {})
   local plain = {}
   for _, id in ipairs(lists.all) do plain[id] = phub.get_pid("h", id) end

@@ -84,11 +84,14 @@ function topics.heard(n)
   return table.unpack(process.receive())
 end
 
---- Messages a second that all confirm, of one publisher that is three batches ahead at most.
-function topics.rate(name, seconds)
+local batches, confirmed = 0, {} -- published so far; by batch: the nodes that have confirmed it
+
+--- Publishes for so many seconds, at most three batches ahead of the subscribers. Returns the number of messages, and
+--- the seconds until all subscribers had received them.
+function topics.publish_for(name, seconds)
   local nodes = #phub.node.list() + 1
   assert(topic.subscribe(name .. " done"))
-  local batches, confirmed, start = 0, {}, measure.now()
+  local before, start = batches, measure.now()
   local function wait_for(batch)
     while (confirmed[batch] or 0) < nodes do
       local done = process.receive()[3]
@@ -101,7 +104,7 @@ function topics.rate(name, seconds)
     if batches > 2 then wait_for(batches - 2) end
   until measure.now() - start >= seconds
   wait_for(batches)
-  return batches * BATCH / (measure.now() - start)
+  return (batches - before) * BATCH, measure.now() - start
 end
 
 --- How many messages were not heard here.
