@@ -87,6 +87,7 @@ void ph__pending_ask(ph_hub *h, ph_pending *p) {
   if (!to || to == &h->self) {
     /* This node is the arbiter, and knows no such child. Without a quorum there is none to ask. */
     if (!h->view.agreed || ph__partitioned(&h->self)) return;
+    if (!to && ph__has_roster(h)) return; /* All members that this observer reaches are stalled. */
     if (!ph__has_directory(h))
       denied(h, p, stopped_ago(h, p->id, p->id_len), ph__certainty(h));
     else if (ph__look_up(h, &h->self, p->id, p->id_len, p->question))

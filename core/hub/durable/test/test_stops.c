@@ -143,6 +143,24 @@ static void leases_of_a_new_member_justify_no_denial(void **state) {
   hs_free(s);
 }
 
+/* The only member that the observer reaches is stalled, and so cannot say that its quorum is gone.
+ */
+static void an_observer_without_an_arbiter_denies_no_child(void **state) {
+  (void)state;
+  hs *s = cluster(7, 3, STATIC_QUORUM);
+  hs_start_all(s, 0, IDS, 1, "ok");
+  int observer = hs_observer(s);
+  hs_ms(s, 1000);
+  assert_int_equal(increment(s, observer, 0, PATIENCE_MS), PH_ENOCHILD);
+  for (int node = 0; node < 4; node++) hs_cut(s, node / 2, 2 + node % 2, true);
+  hs_away(s, 2, 60000);
+  hs_ms(s, 10000);
+  hs_start_all(s, 0, 0, IDS, "ok");
+  assert_false(ph_hub_partitioned(s->n[observer].hub));
+  for (int id = 0; id < IDS; id++) assert_int_equal(increment(s, observer, id, 100), PH_ETIMEOUT);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(of_concurrent_stops_one_succeeds),
@@ -151,6 +169,7 @@ int main(void) {
       cmocka_unit_test(a_node_that_was_paused_denies_no_new_child),
       cmocka_unit_test(a_side_without_a_majority_denies_no_child),
       cmocka_unit_test(leases_of_a_new_member_justify_no_denial),
+      cmocka_unit_test(an_observer_without_an_arbiter_denies_no_child),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
