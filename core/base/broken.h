@@ -138,6 +138,8 @@
   X(UNSURE, "a lazy disk is trusted after a crash", "an acknowledged write is lost silently") \
   X(COVER, "a claim that has been answered for stays unsettled", \
     "a loss is reported that has not happened") \
+  X(UNACKNOWLEDGED, "a write that only one node of the pair has counts as a fork", \
+    "a state is merged without a partition") \
   X(OP_STORED, "starts and stops are answered before they are on disk", \
     "a started child is gone, or a stopped one runs") \
   X(ENDS_STORED, "ended starts are not on disk", "a stopped child runs") \

@@ -149,10 +149,25 @@ static void settle_strict(choice *x) {
   }
 }
 
+/* Might a node that has not answered hold a change under this claim that the other node lacks? */
+static bool may_have_unacknowledged_change(const choice *x, const ph_claim *c) {
+  if (x->w->own && ph__epoch_compare(x->w->own->epoch, c->epoch) == 0) return false;
+  return c->epoch.second && !(has_answered(x, c->epoch.owner) && has_answered(x, c->epoch.second));
+}
+
+/* While all claims from the highest down are settled, the candidates have every change that was
+ * acknowledged under them. Any other change must not become a fork when its node returns. */
+static void exclude_unacknowledged(choice *x, const ph_lineage *known) {
+  for (const ph_claim *c = x->reg->claims->next; c && is_settled(x, c); c = c->next)
+    if (may_have_unacknowledged_change(x, c) && !ph__lineage_has_epoch(known, c->epoch))
+      ph__lineage_add_unchanged(&x->lineage, c->epoch);
+}
+
 static void settle_all(choice *x) {
   ph_lineage known = {0};
   EACH_CANDIDATE(c, x)
   if (!ph__is_import(c)) ph__lineage_merge(&known, c->lineage);
+  if (!PH_BROKEN(UNACKNOWLEDGED)) exclude_unacknowledged(x, &known);
   for (const ph_claim *c = x->reg->claims->next; c; c = c->next) {
     if (ph__is_obsolete(x->h, x->reg, c->num)) continue;
     if (!ph__lineage_has_claim(&known, c->epoch) && !is_settled(x, c)) {
@@ -162,7 +177,7 @@ static void settle_all(choice *x) {
           (!ph__peer(x->h, c->epoch.owner) || !ph__peer(x->h, c->epoch.owner)->dead))
         continue;
     }
-    if (!PH_BROKEN(COVER)) ph__lineage_add(&x->lineage, c->epoch.owner, c->epoch.counter, 0);
+    if (!PH_BROKEN(COVER)) ph__lineage_add_claim(&x->lineage, c->epoch);
   }
 }
 
@@ -266,7 +281,7 @@ static int take_over(choice *x) {
   if (imports) ph__lineage_add_import(&x->lineage, x->base);
   /* Changes that the last second lacks are acknowledged under this epoch. */
   w->in_lineage = !x->strict && (imports || (w->own && w->dirty));
-  if (w->in_lineage) ph__lineage_add(&x->lineage, w->branch, w->epoch.counter, w->epoch.counter);
+  if (w->in_lineage) ph__lineage_add_change(&x->lineage, w->epoch);
   if ((!x->base && !fresh) || collect_forks(x, &forks) ||
       ph__lineage_pack(h->env, &x->lineage, &lineage)) {
     ph__forks_free(h, forks);

@@ -1,9 +1,9 @@
 /* Lineages: version vectors that tell an ancestor of a copy from a fork.
  *
  * They matter without a roster, where both sides of a partition write. A claim that changes nothing
- * leaves `changed` as it was, so an idle child never becomes a fork. The entries of the owners that
- * claimed longest ago are forgotten, and anything older than all entries counts as an ancestor.
- * That may be wrong, so such a copy is reported when it is dropped. */
+ * adds no change, so an idle child never becomes a fork. The oldest entries are forgotten, and
+ * anything older than all entries counts as an ancestor. That may be wrong, so such a copy is
+ * reported when it is dropped. */
 #include "hub/internal.h"
 
 typedef struct ph_lineage_entry entry;
@@ -57,7 +57,7 @@ static bool is_forgotten(const ph_lineage *l, uint64_t counter) {
   return l->count == PH_LINEAGE_MOST && counter <= l->at[oldest(l)].claimed;
 }
 
-void ph__lineage_add(ph_lineage *l, uint64_t owner, uint64_t claimed, uint64_t changed) {
+static void add(ph_lineage *l, uint64_t owner, uint64_t claimed, uint64_t changed) {
   uint32_t i = place_of(l, owner);
   if (i == l->count) {
     if (is_forgotten(l, claimed)) return;
@@ -68,11 +68,35 @@ void ph__lineage_add(ph_lineage *l, uint64_t owner, uint64_t claimed, uint64_t c
   if (changed > l->at[i].changed) l->at[i].changed = changed;
 }
 
+static uint64_t key_of(ph_epoch e) {
+  return ph_hash64(ph_hash64(ph_hash64(e.counter) + e.owner) + e.second);
+}
+
+void ph__lineage_add_claim(ph_lineage *l, ph_epoch e) {
+  add(l, e.owner, e.counter, 0);
+}
+
+void ph__lineage_add_change(ph_lineage *l, ph_epoch e) {
+  add(l, key_of(e), e.counter, e.counter);
+}
+
+void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e) {
+  add(l, key_of(e), e.counter, 0);
+}
+
+static bool has_entry(const ph_lineage *l, uint64_t owner) {
+  return place_of(l, owner) < l->count;
+}
+
+bool ph__lineage_has_epoch(const ph_lineage *l, ph_epoch e) {
+  return has_entry(l, key_of(e)) || is_forgotten(l, e.counter);
+}
+
 void ph__lineage_merge(ph_lineage *l, const ph_bytes *other) {
   ph_lineage from;
   ph__lineage_of(other, &from);
   for (const entry *e = from.at; e < from.at + from.count; e++)
-    ph__lineage_add(l, e->owner, e->claimed, e->changed);
+    add(l, e->owner, e->claimed, e->changed);
 }
 
 /* Its owner may claim in this cluster too, so an import has an entry of its own. */
@@ -81,7 +105,7 @@ static uint64_t importer(const ph_copy *import) {
 }
 
 void ph__lineage_add_import(ph_lineage *l, const ph_copy *import) {
-  ph__lineage_add(l, importer(import), import->epoch.counter, 0);
+  add(l, importer(import), import->epoch.counter, 0);
 }
 
 bool ph__lineage_has_claim(const ph_lineage *l, ph_epoch e) {
@@ -94,11 +118,8 @@ bool ph__lineage_includes(const ph_lineage *l, const ph_copy *c) {
     return ph__lineage_has_claim(l, (ph_epoch){c->epoch.counter, importer(c), 0});
   ph_lineage other;
   ph__lineage_of(c->lineage, &other);
-  for (const entry *e = other.at; e < other.at + other.count; e++) {
-    uint32_t i = place_of(l, e->owner);
-    bool known = i < l->count && e->changed <= l->at[i].changed;
-    if (e->changed && !known && !is_forgotten(l, e->changed)) return false;
-  }
+  for (const entry *e = other.at; e < other.at + other.count; e++)
+    if (e->changed && !has_entry(l, e->owner) && !is_forgotten(l, e->changed)) return false;
   return true;
 }
 
@@ -111,13 +132,12 @@ static const entry *last_change(const ph_lineage *l) {
 
 void ph__lineage_keep_last_change(ph_lineage *l, uint64_t counter) {
   const entry *last = last_change(l);
-  if (last) ph__lineage_add(l, last->owner, counter, 0);
+  if (last) add(l, last->owner, counter, 0);
 }
 
 bool ph__lineage_has_forgotten(const ph_lineage *l, const ph_copy *c) {
   ph_lineage other;
   ph__lineage_of(c->lineage, &other);
   const entry *last = last_change(&other);
-  uint32_t i = last ? place_of(l, last->owner) : 0;
-  return last && (i == l->count || l->at[i].changed < last->changed);
+  return last && !has_entry(l, last->owner);
 }

@@ -154,9 +154,6 @@ typedef struct ph_writer { /* ph_handle.impl */
   ph_unmerged *forks;
   ph_bytes *offered; /* the lineage of the fork that the instance was sent last */
   ph_epoch epoch;
-  /* Names its changes in lineages. The node's id would not do: a later writer on this node may
-   * begin with a copy that lacks them. */
-  uint64_t branch;
   uint64_t second_run, second_generation; /* of that peer, when it was chosen and last written to */
 
   /* One write is under way at a time. Later ones wait, and then share a round trip. */
@@ -486,18 +483,22 @@ uint64_t ph__pacing_due(const ph_hub *h);       /* when there is room at the lat
 
 /* ---- lineage.c */
 enum { PH_LINEAGE_MOST = 32 };
-typedef struct ph_lineage { /* for each owner, the counters of its last epochs that are included */
+typedef struct ph_lineage {
   uint32_t count;
   struct ph_lineage_entry {
-    uint64_t owner;
-    uint64_t claimed; /* its claims up to this one are accounted for */
-    uint64_t changed; /* all acknowledged changes up to this epoch are included; 0: none */
+    uint64_t owner;   /* a peer, or the hash of an epoch whose acknowledged changes are included */
+    uint64_t claimed; /* a peer's claims up to this one are accounted for; also the entry's age */
+    uint64_t changed; /* the epoch's counter, if the value has changed under it; else 0 */
   } at[PH_LINEAGE_MOST];
 } ph_lineage;
 int ph__lineage_parse(ph_key packed, ph_lineage *out) PH_MUST_CHECK; /* PH_EMALFORMED */
 void ph__lineage_of(const ph_bytes *packed, ph_lineage *out);        /* NULL: empty */
 int ph__lineage_pack(const ph_env *env, const ph_lineage *l, ph_bytes **out) PH_MUST_CHECK;
-void ph__lineage_add(ph_lineage *l, uint64_t owner, uint64_t claimed, uint64_t changed);
+void ph__lineage_add_claim(ph_lineage *l, ph_epoch e);
+void ph__lineage_add_change(ph_lineage *l, ph_epoch e);
+/* No change was acknowledged under the epoch, so a copy that has one is no fork. */
+void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e);
+bool ph__lineage_has_epoch(const ph_lineage *l, ph_epoch e); /* It was added, or is forgotten. */
 void ph__lineage_merge(ph_lineage *l, const ph_bytes *other);
 void ph__lineage_add_import(ph_lineage *l, const ph_copy *import);
 bool ph__lineage_has_claim(const ph_lineage *l, ph_epoch e);

@@ -451,7 +451,7 @@ static int extend_lineage(const ph_writer *w, const ph_bytes *fork, ph_bytes **o
   ph_lineage l;
   ph__lineage_of(w->own->lineage, &l);
   ph__lineage_merge(&l, fork);
-  ph__lineage_add(&l, w->branch, w->own->epoch.counter, w->own->epoch.counter);
+  ph__lineage_add_change(&l, w->own->epoch);
   return ph__lineage_pack(w->handle->hub->env, &l, out);
 }
 
@@ -512,7 +512,6 @@ static int open_handle(ph_handle *handle) {
   PH_ASSERT(!reg->writer);
   w->handle = handle;
   w->reg = reg;
-  w->branch = ph_hash64(h->seed + ++h->durable.registers.next_seed);
   w->head = w->tail = SIZE_MAX;
   ph_buf_init(&w->changes, h->env);
   ph_list_init(&w->due);

@@ -98,6 +98,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_FORKS] = TEST(FORKS, both_sides_of_a_partition_are_merged_once),
     [PH_BREAK_KEEP] = TEST(FORKS, a_fork_survives_an_owner_that_crashes_before_merging_it),
     [PH_BREAK_COVER] = TEST(FORKS, crashes_one_at_a_time_report_no_loss),
+    [PH_BREAK_UNACKNOWLEDGED] = TEST(FORKS, an_unacknowledged_write_is_no_fork),
     [PH_BREAK_ASKS] = TEST(FORKS, a_claim_waits_for_all_members_in_view),
     [PH_BREAK_OP_STORED] = TEST(STORAGE, an_acknowledged_start_is_on_disk),
     [PH_BREAK_FELLOW_STORED] =

@@ -129,6 +129,32 @@ static void crashes_one_at_a_time_report_no_loss(void **state) {
   sc_free(s);
 }
 
+/* The first change under an epoch reaches the disk of only one node of the pair. That node is down
+ * while the child continues from the other node's copy. */
+static void an_unacknowledged_write_is_no_fork(void **state) {
+  (void)state;
+  for (int writer = 0; writer < 2; writer++) {
+    sc *s = sc_new(3, SC_NO_QUORUM, SC_ALWAYS);
+    sc_found(s);
+    sc_start(s, 0);
+    hs_ms(s->w, 100);
+    if (writer == 0) sc_blackhole(s, "0|12");
+    if (writer == 1) s->w->n[0].disk.ms = 1000;
+    assert_int_equal(sc_call(s, 0, SC_INCREMENT, 50), SC_NO_ANSWER);
+    sc_crash(s, writer ? "10" : "0");
+    s->w->n[0].disk.ms = 0;
+    if (writer == 1) sc_restart(s, "0");
+    sc_await_view(s, writer ? "02" : "12");
+    sc_count_to(s, 2, 0, 5);
+    sc_heal(s);
+    sc_restart(s, writer ? "1" : "0");
+    meet_again(s);
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 5);
+    assert_int_equal(s->conflicts + s->errors, 0);
+    sc_free(s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(both_sides_of_a_partition_are_merged_once),
@@ -138,6 +164,7 @@ int main(void) {
       cmocka_unit_test(a_fork_survives_an_owner_that_crashes_before_merging_it),
       cmocka_unit_test(a_claim_waits_for_all_members_in_view),
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
+      cmocka_unit_test(an_unacknowledged_write_is_no_fork),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
