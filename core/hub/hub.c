@@ -88,7 +88,7 @@ static void turn(ph_timer *t) {
   if (events(h)) more = true;
   ph__include(h);
   ph__fences_run(h);
-  ph__session_receive(h);
+  ph__durable_receive(h);
   if (ph__ops_slice(h)) more = true;
   if (ph__alarms_run(h)) more = true;
   if (ph__place_slice(h)) more = true;
@@ -101,8 +101,7 @@ static void turn(ph_timer *t) {
   if (ph__statics_slice(h)) more = true;
   if (ph__sync_slice(h)) more = true;
   if (ph__tombs_slice(h)) more = true;
-  uint64_t next = ph__poll_run(h);
-  next = earlier(next, ph__durable_run(h));
+  uint64_t next = ph__durable_run(h);
   ph__flush(h);
   ph__greet_clusters(h);
   next = earlier(next, earlier(ph__relays_run(h), ph__whole_look(h)));
@@ -149,6 +148,11 @@ static void tick(ph_timer *t) {
 }
 
 /* ---- Made and freed */
+
+static const ph_directory_callbacks directory_calls = {.answer = ph__ask_answer,
+                                                       .wake = ph__wake_unlisted,
+                                                       .filed = ph__req_filed,
+                                                       .respecced = ph__change_spec};
 
 static int setup(ph_hub *h, const ph_hub_config *cfg) {
   h->id = ph_strndup(h->env, cfg->hub_id, cfg->hub_id_len);
@@ -205,6 +209,7 @@ int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out) {
   h->sys = &n->sys;
   h->env = n->env;
   h->cfg = *cfg;
+  h->directory_calls = &directory_calls;
   h->id_len = cfg->hub_id_len;
   h->seed = ph_random64(h->env);
   uint64_t wall = ph_wall(h->env);
@@ -319,7 +324,7 @@ uint64_t ph_hub_founded(const ph_hub *h) {
   return h->self.footing.founded;
 }
 int ph_hub_storage_error(const ph_hub *h) {
-  return h->session ? ph__session_error(h) : h->storage.err;
+  return ph__durable_error(h);
 }
 bool ph_hub_restores(const ph_hub *h) {
   return ph__restores(h);
@@ -343,7 +348,7 @@ bool ph_hub_rests(const ph_hub *h, ph_rest *out) {
 }
 
 bool ph_hub_recovers(const ph_hub *h) {
-  return ph__awaits_leases(h) || ph__durable_recovers(h) || ph__poll_recovers(h);
+  return ph__awaits_leases(h) || ph__durable_recovers(h);
 }
 
 const char *ph_hub_id(const ph_hub *h, size_t *len) {

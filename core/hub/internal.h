@@ -113,7 +113,9 @@ struct ph_hub {
   ph_relays relays;
   ph_placement placement;
   ph_durable durable;
-  ph_session *session; /* NULL: it has no database */
+  const ph_directory *directory;
+  const ph_directory_callbacks *directory_calls;
+  ph_session *session; /* NULL: it has no database. Private to durable/. */
   ph_saves saves;
   ph_mail_room mail;
   ph_children children;
@@ -139,12 +141,6 @@ static inline int ph__refusal(const ph_hub *h) {
 /* Nobody hears what this hub tells. */
 static inline bool ph__alone(const ph_hub *h) {
   return h->members.hellos + h->members.observers == 0;
-}
-
-/* True if the backend has a directory: a row for every child, which says whether the child exists.
- * The registry then lists only children that are awake, and every child has a handle. */
-static inline bool ph__has_directory(const ph_hub *h) {
-  return h->session != NULL;
 }
 
 /* Has this hub a storage, or one that it knows of? */

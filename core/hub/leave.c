@@ -111,7 +111,7 @@ static bool is_stored(ph_hub *h) {
 }
 
 bool ph__leave_done(ph_hub *h) {
-  if (!has_left(h) || !is_stored(h) || (h->life.stops && !ph__session_leaves(h))) return false;
+  if (!has_left(h) || !is_stored(h) || (h->life.stops && !ph__durable_leaves(h))) return false;
   h->life.stored.flush = 0;
   return true;
 }

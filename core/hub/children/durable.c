@@ -16,7 +16,7 @@ static int open_register(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   bool is_new = !s;
   if (!s && !(ph__child_extra(c) && (s = ph__saver_new(c)))) return PH_ENOMEM;
-  if (is_new) s->only_holds = ph__has_directory(h) && !c->spec->durable;
+  if (is_new) s->only_holds = !c->spec->durable && h->directory->needs_handle(c->spec);
   ph__unattended_cancel(h, c->row);
   ph__sleep_prioritise(c);
   return ph__saver_open(s);
@@ -29,7 +29,7 @@ static bool is_closed(const ph_saver *s) {
 /* ---- Starts */
 
 int ph__saved_new(ph_hub *h, ph_child *c) {
-  return c->spec->durable || ph__has_directory(h) ? open_register(h, c) : 0;
+  return h->directory->needs_handle(c->spec) ? open_register(h, c) : 0;
 }
 
 static void set_reason(ph_child *c, ph_bytes *reason) { /* callers get it */
@@ -71,7 +71,8 @@ bool ph__saved_waits(ph_hub *h, ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   if (s && may_be_outdated(s)) ph__saver_close(s);
   /* A child that arrives with its state claims its row once its old node has let it go. */
-  if (!s || !(c->spec->durable || (ph__has_directory(h) && !ph__is_secret(c)))) return false;
+  if (!s || !h->directory->needs_handle(c->spec) || (!c->spec->durable && ph__is_secret(c)))
+    return false;
   if (may_start(s)) return stays_without_process(h, c, s);
   s->waits = true;
   ph_list_remove(&c->list);
@@ -352,14 +353,14 @@ static void deleted(ph_hub *h, ph_child *c, ph_saver *s) {
 static bool needs_handle(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
   if (s && (s->waits || s->readers)) return true;
-  bool has_value = c->row->backups || ph__has_claims(c->row) || ph__has_directory(c->hub);
-  return has_value && c->state == PH_CH_RUNNING && !ph__is_over(c) && ph_hub_is_single(c->hub);
+  return c->state == PH_CH_RUNNING && c->hub->directory->has_value(c->row) && !ph__is_over(c) &&
+         ph_hub_is_single(c->hub);
 }
 
 /* The next instance of a move may read the saved state as it starts, and cannot take a held row. */
 static bool has_handed_over(const ph_child *c, const ph_saver *s) {
   const ph_move *m = ph__move_of(c);
-  return ph__has_directory(c->hub) && m && ph__is_departing(m) && c->state == PH_CH_PARKED &&
+  return s->handle.backend->excludes && m && ph__is_departing(m) && c->state == PH_CH_PARKED &&
          !c->proc && !s->end && ph__handle_is_committed(&s->handle);
 }
 

@@ -10,7 +10,7 @@
  * holder to wake the child (mail/wake.c).
  *
  * In a hub with a directory, that lasts only a moment: then the sleeper is just a row, which
- * mail/lookup.c wakes.
+ * durable/database/lookup.c wakes.
  *
  * Alarms are ordered by the wall clock, like the saved timers that they stand for. */
 #include "hub/internal.h"
@@ -119,20 +119,20 @@ void ph__sleep_prioritise(ph_child *c) {
   if (was_dormant && !handle->dormant && is_active) handle->backend->hurry(handle);
 }
 
-/* With a directory the waking period ends, once no message can come for the last process. Closing
- * the handle then stores the mark in the child's row. */
-static void leave_registry(ph_hub *h, ph_child *c) {
+/* A backend may drop a sleeper from the registry once no message can come for its last process. */
+static void unload(ph_hub *h, ph_child *c) {
   const ph_row *r = c->row;
-  if (!ph__has_directory(h) || !ph__handle_is_committed(&ph__saver_of(c)->handle)) return;
+  ph_handle *handle = &ph__saver_of(c)->handle;
+  if (!handle->backend->unload || !ph__handle_is_committed(handle)) return;
   if (ph__mail_is_expected(h, c->slept) || ph__pending_find(h, r->id, r->id_len)) return;
-  if (ph__end(h, c->row, ph__child_num(c))) ph__oom(h);
+  handle->backend->unload(handle);
 }
 
 void ph__sleep_look(ph_child *c) {
   ph__sleep_prioritise(c);
   if (c->state != PH_CH_ASLEEP || ph__is_over(c) || ph__is_ending(c)) return;
   if (may_sleep(c)) {
-    leave_registry(c->hub, c);
+    unload(c->hub, c);
     return;
   }
   ph__note(c->hub, "a sleeper wakes", c->row);

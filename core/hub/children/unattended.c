@@ -95,7 +95,8 @@ static bool revive(ph_hub *h, ph_handle *handle) {
 }
 
 /* False: the job is over. */
-static bool advance(ph_hub *h, ph_handle *handle) {
+static bool advance(ph_hub *h, job *j) {
+  ph_handle *handle = &j->handle;
   ph_row *r = handle->row;
   bool has_lost = handle->state == PH_HANDLE_SUPERSEDED;
   if (handle->state == PH_HANDLE_DELETED || has_lost) {
@@ -110,7 +111,7 @@ static bool advance(ph_hub *h, ph_handle *handle) {
     return false;
   if (handle->is_stopped) ph__handle_remove(handle, PH_CAUSE_STOP);
   if (handle->state == PH_HANDLE_OPENING || handle->removes) return true;
-  if (ph__has_directory(h)) return false;
+  if (j->is_for_stop) return false; /* the hint was stale: the child is not marked */
   if (!r->live && !revive(h, handle)) {
     if (!ph__roster_size(h)) return false; /* the start may live behind a partition */
     ph__handle_remove(handle, PH_CAUSE_UNASKED);
@@ -123,7 +124,7 @@ void ph__unattended_look(ph_hub *h, ph_row *r) {
   job *j = find(h, r);
   ph_number num;
   if (j) {
-    if (!advance(h, &j->handle)) end(h, j);
+    if (!advance(h, j)) end(h, j);
     return;
   }
   if (!ph__is_unattended(r) || !ph__may_attend(h, r) || !ph__claimed_start(r, &num)) return;

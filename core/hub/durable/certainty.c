@@ -6,7 +6,7 @@
 #include "hub/internal.h"
 
 bool ph__has_roster(const ph_hub *h) {
-  if (ph__has_directory(h)) return true;
+  if (h->session) return true;
   if (h->durable.roster.number) return ph__roster_size(h) > 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     if (p->member && p->status.flags & PH_IS_STRICT) return true;
@@ -32,7 +32,7 @@ static bool views_majority(const ph_hub *h) {
 
 /* A node that is still copying its first roster cannot count voters, and relies on its quorum. */
 ph_certainty ph__certainty(const ph_hub *h) {
-  if (ph__has_directory(h) || !ph__has_roster(h) || ph__holds_leases(h)) return PH_CERTAIN;
+  if (h->session || !ph__has_roster(h) || ph__holds_leases(h)) return PH_CERTAIN;
   if (ph__roster_size(h) > 0 && !views_majority(h)) return PH_UNCERTAIN;
   return h->members.others > 0 ? PH_NEEDS_BARRIER : PH_CERTAIN;
 }

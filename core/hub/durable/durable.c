@@ -86,7 +86,7 @@ bool ph__has_copy(const ph_row *r) {
 
 bool ph__has_register(const ph_hub *h, const ph_row *r) {
   if (h->placement.copies > 1) return false;
-  if (ph__has_directory(h)) return true;
+  if (h->session) return true;
   bool saves = ph__has_claims(r) || (r->reg && r->reg->writer) || r->backups;
   for (const ph_intent *in = r->live; in; in = in->next) saves |= in->spec->durable;
   return saves && !ph__uses_v1(h);
@@ -192,9 +192,14 @@ static void poll(ph_hub *h) {
     if (w->attempt && now >= w->attempt->ask_at) ph__writer_wake(h, w);
 }
 
+void ph__durable_receive(ph_hub *h) {
+  if (h->session) ph__session_receive(h);
+}
+
 uint64_t ph__durable_run(ph_hub *h) {
   ph_durable *d = &h->durable;
-  uint64_t next = ph__v1_run(h);
+  uint64_t next = h->session ? ph__poll_run(h) : PH_NEVER;
+  next = earlier(next, ph__v1_run(h));
   if (d->poll_at && ph_now(h->env) >= d->poll_at) poll(h);
   next = earlier(next, ph__purge_look(h));
   if (d->changed) {
@@ -244,6 +249,14 @@ void ph__durable_view(ph_hub *h) {
 
 void ph__durable_sealed(ph_hub *h) {
   ph__backups_passed_over(h);
+}
+
+void ph__durable_ended(ph_hub *h, const ph_member *m) {
+  if (h->session) ph__session_ended(h, m);
+}
+
+int ph__durable_error(const ph_hub *h) {
+  return h->session ? ph__session_error(h) : h->storage.err;
 }
 
 bool ph__durable_waits(const ph_hub *h) {
@@ -335,10 +348,15 @@ void ph__durable_closes(ph_hub *h) {
   ph__cluster_unstored(h);
 }
 
+bool ph__durable_leaves(ph_hub *h) {
+  return !h->session || ph__session_leaves(h);
+}
+
 /* ---- Beginning and end */
 
 void ph__durable_init(ph_hub *h) {
   ph_durable *d = &h->durable;
+  h->directory = h->cfg.database ? &ph__database_directory : &ph__registry_directory;
   ph_list *lists[] = {&d->writers.all,
                       &d->writers.due,
                       &d->writers.unhurried,

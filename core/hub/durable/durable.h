@@ -1,9 +1,9 @@
 /* Durable state: one fenced register for each child that saves.
  *
- * This header is all that the rest of the hub sees. A node opens a handle on a child's register,
- * which fences the previous owner, and then writes through the handle. A write is committed when
- * no failure that the configuration tolerates can lose it (doc/guarantees.md). Results arrive by
- * the handle's callback.
+ * The rest of the hub sees only this header and directory.h. A node opens a handle on a child's
+ * register, which fences the previous owner, and then writes through the handle. A write is
+ * committed when no failure that the configuration tolerates can lose it (doc/guarantees.md).
+ * Results arrive by the handle's callback.
  *
  * A backend implements handles. register.h describes the one that replicates between the hub's
  * nodes, and database/session.h the one in a database. v1/ holds the backend of the previous
@@ -66,7 +66,8 @@ typedef struct ph_fork { /* a state from the other side of a partition, to be me
 } ph_fork;
 
 typedef struct ph_backend {
-  bool fences; /* False: an open handle does not learn of a later owner. */
+  bool fences;   /* False: an open handle does not learn of a later owner. */
+  bool excludes; /* True: no other node can open a handle until this one is closed. */
   int (*open)(ph_handle *handle);
   void (*close)(ph_handle *handle);
   /* The rest needs an open handle, except for `hurry` and `remove`.
@@ -80,6 +81,8 @@ typedef struct ph_backend {
   void (*hurry)(ph_handle *handle);   /* somebody waits for `written` */
   void (*remove)(ph_handle *handle);  /* writes a tombstone: DELETED, or FENCED */
   void (*refresh)(ph_handle *handle); /* looks for newer states and forks; counts as a write */
+  /* Optional: the child sleeps, and nothing waits for it. Removes its start from the registry. */
+  void (*unload)(ph_handle *handle);
   /* The next fork; false: there is none. `merged` follows once the instance has seen it. */
   bool (*fork)(ph_handle *handle, ph_fork *out);
   void (*merged)(ph_handle *handle, bool dropped);
@@ -121,7 +124,8 @@ void ph__durable_look(ph_hub *h, ph_row *r); /* the row is dirty */
 typedef enum ph_certainty {
   PH_CERTAIN,       /* no other side of a partition can have changed a register */
   PH_NEEDS_BARRIER, /* the same once all members have answered, and the view is unchanged */
-  PH_UNCERTAIN      /* the view lacks a majority of the roster */
+  PH_UNCERTAIN,     /* the view lacks a majority of the roster */
+  PH_NEEDS_LOOKUP   /* not at all: the child may exist outside the registry */
 } ph_certainty;
 
 ph_certainty ph__certainty(const ph_hub *h);
@@ -134,6 +138,7 @@ void ph__durable_init(ph_hub *h);
 int ph__durable_begin(ph_hub *h) PH_MUST_CHECK; /* before the storage is read */
 void ph__durable_end(ph_hub *h);                /* after init, once all handles are closed */
 void ph__durable_reset(ph_hub *h);   /* a hub without a storage stands apart, and forgets all */
+void ph__durable_receive(ph_hub *h); /* early in each turn */
 uint64_t ph__durable_run(ph_hub *h); /* in each turn, before the flush; when to call again, ns */
 void ph__durable_tick(ph_hub *h);    /* each sync_interval */
 void ph__durable_view(ph_hub *h);    /* the view has changed, or is agreed on now */
@@ -144,6 +149,8 @@ void ph__durable_use_nodes(ph_hub *h);      /* see unused_nodes.c */
 /* A leaving hub without children. True once no register needs this node, or waiting is futile. */
 bool ph__durable_handed_over(ph_hub *h);
 void ph__durable_closes(ph_hub *h); /* the leaving hub writes to its storage for the last time */
+bool ph__durable_leaves(ph_hub *h); /* the last step of a stop; true once the backend is done */
+int ph__durable_error(const ph_hub *h); /* see ph_hub_storage_error */
 /* Timeouts do not run while the first claim waits for the nodes that `join` names. For a timeout
  * that began at `began` and is due now: the new due time, or 0 if it stands. All in ns. */
 uint64_t ph__founding_delay(const ph_hub *h, uint64_t began);
@@ -171,6 +178,7 @@ int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r,
                        ph_admission *out) PH_MUST_CHECK;
 int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) PH_MUST_CHECK; /* once admitted */
 void ph__durable_gone(ph_hub *h, ph_member *m, bool ended); /* ended: its hub, and not the link */
+void ph__durable_ended(ph_hub *h, const ph_member *m); /* its hub or its OS process has ended */
 bool ph__is_refused(const ph_hub *h); /* its storage belongs to another cluster: it runs nothing */
 /* The absent node of this name will not come back; name NULL: no absent node will. */
 void ph__durable_forget(ph_hub *h, const char *name, size_t n);

@@ -31,7 +31,7 @@ typedef struct ph_saver { /* ph_extra.saver */
   uint64_t saved_at;     /* of a child with sleep_after: when its last callback ended, ns */
   uint64_t cause;        /* of the end, once that is decided */
   uint8_t end;           /* ph_saver_end */
-  bool only_holds : 1;   /* the child has not asked for a state: see ph__has_directory */
+  bool only_holds : 1;   /* only ph_directory.needs_handle has asked for the handle */
   bool was_open : 1;     /* the handle has been open: an instance may have its value */
   bool inherits : 1;     /* it had a state when it opened */
   bool had_instance : 1; /* one has ended since the handle was opened */

@@ -11,12 +11,11 @@
  * pending.c: what waits for a child, and what a child has not read. route.c: to which process
  * messages go, now or once the child runs. need.c: those that need it. mail.c: messages that are
  * accepted here. call.c: when a call is repeated. last_failure.c: why the child does not run.
- * wake.c: messages wake a sleeping child. lookup.c: children that only the directory knows. */
+ * wake.c: messages wake a sleeping child. */
 #ifndef PH_HUB_POST_H
 #define PH_HUB_POST_H
 
-#include "hub/database.h"
-#include "hub/durable/durable.h"
+#include "hub/durable/directory.h"
 
 typedef struct ph_origin { /* how a child is started; spec NULL: it is not known */
   ph_spec *spec;
@@ -57,16 +56,6 @@ typedef struct ph_mail { /* a message among them */
   ph_msg *m;
 } ph_mail;
 
-typedef struct ph_poll { /* see lookup.c */
-  ph_query query;
-  uint64_t next_at; /* ns */
-  size_t rows;      /* of the page under way */
-  size_t woken;     /* by the last poll */
-  size_t lookups;   /* that wait for the database */
-  bool is_under_way;
-  char last_id[PH_MAX_ID];
-} ph_poll;
-
 typedef struct ph_mail_room {
   ph_index pendings;  /* ph_pending */
   ph_list routed;     /* ph_pending.ready */
@@ -74,8 +63,7 @@ typedef struct ph_mail_room {
   size_t unread;      /* those that nobody will read, as the hub ends */
   ph_index last_at;   /* processes that have ended, whose messages may still come: pending.c */
   uint64_t questions; /* so far */
-  ph_poll poll;
-  bool own_answered; /* a start of this node's has its answer, and no row */
+  bool own_answered;  /* a start of this node's has its answer, and no row */
   /* requests/op.c: is an operation of this node about to start the child? */
   bool (*is_starting)(ph_hub *h, const char *id, size_t n);
   /* requests/need.c: starts it, sets p->start, and calls ph__need_started later, unless it returns
@@ -158,14 +146,6 @@ int ph__ask_answer(ph_hub *h, ph_member *to, const char *id, size_t n, uint64_t 
                    ph_certainty certainty) PH_MUST_CHECK;
 ph_on_message ph__on_ask, ph__on_asked;
 
-/* ---- lookup.c: for hubs with a directory */
-/* PH_ENOMEM */
-int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n,
-                uint64_t question) PH_MUST_CHECK;
-void ph__wake_row(ph_hub *h, const char *id, size_t n); /* through its arbiter; may be lost */
-uint64_t ph__poll_run(ph_hub *h);                       /* in each turn; when to call again, ns */
-bool ph__poll_recovers(const ph_hub *h);                /* Are children about to come back? */
-
 /* ---- last_failure.c */
 ph_bytes *ph__why(ph_hub *h, const ph_pending *p); /* owned; NULL: it has not failed, or unknown */
 /* Asks the node where the child waits after a failure, if it does. */
@@ -174,6 +154,8 @@ ph_on_message ph__on_why, ph__on_because;
 
 /* ---- wake.c */
 bool ph__wake(ph_hub *h, const ph_row *r); /* if it sleeps. True: another node was asked. */
+/* Asks the arbiter to look for a child that the registry lacks. The question may be lost. */
+void ph__wake_unlisted(ph_hub *h, const char *id, size_t n);
 ph_on_message ph__on_wake;
 
 /* ---- mail.c */

@@ -225,7 +225,7 @@ static void lost(ph_hub *h, const char *id, size_t n, ph_msg *m) {
 static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m) {
   ph_row *row = ph_hub_find(h, id, n);
   const ph_pending *p = ph__pending_find(h, id, n);
-  if (!row && !p && !ph__has_directory(h)) { /* stopped meanwhile */
+  if (!row && !p && h->directory->denial(h) != PH_NEEDS_LOOKUP) { /* stopped meanwhile */
     ph_note(h->env, "mail comes for a child that was stopped", id, n);
     ph_msg_free(h->sys, m);
     return 0;
@@ -294,7 +294,7 @@ static bool by_serial(const void *item, const void *key) {
 
 static void last_free(ph_hub *h, ph_fence *f) {
   last *x = PH_CONTAINER(f, last, fence);
-  ph_row *r = ph__has_directory(h) ? ph__row_find(h, x->id, x->id_len) : NULL;
+  ph_row *r = h->session ? ph__row_find(h, x->id, x->id_len) : NULL;
   if (r) ph__row_dirty(h, r); /* a sleeper may leave the registry now */
   ph_index_remove(&h->mail.last_at, ph_hash64(x->serial), x);
   ph__origin_end(h, &x->by);

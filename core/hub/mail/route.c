@@ -68,7 +68,7 @@ static void barrier_done(ph_hub *h, ph_fence *f) {
 static void denied(ph_hub *h, ph_pending *p, uint64_t stopped_ago, ph_certainty certainty) {
   uint64_t waited = (ph_now(h->env) - p->since) / PH_MS(1);
   p->stopped = stopped_ago > 0 && stopped_ago <= waited;
-  if (certainty == PH_CERTAIN || (ph__is_needed(p, false) && !ph__has_directory(h)))
+  if (certainty == PH_CERTAIN || (certainty != PH_NEEDS_LOOKUP && ph__is_needed(p, false)))
     deny(h, p);
   else if (certainty == PH_NEEDS_BARRIER)
     ph__fence(h, &p->barrier, PH_ACTORS, barrier_done);
@@ -88,10 +88,7 @@ void ph__pending_ask(ph_hub *h, ph_pending *p) {
     /* This node is the arbiter, and knows no such child. Without a quorum there is none to ask. */
     if (!h->view.agreed || ph__partitioned(&h->self)) return;
     if (!to && ph__has_roster(h)) return; /* All members that this observer reaches are stalled. */
-    if (!ph__has_directory(h))
-      denied(h, p, stopped_ago(h, p->id, p->id_len), ph__certainty(h));
-    else if (ph__look_up(h, &h->self, p->id, p->id_len, p->question))
-      ph__oom(h);
+    if (h->directory->find(h, &h->self, p->id, p->id_len, p->question)) ph__oom(h);
     return;
   }
   if (ph__ask(h, to, p->id, p->id_len, p->question)) ph__oom(h);
@@ -179,8 +176,7 @@ int ph_hub_where(ph_hub *h, const char *id, size_t len, ph_pid *pid) {
   if (runs_no_more(h, row)) return ends_here(h);
   /* Without a quorum, the child may have been started on the other side of a partition. */
   bool alone = h->view.settled && !ph__restores(h) && !ph__partitioned(&h->self) &&
-               (h->members.others == 0 || PH_BROKEN(ASK)) && ph__certainty(h) == PH_CERTAIN;
-  if (ph__has_directory(h)) return later;
+               (h->members.others == 0 || PH_BROKEN(ASK)) && h->directory->denial(h) == PH_CERTAIN;
   return !row && alone && !h->mail.is_starting(h, id, len) ? PH_ENOCHILD : later;
 }
 
@@ -286,7 +282,6 @@ int ph__ask_answer(ph_hub *h, ph_member *m, const char *id, size_t n, uint64_t q
                    ph_certainty certainty) {
   ph_buf b;
   const ph_row *row = ph_hub_find(h, id, n);
-  if (row && ph__has_directory(h)) certainty = PH_UNCERTAIN; /* it may be asleep by then */
   if (m == &h->self) {
     ph_pending *p = ph__pending_find(h, id, n);
     if (p && p->asking && p->question == question) denied(h, p, stopped_ago(h, id, n), certainty);
@@ -309,9 +304,7 @@ int ph__on_ask(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t question = 0;
   if (ph_r_str(r, &id, &n, PH_MAX_ID) || (ph_reader_left(r) && ph_r_uint(r, &question)))
     return PH_EMALFORMED;
-  if (ph__has_directory(h)) return ph__look_up(h, m, id, n, question);
-  return ph__ask_answer(h, m, id, n, question,
-                        ph_hub_find(h, id, n) ? PH_CERTAIN : ph__certainty(h));
+  return h->directory->find(h, m, id, n, question);
 }
 
 /* Only the arbiter of a view that all act on knows that there is no such child. While views differ
@@ -321,7 +314,7 @@ int ph__on_asked(ph_hub *h, ph_member *m, ph_reader *r) {
   size_t n;
   uint64_t stopped, certainty = PH_CERTAIN, question = 0;
   if (ph_r_str(r, &id, &n, PH_MAX_ID) || ph_r_uint(r, &stopped) ||
-      (ph_reader_left(r) && ph_r_uint(r, &certainty)) || certainty > PH_UNCERTAIN ||
+      (ph_reader_left(r) && ph_r_uint(r, &certainty)) || certainty > PH_NEEDS_LOOKUP ||
       (ph_reader_left(r) && ph_r_uint(r, &question)))
     return PH_EMALFORMED;
   ph_pending *p = ph__pending_find(h, id, n);

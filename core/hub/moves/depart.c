@@ -474,7 +474,7 @@ void ph__child_over(ph_hub *h, ph_child *c) {
   const ph_intent *next = c->row->live;
   if (is_committed(m))
     speak(m, PH_AWAITS_TAKEN);
-  else if (next && (next->proposed || ph__has_directory(h)) && !ph__is_ending(c))
+  else if (next && h->directory->continues(next) && !ph__is_ending(c))
     replaced(h, c, m);
   else
     ended(h, c);

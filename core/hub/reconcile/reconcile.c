@@ -163,7 +163,7 @@ static void check_pass(ph_hub *h, ph_row *r) {
 
 static void look(ph_hub *h, ph_row *r) {
   if (r->child) ph__saved_look(h, r->child);
-  if (r->reg || ph__has_directory(h)) ph__unattended_look(h, r);
+  ph__unattended_look(h, r);
   if (ph__is_stopped(r) && r->live && !PH_BROKEN(STATIC)) keep_static_stopped(h, r);
   if (h->statics.highest) ph__row_decided(h, r);
   if (h->statics.highest) ph__statics_row(h, r);

@@ -102,8 +102,8 @@ static bool is_several(const ph_hub *h, const ph_req *q) {
 bool ph__req_must_stay(const ph_req *q) {
   if (!q->spec || !q->sent_to || q->met || PH_BROKEN(START_STAYS)) return false;
   bool is_known = q->row && ph__intent_find(q->row, ph__req_number(q));
-  const ph_hub *h = q->op->hub; /* A directory withdraws only rows without a state. */
-  if (is_known && ph__has_register(h, q->row) && !ph__has_directory(h)) return true;
+  const ph_hub *h = q->op->hub;
+  if (is_known && h->directory->risks_state(h, q->row)) return true;
   return q->spec->durable && !q->op->opt.rollback;
 }
 
@@ -115,12 +115,12 @@ int ph__req_withdraw(ph_hub *h, const ph_req *q, bool gives_up) {
 
 bool ph__req_error(ph_hub *h, ph_req *q, int err) {
   if (err) forget_failure(h, q);
-  if (err == PH_ENODETIMEOUT && q->met && q->row->live && !ph__has_created(q)) err = PH_EALREADY;
+  if (err == PH_ENODETIMEOUT && q->met && q->row->live && !q->is_created) err = PH_EALREADY;
   if (err == PH_ENODETIMEOUT && is_several(h, q) && !ph__instances_check(h, q, true) &&
       start_runs(h, q, q->row))
     return true;
   q->stays = err && err == q->op->over && ph__req_must_stay(q);
-  bool is_unseen = err == PH_EALREADY && ph__has_created(q); /* the child is this start's own */
+  bool is_unseen = err == PH_EALREADY && q->is_created; /* the child is this start's own */
   if (is_unseen) err = PH_ENOTFOUND;
   if (ph__op_is_start(q->op) && q->phase == PH_REQ_ASKED && !q->stays) {
     /* A start that was asked for once and refused has nothing to withdraw. Its number ends all the
@@ -137,7 +137,7 @@ bool ph__req_error(ph_hub *h, ph_req *q, int err) {
     }
   }
   q->stays |= is_unseen;
-  q->err = ph__directory_error(h, q, err);
+  q->err = err == PH_ENODETIMEOUT ? h->directory->timeout_error(h, q->filing) : err;
   q->node = ph__req_node(h, q);
   settle(h, q, PH_ROW_ERROR);
   return true;
@@ -172,7 +172,7 @@ static void meet(ph_hub *h, ph_req *q, ph_pid pid) {
     if (f->state == PH_FACT_BACKOFF) soon = false; /* for how long is not known */
   q->pid = pid ? pid : ph_row_pid(h, r);
   q->met = !q->pid && soon && !stop_behind(q);
-  if (!ph__has_created(q)) {
+  if (!q->is_created) {
     if (!q->met) (void)ph__req_error(h, q, PH_EALREADY);
     return;
   }
@@ -201,7 +201,7 @@ static void check_start(ph_hub *h, ph_req *q, ph_row *r) {
     /* Another start has the register, or this one was stopped before it was seen to run. */
     const ph_ended *e = ph__ended_find(r, num);
     bool has_lost = e && e->cause == PH_CAUSE_SUPERSEDED;
-    if (has_lost && r->live && ph__has_created(q)) {
+    if (has_lost && r->live && q->is_created) {
       meet(h, q, 0);
       return;
     }

@@ -5,7 +5,7 @@
  *
  * op.c: an operation as a whole: made, worked on in slices, repeated, timed out, rolled back,
  * answered. request.c: one request, at the node that asks. arbiter.c: the same at its arbiter.
- * stop.c: stops that need a tombstone. directory.c: starts and stops in a database.
+ * stop.c: stops that need a tombstone. directory.c: starts and stops in the directory.
  * need.c: starts for messages that need their child.
  * restart.c: restarts on demand. state.c: operators read and replace saved states. */
 #ifndef PH_HUB_REQUEST_H
@@ -46,9 +46,9 @@ typedef struct ph_req { /* one id of an operation */
   ph_pid pid;
   ph_nodeent *node;
   const ph_nodeent *sent_to;
-  ph_instance *instances;   /* NULL: there is one */
-  struct ph_filing *filing; /* see directory.c; NULL: the directory was not asked */
-  ph_number target;         /* a stop that is PH_BOUND: the start that it is to end */
+  ph_instance *instances; /* NULL: there is one */
+  ph_filing *filing;      /* NULL: the directory stores nothing for this request */
+  ph_number target;       /* a stop that is PH_BOUND: the start that it is to end */
   int err;
   uint16_t id_len;
   uint8_t status, phase;
@@ -60,6 +60,7 @@ typedef struct ph_req { /* one id of an operation */
   bool has_stopped; /* a stop: it has ended a start to which it was bound */
   bool has_failed;  /* a start: its holder has reported a failure, and is to write the tombstone */
   bool stays;       /* a start: it has failed with an unknown outcome, and was not withdrawn */
+  bool is_created;  /* a start: the directory has stored its child */
   bool has_run;     /* a start: its child was seen to run */
   bool follows;     /* a start: it is sent once an earlier stop of this node has its answer */
   bool met;         /* a start: it waits for another start of its id to run, or to end */
@@ -168,15 +169,14 @@ void ph__req_row_changed(ph_hub *h, ph_row *r); /* do this row's requests have t
 void ph__req_result(ph_hub *h, const ph_answer *a);
 void ph__req_unsure(ph_hub *h, const char *id, size_t n, uint64_t counter);
 
-/* ---- directory.c; without a directory these do nothing */
+/* ---- directory.c */
 /* True if the request is to go to its arbiter now. Otherwise the directory takes care of it. */
 bool ph__directory_passes(ph_hub *h, ph_req *q);
 void ph__directory_forget(ph_hub *h, ph_req *q); /* the request is over */
-bool ph__has_created(const ph_req *q);
-int ph__directory_error(const ph_hub *h, const ph_req *q, int err); /* names a timeout's cause */
-/* Stores the spec of a child that no node holds, and then calls ph__change_spec. PH_ENOMEM */
-int ph__directory_respec(ph_hub *h, const ph_row *r, ph_spec *spec) PH_MUST_CHECK;
-int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) PH_MUST_CHECK; /* restart.c */
+void ph__req_filed(ph_hub *h, ph_req *q, int result, const ph_number *ended); /* its callback */
+
+/* ---- restart.c */
+int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) PH_MUST_CHECK;
 
 /* ---- instances.c: a start of several instances */
 int ph__instance_failed(ph_hub *h, ph_req *q, ph_nodeent *node, int err,

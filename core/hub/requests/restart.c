@@ -93,8 +93,7 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   if (!err && q->spec != r->live->spec) {
     *why = spec_refusal(r->live, q->spec);
     if (*why) return PH_ESPEC;
-    bool is_free = ph__has_directory(h) && !r->child; /* a claim would restore the stored spec */
-    err = is_free ? ph__directory_respec(h, r, q->spec) : ph__change_spec(h, r, q->spec);
+    err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);
   }
   if (!err && r->child) ph__restart_here(h, r->child);
   return err;
@@ -104,4 +103,18 @@ int ph_hub_restart_as(ph_op *op, const char **why) {
   int err = op->hub ? restart_as(op->hub, &op->rows[0], why) : PH_ENOTALIVE;
   ph_op_free(op);
   return err;
+}
+
+ph_respec ph_hub_respec_progress(ph_op *op, ph_key stored) {
+  ph_hub *h = op->hub;
+  const ph_req *q = &op->rows[0];
+  const ph_row *r = h ? ph_hub_find(h, q->id, q->id_len) : NULL;
+  uint64_t hash = h ? ph_value_hash(q->spec->blob, q->spec->blob_len) : 0;
+  bool is_live = r && ph__spec_hash(r->live->spec) == ph__spec_hash(q->spec);
+  bool is_stored = h && stored.n && ph_value_check(stored.p, stored.n) == 0 &&
+                   ph_value_hash(stored.p, stored.n) == hash;
+  ph_op_free(op);
+  return is_stored && (is_live || !r) ? PH_RESPEC_STORED
+         : is_live                    ? PH_RESPEC_PENDING
+                                      : PH_RESPEC_ABSENT;
 }

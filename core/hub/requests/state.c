@@ -18,7 +18,7 @@ uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len) {
 }
 
 static bool may_save(const ph_hub *h, const ph_row *r) {
-  return r->live->spec->durable || ph__has_claims(r) || r->backups || ph__has_directory(h);
+  return r->live->spec->durable || h->directory->has_value(r);
 }
 
 /* No node holds a child whose module is missing everywhere. Its arbiter then takes the child, which

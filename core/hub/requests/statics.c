@@ -78,7 +78,7 @@ static void judge_stops(ph_hub *h) {
   PH_EACH(ph_stopped, s, &h->registry.stops, all) {
     if (!ph__stop_judge(h, s)) continue;
     ph__tell_stopped(h, s->row);
-    if (!ph__static_of(h->statics.highest, s->row)) ph__static_unlist(h, s->row);
+    if (!ph__static_of(h->statics.highest, s->row)) h->directory->unlist(h, s->row);
   }
 }
 
@@ -96,7 +96,7 @@ static void take(ph_hub *h, ph_statics *l, bool own) {
   ph__unstored(h, PH_RECORD_LIST, "", 0);
   ph__clock_saw(h, l->clock);
   judge_stops(h);
-  ph__stored_stops_judge(h);
+  h->directory->apply_list(h);
   h->statics.compared = (ph_index_iter){0};
   h->statics.compared_bucket = 0;
   PH_EACH(ph_member, m, &h->members.all, all) {

@@ -102,8 +102,7 @@ static bool awaits_holder(ph_hub *h, const ph_row *r) {
 static void pass_hint(ph_hub *h, stop *x, ph_member *to) {
   ph_row *r = x->row;
   pass_on(h, x, r->child ? NULL : to);
-  if (!ph__has_directory(h)) return;
-  if (r->child) ph__marks_look(h);
+  if (r->child) h->directory->check_stops(h);
   bool has_no_holder = r->live && ph__may_attend(h, r) && ph_row_lacks(h, r);
   if (has_no_holder && ph__unattended_remove(h, r, r->live->num, PH_CAUSE_MARKED)) ph__oom(h);
 }

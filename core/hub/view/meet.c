@@ -105,7 +105,7 @@ void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until, bool has_end
   ph_member *m = ph__member(h, n);
   if (!m || m == &h->self) return;
   m->leased_until = leased_until;
-  if (has_ended) ph__session_ended(h, m);
+  if (has_ended) ph__durable_ended(h, m);
   hub_gone(h, m, false);
   forget_strategies(h, m);
   ph__relay_end(m);
@@ -255,7 +255,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
       their_age >= PH_MS_MOST)
     return PH_EMALFORMED;
   if (ph__hears(m) && m->started != started) { /* another hub than the one we knew */
-    ph__session_ended(h, m);
+    ph__durable_ended(h, m);
     ph__durable_gone(h, m, true);
     hub_gone(h, m, false);
   }
@@ -310,7 +310,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
 int ph__on_nohub(ph_hub *h, ph_member *m, ph_reader *r) {
   bool handed_on = false;
   if (ph_reader_left(r) && ph_r_bool(r, &handed_on)) return PH_EMALFORMED;
-  if (ph__hears(m)) ph__session_ended(h, m);
+  if (ph__hears(m)) ph__durable_ended(h, m);
   if (ph__hears(m)) ph__durable_gone(h, m, true);
   if (ph__hears(m)) hub_gone(h, m, handed_on);
   forget_strategies(h, m);

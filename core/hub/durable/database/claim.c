@@ -344,12 +344,18 @@ static void refresh(ph_handle *handle) {
   advance(handle->hub, c);
 }
 
+/* The waking period ends. Closing the handle then stores the sleep mark in the row. */
+static void unload(ph_handle *handle) {
+  if (ph__end(handle->hub, handle->row, handle->num)) ph__oom(handle->hub);
+}
+
 static bool has_fork(ph_handle *handle, ph_fork *out) {
   (void)handle, (void)out;
   return false;
 }
 
 const ph_backend ph__database_backend = {.fences = true,
+                                         .excludes = true,
                                          .open = open_handle,
                                          .close = close_handle,
                                          .read = read_value,
@@ -357,4 +363,5 @@ const ph_backend ph__database_backend = {.fences = true,
                                          .hurry = hurry,
                                          .remove = remove_row,
                                          .refresh = refresh,
+                                         .unload = unload,
                                          .fork = has_fork};

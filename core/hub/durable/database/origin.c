@@ -98,7 +98,7 @@ static void unlisted(ph_hub *h, ph_query *q, int result) {
 
 /* Every member does this, so one that lacks the memory may leave it out. */
 void ph__static_unlist(ph_hub *h, const ph_row *r) {
-  unlisting *x = h->session ? ph_zalloc(h->env, sizeof *x + r->id_len) : NULL;
+  unlisting *x = ph_zalloc(h->env, sizeof *x + r->id_len);
   if (!x) return;
   memcpy(x->id, r->id, r->id_len);
   x->query.op =
@@ -124,7 +124,7 @@ static void stops_read(ph_hub *h, ph_query *q, int err) {
 
 /* After a full outage, only the database knows these stops. */
 void ph__stored_stops_judge(ph_hub *h) {
-  ph_query *q = h->session ? ph_zalloc(h->env, sizeof *q) : NULL;
+  ph_query *q = ph_zalloc(h->env, sizeof *q);
   if (!q) return;
   *q = (ph_query){
       .op = {.kind = PH_DB_STOPS, .n = ph__list_version(h)}, .row = take_stop, .done = stops_read};

@@ -276,7 +276,7 @@ static void back_off(ph_hub *h) {
 void ph__session_receive(ph_hub *h) {
   ph_session *s = h->session;
   ph_key outcomes = {0};
-  if (!s || s->step != PH_SESSION_REPLIED) return;
+  if (s->step != PH_SESSION_REPLIED) return;
   bool is_void = s->is_void, is_repeated = s->failures > 0;
   s->is_void = false;
   if (!s->err && !is_void && check_reply(s, &outcomes)) s->err = PH_EDAMAGED;
@@ -355,7 +355,8 @@ bool ph__shares_database(ph_hub *h, ph_member *m, const ph_reader *r) {
 bool ph__session_recovers(const ph_hub *h) {
   const ph_session *s = h->session;
   if (!s || s->is_lost) return false;
-  return !s->id || s->err || has_writes(s) || ph__claims_are_opening(h) || ph__watch_suspects(h);
+  return !s->id || s->err || has_writes(s) || ph__claims_are_opening(h) || ph__watch_suspects(h) ||
+         ph__poll_recovers(h);
 }
 
 /* ---- Beginning and end */
@@ -368,7 +369,7 @@ static void closed(ph_hub *h, ph_query *q, int result) {
 
 bool ph__session_leaves(ph_hub *h) {
   ph_session *s = h->session;
-  if (!s || s->silent_ticks >= LEAVE_TICKS) return true;
+  if (s->silent_ticks >= LEAVE_TICKS) return true;
   if (has_writes(s)) return false;
   if (s->is_closed || !s->id) return true;
   s->closes = true;

@@ -5,12 +5,14 @@
  * number stands for one waking period. A stale registry costs time, and never changes a row.
  *
  * session.c: the hub's session, and its requests. claim.c: handles. watch.c: the sessions of other
- * hubs, marks of stops, and nodes that have lost the database. origin.c: from a row to a start. */
+ * hubs, marks of stops, and nodes that have lost the database. origin.c: from a row to a start.
+ * directory.c: the ph_directory, with lookup.c for unknown ids and filing.c for starts and stops.
+ */
 #ifndef PH_HUB_SESSION_H
 #define PH_HUB_SESSION_H
 
 #include "hub/database.h"
-#include "hub/durable/durable.h"
+#include "hub/durable/directory.h"
 
 enum { PH_SESSION_QUERIES = 1000 }; /* in one request */
 enum { PH_DB_CHECK = 0 };           /* the kind of a query that only checks the session */
@@ -29,6 +31,16 @@ typedef struct ph_watch {
   uint64_t survey_at, surveyed_at; /* the next one is due; the last one was sent; ns */
   bool surveys, has_surveyed, reads_marks, rereads_marks;
 } ph_watch;
+
+typedef struct ph_poll { /* see lookup.c */
+  ph_query query;
+  uint64_t next_at; /* ns */
+  size_t rows;      /* of the page under way */
+  size_t woken;     /* by the last poll */
+  size_t lookups;   /* that wait for the database */
+  bool is_under_way;
+  char last_id[PH_MAX_ID];
+} ph_poll;
 
 typedef struct ph_session {
   ph_database *db;
@@ -61,7 +73,8 @@ typedef struct ph_session {
 
   ph_list claims;
   ph_watch watch;
-  bool has_freed_rows; /* a session has ended since the last poll began: see mail/lookup.c */
+  ph_poll poll;
+  bool has_freed_rows; /* a session has ended since the last poll began: see lookup.c */
   ph_query close;      /* of this session, by a hub that leaves */
   bool closes, is_closed;
 } ph_session;
@@ -102,6 +115,17 @@ void ph__session_ended(ph_hub *h, const ph_member *m); /* its hub or its OS proc
 void ph__session_report_loss(ph_hub *h);
 ph_on_message ph__on_session;
 
+/* ---- lookup.c */
+int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n, uint64_t question);
+uint64_t ph__poll_run(ph_hub *h);        /* in each turn; when to call again, ns */
+bool ph__poll_recovers(const ph_hub *h); /* Are children about to come back? */
+
+/* ---- filing.c */
+bool ph__filing_submit(ph_hub *h, const ph_change *change, ph_filing **filing);
+void ph__filing_forget(ph_hub *h, ph_filing *f, ph_start_outcome outcome);
+int ph__filing_timeout_error(const ph_hub *h, const ph_filing *f);
+int ph__respec_store(ph_hub *h, ph_row *r, ph_spec *spec);
+
 /* ---- origin.c */
 typedef struct ph_found { /* a child's row; spec NULL: there is none */
   ph_spec *spec;
@@ -121,7 +145,6 @@ static inline int64_t ph__static_hash(uint64_t spec_hash) { /* as it is stored; 
 /* Fills n, m, a and b for PH_DB_PROPOSE or PH_DB_DECLARE. False: the start is not as listed. */
 bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op);
 void ph__static_unlist(ph_hub *h, const ph_row *r); /* the list in force lacks this stopped child */
-void ph__stored_stops_judge(
-    ph_hub *h); /* a new list is in force, which may lack stopped children */
+void ph__stored_stops_judge(ph_hub *h);             /* a new list is in force */
 
 #endif

@@ -91,7 +91,6 @@ static void judge(ph_hub *h, other *o) {
 }
 
 void ph__session_ended(ph_hub *h, const ph_member *m) {
-  if (!h->session) return;
   PH_EACH(other, o, &h->session->watch.all, all)
     if (o->started == m->started && ph_same(o->name, o->name_len, m->node->name, m->node->name_len))
       close_other(h, o, -1);

@@ -1,5 +1,5 @@
-/* Children that only the directory knows (ph__has_directory). The arbiter of an unknown id looks
- * for the child's row before it denies the child, and starts a waking period if there is one.
+/* Children that only the database knows. The arbiter of an unknown id looks for the child's row
+ * before it denies the child, and starts a waking period if there is one.
  *
  * One member polls for free rows that are due, and asks their arbiters in the same way. That wakes
  * sleepers for their timers, and brings children back after all nodes were down. */
@@ -34,12 +34,15 @@ static void wake(ph_hub *h, ph_key id, const ph_found *f) {
 
 static void looked_up(ph_hub *h, ph_query *q, int err) {
   lookup *x = PH_CONTAINER(q, lookup, query);
-  h->mail.poll.lookups--;
+  h->session->poll.lookups--;
   if (!err && x->found.spec) wake(h, q->op.id, &x->found);
   const ph_nodeent *node = x->asker ? ph_sys_peer(h->sys, x->asker) : h->self.node;
   ph_member *asker = node && err != PH_ENOTALIVE ? ph__member(h, node) : NULL;
-  ph_certainty certainty = err || x->found.spec ? PH_UNCERTAIN : PH_CERTAIN;
-  if (asker && ph__ask_answer(h, asker, x->id, q->op.id.n, x->question, certainty)) ph__oom(h);
+  /* A child that the registry lists may be asleep again when the answer arrives. */
+  bool may_exist = err || x->found.spec || ph_hub_find(h, x->id, q->op.id.n);
+  if (asker && h->directory_calls->answer(h, asker, x->id, q->op.id.n, x->question,
+                                          may_exist ? PH_NEEDS_LOOKUP : PH_CERTAIN))
+    ph__oom(h);
   ph__found_end(h, &x->found);
   ph_free(h->env, x);
 }
@@ -47,7 +50,7 @@ static void looked_up(ph_hub *h, ph_query *q, int err) {
 int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n, uint64_t question) {
   /* Without the database, questions would pile up. Their askers repeat them. */
   if (ph_hub_find(h, id, n) || h->session->is_lost)
-    return ph__ask_answer(h, asker, id, n, question, PH_UNCERTAIN);
+    return h->directory_calls->answer(h, asker, id, n, question, PH_NEEDS_LOOKUP);
   lookup *x = ph_zalloc(h->env, sizeof *x + n);
   if (!x) return PH_ENOMEM;
   memcpy(x->id, id, n);
@@ -55,31 +58,26 @@ int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n, uint64_t 
   x->question = question;
   x->query = (ph_query){
       .op = {.kind = PH_DB_FIND, .id = {x->id, n}}, .row = take_child, .done = looked_up};
-  h->mail.poll.lookups++;
+  h->session->poll.lookups++;
   ph_hub_query(h, &x->query);
   return 0;
-}
-
-void ph__wake_row(ph_hub *h, const char *id, size_t n) {
-  ph_member *to = ph_hub_find(h, id, n) ? NULL : ph__arbiter_of(h, ph_ring_hash(id, n));
-  if (to) (void)!(to == &h->self ? ph__look_up : ph__ask)(h, to, id, n, ph__question(h));
 }
 
 /* ---- The poll */
 
 static int take_due(ph_hub *h, ph_query *q, const ph_db_row *row) {
-  ph_poll *p = &h->mail.poll;
+  ph_poll *p = &h->session->poll;
   if (row->a.n == 0 || row->a.n > PH_MAX_ID) return 0;
   p->rows++;
   memcpy(p->last_id, row->a.p, q->op.id.n = row->a.n);
   q->op.n = row->x;
   p->woken += !ph_hub_find(h, row->a.p, row->a.n);
-  ph__wake_row(h, row->a.p, row->a.n);
+  h->directory_calls->wake(h, row->a.p, row->a.n);
   return 0;
 }
 
 static void polled(ph_hub *h, ph_query *q, int err) {
-  ph_poll *p = &h->mail.poll;
+  ph_poll *p = &h->session->poll;
   p->is_under_way = !err && p->rows == PH_DB_PAGE && p->woken < MOST_WOKEN && is_arbiter(h, 0);
   p->rows = 0;
   p->next_at = ph_due(h->env, POLL_MS);
@@ -88,8 +86,8 @@ static void polled(ph_hub *h, ph_query *q, int err) {
 
 /* A child is woken up to a second early, so that its timer fires on time. */
 uint64_t ph__poll_run(ph_hub *h) {
-  ph_poll *p = &h->mail.poll;
-  if (!ph__has_directory(h) || p->is_under_way || !h->view.agreed) return PH_NEVER;
+  ph_poll *p = &h->session->poll;
+  if (p->is_under_way || !h->view.agreed) return PH_NEVER;
   bool is_urgent = h->session->has_freed_rows;
   h->session->has_freed_rows = false;
   if (!is_arbiter(h, 0)) {
@@ -109,7 +107,6 @@ uint64_t ph__poll_run(ph_hub *h) {
 }
 
 bool ph__poll_recovers(const ph_hub *h) {
-  const ph_poll *p = &h->mail.poll;
-  if (!ph__has_directory(h) || h->session->is_lost) return false;
+  const ph_poll *p = &h->session->poll;
   return h->session->has_freed_rows || p->is_under_way || p->lookups || p->woken >= MOST_WOKEN;
 }

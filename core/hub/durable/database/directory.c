@@ -1,0 +1,43 @@
+/* The directory of a hub with a database: every child has a row, which its holder claims. A start
+ * number stands for one waking period, so the end of a number ends no child. */
+#include "hub/internal.h"
+
+static ph_certainty denial(const ph_hub *h) {
+  (void)h;
+  return PH_NEEDS_LOOKUP;
+}
+
+static bool needs_handle(const ph_spec *spec) {
+  (void)spec;
+  return true;
+}
+
+static bool has_value(const ph_row *r) {
+  (void)r;
+  return true;
+}
+
+/* A withdrawal deletes only a row that has no state. */
+static bool risks_state(const ph_hub *h, const ph_row *r) {
+  (void)h, (void)r;
+  return false;
+}
+
+static bool continues(const ph_intent *next) {
+  (void)next;
+  return true;
+}
+
+const ph_directory ph__database_directory = {.denial = denial,
+                                             .find = ph__look_up,
+                                             .file = ph__filing_submit,
+                                             .forget = ph__filing_forget,
+                                             .timeout_error = ph__filing_timeout_error,
+                                             .respec = ph__respec_store,
+                                             .check_stops = ph__marks_look,
+                                             .unlist = ph__static_unlist,
+                                             .apply_list = ph__stored_stops_judge,
+                                             .needs_handle = needs_handle,
+                                             .has_value = has_value,
+                                             .risks_state = risks_state,
+                                             .continues = continues};
