@@ -172,7 +172,10 @@ typedef enum ph_greeting {
 
 ph_greeting ph__durable_greets(ph_hub *h); /* once */
 bool ph__is_outsider(const ph_hub *h, const ph_member *m);
-void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b); /* the last field of HELLO */
+void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b); /* a field of HELLO */
+uint64_t ph__database_identity(const ph_hub *h); /* the last field of HELLO; 0 with replicas */
+/* True if a member that greets has the same identity. r is at the status in its HELLO. */
+bool ph__shares_database(ph_hub *h, ph_member *m, const ph_reader *r);
 /* Decides on a member that greets with this field. r is empty for the previous release. */
 int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r,
                        ph_admission *out) PH_MUST_CHECK;

@@ -294,8 +294,9 @@ static bool by_serial(const void *item, const void *key) {
 
 static void last_free(ph_hub *h, ph_fence *f) {
   last *x = PH_CONTAINER(f, last, fence);
-  ph_row *r = h->session ? ph__row_find(h, x->id, x->id_len) : NULL;
-  if (r) ph__row_dirty(h, r); /* a sleeper may leave the registry now */
+  ph_row *r = ph__row_find(h, x->id, x->id_len);
+  bool is_asleep = r && r->child && r->child->state == PH_CH_ASLEEP;
+  if (is_asleep) ph__row_dirty(h, r); /* the sleeper may be unloaded now */
   ph_index_remove(&h->mail.last_at, ph_hash64(x->serial), x);
   ph__origin_end(h, &x->by);
   ph_free(h->env, x);

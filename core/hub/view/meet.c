@@ -19,7 +19,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
   if (h->life.stage == PH_APART) {
     ph__head(h, &b, PH_H_NOHUB, 0);
   } else {
-    ph__head(h, &b, PH_H_HELLO, 11 + (h->cfg.database != NULL));
+    ph__head(h, &b, PH_H_HELLO, 12);
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
     ph_w_cstr(&b, "");
     ph_w_uint(&b, h->started);
@@ -31,7 +31,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_uint(&b, h->self.seals);
     ph_w_bool(&b, ph__observes(h));
     ph__w_status(h, m, &b);
-    if (h->cfg.database) ph_w_uint(&b, h->cfg.database->identity);
+    ph_w_uint(&b, ph__database_identity(h));
   }
   if (ph__send(h, m, &b)) ph__oom(h);
 }

@@ -339,9 +339,13 @@ int ph__session_error(const ph_hub *h) {
   return h->session->err ? h->session->err : h->session->is_lost ? PH_ESTORAGE : 0;
 }
 
+uint64_t ph__database_identity(const ph_hub *h) {
+  return h->cfg.database ? h->cfg.database->identity : 0;
+}
+
 bool ph__shares_database(ph_hub *h, ph_member *m, const ph_reader *r) {
   ph_reader rest = *r;
-  uint64_t own = h->cfg.database ? h->cfg.database->identity : 0, theirs;
+  uint64_t own = ph__database_identity(h), theirs;
   if (!ph_reader_left(&rest) || ph_r_skip(&rest) || ph_r_uint(&rest, &theirs)) theirs = 0;
   if (own != theirs && !m->kept_out)
     ph_logf(h->env, PH_LOG_ERROR, "hub %s: it does not meet the hub of %s, which %s", h->id,

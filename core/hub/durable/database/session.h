@@ -87,9 +87,6 @@ uint64_t ph__session_run(ph_hub *h);        /* late in each turn; when to call a
 void ph__session_give_up(ph_hub *h);        /* It is closed: all handles are fenced. */
 bool ph__session_recovers(const ph_hub *h); /* see ph_hub_recovers */
 int ph__session_error(const ph_hub *h);
-/* Of a member that greets, with r at the status in its HELLO. Also true if neither has a database.
- */
-bool ph__shares_database(ph_hub *h, ph_member *m, const ph_reader *r);
 bool ph__session_leaves(ph_hub *h); /* True once the session is closed, or out of reach. */
 /* Submits the query after a delay that doubles with `*tries`, up to `most_ms`. */
 void ph__query_later(ph_hub *h, ph_query *q, uint8_t *tries, uint64_t most_ms);
