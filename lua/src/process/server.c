@@ -304,7 +304,7 @@ static bool saves(lua_State *L, lph_task *t, int *status) {
 
 /* The callback has raised the error on the top. The server goes on with the state that it has. */
 static void handover_raised(lua_State *L, lph_task *t, int status) {
-  ph_ref from = t->request->ref; /* 0: nobody hears of the error, as after a cut */
+  ph_ref from = t->request->ref; /* 0: no caller waits, as in a merge after a partition */
   bool needs_other_code = t->proc->p->saves && lph_needs_migration(t->proc, t->request);
   lph_failure(L, status);
   ph_bytes *reason = lph_error_reason(t->ctx, L, 0, from || needs_other_code);
