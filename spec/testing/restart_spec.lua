@@ -101,6 +101,28 @@ describe("restart_child", function()
     assert.same({ sum = 100, currency = "CHF" }, cluster[1]:run(balance))
   end)
 
+  it("gives an observer the same reason as a member when the new spec cannot start", function()
+    local cluster <close> = new_cluster()
+    local observer = cluster:add()
+    observer:run(function() assert(phub.start_link { hub_id = "h", runs_children = false }) end)
+    cluster:settle()
+    cluster[1]:run(open)
+    local function restart_as(start)
+      return phub.restart_child("h", { id = "w", start = start, durable = true }, { timeout = 5000 })
+    end
+    for reason, start in pairs {
+      ["no such currency"] = { "wallet", "start", { "none" } },
+      module_not_found = { "mistyped", "start" },
+    } do
+      for _, node in ipairs { cluster[1], observer } do
+        local _, err = node:run(restart_as, start)
+        assert.same({ node.name, "timeout", reason }, { node.name, err.code, err.reason })
+        assert(node:run(restart_as, { "wallet", "start", { "CHF" } }))
+        assert.same({ sum = 100, currency = "CHF" }, node:run(balance))
+      end
+    end
+  end)
+
   it("restarts each replica", function()
     local cluster <close> = new_cluster(3)
     cluster[1]:run(open)

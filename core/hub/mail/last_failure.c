@@ -15,6 +15,7 @@ static ph_bytes *reason_here(const ph_row *r) {
 ph_bytes *ph__why(ph_hub *h, const ph_pending *p) {
   const ph_row *r = ph_hub_find(h, p->id, p->id_len);
   int lacks = r && !r->facts ? ph__lacks(&h->self, r->live->spec->entry) : 0;
+  if (r && !lacks) lacks = ph_row_lacks(h, r); /* an observer never tries to start the child */
   if (lacks) return ph_reason_str(h->sys, ph_err_code(lacks), strlen(ph_err_code(lacks)));
   ph_bytes *here = reason_here(r);
   return ph_bytes_ref(here ? here : p->why);
