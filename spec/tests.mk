@@ -9,16 +9,17 @@
 #   make fuzz SECONDS=n     libFuzzer on what comes from peers (fuzz-smoke, fuzz-corpus)
 #   make shapes mixed       compatibility with the previous release
 #   make bench [N=1000] [AGAINST=revision]   measurements; doc/dev/bench.md
+#   make instructions       instruction counts against a stored baseline, which instructions-baseline writes
 #
 # VALGRIND=1 runs the tests of a flavour without SAN under memcheck.
 
 VALGRIND ?=
 .PHONY: test ctest specs check check-asan check-tsan check-valgrind bench lint format objects
 
-DEPS += $(call needed_by,deps test ctest specs check% bench,run cmocka test) \
+DEPS += $(call needed_by,deps test ctest specs check% bench instructions%,run cmocka test) \
   $(call needed_by,objects programs fuzz% sim% shapes,cmocka) $(call needed_by,mixed,run test) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint,run lint) \
-  $(call needed_by,format,lint) $(call needed_by,check check-valgrind,valgrind) $(if $(VALGRIND),valgrind)
+  $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
 
 # ---- sources -------------------------------------------------------------------------------
 
@@ -141,6 +142,15 @@ build/against/%/Makefile:
 	@rm -rf $(@D).new; mkdir -p $(@D).new
 	@git archive $* | tar -x -C $(@D).new
 	@mv $(@D).new $(@D)
+
+# Counts are comparable only if all of this is the same. ONLY: some of the operations (spec/instructions/operations.lua).
+COUNTED_BUILD = $(strip $(shell uname -m) $(COMPILER_VERSION) $(FLAVOUR) $(LTO) $(filter-out -g%,$(CFLAGS)) \
+  $(wordlist 1,2,$(shell $(LUA) -v)))
+.PHONY: instructions instructions-baseline
+instructions instructions-baseline: all
+	@mkdir -p $(B)/instructions
+	@$(IN_TREE) LUA='$(LUA)' $(LUA) spec/instructions/main.lua $(if $(filter %-baseline,$@),record,check) \
+	  '$(COUNTED_BUILD)' $(B)/instructions $(ONLY)
 
 # ---- checking ------------------------------------------------------------------------------
 
