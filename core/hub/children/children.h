@@ -169,6 +169,8 @@ void ph__child_looks(ph_child *c);          /* its timer has fired */
 
 /* ---- queue.c */
 bool ph__children_slice(ph_hub *h); /* begins queued starts; true: there are more to begin */
+void ph__child_overtakes(
+    ph_child *c); /* A message waits for it. If it is queued, it begins next. */
 uint64_t ph__children_look_at(const ph_hub *h); /* when there may be room for more; PH_NEVER */
 
 /* ---- stay.c */

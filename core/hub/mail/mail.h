@@ -80,6 +80,7 @@ void ph__pending_check(ph_hub *h, ph_pending *p); /* frees it when nothing waits
 void ph__pending_look(ph_hub *h, ph_pending *p);  /* in the next turn: can its messages go? */
 void ph__pending_ask_later(ph_pending *p);
 void ph__pending_look_later(ph_pending *p);
+void ph__pending_look_at(ph_pending *p, uint64_t due); /* ns */
 void ph__pending_dead(ph_pending *p, ph_pid dead);
 void ph__pendings_take(ph_hub *h, ph_list *all); /* ph_pending.ready: each is to be looked at */
 ph_mail *ph__mail_new(ph_hub *h, ph_msg *m);     /* NULL: no memory */
@@ -154,6 +155,8 @@ ph_on_message ph__on_why, ph__on_because;
 
 /* ---- wake.c */
 bool ph__wake(ph_hub *h, const ph_row *r); /* if it sleeps. True: another node was asked. */
+/* Once the messages have waited for a while, their child overtakes the start queue. */
+void ph__overtake(ph_hub *h, ph_pending *p, const ph_row *r);
 /* Asks the arbiter to look for a child that the registry lacks. The question may be lost. */
 void ph__wake_unlisted(ph_hub *h, const char *id, size_t n);
 ph_on_message ph__on_wake;

@@ -69,6 +69,11 @@ void ph__pending_look_later(ph_pending *p) {
   if (ph_timer_start(&h->sys->timers, &p->news, ph_due(h->env, LOOK_AGAIN_MS))) ph__oom(p->hub);
 }
 
+void ph__pending_look_at(ph_pending *p, uint64_t due) {
+  if (p->dead || p->asks_later) return; /* The timer is in use, and fires soon. */
+  if (ph_timer_start(&p->hub->sys->timers, &p->news, due)) ph__oom(p->hub);
+}
+
 void ph__pending_dead(ph_pending *p, ph_pid dead) {
   const ph_hub *h = p->hub;
   p->dead = dead;

@@ -123,6 +123,7 @@ static void nobody(ph_hub *h, ph_pending *p) {
 }
 
 static void await_instance(ph_hub *h, ph_pending *p, const ph_row *r) {
+  ph__overtake(h, p, r);
   if (ph__wake(h, r)) ph__pending_look_later(p);
   ph__why_ask(h, p, r);
 }

@@ -1,7 +1,9 @@
 /* Messages that wait for a sleeping child ask its holder to wake it: each new holder, and again
  * after a while, since a request may be lost with its link. A request that is not needed any more
- * does no harm. */
+ * does no harm. The same request moves a child to the front of its holder's start queue. */
 #include "hub/internal.h"
+
+enum { OVERTAKE_MS = 20 }; /* Most children start sooner, and then need no request. */
 
 /* A holder that is opening the register may be about to find the sleep mark. */
 static bool may_be_asleep(const ph_row *r, const ph_fact *f) {
@@ -23,6 +25,20 @@ bool ph__wake(ph_hub *h, const ph_row *r) {
   return has_asked;
 }
 
+void ph__overtake(ph_hub *h, ph_pending *p, const ph_row *r) {
+  uint64_t due = p->since + PH_MS(OVERTAKE_MS);
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    if (f->state != PH_FACT_STARTING) continue;
+    if (ph_now(h->env) < due)
+      ph__pending_look_at(p, due);
+    else if (f->owner == &h->self)
+      ph__child_overtakes(r->child);
+    else if (ph__runs_hub(f->owner) && ph__knows_register(f->owner) &&
+             ph__send_id(h, f->owner, PH_H_WAKE, r->id, r->id_len))
+      ph__oom(h);
+  }
+}
+
 void ph__wake_unlisted(ph_hub *h, const char *id, size_t n) {
   ph_member *to = ph_hub_find(h, id, n) ? NULL : ph__arbiter_of(h, ph_ring_hash(id, n));
   if (to) (void)!(to == &h->self ? h->directory->find : ph__ask)(h, to, id, n, ph__question(h));
@@ -34,6 +50,8 @@ int ph__on_wake(ph_hub *h, ph_member *m, ph_reader *r) {
   (void)m;
   if (ph_r_str(r, &id, &n, PH_MAX_ID)) return PH_EMALFORMED;
   const ph_row *row = ph_hub_find(h, id, n);
-  if (row && row->child) ph__child_wanted(row->child);
+  if (!row || !row->child) return 0;
+  if (row->child->spec->sleep_after) ph__child_wanted(row->child);
+  ph__child_overtakes(row->child);
   return 0;
 }

@@ -87,7 +87,7 @@ enum {
   PH_H_PULL = 116, /* see durable/transfer.c */
   PH_H_PULLED = 117,
   PH_H_REMOVE = 118, /* rows: see requests/stop.c */
-  PH_H_WAKE = 119,   /* child id: to the node where it sleeps */
+  PH_H_WAKE = 119,   /* child id: to the node where it sleeps or is queued */
   PH_H_SESSION = 125 /* see durable/database/watch.c */
 };
 

@@ -144,10 +144,34 @@ static void many_children_that_are_waited_for_begin(void **state) {
   hs_free(s);
 }
 
+static void a_child_for_which_a_message_waits_overtakes_the_queue(void **state) {
+  (void)state;
+  enum { FIRST = 60, SLOW = 60 };
+  for (int sender = 0; sender < 2; sender++) {
+    hs *s = world(2, false, 100);
+    hs_op op;
+    for (int i = 0; i < 2; i++) s->n[i].hub->cfg.max_concurrent_starts = 2;
+    assert_int_equal(hs_start(s, 0, &op, FIRST, SLOW, "slow", "permanent"), 0);
+    hs_ms(s, 10);
+    const ph_child *last = PH_CONTAINER(s->n[0].hub->children.queue.prev, ph_child, list);
+    int id = FIRST;
+    while (hs_row(s, 0, id) != last->row) id++;
+    hs_cast(s, sender, id, 1);
+    assert_true(hs_until(s, has_run, &id, 10000));
+    int started = 0;
+    for (int i = FIRST; i < FIRST + SLOW; i++) started += s->live[0][i];
+    assert_in_range(started, 1, 4);
+    hs_op_wait(s, &op, 20000);
+    hs_op_end(&op);
+    hs_free(s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(starts_that_wait_for_a_child_do_not_count),
       cmocka_unit_test(many_children_that_are_waited_for_begin),
+      cmocka_unit_test(a_child_for_which_a_message_waits_overtakes_the_queue),
       cmocka_unit_test(a_child_past_its_own_limit_waits_alone),
       cmocka_unit_test(a_child_past_the_supervisors_limit_waits_alone),
       cmocka_unit_test(restart_all_starts_all_of_that_node_again),
