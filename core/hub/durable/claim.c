@@ -179,13 +179,8 @@ static bool may_claim(const ph_hub *h, const ph_row *r) {
   return is_strict(h) ? h->durable.peers.self->voter && can_store_claims(h) : h->view.agreed;
 }
 
-typedef struct owned_attempt {
-  ph_candidacy attempt;
-  ph_writer *writer;
-} owned_attempt;
-
 static void vote_is_stored(ph_hub *h, ph_fence *f) {
-  ph__writer_wake(h, PH_CONTAINER(f, owned_attempt, attempt.stored)->writer);
+  ph__writer_wake(h, PH_CONTAINER(f, ph_candidacy, stored)->writer);
 }
 
 bool ph__claim_begin(ph_hub *h, ph_writer *w) {
@@ -203,18 +198,19 @@ bool ph__claim_begin(ph_hub *h, ph_writer *w) {
                               second ? second->status.id : 0},
                     .num = w->handle->num,
                     .flags = lazy_flags(h, second) | PH_CLAIM_WITNESSED};
-  owned_attempt *a = ph_zalloc(h->env, sizeof *a);
+  ph_candidacy *a = ph_alloc(h->env, sizeof *a);
   bool is_highest = !reg->claims || ph__epoch_compare(claim.epoch, reg->claims->epoch) > 0;
   if (!a || !is_highest || ph__claim_insert(h, reg, &claim)) {
     ph_free(h->env, a);
     ph__writer_delay(h, w);
     return true;
   }
-  a->writer = w;
-  a->attempt = (ph_candidacy){.roster = h->durable.roster.number, .pause = PH_MS(ASK_AGAIN_MS)};
-  ph_buf_init(&a->attempt.witnessed, h->env);
-  ph_buf_init(&a->attempt.answers, h->env);
-  w->attempt = &a->attempt;
+  *a =
+      (ph_candidacy){.writer = w, .roster = h->durable.roster.number, .pause = PH_MS(ASK_AGAIN_MS)};
+  ph_buf_init(&a->witnessed, h->env);
+  ph_buf_init(&a->answers, h->env);
+  ph_list_push(&h->durable.writers.attempts, &a->list);
+  w->attempt = a;
   w->epoch = claim.epoch;
   w->lazy = claim.flags & PH_CLAIM_SHARED;
   w->second_run = second ? second->run : 0;
@@ -249,7 +245,8 @@ void ph__attempt_end(ph_hub *h, ph_writer *w) {
   ph__fence_end(&a->stored);
   ph_buf_deinit(&a->witnessed);
   ph_buf_deinit(&a->answers);
-  ph_free(h->env, PH_CONTAINER(a, owned_attempt, attempt));
+  ph_list_remove(&a->list);
+  ph_free(h->env, a);
   w->attempt = NULL;
 }
 

@@ -187,9 +187,8 @@ static void poll(ph_hub *h) {
   uint64_t now = ph_now(h->env);
   d->poll_at = 0;
   d->changed = true;
-  if (!d->writers.claiming) return;
-  PH_EACH(ph_writer, w, &d->writers.all, all)
-    if (w->attempt && now >= w->attempt->ask_at) ph__writer_wake(h, w);
+  PH_EACH(const ph_candidacy, a, &d->writers.attempts, list)
+    if (now >= a->ask_at) ph__writer_wake(h, a->writer);
 }
 
 void ph__durable_receive(ph_hub *h) {
@@ -333,14 +332,14 @@ bool ph__durable_handed_over(ph_hub *h) {
   ph_durable *d = &h->durable;
   uint64_t now = ph_now(h->env);
   if (!d->cluster.id || PH_BROKEN(LEAVE)) return true;
-  if (now >= d->leave_count_at) {
-    size_t needed = needs(h);
-    if (needed != d->leave_needed) d->leave_moved_at = now;
-    d->leave_needed = needed;
-    d->leave_count_at = now + d->registers.count * LEAVE_COUNT_NS;
-  }
+  if (now < d->leave_count_at)
+    return d->leave_needed == 0; /* only a count shows a lack of progress */
+  size_t needed = needs(h);
+  if (needed != d->leave_needed) d->leave_moved_at = now;
+  d->leave_needed = needed;
+  d->leave_count_at = now + d->registers.count * LEAVE_COUNT_NS;
   uint64_t patience = ph__some_sealed(h) ? LEAVE_STALLED_MS : LEAVE_PATIENCE_MS;
-  return d->leave_needed == 0 || now >= d->leave_moved_at + PH_MS(patience);
+  return needed == 0 || now >= d->leave_moved_at + PH_MS(patience);
 }
 
 void ph__durable_closes(ph_hub *h) {
@@ -358,6 +357,7 @@ void ph__durable_init(ph_hub *h) {
   ph_durable *d = &h->durable;
   h->directory = h->cfg.database ? &ph__database_directory : &ph__registry_directory;
   ph_list *lists[] = {&d->writers.all,
+                      &d->writers.attempts,
                       &d->writers.due,
                       &d->writers.unhurried,
                       &d->writers.delayed,

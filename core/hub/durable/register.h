@@ -128,7 +128,9 @@ typedef enum ph_writer_step {
   PH_WRITER_STEPS
 } ph_writer_step;
 
-typedef struct ph_candidacy {  /* a claim under way */
+typedef struct ph_candidacy { /* a claim under way */
+  ph_list list;
+  struct ph_writer *writer;
   uint64_t roster, generation; /* when the peers were last asked: see ph_peer.generation */
   uint64_t ask_at, pause;      /* when they are asked again, ns */
   ph_copy *offers;             /* the copies that have come with answers */
@@ -192,6 +194,7 @@ typedef struct ph_pacing { /* of the claims of dormant handles */
 
 typedef struct ph_writers {
   ph_list all;
+  ph_list attempts;  /* ph_candidacy.list */
   ph_list due;       /* to be looked at in this turn */
   ph_list unhurried; /* nobody waits for their first write */
   ph_list delayed;   /* they were outbid, or lacked memory, and wait for `retry_at` */
