@@ -89,6 +89,7 @@ static bool revive(ph_hub *h, ph_handle *handle) {
   in.proposed = ph__is_listed(h, r);
   in.clock = in.proposed ? 0 : ph__clock(h);
   ph__note(h, "a start comes back from its register", r);
+  if (has_ended) ph__note(h, "the state of an ended start gets a new start", r);
   ph__able_look(h, in.spec->entry);
   if (ph__intent_add(h, r, &in) > 0) ph__tell_row(h, r);
   return true;

@@ -106,6 +106,21 @@ void sim_num_free(sim *s, sim_num *x) {
   free(x);
 }
 
+/* doc/guarantees.md: once the loss of a majority has been reported, a stopped child may come back,
+ * because its tombstone is gone. It needs a new start if some node remembers the end of the old
+ * one. Without that report the new start stays unknown here, and fails the history. */
+void sim_revived(sim *s, const hs_node *n, int id) {
+  if (!s->majority_lost || id >= SIM_IDS) return;
+  const ph_reg *reg = row_of(n->hub, id)->reg;
+  const sim_num *old = sim_num_of(s, n, id, reg->writer->handle->num);
+  if (!old) return;
+  sim_num *x = num_new(s, id, n->host, n->hub->requests.next_start - 1, old->kind);
+  x->fate = SIM_DONE;
+  x->done_at = sim_now(s);
+  x->lost = true;
+  memset(x->guided, -1, sizeof x->guided);
+}
+
 /* another start of the same id, in another view, may have ended it */
 static bool displaced(const sim *s, const sim_num *x) {
   for (const sim_num *y = s->nums[x->id]; y; y = y->next)

@@ -52,7 +52,7 @@ enum {
   SIM_EACH = 1 << 19,    /* each seed has another combination of strategies */
   SIM_GOSSIP = 1 << 20,  /* changes reach most hubs through others */
   SIM_SHORT_CUTS = 1 << 21,
-  SIM_BLOCKS = 1 << 22,    /* start functions that stand still */
+  SIM_BLOCKS = 1 << 22,    /* start functions that block */
   SIM_OBSERVERS = 1 << 23, /* hubs that run no children come */
   SIM_LOBBIES = 1 << 24,   /* messages start their children: lobbies.c */
   SIM_DRAINS = 1 << 25,    /* moves on demand: demand.c */
@@ -223,6 +223,7 @@ typedef struct sim {
   uint64_t began_at[SIM_IDS + SIM_STATIC + SIM_GUESTS];
   uint64_t lost_starts[SIM_IDS]; /* sim_start_bit of those that were lost with all who knew them */
   uint64_t most_told[SIM_IDS];   /* the highest count of any start since all was last compared */
+  bool majority_lost;            /* a node has reported that most members are gone for good */
   bool dropped[SIM_IDS];         /* a node has reported since then that it has dropped a state */
   bool shaken[SIM_IDS];          /* its child has ended, or may have, since all was last compared */
   bool calm;                     /* views were equal and agreed once since the last fault */
@@ -258,6 +259,7 @@ void sim_fail(sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3),
 #define SIM_MERGES   "holders of one start merge after a heal"
 #define SIM_MOVES    "a running child is to move"
 #define SIM_STAYS    "a child on its way runs, as its old place has gone"
+#define SIM_REVIVED  "the state of an ended start gets a new start"
 #define SIM_PUT_OFF  "a start that was queued meets another holder"
 #define SIM_FORWARDS "mail of another node is forwarded"
 #define SIM_HOMELESS "a node says why a child has no place"
@@ -410,10 +412,11 @@ bool sim_holds(ph_hub *h, const sim_num *x, bool ended); /* as live, or as ended
 bool sim_displaces(const sim *s, const sim_num *a, const sim_num *b);
 bool sim_must_be_known(const sim *s, int id, uint64_t at); /* to all in view, since that time */
 void sim_op_done(sim *s, hs_op *o);
-bool sim_roomy(const sim *s);              /* as many may start at once as there are */
-void sim_lost(sim *s, int i);              /* what this hub alone knows goes with it */
-void sim_left(sim *s, int i);              /* it has gone, and had time to tell */
-void sim_own_end(sim *s, const hs_kid *k); /* its child has ended for good */
+bool sim_roomy(const sim *s);                       /* as many may start at once as there are */
+void sim_lost(sim *s, int i);                       /* what this hub alone knows goes with it */
+void sim_left(sim *s, int i);                       /* it has gone, and had time to tell */
+void sim_own_end(sim *s, const hs_kid *k);          /* its child has ended for good */
+void sim_revived(sim *s, const hs_node *n, int id); /* under a new start of that node */
 void sim_num_free(sim *s, sim_num *x);
 
 /* ---- static.c */

@@ -516,6 +516,7 @@ static void on_note(void *ctx, hs_node *n, const char *what, const char *about, 
   if (strcmp(what, SIM_MOVES) == 0) sim_moves(s, n, about, len);
   if (strcmp(what, SIM_DROPPED) == 0 && hs_id_of(about, len) < SIM_IDS)
     s->dropped[hs_id_of(about, len)] = true;
+  if (strcmp(what, SIM_REVIVED) == 0) sim_revived(s, n, hs_id_of(about, len));
   if (strcmp(what, SIM_STAYS) == 0) s->began_at[hs_id_of(about, len)] = sim_now(s);
   TELL(s, n->host, "* %s%s%.*s", what, len ? ": " : "", (int)len, about ? about : "");
 }
@@ -523,6 +524,8 @@ static void on_note(void *ctx, hs_node *n, const char *what, const char *about, 
 static void on_log(void *ctx, hs_node *n, int level, const char *line) {
   sim *s = ctx;
   if (s->trace) sim_say(s, n->host, "| %s", line);
+  if (level == PH_LOG_ERROR && strstr(line, "most members are gone for good"))
+    s->majority_lost = true;
   /* No simulated node sends anything malformed. */
   if (level <= PH_LOG_WARN && strstr(line, ph_err_text(PH_EMALFORMED)))
     sim_fail(s, "node %d logs: %s", n->host, line);
