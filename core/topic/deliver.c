@@ -1,7 +1,8 @@
 /* Events on their way to the subscribers of this node.
  *
- * A topic with few subscribers gives them an event at once. One with many gives it to PIECE of them
- * a turn, so that processes run in between, and later events wait in their order. When
+ * A topic with few subscribers gives them an event at once. One with many makes PIECE deliveries
+ * a turn, so that processes run in between, and later events wait in their order. A subscriber with
+ * room gets some of those later events early, and handles them all in one turn of its own. When
  * too many wait, the publisher completes the oldest one itself, and then gives way. */
 #include "topic/internal.h"
 
@@ -75,15 +76,40 @@ bool ph_topics_ahead(ph_topics *ts) {
 
 /* ---- To all */
 
-/* From t->next on, to at most n of them. True: all have it. */
-static bool give_round(ph__topic *t, const ph__event *e, size_t n) {
-  for (; n && t->next != &t->own; n--) {
-    ph__own *o = PH_CONTAINER(t->next, ph__own, m.at);
-    if (e->presence && !o->presence) break;
-    t->next = t->next->next;
+/* True if one more event leaves the mailbox below the sizes at which a publisher has to yield. */
+static bool has_room_for_batch(const ph__own *o, const ph__event *e) {
+  if (!o->proc || o->moving || !e->value) return false;
+  const ph_msgq *unread = &o->proc->mailbox;
+  return unread->count + 1 < AHEAD && unread->count + 1 < (o->limit + 1) / 2 &&
+         unread->bytes + e->value->len < PH__UNREAD_BYTES / 2;
+}
+
+/* Delivers the events that wait behind `first`, as far as there is room, and returns their number.
+ * Their own rounds skip this subscriber, because of ph__own.had. */
+static size_t give_batch(ph__own *o, const ph__event *first) {
+  const ph_list *end = &o->m.key.topic->events;
+  size_t count = 0;
+  for (const ph_list *at = first->list.next; at != end && count < AHEAD; at = at->next, count++) {
+    const ph__event *e = PH_CONTAINER(at, ph__event, list);
+    if (!has_room_for_batch(o, e)) break;
     give(o, e);
   }
-  return n > 0;
+  return count;
+}
+
+/* Continues from t->next for about n deliveries. `batches`: e is in t->events, and later events may
+ * be delivered with it. True: all subscribers have e. */
+static bool give_round(ph__topic *t, const ph__event *e, size_t n, bool batches) {
+  for (size_t count = 0; t->next != &t->own; count++) {
+    ph__own *o = PH_CONTAINER(t->next, ph__own, m.at);
+    if (e->presence && !o->presence) break;
+    if (count >= n) return false;
+    t->next = t->next->next;
+    if (e->number <= o->had) continue;
+    give(o, e);
+    if (batches) count += give_batch(o, e);
+  }
+  return true;
 }
 
 static bool has_room(const ph__topic *t) {
@@ -117,11 +143,11 @@ static void event_free(ph__topic *t, ph__event *e) {
   ph_free(t->ts->sys->env, e);
 }
 
-/* Gives the oldest event to at most n more subscribers. */
-static void give_oldest(ph__topic *t, size_t n) {
+/* Continues the round of the oldest event. */
+static void give_oldest(ph__topic *t, size_t n, bool batches) {
   ph__event *e = PH_CONTAINER(t->events.next, ph__event, list);
   if (!t->next) t->next = t->own.next;
-  if (!give_round(t, e, n)) return;
+  if (!give_round(t, e, n, batches)) return;
   event_free(t, e);
   t->next = NULL;
 }
@@ -129,12 +155,12 @@ static void give_oldest(ph__topic *t, size_t n) {
 static void post(ph__topic *t, const ph__event *e) {
   if (ph_list_empty(&t->busy) && t->own_count < PIECE) {
     t->next = t->own.next;
-    (void)give_round(t, e, PIECE);
+    (void)give_round(t, e, PIECE, false);
     t->next = NULL;
     return;
   }
   while (!has_room(t)) {
-    give_oldest(t, SIZE_MAX);
+    give_oldest(t, SIZE_MAX, false);
     t->ts->ahead = true;
   }
   if (!put_off(t, e)) t->missed[e->presence] += e->missed;
@@ -183,7 +209,7 @@ void ph__catch_up(ph__own *o) {
 
 /* true: that was all */
 static bool go_on(ph__topic *t) {
-  if (!ph_list_empty(&t->events)) give_oldest(t, PIECE);
+  if (!ph_list_empty(&t->events)) give_oldest(t, PIECE, true);
   if (ph_list_empty(&t->events)) tell_missed(t);
   return ph_list_empty(&t->events) && !t->missed[0] && !t->missed[1];
 }

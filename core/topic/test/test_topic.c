@@ -216,20 +216,20 @@ static void a_large_topic_keeps_order_and_membership(void **state) {
   publish(&x, "room", 1);
   publish(&x, "room", 2);
   assert_int_equal(subscribe(&x, &p[MANY], "room", 10, false), 0);
-  ph_sys_run(x.sys, PH_NEVER); /* the first ones have it */
-  for (int i = 990; i < 1010; i++) assert_true(ph_unsubscribe(&x.topics, p[i].p, "room", 4));
+  ph_sys_run(x.sys, PH_NEVER); /* the first 500 have both */
+  for (int i = 490; i < 510; i++) assert_true(ph_unsubscribe(&x.topics, p[i].p, "room", 4));
   publish(&x, "room", 3);
   rig_run(&x.r);
   for (int i = 0; i <= MANY; i++) {
-    if (i >= 990 && i < 1010) {
-      assert_int_equal(p[i].count, i < 1000);
+    if (i >= 490 && i < 510) {
+      assert_int_equal(p[i].count, i < 500 ? 2 : 0);
     } else if (i < MANY) {
       assert_int_equal(p[i].count, 3);
       CHECK_EVENT(&p[i], 0, "topic room 1");
       CHECK_EVENT(&p[i], 1, "topic room 2");
     }
     if (i == MANY) assert_int_equal(p[i].count, 1);
-    if (i < 990) CHECK_EVENT(&p[i], 2, "topic room 3");
+    if (i < 490) CHECK_EVENT(&p[i], 2, "topic room 3");
     probe_clear(&p[i]);
   }
   town_end(&x);
@@ -269,6 +269,39 @@ static void options_change_while_messages_wait(void **state) {
       assert_string_equal(text, wanted);
     }
     assert_int_equal(heard, 3);
+    probe_clear(&p[i]);
+  }
+  town_end(&x);
+  free(p);
+}
+
+/* A turn of a subscriber costs as much as a delivery, so waiting messages should share one. */
+static void a_burst_in_a_large_topic_arrives_in_batches_below_the_limit(void **state) {
+  (void)state;
+  enum { MANY = 1200, BURST = 12 };
+  const size_t limits[] = {1000, 8, 1}, first_batch[] = {BURST, 3, 1};
+  town x;
+  town_init(&x);
+  probe *p = calloc(MANY, sizeof *p);
+  for (int i = 0; i < MANY; i++) {
+    assert_true(probe_start(&p[i], x.sys));
+    assert_int_equal(subscribe(&x, &p[i], "room", limits[i % 3], false), 0);
+  }
+  rig_run(&x.r);
+  for (uint8_t i = 1; i <= BURST; i++) publish(&x, "room", i);
+  ph_sys_run(x.sys, PH_NEVER);
+  int delivered = 0;
+  for (int i = 0; i < MANY; i++) delivered += p[i].count;
+  assert_in_range(delivered, 1000, 1000 + BURST);
+  for (int i = 0; i < 3; i++) assert_int_equal(p[i].count, first_batch[i]);
+  rig_run(&x.r);
+  for (int i = 0; i < MANY; i++) {
+    assert_int_equal(p[i].count, BURST);
+    for (int k = 0; k < BURST; k++) {
+      char wanted[100];
+      snprintf(wanted, sizeof wanted, "topic room %d", k + 1);
+      CHECK_EVENT(&p[i], k, wanted);
+    }
     probe_clear(&p[i]);
   }
   town_end(&x);
@@ -345,6 +378,7 @@ int main(void) {
       cmocka_unit_test(large_messages_fill_a_mailbox_sooner),
       cmocka_unit_test(a_large_topic_keeps_order_and_membership),
       cmocka_unit_test(options_change_while_messages_wait),
+      cmocka_unit_test(a_burst_in_a_large_topic_arrives_in_batches_below_the_limit),
       cmocka_unit_test(a_flood_in_a_large_topic_is_counted),
       cmocka_unit_test(lack_of_memory_loses_nothing_in_silence),
   };
