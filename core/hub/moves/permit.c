@@ -104,10 +104,11 @@ void ph__permit_send(ph_hub *h, ph_permit *p) {
   ph__w_permit(b, p);
 }
 
-/* A node that is full may know of children on their way there that nobody else has heard of. It is
- * not to be asked again at once. */
+/* True if the node that has declined would get the next permit too. That node knows something that
+ * the arbiter does not: that it is full, or that the start has ended. Asking again at once would be
+ * a busy loop. */
 static bool asked_again(ph_hub *h, const ph_row *r, const ph_permit *p) {
-  return ph__distribution(h)->declines && p->view == h->view.hash && ph__home_of(h, r) == p->to;
+  return p->view == h->view.hash && ph__home_of(h, r) == p->to;
 }
 
 int ph__on_permit_back(ph_hub *h, ph_member *m, ph_rows *in) {
