@@ -15,7 +15,7 @@ description = {
     phub runs child processes on the nodes of a cluster: each child has its place, every node
     knows where everything runs, and a node that joins, leaves or dies moves only what must move.
     Needs the libraries libmicrohttpd, libpq, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and xxHash with their
-    headers.]],
+    headers. Once phub is built, only hubs that use PostgreSQL need libpq.]],
   license = "MIT",
 }
 supported_platforms = { "linux" }
@@ -23,6 +23,8 @@ dependencies = {
   "lua >= 5.4, < 5.6",
 }
 -- Headers only: the build asks pkg-config for the libraries, whose names and folders vary.
+-- LuaRocks accepts one path for a header, and libpq-fe.h is in include/postgresql/ on Debian but in include/ on other
+-- systems. So make checks for libpq with pkg-config before it compiles anything, and names the missing package.
 external_dependencies = {
   MICROHTTPD = { header = "microhttpd.h" },
   MIMALLOC = { header = "mimalloc.h" },

@@ -151,6 +151,18 @@ describe("phub is installed", function()
     assert.equal("", sh("find made -name core.so -o -path '*/phub/init.lua'", "."))
   end)
 
+  it("not by `luarocks make` without libpq's headers, which names their package and compiles nothing", function()
+    sh "mkdir ~/without && git clone -q . ~/without/phub"
+    write("without/dpkg-query", "#!/bin/sh\nexit 1\n")
+    write("without/pkg-config", '#!/bin/sh\ncase "$*" in *libpq*) exit 1 ;; esac\nexec /usr/bin/pkg-config "$@"\n')
+    os_process.sh(("chmod +x %s/without/dpkg-query %s/without/pkg-config"):format(dir, dir))
+    local p = start("PATH=~/without:$PATH luarocks --lua-version 5.4 --tree ~/without/tree make", "without/phub")
+    p:close_stdin()
+    assert.same({ code = 1 }, p:wait(BUILD_MS), p.out .. p.errors)
+    assert.matches("phub: missing: libpq%-dev\n", p.errors)
+    assert.equal("", sh("find . -name '*.o'", "without"))
+  end)
+
   it("by `luarocks make` with the rockspec of the release, and carried to other machines as a binary rock", function()
     luarocks "--tree ~/release make rockspec/phub-0.2.0-1.rockspec"
     runs_from "release"
