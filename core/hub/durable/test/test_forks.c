@@ -137,7 +137,10 @@ static void an_unacknowledged_write_is_no_fork(void **state) {
     sc *s = sc_new(3, SC_NO_QUORUM, SC_ALWAYS);
     sc_found(s);
     sc_start(s, 0);
-    hs_ms(s->w, 100);
+    sc_count_to(s, 0, 0, 1);
+    sc_crash(s, "012"); /* for an epoch without a change */
+    sc_restart(s, "012");
+    meet_again(s);
     if (writer == 0) sc_blackhole(s, "0|12");
     if (writer == 1) s->w->n[0].disk.ms = 1000;
     assert_int_equal(sc_call(s, 0, SC_INCREMENT, 50), SC_NO_ANSWER);
@@ -145,7 +148,7 @@ static void an_unacknowledged_write_is_no_fork(void **state) {
     s->w->n[0].disk.ms = 0;
     if (writer == 1) sc_restart(s, "0");
     sc_await_view(s, writer ? "02" : "12");
-    sc_count_to(s, 2, 0, 5);
+    sc_count_to(s, 2, 1, 5);
     sc_heal(s);
     sc_restart(s, writer ? "1" : "0");
     meet_again(s);
