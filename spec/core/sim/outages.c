@@ -25,9 +25,11 @@ typedef struct client {
   hs_op op;         /* a start or stop; op.op NULL: none */
   bool starts;
   fate fate;
-  uint64_t fate_at;     /* since when, ns */
-  uint64_t start;       /* sim_start_hash of the one that the counts are of */
-  uint64_t calls;       /* that it has heard */
+  sim_num started;  /* the last acknowledged start since the cluster was at rest; counter 0: none */
+  bool outlives;    /* a stop has missed such a start, which was behind a partition */
+  uint64_t fate_at; /* since when, ns */
+  uint64_t start;   /* sim_start_hash of the one that the counts are of */
+  uint64_t calls;   /* that it has heard */
   uint64_t heard, from; /* the count and the start of the call under way */
   struct {
     uint64_t at, count;
@@ -117,12 +119,24 @@ static int some(outages *o, bool (*fits)(const outages *o, int i)) { /* -1: ther
   return -1;
 }
 
+/* A stop ends only the starts that its side of a partition knows (doc/guarantees.md). */
+static void follow_starts(client *c) {
+  const hs_node *n = &c->o->w->n[c->op.node];
+  if (c->starts) {
+    c->started = (sim_num){.id = c->id, .counter = c->op.base, .incarnation = n->incarnation};
+    snprintf(c->started.name, sizeof c->started.name, "%s", n->name);
+  } else if (c->started.counter && n->hub) {
+    c->outlives |= !sim_holds(n->hub, &c->started, true);
+  }
+}
+
 static void op_over(client *c) {
   sim *s = c->o->s;
   bool done = c->op.done && !c->op.cut_off, ok = done && c->op.ok[0] == 1;
   TELL(s, c->op.node, "%s of c%d: %s", c->starts ? "start" : "stop", c->id, ok ? "ok" : "failed");
   c->fate = !ok ? EITHER : c->starts ? RUNS : STOPPED;
   c->fate_at = sim_now(s);
+  if (ok && c->o->cuts) follow_starts(c);
   s->sum->acts++;
   hs_op_end(&c->op);
   c->op.op = NULL;
@@ -288,6 +302,9 @@ static void judge(outages *o) {
                  (unsigned long long)k->heard);
     }
   for (client *c = o->clients; c < o->clients + KIDS; c++) {
+    if (c->outlives && c->fate == STOPPED) c->fate = EITHER;
+    c->outlives = false;
+    c->started.counter = 0;
     for (int i = 0; c->fate == STOPPED && i < o->w->count; i++) {
       bool long_ago = c->fate_at + PH_MS(INTERVAL_MS) < sim_now(o->s);
       if (sim_replica_without_child(o->s, i, c->id) && long_ago)
