@@ -50,6 +50,25 @@ describe("the start of an exactly_once child", function()
     end)
   end
 
+  it("is refused by the member if the observer that asks has met no member yet (rule 1)", function()
+    local c <close> = once.cluster(nil, { nodes = 1, hub = function(config)
+      config.runs_children = not phub.node.self():find "^n1"
+      divergence(config)
+    end })
+    c[1]:run(function()
+      local spec = once.spec "a"
+      process.spawn(function()
+        package.loaded.outcome = table.pack(phub.call("h", spec, { "add", 1 }, FAILOVER_MS))
+      end)
+    end)
+    c:add()
+    c:sleep(FAILOVER_MS)
+    local reply, err = c[1]:run(function() return table.unpack(package.loaded.outcome, 1, 2) end)
+    assert.is_nil(reply)
+    assert.equal("start_failed", err.code)
+    assert.matches("a quorum strategy or with PostgreSQL", tostring(err.reason))
+  end)
+
   it("needs durable = true and a gen_server, and a restart cannot remove the field", function()
     local c <close> = start(function() function once.loop() return process.spawn_link(process.sleep, math.huge) end end,
       { b = 2 })
