@@ -90,6 +90,29 @@ describe("process.send and receive", function()
     for i, v in ipairs(t) do assert.equal(math.type(v), math.type(got[i])) end
   end))
 
+  it("copy tables of every small shape, and name the key that cannot be copied", inside(function()
+    local me = process.self()
+    for length = 0, 10 do
+      for fields = 0, 10 do
+        local t = {}
+        for i = 1, length do t[i] = { i } end
+        for i = 1, fields do t["f" .. i] = { i } end
+        process.send(me, t)
+        local got = process.receive(0)
+        assert.same(t, got)
+        for key, value in pairs(t) do
+          assert.not_equal(value, got[key])
+          value[1] = print
+          local sent, err = process.send(me, t)
+          assert.is_nil(sent)
+          local step = math.type(key) and "[" .. key .. "]" or "." .. key
+          assert.matches("message" .. step .. "[1]: function", tostring(err), 1, true)
+          value[1] = 0
+        end
+      end
+    end
+  end))
+
   it("send every kind of scalar", inside(function()
     local me = process.self()
     for _, v in ipairs { 0, 1, -1, 1 << 59, 1 << 60, -(1 << 60), -(1 << 60) - 1, math.mininteger, math.maxinteger,

@@ -49,9 +49,9 @@ uint32_t lph_slot_new(lph_ctx *ctx, lua_State *L) {
   uint32_t i = c->free[--c->nfree];
   if (c->nfree == 0) ph_list_remove(&c->list);
   lua_rawgeti(L, LUA_REGISTRYINDEX, c->ref);
-  lua_insert(L, -2);
+  lua_pushvalue(L, -2);
   lua_rawseti(L, -2, i + 1);
-  lua_pop(L, 1);
+  lua_pop(L, 2);
   return c->index * SLOTS + i + 1;
 }
 

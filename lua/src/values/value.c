@@ -75,9 +75,12 @@ static bool is_id(lua_State *L, int idx) {
   return (uint64_t)(uintptr_t)lua_touserdata(L, idx) >> 63;
 }
 
-static bool key_travels(lua_State *L, int idx) {
-  int type = lua_type(L, idx);
+static bool is_key(lua_State *L, int idx, int type) {
   return type == LUA_TSTRING || type == LUA_TNUMBER || type == LUA_TBOOLEAN || is_id(L, idx);
+}
+
+static bool key_travels(lua_State *L, int idx) {
+  return is_key(L, idx, lua_type(L, idx));
 }
 
 int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx) {
@@ -120,78 +123,86 @@ static int copy_table(lph_ctx *ctx, lua_State *L, int src, int depth);
  * becomes a tree here, cannot grow without bound. */
 enum { TABLE_COST = 16 };
 
-static int copy_value(lph_ctx *ctx, lua_State *L, int idx, int depth) {
-  switch (lua_type(L, idx)) {
+/* Makes the value on the top a copy of itself: only a table has to be replaced. */
+static inline int copy_top(lph_ctx *ctx, lua_State *L, int top, int depth) {
+  switch (lua_type(L, top)) {
   case LUA_TTABLE:
-    return copy_table(ctx, L, idx, depth);
+    return copy_table(ctx, L, top, depth);
   case LUA_TSTRING:
-    ctx->copied -= (int64_t)lua_rawlen(L, idx);
+    ctx->copied -= (int64_t)lua_rawlen(L, top);
     break;
   case LUA_TNIL:
   case LUA_TBOOLEAN:
   case LUA_TNUMBER:
     break;
   case LUA_TLIGHTUSERDATA:
-    if (is_id(L, idx) || is_null(L, idx)) break; /* fall through */
+    if (is_id(L, top) || is_null(L, top)) break; /* fall through */
   default:
-    return refuse_value(ctx, L, idx);
+    return refuse_value(ctx, L, top);
   }
-  if (--ctx->copied < 0) return refuse(ctx, PH_ETOOLARGE, "larger than max_message");
-  lua_pushvalue(L, idx);
-  return 0;
+  return --ctx->copied < 0 ? refuse(ctx, PH_ETOOLARGE, "larger than max_message") : 0;
 }
 
-static int count_pairs(lua_State *L, int src) {
+/* stack: ..., key, value -> ..., key, copy. `type` is that of the key. */
+static inline int copy_pair(lph_ctx *ctx, lua_State *L, int key, int type, int depth) {
+  int rc;
+  if (type == LUA_TSTRING) ctx->copied -= (int64_t)lua_rawlen(L, key);
+  if (is_key(L, key, type))
+    rc = copy_top(ctx, L, key + 1, depth);
+  else
+    rc = refuse(ctx, PH_ENOTSERIAL, "a key of this type");
+  if (rc < 0) trail_key(ctx, L, key);
+  return rc;
+}
+
+/* Counts the pairs that follow the key on the top [-0, +0]. */
+static int count_rest(lua_State *L, int src) {
   int n = 0;
-  for (lua_pushnil(L); lua_next(L, src); lua_pop(L, 1)) n++;
+  for (lua_pushvalue(L, -1); lua_next(L, src); lua_pop(L, 1)) n++;
   return n;
 }
 
-/* stack: copy, key, value -> copy, key */
-static int copy_pair(lph_ctx *ctx, lua_State *L, int dst, int depth) {
-  if (!key_travels(L, dst + 1)) {
-    int rc = refuse(ctx, PH_ENOTSERIAL, "a key of this type");
-    trail_key(ctx, L, dst + 1);
-    return rc;
-  }
-  if (lua_type(L, dst + 1) == LUA_TSTRING) ctx->copied -= (int64_t)lua_rawlen(L, dst + 1);
-  int rc = copy_value(ctx, L, dst + 2, depth);
-  if (rc < 0) {
-    trail_key(ctx, L, dst + 1);
-    return rc;
-  }
-  if (lua_isinteger(L, dst + 1)) {
-    lua_rawseti(L, dst, lua_tointeger(L, dst + 1));
-    lua_pop(L, 1);
-  } else {
-    lua_replace(L, dst + 2);
+/* stack: source, ..., copy, key -> source, ..., copy; adds the pairs that follow that key */
+static int copy_rest(lph_ctx *ctx, lua_State *L, int src, int dst, int depth) {
+  while (lua_next(L, src)) {
+    int rc = copy_pair(ctx, L, dst + 1, lua_type(L, dst + 1), depth);
+    if (rc < 0) return rc;
     lua_pushvalue(L, dst + 1);
-    lua_insert(L, dst + 2);
+    lua_pushvalue(L, dst + 2);
     lua_rawset(L, dst);
+    lua_pop(L, 1);
   }
   return 0;
 }
 
+/* Replaces the table on the top, at `src`, by its copy. After an error, the stack holds leftovers.
+ *
+ * Lua does not tell the size of a table, and a table that grows is rehashed. So the first pairs
+ * wait on the stack until their number is known, and a small table is traversed only once. */
 static int copy_table(lph_ctx *ctx, lua_State *L, int src, int depth) {
+  enum { HELD = 8 };
   if (depth > PH_MAX_DEPTH) return refuse(ctx, PH_ENOTSERIAL, too_deep);
-  if (!lua_checkstack(L, 8)) return PH_ENOMEM;
+  if (!lua_checkstack(L, 2 * HELD + 4)) return PH_ENOMEM;
   int kind = lph_table_kind(ctx, L, src);
   if (kind < 0) return refuse(ctx, PH_ENOTSERIAL, has_meta);
   if ((ctx->copied -= TABLE_COST) < 0) return refuse(ctx, PH_ETOOLARGE, "larger than max_message");
-  int array = (int)(lua_rawlen(L, src) & 0x7fffffff);
-  lua_createtable(L, array, array ? 0 : count_pairs(L, src));
-  int dst = lua_gettop(L);
-  lua_pushnil(L);
-  while (lua_next(L, src)) {
-    int rc = copy_pair(ctx, L, dst, depth + 1);
-    if (rc < 0) {
-      lua_settop(L, dst - 1);
-      return rc;
-    }
+  int array = (int)(lua_rawlen(L, src) & 0x7fffffff), held = 0, named = 0, rc;
+  for (lua_pushnil(L); held < HELD && lua_next(L, src); lua_pushvalue(L, -2)) {
+    int key = src + 1 + 2 * held++, type = lua_type(L, key);
+    named += type != LUA_TNUMBER || !array;
+    if ((rc = copy_pair(ctx, L, key, type, depth + 1)) < 0) return rc;
   }
+  if (held == HELD && array < HELD) named += count_rest(L, src);
+  lua_createtable(L, array, named);
+  if (held == HELD) {
+    lua_insert(L, -2);
+    if ((rc = copy_rest(ctx, L, src, src + 1 + 2 * HELD, depth + 1)) < 0) return rc;
+  }
+  lua_replace(L, src);
+  while (held--) lua_rawset(L, src);
   if (kind) {
     lph_kind_push(ctx, L, kind);
-    lua_setmetatable(L, dst);
+    lua_setmetatable(L, src);
   }
   return 0;
 }
@@ -199,8 +210,11 @@ static int copy_table(lph_ctx *ctx, lua_State *L, int src, int depth) {
 int lph_copy(lph_ctx *ctx, lua_State *L, int idx, char *path, size_t path_size) {
   luaL_checkstack(L, 3, NULL);
   ctx->copied = (int64_t)ctx->max_message;
-  int rc = copy_value(ctx, L, lua_absindex(L, idx), 1);
-  if (rc < 0) lph_path_error(ctx, rc, path, path_size);
+  lua_pushvalue(L, idx);
+  int top = lua_gettop(L), rc = copy_top(ctx, L, top, 1);
+  if (rc == 0) return 0;
+  lua_settop(L, top - 1);
+  lph_path_error(ctx, rc, path, path_size);
   return rc;
 }
 
@@ -264,13 +278,15 @@ static int shape(lua_State *L, int idx, uint32_t *pairs, bool *array) {
 
 static int pack_array(packer *pk, int idx, uint32_t n, int depth) {
   ph_w_array(pk->out, n);
+  int top = lua_gettop(pk->L);
   for (uint32_t i = 1; i <= n; i++) {
-    lua_pushinteger(pk->L, i);
     lua_rawgeti(pk->L, idx, i);
-    int top = lua_gettop(pk->L);
-    int rc = pack_value(pk, top, depth);
-    if (rc < 0) trail_key(pk->ctx, pk->L, top - 1);
-    lua_settop(pk->L, top - 2);
+    int rc = pack_value(pk, top + 1, depth);
+    if (rc < 0) {
+      lua_pushinteger(pk->L, i);
+      trail_key(pk->ctx, pk->L, -1);
+    }
+    lua_settop(pk->L, top);
     if (rc < 0) return rc;
   }
   return 0;
