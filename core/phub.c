@@ -31,7 +31,9 @@ enum {
   ANSWER_US = 200,             /* how long what was sent may wait for others that are runnable */
   FRAME_OVERHEAD = 256 * 1024, /* of a message around its value; hubs gather up to 64 KiB of rows */
   LOOK_US = 1000,              /* how long the sockets may go without a look while work is done */
+  EVENTS_US = 500,             /* see events_share */
   EVENTS_A_LOOK = 64,          /* events between two looks at the clock */
+  LARGE_EVENT = 1024, /* bytes of an event that is followed by a look at the clock in any case */
   CREDITS = 16,
   LOST = 256,
   KEPT = 64,
@@ -75,7 +77,8 @@ struct ph_rt {
   atomic_bool ready; /* `outside` is due */
   pthread_t thread;
   uint64_t last_incarnation, next_request;
-  uint64_t polled; /* when the loop was last entered */
+  uint64_t polled;   /* when the loop was last entered */
+  uint64_t last_run; /* how long the last run of timers and processes took, ns */
   size_t max_frame, max_outbox;
   char address[PH_MAX_ADDRESS + 1];
   tally credits[CREDITS]; /* consumed, to be given back */
@@ -369,7 +372,8 @@ static bool handle_events(ph_rt *rt, uint64_t until) {
     ph_node_event(&rt->node, e.type, e.a, e.b, p, e.n);
     if (e.type == PH_EV_FRAME) consumed(rt, e.a, e.b);
     if (e.type == PH_EV_RENEWED) rt->last_incarnation = e.a;
-    if (n % EVENTS_A_LOOK == 0 && ph_now(&rt->env) >= until) break;
+    bool looks = n % EVENTS_A_LOOK == 0 || e.n >= LARGE_EVENT;
+    if (looks && ph_now(&rt->env) >= until) break;
     if (ph_topics_ahead(&rt->node.topics)) break;
   }
   ph_node_rests(&rt->node);
@@ -416,22 +420,34 @@ static bool due(ph_sys *s, uint64_t now) {
   return ph_sys_waits(s) || ph_sys_next(s) <= now;
 }
 
-/* events and processes, for a slice */
+/* Events get as much time as timers and processes have just had, within limits. */
+static uint64_t events_share(const ph_rt *rt) {
+  if (rt->last_run < EVENTS_US * 1000) return EVENTS_US * 1000;
+  return rt->last_run < PH_MS(SLICE_MS) ? rt->last_run : PH_MS(SLICE_MS);
+}
+
+/* events and processes, until the sockets are due for a look */
 static outcome work(ph_rt *rt) {
   ph_sys *s = &rt->node.sys;
-  uint64_t start = ph_now(&rt->env), end = start + PH_MS(SLICE_MS), now = start;
+  uint64_t start = ph_now(&rt->env), end = start + LOOK_US * 1000, now = start;
   outcome o = {.more = true};
   do {
-    o.did |= handle_events(rt, end);
-    o.did |= look_outside(rt);
+    uint64_t since = now;
+    bool had_events = handle_events(rt, since + events_share(rt));
+    if (look_outside(rt) || had_events) {
+      o.did = true;
+      now = ph_now(&rt->env);
+    }
     o.did |= due(s, now);
-    bool more = ph_sys_run(s, end - now);
+    bool more = ph_sys_run_after(s, since, now, PH_MS(SLICE_MS));
+    rt->last_run = s->began - now;
     if (!more && !rt->unread && !ph_handoff_pending(&rt->inbox)) {
       o.more = false;
       break;
     }
     now = s->began;
-    if (ph_handoff_pending(&rt->outbox) && now - start >= ANSWER_US * 1000) break;
+    bool is_late = now - start >= ANSWER_US * 1000 || s->preempted.head; /* or about to be */
+    if (is_late && ph_handoff_pending(&rt->outbox)) break;
   } while (now < end && !atomic_load(&rt->no_wait));
   rt->runnable = o.more;
   return o;

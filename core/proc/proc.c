@@ -1,4 +1,4 @@
-/* Processes: the table, the run queue, and the end. */
+/* Processes: the table and the end. */
 #include <string.h>
 
 #include "proc/proc_int.h"
@@ -94,17 +94,6 @@ size_t ph_proc_memory(const ph_proc *p) {
          length(&p->ties->watching) * sizeof(ph_refobj);
 }
 
-void ph_ready(ph_proc *p) {
-  if (p->queued) return;
-  ph_sys *s = p->sys;
-  p->queued = 1;
-  p->rq_next = NULL;
-  *s->rq_tail = p;
-  s->rq_tail = &p->rq_next;
-  s->runnable++;
-  ph_sys_stir(s);
-}
-
 static void free_record(ph_proc *p) {
   ph_sys *s = p->sys;
   for (ph_msg *m; (m = ph_recv_at(p, NULL));) ph_msg_free(s, m);
@@ -122,7 +111,6 @@ void ph_exit(ph_proc *p, ph_bytes *reason) {
   ph_bytes_ref(reason); /* it may be p->killed, or the behaviour's */
   ph_index_remove(&s->procs, ph_hash64(serial), p);
   if (s->current == p) s->current = NULL;
-  if (s->again == p) s->again = NULL;
   p->running = 0;
   p->bh->ended(s, p, reason);
   ph__names_end(p); /* before the parent is told, which may start a process with these names */

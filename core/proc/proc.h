@@ -285,6 +285,11 @@ typedef struct ph_port { /* commands to the cluster machine; see cluster.h for t
   bool (*unseal)(void *ctx, ph_seal *seal); /* ph_seal_take, under the loop's mutex */
 } ph_port;
 
+typedef struct ph_runq {
+  ph_proc *head, **tail;
+  size_t count;
+} ph_runq;
+
 typedef struct ph_sys {
   const ph_env *env;
   ph_timers timers; /* of this machine: processes and hubs */
@@ -304,18 +309,19 @@ typedef struct ph_sys {
   ph_index names;
   ph_index full; /* remote processes whose mailbox has no room, by pid */
   uint64_t next_serial, next_ref, seed;
-  ph_proc *rq_head, **rq_tail;
-  size_t runnable;
-  ph_proc *current;      /* runs now; NULL also once it has ended itself */
-  ph_proc *again;        /* wants another turn, and will be queued when what is due has run */
-  uint64_t began;        /* when it began to run, or the last one had ended, ns */
-  uint64_t busy;         /* how long all processes have run, ns */
-  uint64_t received;     /* ... and their messages */
-  ph_list woken, waking; /* waiters whose `done` is due; those that this run calls */
-  ph_list turns;         /* likewise, of ph_wait_turn */
-  ph_list lossy;         /* ph_nodeent.lossy */
-  ph_buf frame;          /* kept for the next frame */
-  ph_buf id;             /* scratch of ph_w_id and ph_reason_str */
+  ph_runq ready, preempted; /* see turn.c */
+  size_t runnable;          /* in both queues */
+  uint64_t preempted_due;   /* from then on, ns, `preempted` is served even though others wait */
+  bool preempted_skipped;   /* `ready` has used up the last run: the next one is for `preempted` */
+  ph_proc *current;         /* runs now; NULL also once it has ended itself */
+  uint64_t began;           /* when it began to run, or the last one had ended, ns */
+  uint64_t busy;            /* how long all processes have run, ns */
+  uint64_t received;        /* ... and their messages */
+  ph_list woken, waking;    /* waiters whose `done` is due; those that this run calls */
+  ph_list turns;            /* likewise, of ph_wait_turn */
+  ph_list lossy;            /* ph_nodeent.lossy */
+  ph_buf frame;             /* kept for the next frame */
+  ph_buf id;                /* scratch of ph_w_id and ph_reason_str */
   ph_spares spares;
   bool closing;
   ph_bytes *reasons[8];    /* by ph_reason */
@@ -345,9 +351,15 @@ void ph_sys_deinit(
     ph_sys *s); /* ends all processes with "shutdown" (their `ended` runs), frees all */
 
 /* Runs what is due: timers, woken waiters, one of those that wait for a turn, then runnable
- * processes in order, each at most once and for at most `budget_ns` together (at least one).
- * Returns true while something is still runnable or woken. */
+ * processes in the order that turn.c describes, for at most `budget_ns` together (at least one).
+ * With PH_NEVER nothing is timed, and each runnable process has one turn. Returns true while
+ * something is still runnable or woken. */
 bool ph_sys_run(ph_sys *s, uint64_t budget_ns);
+/* The same for a caller that has just read the clock (`now`), and has done other work from `since`
+ * until then. */
+bool ph_sys_run_after(ph_sys *s, uint64_t since, uint64_t now, uint64_t budget_ns);
+/* Preempted processes get their turn before any process that becomes runnable from now on. */
+void ph_ready_preempted(ph_sys *s);
 /* Something is to be done in the next run. timers.sooner hears of that as of a timer that is due.
  */
 static inline void ph_sys_stir(const ph_sys *s) {
@@ -431,7 +443,7 @@ void ph_deliver(ph_proc *p, ph_msg *m); /* local; makes it runnable */
 ph_msg *ph_recv(ph_proc *p);            /* oldest message or NULL; the caller owns it */
 /* Does it wait for a turn, to go on or to look at a message? */
 static inline bool ph_wants_turn(const ph_proc *p) {
-  return p->queued || p->sys->again == p;
+  return p->queued;
 }
 /* The process has taken a MARK out of its mailbox, and is to free it. */
 static inline void ph_marked(const ph_proc *p) {

@@ -10,8 +10,10 @@ static inline ph_nodeent *ph__node_of(ph_sys *s, uint64_t id) { /* NULL: a forge
   return ph_sys_node_at(s, ph_id_node(id));
 }
 
-/* sys.c: takes the next process from the run queue. A process that ends while queued stays in the
- * queue as a record without behaviour. */
+/* turn.c */
+void ph__queues_init(ph_sys *s);
+/* Takes the next runnable process. A process that ends while queued stays in its queue as a record
+ * without behaviour. */
 ph_proc *ph__rq_pop(ph_sys *s);
 
 /* node.c */

@@ -2,7 +2,7 @@
 
 #include "proc/proc_int.h"
 
-enum { TIMERS_A_RUN = 512, FIRST_SERIAL = (1 << 30) - 1 };
+enum { FIRST_SERIAL = (1 << 30) - 1 };
 
 static int make_reasons(ph_sys *s) {
   static const char texts[PH_REASON_COUNT][16] = {
@@ -46,7 +46,7 @@ int ph_sys_init(ph_sys *s, const ph_env *env, const ph_sys_host *host, const ph_
   s->next_ref = 1;
   s->mailbox_max = PH__MAILBOX_MAX;
   s->guard_at = PH_NEVER;
-  s->rq_tail = &s->rq_head;
+  ph__queues_init(s);
   ph_timers_init(&s->timers, env);
   ph_timer_init(&s->spares.end, ph__spares_end);
   ph_index_init(&s->node_ids, env);
@@ -69,20 +69,11 @@ int ph_sys_init(ph_sys *s, const ph_env *env, const ph_sys_host *host, const ph_
   return rc;
 }
 
-ph_proc *ph__rq_pop(ph_sys *s) {
-  ph_proc *p = s->rq_head;
-  s->rq_head = p->rq_next;
-  if (!s->rq_head) s->rq_tail = &s->rq_head;
-  s->runnable--;
-  p->queued = 0;
-  return p;
-}
-
 /* Ends the processes there are; their `ended` and `parent` may end further ones. */
 static void end_processes(ph_sys *s) {
   ph_index_iter it = {0};
   for (ph_proc *p; (p = ph_index_next(&s->procs, &it));) ph_ready(p);
-  while (s->rq_head) {
+  while (s->runnable) {
     ph_proc *p = ph__rq_pop(s);
     if (p->bh)
       ph_exit(p, ph_reason_get(s, PH_REASON_SHUTDOWN));
@@ -106,68 +97,6 @@ void ph_sys_deinit(ph_sys *s) {
   ph_list_move(&s->woken, &s->turns);
   while (!ph_list_empty(&s->woken)) ph_wait_cancel(PH_CONTAINER(s->woken.next, ph_waiter, woken));
   free_all(s);
-}
-
-/* NULL, or the process when it wants another turn; *ran: it, unless it has ended */
-static ph_proc *run_one(ph_sys *s, ph_proc **ran) {
-  ph_proc *p = ph__rq_pop(s);
-  if (!p->bh) { /* it ended while it was queued */
-    ph_free(s->env, p);
-    return NULL;
-  }
-  if (p->killed) {
-    ph_exit(p, p->killed);
-    return NULL;
-  }
-  s->current = p;
-  p->running = 1;
-  ph_run result = p->bh->run(s, p);
-  if (s->current != p) return NULL; /* it has ended itself */
-  s->current = NULL;
-  p->running = 0;
-  *ran = p->killed ? NULL : p;
-  if (!p->killed) return result == PH_RUN_AGAIN ? p : NULL;
-  ph_exit(p, p->killed);
-  return NULL;
-}
-
-/* The clock is read once a turn: this one's end is the next one's beginning. */
-static void turn_over(ph_sys *s, ph_proc *ran) {
-  uint64_t now = ph_now(s->env), took = now - s->began;
-  s->began = now;
-  s->busy += took;
-  if (ran) ran->busy += took;
-}
-
-uint64_t ph_proc_busy(const ph_proc *p) {
-  return p->busy + (p->sys->current == p ? ph_now(p->sys->env) - p->sys->began : 0);
-}
-
-static bool run_due(ph_sys *s, uint64_t now) {
-  if (now >= s->guard_at) s->guard(s); /* start functions wait for timers, too */
-  ph_timers_run(&s->timers, now, TIMERS_A_RUN);
-  return ph__run_woken(s);
-}
-
-bool ph_sys_run(ph_sys *s, uint64_t budget_ns) {
-  uint64_t start = ph_now(s->env);
-  if (!ph_list_empty(&s->lossy)) ph__reset_lossy(s);
-  bool due = ph_sys_next(s) <= start || !ph_list_empty(&s->woken) || !ph_list_empty(&s->turns);
-  bool more = run_due(s, start), over = false;
-  if (!ph_list_empty(&s->turns)) ph__run_turn(s);
-  if (due) start = ph_now(s->env); /* what is due uses up none of the processes' time */
-  s->began = start;
-  for (size_t n = s->runnable; n && !over; n--) {
-    if (s->began >= s->guard_at) s->guard(s);
-    ph_proc *ran = NULL;
-    s->again = run_one(s, &ran);
-    if (budget_ns != PH_NEVER) turn_over(s, ran);
-    over = s->began - start >= budget_ns;
-    if (over && s->again) more = run_due(s, s->began); /* it may end that process */
-    if (s->again) ph_ready(s->again);
-    s->again = NULL;
-  }
-  return more || ph_sys_waits(s) || !ph_list_empty(&s->lossy);
 }
 
 ph_bytes *ph_reason_get(ph_sys *s, ph_reason r) {

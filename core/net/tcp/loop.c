@@ -123,6 +123,7 @@ void ph_loop_poll(ph_loop *l, uint64_t until) {
     return;
   }
   ph__loop_enter(l);
+  atomic_store_explicit(&l->preempt.unread, false, memory_order_relaxed);
   ph__watch_again(l);
   ph__loop_turn(l);
   if (done(l, until)) {

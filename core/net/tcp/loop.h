@@ -116,6 +116,7 @@ void ph_loop_signal_fallback(ph_loop *l, const ph_signal_fallback *fallback);
  * Before the standby starts. */
 void ph_loop_preempt(ph_loop *l, void (*interrupt)(void *ctx), void *ctx);
 void ph_loop_time_slice(ph_loop *l, uint64_t ms); /* default 5 */
+uint64_t ph_slice_length(const ph_loop *l);       /* that time, in ns */
 /* A slice on this thread. due: when somebody else wants the interpreter (ns; 0: now). Slices of one
  * loop do not nest. */
 void ph_slice_begin(ph_loop *l, uint64_t due);

@@ -16,6 +16,7 @@
  *    outer one has asked for meanwhile is lost, and asked for again after AGAIN_MS. */
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -99,6 +100,10 @@ void ph_loop_time_slice(ph_loop *l, uint64_t ms) {
   STORE(l->preempt.length, ms < UINT32_MAX ? PH_MS(ms) : PH_MS(UINT32_MAX));
 }
 
+uint64_t ph_slice_length(const ph_loop *l) {
+  return LOAD(l->preempt.length);
+}
+
 static void know_thread(ph__preempt *p) {
   clockid_t clock;
   if (!thread_id) thread_id = gettid();
@@ -161,7 +166,7 @@ void ph__preempt_forget(ph_loop *l) {
 
 bool ph__preempt_waits(ph_loop *l, uint64_t now) {
   if (LOAD(l->preempt.due) <= now || LOAD(l->preempt.stirred)) return true;
-  if (atomic_load(&l->woken)) return true;
+  if (atomic_load(&l->woken) || LOAD(l->preempt.unread)) return true;
   return (l->hooks.waits && l->hooks.waits(l->hooks.ctx)) || ph__watch_readable(l);
 }
 
@@ -179,8 +184,15 @@ static bool under_way(ph__preempt *p, uint64_t cpu) {
   return cpu - p->asked_cpu < PH_MS(AGAIN_MS);
 }
 
+/* Nobody reads the sockets until the standby takes over the loop, many slices later. */
+static void look_at_sockets(const ph_loop *l, ph__preempt *p) {
+  struct pollfd set = {.fd = uv_backend_fd(&l->uv), .events = POLLIN};
+  if (poll(&set, 1, 0) == 1) STORE(p->unread, true);
+}
+
 static bool too_long(ph_loop *l, ph__preempt *p, uint64_t now, uint64_t cpu) {
   if (now - p->since + SLACK_US * 1000 < LOAD(p->length)) return false;
+  look_at_sockets(l, p);
   if (ph__preempt_waits(l, now) || cpu - p->looked_cpu >= PH_MS(ALONE_MS)) return true;
   /* Under a CPU quota that much CPU time takes seconds, and the slice would count as blocked. */
   return now - (p->asked_at > p->since ? p->asked_at : p->since) >= PH_MS(STARVED_MS);

@@ -36,6 +36,7 @@ struct ph__preempt {
   ph__preempt *outer;      /* the slice of another loop that this one is inside */
 
   _Atomic uint64_t asked; /* the slice that a signal is on its way to, or 0 */
+  atomic_bool unread; /* the standby has seen a readable socket since the interpreter's last poll */
 
   /* the standby's */
   uint64_t seen, since;           /* the slice it looks at, and the time when it first did */

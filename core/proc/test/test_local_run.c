@@ -215,8 +215,11 @@ static void a_run_is_fair_and_keeps_to_its_budget(void **state) {
   assert_true(runs[0] == 2 && runs[2] == 2 && runs[3] == 1);
   assert_true(ph_sys_run(s, 0)); /* at least one */
   assert_int_equal(runs[3], 2);
-  for (int i = 0; i < 3; i++) assert_true(ph_sys_run(s, PH_MS(5)));
-  for (int i = 0; i < 5; i++) assert_in_range(runs[i], 3, 4);
+  while (runs[4] < 2) assert_true(ph_sys_run(s, PH_MS(5))); /* now all of them are preempted */
+  memset(runs, 0, sizeof runs);
+  for (int i = 0; i < 4; i++) assert_true(ph_sys_run(s, PH_MS(5)));
+  for (int i = 0; i < 5; i++) assert_in_range(runs[i], 2, 3);
+  assert_int_equal(runs[0] + runs[1] + runs[2] + runs[3] + runs[4], 4 * 3);
   rig_end(&r);
 }
 

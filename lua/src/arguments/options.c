@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "arguments/arguments.h"
-#include "values/pieces.h"
+#include "preempt/pieces.h"
 
 #define CHILD_METADATA "child_metadata"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "hubs/hubs.h"
-#include "values/pieces.h"
+#include "preempt/pieces.h"
 
 enum { PIECE = 512, NOTED = 10000 /* children */ };
 

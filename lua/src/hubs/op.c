@@ -3,9 +3,9 @@
 
 #include "hubs/hubs.h"
 #include "hubs/result.h"
+#include "preempt/pieces.h"
 #include "process/outbox.h"
 #include "strategy/own.h"
-#include "values/pieces.h"
 
 enum { PIECE = 256 /* children */ };
 

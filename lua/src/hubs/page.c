@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "hubs/hubs.h"
-#include "values/pieces.h"
+#include "preempt/pieces.h"
 
 enum { ROWS = 1000 };
 enum { A_HUB = 1, A_PART, A_INTO, A_NODE, A_TAG, A_PAGE, A_NAMES };

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "values/pieces.h"
+#include "preempt/pieces.h"
 
 /* What became of one id. */
 typedef struct row {

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "hubs/hubs.h"
+#include "preempt/pieces.h"
 #include "storage/client.h"
 #include "storage/storage.h"
-#include "values/pieces.h"
 
 enum { PIECE = 256 /* children */, MAX_SECONDS = 1000000000 /* in ns it still fits 64 bits */ };
 

@@ -2,8 +2,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "preempt/pieces.h"
 #include "process/outbox.h"
-#include "values/pieces.h"
 
 enum {
   SEND_TIMEOUT = 5000,

@@ -1,4 +1,9 @@
-#include "values/pieces.h"
+#include "preempt/pieces.h"
+
+#include "preempt/preempt.h"
+
+/* Pieces are cheap to interrupt, so they give way after this fraction of a time slice. */
+enum { SLICE_PARTS = 16 };
 
 static const char pause_key = 0;
 
@@ -33,8 +38,13 @@ static int do_piece(lua_State *L, lph_pieces *p) {
 
 int lph_in_pieces(lua_State *L, lph_pieces *p) {
   int n;
+  uint64_t due = 0; /* most work is a single piece, and needs no clock */
   while ((n = do_piece(L, p)) == LPH_GO_ON) {
     if (!lua_isyieldable(L)) continue;
+    lph_ctx *ctx = lph_of(L);
+    uint64_t now = ph_now(ctx->env);
+    if (!due) due = now + ph_slice_length(ctx->loop) / SLICE_PARTS;
+    if (now >= due) lph_lose_slice(ctx, L);
     lph_push_pause(L);
     lua_callk(L, 0, 0, (lua_KContext)p, go_on);
   }
