@@ -1,7 +1,7 @@
 /* Which of the queued children begin next: at most max_concurrent_starts at a time. */
 #include "hub/internal.h"
 
-enum { LOOK_MS = 10, SLICE = 512, SLICE_MS = 5, ASKED_MOST = 4096 };
+enum { LOOK_MS = 10, SLICE = 128, SLICE_MS = 1, ASKED_MOST = 4096 };
 
 static int begin(ph_hub *h, ph_child *c) {
   c->token = h->children.next_token + 1;

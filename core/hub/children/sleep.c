@@ -18,7 +18,7 @@
 enum {
   SOON_MS = 1000,      /* a timer that is due so soon keeps the child awake */
   WALL_POLL_MS = 1000, /* the wall clock may be stepped */
-  SLICE = 2048
+  SLICE = 512
 };
 
 static ph_child *child_of(ph_timer *t) {

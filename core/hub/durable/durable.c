@@ -264,6 +264,7 @@ bool ph__durable_waits(const ph_hub *h) {
 
 bool ph__durable_recovers(const ph_hub *h) {
   const ph_durable *d = &h->durable;
+  if (!ph__writers_are_rechecked(h)) return true;
   PH_EACH(const ph_writer, w, &d->writers.all, all) {
     if (w->deferred || (w->step == PH_WRITER_CLAIMS && !w->handle->blocked)) return true;
     if (w->step == PH_WRITER_WRITES && w->retires && !w->unstored) return true;

@@ -184,6 +184,7 @@ typedef struct ph_writer { /* ph_handle.impl */
   bool refreshes : 1;     /* a new claim is wanted */
   bool unhurried : 1, delayed : 1, deferred : 1; /* it is in that queue */
   uint32_t paced; /* its claim counts in this ph_pacing.round; 0: in none */
+  uint32_t round; /* the last ph_writers.round that has queued it */
 } ph_writer;
 
 typedef struct ph_pacing { /* of the claims of dormant handles */
@@ -202,7 +203,8 @@ typedef struct ph_writers {
   ph_pacing pacing;
   uint64_t retry_at, unhurried_at;
   size_t claiming, writing, blocked;
-  bool recheck; /* members or the roster have changed: all are looked at */
+  bool recheck;   /* members or the roster have changed: all are looked at */
+  uint32_t round; /* counts these rechecks */
 } ph_writers;
 
 /* ---- Peers */
@@ -542,6 +544,7 @@ void ph__writer_block(ph_hub *h, ph_writer *w, bool blocked);
 void ph__writer_won(ph_hub *h, ph_writer *w); /* its claim is decided, and w->own is its value */
 void ph__forks_free(ph_hub *h, ph_unmerged *forks);
 void ph__send_retire(ph_hub *h, const ph_reg *reg, const ph_claim *c, const ph_bytes *lineage);
+bool ph__writers_are_rechecked(const ph_hub *h); /* has the last recheck reached all of them? */
 uint64_t ph__writers_run(ph_hub *h);
 /* Lowers *head and *tail to the bytes that both states have at their ends. False: they are equal.
  */

@@ -9,7 +9,7 @@
  * hasty. The source keeps no state. */
 #include "hub/internal.h"
 
-enum { SLICE_ROWS = 4096, ASK_AGAIN_MS = 2000, DIGEST = 8 };
+enum { SLICE_ROWS = 1024, ASK_AGAIN_MS = 2000, DIGEST = 8 };
 
 /* ---- The source */
 

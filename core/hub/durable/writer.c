@@ -2,8 +2,9 @@
 #include "hub/internal.h"
 
 enum {
-  SLICE = 2048,
-  RETRY_MS = 10, /* and as much again at random, so that two claimants do not stay in step */
+  SLICE = 256,
+  RECHECKS = SLICE / 2, /* a turn, which leaves room for writers that have something to write */
+  RETRY_MS = 10,        /* and as much again at random, so that two claimants do not stay in step */
   RETRY_DOUBLINGS = 7,
   UNHURRIED_MS = 10,
   UNHURRIED_FEW = 64, /* at a time, while children wait for their turn to start */
@@ -315,14 +316,31 @@ static void advance(ph_hub *h, ph_writer *w) {
     ph__claim_advance(h, w);
 }
 
-static void recheck(ph_hub *h) {
+static void begin_recheck(ph_hub *h) {
   h->durable.writers.recheck = false;
+  h->durable.writers.round++;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->awaited = false;
-  PH_EACH(ph_writer, w, &h->durable.writers.all, all) {
+}
+
+bool ph__writers_are_rechecked(const ph_hub *h) {
+  const ph_writers *all = &h->durable.writers;
+  return ph_list_empty(&all->all) ||
+         PH_CONTAINER(all->all.next, ph_writer, all)->round == all->round;
+}
+
+/* A writer goes to the end of the list once it is queued. So those that are left come first, also
+ * when the next round begins before this one is over. */
+static void recheck_some(ph_hub *h) {
+  ph_writers *all = &h->durable.writers;
+  for (int i = 0; i < RECHECKS && !ph__writers_are_rechecked(h); i++) {
+    ph_writer *w = PH_POP(ph_writer, &all->all, all);
+    ph_list_push(&all->all, &w->all);
+    w->round = all->round;
     if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
     bool can_wait = w->handle->dormant && !w->paced && !w->sent && !w->attempt;
-    enqueue(h, w, can_wait ? &h->durable.writers.deferred : &h->durable.writers.due);
+    enqueue(h, w, can_wait ? &all->deferred : &all->due);
   }
+  if (!ph__writers_are_rechecked(h)) ph__kick(h);
 }
 
 /* Returns when to call again, ns. */
@@ -368,7 +386,8 @@ static void serve_busy_peers(ph_hub *h) {
 uint64_t ph__writers_run(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
   uint64_t now = all->retry_at || all->unhurried_at ? ph_now(h->env) : 0;
-  if (all->recheck) recheck(h);
+  if (all->recheck) begin_recheck(h);
+  recheck_some(h);
   if (all->retry_at && now >= all->retry_at) release_delayed(h, now);
   if (all->unhurried_at && now >= all->unhurried_at) release_unhurried(h);
   serve_busy_peers(h);
@@ -516,6 +535,7 @@ static int open_handle(ph_handle *handle) {
   ph_buf_init(&w->changes, h->env);
   ph_list_init(&w->due);
   ph_list_push(&h->durable.writers.all, &w->all);
+  w->round = h->durable.writers.round;
   h->durable.writers.claiming++;
   handle->impl = reg->writer = w;
   if (!h->durable.cluster.id) h->durable.changed = true;

@@ -14,7 +14,7 @@
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
 
-enum { SLICE = 2048, MOVES = 1000 };
+enum { SLICE = 256, MOVES = 1000 };
 
 /* Two live starts of one id, after a cut: the larger one stays once it is confirmed. Only its
  * requester can confirm or withdraw it. While the requester is out of view both stay, for a node

@@ -12,7 +12,7 @@
 
 #include "hub/internal.h"
 
-enum { KEEP_MS = 60000, SLICE = 2048 };
+enum { KEEP_MS = 60000, SLICE = 512 };
 
 /* ---- Numbers, by requester */
 

@@ -4,7 +4,7 @@
 
 #include "hub/internal.h"
 
-enum { SLICE_ROWS = 2048, TURN_ROWS = 128, REPEAT_MS = 3000, ALONE_MS = 300, ARENA = 64 * 1024 };
+enum { SLICE_ROWS = 256, TURN_ROWS = 128, REPEAT_MS = 3000, ALONE_MS = 300, ARENA = 64 * 1024 };
 
 typedef struct chunk {
   struct chunk *next;
@@ -424,7 +424,8 @@ int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *, ph_op *
   if (is_too_new(h, op)) return PH_EOLDMEMBERS;
   op->opt = *o;
   int err = 0;
-  for (size_t i = 0; op->kind == PH_OP_START && o->check_existing && i < op->count; i++)
+  bool checks = op->kind == PH_OP_START && o->check_existing && h->registry.live_count > 0;
+  for (size_t i = 0; checks && i < op->count; i++)
     if (known(h, &op->rows[i])) {
       if (op->rows[i].spec->durable) ph_hub_expect_durable(h, op->rows[i].id, op->rows[i].id_len);
       op->rows[i].status = PH_ROW_ERROR;

@@ -42,11 +42,12 @@ static bool snap_slice(ph_hub *h, ph_member *m) {
 /* the rows of one bucket, or what has ended in it */
 static bool bucket_rows(ph_hub *h, ph_batch **b, uint32_t i, bool live, size_t *bytes) {
   PH_EACH(ph_row, r, &h->registry.buckets[i], bucket) {
+    *bytes += 32; /* a row that is skipped takes time, too */
     if (!r->ended && !(live && (r->live || r->stopped))) continue;
     ph_batch *x = ph__batch(h, b, PH_H_CHANGES);
     if (!x) return false;
     ph__w_row(h, x, r, live, true);
-    *bytes += 64 + r->id_len + (live && r->live ? r->live->spec->blob_len : 0);
+    *bytes += 32 + r->id_len + (live && r->live ? r->live->spec->blob_len : 0);
   }
   return true;
 }
