@@ -151,15 +151,69 @@ static ph_admission refuse(ph_hub *h, ph_member *m, const ph_status *theirs) {
   return PH_REFUSE;
 }
 
-/* An observer passes starts and stops on. It must not do so from a stray storage to a cluster. */
-static ph_admission observe(const ph_hub *h, const ph_member *m, const ph_status *theirs) {
-  if (!theirs->cluster || !(theirs->flags & PH_IS_RESTORING)) return PH_ADMIT;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->member && p->member != m && p->status.cluster && p->status.cluster != theirs->cluster &&
-        p->member->footing.step >= PH_STANDS && !(p->status.flags & PH_IS_SOLO))
-      return PH_IGNORE;
-  return PH_ADMIT;
+/* ---- An observer meets two clusters. It would pass the starts and stops of each one on to the
+ * other, so it admits both only if they would merge. */
+
+static bool is_restoring(const ph_member *m) {
+  return m->footing.founded && m->footing.step < PH_STANDS;
 }
+
+static bool is_established(const ph_status *s) {
+  return (s->flags & (PH_IS_USED | PH_IS_SOLO)) == PH_IS_USED;
+}
+
+/* An admitted member whose cluster would not merge with the cluster of `m`; NULL: none. */
+static const ph_peer *conflicting_peer(const ph_hub *h, const ph_member *m,
+                                       const ph_status *theirs) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!p->member || p->member == m || p->member->refuses) continue;
+    if (!p->status.cluster || p->status.cluster == theirs->cluster) continue;
+    if ((p->status.flags | theirs->flags) & PH_IS_STRICT || theirs->flags & PH_IS_RESTORING ||
+        is_restoring(p->member))
+      return p;
+  }
+  return NULL;
+}
+
+/* A cluster that is established beside the observed one stays refused while no member is
+ * reachable. Otherwise a lost connection could send a caller to another instance of its child. */
+static ph_admission observe(ph_hub *h, ph_member *m, const ph_status *theirs) {
+  ph_observed *o = &h->members.observed;
+  if (!theirs->cluster) return PH_ADMIT;
+  if (theirs->cluster == o->rival && theirs->previous == o->cluster) {
+    o->rival = 0; /* the observed cluster has given way to its rival */
+    o->has_refused = true;
+  }
+  const ph_peer *p = conflicting_peer(h, m, theirs);
+  if (!p && theirs->cluster != o->rival) return PH_ADMIT;
+  if (p) {
+    o->cluster = p->status.cluster;
+    o->has_refused = true;
+    bool are_working = !is_restoring(p->member) && !(theirs->flags & PH_IS_RESTORING);
+    if (are_working && is_established(&p->status) && is_established(theirs))
+      o->rival = theirs->cluster;
+  }
+  if (!m->refuses)
+    ph_logf(
+        h->env, PH_LOG_WARN,
+        "hub %s: this observer ignores %s, which belongs to another cluster than the nodes that "
+        "it met first. If that lasts, correct `join` and restart the observer",
+        h->id, m->node->name);
+  m->refuses = true;
+  return PH_REFUSE;
+}
+
+/* Decides again about the refused nodes once the observed cluster has no member left. */
+static void check_observed(ph_hub *h) {
+  ph_observed *o = &h->members.observed;
+  if (!o->has_refused) return;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (p->member && p->status.cluster == o->cluster) return;
+  o->has_refused = false;
+  h->durable.cluster.greets = PH_GREET_OUTSIDERS;
+}
+
+/* ---- Two members meet */
 
 static bool can_copy_roster(const ph_hub *h, const ph_member *except) {
   PH_EACH(const ph_member, m, &h->members.all, all)
@@ -336,6 +390,7 @@ void ph__founding_look(ph_hub *h) {
   if (c->id && !c->grown) look_at_growth(h);
   if (c->grown) c->grows_at = 0;
   if (c->id) return;
+  if (ph__observes(h)) check_observed(h);
   uint64_t others = flags_of_any(h);
   if (!ph__observes(h)) c->flags = own_flags(h, others);
   if ((c->flags | others) & PH_AWAITS_JOIN)

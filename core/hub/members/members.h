@@ -202,12 +202,20 @@ static inline bool ph__hears(const ph_member *m) {
 typedef int ph_on_message(ph_hub *h, ph_member *m, ph_reader *r);
 typedef int ph_on_row(ph_hub *h, ph_member *m, ph_rows *in);
 
+/* An observer's choice between clusters that would not merge (durable/founding.c) */
+typedef struct ph_observed {
+  uint64_t cluster; /* the cluster in favour of which a node was last refused; 0: none */
+  uint64_t rival;   /* refused even while no member is reachable; 0: none */
+  bool has_refused; /* refused nodes are greeted again when `cluster` has no member left */
+} ph_observed;
+
 typedef struct ph_members {
   ph_list all;      /* every node in view but this one, by name, whether it runs the hub or not */
   ph_index by_node; /* the same */
   size_t hellos;    /* how many of them run the hub, */
   size_t observers; /* ... and how many do so without children */
   size_t others;    /* how many of them are in the view acted on */
+  ph_observed observed;
   /* what this turn has to tell all of them */
   ph_batch *changes, *passes, *facts;
   bool changes_add;      /* some of the changes say more than that something has ended */

@@ -1,0 +1,123 @@
+/* An observer that reaches the members of two clusters. */
+#include "scenario.h"
+
+enum { OBSERVER = 4, ONLY_IN_FIRST = 2000, ONLY_IN_SECOND, FIRST_COUNT = 2, SECOND_COUNT = 5 };
+
+static const sc_storage storages[] = {SC_MEMORY, SC_ALWAYS};
+
+/* Nodes 0 and 1 are the first cluster, 2 and 3 the second. Each cluster has the counter and a child
+ * of its own. The observer has not joined yet. */
+static void found_both(sc *s) {
+  sc_partition(s, "01|23");
+  sc_await_view(s, "01");
+  sc_await_view(s, "23");
+  hs_ms(s->w, SC_SILENCE_MS); /* for leases */
+  sc_start(s, 0);
+  sc_start(s, 2);
+  sc_count_to(s, 0, 0, FIRST_COUNT);
+  sc_count_to(s, 2, 0, SECOND_COUNT);
+  hs_start_all(s->w, 0, ONLY_IN_FIRST, 1, "ok");
+  hs_start_all(s->w, 2, ONLY_IN_SECOND, 1, "ok");
+  s->w->config.observes = true;
+  assert_int_equal(hs_add_alone(s->w), OBSERVER);
+  s->w->config.observes = false;
+}
+
+static sc *with_two_clusters(sc_storage storage) {
+  sc *s = sc_apart(4, SC_TWO_OF_THREE, storage);
+  for (int node = 0; node < 4; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
+  found_both(s);
+  return s;
+}
+
+static void assert_clusters_are_untouched(sc *s) {
+  assert_int_equal(s->w->starts[s->id], 2);
+  assert_int_equal(s->w->starts[ONLY_IN_FIRST], 1);
+  assert_int_equal(s->w->starts[ONLY_IN_SECOND], 1);
+  for (int node = 0; node < OBSERVER; node++) {
+    assert_int_equal(hs_known(s->w, node), 2);
+    assert_int_equal(sc_read(s, node, SC_PATIENCE_MS), node < 2 ? FIRST_COUNT : SECOND_COUNT);
+  }
+}
+
+static void reconnect(sc *s, const char *sides) {
+  sc_partition(s, sides);
+  hs_ms(s->w, SC_SILENCE_MS);
+}
+
+static void an_observer_carries_nothing_between_clusters_that_refuse_each_other(void **state) {
+  (void)state;
+  for (size_t i = 0; i < sizeof storages / sizeof *storages; i++) {
+    sc *s = with_two_clusters(storages[i]);
+    reconnect(s, "");
+    assert_clusters_are_untouched(s);
+    int64_t count = sc_read(s, OBSERVER, SC_PATIENCE_MS);
+    assert_true(count == FIRST_COUNT || count == SECOND_COUNT);
+
+    hs_stop_all(s->w, OBSERVER, s->id, 1);
+    hs_ms(s->w, SC_SILENCE_MS);
+    int other = count == FIRST_COUNT ? 2 : 0;
+    assert_int_equal(sc_read(s, other, SC_PATIENCE_MS), FIRST_COUNT + SECOND_COUNT - count);
+    assert_int_equal(sc_read(s, 2 - other, SC_PATIENCE_MS), PH_ENOCHILD);
+    sc_free(s);
+  }
+}
+
+static void an_observer_does_not_change_to_the_refused_cluster_in_a_partition(void **state) {
+  (void)state;
+  sc *s = with_two_clusters(SC_ALWAYS);
+  reconnect(s, "014|23");
+  reconnect(s, "");
+  reconnect(s, "01|23|4");
+  reconnect(s, "01|234");
+  assert_true(sc_read(s, OBSERVER, SC_SILENCE_MS) < 0);
+  reconnect(s, "");
+  assert_int_equal(sc_read(s, OBSERVER, SC_PATIENCE_MS), FIRST_COUNT);
+  assert_clusters_are_untouched(s);
+  sc_free(s);
+}
+
+static void an_observer_follows_a_cluster_that_is_founded_anew(void **state) {
+  (void)state;
+  sc *s = with_two_clusters(SC_MEMORY);
+  reconnect(s, "014|23");
+  reconnect(s, "");
+  sc_crash(s, "01");
+  hs_ms(s->w, SC_SILENCE_MS); /* the observer notices, and forgets the children */
+  sc_partition(s, "014|23");
+  for (int node = 0; node < 2; node++) hs_restart(s->w, node);
+  reconnect(s, "014|23");
+  sc_start(s, OBSERVER);
+  sc_count_to(s, OBSERVER, 0, 1);
+  reconnect(s, "");
+  sc_count_to(s, OBSERVER, 1, 2);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SECOND_COUNT);
+  assert_int_equal(hs_known(s->w, 0), 1);
+  sc_free(s);
+}
+
+/* Nodes 2 and 3 found their cluster by timeout, so it gives way although it has grown. */
+static void an_observer_follows_a_cluster_that_gives_way(void **state) {
+  (void)state;
+  sc *s = sc_apart(4, SC_TWO_OF_THREE, SC_ALWAYS);
+  for (int node = 0; node < 2; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
+  found_both(s);
+  reconnect(s, "01|234");
+  assert_int_equal(sc_read(s, OBSERVER, SC_PATIENCE_MS), SECOND_COUNT);
+  assert_clusters_are_untouched(s);
+  reconnect(s, "");
+  sc_await_view(s, "0123");
+  assert_int_equal(s->w->n[OBSERVER].hub->members.others, 4);
+  assert_int_equal(sc_read(s, OBSERVER, SC_PATIENCE_MS), FIRST_COUNT);
+  sc_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(an_observer_carries_nothing_between_clusters_that_refuse_each_other),
+      cmocka_unit_test(an_observer_does_not_change_to_the_refused_cluster_in_a_partition),
+      cmocka_unit_test(an_observer_follows_a_cluster_that_is_founded_anew),
+      cmocka_unit_test(an_observer_follows_a_cluster_that_gives_way),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
