@@ -204,6 +204,7 @@ static bool scan(ph_hub *h) {
     ph__cursor_next(h, &h->reconcile.scan);
     if (!r->child || !h->view.agreed) continue;
     r->child->fresh = false;
+    if (r->dirty) continue; /* its start may have ended: `look` is yet to decide */
     held_here(h, r);
     ph__role_look(h, r);
   }

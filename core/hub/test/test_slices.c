@@ -70,6 +70,35 @@ static void a_join_and_a_failover_go_in_slices(void **state) {
   hs_free(s);
 }
 
+static bool is_scanning(hs *s, void *arg) {
+  (void)arg;
+  return s->n[0].hub->reconcile.scan.at != NULL;
+}
+
+static void refuse_moves_of_ended(void *ctx, hs_node *n, const char *what, const char *about,
+                                  size_t len) {
+  (void)ctx;
+  if (strcmp(what, "a running child is to move") == 0)
+    assert_non_null(ph_hub_find(n->hub, about, len));
+}
+
+/* The scan after a join comes to children whose end is still among the dirty rows. */
+static void children_that_have_ended_are_not_moved(void **state) {
+  (void)state;
+  enum { SOME = 1500 };
+  hs *s = hs_world(5, 1);
+  hs_start_all(s, 0, 0, SOME, "ok");
+  s->hooks.note = refuse_moves_of_ended;
+  hs_add(s);
+  assert_true(hs_until(s, is_scanning, NULL, 60000));
+  for (int id = SOME - 1; id >= 0; id--) {
+    ph_row *r = hs_row(s, 0, id);
+    assert_int_equal(ph__end(s->n[0].hub, r, r->live->num), 0);
+  }
+  hs_rest(s, 0);
+  hs_free(s);
+}
+
 static size_t rechecked(hs *s) {
   const ph_writers *all = &s->n[0].hub->durable.writers;
   size_t n = 0;
@@ -113,6 +142,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(starts_and_stops_go_in_slices),
       cmocka_unit_test(a_join_and_a_failover_go_in_slices),
+      cmocka_unit_test(children_that_have_ended_are_not_moved),
       cmocka_unit_test(writers_are_rechecked_in_slices),
       cmocka_unit_test(restarted_rechecks_reach_every_writer),
   };
