@@ -4,6 +4,7 @@
 --
 -- Ends with 1 when something did not work; a slow figure is told and fails nothing.
 local uv = require "luv"
+local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 local bench = require "spec.bench.bench"
 local measure = require "spec.bench.measure"
@@ -32,10 +33,11 @@ local function load_average()
   return (uv.loadavg())
 end
 
--- Runs a section, and ends the processes that a failure leaves behind. Returns the error, if any.
+-- Runs a section, and removes the processes and folders that a failure leaves behind. Returns the error, if any.
 local function attempt(b, name)
   local ok, err = xpcall(require("spec.bench." .. name), debug.traceback, b)
   local ended, left = pcall(os_process.finish)
+  folders.remove()
   if not ok then return err end
   if not ended then return left end
 end

@@ -48,12 +48,21 @@ local function takeover(b, hub)
   local began = measure.now()
   c[3]:kill()
   c[1]:eval_within(60000, CALL_ALL, hosted)
-  b:row { key = "postgres_takeover", nodes = 3, n = CHILDREN, unit = "ms", value = 1000 * (measure.now() - began),
+  b:row { key = "postgres_takeover", nodes = 3, n = CHILDREN, unit = "s", value = measure.now() - began,
     what = "... from kill -9 of a node until all its children have answered" }
   c:leave()
 end
 
+-- A revision without this feature would take the URL for the name of a directory.
+local function assert_supported(b)
+  local c = b:cluster(1)
+  local is_supported = c[1]:eval [[ return require "phub.core".database_connect ~= nil ]]
+  c:stop()
+  assert(is_supported, "PostgreSQL is not available as a storage")
+end
+
 return function(b)
+  assert_supported(b)
   local server = servers.postgres { settings = { fsync = "on" } }
   local hub = ("{ hub_id = 'h', storage = %q }"):format(server.url)
   local c = b:cluster(1, { hub = hub })
