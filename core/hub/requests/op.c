@@ -493,7 +493,7 @@ bool ph__ops_slice(ph_hub *h) {
       ph_list_push(&h->requests.work, ph_list_pop(&h->requests.work)); /* the next one */
     ph_op *op = PH_CONTAINER(h->requests.work.next, ph_op, work);
     step done = op_step(h, op);
-    left--;
+    left -= done != BLOCKED;    /* or many blocked ones would ask for turn after turn */
     if (done == STEP) continue; /* op may be gone */
     ph_list_remove(&op->work);
     if (done == BLOCKED) ph_list_push(&blocked, &op->work);

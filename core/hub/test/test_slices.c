@@ -99,6 +99,26 @@ static void children_that_have_ended_are_not_moved(void **state) {
   hs_free(s);
 }
 
+static void blocked_operations_ask_for_no_turns(void **state) {
+  (void)state;
+  enum { OPS = 600 };
+  hs *s = hs_world(6, 1);
+  ph_hub *h = s->n[0].hub;
+  hs_op *o = calloc(OPS, sizeof *o);
+  assert_non_null(o);
+  for (int i = 0; i < OPS; i++) assert_int_equal(hs_start(s, 0, &o[i], i, 1, "ok", "permanent"), 0);
+  h->view.settled = false;
+  assert_false(ph__ops_slice(h));
+  h->view.settled = true;
+  hs_rest(s, OPS);
+  for (int i = 0; i < OPS; i++) {
+    hs_op_wait(s, &o[i], 5000);
+    hs_op_end(&o[i]);
+  }
+  free(o);
+  hs_free(s);
+}
+
 static size_t rechecked(hs *s) {
   const ph_writers *all = &s->n[0].hub->durable.writers;
   size_t n = 0;
@@ -143,6 +163,7 @@ int main(void) {
       cmocka_unit_test(starts_and_stops_go_in_slices),
       cmocka_unit_test(a_join_and_a_failover_go_in_slices),
       cmocka_unit_test(children_that_have_ended_are_not_moved),
+      cmocka_unit_test(blocked_operations_ask_for_no_turns),
       cmocka_unit_test(writers_are_rechecked_in_slices),
       cmocka_unit_test(restarted_rechecks_reach_every_writer),
   };
