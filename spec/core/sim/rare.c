@@ -64,6 +64,7 @@ static const char *const known[] = {
     SIM_DROPPED,
     "an instance is fenced by another owner",
     "a start comes back from its register",
+    SIM_REVIVED,
     "mail comes for a child that was stopped",
     "a message needs a child that is not there",
     "what was under way goes another way",
