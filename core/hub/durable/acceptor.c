@@ -10,7 +10,8 @@ typedef struct response {
   ph_register_row kind;
   ph_epoch epoch;
   uint64_t roster, number; /* number: of the write, or the barrier's token */
-  uint64_t have[2];        /* GRANT: counter and version of the claimant's best copy */
+  ph_epoch have;           /* GRANT: the epoch of the claimant's best copy, */
+  uint64_t have_version;   /* and its version */
   size_t id_len;
   char id[];
 } response;
@@ -22,10 +23,12 @@ bool ph__must_sync(const ph_hub *h, ph_sync sync) {
 
 /* ---- Responses */
 
-/* Without a roster an older copy may be a fork, so only the same epoch makes a copy redundant. */
+/* Without a roster an older copy may be a fork, so only the same epoch makes a copy redundant.
+ * The counter alone does not identify an epoch: two owners may choose the same one. */
 static bool is_wanted(const ph_hub *h, const response *x, const ph_copy *c) {
-  if (ph__is_import(c) || c->epoch.counter > x->have[0]) return true;
-  return c->epoch.counter == x->have[0] ? c->version > x->have[1] : ph__roster_size(h) == 0;
+  int order = ph__epoch_compare(c->epoch, x->have);
+  if (ph__is_import(c) || order > 0) return true;
+  return order == 0 ? c->version > x->have_version : ph__roster_size(h) == 0;
 }
 
 /* A grant without the copies would hide writes, so there is none if they cannot be read. */
@@ -125,8 +128,8 @@ static bool takes_claims(const ph_hub *h, uint64_t roster) {
 int ph__on_claim(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   response x = {.kind = PH_R_GRANT};
   ph_claim claim;
-  if (ph_r_uint(&in->r, &x.roster) || ph__r_claim(h, in, &claim) || ph_r_uint(&in->r, &x.have[0]) ||
-      ph_r_uint(&in->r, &x.have[1]))
+  if (ph_r_uint(&in->r, &x.roster) || ph__r_claim(h, in, &claim) ||
+      ph__r_epoch(h, &in->r, &x.have) || ph_r_uint(&in->r, &x.have_version))
     return PH_EMALFORMED;
   if (!from || claim.epoch.owner != from->status.id || !takes_claims(h, x.roster)) return 0;
   ph_reg *reg = ph__register_get(h, id);

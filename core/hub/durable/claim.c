@@ -145,7 +145,7 @@ static void ask(ph_hub *h, ph_writer *w, bool all) {
     if (!(b = ph__register_row(h, p, PH_R_CLAIM, ph__register_id(w->reg)))) continue;
     ph_w_uint(&b->body, a->roster);
     ph__w_claim(b, w->reg->claims, PH_CLAIM_SHARED);
-    ph_w_uint(&b->body, have ? have->epoch.counter : 0);
+    ph__w_epoch(&b->body, have ? have->epoch : (ph_epoch){0});
     ph_w_uint(&b->body, have ? have->version : 0);
   }
   a->generation = h->durable.peers.generation;

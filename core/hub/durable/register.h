@@ -390,7 +390,7 @@ typedef struct ph_durable {
 
 /* The rows of PH_H_REGISTER begin with one of these and the child's id. */
 typedef enum ph_register_row {
-  PH_R_CLAIM = 1, /* roster, claim; counter and version of the claimant's best copy */
+  PH_R_CLAIM = 1, /* roster, claim; epoch and version of the claimant's best copy */
   PH_R_GRANT,     /* roster, counter, stored, the other claims, copies */
   PH_R_REFUSE,    /* counter, the highest counter */
   PH_R_WRITE,     /* number of the write, sync, copy */

@@ -182,6 +182,31 @@ static void copies_outlive_a_claim_that_never_commits(void **state) {
   sc_free(s);
 }
 
+/* Two nodes claim with the same counter, and the higher id wins. The loser's copy has the higher
+ * version, and the loser claims again before it has heard of the winner's write. */
+static void a_claim_gets_the_copy_of_another_owner_with_the_same_counter(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_ANY_SIDE, SC_MEMORY);
+  sc_found(s);
+  ph_durable *d[] = {&s->w->n[0].hub->durable, &s->w->n[1].hub->durable};
+  int winner = d[1]->peers.self->status.id > d[0]->peers.self->status.id, loser = !winner;
+  d[loser]->registers.counter = PH_COUNTER_MOST / 2; /* ahead of all clocks */
+  sc_handle *x = sc_put(s, loser, 2, 1, SC_PATIENCE_MS);
+  assert_non_null(x);
+  for (uint8_t value = 2; value < 5; value++) sc_write(x, value);
+  assert_true(sc_commits(s, x, SC_PATIENCE_MS));
+  sc_close(x);
+  sc_blackhole(s, loser ? "1|02" : "0|12");
+  d[winner]->registers.counter = PH_COUNTER_MOST / 2;
+  x = sc_put(s, winner, 2, 9, BRIEFLY_MS);
+  assert_non_null(x);
+  sc_close(x);
+  sc_heal(s);
+  assert_int_equal(sc_get(s, loser, 2, SC_PATIENCE_MS), 9);
+  assert_int_equal(s->replicas_lost, 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_reply_waits_for_the_second_node),
@@ -196,6 +221,7 @@ int main(void) {
       cmocka_unit_test(the_copy_of_the_highest_epoch_wins),
       cmocka_unit_test(an_owner_that_claims_again_is_fenced_by_a_later_copy),
       cmocka_unit_test(copies_outlive_a_claim_that_never_commits),
+      cmocka_unit_test(a_claim_gets_the_copy_of_another_owner_with_the_same_counter),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -158,6 +158,36 @@ static void an_unacknowledged_write_is_no_fork(void **state) {
   }
 }
 
+/* Both sides often notice a partition in the same millisecond, and then claim with the same
+ * counter. Only the second of the shorter fork is there when the partition heals. */
+static void a_fork_with_the_same_counter_is_merged(void **state) {
+  (void)state;
+  sc *s = sc_new(4, SC_NO_QUORUM, SC_ALWAYS);
+  sc_found(s);
+  hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 1);
+  for (int node = 0; node < 4; node++)
+    s->w->n[node].hub->durable.registers.counter = PH_COUNTER_MOST / 2; /* ahead of all clocks */
+  sc_partition(s, "02|13");
+  sc_await_view(s, "02");
+  sc_await_view(s, "13");
+  sc_count_to(s, 0, 1, 10);
+  sc_count_to(s, 1, 1, 3);
+  assert_int_equal(hs_row(s->w, 0, s->id)->reg->writer->epoch.counter,
+                   hs_row(s->w, 1, s->id)->reg->writer->epoch.counter);
+  hs_pause(s->w, 1, true);
+  sc_heal(s);
+  sc_await_view(s, "023");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_crash(s, "1");
+  sc_restart(s, "1");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 10 + 3);
+  assert_int_equal(s->conflicts + s->errors, 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(both_sides_of_a_partition_are_merged_once),
@@ -168,6 +198,7 @@ int main(void) {
       cmocka_unit_test(a_claim_waits_for_all_members_in_view),
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
       cmocka_unit_test(an_unacknowledged_write_is_no_fork),
+      cmocka_unit_test(a_fork_with_the_same_counter_is_merged),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
