@@ -110,6 +110,7 @@ static void a_start_ends_with_the_quorum(void **state) {
   (void)state;
   hs *s = sides_begin(4, 3, "dynamic_quorum quorum_size=51");
   hs_op start, stop;
+  assert_true(hs_until(s, hs_quiet, NULL, 60000)); /* so that node 0 knows the children */
   sides_cut(s, 1, true);
   assert_int_equal(hs_start(s, 0, &start, SIDES_CHILDREN, 10, "never", "permanent"), 0);
   assert_int_equal(hs_stop(s, 0, &stop, 0, 10), 0);
