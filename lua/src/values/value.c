@@ -182,7 +182,7 @@ static int copy_rest(lph_ctx *ctx, lua_State *L, int src, int dst, int depth) {
 static int copy_table(lph_ctx *ctx, lua_State *L, int src, int depth) {
   enum { HELD = 8 };
   if (depth > PH_MAX_DEPTH) return refuse(ctx, PH_ENOTSERIAL, too_deep);
-  if (!lua_checkstack(L, 2 * HELD + 4)) return PH_ENOMEM;
+  if (!lua_checkstack(L, 2 * HELD + 5)) return PH_ENOMEM;
   int kind = lph_table_kind(ctx, L, src);
   if (kind < 0) return refuse(ctx, PH_ENOTSERIAL, has_meta);
   if ((ctx->copied -= TABLE_COST) < 0) return refuse(ctx, PH_ETOOLARGE, "larger than max_message");
