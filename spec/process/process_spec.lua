@@ -113,6 +113,18 @@ describe("process.send and receive", function()
     end
   end))
 
+  it("copy a sparse table without allocating its whole length", inside(function()
+    local fields = {}
+    for bit = 0, 22 do fields[#fields + 1] = ("[%d] = true"):format(1 << bit) end
+    local flags = assert(load("return {" .. table.concat(fields, ", ") .. "}"))() -- #flags may be 1 << 22
+    collectgarbage()
+    local before = collectgarbage "count"
+    process.send(process.self(), flags)
+    local got = process.receive(0)
+    assert.is_true(collectgarbage "count" - before < 1024)
+    assert.same(flags, got)
+  end))
+
   it("send every kind of scalar", inside(function()
     local me = process.self()
     for _, v in ipairs { 0, 1, -1, 1 << 59, 1 << 60, -(1 << 60), -(1 << 60) - 1, math.mininteger, math.maxinteger,

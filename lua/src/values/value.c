@@ -180,7 +180,7 @@ static int copy_rest(lph_ctx *ctx, lua_State *L, int src, int dst, int depth) {
  * Lua does not tell the size of a table, and a table that grows is rehashed. So the first pairs
  * wait on the stack until their number is known, and a small table is traversed only once. */
 static int copy_table(lph_ctx *ctx, lua_State *L, int src, int depth) {
-  enum { HELD = 8 };
+  enum { HELD = 8, TRUSTED_LENGTH = 1024 };
   if (depth > PH_MAX_DEPTH) return refuse(ctx, PH_ENOTSERIAL, too_deep);
   if (!lua_checkstack(L, 2 * HELD + 5)) return PH_ENOMEM;
   int kind = lph_table_kind(ctx, L, src);
@@ -193,6 +193,10 @@ static int copy_table(lph_ctx *ctx, lua_State *L, int src, int depth) {
     if ((rc = copy_pair(ctx, L, key, type, depth + 1)) < 0) return rc;
   }
   if (held == HELD && array < HELD) named += count_rest(L, src);
+  if (array > TRUSTED_LENGTH) { /* The keys 1, 2, 4, ..., 2^30 give a length of 2^30. */
+    int pairs = held + (held == HELD ? count_rest(L, src) : 0);
+    if (pairs < array / 2) array = 0, named = pairs;
+  }
   lua_createtable(L, array, named);
   if (held == HELD) {
     lua_insert(L, -2);
