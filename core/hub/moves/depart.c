@@ -18,8 +18,14 @@ static bool is_merge(const ph_move *m) {
  * After a cut two nodes may have a child that is to run once. They merge before the one that stays
  * moves on. Where a child has several instances, each moves by itself. */
 
+/* A leaver does not wait for a stalled old place, which reads TAKEN before it acts again. */
 static bool is_only(const ph_child *c) {
-  return c->hub->placement.copies > 1 || c->row->facts->next == NULL;
+  const ph_hub *h = c->hub;
+  for (const ph_fact *f = h->placement.copies == 1 ? c->row->facts : NULL; f; f = f->next) {
+    bool has_gone = h->self.leaving && f->state == PH_FACT_STOPPING && ph__is_silent(f->owner);
+    if (f->owner != &h->self && !has_gone) return false;
+  }
+  return true;
 }
 
 /* The node that is to have this instance, which may be this one; NULL: there is none. */

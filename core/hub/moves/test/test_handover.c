@@ -218,6 +218,31 @@ static void a_new_place_that_stands_still_holds_up_no_leave(void **state) {
   }
 }
 
+/* Node 1 has sent COMMIT to the newcomer, and stalls before it reads TAKEN. */
+static void a_stalled_old_place_holds_up_no_leave(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    hs *s = ct_world(seed, 2, seed % 2);
+    ct_all_send(s, 1, 0);
+    hs_ms(s, 10);
+    int newcomer = ct_add(s);
+    assert_true(hs_until(s, one_commits, NULL, 5000));
+    hs_away(s, 1, seed % 4 < 2 ? STILL_MS : 1000 + te_below(&s->te, 1500));
+    hs_ms(s, te_below(&s->te, 1000));
+    hs_leave(s, newcomer);
+    hs_ms(s, SOON_MS);
+    assert_true(s->n[newcomer].stopped);
+    if (seed % 8 < 4)
+      while (!hs_depart(s, newcomer)) hs_ms(s, 10);
+    hs_ms(s, STILL_MS);
+    ct_all_send(s, 1, 1);
+    hs_ms(s, 1000);
+    ct_expect(s, 1, 2);
+    assert_int_equal(ct.merged, 0);
+    hs_free(s);
+  }
+}
+
 static void children_without_a_state_leave_for_one_that_stands_still(void **state) {
   const ph_move_step steps[] = {PH_AWAITS_READY, PH_AWAITS_BARRIER, PH_AWAITS_TAKEN,
                                 PH_AWAITS_ACKS};
@@ -530,6 +555,7 @@ int main(void) {
       cmocka_unit_test(a_child_on_its_way_runs_once_when_its_old_place_dies),
       cmocka_unit_test(children_that_are_started_anew_as_their_moves_commit_run_once),
       cmocka_unit_test(a_new_place_that_stands_still_holds_up_no_leave),
+      cmocka_unit_test(a_stalled_old_place_holds_up_no_leave),
       cmocka_unit_test(children_without_a_state_leave_for_one_that_stands_still),
       cmocka_unit_test(an_instance_from_one_that_stands_still_makes_room),
       cmocka_unit_test(an_heir_that_stands_still_holds_up_no_leave),
