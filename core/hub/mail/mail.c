@@ -43,9 +43,13 @@ static bool has_failed(const ph_row *r) {
   return false;
 }
 
+/* A holder where the child has not run has none of this node's messages. It may take long to stop
+ * the child, if the tombstone waits for absent nodes. */
 static bool may_give_back(const ph_row *r) {
-  for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->state == PH_FACT_STOPPING && !ph__is_silent(f->owner)) return true;
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    bool may_have_mail = f->last || f->serial == PH_GIVES_BACK;
+    if (f->state == PH_FACT_STOPPING && may_have_mail && !ph__is_silent(f->owner)) return true;
+  }
   return false;
 }
 
