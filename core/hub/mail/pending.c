@@ -289,6 +289,7 @@ typedef struct last { /* an instance that has ended */
   ph_origin by;       /* how it was started */
   bool served;        /* ph_proc.served */
   bool back;          /* ... which go back to their senders */
+  bool over;          /* it has exited for good, though its start may live until its tombstone */
   uint16_t id_len;
   char id[];
 } last;
@@ -336,6 +337,7 @@ void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *ov
     x->by = ph__origin_ref(over ? over : &(ph_origin){r->live->spec, r->live->meta});
   x->served = served;
   x->back = back;
+  x->over = over != NULL;
   x->num = ph__child_num(c);
   x->serial = serial;
   x->id_len = r->id_len;
@@ -375,7 +377,7 @@ bool ph__mail_late(ph_hub *h, uint64_t serial, ph_msg *m) {
   if (!x) return false;
   ph_note(h->env, "mail comes for an instance that has ended", x->id, x->id_len);
   ph_row *row = ph_hub_find(h, x->id, x->id_len);
-  if (row && !m->needs && is_another(row, x)) {
+  if (row && !m->needs && (x->over || is_another(row, x))) {
     ph_msg_free(h->sys, m);
     return true;
   }
