@@ -214,6 +214,13 @@ static inline bool ph__knows_register(const ph_member *m) { /* False: it runs 8a
   return m->node->index == PH_SELF || m->node->features & PH_FEATURE_REGISTER;
 }
 
+/* A message waits for the child. If the child is queued, it begins next. */
+static inline void ph__child_overtakes(ph_child *c) {
+  if (c->state != PH_CH_QUEUED) return;
+  ph_list_remove(&c->list);
+  ph_list_push(c->hub->children.queue.next, &c->list); /* before the first one */
+}
+
 static inline bool ph__is_over(const ph_child *c) { /* Has its start ended, or another one won? */
   const ph_intent *in = c->row->live;
   return !in || !ph_number_eq(ph__child_num(c), in->num);

@@ -26,12 +26,6 @@ static size_t take_queued(ph_hub *h, const char *id, size_t n, ph_list *first) {
   return 1;
 }
 
-void ph__child_overtakes(ph_child *c) {
-  if (c->state != PH_CH_QUEUED) return;
-  ph_list_remove(&c->list);
-  ph_list_push(c->hub->children.queue.next, &c->list); /* before the first one */
-}
-
 /* Children that are called by id here, or that a start function has asked for, go to the front of
  * the queue. Returns how many they are. Start functions may have asked for a million: some of these
  * are looked at each time. */
