@@ -169,91 +169,88 @@ void ph__child_looks(ph_child *c);          /* its timer has fired */
 
 /* ---- queue.c */
 bool ph__children_slice(ph_hub *h); /* begins queued starts; true: there are more to begin */
-    ph_child *c); /* A message waits for it. If it is queued, it begins next. */
-    uint64_t ph__children_look_at(const ph_hub *h); /* when there may be room for more; PH_NEVER */
+uint64_t ph__children_look_at(const ph_hub *h); /* when there may be room for more; PH_NEVER */
 
-    /* ---- stay.c */
-    /* It is to move. Does its process ask to stay for now? */
-    bool ph__child_stays(ph_hub *h, ph_child *c);
-    void ph__child_urge(ph_child *c);     /* From now on that does not count. */
-    void ph__children_urge(ph_hub *h);    /* The same for all that are here. */
-    void ph__child_has_left(ph_child *c); /* It has gone to another node. */
-    void ph__child_belongs(ph_child *c);  /* It is not to move any more. */
+/* ---- stay.c */
+/* It is to move. Does its process ask to stay for now? */
+bool ph__child_stays(ph_hub *h, ph_child *c);
+void ph__child_urge(ph_child *c);     /* From now on that does not count. */
+void ph__children_urge(ph_hub *h);    /* The same for all that are here. */
+void ph__child_has_left(ph_child *c); /* It has gone to another node. */
+void ph__child_belongs(ph_child *c);  /* It is not to move any more. */
 
-    /* ---- pin.c */
-    /* A child that was asked for could not start here, for this reason. */
-    void ph__pin_fails(ph_hub *h, const ph_row *r, ph_bytes *why);
-    void ph__pins_drop(ph_hub *h); /* This node gives away what it has by choice. */
-    void ph__pins_end(ph_hub *h);
-    ph_on_message ph__on_pin, ph__on_pinned;
+/* ---- pin.c */
+/* A child that was asked for could not start here, for this reason. */
+void ph__pin_fails(ph_hub *h, const ph_row *r, ph_bytes *why);
+void ph__pins_drop(ph_hub *h); /* This node gives away what it has by choice. */
+void ph__pins_end(ph_hub *h);
+ph_on_message ph__on_pin, ph__on_pinned;
 
-    /* ---- durable.c: children with a register; for others these do nothing */
-    int ph__saved_new(ph_hub *h, ph_child *c) PH_MUST_CHECK; /* PH_ENOMEM */
-    /* It is about to begin. True: its register is not open yet, and it is queued again then. */
-    bool ph__saved_waits(ph_hub *h, ph_child *c);
-    /* Its new process is to take the saved state over. PH_ENOMEM: nothing has changed. */
-    int ph__saved_begins(ph_hub *h, ph_child *c) PH_MUST_CHECK;
-    void ph__saved_runs(ph_hub *h, ph_child *c);    /* it works */
-    bool ph__has_fresh_register(const ph_child *c); /* It is open, and was empty when it opened. */
-    bool ph__has_saved_state(const ph_child *c);    /* that an earlier instance has left */
-    /* Its process could not take over the saved state. The caller makes it back off. */
-    void ph__restore_failed(ph_hub *h, ph_child *c, ph_bytes *reason);
-    /* True after that, and while nodes are missed that may have the state. */
-    bool ph__waits_for_state(const ph_child *c);
-    void ph__saved_respec(ph_child *c);          /* its start has a new spec */
-    void ph__saved_look(ph_hub *h, ph_child *c); /* its row is dirty; may free it */
-    bool ph__saved_merged(ph_child *c);          /* it has come to a mark: after a fork? */
-    bool ph__is_fenced(const ph_child *c);       /* Its instance has an outdated state. */
-    /* Its process has exited. True: its last callback has ended the child for good. */
-    bool ph__saved_exited(ph_child *c);
-    /* Its start is to end through a tombstone, once the child is stopped. PH_ENOMEM */
-    int ph__saved_ends(ph_hub *h, ph_child *c, uint64_t cause) PH_MUST_CHECK;
-    bool ph__is_ending(const ph_child *c); /* after that */
-    /* It is about to go. True: it has to commit something first. Begins the tombstone, if one is
-     * due.
-     */
-    bool ph__saved_lingers(ph_hub *h, ph_child *c);
-    /* Ends the start for good. PH_ENOMEM */
-    int ph__end_start(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_CHECK;
-    /* Of several live starts the first one stays. If there is a register, its owner ends the
-     * others, and otherwise the arbiter does. */
-    void ph__end_other_starts(ph_hub *h, ph_row *r);
+/* ---- durable.c: children with a register; for others these do nothing */
+int ph__saved_new(ph_hub *h, ph_child *c) PH_MUST_CHECK; /* PH_ENOMEM */
+/* It is about to begin. True: its register is not open yet, and it is queued again then. */
+bool ph__saved_waits(ph_hub *h, ph_child *c);
+/* Its new process is to take the saved state over. PH_ENOMEM: nothing has changed. */
+int ph__saved_begins(ph_hub *h, ph_child *c) PH_MUST_CHECK;
+void ph__saved_runs(ph_hub *h, ph_child *c);    /* it works */
+bool ph__has_fresh_register(const ph_child *c); /* It is open, and was empty when it opened. */
+bool ph__has_saved_state(const ph_child *c);    /* that an earlier instance has left */
+/* Its process could not take over the saved state. The caller makes it back off. */
+void ph__restore_failed(ph_hub *h, ph_child *c, ph_bytes *reason);
+/* True after that, and while nodes are missed that may have the state. */
+bool ph__waits_for_state(const ph_child *c);
+void ph__saved_respec(ph_child *c);          /* its start has a new spec */
+void ph__saved_look(ph_hub *h, ph_child *c); /* its row is dirty; may free it */
+bool ph__saved_merged(ph_child *c);          /* it has come to a mark: after a fork? */
+bool ph__is_fenced(const ph_child *c);       /* Its instance has an outdated state. */
+/* Its process has exited. True: its last callback has ended the child for good. */
+bool ph__saved_exited(ph_child *c);
+/* Its start is to end through a tombstone, once the child is stopped. PH_ENOMEM */
+int ph__saved_ends(ph_hub *h, ph_child *c, uint64_t cause) PH_MUST_CHECK;
+bool ph__is_ending(const ph_child *c); /* after that */
+/* It is about to go. True: it has to commit something first. Begins the tombstone, if one is
+ * due.
+ */
+bool ph__saved_lingers(ph_hub *h, ph_child *c);
+/* Ends the start for good. PH_ENOMEM */
+int ph__end_start(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_CHECK;
+/* Of several live starts the first one stays. If there is a register, its owner ends the
+ * others, and otherwise the arbiter does. */
+void ph__end_other_starts(ph_hub *h, ph_row *r);
 
-    /* ---- sleep.c */
-    void ph__sleep_runs(ph_child *c);       /* its idle time begins */
-    bool ph__child_sleeps(ph_child *c);     /* It is about to start. True: it is ASLEEP instead. */
-    void ph__sleep_look(ph_child *c);       /* its row is dirty; it has a saver */
-    void ph__sleep_prioritise(ph_child *c); /* sets ph_handle.dormant */
-    void ph__sleep_disarm(ph_child *c);     /* it has an `extra` */
-    bool ph__alarms_run(ph_hub *h);         /* true: more may be due */
-    uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
+/* ---- sleep.c */
+void ph__sleep_runs(ph_child *c);       /* its idle time begins */
+bool ph__child_sleeps(ph_child *c);     /* It is about to start. True: it is ASLEEP instead. */
+void ph__sleep_look(ph_child *c);       /* its row is dirty; it has a saver */
+void ph__sleep_prioritise(ph_child *c); /* sets ph_handle.dormant */
+void ph__sleep_disarm(ph_child *c);     /* it has an `extra` */
+bool ph__alarms_run(ph_hub *h);         /* true: more may be due */
+uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
 
-    /* ---- once.c */
-    void ph__once_runs(ph_hub *h, ph_child *c); /* its first message makes it read its journal */
-    bool ph__once_exited(ph_child *c);          /* True if the instance has announced a rollback. */
-    bool ph__once_delays_signal(ph_child *c);   /* True: ph__child_signal is called again later. */
-    uint64_t ph__once_end_cause(const ph_child *c);
-    bool
-    ph__once_must_ask(const ph_child *c); /* True if a stop must not simply delete its state. */
-    void ph__once_ask_to_stop(ph_hub *h, ph_child *c, uint64_t cause); /* once for each instance */
+/* ---- once.c */
+void ph__once_runs(ph_hub *h, ph_child *c); /* its first message makes it read its journal */
+bool ph__once_exited(ph_child *c);          /* True if the instance has announced a rollback. */
+bool ph__once_delays_signal(ph_child *c);   /* True: ph__child_signal is called again later. */
+uint64_t ph__once_end_cause(const ph_child *c);
+bool ph__once_must_ask(const ph_child *c); /* True if a stop must not simply delete its state. */
+void ph__once_ask_to_stop(ph_hub *h, ph_child *c, uint64_t cause); /* once for each instance */
 
-    /* ---- unattended.c */
-    void ph__unattended_look(ph_hub *h, ph_row *r);  /* the row is dirty */
-    bool ph__may_attend(ph_hub *h, const ph_row *r); /* Is this node to open the row's register? */
-    /* Writes the tombstone, if this node may attend. PH_ENOMEM */
-    int ph__unattended_remove(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_CHECK;
-    bool ph__is_being_removed(const ph_hub *h, const ph_row *r);
-    void ph__unattended_cancel(ph_hub *h, const ph_row *r);
-    void ph__unattended_end(ph_hub *h); /* cancels all */
+/* ---- unattended.c */
+void ph__unattended_look(ph_hub *h, ph_row *r);  /* the row is dirty */
+bool ph__may_attend(ph_hub *h, const ph_row *r); /* Is this node to open the row's register? */
+/* Writes the tombstone, if this node may attend. PH_ENOMEM */
+int ph__unattended_remove(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_CHECK;
+bool ph__is_being_removed(const ph_hub *h, const ph_row *r);
+void ph__unattended_cancel(ph_hub *h, const ph_row *r);
+void ph__unattended_end(ph_hub *h); /* cancels all */
 
-    /* ---- mail_barrier.c */
-    /* Logs that the child is about to end without handing over the state that it has. */
-    void ph__state_lost(ph_hub *h, const ph_child *c, const char *why);
-    void ph__move_cold(ph_hub *h, ph_child *c); /* RUNNING: stopped here, then started there */
-    void ph__end_cold(ph_hub *h,
-                      ph_child *c); /* the next or other instance reads what it has not */
-    void ph__move_fence(ph_hub *h, ph_child *c); /* HOLDING: until every member knows all of this */
-    void ph__move_resume(ph_hub *h, ph_child *c); /* it works on, or starts again here */
-    void ph__move_cancel(ph_hub *h, ph_child *c); /* HOLDING: the same */
+/* ---- mail_barrier.c */
+/* Logs that the child is about to end without handing over the state that it has. */
+void ph__state_lost(ph_hub *h, const ph_child *c, const char *why);
+void ph__move_cold(ph_hub *h, ph_child *c);   /* RUNNING: stopped here, then started there */
+void ph__end_cold(ph_hub *h, ph_child *c);    /* the next or other instance reads what it has not */
+void ph__move_fence(ph_hub *h, ph_child *c);  /* HOLDING: until every member knows all of this */
+void ph__move_resume(ph_hub *h, ph_child *c); /* it works on, or starts again here */
+void ph__move_cancel(ph_hub *h, ph_child *c); /* HOLDING: the same */
 
 #endif
