@@ -175,10 +175,11 @@ static uint64_t age_unattended(ph_hub *h) {
   return d->age_at = ph_due(h->env, AGE_MS);
 }
 
-static bool is_under_way(const ph_durable *d) {
+static bool is_under_way(const ph_hub *h) {
+  const ph_durable *d = &h->durable;
   return d->writers.claiming || d->transfer.source || d->roster.promised.counter ||
          d->roster.dead_since || d->cluster.wanted_at || d->cluster.grows_at ||
-         (d->cluster.id && !d->roster.number);
+         (d->cluster.id && !d->roster.number) || h->members.observed.greet_at;
 }
 
 /* Claims ask again by themselves when their time has come. */
@@ -210,7 +211,7 @@ uint64_t ph__durable_run(ph_hub *h) {
   }
   ph__status_announce(h);
   next = earlier(next, ph__writers_run(h));
-  if (!d->poll_at && is_under_way(d)) d->poll_at = ph_due(h->env, POLL_MS);
+  if (!d->poll_at && is_under_way(h)) d->poll_at = ph_due(h->env, POLL_MS);
   next = earlier(next, d->poll_at ? d->poll_at : PH_NEVER);
   next = earlier(next, age_unattended(h));
   next = earlier(next, ph__session_run(h));

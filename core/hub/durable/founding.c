@@ -12,6 +12,7 @@ enum {
   SETTLE_MS = 10000,     /* for the states of the previous release to reach two nodes each */
   GROWTH_MS = 5000,      /* for nodes that have started alone to meet all others */
   ROSTER_MS = 1000,      /* for the first roster to arrive */
+  ENTRY_MS = 200,        /* for a new node to enter the cluster of the members that it joins */
   DELAY_STEP_MS = 200,
   DELAY_AFTER_MS = 5000
 };
@@ -112,7 +113,7 @@ ph_greeting ph__durable_greets(ph_hub *h) {
 
 bool ph__is_outsider(const ph_hub *h, const ph_member *m) {
   uint64_t cluster = m->peer ? m->peer->status.cluster : 0;
-  return m->kept_out || (cluster && cluster != h->durable.cluster.id);
+  return m->kept_out || (cluster && !ph__observes(h) && cluster != h->durable.cluster.id);
 }
 
 /* ---- Two clusters meet */
@@ -175,11 +176,25 @@ static const ph_peer *conflicting_peer(const ph_hub *h, const ph_member *m,
   return NULL;
 }
 
+static bool has_observed_member(const ph_hub *h) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (p->member && p->status.cluster == h->members.observed.cluster) return true;
+  return false;
+}
+
+/* A node without a cluster may be about to enter the rival, and would take the children along. */
+static ph_admission observe_newcomer(ph_hub *h) {
+  ph_observed *o = &h->members.observed;
+  if (!o->rival || !has_observed_member(h)) return PH_ADMIT;
+  if (!o->greet_at) o->greet_at = ph_due(h->env, ENTRY_MS);
+  return PH_REFUSE;
+}
+
 /* A cluster that is established beside the observed one stays refused while no member is
  * reachable. Otherwise a lost connection could send a caller to another instance of its child. */
 static ph_admission observe(ph_hub *h, ph_member *m, const ph_status *theirs) {
   ph_observed *o = &h->members.observed;
-  if (!theirs->cluster) return PH_ADMIT;
+  if (!theirs->cluster) return observe_newcomer(h);
   if (theirs->cluster == o->rival && theirs->previous == o->cluster) {
     o->rival = 0; /* the observed cluster has given way to its rival */
     o->has_refused = true;
@@ -203,13 +218,13 @@ static ph_admission observe(ph_hub *h, ph_member *m, const ph_status *theirs) {
   return PH_REFUSE;
 }
 
-/* Decides again about the refused nodes once the observed cluster has no member left. */
+/* Greets the refused nodes when the decision about them may have changed. */
 static void check_observed(ph_hub *h) {
   ph_observed *o = &h->members.observed;
-  if (!o->has_refused) return;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->member && p->status.cluster == o->cluster) return;
-  o->has_refused = false;
+  bool is_vacant = o->has_refused && !has_observed_member(h);
+  if (!is_vacant && !(o->greet_at && ph_now(h->env) >= o->greet_at)) return;
+  if (is_vacant) o->has_refused = false;
+  o->greet_at = 0;
   h->durable.cluster.greets = PH_GREET_OUTSIDERS;
 }
 

@@ -204,9 +204,10 @@ typedef int ph_on_row(ph_hub *h, ph_member *m, ph_rows *in);
 
 /* An observer's choice between clusters that would not merge (durable/founding.c) */
 typedef struct ph_observed {
-  uint64_t cluster; /* the cluster in favour of which a node was last refused; 0: none */
-  uint64_t rival;   /* refused even while no member is reachable; 0: none */
-  bool has_refused; /* refused nodes are greeted again when `cluster` has no member left */
+  uint64_t cluster;  /* the cluster in favour of which a node was last refused; 0: none */
+  uint64_t rival;    /* refused even while no member is reachable; 0: none */
+  bool has_refused;  /* refused nodes are greeted again when `cluster` has no member left */
+  uint64_t greet_at; /* when refused nodes that had no cluster are greeted again, ns; 0: never */
 } ph_observed;
 
 typedef struct ph_members {

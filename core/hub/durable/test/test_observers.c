@@ -96,6 +96,34 @@ static void an_observer_follows_a_cluster_that_is_founded_anew(void **state) {
   sc_free(s);
 }
 
+/* A node without a storage restarts without a cluster. The observer must not give it the children
+ * of the first cluster just before it enters the second one, nor lose it if it enters the first. */
+static void an_observer_waits_until_a_restarted_node_has_entered_a_cluster(void **state) {
+  (void)state;
+  for (int node = 1; node < OBSERVER; node += 2) {
+    sc *s = with_two_clusters(SC_MEMORY);
+    reconnect(s, "014|23");
+    reconnect(s, "");
+    hs_crash(s->w, node);
+    hs_ms(s->w, SC_SILENCE_MS);
+    int partner = node - 1, other = (node + 1) % OBSERVER;
+    hs_restart(s->w, node);
+    for (int i = 0; i < OBSERVER; i++) {
+      uint32_t us = i == partner ? 5000 : 100000;
+      if (i != node) ph_memnet_delay(s->w->net, node, i, us, us);
+    }
+    hs_join(s->w, OBSERVER, node);
+    hs_join(s->w, node, partner);
+    hs_ms(s->w, 2 * SC_SILENCE_MS);
+    assert_int_equal(hs_known(s->w, partner), 2);
+    assert_int_equal(hs_known(s->w, other), 2);
+    assert_int_equal(s->w->n[OBSERVER].hub->members.others, 2);
+    assert_int_equal(sc_read(s, OBSERVER, SC_PATIENCE_MS), FIRST_COUNT);
+    assert_int_equal(sc_read(s, 3, SC_PATIENCE_MS), SECOND_COUNT);
+    sc_free(s);
+  }
+}
+
 /* Nodes 2 and 3 found their cluster by timeout, so it gives way although it has grown. */
 static void an_observer_follows_a_cluster_that_gives_way(void **state) {
   (void)state;
@@ -117,6 +145,7 @@ int main(void) {
       cmocka_unit_test(an_observer_carries_nothing_between_clusters_that_refuse_each_other),
       cmocka_unit_test(an_observer_does_not_change_to_the_refused_cluster_in_a_partition),
       cmocka_unit_test(an_observer_follows_a_cluster_that_is_founded_anew),
+      cmocka_unit_test(an_observer_waits_until_a_restarted_node_has_entered_a_cluster),
       cmocka_unit_test(an_observer_follows_a_cluster_that_gives_way),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
