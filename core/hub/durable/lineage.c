@@ -135,9 +135,14 @@ void ph__lineage_keep_last_change(ph_lineage *l, uint64_t counter) {
   if (last) add(l, last->owner, counter, 0);
 }
 
+/* A change that `l` includes vouches for all earlier ones. An unacknowledged change does not. */
 bool ph__lineage_has_forgotten(const ph_lineage *l, const ph_copy *c) {
   ph_lineage other;
   ph__lineage_of(c->lineage, &other);
+  for (entry *e = other.at; e < other.at + other.count; e++) {
+    uint32_t i = place_of(l, e->owner);
+    if (i < l->count && !l->at[i].changed) e->changed = 0;
+  }
   const entry *last = last_change(&other);
   return last && !has_entry(l, last->owner);
 }

@@ -188,6 +188,30 @@ static void a_fork_with_the_same_counter_is_merged(void **state) {
   sc_free(s);
 }
 
+/* A copy has a change that one node acknowledged alone, and then an unacknowledged one. The entry
+ * for the latter does not show that the former is included. */
+static void a_forgotten_change_before_an_unacknowledged_one_is_reported(void **state) {
+  (void)state;
+  sc *s = sc_new(1, SC_NO_QUORUM, SC_MEMORY);
+  const ph_env *env = s->w->n[0].hub->env;
+  ph_epoch alone = {1, 7, 0}, unacknowledged = {2, 7, 8};
+  for (int is_included = 0; is_included < 2; is_included++) {
+    ph_lineage old = {0}, current = {0};
+    ph__lineage_add_change(&old, alone);
+    ph__lineage_add_change(&old, unacknowledged);
+    ph_copy copy = {.kind = PH_COPY_VALUE, .epoch = unacknowledged};
+    assert_int_equal(ph__lineage_pack(env, &old, &copy.lineage), 0);
+    if (is_included) ph__lineage_add_change(&current, unacknowledged);
+    ph__lineage_add_unchanged(&current, unacknowledged);
+    for (uint64_t counter = 3; current.count < PH_LINEAGE_MOST; counter++)
+      ph__lineage_add_change(&current, (ph_epoch){counter, 8, 9});
+    assert_true(ph__lineage_includes(&current, &copy));
+    assert_int_equal(ph__lineage_has_forgotten(&current, &copy), !is_included);
+    ph_bytes_unref(env, copy.lineage);
+  }
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(both_sides_of_a_partition_are_merged_once),
@@ -199,6 +223,7 @@ int main(void) {
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
       cmocka_unit_test(an_unacknowledged_write_is_no_fork),
       cmocka_unit_test(a_fork_with_the_same_counter_is_merged),
+      cmocka_unit_test(a_forgotten_change_before_an_unacknowledged_one_is_reported),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
