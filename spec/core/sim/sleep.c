@@ -56,7 +56,7 @@ static void want_if_blocked(const sim *s, int host, int id) {
 
 void sim_wake_all(sim *s) {
   for (int i = 0; i < s->w->count && s->w->sleep_after; i++)
-    for (int id = 0; id < SIM_IDS; id++) {
+    for (int id = 0; id < SIM_IDS + SIM_STATIC; id++) {
       want_if_blocked(s, i, id);
       ph_child *c = sleeper_at(s, i, id);
       if (!c || c->row->dirty || is_awaited(s, c->row)) continue;
