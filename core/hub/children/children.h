@@ -182,6 +182,8 @@ void ph__child_belongs(ph_child *c);  /* It is not to move any more. */
 /* ---- pin.c */
 /* A child that was asked for could not start here, for this reason. */
 void ph__pin_fails(ph_hub *h, const ph_row *r, ph_bytes *why);
+/* Notes that a child that was asked for runs here. */
+void ph__pin_look(ph_hub *h, const ph_row *r);
 void ph__pins_drop(ph_hub *h); /* This node gives away what it has by choice. */
 void ph__pins_end(ph_hub *h);
 ph_on_message ph__on_pin, ph__on_pinned;
@@ -208,14 +210,13 @@ bool ph__saved_exited(ph_child *c);
 /* Its start is to end through a tombstone, once the child is stopped. PH_ENOMEM */
 int ph__saved_ends(ph_hub *h, ph_child *c, uint64_t cause) PH_MUST_CHECK;
 bool ph__is_ending(const ph_child *c); /* after that */
-/* It is about to go. True: it has to commit something first. Begins the tombstone, if one is
- * due.
+/* It is about to go. True: it has to commit something first. Begins the tombstone, if one is due.
  */
 bool ph__saved_lingers(ph_hub *h, ph_child *c);
 /* Ends the start for good. PH_ENOMEM */
 int ph__end_start(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_CHECK;
-/* Of several live starts the first one stays. If there is a register, its owner ends the
- * others, and otherwise the arbiter does. */
+/* Of several live starts the first one stays. If there is a register, its owner ends the others,
+ * and otherwise the arbiter does. */
 void ph__end_other_starts(ph_hub *h, ph_row *r);
 
 /* ---- sleep.c */

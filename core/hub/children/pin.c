@@ -20,6 +20,8 @@ typedef struct pinning {
   ph_timer timer;
   ph_hub *hub;
   uint64_t peer, token, began; /* who has asked; 0: this node */
+  bool has_pinned;
+  bool has_run; /* The child has run here since, and a later choice may have moved it on. */
   size_t len;
   char id[];
 } pinning;
@@ -76,13 +78,21 @@ static int pin(ph_hub *h, ph_row *r) {
   return err || fits ? err : PH_EINCOMPATIBLE;
 }
 
+void ph__pin_look(ph_hub *h, const ph_row *r) {
+  if (!r->child || !ph__has_run(ph__own_fact(r->child))) return;
+  PH_EACH(pinning, x, &h->children.pinnings, list)
+    x->has_run |= x->has_pinned && ph_same(x->id, x->len, r->id, r->id_len);
+}
+
 static void look_here(ph_timer *t) {
   pinning *x = PH_CONTAINER(t, pinning, timer);
   ph_hub *h = x->hub;
   ph_row *r = ph_hub_find(h, x->id, x->len);
   int err = refusal(h, x, r);
-  if (!err) err = pin(h, r);
-  if (err || (r->child && ph__has_run(ph__own_fact(r->child)) && h->view.agreed))
+  if (!err && !x->has_run) err = pin(h, r);
+  x->has_pinned = true;
+  if (!err) ph__pin_look(h, r);
+  if (err || (x->has_run && h->view.agreed))
     answer(h, x, err, NULL);
   else
     (void)!ph_timer_start(&h->sys->timers, t, ph_due(h->env, LOOK_MS)); /* it has just fired */

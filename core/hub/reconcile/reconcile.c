@@ -153,6 +153,7 @@ static bool is_given_elsewhere(const ph_hub *h, const ph_row *r) {
 static void check_pass(ph_hub *h, ph_row *r) {
   ph_fact *f = ph__pass_find(r, &h->self);
   if (!f) return;
+  if (f->since) ph__pin_look(h, r);
   for (const ph_fact *x = r->facts; x; x = x->next)
     if (x->owner != &h->self && x->state == PH_FACT_RUNNING) f->ran = false;
   if (!ph__intent_find(r, f->num))

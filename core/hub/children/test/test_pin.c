@@ -104,6 +104,26 @@ static void the_last_choice_counts(void **state) {
   hs_free(s);
 }
 
+/* Each chosen node has the child only for a moment, while the other choice is the later one. */
+static void two_choices_at_once_move_the_child_twice_at_most(void **state) {
+  (void)state;
+  for (uint64_t gap = 0; gap < 60; gap += 3) {
+    hs *s = world("cold_swap");
+    pin first, second;
+    hs_start_all(s, 0, KIDS, 1, "slow");
+    int home = home_of(s, KIDS);
+    begin(s, home, KIDS, (home + 1) % 3, &first);
+    hs_ms(s, gap);
+    begin(s, home, KIDS, (home + 2) % 3, &second);
+    hs_ms(s, 2 * TIME);
+    assert_true(first.done && second.done);
+    assert_int_equal(first.err, 0);
+    assert_int_equal(second.err, 0);
+    assert_in_range(s->starts[KIDS], 3, 4); /* an instance may end before it is ready */
+    hs_free(s);
+  }
+}
+
 static void ignore(ph_drain *d) {
   (void)d;
 }
@@ -177,6 +197,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_child_goes_to_the_chosen_node_and_stays),
       cmocka_unit_test(the_last_choice_counts),
+      cmocka_unit_test(two_choices_at_once_move_the_child_twice_at_most),
       cmocka_unit_test(the_choice_ends_with_a_drain_and_with_the_start),
       cmocka_unit_test(an_error_leaves_the_child_where_it_was),
       cmocka_unit_test(some_strategies_have_no_place_for_it),
