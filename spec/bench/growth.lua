@@ -20,7 +20,7 @@ local COSTS = {
 local function on_one_node(b, n, times)
   local c = b:cluster(1)
   local rates = b:on(c[1], "bulk.rates", n, times)
-  c:stop()
+  c[1]:kill() -- freeing the memory of a million children takes seconds
   return measure.median(rates.starts), measure.median(rates.stops)
 end
 
