@@ -77,6 +77,7 @@ static const hs_kid *kid_of(const sim *s, int id) {
 }
 
 void sim_durable_check(sim *s) {
+  s->majority_lost = false;
   for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE; id++) {
     const hs_kid *k = kid_of(s, id);
     int keepers = 0, nodes = 0;

@@ -126,7 +126,7 @@ static void follow_starts(client *c) {
     c->started = (sim_num){.id = c->id, .counter = c->op.base, .incarnation = n->incarnation};
     snprintf(c->started.name, sizeof c->started.name, "%s", n->name);
   } else if (c->started.counter && n->hub) {
-    c->outlives |= !sim_holds(n->hub, &c->started, true);
+    c->outlives |= !sim_holds(n->hub, &c->started, true) && !sim_holds(n->hub, &c->started, false);
   }
 }
 

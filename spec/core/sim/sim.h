@@ -223,7 +223,7 @@ typedef struct sim {
   uint64_t began_at[SIM_IDS + SIM_STATIC + SIM_GUESTS];
   uint64_t lost_starts[SIM_IDS]; /* sim_start_bit of those that were lost with all who knew them */
   uint64_t most_told[SIM_IDS];   /* the highest count of any start since all was last compared */
-  bool majority_lost;            /* a node has reported that most members are gone for good */
+  bool majority_lost;            /* reported since all was last compared */
   bool dropped[SIM_IDS];         /* a node has reported since then that it has dropped a state */
   bool shaken[SIM_IDS];          /* its child has ended, or may have, since all was last compared */
   bool calm;                     /* views were equal and agreed once since the last fault */
