@@ -140,6 +140,8 @@
     "a loss is reported that has not happened") \
   X(UNACKNOWLEDGED, "a write that only one node of the pair has counts as a fork", \
     "a state is merged without a partition") \
+  X(CONTINUED, "a lineage does not say from which version a claim has continued", \
+    "a state that was answered is dropped silently") \
   X(OP_STORED, "starts and stops are answered before they are on disk", \
     "a started child is gone, or a stopped one runs") \
   X(ENDS_STORED, "ended starts are not on disk", "a stopped child runs") \

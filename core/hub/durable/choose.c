@@ -155,12 +155,18 @@ static bool may_have_unacknowledged_change(const choice *x, const ph_claim *c) {
   return c->epoch.second && !(has_answered(x, c->epoch.owner) && has_answered(x, c->epoch.second));
 }
 
+static bool has_copy_under(const choice *x, ph_epoch e) {
+  EACH_CANDIDATE(c, x)
+  if (!ph__is_import(c) && ph__epoch_compare(c->epoch, e) == 0) return true;
+  return false;
+}
+
 /* While all claims from the highest down are settled, the candidates have every change that was
  * acknowledged under them. Any other change must not become a fork when its node returns. */
 static void exclude_unacknowledged(choice *x, const ph_lineage *known) {
   for (const ph_claim *c = x->reg->claims->next; c && is_settled(x, c); c = c->next)
     if (may_have_unacknowledged_change(x, c) && !ph__lineage_has_epoch(known, c->epoch))
-      ph__lineage_add_unchanged(&x->lineage, c->epoch);
+      ph__lineage_add_unchanged(&x->lineage, c->epoch, !has_copy_under(x, c->epoch));
 }
 
 static void settle_all(choice *x) {
@@ -235,7 +241,9 @@ static int collect_forks(const choice *x, ph_unmerged **out) {
     if (!fork) return PH_ENOMEM;
     fork->next = *out;
     *out = fork;
-    fork->lineage = ph_bytes_ref(c->lineage);
+    ph_lineage lineage;
+    ph__lineage_after(c, &lineage);
+    if (ph__lineage_pack(x->h->env, &lineage, &fork->lineage)) return PH_ENOMEM;
     if (ph__has_state(c) && !(fork->state = ph__copy_read(x->h, c))) return PH_ENOMEM;
   }
   return 0;
@@ -311,7 +319,7 @@ void ph__claim_decide(ph_hub *h, ph_writer *w) {
   choice x = {.h = h, .w = w, .reg = w->reg, .strict = ph__roster_size(h) > 0};
   PH_ASSERT(ph__epoch_compare(w->reg->claims->epoch, w->epoch) == 0);
   x.base = x.strict ? highest(&x) : first_head(&x);
-  if (x.base && !x.strict) ph__lineage_of(x.base->lineage, &x.lineage);
+  if (x.base && !x.strict) ph__lineage_after(x.base, &x.lineage);
   ph__lineage_keep_last_change(&x.lineage, w->epoch.counter);
   x.strict ? settle_strict(&x) : settle_all(&x);
   bool removed = !x.strict && w->own && w->own->kind == PH_COPY_TOMBSTONE;

@@ -16,6 +16,8 @@ int ph__lineage_parse(ph_key packed, ph_lineage *out) {
     entry *e = &out->at[out->count];
     if (ph_r_uint(&r, &e->owner) || ph_r_uint(&r, &e->claimed) || ph_r_uint(&r, &e->changed))
       return PH_EMALFORMED;
+    e->version = 0;
+    if (ph_reader_left(&r) && ph_r_is_nil(&r) && ph_r_uint(&r, &e->version)) return PH_EMALFORMED;
   }
   return 0;
 }
@@ -34,6 +36,8 @@ int ph__lineage_pack(const ph_env *env, const ph_lineage *l, ph_bytes **out) {
     ph_w_uint(&b, e->owner);
     ph_w_uint(&b, e->claimed);
     ph_w_uint(&b, e->changed);
+    if (e->version) ph_w_nil(&b); /* announces the optional field */
+    if (e->version) ph_w_uint(&b, e->version);
   }
   if (!b.oom) *out = ph_bytes_new(env, ph_buf_at(&b), ph_buf_size(&b));
   ph_buf_deinit(&b);
@@ -57,15 +61,19 @@ static bool is_forgotten(const ph_lineage *l, uint64_t counter) {
   return l->count == PH_LINEAGE_MOST && counter <= l->at[oldest(l)].claimed;
 }
 
-static void add(ph_lineage *l, uint64_t owner, uint64_t claimed, uint64_t changed) {
-  uint32_t i = place_of(l, owner);
+static void add(ph_lineage *l, entry e) {
+  uint32_t i = place_of(l, e.owner);
   if (i == l->count) {
-    if (is_forgotten(l, claimed)) return;
+    if (is_forgotten(l, e.claimed)) return;
     i = l->count < PH_LINEAGE_MOST ? l->count++ : oldest(l);
-    l->at[i] = (entry){.owner = owner};
+    l->at[i] = (entry){.owner = e.owner};
   }
-  if (claimed > l->at[i].claimed) l->at[i].claimed = claimed;
-  if (changed > l->at[i].changed) l->at[i].changed = changed;
+  entry *known = &l->at[i];
+  if (e.claimed > known->claimed) known->claimed = e.claimed;
+  if (e.changed > known->changed || (e.changed == known->changed && e.version > known->version)) {
+    known->changed = e.changed;
+    known->version = e.version;
+  }
 }
 
 static uint64_t key_of(ph_epoch e) {
@@ -73,15 +81,22 @@ static uint64_t key_of(ph_epoch e) {
 }
 
 void ph__lineage_add_claim(ph_lineage *l, ph_epoch e) {
-  add(l, e.owner, e.counter, 0);
+  add(l, (entry){.owner = e.owner, .claimed = e.counter});
 }
 
 void ph__lineage_add_change(ph_lineage *l, ph_epoch e) {
-  add(l, key_of(e), e.counter, e.counter);
+  add(l, (entry){.owner = key_of(e), .claimed = e.counter, .changed = e.counter});
 }
 
-void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e) {
-  add(l, key_of(e), e.counter, 0);
+void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e, bool is_unused) {
+  add(l, (entry){.owner = key_of(e), .claimed = e.counter, .version = is_unused});
+}
+
+void ph__lineage_after(const ph_copy *c, ph_lineage *out) {
+  ph__lineage_of(c->lineage, out);
+  uint32_t i = place_of(out, key_of(c->epoch));
+  if (i < out->count && out->at[i].changed && !PH_BROKEN(CONTINUED))
+    out->at[i].version = c->version;
 }
 
 static bool has_entry(const ph_lineage *l, uint64_t owner) {
@@ -95,8 +110,7 @@ bool ph__lineage_has_epoch(const ph_lineage *l, ph_epoch e) {
 void ph__lineage_merge(ph_lineage *l, const ph_bytes *other) {
   ph_lineage from;
   ph__lineage_of(other, &from);
-  for (const entry *e = from.at; e < from.at + from.count; e++)
-    add(l, e->owner, e->claimed, e->changed);
+  for (const entry *e = from.at; e < from.at + from.count; e++) add(l, *e);
 }
 
 /* Its owner may claim in this cluster too, so an import has an entry of its own. */
@@ -105,7 +119,7 @@ static uint64_t importer(const ph_copy *import) {
 }
 
 void ph__lineage_add_import(ph_lineage *l, const ph_copy *import) {
-  add(l, importer(import), import->epoch.counter, 0);
+  add(l, (entry){.owner = importer(import), .claimed = import->epoch.counter});
 }
 
 bool ph__lineage_has_claim(const ph_lineage *l, ph_epoch e) {
@@ -113,13 +127,27 @@ bool ph__lineage_has_claim(const ph_lineage *l, ph_epoch e) {
   return i < l->count ? e.counter <= l->at[i].claimed : is_forgotten(l, e.counter);
 }
 
+static bool is_unused(const ph_lineage *l, ph_epoch e) {
+  uint32_t i = place_of(l, key_of(e));
+  return i < l->count && !l->at[i].changed && l->at[i].version;
+}
+
+/* The last changes of an epoch may be unacknowledged. They count once a claim has continued from
+ * them, because its owner may have answered from that state. */
+static bool has_change(const ph_lineage *l, const entry *change, bool has_answered) {
+  uint32_t i = place_of(l, change->owner);
+  if (i == l->count) return is_forgotten(l, change->changed);
+  return !has_answered || change->version <= (l->at[i].changed ? l->at[i].version : 0);
+}
+
 bool ph__lineage_includes(const ph_lineage *l, const ph_copy *c) {
   if (ph__is_import(c))
     return ph__lineage_has_claim(l, (ph_epoch){c->epoch.counter, importer(c), 0});
   ph_lineage other;
   ph__lineage_of(c->lineage, &other);
+  bool has_answered = !is_unused(l, c->epoch);
   for (const entry *e = other.at; e < other.at + other.count; e++)
-    if (e->changed && !has_entry(l, e->owner) && !is_forgotten(l, e->changed)) return false;
+    if (e->changed && !has_change(l, e, has_answered)) return false;
   return true;
 }
 
@@ -132,7 +160,7 @@ static const entry *last_change(const ph_lineage *l) {
 
 void ph__lineage_keep_last_change(ph_lineage *l, uint64_t counter) {
   const entry *last = last_change(l);
-  if (last) add(l, last->owner, counter, 0);
+  if (last) add(l, (entry){.owner = last->owner, .claimed = counter});
 }
 
 /* A change that `l` includes vouches for all earlier ones. An unacknowledged change does not. */

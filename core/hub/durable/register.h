@@ -494,6 +494,9 @@ typedef struct ph_lineage {
     uint64_t owner;   /* a peer, or the hash of an epoch whose acknowledged changes are included */
     uint64_t claimed; /* a peer's claims up to this one are accounted for; also the entry's age */
     uint64_t changed; /* the epoch's counter, if the value has changed under it; else 0 */
+    /* With a change: the version from which a later claim has continued, or 0 while none has.
+     * Without one: 1 if nothing at all was acknowledged under the epoch. */
+    uint64_t version;
   } at[PH_LINEAGE_MOST];
 } ph_lineage;
 int ph__lineage_parse(ph_key packed, ph_lineage *out) PH_MUST_CHECK; /* PH_EMALFORMED */
@@ -502,7 +505,9 @@ int ph__lineage_pack(const ph_env *env, const ph_lineage *l, ph_bytes **out) PH_
 void ph__lineage_add_claim(ph_lineage *l, ph_epoch e);
 void ph__lineage_add_change(ph_lineage *l, ph_epoch e);
 /* No change was acknowledged under the epoch, so a copy that has one is no fork. */
-void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e);
+void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e, bool is_unused);
+/* The lineage of a value that continues from this copy, and may answer from all of its changes. */
+void ph__lineage_after(const ph_copy *c, ph_lineage *out);
 bool ph__lineage_has_epoch(const ph_lineage *l, ph_epoch e); /* It was added, or is forgotten. */
 void ph__lineage_merge(ph_lineage *l, const ph_bytes *other);
 void ph__lineage_add_import(ph_lineage *l, const ph_copy *import);

@@ -99,6 +99,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_KEEP] = TEST(FORKS, a_fork_survives_an_owner_that_crashes_before_merging_it),
     [PH_BREAK_COVER] = TEST(FORKS, crashes_one_at_a_time_report_no_loss),
     [PH_BREAK_UNACKNOWLEDGED] = TEST(FORKS, an_unacknowledged_write_is_no_fork),
+    [PH_BREAK_CONTINUED] =
+        TEST(FORKS, an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork),
     [PH_BREAK_ASKS] = TEST(FORKS, a_claim_waits_for_all_members_in_view),
     [PH_BREAK_OP_STORED] = TEST(STORAGE, an_acknowledged_start_is_on_disk),
     [PH_BREAK_FELLOW_STORED] =

@@ -202,7 +202,7 @@ static void a_forgotten_change_before_an_unacknowledged_one_is_reported(void **s
     ph_copy copy = {.kind = PH_COPY_VALUE, .epoch = unacknowledged};
     assert_int_equal(ph__lineage_pack(env, &old, &copy.lineage), 0);
     if (is_included) ph__lineage_add_change(&current, unacknowledged);
-    ph__lineage_add_unchanged(&current, unacknowledged);
+    ph__lineage_add_unchanged(&current, unacknowledged, false);
     for (uint64_t counter = 3; current.count < PH_LINEAGE_MOST; counter++)
       ph__lineage_add_change(&current, (ph_epoch){counter, 8, 9});
     assert_true(ph__lineage_includes(&current, &copy));
@@ -210,6 +210,41 @@ static void a_forgotten_change_before_an_unacknowledged_one_is_reported(void **s
     ph_bytes_unref(env, copy.lineage);
   }
   sc_free(s);
+}
+
+/* The increment to 2 reaches the disk of one node of the pair, whose side continues from it. */
+static void an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork(void **state) {
+  (void)state;
+  for (int variant = 0; variant < 4; variant++) {
+    int writer = variant % 2;
+    sc *s = sc_new(4, SC_NO_QUORUM, SC_ALWAYS);
+    sc_found(s);
+    hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 1);
+    if (variant >= 2) { /* for an epoch without a change */
+      sc_crash(s, "0123");
+      sc_restart(s, "0123");
+      sc_await_view(s, "0123");
+      hs_ms(s->w, SC_SILENCE_MS);
+    }
+    if (writer == 0) sc_blackhole(s, "03|12");
+    if (writer == 1) s->w->n[0].disk.ms = 1000;
+    assert_int_equal(sc_call(s, 0, SC_INCREMENT, 50), SC_NO_ANSWER);
+    sc_blackhole(s, "03|12");
+    sc_crash(s, "0");
+    s->w->n[0].disk.ms = 0;
+    sc_restart(s, "0");
+    sc_await_view(s, "12");
+    assert_int_equal(sc_read(s, writer ? 2 : 3, 4 * SC_PATIENCE_MS), 2);
+    assert_int_equal(sc_read(s, writer ? 3 : 2, 4 * SC_PATIENCE_MS), 1);
+    sc_count_to(s, writer ? 3 : 2, 1, 5);
+    sc_heal(s);
+    sc_await_view(s, "0123");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 5 + 2);
+    sc_free(s);
+  }
 }
 
 int main(void) {
@@ -222,6 +257,7 @@ int main(void) {
       cmocka_unit_test(a_claim_waits_for_all_members_in_view),
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
       cmocka_unit_test(an_unacknowledged_write_is_no_fork),
+      cmocka_unit_test(an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork),
       cmocka_unit_test(a_fork_with_the_same_counter_is_merged),
       cmocka_unit_test(a_forgotten_change_before_an_unacknowledged_one_is_reported),
   };
