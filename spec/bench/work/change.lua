@@ -8,6 +8,7 @@ local change = {}
 
 local LOOK_MS = 1
 local SHARE = 0.01
+local REST = 9 -- times the duration of a check of the sample: the checks must leave the CPU to the hub
 
 --- How many children each node runs, by this node's registry; nil while a child runs nowhere or twice.
 function change.counts(n)
@@ -57,11 +58,13 @@ local function wait(n, places, wanted, gone, ms)
   local deadline = measure.now() + ms / 1000
   while measure.now() < deadline do
     local moment = measure.now()
-    if sample_settled(places, gone) then
+    local is_sample_settled = sample_settled(places, gone)
+    local sample_ms = (measure.now() - moment) * 1000
+    if is_sample_settled then
       if settled(n, gone, wanted) then return moment end
       process.sleep((measure.now() - moment) * 1000) -- others have their turn
     end
-    process.sleep(LOOK_MS)
+    process.sleep(math.max(LOOK_MS, REST * sample_ms))
   end
   return not_settled(n, ms)
 end
