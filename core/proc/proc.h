@@ -313,6 +313,7 @@ typedef struct ph_sys {
   size_t runnable;          /* in both queues */
   uint64_t preempted_due;   /* from then on, ns, `preempted` is served even though others wait */
   bool preempted_skipped;   /* `ready` has used up the last run: the next one is for `preempted` */
+  bool yielded;             /* the current process has called ph_yield */
   ph_proc *current;         /* runs now; NULL also once it has ended itself */
   uint64_t began;           /* when it began to run, or the last one had ended, ns */
   uint64_t busy;            /* how long all processes have run, ns */
@@ -358,8 +359,9 @@ bool ph_sys_run(ph_sys *s, uint64_t budget_ns);
 /* The same for a caller that has just read the clock (`now`), and has done other work from `since`
  * until then. */
 bool ph_sys_run_after(ph_sys *s, uint64_t since, uint64_t now, uint64_t budget_ns);
-/* Preempted processes get their turn before any process that becomes runnable from now on. */
-void ph_ready_preempted(ph_sys *s);
+/* The current process ends its turn of its own accord. Its next turn comes after those of all
+ * processes that are runnable now, and before those of processes that become runnable later. */
+void ph_yield(ph_sys *s);
 /* Something is to be done in the next run. timers.sooner hears of that as of a timer that is due.
  */
 static inline void ph_sys_stir(const ph_sys *s) {

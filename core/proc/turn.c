@@ -5,7 +5,9 @@
  * period in which short work has priority:
  *
  * - A process that wants to go on after a long turn waits in a second queue, `preempted`. That
- *   queue is served when nobody else waits, and otherwise gets up to half of the time.
+ *   queue is served when nobody else waits, and otherwise gets up to half of the time. A process
+ *   that yields never waits there, so that the order of cooperating processes does not depend on
+ *   the clock.
  * - After long work of timers, waiters or events, processes get several rounds instead of one, for
  *   at most as long as that work took. */
 #include "proc/proc_int.h"
@@ -44,7 +46,7 @@ static ph_proc *pop(ph_sys *s, ph_runq *q) {
   return p;
 }
 
-void ph_ready_preempted(ph_sys *s) {
+static void ready_preempted(ph_sys *s) {
   if (!s->preempted.head) return;
   *s->ready.tail = s->preempted.head;
   s->ready.tail = s->preempted.tail;
@@ -52,16 +54,21 @@ void ph_ready_preempted(ph_sys *s) {
   s->preempted = (ph_runq){.tail = &s->preempted.head};
 }
 
+void ph_yield(ph_sys *s) {
+  ready_preempted(s);
+  s->yielded = true;
+}
+
 /* A process that was killed ends before any process that becomes runnable later has its turn. */
 void ph_ready(ph_proc *p) {
   if (!p->queued)
     push(&p->sys->ready, p);
   else if (p->killed)
-    ph_ready_preempted(p->sys);
+    ready_preempted(p->sys);
 }
 
 ph_proc *ph__rq_pop(ph_sys *s) {
-  if (!s->ready.head) ph_ready_preempted(s);
+  if (!s->ready.head) ready_preempted(s);
   return pop(s, &s->ready);
 }
 
@@ -78,6 +85,7 @@ static ph_proc *run_one(ph_sys *s, ph_proc *p, ph_proc **ran) {
     return NULL;
   }
   s->current = p;
+  s->yielded = false;
   p->running = 1;
   ph_run result = p->bh->run(s, p);
   if (s->current != p) return NULL; /* it has ended itself */
@@ -106,12 +114,12 @@ static uint64_t least(uint64_t a, uint64_t b) {
   return a < b ? a : b;
 }
 
-/* A process that gives way after a short turn waits for all others: it may have filled the mailbox
- * of a preempted one. */
+/* A process that yields, or gives way after a short turn, waits for all others: it may have filled
+ * the mailbox of a preempted one. */
 static void requeue(ph_sys *s, ph_proc *p, uint64_t took) {
   if (p->queued) return;
-  if (took < LONG_NS) {
-    ph_ready_preempted(s);
+  if (s->yielded || took < LONG_NS) {
+    ready_preempted(s);
     push(&s->ready, p);
     return;
   }

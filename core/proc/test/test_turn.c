@@ -10,11 +10,12 @@ typedef struct actor {
   ph_run result;
   struct actor *wakes; /* at the end of each turn, `left` more times */
   int left, turns;
+  bool yields;
 } actor;
 
 static ph_run act(ph_sys *s, ph_proc *p) {
-  (void)s;
   actor *a = p->data;
+  if (a->yields) ph_yield(s);
   a->r->t.now += a->us * 1000;
   a->turns++;
   if (a->wakes && a->left-- > 0) ph_ready(a->wakes->p);
@@ -95,6 +96,19 @@ static void a_process_that_gives_way_waits_for_preempted_ones(void **state) {
   rig_end(&r);
 }
 
+static void a_process_that_yields_keeps_its_place_after_a_long_turn(void **state) {
+  (void)state;
+  rig r;
+  actor yielder, pair[2];
+  rig_init(&r, 1);
+  spawn(&r, &yielder, 1000, PH_RUN_AGAIN);
+  yielder.yields = true;
+  spawn_pair(&r, pair, 1, HOPS);
+  while (pair[0].turns <= HOPS) run(&r);
+  assert_int_equal(yielder.turns, pair[0].turns + pair[1].turns);
+  rig_end(&r);
+}
+
 static void a_killed_process_ends_before_later_ones_run(void **state) {
   (void)state;
   rig r;
@@ -164,6 +178,7 @@ int main(void) {
       cmocka_unit_test(calls_do_not_wait_for_preempted_processes),
       cmocka_unit_test(preempted_processes_share_half_of_the_time),
       cmocka_unit_test(a_process_that_gives_way_waits_for_preempted_ones),
+      cmocka_unit_test(a_process_that_yields_keeps_its_place_after_a_long_turn),
       cmocka_unit_test(a_killed_process_ends_before_later_ones_run),
       cmocka_unit_test(calls_wait_for_one_slice_of_a_timer_s_work),
       cmocka_unit_test(a_timer_s_work_goes_on_beside_busy_processes),

@@ -309,7 +309,7 @@ static int wait_until(lua_State *L, lph_ctx *ctx, uint64_t due, lua_KFunction th
 
 int lph_give_way(lua_State *L, lph_ctx *ctx, lua_KFunction then) {
   lph_task *t = ctx->cur;
-  ph_ready_preempted(ctx->sys);
+  ph_yield(ctx->sys);
   if (t->L == L && t->kind == LPH_T_PROC) return lua_yieldk(L, 0, 0, then);
   return wait_until(L, ctx, 0, then);
 }
