@@ -92,8 +92,11 @@ describe("a Lua call that blocks a node for " .. BLOCK_MS / 1000 .. " s", functi
     local before = {}
     for i = 1, 3 do
       c[i]:eval(WATCH)
-      before[i] = connections(c[i])
-      assert.equal(2, #before[i])
+      -- If two nodes have dialled each other at once, the second connection may still be closing.
+      before[i] = eventually(function()
+        local open = connections(c[i])
+        return #open == 2 and open, #open .. " connections"
+      end)
     end
     local running = tally.running(c)
     local began = uv.hrtime()

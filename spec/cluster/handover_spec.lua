@@ -143,9 +143,11 @@ describe("children that move with their state", function()
     c[2].process:expect_error "not this"
     eventually(function() return joined:eval "return require 'spec.support.counter'.refused" > COUNT end, 30000)
     assert.equal(0, here(joined))
+    -- The moves are tried again and again, and an instance is not listed during an attempt.
     assert.equal(2 * 2 * COUNT, c[1]:eval([[
       local sum = 0
       for i = 1, ... do
+        while #phub.get_pids("h", "c" .. i) < 2 do phub.process.sleep(1) end
         for _, pid in ipairs(phub.get_pids("h", "c" .. i)) do sum = sum + phub.gen_server.call(pid, "get").n end
       end
       return sum ]], COUNT))

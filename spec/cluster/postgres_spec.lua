@@ -348,7 +348,7 @@ describe("PostgreSQL as a storage", function()
       assert.matches("^hub h is imported: 5 children, %d saved states", command(0, "import", folder, url))
       assert.matches("has a hub of this id already", command(1, "import", folder, url))
       assert.equal(folders.read(("spec/support/storage-%d/hub.db"):format(format)), folders.read(folder .. "/hub.db"))
-      assert.equal("hub.db\n", select(2, os_process.sh("ls " .. folder)))
+      assert.same({ "hub.db" }, folders.names(folder))
       check_sample(url, 3 + format, 2 + format)
     end)
   end

@@ -42,11 +42,20 @@ function folders.patch(path, at, bytes)
   folders.write(path, old:sub(1, at - 1) .. bytes .. old:sub(at + #bytes))
 end
 
+--- The names of the files in a folder, sorted.
+---@return string[]
+function folders.names(path)
+  local names = {}
+  for name in uv.fs_scandir_next, assert(uv.fs_scandir(path)) do names[#names + 1] = name end
+  table.sort(names)
+  return names
+end
+
 --- A new folder with the same files.
 ---@return string
 function folders.copy(path)
   local new = folders.new()
-  for name in uv.fs_scandir_next, assert(uv.fs_scandir(path)) do
+  for _, name in ipairs(folders.names(path)) do
     folders.write(new .. "/" .. name, folders.read(path .. "/" .. name))
   end
   return new
