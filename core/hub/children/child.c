@@ -97,6 +97,7 @@ bool ph__child_announce(ph_child *c) {
 
 void ph__child_again(ph_child *c) {
   ph__kick(c->hub);
+  if (c->extra) c->extra->defers = false;
   if (ph__child_sleeps(c)) return;
   if (c->wanted && c->row->live) (void)ph__child_announce(c);
   ph__child_becomes(c, PH_CH_QUEUED);
@@ -173,14 +174,31 @@ static ph_child *child_new(ph_hub *h, ph_row *r, ph_fact_state state) {
   return c;
 }
 
+static void back_off(ph_child *c, uint64_t ms, bool defers) {
+  ph_extra *t = ph__child_extra(c);
+  if (t) t->defers = defers;
+  if (t && t->saver) t->saver->waits = false;
+  ph__child_becomes(c, PH_CH_BACKOFF);
+  if (timer_start(c, ms)) ph__child_again(c); /* no memory to wait with */
+}
+
 void ph__child_waits(ph_child *c) {
   ph_extra *t = ph__child_extra(c);
   uint64_t ms = BACKOFF_MAX_MS;
   if (t && t->backoffs < 5) ms = (uint64_t)BACKOFF_MS << t->backoffs;
   if (t) t->backoffs++;
-  if (t && t->saver) t->saver->waits = false;
-  ph__child_becomes(c, PH_CH_BACKOFF);
-  if (timer_start(c, ms)) ph__child_again(c); /* no memory to wait with */
+  back_off(c, ms, false);
+}
+
+void ph__child_defers(ph_child *c) {
+  back_off(c, BACKOFF_MS, true);
+}
+
+void ph__child_end_deferral(ph_child *c) {
+  if (c->state != PH_CH_BACKOFF || !c->extra || !c->extra->defers) return;
+  if (ph__copy_full(c->hub, c->row)) return;
+  ph_timer_stop(&c->hub->sys->timers, &c->extra->timer);
+  ph__child_again(c);
 }
 
 void ph__child_hurry(ph_hub *h, ph_child *c) {

@@ -44,6 +44,7 @@ typedef struct ph_extra { /* what only those have that have failed, move, have a
   uint32_t failures;           /* of its start function, since it was last passed over */
   bool restore_failed;         /* the last instance could not take over the saved state */
   bool needs_other_code;       /* ... or a fork, because of its version: another node is to try */
+  bool defers;                 /* it backs off only because another node has the child too */
   bool busy, signal_waits, rolls_back, is_asked; /* once.c */
   uint64_t end_cause;         /* of the end that its instance has announced; 0: nobody has asked */
   ph_bytes *reason;           /* of the failure after which it waits, until it runs again */
@@ -149,6 +150,9 @@ bool ph__child_announce(ph_child *c);
 /* STARTING, and this node leaves: it has as long as for its shutdown. */
 void ph__child_hurry(ph_hub *h, ph_child *c);
 void ph__child_waits(ph_child *c); /* alone, and then starts again */
+/* Backs off without having failed, so that reconcile.c can decide where the child belongs. */
+void ph__child_defers(ph_child *c);
+void ph__child_end_deferral(ph_child *c); /* if it defers, and no other holder is left */
 /* Its start has failed, and it is to run all the same: here, or on another node. */
 void ph__child_failed(ph_hub *h, ph_child *c);
 void ph__children_stop(ph_hub *h); /* all of them */

@@ -295,6 +295,12 @@ static bool has_stalled_owner(const ph_reg *reg) {
   return false;
 }
 
+/* Without a roster, a transfer of tables may bring a claim back after its copies were retired. */
+static bool is_retired(const ph_reg *reg, const ph_claim *c) {
+  const ph_claim *floor = ph__highest_committed(reg);
+  return floor && ph__epoch_compare(c->epoch, floor->epoch) < 0 && !ph__copy_find(reg, c->epoch);
+}
+
 /* The claims that name this node and could do without it. `partner` is the only node that stays,
  * if that one cannot be alone. */
 static size_t count_needs(const ph_hub *h, uint64_t partner) {
@@ -304,7 +310,7 @@ static size_t count_needs(const ph_hub *h, uint64_t partner) {
     for (const ph_claim *c = reg->claims; c && !(c->flags & PH_CLAIM_DELETED); c = c->next) {
       bool names_self = c->epoch.owner == self || c->epoch.second == self;
       bool names_partner = partner && (c->epoch.owner == partner || c->epoch.second == partner);
-      count += names_self && !has_stalled_owner(reg) &&
+      count += names_self && !has_stalled_owner(reg) && !is_retired(reg, c) &&
                !(names_partner && c->flags & PH_CLAIM_COMMITTED && !c->next);
     }
   return count;

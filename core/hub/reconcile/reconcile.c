@@ -53,6 +53,7 @@ static void keep_static_stopped(ph_hub *h, ph_row *r) {
 
 static void belongs_here(ph_hub *h, ph_child *c) {
   if (c->state == PH_CH_HOLDING) ph__move_cancel(h, c);
+  ph__child_end_deferral(c);
   ph__child_belongs(c);
 }
 

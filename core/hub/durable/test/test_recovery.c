@@ -124,12 +124,60 @@ static void an_idle_child_that_moves_often_is_no_fork(void **state) {
   hs_free(s);
 }
 
+enum { PAUSED_KIDS = 12 };
+
+static bool all_run_once(hs *s, void *arg) {
+  (void)arg;
+  for (int id = 0; id < PAUSED_KIDS; id++) {
+    int instances = 0;
+    for (int i = 0; i < s->count; i++) instances += s->live[i][id];
+    if (instances != 1) return false;
+  }
+  return true;
+}
+
+/* Its fenced children wait for the instances that have replaced them, which is no failure. */
+static void a_node_that_is_paused_again_and_again_restarts_its_children_at_once(void **state) {
+  (void)state;
+  hs *s = cluster(7, 3, "dynamic_quorum quorum_size=1", false);
+  hs_start_all(s, 0, 0, PAUSED_KIDS, "ok");
+  for (int i = 0; i < 8; i++) {
+    hs_pause(s, 2, true);
+    hs_ms(s, 6000);
+    hs_pause(s, 2, false);
+    hs_ms(s, 500);
+    assert_true(all_run_once(s, NULL));
+    hs_ms(s, 3000);
+  }
+  hs_free(s);
+}
+
+/* A transfer of tables may bring a claim back after it was retired. */
+static void a_leaver_does_not_wait_for_a_retired_claim(void **state) {
+  (void)state;
+  hs *s = cluster(8, 3, NULL, false);
+  hs_start_all(s, 0, 0, 1, "ok");
+  hs_ms(s, 1000); /* until the replica has its first copy */
+  hs_node *n = s->n;
+  while (hs_row(s, n->host, 0)->reg->copies) n++;
+  ph_reg *reg = hs_row(s, n->host, 0)->reg;
+  ph_claim old = {.epoch = {1, n->hub->durable.peers.self->status.id, reg->claims->epoch.owner},
+                  .num = reg->claims->num,
+                  .flags = PH_CLAIM_COMMITTED};
+  assert_int_equal(ph__claim_learn(n->hub, reg, &old), 0);
+  hs_leave(s, n->host);
+  assert_true(hs_until(s, has_stopped, n, 1000));
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(the_others_go_on_when_the_founder_crashes_at_once),
       cmocka_unit_test(nodes_that_have_each_founded_a_cluster_end_up_in_one),
       cmocka_unit_test(a_fork_older_than_the_lineage_is_reported),
       cmocka_unit_test(an_idle_child_that_moves_often_is_no_fork),
+      cmocka_unit_test(a_node_that_is_paused_again_and_again_restarts_its_children_at_once),
+      cmocka_unit_test(a_leaver_does_not_wait_for_a_retired_claim),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
