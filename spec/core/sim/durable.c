@@ -3,7 +3,7 @@
  * Each child counts what it hears, and answers calls with that count. Merged counts are added, so
  * one that is too low shows that something is lost, also after a cut. A crash may take a told count
  * along only if there was a fault shortly before: then the last two nodes may have gone together.
- * Under a quorum strategy, a state is copied again only while a majority is present.
+ * Under a quorum strategy, a state is copied again only once the quorum and a majority are back.
  *
  * When both sides of a partition have started a child, the start that stays must include the counts
  * of the other one, unless a node has reported that it has dropped a state. */
@@ -36,10 +36,15 @@ void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count) {
   if (x->start != start || x->count < count) *x = (sim_told){start, count};
 }
 
+void sim_durable_step(sim *s) {
+  if (s->weather & SIM_DURABLE && sim_replicas_lack_nodes(s)) s->lacked_at = sim_now(s);
+}
+
 void sim_durable_crash(sim *s, int node) {
   if (!(s->weather & SIM_DURABLE)) return;
-  bool alone = sim_now(s) > s->fault_at + PH_MS(COPIED_MS) && sim_calm(s) && !s->oom &&
-               !sim_replicas_lack_nodes(s);
+  sim_durable_step(s);
+  uint64_t copies_from = s->lacked_at > s->fault_at ? s->lacked_at : s->fault_at;
+  bool alone = sim_now(s) > copies_from + PH_MS(COPIED_MS) && sim_calm(s) && !s->oom;
   for (int id = 0; id < SIM_IDS; id++)
     for (int i = 0; i < s->w->count; i++) sim_replicas_note_dropped(s, i, id);
   for (int id = 0; id < SIM_IDS; id++) sim_replicas_note_deleted(s, node, id);

@@ -48,8 +48,15 @@ void sim_quorum_heard(sim *s, const hs_kid *k) {
   }
 }
 
+/* A hot swap has started it beside the old instance, and was called off meanwhile. */
+static bool is_abandoned_arrival(const sim *s, const hs_kid *k) {
+  const ph_row *r = hs_row(s->w, k->n->host, k->id);
+  const ph_child *c = r ? r->child : NULL;
+  return c && c->blank && !c->spec->durable && c->then == PH_THEN_NONE;
+}
+
 void sim_quorum_begins(sim *s, const hs_kid *k) {
-  if (!s->leases || s->copies > 1 || s->oom) return;
+  if (!s->leases || s->copies > 1 || s->oom || is_abandoned_arrival(s, k)) return;
   if (k->n->until <= sim_now(s)) return; /* a keeper starts no program after its hub's deadline */
   for (int i = 0; i < s->w->count; i++) {
     const hs_node *n = &s->w->n[i];

@@ -229,6 +229,7 @@ typedef struct sim {
   bool calm;                     /* views were equal and agreed once since the last fault */
   uint64_t fault_count;
   uint64_t fault_at;  /* the last one, ns */
+  uint64_t lacked_at; /* when a hub was last without its quorum or majority, ns */
   uint64_t losses;    /* nodes and hubs that ended, so far */
   uint64_t came_at;   /* when a node last came, or got start functions that it had lacked, ns */
   uint64_t looked_at; /* ns; of the expensive part of sim_is_quiet */
@@ -352,6 +353,7 @@ void sim_moves(sim *s, const hs_node *n, const char *id, size_t len); /* to a no
 /* ---- durable.c */
 uint64_t sim_start_hash(const ph_sys *sys, ph_number num); /* the same on every node */
 void sim_durable_told(sim *s, int id, uint64_t start, uint64_t count);
+void sim_durable_step(sim *s);
 void sim_durable_crash(sim *s, int node); /* it is about to */
 /* what is left of that count if the node goes */
 uint64_t sim_durable_without(const sim *s, int node, int id, sim_told x);

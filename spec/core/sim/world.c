@@ -242,6 +242,7 @@ static void step(sim *s) {
       s->w->touched = true;
     }
   }
+  sim_durable_step(s);
   if (s->heir >= 0) heir_leaves(s);
   if (s->asked >= 0) ask_for_started(s);
   for (int i = 0; i < s->w->count; i++) {
