@@ -206,6 +206,7 @@ static bool scan(ph_hub *h) {
     ph__cursor_next(h, &h->reconcile.scan);
     if (!r->child || !h->view.agreed) continue;
     r->child->fresh = false;
+    if (r->child->state == PH_CH_COMMITTING) ph__row_dirty(h, r); /* a leaver may give it up */
     if (r->dirty) continue; /* its start may have ended: `look` is yet to decide */
     held_here(h, r);
     ph__role_look(h, r);

@@ -142,6 +142,28 @@ static void a_leaving_node_waits_until_its_replicas_have_moved(void **state) {
   sc_free(s);
 }
 
+static bool has_stopped(hs *w, void *node) {
+  (void)w;
+  return ((const hs_node *)node)->stopped;
+}
+
+static void a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes(void **state) {
+  (void)state;
+  sc *s = sc_new(5, SC_ANY_SIDE, SC_ALWAYS);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  sc_crash(s, "01");
+  hs_ms(s->w, 5000);
+  hs_op stop;
+  assert_int_equal(hs_stop(s->w, 2, &stop, s->id, 1), 0);
+  hs_op_wait(s->w, &stop, SC_PATIENCE_MS);
+  hs_op_end(&stop);
+  assert_int_equal(hs_row(s->w, 2, s->id)->child->state, PH_CH_COMMITTING);
+  hs_leave(s->w, 2);
+  assert_true(hs_until(s->w, has_stopped, &s->w->n[2], SC_SILENCE_MS));
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_later_proposer_completes_the_accepted_roster),
@@ -150,6 +172,7 @@ int main(void) {
       cmocka_unit_test(a_node_with_an_older_roster_does_not_vote),
       cmocka_unit_test(a_stopped_child_stays_deleted_after_its_tombstone_is_purged),
       cmocka_unit_test(a_leaving_node_waits_until_its_replicas_have_moved),
+      cmocka_unit_test(a_leaving_node_gives_up_a_stop_that_waits_for_absent_nodes),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
