@@ -129,16 +129,23 @@ uint64_t ph__flags_for(const ph_hub *h, const ph_member *to) {
          (missed ? PH_MISSED_RECEIVER : 0);
 }
 
+static bool is_younger(const ph_status *a, const ph_status *b) {
+  return a->founded != b->founded ? a->founded > b->founded : a->cluster > b->cluster;
+}
+
+/* A former member of the other cluster, which has restarted without a storage behind a partition.
+ */
+static bool has_forgotten(const ph_status *s, const ph_status *other) {
+  return !ph__id_has_storage(s->id) && other->flags & PH_KNOWS_RECEIVER &&
+         !(s->flags & PH_KNOWS_RECEIVER) && is_younger(s, other);
+}
+
 /* How readily a cluster gives way to the other one; 0: it is not provisional. */
 static int readiness(const ph_status *s, const ph_status *other) {
   if (!(s->flags & PH_IS_USED)) return 2;
-  bool is_solo = s->flags & PH_IS_SOLO;
-  return s->flags & PH_MISSED_RECEIVER ||
-         (is_solo && (s->flags & PH_IS_STRICT || other->flags & PH_KNOWS_RECEIVER));
-}
-
-static bool is_younger(const ph_status *a, const ph_status *b) {
-  return a->founded != b->founded ? a->founded > b->founded : a->cluster > b->cluster;
+  bool is_solo = s->flags & PH_IS_SOLO, is_strict = s->flags & PH_IS_STRICT;
+  return s->flags & PH_MISSED_RECEIVER || (is_strict && has_forgotten(s, other)) ||
+         (is_solo && (is_strict || other->flags & PH_KNOWS_RECEIVER));
 }
 
 static ph_admission refuse(ph_hub *h, ph_member *m, const ph_status *theirs) {

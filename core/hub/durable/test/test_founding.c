@@ -71,11 +71,32 @@ static void two_established_clusters_refuse_each_other(void **state) {
   sc_free(s);
 }
 
+static void members_that_restart_without_a_storage_give_up_their_new_cluster(void **state) {
+  (void)state;
+  sc *s = sc_new(5, SC_ANY_SIDE, SC_MEMORY);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  sc_crash(s, "34");
+  sc_partition(s, "012|34");
+  sc_restart(s, "34");
+  for (int node = 3; node < 5; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
+  sc_await_view(s, "34");
+  sc_start(s, 3);
+  sc_count_to(s, 3, 0, 5);
+  sc_heal(s);
+  sc_await_view(s, "01234");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 3, SC_PATIENCE_MS), 2);
+  assert_true(s->conflicts > 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_empty_node_waits_for_the_nodes_that_it_is_to_join),
       cmocka_unit_test(a_cluster_founded_by_timeout_gives_way_and_keeps_its_state),
       cmocka_unit_test(two_established_clusters_refuse_each_other),
+      cmocka_unit_test(members_that_restart_without_a_storage_give_up_their_new_cluster),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
