@@ -209,6 +209,9 @@ static ph_admission observe(ph_hub *h, ph_member *m, const ph_status *theirs) {
   const ph_peer *p = conflicting_peer(h, m, theirs);
   if (!p && theirs->cluster != o->rival) return PH_ADMIT;
   if (p) {
+    /* The admitted members may have moved to the cluster of a node that was refused earlier. */
+    if (o->has_refused && o->cluster != p->status.cluster && !o->greet_at)
+      o->greet_at = ph_due(h->env, ENTRY_MS);
     o->cluster = p->status.cluster;
     o->has_refused = true;
     bool are_working = !is_restoring(p->member) && !(theirs->flags & PH_IS_RESTORING);
