@@ -188,6 +188,8 @@ static int make_list(lua_State *L, listing *l) {
   lua_settop(L, L_KEYS - 1);
   if (l->specs) lph_spec_push_keys(L);
   l->names.base = L_NAMES;
+  /* Noted children are copies, and restarting the collector would cost one of its steps. */
+  if (l->next == add_noted && !l->array) l->pieces.rests = false;
   return lph_in_pieces(L, &l->pieces);
 }
 
