@@ -291,6 +291,9 @@ bool ph_op_has(const ph_op *op, const char *id, size_t len); /* Was it added? */
 /* The child added last is to run on these nodes, a packed array of names: for a strategy that
  * ph_hub_is_guided. */
 int ph_op_place(ph_op *op, const void *nodes, size_t n) PH_MUST_CHECK;
+/* With check_existing: looks up the next n ids, which ph_op_submit would otherwise do all at once.
+ * True: more remain. */
+bool ph_op_look_up(ph_op *op, size_t n);
 /* Runs it. On success `done(ctx, op)` comes once, later, from the loop (never from inside); the op
  * is the caller's and ends with ph_op_free. Errors: PH_EALREADY (the rows concerned have status
  * ERROR, err PH_EALREADY), PH_EMISMATCH, PH_EPARTITIONED, PH_EOLDMEMBERS, PH_ENOTALIVE (stopping),
@@ -310,6 +313,8 @@ void ph_op_meant_for(const ph_op *op, const ph_nodeent *node);
 /* While it runs, this only says that nobody wants the answer: it goes on, and is freed at its end.
  */
 void ph_op_free(ph_op *op);
+/* Frees the last n rows of an op that is done, so that ph_op_free is quick. True: more remain. */
+bool ph_op_trim(ph_op *op, size_t n);
 /* Static children: a start that yields to what is there or was stopped. Takes the op over. */
 void ph_hub_propose(ph_hub *h, ph_op *op);
 /* A list of the same children, with a version above 0: also what has changed since a lower one is

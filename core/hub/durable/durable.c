@@ -7,6 +7,7 @@ enum {
   UNATTENDED_AGE = 2,
   LEAVE_PATIENCE_MS = 3000, /* for the next replica to move away from a leaver */
   LEAVE_STALLED_MS = 500,   /* the same while a member is stalled, which may be what it waits for */
+  LEAVE_COUNT_FEW = 1024,   /* registers that can be counted without a noticeable pause */
   LEAVE_COUNT_NS = 4000     /* a register: counting takes a small part of a leaver's time */
 };
 
@@ -306,6 +307,7 @@ static bool is_retired(const ph_reg *reg, const ph_claim *c) {
 static size_t count_needs(const ph_hub *h, uint64_t partner) {
   uint64_t self = h->durable.peers.self->status.id;
   size_t count = h->durable.registers.imports;
+  if (ph__claims_naming(h, self) == 0) return count;
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
     for (const ph_claim *c = reg->claims; c && !(c->flags & PH_CLAIM_DELETED); c = c->next) {
       bool names_self = c->epoch.owner == self || c->epoch.second == self;
@@ -342,7 +344,10 @@ bool ph__durable_handed_over(ph_hub *h) {
   if (!d->cluster.id || PH_BROKEN(LEAVE)) return true;
   if (now < d->leave_count_at)
     return d->leave_needed == 0; /* only a count shows a lack of progress */
-  size_t needed = needs(h);
+  size_t named = ph__claims_naming(h, d->peers.self->status.id);
+  bool is_moving = named > 0 && named != d->leave_named && d->registers.count > LEAVE_COUNT_FEW;
+  size_t needed = is_moving ? named : needs(h); /* which looks at every register */
+  d->leave_named = named;
   if (needed != d->leave_needed) d->leave_moved_at = now;
   d->leave_needed = needed;
   d->leave_count_at = now + d->registers.count * LEAVE_COUNT_NS;
@@ -378,6 +383,7 @@ void ph__durable_init(ph_hub *h) {
                       &d->registers.lists[PH_PURGING]};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
   ph_index_init(&d->peers.by_id, h->env);
+  ph_index_init(&d->registers.tallies, h->env);
   ph_index_init(&d->reports.by_serial, h->env);
   ph_buf_init(&d->roster.members, h->env);
   ph_buf_init(&d->roster.value.members, h->env);
@@ -425,6 +431,7 @@ void ph__durable_end(ph_hub *h) {
   ph__fence_end(&d->responses_stored);
   ph__batch_free(h, d->stored_rows);
   ph_index_deinit(&d->peers.by_id);
+  ph_index_deinit(&d->registers.tallies);
   ph_buf_deinit(&d->roster.members);
   ph_buf_deinit(&d->roster.value.members);
   ph_buf_deinit(&d->roster.proposal.members);

@@ -117,11 +117,6 @@ void ph__peer_busy(ph_hub *h, ph_peer *p) {
   ph__kick(h);
 }
 
-static void mark_named(ph_hub *h, uint64_t id) {
-  ph_peer *p = id ? ph__peer(h, id) : NULL;
-  if (p) p->named = true;
-}
-
 void ph__peers_sweep(ph_hub *h) {
   ph_peers *all = &h->durable.peers;
   size_t absent = 0, forgotten = 0;
@@ -132,12 +127,8 @@ void ph__peers_sweep(ph_hub *h) {
   if (absent == 0 || !h->durable.roster.number || h->durable.transfer.behind) return;
   bool keeps_importers = h->durable.writers.claiming > 0 || h->company.missed > 0;
   PH_EACH(ph_peer, p, &all->all, all)
-    p->named = p->member || p->voter || (keeps_importers && p->status.flags & PH_HAS_IMPORTS);
-  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
-    for (const ph_claim *c = reg->claims; c; c = c->next) {
-      mark_named(h, c->epoch.owner);
-      mark_named(h, c->epoch.second);
-    }
+    p->named = p->member || p->voter || (keeps_importers && p->status.flags & PH_HAS_IMPORTS) ||
+               ph__claims_naming(h, p->status.id) > 0;
   uint64_t now = ph_now(h->env);
   PH_EACH_SAFE(ph_peer, p, &all->all, all) {
     if (p->named) p->named_at = now;

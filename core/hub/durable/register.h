@@ -354,6 +354,7 @@ typedef struct ph_registers {
   uint64_t digest[PH_BUCKETS], top;
   ph_list lists[PH_PURGING + 1];
   size_t count, tombstones, imports;
+  ph_index tallies; /* for each member id that claims name: their number */
   uint64_t counter; /* the highest of any epoch or ballot */
   uint64_t next_seed;
   bool has_marks; /* some copy has had a sleep mark */
@@ -385,6 +386,7 @@ typedef struct ph_durable {
   uint64_t poll_at, age_at; /* ns */
   uint64_t leave_moved_at;  /* when a replica last moved away from this leaver, ns */
   uint64_t leave_count_at;
+  size_t leave_named;  /* so many claims named it at the last look */
   size_t leave_needed; /* so many claims needed it at the last count */
 } ph_durable;
 
@@ -425,6 +427,7 @@ ph_reg *ph__register_get(ph_hub *h, ph_key id); /* NULL: no memory */
 void ph__register_list(ph_hub *h, ph_reg *reg, ph_register_list list);
 void ph__register_clear(ph_hub *h, ph_reg *reg);                /* of claims and copies */
 void ph__register_release(ph_hub *h, ph_reg *reg);              /* frees it if it is empty */
+size_t ph__claims_naming(const ph_hub *h, uint64_t member);     /* as the owner or the second */
 ph_reg *ph__register_next(const ph_hub *h, const ph_reg *prev); /* NULL: the first */
 ph_claim *ph__claim_find(const ph_reg *reg, ph_epoch e);
 ph_claim *ph__highest_committed(const ph_reg *reg);

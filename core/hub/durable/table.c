@@ -95,6 +95,60 @@ ph_reg *ph__register_next(const ph_hub *h, const ph_reg *prev) {
   }
 }
 
+/* ---- How many claims name each member */
+
+typedef struct tally {
+  uint64_t member;
+  size_t claims;
+} tally;
+
+static bool is_tally_of(const void *item, const void *member) {
+  return ((const tally *)item)->member == *(const uint64_t *)member;
+}
+
+static tally *tally_of(const ph_hub *h, uint64_t member) {
+  return ph_index_find(&h->durable.registers.tallies, ph_hash64(member ^ h->seed), is_tally_of,
+                       &member);
+}
+
+size_t ph__claims_naming(const ph_hub *h, uint64_t member) {
+  const tally *t = tally_of(h, member);
+  return t ? t->claims : 0;
+}
+
+static int tally_add(ph_hub *h, uint64_t member) {
+  tally *t = tally_of(h, member);
+  if (!t) t = ph_index_new(&h->durable.registers.tallies, ph_hash64(member ^ h->seed), sizeof *t);
+  if (!t) return PH_ENOMEM;
+  t->member = member;
+  t->claims++;
+  return 0;
+}
+
+static void tally_remove(ph_hub *h, uint64_t member) {
+  tally *t = tally_of(h, member);
+  if (--t->claims > 0) return;
+  ph_index_remove(&h->durable.registers.tallies, ph_hash64(member ^ h->seed), t);
+  ph_free(h->env, t);
+}
+
+static ph_claim *claim_new(ph_hub *h, const ph_claim *c) {
+  ph_claim *copy = ph_alloc(h->env, sizeof *copy);
+  if (copy && tally_add(h, c->epoch.owner) == 0) {
+    *copy = *c;
+    if (tally_add(h, c->epoch.second) == 0) return copy;
+    tally_remove(h, c->epoch.owner);
+  }
+  ph_free(h->env, copy);
+  return NULL;
+}
+
+static void claim_free(ph_hub *h, ph_claim *c) {
+  tally_remove(h, c->epoch.owner);
+  tally_remove(h, c->epoch.second);
+  ph_free(h->env, c);
+}
+
 /* ---- Claims */
 
 ph_claim *ph__claim_find(const ph_reg *reg, ph_epoch e) {
@@ -132,8 +186,7 @@ int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c) {
     flip(h, reg, known);
     known->flags |= c->flags;
   } else {
-    if (!(known = ph_alloc(h->env, sizeof *known))) return PH_ENOMEM;
-    *known = *c;
+    if (!(known = claim_new(h, c))) return PH_ENOMEM;
     known->next = *at;
     *at = known;
   }
@@ -164,7 +217,7 @@ void ph__claim_drop(ph_hub *h, ph_reg *reg, ph_claim *c) {
   while (*at != c) at = &(*at)->next;
   *at = c->next;
   flip(h, reg, c);
-  ph_free(h->env, c);
+  claim_free(h, c);
   claims_changed(h, reg);
 }
 

@@ -65,6 +65,7 @@ static void check_registry(const ph_hub *h, recount *n) {
   CHECK_COUNT(ph_index_count(&h->registry.rows), n->rows);
   CHECK_COUNT(h->registry.live_count, n->live);
   CHECK_COUNT(length(&h->registry.undecided), n->undecided);
+  CHECK_COUNT(h->registry.undecided_count, n->undecided);
   CHECK_COUNT(length(&h->permits.all), n->permits);
 }
 
@@ -127,6 +128,14 @@ static void check_members(const ph_hub *h, const recount *n) {
   CHECK_COUNT(facts, n->facts);
 }
 
+static void check_claims_naming(const ph_hub *h, uint64_t member) {
+  size_t claims = 0;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    for (const ph_claim *c = reg->claims; c; c = c->next)
+      claims += (size_t)(c->epoch.owner == member) + (size_t)(c->epoch.second == member);
+  CHECK_COUNT(ph__claims_naming(h, member), claims);
+}
+
 void ph__check_hub(const ph_hub *h) {
   recount n = {0};
   check_registry(h, &n);
@@ -138,6 +147,7 @@ void ph__check_hub(const ph_hub *h) {
  * assert it. Buckets from `sweep` on have yet to be compared with newly learnt ranges. */
 void ph__check_idle_hub(const ph_hub *h) {
   ph__check_hub(h);
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) check_claims_naming(h, p->status.id);
   for (size_t b = 0; b < h->registry.sweep; b++)
     PH_EACH(const ph_row, r, &h->registry.buckets[b], bucket)
       for (const ph_intent *in = r->live; in; in = in->next)

@@ -224,8 +224,21 @@ static bool look_for_lacks(ph_hub *h) {
   return h->reconcile.look_from < PH_BUCKETS;
 }
 
+/* Each marked row goes to the end of the list. True: more remain. */
+static bool mark_undecided(ph_hub *h) {
+  size_t *left = &h->reconcile.undecided;
+  if (*left > h->registry.undecided_count) *left = h->registry.undecided_count;
+  for (int i = 0; i<4 * SLICE && * left> 0; i++, --*left) {
+    ph_row *r = PH_POP(ph_row, &h->registry.undecided, undecided);
+    ph_list_push(&h->registry.undecided, &r->undecided);
+    ph__row_dirty(h, r);
+  }
+  return *left > 0;
+}
+
 void ph__place_undecided(ph_hub *h) {
-  PH_EACH(ph_row, r, &h->registry.undecided, undecided) ph__row_dirty(h, r);
+  h->reconcile.undecided = h->registry.undecided_count;
+  if (mark_undecided(h)) ph__kick(h);
 }
 
 static void look_at_all(ph_hub *h) {
@@ -246,6 +259,7 @@ void ph_hub_ask_again(ph_hub *h) {
 bool ph__place_slice(ph_hub *h) {
   bool more = ph__answers_look(h);
   if (h->reconcile.all_due && h->view.agreed) look_at_all(h);
+  if (h->reconcile.undecided && mark_undecided(h)) more = true;
   if (h->placement.copies > 1 && h->view.agreed && look_for_lacks(h)) more = true;
   for (int i = 0; i < SLICE; i++) {
     ph_row *r = ph__row_clean(h);

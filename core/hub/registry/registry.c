@@ -152,10 +152,14 @@ ph_row *ph__row_clean(ph_hub *h) {
 
 void ph__row_decided(ph_hub *h, ph_row *r) {
   bool undecided = (r->live && (!r->facts || r->live->next)) || ph__static_differs(h, r);
-  if (undecided && ph_list_empty(&r->undecided))
+  if (undecided != ph_list_empty(&r->undecided)) return;
+  if (undecided) {
     ph_list_push(&h->registry.undecided, &r->undecided);
-  else if (!undecided)
+    h->registry.undecided_count++;
+  } else {
     ph_list_remove(&r->undecided);
+    h->registry.undecided_count--;
+  }
 }
 
 /* ---- Clock: hybrid logical, wall milliseconds above 16 bits of counter (Kulkarni et al., 2014) */

@@ -266,6 +266,7 @@ typedef struct ph_registry {
   uint8_t filling[PH_BUCKETS / 8]; /* buckets that were empty when a round of synchronisation
                                       began that has yet to be answered */
   ph_list undecided;               /* ph_row.undecided */
+  size_t undecided_count;
   ph_row *dirty, **last_dirty;
   ph_list cursors; /* ph_cursor.all */
   uint64_t clock;  /* the last hybrid logical clock that was given out or seen */

@@ -139,13 +139,21 @@ static void detach(ph_op *op) {
   op->hub = NULL;
 }
 
-static void op_destroy(ph_op *op) {
-  detach(op);
-  for (size_t i = 0; i < op->count; i++) {
-    ph_bytes_unref(op->env, op->rows[i].meta);
-    ph_bytes_unref(op->env, op->rows[i].reason);
-    ph__instances_free(op->env, &op->rows[i]);
+bool ph_op_trim(ph_op *op, size_t n) {
+  PH_ASSERT(op->finished || !op->submitted);
+  for (; n > 0 && op->count > 0; n--) {
+    ph_req *q = &op->rows[--op->count];
+    if (op->hub) ph_spec_unref(&op->hub->specs, q->spec);
+    ph_bytes_unref(op->env, q->meta);
+    ph_bytes_unref(op->env, q->reason);
+    ph__instances_free(op->env, q);
   }
+  return op->count > 0;
+}
+
+static void op_destroy(ph_op *op) {
+  (void)ph_op_trim(op, SIZE_MAX);
+  detach(op);
   for (chunk *c = op->chunks, *next; c; c = next) {
     next = c->next;
     ph_free(op->env, c);
@@ -396,8 +404,18 @@ static void op_timer(ph_timer *t) {
     again(op);
 }
 
-static bool known(ph_hub *h, const ph_req *q) {
-  return ph_hub_find(h, q->id, q->id_len) != NULL;
+bool ph_op_look_up(ph_op *op, size_t n) {
+  ph_hub *h = op->hub;
+  if (!h || op->kind != PH_OP_START || h->registry.live_count == 0) return false;
+  for (; n > 0 && op->looked_up < op->count; n--) {
+    ph_req *q = &op->rows[op->looked_up++];
+    if (!ph_hub_find(h, q->id, q->id_len)) continue;
+    if (q->spec->durable) ph_hub_expect_durable(h, q->id, q->id_len);
+    q->status = PH_ROW_ERROR;
+    q->err = PH_EALREADY;
+    op->has_existing = true;
+  }
+  return op->looked_up < op->count;
 }
 
 /* Static children are proposed, and start later; a rollback only withdraws. */
@@ -424,14 +442,8 @@ int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *, ph_op *
   if (is_too_new(h, op)) return PH_EOLDMEMBERS;
   op->opt = *o;
   int err = 0;
-  bool checks = op->kind == PH_OP_START && o->check_existing && h->registry.live_count > 0;
-  for (size_t i = 0; checks && i < op->count; i++)
-    if (known(h, &op->rows[i])) {
-      if (op->rows[i].spec->durable) ph_hub_expect_durable(h, op->rows[i].id, op->rows[i].id_len);
-      op->rows[i].status = PH_ROW_ERROR;
-      op->rows[i].err = err = PH_EALREADY;
-    }
-  if (err) return err;
+  if (o->check_existing) (void)ph_op_look_up(op, SIZE_MAX);
+  if (op->has_existing) return PH_EALREADY;
   uint64_t repeat = ph_due(h->env, REPEAT_MS);
   op->due = ph_due(h->env, o->timeout < o->await_timeout ? o->timeout : o->await_timeout);
   op->await_due = ph_due(h->env, o->await_timeout);

@@ -83,11 +83,12 @@ struct ph_op {
   ph_fence fence;     /* until a second node has what this one alone knew, and the disk has */
   int disk;           /* as ph__disk says, of both */
   size_t count, cap, unsettled;
-  size_t cursor; /* the next row to ask for, */
-  size_t resend; /* to ask for again, if it has no answer, */
-  size_t expire; /* to end with the error `over` */
-  size_t looked; /* by queue.c, from the first one on, again and again */
-  int over;      /* its time is over, or the hub goes: the error of what has no answer */
+  size_t looked_up; /* so many ids have been looked up in the registry, for check_existing */
+  size_t cursor;    /* the next row to ask for, */
+  size_t resend;    /* to ask for again, if it has no answer, */
+  size_t expire;    /* to end with the error `over` */
+  size_t looked;    /* by queue.c, from the first one on, again and again */
+  int over;         /* its time is over, or the hub goes: the error of what has no answer */
   ph_req *rows;
   ph_index ids;
   void *chunks; /* arena of the ids */
@@ -99,6 +100,7 @@ struct ph_op {
   ph_op *undo;   /* rollback: the stop of what had started, */
   ph_op *undoes; /* and there: whose starts it ends, by their numbers */
   bool submitted, finished, orphan, undone, rolled_back, proposal, unstored;
+  bool has_existing; /* one of the ids that were looked up is known */
   bool for_messages; /* a start that messages need (need.c). It goes on in a hub that leaves. */
   bool alone;        /* its answers did not wait for that */
   bool unshared;     /* no second node has confirmed it: one may come before the last answer */

@@ -150,7 +150,8 @@ static bool copy_some(flight *f) {
  * to be one. */
 static int copy_piece(lua_State *L, lph_pieces *p) {
   flight *f = PH_CONTAINER(p, flight, pieces);
-  if (copy_some(f)) return LPH_GO_ON;
+  if (f->copied < ph_op_count(f->op) && copy_some(f)) return LPH_GO_ON;
+  if (ph_op_trim(f->op, 4 * PIECE)) return LPH_GO_ON;
   bool rejects = f->future && f->result && lph_result_rejects(f->result, f->form);
   return rejects ? lph_result_build(L, f->ctx, f->result, f->form) : 0;
 }
@@ -307,6 +308,13 @@ static int submit(lua_State *L, call *c) {
   return refuse_submit(L, c, err);
 }
 
+static int check_existing(lua_State *L, call *c) {
+  c->next = check_existing;
+  if (!c->hub->h) return lph_error(L, PH_ENOTALIVE, NULL);
+  bool has_more = c->count > PIECE && c->options.op.check_existing && ph_op_look_up(c->op, PIECE);
+  return has_more ? LPH_GO_ON : submit(L, c);
+}
+
 static int refuse_option(lua_State *L, const call *c) {
   static const char *const functions[] = {"start_child",   "start_children",       "stop_child",
                                           "stop_children", "children_redist_init", "a message"};
@@ -323,7 +331,7 @@ static int refuse_option(lua_State *L, const call *c) {
 static int check_metadata(lua_State *L, call *c) {
   if (!c->hub->h) return lph_error(L, PH_ENOTALIVE, NULL);
   int n = lph_metadata_ids(L, c->options.child_metadata, PIECE, PH_EOPTION, c->op, 0);
-  return n ? n : submit(L, c);
+  return n ? n : check_existing(L, c);
 }
 
 static int read_children(lua_State *L, call *c) {
@@ -339,7 +347,7 @@ static int read_children(lua_State *L, call *c) {
     return 2;
   }
   if (c->options.err) return refuse_option(L, c);
-  if (!c->options.child_metadata) return submit(L, c);
+  if (!c->options.child_metadata) return check_existing(L, c);
   lua_settop(L, A_TOP);
   lua_pushnil(L);
   c->next = check_metadata;
