@@ -64,10 +64,12 @@ void sim_durable_crash(sim *s, int node) {
 void sim_durable_left(sim *s) {
   for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE && !sim_calm(s); id++) {
     uint64_t most = 0, of_any_start = 0;
+    for (int i = 0; i < s->w->count; i++) sim_replicas_note_dropped(s, i, id);
     for (int i = 0; i < s->w->count; i++) {
-      uint64_t here = sim_replica_count(s, i, id, 0, true);
-      if (here > of_any_start) of_any_start = here;
-      if (kept(s, i, id) > most) most = kept(s, i, id);
+      uint64_t any = sim_replica_count(s, i, id, 0, false);
+      uint64_t told = sim_replica_count(s, i, id, s->told[id].start, false);
+      if (any > of_any_start) of_any_start = any;
+      if (told > most) most = told;
     }
     if (of_any_start < s->most_told[id]) s->most_told[id] = of_any_start;
     if (most < s->told[id].count) s->told[id].count = most;
