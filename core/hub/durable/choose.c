@@ -287,8 +287,10 @@ static int take_over(choice *x) {
   ph_bytes *lineage = NULL;
   bool imports = x->base && ph__is_import(x->base);
   if (imports) ph__lineage_add_import(&x->lineage, x->base);
-  /* Changes that the last second lacks are acknowledged under this epoch. */
-  w->in_lineage = !x->strict && (imports || (w->own && w->dirty));
+  /* Changes that the last second lacks are acknowledged under this epoch. A child writes its sleep
+   * mark only when all changes are committed. */
+  bool has_changes = w->own && w->dirty && (!w->own->wake_at || w->unstored);
+  w->in_lineage = !x->strict && (imports || has_changes);
   if (w->in_lineage) ph__lineage_add_change(&x->lineage, w->epoch);
   if ((!x->base && !fresh) || collect_forks(x, &forks) ||
       ph__lineage_pack(h->env, &x->lineage, &lineage)) {

@@ -92,11 +92,16 @@ void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e, bool is_unused) {
   add(l, (entry){.owner = key_of(e), .claimed = e.counter, .version = is_unused});
 }
 
+/* A sleep mark takes a version too, and any later change clears the mark. */
+static uint64_t last_changed_version(const ph_copy *c) {
+  return c->wake_at && c->version > 1 ? c->version - 1 : c->version;
+}
+
 void ph__lineage_after(const ph_copy *c, ph_lineage *out) {
   ph__lineage_of(c->lineage, out);
   uint32_t i = place_of(out, key_of(c->epoch));
   if (i < out->count && out->at[i].changed && !PH_BROKEN(CONTINUED))
-    out->at[i].version = c->version;
+    out->at[i].version = last_changed_version(c);
 }
 
 static bool has_entry(const ph_lineage *l, uint64_t owner) {

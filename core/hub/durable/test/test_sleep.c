@@ -164,6 +164,28 @@ static void a_sleeper_does_not_fork_in_a_partition(void **state) {
   sc_free(s);
 }
 
+/* Node 0 writes the mark before it notices that its replica is unreachable. */
+static void a_child_that_falls_asleep_in_a_partition_does_not_fork(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc_found(s);
+  hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+  s->w->sleep_after = 1000;
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 3);
+  sc_blackhole(s, "02|1");
+  sc_await_view(s, "1");
+  sc_await_view(s, "02");
+  sc_count_to(s, 1, 3, 4);
+  hs_ms(s->w, 3000);
+  sc_heal(s);
+  sc_await_view(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 4);
+  assert_int_equal(s->conflicts, 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_state_leaves_memory_once_it_is_stored),
@@ -176,6 +198,7 @@ int main(void) {
       cmocka_unit_test(a_sleeper_waits_while_no_replica_is_readable),
       cmocka_unit_test(a_fork_wakes_a_sleeper),
       cmocka_unit_test(a_sleeper_does_not_fork_in_a_partition),
+      cmocka_unit_test(a_child_that_falls_asleep_in_a_partition_does_not_fork),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
