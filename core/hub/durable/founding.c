@@ -140,12 +140,13 @@ static bool has_forgotten(const ph_status *s, const ph_status *other) {
          !(s->flags & PH_KNOWS_RECEIVER) && is_younger(s, other);
 }
 
-/* How readily a cluster gives way to the other one; 0: it is not provisional. */
+/* How readily a cluster gives way to the other one; 0: it does not. */
 static int readiness(const ph_status *s, const ph_status *other) {
-  if (!(s->flags & PH_IS_USED)) return 2;
+  if (!(s->flags & PH_IS_USED)) return 3;
   bool is_solo = s->flags & PH_IS_SOLO, is_strict = s->flags & PH_IS_STRICT;
-  return s->flags & PH_MISSED_RECEIVER || (is_strict && has_forgotten(s, other)) ||
-         (is_solo && (is_strict || other->flags & PH_KNOWS_RECEIVER));
+  if (s->flags & PH_MISSED_RECEIVER || (is_solo && (is_strict || other->flags & PH_KNOWS_RECEIVER)))
+    return 2;
+  return is_strict && has_forgotten(s, other);
 }
 
 static ph_admission refuse(ph_hub *h, ph_member *m, const ph_status *theirs) {

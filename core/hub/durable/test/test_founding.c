@@ -52,10 +52,14 @@ static void a_cluster_founded_by_timeout_gives_way_and_keeps_its_state(void **st
   sc_free(s);
 }
 
+static void forget_join_lists(sc *s) {
+  for (int node = 0; node < s->w->count; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
+}
+
 static void two_established_clusters_refuse_each_other(void **state) {
   (void)state;
   sc *s = sc_apart(4, SC_ANY_SIDE, SC_ALWAYS);
-  for (int node = 0; node < 4; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
+  forget_join_lists(s);
   sc_partition(s, "01|23");
   sc_await_view(s, "01");
   sc_await_view(s, "23");
@@ -79,7 +83,7 @@ static void members_that_restart_without_a_storage_give_up_their_new_cluster(voi
   sc_crash(s, "34");
   sc_partition(s, "012|34");
   sc_restart(s, "34");
-  for (int node = 3; node < 5; node++) s->w->n[node].node.join_hooks = (ph_join_hooks){0};
+  forget_join_lists(s);
   sc_await_view(s, "34");
   sc_start(s, 3);
   sc_count_to(s, 3, 0, 5);
@@ -91,12 +95,40 @@ static void members_that_restart_without_a_storage_give_up_their_new_cluster(voi
   sc_free(s);
 }
 
+static void a_provisional_cluster_gives_way_also_to_that_of_a_former_member(void **state) {
+  (void)state;
+  sc *s = sc_apart(4, SC_ANY_SIDE, SC_MEMORY);
+  forget_join_lists(s);
+  sc_await_view(s, "0");
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 2);
+  sc_partition(s, "01|23");
+  sc_await_view(s, "01");
+  hs_ms(s->w, 100);
+  sc_crash(s, "1");
+  sc_partition(s, "0|123");
+  sc_restart(s, "1");
+  forget_join_lists(s);
+  sc_await_view(s, "123");
+  sc_start(s, 2);
+  sc_count_to(s, 2, 0, 50);
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_partition(s, "0|23"); /* node 1 meets node 0 first */
+  hs_ms(s->w, 500);
+  sc_heal(s);
+  sc_await_view(s, "0123");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 50);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_empty_node_waits_for_the_nodes_that_it_is_to_join),
       cmocka_unit_test(a_cluster_founded_by_timeout_gives_way_and_keeps_its_state),
       cmocka_unit_test(two_established_clusters_refuse_each_other),
       cmocka_unit_test(members_that_restart_without_a_storage_give_up_their_new_cluster),
+      cmocka_unit_test(a_provisional_cluster_gives_way_also_to_that_of_a_former_member),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
