@@ -113,7 +113,6 @@ static lph_ctx *context_new(lua_State *L) {
   memset(ctx, 0, sizeof *ctx);
   ctx->fork_gen = lph_fork_generation;
   ctx->max_message = 64 << 20;
-  ctx->incremental_gc_from = LPH_INCREMENTAL_GC_FROM;
   ph_list_init(&ctx->starts);
   ph_list_init(&ctx->orphans);
   ph_list_init(&ctx->enders);

@@ -48,7 +48,6 @@ describe("node.start", function()
     for _, v in ipairs { 1023, 2 ^ 20 + 0.5, "1", 2 ^ 41, 2 ^ 26 } do with("max_queue", v) end
     for _, v in ipairs { 0, -1, 1.5, "1", 2 ^ 17 } do with("max_unproven", v) end
     with("exit_when_replaced", 1)
-    with("incremental_gc", "no")
     for _, v in ipairs { -1, "1", 0 / 0 } do with("join_wait", v) end
     with("no_such", 1)
     for _, tls in ipairs { true, {}, { cert = "c", key = "k" }, { cert = 1, key = "k", ca = "a" },

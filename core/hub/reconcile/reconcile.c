@@ -226,14 +226,15 @@ static bool look_for_lacks(ph_hub *h) {
 
 /* Each marked row goes to the end of the list. True: more remain. */
 static bool mark_undecided(ph_hub *h) {
-  size_t *left = &h->reconcile.undecided;
-  if (*left > h->registry.undecided_count) *left = h->registry.undecided_count;
-  for (int i = 0; i<4 * SLICE && * left> 0; i++, --*left) {
+  size_t left = h->reconcile.undecided;
+  if (left > h->registry.undecided_count) left = h->registry.undecided_count;
+  for (int i = 0; left && i < 4 * SLICE; i++, left--) {
     ph_row *r = PH_POP(ph_row, &h->registry.undecided, undecided);
     ph_list_push(&h->registry.undecided, &r->undecided);
     ph__row_dirty(h, r);
   }
-  return *left > 0;
+  h->reconcile.undecided = left;
+  return left > 0;
 }
 
 void ph__place_undecided(ph_hub *h) {

@@ -19,7 +19,6 @@ local core = require "phub.core"
 ---@field handshake_timeout? number  ms that such a one has, default 5000
 ---@field shutdown_timeout? number  ms that the function of phub.run has to end after SIGTERM or SIGINT, default 5000
 ---@field offload_threads? integer  threads that process.offload may use, default 4
----@field incremental_gc? boolean  make the garbage collector incremental at 20,000 processes, default true
 ---@field exit_when_replaced? boolean  end the program once another process has taken the name, default false
 ---@field tls? phub.node.tls  encrypts the connections with other nodes
 ---@field status? string|phub.node.status  "host:port": serves health, metrics and a page over HTTP
@@ -42,7 +41,7 @@ local DEFAULTS = {
   stall_timeout = 60000, time_slice = 5, unyieldable_timeout = 4000, max_message = 64 * 1024 * 1024,
   max_queue = 256 * 1024 * 1024, max_unproven = 64, handshake_timeout = 5000,
   join_wait = 2000, shutdown_timeout = 5000, exit_when_replaced = false,
-  offload_threads = 4, incremental_gc = true,
+  offload_threads = 4,
 }
 
 local MAX_NAME, MAX_COOKIE, MAX_COOKIES, MAX_ADDRESS = 255, 1024, 8, 280
@@ -224,7 +223,7 @@ local CHECKS = {
   max_message = integer(1024, MAX_MESSAGE), max_queue = integer(1024 * 1024, MAX_QUEUE),
   max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = ms,
   join_wait = wait, shutdown_timeout = ms, exit_when_replaced = boolean,
-  offload_threads = integer(1, MAX_THREADS), incremental_gc = boolean,
+  offload_threads = integer(1, MAX_THREADS),
   tls = tls, status = status,
 }
 

@@ -24,7 +24,6 @@ typedef struct lph_pool lph_pool;
 typedef struct lph_status lph_status;
 typedef struct lph_published lph_published;
 
-enum { LPH_INCREMENTAL_GC_FROM = 20000 /* processes */ };
 enum { LPH_OFFLOAD_THREADS = 4, LPH_MAX_NEST = 8, LPH_MAX_POOL = 1024 };
 
 typedef enum lph_kind { LPH_T_PROC, LPH_T_START, LPH_T_FOREIGN, LPH_T_MAIN } lph_kind;
@@ -238,8 +237,6 @@ struct lph_ctx {
   lph_pool *threads; /* NULL: nobody has called offload yet */
   unsigned most_threads;
   void (*drop_job)(lph_task *t); /* withdraws t->job from the threads */
-
-  size_t incremental_gc_from; /* processes; SIZE_MAX: the collector's mode is left alone */
 
   int fork_gen;
   bool closing;

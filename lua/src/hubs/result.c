@@ -375,7 +375,8 @@ int lph_result_build(lua_State *L, lph_ctx *ctx, lph_result *r, int form) {
   if (r->count <= PIECE) return build_all(L, ctx, r);
   lua_settop(L, K_KEEPER);
   building *b = lua_newuserdatauv(L, sizeof *b, 0);
-  *b = (building){.pieces = {build_piece, .rests = true}, .ctx = ctx, .r = r};
+  /* Restarting the collector costs one of its steps, which only a long list makes up for. */
+  *b = (building){.pieces = {build_piece, .rests = r->count > 20 * PIECE}, .ctx = ctx, .r = r};
   luaL_setmetatable(L, BUILDING);
   lua_toclose(L, K_BUILDING);
   return lph_in_pieces(L, &b->pieces);

@@ -108,9 +108,6 @@ static int node_start(lua_State *L) {
   if (rc < 0) return lph_error(L, rc, NULL);
   ctx->max_message = c.max_message;
   ctx->most_threads = (unsigned)field_size(L, "offload_threads");
-  lua_getfield(L, 1, "incremental_gc");
-  if (!lua_toboolean(L, -1)) ctx->incremental_gc_from = SIZE_MAX;
-  lua_pop(L, 1);
   ph_loop_time_slice(ph_rt_loop(ctx->rt), field_ms(L, "time_slice"));
   ctx->unyieldable = PH_MS(field_ms(L, "unyieldable_timeout"));
   rc = lph_signals(ctx);

@@ -16,22 +16,12 @@ static bool is_repeatable(const lph_proc *starter) {
          (starter->p->exactly_once || !starter->has_records);
 }
 
-/* The generational collector of Lua 5.4 stops the node for a whole collection, which takes longer
- * with each process. The mode is changed once, so the program can change it back. */
-static void make_collector_incremental(lph_ctx *ctx) {
-#if LUA_VERSION_NUM == 504
-  if (lua_gc(ctx->main, LUA_GCINC, 0, 0, 0) < 0) return; /* called by a finaliser */
-#endif
-  ctx->incremental_gc_from = SIZE_MAX;
-}
-
 lph_proc *lph_proc_new(lph_ctx *ctx, const ph_behaviour *bh, ph_pid parent) {
   ph_proc *p = ph_spawn_with(ctx->sys, bh, sizeof(lph_proc));
   if (!p) return NULL;
   lph_proc *lp = p->data;
   lp->p = p;
   lp->parent = parent;
-  if (ph_index_count(&ctx->sys->procs) >= ctx->incremental_gc_from) make_collector_incremental(ctx);
   if (ctx->has_once) lp->intercepted = is_repeatable(ctx->cur->proc);
   p->handover = bh == &lph_server_bh ? PH_HANDS_CALLS : PH_HANDS_MESSAGES;
   if (ctx->slices) ph_rt_standby(ctx->rt); /* there is somebody to give way to */
