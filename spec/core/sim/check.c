@@ -691,11 +691,12 @@ static void check_memory(sim *s, int i) {
   long written = 64; /* and the room in which its frames were written */
   long asked = (long)ph_index_count(
       &n->hub->placement.answers); /* a bounded number: core/hub/placement/answers.c */
+  long peers = 2 * a;              /* of the register: a record and a name for each node */
   const struct {
     const te *t;
     long most, kib;
   } parts[] = {
-      {&n->mem, 150 + 4 * b + 3 * c + 4 * batches(n->hub) + asked, 64 + 24 * a + c + batch},
+      {&n->mem, 150 + 4 * b + 3 * c + 4 * batches(n->hub) + asked + peers, 64 + 24 * a + c + batch},
       {&n->te, 40 + 4 * a, 48 + 2 * a + written}};
   for (int k = 0; k < 2; k++) {
     long live = atomic_load(&parts[k].t->live), kib = (long)atomic_load(&parts[k].t->bytes) / 1024;
