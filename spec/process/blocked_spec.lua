@@ -107,7 +107,7 @@ describe("a node is blocked", function()
         assert(phub.node.start { name = "blocked@127.0.0.1" })
         io.stdout:setvbuf "no"
         print "started"
-        local text = ("word "):rep(2000)
+        local text = ("word "):rep(2000 // require "spec.support.slower")
         while true do text:gsub("%a+", "%0.") end -- short calls, but nearly always inside one
       end)
     ]]
