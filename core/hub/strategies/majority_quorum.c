@@ -291,6 +291,17 @@ static void again(void *self, ph_hub *h, ph_member *m) {
   tell(self, h, m);
 }
 
+/* The voters that stay are no quorum, and a new member has yet to get its vote. */
+static bool awaits_vote(const majority_quorum *s, const ph_hub *h) {
+  size_t voters = 0, candidates = 0;
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    if (m->phase != PH_INCLUDED || m->leaving) continue;
+    voters += has_vote(s, m);
+    candidates += !has_vote(s, m) && has_room(s, m);
+  }
+  return candidates > 0 && voters < ph__votes_needed(&s->votes) && !ph__partitioned(&h->self);
+}
+
 /* Once it has gone, the others may be too few to take its vote away, or to have a quorum. If it
  * lacks a strategy of theirs, they may not go by this one any more. */
 static bool must_stay(void *self, ph_hub *h) {
@@ -298,6 +309,7 @@ static bool must_stay(void *self, ph_hub *h) {
   bool keeps_vote = s->forget_leavers != 0 && has_vote(s, &h->self) && !ph__partitioned(&h->self) &&
                     ph__others_stay(h);
   if (keeps_vote && h->rules.mismatch) keeps_vote = ph__leases_wait(h, &s->leases);
+  if (awaits_vote(s, h) && ph__leases_wait(h, &s->leases)) return true;
   return keeps_vote || ph__leases_carry(h, &s->leases, (size_t)ph__votes_needed(&s->votes));
 }
 

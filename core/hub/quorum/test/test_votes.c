@@ -205,6 +205,18 @@ static void leavers_count_unless_they_are_forgotten(void **state) {
   }
 }
 
+static void a_leaver_waits_for_a_vote_that_the_quorum_needs(void **state) {
+  (void)state;
+  hs *s = grow(36, 2, "majority_quorum");
+  hs_add(s);
+  assert_true(hs_until(s, hs_formed, NULL, 5000));
+  hs_leave(s, 1);
+  hs_ms(s, 20000);
+  assert_true(s->n[1].stopped);
+  sides_expect(s, 5);
+  end(s);
+}
+
 static void a_rolling_restart_uses_up_no_votes(void **state) {
   (void)state;
   hs *s = sides_begin(
@@ -650,6 +662,7 @@ int main(void) {
       cmocka_unit_test(a_node_knows_the_others_from_its_file),
       cmocka_unit_test(a_node_that_loses_the_leader_knows_the_others_from_its_file),
       cmocka_unit_test(leavers_count_unless_they_are_forgotten),
+      cmocka_unit_test(a_leaver_waits_for_a_vote_that_the_quorum_needs),
       cmocka_unit_test(a_rolling_restart_uses_up_no_votes),
       cmocka_unit_test(a_rolling_restart_under_new_names_costs_no_quorum),
       cmocka_unit_test(a_newcomer_with_more_votes_stops_nothing),
