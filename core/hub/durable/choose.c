@@ -43,9 +43,17 @@ static const ph_copy *find_tombstone(const choice *x, ph_number num) {
   return NULL;
 }
 
+/* A start from the other side of a partition may outlive the stop that this claim writes. The
+ * tombstone must not continue its copy, which would retire that copy. */
+static bool outlives_stop(const choice *x, const ph_copy *c) {
+  const ph_handle *handle = x->w->handle;
+  return !ph_number_eq(c->num, handle->num) && !ph__is_ended(x->h, c->num) &&
+         (handle->removes || find_tombstone(x, handle->num));
+}
+
 static bool is_live_value(const choice *x, const ph_copy *c) {
   return c->kind == PH_COPY_VALUE && !ph__is_obsolete(x->h, x->reg, c->num) &&
-         !find_tombstone(x, c->num);
+         !find_tombstone(x, c->num) && !outlives_stop(x, c);
 }
 
 static bool includes(const ph_copy *a, const ph_copy *b) {

@@ -247,6 +247,25 @@ static void an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork(vo
   }
 }
 
+static bool is_deleted(hs *w, void *handle) {
+  (void)w;
+  return ((const ph_handle *)handle)->state == PH_HANDLE_DELETED;
+}
+
+/* Each handle has a start of its own, as when both sides of a partition have started the child. */
+static void a_stop_keeps_the_state_of_a_start_that_it_does_not_end(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc_found(s);
+  sc_close(sc_put(s, 1, 0, 7, SC_PATIENCE_MS));
+  sc_handle *stopped = sc_open(s, 0, 1);
+  ph__handle_remove(&stopped->handle, PH_CAUSE_STOP);
+  assert_true(sc_until(s, is_deleted, &stopped->handle, SC_PATIENCE_MS));
+  sc_close(stopped);
+  assert_int_equal(sc_get(s, 2, 1, SC_PATIENCE_MS), 7);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(both_sides_of_a_partition_are_merged_once),
@@ -255,6 +274,7 @@ int main(void) {
       cmocka_unit_test(a_stop_reports_no_copy_that_is_only_old),
       cmocka_unit_test(a_fork_survives_an_owner_that_crashes_before_merging_it),
       cmocka_unit_test(a_claim_waits_for_all_members_in_view),
+      cmocka_unit_test(a_stop_keeps_the_state_of_a_start_that_it_does_not_end),
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
       cmocka_unit_test(an_unacknowledged_write_is_no_fork),
       cmocka_unit_test(an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork),
