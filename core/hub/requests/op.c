@@ -4,7 +4,8 @@
 
 #include "hub/internal.h"
 
-enum { SLICE_ROWS = 256, TURN_ROWS = 128, REPEAT_MS = 3000, ALONE_MS = 300, ARENA = 64 * 1024 };
+enum { SLICE_ROWS = 256, MEMBERS_A_SLICE = 12, TURN_ROWS = 128 };
+enum { REPEAT_MS = 3000, ALONE_MS = 300, ARENA = 64 * 1024 };
 
 typedef struct chunk {
   struct chunk *next;
@@ -500,8 +501,10 @@ static step op_step(ph_hub *h, ph_op *op) {
 bool ph__ops_slice(ph_hub *h) {
   ph_list blocked;
   ph_list_init(&blocked);
-  for (size_t left = SLICE_ROWS; left > 0 && !ph_list_empty(&h->requests.work);) {
-    if (left % TURN_ROWS == 0 && left < SLICE_ROWS)
+  /* Each turn sends a few messages to every member, so a large cluster takes more rows at once. */
+  size_t rows = SLICE_ROWS * (1 + h->members.others / MEMBERS_A_SLICE);
+  for (size_t left = rows; left > 0 && !ph_list_empty(&h->requests.work);) {
+    if (left % TURN_ROWS == 0 && left < rows)
       ph_list_push(&h->requests.work, ph_list_pop(&h->requests.work)); /* the next one */
     ph_op *op = PH_CONTAINER(h->requests.work.next, ph_op, work);
     step done = op_step(h, op);
