@@ -293,6 +293,11 @@ void ph__intent_drop(ph_hub *h, ph_row *r, ph_intent *in) {
   ph__row_dirty(h, r);
 }
 
+void ph__intent_confirm(ph_hub *h, ph_row *r, ph_intent *in) {
+  if (!in->confirmed && r->live->next) ph__row_dirty(h, r); /* the other start can end now */
+  in->confirmed = true;
+}
+
 int ph__intent_add(ph_hub *h, ph_row *r, const ph_intent *in) {
   if (ph__is_ended(h, in->num) && !PH_BROKEN(ENDED)) return 0;
   ph_intent *old = ph__intent_find(r, in->num);

@@ -309,6 +309,7 @@ void ph__clock_saw(ph_hub *h, uint64_t clock); /* a peer's is followed, but not 
 /* 1: something changed, 0: not, < 0: error. Takes references of its own. */
 int ph__intent_add(ph_hub *h, ph_row *r, const ph_intent *in);
 void ph__intent_drop(ph_hub *h, ph_row *r, ph_intent *in);
+void ph__intent_confirm(ph_hub *h, ph_row *r, ph_intent *in);
 ph_intent *ph__intent_find(ph_row *r, ph_number num);
 int ph__row_compare(const ph_hub *h, const ph_intent *a, const ph_intent *b);
 /* < 0: a is the earlier number */

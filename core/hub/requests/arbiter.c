@@ -240,7 +240,7 @@ void ph__report_lacking(ph_hub *h, const ph_row *r) {
 /* The requester's word that a start was answered: its failure counts as that of any child. */
 static void settled(ph_hub *h, ph_row *r, ph_number num) {
   ph_intent *in = r ? ph__intent_find(r, num) : NULL;
-  if (in) in->confirmed = true;
+  if (in) ph__intent_confirm(h, r, in);
   if (failed_here(r, num)) ph__child_failed(h, r->child);
 }
 

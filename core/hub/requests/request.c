@@ -81,7 +81,8 @@ static bool start_runs(ph_hub *h, ph_req *q, ph_row *r) {
   ph_intent *in = ph__intent_find(r, num);
   for (ph_fact *f = in ? r->facts : NULL; f; f = f->next) {
     if (f->state != PH_FACT_RUNNING || !ph_number_eq(f->num, num)) continue;
-    in->confirmed = q->has_run = true;
+    ph__intent_confirm(h, r, in);
+    q->has_run = true;
     if (r->live->next)
       ph__tell_row(h, r); /* other nodes have two starts, and wait for this one to be confirmed */
     q->pid = ph_pid_make(f->owner->node->index, f->serial);
