@@ -75,6 +75,14 @@ static void forget_failure(ph_hub *h, ph_req *q) {
   q->has_failed = false;
 }
 
+/* The start has failed on a node that is lost since. Without a roster, that node may have deleted
+ * it behind a partition, which would end the instance that has been started in its place. */
+static bool may_be_deleted(ph_hub *h, const ph_req *q) {
+  const ph_member *m = q->has_failed && q->node ? ph__member(h, q->node) : NULL;
+  bool is_lost = q->has_failed && (!m || m->phase != PH_INCLUDED);
+  return is_lost && !q->op->for_messages && !ph__has_roster(h);
+}
+
 /* Its child runs, and is seen to. */
 static bool start_runs(ph_hub *h, ph_req *q, ph_row *r) {
   ph_number num = ph__req_number(q);
@@ -85,11 +93,15 @@ static bool start_runs(ph_hub *h, ph_req *q, ph_row *r) {
     q->has_run = true;
     if (r->live->next)
       ph__tell_row(h, r); /* other nodes have two starts, and wait for this one to be confirmed */
-    q->pid = ph_pid_make(f->owner->node->index, f->serial);
+    q->stays = may_be_deleted(h, q);
     q->node = f->owner->node;
     forget_failure(h, q);
+    if (q->stays)
+      q->err = PH_ENODETIMEOUT; /* the error that says that a durable child may exist */
+    else
+      q->pid = ph_pid_make(f->owner->node->index, f->serial);
     if (in->writer == PH_SELF || ph__observes(h) || h->cfg.store) ph__op_rests(q->op);
-    settle(h, q, PH_ROW_DONE);
+    settle(h, q, q->stays ? PH_ROW_ERROR : PH_ROW_DONE);
     return true;
   }
   return false;

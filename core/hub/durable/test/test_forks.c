@@ -266,6 +266,27 @@ static void a_stop_keeps_the_state_of_a_start_that_it_does_not_end(void **state)
   sc_free(s);
 }
 
+static bool is_being_deleted(hs *w, void *id) {
+  const ph_row *r = hs_row(w, 0, *(int *)id);
+  return r && r->child && r->child->state == PH_CH_COMMITTING;
+}
+
+static void a_start_that_the_other_side_may_have_deleted_is_not_acknowledged(void **state) {
+  (void)state;
+  hs_op start;
+  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc_found(s);
+  s->w->n[0].refuses = HS_KIND('o');
+  assert_int_equal(hs_start(s->w, 2, &start, s->id, 1, "ok", "permanent"), 0);
+  assert_true(hs_until(s->w, is_being_deleted, &s->id, SC_PATIENCE_MS));
+  sc_blackhole(s, "01|2");
+  hs_op_wait(s->w, &start, SC_PATIENCE_MS);
+  assert_int_equal(s->w->live[2][s->id], 1);
+  assert_int_equal(start.started, 0);
+  hs_op_end(&start);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(both_sides_of_a_partition_are_merged_once),
@@ -275,6 +296,7 @@ int main(void) {
       cmocka_unit_test(a_fork_survives_an_owner_that_crashes_before_merging_it),
       cmocka_unit_test(a_claim_waits_for_all_members_in_view),
       cmocka_unit_test(a_stop_keeps_the_state_of_a_start_that_it_does_not_end),
+      cmocka_unit_test(a_start_that_the_other_side_may_have_deleted_is_not_acknowledged),
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
       cmocka_unit_test(an_unacknowledged_write_is_no_fork),
       cmocka_unit_test(an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork),
