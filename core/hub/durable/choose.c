@@ -257,6 +257,13 @@ static int collect_forks(const choice *x, ph_unmerged **out) {
   return 0;
 }
 
+static void note_absorbed(const choice *x) {
+  EACH_CANDIDATE(c, x) {
+    if (ph_number_eq(c->num, x->w->handle->num) || !ph__has_state(c)) continue;
+    if (is_head(x, c) && !ph__is_ended(x->h, c->num)) x->w->absorbed = c->num;
+  }
+}
+
 static void take_offer(const choice *x, ph_copy *c) {
   ph_copy **at = &x->w->attempt->offers;
   while (*at != c) at = &(*at)->next;
@@ -306,6 +313,7 @@ static int take_over(choice *x) {
     ph__copy_free(h, fresh);
     return PH_ENOMEM;
   }
+  if (!x->strict) note_absorbed(x);
   if (fresh) fresh->since = w->handle->since;
   if (fresh) ph__copy_keep(h, x->reg, fresh);
   if (x->base && !x->base->reg) take_offer(x, x->base);

@@ -134,6 +134,7 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   ph__copies_tidy(h, reg);
   ph__copies_evict(h, reg);
   ph_writer *w = reg->writer;
+  if (w && w->absorbed.counter && ph__is_ended(h, w->absorbed)) w->absorbed = (ph_number){0};
   bool is_settled = w && w->step == PH_WRITER_WRITES && reg->claims && !reg->claims->next &&
                     !w->refreshes && ph__epoch_compare(reg->claims->epoch, w->epoch) == 0;
   if (w && !is_settled && !w->unhurried && !w->deferred) ph__writer_wake(h, w);
@@ -284,6 +285,7 @@ void ph__durable_use_nodes(ph_hub *h) {
     for (const ph_copy *c = w && w->attempt ? w->attempt->offers : NULL; c; c = c->next)
       nodes[c->num.node]->used = true;
     if (w) nodes[w->handle->num.node]->used = true;
+    if (w && w->absorbed.counter) nodes[w->absorbed.node]->used = true;
   }
 }
 

@@ -92,7 +92,7 @@ void ph__lineage_add_unchanged(ph_lineage *l, ph_epoch e, bool is_unused) {
   add(l, (entry){.owner = key_of(e), .claimed = e.counter, .version = is_unused});
 }
 
-/* A sleep mark takes a version too, and any later change clears the mark. */
+/* A sleep mark takes a version too, and any later change of the state clears the mark. */
 static uint64_t last_changed_version(const ph_copy *c) {
   return c->wake_at && c->version > 1 ? c->version - 1 : c->version;
 }

@@ -154,7 +154,8 @@ typedef struct ph_writer { /* ph_handle.impl */
   ph_copy *own; /* the value as last written, in reg->copies; NULL until the handle is open */
   ph_candidacy *attempt;
   ph_unmerged *forks;
-  ph_bytes *offered; /* the lineage of the fork that the instance was sent last */
+  ph_number absorbed; /* a live start whose state it has taken over; counter 0: none */
+  ph_bytes *offered;  /* the lineage of the fork that the instance was sent last */
   ph_epoch epoch;
   uint64_t second_run, second_generation; /* of that peer, when it was chosen and last written to */
 

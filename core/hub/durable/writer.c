@@ -409,7 +409,12 @@ static void note_change(ph_writer *w) {
   w->handle->wake_at = w->own->wake_at;
 }
 
+/* A stop ends one start. Another one, whose state has become part of this one's, would go on
+ * without that state. */
 static void make_tombstone(ph_hub *h, ph_writer *w) {
+  static const char why[] = "a stop has ended one of the two starts that shared it";
+  if (w->absorbed.counter && !ph__is_ended(h, w->absorbed) && !ph__report_copy(h, w->own, why))
+    ph__report_dropped(h, w->reg->row, NULL, why);
   ph__copy_erase(h, w->own);
   ph__copy_set_kind(h, w->own, PH_COPY_TOMBSTONE);
   w->own->cause = w->handle->cause;

@@ -80,7 +80,7 @@ static void forget_failure(ph_hub *h, ph_req *q) {
 static bool may_be_deleted(ph_hub *h, const ph_req *q) {
   const ph_member *m = q->has_failed && q->node ? ph__member(h, q->node) : NULL;
   bool is_lost = q->has_failed && (!m || m->phase != PH_INCLUDED);
-  return is_lost && !q->op->for_messages && !ph__has_roster(h);
+  return q->is_in_doubt || (is_lost && !q->op->for_messages && !ph__has_roster(h));
 }
 
 /* Its child runs, and is seen to. */
@@ -638,6 +638,7 @@ void ph__req_result(ph_hub *h, const ph_answer *a) {
     meet(h, q, a->pid);
   } else {
     q->pid = a->pid || !r->live ? a->pid : ph_row_pid(h, r);
+    q->is_in_doubt = may_be_deleted(h, q);
     q->node = a->where;
     ph_bytes_unref(h->env, q->reason);
     q->reason = a->reason_len ? ph_bytes_new(h->env, a->reason, a->reason_len) : NULL;

@@ -59,6 +59,7 @@ typedef struct ph_req { /* one id of an operation */
   bool known_alive; /* a stop: its arbiter has said that the child lives */
   bool has_stopped; /* a stop: it has ended a start to which it was bound */
   bool has_failed;  /* a start: its holder has reported a failure, and is to write the tombstone */
+  bool is_in_doubt; /* a start: an earlier holder may have deleted it behind a partition */
   bool stays;       /* a start: it has failed with an unknown outcome, and was not withdrawn */
   bool is_created;  /* a start: the directory has stored its child */
   bool has_run;     /* a start: its child was seen to run */

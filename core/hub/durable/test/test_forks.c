@@ -266,6 +266,20 @@ static void a_stop_keeps_the_state_of_a_start_that_it_does_not_end(void **state)
   sc_free(s);
 }
 
+static void a_stop_reports_the_state_that_it_has_taken_from_a_live_start(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc_found(s);
+  sc_close(sc_put(s, 1, 0, 7, SC_PATIENCE_MS));
+  sc_handle *stopped = sc_put(s, 0, 1, 8, SC_PATIENCE_MS);
+  ph__handle_remove(&stopped->handle, PH_CAUSE_STOP);
+  assert_true(sc_until(s, is_deleted, &stopped->handle, SC_PATIENCE_MS));
+  sc_close(stopped);
+  sc_ms(s, 100);
+  assert_int_equal(s->conflicts, 1);
+  sc_free(s);
+}
+
 static bool is_being_deleted(hs *w, void *id) {
   const ph_row *r = hs_row(w, 0, *(int *)id);
   return r && r->child && r->child->state == PH_CH_COMMITTING;
@@ -296,6 +310,7 @@ int main(void) {
       cmocka_unit_test(a_fork_survives_an_owner_that_crashes_before_merging_it),
       cmocka_unit_test(a_claim_waits_for_all_members_in_view),
       cmocka_unit_test(a_stop_keeps_the_state_of_a_start_that_it_does_not_end),
+      cmocka_unit_test(a_stop_reports_the_state_that_it_has_taken_from_a_live_start),
       cmocka_unit_test(a_start_that_the_other_side_may_have_deleted_is_not_acknowledged),
       cmocka_unit_test(crashes_one_at_a_time_report_no_loss),
       cmocka_unit_test(an_unacknowledged_write_is_no_fork),
