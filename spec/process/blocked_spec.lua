@@ -101,13 +101,16 @@ describe("a node is blocked", function()
   end)
 
   it("not by a process that computes under a CPU quota", function()
+    if (os.getenv "LD_PRELOAD" or ""):find "vgpreload" then
+      return pending "valgrind runs one thread at a time, so the thread that preempts is late"
+    end
     local p = os_process.lua [[
       local phub = require "phub"
       phub.run(function()
         assert(phub.node.start { name = "blocked@127.0.0.1" })
         io.stdout:setvbuf "no"
         print "started"
-        local text = ("word "):rep(2000 // require "spec.support.slower")
+        local text = ("word "):rep(2000)
         while true do text:gsub("%a+", "%0.") end -- short calls, but nearly always inside one
       end)
     ]]
