@@ -172,6 +172,9 @@ typedef struct ph_parent {
   void (*show)(const void *owner, char *out, size_t size);
   /* the child has come to a mark; NULL: it gets none */
   void (*marked)(void *owner);
+  /* Another node has sent a message by id to a child that is `replaced`. The message is in the
+   * child's mailbox. */
+  void (*late_mail)(void *owner);
 } ph_parent;
 
 typedef struct ph_ties {          /* what most processes have none of */
@@ -210,6 +213,7 @@ typedef struct ph_proc {
   uint8_t stays : 1;        /* it asks not to be moved: ph_stay of the hubs sets it */
   uint8_t saves : 1;        /* a hub's durable child: see ph_hub_save */
   uint8_t exactly_once : 1; /* ... whose spec has that field: see hub/once.h */
+  uint8_t replaced : 1;     /* a hub's child whose next instance may already run elsewhere */
   uint16_t taken;    /* changes as ph_take_by_id takes a message: places in the mailbox end there */
   uint32_t born;     /* when it was started, seconds of ph_now */
   uint64_t busy;     /* how long it has run, ns */

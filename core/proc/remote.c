@@ -102,6 +102,7 @@ static int on_send(ph_sys *s, ph_nodeent *e, ph_reader *r) {
     return 0;
   }
   ph_deliver(to, m);
+  if (k.by_id && to->replaced) to->parent->late_mail(to->owner);
   ph__flow_arrived(s, e, to, &by);
   return 0;
 }

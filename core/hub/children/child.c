@@ -615,7 +615,13 @@ static void child_marked(void *owner) {
   if (!ph__saved_merged(owner)) ph__child_read(owner, true);
 }
 
-static const ph_parent supervisor = {child_exit, pid_of_parent, show_child, child_marked};
+static void return_late_mail(void *owner) {
+  const ph_child *c = owner;
+  if (ph__mail_back(c->hub, c, false)) ph__flush(c->hub); /* before the next acknowledgement */
+}
+
+static const ph_parent supervisor = {child_exit, pid_of_parent, show_child, child_marked,
+                                     return_late_mail};
 
 bool ph_is_child(const ph_proc *p) {
   return p->parent == &supervisor;

@@ -41,6 +41,7 @@ void ph__move_resume(ph_hub *h, ph_child *c) {
     ph__child_again(c);
     return;
   }
+  c->proc->replaced = false;
   ph_hold(c->proc, false);
   ph__child_runs(h, c);
 }

@@ -33,6 +33,7 @@ typedef struct ph_pending { /* messages that wait for one id */
   ph_timer news;    /* Then it says so soon, or the process was only about to move, and works on. */
   ph_bytes *why;    /* the child failed on another node, for this reason; NULL: none is known */
   ph_fence barrier; /* the arbiter's denial counts once it has fired: see ph_certainty */
+  ph_fence returned; /* on an observer: the child's old node may still return messages */
   uint64_t question; /* the number of the last question to its arbiter: see ph__question */
   bool asking;       /* unknown here: its arbiter was asked, */
   bool denied;       /* and has said that there is no such child, */
@@ -133,6 +134,10 @@ ph_pid ph__reader(ph_hub *h, const ph_row *r);
 void ph__pending_end(ph_hub *h, ph_pending *p); /* answers all that wait: the hub ends */
 void ph__pending_answer(ph_hub *h, ph_pending *p, int err); /* likewise */
 void ph__pending_ask(ph_hub *h, ph_pending *p);             /* its arbiter: is there a child? */
+/* Another node reports this state for its instance of the child; 0: the instance is gone. Called
+ * before the registry is updated. PH_ENOMEM */
+int ph__route_report(ph_hub *h, const ph_row *r, const ph_member *from,
+                     uint8_t state) PH_MUST_CHECK;
 void ph__route_row(ph_hub *h, ph_row *r); /* a row changed: can its pending messages go? */
 void ph__route_view(ph_hub *h); /* another view: ask the new arbiters, look for new holders */
 void ph__routes_run(ph_hub *h);

@@ -33,6 +33,7 @@ static void drop(ph_hub *h, ph_pending *p) {
   ph_index_remove(&h->mail.pendings, ph_hash64(p->hash ^ h->seed), p);
   ph_list_remove(&p->ready);
   ph__fence_end(&p->barrier);
+  ph__fence_end(&p->returned);
   ph_timer_stop(&h->sys->timers, &p->news);
   ph_bytes_unref(h->env, p->why);
   ph__origin_end(h, &p->origin);
@@ -45,9 +46,8 @@ void ph__pending_look(ph_hub *h, ph_pending *p) {
 }
 
 void ph__pending_check(ph_hub *h, ph_pending *p) {
-  if (!p->answering && ph_list_empty(&p->routes) && ph_list_empty(&p->late) &&
-      ph_list_empty(&p->mail))
-    drop(h, p);
+  if (p->answering || ph__fence_waits(&p->returned)) return;
+  if (ph_list_empty(&p->routes) && ph_list_empty(&p->late) && ph_list_empty(&p->mail)) drop(h, p);
 }
 
 static void no_news(ph_timer *t) {

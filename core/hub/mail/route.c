@@ -134,7 +134,7 @@ static void try_answer(ph_hub *h, ph_pending *p) {
   ph_pid pid = ph__reader(h, r);
   if (r) p->denied = false;
   if (r && !p->dead) p->lived = true;
-  if (ph__need_holds(p, r)) return;
+  if (ph__need_holds(p, r) || ph__fence_waits(&p->returned)) return;
   if (pid && pid != p->dead)
     answer(h, p, 0, pid);
   else if (runs_no_more(h, r))
@@ -222,6 +222,38 @@ void ph_route_cancel(ph_route *r) {
   ph__pending_check(r->hub, p);
 }
 
+/* True if the report shows that the child has moved: a new instance runs beside the old one, or the
+ * old one is gone before the new one runs. */
+static bool reports_move(const ph_row *r, const ph_member *from, uint8_t state) {
+  const ph_fact *known = ph__fact_find(r, from);
+  bool ran_elsewhere = false, runs_elsewhere = false;
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    ran_elsewhere |= f != known && f->last;
+    runs_elsewhere |= f != known && f->state == PH_FACT_RUNNING;
+  }
+  bool begins = state == PH_FACT_RUNNING && !(known && known->state == PH_FACT_RUNNING);
+  bool is_gone = !state && known && known->last && !ph__is_asleep(known);
+  return (begins && ran_elsewhere) || (is_gone && !runs_elsewhere);
+}
+
+static void all_returned(ph_hub *h, ph_fence *f) {
+  ph_pending *p = PH_CONTAINER(f, ph_pending, returned);
+  ph__pending_look(h, p);
+  ph__pending_check(h, p);
+}
+
+/* A move does not wait for a late observer, so the observer waits instead. Once the old node has
+ * acknowledged the fence, that node has returned all earlier messages, and these are sent first. */
+int ph__route_report(ph_hub *h, const ph_row *r, const ph_member *from, uint8_t state) {
+  bool may_be_overtaken = ph__observes(h) && h->placement.copies == 1 && r->live;
+  if (!may_be_overtaken || !reports_move(r, from, state)) return 0;
+  ph_pending *p = ph__pending_find(h, r->id, r->id_len);
+  if (!p) p = ph__pending_new(h, r->id, r->id_len);
+  if (!p) return PH_ENOMEM;
+  ph__fence(h, &p->returned, PH_ACTORS, all_returned);
+  return 0;
+}
+
 void ph__route_row(ph_hub *h, ph_row *r) {
   ph_pending *p = ph__pending_find(h, r->id, r->id_len);
   if (!p) return;
@@ -255,6 +287,7 @@ void ph__pending_answer(ph_hub *h, ph_pending *p, int err) {
 }
 
 void ph__pending_end(ph_hub *h, ph_pending *p) {
+  ph__fence_end(&p->returned);
   answer(h, p, PH_ENOTALIVE, 0);
 }
 

@@ -74,6 +74,17 @@ static bool retains(const ph_move *m) {
   return hands && !m->hub->self.leaving && ph_timer_armed(&m->timer);
 }
 
+/* After COMMIT the new instance runs while the old one is still ending. Messages of a late observer
+ * must not wait for that end, because the observer would send later ones to the new instance. */
+static void commit(ph_move *m) {
+  const ph_child *c = m->child;
+  if (c->proc && m->hub->members.observers) {
+    c->proc->replaced = true;
+    ph__mail_back(m->hub, c, false);
+  }
+  ph__move_says(m, PH_MOVE_COMMIT, NULL);
+}
+
 /* Enters a step in which the new place hears something; also for saying it again. */
 static void speak(ph_move *m, ph_move_step step) {
   ph__move_awaits(m, step);
@@ -83,7 +94,7 @@ static void speak(ph_move *m, ph_move_step step) {
   m->insists = is_merge(m) && ph__is_silent(ph__move_peer(m));
   bool merge = is_merge(m) && !m->insists;
   if (step == PH_AWAITS_PREPARED) ph__move_says(m, merge ? PH_MOVE_MERGE : PH_MOVE_STATE, m->state);
-  if (step == PH_AWAITS_TAKEN) ph__move_says(m, PH_MOVE_COMMIT, NULL);
+  if (step == PH_AWAITS_TAKEN) commit(m);
 }
 
 /* ---- It begins */

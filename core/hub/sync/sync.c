@@ -120,7 +120,9 @@ static int fact_in(ph_hub *h, ph_member *m, ph_rows *in, bool passed) {
   if (!f.state && !passed && f.serial == PH_HAS_SERVED) ph__need_served(h, id, n);
   if (!row) return f.state ? PH_ENOMEM : 0;
   if (f.state && passed) return ph__pass_set(h, row, m, f.num, f.serial, f.since);
-  int err = f.state ? ph__fact_set(h, row, m, f.num, f.state, f.serial) : 0;
+  int err = passed ? 0 : ph__route_report(h, row, m, f.state);
+  if (err) return err;
+  if (f.state) err = ph__fact_set(h, row, m, f.num, f.state, f.serial);
   ph_fact *known = passed ? ph__pass_find(row, m) : ph__fact_find(row, m);
   if (!f.state && known) ph__fact_drop(h, known);
   if (f.state && !err) known->role = f.role;

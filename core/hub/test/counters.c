@@ -76,6 +76,8 @@ static bool works(ph_sys *s, ct_counter *k, const ph_msg *m) {
   uint64_t now = ph_now(s->env), *free = &ct.free[k->node], ms = ct.work;
   if (!ph_msg_hands_over(m) && m->cls != PH_C_EXIT) return true;
   if (m->cls == PH_C_ALTER) ms *= 3;
+  if (m->cls == PH_C_EXIT) ms += ct.exit_work;
+  if (!ms) return true;
   if (!k->done) k->done = *free = (*free > now ? *free : now) + PH_MS(ms);
   if (now < k->done) return false;
   k->done = 0;
@@ -86,7 +88,7 @@ static ph_run run(ph_sys *s, ph_proc *p) {
   ct_counter *k = p->data;
   if (has_no_turn(p, k)) return PH_RUN_AGAIN;
   for (ph_msg *m; (m = k->request ? k->request : ph_recv(p)); ph_msg_free(s, m)) {
-    k->request = ct.work && !works(s, k, m) ? m : NULL;
+    k->request = (ct.work || ct.exit_work) && !works(s, k, m) ? m : NULL;
     if (k->request) return PH_RUN_AGAIN;
     if (m->cls == PH_C_MARK) ph_marked(p);
     if (m->cls == PH_C_CAST) count(k, m);
@@ -127,7 +129,7 @@ static void start(void *ctx, ph_hub *hub, const char *id, size_t n, const ph_spe
   k->id = hs_id_of(id, n);
   k->node = node->host;
   k->proc = p;
-  k->proc->trap_exit = ct.work > 0;
+  k->proc->trap_exit = ct.work || ct.exit_work;
   k->proc->handover = ct.stateless ? PH_HANDS_NOTHING : PH_HANDS_CALLS;
   ph_list_push(&ct.all, &k->list);
   ph_hub_started(hub, token, k->proc->pid, NULL);

@@ -30,6 +30,7 @@ typedef struct ct_state {
   size_t ballast; /* bytes in each state */
   uint64_t
       work; /* ms of CPU time to hand a state over, or to end. To take one in: three times that */
+  uint64_t exit_work;      /* ms of CPU time to end, in addition */
   uint64_t free[HS_NODES]; /* when the CPU of a node has time again, ns */
   struct { /* as soon as one is asked for this, its node is busy for too long to answer in time */
     hs *s;

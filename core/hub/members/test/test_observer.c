@@ -312,6 +312,37 @@ static void its_messages_keep_their_order_while_children_move(void **state) {
   }
 }
 
+/* Moves do not wait for this observer. Its messages to the children's old node are still on their
+ * way when it learns of the new instances. With half of the seeds, the old ones end slowly. */
+static void its_messages_keep_their_order_if_the_old_node_is_far_away(void **state) {
+  enum { MESSAGES = 150 };
+  (void)state;
+  for (uint64_t seed = 1; seed <= 2 * SEEDS; seed += te_stride()) {
+    ct.exit_work = seed % 4 < 2 ? 300 : 0;
+    memset(ct.free, 0, sizeof ct.free);
+    hs *s = ct_world(seed, 2, seed % 2);
+    s->config.observes = true;
+    int o = ct_add(s);
+    s->config.observes = false;
+    assert_true(hs_until(s, hs_formed, NULL, 10000));
+    s->n[0].slowness = s->n[1].slowness = PH_MS(5); /* the time of one turn */
+    uint64_t far_us = 100000 + 40000 * seed;
+    ph_memnet_delay(s->net, o, 1, far_us, far_us);
+    ph_memnet_delay(s->net, 1, o, far_us, far_us);
+    for (uint32_t sent = 0; sent < MESSAGES; sent++) {
+      if (sent == 10) ct_add(s);
+      for (int id = 0; id < CT_KIDS; id++) ct_cast(s, o, id, sent);
+      hs_ms(s, 30);
+    }
+    hs_ms(s, 20000);
+    ct.exit_work = 0;
+    assert_true(ct_on_node(o + 1) > 0);
+    assert_int_equal(ct.wrong, 0);
+    for (int id = 0; id < CT_KIDS; id++) assert_int_equal(ct.heard[id], MESSAGES);
+    hs_free(s);
+  }
+}
+
 /* Each turn of its takes longer than the others wait. */
 static void none_of_its_messages_is_lost_if_it_is_slow(void **state) {
   (void)state;
@@ -330,6 +361,7 @@ static void none_of_its_messages_is_lost_if_it_is_slow(void **state) {
     }
     s->n[o].slowness = 0;
     hs_ms(s, 5000);
+    assert_int_equal(ct.wrong, 0);
     for (int id = 0; id < CT_KIDS; id++) assert_int_equal(ct.heard[id], sent);
     hs_free(s);
   }
@@ -415,6 +447,7 @@ int main(void) {
       cmocka_unit_test(a_member_may_be_alone_with_it),
       cmocka_unit_test(many_of_them_far_away_come_to_rest),
       cmocka_unit_test(its_messages_keep_their_order_while_children_move),
+      cmocka_unit_test(its_messages_keep_their_order_if_the_old_node_is_far_away),
       cmocka_unit_test(none_of_its_messages_is_lost_if_it_is_slow),
       cmocka_unit_test(it_is_no_part_of_a_quorum),
       cmocka_unit_test(its_strategies_do_not_matter),
