@@ -362,9 +362,12 @@ static bool has_left(ph_hub *h, const ph_row *r) {
   return !r->child && (r->facts || ph__home_of(h, r) != &h->self);
 }
 
-/* Its start has ended, and another one has followed. A static child that has another spec now reads
- * what the old one has not. */
-static bool is_another(ph_row *r, const last *x) {
+/* True if the start of that instance has ended. r: the child's live row; NULL: there is none, which
+ * may also mean that the child sleeps. A static child that has another spec now reads what the old
+ * one has not. */
+static bool start_has_ended(ph_hub *h, ph_row *r, const last *x) {
+  if (x->over) return true;
+  if (!r) return h->directory->denial(h) != PH_NEEDS_LOOKUP;
   return !r->live->proposed && !ph__intent_find(r, x->num);
 }
 
@@ -377,7 +380,7 @@ bool ph__mail_late(ph_hub *h, uint64_t serial, ph_msg *m) {
   if (!x) return false;
   ph_note(h->env, "mail comes for an instance that has ended", x->id, x->id_len);
   ph_row *row = ph_hub_find(h, x->id, x->id_len);
-  if (row && !m->needs && (x->over || is_another(row, x))) {
+  if (!m->needs && start_has_ended(h, row, x)) {
     ph_msg_free(h->sys, m);
     return true;
   }

@@ -330,6 +330,42 @@ static void a_child_that_was_started_anew_is_found(void **state) {
   hs_free(s);
 }
 
+static void count_message(void *ctx, hs_kid *k, ph_msg *m) {
+  (void)k;
+  *(int *)ctx += m->cls == PH_C_CAST;
+}
+
+/* The cast arrives when the child has exited, and a caller on its node waits for the next start. If
+ * the cast waited too, it could arrive after its sender's later messages. */
+static void a_late_cast_does_not_wait_for_the_next_start(void **state) {
+  (void)state;
+  hs *s = hs_new(15);
+  way w;
+  hs_op first, second;
+  int heard = 0;
+  hs_strategy(s, PH_DISTRIBUTION, "guided");
+  hs_form(s, 3);
+  hs_guide(s, (int[]){2}, 1);
+  int id = id_at(s, 0, 0);
+  assert_int_equal(hs_start(s, 0, &first, id, 1, "ok", "temporary"), 0);
+  hs_ms(s, 1000);
+  s->hooks = (hs_hooks){.ctx = &heard, .message = count_message};
+  ph_memnet_delay(s->net, 1, 2, 20000, 20000);
+  ph_memnet_delay(s->net, 0, 2, 50000, 50000);
+  hs_cast(s, 1, id, 1);
+  hs_kill_child(s, id, "failed");
+  hs_ms(s, 1);
+  assert_int_equal(hs_start(s, 2, &second, id, 1, "ok", "temporary"), 0);
+  ask(s, 2, &w, id, UINT64_MAX);
+  hs_ms(s, 1000);
+  assert_true(w.done);
+  assert_int_equal(w.err, 0);
+  assert_int_equal(heard, 0);
+  hs_op_end(&first);
+  hs_op_end(&second);
+  hs_free(s);
+}
+
 static void a_route_may_time_out_or_be_cancelled(void **state) {
   (void)state;
   hs *s = hs_world(7, 2);
@@ -505,6 +541,7 @@ int main(void) {
       cmocka_unit_test(a_new_hub_finds_what_was_started_as_it_came),
       cmocka_unit_test(who_asks_after_a_start_finds_the_child),
       cmocka_unit_test(a_child_that_was_started_anew_is_found),
+      cmocka_unit_test(a_late_cast_does_not_wait_for_the_next_start),
       cmocka_unit_test(a_route_may_time_out_or_be_cancelled),
       cmocka_unit_test(answers_come_in_the_order_of_the_questions),
       cmocka_unit_test(the_last_may_cancel_all_others),
