@@ -167,16 +167,21 @@ static uint64_t well_since(const sim *s) {
   return at;
 }
 
+static void count_heirs(sim *s, int i) {
+  const hs_node *n = &s->w->n[i];
+  if (!s->n[i].leave_at || n->paused) return;
+  if (n->hub)
+    s->n[i].heirs = heirs(s, i);
+  else if (!sees_hubs(s, n)) /* it was the last of them that it waited for */
+    s->n[i].heirs = 0;
+}
+
 static void leave_step(sim *s, int i) {
   sim_node *x = &s->n[i];
   hs_node *n = &s->w->n[i];
   uint64_t now = sim_now(s), well = well_since(s), since = x->leave_at > well ? x->leave_at : well;
   uint64_t last = since + PH_MS(LEAVE_MS + s->w->config.shutdown_timeout);
   if (n->paused) return;
-  if (n->hub)
-    x->heirs = heirs(s, i);
-  else if (!sees_hubs(s, n)) /* it was the last of them that it waited for */
-    x->heirs = 0;
   /* A start that never ends is waited for, but not for ever. It may hold up others elsewhere. */
   if ((n->hub && (n->hub->children.starting > 0 || !sim_roomy(s))) || (n->stopped && !x->departing))
     x->starts_at = now;
@@ -245,6 +250,7 @@ static void step(sim *s) {
   sim_durable_step(s);
   if (s->heir >= 0) heir_leaves(s);
   if (s->asked >= 0) ask_for_started(s);
+  for (int i = 0; i < s->w->count; i++) count_heirs(s, i); /* sim_left reads those of all nodes */
   for (int i = 0; i < s->w->count; i++) {
     sim_node *x = &s->n[i];
     if (x->wake && x->wake <= now) {
