@@ -49,6 +49,8 @@ print(math.type(phub.fd()))]]
     assert.matches("^" .. limit .. limit .. limit .. "ok\t\ninteger\n$", out)
   end)
 
+  -- The node has no time slices. Before it preempts a process, phub's second thread briefly opens a file. If that
+  -- happened during `fill`, one descriptor would be free afterwards.
   it("node.start, connect and start_link say so", function()
     local result, out = run [[
 local phub = require "phub"
@@ -60,7 +62,7 @@ phub.run(function()
   free(1)
   show(phub.node.start { name = name })
   free(12)
-  show(phub.node.start { name = name })
+  show(phub.node.start { name = name, time_slice = math.huge })
   fill()
   show(phub.node.connect("other@127.0.0.1", 1000))
   show(phub.node.connect("127.0.0.1:1", 1000))
