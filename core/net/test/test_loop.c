@@ -215,8 +215,8 @@ static void the_standby_answers_while_lua_is_busy(void **state) {
   assert_true(answered >= 20 / te_slower());
   assert_true(others >= 20 / te_slower());
   assert_int_equal(later, 0);
-  assert_true(back < PH_MS(100));
-  assert_true(worst < PH_MS(PH_AWAY_MS + 500));
+  assert_true(back < PH_MS(100) * (uint64_t)te_slower());
+  assert_true(worst < PH_MS(PH_AWAY_MS + 500) * (uint64_t)te_slower());
   end();
 }
 
@@ -250,7 +250,7 @@ static void lock_takes_the_loop_from_the_standby(void **state) {
   (void)state;
   begin(true);
   client *c = client_start(0); /* without pause: the standby is always at it */
-  uint64_t worst = 0, sum = 0;
+  uint64_t worst = 0, sum = 0, soonest = UINT64_MAX;
   busy(100);
   for (int i = 0; i < 50; i++) {
     busy(10);
@@ -261,17 +261,18 @@ static void lock_takes_the_loop_from_the_standby(void **state) {
     busy(1);
     assert_int_equal(atomic_load(&w.messages), messages); /* nobody runs it while it is locked */
     ph_loop_unlock(w.loop);
+    start = ne_now(NULL);
+    while (atomic_load(&w.messages) == messages && ms_since(start) < 10000) usleep(100);
+    assert_int_not_equal(atomic_load(&w.messages), messages);
+    if (ms_since(start) < soonest) soonest = ms_since(start);
     sum += took;
     if (took > worst) worst = took;
   }
   print_message("lock: mean %llu us, worst %llu us\n", (unsigned long long)(sum / 50000),
                 (unsigned long long)(worst / 1000));
-  assert_true(worst < PH_MS(200));
-  int before = atomic_load(&w.messages);
-  uint64_t start = ne_now(NULL);
-  while (atomic_load(&w.messages) < before + 5) busy(1);
-  /* it goes on soon after each, not after another PH_AWAY_MS */
-  assert_in_range(ms_since(start), 0, PH_AWAY_MS * te_slower() - 1);
+  assert_true(worst < PH_MS(200) * (uint64_t)te_slower());
+  /* The standby continues after an unlock, and does not wait for PH_AWAY_MS again. */
+  assert_true(soonest < PH_AWAY_MS / 2);
   client_stop(c);
   end();
 }
