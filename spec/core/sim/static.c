@@ -84,7 +84,7 @@ static const char *release_wrong(const sim *s, int host, int *id) {
   int version = l ? (int)l->version : 0;
   *id = SIM_IDS;
   for (int i = 0; i < s->w->count; i++)
-    if (sim_hub(s, i) && s->came_with[i] > version) return "is not by the highest list";
+    if (sim_member(s, i) && s->came_with[i] > version) return "is not by the highest list";
   for (int k = 0; version && k < SIM_STATIC; k++) {
     const ph_row *r = row_of(s, host, k);
     char listed = s->releases[version][k], runs = r && r->live ? *r->live->spec->function : '-';
