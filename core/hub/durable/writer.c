@@ -409,8 +409,8 @@ static void note_change(ph_writer *w) {
   w->handle->wake_at = w->own->wake_at;
 }
 
-/* A stop ends one start. Another one, whose state has become part of this one's, would go on
- * without that state. */
+/* A stop ends only the writer's start. If the state of a second live start was merged into this
+ * state, the second start loses it, and the loss is reported. */
 static void make_tombstone(ph_hub *h, ph_writer *w) {
   static const char why[] = "a stop has ended one of the two starts that shared it";
   if (w->absorbed.counter && !ph__is_ended(h, w->absorbed) && !ph__report_copy(h, w->own, why))
