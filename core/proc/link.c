@@ -153,6 +153,7 @@ void ph_abandon(ph_proc *p) {
   p->parent = NULL;
   p->owner = NULL;
   p->tied = 0;
+  p->replaced = 0;
 }
 
 const char *ph_proc_show(ph_sys *s, ph_pid pid, char out[PH_PROC_TEXT]) {

@@ -173,7 +173,7 @@ typedef struct ph_parent {
   /* the child has come to a mark; NULL: it gets none */
   void (*marked)(void *owner);
   /* Another node has sent a message by id to a child that is `replaced`. The message is in the
-   * child's mailbox. */
+   * child's mailbox. NULL: the parent never sets that flag. */
   void (*late_mail)(void *owner);
 } ph_parent;
 

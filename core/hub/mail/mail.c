@@ -77,7 +77,7 @@ static bool settle(ph_hub *h, ph_pending *p) {
     pass_all(h, p, &p->routes, to);
     pass_all(h, p, &p->late, to);
   }
-  bool nobody = ph_list_empty(&p->mail) && ph_list_empty(&p->routes) && ph_list_empty(&p->late);
+  bool nobody = ph__pending_is_empty(p);
   bool begins = row && (home || !arbiter); /* without an arbiter there is no quorum yet */
   bool soon = begins && !ph__is_silent(keeper) && !has_failed(row);
   if (soon && !nobody) return false;

@@ -33,13 +33,14 @@ typedef struct ph_pending { /* messages that wait for one id */
   ph_timer news;    /* Then it says so soon, or the process was only about to move, and works on. */
   ph_bytes *why;    /* the child failed on another node, for this reason; NULL: none is known */
   ph_fence barrier; /* the arbiter's denial counts once it has fired: see ph_certainty */
-  ph_fence returned; /* on an observer: the child's old node may still return messages */
-  uint64_t question; /* the number of the last question to its arbiter: see ph__question */
-  bool asking;       /* unknown here: its arbiter was asked, */
-  bool denied;       /* and has said that there is no such child, */
-  bool stopped;      /* and that a stop has ended it since they wait */
-  bool asks_later;   /* the arbiter was uncertain: it is asked again when `news` fires */
-  bool own;          /* an operation of this node is about to start it */
+  ph_fence returned;    /* on an observer: the child's old node may still return messages */
+  ph_timer returned_by; /* the limit of that wait */
+  uint64_t question;    /* the number of the last question to its arbiter: see ph__question */
+  bool asking;          /* unknown here: its arbiter was asked, */
+  bool denied;          /* and has said that there is no such child, */
+  bool stopped;         /* and that a stop has ended it since they wait */
+  bool asks_later;      /* the arbiter was uncertain: it is asked again when `news` fires */
+  bool own;             /* an operation of this node is about to start it */
   /* need.c */
   ph_origin origin;
   bool starts;    /* it is being started for those that need it, */
@@ -77,8 +78,11 @@ void ph__mail_begin(ph_hub *h);
 void ph__mail_end(ph_hub *h);
 ph_pending *ph__pending_find(ph_hub *h, const char *id, size_t n); /* NULL: none */
 ph_pending *ph__pending_new(ph_hub *h, const char *id, size_t n);
+bool ph__pending_is_empty(const ph_pending *p);
 void ph__pending_check(ph_hub *h, ph_pending *p); /* frees it when nothing waits */
-void ph__pending_look(ph_hub *h, ph_pending *p);  /* in the next turn: can its messages go? */
+/* Holds messages for a moved child until its old node has returned the earlier ones. PH_ENOMEM */
+int ph__pending_await_returns(ph_hub *h, const ph_row *r) PH_MUST_CHECK;
+void ph__pending_look(ph_hub *h, ph_pending *p); /* in the next turn: can its messages go? */
 void ph__pending_ask_later(ph_pending *p);
 void ph__pending_look_later(ph_pending *p);
 void ph__pending_look_at(ph_pending *p, uint64_t due); /* ns */

@@ -15,6 +15,7 @@
 #include "hub/internal.h"
 
 enum { NEWS_MS = 100 /* of the end of a process */, ASK_AGAIN_MS = 250, LOOK_AGAIN_MS = 1000 };
+enum { RETURNS_MS = 1000 };
 
 /* ---- Those that wait for one id */
 
@@ -34,6 +35,7 @@ static void drop(ph_hub *h, ph_pending *p) {
   ph_list_remove(&p->ready);
   ph__fence_end(&p->barrier);
   ph__fence_end(&p->returned);
+  ph_timer_stop(&h->sys->timers, &p->returned_by);
   ph_timer_stop(&h->sys->timers, &p->news);
   ph_bytes_unref(h->env, p->why);
   ph__origin_end(h, &p->origin);
@@ -45,9 +47,43 @@ void ph__pending_look(ph_hub *h, ph_pending *p) {
   ph__kick(h);
 }
 
+bool ph__pending_is_empty(const ph_pending *p) {
+  return ph_list_empty(&p->routes) && ph_list_empty(&p->late) && ph_list_empty(&p->mail);
+}
+
 void ph__pending_check(ph_hub *h, ph_pending *p) {
-  if (p->answering || ph__fence_waits(&p->returned)) return;
-  if (ph_list_empty(&p->routes) && ph_list_empty(&p->late) && ph_list_empty(&p->mail)) drop(h, p);
+  if (!p->answering && !ph__fence_waits(&p->returned) && ph__pending_is_empty(p)) drop(h, p);
+}
+
+static void stop_awaiting_returns(ph_pending *p) {
+  ph_hub *h = p->hub;
+  ph__fence_end(&p->returned);
+  ph_timer_stop(&h->sys->timers, &p->returned_by);
+  ph__pending_look(h, p);
+  ph__pending_check(h, p);
+}
+
+static void all_returned(ph_hub *h, ph_fence *f) {
+  (void)h;
+  stop_awaiting_returns(PH_CONTAINER(f, ph_pending, returned));
+}
+
+static void returns_are_late(ph_timer *t) {
+  stop_awaiting_returns(PH_CONTAINER(t, ph_pending, returned_by));
+}
+
+/* The old node's acknowledgement follows the messages that it returns. The barrier includes all
+ * members, so the wait has a limit: an unrelated member must not block a healthy child. */
+int ph__pending_await_returns(ph_hub *h, const ph_row *r) {
+  ph_pending *p = ph__pending_find(h, r->id, r->id_len);
+  if (!p) p = ph__pending_new(h, r->id, r->id_len);
+  if (!p) return PH_ENOMEM;
+  int err = ph_timer_start(&h->sys->timers, &p->returned_by, ph_due(h->env, RETURNS_MS));
+  if (err)
+    ph__pending_check(h, p);
+  else
+    ph__fence(h, &p->returned, PH_ACTORS, all_returned);
+  return err;
 }
 
 static void no_news(ph_timer *t) {
@@ -88,6 +124,7 @@ ph_pending *ph__pending_new(ph_hub *h, const char *id, size_t n) {
   p->hash = hash;
   p->since = ph_now(h->env);
   ph_timer_init(&p->news, no_news);
+  ph_timer_init(&p->returned_by, returns_are_late);
   p->id_len = (uint16_t)n;
   memcpy(p->id, id, n);
   ph_list_init(&p->routes);
@@ -230,7 +267,8 @@ static void lost(ph_hub *h, const char *id, size_t n, ph_msg *m) {
 static int mail_in(ph_hub *h, const char *id, size_t n, ph_msg *m) {
   ph_row *row = ph_hub_find(h, id, n);
   const ph_pending *p = ph__pending_find(h, id, n);
-  if (!row && !p && h->directory->denial(h) != PH_NEEDS_LOOKUP) { /* stopped meanwhile */
+  bool is_awaited = p && !ph__pending_is_empty(p);
+  if (!row && !is_awaited && h->directory->denial(h) != PH_NEEDS_LOOKUP) { /* stopped meanwhile */
     ph_note(h->env, "mail comes for a child that was stopped", id, n);
     ph_msg_free(h->sys, m);
     return 0;
@@ -362,9 +400,9 @@ static bool has_left(ph_hub *h, const ph_row *r) {
   return !r->child && (r->facts || ph__home_of(h, r) != &h->self);
 }
 
-/* True if the start of that instance has ended. r: the child's live row; NULL: there is none, which
- * may also mean that the child sleeps. A static child that has another spec now reads what the old
- * one has not. */
+/* True if the start of the ended instance x has ended too. r is the child's live row, or NULL. With
+ * a database, a sleeping child has no row. A static child whose spec was replaced (`proposed`)
+ * counts as the same start, so that the new instance gets the unread messages. */
 static bool start_has_ended(ph_hub *h, ph_row *r, const last *x) {
   if (x->over) return true;
   if (!r) return h->directory->denial(h) != PH_NEEDS_LOOKUP;

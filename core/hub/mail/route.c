@@ -198,6 +198,9 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
       await_instance(h, p, known);
     else
       await_own(h, p);
+  } else if (ph__fence_waits(&p->returned) && ph__pending_is_empty(p)) {
+    p->since = ph_now(h->env); /* an earlier stop does not concern this first message */
+    p->lived = false;
   }
   ph_timer_init(&r->timer, timeout);
   if (ph_timer_start(&h->sys->timers, &r->timer, due)) {
@@ -236,22 +239,10 @@ static bool reports_move(const ph_row *r, const ph_member *from, uint8_t state) 
   return (begins && ran_elsewhere) || (is_gone && !runs_elsewhere);
 }
 
-static void all_returned(ph_hub *h, ph_fence *f) {
-  ph_pending *p = PH_CONTAINER(f, ph_pending, returned);
-  ph__pending_look(h, p);
-  ph__pending_check(h, p);
-}
-
-/* A move does not wait for a late observer, so the observer waits instead. Once the old node has
- * acknowledged the fence, that node has returned all earlier messages, and these are sent first. */
+/* A move does not wait for a late observer, so the observer waits instead. */
 int ph__route_report(ph_hub *h, const ph_row *r, const ph_member *from, uint8_t state) {
   bool may_be_overtaken = ph__observes(h) && h->placement.copies == 1 && r->live;
-  if (!may_be_overtaken || !reports_move(r, from, state)) return 0;
-  ph_pending *p = ph__pending_find(h, r->id, r->id_len);
-  if (!p) p = ph__pending_new(h, r->id, r->id_len);
-  if (!p) return PH_ENOMEM;
-  ph__fence(h, &p->returned, PH_ACTORS, all_returned);
-  return 0;
+  return may_be_overtaken && reports_move(r, from, state) ? ph__pending_await_returns(h, r) : 0;
 }
 
 void ph__route_row(ph_hub *h, ph_row *r) {

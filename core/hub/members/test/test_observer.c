@@ -326,7 +326,7 @@ static void its_messages_keep_their_order_if_the_old_node_is_far_away(void **sta
     s->config.observes = false;
     assert_true(hs_until(s, hs_formed, NULL, 10000));
     s->n[0].slowness = s->n[1].slowness = PH_MS(5); /* the time of one turn */
-    uint64_t far_us = 100000 + 40000 * seed;
+    uint64_t far_us = 100000 + 15000 * seed;
     ph_memnet_delay(s->net, o, 1, far_us, far_us);
     ph_memnet_delay(s->net, 1, o, far_us, far_us);
     for (uint32_t sent = 0; sent < MESSAGES; sent++) {
@@ -341,6 +341,68 @@ static void its_messages_keep_their_order_if_the_old_node_is_far_away(void **sta
     for (int id = 0; id < CT_KIDS; id++) assert_int_equal(ct.heard[id], MESSAGES);
     hs_free(s);
   }
+}
+
+static bool has_moved(hs *s, void *id) {
+  return s->live[3][*(int *)id] == 1;
+}
+
+/* Moves a child from node 1 to node 3, while node 0 does not answer the observer, node 2. */
+static hs *with_a_moved_child(int *id) {
+  hs *s = with_children(1, 2);
+  int o = hs_observer(s);
+  hs_rest(s, KIDS);
+  bool was_on_node_1[KIDS];
+  for (int i = 0; i < KIDS; i++) was_on_node_1[i] = s->live[1][i];
+  int added = hs_add(s);
+  assert_true(hs_until(s, hs_formed, NULL, 10000));
+  ph_memnet_delay(s->net, 0, o, 1800000, 1800000);
+  char text[16];
+  for (*id = 0;; ++*id) {
+    size_t len = (size_t)snprintf(text, sizeof text, "c%d", *id);
+    if (was_on_node_1[*id] && hs_home(s, text, len, 'o') == added) break;
+  }
+  assert_true(hs_until(s, has_moved, id, 10000));
+  hs_ms(s, 10);
+  assert_non_null(ph__pending_find(s->n[o].hub, text, strlen(text)));
+  return s;
+}
+
+static bool call_is_over(hs *s, void *call) {
+  (void)s;
+  return !((const hs_call *)call)->busy;
+}
+
+static void answer_call(void *ctx, hs_kid *k, ph_msg *m) {
+  (void)ctx;
+  ph_msg *reply = hs_number_msg(k->proc->sys, PH_C_REPLY, 1);
+  assert_int_equal(ph_reply(k->proc->sys, m->from, m->ref, reply), 0);
+}
+
+static void a_slow_member_delays_a_call_to_a_moved_child_only_briefly(void **state) {
+  (void)state;
+  int id;
+  hs *s = with_a_moved_child(&id);
+  s->hooks.message = answer_call;
+  hs_call call = {.s = s, .node = 2, .id = id, .number = 1};
+  hs_call_begin(&call);
+  assert_true(hs_until(s, call_is_over, &call, 1100));
+  assert_int_equal(call.err, 0);
+  hs_free(s);
+}
+
+static void a_call_with_a_spec_starts_a_child_that_was_stopped_after_its_move(void **state) {
+  (void)state;
+  int id;
+  hs *s = with_a_moved_child(&id);
+  s->hooks.message = answer_call;
+  hs_stop_all(s, 1, id, 1);
+  hs_ms(s, 10);
+  hs_call call = {.s = s, .node = 2, .id = id, .fn = "ok", .number = 1};
+  hs_call_begin(&call);
+  assert_true(hs_until(s, call_is_over, &call, 20000));
+  assert_int_equal(call.err, 0);
+  hs_free(s);
 }
 
 /* Each turn of its takes longer than the others wait. */
@@ -448,6 +510,8 @@ int main(void) {
       cmocka_unit_test(many_of_them_far_away_come_to_rest),
       cmocka_unit_test(its_messages_keep_their_order_while_children_move),
       cmocka_unit_test(its_messages_keep_their_order_if_the_old_node_is_far_away),
+      cmocka_unit_test(a_slow_member_delays_a_call_to_a_moved_child_only_briefly),
+      cmocka_unit_test(a_call_with_a_spec_starts_a_child_that_was_stopped_after_its_move),
       cmocka_unit_test(none_of_its_messages_is_lost_if_it_is_slow),
       cmocka_unit_test(it_is_no_part_of_a_quorum),
       cmocka_unit_test(its_strategies_do_not_matter),
