@@ -580,6 +580,10 @@ void sim_quiet(sim *s) {
   sim_quorum_wait(s);
   stop_hopeless(s);
   wait_quiet(s, "the heal");
+  if (s->majority_lost) { /* A copy without a child is restored only after 2 to 3 s. */
+    sim_run(s, 4000);
+    wait_quiet(s, "the loss of the majority");
+  }
   judge(s);
   sim_share(s);
   sim_forget(s);
