@@ -168,6 +168,52 @@ static void a_rollback_spares_the_start_from_another_side(void **state) {
   sc_free(s);
 }
 
+/* Node 0 has missed the start, and has a quorum only with a stalled node. When that node resumes,
+ * its running instances are known before its registry has been compared. */
+static void a_node_that_has_missed_a_start_does_not_deny_the_child(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  hs_pause(s->w, 0, true);
+  sc_await_view(s, "12");
+  sc_start(s, 1);
+  sc_count_to(s, 1, 0, 2);
+  hs_away(s->w, 2, SC_SILENCE_MS);
+  hs_ms(s->w, 500);
+  hs_pause(s->w, 1, true);
+  hs_ms(s->w, SC_SILENCE_MS / 3);
+  hs_pause(s->w, 0, false);
+  hs_ms(s->w, SC_SILENCE_MS / 2);
+  assert_int_equal(sc_call(s, 0, SC_READ, SC_PATIENCE_MS), 2);
+  sc_free(s);
+}
+
+/* The news of the start has not reached node 0 when its sender crashes. Only node 2 has it. */
+static void read_after_missed_news(bool second_stalls) {
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  for (int homes[2] = {0}; homes[0] != 1 || homes[1] != 2;) {
+    snprintf(s->name, sizeof s->name, "c%d", ++s->id);
+    hs_homes(s->w, s->name, strlen(s->name), 0, 2, homes);
+  }
+  hs_ms(s->w, SC_SILENCE_MS);
+  hs_cut(s->w, 0, 1, true);
+  sc_start(s, 1);
+  sc_count_to(s, 1, 0, 2);
+  assert_null(ph_hub_find(s->w->n[0].hub, s->name, strlen(s->name)));
+  if (second_stalls) hs_away(s->w, 2, SC_SILENCE_MS);
+  sc_crash(s, "1");
+  while (s->w->n[0].hub->members.others == 2) hs_ms(s->w, 1);
+  assert_int_equal(sc_call(s, 0, SC_READ, SC_PATIENCE_MS), 2);
+  sc_free(s);
+}
+
+static void a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child(void **state) {
+  (void)state;
+  read_after_missed_news(false);
+  read_after_missed_news(true);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_stop_deletes_the_state),
@@ -179,6 +225,8 @@ int main(void) {
       cmocka_unit_test(a_rollback_spares_the_state_of_an_earlier_start),
       cmocka_unit_test(a_rollback_spares_the_state_of_a_later_start),
       cmocka_unit_test(a_rollback_spares_the_start_from_another_side),
+      cmocka_unit_test(a_node_that_has_missed_a_start_does_not_deny_the_child),
+      cmocka_unit_test(a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
