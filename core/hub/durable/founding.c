@@ -400,10 +400,14 @@ static bool has_lost_founder(const ph_hub *h) {
 
 static void found_again(ph_hub *h) {
   ph_founding *c = &h->durable.cluster;
-  if (c->used && (h->cfg.store || ph__quorum_size(h))) ph__report_lost(h, NULL);
+  bool can_merge = !h->cfg.store && !ph__quorum_size(h);
+  if (c->used && !can_merge) ph__report_lost(h, NULL);
   c->used = c->previous_lost = false;
   c->previous = 0;
   found(h, 0);
+  /* This node knows the children of the lost members, like one side of a partition. So its states
+   * are to be merged with theirs, and its cluster is not provisional. */
+  c->grown |= can_merge;
 }
 
 void ph__founding_look(ph_hub *h) {

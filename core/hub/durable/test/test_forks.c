@@ -301,6 +301,43 @@ static void a_start_that_the_other_side_may_have_deleted_is_not_acknowledged(voi
   sc_free(s);
 }
 
+static bool has_entered_the_cluster(hs *w, void *arg) {
+  (void)arg;
+  return w->n[2].hub->durable.cluster.id != 0;
+}
+
+static bool knows_the_child(hs *w, void *arg) {
+  const sc *s = arg;
+  return ph_hub_find(w->n[2].hub, s->name, strlen(s->name)) != NULL;
+}
+
+/* Node 2 has restarted, and is cut off before it has copied the tables of the cluster. It founds
+ * the cluster again, and runs the child that it has learnt of. */
+static void the_state_of_a_node_that_is_cut_off_while_it_joins_is_merged(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_NO_QUORUM, SC_MEMORY);
+  sc_found(s);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 10);
+  sc_crash(s, "2");
+  sc_await_view(s, "01");
+  ph_memnet_delay(s->w->net, 1, 2, 5000, 5000);
+  sc_restart(s, "2");
+  assert_true(hs_until(s->w, has_entered_the_cluster, NULL, SC_PATIENCE_MS));
+  hs_cut(s->w, 0, 2, true); /* it copies the tables from node 0, and the registry from node 1 */
+  assert_true(hs_until(s->w, knows_the_child, s, SC_PATIENCE_MS));
+  assert_int_equal(s->w->n[2].hub->durable.roster.number, 0);
+  sc_partition(s, "01|2");
+  sc_await_view(s, "2");
+  sc_count_to(s, 2, 0, 3);
+  sc_heal(s);
+  sc_await_view(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 10 + 3);
+  assert_int_equal(s->conflicts, 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(both_sides_of_a_partition_are_merged_once),
@@ -317,6 +354,7 @@ int main(void) {
       cmocka_unit_test(an_unacknowledged_write_that_one_side_has_answered_from_is_a_fork),
       cmocka_unit_test(a_fork_with_the_same_counter_is_merged),
       cmocka_unit_test(a_forgotten_change_before_an_unacknowledged_one_is_reported),
+      cmocka_unit_test(the_state_of_a_node_that_is_cut_off_while_it_joins_is_merged),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
