@@ -69,6 +69,13 @@ static bool is_later(const ph__link *l, const ph__node *node) {
   return l->hand->known && !node->link && !node->challenger && !lives_elsewhere(node);
 }
 
+/* True if l is of an older incarnation, and the redial of the newer one has yet to show whether
+ * that node is gone. A process at the same address is proof of that. */
+static bool is_undecided(const ph__link *l, const ph__node *node) {
+  return node && l->hand->incarnation < node->incarnation && !node->link && node->peer &&
+         !node->refused && node->address && strcmp(node->address, l->hand->address) != 0;
+}
+
 static void conflict(ph__link *l) {
   ph_cluster *c = l->c;
   const ph__hand *h = l->hand;
@@ -96,6 +103,8 @@ void ph__admit(ph__link *l) {
   } else if (ph__is_self(c, h->name, h->name_len) || (older && (!node->link || node->challenger)) ||
              (newer && lives_elsewhere(node))) {
     conflict(l);
+  } else if (is_undecided(l, node)) {
+    ph__link_end(l, PH_ECLOSED, false); /* it dials again */
   } else if (node && node->disconnected && !h->wanted) {
     ph__reject(l, PH_ECLOSED);
   } else if (node && node->link && l->client && !older && !newer) {

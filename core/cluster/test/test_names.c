@@ -206,6 +206,25 @@ static void living_newer_one_replaces_the_known(void **state) {
   sim_end(&s);
 }
 
+/* The older one connects to n0 while the link of the newer one is being made again. */
+static void older_one_does_not_get_in_during_a_redial(void **state) {
+  (void)state;
+  sim s;
+  pair(&s, 11);
+  int i = sim_add(&s), other = sim_host(&s);
+  assert_int_equal(sim_start(&s, other, "n1@sim", SET_BACK, NULL), 0);
+  sim_join(&s, other, i);
+  sim_ms(&s, 1000);
+  ph_memnet_delay(s.net, 0, 1, 50000, 50000);
+  ph_memnet_break(s.net, 0, 1);
+  sim_ms(&s, 60);
+  sim_join(&s, other, 0);
+  sim_ms(&s, 10000);
+  assert_int_equal(sim_told(&s, 0, PH_EV_NODE_DOWN, NULL), 0);
+  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, BEFORE);
+  sim_end(&s);
+}
+
 /* n2 has lost the newer n1 behind a cut, and meets the older one, which n0 knows, before the newer
  * one comes back. This one has to wait until the older one is gone. */
 static void older_one_that_is_met_first_keeps_its_name(void **state) {
@@ -293,6 +312,7 @@ int main(void) {
       cmocka_unit_test(known_node_meets_who_remembers),
       cmocka_unit_test(becomes_known_while_it_meets_who_remembers),
       cmocka_unit_test(living_newer_one_replaces_the_known),
+      cmocka_unit_test(older_one_does_not_get_in_during_a_redial),
       cmocka_unit_test(older_one_that_is_met_first_keeps_its_name),
       cmocka_unit_test(relayed_node_keeps_its_name),
       cmocka_unit_test(killed_node_is_back_before_all_know),
