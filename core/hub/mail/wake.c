@@ -5,12 +5,11 @@
 
 enum { OVERTAKE_MS = 20 }; /* Most children start sooner, and then need no request. */
 
-/* A holder that is opening the register may be about to find the sleep mark. */
+/* A holder that is opening the register may be about to find the sleep mark. If the register is out
+ * of reach, the holder may wait for a request, also when this node has missed the child's sleep. */
 static bool may_be_asleep(const ph_row *r, const ph_fact *f) {
-  bool opens =
-      f->state == PH_FACT_STARTING || (f->state == PH_FACT_BACKOFF && f->serial == PH_STUCK);
-  if (!opens) return ph__is_asleep(f);
-  return !r->live->awake && !r->live->unrun;
+  if (f->state == PH_FACT_STARTING) return !r->live->awake && !r->live->unrun;
+  return ph__is_asleep(f) || (f->state == PH_FACT_BACKOFF && f->serial == PH_STUCK);
 }
 
 bool ph__wake(ph_hub *h, const ph_row *r) {

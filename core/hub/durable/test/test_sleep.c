@@ -120,6 +120,26 @@ static void a_side_without_a_copy_starts_a_sleeper_only_for_a_message(void **sta
   }
 }
 
+/* Node 3 has last seen the child running. Its next holder, node 2, has seen it fall asleep. */
+static void a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas(void **state) {
+  (void)state;
+  sc *s = sc_new(4, SC_NO_QUORUM, SC_MEMORY);
+  sc_found(s);
+  s->w->sleep_after = SLEEP_AFTER_MS;
+  sc_start(s, 0);
+  sc_count_to(s, 3, 0, 3);
+  hs_cut(s->w, 0, 3, true);
+  hs_ms(s->w, SLEEP_AFTER_MS * 3 / 2);
+  assert_int_equal(s->w->runs[s->id], 0);
+  sc_crash(s, "01");
+  sc_await_view(s, "23");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->runs[s->id], 0);
+  sc_count_to(s, 3, 0, 1);
+  assert_true(s->replicas_lost > 0);
+  sc_free(s);
+}
+
 static void a_sleeper_waits_while_no_replica_is_readable(void **state) {
   (void)state;
   sc *s = with_a_sleeper(SC_TWO_OF_THREE, SC_ALWAYS);
@@ -195,6 +215,7 @@ int main(void) {
       cmocka_unit_test(a_damaged_state_is_taken_from_the_other_replica),
       cmocka_unit_test(damage_to_both_replicas_is_reported_as_a_loss),
       cmocka_unit_test(a_side_without_a_copy_starts_a_sleeper_only_for_a_message),
+      cmocka_unit_test(a_caller_that_has_missed_the_sleep_starts_a_child_without_replicas),
       cmocka_unit_test(a_sleeper_waits_while_no_replica_is_readable),
       cmocka_unit_test(a_fork_wakes_a_sleeper),
       cmocka_unit_test(a_sleeper_does_not_fork_in_a_partition),
