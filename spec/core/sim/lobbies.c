@@ -103,7 +103,7 @@ static void act(struct sim_lobbies *l, int i) {
   guest *g = &l->guests[i];
   hs_call *c = &g->call;
   if (c->busy || (l->closing && !g->inside) || !sim_able(l->s, c->node)) return;
-  bool again = c->err != 0;
+  bool again = c->err != 0 && g->inside; /* a guest whose lobby is gone has left */
   c->fn = again ? c->fn : g->inside ? NULL : "ok";
   if (!g->inside) c->id = FIRST + sim_below(l->s, LOBBIES);
   c->value[0] = 0x91;
