@@ -154,7 +154,7 @@ local function new_job(file, logdir, serial)
   local source = is_spec and file or file:gsub("^build/[^/]+/test/", "") .. ".c"
   local job = { name = source, logdir = logdir }
   local text = "\n" .. read(source)
-  job.seconds = SLOWER * (tonumber(text:match("%-%- timeout: (%d+)")) or TIMEOUT)
+  job.seconds = SLOWER * (tonumber(text:match("\n[-/][-*] timeout: (%d+)")) or TIMEOUT)
   job.alone = text:find("\n[-/][-*] alone: ") ~= nil
   job.mark = logdir:match("[^/]+$") .. "." .. serial -- several may run at once on a machine
   job.log = logdir .. "/" .. source:gsub("/", "_") .. ".log"
@@ -230,7 +230,7 @@ local function run_all(jobs, most, logdir, fn)
 end
 
 local function show(r)
-  local bad = r.failed > 0 or #r.problems > 0
+  local bad = r.failed > 0 or #r.problems > 0 or (IN_CI and #r.skipped > 0)
   print(("%-6s %-52s %4d passed %3d failed %4d s %4d s CPU")
     :format(bad and "FAILED" or "ok", r.name, r.passed, r.failed, r.seconds, r.cpu))
   for _, name in ipairs(r.skipped) do

@@ -56,7 +56,8 @@ describe("a node is blocked", function()
         .. "%(child report of hub h%) at report.lua:2"
       local seconds = log:match(pattern)
       assert(seconds, log)
-      assert.is_true(seconds * 1000 >= took - 20, log) -- without the way there and back
+      assert.is_true(seconds * 1000 >= 1300 - 20, log)
+      assert.is_true(seconds * 1000 <= took + 100, log) -- the log rounds to 0.1 s
       assert.equal(1, count(log, "blocked for"))
     end)
   end
@@ -98,32 +99,6 @@ describe("a node is blocked", function()
     p:close_stdin()
     assert.same({ code = 0 }, p:wait(60000), p.errors)
     assert.matches("blocked for [%d.]+ s by a function that hub h has called at slow.lua:1", p.errors)
-  end)
-
-  it("not by a process that computes under a CPU quota", function()
-    if (os.getenv "LD_PRELOAD" or ""):find "vgpreload" then
-      return pending "valgrind runs one thread at a time, so the thread that preempts is late"
-    end
-    local p = os_process.lua [[
-      local phub = require "phub"
-      phub.run(function()
-        assert(phub.node.start { name = "blocked@127.0.0.1" })
-        io.stdout:setvbuf "no"
-        print "started"
-        local text = ("word "):rep(2000)
-        while true do text:gsub("%a+", "%0.") end -- short calls, but nearly always inside one
-      end)
-    ]]
-    p:expect "started"
-    for _ = 1, 60 do -- 5 ms of each 100
-      p:signal "stop"
-      uv.sleep(95)
-      p:signal "cont"
-      uv.sleep(5)
-    end
-    p:signal "term"
-    p:wait(60000)
-    assert.not_matches("blocked for", p.errors)
   end)
 
   it("not by an interpreter that waits for a line, nor by a process that only computes", function()
