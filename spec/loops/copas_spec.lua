@@ -33,6 +33,7 @@ describe("phub.copas", function()
             copas.sleep(0.01)
             turns = turns + 1
           end
+          while ticks <= 3 do copas.sleep(0.01) end
           ready:resolve "resolved"
         end)
         copas.loop()

@@ -46,8 +46,14 @@ describe("phub.cqueues", function()
   for place, apart in pairs { ["a process"] = phub.run, ["the main chunk"] = function(fn) fn() end } do
     it("lets the other threads of a loop go on when one waits for phub: in " .. place, function()
       apart(function()
-        local server, ready, turns = slow_server(30), phub.future.new(), 0
-        local results = {}
+        local ready, turns, results = phub.future.new(), 0, {}
+        local server = assert(phub.gen_server.start {
+          init = function() return {} end,
+          handle_call = function(_, request)
+            inside.soon(function() return turns > 3 end)
+            return request
+          end,
+        })
         assert.is_true(run(function()
           results[1] = phub.gen_server.call(server, "answer")
           results[2] = ready:await()

@@ -40,8 +40,8 @@ describe("phub.luv", function()
       a:close(function()
         order[#order + 1] = "closed"
         b:start(5, 5, function()
-          order[#order + 1] = "again"
-          if #order == 5 then b:stop() end
+          if #order < 5 then order[#order + 1] = "again" end
+          if #order == 5 and turns > 3 then b:stop() end
         end)
       end)
     end)

@@ -37,16 +37,18 @@ describe("process.offload", function()
   end))
 
   it("lets the others run", inside(function()
-    local turns, over = 0, false
+    local pipe, turns = assert(uv.pipe()), 0
     process.spawn(function()
-      while not over do
+      for _ = 1, 6 do
         process.sleep(1)
         turns = turns + 1
       end
+      uv.fs_write(pipe.write, "x")
     end)
-    assert.equal(50, offload("sleep", 50))
-    over = true
-    assert.is_true(turns > 5)
+    offload("read", pipe.read)
+    assert.equal(6, turns)
+    uv.fs_close(pipe.read)
+    uv.fs_close(pipe.write)
   end))
 
   it("makes callers wait while all threads are busy", inside(function()

@@ -416,14 +416,15 @@ describe("process.info of a child", function()
   it("names it, and tells how long it has run and how many messages it got", inside.hub(function(hub)
     assert(hub:start_children(children.specs(2), { awaitable = true })):await()
     local hot, cold = hub:get_pid "c1", hub:get_pid "c2"
-    for _ = 1, 5 do gen_server.call(hot, { "compute", 4 }) end
     gen_server.call(cold, "args")
+    local cold_busy = process.info(cold).busy
+    for _ = 1, 5 do gen_server.call(hot, { "compute", 4 }) end
     assert.same({ hub = "h", id = "c1" }, process.info(hot).child)
     assert.is_nil(process.info(process.self()).child)
     assert.equal(5, process.info(hot).received)
     assert.equal(1, process.info(cold).received)
     assert.is_true(process.info(hot).busy >= 20)
-    assert.is_true(process.info(cold).busy < process.info(hot).busy / 2)
+    assert.equal(cold_busy, process.info(cold).busy)
   end))
 
   it("counts the turn under way, too", inside(function()

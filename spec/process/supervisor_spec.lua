@@ -120,22 +120,22 @@ describe("supervisor.start_link", function()
     process.spawn(function()
       while ticks < 1000 do process.sleep(1) ticks = ticks + 1 end
     end)
+    local slow_one, quick
     local function slow(args)
+      soon(function() return quick and ticks >= 3 end)
       process.sleep(20)
       return start(args)
     end
-    local slow_one
     process.spawn(function()
       slow_one = assert(supervisor.start_link { children = {
         { id = "a", start = { slow, { id = "a" } } }, { id = "b", start = { slow, { id = "b" } } } } })
       process.sleep(1000)
     end)
     process.sleep(1)
-    local quick = assert(supervisor.start_link { children = specs "c" })
+    quick = assert(supervisor.start_link { children = specs "c" })
     assert.is_nil(slow_one)
     soon(function() return slow_one end)
     assert.is_true(process.now() - t0 >= 40)
-    assert.is_true(ticks >= 3)
     assert.equal("+c +a +b", said())
     stop(quick)
     stop(slow_one)
