@@ -11,7 +11,7 @@
 #
 # Flavours: SAN=address (ASan and UBSan) or SAN=thread, CC=gcc or clang; each builds in a
 # directory of its own under build/.
-# CHECKED=1 asserts the core's invariants (core/base/invariant.h), as the sanitizers and the simulator always do.
+# CHECKED=1 asserts the core's invariants (core/base/invariant.h), as the sanitizers, sim and sim-profiles do.
 
 ifeq ($(origin CC),default)
 CC := gcc

@@ -107,6 +107,8 @@ SELECTED := $(if $(TOOL),$(shell .ci/select $(TOOL) $(TEST_SRC) $(SPECS)),$(TEST
 
 # RUN: some C tests and specs only
 RUN ?= $(SELECTED)
+NOT_TESTS := $(filter-out $(wildcard $(filter %.c %.lua,$(RUN))),$(RUN))
+$(if $(NOT_TESTS),$(error RUN names C tests and specs, but these are no such files: $(NOT_TESTS)))
 test: all $(SHIM) $(call test_bin,$(filter %.c,$(RUN)))
 	@$(RUN_TESTS) $(call test_bin,$(filter %.c,$(RUN))) $(filter %.lua,$(RUN))
 
@@ -233,6 +235,7 @@ NODES ?= 0
 FAULTS ?= 0
 PROFILE ?= default
 TRACE ?=
+$(if $(filter command line,$(origin WEATHER)),$(error WEATHER has no effect. Choose the faults with PROFILE=name))
 SIM_SRC := $(filter-out %/scale.c,$(call find_c,spec/core/sim))
 C_FILES += $(SIM_SRC) $(wildcard spec/core/sim/*.h)
 ALL_OBJ += $(call obj,$(SIM_SRC))

@@ -285,16 +285,24 @@ static void __attribute__((noreturn)) usage(void) {
   exit(2);
 }
 
+static void __attribute__((noreturn)) refuse(const char *value, const char *problem) {
+  fprintf(stderr, "sim: '%s' %s\n", value, problem);
+  usage();
+}
+
 static uint64_t arg(int argc, char **argv, int i) {
   if (argc <= i) return 0;
-  if (!argv[i][0] || argv[i][strspn(argv[i], "0123456789")]) usage();
+  if (!argv[i][0] || argv[i][strspn(argv[i], "0123456789")])
+    refuse(argv[i], "is not a whole number of 0 or more");
   return strtoull(argv[i], NULL, 10);
 }
 
 int main(int argc, char **argv) {
   setvbuf(stdout, NULL, _IOLBF, 0);
   if (argc > 1 && strcmp(argv[1], "breakages") == 0) return breakages(argv[0], argv[2]);
-  if (argc < 4 || arg(argc, argv, 4) > NODES_MOST) usage();
+  if (argc < 4) usage();
+  if (arg(argc, argv, 3) == 0) refuse(argv[3], "seeds would test nothing");
+  if (arg(argc, argv, 4) > NODES_MOST) refuse(argv[4], "nodes are too many");
   job j = {.seed = arg(argc, argv, 2),
            .count = arg(argc, argv, 3),
            .nodes = (int)arg(argc, argv, 4),
@@ -305,7 +313,7 @@ int main(int argc, char **argv) {
   if (breakage && strcmp(argv[1], "breakage") == 0)
     j.profile = breakage_profile(breakage);
   else if (!sim_profile_parse(argv[1], &j.profile))
-    usage();
+    refuse(argv[1], "is not a profile, or a combination of profiles");
   if (is_one("TRACE")) {
     history(&j, shared(), j.seed, true);
     return 0;

@@ -1,7 +1,7 @@
 /* The fault profiles: which faults and features the histories of each name have. */
 #include "sim.h"
 
-enum { RARELY = 8, USUAL = SIM_ALL | SIM_ALWAYS };
+enum { RARELY = 8, USUAL = SIM_ALL | SIM_ALWAYS, OWN_HISTORIES = SIM_DISKS | SIM_LINEARIZABLE };
 
 /* A random subset of the faults. Some seeds add a feature that would hide the others' faults. */
 static unsigned draw_default(uint64_t seed) {
@@ -56,7 +56,8 @@ bool sim_profile_parse(const char *names, sim_profile *out) {
   for (const char *at = names;; at++) {
     size_t len = strcspn(at, "+");
     const sim_profile *p = find(at, len);
-    if (!p) return false;
+    bool is_combined = at != names || at[len];
+    if (!p || (is_combined && p->features & OWN_HISTORIES) || (p->draw && out->draw)) return false;
     out->features |= p->features;
     if (p->draw) out->draw = p->draw;
     if (p->faults) out->faults = p->faults;
