@@ -80,7 +80,7 @@ static void enter_cluster(ph_hub *h, uint64_t id, uint64_t founded) {
   c->at = founded;
   c->flags = c->wanted_at = c->grows_at = 0;
   c->entered_at = c->greeted_at = ph_now(h->env);
-  c->hasty = c->grown = false; /* the members of a cluster that has grown say so */
+  c->hasty = c->grown = c->is_fork = false; /* the members of a cluster that has grown say so */
   if (c->waits_until == PH_NEVER) c->waits_until = ph_now(h->env);
   ph__v1_upgrade(h);
   ph__cluster_unstored(h);
@@ -276,7 +276,8 @@ ph_admission ph__clusters_meet(ph_hub *h, ph_member *m, const ph_status *theirs)
   if (!own && !other && (mine.flags | theirs->flags) & (PH_IS_STRICT | PH_IS_RESTORING))
     return refuse(h, m, theirs);
   bool gives_way = own != other ? own > other : is_younger(&mine, theirs);
-  return gives_way ? move_to(h, m, theirs, own > 0) : PH_IGNORE;
+  bool merges = c->is_fork && !((mine.flags | theirs->flags) & (PH_IS_STRICT | PH_IS_RESTORING));
+  return gives_way ? move_to(h, m, theirs, own > 0 && !merges) : PH_IGNORE;
 }
 
 int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r, ph_admission *out) {
@@ -405,9 +406,7 @@ static void found_again(ph_hub *h) {
   c->used = c->previous_lost = false;
   c->previous = 0;
   found(h, 0);
-  /* This node knows the children of the lost members, like one side of a partition. So its states
-   * are to be merged with theirs, and its cluster is not provisional. */
-  c->grown |= can_merge;
+  c->is_fork = can_merge;
 }
 
 void ph__founding_look(ph_hub *h) {
