@@ -33,9 +33,9 @@ static bool views_majority(const ph_hub *h) {
 /* Leases show only that the view is current. A stalled voter still grants them, but does not pass
  * on the starts that it knows, so it does not count towards the majority.
  *
- * A node that is still copying its first roster cannot count voters, and relies on its quorum. */
+ * A node that is still copying its first roster cannot count voters. */
 ph_certainty ph__certainty(const ph_hub *h) {
   if (h->session || !ph__has_roster(h)) return PH_CERTAIN;
-  if (ph__roster_size(h) > 0 && !views_majority(h)) return PH_UNCERTAIN;
+  if (ph__roster_size(h) == 0 || !views_majority(h)) return PH_UNCERTAIN;
   return h->members.others > 0 && !ph__holds_leases(h) ? PH_NEEDS_BARRIER : PH_CERTAIN;
 }

@@ -66,6 +66,7 @@ typedef struct ph_exchange { /* two hubs come to know the same: see sync.c */
   ph_round comparing;
   bool spoke;      /* since the link was last made it has said whether its registry is empty */
   bool differs;    /* a digest that differed came meanwhile: to be asked for again */
+  bool is_behind;  /* its last digest differed, and what differs has not arrived yet */
   uint32_t vain;   /* rounds that this has begun since both were last the same */
   bool greeted;    /* a greeting came meanwhile: to be answered with all again */
   bool round_over; /* its answer is here, what it asked of us has yet to be sent */

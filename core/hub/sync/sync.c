@@ -182,7 +182,9 @@ int ph__on_change(ph_hub *h, ph_member *m, ph_rows *in) {
 
 static void round_answered(ph_hub *h, ph_member *m) {
   m->sync.comparing = PH_ROUND_NONE;
-  if (m->sync.differs && m->sync.vain++ < VAIN_ROUNDS) ph__send_digest(h, m, true);
+  bool asks_again = m->sync.differs && m->sync.vain++ < VAIN_ROUNDS;
+  if (asks_again) ph__send_digest(h, m, true);
+  m->sync.is_behind &= asks_again;
   m->sync.differs = false;
   if (m->sync.greeted) ph__exchange(h, m);
 }
@@ -242,7 +244,9 @@ int ph__on_digest(ph_hub *h, ph_member *m, ph_reader *r) {
   if (answer) ph__send_digest(h, m, false);
   ph__kick(h);
   bool asked = m->sync.comparing == PH_ROUND_ASKED;
-  if (top != h->registry.top || ended != h->registry.ended_top) {
+  bool was_behind = m->sync.is_behind;
+  m->sync.is_behind = top != h->registry.top || ended != h->registry.ended_top;
+  if (m->sync.is_behind) {
     if (m->sync.comparing && !asked)
       m->sync.differs =
           true; /* one round at a time: 20 bytes of a peer's are answered with 8 KiB */
@@ -252,6 +256,7 @@ int ph__on_digest(ph_hub *h, ph_member *m, ph_reader *r) {
   }
   m->matched_at = ph_now(h->env);
   m->sync.vain = 0;
+  if (was_behind) ph__include_check(h);
   if (!asked) return 0;
   m->rows_ok = true;
   round_answered(h, m);

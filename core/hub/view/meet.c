@@ -84,11 +84,15 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   if (known) (void)!ph__partition_node(h, m, false); /* takes no memory */
   h->quorum.lost = m->node;
   if (known && ph__observes(h) && h->members.hellos == 0) forget_children(h);
+  /* Its last news may have reached only some of the others. They get the digest before the new
+   * view, so that they know what they lack when they agree on that view. */
+  if ((was || told) && h->life.stage != PH_ENDS) {
+    ph__flush(h);
+    ph__send_digest(h, NULL, false);
+  }
   if (was) ph__view_changed(h);
   if (known && !was && (ph__stores(h) || ph__restores(h))) ph__footing_check(h);
   h->quorum.lost = NULL;
-  /* its last news may have reached only some of the others */
-  if ((was || told) && h->life.stage != PH_ENDS) ph__send_digest(h, NULL, false);
 }
 
 /* It stands apart: do the hubs that stay still go by what it lacks? */

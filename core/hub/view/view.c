@@ -63,8 +63,15 @@ static void tell_distribution(ph_hub *h) {
   if (asked && asked->agreed) asked->agreed(c->self, h);
 }
 
+/* With a roster, an arbiter's refusals rely on its registry having the starts of all members, also
+ * those that a lost node has told only to some. */
+static bool awaits_rows(const ph_hub *h, const ph_member *m) {
+  return m->sync.is_behind && !h->view.agreed && !h->session && ph__roster_size(h) > 0;
+}
+
 static bool agrees(const ph_hub *h, const ph_member *m) {
   if (ph__left_out(m)) return !m->gap;
+  if (awaits_rows(h, m)) return false;
   return m->standing != PH_UNMET && m->view == h->view.hash && m->rule == h->rules.leader &&
          m->snap_ok && m->rows_ok;
 }

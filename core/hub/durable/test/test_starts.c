@@ -188,14 +188,18 @@ static void a_node_that_has_missed_a_start_does_not_deny_the_child(void **state)
   sc_free(s);
 }
 
+static void choose_id_for_nodes_1_2_0(sc *s) {
+  for (int homes[3] = {0}; homes[0] != 1 || homes[1] != 2 || homes[2] != 0;) {
+    snprintf(s->name, sizeof s->name, "c%d", ++s->id);
+    hs_homes(s->w, s->name, strlen(s->name), 0, 3, homes);
+  }
+}
+
 /* The news of the start has not reached node 0 when its sender crashes. Only node 2 has it. */
 static void read_after_missed_news(bool second_stalls) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
-  for (int homes[2] = {0}; homes[0] != 1 || homes[1] != 2;) {
-    snprintf(s->name, sizeof s->name, "c%d", ++s->id);
-    hs_homes(s->w, s->name, strlen(s->name), 0, 2, homes);
-  }
+  choose_id_for_nodes_1_2_0(s);
   hs_ms(s->w, SC_SILENCE_MS);
   hs_cut(s->w, 0, 1, true);
   sc_start(s, 1);
@@ -214,6 +218,24 @@ static void a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child(void *
   read_after_missed_news(true);
 }
 
+/* Node 0 becomes the arbiter. Only nodes 3 and 4 can tell it of the child. */
+static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **state) {
+  (void)state;
+  sc *s = sc_new(5, SC_THREE_OF_FIVE, SC_ALWAYS);
+  sc_found(s);
+  choose_id_for_nodes_1_2_0(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 1; i <= 2; i++) hs_cut(s->w, 0, i, true);
+  sc_start(s, 1);
+  sc_count_to(s, 1, 0, 2);
+  assert_null(ph_hub_find(s->w->n[0].hub, s->name, strlen(s->name)));
+  sc_crash(s, "12");
+  assert_int_equal(sc_call(s, 0, SC_READ, SC_SILENCE_MS), SC_NO_ANSWER);
+  sc_restart(s, "2");
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 2);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_stop_deletes_the_state),
@@ -227,6 +249,7 @@ int main(void) {
       cmocka_unit_test(a_rollback_spares_the_start_from_another_side),
       cmocka_unit_test(a_node_that_has_missed_a_start_does_not_deny_the_child),
       cmocka_unit_test(a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child),
+      cmocka_unit_test(a_new_arbiter_compares_its_registry_before_it_denies_a_child),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
