@@ -91,13 +91,16 @@ int ph__on_purge(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   return 0;
 }
 
-/* A register may have been opened and deleted again meanwhile: that tombstone stays. */
+/* A register may have been opened and deleted again meanwhile: that tombstone stays. So does the
+ * tombstone of a start that the registry still has, which would otherwise run with a fresh state.
+ */
 static void purge_batch(ph_hub *h) {
   const ph_purge *purge = &h->durable.purge;
   for (ph_reg *reg; (reg = PH_FIRST(ph_reg, batch(h), list));) {
     ph__register_list(h, reg, PH_UNLISTED);
     ph__row_dirty(h, reg->row);
     if (!reg->claims || reg->claims->epoch.counter > purge->counter) continue;
+    if (ph__intent_find(reg->row, reg->claims->num)) continue;
     uint64_t counter = reg->claims->epoch.counter;
     PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
       ph_batch *b =

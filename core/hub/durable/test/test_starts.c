@@ -236,6 +236,33 @@ static void a_new_arbiter_compares_its_registry_before_it_denies_a_child(void **
   sc_free(s);
 }
 
+/* The quorum is lost at some moment of a stop, but the roster keeps a majority that can purge. */
+static void a_tombstone_is_kept_until_its_start_has_ended(void **state) {
+  (void)state;
+  for (uint64_t us = 0; us < 1000; us += 200) {
+    sc *s = sc_new(3, "static_quorum quorum_size=3 startup_confirm=true", SC_MEMORY);
+    hs_op stop;
+    sc_found(s);
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 3);
+    ph_memnet_delay(s->w->net, 0, 1, 400, 400);
+    assert_int_equal(hs_stop(s->w, 0, &stop, s->id, 1), 0);
+    for (uint64_t end = ph_memnet_now(s->w->net) + 1000 * us; ph_memnet_now(s->w->net) < end;) {
+      hs_ms(s->w, 0);
+      ph_memnet_advance(s->w->net, ph_memnet_now(s->w->net) + 10000);
+    }
+    hs_away(s->w, 0, 100); /* it then learns of the commit and of the crash in one turn */
+    sc_crash(s, "2");
+    hs_ms(s->w, 4 * SC_SILENCE_MS);
+    sc_restart(s, "2");
+    sc_await_view(s, "012");
+    int64_t count = sc_read(s, 0, SC_PATIENCE_MS);
+    if (count != PH_ENOCHILD) assert_int_equal(count, 3);
+    hs_op_end(&stop);
+    sc_free(s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_stop_deletes_the_state),
@@ -250,6 +277,7 @@ int main(void) {
       cmocka_unit_test(a_node_that_has_missed_a_start_does_not_deny_the_child),
       cmocka_unit_test(a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child),
       cmocka_unit_test(a_new_arbiter_compares_its_registry_before_it_denies_a_child),
+      cmocka_unit_test(a_tombstone_is_kept_until_its_start_has_ended),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
