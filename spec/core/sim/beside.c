@@ -5,6 +5,7 @@
 
 enum { STILL_MS = 55000, SOON_MS = 3000, DEAF_MS = 5000, TRIES_MS = 20000, GUESTS = 20 };
 enum { LEAVE_STEPS = 80 }; /* about as many as its first moves take */
+enum { LEAVE_HOPS = 20 };  /* messages in a row that a leave needs, also if no node is stalled */
 
 static bool some_wait(const ph_hub *h) {
   const ph_list *all = &h->registry.undecided;
@@ -76,7 +77,7 @@ static void leaves_within(sim *s, int still, int other, int steps) {
     if (sim_is(s, id, 'd') && soon < SOON_MS + DEAF_MS) soon = SOON_MS + DEAF_MS;
     if (sim_is(s, id, 'm')) soon = TRIES_MS; /* Its start fails at times, and is tried again. */
   }
-  soon += queue_ms(s, other);
+  soon += queue_ms(s, other) + LEAVE_HOPS * (uint64_t)s->far_us / 1000;
   sim_leave(s, other, sim_below(s, 2));
   if (steps >= 0) {
     (void)sim_until(s, counts_down, &steps, 10);

@@ -76,7 +76,7 @@ void sim_durable_left(sim *s) {
   }
 }
 
-static const hs_kid *kid_of(const sim *s, int id) {
+const hs_kid *sim_kid_of(const sim *s, int id) {
   for (int i = 0; i < s->w->count; i++)
     PH_EACH(const hs_kid, k, &s->w->n[i].kids, list)
       if (k->id == id) return k;
@@ -86,7 +86,7 @@ static const hs_kid *kid_of(const sim *s, int id) {
 void sim_durable_check(sim *s) {
   s->majority_lost = false;
   for (int id = 0; id < SIM_IDS && s->weather & SIM_DURABLE; id++) {
-    const hs_kid *k = kid_of(s, id);
+    const hs_kid *k = sim_kid_of(s, id);
     int keepers = 0, nodes = 0;
     bool may_be_deleted = s->shaken[id] || s->dropped[id];
     if (k && !may_be_deleted && k->heard < s->most_told[id])

@@ -16,7 +16,7 @@ static int child(sim *s) {
   int first = sim_below(s, SIM_IDS);
   for (int i = 0; i < SIM_IDS; i++) {
     int id = (first + i) % SIM_IDS;
-    if (s->nums[id] && s->nums[id]->kind == 'o' && s->w->runs[id] == 1) return id;
+    if (s->nums[id] && s->w->runs[id] == 1 && sim_kid_of(s, id)->kind == 'o') return id;
   }
   return -1;
 }

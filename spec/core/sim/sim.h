@@ -360,8 +360,9 @@ uint64_t sim_durable_without(const sim *s, int node, int id, sim_told x);
 static inline uint64_t sim_start_bit(uint64_t counter) {
   return UINT64_C(1) << ph_hash64(counter) % 64;
 }
-void sim_durable_left(sim *s);  /* a hub has left */
-void sim_durable_check(sim *s); /* at rest */
+void sim_durable_left(sim *s);                  /* a hub has left */
+const hs_kid *sim_kid_of(const sim *s, int id); /* any instance; NULL: none runs */
+void sim_durable_check(sim *s);                 /* at rest */
 
 /* ---- replicas.c */
 /* The highest count of that start among the node's replicas; 0: it has none. Replicas that the node
