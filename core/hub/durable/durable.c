@@ -79,6 +79,11 @@ bool ph__has_claims(const ph_row *r) {
   return reg && reg->copies;
 }
 
+bool ph__is_claimed_for(const ph_row *r, ph_number num) {
+  const ph_claim *c = r->reg ? ph__highest_committed(r->reg) : NULL;
+  return c && ph_number_eq(c->num, num);
+}
+
 bool ph__has_copy(const ph_row *r) {
   const ph_copy *c = r->reg ? r->reg->copies : NULL;
   while (c && !ph__has_state(c)) c = c->next;

@@ -105,7 +105,8 @@ static inline bool ph__handle_is_committed(const ph_handle *handle) {
  */
 bool ph__has_register(const ph_hub *h, const ph_row *r);
 bool ph__has_claims(const ph_row *r); /* some node has opened the register, which is not deleted */
-bool ph__has_copy(const ph_row *r);   /* this node keeps a state of the child */
+bool ph__is_claimed_for(const ph_row *r, ph_number num); /* that start has a committed claim */
+bool ph__has_copy(const ph_row *r);                      /* this node keeps a state of the child */
 /* True if the row has a register that no node has held a child for, for a second or more. */
 bool ph__is_unattended(const ph_row *r);
 void ph__attended(ph_hub *h, ph_row *r);                  /* restarts that time */

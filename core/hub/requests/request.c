@@ -126,9 +126,20 @@ int ph__req_withdraw(ph_hub *h, const ph_req *q, bool gives_up) {
   return ph__end_for(h, q->row, ph__req_number(q), cause);
 }
 
+/* True if the child's live start may still be withdrawn without having taken effect. With a roster,
+ * already_started would then not be linearizable. */
+static bool is_undecided(const ph_hub *h, const ph_row *r) {
+  if (h->session || !r->live || r->live->confirmed || !ph__has_roster(h)) return false;
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->last || ph__has_run(f)) return false;
+  return ph__has_register(h, r) && !ph__is_claimed_for(r, r->live->num);
+}
+
 bool ph__req_error(ph_hub *h, ph_req *q, int err) {
   if (err) forget_failure(h, q);
-  if (err == PH_ENODETIMEOUT && q->met && q->row->live && !q->is_created) err = PH_EALREADY;
+  bool has_waited = err == PH_ENODETIMEOUT && q->met && q->row->live && !q->is_created;
+  bool stays_timeout = has_waited && is_undecided(h, q->row);
+  if (has_waited) err = PH_EALREADY;
   if (err == PH_ENODETIMEOUT && is_several(h, q) && !ph__instances_check(h, q, true) &&
       start_runs(h, q, q->row))
     return true;
@@ -150,6 +161,7 @@ bool ph__req_error(ph_hub *h, ph_req *q, int err) {
     }
   }
   q->stays |= is_unseen;
+  if (stays_timeout) err = PH_ENODETIMEOUT;
   q->err = err == PH_ENODETIMEOUT ? h->directory->timeout_error(h, q->filing) : err;
   q->node = ph__req_node(h, q);
   settle(h, q, PH_ROW_ERROR);
@@ -182,7 +194,7 @@ static void meet(ph_hub *h, ph_req *q, ph_pid pid) {
   const ph_row *r = q->row;
   bool soon = !q->op->for_messages && !has_no_place(h, r);
   for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->state == PH_FACT_BACKOFF) soon = false; /* for how long is not known */
+    if (f->state == PH_FACT_BACKOFF && !is_undecided(h, r)) soon = false; /* it may take long */
   q->pid = pid ? pid : ph_row_pid(h, r);
   q->met = !q->pid && soon && !stop_behind(q);
   if (!q->is_created) {

@@ -263,6 +263,29 @@ static void a_tombstone_is_kept_until_its_start_has_ended(void **state) {
   }
 }
 
+/* The first start waits for its claim, because no disk can store that. It may never take effect. */
+static void a_start_that_waits_for_an_undecided_one_times_out(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  hs_op first, second;
+  sc_found(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 3; i++) s->w->n[i].disk.fails = PH_EDISKFULL;
+  assert_int_equal(hs_start(s->w, 1, &first, s->id, 1, "ok", "permanent"), 0);
+  hs_ms(s->w, 1);
+  hs_options.check_existing = false;
+  assert_int_equal(hs_start(s->w, 2, &second, s->id, 1, "ok", "permanent"), 0);
+  hs_options.check_existing = true;
+  hs_op_wait(s->w, &second, SC_PATIENCE_MS);
+  ph_op_row row;
+  ph_op_row_get(second.op, 0, &row);
+  assert_int_equal(s->w->starts[s->id], 0);
+  assert_int_equal(row.err, PH_ENODETIMEOUT);
+  hs_op_end(&first);
+  hs_op_end(&second);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_stop_deletes_the_state),
@@ -278,6 +301,7 @@ int main(void) {
       cmocka_unit_test(a_node_that_lacks_the_news_of_a_start_does_not_deny_the_child),
       cmocka_unit_test(a_new_arbiter_compares_its_registry_before_it_denies_a_child),
       cmocka_unit_test(a_tombstone_is_kept_until_its_start_has_ended),
+      cmocka_unit_test(a_start_that_waits_for_an_undecided_one_times_out),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
