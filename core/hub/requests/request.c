@@ -126,19 +126,29 @@ int ph__req_withdraw(ph_hub *h, const ph_req *q, bool gives_up) {
   return ph__end_for(h, q->row, ph__req_number(q), cause);
 }
 
+/* Has this node been asked to stop the child since it was asked for that start? */
+static bool stop_behind(const ph_req *start) {
+  for (const ph_req *q = start->row->reqs; q; q = q->next_of_row)
+    if (q->op->kind == PH_OP_STOP && !q->op->undoes && q->op->order > start->op->order) return true;
+  return false;
+}
+
 /* True if the child's live start may still be withdrawn without having taken effect. With a roster,
  * already_started would then not be linearizable. */
 static bool is_undecided(const ph_hub *h, const ph_row *r) {
   if (h->session || !r->live || r->live->confirmed || !ph__has_roster(h)) return false;
   for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f->last || ph__has_run(f)) return false;
-  return ph__has_register(h, r) && !ph__is_claimed_for(r, r->live->num);
+    if ((f->last || ph__has_run(f)) && ph_number_eq(f->num, r->live->num)) return false;
+  if (!ph__has_register(h, r)) return false;
+  /* An observer has no claims, and goes by whether it has seen the start from its beginning. */
+  return ph__observes(h) ? r->live->unrun : !ph__is_claimed_for(r, r->live->num);
 }
 
 bool ph__req_error(ph_hub *h, ph_req *q, int err) {
   if (err) forget_failure(h, q);
   bool has_waited = err == PH_ENODETIMEOUT && q->met && q->row->live && !q->is_created;
-  bool stays_timeout = has_waited && is_undecided(h, q->row);
+  bool is_cut_short = err == PH_EALREADY && !q->pid && stop_behind(q);
+  bool is_unknown = (has_waited || is_cut_short) && is_undecided(h, q->row);
   if (has_waited) err = PH_EALREADY;
   if (err == PH_ENODETIMEOUT && is_several(h, q) && !ph__instances_check(h, q, true) &&
       start_runs(h, q, q->row))
@@ -161,7 +171,7 @@ bool ph__req_error(ph_hub *h, ph_req *q, int err) {
     }
   }
   q->stays |= is_unseen;
-  if (stays_timeout) err = PH_ENODETIMEOUT;
+  if (is_unknown) err = PH_ENODETIMEOUT;
   q->err = err == PH_ENODETIMEOUT ? h->directory->timeout_error(h, q->filing) : err;
   q->node = ph__req_node(h, q);
   settle(h, q, PH_ROW_ERROR);
@@ -171,13 +181,6 @@ bool ph__req_error(ph_hub *h, ph_req *q, int err) {
 static bool serves_ended(const ph_hub *h, const ph_row *r) {
   for (const ph_fact *f = r->facts; f; f = f->next)
     if (ph__is_ended(h, f->num)) return true;
-  return false;
-}
-
-/* Has this node been asked to stop the child since it was asked for that start? */
-static bool stop_behind(const ph_req *start) {
-  for (const ph_req *q = start->row->reqs; q; q = q->next_of_row)
-    if (q->op->kind == PH_OP_STOP && !q->op->undoes && q->op->order > start->op->order) return true;
   return false;
 }
 

@@ -87,6 +87,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   /* Its last news may have reached only some of the others. They get the digest before the new
    * view, so that they know what they lack when they agree on that view. */
   if ((was || told) && h->life.stage != PH_ENDS) {
+    PH_EACH(ph_member, other, &h->members.all, all) other->sync.vain = 0;
     ph__flush(h);
     ph__send_digest(h, NULL, false);
   }
