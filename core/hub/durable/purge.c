@@ -92,8 +92,7 @@ int ph__on_purge(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
 }
 
 /* A register may have been opened and deleted again meanwhile: that tombstone stays. So does the
- * tombstone of a start that the registry still has, which would otherwise run with a fresh state.
- */
+ * tombstone of a start that the registry still has, or that start would run with no state. */
 static void purge_batch(ph_hub *h) {
   const ph_purge *purge = &h->durable.purge;
   for (ph_reg *reg; (reg = PH_FIRST(ph_reg, batch(h), list));) {

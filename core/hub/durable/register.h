@@ -289,12 +289,12 @@ typedef struct ph_founding {
   uint64_t entered_at, greeted_at; /* ns */
   bool previous_lost;
   bool used, grown;
-  bool is_fork;   /* it replaces one whose children this node knows: its states are merged later */
-  bool hasty;     /* it was founded although nodes that `join` names were missing */
-  uint8_t greets; /* ph_greeting */
-  uint64_t flags; /* the part of the status that is about founding */
-  uint64_t wanted_at;          /* since when founding is wanted, ns; 0: it is not */
-  uint64_t waits_until;        /* see ph__founding_delay, ns */
+  bool is_fork;         /* founded again by a node that knows the children: its states can merge */
+  bool hasty;           /* it was founded although nodes that `join` names were missing */
+  uint8_t greets;       /* ph_greeting */
+  uint64_t flags;       /* the part of the status that is about founding */
+  uint64_t wanted_at;   /* since when founding is wanted, ns; 0: it is not */
+  uint64_t waits_until; /* see ph__founding_delay, ns */
   uint64_t old_member_lost_at; /* ns; 0: never */
 } ph_founding;
 
