@@ -7,17 +7,6 @@ local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
 local process = phub.process
 
--- A server that answers after a while.
-local function slow_server(ms)
-  return assert(phub.gen_server.start {
-    init = function() return 0 end,
-    handle_call = function(count, request)
-      process.sleep(ms)
-      return request, count + 1
-    end,
-  })
-end
-
 -- Runs functions as the threads of one loop.
 local function run(...)
   local loop = cqueues.new()
