@@ -24,7 +24,8 @@ describe("a node that comes into view while Lua is busy", function()
   local c, file
 
   before_each(function()
-    c = cluster.start(2, { hub = false, join = false })
+    -- Without time slices, because a preemption between two sleeps would end the block.
+    c = cluster.start(2, { hub = false, join = false, node = "{ time_slice = math.huge }" })
     file = os.tmpname()
     c[2]:eval([[
       file = ...

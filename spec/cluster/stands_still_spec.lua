@@ -76,7 +76,7 @@ describe("a node whose Lua stands still", function()
   end
 
   local function takes_over_beside(where)
-    c = cluster.start(4)
+    c = cluster.start(4, { node = "{ time_slice = math.huge }" }) -- a preemption would interrupt the stall
     c:settle()
     assert.equal(60, c[1]:eval(START))
     go = os.tmpname()
