@@ -147,8 +147,7 @@ static bool is_undecided(const ph_hub *h, const ph_row *r) {
 bool ph__req_error(ph_hub *h, ph_req *q, int err) {
   if (err) forget_failure(h, q);
   bool has_waited = err == PH_ENODETIMEOUT && q->met && q->row->live && !q->is_created;
-  bool is_cut_short = err == PH_EALREADY && !q->pid && stop_behind(q);
-  bool is_unknown = (has_waited || is_cut_short) && is_undecided(h, q->row);
+  bool is_unknown = has_waited && is_undecided(h, q->row);
   if (has_waited) err = PH_EALREADY;
   if (err == PH_ENODETIMEOUT && is_several(h, q) && !ph__instances_check(h, q, true) &&
       start_runs(h, q, q->row))

@@ -264,9 +264,10 @@ static void a_tombstone_is_kept_until_its_start_has_ended(void **state) {
 }
 
 /* The first start waits for its claim, because no disk can store that. It may never take effect. */
-static void start_beside_an_undecided_start(bool is_stopped) {
+static void a_start_that_waits_for_an_undecided_one_times_out(void **state) {
+  (void)state;
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
-  hs_op first, second, stop;
+  hs_op first, second;
   sc_found(s);
   hs_ms(s->w, SC_SILENCE_MS);
   for (int i = 0; i < 3; i++) s->w->n[i].disk.fails = PH_EDISKFULL;
@@ -275,7 +276,6 @@ static void start_beside_an_undecided_start(bool is_stopped) {
   hs_options.check_existing = false;
   assert_int_equal(hs_start(s->w, 2, &second, s->id, 1, "ok", "permanent"), 0);
   hs_options.check_existing = true;
-  if (is_stopped) assert_int_equal(hs_stop(s->w, 2, &stop, s->id, 1), 0);
   hs_op_wait(s->w, &second, SC_PATIENCE_MS);
   ph_op_row row;
   ph_op_row_get(second.op, 0, &row);
@@ -283,14 +283,7 @@ static void start_beside_an_undecided_start(bool is_stopped) {
   assert_int_equal(row.err, PH_ENODETIMEOUT);
   hs_op_end(&first);
   hs_op_end(&second);
-  if (is_stopped) hs_op_end(&stop);
   sc_free(s);
-}
-
-static void a_start_that_waits_for_an_undecided_one_times_out(void **state) {
-  (void)state;
-  start_beside_an_undecided_start(false);
-  start_beside_an_undecided_start(true);
 }
 
 int main(void) {
