@@ -526,6 +526,32 @@ describe("exactly_once", function()
     end
   end)
 
+  rule("16: keeps a receipt whose outcome reaches the sender during another courier's checkpoint", {
+    ["a shared list"] = { "instance", "local releases = EMPTY", "local releases = self.releases" },
+  }, function()
+    local c <close> = start(function(code)
+      function code.block() once.gate "commit" end
+      function code.send()
+        once.cast("b", "block")
+        once.cast("c", "add", 1, 500)
+        once.cast("c", "get")
+      end
+    end, { a = 2, b = 3, c = 3 })
+    c[2]:run(function() -- the first checkpoint, of b's courier, returns after c has answered
+      local checkpoint = core.once_checkpoint
+      function core.once_checkpoint(pid)
+        core.once_checkpoint = checkpoint
+        return checkpoint(pid), process.sleep(1000)
+      end
+    end)
+    c:call("a", "send")
+    c:sleep(100)
+    c:cast("c", "block") -- so that no later checkpoint commits the removal of the cast
+    c:sleep(2000)
+    fail_over(c)
+    assert.equal(1, c:state "c".n)
+  end)
+
   rule("16: drops a receipt when its sender says so", {
     ["no release"] = { "instance", "if answer.holder then", "if false then" },
   }, function()

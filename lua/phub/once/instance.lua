@@ -138,9 +138,11 @@ function Instance:release(answer, id)
   if answer.holder then self.releases[#self.releases + 1] = { pid = answer.holder, id = id } end
 end
 
+--- Takes the releases that this save covers. The result is never the live list: during a checkpoint another courier
+--- may add a release whose outcome only a later save commits.
 function Instance:begin_save()
-  local releases = self.releases
-  if releases[1] then self.releases = {} end
+  local releases = EMPTY
+  if self.releases[1] then releases, self.releases = self.releases, {} end
   while self.answered_keys[1] do self.open_keys[table.remove(self.answered_keys)] = nil end
   self.dirty_at = nil
   return releases
