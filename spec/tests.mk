@@ -174,6 +174,7 @@ lint: all $(CORE_OBJ) $(BIND_OBJ)
 	  -D_GNU_SOURCE -Icore -Ilua/src -j 2 $(CORE_SRC) $(BIND_SRC)
 	@echo '  luacheck'; luacheck --quiet --no-color $(LUA_CHECKED)
 	@echo '  layers'; $(LUA) .ci/layers.lua $(B)/obj $(B)/phub/core.so -- $(C_FILES)
+	@$(LUA) .ci/lua_layers.lua
 	@echo '  lua-language-server'; LUA='$(LUA)' .ci/luals
 
 format: deps

@@ -11,7 +11,6 @@ local schema = require "phub.internal.schema"
 local future = require "phub.future"
 local config = require "phub.hub.config"
 local storage = require "phub.hub.storage"
-require "phub.inspect.ask" -- this node answers the questions of others from now on
 
 ---@class phub : phub.hub_functions
 ---@field actor phub.actor  loaded when it is used first

@@ -7,7 +7,7 @@ local schema = require "phub.internal.schema"
 
 local found, uv = pcall(require, "luv")
 if not found then error("phub.luv needs luv (Debian: lua-luv, LuaRocks: luv): " .. uv, 0) end
-local loop = require "phub.internal.luv_loop"
+local loop = require "phub.luv.loop"
 local own, changes, is_alive, stir = loop.own, loop.changes, loop.is_alive, loop.stir
 local noter, new_queue, queue_open, line_open = core.noter, core.new_queue, core.queue_open, core.line_open
 local queue_direct = core.queue_direct

@@ -1,8 +1,10 @@
 -- This OS process as a node of a cluster.
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 require "phub.internal.error"
+local monitors = require "phub.peer.monitors"
 local node_options = require "phub.internal.node_options"
-local readiness = require "phub.inspect.readiness"
+local readiness = require "phub.hub.readiness"
 local secrets = require "phub.internal.secrets"
 local status = require "phub.inspect.status"
 local systemd = require "phub.inspect.systemd"
@@ -115,18 +117,10 @@ function node.disconnect(name)
   return core.node_disconnect(name)
 end
 
+ask.set_defaults(function() return require "phub.inspect.answers".questions end)
+ask.handle("forget", function(_, name) return node.forget(name) end)
+
 -- ---- monitors ----------------------------------------------------------------------------------
-
-local monitors = {} -- by ref
-
--- Calls fn for the events that wait, in a process of its own: so fn may wait, and keeps their order.
-local function drain(monitor)
-  while monitor.queue[1] and not monitor.ended do
-    local event = table.remove(monitor.queue, 1)
-    local ok, err = xpcall(monitor.fn, debug.traceback, event[1], event[2])
-    if not ok then core.log("error", "node.monitor: " .. tostring(err)) end
-  end
-end
 
 -- Another process runs under this node's name, and the cluster follows it: the hubs have ended already.
 local function replaced(name)
@@ -142,12 +136,7 @@ end
 
 core.node_events(function(event, name)
   if event == "replaced" then return replaced(name) end
-  for _, monitor in pairs(monitors) do
-    table.insert(monitor.queue, { event, name })
-    if not monitor.pid or not core.alive(monitor.pid) then
-      monitor.pid = core.spawn(function() drain(monitor) end)
-    end
-  end
+  monitors.notify(event, name)
 end)
 
 --- Calls fn(event, name) for each "nodeup" and "nodedown", in order, in a process of its own.
@@ -157,9 +146,7 @@ function node.monitor(fn)
   if type(fn) ~= "function" then
     error(("bad argument #1 to 'monitor' (function expected, got %s)"):format(type(fn)), 2)
   end
-  local ref = core.new_ref()
-  monitors[ref] = { fn = fn, queue = {} }
-  return ref
+  return monitors.add(fn)
 end
 
 --- Ends a monitor; fn is not called any more.
@@ -169,8 +156,7 @@ function node.demonitor(ref)
   if not core.is_ref(ref) then
     error(("bad argument #1 to 'demonitor' (ref expected, got %s)"):format(type(ref)), 2)
   end
-  if monitors[ref] then monitors[ref].ended = true end
-  monitors[ref] = nil
+  monitors.remove(ref)
   return true
 end
 

@@ -135,7 +135,7 @@ local PAUSE = 10 -- ms between looks at a child that is behind
 -- lines for which there is no room then are lost. So are those for a child that cannot be reached: that is logged once,
 -- until it can.
 local function to_child(to, state)
-  local hub = require "phub"
+  local hub = require "phub.hub.functions".functions
   local dropping, lost = false, false
   local function send(line)
     while not dropping do

@@ -273,7 +273,7 @@ describe("the command phub", function()
       local over = c[2]:send [[ require "luv".sleep(1000) ]]
       assert.equal("node_receive_timeout", c[1]:eval([[
         phub.process.sleep(100)
-        return select(2, require "phub.inspect.ask".node(..., { "status" }, 100)).code ]], c[2].name))
+        return select(2, require "phub.peer.ask".node(..., { "status" }, 100)).code ]], c[2].name))
       over()
     end)
 

@@ -113,7 +113,7 @@ describe(("a child with %d keys"):format(KEYS), function()
     end
     assert.equal(KEYS + 8, front:eval [[
       local entry
-      assert(require "phub.inspect.states".read("h", { "big" }, 10000, function(entries) entry = entries[1] end))
+      assert(require "phub.hub.states".read("h", { "big" }, 10000, function(entries) entry = entries[1] end))
       return require "phub.core".state_unpack(assert(entry.packed, entry.err)).state.count ]])
     for _, node in ipairs(c) do assert.equal(0, node:logged "phub error", node.process.errors) end
   end

@@ -20,7 +20,7 @@ local function begin(number, kind, name, value)
       result, err = require "phub.inspect.control".stop(id, 10000, "actors")
     elseif kind == "set" then
       local change = { packed = require "phub.core".state_pack(value) }
-      result, err = require "phub.inspect.states".replace("actors", id, change, 10000)
+      result, err = require "phub.hub.states".replace("actors", id, change, 10000)
     else
       local item = _G.Item(name, { timeout = 60000, key = "k" .. number })
       result, err = item[kind](item, value)

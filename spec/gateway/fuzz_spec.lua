@@ -1,7 +1,7 @@
 -- Mutations of valid input, for everything that the gateway parses.
 local core = require "phub.core"
 local input = require "phub.gateway.input"
-local signature = require "phub.gateway.signature"
+local signature = require "phub.internal.signature"
 local token = require "phub.gateway.token"
 local gateway = require "spec.support.gateway"
 

@@ -516,7 +516,7 @@ describe("an operator", function()
     local function replace(id)
       return c[1]:run(function()
         local change = { packed = core.once_pack({ n = 77, log = {} }, "state") }
-        return require "phub.inspect.states".replace("h", id, change, 5000)
+        return require "phub.hub.states".replace("h", id, change, 5000)
       end)
     end
     c:cast("a", "pay")

@@ -33,7 +33,7 @@ end
 
 --- Why /ready refuses, or nil.
 function operated.obstacle(node)
-  return node:run(function() return require "phub.inspect.readiness".obstacle() end)
+  return node:run(function() return require "phub.hub.readiness".obstacle() end)
 end
 
 --- Returns as soon as `phub status` succeeds at the node, with the kinds of problems that it has listed until then.

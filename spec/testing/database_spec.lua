@@ -57,7 +57,7 @@ end
 
 local function pid_of(id) return tostring(phub.get_pid("h", id)) end
 
-local function obstacle() return require "phub.inspect.readiness".obstacle() end
+local function obstacle() return require "phub.hub.readiness".obstacle() end
 
 local function move_here(id) assert(phub.migrate_child("h", id, phub.node.self())) end
 

@@ -47,13 +47,13 @@ local function denials(id)
   note("restart", phub.restart_child("h", id, options))
   note("migrate", phub.migrate_child("h", id, nil, options))
   note("call", phub.call("h", id, "read", options))
-  note("state", require "phub.inspect.states".replace("h", id, { packed = "\x80" }, 300))
+  note("state", require "phub.hub.states".replace("h", id, { packed = "\x80" }, 300))
   note("command", control.is_durable(id))
   return table.concat(found, " ")
 end
 
 local function export()
-  local page, err = require "phub.inspect.states".ids("h", 0)
+  local page, err = require "phub.hub.states".ids("h", 0)
   return page and "lists" or err.code
 end
 

@@ -63,7 +63,7 @@ describe("an operator", function()
       node:start()
       assert(node:run(serve, { storage = folders.new(), quorum = 2 }))
       node:run(function()
-        while require "phub.inspect.readiness".obstacle() do phub.process.sleep(5) end
+        while require "phub.hub.readiness".obstacle() do phub.process.sleep(5) end
       end)
     end
     deposit(cluster[1], 0, 5)

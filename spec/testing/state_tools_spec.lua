@@ -3,7 +3,7 @@ local testing = require "phub.testing"
 local phub = require "phub"
 local core = require "phub.core"
 local releases = require "spec.support.releases"
-local states = require "phub.inspect.states"
+local states = require "phub.hub.states"
 
 local add = releases.add
 

@@ -3,7 +3,7 @@ local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local mistakes = require "phub.actor.mistakes"
 local registry = require "phub.actor.registry"
-local signature = require "phub.gateway.signature"
+local signature = require "phub.internal.signature"
 
 local command = {}
 

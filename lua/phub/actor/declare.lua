@@ -10,7 +10,7 @@ local reference = require "phub.actor.reference"
 local registry = require "phub.actor.registry"
 local schema = require "phub.internal.schema"
 local server = require "phub.actor.server"
-local signature = require "phub.gateway.signature"
+local signature = require "phub.internal.signature"
 local types = require "phub.actor.types"
 
 local declare = {}

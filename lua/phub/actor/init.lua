@@ -1,5 +1,6 @@
 -- Actors: durable, exactly-once, sleeping children that are declared by their methods (doc/api/actor.md).
 local phub = require "phub"
+local ask = require "phub.peer.ask"
 local context = require "phub.actor.context"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
@@ -15,6 +16,8 @@ local timer_names = require "phub.actor.timer_names"
 ---@class phub.actor
 ---@overload fun(name: string, options?: phub.actor.options): table
 local actor = {}
+
+ask.handle("call_actor", function(_, call) return require "phub.actor.command".call(call) end)
 
 local ROUNDING_MS = 2 -- saved timers are rounded, and a method must not see an earlier time than it was set for
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms

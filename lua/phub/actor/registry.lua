@@ -1,5 +1,7 @@
 -- The actor types that this node has declared, and the ids of their actors.
-local registry = { HUB = "actors", MAX_NAME = 255 }
+local catalog = require "phub.find.catalog"
+
+local registry = { HUB = catalog.HUB, MAX_NAME = 255 }
 
 ---@class phub.actor.definition : phub.actor.options
 ---@field name string
@@ -30,6 +32,7 @@ function registry.all()
   table.sort(list, function(a, b) return a.name < b.name end)
   return list
 end
+catalog.types = registry.all
 
 ---@param def phub.actor.definition
 ---@param name string|integer

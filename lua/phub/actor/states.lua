@@ -47,7 +47,7 @@ end
 ---@return phub.error? err  `newer_state`, `bad_state`, or why the state cannot be reached
 function states.read(def, name, timeout)
   local entry, saved
-  local _, err = require "phub.inspect.states".read(registry.HUB, { registry.id(def, name) }, timeout,
+  local _, err = require "phub.hub.states".read(registry.HUB, { registry.id(def, name) }, timeout,
     function(entries) entry = entries[1] end)
   err = err or entry.err
   if err and (err.code == "no_child" or err.code == "not_found") then

@@ -1,5 +1,5 @@
 -- The command's way to a node: as a hidden one, which is no member of the cluster.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local node_options = require "phub.internal.node_options"
 local log = require "phub.internal.log"

@@ -5,7 +5,7 @@
 local core = require "phub.core"
 local node = require "phub.node"
 local out = require "phub.command.print"
-local readiness = require "phub.inspect.readiness"
+local readiness = require "phub.hub.readiness"
 
 local reload = {}
 

@@ -22,7 +22,7 @@ local function sample_request()
     end
     if first then
       local fields = {}
-      for i, param in ipairs(assert(require "phub.gateway.signature".parse(def.public[first]))) do
+      for i, param in ipairs(assert(require "phub.internal.signature".parse(def.public[first]))) do
         fields[i] = ('"%s": %s'):format(param.name, SAMPLES[param.type])
       end
       return ("/%s/demo/%s -d '{%s}'"):format(def.name, first, table.concat(fields, ", "))

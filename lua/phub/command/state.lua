@@ -1,4 +1,4 @@
--- `phub state get`, `set` and `export`. The node's side is phub/inspect/states.lua.
+-- `phub state get`, `set` and `export`. The node's side is phub/hub/states.lua.
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"

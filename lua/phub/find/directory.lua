@@ -1,5 +1,5 @@
 -- Finds in a hub without a database: asks all members in rounds, until each group of ids is proven, and merges the rows.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local checksums = require "phub.find.checksums"
 local core = require "phub.core"
 local query = require "phub.find.query"

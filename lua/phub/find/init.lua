@@ -1,13 +1,13 @@
 -- Queries over the saved states of all actors of a type: `Type.find`. doc/dev/find.md explains the design.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
+local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local query = require "phub.find.query"
-local registry = require "phub.actor.registry"
 local task = require "phub.find.task"
 
 local find = {}
 
-local HUB = registry.HUB
+local HUB = catalog.HUB
 local TIMEOUT_MS = 10000
 local FORWARDED_SHARE = 0.95 -- of the time that is left, so that the member's error arrives in time
 
@@ -82,9 +82,11 @@ end
 ---@param type_name string
 ---@return integer?, phub.error?
 function find.version(type_name)
-  local def, names = registry.get(type_name), {}
-  if def then return def.state_version or 1 end
-  for i, other in ipairs(registry.all()) do names[i] = other.name end
+  local names = {}
+  for i, def in ipairs(catalog.types()) do
+    if def.name == type_name then return def.state_version or 1 end
+    names[i] = def.name
+  end
   return nil, core.error("not_found", ("%s has no actor type %s; its types: %s")
     :format(core.node_self(), type_name, names[1] and table.concat(names, ", ") or "none"))
 end

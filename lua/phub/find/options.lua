@@ -1,7 +1,7 @@
 -- Checks the options `index` and `lists` of an actor type.
 local fields = require "phub.find.fields"
 local schema = require "phub.internal.schema"
-local signature = require "phub.gateway.signature"
+local signature = require "phub.internal.signature"
 
 local options = {}
 

@@ -5,7 +5,7 @@ local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local input = require "phub.gateway.input"
 local response = require "phub.gateway.response"
-local signature = require "phub.gateway.signature"
+local signature = require "phub.internal.signature"
 
 local MAX_KEY = 128
 local KEY_SECONDS = 24 * 3600

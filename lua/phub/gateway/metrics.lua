@@ -1,4 +1,6 @@
 -- The counters of all gateways of this node. Labels come from the program, never from a request.
+local prometheus = require "phub.inspect.prometheus"
+
 local metrics = {
   streams = 0,
   watched_actors = 0,
@@ -42,5 +44,22 @@ function metrics.count(type_name, method, status, ms)
   durations.buckets[bucket] = durations.buckets[bucket] + 1
   durations.count, durations.sum = durations.count + 1, durations.sum + seconds
 end
+
+local add_histogram, family = prometheus.add_histogram, prometheus.family
+local label, sorted_keys = prometheus.label, prometheus.sorted_keys
+
+prometheus.add_section(function(lines)
+  local function labels(series) return label("type", series.type) .. "," .. label("method", series.method) end
+  family(lines, "gateway_streams", "gauge", "Open streams of live views.")(metrics.streams)
+  family(lines, "gateway_watched_actors", "gauge", "Actors that these streams watch.")(metrics.watched_actors)
+  local add = family(lines, "gateway_requests_total", "counter", "HTTP requests that the gateway has answered.")
+  for _, series in ipairs(metrics.series) do
+    for _, status in ipairs(sorted_keys(series.statuses)) do
+      add(series.statuses[status], ('%s,status="%d"'):format(labels(series), status))
+    end
+  end
+  add = family(lines, "gateway_request_duration_seconds", "histogram", "Time from a complete request to its response.")
+  for _, series in ipairs(metrics.series) do add_histogram(add, labels(series), series.durations) end
+end)
 
 return metrics

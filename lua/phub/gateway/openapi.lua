@@ -3,7 +3,7 @@ local json = require "phub.json"
 local lists = require "phub.gateway.lists"
 local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
-local signature = require "phub.gateway.signature"
+local signature = require "phub.internal.signature"
 
 local ANY = json.object()
 local STRING = { type = "string" }

@@ -36,4 +36,12 @@ function existence.await_all(hub, deadline)
   end
 end
 
+--- Whose storage this node waits for.
+---@param hub string
+---@return string[]
+function existence.missed(hub)
+  local runs, names = core.hub_past(hub)
+  return runs and names or {}
+end
+
 return existence

@@ -48,7 +48,7 @@ end
 ---@param deadline number
 ---@return boolean?, phub.error?
 local function ask_to_restart(node, hub_id, child, deadline)
-  local ask = require "phub.inspect.ask"
+  local ask = require "phub.peer.ask"
   local answers, errors = ask.some({ node }, { "restart_here", hub_id, child }, math.max(deadline - core.now(), 0))
   local err = errors[node]
   if err and err.code == "node_receive_timeout" then return nil, core.error("timeout", node .. " does not answer") end

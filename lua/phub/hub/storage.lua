@@ -1,7 +1,7 @@
 -- The option `storage` of a hub: what it accepts, and what becomes of files that are damaged.
 local core = require "phub.core"
-local ask = require "phub.inspect.ask"
-local readiness = require "phub.inspect.readiness"
+local ask = require "phub.peer.ask"
+local readiness = require "phub.hub.readiness"
 local schema = require "phub.internal.schema"
 local secrets = require "phub.internal.secrets"
 

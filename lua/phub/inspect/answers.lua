@@ -1,11 +1,12 @@
 -- What this node knows of its hubs and their children, for people: the command `phub` and the status page show it.
 --
 -- Nothing here stops the node: children are read page by page, and other processes run in between.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
+local existence = require "phub.hub.existence"
 local problems = require "phub.inspect.problems"
-local states = require "phub.inspect.states"
+local states = require "phub.hub.states"
 local watch = require "phub.inspect.watch"
 local why = require "phub.inspect.why"
 
@@ -57,7 +58,7 @@ local function hub_status(hub)
   local running, waiting = census.take(hub)
   local stats, children, asleep = core.hub_stats(hub), sum(waiting) + sum(running), waiting.asleep
   waiting.asleep = nil
-  local drained, missing = stats and stats.drained_nodes or {}, why.missed(hub)
+  local drained, missing = stats and stats.drained_nodes or {}, existence.missed(hub)
   return {
     id = hub.hub_id, nodes = core.nodes(hub, { include_local = true }) or {}, running = running, waiting = waiting,
     children = children, asleep = asleep, partitioned = core.is_partitioned(hub) or false,
@@ -205,7 +206,7 @@ local questions = {
   why_here = function(_, hub_id, id) return why.here(hub_id, id) end,
   once = function(_, ...) return require "phub.once.control".answer(...) end,
   row_problem = function(_, hub_id, id) return core.row_problem(hub_id, id) or false end,
-  missed = function(_, hub_id) return why.missed(hub_id) end,
+  missed = function(_, hub_id) return existence.missed(hub_id) end,
   knows_of = function(_, hub_id, time) return require "phub.hub.storage".knows_of(hub_id, time) end,
   remembers_here = function(_, name) return core.node_remembers(name) end,
   remembers = function(_, name) return is_remembered(name) end,
@@ -229,15 +230,7 @@ for name, fn in pairs(require "phub.inspect.control") do
   questions[name] = function(_, ...) return fn(...) end
 end
 
---- Answers { name, arguments... }, of another node or a hidden one (phub/inspect/ask.lua).
----@param question table
----@param say fun(part: any[], about: any)  sends a part of the answer before it is complete
----@return any
----@return phub.error?
-function inspect.answer(question, say)
-  local fn = type(question) == "table" and questions[question[1]]
-  if not fn then return nil, core.error("not_supported", "this node's release does not know the question") end
-  return fn(say, table.unpack(question, 2))
-end
+-- What every node answers. The layers above add their questions with ask.handle.
+inspect.questions = questions
 
 return inspect

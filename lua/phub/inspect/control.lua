@@ -100,12 +100,8 @@ function control.cast(id, message, hub_id)
   return hub:cast(id, message)
 end
 
---- A call of an actor's method. False if the id is not that of an actor.
----@param call phub.actor.command.call
-function control.call_actor(call)
-  if not package.loaded["phub.actor"] then return false end
-  return require "phub.actor.command".call(call)
-end
+--- A call of an actor's method. False, because the id is not that of an actor: phub.actor replaces this handler.
+function control.call_actor() return false end
 
 --- Discards a suspended callback or a failing cast.
 ---@param id string
@@ -198,11 +194,6 @@ function control.is_durable(id, hub_id)
   return spec ~= nil and spec.durable == true
 end
 
---- Says that a node has gone for good.
----@param name string
----@return true?, phub.error?
-function control.forget(name) return require "phub.node".forget(name) end
-
 --- Starts a new list of votes for a hub with majority_quorum. Returns the hub's id.
 ---@param size integer
 ---@param hub_id? string
@@ -243,7 +234,7 @@ end
 ---@return ({ hub: string, error?: string }|phub.drained)[]?, phub.error?
 function control.drain(name, timeout, undo)
   if name == core.node_self() then return drain_here(timeout, undo) end
-  return require "phub.inspect.ask".node(name, { "drain", name, timeout, undo }, timeout + LATE_MS)
+  return require "phub.peer.ask".node(name, { "drain", name, timeout, undo }, timeout + LATE_MS)
 end
 
 return control

@@ -89,7 +89,7 @@ end
 ---@return { rows: phub.measure.row[], silent: string[] }  silent: nodes that have not answered
 function measure.all(by, filter, timeout)
   local list, keep = keeper()
-  local answers, failed = require "phub.inspect.ask".all({ "measure_here", by, filter }, timeout)
+  local answers, failed = require "phub.peer.ask".all({ "measure_here", by, filter }, timeout)
   for _, rows in pairs(answers) do
     for _, row in ipairs(rows) do keep(row[by], row) end
   end

@@ -1,8 +1,8 @@
 -- Everything that can be wrong with a hub on a node, and what an operator does about it. Causes precede their effects.
 -- A new entry here appears in `phub status`, on the status page and in the alerts, and needs a row in the manual.
 local core = require "phub.core"
-local readiness = require "phub.inspect.readiness"
-local why = require "phub.inspect.why"
+local existence = require "phub.hub.existence"
+local readiness = require "phub.hub.readiness"
 
 ---@class phub.problem.facts : phub.hub_stats
 ---@field waiting table<string, integer>  children without an instance, by reason
@@ -136,7 +136,7 @@ return {
     advice = "Start each node. If its disk is lost, run `phub forget NODE`, which gives up what only that node had.",
     find = function(facts, report)
       if facts.refused then return end -- forgetting its former peers would not help
-      report_nodes(report, "waits for the storage of %s", why.missed(facts.hub.hub_id))
+      report_nodes(report, "waits for the storage of %s", existence.missed(facts.hub.hub_id))
     end,
   },
   {

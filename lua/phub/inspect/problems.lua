@@ -1,10 +1,10 @@
 -- The one list of problems, which feeds `phub status` and its exit code, the status page, and the metric that the alert
 -- rules use. Each node finds its own problems (problem_kinds.lua), and the node that is asked merges those of all nodes.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
-local readiness = require "phub.inspect.readiness"
+local readiness = require "phub.hub.readiness"
 local stuck = require "phub.inspect.stuck"
 
 local problems = {}

@@ -153,22 +153,15 @@ local function write_hubs(lines)
     function(add, hub, stats) add_histogram(add, hub, stats.commits) end)
 end
 
----@param lines string[]
-local function write_gateway(lines)
-  local gateway = package.loaded["phub.gateway.metrics"]
-  if not gateway then return end
-  local function labels(series) return label("type", series.type) .. "," .. label("method", series.method) end
-  family(lines, "gateway_streams", "gauge", "Open streams of live views.")(gateway.streams)
-  family(lines, "gateway_watched_actors", "gauge", "Actors that these streams watch.")(gateway.watched_actors)
-  local add = family(lines, "gateway_requests_total", "counter", "HTTP requests that the gateway has answered.")
-  for _, series in ipairs(gateway.series) do
-    for _, status in ipairs(sorted_keys(series.statuses)) do
-      add(series.statuses[status], ('%s,status="%d"'):format(labels(series), status))
-    end
-  end
-  add = family(lines, "gateway_request_duration_seconds", "histogram", "Time from a complete request to its response.")
-  for _, series in ipairs(gateway.series) do add_histogram(add, labels(series), series.durations) end
-end
+-- For the sections of the layers above.
+prometheus.label, prometheus.family, prometheus.add_histogram = label, family, add_histogram
+prometheus.sorted_keys = sorted_keys
+
+local sections = {} ---@type fun(lines: string[])[]
+
+--- Adds metrics of a layer above this one. `write` appends them to the text, with `prometheus.family`.
+---@param write fun(lines: string[])
+function prometheus.add_section(write) sections[#sections + 1] = write end
 
 --- May wait for up to a second, while children are counted.
 ---@return string
@@ -179,7 +172,7 @@ function prometheus.text()
     1, table.concat({ label("version", core.version), label("lua", _VERSION:match "[%d.]+"),
       label("node", core.node_self()) }, ","))
   write_hubs(lines)
-  write_gateway(lines)
+  for _, write in ipairs(sections) do write(lines) end
   return table.concat(lines)
 end
 

@@ -2,11 +2,11 @@
 -- /health is answered in C, because it is the question whether Lua still runs.
 local core = require "phub.core"
 local json = require "phub.inspect.json"
-local readiness = require "phub.inspect.readiness"
+local readiness = require "phub.hub.readiness"
 
 local status = {}
 
-local prometheus -- loaded by `start`, because it needs phub.node, which needs this module
+local prometheus -- loaded by `start`, because most nodes serve no metrics
 
 local HTML, JSON = "text/html; charset=utf-8", "application/json"
 local TEXT, PROMETHEUS = "text/plain; charset=utf-8", "text/plain; version=0.0.4; charset=utf-8"

@@ -1,6 +1,6 @@
 -- What the status page shows, as its paths answer it. This node asks the others, so that one page has them all.
 local core = require "phub.core"
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local inspect = require "phub.inspect.answers"
 local why = require "phub.inspect.why"
 

@@ -1,4 +1,5 @@
 -- The exactly_once children that need an operator: those with a suspended callback or a failing cast.
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local rows = require "phub.hub.rows"
 
@@ -32,7 +33,6 @@ end
 ---@return phub.once.status?  what was discarded
 ---@return phub.error?  `not_found`: the child is not stuck
 function stuck.abandon(hub, id)
-  local ask = require "phub.inspect.ask" -- which needs this module, through phub.node
   local deadline = core.now() + ASK_MS
   repeat
     local spec, _, _, waiting = core.child_lookup(hub, id, { with_metadata = true })

@@ -1,6 +1,6 @@
 -- Tells systemd when a service of Type=notify is ready, and when it stops. Without NOTIFY_SOCKET nothing happens.
 local core = require "phub.core"
-local readiness = require "phub.inspect.readiness"
+local readiness = require "phub.hub.readiness"
 
 local systemd = {}
 

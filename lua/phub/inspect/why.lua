@@ -2,7 +2,7 @@
 --
 -- The registry of this node says which nodes have the child. Each of these is asked, as it knows best: since when the
 -- child runs, and why it has failed.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local stuck = require "phub.inspect.stuck"
 local rows = require "phub.hub.rows"
@@ -41,14 +41,6 @@ local NO_DATABASE = "the database does not answer"
 ---@field database? string  why the child's rows cannot be written or read, usually the server's message
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
-
---- Whose storage this node waits for.
----@param hub string
----@return string[]
-function why.missed(hub)
-  local runs, names = core.hub_past(hub)
-  return runs and names or {}
-end
 
 -- Whose storage any node waits for, or nil.
 local function awaited(hub)

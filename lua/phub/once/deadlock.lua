@@ -1,7 +1,7 @@
 -- Finds children that wait for each other's replies, and refuses one call of the cycle that has not begun.
 --
 -- A child that waits cannot read its mailbox, so its node answers for it.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local outbox = require "phub.once.outbox"
 local values = require "phub.once.values"

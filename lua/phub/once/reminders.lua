@@ -2,7 +2,7 @@
 --
 -- The sender's node answers, because the sender may be in a long callback. If the target's node does not run the sender's
 -- hub, another node passes the question on.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local values = require "phub.once.values"
 

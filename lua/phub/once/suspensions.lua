@@ -22,7 +22,7 @@ local is_publishing = false
 ---@return string
 local function key_of(hub, id) return ("s4s4"):pack(hub, id) end
 
-require "phub.node".monitor(function(event, name)
+require "phub.peer.monitors".add(function(event, name)
   if event == "nodedown" then lists[name], informed[name] = nil, nil end
 end)
 

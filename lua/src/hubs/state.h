@@ -1,4 +1,4 @@
-/* Saved states for the command `phub state`: the functions behind phub/inspect/states.lua and
+/* Saved states for the command `phub state`: the functions behind phub/hub/states.lua and
  * phub/command/state_json.lua.
  *
  * States travel packed, as the register has them, so nodes unpack nothing for a read. A revision is

@@ -1,4 +1,4 @@
-/* Questions to other nodes, for phub/inspect/ask.lua. Nodes that are in no view ask by them, too.
+/* Questions to other nodes, for phub/peer/ask.lua. Nodes that are in no view ask by them, too.
  */
 #include "node/node.h"
 #include "wire/proto.h"

@@ -1,6 +1,6 @@
 -- Questions that a node answers whatever hubs it has, and whoever asks: another node, or a hidden one that only asks.
 local core = require "phub.core"
-local node = require "phub.node"
+local monitors = require "phub.peer.monitors"
 
 local ask = {}
 
@@ -11,6 +11,32 @@ local last = 0
 local watches = false
 
 -- ---- answering ---------------------------------------------------------------------------------
+
+---@alias phub.peer.say fun(part: any[], about: any)  sends a part of the answer before it is complete
+---@alias phub.peer.handler fun(say: phub.peer.say, ...): any, phub.error?
+
+local handlers = {} ---@type table<string, phub.peer.handler>
+local load_defaults = function() return {} end
+
+--- Makes this node answer the question `name`. The handler gets the question's arguments, and may wait.
+---@param name string
+---@param handler phub.peer.handler
+function ask.handle(name, handler) handlers[name] = handler end
+
+--- Sets the handlers of all other questions, which are loaded when the first of them is asked.
+---@param load fun(): table<string, phub.peer.handler>
+function ask.set_defaults(load) load_defaults = load end
+
+--- Answers { name, arguments... } in the calling process.
+---@param question table
+---@param say? phub.peer.say
+---@return any
+---@return phub.error?
+function ask.answer(question, say)
+  local handler = type(question) == "table" and (handlers[question[1]] or load_defaults()[question[1]])
+  if not handler then return nil, core.error("not_supported", "this node's release does not know the question") end
+  return handler(say, table.unpack(question, 2))
+end
 
 -- Sends a list and what it is about before the answer itself, in halves if it is too large for the node's max_message.
 local function say_part(peer, number, list, about)
@@ -25,7 +51,7 @@ end
 -- A process of its own for each question.
 local function answer(peer, number, question)
   local function say(list, about) say_part(peer, number, list, about) end
-  local ok, value, err = xpcall(require "phub.inspect.answers".answer, debug.traceback, question, say)
+  local ok, value, err = xpcall(ask.answer, debug.traceback, question, say)
   if not ok then
     core.log("error", "a question was not answered: " .. tostring(value))
     value, err = nil, core.error("exit", "the question has failed there: its log says why")
@@ -78,7 +104,7 @@ end
 ---@return any
 ---@return phub.error?  `node_receive_timeout`, `noconnection`, or what the node answers
 function ask.node(name, question, timeout, each)
-  if not watches then node.monitor(on_node) end
+  if not watches then monitors.add(on_node) end
   watches = true
   last = last + 1
   local number = last
@@ -100,7 +126,7 @@ function ask.some(names, question, timeout)
   for _, name in ipairs(names) do
     core.spawn(function()
       local ok, value, err = pcall(function()
-        if name == own then return require "phub.inspect.answers".answer(question) end
+        if name == own then return ask.answer(question) end
         return ask.node(name, question, timeout)
       end)
       if not ok then value, err = nil, core.error("exit", tostring(value)) end

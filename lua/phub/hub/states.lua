@@ -3,11 +3,10 @@
 -- The node that the command asks finds the holder of each child, which does the work (core/hub/requests/state.c). While
 -- a child starts or moves, its holder answers `busy` and has changed nothing, so the request is repeated.
 -- With PostgreSQL, states are read from their rows.
-local ask = require "phub.inspect.ask"
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
 local rows = require "phub.hub.rows"
-local why = require "phub.inspect.why"
 
 local states = {}
 
@@ -64,7 +63,7 @@ end
 ---@param say? fun(part: any[])
 ---@return any, phub.error?
 local function ask_holder(node, question, deadline, say)
-  if node == core.node_self() then return require "phub.inspect.answers".answer(question, say --[[@as function]]) end
+  if node == core.node_self() then return ask.answer(question, say) end
   return ask.node(node, question, left(deadline) + ANSWER_MS, say)
 end
 
@@ -79,7 +78,7 @@ function states.ids(hub_id, part)
   local nodes, err = core.nodes(hub_id)
   if not nodes then return nil, err end
   if core.is_partitioned(hub_id) then return nil, core.error("partitioned", "the hub has no quorum here") end
-  local missed = table.concat(why.missed(hub_id), ", ")
+  local missed = table.concat(existence.missed(hub_id), ", ")
   if missed ~= "" then return nil, core.error("timeout", "the hub waits for the storage of " .. missed) end
   err = existence.await_all(hub_id, core.now() + PAGE_MS)
   if err then return nil, err end

@@ -1,0 +1,49 @@
+-- The functions that are called when a node comes or goes. phub.node passes the events in, and offers `add` and `remove`.
+local core = require "phub.core"
+
+local monitors = {}
+
+---@class phub.peer.monitor
+---@field fn fun(event: "nodeup"|"nodedown", name: string)
+---@field queue table[]  the events that `fn` has yet to get
+---@field pid? phub.pid  the process that calls `fn`
+---@field ended? true
+
+local by_ref = {} ---@type table<phub.ref, phub.peer.monitor>
+
+--- Calls the monitor's function for the queued events. In a process of its own, the function may wait.
+---@param monitor phub.peer.monitor
+local function drain(monitor)
+  while monitor.queue[1] and not monitor.ended do
+    local event = table.remove(monitor.queue, 1)
+    local ok, err = xpcall(monitor.fn, debug.traceback, event[1], event[2])
+    if not ok then core.log("error", "node.monitor: " .. tostring(err)) end
+  end
+end
+
+---@param event "nodeup"|"nodedown"
+---@param name string
+function monitors.notify(event, name)
+  for _, monitor in pairs(by_ref) do
+    table.insert(monitor.queue, { event, name })
+    if not monitor.pid or not core.alive(monitor.pid) then
+      monitor.pid = core.spawn(function() drain(monitor) end)
+    end
+  end
+end
+
+---@param fn fun(event: "nodeup"|"nodedown", name: string)
+---@return phub.ref
+function monitors.add(fn)
+  local ref = core.new_ref()
+  by_ref[ref] = { fn = fn, queue = {} }
+  return ref
+end
+
+---@param ref phub.ref
+function monitors.remove(ref)
+  if by_ref[ref] then by_ref[ref].ended = true end
+  by_ref[ref] = nil
+end
+
+return monitors
