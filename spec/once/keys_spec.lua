@@ -263,14 +263,22 @@ describe("a call with a key", function()
     assert.is_nil(c:why "a".keys)
   end)
 
-  it("is written as 0.2.0 reads it while that release runs, and is read in both forms", function()
+  it("is read as 0.2.0 has written it, and in the present form", function()
     local c <close> = start(nil, QUIET, { key_lifetime = 60000 })
-    local function record(key, is_mixed)
-      c[1]:run(function() function core.once_has_old_members() return is_mixed end end)
+    c[1]:run(function()
+      local put = core.once_record
+      function core.once_record(pid, name, value)
+        if name == "kold" and value then
+          value = { expires = value[1], digest = value[2], outcome = { reply = value[3] } }
+        end
+        put(pid, name, value)
+      end
+    end)
+    local function record(key)
       keyed(c, key, "add", 1)
       return c[1]:run(function() return core.once_saved_record(phub.get_pid("h", "a"), "k" .. key) end)
     end
-    assert.same({ { reply = "\1" }, "\2" }, { record("old", true).outcome, record("new", false)[3] })
+    assert.same({ { reply = "\1" }, "\2" }, { record "old".outcome, record "new"[3] })
     c:sleep(30000)
     assert.same({ 1, 2 }, { keyed(c, "old", "add", 1), (keyed(c, "new", "add", 1)) })
     c:sleep(40000)

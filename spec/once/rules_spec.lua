@@ -49,7 +49,7 @@ end
 describe("exactly_once", function()
   rule("2: journals a call before it leaves", {
     ["no journal"] = { "journal", "self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)", "" },
-    ["no wait for its commit"] = { "outbox", "if not self:checkpoint() then return nil end", "" },
+    ["no wait for its commit"] = { "outbox", "if not self:checkpoint() then return UNKNOWN end", "" },
   }, function()
     local c <close> = start(transfers)
     c:cast("a", "transfer")
@@ -60,7 +60,7 @@ describe("exactly_once", function()
 
   rule("2: journals earlier replies", {
     ["no outcomes"] =
-      { "actions", "entry.outcome = answer.outcome", "do return answer.outcome end" },
+      { "actions", "entry.outcome = assert(result.outcome)", "do return result.outcome end" },
   }, function()
     local c <close> = start(function(code)
       function code.copy(state)
@@ -91,6 +91,7 @@ describe("exactly_once", function()
     c:cast("a", "report")
     c:sleep(500)
     fail_over(c)
+    assert.equal(0, c:logged "has broken the invariant")
     assert.is_nil(c:why "a".suspended)
     assert.same({ "report", "from init" }, { table.unpack(c:state "a".log, before + 1) })
     assert.same({ before }, { table.unpack(c:state "b".log, #c:state "b".log) })
@@ -98,7 +99,7 @@ describe("exactly_once", function()
 
   rule("4: resends a call until its outcome is known", {
     ["errors as outcomes"] = { "outbox", "if err then return explain(message, err) end",
-      "if err then return { outcome = { error = err } } end" },
+      "if err then return outbox.answered { error = err } end" },
   }, function()
     local c <close> = start(transfers)
     c:set("commit", true, 1, 2)
@@ -121,7 +122,7 @@ describe("exactly_once", function()
   end)
 
   rule("5: saves the outcome with the target's state", {
-    ["no receipts"] = { "callback", "if message.sender and result.is_read then", "if message.sender then" },
+    ["no receipts"] = { "callback", "message.sender and is_read(self, run, result)", "message.sender" },
     ["receipts in memory"] = { "inbox", "  self:put(instances.RECEIPT .. from.call, receipt)", "" },
   }, function()
     local c <close> = start(function(code)
@@ -137,7 +138,7 @@ describe("exactly_once", function()
   end)
 
   rule("5: keeps no receipt of a read", {
-    ["a receipt for each"] = { "callback", "if message.sender and result.is_read then", "if false then" },
+    ["a receipt for each"] = { "callback", "message.sender and is_read(self, run, result)", "false" },
   }, function()
     local c <close> = start(function(code)
       function code.read()
@@ -172,9 +173,9 @@ describe("exactly_once", function()
   for change, breakage in pairs {
     target = { "entries", " or recorded.child ~= new.child then", " then" },
     message = { "entries", "return recorded.body == new.body or", "return true or" },
-    omission = { "journal", "if skip_unsent_casts(recorded(self), run) then", "if false then" },
-    caught = { "journal", "if run.diverged then error(run.diverged, 0) end",
-      "run.consumed = run.diverged and #recorded(self) or run.consumed" },
+    omission = { "journal", "if self.journal and skip_unsent_casts(self.journal.entries, run) then", "if false then" },
+    caught = { "journal", 'if run.phase == "diverged" then error(run.divergence, 0) end',
+      'if run.phase == "diverged" then run.phase, run.consumed = "executing", #recorded(self) end' },
   } do
     rule("7: suspends a replay that differs from the journal: " .. change, { ["no comparison"] = breakage }, function()
       local c <close> = start(function(code)
@@ -512,8 +513,8 @@ describe("exactly_once", function()
   end)
 
   rule("16: keeps a receipt until its sender has saved the outcome, however long that takes", {
-    ["a release before the save"] = { "instance", "if answer.holder then self.releases[#self.releases + 1] = {",
-      "if answer.holder then core.server_cast(answer.holder, values.envelope { op = 'release', id = id }) _ = {" },
+    ["a release before the save"] = { "instance", "if result.holder then self.releases[#self.releases + 1] = {",
+      "if result.holder then core.server_cast(result.holder, values.envelope { op = 'release', id = id }) _ = {" },
     ["an answer before the save"] = { "reminders", " or not self:checkpoint()", "" },
     ["expiry by age"] = { "reminders", "if is_unneeded(self, receipt.sender, id) then", "if true then" },
   }, function()
@@ -553,7 +554,7 @@ describe("exactly_once", function()
   end)
 
   rule("16: drops a receipt when its sender says so", {
-    ["no release"] = { "instance", "if answer.holder then", "if false then" },
+    ["no release"] = { "instance", "if result.holder then", "if false then" },
   }, function()
     local c <close> = start(transfers)
     c:set("commit", true, 2)
@@ -608,6 +609,7 @@ describe("exactly_once", function()
         for i = 1, 4 do once.node[i]() end
         once.node[4]()
       end)
+      assert.equal(0, c:logged "has run although it had a receipt")
       assert.equal(target == "a later child" and 0 or 1, c:state "b".n)
     end)
   end

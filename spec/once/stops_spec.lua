@@ -292,10 +292,16 @@ describe("a callback that fails after a start", function()
   end)
 end)
 
-describe("a journal that 0.2.0 could have begun", function()
+describe("a journal that 0.2.0 has begun", function()
   it("has no entries for starts and stops, also in its replay", function()
     local c <close> = once.placed(function(code)
-      function core.once_has_old_members() return not once.node.commit end
+      local journal, put = require "phub.once.journal", core.once_record
+      local records_requests = journal.records_requests
+      function journal.records_requests(instance) return once.node.commit and records_requests(instance) end
+      function core.once_record(pid, name, value)
+        if name == "J" and value then value.version = nil end
+        put(pid, name, value)
+      end
       function code.open()
         phub.start_child("h", once.spec "new")
         once.call("b", "add", 1)

@@ -20,7 +20,8 @@ end
 -- ---- Casts and calls
 
 local function queue(run, message, number)
-  run.casts[#run.casts + 1], run.cast_targets = { number = number, message = message }, run.cast_targets or {}
+  run:add("casts", { number = number, message = message })
+  run.cast_targets = run.cast_targets or {}
   run.cast_targets[values.address(message.hub, values.id_of(message.to))] = true
 end
 
@@ -82,9 +83,9 @@ end
 
 local function await(self, run, item)
   local is_checking = false
-  run.waits_for = item
-  local answer = item.done:await(CHECK_MS)
-  while not answer do
+  run:enter("calling", item)
+  local result = item.done:await(CHECK_MS)
+  while not result do
     if not is_checking then
       is_checking = true
       self:spawn(function()
@@ -92,10 +93,10 @@ local function await(self, run, item)
         is_checking = false
       end)
     end
-    answer = item.done:await(CHECK_MS)
+    result = item.done:await(CHECK_MS)
   end
-  run.waits_for, run.active_at = nil, core.now()
-  return answer
+  run:enter "executing"
+  return result
 end
 
 --- The error for a call to a child without exactly_once.
@@ -117,14 +118,14 @@ function actions.call(self, run, message, refusal)
   run.waits = run.waits + 1
   if entry.outcome then return entry.outcome end
   journal.write(self, run)
-  local answer = await(self, run, self:or_crash(send, self, run, entry, message))
-  if answer.plain then
+  local result = await(self, run, self:or_crash(send, self, run, entry, message))
+  if result.tag == "plain" then
     journal.amend_last(run, "refusal", actions.wrong_target(entry.child))
     error(actions.wrong_target(entry.child), 0)
   end
-  entry.outcome = answer.outcome
+  entry.outcome = assert(result.outcome)
   journal.update(self, run, number)
-  self:release(answer, entry.id)
+  self:release(result, entry.id)
   return entry.outcome
 end
 
@@ -138,9 +139,9 @@ end
 
 -- The second result is true if fn has raised an error, or has returned nil and an error.
 local function run_step(run, fn, ...)
-  run.in_step = true
+  run:enter "stepping"
   local results = table.pack(pcall(fn, ...))
-  run.in_step, run.active_at = false, core.now()
+  run:enter "executing"
   if not results[1] then return { error = values.portable(results[2]) }, true end
   local packed, err = core.once_pack({ n = results.n - 1, table.unpack(results, 2, results.n) }, "the step's results")
   return { reply = packed, error = err }, not packed or results[2] == nil and results[3] ~= nil

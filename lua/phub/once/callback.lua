@@ -10,6 +10,7 @@ local instances = require "phub.once.instance"
 local journal = require "phub.once.journal"
 local keys = require "phub.once.keys"
 local outbox = require "phub.once.outbox"
+local runs = require "phub.once.run"
 local values = require "phub.once.values"
 
 local callback = {}
@@ -25,48 +26,46 @@ local SUSPENDED = "the callback has failed after an effect: it is suspended, and
 
 -- ---- Running
 
+-- The callback may keep and change its `from`, which the commit still needs.
+local function copy_of(from)
+  if type(from) ~= "table" then return from end
+  return { hub = from.hub, child = from.child, call = from.call, key = from.key, exactly_once = from.exactly_once }
+end
+
 local function call_module(self, message, value)
   local fn = self.module[message.callback]
-  if fn and message.callback == "handle_call" then return fn(self.state, value, (core.copy(message.from))) end
+  if fn and message.callback == "handle_call" then return fn(self.state, value, copy_of(message.from)) end
   if fn then return core.noreply, (fn(self.state, value)) end
   if message.callback ~= "handle_info" then error("the module has no function " .. message.callback, 0) end
   return core.noreply
 end
 
-local function is_empty(self)
-  return self.exactly_once and self.module.is_empty ~= nil and self.module.is_empty(self.state) == true
-end
-
 -- A restored state may pack to other bytes than the saved one, which is no change that the callback has made.
 local function restored_state(self, run)
-  if self.has_committed or not run.message.sender then return nil end
+  if self.saved_by == "callback" or not run.message.sender then return nil end
   return (self:pack_state())
-end
-
-local function is_same_call(a, b)
-  if type(a) ~= "table" or type(b) ~= "table" then return a == b end
-  return a.call == b.call and a.key == b.key
 end
 
 -- True if the callback has changed nothing, so that a repetition of its message may simply run again.
 local function is_read(self, run, result)
-  if result.changed or result.stopping or run.has_acted or run.casts[1] or run.held[1] then return false end
-  if journal.has_effect(self) then return false end
-  if run.message.callback ~= "handle_call" then return not run.replies[1] end
-  return #run.replies == 1 and is_same_call(run.replies[1].from, run.message.from)
+  if result.changed or result.stopping or run.has_acted or run.casts[1] or run.held[1] or run.replies[1] then
+    return false
+  end
+  return not journal.has_effect(self) and (run.outcome ~= nil or run.message.callback ~= "handle_call")
 end
 
 -- Everything that can fail, so that the commit cannot.
 local function attempt(self, run, value)
   local message = run.message
   if self.ended then ending.revive(self) end
-  run.was_empty = is_empty(self)
+  run.was_empty = ending.is_empty(self)
   local restored = restored_state(self, run)
   core.once_intercept(true)
   local reply, state = call_module(self, message, value)
   core.once_intercept(false)
   journal.check_complete(self, run)
-  local result = {}
+  run:enter "returned"
+  local result = { packed = ending.NO_STATE, changed = false }
   if values.is_stopping(reply) then
     result.stopping, state = reply, nil
     if reply[3] then reply = reply[2] else reply = core.noreply end
@@ -77,7 +76,7 @@ local function attempt(self, run, value)
   if reply ~= core.noreply then
     local outcome, err = values.reply(reply)
     if err and self.exactly_once then error(err, 0) end -- its caller's error has to mean no effect
-    run.replies[#run.replies + 1] = { from = message.from, outcome = outcome }
+    run.outcome = run.outcome or outcome
   end
   if result.stopping then
     result.reason = result.stopping[1] == nil and "normal" or result.stopping[1]
@@ -86,9 +85,9 @@ local function attempt(self, run, value)
   end
   if not (result.ends and self.exactly_once) then result.packed, result.changed = self:pack_state() end
   if restored then result.changed = result.packed ~= restored end
-  result.is_read = is_read(self, run, result)
-  if not result.stopping and is_empty(self) then result.ends, result.reason = true, "normal" end
-  if result.ends and self.exactly_once then result.packed = ending.NO_STATE end
+  if not result.stopping and ending.is_empty(self) then
+    result.ends, result.reason, result.packed = true, "normal", ending.NO_STATE
+  end
   return result
 end
 
@@ -107,48 +106,51 @@ end
 -- The outcome of the run's own message; nil if the reply comes later.
 local function outcome_of(run, result)
   if run.message.callback ~= "handle_call" then return DONE end
-  for _, reply in ipairs(run.replies) do
-    if is_same_call(reply.from, run.message.from) then return reply.outcome end
+  return run.outcome or result.stopping and values.unanswered(result.reason)
+end
+
+local function reply_to(self, from, outcome)
+  if type(from) == "table" then
+    inbox.resolve(self, from, outcome)
+  elseif outcome.error then
+    core.once_refuse(from, outcome.error)
+  else
+    core.server_reply(from, core.once_unpack(outcome.reply))
   end
-  return result.stopping and values.unanswered(result.reason)
 end
 
 local function record_outcomes(self, run, result)
   local message, caller = run.message, run.caller
-  if message.sender and result.is_read then
+  if message.sender and is_read(self, run, result) then
     local outcome = { reply = outcome_of(run, result).reply, unchanged = true }
     return caller and core.server_reply(caller, { outcome = outcome })
   end
-  local receipt = type(message.from) == "table" and keep_receipt(self, message, outcome_of(run, result))
-  if receipt and caller then inbox.answer(self, receipt, caller) end
-  for _, reply in ipairs(run.replies) do
-    if type(reply.from) == "table" then
-      if not is_same_call(reply.from, message.from) then inbox.resolve(self, reply.from, reply.outcome) end
-    elseif reply.outcome.error then
-      core.once_refuse(reply.from, reply.outcome.error)
-    else
-      core.server_reply(reply.from, core.once_unpack(reply.outcome.reply))
-    end
+  if type(message.from) == "table" then
+    local receipt = keep_receipt(self, message, outcome_of(run, result))
+    if caller then inbox.answer(self, receipt, caller) end
+  elseif run.outcome then
+    reply_to(self, message.from, run.outcome)
   end
+  for i = 1, #run.replies do reply_to(self, run.replies[i].from, run.replies[i].outcome) end
 end
 
-local function send_held(self, run)
-  for _, send in ipairs(run.held) do
-    local ok, raised, err = pcall(send)
-    if not ok or err then self:log("warn", "could not send a message after its commit: " .. tostring(err or raised)) end
-  end
+local function send_held(self, send)
+  local ok, raised, err = pcall(send)
+  if not ok or err then self:log("warn", "could not send a message after its commit: " .. tostring(err or raised)) end
 end
 
+-- Nothing waits between the first change of a record and the save. Otherwise a courier's checkpoint could commit the
+-- receipt, the casts or the removal of the journal together with the state from before the callback.
 local function commit(self, run, result)
   if result.ends and not self.exactly_once then core.once_announce_end() end
   record_outcomes(self, run, result)
-  for _, cast in ipairs(run.casts) do outbox.add_cast(self, cast.message) end
+  for i = 1, #run.casts do outbox.add_cast(self, run.casts[i].message) end
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
   local terminate = result.ends and self.exactly_once and ending.begin(self, { reason = result.reason })
   self:save(result.packed)
-  self.has_committed, self.is_new = true, nil
-  send_held(self, run)
+  self.saved_by = "callback"
+  for i = 1, #run.held do send_held(self, run.held[i]) end
   if not terminate then
     if result.changed then ending.report_change(self) end
     return result.stopping and core.stopping(result.reason)
@@ -197,7 +199,7 @@ local function suspend(self, run, reason)
   if self:checkpoint() and type(run.message.from) == "userdata" and head.attempts == 1 then
     core.once_refuse(run.message.from, exit_error(SUSPENDED, reason, "suspended"))
   end
-  core.once_set_busy(false)
+  self:enter "suspended"
   core.sleep(math.min(FIRST_PAUSE_MS << math.min(head.attempts - 1, 10), MOST_PAUSE_MS))
   return roll_back(self, reason, true)
 end
@@ -226,7 +228,9 @@ local function drop_timer(self, run)
   self:flush()
 end
 
--- Nobody may learn of the failure while a journal could still bring the callback back.
+-- Nobody may learn of the failure while a journal could still bring the callback back: after a crash the replay might
+-- succeed, although the caller was told that the callback has had no effect. So the answer waits for the commit that
+-- removes the journal.
 local function report_failure(self, run, reason, refusal)
   local message, caller, had_journal = run.message, run.caller, self.journal ~= nil
   local err = refusal or self.exactly_once and exit_error(ROLLED_BACK, reason, "rolled_back") or
@@ -260,6 +264,8 @@ local function fail(self, run, reason, refusal)
 end
 
 local function handle_failure(self, run, reason)
+  run:enter "failed"
+  self:enter "finishing"
   local refusal = refusal_of(self, reason)
   local is_abandoned = self.journal and self.journal.head.abandoned
   if is_abandoned or journal.has_effect(self) or run.message.timer and not refusal then
@@ -276,17 +282,16 @@ end
 ---@param by_id? boolean  the message was sent to the child's id, so the next instance will not get it again by itself
 ---@return table?
 function callback.run(self, message, value, caller, by_id)
-  local run = journal.new_run(message, caller, by_id)
-  self.run = run
-  core.once_set_busy(self.exactly_once)
+  local run = runs.new(message, caller, by_id)
+  self:enter("running", run)
   local ok, result = xpcall(attempt, as_reason, self, run, value)
+  if ok then
+    self:enter "finishing"
+    return commit(self, run, result)
+  end
   core.once_intercept(false)
-  self.run = nil
-  if not ok and lacks_memory(result) then error(type(result) == "table" and result[2] or result, 0) end
-  local exit
-  if ok then exit = commit(self, run, result) else exit = handle_failure(self, run, result) end
-  if not exit then core.once_set_busy(false) end
-  return exit
+  if lacks_memory(result) then error(type(result) == "table" and result[2] or result, 0) end
+  return handle_failure(self, run, result)
 end
 
 --- For lua/src/process/once.c, which has ended the running callback because a linked process has exited.
@@ -297,7 +302,7 @@ function callback.interrupted(reason)
   local self = core.once_instance(core.self())
   local run = self and self.run
   if not run then return nil, core.stopping(reason) end
-  self.run, run.was_empty = nil, false
+  run.was_empty = false
   return nil, handle_failure(self, run, reason) --[[@as table]]
 end
 

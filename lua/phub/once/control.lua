@@ -76,9 +76,9 @@ local function count(map)
 end
 
 local function running_step(run)
-  if not run or not run.in_step then return nil end
+  if not run or run.phase ~= "stepping" then return nil end
   local name = run.entries[#run.entries].name
-  return { name = name ~= "" and name or nil, ms = math.floor(core.now() - run.active_at) }
+  return { name = name ~= "" and name or nil, ms = math.floor(core.now() - run.step_at) }
 end
 
 ---@param pid phub.pid  of this node
@@ -133,7 +133,7 @@ local function abandon_cast(self, item)
   local cast = failing_cast(self, item)
   self:log("warn",
     ("abandons a cast to %s of hub %s with %s: %s"):format(cast.child, cast.hub, cast.message, cast.error))
-  outbox.interrupt(self, item, function() return {} end)
+  outbox.interrupt(self, item, function() return outbox.answered {} end)
   return self:checkpoint() and { failing_casts = { cast } } or nil
 end
 
@@ -142,11 +142,10 @@ end
 local function await_stall(self)
   local run = self.run
   if not run then return nil end
-  local since = run.active_at
-  core.sleep(math.max(0, since + STALLED_MS - core.now()))
-  local is_stalled = self:is_alive() and self.run == run and run.active_at == since and not run.waits_for
+  core.sleep(math.max(0, run.began_at + STALLED_MS - core.now()))
+  local is_stalled = self:is_alive() and self.run == run and run.phase ~= "calling"
   if not is_stalled or not self.journal then return nil end
-  return { error = run.in_step and "its step does not return" or "it does not return", attempts = 0,
+  return { error = run.phase == "stepping" and "its step does not return" or "it does not return", attempts = 0,
     journal = journal_lines(self) }
 end
 

@@ -36,6 +36,10 @@ function deadlock.probe(self, id)
 end
 
 --- Makes sure that no transmission so far will run. Returns the outcome if the call has one; nil if it has begun.
+---
+--- The caller has stopped its courier, but an `execute` may be in the mailbox or on its way, so the ticket is dropped.
+--- This instance may itself be outdated, and a later one may have run the call. The checkpoint fails in that case, and
+--- otherwise shows that the outcome which is returned is committed.
 ---@param self phub.once.instance
 ---@param id string
 ---@return { outcome?: phub.once.outcome, holder?: phub.pid, revoked?: true }?
@@ -92,11 +96,11 @@ function deadlock.check(self, item)
   local wait = wait_of(item.message)
   local cycle = find_cycle(wait)
   if not cycle or choose(cycle) ~= wait.call or list(find_cycle(wait), "call") ~= list(cycle, "call") then return end
-  local refusal = { outcome = values.failure("circular_call", CIRCULAR:format(list(cycle, "child"))) }
+  local refusal = outbox.answered(values.failure("circular_call", CIRCULAR:format(list(cycle, "child"))))
   if outbox.withdraw(self, item, refusal) then return end
   outbox.interrupt(self, item, function()
     local answer = ask_target("revoke", wait)
-    return answer and answer.revoked and refusal or answer
+    return answer and (answer.revoked and refusal or outbox.answered(answer.outcome, answer.holder))
   end)
 end
 

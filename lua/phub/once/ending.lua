@@ -15,6 +15,14 @@ local ending = {}
 
 ending.NO_STATE = values.pack(nil, "state")
 
+--- True if the module says that its state holds nothing, so that the child need not exist.
+---@param self phub.once.instance
+---@return boolean
+function ending.is_empty(self)
+  local is_empty = self.exactly_once and self.module.is_empty
+  return is_empty and is_empty(self.state) == true or false
+end
+
 --- True while the process of an ended child has to stay. A queue exists until its last cast has been sent.
 ---@param self phub.once.instance
 ---@return boolean

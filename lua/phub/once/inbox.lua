@@ -32,6 +32,7 @@ local last_ticket = core.once_random() -- so that no other run of a node issues 
 ---@param receipt phub.once.receipt
 function inbox.keep(self, from, receipt)
   if from.key then return keys.put(self, from.key, receipt) end
+  assert((self.receipts[from.call] or receipt) == receipt, "a message has run although it had a receipt")
   self.receipts[from.call] = receipt
   self:put(instances.RECEIPT .. from.call, receipt)
 end
@@ -54,7 +55,7 @@ end
 ---@param from phub.once.from
 ---@param outcome phub.once.outcome
 function inbox.resolve(self, from, outcome)
-  local receipt = from.key and keys.find(self, from.key) or self.receipts[from.call]
+  local receipt = from.key and select(2, keys.find(self, from.key)) or self.receipts[from.call]
   if not receipt or receipt.outcome then return end
   receipt.outcome = outcome
   inbox.keep(self, from, receipt)

@@ -6,10 +6,30 @@
 --
 -- A rollback restarts the process, but leaves the records as they are. So the instance is *parked* for the next process,
 -- with its couriers and tickets, and an error costs nothing for the size of the outbox.
+--
+-- The phases of an instance:
+--
+--   starting    a process has attached the instance, and has not looked at the journal yet
+--   idle        between two messages
+--   ended       the same without a state: the instance stays only for its outbox, receipts and keys
+--   running     a callback runs
+--   finishing   the callback is being committed, or its failure is being recorded
+--   suspended   the callback has failed after an effect. The process pauses and exits, and the next one replays
+--   parked      between two processes
 local core = require "phub.core"
 local values = require "phub.once.values"
 
+---@alias phub.once.instance_phase "starting"|"idle"|"ended"|"running"|"finishing"|"suspended"|"parked"
+
+---@class phub.once.parking
+---@field deadline number
+---@field over phub.future.object
+---@field changes { name: string, value: any }[]  of records, for the next process
+
 ---@class phub.once.instance
+---@field phase phub.once.instance_phase  changed only by `enter`
+---@field run? phub.once.run  exactly while the phase is "running"
+---@field parking? phub.once.parking  exactly while the phase is "parked"
 ---@field pid phub.pid
 ---@field hub string
 ---@field id string
@@ -20,7 +40,6 @@ local values = require "phub.once.values"
 ---@field module table
 ---@field state any  the server's state, during a dispatch
 ---@field journal? phub.once.journal  of the callback that has begun and is not committed
----@field run? phub.once.run  the callback that is running
 ---@field receipts table<string, phub.once.receipt>  of messages from other children, by message id
 ---@field open_keys table<string, phub.once.receipt>  keys in use whose call had no reply when it was last saved
 ---@field answered_keys string[]  those of them that have got a reply since
@@ -32,10 +51,8 @@ local values = require "phub.once.values"
 ---@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
 ---@field clock? phub.once.clock
 ---@field ended? phub.once.ended
----@field is_new? true  the saved state is the one from init
----@field has_committed? true  a callback of this instance has saved the state
+---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state
 ---@field dirty_at? number  process.now() at the first change of a record since the last save
----@field parking? { deadline: number, over: phub.future.object, changes: { name: string, value: any }[] }
 ---@field ticks integer
 ---@field tick_at? number  process.now() at the next tick
 ---@field tick_timer? phub.ref
@@ -59,6 +76,57 @@ local parked = setmetatable({}, { __mode = "v" })
 local EMPTY = {}
 local OR_EMPTY = { __index = function() return EMPTY end }
 
+-- ---- Phases
+
+local TRANSITIONS = {
+  starting = { idle = true, ended = true, running = true },
+  idle = { running = true, ended = true },
+  ended = { running = true },
+  running = { finishing = true },
+  finishing = { idle = true, ended = true, suspended = true, parked = true },
+  suspended = {},
+  parked = { starting = true },
+}
+
+-- What holds whenever a phase begins. Only a replay finds a journal: another message would change the state that the
+-- replay needs.
+local INVARIANTS = {
+  starting = function(self) return not self.journal end,
+  idle = function(self) return not self.journal and not self.ended end,
+  ended = function(self) return not self.journal and self.ended end,
+  running = function(self) return not self.journal or self.journal.head.message == self.run.message end,
+  finishing = function(_, run) return run.phase == "returned" or run.phase == "failed" end,
+  suspended = function(self) return self.journal and self.journal.head.error end,
+  parked = function(self) return self.exactly_once and not self.journal and not self.dirty_at end,
+}
+
+--- Performs a transition, and tells the hub whether a shutdown has to wait. Only for the server.
+---@param phase phub.once.instance_phase
+---@param run? phub.once.run  for "running"
+function Instance:enter(phase, run)
+  local from, last_run = self.phase, self.run
+  if not TRANSITIONS[from][phase] then error(("an instance cannot go from %s to %s"):format(from, phase)) end
+  self.phase, self.run, self.parking = phase, run, nil
+  if phase == "parked" then
+    self.parking = { deadline = core.now() + PARK_MS, over = core.future_new(), changes = {} }
+  end
+  if not INVARIANTS[phase](self, last_run) then error("an instance has broken the invariant of the phase " .. phase) end
+  if not self.exactly_once then return end
+  if phase == "running" then
+    core.once_set_busy(true)
+  elseif from == "finishing" and phase ~= "parked" then
+    core.once_set_busy(false)
+  end
+end
+
+--- The message is handled, and the process stays.
+function Instance:rest()
+  local phase = self.ended and "ended" or "idle"
+  if phase ~= self.phase then self:enter(phase) end
+end
+
+-- ---- From process to process
+
 local function sort_records(records)
   local kinds = {}
   for name, value in next, records do
@@ -73,7 +141,8 @@ local function attach(self)
   local hub, id, kind, sleep_after, key_lifetime = core.once_child()
   self.pid, self.hub, self.id, self.address = core.self(), hub, id, { hub = hub, id = id }
   self.exactly_once, self.sleep_after, self.key_lifetime = kind == "exactly_once", sleep_after, key_lifetime
-  self.waiters, self.has_committed, self.tick_timer = {}, nil, nil
+  self.waiters, self.tick_timer = {}, nil
+  if self.saved_by == "callback" then self.saved_by = "earlier process" end
   return core.once_attach(self)
 end
 
@@ -83,7 +152,7 @@ end
 function instances.load()
   local self = setmetatable({
     tickets = {}, queues = {}, releases = {}, outbox = { casts = {}, count = 0, bytes = 0, last = 0 },
-    ticks = 0, reminders = 0, open_keys = {}, answered_keys = {},
+    phase = "starting", saved_by = "earlier process", ticks = 0, reminders = 0, open_keys = {}, answered_keys = {},
   }, Instance)
   local records = sort_records(core.once_add_messages(core.self(), attach(self)))
   self.receipts = rawget(records, instances.RECEIPT) or {}
@@ -96,7 +165,7 @@ function Instance:park()
   if self.dirty_at then self:flush() end
   local opening = self:is_alive() and core.once_opening()
   if not opening then return end
-  self.parking = { deadline = core.now() + PARK_MS, over = core.future_new(), changes = {} }
+  self:enter "parked"
   parked[opening] = self
 end
 
@@ -109,12 +178,14 @@ function instances.unpark()
   parked[opening] = nil
   local parking = self:is_alive() and self.parking
   if not parking then return nil end
-  self.parking = nil
+  self:enter "starting"
   attach(self)
   for _, change in ipairs(parking.changes) do self:put(change.name, change.value) end
   parking.over:resolve(true)
   return self
 end
+
+-- ---- Records
 
 --- Puts a record, or removes it if the value is nil.
 ---@param name string
@@ -132,15 +203,16 @@ function Instance:is_alive()
 end
 
 --- Asks the target of a message to drop its receipt, once the changes so far are committed.
----@param answer { holder?: phub.pid }
+---@param result phub.once.result
 ---@param id string
-function Instance:release(answer, id)
-  if answer.holder then self.releases[#self.releases + 1] = { pid = answer.holder, id = id } end
+function Instance:release(result, id)
+  if result.holder then self.releases[#self.releases + 1] = { pid = result.holder, id = id } end
 end
 
---- Takes the releases that this save covers. The result is never the live list: during a checkpoint another courier
---- may add a release whose outcome only a later save commits.
-function Instance:begin_save()
+-- Takes the releases that this save covers. The result is never the live list: while a checkpoint waits, another courier
+-- may add a release whose outcome only a later save commits. If that release left with this checkpoint and the node
+-- crashed, the next instance would send the message again, and the target would have no receipt to stop it.
+local function begin_save(self)
   local releases = EMPTY
   if self.releases[1] then releases, self.releases = self.releases, {} end
   while self.answered_keys[1] do self.open_keys[table.remove(self.answered_keys)] = nil end
@@ -158,14 +230,14 @@ end
 --- Saves a state with the timers and the changed records. Only for the server, whose messages wait for the commit.
 ---@param packed string
 function Instance:save(packed)
-  local releases = self:begin_save()
+  local releases = begin_save(self)
   core.once_save(packed)
   send_releases(releases)
 end
 
 --- Saves the changed records. Only for the server.
 function Instance:flush()
-  local releases = self:begin_save()
+  local releases = begin_save(self)
   core.once_flush()
   send_releases(releases)
 end
@@ -173,7 +245,7 @@ end
 --- Saves the changed records, and waits until they are committed and the fence has held.
 ---@return boolean  false: the instance has ended
 function Instance:checkpoint()
-  local releases = self:begin_save()
+  local releases = begin_save(self)
   while self.parking or not core.once_checkpoint(self.pid) do
     if not self:is_alive() then return false end
     if self.parking then self.parking.over:await(RETRY_MS) else core.sleep(RETRY_MS) end
@@ -192,6 +264,8 @@ function Instance:pack_state()
   if not packed then error("a durable child cannot save its state: " .. changed.message, 0) end
   return packed, changed
 end
+
+-- ---- Background work
 
 --- Has the server do its housekeeping within a second, or by that time.
 ---@param at? number

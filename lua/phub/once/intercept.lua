@@ -20,7 +20,7 @@ local function misuse(text, ...) error(core.error("invalid_argument", text:forma
 local function current()
   local self = core.once_instance(core.self())
   local run = self and self.exactly_once and self.run
-  if run and not run.in_step then return self, run end
+  if run and run.phase ~= "stepping" then return self, run end
 end
 
 -- A step's function, or a process that a callback has spawned. A replay may run these again.
@@ -150,15 +150,15 @@ local function hold(at, send, ...)
   end
   local _, err = core.copy(arguments[at], "message")
   if err then return nil, err end
-  run.held[#run.held + 1] = function() return send(table.unpack(arguments, 1, arguments.n)) end
+  run:add("held", function() return send(table.unpack(arguments, 1, arguments.n)) end)
   return true
 end
 
 function intercept.send(send, ...) return hold(2, send, ...) end
 
--- True if a send could overtake a cast, or be overtaken while its child is looked up. 0.2.0 would deliver it as a cast.
+-- True if a send could overtake a cast, or be overtaken while its child is looked up.
 local function needs_outbox(self, run, hub, id)
-  if not core.is_alive(hub) or core.once_has_old_members(self.hub) then return false end
+  if not core.is_alive(hub) then return false end
   return actions.has_casts_to(self, run, values.address(hub, id)) or not core.once_kind(hub, id)
 end
 
@@ -186,14 +186,14 @@ end
 
 function intercept.reply(reply, from, value)
   local self = core.once_instance(core.self())
-  local run = self and self.run and not self.run.in_step and self.run
+  local run = self and self.run and self.run.phase ~= "stepping" and self.run
   local has_receipt = type(from) == "table" and is_from(from)
   if not has_receipt and (not run or type(from) ~= "userdata") then return reply(from, value) end
   local outcome, err = values.reply(value)
   local hub, id, kind = core.once_child()
   local is_own = not has_receipt or from.hub == hub and from.child == id and kind ~= "plain"
   if run and is_own then
-    run.replies[#run.replies + 1] = { from = core.copy(from), outcome = outcome }
+    run:reply(core.copy(from), outcome)
   elseif from.exactly_once then
     misuse("only a callback of child %s can reply to this call: send the result to that child, which replies",
       from.child)

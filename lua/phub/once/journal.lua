@@ -24,7 +24,7 @@ local journal = {}
 
 ---@class phub.once.head
 ---@field message phub.once.input
----@field version? 2  starts and stops are entries. Absent if 0.2.0 has begun the journal, or may have to replay it
+---@field version? 2  starts and stops are entries. Absent if 0.2.0 has begun the journal
 ---@field error? string  why the callback is suspended
 ---@field attempts? integer
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
@@ -33,30 +33,6 @@ local journal = {}
 ---@class phub.once.journal
 ---@field head phub.once.head
 ---@field entries phub.once.entry[]  as in their records
-
----@class phub.once.run  one attempt at a callback
----@field message phub.once.input
----@field caller? phub.ref  who waits for the answer to an envelope
----@field by_id? boolean  the message was sent to the child's id, so the next instance will not get it again by itself
----@field entries phub.once.entry[]  those that this attempt has made
----@field written integer  how many of them are known to equal their records
----@field consumed integer  how many entries of the journal this attempt has passed
----@field waits integer  its calls, and its steps other than readings
----@field active_at number  process.now() at its last entry, or at the outcome of that entry
----@field casts { number?: integer, message: phub.once.message }[]  that are not in the outbox; sends have no number
----@field held function[]  other sends, for after the commit
----@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]
----@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass
----@field cast_targets? table<string, true>  of its casts, by values.address
----@field starts? table<string, phub.future.object>  its starts, likewise
----@field waits_for? phub.once.item
----@field sleeps? integer  its calls of process.sleep
----@field time? integer  what notes.time has returned last
----@field timed_at? integer  `waits` plus `sleeps` at that moment
----@field in_step? boolean
----@field has_acted? boolean  it has changed a timer, or made a spawn, signal, start or stop
----@field was_empty? boolean  by the module's is_empty, before the callback
----@field diverged? string
 
 local NONE = {}
 local DIVERGED = "the replay differs from the journal: entry %d was %s, and now %s. If the code has changed, " ..
@@ -74,22 +50,10 @@ end
 
 local function recorded(self) return self.journal and self.journal.entries or NONE end
 
----@param message phub.once.input
----@param caller? phub.ref
----@param by_id? boolean
----@return phub.once.run
-function journal.new_run(message, caller, by_id)
-  return { message = message, caller = caller, by_id = by_id, entries = {}, written = 0, consumed = 0, waits = 0,
-    active_at = core.now(), casts = {}, held = {}, replies = {} }
-end
-
 --- True if the journal has, or would have, entries for starts and stops.
 ---@param self phub.once.instance
 ---@return boolean
-function journal.records_requests(self)
-  if self.journal then return self.journal.head.version ~= nil end
-  return not core.once_has_old_members(self.hub)
-end
+function journal.records_requests(self) return not self.journal or self.journal.head.version ~= nil end
 
 --- Creates the journal of a run, unless it has one.
 ---@param self phub.once.instance
@@ -99,8 +63,7 @@ function journal.begin(self, run)
   if not run.message.body then
     error(core.error("too_large", "the message of this callback is too large to be saved"), 0)
   end
-  local head = { message = run.message, version = journal.records_requests(self) and 2 or nil }
-  self.journal = { head = head, entries = {} }
+  self.journal = { head = { message = run.message, version = 2 }, entries = {} }
   self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
 end
 
@@ -191,7 +154,7 @@ function journal.mark_retry(self, run)
   local list = self.journal.entries
   local number = last_waited(list)
   local has_failed = number > 0 and entries.has_failed(list[number])
-  self.journal.head.retries_call = has_failed and not run.diverged and run.consumed >= number or nil
+  self.journal.head.retries_call = has_failed and not run.divergence and run.consumed >= number or nil
 end
 
 --- Removes that failure. A stop stays bound to its start.
@@ -216,14 +179,14 @@ end
 -- The error stays, also if the callback catches it.
 local function diverge(self, run, now)
   local number = run.consumed + 1
-  run.diverged = run.diverged or DIVERGED:format(number, entries.describe(recorded(self)[number], self.module), now)
-  error(run.diverged, 0)
+  run:enter("diverged", DIVERGED:format(number, entries.describe(recorded(self)[number], self.module), now))
+  error(run.divergence, 0)
 end
 
 local function check_may_go_on(self, run)
-  if run.diverged then error(run.diverged, 0) end
+  if run.phase == "diverged" then error(run.divergence, 0) end
   if self.journal and self.journal.head.abandoned then error("the callback was abandoned", 0) end
-  if run.waits_for or run.in_step then
+  if run.phase ~= "executing" then
     error(core.error("invalid_argument", "a callback of an exactly_once child makes its calls and steps one after " ..
       "the other: let the coroutine finish first, or use casts"), 0)
   end
@@ -284,7 +247,7 @@ function journal.next_entry(self, run, new)
   if old and old.child and run.last_messages and run.last_messages[target_of(old)] == old then
     run.last_messages[target_of(old)] = nil
   end
-  run.entries[number], run.active_at = old or new, core.now()
+  run:add("entries", old or new)
   return old or new, number
 end
 
@@ -299,7 +262,7 @@ function journal.is_replaying(self, run) return run.consumed < #recorded(self) e
 ---@param run phub.once.run
 function journal.check_complete(self, run)
   check_may_go_on(self, run)
-  if skip_unsent_casts(recorded(self), run) then diverge(self, run, "is left out") end
+  if self.journal and skip_unsent_casts(self.journal.entries, run) then diverge(self, run, "is left out") end
 end
 
 return journal

@@ -68,7 +68,7 @@ function keys.resume(self)
   if not core.once_has_timer() then set_timer(math.max(clock.now + clock.period - time_of(clock), 0)) end
 end
 
---- The lifetime of a call's key. Callers that run 0.2.0 send neither argument.
+--- The lifetime of a call's key.
 ---@param self phub.once.instance
 ---@param asked? number
 ---@param timeout? number
@@ -92,21 +92,22 @@ end
 
 -- ---- Records
 
---- The receipt of a key that has not expired. False: the instance has lost its register, and cannot tell.
+--- Looks a key up.
 ---@param self phub.once.instance
 ---@param key string
----@return phub.once.receipt|false|nil
+---@return "found"|"absent"|"unreadable"  absent: also if it has expired. unreadable: the instance has lost its register
+---@return phub.once.receipt?  if it was found
 function keys.find(self, key)
-  if not self.clock then return nil end
+  if not self.clock then return "absent" end
   local receipt = self.open_keys[key] or core.once_saved_record(self.pid, instances.KEY .. key)
-  if not receipt then return receipt end
+  if not receipt then return receipt == false and "unreadable" or "absent" end
   if receipt[1] then receipt = { expires = receipt[1], digest = receipt[2], outcome = { reply = receipt[3] } } end
-  if receipt.expires <= time_of(self.clock) then return nil end
+  if receipt.expires <= time_of(self.clock) then return "absent" end
   if not receipt.outcome then self.open_keys[key] = receipt end
-  return receipt
+  return "found", receipt
 end
 
---- Keeps a receipt, atomically with the next save. The usual one, with a reply, is a list that 0.2.0 cannot read.
+--- Keeps a receipt, atomically with the next save. The usual one, with a reply, is stored as a list.
 ---@param self phub.once.instance
 ---@param key string
 ---@param receipt phub.once.receipt
@@ -118,7 +119,7 @@ function keys.put(self, key, receipt)
     self.clock.all_answered = false
     self:put(instances.CLOCK, self.clock)
   end
-  local reply = outcome and not core.once_has_old_members(self.hub) and outcome.reply
+  local reply = outcome and outcome.reply
   self:put(instances.KEY .. key, reply and { receipt.expires, receipt.digest, reply } or receipt)
 end
 

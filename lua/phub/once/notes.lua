@@ -19,7 +19,7 @@ end
 ---@return boolean? is_in_step
 function notes.server()
   local self, run = current()
-  if run then return self.state, run.in_step end
+  if run then return self.state, run.phase == "stepping" end
 end
 
 local function last_wait(run)

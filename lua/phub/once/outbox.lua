@@ -19,9 +19,22 @@ local outbox = {}
 ---@class phub.once.item
 ---@field message phub.once.message
 ---@field record? string  of a cast: its name
----@field done? phub.future.object  of a call: gets the target's answer
+---@field done? phub.future.object  of a call: gets the last phub.once.result
 ---@field failure? string  of a cast: why its last attempt has failed
 ---@field attempts? integer
+
+--- What a transmission has achieved:
+---
+---   answered   the message has its outcome
+---   plain      the target has no exactly_once, and has not got the message
+---   stopping   the target is being stopped, and the cast's spec starts a child without exactly_once after it
+---   failed     the cast has failed without effect, and has to be sent again
+---   unknown    the message may have run, and has to be sent again
+---@class phub.once.result
+---@field tag "answered"|"plain"|"stopping"|"failed"|"unknown"
+---@field outcome? phub.once.outcome  if answered
+---@field holder? phub.pid  if answered: the process that keeps a receipt
+---@field failure? string  if failed
 
 ---@class phub.once.queue
 ---@field name string
@@ -46,6 +59,23 @@ outbox.failing = setmetatable({}, { __mode = "k" })
 
 -- ---- One transmission
 
+local PLAIN, STOPPING, UNKNOWN = { tag = "plain" }, { tag = "stopping" }, { tag = "unknown" }
+
+--- The result of a message that the target has answered, or that has failed for good.
+---@param outcome phub.once.outcome
+---@param holder? phub.pid
+---@return phub.once.result
+function outbox.answered(outcome, holder) return { tag = "answered", outcome = outcome, holder = holder } end
+
+local function failed(failure) return { tag = "failed", failure = failure } end
+
+-- The target answers false if the ticket is not valid.
+local function result_of(answer)
+  if not answer then return UNKNOWN end
+  if answer.outcome then return outbox.answered(answer.outcome, answer.holder) end
+  return answer.failure and failed(answer.failure) or assert(answer.plain and PLAIN, "an answer of no known kind")
+end
+
 local function request(message, target, envelope)
   local options = message.metadata ~= nil and { timeout = ATTEMPT_MS, metadata = message.metadata } or ATTEMPT_MS
   return core.hub_call(message.hub, target, values.envelope(envelope), options)
@@ -58,33 +88,34 @@ end
 
 -- A target that has executed the message lives until its receipt is released. So without a child there was no effect.
 local function explain(message, err)
-  if type(message.to) == "string" then return is_absent(message, err) and { outcome = { error = err } } or nil end
+  local refused = outbox.answered { error = err }
+  if type(message.to) == "string" then return is_absent(message, err) and refused or UNKNOWN end
   -- A stopped child has refused a valid ticket, and this spec starts no successor. The stop may wait for the caller.
-  if err.needs_spec and not message.to.exactly_once then
-    return message.kind == "call" and { outcome = { error = err } } or { plain = true, after_stop = true }
-  end
-  if not NOT_STARTED[err.code] then return nil end
+  if err.needs_spec and not message.to.exactly_once then return message.kind == "call" and refused or STOPPING end
+  if not NOT_STARTED[err.code] then return UNKNOWN end
   local answer, again = request(message, message.to.id, { op = "prepare", id = message.id })
-  if answer and answer.outcome then return answer end
-  if not is_absent(message, again) then return nil end
-  return message.kind == "call" and { outcome = { error = err } } or { failure = tostring(err) }
+  if answer and answer.outcome then return result_of(answer) end
+  if not is_absent(message, again) then return UNKNOWN end
+  return message.kind == "call" and refused or failed(tostring(err))
 end
 
--- Returns { outcome, holder }, { failure } for a cast that has to be retried, { plain, after_stop }, or nil if nothing
--- is known.
+-- The checkpoint lies between the ticket and its use. A later instance of this sender may have delivered the message,
+-- saved the outcome and released the receipt, so that the target issues a ticket again. That instance has also fenced
+-- this one before the ticket was issued, and so the checkpoint fails.
+---@return phub.once.result
 local function transmit(self, message)
   local kind, err = values.kind_of(message.hub, message.to, ATTEMPT_MS)
   if not kind then return explain(message, err) end
-  if kind ~= "exactly_once" or message.kind == "send" then return { plain = true } end
+  if kind ~= "exactly_once" or message.kind == "send" then return PLAIN end
   local answer
   answer, err = request(message, message.to, { op = "prepare", id = message.id })
   if answer and answer.ticket then
-    if not self:checkpoint() then return nil end
+    if not self:checkpoint() then return UNKNOWN end
     answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
       kind = message.kind, body = message.body, sender = self.address })
   end
   if err then return explain(message, err) end
-  return answer
+  return result_of(answer)
 end
 
 -- ---- Casts to a child without exactly_once
@@ -133,22 +164,28 @@ end
 
 local function forget_cast(self, item)
   local box = self.outbox
+  assert(box.casts[item.message.id] == item, "a cast has left the outbox twice")
   box.casts[item.message.id], box.count, box.bytes = nil, box.count - 1, box.bytes - #item.message.body
   self:put(item.record, nil)
 end
 
-local function pop(queue) queue[queue.first], queue.first = nil, queue.first + 1 end
-
 -- A target without exactly_once gets the cast at most once, so its removal is committed first.
-local function finish_cast(self, item, answer)
+local function finish_cast(self, item, result)
   local message = item.message
   forget_cast(self, item)
-  self:release(answer, message.id)
-  local err = answer.outcome and answer.outcome.error
-  if err then return log_drop(self, message, err) end
-  if not (answer.plain and self:checkpoint()) then return end
-  if answer.after_stop or self.deferred and self.deferred[queue_name(message)] then return defer(self, message) end
-  send_plain(self, message)
+  if result.tag == "answered" then
+    self:release(result, message.id)
+    if result.outcome.error then log_drop(self, message, result.outcome.error) end
+  elseif self:checkpoint() then
+    local is_deferred = result.tag == "stopping" or self.deferred and self.deferred[queue_name(message)]
+    if is_deferred then defer(self, message) else send_plain(self, message) end
+  end
+end
+
+local function finish(self, queue, item, result)
+  assert(queue[queue.first] == item, "a message has overtaken an earlier one to the same target")
+  queue[queue.first], queue.first = nil, queue.first + 1
+  if item.done then item.done:resolve(result) else finish_cast(self, item, result) end
 end
 
 local function note_failure(self, item, failure)
@@ -165,17 +202,15 @@ local function may_block_stop(self, queue) return self.ended and self.ended.stop
 local function deliver(self, queue, item)
   local pause = FIRST_PAUSE_MS
   while self:is_alive() do
-    local answer = transmit(self, item.message)
+    local result = transmit(self, item.message)
     if not self:is_alive() then return end
-    if answer and answer.after_stop and not may_block_stop(self, queue) then answer = nil end
-    if answer and not answer.failure then
-      pop(queue)
-      if item.done then return item.done:resolve(answer) end
-      return finish_cast(self, item, answer)
+    local tag = result.tag
+    if tag == "answered" or tag == "plain" or tag == "stopping" and may_block_stop(self, queue) then
+      return finish(self, queue, item, result)
     end
-    if answer then note_failure(self, item, answer.failure) end
+    if tag == "failed" then note_failure(self, item, result.failure) end
     core.sleep(pause)
-    pause = math.min(answer and 10 * pause or 2 * pause, answer and MOST_FAILURE_PAUSE_MS or MOST_PAUSE_MS)
+    pause = tag == "failed" and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or math.min(2 * pause, MOST_PAUSE_MS)
   end
 end
 
@@ -191,7 +226,7 @@ local function start_courier(self, queue)
     if not last or last.record then -- the outcome of a call is saved by its callback
       if self:checkpoint() then self:schedule_tick(self.ended and core.now()) end
     end
-  end, self.is_new)
+  end, self.saved_by == "init")
 end
 
 local function push(self, item)
@@ -242,31 +277,31 @@ function outbox.is_full(self)
   return self.outbox.count >= outbox.MOST_CASTS or self.outbox.bytes >= outbox.MOST_BYTES
 end
 
---- Takes a message away from its courier. If `decide` returns an answer, the delivery ends with it; otherwise it goes on.
+--- Takes a message away from its courier. If `decide` returns a result, the delivery ends with it; otherwise it goes on.
+--- The queue keeps the pid of its dead courier while `decide` waits, so a new message starts no second courier.
 ---@param self phub.once.instance
 ---@param item phub.once.item
----@param decide fun(): table?  may wait
+---@param decide fun(): phub.once.result?  may wait. A result has to be "answered"
 function outbox.interrupt(self, item, decide)
   local queue = self.queues[queue_name(item.message)]
   if not queue or queue[queue.first] ~= item then return end
   core.kill(queue.courier, "kill")
-  local answer = decide()
+  local result = decide()
   if not self:is_alive() then return end
-  if answer then pop(queue) end
-  if answer and item.done then item.done:resolve(answer) elseif answer then forget_cast(self, item) end
+  if result then finish(self, queue, item, result) end
   start_courier(self, queue)
 end
 
 --- Ends a call that still waits behind casts, and so was never sent. False: it does not.
 ---@param self phub.once.instance
 ---@param item phub.once.item
----@param answer table
+---@param result phub.once.result
 ---@return boolean
-function outbox.withdraw(self, item, answer)
+function outbox.withdraw(self, item, result)
   local queue = self.queues[queue_name(item.message)]
   if not queue or queue[queue.last] ~= item or queue.last == queue.first then return false end
   queue[queue.last], queue.last = nil, queue.last - 1
-  return item.done:resolve(answer)
+  return item.done:resolve(result)
 end
 
 --- The casts whose last attempt has failed, the oldest first.

@@ -102,7 +102,7 @@ local function new_future(self, run, number)
     if held.err ~= nil then fut:reject(held.err) else fut:resolve(held.value) end
   end
   rawset(fut, "on_miss", function()
-    if self.run == run and core.self() == self.pid and not run.in_step then misses = misses + 1 end
+    if self.run == run and core.self() == self.pid and run.phase ~= "stepping" then misses = misses + 1 end
     if misses > (entry.timeouts or 0) then
       entry.timeouts = misses
       if self.journal.entries[number] == entry then journal.update(self, run, number) end

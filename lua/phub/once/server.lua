@@ -61,8 +61,8 @@ function operations.release(self, envelope) inbox.release(self, envelope.id) end
 function operations.needs(self, envelope, caller) reply_now(self, caller, self.outbox.casts[envelope.id] ~= nil) end
 
 function operations.keyed(self, envelope, caller, needs)
-  local receipt, digest = keys.find(self, envelope.key), values.digest(envelope.body)
-  if receipt == false then return nil end -- the instance is about to be stopped, and the caller then resends
+  local digest, result, receipt = values.digest(envelope.body), keys.find(self, envelope.key)
+  if result == "unreadable" then return nil end -- the instance is about to be stopped, and the caller then resends
   if receipt and receipt.digest ~= digest then
     local outcome = values.failure("key_reused", "this key was used for another message: give each request its own key")
     return reply_now(self, caller, { outcome = outcome })
@@ -150,7 +150,7 @@ local function resume(self, name)
   assert(name == "save", "an exactly_once child has got a message before its journal was read")
   if self.journal then return callback.replay(self) end
   if core.once_has_state() then return end
-  self.is_new = true
+  self.saved_by = "init"
   save(self)
 end
 
@@ -185,17 +185,17 @@ end
 function server.dispatch(name, module, state, value, from, needs, by_id)
   local self = core.once_instance(core.self())
   if not (self and self.exactly_once) and not may_handle(value) then return nil, refuse(value, from) end
-  local is_first = not self
   self = self or load(module, state)
   if not self.ended then self.state = state end
   local exit
-  if is_first and self.exactly_once then
+  if self.phase == "starting" and self.exactly_once then
     exit = resume(self, name)
   else
     exit = handle(self, name, value, from, needs, by_id)
   end
-  if not values.is_stopping(exit) then exit = self.exactly_once and settle(self) or nil end
-  return self.state, exit
+  if values.is_stopping(exit) then return self.state, exit end
+  self:rest()
+  return self.state, self.exactly_once and settle(self) or nil
 end
 
 return server

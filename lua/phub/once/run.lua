@@ -1,0 +1,102 @@
+-- A run: one attempt at a callback, from its first line until it has returned or failed.
+--
+--   executing   the callback's own code runs, or waits for something that the journal does not record
+--   calling     the callback waits for the outcome of a call
+--   stepping    the function of a step runs
+--   diverged    the replay differs from the journal. The run cannot return, even if the callback catches the error
+--   returned    the callback has returned, and has done all that the journal says
+--   failed      the callback has raised an error or was interrupted, or its result cannot be saved
+local core = require "phub.core"
+
+local runs = {}
+
+---@alias phub.once.run_phase "executing"|"calling"|"stepping"|"diverged"|"returned"|"failed"
+
+---@class phub.once.run
+---@field phase phub.once.run_phase  changed only by `enter`
+---@field waits_for? phub.once.item  the call, exactly while the phase is "calling"
+---@field divergence? string  how the replay differs, from the phase "diverged" on
+---@field message phub.once.input
+---@field caller? phub.ref  who waits for the answer to an envelope
+---@field by_id? boolean  the message was sent to the child's id, so the next instance will not get it again by itself
+---@field began_at number  process.now() at the start of this attempt
+---@field step_at? number  process.now() at the start of its latest step
+---@field entries phub.once.entry[]  those that this attempt has made
+---@field written integer  how many of them are known to equal their records
+---@field consumed integer  how many entries of the journal this attempt has passed
+---@field waits integer  its calls, and its steps other than readings
+---@field outcome? phub.once.outcome  the first reply to the run's own message
+---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]  to earlier calls
+---@field casts { number?: integer, message: phub.once.message }[]  that are not in the outbox; sends have no number
+---@field held function[]  other sends, for after the commit
+---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass
+---@field cast_targets? table<string, true>  of its casts, by values.address
+---@field starts? table<string, phub.future.object>  its starts, likewise
+---@field sleeps? integer  its calls of process.sleep
+---@field time? integer  what notes.time has returned last
+---@field timed_at? integer  `waits` plus `sleeps` at that moment
+---@field has_acted? boolean  it has changed a timer, or made a spawn, signal, start or stop
+---@field was_empty? boolean  by the module's is_empty, before the callback
+local Run = {}
+Run.__index = Run
+
+local TRANSITIONS = {
+  executing = { calling = true, stepping = true, diverged = true, returned = true, failed = true },
+  calling = { executing = true, failed = true },
+  stepping = { executing = true, failed = true },
+  diverged = { failed = true },
+  returned = { failed = true },
+  failed = {},
+}
+
+-- Most runs make no entry, cast or send, so all lists begin as this one.
+local NONE = setmetatable({}, { __newindex = function() error("the lists of a run grow only with Run:add") end })
+
+---@param message phub.once.input
+---@param caller? phub.ref
+---@param by_id? boolean
+---@return phub.once.run
+function runs.new(message, caller, by_id)
+  return setmetatable({ phase = "executing", message = message, caller = caller, by_id = by_id, began_at = core.now(),
+    entries = NONE, written = 0, consumed = 0, waits = 0, replies = NONE, casts = NONE, held = NONE }, Run)
+end
+
+--- Performs a transition.
+---@param phase phub.once.run_phase
+---@param cause? any  for "calling" the item of the call, and for "diverged" the error
+function Run:enter(phase, cause)
+  if not TRANSITIONS[self.phase][phase] then error(("a run cannot go from %s to %s"):format(self.phase, phase)) end
+  assert(self.written <= #self.entries, "a run has written an entry that it has not made")
+  if self.phase == "calling" then self.waits_for = nil end
+  self.phase = phase
+  if phase == "calling" then
+    self.waits_for = assert(cause)
+  elseif phase == "diverged" then
+    self.divergence = assert(cause)
+  elseif phase == "stepping" then
+    self.step_at = core.now()
+  end
+end
+
+--- Appends to one of the run's lists.
+---@param name "entries"|"replies"|"casts"|"held"
+---@param item any
+function Run:add(name, item)
+  local list = self[name]
+  if list == NONE then self[name] = { item } else list[#list + 1] = item end
+end
+
+local function is_same_call(a, b)
+  if type(a) ~= "table" or type(b) ~= "table" then return a == b end
+  return a.call == b.call and a.key == b.key
+end
+
+--- Keeps a reply for the commit. As with any call, the first reply counts.
+---@param from phub.ref|phub.once.from
+---@param outcome phub.once.outcome
+function Run:reply(from, outcome)
+  if not is_same_call(from, self.message.from) then return self:add("replies", { from = from, outcome = outcome }) end
+  self.outcome = self.outcome or outcome
+end
+
+return runs
