@@ -36,12 +36,14 @@ describe("a gateway with a secret", function()
   end)
 
   it("reaches only public methods, and only by POST", function()
-    for _, path in ipairs { "/wallet/a/private", "/wallet/a/__index", "/os/a/exit", "/wallet/a/close/", "/wallet/a" } do
+    for _, path in ipairs { "/wallet/a/private", "/wallet/a/__index", "/os/a/exit", "/wallet/a/close/" } do
       is_error(404, "not_found", node:post(path))
     end
-    for _, path in ipairs { "/", "/wallet", "/wallet/a/close", "/vault/a" } do
+    for _, path in ipairs { "/", "/wallet", "/vault/a" } do
       is_error(404, "not_found", node:get(path))
     end
+    is_error(405, "method_not_allowed", node:get "/wallet/a/close")
+    is_error(405, "method_not_allowed", node:post "/wallet/a")
   end)
 
   it("treats names as text", function()
@@ -193,7 +195,7 @@ describe("a gateway without a secret", function()
       is_result(true, node:post("/vault/a/open", nil, headers))
     end
     for _, headers in ipairs {
-      { Host = "example.com" }, { Host = "127.0.0.1.example.com" }, { Host = false }, { Origin = "null" },
+      { Host = "example.com" }, { Host = "127.0.0.1.example.com" }, { Origin = "null" },
       { Origin = "http://localhost.example.com" }, { Forwarded = "for=a" },
       { ["X-Forwarded-Proto"] = "" }, { Via = "a" },
     } do

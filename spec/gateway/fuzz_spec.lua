@@ -40,14 +40,14 @@ describe("with the seed " .. SEED, function()
   end)
 
   it("no changed token is valid, and signed nonsense never gives an incomplete user", function()
-    local secrets = { gateway.SECRET }
+    local verifier = { secrets = { gateway.SECRET } }
     local valid = assert(token.sign({ sub = "ann", exp = 10 }, gateway.SECRET))
-    assert.same({ sub = "ann", exp = 10 }, token.verify(valid, secrets, 5))
+    assert.same({ sub = "ann", exp = 10 }, token.verify(valid, verifier, 5))
     for _ = 1, ROUNDS do
       local text = mutate(valid)
-      assert(text == valid or not token.verify(text, secrets, 5), text)
+      assert(text == valid or not token.verify(text, verifier, 5), text)
       text = valid:match "^.-%." .. gateway.base64url(mutate '{"sub":"ann","exp":10,"nbf":1}')
-      local user = token.verify(text .. "." .. gateway.base64url(core.hmac_sha256(gateway.SECRET, text)), secrets, 5)
+      local user = token.verify(text .. "." .. gateway.base64url(core.hmac_sha256(gateway.SECRET, text)), verifier, 5)
       assert(not user or #user.sub > 0 and user.exp > 5, text)
     end
   end)

@@ -5,12 +5,13 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/invariant.h"
+#include "net/tcp/httpd_head.h"
 #include "net/tcp/mhd.h"
+#include "net/tcp/peer_user.h"
 #include "net/tcp/tcp_int.h"
 
 enum {
@@ -43,6 +44,7 @@ typedef struct conn {
   struct MHD_Response *response;
   unsigned status;
   bool sends_file;
+  bool is_own_user; /* false: not known to be */
 } conn;
 
 struct ph_httpd {
@@ -161,32 +163,19 @@ void ph_httpd_each_header(ph_httpd_request *r, ph_httpd_header_fn *fn, void *ctx
   ph__mhd.get_connection_values(PH_CONTAINER(r, conn, request)->mhd, MHD_HEADER_KIND, visit, &v);
 }
 
-typedef struct framing {
-  unsigned headers; /* that say where the body ends */
-  bool is_malformed;
-  unsigned long long length;
-} framing;
-
-static void note_framing(void *p, const char *name, const char *value) {
-  framing *f = p;
-  if (strcasecmp(name, "Content-Length") == 0) {
-    f->headers++;
-    f->length = strtoull(value, NULL, 10);
-  } else if (strcasecmp(name, "Transfer-Encoding") == 0) {
-    f->headers++;
-    if (strcasecmp(value, "chunked") != 0) f->is_malformed = true;
-  } else if (strpbrk(name, " \t\r")) {
-    f->is_malformed = true;
-  }
+bool ph_httpd_is_own_user(ph_httpd_request *r) {
+  conn *c = PH_CONTAINER(r, conn, request);
+  uid_t user;
+  if (!c->is_own_user && ph__peer_user(c->fd, &user))
+    c->is_own_user = user == 0 || user == geteuid();
+  return c->is_own_user;
 }
 
-/* A proxy might see the end of an ambiguous request elsewhere than the library does. */
 static void read_head(ph_httpd *h, conn *c) {
-  framing f = {0};
-  ph_httpd_each_header(&c->request, note_framing, &f);
-  if (f.is_malformed || f.headers > 1)
+  unsigned long long length;
+  if (!ph__httpd_is_valid_head(c->mhd, c->request.method, c->request.version, &length))
     reject(h, c, MHD_HTTP_BAD_REQUEST);
-  else if (f.length > h->cfg.max_body)
+  else if (length > h->cfg.max_body)
     reject(h, c, 413);
   else
     enter(h, c, READING_BODY);
@@ -251,9 +240,10 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
                                   size_t *size, void **slot) {
   ph_httpd *h = ctx;
   conn *c = *slot;
-  (void)path, (void)version;
+  (void)path;
   if (!c) return MHD_NO;
   c->request.method = method;
+  c->request.version = version;
   switch (c->state) {
   case READING_HEAD:
     read_head(h, c);

@@ -34,7 +34,7 @@ typedef struct ph_httpd_info {
 
 /* Valid until the request is answered or detached, even if the client has gone. */
 typedef struct ph_httpd_request {
-  const char *method;
+  const char *method, *version;
   char *target; /* the path and the query, not decoded */
   ph_buf body;  /* the taker may deinit it */
 } ph_httpd_request;
@@ -51,7 +51,7 @@ typedef struct ph_httpd_response {
 /* A request that was not read to its end. The taker sends the status and closes the socket. */
 typedef struct ph_httpd_rejection {
   int fd;
-  unsigned status; /* 400: ambiguous length; 413: max_body; 503: max_buffered */
+  unsigned status; /* 400: malformed head; 413: max_body; 503: max_buffered */
 } ph_httpd_rejection;
 
 typedef void ph_httpd_header_fn(void *ctx, const char *name, const char *value);
@@ -72,6 +72,8 @@ uint64_t ph_httpd_run(ph_httpd *h);
 ph_httpd_request *ph_httpd_take(ph_httpd *h); /* NULL: none is complete */
 bool ph_httpd_take_rejection(ph_httpd *h, ph_httpd_rejection *out);
 void ph_httpd_each_header(ph_httpd_request *r, ph_httpd_header_fn *fn, void *ctx);
+/* True if the peer is a socket of this host that belongs to this OS user or to root. */
+bool ph_httpd_is_own_user(ph_httpd_request *r);
 /* Closes the connection if the response is NULL or cannot be built. */
 void ph_httpd_reply(ph_httpd *h, ph_httpd_request *r, const ph_httpd_response *response);
 /* Hands the socket over to the caller. -1: no descriptor is free, and the connection is closed. */

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #define PH__MHD_FUNCTIONS(X)                                                                       \
+  X(get_version)                                                                                   \
   X(start_daemon)                                                                                  \
   X(stop_daemon)                                                                                   \
   X(get_daemon_info)                                                                               \

@@ -7,6 +7,8 @@ local token = require "phub.gateway.token"
 local access = {}
 
 local SINGLE_HEADERS = { "authorization", "phub-user", "idempotency-key", "phub-key-lifetime", "host", "origin" }
+local NEEDS_SECRET = "without a secret the gateway is for development, and this request %s. To serve others, " ..
+  "start the node with PHUB_GATEWAY_SECRET set to the output of `openssl rand -hex 32`"
 
 ---@param address string  a host, with or without a port
 ---@return boolean
@@ -16,16 +18,23 @@ function access.is_loopback(address)
 end
 
 -- A page of another site can send requests to localhost, or have its own name resolve to 127.0.0.1. A proxy would make
--- the whole internet local.
----@param headers table<string, string|false>
----@return boolean
-local function is_local(headers)
+-- the whole internet local. nginx adds no header by default, but it sends HTTP/1.0 and runs as a user of its own.
+---@param request phub.gateway.request
+---@return string?  why the request may not be the developer's
+local function sign_of_stranger(request)
+  local headers = request.headers
   for name in pairs(headers) do
-    if name == "forwarded" or name == "via" or name == "x-real-ip" or name:find "^x%-forwarded%-" then return false end
+    if name == "forwarded" or name == "via" or name == "x-real-ip" or name:find "^x%-forwarded%-" then
+      return "has the headers of a proxy"
+    end
   end
+  if request.version == "HTTP/1.0" then return "uses HTTP/1.0, as proxies do" end
   local origin = headers.origin
-  if origin and not access.is_loopback(origin:lower():match "^https?://(.*)$" or "") then return false end
-  return access.is_loopback(headers.host or "")
+  if origin and not access.is_loopback(origin:lower():match "^https?://(.*)$" or "") then
+    return "comes from another site"
+  end
+  if not access.is_loopback(headers.host or "") then return "is not for localhost" end
+  if not request.is_from_own_user then return "cannot be traced to the node's OS user or to root" end
 end
 
 --- Applies to every request, including those that need no token.
@@ -37,8 +46,11 @@ function access.screen(request, config)
     local name = SINGLE_HEADERS[i]
     if request.headers[name] == false then return response.bad_request(("the header %s is repeated"):format(name)) end
   end
-  if config.secrets or is_local(request.headers) then return nil end
-  return response.forbidden "without PHUB_GATEWAY_SECRET, the gateway serves only localhost, and no proxy or other site"
+  local host = request.headers.host
+  if not host and request.version ~= "HTTP/1.0" then return response.bad_request "the header Host is missing" end
+  if host and host:find "[%c /?#@\\]" then return response.bad_request "Host: HOST or HOST:PORT expected" end
+  local sign = not config.secrets and sign_of_stranger(request)
+  return sign and response.forbidden(NEEDS_SECRET:format(sign)) or nil
 end
 
 --- Sets `request.user`, which stays nil for a backend.
@@ -59,7 +71,7 @@ function access.authenticate(request, config, url_token)
   local text, is_backend, problem = bearer or url_token, false, nil
   if not text then return response.error(401, "unauthorized", "the header Authorization: Bearer TOKEN is required") end
   for i = 1, #config.secrets do is_backend = is_backend or core.equals_secret(bearer or "", config.secrets[i]) end
-  if not is_backend then request.user, problem = token.verify(text, config.secrets, core.wall() / 1000) end
+  if not is_backend then request.user, problem = token.verify(text, config, core.wall() / 1000) end
   if problem then return response.error(401, "unauthorized", problem) end
   if named then return response.bad_request "Phub-User works only without a secret; send the user's token" end
 end

@@ -17,6 +17,7 @@ local gateway = {}
 ---@class phub.gateway.options
 ---@field listen? string  default "127.0.0.1:8080"
 ---@field secret? string  at least 32 bytes; default: PHUB_GATEWAY_SECRET. Without one, only local requests are served
+---@field audience? string  what the claim `aud` of a token must name, if it has one; default: PHUB_GATEWAY_AUDIENCE
 ---@field static? string  a directory whose files are served without a token
 ---@field timeout? integer  ms to wait for a result; default 10000
 ---@field io_timeout? integer  ms for reading a request, or for a write; default 30000
@@ -24,9 +25,8 @@ local gateway = {}
 ---@field max_calls? integer  unanswered calls to one actor; default 128
 ---@field max_connections? integer  default 10000
 
----@class phub.gateway.config
+---@class phub.gateway.config : phub.gateway.verifier
 ---@field listen string
----@field secrets? string[]
 ---@field static? string
 ---@field timeout integer
 ---@field io_timeout integer
@@ -49,6 +49,7 @@ local DEFAULTS = {
 local RULES = {
   listen = function(value) return not (type(value) == "string" and value:find "^%g+:%d+$") and "HOST:PORT" or nil end,
   secret = function() end, -- read_secret checks it, because a rule's message shows the value
+  audience = function(value) return (type(value) ~= "string" or value == "") and "a name" or nil end,
   static = function(value)
     if type(value) ~= "string" or select(2, core.real_path(value)) ~= "directory" then return "a directory" end
   end,
@@ -74,6 +75,10 @@ local function read_secret(given)
   return { trimmed, trimmed ~= given and given or nil }
 end
 
+---@param given? string
+---@return string?
+local function read_audience(given) return given or (os.getenv "PHUB_GATEWAY_AUDIENCE" or ""):match "^%s*(.*%S)" end
+
 ---@param options phub.gateway.options
 ---@return phub.gateway.config?, phub.error?
 local function configure(options)
@@ -82,7 +87,7 @@ local function configure(options)
   local forms, err = read_secret(options.secret)
   if err then return nil, err end
   local config = {} ---@type table<string, any>
-  config.secrets, config.static = forms, options.static
+  config.secrets, config.audience, config.static = forms, read_audience(options.audience), options.static
   for name, default in pairs(DEFAULTS) do config[name] = options[name] or default end
   if forms or access.is_loopback(config.listen) then return config end
   return core.refuse("invalid_option", "listen", "an address other than loopback needs a secret in " .. VARIABLE)

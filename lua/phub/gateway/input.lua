@@ -37,6 +37,15 @@ local function parse_query(text)
   return query
 end
 
+--- Splits a target in absolute form (RFC 9112, 3.2.2), which clients send to proxies.
+---@param target string
+---@return string? host  nil for any other form
+---@return string?  the path and the query
+function input.absolute_target(target)
+  local host, rest = target:match "^[Hh][Tt][Tt][Pp][Ss]?://([^/?]+)/?(.*)$"
+  return host, host and "/" .. rest
+end
+
 --- The path is split before it is decoded, so a segment may contain a slash. Either result is nil if it is malformed.
 ---@param target string
 ---@return string[]? segments  at least one

@@ -61,6 +61,14 @@ function response.forbidden(message) return response.error(403, "forbidden", mes
 ---@return phub.gateway.response
 function response.not_found(message) return response.error(404, "not_found", message) end
 
+---@param allowed string  the methods of the path, separated by commas
+---@return phub.gateway.response
+function response.wrong_method(allowed)
+  local reply = response.error(405, "method_not_allowed", "this path needs the method " .. allowed:gsub(", ", " or "))
+  reply.headers = response.headers("application/json", { Allow = allowed })
+  return reply
+end
+
 --- For a request that has not run because of a limit.
 ---@param message string
 ---@return phub.gateway.response

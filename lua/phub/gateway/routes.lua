@@ -58,7 +58,9 @@ local function dispatch(request, config, path)
   if not route or route.segments ~= #path then
     return response.not_found "there is no such path or actor type; see /_openapi"
   end
-  if route.method ~= method then return response.not_found("this path needs the method " .. route.method) end
+  if route.method ~= method then
+    return response.wrong_method(route.method == "GET" and path[1] ~= "_watch" and "GET, HEAD" or route.method)
+  end
   if def then return route.handle(request, config, def, path[2], path[3]) end
   return route.handle(request, config, table.unpack(path, 2))
 end
@@ -67,6 +69,8 @@ end
 ---@param config phub.gateway.config
 ---@return phub.gateway.response
 return function(request, config)
+  local host, target = input.absolute_target(request.target)
+  if host and target then request.target, request.headers.host = target, request.headers.host and host end
   local denial = access.screen(request, config)
   if denial then return denial end
   if request.method == "OPTIONS" then return PREFLIGHT end

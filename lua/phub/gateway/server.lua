@@ -13,6 +13,8 @@ local POLL_MS = 10
 ---@class phub.gateway.request
 ---@field method string
 ---@field target string
+---@field version string  such as "HTTP/1.1"
+---@field is_from_own_user boolean  the peer is of the node's OS user or root; found out only without a secret
 ---@field body string
 ---@field headers table<string, string|false>  by name in lower case; false if the header is repeated
 ---@field query table<string, string[]>  set by the router
@@ -80,10 +82,11 @@ end
 function Server:answer(handle)
   if self.state == "closed" then return end
   local pending <close> = setmetatable({ server = self, handle = handle }, Pending)
-  local began, method, target, body, headers = core.now(), self.httpd:read(handle)
+  local began, method, target, body, headers, version = core.now(), self.httpd:read(handle)
   if method ~= "POST" then body = "" end -- no limit would count it while the request waits
   local request = {
     method = method, target = target, body = body, headers = headers, type_label = "", method_label = "",
+    version = version, is_from_own_user = not self.config.secrets and self.httpd:is_own_user(handle),
   }
   local reply, raw = self.handler(request, self.config), nil
   if self.state == "closed" then return end

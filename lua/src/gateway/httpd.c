@@ -63,7 +63,7 @@ static int httpd_take(lua_State *L) {
   return r ? 1 : 0;
 }
 
-/* read(handle) -> method, target, body, headers by their names in lower case */
+/* read(handle) -> method, target, body, headers by their names in lower case, version */
 static int httpd_read(lua_State *L) {
   server *s = check_open(L);
   ph_httpd_request *r = check_handle(L);
@@ -80,7 +80,15 @@ static int httpd_read(lua_State *L) {
     memcpy(pair, ph_buf_at(&s->headers) + at, sizeof pair);
     set_header(L, pair[0], pair[1]);
   }
-  return 4;
+  lua_pushstring(L, r->version);
+  return 5;
+}
+
+/* is_own_user(handle) -> whether the peer belongs to this OS user or to root */
+static int httpd_is_own_user(lua_State *L) {
+  check_open(L);
+  lua_pushboolean(L, ph_httpd_is_own_user(check_handle(L)));
+  return 1;
 }
 
 /* take_rejection() -> socket, status; or nothing. The socket is made in advance, so that a lack of
@@ -196,6 +204,7 @@ void lph_open_gateway(lph_ctx *ctx, lua_State *L) {
   static const luaL_Reg functions[] = {{"httpd_start", httpd_start}, {NULL, NULL}};
   static const luaL_Reg methods[] = {{"take", httpd_take},
                                      {"read", httpd_read},
+                                     {"is_own_user", httpd_is_own_user},
                                      {"take_rejection", httpd_take_rejection},
                                      {"reply", httpd_reply},
                                      {"detach", httpd_detach},

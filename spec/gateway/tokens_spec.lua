@@ -1,0 +1,40 @@
+-- The claims of phub's own tokens.
+local gateway = require "spec.support.gateway"
+
+describe("a token", function()
+  after_each(gateway.finish)
+
+  local function call(node, claims)
+    claims.sub, claims.exp = "ann", claims.exp or os.time() + 600
+    local status, body = node:post("/probe/a/who", nil, { Authorization = "Bearer " .. gateway.jwt(claims) })
+    return status == 200 or status == 401 and body.error.message
+  end
+
+  it("with an audience must name the gateway's", function()
+    local plain = gateway.run { secret = gateway.SECRET }
+    assert.matches("option audience or PHUB_GATEWAY_AUDIENCE", call(plain, { aud = "shop" }))
+    for _, node in ipairs {
+      gateway.run { secret = gateway.SECRET, within = { "env", "PHUB_GATEWAY_AUDIENCE=shop\n" } },
+      gateway.run { secret = gateway.SECRET, within = { "env", "PHUB_GATEWAY_AUDIENCE=x" }, gateway = 'audience = "shop"' },
+    } do
+      for _, claims in ipairs { {}, { aud = "shop" }, { aud = { "mail", "shop" } } } do
+        assert.is_true(call(node, claims))
+      end
+      for _, aud in ipairs { "x", "Shop", "", {}, { "mail" }, { shop = "shop" }, { { "shop" } }, false, 1 } do
+        assert.matches("claim aud", call(node, { aud = aud }))
+      end
+    end
+  end)
+
+  it("may come from a login whose clock is ahead, but has no times in milliseconds", function()
+    local node, now = gateway.run { secret = gateway.SECRET }, os.time()
+    assert.is_true(call(node, { nbf = now + 50 }))
+    assert.is_true(call(node, { exp = 253402300799 })) -- the end of the year 9999
+    assert.matches("not valid yet", call(node, { nbf = now + 300 }))
+    assert.matches("expired", call(node, { exp = now - 1 }))
+    assert.matches("exp .* not in milliseconds", call(node, { exp = (now - 3600) * 1000 }))
+    assert.matches("nbf .* not in milliseconds", call(node, { nbf = now * 1000 }))
+    local token, err = require "phub.gateway".token({ sub = "ann", exp = now * 1000 }, gateway.SECRET)
+    assert.same({ nil, "invalid_argument" }, { token, err.code })
+  end)
+end)
