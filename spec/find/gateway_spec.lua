@@ -14,6 +14,9 @@ local APP = [[
       some = { params = "done: boolean, from: number?, owner: string?", query = function(_, p)
         return { where = { done = p.done, rank = { from = p.from }, owner = p.owner } }
       end },
+      claimed = { query = function(user)
+        return { where = user.where or { owner = user.owner or user.team.owner } }
+      end },
       top = constant { order = "-rank", select = { "rank" }, limit = 2 },
       leaky = constant { order = "secret", select = { "rank" } },
       typo = constant { wehre = {} },
@@ -65,6 +68,23 @@ describe("the gateway's lists", function()
     assert.equal(403, (node:get "/_list/note/mine"))
     assert.equal(401, (node:get("/_list/note/top", { Authorization = false })))
     assert.equal(403, (node:post("/_find/note", {}, ann)))
+  end)
+
+  it("never take a claim for a range", function()
+    local function get(claims)
+      claims.sub, claims.exp = "eve", os.time() + 600
+      return node:get("/_list/note/claimed", { Authorization = "Bearer " .. gateway.jwt(claims) })
+    end
+    for _, claims in ipairs { { owner = "ann" }, { team = { owner = "ann" } }, { where = { owner = "ann" } } } do
+      assert.equal(2, #select(2, get(claims)).rows)
+    end
+    for _, claims in ipairs {
+      { owner = {} }, { owner = { from = "" } }, { team = { owner = {} } }, { where = {} }, { where = { owner = {} } },
+    } do
+      local status, body = get(claims)
+      assert.equal(400, status)
+      assert.matches("the token's claim", body.error.message)
+    end
   end)
 
   it("take typed parameters, a cursor and a lower limit", function()

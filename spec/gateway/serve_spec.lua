@@ -128,6 +128,26 @@ describe("phub serve", function()
     assert.equal(401, (visitor:get "/counter/a"))
   end)
 
+  it("serves no backups of Lua files and no private keys, but certificates and assets with similar names", function()
+    local key = require "openssl.pkey".new { type = "EC", curve = "prime256v1" }
+    local pem, public = key:toPEM "private", key:toPEM "public"
+    local refused = {
+      ["tls.pem"] = public .. pem, deploy = pem, ["account.json"] = require "dkjson".encode { private_key = pem },
+      ["key.der"] = require "mime".unb64((pem:gsub("%-+[%u ]+%-+", ""):gsub("\n", ""))),
+    }
+    for name in ([[app.lua~ app.lua.bak #app.lua# APP.LUA app.lua.1 app.lua_old app.lua.txt app.luac app.bak
+      app.lua.data/lock master.key id_rsa store.p12]]):gmatch "%S+" do refused[name] = "text" end
+    local served = { ["public.pem"] = public, ["mode.lua.js"] = "PRIVATE KEY-----", ["a.luau"] = "a", empty = "" }
+    assert(uv.fs_mkdir(folder .. "/app.lua.data", 448))
+    local visitor = gateway.at(gateway.serve(file, { secret = gateway.SECRET, args = { "--static", folder } }).port)
+    for status, files in pairs { [404] = refused, [200] = served } do
+      for name, text in pairs(files) do
+        folders.write(folder .. "/" .. name, text)
+        assert.equal(status, visitor:get("/" .. name:gsub("#", "%%23")), name)
+      end
+    end
+  end)
+
   it("names what is wrong with its options or its file", function()
     local taken = gateway.serve(file).port
     for _, case in ipairs {

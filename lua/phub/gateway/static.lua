@@ -1,5 +1,6 @@
 -- Files that need no token: the JavaScript client, and those of the option `static`.
 local core = require "phub.core"
+local private = require "phub.gateway.private_files"
 local response = require "phub.gateway.response"
 
 local static = {}
@@ -25,13 +26,6 @@ local function file(path)
   return { status = 200, headers = response.headers(kind), body = "", file = path }
 end
 
--- `--static .` must not publish the program, its storage, .env or .git.
----@param path string  below the root, with a leading slash
----@return boolean
-local function is_private(path)
-  return (path:gsub("^/%.well%-known/", "/"):find "/%." or path:find "%.lua$" or path:find "/hub%.db") ~= nil
-end
-
 ---@param segment string
 ---@return phub.gateway.response
 local function redirect_to_directory(segment)
@@ -46,10 +40,10 @@ function static.get(directory, segments)
   local root, last = core.real_path(directory), segments[#segments]
   local wanted = "/" .. table.concat(segments, "/") .. (last == "" and "index.html" or "")
   local path, kind
-  if root and not is_private(wanted) then path, kind = core.real_path(root .. wanted) end
-  if path and path:sub(1, #root + 1) == root .. "/" and not is_private(path:sub(#root + 1)) then
-    if kind == "file" then return file(path) end
-    if last ~= "" then return redirect_to_directory(last) end
+  if root and not private.is_name(wanted) then path, kind = core.real_path(root .. wanted) end
+  if path and path:sub(1, #root + 1) == root .. "/" and not private.is_name(path:sub(#root + 1)) then
+    if kind == "file" and not private.may_hold_key(path) then return file(path) end
+    if kind == "directory" and last ~= "" then return redirect_to_directory(last) end
   end
   return response.not_found "there is no such file or actor type"
 end
