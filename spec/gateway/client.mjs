@@ -77,6 +77,55 @@ test("leaves a silent gateway for the next", async (t) => {
   assert.equal(await connect([silent.url, url], { token, attemptTimeout: 500 }).probe("a").echo({ value: 1 }), 1);
 });
 
+test("leaves a gateway that answers no ping, but waits for a slow method", async (t) => {
+  t.mock.method(Math, "random", () => 0);
+  const stalled = await scripted(t, () => {}), other = await scripted(t, reply(200, "2"));
+  let slowCall; // is answered after two pings
+  const finish = (response) => [response, slowCall].forEach(reply(200, "1"));
+  const slow = await scripted(t, (response) => (slowCall = response), reply(200), finish);
+  const call = (first) => connect([first.url, other.url], { attemptTimeout: 300_000 }).a("b").c();
+  assert.deepEqual(await Promise.all([call(stalled), call(slow)]), [2, 1]);
+});
+
+test("leaves a stream whose heartbeat has stopped", async (t) => {
+  const event = (view) => (response) =>
+    response.writeHead(200, { "Phub-Heartbeat": 2000 }).write(`data: {"actor":"a/b","view":${view}}\n\n`);
+  const server = await scripted(t, event(1), event(2)), views = [];
+  const real = await fetch(`${url}/_watch?actor=probe/quiet&heartbeat=fast&token=${token}`);
+  const began = Date.now(), stop = connect(server.url).a("b").watch((view) => views.push(view));
+  await until(() => views.length === 2);
+  stop();
+  assert.ok(Date.now() - began < 35_000, "the limit for a gateway with the slow heartbeat");
+  let text = "";
+  for await (const chunk of real.body) if ((text += Buffer.from(chunk)).endsWith(":\n\n:\n\n")) break;
+  assert.ok(Date.now() - began < 30_000 && real.headers.has("Phub-Heartbeat"), "two slow heartbeats");
+});
+
+test("keeps its timeout and its signal while it waits for a token", async () => {
+  const stuck = (options) => connect(url, { token: () => new Promise(() => {}), ...options }).probe("a");
+  const failure = { code: "unreachable", message: /token/ };
+  await assert.rejects(stuck().who({}, { timeout: 200 }), failure);
+  await assert.rejects(stuck().view({ signal: AbortSignal.timeout(200) }), failure);
+  let stop;
+  const error = await new Promise((resolve) => (stop = stuck({ timeout: 20 }).watch(assert.fail, resolve)));
+  stop();
+  assert.match(error.message, failure.message);
+});
+
+test("passes integers beyond 2^53 as BigInt, and never takes a rounded Number for an integer", async (t) => {
+  const client = connect(url, { token }), big = 1234567890123456789n;
+  const value = [big, -(2n ** 63n), 2n ** 53n, 2 ** 53 - 1, 1e20, 0.1234567890123456, `\\"${big}\\`, { [big]: big }];
+  assert.deepEqual(await client.probe("a").echo({ value }), value);
+  assert.equal((await client.probe(big).who()).name, String(big));
+  await assert.rejects(client.wallet("ann").deposit({ amount: Number(big) }), { status: 400 });
+  await assert.rejects(client.wallet("ann").transfer({ to: "b", amount: big }), { details: { missing: big } });
+  const server = await scripted(t, reply(200, [big, big + 1n].map((n) => `data: {"actor":"a/b","view":${n}}\n\n`).join("")));
+  const views = [], stop = connect(server.url).a("b").watch((view) => views.push(view));
+  await until(() => views.length >= 2);
+  stop();
+  assert.deepEqual(views, [big, big + 1n]);
+});
+
 test("watches more actors than a stream carries, and drops only those that are refused", async () => {
   const client = connect(url, { token }), views = new Map(), errors = [];
   for (const name of ["bob", "eve"]) client.wallet(name).watch(assert.fail, (error) => errors.push(error.status));

@@ -12,8 +12,12 @@ local view = require "phub.gateway.view"
 
 local MAX_ACTORS = 100
 local MAX_WATCHED = 100000 -- actors on one node
-local HEARTBEAT_MS = 15000
+local HEARTBEAT_MS, FAST_HEARTBEAT_MS = 15000, 2000 -- a client asks for the second with `heartbeat=fast`
 local HEADERS = response.headers("text/event-stream", { ["X-Accel-Buffering"] = "no" })
+local FAST_HEADERS = response.headers("text/event-stream", {
+  ["X-Accel-Buffering"] = "no", ["Phub-Heartbeat"] = tostring(FAST_HEARTBEAT_MS),
+  ["Access-Control-Expose-Headers"] = "Phub-Heartbeat",
+})
 
 ---@class phub.gateway.stream : phub.gateway.watcher
 ---@field socket phub.gateway.socket
@@ -93,7 +97,8 @@ end
 ---@param socket phub.gateway.socket
 ---@param user phub.gateway.user?
 ---@param actors { def: phub.actor.definition, name: string }[]
-local function serve(socket, user, actors)
+---@param heartbeat integer  ms
+local function serve(socket, user, actors, heartbeat)
   local self <close> = setmetatable({
     socket = socket, user = user, expires = (user and user.exp or math.huge) * 1000.0,
     feeds = {}, unsent = {}, sent = {}, needs_heartbeat = false, is_writing = false,
@@ -102,7 +107,7 @@ local function serve(socket, user, actors)
   for i, actor in ipairs(actors) do self.feeds[i] = feed.join(actor.def, actor.name, self) end
   while true do
     local left = self.expires - core.wall()
-    if left <= 0 or not socket:stays_open(math.min(left, HEARTBEAT_MS)) then return end
+    if left <= 0 or not socket:stays_open(math.min(left, heartbeat)) then return end
     self.needs_heartbeat = true
     self:flush()
   end
@@ -125,5 +130,7 @@ return function(request)
     if not seen[path] then seen[path], actors[#actors + 1] = true, { def = def, name = name } end
   end
   if metrics.watched_actors >= MAX_WATCHED then return response.busy "too many actors are being watched" end
-  return { status = 200, headers = HEADERS, body = "", stream = function(socket) serve(socket, user, actors) end }
+  local is_fast = (request.query.heartbeat or {})[1] == "fast"
+  local function stream(socket) serve(socket, user, actors, is_fast and FAST_HEARTBEAT_MS or HEARTBEAT_MS) end
+  return { status = 200, headers = is_fast and FAST_HEADERS or HEADERS, body = "", stream = stream }
 end

@@ -1,5 +1,5 @@
 export interface Options {
-  /** A user's token, or the secret for a backend. A function is asked before each request and connection. */
+  /** A user's token, or the secret for a backend. A function is asked before each request and connection, and its wait counts towards `timeout`. */
   token?: string | (() => string | undefined | Promise<string | undefined>);
   /** The user's name, for a gateway without a secret. */
   user?: string;
@@ -54,7 +54,7 @@ export type Actor<Type> = Reference<Type extends { view: infer View } ? View : a
   [Name in Exclude<keyof Type, keyof Reference>]: Method<Type[Name]>;
 };
 
-export type Field = string | number | boolean;
+export type Field = string | number | bigint | boolean;
 
 export interface Page {
   rows: { name: string; fields: Record<string, Field> }[];
@@ -63,7 +63,7 @@ export interface Page {
 }
 
 export interface Query {
-  where?: Record<string, Field | { from?: string | number; below?: string | number } | undefined>;
+  where?: Record<string, Field | { from?: string | number | bigint; below?: string | number | bigint } | undefined>;
   /** A field, with "-" before it for descending order. */
   order?: string;
   select?: string[];
@@ -76,14 +76,14 @@ type Untyped = Record<string, (args: any) => any>;
 
 export type Client<Types = Record<string, Untyped>> = {
   /** Refers to an actor, even if its type is named like a member of the client. */
-  actor(type: string, name: string | number): Actor<Untyped>;
+  actor(type: string, name: string | number | bigint): Actor<Untyped>;
   /** Reads a page of a declared list. `params` may include `after` and `limit`. */
   list(type: string, list: string, params?: Record<string, Field | null | undefined>, options?: RequestOptions): Promise<Page>;
   /** Runs any query. Only backends may. */
   find(type: string, query?: Query, options?: RequestOptions): Promise<Page>;
   /** Stops all watches. */
   close(): void;
-} & { [Type in keyof Types]: (name: string | number) => Actor<Types[Type]> };
+} & { [Type in keyof Types]: (name: string | number | bigint) => Actor<Types[Type]> };
 
 /**
  * @param urls One gateway or several. Default: the one that has served this module.

@@ -8,7 +8,10 @@ const STREAM_ACTORS = 100; // the gateway's limit
 const STREAM_URL_BYTES = 6000; // proxies refuse request lines of 8 KB
 const KEY_SECONDS = 600;
 const MAX_KEY_SECONDS = 86_400; // the gateway's limit
-const SILENCE_MS = 35_000; // a stream has a heartbeat every 15 s
+const TIMEOUT_MS = 300_000;
+const SILENCE_MS = 5000; // a stream has a heartbeat every 2 s
+const LONG_SILENCE_MS = 35_000; // or every 15 s, if the gateway does not confirm the faster one
+const PING_MS = 1500; // an attempt that waits this long pings its gateway, which then has as long again to answer
 const REPEATED = new Set([0, 408, 429, 502, 503, 504]); // 0: no response
 
 export class PhubError extends Error {
@@ -20,8 +23,38 @@ export class PhubError extends Error {
 
 const noResponse = (cause) => new PhubError(0, { code: "unreachable", message: String(cause?.message ?? cause) }, cause);
 
+// JSON.parse rounds integers beyond 2^53, and JSON.stringify refuses a BigInt. Such numbers pass through both as strings
+// with a random prefix.
+const newPrefix = () => `number${Math.random().toString(36).slice(2)}${Math.random().toString(36).slice(2)}:`;
+const isInexact = (value) => Number.isInteger(value) && !Number.isSafeInteger(value);
+
+// An integer that a Number cannot hold becomes a BigInt.
+function parse(text) {
+  if (!/\d{16}/.test(text)) return JSON.parse(text);
+  const prefix = newPrefix();
+  let isInString = false;
+  const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
+    if (token === '"') isInString = !isInString;
+    return !isInString && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${prefix}${token}"` : token;
+  });
+  return JSON.parse(marked, (_, value) =>
+    typeof value === "string" && value.startsWith(prefix) ? BigInt(value.slice(prefix.length)) : value);
+}
+
+// A Number beyond 2^53 may have been rounded. It is written as a float, which the gateway does not take for an integer.
+const textOf = (value) => (isInexact(value) ? value.toExponential() : String(value));
+
+function stringify(whole) {
+  let prefix;
+  const text = JSON.stringify(whole, (_, value) =>
+    typeof value === "bigint" || isInexact(value) ? (prefix ??= newPrefix()) + textOf(value) : value);
+  return prefix ? text.replace(new RegExp(`"${prefix}([^"]*)"`, "g"), "$1") : text;
+}
+
+const bodyOf = async (response) => parse(await response.text());
+
 async function errorOf(response) {
-  const error = (await response.json().catch(() => null))?.error;
+  const error = (await bodyOf(response).catch(() => null))?.error;
   const fromProxy = { code: "proxy_error", message: `HTTP status ${response.status}` };
   return new PhubError(response.status, error?.code ? error : fromProxy);
 }
@@ -38,9 +71,10 @@ function watchdog(ms, parent) {
   parent?.addEventListener("abort", abort);
   return {
     signal: controller.signal,
-    restart() {
+    abort,
+    restart(nextMs) {
       clearTimeout(timer);
-      timer = setTimeout(abort, ms);
+      timer = setTimeout(abort, nextMs);
     },
     cancel() {
       clearTimeout(timer);
@@ -66,6 +100,30 @@ async function randomKey() {
 // fetch takes the bytes of a header as Latin-1.
 const headerText = (text) => String.fromCharCode(...new TextEncoder().encode(text));
 
+// A small request, which all attempts that wait for one gateway share. Even a refused connection counts as an answer,
+// because a stopping gateway finishes its requests.
+class Ping {
+  controller = new AbortController();
+  waiters = 0;
+  isPending = true;
+
+  constructor(url) {
+    const end = () => (this.isPending = false);
+    this.answer = fetch(`${url}/_client.js`, { method: "HEAD", signal: this.controller.signal }).then(end, end);
+  }
+
+  join() {
+    this.waiters++;
+    return this.answer;
+  }
+
+  leave() {
+    if (--this.waiters > 0) return;
+    this.isPending = false;
+    this.controller.abort();
+  }
+}
+
 // Sends requests to one of the gateways, and turns to the next when that one fails.
 class Transport {
   constructor(urls, options) {
@@ -74,30 +132,76 @@ class Transport {
       throw new TypeError("connect: a URL that begins with http:// or https:// expected");
     }
     this.options = options;
+    this.silences = 0; // attempts that have timed out since the last response
+    this.pings = []; // the latest for each gateway
     this.current = Math.floor(Math.random() * this.urls.length);
   }
 
-  async headers(more) {
-    const { token, user } = this.options;
+  // Waits for the function `token` for at most `ms`.
+  async bearer(ms, signal) {
+    const { token } = this.options;
+    if (typeof token !== "function") return token;
+    const timer = watchdog(ms, signal);
+    const failure = aborted(timer.signal).then(() => Promise.reject(noResponse("the function `token` has not answered")));
+    try {
+      return await Promise.race([token(), failure]);
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  async headers(ms, signal, more) {
+    const { user } = this.options;
     const headers = new Headers(more);
-    const bearer = typeof token === "function" ? await token() : token;
+    const bearer = await this.bearer(ms, signal);
     if (bearer) headers.set("Authorization", `Bearer ${headerText(bearer)}`);
     if (user != null) headers.set("Phub-User", headerText(user));
     return headers;
+  }
+
+  // Tells a stalled gateway from a slow method: calls `onStall` if a ping takes longer than `ms`. Returns a function that
+  // stops the checks.
+  supervise(index, ms, onStall) {
+    if (this.urls.length === 1) return () => {};
+    let timer, ping;
+    const check = async () => {
+      timer = setTimeout(onStall, ms);
+      if (!this.pings[index]?.isPending) this.pings[index] = new Ping(this.urls[index]);
+      ping = this.pings[index];
+      await ping.join();
+      if (!ping) return;
+      clearTimeout(timer);
+      ping = undefined;
+      timer = setTimeout(check, PING_MS);
+    };
+    timer = setTimeout(check, PING_MS);
+    return () => {
+      clearTimeout(timer);
+      ping?.leave();
+      ping = undefined;
+    };
+  }
+
+  // On a slow network every gateway seems stalled, so each round without a response doubles the time that they get.
+  patience(ms) {
+    return Math.min(ms * 2 ** Math.floor(this.silences / this.urls.length), LONG_SILENCE_MS);
   }
 
   // One attempt. `read` consumes a successful response. Throws only PhubError.
   async attempt(path, init, ms, read) {
     const index = this.current;
     const timer = watchdog(ms, init.signal);
+    const stopChecks = this.supervise(index, this.patience(PING_MS), timer.abort);
     try {
-      const response = await fetch(this.urls[index] + path, { ...init, signal: timer.signal });
+      const response = await fetch(this.urls[index] + path, { ...init, signal: timer.signal }).finally(stopChecks);
+      this.silences = 0;
       if (!response.ok) throw await errorOf(response);
       return await read(response, timer);
     } catch (cause) {
       const error = cause instanceof PhubError ? cause : noResponse(cause);
       if (isTransient(error) && !init.signal?.aborted && this.current === index) {
         this.current = (index + 1) % this.urls.length;
+        if (timer.signal.aborted) this.silences++;
       }
       throw error;
     } finally {
@@ -106,7 +210,7 @@ class Transport {
   }
 
   // Repeats a request until it has an outcome. A request without a key must change nothing.
-  async request(path, { body, key, lifetime = KEY_SECONDS, signal, timeout = this.options.timeout ?? 300_000 } = {}) {
+  async request(path, { body, key, lifetime = KEY_SECONDS, signal, timeout = this.options.timeout ?? TIMEOUT_MS } = {}) {
     const { keyLifetime = lifetime, attemptTimeout = 15_000 } = this.options;
     // By the wall clock, which keeps running while a laptop sleeps: a forgotten key would run the call again.
     const deadline = Date.now() + Math.min(timeout, (Math.min(keyLifetime, MAX_KEY_SECONDS) * 1000) / 2);
@@ -118,14 +222,16 @@ class Transport {
     let last = noResponse("the request was aborted or has timed out");
     let isInDoubt = false;
     for (let failures = 0; Date.now() < deadline && !signal?.aborted; failures++) {
+      let headers;
       try {
-        const init = { method: body ? "POST" : "GET", headers: await this.headers(more), body, signal };
+        headers = await this.headers(deadline - Date.now(), signal, more);
+        const init = { method: body ? "POST" : "GET", headers, body, signal };
         const left = deadline - Date.now();
         if (left <= 0) break;
-        return await this.attempt(path, init, Math.min(left, attemptTimeout), (response) => response.json());
+        return await this.attempt(path, init, Math.min(left, attemptTimeout), bodyOf);
       } catch (error) {
         last = error;
-        if (error instanceof PhubError) {
+        if (headers) {
           isInDoubt ||= key !== undefined && mayHaveRun(error);
           if (!isTransient(error) && (error.status === 422 || error.status === 500)) throw error;
           if (!isTransient(error)) break; // this says nothing about earlier attempts
@@ -142,13 +248,15 @@ class Transport {
 async function* events(response, timer) {
   const reader = response.body.getReader();
   const decoder = new TextDecoder();
+  const silence = response.headers.has("Phub-Heartbeat") ? SILENCE_MS : LONG_SILENCE_MS;
   let partial = "";
+  timer.restart(silence);
   for (let chunk; !(chunk = await reader.read()).done; ) {
-    timer.restart();
+    timer.restart(silence);
     const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
     lines[0] = partial + lines[0];
     partial = lines.pop();
-    for (const line of lines) if (line.startsWith("data:")) yield JSON.parse(line.slice(5));
+    for (const line of lines) if (line.startsWith("data:")) yield parse(line.slice(5));
   }
 }
 
@@ -211,7 +319,7 @@ class Watches {
   }
 
   deliver({ actor, view, error }) {
-    const text = JSON.stringify({ view, error });
+    const text = stringify({ view, error });
     for (const listener of this.listeners.get(actor) ?? []) {
       if (listener.last === text) continue;
       listener.last = text;
@@ -235,13 +343,15 @@ class Watches {
 
   async open(actors, signal, read) {
     if (signal.aborted) return;
+    let headers;
     try {
-      const init = { headers: await this.transport.headers(), signal };
-      await this.transport.attempt(`/_watch?${actors.map(parameter).join("&")}`, init, SILENCE_MS, read);
+      headers = await this.transport.headers(Math.min(this.transport.options.timeout ?? TIMEOUT_MS, TIMEOUT_MS), signal);
+      const path = `/_watch?${actors.map(parameter).join("&")}&heartbeat=fast`;
+      await this.transport.attempt(path, { headers, signal }, this.transport.patience(SILENCE_MS), read);
     } catch (error) {
-      if (signal.aborted || isTransient(error)) return;
+      if (signal.aborted || (headers && isTransient(error))) return;
       const mayRenew = error.status === 401 && typeof this.transport.options.token === "function";
-      if (error instanceof PhubError && !mayRenew) return this.refused(actors, error, signal);
+      if (headers && !mayRenew) return this.refused(actors, error, signal);
       for (const actor of actors) this.listeners.get(actor)?.forEach(({ onError }) => notify(onError, error));
     }
   }
@@ -270,7 +380,7 @@ function withNames(members, make) {
 }
 
 function segment(name) {
-  const isName = typeof name === "string" ? !/^\.{0,2}$/.test(name) : Number.isSafeInteger(name);
+  const isName = typeof name === "string" ? !/^\.{0,2}$/.test(name) : typeof name === "bigint" || Number.isSafeInteger(name);
   if (!isName) throw new TypeError(`a name is an integer, or a string other than "", "." and "..": ${name}`);
   return `/${encodeURIComponent(name)}`;
 }
@@ -282,7 +392,7 @@ export function connect(urls = new URL(".", import.meta.url), options = {}) {
   function actor(type, name) {
     const path = segment(type) + segment(name);
     async function call(method, args, { key, signal, timeout } = {}) {
-      const body = JSON.stringify(args ?? {});
+      const body = stringify(args ?? {});
       const lifetime = key == null ? KEY_SECONDS : MAX_KEY_SECONDS; // the application may repeat its own key much later
       key ??= await randomKey();
       return transport.request(path + segment(method), { body, key, lifetime, signal, timeout });
@@ -294,12 +404,13 @@ export function connect(urls = new URL(".", import.meta.url), options = {}) {
   }
 
   async function list(type, name, params, { signal, timeout } = {}) {
-    const given = new URLSearchParams(Object.entries(params ?? {}).filter(([, value]) => value != null));
+    const given = new URLSearchParams();
+    for (const [param, value] of Object.entries(params ?? {})) if (value != null) given.set(param, textOf(value));
     return transport.request(`/_list${segment(type)}${segment(name)}?${given}`, { signal, timeout });
   }
 
   async function find(type, query, { signal, timeout } = {}) {
-    return transport.request(`/_find${segment(type)}`, { body: JSON.stringify(query ?? {}), signal, timeout });
+    return transport.request(`/_find${segment(type)}`, { body: stringify(query ?? {}), signal, timeout });
   }
 
   const close = () => [...watches.listeners.keys()].forEach((watched) => watches.remove(watched));
