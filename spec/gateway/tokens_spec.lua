@@ -15,7 +15,8 @@ describe("a token", function()
     assert.matches("option audience or PHUB_GATEWAY_AUDIENCE", call(plain, { aud = "shop" }))
     for _, node in ipairs {
       gateway.run { secret = gateway.SECRET, within = { "env", "PHUB_GATEWAY_AUDIENCE=shop\n" } },
-      gateway.run { secret = gateway.SECRET, within = { "env", "PHUB_GATEWAY_AUDIENCE=x" }, gateway = 'audience = "shop"' },
+      gateway.run { secret = gateway.SECRET, within = { "env", "PHUB_GATEWAY_AUDIENCE=x" },
+        gateway = 'audience = "shop"' },
     } do
       for _, claims in ipairs { {}, { aud = "shop" }, { aud = { "mail", "shop" } } } do
         assert.is_true(call(node, claims))

@@ -23,8 +23,8 @@ local WEB_ASSETS = set_of [[
 function private.is_name(path)
   path = path:lower()
   local extension = path:match "%.(%w+)$"
-  if path:gsub("^/%.well%-known/", "/"):find "/%." or path:find "/hub%.db" or path:find "%.lua%.data/" then return true end
-  if path:find "[~#]$" or BACKUPS[extension] then return true end
+  if path:gsub("^/%.well%-known/", "/"):find "/%." or path:find "/hub%.db" then return true end
+  if path:find "%.lua%.data/" or path:find "[~#]$" or BACKUPS[extension] then return true end
   return not WEB_ASSETS[extension] and path:match "[^/]*$":find "%.luac?%f[^a-z]" ~= nil
 end
 
