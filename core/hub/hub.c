@@ -122,6 +122,7 @@ static void turn(ph_timer *t) {
   if (ph__restores(h) && h->cfg.founding_size > 1) ph__footing_check(h); /* the roster counts */
   ph__flush(h);
   ph__greet_clusters(h);
+  ph__greet_releases(h);
   next = earlier(next, earlier(ph__relays_run(h), ph__whole_look(h)));
   next = earlier(next, ph__storage_run(h));
   next = earlier(next, ph__company_log(h));

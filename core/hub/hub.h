@@ -331,8 +331,8 @@ int ph_op_place(ph_op *op, const void *nodes, size_t n) PH_MUST_CHECK;
 bool ph_op_look_up(ph_op *op, size_t n);
 /* Runs it. On success `done(ctx, op)` comes once, later, from the loop (never from inside); the op
  * is the caller's and ends with ph_op_free. Errors: PH_EALREADY (the rows concerned have status
- * ERROR, err PH_EALREADY), PH_EMISMATCH, PH_EPARTITIONED, PH_EOLDMEMBERS, PH_ENOTALIVE (stopping),
- * PH_ENOMEM; the op is then the caller's, unsubmitted. */
+ * ERROR, err PH_EALREADY), PH_EMISMATCH, PH_EPARTITIONED, PH_ENOTALIVE (stopping), PH_ENOMEM;
+ * the op is then the caller's, unsubmitted. */
 int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *ctx, ph_op *op),
                  void *ctx) PH_MUST_CHECK;
 /* Is an operation with this `asker` under way, in any hub of the node? */

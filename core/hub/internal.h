@@ -55,6 +55,7 @@
 #include "hub/reconcile/reconcile.h"
 #include "hub/registry/registry.h"
 #include "hub/registry/wire.h"
+#include "hub/release.h"
 #include "hub/requests/requests.h"
 #include "hub/requests/statics.h"
 #include "hub/stats.h"
@@ -211,9 +212,9 @@ static inline bool ph__restarts(const ph_spec *spec, const ph_bytes *reason) {
 static inline size_t ph__roster_size(const ph_hub *h) {
   return ph_buf_size(&h->durable.roster.members) / sizeof(uint64_t);
 }
-/* True if the member runs the previous release, or has not greeted yet. */
-static inline bool ph__is_old(const ph_member *m) {
-  return m->node->index != PH_SELF && m->release < PH_RELEASE;
+/* True if the member runs a release before this one, or has not greeted yet: see hub/release.h. */
+static inline bool ph__runs_before(const ph_member *m, uint64_t release) {
+  return m->node->index != PH_SELF && m->release < release;
 }
 
 /* A message waits for the child. If the child is queued, it begins next. */

@@ -9,20 +9,25 @@
 enum { PH_PROTOCOL_MIN = 1, PH_PROTOCOL_MAX = 1 };
 
 /* The previous release, whose nodes work with those of this one. Older nodes are refused. */
-#define PH_RELEASED "c0961d98"
+#define PH_RELEASED "260dd726"
 
 /* The version of that commit, for messages to users. */
-#define PH_RELEASED_VERSION "0.2.0"
+#define PH_RELEASED_VERSION "0.3.0"
 
-/* The number of this release, which a hub announces in its greeting. The previous release announces
+/* The numbers of releases, which a hub announces in its greeting. Releases before 0.3.0 announce
  * none, which counts as 0. */
-enum { PH_RELEASE = 3 };
+enum {
+  PH_RELEASE_0_3 = 3,
+  PH_RELEASE_0_4 = 4,
+  PH_RELEASE_OLDEST = PH_RELEASE_0_3, /* that a hub admits */
+  PH_RELEASE = PH_RELEASE_0_4         /* this one */
+};
 
 /* Feature bits: what a node understands. A node sends its bits in HELLO, in its link state and at
  * the start of a relayed stream. The receiver keeps the low 8 bits in ph_nodeent.features.
  *
- * All eight bits are taken. What hubs send to each other depends on PH_RELEASE instead: see
- * ph__is_old in hub/internal.h. */
+ * All eight bits are taken. What hubs send to each other depends on their releases instead: see
+ * hub/release.h. */
 enum {
   PH_FEATURE_NULL = 1,         /* null among values (PH_EXT_OBJECT) */
   PH_FEATURE_PERMITS = 2,      /* children run away from their arbiter (hub/moves/permit.h) */

@@ -1,5 +1,5 @@
--- What the previous release has works beside its nodes. What it lacks is refused while one of them takes part, and works
--- once that node has left. `make mixed` runs this.
+-- A node of the previous release closes the gates of this one, as a member and as an observer. Once it has left and the hub
+-- requires this release, it is refused. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/old_members.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -14,27 +14,31 @@ local WAIT_MS = 60000
 local HUB = [[{ hub_id = "h",
   partition_tolerance_strategy = phub.strategy.partition_tolerance.static_quorum { quorum_size = 1 } }]]
 
--- The reply or the error's code for each feature.
-local TRY = [[
-  local function try(id, field, value, key)
-    local spec = require "spec.support.purse".spec(id)
-    spec[field] = value
-    local sum, err = phub.call("h", spec, 1, { timeout = 30000, key = key })
-    return sum or err.code
-  end
-  local sleeps, once = try("a", "sleep_after", 1000), try("b", "exactly_once", true)
-  return ("%s %s %s %s"):format(sleeps, once, try("c", "durable", true, "k"), try("d", "key_lifetime", 60000)) ]]
+local GATES = [[
+  local release = require "phub.internal.release"
+  return release.has_members_before("h", release.V0_4), release.has_members_before("h", release.V0_4 - 1) ]]
+local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_4) ]]
+local KEYED_CALL = [[
+  local spec = require "spec.support.purse".spec(...)
+  spec.exactly_once, spec.key_lifetime = true, 60000
+  return assert(phub.call("h", spec, 1, { timeout = 30000, key = "k" })) ]]
 
-local c = cluster.start(0)
-local old, new = c:add { hub = HUB, env = OLD }, c:add { hub = HUB }
-eventually(function() return #new:eval "return phub.nodes 'h'" == 1 end, WAIT_MS)
-local results = new:eval_within(WAIT_MS, TRY)
-assert(results == "1 1 1 old_members", results)
-assert(old:logged "error" == 0 and #old:eval "return phub.nodes 'h'" == 1, old.process.errors)
+local c = cluster.start(0, { hub = HUB })
+local new = c:add()
+for i, hub in ipairs { HUB, '{ hub_id = "h", runs_children = false }' } do
+  local old = c:add { hub = hub, env = OLD }
+  eventually(function() return new:eval(GATES) end, WAIT_MS)
+  assert(select(2, new:eval(GATES)) == false and new:eval(REQUIRE) == false)
+  assert(new:eval_within(WAIT_MS, KEYED_CALL, "a" .. i) == 1, "a feature of the previous release is refused")
+  assert(old:logged "error" == 0, old.process.errors)
+  old:stop(WAIT_MS)
+  eventually(function() return not new:eval(GATES) end, WAIT_MS)
+end
 
-old:stop(WAIT_MS)
-eventually(function() return #new:sees() == 0 end, WAIT_MS)
-results = new:eval_within(WAIT_MS, TRY)
-assert(results == "2 2 1 1", results)
+eventually(function() return new:eval(REQUIRE) end, WAIT_MS)
+local old = c:add { env = OLD }
+eventually(function() return new:logged "is refused: it runs the previous release" == 1 end, WAIT_MS)
+assert(not new:eval(GATES) and #new:eval "return phub.nodes 'h'" == 0)
+old:kill()
 c:stop()
-print("ok", "only features that the previous release lacks wait for the end of an upgrade")
+print("ok", "nodes of the previous release close the gates, and are refused once the hub requires this release")

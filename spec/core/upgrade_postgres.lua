@@ -1,5 +1,5 @@
 -- A rolling upgrade of a hub in PostgreSQL from the previous release, under keyed calls whose callbacks have journals, casts
--- and timers. Nothing is lost or doubled, and the schema keeps format 1 while any hub has an old node. `make mixed` runs this.
+-- and timers. Nothing is lost or doubled, and the old nodes of another hub keep working. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/upgrade_postgres.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -97,10 +97,8 @@ local function upgrade()
   client = boot(nil, { runs_children = false })
   client:eval(LOAD, CALLERS, counts)
   await_progress()
-  assert(format() == "1" and server:sql "select hub from phub.old_sessions" == "other")
+  assert(format() == "2" and neighbour:eval [[ return phub.call("other", spec "a", "count") ]] == 1)
   neighbour:eval "assert(phub.stop 'other')"
-  eventually(function() return format() == "2" end, WAIT_MS)
-  assert(neighbour:eval(START, { hub_id = "other", storage = server.url }) == "storage_version")
   await_progress()
   client:eval "stops = true"
   eventually(function() return client:eval(CHECK) end, WAIT_MS)
@@ -113,4 +111,4 @@ for _, node in ipairs(ok and {} or c) do io.stderr:write(node.name, ":\n", node.
 server:stop()
 os_process.finish()
 assert(ok, err)
-print("ok", "a rolling upgrade of a hub in PostgreSQL loses nothing, and ends in format 2")
+print("ok", "a rolling upgrade of a hub in PostgreSQL loses nothing")

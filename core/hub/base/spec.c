@@ -10,7 +10,6 @@ void ph_specs_init(ph_specs *s, const ph_env *env, uint64_t seed) {
   s->seed = seed;
   ph_index_init(&s->index, env);
   ph_index_init(&s->entries, env);
-  s->extended = 0;
   s->forget = NULL;
 }
 
@@ -171,7 +170,6 @@ static int field_sleep_after(ph_spec *s, ph_reader *r) {
 }
 
 static int field_key_lifetime(ph_spec *s, ph_reader *r) {
-  s->extended = true;
   return read_ms(r, 1, &s->key_lifetime);
 }
 
@@ -274,7 +272,6 @@ int ph_spec_get(ph_specs *ss, const void *blob, size_t n, ph_spec **out, const c
     return err;
   }
   s->entry->specs++;
-  ss->extended += s->extended;
   *out = s;
   return 0;
 }
@@ -329,7 +326,6 @@ void ph_spec_unref(ph_specs *ss, ph_spec *s) {
   if (ss->forget) ss->forget(ss->forget_ctx, s);
   ph_index_remove(&ss->index, s->hash, s);
   s->entry->specs--;
-  ss->extended -= s->extended;
   ph_entry_unref(ss, s->entry);
   ph_free(ss->env, s);
 }

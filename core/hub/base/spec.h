@@ -30,7 +30,6 @@ typedef struct ph_spec {
   bool durable;                  /* its state outlives its node: saves/saves.h */
   bool exactly_once;             /* see hub/once.h */
   bool has_durable;              /* that field was given, true or false */
-  bool extended;                 /* it has a field that the previous release cannot read */
   uint64_t sleep_after;          /* ms without a callback, see children/sleep.c; 0: never */
   uint64_t key_lifetime;         /* ms; 0: the default */
   uint64_t plain_hash;           /* with it: ph_value_hash of the spec without that field */
@@ -52,7 +51,6 @@ typedef struct ph_specs { /* one per hub */
   const ph_env *env;
   ph_index index, entries;
   uint64_t seed;
-  size_t extended;                       /* how many are */
   void (*forget)(void *ctx, ph_spec *s); /* the host's: a spec is about to be freed; may be NULL */
   void *forget_ctx;
 } ph_specs;

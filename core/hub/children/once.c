@@ -6,10 +6,6 @@ bool ph_hub_is_stopping(const ph_hub *h) {
   return h->life.stops || h->self.leaving || ph__is_last(h);
 }
 
-bool ph_hub_has_old_members(const ph_hub *h) {
-  return ph__has_old_members(h);
-}
-
 uint64_t ph_row_start_tag(const ph_hub *h, const ph_row *r) {
   return ph__start_tag(h, r->live->num);
 }

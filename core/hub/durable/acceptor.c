@@ -72,10 +72,6 @@ static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
     cargo.size += ph__copy_size(c);
     cargo.records += c->records.bytes;
   }
-  if (!ph__can_receive(h, to, cargo.size)) {
-    ph__log_too_large(h, to, id, cargo.size);
-    return;
-  }
   ph_batch *b = ph__cargo_begin(h, &cargo);
   if (!b) return;
   ph_w_uint(&b->body, x->roster);

@@ -10,7 +10,7 @@ static bool is_strict(const ph_hub *h) {
 /* ---- The pair */
 
 /* How well a peer would serve in a pair. */
-enum { UNFIT, LEAVING, TOO_OLD, FAILING, SLOW, DRAINED, FIT };
+enum { UNFIT, LEAVING, FAILING, SLOW, DRAINED, FIT };
 
 /* By what the peer says of itself, so all nodes agree. */
 static int announced_fitness(const ph_hub *h, const ph_peer *p) {
@@ -21,12 +21,10 @@ static int announced_fitness(const ph_hub *h, const ph_peer *p) {
   return ph__drained(p->member) ? DRAINED : FIT;
 }
 
-/* As this node's second for that child. */
-static int fitness(const ph_hub *h, const ph_row *r, const ph_peer *p) {
+/* As this node's second. */
+static int fitness(const ph_hub *h, const ph_peer *p) {
   if (!p || p == h->durable.peers.self) return UNFIT;
   int announced = announced_fitness(h, p);
-  const ph_copy *c = announced > TOO_OLD && ph__is_old(p->member) ? r->reg->copies : NULL;
-  if (c && !ph__can_receive(h, p, ph__copy_size(c))) return TOO_OLD;
   return p->lag.is_slow && announced > SLOW && is_strict(h) ? SLOW : announced;
 }
 
@@ -51,12 +49,12 @@ static ph_peer *best_second(ph_hub *h, const ph_row *r) {
   for (size_t most = n < 2 ? n : 2, tried = 0; tried < n; tried = most, most = n) {
     size_t found = ph__homes_of(h, r, most, h->placement.homes);
     for (size_t i = tried; i < found; i++)
-      if (fitness(h, r, h->placement.homes[i]->peer) == FIT) return h->placement.homes[i]->peer;
+      if (fitness(h, h->placement.homes[i]->peer) == FIT) return h->placement.homes[i]->peer;
   }
   ph_peer *best = NULL;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all)
-    if (fitness(h, r, p) > fitness(h, r, best)) best = p;
-  bool releases_leaver = fitness(h, r, best) == LEAVING && !h->self.leaving && may_be_alone(h);
+    if (fitness(h, p) > fitness(h, best)) best = p;
+  bool releases_leaver = fitness(h, best) == LEAVING && !h->self.leaving && may_be_alone(h);
   return releases_leaver ? NULL : best;
 }
 
@@ -76,13 +74,12 @@ bool ph__has_better_pair(ph_hub *h, const ph_writer *w) {
   const ph_peer *second = w->epoch.second ? ph__peer(h, w->epoch.second) : NULL;
   const ph_row *r = w->reg->row;
   if (w->lazy != lazy_flags(h, second)) return true;
-  if (!second || fitness(h, r, second) == FIT || PH_BROKEN(LEAVE)) return false;
+  if (!second || fitness(h, second) == FIT || PH_BROKEN(LEAVE)) return false;
   const ph_peer *best = best_second(h, r);
   if (!best) return may_be_alone(h);
   /* Slowness counts only for a writer that waits. */
-  if (ph__is_held_up(h, w) || fitness(h, r, second) == TOO_OLD)
-    return fitness(h, r, best) > fitness(h, r, second);
-  return fitness(h, r, best) > announced_fitness(h, second);
+  if (ph__is_held_up(h, w)) return fitness(h, best) > fitness(h, second);
+  return fitness(h, best) > announced_fitness(h, second);
 }
 
 /* ---- Answers */

@@ -17,7 +17,7 @@ uint64_t ph__clone_flags(const ph_hub *h, const ph_member *to) {
  * last, then the older hub. None of these changes once the two have met, so both decide alike. */
 static bool has_copy(const ph_hub *h, const ph_member *twin, uint64_t flags) {
   static const uint64_t signs[] = {PH_IS_STARTING, PH_IS_RENAMED};
-  uint64_t own = ph__is_old(twin) ? 0 : ph__clone_flags(h, twin);
+  uint64_t own = ph__clone_flags(h, twin);
   for (size_t i = 0; i < sizeof signs / sizeof *signs; i++)
     if ((own ^ flags) & signs[i]) return own & signs[i];
   if (h->started != twin->started) return h->started > twin->started;
@@ -37,7 +37,7 @@ static void mark_as_copy(ph_hub *h, const ph_member *original) {
 }
 
 static void meet_twin(ph_hub *h, ph_member *m, const ph_status *theirs) {
-  bool is_fresh = ph__is_old(m) ? m->has_replied : theirs->flags & PH_HAS_TWIN;
+  bool is_fresh = theirs->flags & PH_HAS_TWIN;
   bool is_copy = has_copy(h, m, theirs->flags);
   if (!m->twin && !is_copy)
     ph_logf(h->env, PH_LOG_WARN, "hub %s: %s has a copy of this node's storage, and is refused",

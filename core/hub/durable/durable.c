@@ -370,10 +370,9 @@ bool ph__durable_handed_over(ph_hub *h) {
   return needed == 0 || (now >= due && now >= due + PH_MS(longest_copy_ms(h)));
 }
 
-/* An owner of the previous release does not move its replica away from a drained node. */
 static bool will_move_copy(const ph_hub *h, const ph_reg *reg) {
   const ph_row *r = reg->row;
-  if (r->child || has_stalled_owner(reg) || (r->facts && ph__is_old(r->facts->owner))) return false;
+  if (r->child || has_stalled_owner(reg)) return false;
   uint64_t self = h->durable.peers.self->status.id;
   for (const ph_claim *c = reg->claims; c && !(c->flags & PH_CLAIM_DELETED); c = c->next)
     if ((c->epoch.owner == self || c->epoch.second == self) && !is_retired(reg, c)) return true;

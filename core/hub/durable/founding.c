@@ -11,12 +11,6 @@ enum {
   DELAY_AFTER_MS = 5000
 };
 
-bool ph__has_old_members(const ph_hub *h) {
-  PH_EACH(const ph_member, m, &h->members.all, all)
-    if (ph__hears(m) && ph__is_old(m)) return true;
-  return false;
-}
-
 static uint64_t flags_of_any(const ph_hub *h) {
   uint64_t flags = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)

@@ -298,7 +298,7 @@ static ph_admission meet_with_rosters(ph_hub *h, ph_member *m, const ph_status *
 /* Beside a rival, a node becomes a peer only after its choice. Otherwise both clusters would
  * remember its name, and would send it their children. */
 static ph_admission meet_newcomer(const ph_hub *h, const ph_member *m) {
-  bool waits = h->durable.cluster.id && has_rival(h) && !m->peer && !ph__is_old(m);
+  bool waits = h->durable.cluster.id && has_rival(h) && !m->peer;
   return waits && !PH_BROKEN(CHOICE) ? PH_IGNORE : PH_ADMIT;
 }
 
@@ -319,20 +319,8 @@ ph_admission ph__clusters_meet(ph_hub *h, ph_member *m, const ph_status *theirs)
 int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r, ph_admission *out) {
   ph_reader copy = *r;
   ph_status theirs;
-  *out = PH_ADMIT;
-  if (h->specs.extended && ph__is_old(m)) {
-    if (!m->refuses)
-      ph_logf(
-          h->env, PH_LOG_ERROR,
-          "hub %s: %s runs the previous release of phub, which cannot read the specs of some of "
-          "this hub's children. Upgrade that node",
-          h->id, m->node->name);
-    m->refuses = true;
-    *out = PH_REFUSE;
-  } else if (ph_reader_left(r)) {
-    if (ph__r_status(h, &copy, &theirs)) return PH_EMALFORMED;
-    *out = ph__is_duplicate(h, m, &theirs) ? PH_IGNORE : ph__clusters_meet(h, m, &theirs);
-  }
+  if (ph__r_status(h, &copy, &theirs)) return PH_EMALFORMED;
+  *out = ph__is_duplicate(h, m, &theirs) ? PH_IGNORE : ph__clusters_meet(h, m, &theirs);
   if (*out == PH_REFUSE) return 0;
   m->refuses = m->refuses_for_good = false;
   m->foreign.cluster = 0;

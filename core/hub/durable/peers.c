@@ -411,7 +411,6 @@ static int take_status(ph_hub *h, ph_member *m, const ph_status *s, bool greets)
 int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
   ph_status s;
   ph__membership_changed(h);
-  if (!ph_reader_left(r)) return 0;
   int err = ph__r_status(h, r, &s);
   if (!err) err = take_status(h, m, &s, true);
   if (!err) err = ph__r_peers(h, r);

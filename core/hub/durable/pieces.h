@@ -32,9 +32,6 @@ typedef struct ph_cargo { /* a WRITE or a GRANT that is being built */
 } ph_cargo;
 
 bool ph__fits_one_message(const ph_hub *h, size_t size);
-/* False if the peer runs the previous release, and copies of that size would need pieces. */
-bool ph__can_receive(const ph_hub *h, const ph_peer *to, size_t size);
-void ph__log_too_large(ph_hub *h, const ph_peer *to, ph_key id, size_t size);
 bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x);
 /* As ph__register_row, which it is for small copies. Unless NULL, ph__cargo_end must follow. */
 ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x);

@@ -405,7 +405,7 @@ typedef struct ph_pieces { /* see pieces.h */
   ph_list shipments, deliveries, sweeps, garbage;
   struct ph_delivery *current; /* its row is being handled */
   ph_fence stored;             /* until the disk has the last slice of a sweep */
-  uint64_t token, log_at;
+  uint64_t token;
 } ph_pieces;
 
 typedef struct ph_durable {
@@ -647,7 +647,6 @@ void ph__cluster_enter(ph_hub *h, uint64_t id, uint64_t founded);
 void ph__roster_forget(ph_hub *h);
 bool ph__lacks_founders(const ph_hub *h); /* see ph_hub_config.founding_size */
 void ph__founding_look(ph_hub *h);
-bool ph__has_old_members(const ph_hub *h);              /* or observers: see ph__is_old */
 bool ph__join_is_over(const ph_hub *h, uint64_t since); /* all have answered, or time is up */
 void ph__import_all(ph_hub *h, ph_copy_kind kind);      /* drops all claims, and keeps the values */
 

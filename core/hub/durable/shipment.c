@@ -2,9 +2,8 @@
 #include "hub/internal.h"
 
 enum {
-  WINDOW = 8,           /* pieces without an acknowledgement */
-  NOTEWORTHY = 4 << 20, /* bytes: callers may notice how long such a copy takes */
-  LOG_MS = 60000
+  WINDOW = 8,          /* pieces without an acknowledgement */
+  NOTEWORTHY = 4 << 20 /* bytes: callers may notice how long such a copy takes */
 };
 
 typedef struct piece {
@@ -46,19 +45,6 @@ static shipment *find(const ph_hub *h, const ph_cargo *x) {
 
 bool ph__fits_one_message(const ph_hub *h, size_t size) {
   return size <= PH_MESSAGE_SLACK || size - PH_MESSAGE_SLACK <= h->node->max_message;
-}
-
-bool ph__can_receive(const ph_hub *h, const ph_peer *to, size_t size) {
-  return ph__fits_one_message(h, size) || !ph__is_old(to->member);
-}
-
-void ph__log_too_large(ph_hub *h, const ph_peer *to, ph_key id, size_t size) {
-  if (ph_now(h->env) < h->durable.pieces.log_at) return;
-  h->durable.pieces.log_at = ph_due(h->env, LOG_MS);
-  ph_logf(h->env, PH_LOG_ERROR,
-          "hub %s: child %.*s waits until %s is upgraded: its state and records have %zu bytes, "
-          "and the previous release takes only max_message",
-          h->id, (int)id.n, (const char *)id.p, to->name, size);
 }
 
 bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x) {
@@ -119,10 +105,8 @@ static void pack_records(ph_hub *h, shipment *s, const ph_keyed *records) {
 }
 
 ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x) {
-  PH_ASSERT(ph__can_receive(h, x->to, x->size));
   bool is_small = x->records <= h->node->piece_bytes && ph__fits_one_message(h, x->size);
-  if (is_small || ph__is_old(x->to->member))
-    return x->row = ph__register_row(h, x->to, x->kind, x->id);
+  if (is_small) return x->row = ph__register_row(h, x->to, x->kind, x->id);
   shipment *s = find(h, x);
   if (s) shipment_free(h, s);
   if (!(s = ph_alloc(h->env, sizeof *s + x->id.n))) {

@@ -47,10 +47,9 @@ static size_t bytes_per_write(const ph_hub *h) {
   return h->node->piece_bytes * WRITE_PIECES;
 }
 
-/* The previous release would take loose records for damage. */
 static bool needs_sweep(const ph_hub *h, const ph_keyed *k) {
   bool is_large = ph__keyed_count(k) > records_per_write(h) || k->bytes > bytes_per_write(h);
-  return is_large && h->registry.unstored.noted && !ph__has_old_members(h);
+  return is_large && h->registry.unstored.noted;
 }
 
 static void touch(ph_hub *h, const sweep *s, uint64_t hash) {

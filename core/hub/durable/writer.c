@@ -229,17 +229,12 @@ static void send_to_second(ph_hub *h, ph_writer *w, ph_peer *second) {
 }
 
 /* False: the write waits. Only a whole copy can go in pieces. */
-static bool prepare_for_second(ph_hub *h, ph_writer *w, const ph_peer *second) {
+static bool prepare_for_second(ph_hub *h, ph_writer *w) {
   size_t changes = ph_buf_size(&w->changes);
   if (!w->sends_whole && changes && !ph__fits_one_message(h, changes + patch_of(w).middle.n))
     w->sends_whole = true;
-  if (!w->sends_whole) return true;
-  if (ph__copy_load(h, w->own)) {
-    ph__writer_delay(h, w);
-    return false;
-  }
-  if (ph__can_receive(h, second, ph__copy_size(w->own))) return true;
-  ph__log_too_large(h, second, ph__register_id(w->reg), ph__copy_size(w->own));
+  if (!w->sends_whole || !ph__copy_load(h, w->own)) return true;
+  ph__writer_delay(h, w);
   return false;
 }
 
@@ -251,7 +246,7 @@ static void send_write(ph_hub *h, ph_writer *w) {
     ph__lag_watch(h, w, second);
     return;
   }
-  if (second && !prepare_for_second(h, w, second)) return;
+  if (second && !prepare_for_second(h, w)) return;
   bool changed = w->sends_whole || w->dirty;
   w->sent = w->handle->written;
   w->sent_version = w->own->version;

@@ -7,7 +7,7 @@
  * members.c: finding them. tell.c: messages to them; the rows of a turn are gathered, and go out in
  * the flush at its end or before anything that rests on them. relay.h: changes that reach most
  * members through others. ack.h: what they have for certain. survey.c: is every member there?
- * company.h: those whose storage is needed. */
+ * company.h: those whose storage is needed. release.c: which releases of phub they run. */
 #ifndef PH_HUB_MEMBER_H
 #define PH_HUB_MEMBER_H
 
@@ -173,9 +173,8 @@ typedef struct ph_member {
   struct ph_peer *peer;   /* its identity for registers; NULL: it has told none */
   uint64_t status_serial; /* of the last status that it was sent */
   bool kept_out;          /* its last greeting was not admitted: see ph_admission */
-  bool refuses;           /* its saved states are of another cluster, or it is too old, */
+  bool refuses;           /* its saved states are of another cluster, */
   bool refuses_for_good;  /* and that cluster works */
-  bool has_replied;       /* its last greeting asked for no answer */
   ph_twin twin;
   ph_foreign foreign;
   ph_exchange sync;
@@ -233,6 +232,8 @@ typedef struct ph_members {
   /* After the loss of an unmet target of `join`: how many targets must be in view again. */
   size_t awaited_targets;
   ph_observed observed;
+  uint64_t required_release; /* nodes of earlier releases are refused; 0: PH_RELEASE_OLDEST */
+  bool announces_release;    /* the others have yet to learn that it was raised */
   /* what this turn has to tell all of them */
   ph_batch *changes, *passes, *facts;
   bool changes_add;      /* some of the changes say more than that something has ended */
@@ -302,5 +303,10 @@ ph_on_message ph__on_survey, ph__on_surveyed;
 void ph__surveys_gone(ph_hub *h, const ph_nodeent *node);
 void ph__surveys_again(ph_hub *h);
 void ph__surveys_end(ph_hub *h);
+
+/* ---- release.c */
+/* As ph_hub_require_release, whoever is reachable: for a storage that holds newer data. */
+void ph__refuse_before(ph_hub *h, uint64_t release);
+bool ph__admits_release(ph_hub *h, const ph_member *m); /* logs a refusal once */
 
 #endif

@@ -431,20 +431,11 @@ static bool needs_quorum(const ph_op *op) {
   return !op->proposal && !op->undoes;
 }
 
-/* Nodes of the previous release could not read such a spec. */
-static bool is_too_new(const ph_hub *h, const ph_op *op) {
-  if (!h->specs.extended || op->kind != PH_OP_START || !ph__has_old_members(h)) return false;
-  for (size_t i = 0; i < op->count; i++)
-    if (op->rows[i].spec->extended) return true;
-  return false;
-}
-
 int ph_op_submit(ph_op *op, const ph_op_options *o, void (*done)(void *, ph_op *), void *ctx) {
   ph_hub *h = op->hub;
   if (!h || (h->life.stops && !op->for_messages)) return PH_ENOTALIVE;
   if (h->rules.mismatch && !op->proposal) return ph__refusal(h);
   if (ph__partitioned(&h->self) && needs_quorum(op)) return PH_EPARTITIONED;
-  if (is_too_new(h, op)) return PH_EOLDMEMBERS;
   op->opt = *o;
   int err = 0;
   if (o->check_existing) (void)ph_op_look_up(op, SIZE_MAX);

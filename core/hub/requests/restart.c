@@ -92,7 +92,6 @@ static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   if (!err && q->spec != r->live->spec) {
     *why = spec_refusal(r->live, q->spec);
     if (*why) return PH_ESPEC;
-    if (q->spec->extended && ph__has_old_members(h)) return PH_EOLDMEMBERS;
     err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);
   }
   if (!err && r->child) ph__restart_here(h, r->child);

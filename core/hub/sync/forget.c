@@ -29,9 +29,7 @@ static int tell(ph_node *n, const ph_nodeent *to, ph_key name, uint64_t incarnat
   return err;
 }
 
-/* The previous release would take a reminder for an order, and forget the node's replacement. */
 void ph__forgotten_tell(ph_hub *h, const ph_member *to) {
-  if (ph__is_old(to)) return;
   for (const ph_requester *q = NULL; (q = ph__requester_after(h, q));)
     if (q->forgotten && tell(h->node, to->node, (ph_key){q->name, q->name_len}, q->incarnation, 0))
       return; /* the member keeps what it has */
@@ -103,9 +101,9 @@ int ph_node_forget(ph_node *n, const char *text, size_t len) {
 void ph__on_forget(ph_node *n, ph_reader *r) {
   const char *text;
   size_t len;
-  uint64_t incarnation, before = UINT64_MAX;
+  uint64_t incarnation, before;
   if (ph_r_str(r, &text, &len, PH_MAX_NAME) || len == 0 || ph_r_uint(r, &incarnation) ||
-      (ph_reader_left(r) && ph_r_uint(r, &before))) {
+      ph_r_uint(r, &before)) {
     n->unknown_frames++;
     return;
   }

@@ -231,7 +231,7 @@ static void node_up(hs *s, int i) {
   if (s->piece_bytes) n->node.piece_bytes = s->piece_bytes;
   n->join_list = n->answered = 0;
   if (s->has_join_lists) n->node.join_hooks = (ph_join_hooks){n, has_joined_all, is_in_join_list};
-  if (s->previous_release) n->node.release = 0;
+  n->node.release = PH_RELEASE - s->releases_behind;
   ph_standby_init(&n->standby, &s->te.env, &n->node.seal);
   if (!s->nameless)
     assert_int_equal(ph_node_name(&n->node, n->name, strlen(n->name), n->incarnation), 0);

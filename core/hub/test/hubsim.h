@@ -129,15 +129,15 @@ typedef struct hs {
   ph_hub_config config;               /* of hubs to come */
   ph_buf given[PH_KINDS], strategies; /* and their strategies: see hs_strategy */
   bool mirror;
-  bool durable;          /* so are children that start from now on */
-  uint64_t sleep_after;  /* of these, ms; 0: they do not sleep */
-  uint64_t argument;     /* for the start functions of specs to come; 0: they have none */
-  bool has_join_lists;   /* nodes to come wait at the founding for those that hs_join has named */
-  size_t piece_bytes;    /* ph_node.piece_bytes of nodes to come; 0: the default */
-  bool declines_forks;   /* they do not merge the state from the other side of a partition */
-  bool previous_release; /* nodes that start now announce the previous release */
-  bool disks, always;    /* hubs to come have a storage, and answers wait for it */
-  ph_memdb *database;    /* that hubs to come use; freed by hs_end. NULL: none */
+  bool durable;            /* so are children that start from now on */
+  uint64_t sleep_after;    /* of these, ms; 0: they do not sleep */
+  uint64_t argument;       /* for the start functions of specs to come; 0: they have none */
+  bool has_join_lists;     /* nodes to come wait at the founding for those that hs_join has named */
+  size_t piece_bytes;      /* ph_node.piece_bytes of nodes to come; 0: the default */
+  bool declines_forks;     /* they do not merge the state from the other side of a partition */
+  uint8_t releases_behind; /* nodes that start now announce an earlier release */
+  bool disks, always;      /* hubs to come have a storage, and answers wait for it */
+  ph_memdb *database;      /* that hubs to come use; freed by hs_end. NULL: none */
   uint64_t mixes;   /* not 0: they are given either of two distribution strategies, by chance */
   const char *tag;  /* in the metadata of starts to come; NULL: they have none */
   ph_buf guide;     /* those that starts to come name, see hs_guide; empty: none */

@@ -49,7 +49,7 @@ void hs_stop_all(hs *s, int node, int from, int n) {
 }
 
 void hs_greeting(ph_hub *h, const void *strategies, size_t n, bool answer, ph_buf *out) {
-  ph__head(h, out, PH_H_HELLO, 10);
+  ph__head(h, out, PH_H_HELLO, 14);
   ph_w_nil(out);
   ph_w_nil(out);
   ph_w_uint(out, h->started);
@@ -59,5 +59,11 @@ void hs_greeting(ph_hub *h, const void *strategies, size_t n, bool answer, ph_bu
   ph_w_uint(out, 1);
   ph_w_bool(out, false);
   ph_w_uint(out, 0);
+  ph_w_bool(out, false);
+  ph_w_array(out, 9); /* a status without an id */
+  for (int i = 0; i < 8; i++) ph_w_uint(out, 0);
+  ph_w_array(out, 0);
+  ph_w_uint(out, 0);
+  ph_w_uint(out, PH_RELEASE_OLDEST);
   ph_w_bool(out, false);
 }

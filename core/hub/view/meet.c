@@ -20,7 +20,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
   if (h->life.stage == PH_APART) {
     ph__head(h, &b, PH_H_NOHUB, 0);
   } else {
-    ph__head(h, &b, PH_H_HELLO, 14);
+    ph__head(h, &b, PH_H_HELLO, 15);
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
     ph_w_cstr(&b, "");
     ph_w_uint(&b, h->started);
@@ -35,6 +35,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_uint(&b, ph__database_identity(h));
     ph_w_uint(&b, h->node->release);
     ph_w_bool(&b, h->cfg.waives_leases);
+    ph_w_uint(&b, h->members.required_release);
   }
   if (ph__send(h, m, &b)) ph__oom(h);
 }
@@ -238,7 +239,7 @@ void ph__meeting_begins(ph_hub *h, ph_member *m) {
   ph__event_node(h, PH_E_PRE_CLUSTER_JOIN, m->node);
 }
 
-/* The member's saved states cannot be combined with this hub's, or not yet. */
+/* The member is too old, or its saved states cannot be combined with this hub's, or not yet. */
 static void keep_out(ph_hub *h, ph_member *m, ph_admission verdict, bool answer) {
   ph_buf b;
   bool is_news = answer || m->phase != PH_ABSENT;
@@ -256,11 +257,25 @@ static void keep_out(ph_hub *h, ph_member *m, ph_admission verdict, bool answer)
   ph__view_check(h);
 }
 
-/* `r` is at the status of a greeting. The previous release ends its greeting before these fields.
- */
-static void read_additions(ph_member *m, ph_reader r) {
+void ph__greet_releases(ph_hub *h) {
+  if (!h->members.announces_release) return;
+  h->members.announces_release = false;
+  PH_EACH(ph_member, m, &h->members.all, all) {
+    if (!ph__hears(m)) continue;
+    if (ph__admits_release(h, m))
+      hello(h, m, false);
+    else
+      keep_out(h, m, PH_REFUSE, false);
+  }
+}
+
+/* `r` is at the status of a greeting. Earlier releases end their greetings before some of these
+ * fields. Returns the release that the member requires, or 0. */
+static uint64_t read_additions(ph_member *m, ph_reader r) {
+  uint64_t required;
   if (ph_r_skip(&r) || ph_r_skip(&r) || ph_r_uint(&r, &m->release)) m->release = 0;
   if (!m->release || ph_r_bool(&r, &m->waives_leases)) m->waives_leases = false;
+  return ph__runs_before(m, PH_RELEASE_0_4) || ph_r_uint(&r, &required) ? 0 : required;
 }
 
 int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
@@ -280,10 +295,10 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
     hub_gone(h, m, false);
   }
   m->started = started;
-  read_additions(m, *r);
-  m->has_replied = !answer;
+  uint64_t required_release = read_additions(m, *r);
   m->promised = 0;
-  ph_admission verdict = ph__shares_database(h, m, r) ? PH_ADMIT : PH_REFUSE;
+  bool is_compatible = ph__admits_release(h, m) && ph__shares_database(h, m, r);
+  ph_admission verdict = is_compatible ? PH_ADMIT : PH_REFUSE;
   bool is_decided = verdict == PH_REFUSE || observes || h->life.stage == PH_APART;
   int err = is_decided ? 0 : ph__durable_admits(h, m, r, &verdict);
   if (err) return err;
@@ -293,6 +308,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   }
   if (m->kept_out) ph__link_reset(h, m); /* what it has sent meanwhile was dropped */
   m->kept_out = false;
+  ph__refuse_before(h, required_release);
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;
   bool other_rank = m->phase == PH_INCLUDED && m->since != since;

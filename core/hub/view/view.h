@@ -63,6 +63,7 @@ void ph__meeting_begins(ph_hub *h, ph_member *m); /* it runs the hub */
 int ph__keep_strategies(ph_hub *h, ph_member *m, const uint8_t *p, size_t n) PH_MUST_CHECK;
 void ph__greet(ph_hub *h);          /* all nodes in view that it does not know yet */
 void ph__greet_clusters(ph_hub *h); /* as ph__durable_greets says */
+void ph__greet_releases(ph_hub *h); /* after ph__refuse_before */
 void ph__greet_again(ph_hub *h);    /* those that did not answer */
 void ph__step_aside(ph_hub *h);     /* it has given all away, and works with nobody */
 /* This hub leaves. Those that stand apart hear of it, and may take the children of the last one.

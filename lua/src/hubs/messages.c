@@ -580,7 +580,7 @@ static void send_spec_ahead(lua_State *L, const lph_hub *hub, ph_key id, ph_pid 
   lph_ctx *ctx = hub->ctx;
   int top = lua_gettop(L), err;
   const ph_row *row = ph_hub_find(hub->h, id.p, id.n);
-  if (!row || !ph_row_spec(row)->exactly_once || ph_hub_has_old_members(hub->h)) return;
+  if (!row || !ph_row_spec(row)->exactly_once) return;
   luaL_checkstack(L, 4, NULL);
   lua_createtable(L, 0, 3);
   lph_field(L, "op", "succeed");

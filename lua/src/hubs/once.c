@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "hub/once.h"
+#include "hub/release.h"
 #include "hubs/hubs.h"
 #include "process/once.h"
 #include "process/pairs.h"
@@ -465,7 +466,7 @@ static int is_stopping(lua_State *L) {
 
 static int has_old_members(lua_State *L) {
   const ph_hub *h = hub_of(L);
-  return push_boolean(L, h && ph_hub_has_old_members(h));
+  return push_boolean(L, h && ph_hub_has_members_before(h, PH_RELEASE_0_3));
 }
 
 /* gen_server.step([name,] fn) */

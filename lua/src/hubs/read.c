@@ -3,6 +3,7 @@
 
 #include "process/lsched.h"
 
+#include "hub/release.h"
 #include "hubs/hubs.h"
 
 /* ---- Pieces of what is handed out ------------------------------------------------------------ */
@@ -268,6 +269,28 @@ static int is_partitioned(lua_State *L) {
   return 1;
 }
 
+static uint64_t check_release(lua_State *L) {
+  lua_Integer release = luaL_checkinteger(L, 2);
+  luaL_argcheck(L, release >= 0 && release <= PH_RELEASE, 2, "no such release");
+  return (uint64_t)release;
+}
+
+/* has_members_before(hub, release) -> boolean; see hub/release.h */
+static int has_members_before(lua_State *L) {
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  uint64_t release = check_release(L);
+  lua_pushboolean(L, hub && ph_hub_has_members_before(hub->h, release));
+  return 1;
+}
+
+/* require_release(hub, release) -> boolean; likewise */
+static int require_release(lua_State *L) {
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  uint64_t release = check_release(L);
+  lua_pushboolean(L, hub && ph_hub_require_release(hub->h, release));
+  return 1;
+}
+
 static const luaL_Reg functions[] = {{"get_pid", get_pid},
                                      {"get_pids", get_pids},
                                      {"child_holder", child_holder},
@@ -277,6 +300,8 @@ static const luaL_Reg functions[] = {{"get_pid", get_pid},
                                      {"is_alive", is_alive},
                                      {"is_locked", is_locked},
                                      {"is_partitioned", is_partitioned},
+                                     {"has_members_before", has_members_before},
+                                     {"require_release", require_release},
                                      {NULL, NULL}};
 
 void lph_read_open(lph_ctx *ctx, lua_State *L) {

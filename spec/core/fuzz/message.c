@@ -244,6 +244,9 @@ static void scalar(maker *m, ph_buf *b, char kind, uint8_t x) {
   case '1':
     ph_w_uint(b, kind == '1');
     break;
+  case 'R':
+    ph_w_uint(b, x & 1 ? PH_RELEASE : PH_RELEASE_OLDEST);
+    break;
   case 'P':
     ph_w_uint(b, x & 1 ? PH_FACT_PASSED : 0);
     break;

@@ -30,13 +30,8 @@ static size_t records_on(sc *s, int node) {
   return reg->copies ? ph__keyed_count(&reg->copies->records) : 0;
 }
 
-/* The nodes in `old` run the previous release. */
-static sc *begin(const char *old) {
+static sc *begin(void) {
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
-  s->w->previous_release = true;
-  sc_crash(s, old);
-  sc_restart(s, old);
-  s->w->previous_release = false;
   hs_ms(s->w, SC_SILENCE_MS);
   sc_found(s);
   sc_start(s, 0);
@@ -48,7 +43,7 @@ static sc *begin(const char *old) {
 
 static void records_reach_a_new_second_and_a_new_owner_and_their_disks(void **state) {
   (void)state;
-  sc *s = begin("");
+  sc *s = begin();
   sc_count_to(s, 0, 1, 2);
   sc_crash(s, "0");
   assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), 2);
@@ -72,7 +67,7 @@ static bool has_stored_more(hs *w, void *before) {
 
 static void a_crash_in_the_middle_leaves_the_old_copy_and_no_garbage(void **state) {
   (void)state;
-  sc *s = begin("");
+  sc *s = begin();
   size_t before = ph_buf_size(&s->w->n[1].disk.records);
   s->w->n[1].disk.ms = 100;
   assert_int_equal(sc_call(s, 0, SC_INCREMENT, 1), SC_NO_ANSWER);
@@ -83,26 +78,6 @@ static void a_crash_in_the_middle_leaves_the_old_copy_and_no_garbage(void **stat
   assert_int_equal(sc_read(s, 2, 2 * SC_PATIENCE_MS), 1);
   assert_int_equal(records_on(s, 1), 0);
   assert_false(is_sweeping(s->w, &(int){1}) || has_stored_more(s->w, &before));
-  sc_free(s);
-}
-
-static void a_large_copy_avoids_a_second_of_the_previous_release(void **state) {
-  (void)state;
-  sc *s = begin("1");
-  sc_count_to(s, 0, 1, 2);
-  assert_int_equal(records_on(s, 2), RECORDS);
-  sc_free(s);
-}
-
-static void a_large_copy_waits_for_a_new_node_and_says_so(void **state) {
-  (void)state;
-  sc *s = begin("12");
-  assert_int_equal(sc_call(s, 0, SC_INCREMENT, SC_PATIENCE_MS), SC_NO_ANSWER);
-  assert_int_equal(s->errors, 1);
-  sc_crash(s, "2");
-  sc_restart(s, "2");
-  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 2);
-  assert_int_equal(records_on(s, 2), RECORDS);
   sc_free(s);
 }
 
@@ -122,8 +97,6 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(records_reach_a_new_second_and_a_new_owner_and_their_disks),
       cmocka_unit_test(a_crash_in_the_middle_leaves_the_old_copy_and_no_garbage),
-      cmocka_unit_test(a_large_copy_avoids_a_second_of_the_previous_release),
-      cmocka_unit_test(a_large_copy_waits_for_a_new_node_and_says_so),
       cmocka_unit_test(a_joining_node_gets_large_metadata_in_many_messages),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,109 @@
+/* Nodes of different releases in one hub: see hub/release.h. */
+#include "scenario.h"
+
+static void restart_behind(sc *s, const char *nodes, uint8_t releases) {
+  s->w->releases_behind = releases;
+  sc_crash(s, nodes);
+  sc_restart(s, nodes);
+  s->w->releases_behind = 0;
+  hs_ms(s->w, SC_SILENCE_MS);
+}
+
+static ph_hub *hub(sc *s, int node) {
+  return s->w->n[node].hub;
+}
+
+static void a_gate_is_closed_only_by_members_before_its_release(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  restart_behind(s, "2", 1);
+  sc_await_view(s, "012");
+  assert_true(ph_hub_has_members_before(hub(s, 0), PH_RELEASE));
+  assert_false(ph_hub_has_members_before(hub(s, 0), PH_RELEASE - 1));
+  assert_false(ph_hub_require_release(hub(s, 0), PH_RELEASE));
+  assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE - 1));
+  restart_behind(s, "2", 0);
+  assert_false(ph_hub_has_members_before(hub(s, 0), PH_RELEASE));
+  restart_behind(s, "2", 1); /* a rollback */
+  sc_await_view(s, "012");
+  assert_int_equal(s->errors, 0);
+  sc_free(s);
+}
+
+static void an_observer_closes_a_gate(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  s->w->releases_behind = 1;
+  hs_observer(s->w);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_true(ph_hub_has_members_before(hub(s, 1), PH_RELEASE));
+  sc_free(s);
+}
+
+static void a_node_that_is_two_releases_behind_is_refused(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  restart_behind(s, "2", 2);
+  assert_int_equal(hub(s, 0)->members.hellos, 1);
+  assert_int_equal(hub(s, 2)->members.hellos, 0);
+  assert_int_equal(s->errors, 2);
+  sc_start(s, 0);
+  sc_count_to(s, 1, 0, 2);
+  sc_free(s);
+}
+
+static void all_nodes_refuse_the_previous_release_once_one_requires_this_one(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE));
+  hs_ms(s->w, 100);
+  restart_behind(s, "0", 0); /* it learns the requirement back from the others */
+  restart_behind(s, "2", 1);
+  assert_int_equal(hub(s, 2)->members.hellos, 0);
+  assert_int_equal(s->errors, 2);
+  sc_start(s, 0);
+  sc_count_to(s, 1, 0, 2);
+  restart_behind(s, "2", 0);
+  sc_await_view(s, "012");
+  sc_free(s);
+}
+
+static void a_member_is_put_out_when_the_requirement_arrives_after_it(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  restart_behind(s, "2", 1);
+  ph__refuse_before(hub(s, 0), PH_RELEASE);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_false(ph_hub_has_members_before(hub(s, 1), PH_RELEASE));
+  sc_start(s, 0);
+  sc_count_to(s, 1, 0, 2);
+  sc_free(s);
+}
+
+static void a_minority_cannot_require_a_release(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  restart_behind(s, "1", 1);
+  restart_behind(s, "2", 1);
+  sc_partition(s, "0|12");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_false(ph_hub_require_release(hub(s, 0), PH_RELEASE));
+  sc_heal(s);
+  sc_await_view(s, "012");
+  sc_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_gate_is_closed_only_by_members_before_its_release),
+      cmocka_unit_test(an_observer_closes_a_gate),
+      cmocka_unit_test(a_node_that_is_two_releases_behind_is_refused),
+      cmocka_unit_test(all_nodes_refuse_the_previous_release_once_one_requires_this_one),
+      cmocka_unit_test(a_member_is_put_out_when_the_requirement_arrives_after_it),
+      cmocka_unit_test(a_minority_cannot_require_a_release),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,50 @@
+/* Which releases the members run, and which ones the hub admits: see hub/release.h. */
+#include "hub/release.h"
+#include "hub/internal.h"
+
+static uint64_t oldest_admitted(const ph_hub *h) {
+  uint64_t required = h->members.required_release;
+  return required > PH_RELEASE_OLDEST ? required : PH_RELEASE_OLDEST;
+}
+
+bool ph_hub_has_members_before(const ph_hub *h, uint64_t release) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (ph__hears(m) && ph__runs_before(m, release)) return true;
+  return false;
+}
+
+static bool knows_cluster(const ph_hub *h) {
+  if (ph__observes(h)) return h->members.hellos > 0;
+  return h->view.settled && !ph__partitioned(&h->self);
+}
+
+bool ph_hub_require_release(ph_hub *h, uint64_t release) {
+  PH_ASSERT(release <= PH_RELEASE);
+  if (release <= oldest_admitted(h)) return true;
+  if (!knows_cluster(h) || ph_hub_has_members_before(h, release)) return false;
+  ph__refuse_before(h, release);
+  return true;
+}
+
+void ph__refuse_before(ph_hub *h, uint64_t release) {
+  if (release <= oldest_admitted(h) || release > h->node->release) return;
+  h->members.required_release = release;
+  h->members.announces_release = true;
+  ph__kick(h);
+}
+
+bool ph__admits_release(ph_hub *h, const ph_member *m) {
+  if (!ph__runs_before(m, oldest_admitted(h))) return true;
+  if (m->kept_out) return false;
+  if (ph__runs_before(m, PH_RELEASE_OLDEST))
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s: %s is refused: its release of phub is older than " PH_RELEASED_VERSION
+            "; upgrade all nodes to " PH_RELEASED_VERSION " first",
+            h->id, m->node->name);
+  else
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s: %s is refused: it runs the previous release of phub, and the hub has data "
+            "which that release cannot read. Upgrade that node",
+            h->id, m->node->name);
+  return false;
+}
