@@ -199,7 +199,11 @@ describe("exactly_once", function()
     end)
   end
 
-  rule("8: sorts pairs inside callbacks", {}, function()
+  -- phub's `pairs` is written in C (lua/src/process/pairs.c), and has Lua's own as its second upvalue.
+  rule("8: sorts pairs inside callbacks", {
+    ["the table's own order"] =
+      { "server", "\nreturn server\n", "\npairs = select(2, debug.getupvalue(pairs, 2))\nreturn server\n" },
+  }, function()
     local c <close> = start(function(code)
       function code.each()
         local names = {}
