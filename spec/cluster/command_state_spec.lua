@@ -109,14 +109,15 @@ describe("the command phub state", function()
   end)
 
   -- With this timeout, a Lua callback for each byte of a string fails as it does by default for many megabytes.
+  -- The strings are no longer than that needs, because parsing costs about 2 µs of CPU time for each escape.
   it("converts long strings and keys without a stretch in which Lua cannot yield", function()
     local p = os_process.lua [[
       local phub, core = require "phub", require "phub.core"
       local state_json = require "phub.command.state_json"
       phub.run(function()
-        assert(phub.node.start { name = "long@127.0.0.1", listen = "127.0.0.1:0", unyieldable_timeout = 20 })
+        assert(phub.node.start { name = "long@127.0.0.1", listen = "127.0.0.1:0", unyieldable_timeout = 2 })
         for _, piece in ipairs { "\xFF", '"\1', "\u{85}\u{2028}" } do
-          local long = piece:rep(500000)
+          local long = piece:rep(50000)
           local packed = core.state_pack { [long] = long }
           assert(state_json.decode(state_json.encode("h", "a", packed), "a").packed == packed)
         end
