@@ -29,11 +29,18 @@ end
 
 function _G.it(name, fn) table.insert(block.parts, { name = name, fn = fn }) end
 
-function _G.pending() end
+local SKIPPED = {} -- the error that ends a pending test
+local is_running = false
+
+function _G.pending(name)
+  if is_running then error(SKIPPED) end
+  _G.it(name, function() error(SKIPPED) end)
+end
 
 function _G.finally(fn) cleanup = fn end
 
 local function show(err)
+  if err == SKIPPED then return err end
   return debug.traceback(type(err) == "table" and tostring(err.message or err) or tostring(err), 2)
 end
 
@@ -53,6 +60,7 @@ end
 
 local function report(name, ok, err)
   count = count + 1
+  if err == SKIPPED then return print(("ok %d - # SKIP %s"):format(count, name)) end
   if not ok then failed = failed + 1 end
   print(("%s %d - %s"):format(ok and "ok" or "not ok", count, name))
   if not ok then print("# " .. err:gsub("\n", "\n# ")) end
@@ -86,6 +94,7 @@ local function run(of, prefix)
 end
 
 _G.assert(loadfile(path))()
+is_running = true
 run(block, "")
 print("1.." .. count)
 os.exit(failed == 0 and 0 or 1, true)

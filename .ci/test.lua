@@ -6,10 +6,10 @@
 -- Both kinds speak TAP (cmocka and busted by themselves), and the sums are made of those lines. A
 -- program that prints no plan, fewer results than planned, ends with another code than its results
 -- say, outlives its time, trips a sanitizer or leaves a process behind counts as one failure more.
--- A skipped test is printed; with CI=true it is a failure.
+-- Skipped tests are named and counted above that line; with CI=true each is a failure.
 --
 -- Each file runs exactly once. A file that measures wall-clock time has a comment line `alone: the reason`, and runs
--- after the others with nothing beside it.
+-- after the others with nothing beside it. Runs that share PHUB_SLOTS also share these limits (.ci/slots).
 --
 -- Each gets SPEC_TIMEOUT seconds (180); a file may ask for more with a line `-- timeout: 400`.
 -- SAN=address or SAN=thread: core.so of that flavour is loaded into the stock interpreter, with the
@@ -200,11 +200,11 @@ local function result_of(job, code, seconds, cpu)
   return r
 end
 
--- Runs each job in a shell, which reports its end by a line `number code seconds user-CPU system-CPU`.
-local RUNNER = [[
-xargs -r -P %d -I{} bash -c '
-  TIMEFORMAT="%%0R %%0U %%0S"
-  times=$({ time . "$1/job.$2" 2>/dev/null; } 2>&1); echo "$2 $? $times"' bash %s {} ]]
+-- Runs a job, and reports its end by a line `number code seconds user-CPU system-CPU`.
+local TIMED = [[
+TIMEFORMAT="%%0R %%0U %%0S"
+times=$({ time %s; } 2>&1)
+echo "%d $? ${times##*$'\n'}"]]
 
 local function write(path, text)
   local file <close> = assert(io.open(path, "w"))
@@ -213,13 +213,14 @@ end
 
 --- Runs all, `most` at a time, and calls fn with the result of each as they end.
 local function run_all(jobs, most, logdir, fn)
-  local numbers = {}
+  local arguments = {}
   for i, job in ipairs(jobs) do
-    write(("%s/job.%d"):format(logdir, i), job.command .. "\n")
-    numbers[i] = i
+    local script = ("%s/job.%d"):format(logdir, i)
+    write(script, TIMED:format(job.command, i))
+    arguments[i] = table.concat({ job.alone and "all" or VALGRIND and 2 or 1, job.name, "bash", script, "" }, "\0")
   end
-  write(logdir .. "/jobs", table.concat(numbers, "\n") .. "\n")
-  local pipe <close> = assert(io.popen(RUNNER:format(most, quote(logdir)) .. "<" .. quote(logdir .. "/jobs")))
+  write(logdir .. "/jobs", table.concat(arguments))
+  local pipe <close> = assert(io.popen(("xargs -0 -r -n 4 -P %d .ci/slots <%s"):format(most, quote(logdir .. "/jobs"))))
   local told = 0
   for line in pipe:lines() do
     local i, code, seconds, user, system = line:match("^(%d+) (%d+) (%d+) (%d+) (%d+)$")
@@ -233,9 +234,6 @@ local function show(r)
   local bad = r.failed > 0 or #r.problems > 0 or (IN_CI and #r.skipped > 0)
   print(("%-6s %-52s %4d passed %3d failed %4d s %4d s CPU")
     :format(bad and "FAILED" or "ok", r.name, r.passed, r.failed, r.seconds, r.cpu))
-  for _, name in ipairs(r.skipped) do
-    print("       skipped: " .. name)
-  end
   if bad then
     for line in r.text:gmatch("[^\n]+") do
       print("       | " .. line)
@@ -251,7 +249,7 @@ end
 local logs = assert(arg[1], "usage: test.lua LOGDIR FILE...")
 assert(os.execute("mkdir -p " .. quote(logs)))
 local logdir = capture(("mktemp -d \"$(cd %s && pwd)\"/%s.XXXX"):format(quote(logs), os.date("%H%M%S")))
-local passed, failed = 0, 0
+local passed, failed, skipped = 0, 0, {}
 local jobs = {}
 for i = 2, #arg do
   jobs[i - 1] = new_job(arg[i], logdir, i)
@@ -265,6 +263,9 @@ local function count(r)
   show(r)
   passed = passed + r.passed
   failed = failed + r.failed + #r.problems + (IN_CI and #r.skipped or 0)
+  for _, name in ipairs(r.skipped) do
+    skipped[#skipped + 1] = ("skipped: %s: %s"):format(r.name, name)
+  end
 end
 local together, alone = {}, {}
 for _, job in ipairs(jobs) do
@@ -278,6 +279,10 @@ elseif failed > 0 then
   print("logs: " .. logdir)
 else
   os.execute("rm -rf " .. quote(logdir))
+end
+if skipped[1] then
+  print(table.concat(skipped, "\n"))
+  print(("%d skipped%s"):format(#skipped, IN_CI and ", which CI counts as failed" or ""))
 end
 print(("%d passed, %d failed"):format(passed, failed))
 os.exit(failed == 0 and passed > 0)

@@ -1,6 +1,7 @@
 # The tests and the other checks. The Makefile includes this file; doc/dev/testing.md describes them.
 #
 #   make test [RUN=files]   C tests and specs        make lint     formatting, static analysis, layer rules
+#   make test ONLY=actor    the files whose paths contain one of these words
 #   make ctest specs        the two halves of test   make format   clang-format, in place
 #   make check              test under ASan and UBSan, TSan, valgrind (check-asan, check-tsan, check-valgrind)
 #   make sim [PROFILE=name] SEEDS=n [SEED=s] [NODES=k] [FAULTS=f] [TRACE=1]   random histories of clusters
@@ -16,7 +17,7 @@
 VALGRIND ?=
 .PHONY: test ctest specs check check-asan check-tsan check-valgrind bench lint format objects
 
-DEPS += $(call needed_by,deps test ctest specs check% bench instructions%,run cmocka test) \
+DEPS += $(call needed_by,deps test test-programs ctest specs check% bench instructions%,run cmocka test) \
   $(call needed_by,objects programs fuzz% sim% shapes,cmocka) $(call needed_by,mixed,run test) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
@@ -105,6 +106,12 @@ RUN_TESTS = $(IN_TREE) PRELOAD='$(addprefix $(CURDIR)/,$(SHIM))' VALGRIND='$(VAL
 PART := $(if $(VALGRIND),valgrind,$(or $(SAN),usual))
 SELECTED := $(shell .ci/select $(PART) $(TEST_SRC) $(SPECS))
 
+# ONLY: an area, such as actor, storage or core/net
+ifneq ($(and $(ONLY),$(filter test specs,$(MAKECMDGOALS))),)
+SELECTED := $(strip $(foreach f,$(SELECTED),$(if $(strip $(foreach w,$(ONLY),$(findstring $(w),$(f)))),$(f))))
+$(if $(SELECTED),,$(error ONLY is '$(ONLY)', but the path of no test has that))
+endif
+
 # RUN: some C tests and specs only
 RUN ?= $(SELECTED)
 NOT_TESTS := $(filter-out $(wildcard $(filter %.c %.lua,$(RUN))),$(RUN))
@@ -114,7 +121,7 @@ test-programs: all $(SHIM) $(call test_bin,$(filter %.c,$(RUN)))
 	@:
 # Builds on all cores, unless make was given -j.
 test: deps
-	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) test-programs
+	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) test-programs RUN='$(RUN)'
 	@$(RUN_TESTS) $(call test_bin,$(filter %.c,$(RUN))) $(filter %.lua,$(RUN))
 
 check: check-asan check-tsan check-valgrind
@@ -219,8 +226,9 @@ shapes: $(B)/shapes
 
 # Nodes of the last release, built from the history, and of this tree replace one another under load.
 RELEASED := $(shell sed -n 's/.define PH_RELEASED "\(.*\)"/\1/p' core/wire/proto.h)
-.PHONY: mixed
-mixed: all build/released/$(RELEASED)/build/release/phub/core.so
+.PHONY: mixed previous
+previous: build/released/$(RELEASED)/build/release/phub/core.so
+mixed: all previous
 	@$(IN_TREE) $(LUA) spec/core/mixed.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_members.lua build/released/$(RELEASED)

@@ -26,11 +26,14 @@ describe("the test runner", function()
     return file:read "a"
   end
 
-  local function run(...)
+  local function run_with(env, ...)
     local command = ('"$LUA" .ci/test.lua %s/log %s'):format(dir, table.concat({ ... }, " "))
-    local result, out = os_process.sh(command, 60000, { env = { JOBS = "3", LUA = os.getenv "LUA" or "lua5.4" } })
+    env.JOBS, env.LUA = "3", os.getenv "LUA" or "lua5.4"
+    local result, out = os_process.sh(command, 60000, { env = env })
     return result.code, out
   end
+
+  local function run(...) return run_with({}, ...) end
 
   it("is green when every test passes", function()
     local code, out = run(write("a_spec.lua", PASSES), write("b_spec.lua", PASSES))
@@ -55,6 +58,35 @@ describe("the test runner", function()
       assert.matches("lost the race", logs)
     end)
   end
+
+  for name, busted in pairs { busted = false, ["the runner for Lua 5.5"] = ".ci/plain_busted.lua" } do
+    it("names the skipped tests of " .. name .. " in its last lines, and fails them in CI", function()
+      local file = write("a_spec.lua", PASSES .. [[ it("needs root", function() pending "needs root" end) ]])
+      local code, out = run_with({ CI = false, BUSTED = busted }, file)
+      assert.equal(0, code, out)
+      assert.matches("\nskipped: %S+/a_spec.lua: [^\n]*needs root\n1 skipped\n1 passed, 0 failed\n$", out)
+      code, out = run_with({ CI = "true", BUSTED = busted }, file)
+      assert.equal(1, code, out)
+      assert.matches("needs root\n1 skipped, which CI counts as failed\n1 passed, 1 failed\n$", out)
+    end)
+  end
+
+  it("starts commands only as slots are free, and never two of one name", function()
+    write("total", "3\n")
+    write("job", 'echo "+$1" >>DIR/order; sleep 0.2; echo "-$1" >>DIR/order; exit 3')
+    local result, out = os_process.sh(([[
+      export PHUB_SLOTS=DIR; mkfifo DIR/free; exec 7<>DIR/free; printf xxx >&7
+      for job in "1 a" "1 a" "1 b" "2 c" "2 d" "all e"; do .ci/slots $job sh DIR/job "$job" & done; wait
+      .ci/slots all f sh DIR/job "all f"]]):gsub("DIR", dir), 60000)
+    assert.equal(3, result.code, out)
+    local used, running, count = 0, {}, 0
+    for sign, slots, name in read(dir .. "/order"):gmatch "([+-])(%w+) (%a)" do
+      assert.equal(sign == "-", running[name] or false)
+      used, running[name], count = used + (tonumber(slots) or 3) * (sign == "+" and 1 or -1), sign == "+", count + 1
+      assert.is_true(used <= 3)
+    end
+    assert.equal(14, count)
+  end)
 
   it("runs nothing beside a file that asks to be alone", function()
     local function noting(name)
@@ -81,12 +113,35 @@ describe("the test runner", function()
     assert.equal("plain both\n", selected "address")
     assert.equal("both\n", selected "thread")
     assert.equal("plain\n", selected "valgrind")
-    assert.equal("skips\n", selected "unsanitized")
+    assert.equal("skips\n", selected "optimised")
+    assert.equal("plain both\n", selected "rest")
     assert.equal("plain skips both\n", selected "usual")
     assert.equal("slow\n", selected "turn")
   end)
 
-  it("makes CI red by a failed test, and by a step that fails without a count", function()
+  it("runs the specs of actors, the gateway, once and both storages in the optimised build for every change", function()
+    local files = "spec/actor/actor_spec.lua spec/gateway/calls_spec.lua spec/once/keys_spec.lua " ..
+      "spec/hub/storage_spec.lua spec/cluster/postgres_spec.lua"
+    assert.equal(files .. "\n", (select(2, os_process.sh(".ci/select optimised " .. files .. " | xargs"))))
+  end)
+
+  it("runs each step of CI once, after its build, and prints its time", function()
+    os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run $OLDPWD/.ci/slots .ci/"):format(dir))
+    local fake = '#!/bin/sh\necho "$0 $*" >>DIR/begun\ncase $* in *programs | *previous) sleep 0.3 ;; esac\n' ..
+      'echo "$0 $*" >>DIR/ended\ncase $* in *check-tsan) grep -q "SAN=thread programs" DIR/ended ;; esac'
+    for name in ("make .ci/deps .ci/lua55 .ci/musl .ci/postgres-versions"):gmatch "%S+" do write(name, fake) end
+    local result, out = os_process.sh(("chmod -R +x %s; PATH=%s:$PATH %s/.ci/run all"):format(dir, dir, dir), 120000)
+    assert.equal(0, result.code, out)
+    local count = 0
+    for name in select(2, os_process.sh ".ci/run -n all"):gmatch "%S+" do
+      count = count + 1
+      assert.matches("\n" .. name:gsub("%-", "%%-") .. " +%d+ +%d+ +%d+\n", out)
+    end
+    assert.equal(count, select(2, read(dir .. "/begun"):gsub("\n", "")))
+    assert.matches("\n" .. count .. " passed, 0 failed\n$", out)
+  end)
+
+  it("makes CI red by a failed test, and by a step that skips or fails without a count", function()
     write("make", [[#!/bin/sh
       case $* in
         *test*) echo "5 passed, 2 failed"; exit 2 ;;
@@ -101,7 +156,7 @@ describe("the test runner", function()
     assert.same({ 0, "8 passed, 0 failed" }, ci "asan shapes")
     assert.same({ 1, "12 passed, 2 failed" }, ci "test asan")
     assert.same({ 1, "7 passed, 1 failed" }, ci "mixed asan")
-    assert.same({ 0, "7 passed, 0 failed" }, ci "lint asan")
+    assert.same({ 1, "7 passed, 1 failed" }, ci "lint asan")
     assert.same({ 2 }, ci "no-such-step")
   end)
 

@@ -18,7 +18,8 @@
 #include "sim.h"
 
 enum { WORKERS = 2, CHUNK = 5, NODES_MOST = 50, MOST_SEEDS = 1000 };
-enum { HANG_SECONDS = 20 }; /* of CPU time for one history with a breakage */
+/* CPU time for one history, with and without a breakage. CI gives the simulator only idle time. */
+enum { HANG_SECONDS = 20, HISTORY_SECONDS = 600 };
 
 typedef struct job {
   uint64_t seed, count, next; /* next: not yet given to a worker */
@@ -59,8 +60,8 @@ static void again(const job *j, const sim_totals *sum, uint64_t seed) {
 static void work(const job *j, sim_totals *sum, uint64_t from, uint64_t end) {
   for (uint64_t seed = from; seed < end; seed++) {
     sum->now = seed;
-    alarm(600);
-    if (j->quiet) setitimer(ITIMER_PROF, &(struct itimerval){.it_value = {HANG_SECONDS, 0}}, NULL);
+    int seconds = j->quiet ? HANG_SECONDS : HISTORY_SECONDS;
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value = {seconds, 0}}, NULL);
     history(j, sum, seed, false);
     if (seed == j->seed && !j->quiet) again(j, sum, seed);
   }
