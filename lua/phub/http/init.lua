@@ -1,10 +1,9 @@
 -- An HTTP client that blocks only the calling process (doc/api/http.md).
-local core = require "phub.core"
+local attempts = require "phub.http.attempts"
 local gen_server = require "phub.gen_server"
 local notes = require "phub.once.notes"
 local options = require "phub.http.options"
 local schema = require "phub.internal.schema"
-local transport = require "phub.http.transport"
 local values = require "phub.once.values"
 
 ---@class phub.http
@@ -15,31 +14,9 @@ local http = {}
 ---@field headers table<string, string>  with names in lower case
 ---@field body string
 
-local FIRST_PAUSE_MS, MAX_PAUSE_MS = 100, 10000
-
-local function is_transient(response, code)
-  if response then return response.status == 429 or response.status // 100 == 5 end
-  return code == "noconnection" or code == "timeout"
-end
-
--- The ms until the next attempt; nil if there is no time for one.
-local function next_pause(response, attempt, left)
-  local asked = 1000.0 * (response and tonumber((response.headers["retry-after"] or ""):match "^%d+$") or 0)
-  if left <= asked then return nil end
-  local longest = math.min(FIRST_PAUSE_MS << math.min(attempt - 1, 10), MAX_PAUSE_MS)
-  return math.max(asked, math.min(left, longest - core.once_random() % (longest // 2)))
-end
-
 local function send(request, key)
   request.headers["idempotency-key"] = request.headers["idempotency-key"] or key
-  local deadline = core.now() + request.retry_for
-  for attempt = 1, math.maxinteger do
-    local response, code, message = transport.send(request)
-    local pause = is_transient(response, code) and next_pause(response, attempt, deadline - core.now())
-    if not pause and response then return response end
-    if not pause then return nil, core.error(code, ("%s: %s"):format(request.name, message)) end
-    core.sleep(pause)
-  end
+  return attempts.send(request)
 end
 
 -- A response may hold secrets too, so the log and `phub why` show only the summary.

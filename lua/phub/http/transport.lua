@@ -1,90 +1,84 @@
--- Makes one attempt at a request, with libcurl. phub.testing replaces this module.
+-- Makes one attempt at a request, and follows its redirects. phub.testing replaces this module.
 --
--- All requests share one client, and so its connections. One of the waiting processes, the leader, waits for the client's
--- descriptor and wakes the others when their transfers finish. A leader that leaves wakes a successor. One that vanishes
--- without closing its variables, as an abandoned coroutine does, is replaced after LEASE_MS.
+-- libcurl could follow them, but before 8.13 it would repeat a DELETE or a PUT at the address of a 303.
 local core = require "phub.core"
-require "phub.future"
+local exchange = require "phub.http.exchange"
 
 local transport = {}
 
-local LEASE_MS = 1000
+local MAX_REDIRECT_BODY = 1 << 20
+local DEFAULT_PORTS = { http = 80, https = 443 }
+local ONLY_FOR_ORIGIN = { authorization = true, cookie = true, host = true }
 
-local client, descriptor
-local last_id, leader, led_at = 0, nil, 0
-local followers = setmetatable({}, { __mode = "v" }) ---@type table<integer, phub.future.object>
-
-local function wake(id)
-  local future = followers[id]
-  if future then future:resolve(true) end
+-- The scheme, host and port as one text, and the credentials with their "@". nil unless the URL is one of HTTP.
+local function origin_of(url)
+  local scheme, authority = url:match "^(%a+)://([^/?#]+)"
+  local default_port = scheme and DEFAULT_PORTS[scheme:lower()]
+  if not default_port then return nil end
+  local credentials = authority:match "^.*@" or ""
+  local address = authority:sub(#credentials + 1)
+  local port = tonumber(address:match ":(%d+)$" or default_port)
+  return ("%s://%s:%s"):format(scheme, address:gsub(":%d*$", ""), port):lower(), credentials
 end
 
-local Waiter = { __close = function(self)
-  followers[self.id] = nil
-  if leader == self.id then leader = nil end
-  if not leader then wake((next(followers))) end
-end }
-
-local function wait(id, ms)
-  if leader and leader ~= id and core.now() < led_at + LEASE_MS then
-    local future = core.future_new()
-    followers[id] = future
-    future:await(math.min(ms, LEASE_MS))
-    return
-  end
-  followers[id], leader, led_at = nil, id, core.now()
-  local _, err = core.wait_fd(descriptor, "r", math.min(ms, LEASE_MS / 2))
-  if err and err.code ~= "timeout" then error(err, 0) end
-  for _, finished in ipairs(core.curl_advance(client)) do wake(finished) end
+-- libcurl resolves a relative location, unless it has spaces. Browsers accept those.
+local function absolute(base, location)
+  location = location:gsub(" ", "%%20")
+  if location:find "^%a[%w+.-]*:" then return location end
+  local scheme, authority, path = base:match "^(%a+:)(//[^/?#]*)([^?#]*)"
+  if location:find "^//" then return scheme .. location end
+  local folder = location:find "^/" and "" or location:find "^[?#]" and path or path:match "^.*/" or "/"
+  return scheme .. authority .. folder .. location
 end
 
--- For libcurl, "name:" removes a header that it would add, and "name;" is an empty one.
-local function header_lines(headers)
-  local lines = {}
-  for _, name in ipairs { "expect", "content-type" } do lines[#lines + 1] = not headers[name] and name .. ":" or nil end
-  for name, value in next, headers do
-    lines[#lines + 1] = name:gsub("%f[a-z][a-z]", string.upper) .. (value:find "[^ \t]" and ": " .. value or ";")
-  end
-  return lines
+-- RFC 9110, section 15.4.
+local function becomes_get(method, status)
+  return status == 303 and method ~= "HEAD" or (status == 301 or status == 302) and method == "POST"
 end
 
--- `head` also has the headers of redirects and of interim responses, which come first.
-local function parse_headers(head)
-  local lists, headers = {}, {}
-  for line in head:gsub("\r?\n[ \t]+", " "):gmatch "[^\r\n]+" do
-    local name, value = line:match "^([^: ]+):[ \t]*(.*)"
-    if line:find "^HTTP/" then
-      lists = {}
-    elseif name then
-      name = name:lower()
-      lists[name] = lists[name] or {}
-      table.insert(lists[name], value:match "^.*[^ \t]" or "")
-    end
+-- Points `outgoing` at the location of a redirect. False if that is no HTTP URL.
+local function redirect(outgoing, request, status, location)
+  local origin, credentials = origin_of(location)
+  if not origin then return false end
+  local first_origin, first_credentials = origin_of(request.url)
+  if origin == first_origin and credentials == "" then
+    local scheme, rest = location:match "^(.-//)(.*)$"
+    location = scheme .. first_credentials .. rest
   end
-  for name, list in next, lists do headers[name] = table.concat(list, name == "set-cookie" and "\n" or ", ") end
-  return headers
+  if becomes_get(outgoing.method, status) then outgoing.method, outgoing.body = "GET", nil end
+  outgoing.url, outgoing.headers = location, {}
+  for name, value in next, request.headers do
+    local is_private = origin ~= first_origin and ONLY_FOR_ORIGIN[name]
+    local describes_dropped_body = request.body and not outgoing.body and name:find "^content%-"
+    if not is_private and not describes_dropped_body then outgoing.headers[name] = value end
+  end
+  return true
 end
 
 ---@param request phub.http.prepared
+---@param is_fresh? boolean  avoids the connections that are kept
 ---@return phub.http.response?
 ---@return string? code
 ---@return string? message
-function transport.send(request)
-  core.check_wait()
-  if not client then client, descriptor = core.curl_open() end
-  if not client then return nil, "noconnection", descriptor.message end
-  last_id = last_id + 1
-  local waiter <close> = setmetatable({ id = last_id }, Waiter)
-  local deadline = core.now() + request.timeout
-  local transfer <close> = core.curl_begin(client, waiter.id, request.url, request.method,
-    header_lines(request.headers), request.body, request.max_size, request.redirects, request.ca)
-  repeat
-    wait(waiter.id, math.max(0, deadline - core.now()))
-    local status, head, body = core.curl_result(transfer)
-    if status then return { status = status, headers = parse_headers(head), body = body } end
-    if status == false then return nil, head, body end
-  until core.now() >= deadline
-  return nil, "timeout", "no complete response in time"
+---@return boolean? is_unsent  the server has received nothing
+function transport.send(request, is_fresh)
+  local outgoing = { url = request.url, method = request.method, headers = request.headers, body = request.body,
+    max_size = math.max(request.max_size, request.redirects > 0 and MAX_REDIRECT_BODY or 0), ca = request.ca,
+    deadline = core.now() + request.timeout, is_fresh = is_fresh }
+  for hop = 0, request.redirects do
+    local outcome = exchange.run(outgoing)
+    local response = outcome.response
+    if not response and hop > 0 then return nil, outcome.code, "after a redirect: " .. outcome.message end
+    if not response then return nil, outcome.code, outcome.message, outcome.is_unsent end
+    if request.redirects == 0 or not outcome.location then
+      if #response.body > request.max_size then return nil, "too_large", "the response is too large" end
+      return response
+    end
+    if not redirect(outgoing, request, response.status, absolute(outgoing.url, outcome.location)) then
+      return nil, "bad_response", "the location of a redirect is no HTTP URL"
+    end
+  end
+  return nil, "bad_response", "too many redirects"
 end
 
 return transport

@@ -19,6 +19,7 @@ local http = {}
 ---@field body? string
 ---@field json? any  is encoded as the body
 ---@field delay? number  ms until the node gets the response
+---@field unsent? boolean  no response: the connection fails before anything is sent
 
 -- ---- On a node
 
@@ -39,7 +40,9 @@ function http.intercept(agent, halt)
     halt()
     local response, delay = table.unpack((done:await(math.huge)))
     core.sleep(math.min(delay, request.timeout))
-    if delay > request.timeout then return nil, "timeout", "no complete response in time" end
+    local is_unsent = response and response.unsent
+    if delay > request.timeout then return nil, "timeout", "no complete response in time", is_unsent end
+    if is_unsent then return nil, "noconnection", "the test has refused the connection", true end
     if not response then return nil, "noconnection", "the test has given no response" end
     if #response.body > request.max_size then return nil, "too_large", "the response is too large" end
     return response
@@ -52,6 +55,7 @@ end
 
 local RULES = {
   status = schema.integer(100, 599), headers = schema.table, json = function() end, delay = schema.ms,
+  unsent = schema.boolean,
   body = function(body) return type(body) ~= "string" and "a string" or nil end,
 }
 
@@ -60,7 +64,8 @@ local function complete(given)
   if type(given) ~= "table" then error("the function http must return a table or nil, got " .. type(given), 0) end
   local field, problem = schema.check(given, RULES)
   if field ~= nil then error(("the response of the function http: %s: %s"):format(field, problem), 0) end
-  local response = { status = given.status or 200, headers = {}, body = given.body or "" }
+  local response = { status = given.status or 200, headers = {}, body = given.body or "",
+    unsent = given.unsent or nil }
   if given.json ~= nil then
     response.headers["content-type"], response.body = "application/json", assert(json.encode(given.json))
   end

@@ -2,17 +2,31 @@
 
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <locale.h>
 #include <pthread.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
+#include <uv.h>
 
+#include "base/list.h"
 #include "io/io.h"
 #include "preempt/pieces.h"
 #include "values/values.h"
 
-enum { EVENTS = 64, MAX_HEAD = 256 << 10, IDLE_CONNECTIONS = 64 };
+enum {
+  MAX_HEAD = 256 << 10,
+  IDLE_CONNECTIONS = 64,
+  LOOKUP_THREADS = 1024,
+  SLICE_NS = 2000000, /* after which `advance` lets other processes run */
+  MAX_CA_CACHE_S = 24 * 3600,
+};
+
+/* Of libcurl 8.6 and 8.20. The library may be newer than the headers that phub was built with. */
+enum { RESULT_TOO_LARGE = 100, MULTI_RESOLVE_THREADS_MAX = 20, MULTI_QUICK_EXIT = 21 };
 
 /* ---- The library */
 
@@ -34,6 +48,7 @@ static struct {
 #define FIELD(name) __typeof__(curl_##name) *name;
   FUNCTIONS(FIELD)
 #undef FIELD
+  locale_t utf8; /* in which libcurl converts host names; 0 if the system lacks it */
   bool is_ready;
 } curl;
 
@@ -45,6 +60,7 @@ static void load(void) {
   FUNCTIONS(FIND)
 #undef FIND
   curl.is_ready = !missing && curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+  curl.utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
   ph_stdio_release();
 }
 
@@ -55,7 +71,13 @@ static const char client_name[] = "phub.http.client", transfer_name[] = "phub.ht
 typedef struct client {
   CURLM *multi;
   int epoll, timer;
+  ph_list queue;       /* transfers that libcurl has not been given yet */
+  int queue_event;     /* readable while the queue may hold any */
+  struct stat ca;      /* of the file of CAs that the latest transfer has used */
+  uint64_t ca_seen_at; /* uv_hrtime() when that version of the file was first seen */
 } client;
+
+static const client closed_client = {.epoll = -1, .timer = -1, .queue_event = -1};
 
 /* Its user value anchors the client, which is therefore finalised later. */
 typedef struct transfer {
@@ -63,8 +85,13 @@ typedef struct transfer {
   CURL *easy; /* NULL: closed */
   struct curl_slist *headers;
   lua_Integer id;
+  ph_list queued;
   ph_buf head, body; /* of the response */
+  size_t head_bytes; /* including interim responses and trailers */
   size_t max_size;
+  bool is_repeatable; /* libcurl may send the request again by itself */
+  bool is_sent;       /* the server may have received a part of the request */
+  bool has_head;      /* the headers of the final response are complete */
   bool is_done, is_too_large;
   CURLcode result;
 } transfer;
@@ -94,8 +121,14 @@ static int client_close(lua_State *L) {
   if (c->multi) curl.multi_cleanup(c->multi);
   if (c->epoll >= 0) close(c->epoll);
   if (c->timer >= 0) close(c->timer);
-  *c = (client){.epoll = -1, .timer = -1};
+  if (c->queue_event >= 0) close(c->queue_event);
+  *c = closed_client;
   return 0;
+}
+
+static bool watch(const client *c, int fd) {
+  struct epoll_event e = {.events = EPOLLIN, .data.fd = fd};
+  return epoll_ctl(c->epoll, EPOLL_CTL_ADD, fd, &e) == 0;
 }
 
 /* open() -> client, the descriptor to wait for; or nil, err */
@@ -104,39 +137,79 @@ static int client_open(lua_State *L) {
   pthread_once(&once, load);
   if (!curl.is_ready) return luaL_error(L, "phub.http needs libcurl (Debian package libcurl4)");
   client *c = lua_newuserdatauv(L, sizeof *c, 0);
-  *c = (client){.epoll = -1, .timer = -1};
+  *c = closed_client;
+  ph_list_init(&c->queue);
   luaL_setmetatable(L, client_name);
   ph_stdio_hold();
   c->epoll = epoll_create1(EPOLL_CLOEXEC);
   c->timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
+  c->queue_event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   c->multi = curl.multi_init();
   ph_stdio_release();
-  struct epoll_event e = {.events = EPOLLIN, .data.fd = c->timer};
-  if (!c->multi || epoll_ctl(c->epoll, EPOLL_CTL_ADD, c->timer, &e) != 0)
+  if (!c->multi || !watch(c, c->timer) || !watch(c, c->queue_event))
     return lph_error(L, c->multi ? PH_EFILES : PH_ENOMEM, NULL);
   curl.multi_setopt(c->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
   curl.multi_setopt(c->multi, CURLMOPT_SOCKETDATA, c);
   curl.multi_setopt(c->multi, CURLMOPT_TIMERFUNCTION, on_timer);
   curl.multi_setopt(c->multi, CURLMOPT_TIMERDATA, c);
   curl.multi_setopt(c->multi, CURLMOPT_MAXCONNECTS, (long)IDLE_CONNECTIONS);
+  /* Slow lookups must delay neither other lookups nor the exit. Older versions refuse both options,
+   * and start a thread for each lookup. */
+  curl.multi_setopt(c->multi, (CURLMoption)MULTI_RESOLVE_THREADS_MAX, (long)LOOKUP_THREADS);
+  curl.multi_setopt(c->multi, (CURLMoption)MULTI_QUICK_EXIT, 1L);
   lua_pushinteger(L, c->epoll);
   return 2;
 }
 
-static void handle_event(const client *c, const struct epoll_event *e) {
+static void run_socket(const client *c, curl_socket_t fd) {
   int running;
-  uint64_t expirations;
-  if (e->data.fd == c->timer) (void)!read(c->timer, &expirations, sizeof expirations);
-  curl_socket_t fd = e->data.fd == c->timer ? CURL_SOCKET_TIMEOUT : e->data.fd;
   curl.multi_socket_action(c->multi, fd, 0, &running);
+}
+
+/* Handles one ready socket, or the timer. False if there is none. */
+static bool handle_event(const client *c) {
+  struct epoll_event events[2];
+  int count = epoll_wait(c->epoll, events, 2, 0), handled = 0;
+  for (int i = 0; i < count; i++) {
+    int fd = events[i].data.fd;
+    uint64_t expirations;
+    if (fd == c->queue_event) continue;
+    if (fd == c->timer) (void)!read(fd, &expirations, sizeof expirations);
+    run_socket(c, fd == c->timer ? CURL_SOCKET_TIMEOUT : fd);
+    handled++;
+  }
+  return handled > 0;
+}
+
+/* Starts the first queued transfer. False if there is none. libcurl would start all that it has in
+ * one call, and a TLS handshake takes milliseconds. */
+static bool start_next(client *c) {
+  transfer *t = PH_POP(transfer, &c->queue, queued);
+  eventfd_t count;
+  if (ph_list_empty(&c->queue)) (void)eventfd_read(c->queue_event, &count);
+  if (!t) return false;
+  if (curl.multi_add_handle(c->multi, t->easy) != CURLM_OK) {
+    t->is_done = true; /* its process finds that out when its wait ends */
+    t->result = CURLE_OUT_OF_MEMORY;
+  }
+  run_socket(c, CURL_SOCKET_TIMEOUT);
+  return true;
+}
+
+/* Transfers under way come first, but each slice starts at least one new transfer. */
+static void run_slice(client *c) {
+  uint64_t end = uv_hrtime() + SLICE_NS;
+  locale_t former = uselocale(curl.utf8);
+  start_next(c);
+  while ((handle_event(c) || start_next(c)) && uv_hrtime() < end) continue;
+  uselocale(former);
 }
 
 /* advance(client) -> the ids of the transfers that have finished */
 static int client_advance(lua_State *L) {
-  const client *c = luaL_checkudata(L, 1, client_name);
-  struct epoll_event events[EVENTS];
-  int count = epoll_wait(c->epoll, events, EVENTS, 0), left;
-  for (int i = 0; i < count; i++) handle_event(c, &events[i]);
+  client *c = luaL_checkudata(L, 1, client_name);
+  int left;
+  run_slice(c);
   lua_newtable(L);
   lua_Integer finished = 0;
   for (const CURLMsg *m; (m = curl.multi_info_read(c->multi, &left));) {
@@ -152,20 +225,44 @@ static int client_advance(lua_State *L) {
 
 /* ---- Requests */
 
-static size_t append(transfer *t, ph_buf *b, size_t limit, const char *bytes, size_t n) {
-  t->is_too_large = t->is_too_large || n > limit - ph_buf_size(b);
-  return t->is_too_large || ph_buf_append(b, bytes, n) ? 0 : n;
+static long status_of(const transfer *t) {
+  long status = 0;
+  curl.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
+  return status;
 }
 
-static size_t on_head(const char *bytes, size_t size, size_t n, void *arg) {
+/* Gets one line at a time. Keeps only the lines of the final response, without its trailers. */
+static size_t on_head(const char *line, size_t size, size_t n, void *arg) {
   transfer *t = arg;
-  return append(t, &t->head, MAX_HEAD, bytes, size * n);
+  (void)size; /* always 1 */
+  t->is_too_large = (t->head_bytes += n) > MAX_HEAD;
+  if (t->is_too_large) return 0;
+  if (t->has_head || n == 0) return n;
+  if (line[0] != '\r' && line[0] != '\n') return ph_buf_append(&t->head, line, n) ? 0 : n;
+  t->has_head = status_of(t) >= 200 || status_of(t) == 101;
+  if (!t->has_head) ph_buf_reset(&t->head);
+  return n;
 }
 
+/* Gets the body after it has been decompressed. */
 static size_t on_body(const char *bytes, size_t size, size_t n, void *arg) {
   transfer *t = arg;
-  return append(t, &t->body, t->max_size, bytes, size * n);
+  (void)size;
+  t->is_too_large = t->is_too_large || n > t->max_size - ph_buf_size(&t->body);
+  return t->is_too_large || ph_buf_append(&t->body, bytes, n) ? 0 : n;
 }
+
+#if CURL_AT_LEAST_VERSION(7, 80, 0)
+/* Is called before each sending. If a kept connection ends without a response, libcurl sends the
+ * request again over a new one, whatever its method. */
+static int on_connected(void *arg, char *remote, char *local, int remote_port, int local_port) {
+  transfer *t = arg;
+  (void)remote, (void)local, (void)remote_port, (void)local_port;
+  if (t->is_sent && !t->is_repeatable) return CURL_PREREQFUNC_ABORT;
+  t->is_sent = true;
+  return CURL_PREREQFUNC_OK;
+}
+#endif
 
 /* Programs that the node starts must not inherit the connection. */
 static curl_socket_t open_socket(void *arg, curlsocktype purpose, const struct curl_sockaddr *to) {
@@ -185,26 +282,56 @@ static bool set_callbacks(transfer *t) {
          SET(WRITEDATA, t);
 }
 
-/* libcurl caches the parsed file of CAs only if it has no directory of them as well. Without
- * QUICK_EXIT, a timeout would block the node until the host's name is resolved. */
+static bool set_sending(transfer *t, bool is_fresh) {
+#if CURL_AT_LEAST_VERSION(7, 80, 0)
+  if (!SET(PREREQFUNCTION, on_connected) || !SET(PREREQDATA, t)) return false;
+#else
+  t->is_sent = true;
+  is_fresh = is_fresh || !t->is_repeatable;
+#endif
+  return SET(FRESH_CONNECT, (long)is_fresh);
+}
+
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+static bool is_same_file(const struct stat *a, const struct stat *b) {
+  return a->st_ino == b->st_ino && a->st_size == b->st_size &&
+         a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+/* For how many seconds libcurl may have cached this file of CAs: since the file has changed, but at
+ * least 1, because 0 would parse it for each connection. */
+static long ca_cache_seconds(client *c, const char *path) {
+  struct stat now;
+  if (stat(path, &now) != 0) return 0;
+  if (!is_same_file(&now, &c->ca)) c->ca_seen_at = uv_hrtime();
+  c->ca = now;
+  uint64_t seconds = (uv_hrtime() - c->ca_seen_at) / 1000000000;
+  return seconds < 1 ? 1 : seconds > MAX_CA_CACHE_S ? MAX_CA_CACHE_S : (long)seconds;
+}
+#endif
+
+/* - With HTTP/2, libcurl would keep a connection on which a request has timed out.
+ * - A resumed TLS session would skip the check against a new file of CAs.
+ * - libcurl caches the parsed file of CAs only if it has no directory of them as well.
+ * - Without QUICK_EXIT, a timeout would block the node until the host's name is resolved. */
 static bool set_connection(transfer *t, const char *ca) {
+  if (!SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) || !SET(SSL_SESSIONID_CACHE, 0L) ||
+      !SET(SUPPRESS_CONNECT_HEADERS, 1L))
+    return false;
   if (ca && !(SET(CAINFO, ca) && SET(CAPATH, NULL))) return false;
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
-  const char *system_file = NULL;
-  curl.easy_getinfo(t->easy, CURLINFO_CAINFO, &system_file);
-  if (system_file) (void)SET(CAPATH, NULL);
+  if (!ca) curl.easy_getinfo(t->easy, CURLINFO_CAINFO, &ca);
+  if (ca) (void)(SET(CAPATH, NULL) && SET(CA_CACHE_TIMEOUT, ca_cache_seconds(t->client, ca)));
   return SET(QUICK_EXIT, 1L) && SET(PROTOCOLS_STR, "http,https");
 #else
   return SET(PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
 #endif
 }
 
-/* Only a method that libcurl chooses itself becomes GET after a redirect that asks for that. */
 static bool set_method(transfer *t, const char *method, const char *body, size_t n) {
   if (strcmp(method, "HEAD") == 0) return SET(NOBODY, 1L);
   if (body && !(SET(POSTFIELDSIZE_LARGE, (curl_off_t)n) && SET(COPYPOSTFIELDS, body))) return false;
-  if (strcmp(method, body ? "POST" : "GET") == 0) return true;
-  return SET(CUSTOMREQUEST, method) && SET(POSTREDIR, (long)CURL_REDIR_POST_ALL);
+  return SET(CUSTOMREQUEST, method);
 }
 
 static bool set_headers(transfer *t, lua_State *L, int lines) {
@@ -220,6 +347,7 @@ static bool set_headers(transfer *t, lua_State *L, int lines) {
 static int transfer_close(lua_State *L) {
   transfer *t = lua_touserdata(L, 1);
   if (!t->easy) return 0;
+  ph_list_remove(&t->queued);
   curl.multi_remove_handle(t->client->multi, t->easy);
   curl.easy_cleanup(t->easy);
   curl.slist_free_all(t->headers);
@@ -229,31 +357,37 @@ static int transfer_close(lua_State *L) {
   return 0;
 }
 
-/* begin(client, id, url, method, header lines, body, max_size, redirects, ca) -> transfer */
+/* begin(client, id, url, method, header lines, body, max_size, ca, decompresses, is_repeatable,
+ * is_fresh) -> transfer */
 static int transfer_begin(lua_State *L) {
-  enum { CLIENT = 1, ID, URL, METHOD, HEADERS, BODY, MAX_SIZE, REDIRECTS, CA };
+  enum { CLIENT = 1, ID, URL, METHOD, HEADERS, BODY, MAX_SIZE, CA, DECODES, REPEATABLE, FRESH };
   const ph_env *env = lph_env(lph_get(L));
   client *c = luaL_checkudata(L, CLIENT, client_name);
   size_t n;
   const char *body = luaL_optlstring(L, BODY, NULL, &n), *ca = luaL_optstring(L, CA, NULL);
-  long redirects = (long)luaL_checkinteger(L, REDIRECTS);
   luaL_checktype(L, HEADERS, LUA_TTABLE);
+  lua_settop(L, FRESH);
   transfer *t = lua_newuserdatauv(L, sizeof *t, 1);
   *t = (transfer){.client = c,
                   .id = luaL_checkinteger(L, ID),
-                  .max_size = (size_t)luaL_checkinteger(L, MAX_SIZE)};
+                  .max_size = (size_t)luaL_checkinteger(L, MAX_SIZE),
+                  .is_repeatable = lua_toboolean(L, REPEATABLE)};
+  ph_list_init(&t->queued);
   ph_buf_init(&t->head, env);
   ph_buf_init(&t->body, env);
   luaL_setmetatable(L, transfer_name);
   lua_pushvalue(L, CLIENT);
   lua_setiuservalue(L, -2, 1);
   t->easy = curl.easy_init();
-  bool is_set = t->easy && set_callbacks(t) && set_connection(t, ca) &&
-                SET(URL, luaL_checkstring(L, URL)) && SET(FOLLOWLOCATION, (long)(redirects > 0)) &&
-                SET(MAXREDIRS, redirects) && set_method(t, luaL_checkstring(L, METHOD), body, n) &&
-                set_headers(t, L, HEADERS);
-  if (is_set && curl.multi_add_handle(c->multi, t->easy) == CURLM_OK) return 1;
-  return luaL_error(L, "libcurl lacks memory, or is older than the one that phub was built with");
+  bool is_set = t->easy && set_callbacks(t) && set_sending(t, lua_toboolean(L, FRESH)) &&
+                set_connection(t, ca) && SET(URL, luaL_checkstring(L, URL)) &&
+                SET(ACCEPT_ENCODING, lua_toboolean(L, DECODES) ? "" : NULL) &&
+                set_method(t, luaL_checkstring(L, METHOD), body, n) && set_headers(t, L, HEADERS);
+  if (!is_set)
+    return luaL_error(L, "libcurl lacks memory, or is older than the one that phub was built with");
+  if (ph_list_empty(&c->queue)) (void)eventfd_write(c->queue_event, 1);
+  ph_list_push(&c->queue, &t->queued);
+  return 1;
 }
 
 /* ---- Responses */
@@ -271,39 +405,74 @@ static const char *code_of(CURLcode result) {
   case CURLE_URL_MALFORMAT:
     return "invalid_option";
   case CURLE_UNSUPPORTED_PROTOCOL:
-  case CURLE_TOO_MANY_REDIRECTS:
   case CURLE_WEIRD_SERVER_REPLY:
+  case CURLE_BAD_CONTENT_ENCODING:
     return "bad_response";
   default:
     return "noconnection";
   }
 }
 
-/* result(transfer) -> status, head, body; or false, code, text; nothing until it has finished.
- * The text is a constant, because libcurl's detailed messages may quote the URL. */
-static int transfer_result(lua_State *L) {
-  const transfer *t = luaL_checkudata(L, 1, transfer_name);
-  long status = 0;
-  if (!t->easy || !t->is_done) return 0;
-  if (t->result != CURLE_OK) {
-    lua_pushboolean(L, false);
-    lua_pushstring(L, t->is_too_large ? "too_large" : code_of(t->result));
-    lua_pushstring(L,
-                   t->is_too_large ? "the response is too large" : curl.easy_strerror(t->result));
-    return 3;
-  }
-  curl.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
-  lua_pushinteger(L, status);
-  lua_pushlstring(L, (const char *)ph_buf_at(&t->head), ph_buf_size(&t->head));
-  lua_pushlstring(L, (const char *)ph_buf_at(&t->body), ph_buf_size(&t->body));
-  return 3;
+/* Before 8.6, libcurl reports a header above its limit of 100 KiB as a lack of memory. */
+static bool is_too_large(const transfer *t) {
+  return t->is_too_large || (int)t->result == RESULT_TOO_LARGE ||
+         (t->result == CURLE_OUT_OF_MEMORY && t->is_sent);
 }
 
-static const luaL_Reg functions[] = {{"curl_open", client_open},
-                                     {"curl_advance", client_advance},
-                                     {"curl_begin", transfer_begin},
-                                     {"curl_result", transfer_result},
-                                     {NULL, NULL}};
+static void set_string(lua_State *L, const char *field, const char *text) {
+  lua_pushstring(L, text);
+  lua_setfield(L, -2, field);
+}
+
+static void set_bytes(lua_State *L, const char *field, const ph_buf *b) {
+  lua_pushlstring(L, (const char *)ph_buf_at(b), ph_buf_size(b));
+  lua_setfield(L, -2, field);
+}
+
+/* The message is a constant, because libcurl's detailed messages may quote the URL. */
+static void set_failure(lua_State *L, const transfer *t) {
+  const char *code = code_of(t->result), *message = curl.easy_strerror(t->result);
+  if (is_too_large(t)) {
+    code = "too_large";
+    message = "the response is too large";
+  } else if (t->result == CURLE_OK || t->result == CURLE_ABORTED_BY_CALLBACK) {
+    message = "the connection has ended before the response was complete";
+  }
+  set_string(L, "code", code);
+  set_string(L, "message", message);
+}
+
+/* result(transfer) -> { status, head, body, location } or { code, message, head }; nothing until it
+ * has finished. libcurl reports success for a response that ends inside its headers. */
+static int transfer_result(lua_State *L) {
+  const transfer *t = luaL_checkudata(L, 1, transfer_name);
+  const char *location = NULL;
+  if (!t->easy || !t->is_done) return 0;
+  lua_createtable(L, 0, 4);
+  set_bytes(L, "head", &t->head);
+  if (t->result != CURLE_OK || !t->has_head) {
+    set_failure(L, t);
+    return 1;
+  }
+  lua_pushinteger(L, status_of(t));
+  lua_setfield(L, -2, "status");
+  set_bytes(L, "body", &t->body);
+  curl.easy_getinfo(t->easy, CURLINFO_REDIRECT_URL, &location);
+  set_string(L, "location", location);
+  return 1;
+}
+
+/* is_sent(transfer) -> false if the server cannot have received any of the request so far */
+static int transfer_is_sent(lua_State *L) {
+  const transfer *t = luaL_checkudata(L, 1, transfer_name);
+  lua_pushboolean(L, t->is_sent);
+  return 1;
+}
+
+static const luaL_Reg functions[] = {
+    {"curl_open", client_open},         {"curl_advance", client_advance},
+    {"curl_begin", transfer_begin},     {"curl_result", transfer_result},
+    {"curl_is_sent", transfer_is_sent}, {NULL, NULL}};
 
 void lph_open_curl(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);

@@ -1,0 +1,49 @@
+-- Repeats a request for as long as its option retry_for allows.
+local core = require "phub.core"
+local retry_after = require "phub.http.retry_after"
+local transport = require "phub.http.transport"
+
+local attempts = {}
+
+local FIRST_PAUSE_MS, MAX_PAUSE_MS, MAX_ASKED_MS = 100, 10000, 3600 * 1000
+local MAY_HAVE_ACTED = { noconnection = true, timeout = true, bad_response = true, too_large = true }
+
+local function is_transient(response, code)
+  if response then return response.status == 429 or response.status // 100 == 5 end
+  return code == "noconnection" or code == "timeout"
+end
+
+-- The ms until the next attempt; nil if there is no time for one.
+local function next_pause(response, attempt, left)
+  local asked = response and retry_after.ms(response.headers, core.wall()) or 0
+  if left <= asked then return nil end
+  local longest = math.min(FIRST_PAUSE_MS << math.min(attempt - 1, 10), MAX_PAUSE_MS)
+  return math.max(math.min(asked, MAX_ASKED_MS), math.min(left, longest - core.once_random() % (longest // 2)))
+end
+
+-- Once anything has been sent, the code must be one of those that tell the caller so.
+local function failure(request, code, message, is_sent)
+  if is_sent and not MAY_HAVE_ACTED[code] then code = "bad_response" end
+  local err = core.error(code, ("%s: %s"):format(request.name, message))
+  err.unsent = not is_sent or nil
+  return err
+end
+
+--- An error has the field `unsent` if no attempt has sent any part of the request.
+---@param request phub.http.prepared
+---@return phub.http.response?
+---@return phub.error?
+function attempts.send(request)
+  local deadline = core.now() + request.retry_for
+  local is_sent, has_timed_out = false, false -- after a timeout, the other kept connections may be dead as well
+  for attempt = 1, math.maxinteger do
+    local response, code, message, is_unsent = transport.send(request, has_timed_out)
+    is_sent, has_timed_out = is_sent or not is_unsent, has_timed_out or code == "timeout"
+    local pause = is_transient(response, code) and next_pause(response, attempt, deadline - core.now())
+    if not pause and response then return response end
+    if not pause then return nil, failure(request, code, message, is_sent) end
+    core.sleep(pause)
+  end
+end
+
+return attempts

@@ -1,0 +1,141 @@
+-- Sends one request and reads its response, with libcurl.
+--
+-- All requests share one client, and so its connections. One of the waiting processes, the leader, waits for the client's
+-- descriptor and wakes the others when their transfers finish. A leader that leaves wakes a successor. One that vanishes
+-- without closing its variables, as an abandoned coroutine does, is replaced after LEASE_MS.
+local core = require "phub.core"
+require "phub.future"
+
+local exchange = {}
+
+---@class phub.http.outgoing
+---@field url string
+---@field method string
+---@field headers table<string, string>
+---@field body? string
+---@field max_size integer
+---@field ca? string
+---@field deadline number  by core.now()
+---@field is_fresh? boolean  needs a new connection
+
+---@class phub.http.outcome  either a response, or a code and a message
+---@field response? phub.http.response
+---@field location? string  of a redirect
+---@field code? string
+---@field message? string
+---@field is_unsent? boolean  the server has received nothing
+
+local LEASE_MS = 1000
+local IDEMPOTENT = { GET = true, HEAD = true, PUT = true, DELETE = true, OPTIONS = true, TRACE = true }
+local ENCODINGS = { gzip = true, ["x-gzip"] = true, deflate = true, br = true, zstd = true }
+
+local client, descriptor
+local last_id, leader, led_at = 0, nil, 0
+local followers = setmetatable({}, { __mode = "v" }) ---@type table<integer, phub.future.object>
+
+local function wake(id)
+  local future = followers[id]
+  if future then future:resolve(true) end
+end
+
+local Waiter = { __close = function(self)
+  followers[self.id] = nil
+  if leader == self.id then leader = nil end
+  if not leader then wake((core.unordered_next(followers))) end
+end }
+
+local function wait(id, ms)
+  if leader and leader ~= id and core.now() < led_at + LEASE_MS then
+    local future = core.future_new()
+    followers[id] = future
+    future:await(math.min(ms, LEASE_MS))
+    return
+  end
+  followers[id], leader, led_at = nil, id, core.now()
+  local _, err = core.wait_fd(descriptor, "r", math.min(ms, LEASE_MS / 2))
+  if err and err.code ~= "timeout" then error(err, 0) end
+  for _, finished in ipairs(core.curl_advance(client)) do wake(finished) end
+end
+
+-- For libcurl, "name:" removes a header that it would add, and "name;" is an empty one.
+local function header_lines(headers)
+  local lines = {}
+  for _, name in ipairs { "expect", "content-type" } do lines[#lines + 1] = not headers[name] and name .. ":" or nil end
+  for name, value in next, headers do
+    lines[#lines + 1] = name:gsub("%f[a-z][a-z]", string.upper) .. (value:find "[^ \t]" and ": " .. value or ";")
+  end
+  return lines
+end
+
+local function parse_headers(head)
+  local lists, headers = {}, {}
+  for line in head:gsub("\r?\n[ \t]+", " "):gmatch "[^\r\n]+" do
+    local name, value = line:match "^([^: ]+):[ \t]*(.*)"
+    if name then
+      name = name:lower()
+      lists[name] = lists[name] or {}
+      table.insert(lists[name], value:match "^.*[^ \t]" or "")
+    end
+  end
+  for name, list in next, lists do headers[name] = table.concat(list, name == "set-cookie" and "\n" or ", ") end
+  return headers
+end
+
+local function escape_byte(byte) return ("%%%02X"):format(byte:byte()) end
+
+-- libcurl converts the host, but would send the other non-ASCII bytes of a query as they are.
+local function escape(url)
+  local origin, rest = url:match "^(.-//[^/?#]*)(.*)$"
+  return origin .. rest:gsub("[\128-\255]", escape_byte)
+end
+
+local function transfer(outgoing, decompresses)
+  core.check_wait()
+  if not client then client, descriptor = core.curl_open() end
+  if not client then return { code = "noconnection", message = descriptor.message }, false end
+  last_id = last_id + 1
+  local waiter <close> = setmetatable({ id = last_id }, Waiter)
+  local is_repeatable = IDEMPOTENT[outgoing.method] or outgoing.headers["idempotency-key"] ~= nil
+  local handle <close> = core.curl_begin(client, waiter.id, escape(outgoing.url), outgoing.method,
+    header_lines(outgoing.headers), outgoing.body, outgoing.max_size, outgoing.ca, decompresses, is_repeatable,
+    outgoing.is_fresh)
+  local result
+  repeat
+    wait(waiter.id, math.max(0, outgoing.deadline - core.now()))
+    result = core.curl_result(handle)
+  until result or core.now() >= outgoing.deadline
+  return result or { code = "timeout", message = "no complete response in time" }, core.curl_is_sent(handle)
+end
+
+-- Some servers put a charset or the like into Content-Encoding, which makes libcurl fail.
+local function has_unknown_encoding(headers)
+  for name in (headers["content-encoding"] or ""):lower():gmatch "[^%s,]+" do
+    if not ENCODINGS[name] then return true end
+  end
+  return false
+end
+
+local function run(outgoing, decompresses)
+  local result, is_sent = transfer(outgoing, decompresses)
+  local headers = parse_headers(result.head or "")
+  if result.code == "bad_response" and decompresses and outgoing.method == "GET" and has_unknown_encoding(headers) then
+    local outcome = run(outgoing, false)
+    outcome.is_unsent = false
+    return outcome
+  end
+  if result.code then return { code = result.code, message = result.message, is_unsent = not is_sent } end
+  local has_body = outgoing.method ~= "HEAD" and result.status ~= 304
+  if decompresses and has_body and headers["content-encoding"] and not has_unknown_encoding(headers) then
+    headers["content-encoding"], headers["content-length"] = nil, nil -- they describe the compressed body
+  end
+  return { response = { status = result.status, headers = headers, body = result.body }, location = result.location }
+end
+
+---@param outgoing phub.http.outgoing
+---@return phub.http.outcome
+function exchange.run(outgoing)
+  local headers = outgoing.headers -- a range of a compressed body cannot be decompressed
+  return run(outgoing, not headers.range and (headers["accept-encoding"] or ""):lower() ~= "identity")
+end
+
+return exchange
