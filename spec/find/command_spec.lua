@@ -30,7 +30,7 @@ describe("the command", function()
   it("phub find --csv keeps text as text", function()
     local node = items.add_node(c, {})
     node:put { ["=A1"] = { a = "+1+cmd", b = -1, c = '\t@x, "y"\nz' }, ["é"] = { a = "007", b = true, c = "true" } }
-    assert.equal('NAME,a,b,c\r\n"\'=A1","\'+1+cmd",-1,"\'\t@x, ""y""\nz"\r\n' ..
+    assert.equal('\xEF\xBB\xBFNAME,a,b,c\r\n"\'=A1","\'+1+cmd",-1,"\'\t@x, ""y""\nz"\r\n' ..
       '"é","\'007",true,"\'true"\r\n', node:phub(0, "find", "item", "--csv"))
   end)
 

@@ -22,7 +22,7 @@ local function follow(args)
     end
   end
   assert.equal(select(2, PAGE:gsub("\n%$ ", "")), count)
-  assert.equal('NAME,seller,price\r\n"vase","bob",80\r\n', folders.read(folder .. "/report.csv"))
+  assert.equal('\xEF\xBB\xBFNAME,seller,price\r\n"vase","bob",80\r\n', folders.read(folder .. "/report.csv"))
   local script = PAGE:match "```js\n(.-)```"
   folders.write(folder .. "/page.mjs", ('import { connect } from "%s/lua/phub/gateway/client/client.js";\n' ..
     'const client = connect("%s");\n%s'):format(uv.cwd(), node.url, script))

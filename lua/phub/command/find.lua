@@ -1,4 +1,5 @@
 local command = require "phub.command"
+local csv = require "phub.command.csv"
 local fields = require "phub.find.fields"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
@@ -43,18 +44,6 @@ local function text_of(value)
   return json.encode(value)
 end
 
---- A spreadsheet would run text that begins like a formula, and would turn 007 into a number and 1-2 into a date. An
---- apostrophe marks such a cell as text.
----@param value? phub.find.value
----@return string
-local function csv_cell(value)
-  if type(value) ~= "string" then return text_of(value) end
-  local text = value:gsub("[^\t\r\n]+", out.plain)
-  local is_misread = text:find "^[%s=+@'-]" or text:find "^\xEF\xBC[\x8B\x8D\x9D\xA0]" or -- also in full width
-    text:find "^[%d.][%d%s.,:/%%eE+-]*$" or text:lower() == "true" or text:lower() == "false"
-  return '"' .. (is_misread and "'" or "") .. text:gsub('"', '""') .. '"'
-end
-
 ---@param rows phub.find.row[]
 ---@return string[]
 local function columns_of(rows)
@@ -76,13 +65,14 @@ local function print_table(rows, columns, is_csv)
   if #columns > MOST_COLUMNS then
     return command.misused(("the actors have %d different fields: use --select or --json"):format(#columns))
   end
-  local cell, lines = is_csv and csv_cell or text_of, { { "NAME", table.unpack(columns) } }
+  local cell, lines = is_csv and csv.cell or text_of, { { "NAME", table.unpack(columns) } }
   for _, row in ipairs(rows) do
     local line = { cell(row.name) }
     for i, name in ipairs(columns) do line[i + 1] = cell(row.fields[name]) end
     lines[#lines + 1] = line
   end
   if not is_csv then return out.columns(lines) end
+  for i, name in ipairs(lines[1]) do lines[1][i] = (i == 1 and csv.BOM or "") .. csv.heading(name) end
   for _, line in ipairs(lines) do out.line(table.concat(line, ",") .. "\r") end
 end
 
