@@ -130,6 +130,7 @@ typedef struct lph_rare {
   bool has_work;     /* an outbox or receipts keep it awake */
   ph_bytes *saved;   /* the state that it has saved last */
   ph_bytes *args;    /* of its init, packed */
+  uint32_t cursors;  /* the slot of the callback's traversals with `next` (pairs.c), or 0 */
 } lph_rare;
 
 /* Behind its ph_proc in memory, all but the main chunk's. There may be a million of them: what is
@@ -150,6 +151,7 @@ struct lph_proc {
   bool held : 1;         /* ... and its own, which was to go on, goes next */
   bool unsaved : 1;      /* gen_server: a callback has failed, and may have changed its state */
   bool intercepted : 1;  /* its calls and sends go through lua/phub/once/intercept.lua */
+  bool old_rules : 1;    /* gen_server: see lph_has_old_rules */
   bool has_records : 1;  /* gen_server: lph_rare.instance is set */
   bool ended : 1;        /* gen_server with exactly_once: its state has ended, with `terminate` */
   ph_pid parent;         /* who started it */

@@ -67,7 +67,8 @@ static bool push_stop(lph_ctx *ctx, lua_State *L, ph_msg *m) {
 }
 
 /* Pushes `value` and `from`. */
-static bool push_request(lph_ctx *ctx, lua_State *L, ph_msg *m, int value) {
+static bool push_request(lph_proc *lp, lua_State *L, ph_msg *m, int value) {
+  lph_ctx *ctx = lph_proc_ctx(lp);
   if (m->cls == PH_C_STOP) return push_stop(ctx, L, m);
   if (value) {
     lua_pushvalue(L, value);
@@ -78,6 +79,7 @@ static bool push_request(lph_ctx *ctx, lua_State *L, ph_msg *m, int value) {
   } else if (!lph_push_event(ctx, L, m, true)) {
     return false;
   }
+  if (m->cls == PH_C_TIMER) lph_timer_add_note(L, lp);
   lph_push_pid(L, m->cls == PH_C_CALL ? m->ref : 0);
   return true;
 }
@@ -89,7 +91,7 @@ int lph_push_dispatch(lua_State *L, lph_task *t, int module, int state, int valu
   lua_pushstring(L, name_of(m));
   lua_pushvalue(L, module);
   lua_pushvalue(L, state);
-  if (!push_request(t->ctx, L, m, value)) {
+  if (!push_request(t->proc, L, m, value)) {
     ph_logf(t->ctx->env, PH_LOG_WARN, "a malformed message from another node is ignored");
     lua_settop(L, state);
     return -1;
@@ -117,9 +119,10 @@ void lph_once_release(lph_proc *lp) {
   if (!rare) return;
   ph_bytes_unref(ctx->env, rare->saved);
   lph_slot_drop(ctx, rare->instance);
+  lph_slot_drop(ctx, rare->cursors);
   ph_bytes_unref(ctx->env, rare->args);
   rare->saved = rare->args = NULL;
-  rare->instance = 0;
+  rare->instance = rare->cursors = 0;
   lp->has_records = false;
 }
 

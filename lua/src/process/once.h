@@ -39,6 +39,17 @@ static inline bool lph_is_journalled(const lph_ctx *ctx) { /* a callback with ex
   return lph_is_intercepted(ctx) && ctx->cur->proc->p && ctx->cur->proc->p->exactly_once;
 }
 
+/* True in a callback whose journal 0.3.0 has begun, or may have to replay. `next`, `table.sort` and
+ * phub.json then give the results of that release. */
+static inline bool lph_has_old_rules(const lph_ctx *ctx) {
+  return lph_is_journalled(ctx) && ctx->cur->proc->old_rules;
+}
+
+/* True if `next` and `table.sort` have to give the same results on every node. */
+static inline bool lph_is_ordered(const lph_ctx *ctx) {
+  return ctx->has_once && !ctx->closing && lph_is_journalled(ctx) && !ctx->cur->proc->old_rules;
+}
+
 /* Calls the function `name` of phub.once.intercept with f, followed by the arguments. As lph_wait.
  */
 int lph_intercept(lua_State *L, const char *name, lua_CFunction f);

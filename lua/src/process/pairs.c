@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "process/once.h"
+#include "process/sort.h"
 
 /* ---- The order: by the name of the type, then by value, or by what `tostring` gives.
  * Journals depend on it, so it must not change. */
@@ -17,7 +18,8 @@ typedef struct key {
     const char *text; /* anchored in the list of keys */
   };
   size_t len;
-  uint32_t place; /* in the list of keys */
+  const void *object; /* orders the keys whose texts are equal */
+  uint32_t place;     /* in the list of keys */
   uint8_t rank;
   bool is_float;
 } key;
@@ -45,7 +47,9 @@ static int compare(const void *left, const void *right) {
   if (a->rank != b->rank) return a->rank < b->rank ? -1 : 1;
   if (a->rank == NUMBER) return is_smaller(a, b) ? -1 : is_smaller(b, a);
   int order = memcmp(a->text, b->text, a->len < b->len ? a->len : b->len);
-  return order ? order : (a->len > b->len) - (a->len < b->len);
+  if (order == 0) order = (a->len > b->len) - (a->len < b->len);
+  uintptr_t x = (uintptr_t)a->object, y = (uintptr_t)b->object;
+  return order ? order : (x > y) - (x < y);
 }
 
 static uint8_t rank_of(int type) {
@@ -67,63 +71,82 @@ static uint8_t rank_of(int type) {
   }
 }
 
-/* Describes item `place` of the list. The text of a key that is no string is anchored at -place. */
-static key describe(lua_State *L, int list, uint32_t place) {
-  key k = {.place = place, .rank = rank_of(lua_rawgeti(L, list, place))};
+static bool needs_anchor(const key *k) {
+  return k->rank != STRING && k->rank != NUMBER;
+}
+
+/* Describes the key at idx. Pushes the text of a key that needs an anchor. */
+static key describe(lua_State *L, int idx) {
+  key k = {.rank = rank_of(lua_type(L, idx))};
   if (k.rank == STRING) {
-    k.text = lua_tolstring(L, -1, &k.len);
+    k.text = lua_tolstring(L, idx, &k.len);
   } else if (k.rank != NUMBER) {
-    k.text = luaL_tolstring(L, -1, &k.len);
-    lua_rawseti(L, list, -(lua_Integer)place);
-  } else if (lua_isinteger(L, -1)) {
-    k.integer = lua_tointeger(L, -1);
+    k.object = lua_topointer(L, idx);
+    k.text = luaL_tolstring(L, lua_absindex(L, idx), &k.len);
+  } else if (lua_isinteger(L, idx)) {
+    k.integer = lua_tointeger(L, idx);
   } else {
-    k.number = lua_tonumber(L, -1);
+    k.number = lua_tonumber(L, idx);
     k.is_float = true;
   }
-  lua_pop(L, 1);
   return k;
 }
 
-/* Leaves out the keys that were removed meanwhile. upvalues: the table, its keys, the traversal */
-static int next_sorted(lua_State *L) {
-  traversal *t = lua_touserdata(L, lua_upvalueindex(3));
+/* Pushes the list of the keys of the table at index 1, which anchors their texts at -place, and a
+ * traversal of that list. [-0, +2] */
+static traversal *push_traversal(lua_State *L) {
+  uint32_t count = 0;
+  lua_createtable(L, 8, 0);
+  int list = lua_gettop(L);
+  for (lua_pushnil(L); lua_next(L, 1);) {
+    lua_copy(L, -2, -1);
+    lua_rawseti(L, list, ++count);
+  }
+  traversal *t = lua_newuserdatauv(L, sizeof *t + count * sizeof(key), 1);
+  t->count = count;
+  t->next = 0;
+  bool is_sorted = true; /* as a list is */
+  for (uint32_t i = 0; i < count; i++) {
+    lua_rawgeti(L, list, i + 1);
+    t->keys[i] = describe(L, -1);
+    t->keys[i].place = i + 1;
+    if (needs_anchor(&t->keys[i])) lua_rawseti(L, list, -(lua_Integer)i - 1);
+    lua_pop(L, 1);
+    is_sorted = is_sorted && (i == 0 || compare(&t->keys[i - 1], &t->keys[i]) <= 0);
+  }
+  if (!is_sorted) qsort(t->keys, count, sizeof(key), compare);
+  return t;
+}
+
+/* Pushes the next key and its value, and leaves out the keys that were removed meanwhile. Returns
+ * 2, or 0 at the end. */
+static int advance(lua_State *L, traversal *t, int source, int list) {
   while (t->next < t->count) {
-    lua_rawgeti(L, lua_upvalueindex(2), t->keys[t->next++].place);
+    lua_rawgeti(L, list, t->keys[t->next++].place);
     lua_pushvalue(L, -1);
-    if (lua_rawget(L, lua_upvalueindex(1)) != LUA_TNIL) return 2;
+    if (lua_rawget(L, source) != LUA_TNIL) return 2;
     lua_pop(L, 2);
   }
   return 0;
 }
 
+/* ---- pairs */
+
+/* upvalues: the table, its keys, the traversal */
+static int next_sorted(lua_State *L) {
+  traversal *t = lua_touserdata(L, lua_upvalueindex(3));
+  return advance(L, t, lua_upvalueindex(1), lua_upvalueindex(2));
+}
+
 /* The stack holds only the table. */
 static int sorted_pairs(lua_State *L) {
-  enum { SOURCE = 1, KEYS };
-  uint32_t count = 0;
-  lua_createtable(L, 8, 0);
-  for (lua_pushnil(L); lua_next(L, SOURCE);) {
-    lua_copy(L, -2, -1);
-    lua_rawseti(L, KEYS, ++count);
-  }
-  traversal *t = lua_newuserdatauv(L, sizeof *t + count * sizeof(key), 0);
-  t->count = count;
-  t->next = 0;
-  bool is_sorted = true; /* as a list is */
-  for (uint32_t i = 0; i < count; i++) {
-    t->keys[i] = describe(L, KEYS, i + 1);
-    is_sorted = is_sorted && (i == 0 || compare(&t->keys[i - 1], &t->keys[i]) <= 0);
-  }
-  if (!is_sorted) qsort(t->keys, count, sizeof(key), compare);
-  lua_pushvalue(L, SOURCE);
-  lua_insert(L, KEYS);
+  lua_pushvalue(L, 1);
+  push_traversal(L);
   lua_pushcclosure(L, next_sorted, 3);
-  lua_insert(L, SOURCE);
+  lua_insert(L, 1);
   lua_pushnil(L);
   return 3;
 }
-
-/* ---- The function */
 
 /* NEXT: what Lua's own `pairs` returns for a plain table; nil if the former one is another. */
 enum { CONTEXT = 1, FORMER, NEXT };
@@ -164,17 +187,171 @@ static void push_next(lua_State *L, int former) {
   lua_call(L, 1, 1);
 }
 
-void lph_pairs_open(lph_ctx *ctx, lua_State *L) {
-  int top = lua_gettop(L);
-  luaL_checkstack(L, 8, NULL);
-  lua_pushglobaltable(L);
+/* ---- next
+ *
+ * next(t) searches for the smallest key. next(t, k) continues a traversal, which the callback keeps
+ * for t until it begins another or reaches the end. So a loop sorts the keys once. */
+
+enum { SOURCE = 1, PREVIOUS, CURSORS };
+
+static lph_rare *rare_of(const lph_ctx *ctx) { /* a process with a journal has one */
+  return PH_CONTAINER(ctx->cur->proc->foreign, lph_rare, foreign);
+}
+
+/* The callback's traversals, by their tables. [-0, +1] */
+static void push_cursors(lph_ctx *ctx, lua_State *L) {
+  lph_rare *rare = rare_of(ctx);
+  if (!rare->cursors) {
+    lua_newtable(L);
+    lua_createtable(L, 0, 1);
+    lua_pushliteral(L, "k");
+    lua_setfield(L, -2, "__mode");
+    lua_setmetatable(L, -2);
+    rare->cursors = lph_slot_new(ctx, L);
+  }
+  lph_slot_push(ctx, L, rare->cursors);
+}
+
+static void forget_traversal(lph_ctx *ctx, lua_State *L) {
+  if (!rare_of(ctx)->cursors) return;
+  push_cursors(ctx, L);
+  lua_pushvalue(L, SOURCE);
+  lua_pushnil(L);
+  lua_rawset(L, -3);
+  lua_pop(L, 1);
+}
+
+static int first_key(lua_State *L) {
+  enum { BEST = PREVIOUS, BEST_TEXT, KEY };
+  key best = {0};
+  bool is_found = false;
+  lua_settop(L, KEY);
+  while (lua_next(L, SOURCE)) {
+    key k = describe(L, KEY);
+    if (!is_found || compare(&k, &best) < 0) {
+      best = k;
+      is_found = true;
+      lua_copy(L, KEY, BEST);
+      lua_copy(L, -1, BEST_TEXT);
+    }
+    lua_settop(L, KEY);
+  }
+  lua_settop(L, BEST);
+  if (!is_found) return 1;
+  lua_pushvalue(L, BEST);
+  lua_rawget(L, SOURCE);
+  return 2;
+}
+
+/* Moves the traversal behind a key. False if the traversal does not have that key. */
+static bool seek(traversal *t, const key *k) {
+  if (t->next > 0 && compare(&t->keys[t->next - 1], k) == 0) return true;
+  size_t low = 0, high = t->count;
+  while (low < high) {
+    size_t middle = low + (high - low) / 2;
+    if (compare(&t->keys[middle], k) <= 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  t->next = low;
+  return low > 0 && compare(&t->keys[low - 1], k) == 0;
+}
+
+static int following_key(lph_ctx *ctx, lua_State *L) {
+  push_cursors(ctx, L);
+  key previous = describe(L, PREVIOUS);
+  lua_pushvalue(L, SOURCE);
+  lua_rawget(L, CURSORS);
+  traversal *t = lua_touserdata(L, -1);
+  if (!t || !seek(t, &previous)) {
+    t = push_traversal(L);
+    lua_insert(L, -2);
+    lua_setiuservalue(L, -2, 1);
+    lua_pushvalue(L, SOURCE);
+    lua_pushvalue(L, -2);
+    lua_rawset(L, CURSORS);
+    seek(t, &previous);
+  }
+  lua_getiuservalue(L, -1, 1);
+  if (advance(L, t, SOURCE, lua_gettop(L))) return 2;
+  forget_traversal(ctx, L);
+  lua_pushnil(L);
+  return 1;
+}
+
+static int unordered_next(lua_State *L) {
+  luaL_checktype(L, SOURCE, LUA_TTABLE);
+  lua_settop(L, PREVIOUS);
+  if (lua_next(L, SOURCE)) return 2;
+  lua_pushnil(L);
+  return 1;
+}
+
+/* upvalue: the context */
+static int next(lua_State *L) {
+  lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(CONTEXT));
+  if (!lph_is_ordered(ctx)) return unordered_next(L);
+  luaL_checktype(L, SOURCE, LUA_TTABLE);
+  lua_settop(L, PREVIOUS);
+  if (!lua_isnil(L, PREVIOUS)) return following_key(ctx, L);
+  forget_traversal(ctx, L);
+  return first_key(L);
+}
+
+/* ---- Installation */
+
+/* begin_order(has_old_rules), before each attempt at a callback */
+static int begin_order(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_proc *lp = ctx->cur->proc;
+  luaL_argcheck(L, lp && lp->has_records, 1, "no exactly_once child");
+  lp->old_rules = lua_toboolean(L, 1);
+  lph_slot_drop(ctx, rare_of(ctx)->cursors);
+  rare_of(ctx)->cursors = 0;
+  return 0;
+}
+
+static int has_old_rules(lua_State *L) {
+  lua_pushboolean(L, lph_has_old_rules(lph_get(L)));
+  return 1;
+}
+
+static void replace_pairs(lph_ctx *ctx, lua_State *L, int globals) {
   lua_pushliteral(L, "pairs");
   lua_pushlightuserdata(L, ctx);
   lua_pushliteral(L, "pairs");
-  if (lua_rawget(L, top + 1) == LUA_TFUNCTION && lua_tocfunction(L, -1) != pairs) {
+  if (lua_rawget(L, globals) == LUA_TFUNCTION && lua_tocfunction(L, -1) != pairs) {
     push_next(L, lua_gettop(L));
     lua_pushcclosure(L, pairs, 3);
-    lua_rawset(L, top + 1);
+    lua_rawset(L, globals);
   }
-  lua_settop(L, top);
+  lua_settop(L, globals);
+}
+
+/* A `next` that the program has installed stays. */
+static void replace_next(lph_ctx *ctx, lua_State *L, int globals) {
+  lua_pushliteral(L, "next");
+  lua_rawget(L, globals);
+  if (lua_iscfunction(L, -1) && !lua_getupvalue(L, -1, 1)) {
+    lua_pushliteral(L, "next");
+    lua_pushlightuserdata(L, ctx);
+    lua_pushcclosure(L, next, 1);
+    lua_rawset(L, globals);
+  }
+  lua_settop(L, globals);
+}
+
+void lph_pairs_open(lph_ctx *ctx, lua_State *L) {
+  static const luaL_Reg functions[] = {{"once_begin_order", begin_order},
+                                       {"once_has_old_rules", has_old_rules},
+                                       {"unordered_next", unordered_next},
+                                       {NULL, NULL}};
+  luaL_checkstack(L, 8, NULL);
+  lph_setfuncs(ctx, L, functions);
+  lua_pushglobaltable(L);
+  replace_pairs(ctx, L, lua_gettop(L));
+  replace_next(ctx, L, lua_gettop(L));
+  lua_pop(L, 1);
+  lph_sort_open(ctx, L);
 }

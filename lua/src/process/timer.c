@@ -11,6 +11,9 @@
  * every, due, length], with `due` by the wall clock. Older releases neither write nor read
  * `length`.
  *
+ * The timer of an actor may have a note: a string that is no part of its identity, and that arrives
+ * with it. The note is the user value of the record, and a fifth field, which 0.3.0 skips.
+ *
  * A timer that was set in this OS process runs on the monotonic clock, and its wall time is derived
  * when it is saved. For a restored timer only the wall time is known, so its monotonic time is the
  * derived one. A step of the wall clock changes whichever is derived (doc/dev/clocks.md). */
@@ -69,10 +72,28 @@ static record *find(lua_State *L, int name) {
 
 static record *add(lua_State *L, int name) {
   lua_pushvalue(L, name);
-  record *r = lua_newuserdatauv(L, sizeof *r, 0);
+  record *r = lua_newuserdatauv(L, sizeof *r, 1);
   *r = (record){0};
   lua_rawset(L, -3);
   return r;
+}
+
+/* Pushes the note of the timer at `name` in the table at `records`; false if it is nil. [-0, +1] */
+static bool push_note(lua_State *L, int records, int name) {
+  lua_pushvalue(L, name);
+  if (lua_rawget(L, records) == LUA_TNIL) return false;
+  lua_getiuservalue(L, -1, 1);
+  lua_remove(L, -2);
+  return !lua_isnil(L, -1);
+}
+
+/* Pops the note of a timer that has a record, in the table below the note. */
+static void set_note(lua_State *L, int name) {
+  lua_pushvalue(L, name);
+  lua_rawget(L, -3);
+  lua_insert(L, -2);
+  lua_setiuservalue(L, -2, 1);
+  lua_pop(L, 1);
 }
 
 /* Notes that the next save has to write the timer whose name is at the absolute index `name`. */
@@ -288,6 +309,14 @@ bool lph_timer_fires(lua_State *L, lph_proc *lp, ph_msg *m) {
   return fires;
 }
 
+void lph_timer_add_note(lua_State *L, lph_proc *lp) {
+  int event = lua_gettop(L);
+  (void)push_records(L, lp);
+  lua_rawgeti(L, event, 2);
+  if (push_note(L, event + 1, event + 2)) lua_rawseti(L, event, 3);
+  lua_settop(L, event);
+}
+
 bool lph_timer_is_running(lua_State *L, lph_proc *lp, int name) {
   (void)push_records(L, lp);
   const record *r = find(L, name);
@@ -345,19 +374,21 @@ static uint64_t wall_of(const lph_proc *lp, const record *r) {
   return r->wall ? r->wall : lph_wall_of(lph_proc_ctx(lp), r->due);
 }
 
-/* Writes the record of the name on the top of the stack, or removes it if r is NULL. */
+/* Writes the record of a name, or removes it if r is NULL. The name and the note are on the top of
+ * the stack. */
 static int save_timer(lua_State *L, lph_proc *lp, const record *r, ph_buf *b) {
-  size_t n;
-  const char *name = lua_tolstring(L, -1, &n);
+  size_t n, note_len;
+  const char *name = lua_tolstring(L, -2, &n), *note = lua_tolstring(L, -1, &note_len);
   ph_buf_reset(b);
   ph_w_str(b, name, n);
   size_t key_len = ph_buf_size(b);
-  if (r) ph_w_array(b, r->ref ? 4 : 0);
+  if (r) ph_w_array(b, !r->ref ? 0 : note ? 5 : 4);
   if (r && r->ref) {
     ph_w_uint(b, 0);
     ph_w_uint(b, r->every / PH_MS(1));
     ph_w_uint(b, wall_of(lp, r));
     ph_w_uint(b, r->length);
+    if (note) ph_w_str(b, note, note_len);
   }
   if (b->oom) return PH_ENOMEM;
   ph_key value = {r ? ph_buf_at(b) + key_len : NULL, ph_buf_size(b) - key_len};
@@ -377,7 +408,9 @@ static int save_timers(lua_State *L, lph_proc *lp, uint32_t names) {
     lua_rawget(L, top + 1);
     const record *r = lua_touserdata(L, -1);
     lua_pop(L, 1);
+    push_note(L, top + 1, top + 3);
     err = save_timer(L, lp, r, &b);
+    lua_pop(L, 1);
   }
   lua_settop(L, top);
   ph_buf_deinit(&b);
@@ -459,11 +492,13 @@ static int take(lua_State *L, lph_proc *lp, ph_reader *in, bool merges) {
   int name = lua_gettop(L);
   uint32_t fields;
   uint64_t left = 0, every = 0, wall = 0, length = UINT64_MAX;
+  ph_token note;
   if (ph_r_array(in, &fields) || (fields > 0 && ph_r_uint(in, &left)) ||
       (fields > 1 && ph_r_uint(in, &every)) || (fields > 2 && ph_r_uint(in, &wall)) ||
-      (fields > 3 && ph_r_uint(in, &length)))
+      (fields > 3 && ph_r_uint(in, &length)) ||
+      (fields > 4 && (ph_r_next(in, &note) || note.type != PH_T_STR)))
     return PH_EMALFORMED;
-  for (uint32_t i = 4; i < fields; i++)
+  for (uint32_t i = 5; i < fields; i++)
     if (ph_r_skip(in)) return PH_EMALFORMED;
   lph_rare *rare = push_records(L, lp);
   record *r = find(L, name);
@@ -473,6 +508,8 @@ static int take(lua_State *L, lph_proc *lp, ph_reader *in, bool merges) {
     cancel(L, lp, name, r);
     return 0;
   }
+  fields > 4 ? (void)lua_pushlstring(L, (const char *)note.ptr, note.len) : lua_pushnil(L);
+  set_note(L, name);
   lph_ctx *ctx = lph_proc_ctx(lp);
   r->commits = rare->commits;
   r->length = every ? every : wall ? length : left;
@@ -551,13 +588,16 @@ static bool check_options(lua_State *L, int arg) {
   return every;
 }
 
-/* timer(name, ms[, { every = true }]) */
-static int set_timer(lua_State *L) {
+/* (name, ms, options, note) */
+static int set_noted_timer(lua_State *L) {
+  enum { NOTE = 4 };
   check_name(L);
   if (lua_isnoneornil(L, 2)) luaL_typeerror(L, 2, "number of milliseconds");
   uint64_t ms = lph_check_ms(L, 2, 0);
   bool every = check_options(L, 3);
   if (every && !ms) luaL_argerror(L, 2, "a timer with every = true needs at least 1 ms");
+  (void)luaL_optstring(L, NOTE, NULL);
+  lua_settop(L, NOTE);
   lph_proc *lp = check_server(L);
   (void)push_records(L, lp);
   record *r = find(L, 1);
@@ -567,8 +607,16 @@ static int set_timer(lua_State *L) {
   int err = begin(L, lp, 1, r, lph_due(lph_proc_ctx(lp), ms), every ? ns_of(ms) : 0);
   if (err) return lph_error(L, err, NULL);
   r->length = ms;
+  lua_pushvalue(L, NOTE);
+  set_note(L, 1);
   lua_pushboolean(L, 1);
   return 1;
+}
+
+/* timer(name, ms[, { every = true }]) */
+static int set_timer(lua_State *L) {
+  if (lua_gettop(L) > 3) lua_settop(L, 3);
+  return set_noted_timer(L);
 }
 
 /* cancel_timer(name): the ms that were left, or false */
@@ -594,12 +642,19 @@ static int server_timer(lua_State *L) {
   return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "timer", set_timer) : set_timer(L);
 }
 
+static int server_noted_timer(lua_State *L) {
+  if (lph_is_journalled(lph_get(L))) return lph_intercept(L, "timer", set_noted_timer);
+  return set_noted_timer(L);
+}
+
 static int server_cancel_timer(lua_State *L) {
   return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "timer", cancel_timer) : cancel_timer(L);
 }
 
-static const luaL_Reg functions[] = {
-    {"server_timer", server_timer}, {"server_cancel_timer", server_cancel_timer}, {NULL, NULL}};
+static const luaL_Reg functions[] = {{"server_timer", server_timer},
+                                     {"server_noted_timer", server_noted_timer},
+                                     {"server_cancel_timer", server_cancel_timer},
+                                     {NULL, NULL}};
 
 void lph_open_timer(lph_ctx *ctx, lua_State *L) {
   lph_wall_init(ctx);

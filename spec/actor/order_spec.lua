@@ -1,0 +1,98 @@
+-- `next` and `table.sort` inside methods.
+local actor = require "phub.actor"
+local actors = require "spec.support.actors"
+local folders = require "spec.support.folders"
+local testing = require "phub.testing"
+
+local function in_method(name, script)
+  it(name, function()
+    local folder = folders.new()
+    finally(folders.remove)
+    local cluster <close> = testing.cluster { nodes = 1, setup = function() actor.start { storage = folder } end }
+    cluster[1]:run(function()
+      actors.scripts.script = script
+      assert(actor "puppet" "p":act "script")
+    end)
+  end)
+end
+
+local function keys_of(...)
+  local keys = {}
+  for key in ... do keys[#keys + 1] = key end
+  return keys
+end
+
+describe("next in a method", function()
+  in_method("follows the order of pairs", function()
+    local KEYS = { true, false, -1, 0, 0.5, 1, 2, 3, 2 ^ 63, math.mininteger, "", "a", "a\0", "b", "é", {}, {}, print }
+    for _ = 1, 200 do
+      local t = {}
+      for _ = 1, math.random(0, 20) do t[KEYS[math.random(#KEYS)]] = math.random(9) end
+      local keys = keys_of(pairs(t))
+      assert.equal(#keys, #keys_of(next, t))
+      for _ = 0, #keys do
+        local i = math.random(0, #keys)
+        local key, value = next(t, keys[i])
+        assert.is_true(key == keys[i + 1] and value == t[key])
+      end
+    end
+    assert.same({ n = 1 }, table.pack(next {}))
+    assert.error_matches(function() next(nil) end, "bad argument #1 to 'next' %(table expected")
+  end)
+
+  in_method("allows removals and nested loops, and sees new keys in a new loop", function()
+    local t, seen = { a = 1, b = 2, c = 3, d = 4 }, ""
+    for outer in next, t do
+      t[outer], t.c = nil, nil
+      seen = seen .. outer .. "(" .. table.concat(keys_of(next, t)) .. ")"
+    end
+    assert.equal("a(bd)b(d)d()", seen)
+    t.a, t.c, t.e = 1, 3, 5
+    assert.equal("c", (next(t, "a")))
+    t.b = 2
+    assert.same({ "a", "b", "c", "e" }, keys_of(next, t))
+  end)
+
+  in_method("visits keys with equal texts once each, and sorts once for a loop", function()
+    local t, texts = {}, 0
+    local Same = { __tostring = function() texts = texts + 1 return "same" end }
+    for _ = 1, 300 do t[setmetatable({}, Same)] = true end
+    assert.equal(300, #keys_of(next, t))
+    assert.is_true(texts <= 3 * 300, texts)
+  end)
+
+  it("has the order of Lua elsewhere", function()
+    local t = {}
+    for i = 1, 100 do t["key" .. i] = i end
+    assert.same(keys_of(require "phub.core".unordered_next, t), keys_of(next, t))
+    assert.same(keys_of(pairs(t)), keys_of(next, t))
+  end)
+end)
+
+describe("table.sort in a method", function()
+  in_method("is stable", function()
+    for _, count in ipairs { 0, 1, 2, 3, 5, 8, 100, 1000 } do
+      local list = {}
+      for i = 1, count do list[i] = { rank = math.random(5), place = i } end
+      table.sort(list, function(a, b) return a.rank < b.rank end)
+      assert.equal(count, #list)
+      for i = 2, count do
+        local a, b = list[i - 1], list[i]
+        assert.is_true(a.rank < b.rank or a.rank == b.rank and a.place < b.place)
+      end
+    end
+  end)
+
+  in_method("uses metamethods, accepts <=, and leaves the list unchanged after an error", function()
+    local list = { 3, 1, 2, 1 }
+    table.sort(setmetatable({}, { __index = list, __newindex = list, __len = function() return #list end }))
+    assert.same({ 1, 1, 2, 3 }, list)
+    table.sort(list, function(a, b) return a >= b end)
+    assert.same({ 3, 2, 1, 1 }, list)
+    list[5] = "x"
+    assert.error_matches(function() table.sort(list) end, "attempt to compare")
+    assert.same({ 3, 2, 1, 1, "x" }, list)
+    assert.error_matches(function() table.sort(list, 1) end, "^bad argument #2 to 'sort'")
+    assert.error_matches(function() table.sort "a" end, "table expected")
+  end)
+end)
