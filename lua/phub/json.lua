@@ -13,13 +13,17 @@ local json = {
 ---@class phub.json.options
 ---@field max_size? integer  bytes; default 8 MiB
 ---@field max_depth? integer  levels of arrays and objects; default 64
+---@field max_values? integer  default 1,048,576, or one for each 8 bytes of a longer text
 ---@field null? boolean  false refuses a null that is not the value of a name in an object
 
 local MAX_SIZE, MAX_DEPTH = 8 << 20, 64
 local DEFAULTS = {}
-local RULES = { max_size = schema.integer(1), max_depth = schema.integer(0, 1000), null = schema.boolean }
+local RULES = {
+  max_size = schema.integer(1), max_depth = schema.integer(0, 1000), max_values = schema.integer(1),
+  null = schema.boolean,
+}
 
-local Object = core.json_object
+local Object, Decoded = core.json_object, core.json_decoded
 
 --- Writes a value as compact JSON with sorted names. A table whose keys are 1 to n is an array, and so is an empty one.
 ---@param value any
@@ -42,7 +46,7 @@ function json.decode(text, options)
   if #text > max_size then
     return nil, core.error("too_large", ("the JSON text has %d bytes, and the limit is %d"):format(#text, max_size))
   end
-  return core.json_decode(text, options.max_depth or MAX_DEPTH, options.null ~= false)
+  return core.json_decode(text, options.max_depth or MAX_DEPTH, options.null ~= false, options.max_values)
 end
 
 --- Marks a table as an object, so that it is written as `{}` when it is empty. Messages and saved states keep the mark.
@@ -51,7 +55,8 @@ end
 ---@return T
 function json.object(t)
   if t == nil then return setmetatable({}, Object) end
-  if type(t) ~= "table" or getmetatable(t) and getmetatable(t) ~= Object then
+  local metatable = getmetatable(t)
+  if type(t) ~= "table" or metatable and metatable ~= Object and metatable ~= Decoded then
     schema.argerror(1, "object", "table without a metatable", t)
   end
   return setmetatable(t, Object)
@@ -60,14 +65,6 @@ end
 --- True for a table that `encode` writes as an object.
 ---@param value any
 ---@return boolean
-function json.is_object(value)
-  if type(value) ~= "table" then return false end
-  local count = 0
-  for _ in next, value do
-    count = count + 1
-    if rawget(value, count) == nil then return true end
-  end
-  return getmetatable(value) == Object
-end
+function json.is_object(value) return core.json_is_object(value) end
 
 return json

@@ -115,6 +115,7 @@ enum {
   LPH_KIND_STOP_RESULT,
   LPH_KIND_ENVELOPE, /* process/once.h */
   LPH_KIND_JSON_OBJECT,
+  LPH_KIND_JSON_DECODED, /* a plain table, except that it is a JSON object once it is empty */
   LPH_KIND_COUNT
 };
 /* the table on the top becomes the metatable of that kind [-1, +0]; Lua: core.object(kind, mt) */

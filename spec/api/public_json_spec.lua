@@ -51,6 +51,59 @@ describe("phub.json", function()
     assert.equal(0.1 + 0.2, json.decode(json.encode(0.1 + 0.2)))
   end)
 
+  it("writes each float in its own shortest text", function()
+    local text = '[0.1,0.30000000000000004,19.99,-0.0,1e15,1234567890123456.0,1e-7,5e-324,5.684341886080802e-14,' ..
+      '1.7976931348623157e308,1e23,"0.10000000000000001\\"","\\\\",0.7,-12,true]'
+    assert.equal(text, json.encode(json.decode(text)))
+    math.randomseed(1)
+    for i = 1, 5000 do
+      local x = i <= 2098 and 2.0 ^ (i - 1075) or string.unpack("d", string.pack("j", math.random(0) >> 2))
+      local written = json.encode(x)
+      local digits = #written:gsub("e.*", ""):gsub("%.", ""):match "^0*(.-)0*$"
+      assert.is_true(json.decode(written) == x and (digits == 1 or tonumber(("%." .. digits - 1 .. "g"):format(x)) ~= x),
+        written)
+    end
+  end)
+
+  it("keeps an object an object after it has been emptied, and changes nothing else about it", function()
+    local decoded = json.decode '{"a": {"b": 1}}'
+    local function packed(value) return (core.once_pack(value, "value")) end
+    local function stored(value) return core.state_unpack(core.state_pack(value)).state end
+    assert.equal(core.once_hash(packed { a = { b = 1 } }), core.once_hash(packed(decoded)))
+    for _, value in ipairs { core.copy(decoded), stored(decoded), decoded } do
+      value.a.b = nil
+      assert.same({ '{"a":{}}', '{"a":{}}' }, { json.encode(value), json.encode(stored(value)) })
+      assert.is_true(json.is_object(value.a))
+      value.a[1] = 5
+      assert.same({ '{"a":[5]}', '{"a":[5]}' }, { json.encode(value), json.encode(stored(value)) })
+    end
+    assert.equal("{}", json.encode(json.object(json.decode '{"a": null}')))
+    assert.is_true(json.is_object(json.object(json.decode '{"a": 1}')))
+    assert.is_nil(select(2, core.once_check_spec(json.decode '{"id": "a", "start": ["m", "f", [{"x": 1}]]}')))
+    assert.matches('"state":{"a":{"b":1}}',
+      require "phub.command.state_json".encode("h", "a", core.state_pack(json.decode '{"a": {"b": 1}}')), 1, true)
+  end)
+
+  it("refuses NUL, and has messages that are UTF-8", function()
+    for _, text in ipairs { "1\0", "[1\0]", "[true\0,2]", '{"a":1.5\0}', "\0" } do
+      assert.matches("^invalid_json: line 1, column %d+: a NUL byte", problem(json.decode(text)))
+    end
+    for _, text in ipairs { '"\\é"', '"\\u00é"', "é", '"é\xff', "\xc3", '["' .. ("é"):rep(9) .. "\n" } do
+      assert.truthy(utf8.len(problem(json.decode(text))), text)
+    end
+    for length = 1, 300 do
+      local key = ("x"):rep(length % 3) .. ("€"):rep(length // 3)
+      assert.truthy(utf8.len(problem(json.encode { [key] = { [key] = { [key] = { [key] = { ["\xff"] = 1 } } } } })))
+    end
+  end)
+
+  it("limits the number of values", function()
+    assert.matches("^too_large: .* 1048576 values", problem(json.decode("[" .. ("{},"):rep(2 << 20) .. "{}]")))
+    local text = '{"a,[": [1, [ ], {}, "\\",{"], "b": { "c": null }}'
+    assert.truthy(json.decode(text, { max_values = 8 }))
+    assert.matches("^too_large", problem(json.decode(text, { max_values = 7 })))
+  end)
+
   it("leaves nothing out of tables that are no lists", function()
     assert.equal('{"1":"a","3":"c"}', json.encode { "a", nil, "c" })
     assert.equal('{"1":"a","n":2}', json.encode { "a", n = 2 })

@@ -149,14 +149,15 @@ local PUNCTUATION = {
 ---@param pieces string[]
 ---@param x any
 local function append(pieces, x)
-  if getmetatable(x) == core.json_object then
+  local metatable = getmetatable(x)
+  if metatable == core.json_object or metatable == core.json_decoded and next(x) == nil then
     pieces[#pieces + 1] = '{"$object":'
     if next(x) == nil then pieces[#pieces + 1] = "{}" else append(pieces, setmetatable(x, nil)) end
-    setmetatable(x, core.json_object)
+    setmetatable(x, metatable)
     pieces[#pieces + 1] = "}"
     return
   end
-  if type(x) ~= "table" or getmetatable(x) then
+  if type(x) ~= "table" or metatable and metatable ~= core.json_decoded then
     pieces[#pieces + 1] = encode_leaf(x)
     return
   end

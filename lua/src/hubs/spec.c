@@ -241,7 +241,8 @@ const char *lph_spec_pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, size
     wrong(e, PH_ESPEC, NULL, "a child spec is a table");
     return NULL;
   }
-  if (lph_table_kind(ctx, L, idx) != LPH_KIND_PLAIN) {
+  int kind = lph_table_kind(ctx, L, idx);
+  if (kind != LPH_KIND_PLAIN && kind != LPH_KIND_JSON_DECODED) {
     wrong(e, PH_ENOTSERIAL, NULL, "a child spec has no metatable");
     return NULL;
   }

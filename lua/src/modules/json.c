@@ -11,8 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+#include "modules/json_text.h"
 #include "modules/modules.h"
 #include "preempt/pieces.h"
+#include "process/once.h"
 #include "values/values.h"
 
 /* ---- The library */
@@ -96,6 +99,16 @@ static tree *push_tree(lua_State *L) {
   return t;
 }
 
+/* A message may quote invalid text, or may have been cut inside a character. */
+static char *repair_utf8(char *text) {
+  for (char *at = text; *at;) {
+    size_t n = ph_utf8_length(at);
+    if (n == 0) *at = '?';
+    at += n;
+  }
+  return text;
+}
+
 static int fail(lua_State *L, const char *code, const char *message) {
   lua_pushnil(L);
   lph_push_error_code(L, code, message);
@@ -133,10 +146,8 @@ static bool push_object(decoder *d, json_t *object, lua_Integer levels) {
     lua_setfield(d->L, -2, jansson.object_iter_key(at));
     is_empty = false;
   }
-  if (is_empty) {
-    lph_kind_push(d->ctx, d->L, LPH_KIND_JSON_OBJECT);
-    lua_setmetatable(d->L, -2);
-  }
+  lph_kind_push(d->ctx, d->L, is_empty ? LPH_KIND_JSON_OBJECT : LPH_KIND_JSON_DECODED);
+  lua_setmetatable(d->L, -2);
   return true;
 }
 
@@ -172,7 +183,26 @@ static bool push_value(decoder *d, json_t *value, lua_Integer levels) {
   }
 }
 
-/* decode(text, max_depth, allows_null) -> value; or nil, err */
+/* jansson takes a NUL after a number or a word for the end of that token, and skips it. */
+static int refuse_nul(lua_State *L, const char *text, const char *nul) {
+  int line = 1, column = 1;
+  for (; text < nul; text++) {
+    line += *text == '\n';
+    column = *text == '\n' ? 1 : column + ((*text & 0xC0) != 0x80);
+  }
+  return fail(L, "invalid_json",
+              lua_pushfstring(L, "line %d, column %d: a NUL byte", line, column));
+}
+
+/* An empty object takes 3 bytes of text, and 300 of memory. */
+static lua_Integer default_max_values(const lph_ctx *ctx, size_t text_size) {
+  enum { AT_LEAST = 1 << 20, BYTES_PER_VALUE = 8 };
+  if (lph_has_old_rules(ctx)) return LUA_MAXINTEGER;
+  lua_Integer by_size = (lua_Integer)(text_size / BYTES_PER_VALUE);
+  return by_size > AT_LEAST ? by_size : AT_LEAST;
+}
+
+/* decode(text, max_depth, allows_null[, max_values]) -> value; or nil, err */
 static int decode(lua_State *L) {
   enum { FLAGS = JSON_DECODE_ANY | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL };
   static const char bom[] = "\xEF\xBB\xBF";
@@ -181,6 +211,11 @@ static int decode(lua_State *L) {
   const char *text = luaL_checklstring(L, 1, &n);
   lua_Integer levels = luaL_checkinteger(L, 2);
   size_t skipped = strncmp(text, bom, sizeof bom - 1) == 0 ? sizeof bom - 1 : 0;
+  lua_Integer most = luaL_optinteger(L, 4, default_max_values(d.ctx, n));
+  const char *nul = memchr(text, 0, n);
+  if (nul) return refuse_nul(L, text + skipped, nul);
+  if (n > (size_t)most && lph_json_count_values(text, n) > (size_t)most)
+    return fail(L, "too_large", lua_pushfstring(L, "the JSON text has more than %I values", most));
   tree *t = push_tree(L);
   json_error_t e;
   t->root = jansson.loadb(text + skipped, n - skipped, FLAGS, &e);
@@ -188,7 +223,7 @@ static int decode(lua_State *L) {
   if (!e.text[0] || json_error_code(&e) == json_error_out_of_memory)
     return lph_raise(L, PH_ENOMEM, NULL);
   return fail(L, "invalid_json",
-              lua_pushfstring(L, "line %d, column %d: %s", e.line, e.column, e.text));
+              lua_pushfstring(L, "line %d, column %d: %s", e.line, e.column, repair_utf8(e.text)));
 }
 
 /* ---- Encoding */
@@ -197,15 +232,13 @@ enum {
   MAX_DEPTH = 128,
   MAX_BYTES = 256 << 20, /* of the tree: tables that are shared would multiply without a limit */
   VALUE_BYTES = 64,
-  MIN_DIGITS = 15,
-  MAX_DIGITS = 17,
 };
 
 typedef struct encoder {
   lph_ctx *ctx;
   lua_State *L;
   size_t bytes;
-  unsigned lossy;      /* bit n: a float would change if it were written with n digits */
+  bool has_floats;
   int err;             /* with `problem` */
   const char *problem; /* static */
   char path[LPH_PATH]; /* of the value with the problem, built from its end */
@@ -230,21 +263,10 @@ static bool add_to_path(encoder *e, int idx) {
   return false;
 }
 
-/* jansson writes all floats with one precision. 17 digits would turn 19.99 into 19.989999999999998,
- * so the lowest precision that changes no float is chosen. */
-static void note_precision(encoder *e, double x) {
-  char text[40];
-  for (int digits = MIN_DIGITS; digits < MAX_DIGITS; digits++) {
-    if (e->lossy & 1u << digits) continue;
-    snprintf(text, sizeof text, "%.*g", digits, x);
-    if (strtod(text, NULL) != x) e->lossy |= 1u << digits;
-  }
-}
-
-static bool is_array(encoder *e, int idx) {
-  lua_State *L = e->L;
+static bool is_array(lph_ctx *ctx, lua_State *L, int idx) {
   lua_Integer count = 0, highest = 0;
-  if (lph_table_kind(e->ctx, L, idx) == LPH_KIND_JSON_OBJECT) return false;
+  int kind = lph_table_kind(ctx, L, idx);
+  if (kind == LPH_KIND_JSON_OBJECT) return false;
   for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1), count++) {
     lua_Integer key = lua_isinteger(L, -2) ? lua_tointeger(L, -2) : 0;
     if (key < 1) {
@@ -253,16 +275,15 @@ static bool is_array(encoder *e, int idx) {
     }
     if (key > highest) highest = key;
   }
+  if (count == 0 && kind == LPH_KIND_JSON_DECODED) return lph_has_old_rules(ctx);
   return count == highest;
 }
 
 static json_t *new_number(encoder *e, int idx) {
   if (lua_isinteger(e->L, idx)) return jansson.integer(lua_tointeger(e->L, idx));
   double x = lua_tonumber(e->L, idx);
-  if (isfinite(x))
-    note_precision(e, x);
-  else
-    refuse(e, PH_ENOTSERIAL, "a number that is not finite");
+  e->has_floats = true;
+  if (!isfinite(x)) refuse(e, PH_ENOTSERIAL, "a number that is not finite");
   return jansson.real(x);
 }
 
@@ -277,7 +298,7 @@ static json_t *new_value(encoder *e, int idx) {
     return NULL;
   }
   e->err = PH_ENOMEM;
-  if (type == LUA_TTABLE) return is_array(e, idx) ? jansson.array() : jansson.object();
+  if (type == LUA_TTABLE) return is_array(e->ctx, L, idx) ? jansson.array() : jansson.object();
   if (type == LUA_TNUMBER) return new_number(e, idx);
   if (type == LUA_TBOOLEAN) return jansson.boolean[lua_toboolean(L, idx)]();
   if (type == LUA_TNIL || (type == LUA_TLIGHTUSERDATA && !lua_touserdata(L, idx)))
@@ -338,6 +359,14 @@ static bool fill(encoder *e, json_t *value, int idx, int depth) {
   }
 }
 
+static const char *dump(lua_State *L, tree *t, unsigned digits) {
+  size_t flags = JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY | JSON_REAL_PRECISION(digits);
+  free(t->text);
+  t->text = jansson.dumps(t->root, flags);
+  if (!t->text) lph_raise(L, PH_ENOMEM, NULL);
+  return t->text;
+}
+
 /* encode(value) -> text; or nil, err */
 static int encode(lua_State *L) {
   encoder e = {.ctx = lph_get(L), .L = L};
@@ -347,30 +376,56 @@ static int encode(lua_State *L) {
   t->root = new_value(&e, 3);
   if (!t->root || !fill(&e, t->root, 3, 0)) {
     if (e.err == PH_ENOMEM) return lph_raise(L, PH_ENOMEM, NULL);
-    return lph_error(L, e.err, "value%s: %s", e.path, e.problem);
+    return lph_error(L, e.err, "value%s: %s", repair_utf8(e.path), e.problem);
   }
-  unsigned digits = MIN_DIGITS;
-  while (e.lossy & 1u << digits) digits++;
-  size_t flags = JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY | JSON_REAL_PRECISION(digits);
-  t->text = jansson.dumps(t->root, flags);
-  if (!t->text) return lph_raise(L, PH_ENOMEM, NULL);
-  lua_pushstring(L, t->text);
+  const char *text = dump(L, t, LPH_JSON_EXACT_DIGITS);
+  if (e.has_floats && !lph_has_old_rules(e.ctx))
+    lph_json_push_shortest(L, text);
+  else
+    lua_pushstring(L, e.has_floats ? dump(L, t, lph_json_common_digits(text)) : text);
   return 1;
 }
 
-static const luaL_Reg functions[] = {
-    {"json_decode", decode}, {"json_encode", encode}, {NULL, NULL}};
+/* old_text(text) -> what 0.3.0 has written for the value that `encode` writes as this text; nothing
+ * if it is no JSON or has no floats */
+static int old_text(lua_State *L) {
+  size_t n;
+  const char *text = luaL_checklstring(L, 1, &n);
+  if (lph_json_count_values(text, n) > (size_t)default_max_values(lph_get(L), n)) return 0;
+  tree *t = push_tree(L);
+  json_error_t e;
+  t->root = jansson.loadb(text, n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &e);
+  unsigned digits = t->root ? lph_json_common_digits(text) : 0;
+  if (digits) lua_pushstring(L, dump(L, t, digits));
+  return digits ? 1 : 0;
+}
 
-/* The metatable of objects exists on every node, because messages and states may hold them. */
+static int is_object(lua_State *L) {
+  lua_pushboolean(L, lua_istable(L, 1) && !is_array(lph_get(L), L, 1));
+  return 1;
+}
+
+static const luaL_Reg functions[] = {{"json_decode", decode},
+                                     {"json_encode", encode},
+                                     {"json_is_object", is_object},
+                                     {"json_old_text", old_text},
+                                     {NULL, NULL}};
+
+static void add_kind(lph_ctx *ctx, lua_State *L, int kind, const char *name) {
+  if (!ctx->kind_slots[kind]) {
+    lua_newtable(L);
+    lph_kind_set(ctx, L, kind);
+  }
+  lph_kind_push(ctx, L, kind);
+  lua_setfield(L, -2, name);
+}
+
+/* The metatables of objects exist on every node, because messages and states may hold them. */
 void lph_open_json(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
   lph_closable(L, tree_name, tree_close);
-  if (!ctx->kind_slots[LPH_KIND_JSON_OBJECT]) {
-    lua_newtable(L);
-    lph_kind_set(ctx, L, LPH_KIND_JSON_OBJECT);
-  }
-  lph_kind_push(ctx, L, LPH_KIND_JSON_OBJECT);
-  lua_setfield(L, -2, "json_object");
+  add_kind(ctx, L, LPH_KIND_JSON_OBJECT, "json_object");
+  add_kind(ctx, L, LPH_KIND_JSON_DECODED, "json_decoded");
   lua_pushlightuserdata(L, NULL);
   lua_setfield(L, -2, "json_null");
 }

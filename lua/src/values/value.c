@@ -330,9 +330,16 @@ static int pack_array(packer *pk, int idx, uint32_t n, int depth) {
   return 0;
 }
 
-static int pack_map(packer *pk, int idx, uint32_t n, int depth) {
+/* A table of LPH_KIND_JSON_DECODED is a map whose header is wider than its size requires. So it is
+ * an ordinary map for hashes, for SQL and for older releases. A larger one loses its kind. */
+enum { MAP32 = 0xdf, MAX_DECODED_PAIRS = UINT16_MAX };
+
+static int pack_map(packer *pk, int idx, uint32_t n, bool is_decoded, int depth) {
   lua_State *L = pk->L;
-  ph_w_map(pk->out, n);
+  if (is_decoded && n <= MAX_DECODED_PAIRS)
+    ph_w_raw(pk->out, (const uint8_t[]){MAP32, 0, 0, (uint8_t)(n >> 8), (uint8_t)n}, 5);
+  else
+    ph_w_map(pk->out, n);
   lua_pushnil(L);
   while (lua_next(L, idx)) {
     int key = lua_gettop(L) - 1, rc;
@@ -351,13 +358,14 @@ static int pack_map(packer *pk, int idx, uint32_t n, int depth) {
   return 0;
 }
 
-static int pack_plain(packer *pk, int idx, int depth) {
+static int pack_plain(packer *pk, int idx, bool is_decoded, int depth) {
   uint32_t n;
   bool array;
   int rc = shape(pk->L, idx, &n, &array);
   if (rc < 0) return refuse(pk->ctx, rc, "larger than max_message");
   if ((rc = check_room(pk, n)) < 0) return rc;
-  return array ? pack_array(pk, idx, n, depth) : pack_map(pk, idx, n, depth);
+  if (is_decoded && n == 0) array = false;
+  return array ? pack_array(pk, idx, n, depth) : pack_map(pk, idx, n, is_decoded, depth);
 }
 
 /* An object: its length comes first, so it is packed apart. */
@@ -368,7 +376,7 @@ static int pack_object(packer *pk, int idx, int kind, int depth) {
   pk->out = &inner;
   pk->limit = limit > out->len ? limit - out->len : 0;
   ph_w_uint(&inner, (uint64_t)kind);
-  int rc = pack_plain(pk, idx, depth);
+  int rc = pack_plain(pk, idx, false, depth);
   pk->out = out;
   pk->limit = limit;
   if (rc == 0 && inner.oom) rc = PH_ENOMEM;
@@ -384,7 +392,9 @@ static int pack_table(packer *pk, int idx, int depth) {
   if (kind < 0) return refuse(pk->ctx, PH_ENOTSERIAL, has_meta);
   if (pk->seen && !table_set_add(pk->seen, lua_topointer(pk->L, idx)))
     return refuse(pk->ctx, PH_ENOTSERIAL, "a table that is also in another place");
-  return kind ? pack_object(pk, idx, kind, depth + 1) : pack_plain(pk, idx, depth + 1);
+  bool is_decoded = kind == LPH_KIND_JSON_DECODED;
+  if (kind == LPH_KIND_PLAIN || is_decoded) return pack_plain(pk, idx, is_decoded, depth + 1);
+  return pack_object(pk, idx, kind, depth + 1);
 }
 
 static int pack_null(packer *pk) {
@@ -555,6 +565,7 @@ static int unpack_ext(lph_ctx *ctx, lua_State *L, const ph_token *t, int depth) 
 
 static int unpack_value(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
   ph_token t;
+  const uint8_t *tag = r->p;
   int rc = ph_r_next(r, &t);
   if (rc < 0) return rc;
   if (depth > PH_MAX_DEPTH + WRAPPED) return PH_EMALFORMED;
@@ -582,7 +593,12 @@ static int unpack_value(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
   case PH_T_ARRAY:
     return unpack_array(ctx, L, r, t.len, depth);
   case PH_T_MAP:
-    return unpack_map(ctx, L, r, t.len, depth);
+    rc = unpack_map(ctx, L, r, t.len, depth);
+    if (rc == 0 && *tag == MAP32 && t.len <= MAX_DECODED_PAIRS) {
+      lph_kind_push(ctx, L, LPH_KIND_JSON_DECODED);
+      lua_setmetatable(L, -2);
+    }
+    return rc;
   case PH_T_EXT:
     return unpack_ext(ctx, L, &t, depth);
   }
