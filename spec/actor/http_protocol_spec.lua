@@ -78,8 +78,8 @@ describe("phub.http", function()
   end)
 
   it("resolves locations, and gives credentials only to their origin", function()
-    local other, url = serve(ok), nil
-    url = serve(function(request)
+    local other = serve(ok)
+    local url = serve(function(request)
       local to = request.path:find "^/from/" and request.body
       return to and redirect(307, to) or ok(request)
     end)

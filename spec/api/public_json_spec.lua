@@ -60,8 +60,8 @@ describe("phub.json", function()
       local x = i <= 2098 and 2.0 ^ (i - 1075) or string.unpack("d", string.pack("j", math.random(0) >> 2))
       local written = json.encode(x)
       local digits = #written:gsub("e.*", ""):gsub("%.", ""):match "^0*(.-)0*$"
-      assert.is_true(json.decode(written) == x and (digits == 1 or tonumber(("%." .. digits - 1 .. "g"):format(x)) ~= x),
-        written)
+      assert.equal(x, json.decode(written))
+      assert.is_true(digits == 1 or tonumber(("%." .. digits - 1 .. "g"):format(x)) ~= x, written)
     end
   end)
 
