@@ -21,10 +21,20 @@ local function phub_cost(b, meter, orders)
   return cost
 end
 
+-- phub's callers run on its nodes, so the CPU time of PostgreSQL's callers counts too.
+local function postgres_cost(meter, orders)
+  local postgres <close> = plain_postgres(meter, CALLERS)
+  local cost = postgres:cost("order", orders)
+  cost.cpu = cost.cpu + cost.client_cpu
+  cost.latency = postgres:latency("order", orders // 20)
+  cost.in_sequence = meter:syncs_in_sequence(function() return postgres:latency("order", 10) end)
+  return cost
+end
+
 return function(b)
   local meter <close> = new_meter()
   local orders = b.full and 5000 or 1000
-  local own, plain = phub_cost(b, meter, orders), plain_postgres(meter, CALLERS, orders)
+  local own, plain = phub_cost(b, meter, orders), postgres_cost(meter, orders)
   for _, cost in ipairs { own, plain } do cost.rate = 1 / cost.seconds end
   plain.statements = nil
   local function row(name, unit, what)

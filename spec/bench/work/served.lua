@@ -1,0 +1,23 @@
+-- The actors of spec/bench/served.lua.
+local actor = require "phub.actor"
+
+local Account = actor("account", {
+  state = { n = 0 },
+  public = { add = "amount: integer" },
+  view = function(self) return { n = self.n } end,
+  allow = function() return true end,
+})
+
+function Account:add(amount)
+  self.n = self.n + amount
+  return self.n
+end
+
+local Order = actor("order", { state = { is_paid = false }, public = { place = "stock: string, wallet: string" } })
+
+function Order:place(stock, wallet)
+  assert(Account(stock):add(1))
+  assert(Account(wallet):add(1))
+  self.is_paid = true
+  return true
+end
