@@ -80,6 +80,7 @@ typedef enum ph_db_kind {
   PH_DB_FIELDS,
   /* Frees a held row for a new start, which inherits state and records. n, a, b: as for CREATE */
   PH_DB_RENEW,
+  PH_DB_KEEP, /* a SAVE without `a`: the state stays as it is */
 
   PH_DB_FIND = 20, /* a row CHILD, if there is such a child */
   /* The same, its row STATE, and rows KEYED, of which one may come twice. Records with binary keys

@@ -87,7 +87,8 @@ static ph_memdb_row condition_of(const call *c, ph_key id) {
 static bool is_rejected(const call *c, const ph_db_op *op) {
   ph_memdb_row condition = condition_of(c, op->id);
   if (op->kind == PH_DB_FIND || op->kind == PH_DB_LOAD) return condition == PH_MEMDB_UNREADABLE;
-  if (op->kind == PH_DB_SAVE && condition == PH_MEMDB_UNSAVABLE) return true;
+  bool is_save = op->kind == PH_DB_SAVE || op->kind == PH_DB_KEEP;
+  if (is_save && condition == PH_MEMDB_UNSAVABLE) return true;
   return op->kind < PH_DB_FIND && condition == PH_MEMDB_FAILING;
 }
 
@@ -268,7 +269,7 @@ static ph_db_outcome save(const call *c, entry *e, const ph_db_op *op) {
   e->is_saved = is_held(c, e) || e->is_imported;
   e->is_imported = false;
   if (!e->is_saved) return PH_DB_NO;
-  assign(c, &e->state, op->a);
+  if (op->kind == PH_DB_SAVE) assign(c, &e->state, op->a);
   e->lingers = op->m == 1;
   return PH_DB_DONE;
 }
@@ -303,6 +304,7 @@ static ph_db_outcome change_child(const call *c, entry *e, const ph_db_op *op) {
     assign(c, &e->spec, op->a);
     return PH_DB_DONE;
   case PH_DB_SAVE:
+  case PH_DB_KEEP:
     return save(c, e, op);
   case PH_DB_IMPORT:
     insert(c, e, op);

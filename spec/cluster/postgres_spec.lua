@@ -371,6 +371,23 @@ describe("PostgreSQL as a storage", function()
       select fields, fields = state from phub.fields f join phub.states on id_bytes = f.id ]], name))
   end)
 
+  it("does not write a state that has not changed, also in a schema that 0.3.0 has made", function()
+    local url, name = new_database()
+    local call = [[ return hub:call("once", { "add", (...) }, { key = select(2, ...), timeout = 60000 }) ]]
+    local function row_version() return server:sql("select ctid from phub.child where id = 'once'", name) end
+    server:sql(folders.read(SAMPLE:format(2)), name)
+    assert.equal(8, boot(url):eval(call, 1, "first"))
+    local before = row_version()
+    assert.equal(8, c[1]:eval(call, 0, "second"))
+    assert.equal(before, row_version())
+    assert.equal(10, c[1]:eval(call, 2, "third"))
+    assert.not_equal(before, row_version())
+    assert.equal(10, c[1]:eval(call, 0, "fourth"))
+    c:leave()
+    local node = boot(url)
+    assert.same({ 8, 11 }, { node:eval(call, 0, "second"), (node:eval(call, 1, "fifth")) })
+  end)
+
   for format = 1, 2 do
     it(("imports a folder of format %d once, and leaves it unchanged"):format(format), function()
       local url, folder = new_database(), folders.copy("spec/support/storage-" .. format)

@@ -10,7 +10,7 @@ local exchange, open = database_session.exchange, database_session.open
 local WRITE, READ = 1, 2
 local CREATE, ABANDON, STOP, CLAIM, PROPOSE, SAVE, RECORD, RESPEC, RELEASE, DELETE, UNLIST, CLOSE, DECLARE =
   1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
-local IMPORT, RENEW, TOKEN = 14, 16, 27
+local IMPORT, RENEW, KEEP, TOKEN = 14, 16, 17, 27
 local FIND, LOAD, SESSIONS, MARKS, DUE, LIST, STOPS = 20, 21, 22, 23, 24, 25, 26
 local NO, DONE, BUSY, MARKED, ASLEEP, AGAIN = 0, 1, 2, 3, 4, 6
 local NEVER = math.maxinteger
@@ -155,7 +155,7 @@ local function pick(list) return list[math.random(#list)] end
 
 local IDS = { "a", "b", "c\0", "\255" }
 local KINDS = { CREATE, CREATE, ABANDON, STOP, CLAIM, CLAIM, CLAIM, PROPOSE, SAVE, SAVE, RESPEC, RELEASE, DELETE,
-  UNLIST, DECLARE, RENEW }
+  UNLIST, DECLARE, RENEW, KEEP, KEEP }
 
 local function random_write(all, own)
   local ops = {}
@@ -166,7 +166,7 @@ local function random_write(all, own)
     if kind == RELEASE then op.n = pick { 0, 5, 9, NEVER } end
     if kind == PROPOSE or kind == DECLARE then op.m = math.random(3) end
     if math.random(2) == 1 then ops[#ops + 1] = op end
-    for _ = 1, ops[#ops] == op and kind == SAVE and math.random(0, 3) or 0 do
+    for _ = 1, ops[#ops] == op and (kind == SAVE or kind == KEEP) and math.random(0, 3) or 0 do
       ops[#ops + 1] = { RECORD, id, a = pick { "k", "\xc4l" }, b = pick { "", bytes, "w" } }
     end
   end

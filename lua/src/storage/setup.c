@@ -12,13 +12,20 @@ __asm__(".section .rodata\n"
         ".incbin \"lua/src/storage/sql/read.sql\"\n"
         ".incbin \"lua/src/storage/sql/states.sql\"\n"
         ".byte 0\n"
+        ".globl lph_apply\n"
+        ".hidden lph_apply\n"
+        "lph_apply: .incbin \"lua/src/storage/sql/apply.sql\"\n"
+        ".byte 0\n"
         ".previous\n");
-__attribute__((visibility("hidden"))) extern const char lph_schema[];
+__attribute__((visibility("hidden"))) extern const char lph_schema[], lph_apply[];
 
 enum { CONVERT_MS = 2000 };
 
 #define HAS_TABLE(name)                                                                            \
   "exists (select from pg_tables where schemaname = 'phub' and tablename = '" name "')"
+#define HAS_CURRENT_APPLY                                                                          \
+  "exists (select from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = "     \
+  "'phub' and proname = 'apply' and obj_description(p.oid, 'pg_proc') is not null)"
 
 /* The advisory lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the
  * right to create schemas even if the schema exists. lock_timeout leaves autovacuum time to yield.
@@ -33,6 +40,7 @@ static const char INSTALL_BEGIN[] =
     "if not exists (select from pg_namespace where nspname = 'phub') then "
     "create schema phub; end if;"
     "if not " HAS_TABLE("batch") " then\n";
+static const char INSTALL_APPLY[] = "end if; if not " HAS_CURRENT_APPLY " then\n";
 static const char INSTALL_END[] = "end if; end $install$; commit";
 
 static int install(lph_pg *pg) {
@@ -40,6 +48,8 @@ static int install(lph_pg *pg) {
   ph_buf_init(&sql, &pg->env);
   ph_w_raw(&sql, INSTALL_BEGIN, strlen(INSTALL_BEGIN));
   ph_w_raw(&sql, lph_schema, strlen(lph_schema));
+  ph_w_raw(&sql, INSTALL_APPLY, strlen(INSTALL_APPLY));
+  ph_w_raw(&sql, lph_apply, strlen(lph_apply));
   ph_w_raw(&sql, INSTALL_END, sizeof INSTALL_END);
   int err = sql.oom ? lph_pg_fail(pg, PH_ENOMEM, "out of memory")
                     : lph_pg_command(pg, (const char *)ph_buf_at(&sql));
@@ -81,7 +91,7 @@ static int read_format(lph_pg *pg) {
 int lph_pg_set_up(lph_pg *pg) {
   enum { READS_COMMITTED, HAS_SCHEMA, IS_INSTALLED, FACTS };
   static const char survey[] = "select current_setting('default_transaction_isolation') like "
-                               "'read %', " HAS_TABLE("format") ", " HAS_TABLE("batch");
+                               "'read %', " HAS_TABLE("format") ", " HAS_CURRENT_APPLY;
   int64_t facts[FACTS] = {0};
   int err = check_server(pg);
   if (err || (err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;

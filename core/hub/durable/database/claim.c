@@ -34,9 +34,9 @@ typedef struct claim {
   size_t sent_changes;
   checkpoint *checkpoints;             /* the oldest first */
   uint64_t stored_fields, sent_fields; /* see ph__fields_write */
-  /* Numbers of writes: the last one in the query, that changed the value, that changed the spec,
-   * and whose spec is stored */
-  uint64_t sent, changed, respecced, spec_stored;
+  /* Numbers of writes: the last one in the query, that changed the value, that changed the state,
+   * that changed the spec, and whose spec is stored */
+  uint64_t sent, changed, state_changed, respecced, spec_stored;
   char id[];
 } claim;
 
@@ -95,6 +95,14 @@ static const ph_intent *intent_of(const claim *c) {
 
 /* ---- Queries */
 
+static bool is_save(int64_t kind) {
+  return kind == PH_DB_SAVE || kind == PH_DB_KEEP;
+}
+
+static int64_t kind_of_save(const claim *c) {
+  return c->state_changed > c->handle->committed ? PH_DB_SAVE : PH_DB_KEEP;
+}
+
 static void submit(ph_hub *h, claim *c, int64_t kind) {
   if (c->is_active && (c->is_sent || c->query.op.kind == kind)) return;
   c->query.op = (ph_db_op){.kind = kind, .id = c->query.op.id, .m = kind == PH_DB_LOAD};
@@ -118,7 +126,7 @@ static void advance(ph_hub *h, claim *c) {
   else if (c->respecced > c->spec_stored)
     submit(h, c, PH_DB_RESPEC);
   else if (c->changed > handle->committed)
-    submit(h, c, PH_DB_SAVE);
+    submit(h, c, kind_of_save(c));
   else if (!ph__handle_is_committed(handle))
     submit(h, c, PH_DB_CHECK);
 }
@@ -166,9 +174,11 @@ static void prepare_save(const ph_hub *h, claim *c, ph_db_op *op, ph_buf *record
   const checkpoint *k = c->checkpoints ? c->checkpoints : &latest;
   op->a = (ph_key){k->state->data, k->state->len};
   op->m = c->found.spec->exactly_once;
+  op->kind = kind_of_save(c);
   c->sent = k->write;
   c->sent_changes = k->changes;
   c->sent_fields = ph__fields_write(h, op, c->found.spec, c->stored_fields, records);
+  if (op->kind == PH_DB_KEEP) op->a = (ph_key){0};
   ph__records_write(op->id, (ph_key){ph_buf_at(&c->changes), k->changes}, SIZE_MAX, records);
 }
 
@@ -197,7 +207,7 @@ static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
   if (op->kind == PH_DB_DELETE && c->handle->cause == PH_CAUSE_UNLISTED)
     op->n = ph__list_version(h);
   if (op->kind == PH_DB_RENEW) prepare_renewal(h, &c->handle->successor, op);
-  if (op->kind == PH_DB_SAVE) prepare_save(h, c, op, records);
+  if (is_save(op->kind)) prepare_save(h, c, op, records);
 }
 
 /* A deletion may now replace the write. */
@@ -294,7 +304,7 @@ static void written(ph_hub *h, claim *c, int outcome) {
     end(h, c, PH_HANDLE_DELETED);
     return;
   }
-  if (kind == PH_DB_SAVE) saved(h, c);
+  if (is_save(kind)) saved(h, c);
   if (ph_buf_size(&c->changes) == 0) ph_buf_deinit(&c->changes);
   if (kind == PH_DB_RESPEC)
     c->spec_stored = c->sent;
@@ -395,6 +405,7 @@ static int update(const ph_env *env, claim *c, const ph_write *w) {
   ph_bytes_unref(env, touched < 0 ? state : c->state);
   if (touched < 0) return touched;
   c->state = state;
+  if (!is_same) c->state_changed = c->handle->written + 1;
   if (touched) ph_w_raw(&c->changes, w->changes.p, w->changes.n);
   return touched || !is_same;
 }
