@@ -34,9 +34,9 @@ typedef struct ph_store {
   int (*get)(struct ph_store *s, ph_key key, ph_key *value);
   /* The hub ends, also during a write. Not called if ph_hub_new fails. */
   void (*close)(struct ph_store *s);
-  /* The format that the next write needs, set by the hub: 1 (or 0) or 2. The first write in format
-   * 2 converts the storage for good. A change whose key is 'x', 8 bytes of serial and a child's id
-   * is no record: its value is a discarded state, which is kept for the operator and never read. */
+  /* The format that the next write needs, set by the hub: 1 (or 0) to 3. A higher format converts
+   * the storage with that write, for good. A key of 'x', 8 bytes of serial and a child's id is no
+   * record: its value is a discarded state, which is kept for the operator and never read. */
   unsigned format;
   /* The storage is a copy of that of this running node, and must never be opened again. The hub
    * ends in its next turn, by ph_hub_host.end. */

@@ -333,14 +333,14 @@ describe("PostgreSQL as a storage", function()
     assert.equal("0", server:sql("select (select count(*) from phub.hub) + count(*) from phub.child", name))
   end)
 
-  local function check_sample(url, counter, keeper)
+  local function check_sample(url, counter, keeper, more_ids)
     local node = c:add()
     local static = { id = "stopped", start = { "spec.support.counter", "start" }, durable = true }
     assert.equal("ok", node:eval(START, { storage = url, child_specs = { static } }))
     assert.equal(counter, node:eval [[ return hub:call("counter", "add") ]])
     assert.equal(keeper, node:eval [[ return hub:call("keeper", "add") ]])
     assert.is_number(node:eval [[ return hub:call("alarm", { "later" }) ]])
-    await_ids(node, "alarm counter keeper plain static")
+    await_ids(node, "alarm counter keeper plain static" .. (more_ids or ""))
     local metadata = node:eval [[ return (select(3, hub:child_lookup("plain", { with_metadata = true }))) ]]
     assert.same({ tag = "sample" }, metadata)
   end
@@ -398,6 +398,13 @@ describe("PostgreSQL as a storage", function()
       check_sample(url, 3 + format, 2 + format)
     end)
   end
+
+  it("imports a folder of format 3, with its keys", function()
+    local url = new_database()
+    assert.matches("^hub h is imported: 6 children", command(0, "import", folders.copy "spec/support/storage-3", url))
+    check_sample(url, 6, 5, " wallet")
+    c[1]:eval_within(60000, [[ for i = 1, 40 do assert(hub:call("wallet", 1, { key = "deposit " .. i }) == i) end ]])
+  end)
 
   it("imports five nodes with a quorum from their folders, after some have left and the others crashed", function()
     local url, disks = new_database(), {}

@@ -141,6 +141,51 @@ describe("a storage", function()
     assert.same({ tag = "sample" }, (select(3, hub:child_lookup("plain", { with_metadata = true }))))
   end))
 
+  -- The children of version 2, and a wallet with large metadata, 40 keys of deposits and the key of a long error.
+  it("of version 3 opens, whole", inside(function()
+    assert(open(folders.copy "spec/support/storage-3", { child_specs = { counter "stopped" } }))
+    assert.equal(6, hub:call("counter", "add"))
+    assert.equal(5, hub:call("keeper", "add"))
+    assert.is_number(hub:call("alarm", { "later" }))
+    assert.same({ "alarm", "counter", "keeper", "plain", "static", "wallet" }, ids(hub))
+    assert.equal(1000, #select(3, hub:child_lookup("wallet", { with_metadata = true })).text)
+    for i = 1, 40 do assert.equal(i, hub:call("wallet", 1, { key = "deposit " .. i })) end
+    assert.equal("key_reused", select(2, hub:call("wallet", 1, { key = "bad" })).code)
+  end))
+
+  local function select_from(folder, query)
+    local result, out, errors = os_process.sh(("LD_PRELOAD= sqlite3 -cmd '.timeout 60000' %s %q")
+      :format(folder .. DATABASE, query))
+    assert(result.code == 0, errors)
+    return tonumber(out)
+  end
+
+  it("of version 2 is converted while its hub is idle, and its backup is of version 3", inside(function()
+    local folder, backup = folders.copy "spec/support/storage-2", folders.new()
+    local config = { child_specs = { counter "stopped" } }
+    assert(open(folder, config))
+    inside.soon(function() return select_from(folder, "SELECT count(*) FROM records WHERE key > x'72'") == 0 end)
+    select_from(folder, ("VACUUM INTO '%s'"):format(backup .. DATABASE))
+    assert.equal(3, select_from(backup, "PRAGMA user_version"))
+    assert(phub.stop(hub))
+    assert(open(backup, config))
+    assert.equal(5, hub:call("counter", "add"))
+    assert.is_number(hub:call("alarm", { "later" }))
+  end))
+
+  it("is written anew when a child's row is damaged while its hub runs", inside(function()
+    assert(open())
+    assert.equal(1, hub:call(counter "a", "add"))
+    inside.soon(function() return select_from(path, "PRAGMA user_version") == 3 end)
+    assert.equal(2, hub:call("a", "add"))
+    select_from(path, "UPDATE children SET bundle = x'00'")
+    assert.equal("storage_damaged", select(2, hub:call("a", "add")).code)
+    inside.soon(function() return hub:call("a", "add") end)
+    local count = hub:call("a", "state").n
+    again()
+    assert.equal(count + 1, hub:call("a", "add"))
+  end))
+
   it("opens wherever its last writes were cut off, with a state that it once had", inside(function()
     local killed = counted(8)
     local log, before = folders.read(killed .. LOG), 0
@@ -215,8 +260,8 @@ describe("a storage", function()
       refused "storage_damaged"
     end
     folders.write(path .. DATABASE, bytes)
-    folders.patch(path .. DATABASE, 61, "\0\0\0\3")
-    assert.matches("version 3, and this release reads up to 2", refused "storage_version")
+    folders.patch(path .. DATABASE, 61, "\0\0\0\4")
+    assert.matches("version 4, and this release reads up to 3", refused "storage_version")
   end))
 
   it("is refused when it is another hub's, or in use", inside(function()

@@ -3,12 +3,25 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "hub/release.h"
 
 enum { SERIAL = 8, CLUSTER_FIELDS = 9 + PH_VOTE_FIELDS };
 enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16 };
 
+/* True if this node has met the whole cluster, and so knows the release of every member. */
+static bool sees_all_members(const ph_hub *h) {
+  if (!h->durable.roster.number || !h->view.agreed) return false;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (!p->member && !p->dead && !p->forgotten) return false;
+  return true;
+}
+
+/* The format alone shuts out no other node, so a node that has started apart from its cluster may
+ * take format 3 too early without harm. Data that 0.3.0 would misread needs format 3 at once. */
 unsigned ph__storage_format(const ph_hub *h) {
-  return h->durable.cluster.id ? 2 : 1;
+  if (!h->durable.cluster.id) return 1;
+  if (h->cfg.store->format == 3 || h->members.required_release >= PH_RELEASE_0_4) return 3;
+  return sees_all_members(h) && !ph_hub_has_members_before(h, PH_RELEASE_0_4) ? 3 : 2;
 }
 
 /* ---- Names */
@@ -81,7 +94,7 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   const ph_durable *d = &h->durable;
   const ph_founding *c = &d->cluster;
   if (!c->id) return;
-  head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS);
+  head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + (h->members.required_release != 0));
   ph_w_uint(b, c->id);
   ph_w_uint(b, c->at);
   ph_w_uint(b, c->previous);
@@ -93,6 +106,7 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   ph__w_ids(b, &d->roster.members);
   ph__w_vote(h, b);
   ph__w_peers(h, b, true);
+  if (h->members.required_release) ph_w_uint(b, h->members.required_release);
 }
 
 /* False: its state cannot be read. An evicted state does not stay, since all may be written. */
@@ -174,7 +188,7 @@ static int read_further_cluster(ph_hub *h, ph_reader *r) {
 static int read_cluster(ph_hub *h, ph_reader *r) {
   ph_durable *d = &h->durable;
   ph_founding *c = &d->cluster;
-  uint64_t flags, counter;
+  uint64_t flags, counter, required_release;
   if (c->id && h->cfg.store->next) return read_further_cluster(h, r);
   if (c->id || ph_r_uint(r, &c->id) || !c->id || ph_r_uint(r, &c->at) ||
       ph_r_uint(r, &c->previous) || ph_r_uint(r, &flags) || ph__r_counter(h, r, &counter) ||
@@ -187,7 +201,11 @@ static int read_cluster(ph_hub *h, ph_reader *r) {
   d->was_closed = flags & CLOSED;
   int err = ph__r_ids(r, &d->roster.members);
   if (!err) err = ph__r_vote(h, r, &d->roster.promised, &d->roster.accepted, &d->roster.value);
-  return err ? err : ph__r_peers(h, r);
+  if (!err) err = ph__r_peers(h, r);
+  if (err || !ph_reader_left(r)) return err;
+  if (ph_r_uint(r, &required_release)) return PH_EMALFORMED;
+  ph__refuse_before(h, required_release);
+  return 0;
 }
 
 static int read_register(ph_hub *h, ph_reader *r, ph_reg **out) {

@@ -30,6 +30,7 @@ void ph__refuse_before(ph_hub *h, uint64_t release) {
   if (release <= oldest_admitted(h) || release > h->node->release) return;
   h->members.required_release = release;
   h->members.announces_release = true;
+  ph__unstored(h, PH_RECORD_CLUSTER, "", 0);
   ph__kick(h);
 }
 

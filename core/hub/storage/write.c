@@ -63,7 +63,8 @@ void ph_hub_stored(ph_hub *h, int err, const char *why) {
   if (!err) time_write(h);
   for (const ph_record_key *k; err && (k = ph_index_next(&s->keys, &it));)
     ph__unstored(h, (ph_record_kind)k->bytes[0], k->bytes + 1, k->len - 1u);
-  if (err && s->anew) ph__unstored_all(h);
+  /* A change may not fit a damaged row, which it shares with others. Writing all repairs that. */
+  if (err == PH_EDAMAGED || (err && s->anew)) ph__unstored_all(h);
   s->rest_until = err ? ph_due(h->env, REST_MS) + ph_buf_size(&s->changes) * REST_NS_A_BYTE : 0;
   s->err = err;
   if (!err) s->written = s->writing;
@@ -100,6 +101,8 @@ uint64_t ph__storage_run(ph_hub *h) {
   ph_storage *s = &h->storage;
   if (!h->cfg.store) return PH_NEVER;
   if (s->writing && ph_now(h->env) < s->hangs_at) return s->hangs_at;
+  if (h->durable.cluster.id && ph__storage_format(h) > h->cfg.store->format)
+    ph__unstored(h, PH_RECORD_CLUSTER, "", 0); /* an idle hub changes its format too */
   bool awaited = !ph_list_empty(&h->acks.fences[PH_DISK]);
   if (s->writing) {
     say(h, PH_ESTORAGE, "the disk does not answer");

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -15,7 +14,7 @@
 
 enum {
   FIRST_VERSION = 1, /* of a new database, until its hub belongs to a cluster */
-  VERSION = 2,
+  VERSION = LPH_BUNDLED_FORMAT,
   APPLICATION = 0x70687562, /* "phub" */
   NEW_PAGE = 1024,  /* bytes. Most records are small, and the log gets each changed page in full. */
   LOG_HEAD = 32,    /* bytes before the pages of SQLite's log, */
@@ -23,6 +22,8 @@ enum {
   LOG_PAGES = 8192, /* then they are copied into the database */
   SLACK = 4 << 20,  /* bytes by which the file may exceed its pages until the next checkpoint */
   BUSY_MS = 2000,
+  STEP_RECORDS = 500, /* of one step of the conversion to format 3, which delays the hub's writes */
+  STEP_BYTES = 256 << 10,
   SERIAL = 8 /* bytes in the key of a discarded state */
 };
 
@@ -31,78 +32,12 @@ enum {
   "CREATE TABLE IF NOT EXISTS discarded (serial INTEGER UNIQUE, child TEXT, time TEXT, state "     \
   "BLOB)"
 
-/* ---- Errors */
-
-__attribute__((format(printf, 3, 4))) static int fail(lph_db *db, int err, const char *fmt, ...) {
-  va_list ap;
-  int n = snprintf(db->why, sizeof db->why, "%s: ", db->path);
-  va_start(ap, fmt);
-  vsnprintf(db->why + n, sizeof db->why - (size_t)n, fmt, ap);
-  va_end(ap);
-  return err;
-}
-
-static bool is_full(int number) {
-  return number == ENOSPC || number == EDQUOT || number == EFBIG;
-}
-
-static int system_fails(lph_db *db) {
-  return fail(db, is_full(errno) ? PH_EDISKFULL : PH_ESTORAGE, "%s", strerror(errno));
-}
-
-/* SQLITE_ERROR: a table or column is not there. */
-static int sql_fails(lph_db *db) {
-  int last = errno, code = sqlite3_errcode(db->sql) & 0xff;
-  int number = code == SQLITE_IOERR || code == SQLITE_CANTOPEN ? sqlite3_system_errno(db->sql) : 0;
-  if (code == SQLITE_IOERR && !number) number = last;
-  bool damaged = code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
-  int err = code == SQLITE_NOMEM                     ? PH_ENOMEM
-            : code == SQLITE_FULL || is_full(number) ? PH_EDISKFULL
-            : damaged                                ? PH_EDAMAGED
-                                                     : PH_ESTORAGE;
-  return fail(db, err, LPH_DATABASE ": %s", number ? strerror(number) : sqlite3_errmsg(db->sql));
-}
-
-/* ---- Statements */
-
-static int run(lph_db *db, const char *text) {
-  return sqlite3_exec(db->sql, text, NULL, NULL, NULL) ? sql_fails(db) : 0;
-}
-
-static int prepare(lph_db *db, const char *text, sqlite3_stmt **out) {
-  return sqlite3_prepare_v2(db->sql, text, -1, out, NULL) ? sql_fails(db) : 0;
-}
-
-/* 1: there is a row; 0: it is done */
-static int step(lph_db *db, sqlite3_stmt *s) {
-  int code = sqlite3_step(s);
-  return code == SQLITE_ROW ? 1 : code == SQLITE_DONE ? 0 : sql_fails(db);
-}
-
-static int finish(lph_db *db, sqlite3_stmt *s) {
-  int err = step(db, s);
-  sqlite3_reset(s);
-  return err;
-}
-
-static void bind_bytes(sqlite3_stmt *s, int at, ph_key bytes) {
-  sqlite3_bind_blob64(s, at, bytes.p, bytes.n, SQLITE_STATIC);
-}
-
-static ph_key bytes_at(sqlite3_stmt *s, int at) {
-  const void *p = sqlite3_column_blob(s, at);
-  return (ph_key){p ? p : "", (size_t)sqlite3_column_bytes(s, at)};
-}
-
-static uint64_t number_at(sqlite3_stmt *s, int at) {
-  return (uint64_t)sqlite3_column_int64(s, at);
-}
-
 /* ---- Opening */
 
 static int take_lock(lph_db *db) {
   if (lph_lock_folder(db->path, &db->lock) == 0) return 0;
-  return errno == EWOULDBLOCK ? fail(db, PH_ESTORAGEUSED, "it is open already") : system_fails(db);
+  return errno == EWOULDBLOCK ? lph_db_fail(db, PH_ESTORAGEUSED, "it is open already")
+                              : lph_db_system_error(db);
 }
 
 static int make_tables(lph_db *db, ph_key hub) {
@@ -114,31 +49,32 @@ static int make_tables(lph_db *db, ph_key hub) {
            "CREATE TABLE storage (hub BLOB, sum INTEGER, writes INTEGER);"
            "CREATE TABLE records (key BLOB UNIQUE, sum INTEGER, value BLOB)",
            NEW_PAGE, APPLICATION, FIRST_VERSION);
-  int err = run(db, text);
-  if (!err) err = prepare(db, "INSERT INTO storage VALUES (?, 0, 0)", &s);
-  if (!err) bind_bytes(s, 1, hub);
-  if (!err) err = step(db, s);
+  int err = lph_sql_run(db, text);
+  if (!err) err = lph_sql_prepare(db, "INSERT INTO storage VALUES (?, 0, 0)", &s);
+  if (!err) lph_bind_bytes(s, 1, hub);
+  if (!err) err = lph_sql_step(db, s);
   sqlite3_finalize(s);
-  if (!err) err = run(db, "COMMIT");
-  return err ? err : lph_sync_file(db->path) ? system_fails(db) : 0;
+  if (!err) err = lph_sql_run(db, "COMMIT");
+  return err ? err : lph_sync_file(db->path) ? lph_db_system_error(db) : 0;
 }
 
 /* 1: it is empty */
 static int check_version(lph_db *db) {
   sqlite3_stmt *s = NULL;
-  int err = prepare(db,
-                    "SELECT application_id, user_version, (SELECT count(*) FROM sqlite_master) "
-                    "FROM pragma_application_id, pragma_user_version",
-                    &s);
-  if (!err && (err = step(db, s)) > 0) {
-    uint64_t application = number_at(s, 0), version = number_at(s, 1);
-    if (!application && !version && !number_at(s, 2))
+  int err =
+      lph_sql_prepare(db,
+                      "SELECT application_id, user_version, (SELECT count(*) FROM sqlite_master) "
+                      "FROM pragma_application_id, pragma_user_version",
+                      &s);
+  if (!err && (err = lph_sql_step(db, s)) > 0) {
+    uint64_t application = lph_number_at(s, 0), version = lph_number_at(s, 1);
+    if (!application && !version && !lph_number_at(s, 2))
       err = 1;
     else if (application != APPLICATION || version == 0)
-      err = fail(db, PH_EDAMAGED, LPH_DATABASE " is no storage of phub's");
+      err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " is no storage of phub's");
     else if (version > VERSION)
-      err = fail(db, PH_ESTORAGENEWER, "version %" PRIu64 ", and this release reads up to %d",
-                 version, VERSION);
+      err = lph_db_fail(db, PH_ESTORAGENEWER,
+                        "version %" PRIu64 ", and this release reads up to %d", version, VERSION);
     else
       err = 0;
     db->version = version ? (unsigned)version : FIRST_VERSION;
@@ -149,20 +85,21 @@ static int check_version(lph_db *db) {
 
 static int check_hub(lph_db *db, ph_key hub) {
   sqlite3_stmt *s = NULL;
-  int err = prepare(db, "SELECT hub, sum, writes FROM storage", &s);
-  if (!err && (err = step(db, s)) == 0) err = fail(db, PH_EDAMAGED, LPH_DATABASE " names no hub");
+  int err = lph_sql_prepare(db, "SELECT hub, sum, writes FROM storage", &s);
+  if (!err && (err = lph_sql_step(db, s)) == 0)
+    err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " names no hub");
   if (err > 0) {
-    ph_key owner = bytes_at(s, 0);
-    db->sum = number_at(s, 1);
-    db->writes = number_at(s, 2);
+    ph_key owner = lph_bytes_at(s, 0);
+    db->sum = lph_number_at(s, 1);
+    db->writes = lph_number_at(s, 2);
     if (!hub.p && owner.n > 0 && owner.n <= PH_MAX_ID) {
       memcpy(db->hub, owner.p, db->hub_len = owner.n);
       hub = owner;
     }
     err = hub.p && ph_key_is(&hub, owner.p, owner.n)
               ? 0
-              : fail(db, PH_ESTORAGEUSED, "it belongs to the hub %.*s", (int)owner.n,
-                     (const char *)owner.p);
+              : lph_db_fail(db, PH_ESTORAGEUSED, "it belongs to the hub %.*s", (int)owner.n,
+                            (const char *)owner.p);
   }
   sqlite3_finalize(s);
   return err;
@@ -171,12 +108,13 @@ static int check_hub(lph_db *db, ph_key hub) {
 /* Runs a statement that is to give this word. */
 static int expect(lph_db *db, const char *text, const char *word, int otherwise) {
   sqlite3_stmt *s = NULL;
-  int err = prepare(db, text, &s);
-  if (!err && (err = step(db, s)) > 0) {
-    ph_key said = bytes_at(s, 0);
-    err = ph_key_is(&said, word, strlen(word)) ? step(db, s)
-                                               : fail(db, otherwise, LPH_DATABASE ": %s: %.*s",
-                                                      text, (int)said.n, (const char *)said.p);
+  int err = lph_sql_prepare(db, text, &s);
+  if (!err && (err = lph_sql_step(db, s)) > 0) {
+    ph_key said = lph_bytes_at(s, 0);
+    err = ph_key_is(&said, word, strlen(word))
+              ? lph_sql_step(db, s)
+              : lph_db_fail(db, otherwise, LPH_DATABASE ": %s: %.*s", text, (int)said.n,
+                            (const char *)said.p);
   }
   sqlite3_finalize(s);
   return err;
@@ -194,21 +132,22 @@ static int note_writes(lph_db *db) {
  * size before SQLite has looked; -1: there was none. */
 static int check_writes(lph_db *db, off_t log) {
   char text[64] = "", *rest;
-  if (pread(db->lock, text, sizeof text - 1, 0) < 0) return system_fails(db);
+  if (pread(db->lock, text, sizeof text - 1, 0) < 0) return lph_db_system_error(db);
   uint64_t writes = strtoull(text, &rest, 10), needed = strtoull(rest, &rest, 10);
   if (*rest != '\n' || writes <= db->writes) return 0;
   db->cut_off = writes - db->writes;
   if (log >= 0 && (uint64_t)log < needed) return 0;
-  return fail(db, PH_EDAMAGED,
-              "the last %" PRIu64 " of %" PRIu64 " writes are not in " LPH_DATABASE " or " LPH_LOG,
-              db->cut_off, writes);
+  return lph_db_fail(db, PH_EDAMAGED,
+                     "the last %" PRIu64 " of %" PRIu64 " writes are not in " LPH_DATABASE
+                     " or " LPH_LOG,
+                     db->cut_off, writes);
 }
 
 /* Makes the database's file, for this user alone, and checks that it can be written. An empty one
  * is judged before SQLite sees it, for SQLite would remove its log. */
 static int make_file(lph_db *db) {
   int fd = open(lph_file(db->path, LPH_DATABASE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) return system_fails(db);
+  if (fd < 0) return lph_db_system_error(db);
   bool empty = lseek(fd, 0, SEEK_END) == 0;
   close(fd);
   return empty ? check_writes(db, -1) : 0;
@@ -232,20 +171,22 @@ static int has_committed(void *arg, sqlite3 *sql, const char *name, int pages) {
 static int connect_to(lph_db *db) {
   int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX;
   if (sqlite3_open_v2(lph_file(db->path, LPH_DATABASE).text, &db->sql, flags, NULL))
-    return sql_fails(db);
+    return lph_sql_error(db);
   sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL); /* until all is read */
   sqlite3_busy_timeout(db->sql, BUSY_MS);
   sqlite3_wal_hook(db->sql, has_committed, db);
   /* The cache is small, because many commits scan all of its pages. */
-  int err = run(db, "PRAGMA cache_size = 2000; PRAGMA journal_size_limit = 34000000");
-  return err ? err : run(db, db->syncs ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = OFF");
+  int err = lph_sql_run(db, "PRAGMA cache_size = 2000; PRAGMA journal_size_limit = 34000000");
+  return err ? err
+             : lph_sql_run(db,
+                           db->syncs ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = OFF");
 }
 
 /* A database keeps the size that it was created with, which was 4,096 up to 0.2.0. */
 static int read_page_size(lph_db *db) {
   sqlite3_stmt *s = NULL;
-  int err = prepare(db, "PRAGMA page_size", &s);
-  if (!err && (err = step(db, s)) > 0) db->page_size = number_at(s, 0);
+  int err = lph_sql_prepare(db, "PRAGMA page_size", &s);
+  if (!err && (err = lph_sql_step(db, s)) > 0) db->page_size = lph_number_at(s, 0);
   sqlite3_finalize(s);
   return err < 0 ? err : 0;
 }
@@ -265,8 +206,8 @@ static int prepare_all(lph_db *db) {
              {&db->count, "UPDATE storage SET sum = ?, writes = ?"}};
   int err = read_page_size(db);
   for (size_t i = 0; !err && i < sizeof all / sizeof *all; i++)
-    err = prepare(db, all[i].text, all[i].s);
-  return err;
+    err = lph_sql_prepare(db, all[i].text, all[i].s);
+  return err || db->version < LPH_BUNDLED_FORMAT ? err : lph_children_prepare(db);
 }
 
 /* phub's own files are in WAL mode, and the result of VACUUM INTO is not. */
@@ -279,23 +220,26 @@ int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
   struct stat log;
   char whole[PATH_MAX], original[256];
   *db = (lph_db){.lock = -1, .syncs = syncs};
+  ph_env_real(&db->env);
+  lph_children_init(&db->children, &db->env);
+  ph_buf_init(&db->converted, &db->env);
   snprintf(db->path, sizeof db->path, "%s", path);
   int err = take_lock(db);
   if (err) return err;
   /* The program may change its directory, and SQLite may take "file:" for the start of a URI. */
-  if (!realpath(path, whole)) return system_fails(db);
+  if (!realpath(path, whole)) return lph_db_system_error(db);
   if (snprintf(db->path, sizeof db->path, "%s", whole) > LPH_DB_PATH)
-    return fail(db, PH_ESTORAGE, "%s", strerror(ENAMETOOLONG));
+    return lph_db_fail(db, PH_ESTORAGE, "%s", strerror(ENAMETOOLONG));
   if (lph_files_are_copy(db->path, original, sizeof original))
-    return fail(db, PH_ESTORAGEUSED,
-                "it is a copy of the storage of %s; start this node with an empty directory",
-                *original ? original : "another node");
+    return lph_db_fail(db, PH_ESTORAGEUSED,
+                       "it is a copy of the storage of %s; start this node with an empty directory",
+                       *original ? original : "another node");
   if (stat(lph_file(db->path, LPH_LOG).text, &log)) log.st_size = -1;
   db->lacks_log = log.st_size < 0;
   err = make_file(db);
   if (!err) err = connect_to(db);
   if (!err) err = check_version(db);
-  if (err > 0 && !hub.p) return fail(db, PH_EDAMAGED, LPH_DATABASE " names no hub");
+  if (err > 0 && !hub.p) return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " names no hub");
   bool empty = err > 0;
   if (!err) err = check_hub(db, hub);
   if (!err) err = expect(db, "PRAGMA integrity_check(1)", "ok", PH_EDAMAGED); /* with the index */
@@ -309,6 +253,7 @@ static void disconnect(lph_db *db) {
   if (db->lookup) lph_lookup_disconnect(db->lookup);
   lph_files_unwatch(&db->files);
   for (sqlite3_stmt *s; db->sql && (s = sqlite3_next_stmt(db->sql, NULL));) sqlite3_finalize(s);
+  memset(db->children.statements, 0, sizeof db->children.statements);
   sqlite3_close(db->sql);
   db->sql = NULL;
 }
@@ -320,17 +265,20 @@ void lph_db_close(lph_db *db) {
   if (connected && db->lacks_log && db->cut_off) unlink(lph_file(db->path, LPH_LOG).text);
   if (db->lock >= 0) close(db->lock);
   db->lock = -1;
+  if (!db->converted.env) return; /* it was never opened */
+  lph_children_deinit(&db->children);
+  ph_buf_deinit(&db->converted);
 }
 
 /* A backup, and a copy of the database, have no log at first. The query makes SQLite open one. */
 static int begin_writing(lph_db *db) {
   sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, NULL);
   int err = expect(db, "PRAGMA journal_mode = WAL", "wal", PH_ESTORAGE);
-  if (!err) err = run(db, "SELECT writes FROM storage");
+  if (!err) err = lph_sql_run(db, "SELECT writes FROM storage");
   ph_stdio_hold();
   if (!err && db->lookup && (err = lph_lookup_connect(db->lookup, db->path)))
-    err = fail(db, err, LPH_DATABASE " cannot be opened for reading");
-  if (!err && lph_files_watch(&db->files, db->path)) err = system_fails(db);
+    err = lph_db_fail(db, err, LPH_DATABASE " cannot be opened for reading");
+  if (!err && lph_files_watch(&db->files, db->path)) err = lph_db_system_error(db);
   ph_stdio_release();
   return err;
 }
@@ -341,7 +289,7 @@ static int begin_writing(lph_db *db) {
  * stays as it is. */
 static void enable_auto_vacuum(lph_db *db) {
   if (expect(db, "PRAGMA auto_vacuum", "1", PH_ESTORAGE) == 0) return;
-  (void)run(db, "PRAGMA auto_vacuum = FULL; VACUUM");
+  (void)lph_sql_run(db, "PRAGMA auto_vacuum = FULL; VACUUM");
   *db->why = '\0';
 }
 
@@ -349,7 +297,7 @@ static void enable_auto_vacuum(lph_db *db) {
 static void shrink(lph_db *db) {
   struct stat st;
   uint64_t used =
-      sqlite3_step(db->pages) == SQLITE_ROW ? number_at(db->pages, 0) * db->page_size : 0;
+      sqlite3_step(db->pages) == SQLITE_ROW ? lph_number_at(db->pages, 0) * db->page_size : 0;
   sqlite3_reset(db->pages);
   if (fstat(db->files.database, &st) == 0 && (uint64_t)st.st_size > used + used / 2 + SLACK)
     sqlite3_wal_checkpoint(db->sql, NULL);
@@ -362,13 +310,13 @@ static int copy_to(lph_db *db, const char *name) {
   lph_file_name copy = lph_file(db->path, name);
   sqlite3_stmt *s = NULL;
   int fd = open(copy.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0) return system_fails(db);
+  if (fd < 0) return lph_db_system_error(db);
   close(fd);
-  int err = prepare(db, "VACUUM INTO ?", &s);
+  int err = lph_sql_prepare(db, "VACUUM INTO ?", &s);
   if (!err) sqlite3_bind_text(s, 1, copy.text, -1, SQLITE_STATIC);
-  if (!err) err = step(db, s);
+  if (!err) err = lph_sql_step(db, s);
   sqlite3_finalize(s);
-  if (!err && lph_sync_file(copy.text)) err = system_fails(db);
+  if (!err && lph_sync_file(copy.text)) err = lph_db_system_error(db);
   if (err) unlink(copy.text);
   return err;
 }
@@ -378,7 +326,7 @@ static int copy_to(lph_db *db, const char *name) {
 /* The open descriptors still have all data. Empties the log, so that it can be removed safely. */
 static int copy_database(lph_db *db) {
   if (sqlite3_wal_checkpoint_v2(db->sql, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL))
-    return sql_fails(db);
+    return lph_sql_error(db);
   return copy_to(db, COPY);
 }
 
@@ -388,7 +336,7 @@ static int switch_to_copy(lph_db *db) {
   unlink(lph_file(db->path, LPH_LOG).text);
   unlink(lph_file(db->path, LPH_INDEX).text);
   bool moved = rename(lph_file(db->path, COPY).text, lph_file(db->path, LPH_DATABASE).text) == 0;
-  if ((!moved && errno != ENOENT) || lph_sync_file(db->path)) return system_fails(db);
+  if ((!moved && errno != ENOENT) || lph_sync_file(db->path)) return lph_db_system_error(db);
   db->log_size = 0;
   int err = connect_to(db);
   if (!err) err = prepare_all(db);
@@ -405,7 +353,7 @@ int lph_db_check_files(lph_db *db) {
   /* On closing, SQLite would remove whatever has the name of its log. */
   if (db->sql) sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
   if (state == LPH_FILES_DISPLACED)
-    return fail(db, PH_ESTORAGE, LPH_DATABASE " was moved or replaced while the hub runs");
+    return lph_db_fail(db, PH_ESTORAGE, LPH_DATABASE " was moved or replaced while the hub runs");
   ph_stdio_hold();
   int err = take_lock(db);
   if (!err && !switches) err = copy_database(db);
@@ -420,26 +368,42 @@ int lph_db_check_files(lph_db *db) {
 
 /* ---- Reading */
 
-int lph_db_read(lph_db *db, ph_key *value) {
-  int more = step(db, db->scan);
-  if (more < 0) return more;
-  if (!more) {
-    sqlite3_reset(db->scan);
-    if (db->read != db->sum)
-      return fail(db, PH_EDAMAGED, LPH_DATABASE ": records are missing, or old");
-    enable_auto_vacuum(db);
-    return begin_writing(db);
-  }
-  ph_key key = bytes_at(db->scan, 0);
-  *value = bytes_at(db->scan, 2);
-  uint64_t sum = lph_record_checksum(key, *value);
-  db->read ^= sum;
-  if (sum == number_at(db->scan, 1)) return 1;
+/* Of a row of `records` with the columns key, sum and value. */
+static int check_record(lph_db *db, sqlite3_stmt *s) {
+  ph_key key = lph_bytes_at(s, 0);
   const char *name = key.p;
+  if (lph_number_at(s, 1) == lph_record_checksum(key, lph_bytes_at(s, 2))) return 0;
   if (key.n > 1 && (*name == 'c' || *name == 's' || *name == 'r' || *name == 'v'))
-    return fail(db, PH_EDAMAGED, LPH_DATABASE ": the record of the child %.*s has a wrong checksum",
-                (int)(key.n < 200 ? key.n - 1 : 200), name + 1);
-  return fail(db, PH_EDAMAGED, LPH_DATABASE ": a record has a wrong checksum");
+    return lph_db_wrong_checksum(db, (ph_key){name + 1, key.n - 1});
+  return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": a record has a wrong checksum");
+}
+
+static bool belongs_in_bundle(ph_key key, ph_key value) {
+  lph_entry e = {.value = value};
+  ph_key id;
+  return lph_split_key(key, &e.name, &id) && lph_is_bundled(e);
+}
+
+static int read_record(lph_db *db, ph_key *value) {
+  int found = lph_sql_step(db, db->scan);
+  db->has_read_records = found == 0;
+  if (found <= 0) return found;
+  *value = lph_bytes_at(db->scan, 2);
+  db->read ^= lph_number_at(db->scan, 1);
+  db->is_converting |=
+      db->version >= LPH_BUNDLED_FORMAT && belongs_in_bundle(lph_bytes_at(db->scan, 0), *value);
+  int err = check_record(db, db->scan);
+  return err ? err : 1;
+}
+
+int lph_db_read(lph_db *db, ph_key *value) {
+  int found = db->has_read_records ? 0 : read_record(db, value);
+  if (!found && db->version >= LPH_BUNDLED_FORMAT) found = lph_children_read(db, value);
+  if (found) return found;
+  if (db->read != db->sum)
+    return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": records are missing, or old");
+  enable_auto_vacuum(db);
+  return begin_writing(db);
 }
 
 /* ---- Format 2 */
@@ -447,8 +411,8 @@ int lph_db_read(lph_db *db, ph_key *value) {
 /* 1: there are records of states in format 1, whose keys begin with 's' */
 static int has_format_1_states(lph_db *db) {
   sqlite3_stmt *s = NULL;
-  int err = prepare(db, "SELECT 1 FROM records WHERE key >= x'73' AND key < x'74'", &s);
-  if (!err) err = step(db, s);
+  int err = lph_sql_prepare(db, "SELECT 1 FROM records WHERE key >= x'73' AND key < x'74'", &s);
+  if (!err) err = lph_sql_step(db, s);
   sqlite3_finalize(s);
   return err;
 }
@@ -462,7 +426,7 @@ static int copy_format_1(lph_db *db) {
   ph_stdio_hold();
   int err = copy_to(db, partial);
   if (!err && (rename(lph_file(db->path, partial).text, copy.text) || lph_sync_file(db->path)))
-    err = system_fails(db);
+    err = lph_db_system_error(db);
   ph_stdio_release();
   return err;
 }
@@ -486,14 +450,15 @@ static int discard(lph_db *db, ph_key key, ph_key state) {
   uint64_t serial = 0;
   if (!state.p) return 0;
   for (int i = 0; i < SERIAL; i++) serial = serial << 8 | name[i];
-  int err = run(db, CREATE_DISCARDED);
+  int err = lph_sql_run(db, CREATE_DISCARDED);
   if (!err)
-    err = prepare(db, "INSERT OR IGNORE INTO discarded VALUES (?, ?, datetime('now'), ?)", &s);
+    err = lph_sql_prepare(db, "INSERT OR IGNORE INTO discarded VALUES (?, ?, datetime('now'), ?)",
+                          &s);
   if (err) return err;
   sqlite3_bind_int64(s, 1, (sqlite3_int64)serial);
   sqlite3_bind_text(s, 2, (const char *)name + SERIAL, (int)(key.n - 1 - SERIAL), SQLITE_STATIC);
-  bind_bytes(s, 3, state);
-  err = step(db, s);
+  lph_bind_bytes(s, 3, state);
+  err = lph_sql_step(db, s);
   sqlite3_finalize(s);
   return err;
 }
@@ -502,10 +467,10 @@ static int discard(lph_db *db, ph_key key, ph_key state) {
 
 /* value.p NULL: the record goes */
 static int change(lph_db *db, ph_key key, ph_key value, uint64_t *total) {
-  bind_bytes(db->find, 1, key);
-  int found = step(db, db->find);
-  uint64_t row = found > 0 ? number_at(db->find, 0) : 0,
-           old = found > 0 ? number_at(db->find, 1) : 0;
+  lph_bind_bytes(db->find, 1, key);
+  int found = lph_sql_step(db, db->find);
+  uint64_t row = found > 0 ? lph_number_at(db->find, 0) : 0,
+           old = found > 0 ? lph_number_at(db->find, 1) : 0;
   uint64_t sum = value.p ? lph_record_checksum(key, value) : 0;
   sqlite3_reset(db->find);
   if (found < 0 || (!found && !value.p)) return found;
@@ -513,13 +478,13 @@ static int change(lph_db *db, ph_key key, ph_key value, uint64_t *total) {
   if (found)
     sqlite3_bind_int64(s, 1, (sqlite3_int64)row);
   else
-    bind_bytes(s, 1, key);
+    lph_bind_bytes(s, 1, key);
   if (value.p) {
     sqlite3_bind_int64(s, 2, (sqlite3_int64)sum);
-    bind_bytes(s, 3, value);
+    lph_bind_bytes(s, 3, value);
   }
   *total ^= old ^ sum;
-  return finish(db, s);
+  return lph_sql_finish(db, s);
 }
 
 static bool read_bytes(ph_reader *r, ph_key *out) {
@@ -529,41 +494,145 @@ static bool read_bytes(ph_reader *r, ph_key *out) {
   return ok;
 }
 
-static int transact(lph_db *db, const uint8_t *changes, size_t n, bool anew, bool converts,
-                    uint64_t *sum) {
+/* In format 3. A record leaves the table `records` when it enters a bundle, and the reverse. */
+static int route_change(lph_db *db, ph_key key, ph_key value, bool is_converting, uint64_t *sum) {
+  lph_entry e = {.value = value};
+  ph_key id, none = {0};
+  if (!lph_split_key(key, &e.name, &id)) return change(db, key, value, sum);
+  bool is_bundled = lph_is_bundled(e);
+  lph_children_change(&db->children, id, (lph_entry){e.name, is_bundled ? value : none});
+  if (lph_is_keyed(e.name) && !is_converting) return 0;
+  return change(db, key, is_bundled ? none : value, sum);
+}
+
+static int raise_version(lph_db *db, unsigned format) {
+  int err = lph_sql_run(db, "PRAGMA user_version = 2;" CREATE_DISCARDED);
+  if (err || format < LPH_BUNDLED_FORMAT) return err;
+  err = lph_sql_run(db, "PRAGMA user_version = 3");
+  if (!err) err = lph_children_create(db);
+  return err ? err : lph_children_prepare(db);
+}
+
+typedef struct transaction {
+  ph_key changes;
+  bool anew;
+  unsigned format; /* that the database has afterwards, like the next two */
+  uint64_t writes, sum;
+} transaction;
+
+static int apply_changes(lph_db *db, transaction *t) {
+  bool has_bundles = t->format >= LPH_BUNDLED_FORMAT;
+  bool is_converting = db->is_converting || t->format > db->version;
   ph_reader r;
   ph_key key, value;
-  ph_reader_init(&r, changes, n);
-  int err = finish(db, db->begin);
-  if (!err && anew) err = run(db, "DELETE FROM records");
-  if (!err && converts) err = run(db, "PRAGMA user_version = 2;" CREATE_DISCARDED);
+  int err = t->anew ? lph_sql_run(db, "DELETE FROM records") : 0;
+  if (!err && t->anew && has_bundles) err = lph_children_delete_all(db);
+  ph_reader_init(&r, t->changes.p, t->changes.n);
   while (!err && ph_reader_left(&r) && read_bytes(&r, &key) && read_bytes(&r, &value))
-    err = is_discarded(key) ? discard(db, key, value) : change(db, key, value, sum);
-  if (err) return err;
-  sqlite3_bind_int64(db->count, 1, (sqlite3_int64)*sum);
-  sqlite3_bind_int64(db->count, 2, (sqlite3_int64)db->writes + 1);
-  err = finish(db, db->count);
-  return err ? err : finish(db, db->commit);
+    err = is_discarded(key) ? discard(db, key, value)
+          : has_bundles     ? route_change(db, key, value, is_converting, &t->sum)
+                            : change(db, key, value, &t->sum);
+  return err || !has_bundles ? err : lph_children_write(db, &t->sum);
+}
+
+/* Also empties the log, which may take the room that the next write needs. */
+static void roll_back(lph_db *db) {
+  sqlite3_exec(db->sql, "ROLLBACK", NULL, NULL, NULL);
+  sqlite3_wal_checkpoint_v2(db->sql, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+  lph_children_rolled_back(&db->children);
+}
+
+static int transact(lph_db *db, transaction *t) {
+  errno = 0;
+  int err = lph_sql_finish(db, db->begin);
+  if (!err && t->format > db->version) err = raise_version(db, t->format);
+  if (!err) err = apply_changes(db, t);
+  lph_bind_number(db->count, 1, t->sum);
+  lph_bind_number(db->count, 2, t->writes);
+  if (!err) err = lph_sql_finish(db, db->count);
+  if (!err) err = lph_sql_finish(db, db->commit);
+  if (err) {
+    roll_back(db);
+    return err;
+  }
+  db->is_converting |= t->format > db->version && t->format >= LPH_BUNDLED_FORMAT;
+  db->version = t->format;
+  db->sum = t->sum;
+  db->writes = t->writes;
+  return 0;
 }
 
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew, unsigned format) {
-  bool converts = format > db->version;
-  uint64_t sum = anew ? 0 : db->sum;
-  int err = db->files.watched && !converts ? 0 : lph_db_check_files(db); /* a copy needs a folder */
+  bool leaves_format_1 = db->version == FIRST_VERSION && format > FIRST_VERSION;
+  /* A copy needs a folder. */
+  int err = db->files.watched && !leaves_format_1 ? 0 : lph_db_check_files(db);
   if (err) return err;
   errno = 0;
-  int copied = converts ? prepare_conversion(db) : 0;
-  err = copied < 0 ? copied : transact(db, changes, n, anew, converts, &sum);
-  if (err) { /* The log may take the room that the next write needs. */
-    sqlite3_exec(db->sql, "ROLLBACK", NULL, NULL, NULL);
-    sqlite3_wal_checkpoint_v2(db->sql, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
-    return err;
+  int copied = leaves_format_1 ? prepare_conversion(db) : 0;
+  if (copied < 0) {
+    roll_back(db);
+    return copied;
   }
-  if (converts) db->version = VERSION;
+  transaction t = {.changes = {changes, n},
+                   .anew = anew,
+                   .format = format > db->version ? format : db->version,
+                   .writes = db->writes + 1,
+                   .sum = anew ? 0 : db->sum};
+  if ((err = transact(db, &t))) return err;
   if (copied) db->kept_format_1 = true;
-  db->sum = sum;
-  db->writes++;
   if (db->works) (void)note_writes(db); /* a count that is too low does no harm */
   shrink(db);
   return lph_db_check_files(db); /* after the commit, or that might have gone into removed files */
+}
+
+/* ---- The conversion to format 3 */
+
+/* Collects the next records that belong in bundles, as changes that write them again. `last` gets
+ * the key at which the step ends. 1: there may be further records. */
+static int collect_step(lph_db *db, ph_buf *changes, ph_buf *last) {
+  sqlite3_stmt *s = NULL;
+  int found =
+      lph_sql_prepare(db, "SELECT key, sum, value FROM records WHERE key > ? ORDER BY key", &s);
+  if (found) return found;
+  lph_bind_bytes(s, 1, (ph_key){ph_buf_at(&db->converted), ph_buf_size(&db->converted)});
+  for (size_t count = 0, bytes = 0; count < STEP_RECORDS && bytes < STEP_BYTES; count++) {
+    if ((found = lph_sql_step(db, s)) <= 0) break;
+    ph_key key = lph_bytes_at(s, 0), value = lph_bytes_at(s, 2);
+    bytes += value.n;
+    ph_buf_reset(last);
+    ph_w_raw(last, key.p, key.n);
+    if (!belongs_in_bundle(key, value)) continue;
+    if ((found = check_record(db, s))) break;
+    ph_w_bin(changes, key.p, key.n);
+    ph_w_bin(changes, value.p, value.n);
+    found = 1;
+  }
+  sqlite3_finalize(s);
+  return changes->oom || last->oom ? lph_db_fail(db, PH_ENOMEM, "%s", ph_err_text(PH_ENOMEM))
+                                   : found;
+}
+
+/* A step changes no record, so it does not count as a write. */
+static int convert_step(lph_db *db) {
+  ph_buf changes, last;
+  ph_buf_init(&changes, &db->env);
+  ph_buf_init(&last, &db->env);
+  int more = collect_step(db, &changes, &last);
+  transaction t = {.changes = {ph_buf_at(&changes), ph_buf_size(&changes)},
+                   .format = db->version,
+                   .writes = db->writes,
+                   .sum = db->sum};
+  int err = more < 0 ? more : t.changes.n ? transact(db, &t) : 0;
+  if (!err) {
+    ph_buf_swap(&db->converted, &last);
+    db->is_converting = more > 0;
+  }
+  ph_buf_deinit(&changes);
+  ph_buf_deinit(&last);
+  return err ? err : more;
+}
+
+int lph_db_maintain(lph_db *db) {
+  lph_locator_expire(&db->children.locator);
+  return db->is_converting && db->files.watched ? convert_step(db) : 0;
 }

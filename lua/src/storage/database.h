@@ -11,10 +11,11 @@
 #include <sqlite3.h>
 
 #include "hub/hub.h"
+#include "storage/children.h"
 #include "storage/files.h"
 #include "storage/lookup.h"
 
-enum { LPH_DB_WHY = LPH_DB_PATH + 400 };
+enum { LPH_DB_WHY = LPH_DB_PATH + 400, LPH_BUNDLED_FORMAT = 3 };
 
 typedef struct lph_db {
   int lock; /* -1: it is not open */
@@ -22,9 +23,15 @@ typedef struct lph_db {
   lph_lookup *lookup; /* connected while the database is written; set by the caller, may be NULL */
   sqlite3 *sql;
   sqlite3_stmt *scan, *find, *insert, *update, *erase, *pages, *count, *begin, *commit;
-  uint64_t sum, writes; /* of all records; so far */
-  uint64_t read;        /* the sum of those that were read */
-  uint64_t log_size;    /* bytes of SQLite's log that the writes need */
+  ph_env env; /* the real one, which any thread may use */
+  lph_children children;
+  /* The format is 3, but the table `records` may have records that belong in bundles. */
+  bool is_converting;
+  ph_buf converted;      /* no key up to this one is among them */
+  bool has_read_records; /* lph_db_read has reached the end of that table */
+  uint64_t sum, writes;  /* of all records; so far */
+  uint64_t read;         /* the sum of those that were read */
+  uint64_t log_size;     /* bytes of SQLite's log that the writes need */
   uint64_t page_size;
   uint64_t cut_off;   /* so many writes were synced, and the end of the log with them is gone */
   uint64_t rewrites;  /* how often removed files were written again */
@@ -50,6 +57,9 @@ void lph_db_close(lph_db *db);
 int lph_db_read(lph_db *db, ph_key *value) PH_MUST_CHECK;
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew,
                  unsigned format) PH_MUST_CHECK;
+/* Once all is read, between writes: frees caches, and does a step of the conversion to format 3.
+ * 1: there is more to do. After an error nothing has changed, and the database can be used. */
+int lph_db_maintain(lph_db *db) PH_MUST_CHECK;
 /* Once all is read: writes the files again if they were removed, and counts that in `rewrites`.
  * PH_ESTORAGE if they were moved or replaced. Each write ends with this check. */
 int lph_db_check_files(lph_db *db) PH_MUST_CHECK;

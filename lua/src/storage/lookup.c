@@ -1,6 +1,8 @@
 #include "storage/lookup.h"
 
+#include "storage/bundle.h"
 #include "storage/files.h"
+#include "storage/sql.h"
 
 enum { BUSY_MS = 2000 };
 
@@ -36,8 +38,9 @@ static int error_of(int code) {
 void lph_lookup_disconnect(lph_lookup *l) {
   pthread_mutex_lock(&l->mutex);
   sqlite3_finalize(l->select);
+  sqlite3_finalize(l->select_head);
   sqlite3_close(l->sql);
-  l->select = NULL;
+  l->select = l->select_head = NULL;
   l->sql = NULL;
   pthread_mutex_unlock(&l->mutex);
 }
@@ -78,9 +81,48 @@ static int select_record(lph_lookup *l, ph_key key, ph_key *value) {
   return found;
 }
 
+static int copy_from_head(lph_lookup *l, ph_key name, ph_key id, ph_key *value) {
+  ph_key bundle = lph_bytes_at(l->select_head, 2);
+  if (sqlite3_errcode(l->sql) == SQLITE_NOMEM) return PH_ENOMEM;
+  uint64_t sum = lph_number_at(l->select_head, 0), parts = lph_number_at(l->select_head, 1);
+  if (sum != lph_bundle_checksum(id, parts, bundle)) return PH_EDAMAGED;
+  for (lph_entry e; lph_bundle_next(&bundle, &e);) {
+    if (!ph_key_is(&name, e.name.p, e.name.n)) continue;
+    ph_buf_reset(&l->value);
+    if (ph_buf_append(&l->value, e.value.p, e.value.n)) return PH_ENOMEM;
+    *value = (ph_key){ph_buf_at(&l->value), e.value.n};
+    return 1;
+  }
+  return 0;
+}
+
+static int select_from_head(lph_lookup *l, ph_key key, ph_key *value) {
+  static const char text[] = "SELECT sum, parts, bundle FROM children WHERE id = ?";
+  ph_key name, id;
+  if (!lph_split_key(key, &name, &id)) return 0;
+  int code = l->select_head ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_head, NULL);
+  if (code) return code == SQLITE_ERROR ? 0 : error_of(code); /* an older format lacks the table */
+  lph_bind_bytes(l->select_head, 1, id);
+  code = sqlite3_step(l->select_head);
+  int found = code == SQLITE_ROW    ? copy_from_head(l, name, id, value)
+              : code == SQLITE_DONE ? 0
+                                    : error_of(code);
+  sqlite3_reset(l->select_head);
+  return found;
+}
+
+/* One transaction, because a write may move the record from either table to the other. */
+static int select_anywhere(lph_lookup *l, ph_key key, ph_key *value) {
+  int code = sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL);
+  int found = code ? error_of(code) : select_record(l, key, value);
+  if (found == 0) found = select_from_head(l, key, value);
+  sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
+  return found;
+}
+
 int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) {
   pthread_mutex_lock(&l->mutex);
-  int found = l->sql ? select_record(l, key, value) : PH_ESTORAGE;
+  int found = l->sql ? select_anywhere(l, key, value) : PH_ESTORAGE;
   pthread_mutex_unlock(&l->mutex);
   return found;
 }

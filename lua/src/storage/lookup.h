@@ -16,16 +16,13 @@ typedef struct lph_lookup {
   pthread_mutex_t mutex; /* recursive; for the connection */
   sqlite3 *sql;          /* NULL: not connected */
   sqlite3_stmt *select;
-  ph_buf value; /* of the last lph_lookup_get */
+  sqlite3_stmt *select_head; /* NULL until a lookup has found the tables of format 3 */
+  ph_buf value;              /* of the last lph_lookup_get */
 } lph_lookup;
-
-static inline uint64_t lph_record_checksum(ph_key key, ph_key value) {
-  return ph_hash(value.p, value.n, ph_hash(key.p, key.n, 0));
-}
 
 void lph_lookup_init(lph_lookup *l, const ph_env *env);
 void lph_lookup_deinit(lph_lookup *l);
-/* As ph_store.get: also PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM. */
+/* As ph_store.get, except for keyed records: also PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM. */
 int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) PH_MUST_CHECK;
 
 /* For the thread that writes. */

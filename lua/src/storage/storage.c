@@ -11,7 +11,7 @@
 #include "process/lsched.h"
 #include "storage/database.h"
 
-enum { STACK = 1 << 20, CHECK_SECONDS = 1 };
+enum { STACK = 1 << 20, CHECK_SECONDS = 1, MAINTAIN_AGAIN_MS = 5000 };
 
 typedef enum state { IDLE, WRITES, WRITTEN } state;
 
@@ -19,8 +19,9 @@ struct lph_storage {
   ph_store store;
   lph_ctx *ctx;
   ph_env env;
-  lph_hub *hub; /* NULL: it has yet to begin */
-  lph_db db;    /* the thread's once it `is_read` or `ends` */
+  lph_hub *hub;         /* NULL: it has yet to begin */
+  lph_db db;            /* the thread's once it `is_read` or `ends` */
+  uint64_t maintain_at; /* not before, ns; the thread's */
   lph_lookup lookup;
   uint64_t logged_rewrites;
   bool logged_format_1;
@@ -73,16 +74,28 @@ static void check_now(lph_storage *s) {
   if (is_news) ph_rt_ready(s->ctx->rt);
 }
 
-typedef enum job { NONE, WRITE, CHECK, END } job;
+/* True if there is more to do. Failed work is tried again later, and the hub's writes go on. */
+static bool maintain(lph_storage *s) {
+  if (ph_now(&s->db.env) < s->maintain_at) return false;
+  int more = lph_db_maintain(&s->db);
+  if (more < 0) s->maintain_at = ph_due(&s->db.env, MAINTAIN_AGAIN_MS);
+  return more > 0;
+}
 
-static job await_job(lph_storage *s) {
+typedef enum job { NONE, WRITE, CHECK, MAINTAIN, END } job;
+
+static job await_job(lph_storage *s, bool needs_maintenance) {
   struct timespec due;
   clock_gettime(CLOCK_MONOTONIC, &due);
   due.tv_sec += CHECK_SECONDS;
   pthread_mutex_lock(&s->mutex);
-  for (int late = 0; s->state != WRITES && !s->ends && !late;)
+  for (int late = needs_maintenance; s->state != WRITES && !s->ends && !late;)
     late = pthread_cond_timedwait(&s->work, &s->mutex, &due);
-  job next = s->state == WRITES ? WRITE : s->ends ? END : s->is_read ? CHECK : NONE;
+  job next = s->state == WRITES  ? WRITE
+             : s->ends           ? END
+             : needs_maintenance ? MAINTAIN
+             : s->is_read        ? CHECK
+                                 : NONE;
   pthread_mutex_unlock(&s->mutex);
   return next;
 }
@@ -90,9 +103,11 @@ static job await_job(lph_storage *s) {
 /* Closing writes, too. Here a limit on the size of files gives an error, and no signal. */
 static void *writer(void *arg) {
   lph_storage *s = arg;
-  for (job next; (next = await_job(s)) != END;) {
+  bool needs_maintenance = false;
+  for (job next; (next = await_job(s, needs_maintenance)) != END;) {
     if (next == WRITE) write_now(s);
     if (next == CHECK) check_now(s);
+    if (next != NONE) needs_maintenance = maintain(s);
   }
   if (s->is_read) (void)!lph_db_check_files(&s->db);
   lph_db_close(&s->db);
@@ -125,10 +140,12 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
   s->works = !ph_hub_restores(s->hub->h);
   s->state = WRITES;
   pthread_mutex_unlock(&s->mutex);
-  if (s->has_thread)
+  if (s->has_thread) {
     pthread_cond_signal(&s->work);
-  else
-    write_now(s);
+    return;
+  }
+  write_now(s);
+  while (lph_db_maintain(&s->db) > 0) continue;
 }
 
 static int store_get(ph_store *store, ph_key key, ph_key *value) {
@@ -164,7 +181,7 @@ static void report(lph_storage *s, ph_hub *h) {
             s->hub->id, s->db.path);
   if (converted)
     ph_logf(&s->env, PH_LOG_WARN,
-            "hub %s: its storage now has format 2. %s/" LPH_FORMAT_1
+            "hub %s: its storage has a new format. %s/" LPH_FORMAT_1
             " is a copy in format 1, which can be removed",
             s->hub->id, s->db.path);
   if (written)

@@ -1,0 +1,361 @@
+#include "storage/children.h"
+
+#include <stdlib.h>
+
+#include "storage/database.h"
+
+enum { ROW_OVERHEAD = 64 }; /* bytes of a page that SQLite and a row's other columns take */
+
+typedef struct change {
+  ph_key id;
+  lph_entry entry;
+  bool is_in_head; /* the record's old value is there */
+} change;
+
+typedef struct update { /* of one child */
+  lph_db *db;
+  lph_head head;
+  change *changes; /* sorted by name */
+  size_t count;
+  lph_part_map *map; /* NULL: the locator has none */
+  bool has_changed;  /* the head has to be written */
+} update;
+
+static const char *const STATEMENTS[LPH_CHILDREN_STATEMENTS] = {
+    [LPH_SCAN_HEADS] = "SELECT number, sum, parts, bundle, id FROM children",
+    [LPH_SELECT_HEAD] = "SELECT number, sum, parts, bundle FROM children WHERE id = ?",
+    [LPH_INSERT_HEAD] = "INSERT INTO children (id) VALUES (?)",
+    [LPH_UPDATE_HEAD] = "UPDATE children SET sum = ?2, parts = ?3, bundle = ?4 WHERE number = ?1",
+    [LPH_DELETE_HEAD] = "DELETE FROM children WHERE number = ?",
+    [LPH_SCAN_PARTS] = "SELECT number, sum, bundle FROM parts WHERE child = ?",
+    [LPH_SELECT_PART] = "SELECT number, sum, bundle FROM parts WHERE number = ?",
+    [LPH_INSERT_PART] = "INSERT INTO parts (child, sum, bundle) VALUES (?1, ?2, ?3)",
+    [LPH_UPDATE_PART] = "UPDATE parts SET sum = ?2, bundle = ?3 WHERE number = ?1",
+    [LPH_DELETE_PART] = "DELETE FROM parts WHERE number = ?"};
+
+void lph_children_init(lph_children *c, const ph_env *env) {
+  *c = (lph_children){0};
+  lph_locator_init(&c->locator, env);
+  ph_buf_init(&c->changes, env);
+  c->head = c->older = c->newer = c->other = c->changes;
+}
+
+void lph_children_deinit(lph_children *c) {
+  lph_locator_clear(&c->locator);
+  ph_buf_deinit(&c->changes);
+  ph_buf_deinit(&c->head);
+  ph_buf_deinit(&c->older);
+  ph_buf_deinit(&c->newer);
+  ph_buf_deinit(&c->other);
+}
+
+int lph_children_create(lph_db *db) {
+  return lph_sql_run(db, "CREATE TABLE children (number INTEGER PRIMARY KEY, id BLOB UNIQUE, "
+                         "sum INTEGER, parts INTEGER, bundle BLOB);"
+                         "CREATE TABLE parts (number INTEGER PRIMARY KEY, child INTEGER, "
+                         "sum INTEGER, bundle BLOB);"
+                         "CREATE INDEX parts_of_child ON parts (child)");
+}
+
+int lph_children_prepare(lph_db *db) {
+  sqlite3_stmt **all = db->children.statements;
+  int err = 0;
+  for (int i = 0; i < LPH_CHILDREN_STATEMENTS && !err; i++)
+    if (!all[i]) err = lph_sql_prepare(db, STATEMENTS[i], &all[i]);
+  return err;
+}
+
+/* A statement whose first parameter is that number. */
+static sqlite3_stmt *statement(const lph_db *db, lph_children_statement which, uint64_t number) {
+  sqlite3_stmt *s = db->children.statements[which];
+  lph_bind_number(s, 1, number);
+  return s;
+}
+
+static ph_key bytes_of(const ph_buf *b) {
+  return (ph_key){ph_buf_size(b) ? (const void *)ph_buf_at(b) : "", ph_buf_size(b)};
+}
+
+static int no_memory(lph_db *db) {
+  return lph_db_fail(db, PH_ENOMEM, "%s", ph_err_text(PH_ENOMEM));
+}
+
+/* ---- Reading. A bundle is valid until its statement is used again. */
+
+static int take_head(lph_db *db, sqlite3_stmt *s, ph_key id, lph_head *head, ph_key *bundle) {
+  *head = (lph_head){id, lph_number_at(s, 0), lph_number_at(s, 1), lph_number_at(s, 2)};
+  *bundle = lph_bytes_at(s, 3);
+  bool is_intact = head->sum == lph_bundle_checksum(id, head->parts, *bundle);
+  return is_intact ? 1 : lph_db_wrong_checksum(db, id);
+}
+
+/* 1: the statement is at a part, whose checksum is now taken out of head->parts. */
+static int step_to_part(lph_db *db, sqlite3_stmt *s, lph_head *head, ph_key *bundle) {
+  int found = lph_sql_step(db, s);
+  if (found <= 0) return found;
+  uint64_t sum = lph_number_at(s, 1);
+  *bundle = lph_bytes_at(s, 2);
+  head->parts ^= sum;
+  return sum == lph_bundle_checksum(head->id, 0, *bundle) ? 1 : lph_db_wrong_checksum(db, head->id);
+}
+
+/* Goes through all parts of a child, once LPH_SCAN_PARTS is bound. 0: none was missing. */
+static int next_part(lph_db *db, lph_head *head, ph_key *bundle) {
+  sqlite3_stmt *s = db->children.statements[LPH_SCAN_PARTS];
+  int found = step_to_part(db, s, head, bundle);
+  if (found > 0) return found;
+  sqlite3_reset(s);
+  return found == 0 && head->parts ? lph_db_wrong_checksum(db, head->id) : found;
+}
+
+static int next_bundle(lph_db *db) {
+  lph_children *c = &db->children;
+  sqlite3_stmt *heads = c->statements[LPH_SCAN_HEADS];
+  int found = c->reads_parts ? next_part(db, &c->reading, &c->unread) : 0;
+  if (found) return found;
+  found = lph_sql_step(db, heads);
+  if (found > 0) found = take_head(db, heads, lph_bytes_at(heads, 4), &c->reading, &c->unread);
+  if (found <= 0) return found;
+  db->read ^= c->reading.sum;
+  c->reads_parts = c->reading.parts != 0;
+  statement(db, LPH_SCAN_PARTS, c->reading.number);
+  return 1;
+}
+
+int lph_children_read(lph_db *db, ph_key *value) {
+  lph_entry e;
+  while (!lph_bundle_next(&db->children.unread, &e)) {
+    int found = next_bundle(db);
+    if (found <= 0) return found;
+  }
+  *value = e.value;
+  return 1;
+}
+
+/* ---- Changes */
+
+static int compare_bytes(ph_key a, ph_key b) {
+  return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : memcmp(a.p, b.p, a.n);
+}
+
+static int compare_changes(const void *a, const void *b) {
+  const change *x = a, *y = b;
+  int order = compare_bytes(x->id, y->id);
+  return order ? order : compare_bytes(x->entry.name, y->entry.name);
+}
+
+static int compare_name(const void *name, const void *item) {
+  return compare_bytes(*(const ph_key *)name, ((const change *)item)->entry.name);
+}
+
+static change *change_of(const update *u, ph_key name) { /* NULL: the record stays as it is */
+  return bsearch(&name, u->changes, u->count, sizeof *u->changes, compare_name);
+}
+
+void lph_children_change(lph_children *c, ph_key id, lph_entry entry) {
+  change x = {.id = id, .entry = entry};
+  (void)!ph_buf_append(&c->changes, &x, sizeof x); /* lph_children_write checks `oom` */
+}
+
+/* ---- Writing parts */
+
+static int build_map(update *u) {
+  lph_head unseen = u->head;
+  ph_key bundle = {0};
+  int found;
+  if (!(u->map = lph_locator_add(&u->db->children.locator, u->head.number)))
+    return no_memory(u->db);
+  sqlite3_stmt *s = statement(u->db, LPH_SCAN_PARTS, u->head.number);
+  while ((found = next_part(u->db, &unseen, &bundle)) > 0) {
+    if (lph_part_map_add(u->map, lph_number_at(s, 0), bundle) == 0) continue;
+    sqlite3_reset(s);
+    return no_memory(u->db);
+  }
+  return found;
+}
+
+static int write_part(update *u, lph_children_statement how, uint64_t number, ph_key bundle) {
+  sqlite3_stmt *s = statement(u->db, how, number);
+  uint64_t sum = lph_bundle_checksum(u->head.id, 0, bundle);
+  lph_bind_number(s, 2, sum);
+  lph_bind_bytes(s, 3, bundle);
+  u->head.parts ^= sum;
+  u->has_changed = true;
+  return lph_sql_finish(u->db, s);
+}
+
+static int add_part(update *u, ph_key bundle) {
+  int err = write_part(u, LPH_INSERT_PART, u->head.number, bundle);
+  if (err || !u->map) return err;
+  uint64_t number = (uint64_t)sqlite3_last_insert_rowid(u->db->sql);
+  return lph_part_map_add(u->map, number, bundle) ? no_memory(u->db) : 0;
+}
+
+/* Takes all records that change out of a part. */
+static int remove_from_part(update *u, uint64_t part) {
+  ph_buf *rest = &u->db->children.other;
+  sqlite3_stmt *s = statement(u->db, LPH_SELECT_PART, part);
+  ph_key bundle = {0};
+  int found = step_to_part(u->db, s, &u->head, &bundle);
+  ph_buf_reset(rest);
+  for (lph_entry e; found > 0 && lph_bundle_next(&bundle, &e);)
+    change_of(u, e.name) ? lph_part_map_remove(u->map, e.name) : lph_bundle_add(rest, e);
+  sqlite3_reset(s);
+  if (found <= 0) return found ? found : lph_db_wrong_checksum(u->db, u->head.id);
+  if (rest->oom) return no_memory(u->db);
+  u->has_changed = true;
+  return ph_buf_size(rest) ? write_part(u, LPH_UPDATE_PART, part, bytes_of(rest))
+                           : lph_sql_finish(u->db, statement(u->db, LPH_DELETE_PART, part));
+}
+
+static int remove_from_parts(update *u) {
+  int err = 0;
+  for (const change *x = u->changes; x < u->changes + u->count && u->head.parts && !err; x++) {
+    if (x->is_in_head || !lph_is_keyed(x->entry.name)) continue;
+    if (!u->map && (err = build_map(u))) break;
+    uint64_t part = lph_part_map_find(u->map, x->entry.name);
+    if (part) err = remove_from_part(u, part);
+  }
+  return err;
+}
+
+/* Moves small records into new parts, each of which fits into a page. */
+static int spill(update *u, ph_buf *records) {
+  size_t room = u->db->page_size - ROW_OVERHEAD;
+  ph_key rest = bytes_of(records), part = {rest.p, 0};
+  int err = 0;
+  for (lph_entry e; !err && lph_bundle_next(&rest, &e);) {
+    size_t size = (size_t)((const char *)rest.p - (const char *)part.p);
+    if (size > room && part.n) {
+      err = add_part(u, part);
+      size -= part.n;
+      part.p = (const char *)part.p + part.n;
+    }
+    part.n = size;
+  }
+  if (!err && part.n) err = add_part(u, part);
+  ph_buf_reset(records);
+  return err;
+}
+
+/* ---- Writing heads */
+
+/* Puts the records of the head that do not change into `head` and `older`. */
+static int read_head(update *u) {
+  lph_children *c = &u->db->children;
+  sqlite3_stmt *s = c->statements[LPH_SELECT_HEAD];
+  ph_key bundle = {0};
+  lph_bind_bytes(s, 1, u->head.id);
+  int found = lph_sql_step(u->db, s);
+  if (found > 0) found = take_head(u->db, s, u->head.id, &u->head, &bundle);
+  for (lph_entry e; found > 0 && lph_bundle_next(&bundle, &e);) {
+    change *x = change_of(u, e.name);
+    if (x)
+      x->is_in_head = u->has_changed = true;
+    else
+      lph_bundle_add(lph_is_keyed(e.name) ? &c->older : &c->head, e);
+  }
+  sqlite3_reset(s);
+  return found < 0 ? found : 0;
+}
+
+static int insert_head(update *u) {
+  sqlite3_stmt *s = u->db->children.statements[LPH_INSERT_HEAD];
+  lph_bind_bytes(s, 1, u->head.id);
+  int err = lph_sql_finish(u->db, s);
+  u->head.number = (uint64_t)sqlite3_last_insert_rowid(u->db->sql);
+  return err;
+}
+
+static int add_large_record(update *u, lph_entry e) {
+  ph_buf *bundle = &u->db->children.other;
+  ph_buf_reset(bundle);
+  lph_bundle_add(bundle, e);
+  return bundle->oom ? no_memory(u->db) : add_part(u, bytes_of(bundle));
+}
+
+/* Puts the new values into `head` and `newer`, or into parts of their own. */
+static int add_new_values(update *u) {
+  lph_children *c = &u->db->children;
+  int err = 0;
+  for (const change *x = u->changes; x < u->changes + u->count && !err; x++) {
+    if (!x->entry.value.p) continue;
+    if (!u->head.number && (err = insert_head(u))) break;
+    u->has_changed = true;
+    if (!lph_is_keyed(x->entry.name))
+      lph_bundle_add(&c->head, x->entry);
+    else if (x->entry.value.n <= LPH_SMALL_VALUE)
+      lph_bundle_add(&c->newer, x->entry);
+    else
+      err = add_large_record(u, x->entry);
+  }
+  return err;
+}
+
+/* The records that have just changed stay if they fit, since they are likely to change again. */
+static int fit_head(update *u) {
+  lph_children *c = &u->db->children;
+  size_t room = u->db->page_size - ROW_OVERHEAD;
+  size_t needed = u->head.id.n + ph_buf_size(&c->head) + ph_buf_size(&c->newer);
+  if (c->older.oom || c->newer.oom) return no_memory(u->db);
+  int err = needed + ph_buf_size(&c->older) > room ? spill(u, &c->older) : 0;
+  if (!err && needed > room) err = spill(u, &c->newer);
+  ph_w_raw(&c->head, bytes_of(&c->older).p, ph_buf_size(&c->older));
+  ph_w_raw(&c->head, bytes_of(&c->newer).p, ph_buf_size(&c->newer));
+  return !err && c->head.oom ? no_memory(u->db) : err;
+}
+
+static int write_head(update *u, uint64_t *total) {
+  const lph_head *head = &u->head;
+  ph_key bundle = bytes_of(&u->db->children.head);
+  *total ^= head->sum;
+  if (bundle.n == 0 && !head->parts)
+    return lph_sql_finish(u->db, statement(u->db, LPH_DELETE_HEAD, head->number));
+  sqlite3_stmt *s = statement(u->db, LPH_UPDATE_HEAD, head->number);
+  uint64_t sum = lph_bundle_checksum(head->id, head->parts, bundle);
+  lph_bind_number(s, 2, sum);
+  lph_bind_number(s, 3, head->parts);
+  lph_bind_bytes(s, 4, bundle);
+  *total ^= sum;
+  return lph_sql_finish(u->db, s);
+}
+
+static int update_child(update *u, uint64_t *total) {
+  lph_children *c = &u->db->children;
+  ph_buf_reset(&c->head);
+  ph_buf_reset(&c->older);
+  ph_buf_reset(&c->newer);
+  int err = read_head(u);
+  if (!err && u->head.parts) u->map = lph_locator_find(&c->locator, u->head.number);
+  if (!err) err = remove_from_parts(u);
+  if (!err) err = add_new_values(u);
+  if (err || !u->has_changed) return err;
+  if ((err = fit_head(u))) return err;
+  if (u->map && !u->head.parts) lph_locator_drop(&c->locator, u->map);
+  return write_head(u, total);
+}
+
+int lph_children_write(lph_db *db, uint64_t *sum) {
+  ph_buf *queue = &db->children.changes;
+  change *changes = (change *)(void *)ph_buf_at(queue);
+  size_t count = ph_buf_size(queue) / sizeof *changes;
+  int err = queue->oom ? no_memory(db) : 0;
+  if (count) qsort(changes, count, sizeof *changes, compare_changes);
+  for (size_t first = 0, end = 0; first < count && !err; first = end) {
+    while (end < count && compare_bytes(changes[end].id, changes[first].id) == 0) end++;
+    update u = {db, .head.id = changes[first].id, .changes = changes + first, .count = end - first};
+    err = update_child(&u, sum);
+  }
+  ph_buf_reset(queue);
+  return err;
+}
+
+int lph_children_delete_all(lph_db *db) {
+  lph_locator_clear(&db->children.locator);
+  return lph_sql_run(db, "DELETE FROM children; DELETE FROM parts");
+}
+
+void lph_children_rolled_back(lph_children *c) {
+  ph_buf_reset(&c->changes);
+  lph_locator_clear(&c->locator);
+}

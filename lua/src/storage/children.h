@@ -1,0 +1,66 @@
+/* The tables `children` and `parts` of storage format 3, which keep each child's records together.
+ * doc/dev/storage_format.md describes them.
+ *
+ * SQLite writes whole pages. A child's row, its *head*, therefore has all that a typical commit
+ * changes: the state, the claims, and the keyed records that were written last. When the head
+ * outgrows a page, the older keyed records move to a new *part*, at the end of their table.
+ *
+ * Invariants: each record is in exactly one row. Parts have only keyed records, and are not empty.
+ * A head's checksum covers the checksums of its parts, so one child can be read and verified alone.
+ */
+#ifndef LPH_CHILDREN_H
+#define LPH_CHILDREN_H
+
+#include "storage/bundle.h"
+#include "storage/locator.h"
+#include "storage/sql.h"
+
+typedef enum lph_children_statement {
+  LPH_SCAN_HEADS,
+  LPH_SELECT_HEAD,
+  LPH_INSERT_HEAD,
+  LPH_UPDATE_HEAD,
+  LPH_DELETE_HEAD,
+  LPH_SCAN_PARTS,
+  LPH_SELECT_PART,
+  LPH_INSERT_PART,
+  LPH_UPDATE_PART,
+  LPH_DELETE_PART,
+  LPH_CHILDREN_STATEMENTS
+} lph_children_statement;
+
+typedef struct lph_head {
+  ph_key id;
+  uint64_t number; /* 0: the child has no row */
+  uint64_t sum;    /* its checksum */
+  uint64_t parts;  /* the XOR of the checksums of its parts; 0: it has none */
+} lph_head;
+
+typedef struct lph_children {
+  sqlite3_stmt *statements[LPH_CHILDREN_STATEMENTS];
+  lph_locator locator;
+  ph_buf changes;                   /* of the write under way */
+  ph_buf head, older, newer, other; /* bundles that are being put together */
+  /* The reading of all records */
+  lph_head reading; /* `parts` has the checksums that are yet to be seen */
+  bool reads_parts;
+  ph_key unread; /* the rest of the current bundle */
+} lph_children;
+
+void lph_children_init(lph_children *c, const ph_env *env);
+void lph_children_deinit(lph_children *c);
+int lph_children_create(struct lph_db *db) PH_MUST_CHECK;  /* the tables */
+int lph_children_prepare(struct lph_db *db) PH_MUST_CHECK; /* the statements that are NULL */
+/* As ph_store.read. The checksums of the heads go into lph_db.read. */
+int lph_children_read(struct lph_db *db, ph_key *value) PH_MUST_CHECK;
+
+/* ---- In a transaction */
+
+/* Queues a change; value.p NULL deletes the record. The bytes stay until lph_children_write. */
+void lph_children_change(lph_children *c, ph_key id, lph_entry change);
+/* Applies the queued changes, and updates the XOR of all checksums. */
+int lph_children_write(struct lph_db *db, uint64_t *sum) PH_MUST_CHECK;
+int lph_children_delete_all(struct lph_db *db) PH_MUST_CHECK;
+void lph_children_rolled_back(lph_children *c);
+
+#endif

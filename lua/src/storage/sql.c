@@ -1,0 +1,67 @@
+#include "storage/sql.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "storage/database.h"
+
+/* ---- Errors */
+
+int lph_db_fail(lph_db *db, int err, const char *fmt, ...) {
+  va_list ap;
+  int n = snprintf(db->why, sizeof db->why, "%s: ", db->path);
+  va_start(ap, fmt);
+  vsnprintf(db->why + n, sizeof db->why - (size_t)n, fmt, ap);
+  va_end(ap);
+  return err;
+}
+
+static bool is_full(int number) {
+  return number == ENOSPC || number == EDQUOT || number == EFBIG;
+}
+
+int lph_db_system_error(lph_db *db) {
+  return lph_db_fail(db, is_full(errno) ? PH_EDISKFULL : PH_ESTORAGE, "%s", strerror(errno));
+}
+
+/* SQLITE_ERROR: a table or column is not there. */
+int lph_sql_error(lph_db *db) {
+  int last = errno, code = sqlite3_errcode(db->sql) & 0xff;
+  int number = code == SQLITE_IOERR || code == SQLITE_CANTOPEN ? sqlite3_system_errno(db->sql) : 0;
+  if (code == SQLITE_IOERR && !number) number = last;
+  bool damaged = code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
+  int err = code == SQLITE_NOMEM                     ? PH_ENOMEM
+            : code == SQLITE_FULL || is_full(number) ? PH_EDISKFULL
+            : damaged                                ? PH_EDAMAGED
+                                                     : PH_ESTORAGE;
+  return lph_db_fail(db, err, LPH_DATABASE ": %s",
+                     number ? strerror(number) : sqlite3_errmsg(db->sql));
+}
+
+int lph_db_wrong_checksum(lph_db *db, ph_key id) {
+  return lph_db_fail(db, PH_EDAMAGED,
+                     LPH_DATABASE ": the record of the child %.*s has a wrong checksum",
+                     (int)(id.n < 200 ? id.n : 200), (const char *)id.p);
+}
+
+/* ---- Statements */
+
+int lph_sql_run(lph_db *db, const char *text) {
+  return sqlite3_exec(db->sql, text, NULL, NULL, NULL) ? lph_sql_error(db) : 0;
+}
+
+int lph_sql_prepare(lph_db *db, const char *text, sqlite3_stmt **out) {
+  return sqlite3_prepare_v2(db->sql, text, -1, out, NULL) ? lph_sql_error(db) : 0;
+}
+
+int lph_sql_step(lph_db *db, sqlite3_stmt *s) {
+  int code = sqlite3_step(s);
+  return code == SQLITE_ROW ? 1 : code == SQLITE_DONE ? 0 : lph_sql_error(db);
+}
+
+int lph_sql_finish(lph_db *db, sqlite3_stmt *s) {
+  int err = lph_sql_step(db, s);
+  sqlite3_reset(s);
+  return err;
+}

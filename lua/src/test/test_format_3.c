@@ -1,0 +1,320 @@
+/* Storage format 3, and the conversion to it, compared with a plain table of records. */
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "storage/database.h"
+
+enum {
+  CHILDREN = 4,
+  NAMED = 4, /* of a child's records; the others are keyed */
+  PER_CHILD = 300,
+  RECORDS = CHILDREN * PER_CHILD,
+  LONGEST = 60000
+};
+
+typedef struct record { /* Its value is derived from its index and these. */
+  uint32_t size;        /* 0: it does not exist */
+  uint32_t version;
+} record;
+
+static char folder[PATH_MAX];
+static ph_env env;
+static lph_db db;
+static lph_lookup lookup;
+static record stored[RECORDS], wanted[RECORDS];
+static uint64_t draws;
+
+static uint32_t draw(uint32_t below) {
+  return (uint32_t)(ph_hash64(++draws) % below);
+}
+
+static ph_key key_of(uint32_t i) {
+  static char key[64];
+  uint32_t child = i / PER_CHILD, n = i % PER_CHILD;
+  int len = n < NAMED ? snprintf(key, sizeof key, "%cchild%u", "crve"[n], child)
+                      : snprintf(key, sizeof key, "k%016llxchild%u",
+                                 (unsigned long long)ph_hash64(i), child);
+  return (ph_key){key, (size_t)len};
+}
+
+static ph_key value_of(uint32_t i, record r) {
+  static uint8_t value[LONGEST];
+  memset(value, (int)i, r.size);
+  memcpy(value, (uint32_t[]){i, r.version}, 2 * sizeof(uint32_t));
+  return (ph_key){value, r.size};
+}
+
+static void set(uint32_t i, uint32_t size) {
+  wanted[i] = (record){size, size ? wanted[i].version + 1 : 0};
+}
+
+static void set_at_random(uint32_t i) {
+  set(i, draw(4) == 0 ? 0 : 8 + draw(draw(10) ? 150 : 3000));
+}
+
+/* Writes what differs between `wanted` and `stored`. A change that fails is in the next write. */
+static int commit(unsigned format, bool anew) {
+  ph_buf changes;
+  ph_buf_init(&changes, &env);
+  for (uint32_t i = 0; i < RECORDS; i++) {
+    if (!anew && memcmp(&wanted[i], &stored[i], sizeof(record)) == 0) continue;
+    ph_key key = key_of(i), value = value_of(i, wanted[i]);
+    ph_w_bin(&changes, key.p, key.n);
+    value.n ? ph_w_bin(&changes, value.p, value.n) : ph_w_nil(&changes);
+  }
+  int err = lph_db_write(&db, ph_buf_at(&changes), ph_buf_size(&changes), anew, format);
+  ph_buf_deinit(&changes);
+  if (!err) memcpy(stored, wanted, sizeof stored);
+  return err;
+}
+
+static void assert_stored(uint32_t i, ph_key value) {
+  ph_key expected = value_of(i, stored[i]);
+  assert_int_equal(value.n, expected.n);
+  assert_memory_equal(value.p, expected.p, value.n);
+}
+
+static void check_lookups(void) {
+  for (uint32_t i = 0; i < RECORDS; i++) {
+    ph_key value;
+    if (i % PER_CHILD >= NAMED) continue;
+    assert_int_equal(lph_lookup_get(&lookup, key_of(i), &value), stored[i].size > 0);
+    if (stored[i].size) assert_stored(i, value);
+  }
+}
+
+/* Checks that the database has each stored record once, and no other. Returns an error, or 0. */
+static int reopen(void) {
+  bool seen[RECORDS] = {false};
+  ph_key value;
+  int more;
+  lph_db_close(&db);
+  assert_int_equal(lph_db_open(&db, folder, (ph_key){"h", 1}, false), 0);
+  db.lookup = &lookup;
+  for (uint32_t i; (more = lph_db_read(&db, &value)) > 0; seen[i] = true) {
+    memcpy(&i, value.p, sizeof i);
+    assert_true(i < RECORDS && !seen[i]);
+    assert_stored(i, value);
+  }
+  for (uint32_t i = 0; i < RECORDS && !more; i++) assert_int_equal(seen[i], stored[i].size > 0);
+  return more;
+}
+
+/* The first number that a statement returns; -1: none. */
+static int query(const char *text) {
+  sqlite3_stmt *s;
+  assert_int_equal(sqlite3_prepare_v2(db.sql, text, -1, &s, NULL), 0);
+  int number = sqlite3_step(s) == SQLITE_ROW ? sqlite3_column_int(s, 0) : -1;
+  assert_int_equal(sqlite3_finalize(s), 0);
+  return number;
+}
+
+static void fill(unsigned format) {
+  for (uint32_t i = 0; i < RECORDS; i++) set_at_random(i);
+  assert_int_equal(commit(format, false), 0);
+}
+
+static void finish_conversion(void) {
+  int more;
+  while ((more = lph_db_maintain(&db)) > 0) continue;
+  assert_int_equal(more, 0);
+  assert_int_equal(query("PRAGMA user_version"), 3);
+  assert_int_equal(query("SELECT count(*) FROM records WHERE key >= x'6b' AND key < x'6c'"), 0);
+  assert_int_equal(reopen(), 0);
+  assert_false(db.is_converting);
+}
+
+static int setup(void **state) {
+  (void)state;
+  const char *tmp = getenv("TMPDIR");
+  snprintf(folder, sizeof folder, "%s/phub-format-3-XXXXXX", tmp ? tmp : "/tmp");
+  assert_non_null(mkdtemp(folder));
+  memset(stored, 0, sizeof stored);
+  memset(wanted, 0, sizeof wanted);
+  lph_lookup_init(&lookup, &env);
+  db = (lph_db){.lock = -1};
+  return reopen();
+}
+
+static int teardown(void **state) {
+  (void)state;
+  lph_db_close(&db);
+  lph_lookup_deinit(&lookup);
+  lph_files_remove(folder);
+  return 0;
+}
+
+static void random_writes_are_read_back_before_during_and_after_the_conversion(void **state) {
+  (void)state;
+  fill(2);
+  for (int round = 0; round < 600; round++) {
+    uint32_t first = draw(CHILDREN) * PER_CHILD;
+    for (uint32_t n = draw(12); n > 0; n--) set_at_random(first + draw(draw(3) ? PER_CHILD : 8));
+    for (uint32_t n = draw(60) ? 0 : PER_CHILD; n > 0; n--) set(first + n - 1, 0);
+    assert_int_equal(commit(round < 20 ? 2 : 3, round == 500), 0);
+    if (round % 50 == 49) assert_true(lph_db_maintain(&db) >= 0);
+    if (round % 170 == 60) assert_int_equal(reopen(), 0);
+    check_lookups();
+  }
+  finish_conversion();
+  memset(wanted, 0, sizeof wanted);
+  assert_int_equal(commit(2, false), 0);
+  assert_int_equal(query("SELECT (SELECT count(*) FROM children) + count(*) FROM parts"), 0);
+  assert_int_equal(query("PRAGMA user_version"), 3);
+  assert_int_equal(db.sum, 0);
+}
+
+static int kill_at_zero(void *steps) {
+  if (--*(int *)steps == 0) raise(SIGKILL);
+  return 0;
+}
+
+/* Converts in a process that is killed after so many steps of SQLite. False: it has finished. */
+static bool convert_until_killed(int steps) {
+  int status;
+  lph_db_close(&db);
+  pid_t pid = fork();
+  if (pid == 0) {
+    int err = reopen();
+    sqlite3_progress_handler(db.sql, 1, kill_at_zero, &steps);
+    if (!err) err = commit(3, false);
+    while (!err && db.is_converting) err = lph_db_maintain(&db) < 0;
+    _exit(err != 0);
+  }
+  assert_int_equal(waitpid(pid, &status, 0), pid);
+  assert_true(WIFSIGNALED(status) ? WTERMSIG(status) == SIGKILL : WEXITSTATUS(status) == 0);
+  return WIFSIGNALED(status);
+}
+
+static void a_kill_during_the_conversion_loses_nothing(void **state) {
+  (void)state;
+  int in_format_2 = 0, half_done = 0;
+  fill(2);
+  for (int steps = 1; convert_until_killed(steps); steps += 5 + steps / 3) {
+    assert_int_equal(reopen(), 0);
+    check_lookups();
+    in_format_2 += db.version == 2;
+    half_done += db.is_converting && query("SELECT count(*) FROM parts") > 0;
+  }
+  assert_true(in_format_2 > 3 && half_done > 0);
+  assert_int_equal(reopen(), 0);
+  finish_conversion();
+}
+
+/* The limit on the size of files rises until the conversion is complete. */
+static void a_full_disk_during_the_conversion_loses_nothing(void **state) {
+  (void)state;
+  struct rlimit before;
+  int failed_writes = 0, failed_steps = 0;
+  fill(2);
+  assert_int_equal(reopen(), 0);
+  assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
+  signal(SIGXFSZ, SIG_IGN);
+  for (rlim_t limit = 1024; db.version < 3 || db.is_converting; limit += limit / 3) {
+    for (int i = 0; i < 5; i++) set_at_random(draw(RECORDS));
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){limit, before.rlim_max}), 0);
+    int written = commit(3, false), more = lph_db_maintain(&db);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
+    assert_true((written == 0 || written == PH_EDISKFULL) && (more >= 0 || more == PH_EDISKFULL));
+    failed_writes += written < 0;
+    failed_steps += more < 0;
+    check_lookups();
+    if (draw(3) == 0) assert_int_equal(reopen(), 0);
+  }
+  assert_true(failed_writes > 0 && failed_steps > 0);
+  assert_int_equal(commit(3, false), 0);
+  finish_conversion();
+}
+
+static void a_write_that_fails_leaves_no_trace_in_the_locator(void **state) {
+  (void)state;
+  fill(3);
+  query("CREATE TEMP TRIGGER fails BEFORE UPDATE ON storage BEGIN SELECT raise(FAIL, 'no'); END");
+  for (uint32_t i = 0; i < RECORDS; i += 3) set_at_random(i);
+  assert_int_equal(commit(3, false), PH_ESTORAGE);
+  query("DROP TRIGGER fails");
+  assert_int_equal(commit(3, false), 0);
+  assert_int_equal(reopen(), 0);
+}
+
+static void damage_is_found_and_a_complete_write_repairs_it(void **state) {
+  (void)state;
+  static const char *const damage[] = {
+      "UPDATE children SET bundle = x'00' WHERE number = 1",
+      "UPDATE children SET parts = 0 WHERE number = 1",
+      "UPDATE parts SET bundle = substr(bundle, 2) WHERE number = 1",
+      "UPDATE parts SET child = 2 WHERE number = 1", "DELETE FROM parts WHERE number = 1"};
+  for (size_t i = 0; i < sizeof damage / sizeof *damage; i++) {
+    fill(3);
+    query(damage[i]);
+    for (uint32_t n = 0; n < PER_CHILD; n++) set(n, 20);
+    assert_int_equal(commit(3, false), PH_EDAMAGED);
+    assert_int_equal(commit(3, true), 0);
+    assert_int_equal(reopen(), 0);
+    query(damage[i]);
+    assert_int_equal(reopen(), PH_EDAMAGED);
+    assert_non_null(strstr(db.why, "the child child0 has a wrong checksum"));
+    teardown(NULL);
+    setup(NULL);
+  }
+  fill(3);
+  query("DELETE FROM children WHERE number = 1");
+  assert_int_equal(reopen(), PH_EDAMAGED);
+}
+
+static int pages_written(void) {
+  int count, highest;
+  sqlite3_db_status(db.sql, SQLITE_DBSTATUS_CACHE_WRITE, &count, &highest, true);
+  return count;
+}
+
+/* The pages for each change of a state together with a new key, if all children share a commit. */
+static double pages_per_change(unsigned format, uint32_t state_size) {
+  for (uint32_t n = NAMED; n < PER_CHILD; n++) {
+    for (uint32_t first = 0; first < RECORDS; first += PER_CHILD) {
+      set(first + 2, state_size);
+      set(first + n, 100);
+    }
+    assert_int_equal(commit(format, false), 0);
+    if (n == NAMED) pages_written();
+  }
+  double pages = pages_written() / (double)(RECORDS - CHILDREN * NAMED);
+  teardown(NULL);
+  setup(NULL);
+  return pages;
+}
+
+static void a_commit_writes_few_pages(void **state) {
+  (void)state;
+  double before = pages_per_change(2, 250), small = pages_per_change(3, 250);
+  double large = pages_per_change(3, LONGEST); /* of which only the first bytes change */
+  print_message("pages: %.1f in format 2, %.1f in format 3, %.1f with a large state\n", before,
+                small, large);
+  assert_true(small < 0.7 * before);
+  assert_true(large < small + 2);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      TEST(random_writes_are_read_back_before_during_and_after_the_conversion),
+      TEST(a_kill_during_the_conversion_loses_nothing),
+      TEST(a_full_disk_during_the_conversion_loses_nothing),
+      TEST(a_write_that_fails_leaves_no_trace_in_the_locator),
+      TEST(damage_is_found_and_a_complete_write_repairs_it),
+      TEST(a_commit_writes_few_pages),
+  };
+  ph_env_real(&env);
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
