@@ -1,5 +1,5 @@
--- Finds beside writes, deletions and faults. An oracle judges each page by the states that each actor may have had
--- during the call. PHUB_SPEC_SEEDS sets the number of histories, and PHUB_SPEC_SEED the first one.
+-- Finds beside writes, deletions and faults. An oracle judges each page and count by the states that each actor may
+-- have had during the call. PHUB_SPEC_SEEDS sets the number of histories, and PHUB_SPEC_SEED the first one.
 local folders = require "spec.support.folders"
 local items = require "spec.support.items"
 local model = require "spec.support.find_model"
@@ -14,8 +14,8 @@ local function begin(number, kind, name, value)
   _G.results = _G.results or {}
   require "phub".process.spawn(function()
     local id, result, err = "item:" .. name
-    if kind == "find" then
-      result, err = _G.Item.find(value)
+    if kind == "find" or kind == "count" then
+      result, err = _G.Item[kind](value)
     elseif kind == "stop" then
       result, err = require "phub.inspect.control".stop(id, 10000, "actors")
     elseif kind == "set" then
@@ -25,7 +25,8 @@ local function begin(number, kind, name, value)
       local item = _G.Item(name, { timeout = 60000, key = "k" .. number })
       result, err = item[kind](item, value)
     end
-    _G.results[number] = { page = kind == "find" and result, code = err and err.code }
+    _G.results[number] = { page = kind == "find" and result, count = kind == "count" and result,
+      code = err and err.code }
   end)
 end
 
@@ -67,6 +68,20 @@ local function judge(history, find, page)
   history.pages = history.pages + 1
 end
 
+local function judge_count(history, operation, count)
+  local least, most = 0, 0
+  for _, writes in pairs(history.writes) do
+    local may_match, must_match = false, true
+    for _, write in ipairs(possible_writes(writes, operation)) do
+      local matches = write.value and model.matches(operation.value, write.value)
+      may_match, must_match = may_match or matches, must_match and matches
+    end
+    least, most = least + (must_match and 1 or 0), most + (may_match and 1 or 0)
+  end
+  assert(least <= count and count <= most, ("wrong count: %d is not from %d to %d"):format(count, least, most))
+  history.counts = history.counts + 1
+end
+
 -- ---- Histories
 
 local function pick(list) return list[math.random(#list)] end
@@ -80,10 +95,11 @@ end
 
 local function operate(history, node, kind)
   local number, name = #history.operations + 1, "i" .. math.random(ACTORS)
-  local value = kind == "find" and random_query() or (kind == "put" or kind == "set") and random_state(number) or nil
+  local is_query = kind == "find" or kind == "count"
+  local value = is_query and random_query() or (kind == "put" or kind == "set") and random_state(number) or nil
   local operation = { began = history.step, ended = math.huge, value = value }
   history.operations[number] = operation
-  if kind ~= "find" then table.insert(history.writes[name], operation) end
+  if not is_query then table.insert(history.writes[name], operation) end
   node:run(begin, number, kind, name, value)
 end
 
@@ -93,6 +109,7 @@ local function collect(history, node)
     if result.code == "no_child" then operation.value = nil end -- it has seen that there is no such actor
     if not result.code or result.code == "no_child" then operation.ended = history.step end
     if result.page then judge(history, operation, result.page) end
+    if result.count then judge_count(history, operation, result.count) end
   end
 end
 
@@ -133,6 +150,7 @@ local function run(storage, seed, prepare)
   math.randomseed(seed)
   local cluster <close> = items.cluster(storage, prepare, seed)
   local history, first = { cluster = cluster, down = {}, operations = {}, writes = {}, pages = 0 }, {}
+  history.counts = 0
   for i = 1, ACTORS do
     first["i" .. i] = i % 4 > 0 and random_state(0) or nil
     history.writes["i" .. i] = { { began = 0, ended = 0, value = first["i" .. i] } }
@@ -145,6 +163,7 @@ local function run(storage, seed, prepare)
     local nodes = running(history)
     operate(history, pick(nodes), pick { "put", "put", "put", "put", "set", "remove", "stop", "find" })
     if math.random(2) == 1 then operate(history, pick(nodes), "find") end
+    if math.random(4) == 1 then operate(history, pick(nodes), "count") end
     cluster:sleep(20000 ^ math.random() / 10)
     for _, node in ipairs(nodes) do collect(history, node) end
   end
@@ -156,7 +175,7 @@ local function run(storage, seed, prepare)
     local page, err = node:run(items.find, query)
     judge(history, { began = STEPS + 1, value = query }, page or error("after the faults: " .. tostring(err)))
   end
-  return history.pages - #cluster
+  return math.min(history.pages - #cluster, history.counts)
 end
 
 describe("find under faults", function()
@@ -164,16 +183,16 @@ describe("find under faults", function()
 
   for _, storage in ipairs { "directory", "database" } do
     for seed = FIRST, FIRST + SEEDS - 1 do
-      it(("gives a right page or an error with a %s, seed %d"):format(storage, seed), function()
+      it(("gives a right page or count, or an error, with a %s, seed %d"):format(storage, seed), function()
         assert.is_true(run(storage, seed) > 0)
       end)
     end
   end
 
-  it("gives wrong pages without the checksums", function()
+  it("gives wrong results without the checksums", function()
     local function accept_all() require "phub.find.checksums".agree = function() return true end end
     assert.error_matches(function()
       for seed = FIRST, FIRST + 9 do run("directory", seed, accept_all) end
-    end, "wrong page")
+    end, "wrong [pc]")
   end)
 end)

@@ -18,6 +18,7 @@ local APP = [[
         return { where = user.where or { owner = user.owner or user.team.owner } }
       end },
       top = constant { order = "-rank", select = { "rank" }, limit = 2 },
+      counted = { count = true, query = function(user) return { where = { owner = user.sub }, limit = 1 } end },
       leaky = constant { order = "secret", select = { "rank" } },
       typo = constant { wehre = {} },
       newer = constant { min_version = 2 },
@@ -68,6 +69,17 @@ describe("the gateway's lists", function()
     assert.equal(403, (node:get "/_list/note/mine"))
     assert.equal(401, (node:get("/_list/note/top", { Authorization = false })))
     assert.equal(403, (node:post("/_find/note", {}, ann)))
+  end)
+
+  it("count the rows of all pages, if the list or a backend's query asks for that", function()
+    local first = select(2, node:get("/_list/note/counted", ann))
+    assert.same({ 1, 2 }, { #first.rows, first.count })
+    assert.equal(2, select(2, node:get("/_list/note/counted?after=" .. first.next, ann)).count)
+    assert.same({ rows = {}, count = 0 }, (select(2, node:get("/_list/note/counted", gateway.as "nobody"))))
+    assert.equal(400, (node:get("/_list/note/top?count=true", ann)))
+    assert.equal(2, select(2, node:post("/_find/note", { where = { owner = "ann" }, count = true })).count)
+    assert.is_nil(select(2, node:post("/_find/note", { count = false })).count)
+    assert.equal(400, (node:post("/_find/note", { count = 1 })))
   end)
 
   it("never take a claim for a range", function()

@@ -73,7 +73,7 @@ describe("find in PostgreSQL", function()
     folders.remove()
   end)
 
-  it("gives the same pages as a directory and the simulated database, with and without indexes", function()
+  it("gives the same pages and counts as a directory and the simulated database, with and without indexes", function()
     local directory <close> = items.cluster "directory"
     local simulated <close> = items.cluster "database"
     local states = random_states()
@@ -92,6 +92,8 @@ describe("find in PostgreSQL", function()
         table.move(page, 1, #page, #rows + 1, rows)
       until not page.next
       assert.same(model.rows(query, states), rows)
+      assert.same({ #rows, #rows, #rows },
+        { node:count(query), directory[2]:run(items.count, query), (simulated[2]:run(items.count, query)) })
     end
   end)
 

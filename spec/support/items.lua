@@ -48,6 +48,9 @@ end
 function items.find(query) return _G.Item.find(query) end
 
 --- Runs on a node.
+function items.count(query) return _G.Item.count(query) end
+
+--- Runs on a node.
 function items.asleep() return require "phub.inspect.answers".status().hubs[1].asleep or 0 end
 
 --- Three simulated members, and an observer as node 4. Further nodes are members.
@@ -66,8 +69,8 @@ function items.cluster(storage, prepare, seed)
   end }
 end
 
---- Adds a node to a cluster of OS processes (spec.support.cluster). The node gets the methods `put`, `find`, `asleep`,
---- and `phub`, which runs the command, checks its exit code and returns what it has printed.
+--- Adds a node to a cluster of OS processes (spec.support.cluster). The node gets the methods `put`, `find`, `count`,
+--- `asleep`, and `phub`, which runs the command, checks its exit code and returns what it has printed.
 function items.add_node(cluster, options, version)
   local node = cluster:add { hub = false }
   local function remote(name)
@@ -76,6 +79,7 @@ function items.add_node(cluster, options, version)
   end
   remote "start" (node, options, version)
   node.put, node.find, node.asleep = remote "put", remote "find", remote "asleep"
+  node.count = remote "count"
   function node.phub(_, code, ...)
     local env = { PHUB_COOKIE = require "spec.support.cluster".cookie, PHUB_NODE = node.address }
     local process = require "spec.support.os_process".script("lua/bin/phub", { args = { ... }, env = env })

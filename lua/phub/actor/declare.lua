@@ -47,12 +47,24 @@ local RULES = {
 ---@type table<string, fun(def: phub.actor.definition, ...): ...>
 local STATICS = {}
 
-function STATICS.find(def, query)
-  if query == def.class then mistakes.raise("call find with a dot, as in Type.find { where = ... }") end
-  if query ~= nil and type(query) ~= "table" then mistakes.raise("find: a table expected, got %s", type(query)) end
-  local find = require "phub.find"
-  return (context.current() and find.step or find.page)(def.name, query or {})
+---@param name "find"|"count"
+---@return fun(def: phub.actor.definition, query: any): any, phub.error?
+local function query_function(name)
+  return function(def, query)
+    if query == def.class then mistakes.raise("call %s with a dot, as in Type.%s { where = ... }", name, name) end
+    if query ~= nil and type(query) ~= "table" then
+      mistakes.raise("%s: a table expected, got %s", name, type(query))
+    end
+    local find = require "phub.find"
+    if context.current() then return find.step(name, def.name, query or {}) end
+    return (name == "count" and find.count or find.page)(def.name, query or {})
+  end
 end
+
+STATICS.find = query_function "find"
+
+-- Likewise, but a method or constant of the same name replaces the function, and a field may have its name.
+local DEFAULTS = { count = query_function "count" }
 
 ---@type table<string, phub.actor.definition>
 local mentioned = {}
@@ -93,6 +105,17 @@ local function define(def, key, value)
   def.members[key], def.methods[key] = is_method and helpers.wrap(key, value) or value, is_method and value or nil
 end
 
+-- If the state has a field of the same name, any use but a call is the mistake that check_no_field reports.
+local function bind_default(def, key)
+  local function call(...) return DEFAULTS[key](def, ...) end
+  if def.state[key] == nil then return call end
+  local metatable = { __call = function(_, ...) return call(...) end }
+  for event in ("add sub mul div idiv mod pow unm concat len lt le index newindex"):gmatch "%a+" do
+    metatable["__" .. event] = function() check_no_field(def, key) end
+  end
+  return setmetatable({}, metatable)
+end
+
 local function new_class(def)
   local refer = reference.maker(def)
   return setmetatable({}, {
@@ -100,6 +123,7 @@ local function new_class(def)
     __tostring = function() return def.name end,
     __newindex = function(_, key, value) define(def, key, value) end,
     __index = function(_, key)
+      if DEFAULTS[key] and def.state and def.members[key] == nil then return bind_default(def, key) end
       check_no_field(def, key)
       if not STATICS[key] then return def.members[key] end
       check_declared(def)

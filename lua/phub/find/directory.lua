@@ -1,4 +1,5 @@
--- Finds in a hub without a database: asks all members in rounds, until each group of ids is proven, and merges the rows.
+-- Finds in a hub without a database: asks all members in rounds, until each group of ids is proven, and merges the rows
+-- or the counts.
 local ask = require "phub.peer.ask"
 local checksums = require "phub.find.checksums"
 local core = require "phub.core"
@@ -23,9 +24,10 @@ local function ask_members(hub_id, search, deadline)
   local members, problem = core.nodes(hub_id, { include_local = true })
   if not members then return nil, problem end
   local plan, groups, ms, pending, answers = search.plan, core.copy(search.open), task.left(deadline), {}, {}
+  local question = plan.is_count and "count_here" or "find_here"
   for i, node in ipairs(members) do
     pending[i] = node == core.node_self() and task.spawn(scan.here, hub_id, plan, groups, ms) or
-      task.spawn(ask.node, node, { "find_here", hub_id, plan, groups, ms }, ms)
+      task.spawn(ask.node, node, { question, hub_id, plan, groups, ms }, ms)
   end
   for _, result in ipairs(pending) do
     local answer, err = result:await(task.left(deadline))
@@ -88,10 +90,21 @@ local function merge(search)
   return not next(search.open) and query.rows(search.plan, selection) or nil
 end
 
+--- Each group counts as in the round that has proven it.
+---@param search phub.find.search
+---@return integer
+local function add_counts(search)
+  local total = 0
+  for group, answers in pairs(search.proven) do
+    for _, answer in ipairs(answers) do total = total + answer.counts[group] end
+  end
+  return total
+end
+
 ---@param hub_id string
 ---@param plan phub.find.plan
 ---@param deadline number
----@return phub.find.row[]?, phub.error?
+---@return phub.find.result?, phub.error?
 function directory.find(hub_id, plan, deadline)
   local search = { plan = plan, open = {}, proven = {}, rounds = {} }
   for group = 1, scan.GROUPS do search.open[group] = "scan" end
@@ -103,8 +116,8 @@ function directory.find(hub_id, plan, deadline)
       if answer.oldest < (plan.min_version or 0) then return query.refuse_older(plan) end
     end
     prove_groups(search, answers)
-    local rows = not next(search.open) and merge(search)
-    if rows then return rows end
+    local result = not next(search.open) and (plan.is_count and add_counts or merge)(search)
+    if result then return result end
     return nil, core.error("timeout", "some actors could not be read in time: see phub status")
   end)
 end

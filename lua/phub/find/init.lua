@@ -1,7 +1,9 @@
--- Queries over the saved states of all actors of a type: `Type.find`. doc/dev/find.md explains the design.
+-- Queries over the saved states of all actors of a type: `Type.find` and `Type.count`.
+-- doc/dev/find.md explains the design.
 local ask = require "phub.peer.ask"
 local catalog = require "phub.find.catalog"
 local core = require "phub.core"
+local pages = require "phub.find.pages"
 local query = require "phub.find.query"
 local task = require "phub.find.task"
 
@@ -29,7 +31,7 @@ end
 --- Without a database, an observer passes the plan on to a member.
 ---@param plan phub.find.plan
 ---@param deadline number
----@return phub.find.row[]?, phub.error?
+---@return phub.find.result?, phub.error?
 local function attempt(plan, deadline)
   if core.find_database(HUB) then return require "phub.find.postgres".find(HUB, plan, deadline) end
   if core.hub_database(HUB) then return require "phub.find.simulated".find(HUB, plan, deadline) end
@@ -37,14 +39,15 @@ local function attempt(plan, deadline)
   if problem then return nil, problem end
   if not member then return require "phub.find.directory".find(HUB, plan, deadline) end
   local left = task.left(deadline)
-  local rows, err = task.spawn(ask.node, member, { "find", plan, left * FORWARDED_SHARE }, left):await(left)
+  local question = { plan.is_count and "count" or "find", plan, left * FORWARDED_SHARE }
+  local rows, err = task.spawn(ask.node, member, question, left):await(left)
   if err and task.left(deadline) == 0 then return nil, core.error("timeout", "no member has answered in time") end
   return rows, err
 end
 
 ---@param plan phub.find.plan
 ---@param ms number
----@return phub.find.row[]?, phub.error?
+---@return phub.find.result?, phub.error?
 function find.execute(plan, ms)
   if not core.is_alive(HUB) then return nil, core.error("not_alive", "no actors run here: call actor.start") end
   local deadline = core.now() + ms
@@ -53,6 +56,15 @@ function find.execute(plan, ms)
     return nil, core.error("too_large", "the page exceeds max_message: select fewer fields, or lower the limit")
   end
   return rows, err
+end
+
+--- The number of rows on all pages of the plan.
+---@param plan phub.find.plan
+---@param ms number
+---@return integer?, phub.error?
+function find.total(plan, ms)
+  local deadline = core.now() + ms
+  return pages.count(function(part) return find.execute(part, task.left(deadline)) end, plan)
 end
 
 --- Returns a page, whether or not the caller is a method.
@@ -68,14 +80,26 @@ function find.page(type_name, given)
   return query.page(given, plan, rows)
 end
 
---- The same as a step of the running method. The step is no effect, so the method can still be rolled back.
+--- Returns the number of rows on all pages, whether or not the caller is a method.
 ---@param type_name string
 ---@param given phub.find.query
----@return phub.find.page?, phub.error?
-function find.step(type_name, given)
-  local function read() return find.page(type_name, given) end
+---@return integer?, phub.error?
+function find.count(type_name, given)
+  local plan, err = query.plan(type_name, given)
+  if not plan then return nil, err end
+  core.check_wait()
+  return find.total(plan, given.timeout or TIMEOUT_MS)
+end
+
+--- A page or a count as a step of the running method. The step is no effect, so the method can still be rolled back.
+---@param name "find"|"count"
+---@param type_name string
+---@param given phub.find.query
+---@return any, phub.error?
+function find.step(name, type_name, given)
+  local function read() return (name == "count" and find.count or find.page)(type_name, given) end
   require "phub.once.actions".queries[read] = true
-  return require "phub.gen_server".step("find " .. type_name, read)
+  return require "phub.gen_server".step(name .. " " .. type_name, read)
 end
 
 --- For commands: the `state_version` of a type that this node declares.

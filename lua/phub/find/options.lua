@@ -7,8 +7,10 @@ local options = {}
 
 ---@class phub.find.list
 ---@field params? string  a signature, as of a public method
+---@field count? boolean  each page also has the number of rows on all pages
 ---@field query fun(user: table?, params: table): phub.find.query?  nil refuses the user
 
+local LIST_KEYS = { params = true, count = true, query = true }
 local INDEX_FIELDS = 4 -- more could exceed the size of an index entry in PostgreSQL, and fail a save
 local INDEX = 'index: lists of 1 to 4 field names expected, as in index = { { "status", "closes" } }'
 
@@ -18,8 +20,9 @@ local INDEX = 'index: lists of 1 to 4 field names expected, as in index = { { "s
 local function check_list(list)
   if type(list) ~= "table" or type(list.query) ~= "function" then return "a table with the function query expected" end
   for key in pairs(list) do
-    if key ~= "params" and key ~= "query" then return "params and query expected, got " .. schema.show(key) end
+    if not LIST_KEYS[key] then return "params, count and query expected, got " .. schema.show(key) end
   end
+  if list.count ~= nil and type(list.count) ~= "boolean" then return "count: true or false expected" end
   local params, problem = signature.parse(list.params == nil and "" or list.params)
   for _, param in ipairs(params or {}) do
     if param.name == "after" or param.name == "limit" then return "every list has the parameter " .. param.name end

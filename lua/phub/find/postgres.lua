@@ -21,15 +21,18 @@ local workers = {} ---@type table<string, phub.find.worker>
 ---@param database phub.find.connection
 ---@param plan phub.find.plan
 ---@param ms number
----@return phub.find.row[]?, phub.error?
+---@return phub.find.result?, phub.error?
 local function execute(database, plan, ms)
   local hub, place = core.find_database(database.hub_id)
   if not hub then return nil, core.error("not_alive", "the hub has ended") end
   local found, err = database:run(sql.find(hub, place, plan, ms), ms)
   if not found then return nil, err end
+  for _, columns in ipairs(found) do
+    if columns[1] == "" then return query.refuse_older(plan) end
+  end
+  if plan.is_count then return tonumber(found[1][2]) end
   local rows, pace = {}, task.pacer()
   for i, columns in ipairs(found) do
-    if columns[1] == "" then return query.refuse_older(plan) end
     local fields = assert(json.decode(columns[2], { max_size = #columns[2] }))
     rows[i] = { name = columns[1]:sub(#plan.type + 2), fields = setmetatable(fields, nil) }
     pace()
@@ -62,7 +65,7 @@ end
 ---@param hub_id string
 ---@param plan phub.find.plan
 ---@param deadline number
----@return phub.find.row[]?, phub.error?
+---@return phub.find.result?, phub.error?
 function postgres.find(hub_id, plan, deadline)
   local worker, ref, result = workers[hub_id], core.new_ref(), future.new()
   if not worker or not core.alive(worker.pid) then

@@ -28,6 +28,8 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field [integer] phub.find.row
 ---@field next? string  nil on the last page
 
+---@alias phub.find.result any  the rows of a plan, or an integer if the plan is a count
+
 ---@class phub.find.condition : phub.find.range
 ---@field field string
 ---@field equal? phub.find.value
@@ -39,6 +41,7 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field is_descending boolean
 ---@field select? string[]  includes the order
 ---@field limit integer  one more than the page has
+---@field is_count? true  the result is the number of matches instead of rows
 ---@field after? phub.find.position
 ---@field min_version? integer
 ---@field below_version? integer  only older states match
@@ -111,6 +114,14 @@ function query.plan(type_name, given)
     limit = math.floor(given.limit or query.DEFAULT_LIMIT) + 1, after = after,
     min_version = given.min_version and math.floor(given.min_version),
   }
+end
+
+--- The plan that counts the rows of all pages of `plan`.
+---@param plan phub.find.plan
+---@return phub.find.plan
+function query.counting(plan)
+  return { type = plan.type, conditions = plan.conditions, min_version = plan.min_version, is_descending = false,
+    limit = 0, is_count = true }
 end
 
 --- An empty selection for the plan (lua/src/find/find.c), which the caller closes.

@@ -16,6 +16,7 @@ local READ_MS = 1000
 
 ---@class phub.find.answer
 ---@field rows phub.find.row[]  the node's first ones
+---@field counts? integer[]  for a count: the matches, by group
 ---@field ids phub.find.sums
 ---@field epochs phub.find.sums
 ---@field oldest integer  the lowest version that the node has read
@@ -46,9 +47,11 @@ local function read_deferred(hub_id, plan, selection, deferred, answer, deadline
     for i = first, last do
       local name, id_hash, epoch_hash = table.unpack(deferred[i])
       local packed, err = reads[i]:await(task.left(due))
-      if packed then selection:offer(name, packed) end
       if packed or err.code == "not_found" then
         local group, ids, epochs = scan.group_of(plan, name), answer.ids.read, answer.epochs.read
+        local counts, before = answer.counts, selection:total()
+        if packed then selection:offer(name, packed) end
+        if counts then counts[group] = counts[group] + selection:total() - before end
         ids[group], epochs[group] = ids[group] + id_hash, epochs[group] + epoch_hash
       end
     end
@@ -65,9 +68,11 @@ function scan.here(hub_id, plan, groups, ms)
   local selection <close> = query.selection(plan)
   local ids, epochs = { known = {}, read = {} }, { known = {}, read = {} }
   local answer, deferred, deadline, spent = { ids = ids, epochs = epochs }, {}, core.now() + ms, 0
+  answer.counts = plan.is_count and {}
   answer.roster, answer.roster_size, answer.is_voter = core.find_roster(hub_id)
   for group, method in pairs(groups) do
     local known_ids, known_epochs, read_ids, read_epochs = 0, 0, 0, 0
+    local before = selection:total()
     for part = (group - 1) * PARTS_PER_GROUP, group * PARTS_PER_GROUP - 1 do
       local work, a, b, c, d = selection:scan(hub_id, plan.type, part, method == "read", deferred)
       if not work then return nil, a end
@@ -79,6 +84,7 @@ function scan.here(hub_id, plan, groups, ms)
         core.yield()
       end
     end
+    if answer.counts then answer.counts[group] = selection:total() - before end
     ids.known[group], ids.read[group] = known_ids, read_ids
     epochs.known[group], epochs.read[group] = known_epochs, read_epochs
   end

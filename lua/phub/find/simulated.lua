@@ -9,7 +9,7 @@ local simulated = {}
 ---@param hub_id string
 ---@param plan phub.find.plan
 ---@param deadline number
----@return phub.find.row[]?, phub.error?
+---@return phub.find.result?, phub.error?
 function simulated.find(hub_id, plan, deadline)
   local selection <close> = query.selection(plan)
   local prefix = plan.type .. ":"
@@ -30,7 +30,7 @@ function simulated.find(hub_id, plan, deadline)
     after = #ids == #page.ids and page.next or nil
   end
   if selection:oldest() < (plan.min_version or 0) then return query.refuse_older(plan) end
-  return query.rows(plan, selection)
+  return plan.is_count and selection:total() or query.rows(plan, selection)
 end
 
 return simulated

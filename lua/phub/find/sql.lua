@@ -73,14 +73,32 @@ end
 ---@param statement phub.find.statement
 ---@param plan phub.find.plan
 ---@param of_type string  the test for the hub and the type
----@return string
-local function select_page(statement, plan, of_type)
-  local tests, order = { of_type }, plan.order and { key_of_field(plan.order) } or {}
-  order[#order + 1] = "id"
+---@return string[]
+local function tests_of(statement, plan, of_type)
+  local tests = { of_type }
   for _, condition in ipairs(plan.conditions) do tests[#tests + 1] = test_of(statement, plan, condition) end
   if plan.below_version then tests[#tests + 1] = "version < " .. bind(statement, plan.below_version, "bigint") end
-  tests[#tests + 1] = (plan.order and "(id > %s and id < %s) is true" or "id > %s and id < %s")
+  tests[#tests + 1] = ((plan.order or plan.is_count) and "(id > %s and id < %s) is true" or "id > %s and id < %s")
     :format(bind(statement, plan.type .. ":", "bytea"), bind(statement, plan.type .. ";", "bytea"))
+  return tests
+end
+
+---@param statement phub.find.statement
+---@param plan phub.find.plan
+---@param of_type string
+---@return string
+local function select_count(statement, plan, of_type)
+  return "select 'count'::bytea, count(*)::text from phub.fields where " ..
+    table.concat(tests_of(statement, plan, of_type), " and ")
+end
+
+---@param statement phub.find.statement
+---@param plan phub.find.plan
+---@param of_type string
+---@return string
+local function select_page(statement, plan, of_type)
+  local tests, order = tests_of(statement, plan, of_type), plan.order and { key_of_field(plan.order) } or {}
+  order[#order + 1] = "id"
   if plan.after then
     local after = plan.order and { key_of_value(statement, plan.after.value) } or {}
     after[#after + 1] = bind(statement, plan.type .. ":" .. plan.after.name, "bytea")
@@ -91,7 +109,8 @@ local function select_page(statement, plan, of_type)
     table.concat(order, direction .. ", ") .. direction, bind(statement, plan.limit, "bigint"))
 end
 
---- A transaction whose rows are an id and its fields as JSON. A row with an empty id stands for an older state.
+--- A transaction whose rows are an id and its fields as JSON, or whose one row has the count in place of the fields.
+--- A row with an empty id stands for an older state.
 ---@param hub integer
 ---@param place integer
 ---@param plan phub.find.plan
@@ -105,7 +124,8 @@ function sql.find(hub, place, plan, ms)
     shown = ("(select coalesce(jsonb_object_agg(k, fields -> k), '{}') from unnest(string_to_array(%s, ',')) k " ..
       "where fields ? k)"):format(bind(statement, table.concat(plan.select, ","), "text"))
   end
-  local text = ("select id, %s::text from (%s) page"):format(shown, select_page(statement, plan, of_type))
+  local text = plan.is_count and select_count(statement, plan, of_type) or
+    ("select id, %s::text from (%s) page"):format(shown, select_page(statement, plan, of_type))
   if plan.min_version then
     text = ("%s union all select '', '' where (select version from phub.fields where %s order by 1 limit 1) < %s")
       :format(text, of_type, bind(statement, plan.min_version, "bigint"))

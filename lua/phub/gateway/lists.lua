@@ -8,6 +8,7 @@ local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
 local signature = require "phub.internal.signature"
 local slots = require "phub.gateway.find_slots"
+local task = require "phub.find.task"
 
 local lists = {}
 
@@ -42,25 +43,44 @@ local function arguments_of(list, texts)
   return named
 end
 
+--- The plan of a query that may also have the key `count`.
+---@param type_name string
+---@param wanted table
+---@return phub.find.plan?, phub.error?
+local function plan_of(type_name, wanted)
+  if wanted.count ~= nil and type(wanted.count) ~= "boolean" then
+    return core.refuse("invalid_argument", "count", "true or false expected")
+  end
+  local given = {}
+  for key, value in pairs(wanted) do given[key] = value end
+  given.count = nil
+  return query.plan(type_name, given)
+end
+
 --- phub's own messages may name nodes or the database, so they are not passed on.
 ---@param sub? string
 ---@param config phub.gateway.config
 ---@param def phub.actor.definition
----@param wanted phub.find.query
+---@param wanted table  a query, and `count`
 ---@return phub.gateway.response
 local function respond(sub, config, def, wanted)
-  local plan, invalid = query.plan(def.name, wanted)
+  local plan, invalid = plan_of(def.name, wanted)
   if not plan then return response.bad_request(assert(invalid).message) end
   return slots.run(sub, function()
-    local found, err = find.execute(plan, math.min(wanted.timeout or math.huge, config.timeout))
+    local deadline, count = core.now() + math.min(wanted.timeout or math.huge, config.timeout), nil
+    local found, err = find.execute(plan, task.left(deadline))
+    if found and wanted.count then
+      count = #found
+      if plan.after or count == plan.limit then count, err = find.total(plan, task.left(deadline)) end
+    end
     if err and err.code == "too_large" then return response.error(500, err.code, err.message) end
-    if not found then return response.error(503, assert(err).code, "the list cannot be read at the moment") end
+    if err then return response.error(503, err.code, "the list cannot be read at the moment") end
     local page, rows = query.page(wanted, plan, found), {}
     for i, row in ipairs(page) do
       local name = utf8.len(row.name) and row.name or row.name:gsub("[\x80-\xFF]", "\u{FFFD}")
       rows[i] = { name = name, fields = json.object(row.fields) }
     end
-    return response.json { rows = rows, next = page.next or json.null }
+    return response.json { rows = rows, next = page.next or json.null, count = count }
   end) or response.busy "too many lists are being read"
 end
 
@@ -96,9 +116,10 @@ end
 local function query_of(list, user, args)
   local declared, wanted = list.query(user, args), { select = {}, limit = query.DEFAULT_LIMIT }
   if not declared then return nil end
+  wanted.count = list.count
   assert(type(declared) == "table", "query must return a table or nil")
   for key, value in pairs(declared) do wanted[key] = value end
-  local _, err = query.plan("", wanted)
+  local _, err = plan_of("", wanted)
   if err and not err.key:find "^where%." then error(err.message, 0) end
   local is_shown = not wanted.order
   for _, name in ipairs(wanted.select) do is_shown = is_shown or wanted.order == name or wanted.order == "-" .. name end

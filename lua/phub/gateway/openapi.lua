@@ -25,12 +25,13 @@ local PAGE = { type = "object", required = { "rows", "next" }, properties = {
     properties = { name = STRING, fields = { type = "object", additionalProperties = ANY } },
   } },
   next = { type = "string", nullable = true, description = "`after` for the next page; null on the last one." },
+  count = { type = "integer", description = "The rows on all pages, if the list or the query has `count`." },
 } }
 
 local QUERY = { type = "object", additionalProperties = false, properties = {
   where = { type = "object", additionalProperties = ANY, description = 'Values, or ranges {"from", "below"}.' },
   order = STRING, select = { type = "array", items = STRING }, after = STRING, min_version = SCHEMAS.integer,
-  limit = { type = "integer", minimum = 1, maximum = 1000 }, timeout = SCHEMAS.number,
+  limit = { type = "integer", minimum = 1, maximum = 1000 }, timeout = SCHEMAS.number, count = SCHEMAS.boolean,
 } }
 
 local ERRORS = {

@@ -105,6 +105,12 @@ static int selection_oldest(lua_State *L) {
   return 1;
 }
 
+/* selection:total() -> the number of matches, if the limit is 0 */
+static int selection_total(lua_State *L) {
+  lua_pushinteger(L, (lua_Integer)check_finder(L)->selection.total);
+  return 1;
+}
+
 /* ---- Scans */
 
 static int visit(ph_scan *scan, ph_key name, ph_bytes *fields) {
@@ -198,10 +204,10 @@ void lph_open_find(lph_ctx *ctx, lua_State *L) {
                                        {"find_part", find_part},
                                        {"find_json", find_json},
                                        {NULL, NULL}};
-  static const luaL_Reg methods[] = {{"offer", selection_offer}, {"ends_by", selection_ends_by},
-                                     {"row", selection_row},     {"oldest", selection_oldest},
-                                     {"scan", selection_scan},   {"__close", selection_close},
-                                     {"__gc", selection_close},  {NULL, NULL}};
+  static const luaL_Reg methods[] = {
+      {"offer", selection_offer},   {"ends_by", selection_ends_by}, {"row", selection_row},
+      {"oldest", selection_oldest}, {"scan", selection_scan},       {"__close", selection_close},
+      {"total", selection_total},   {"__gc", selection_close},      {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
   lph_find_class(ctx, L, SELECTION, methods);
   lph_open_find_connection(ctx, L);

@@ -71,6 +71,7 @@ static void release(const lph_selection *s, const lph_match *match) {
 }
 
 static bool ends_by(const lph_selection *s, const lph_position *position) {
+  if (s->limit == 0) return true;
   return s->count == s->limit && !is_before(s, position, &s->matches[s->count - 1].position);
 }
 
@@ -93,6 +94,10 @@ int lph_selection_offer(lph_selection *s, ph_key name, ph_bytes *fields) {
   uint32_t version = ph_fields_unpack(fields, &r);
   if (version < s->oldest) s->oldest = version;
   if (s->below_version && version >= s->below_version) return 0;
+  if (s->limit == 0) {
+    s->total += meets_conditions(s, fields);
+    return 0;
+  }
   lph_match match = {.position = {value_of(fields, &s->order), name}};
   if (s->after.name.p && !is_before(s, &s->after, &match.position)) return 0;
   if (ends_by(s, &match.position) || !meets_conditions(s, fields)) return 0;
@@ -120,7 +125,12 @@ static int read_query(lph_selection *s, ph_reader *r) {
     if (ph_r_next(r, &c->field) || ph_r_u32(r, &c->relation) || ph_r_next(r, &c->value))
       return PH_EMALFORMED;
   }
-  return ph_reader_left(r) || s->limit == 0 || s->limit > MOST_ROWS ? PH_EMALFORMED : 0;
+  return ph_reader_left(r) || s->limit > MOST_ROWS ? PH_EMALFORMED : 0;
+}
+
+/* At least 1, because a selection without `matches` is closed. */
+static size_t capacity(const lph_selection *s) {
+  return s->limit ? s->limit : 1;
 }
 
 int lph_selection_init(lph_selection *s, const ph_env *env, ph_key query) {
@@ -129,7 +139,7 @@ int lph_selection_init(lph_selection *s, const ph_env *env, ph_key query) {
   *s = (lph_selection){.env = env, .oldest = UINT32_MAX};
   int err = read_query(s, &r);
   if (err) return err;
-  s->matches = ph_alloc(env, s->limit * sizeof *s->matches);
+  s->matches = ph_alloc(env, capacity(s) * sizeof *s->matches);
   return s->matches ? 0 : PH_ENOMEM;
 }
 

@@ -1,4 +1,5 @@
 /* The first rows of a query: filters the actors that it is offered, and keeps the best in order.
+ * With a limit of 0 it keeps no rows, and counts the actors that match.
  *
  * Values sort as absent, text, numbers, false, true, and then by the actor's name. Text compares by
  * bytes, and numbers exactly. lua/phub/find/sql.lua gives PostgreSQL the same order. */
@@ -35,6 +36,7 @@ typedef struct lph_selection {
   lph_position after; /* name.p NULL: this is the first page */
   lph_condition conditions[LPH_CONDITIONS];
   uint32_t oldest; /* the lowest version among all actors that were offered */
+  uint64_t total;  /* with a limit of 0: the actors that have matched */
   uint32_t count;
   lph_match *matches;
 } lph_selection;

@@ -60,6 +60,8 @@ export interface Page {
   rows: { name: string; fields: Record<string, Field> }[];
   /** `after` for the next page, or null on the last one. */
   next: string | null;
+  /** The number of rows on all pages, if the list or the query has `count`. */
+  count?: number;
 }
 
 export interface Query {
@@ -70,6 +72,7 @@ export interface Query {
   limit?: number;
   after?: string | null;
   min_version?: number;
+  count?: boolean;
 }
 
 type Untyped = Record<string, (args: any) => any>;
