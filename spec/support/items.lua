@@ -71,8 +71,8 @@ end
 
 --- Adds a node to a cluster of OS processes (spec.support.cluster). The node gets the methods `put`, `find`, `count`,
 --- `asleep`, and `phub`, which runs the command, checks its exit code and returns what it has printed.
-function items.add_node(cluster, options, version)
-  local node = cluster:add { hub = false }
+function items.add_node(cluster, options, version, node_env)
+  local node = cluster:add { hub = false, env = node_env }
   local function remote(name)
     local chunk = ("return require 'spec.support.items'.%s(...)"):format(name)
     return function(_, ...) return node:eval_within(120000, chunk, ...) end

@@ -3,6 +3,7 @@ local csv = require "phub.command.csv"
 local fields = require "phub.find.fields"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
+local pages = require "phub.command.pages"
 
 local BOUNDS = { [">="] = "from", ["<"] = "below" }
 local MOST_COLUMNS = 1000
@@ -76,6 +77,16 @@ local function print_table(rows, columns, is_csv)
   for _, line in ipairs(lines) do out.line(table.concat(line, ",") .. "\r") end
 end
 
+---@param node phub.command.link
+---@param plan phub.find.plan
+---@param ms number
+---@return integer?
+local function print_count(node, plan, ms)
+  local count, err = pages.count(node, plan, ms)
+  if not count then return command.failed(err --[[@as phub.error]]) end
+  out.line(tostring(count))
+end
+
 ---@param given table
 ---@param node phub.command.link
 ---@return integer?
@@ -85,10 +96,14 @@ local function run(given, node)
   if not most or most < 1 then return command.misused "--limit: a positive integer expected" end
   if not seconds or seconds < 0 then return command.misused "--timeout: seconds expected" end
   if given.csv and given.json then return command.misused "choose either --csv or --json" end
+  if given.count and (given.limit or given.csv) then return command.misused "--count takes no --limit and no --csv" end
   local wanted, problem = query_of(given)
   if not wanted then return command.misused(problem --[[@as string]]) end
   local plan, err = require "phub.find.query".plan(given[1], wanted)
   if not plan then return command.misused(assert(err).message) end
+  err = select(2, node:ask { "actor_version", given[1] })
+  if err then return command.failed(err) end
+  if given.count then return print_count(node, plan, seconds * 1000) end
   local all = {}
   local function take(rows)
     for _, row in ipairs(rows) do
@@ -100,8 +115,7 @@ local function run(given, node)
       end
     end
   end
-  err = select(2, node:ask { "actor_version", given[1] }) or
-    select(2, require "phub.command.pages".read(node, plan, most, seconds * 1000, take))
+  err = select(2, pages.read(node, plan, most, seconds * 1000, take))
   if err then return command.failed(err) end
   if not given.json then return print_table(all, wanted.select or columns_of(all), given.csv) end
 end
@@ -121,6 +135,7 @@ is text. --json prints one line for each actor:
     order = { value = "FIELD", help = "sort by this field; -FIELD sorts in descending order (default: by name)" },
     select = { value = "FIELD,...", help = "print only these fields" },
     limit = { value = "N", help = "print at most so many actors (default: all)" },
+    count = { help = "print only the number of actors" },
     csv = { help = "print CSV" },
     timeout = { value = "SECONDS", help = "how long to wait for each page (default: 60)" },
   },

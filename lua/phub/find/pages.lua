@@ -37,7 +37,8 @@ end
 ---@return integer?, phub.error?
 function pages.count(fetch, plan)
   local total, err = fetch(query.counting(plan))
-  if not err or err.code ~= "not_supported" then return total, err end
+  if not err then return total end
+  if err.code ~= "not_supported" then return nil, err end
   local names = query.counting(plan)
   total, names.is_count, names.select = 0, nil, {}
   local is_complete, problem = pages.read(fetch, names, math.huge, function(rows) total = total + #rows end)

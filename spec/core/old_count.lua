@@ -1,0 +1,33 @@
+-- Type.count and `phub find --count` beside a member of the previous release, which cannot count. `make mixed` runs this.
+--
+--   eval "$(make env)"; lua5.4 spec/core/old_count.lua OTHER_TREE
+local cluster = require "spec.support.cluster"
+local folders = require "spec.support.folders"
+local items = require "spec.support.items"
+
+local other = assert(arg[1], "which other tree?")
+local OLD = {
+  LUA_PATH = ("%s/lua/?.lua;%s/lua/?/init.lua;./?.lua;;"):format(other, other),
+  LUA_CPATH = other .. "/build/release/?.so;;",
+}
+local ACTORS, FROM = 1100, 51 -- more than a page
+
+local c = cluster.start(0)
+local member = items.add_node(c, { cluster_size = 2, storage = folders.new() })
+local old = items.add_node(c, { cluster_size = 2, storage = folders.new() }, nil, OLD)
+local observer = items.add_node(c, { cluster_size = 2, runs_children = false })
+member:put(items.numbered(ACTORS))
+
+local expected = ACTORS - FROM + 1
+for _, node in ipairs { member, observer, observer } do -- an observer asks each member in turn
+  local count, err = node:count { where = { a = { from = FROM } }, timeout = 60000 }
+  assert(count == expected, tostring(count or err))
+end
+for _, node in ipairs { member, old } do
+  assert(node:phub(0, "find", "item", "a>=" .. FROM, "--count") == expected .. "\n")
+end
+assert(items.names(old:find { order = "-a", limit = 2 }) == "i1100 i1099")
+assert(old:logged "error" == 0, old.process.errors)
+c:stop()
+folders.remove()
+print("ok", "counts are right beside a member of the previous release")
