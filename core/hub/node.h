@@ -52,6 +52,15 @@ typedef struct ph_join_hooks {
   bool (*joins)(void *ctx, const ph_nodeent *other);
 } ph_join_hooks;
 
+/* What happens to the register of a durable child on this node. Tests check the protocols that are
+ * built on registers against these events. */
+typedef struct ph_save_event {
+  enum { PH_SAVE_OPEN, PH_SAVE_WRITE, PH_SAVE_COMMIT } kind;
+  ph_key hub, child;
+  uint64_t write; /* its number since PH_SAVE_OPEN. A commit includes all earlier writes. */
+  ph_key changes; /* of a write: the packed key and value of each changed record */
+} ph_save_event;
+
 enum { PH_MESSAGE_SLACK = 128 * 1024 }; /* beyond max_message, for what travels with a state */
 
 typedef struct ph_node {
@@ -88,6 +97,8 @@ typedef struct ph_node {
   /* a newer incarnation of this node's name was seen; its hubs are gone already */
   void (*on_replaced)(void *ctx, uint64_t incarnation);
   void *on_replaced_ctx;
+  void (*on_save)(void *ctx, const ph_save_event *event); /* only tests set it */
+  void *on_save_ctx;
 } ph_node;
 
 int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,

@@ -5,6 +5,7 @@
 local actor = require "phub.actor"
 local books = require "examples.shop.books"
 local folders = require "spec.support.folders"
+local invariants = require "spec.support.invariants"
 local phub = require "phub"
 local testing = require "phub.testing"
 
@@ -39,6 +40,7 @@ local function declare_raffle()
 end
 
 local function serve(release)
+  invariants.trace()
   local number = tonumber(phub.node.self():match "%d+")
   assert(load(release.source, "=shop.lua"))()
   declare_raffle()
@@ -75,6 +77,7 @@ local function run(seed, release)
   local faults = { n = 8, kinds = { "kill", "kill", "pause", "cut" }, nodes = { 1, 2, 3 } }
   local cluster <close> = testing.cluster { nodes = FRONT, seed = seed, http = bank.answer, timeout = 120000,
     node = { heartbeat_timeout = 2000 }, setup = function() serve(release) end }
+  invariants.watch(cluster)
   cluster:slow(1, 20)
   cluster[FRONT]:run(send_customers, 1)
   cluster:faults(faults)

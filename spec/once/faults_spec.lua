@@ -1,12 +1,13 @@
 -- Accounts that pay each other in many ways, in cycles too, while nodes fail at random and children are stopped. Every
 -- payment has to take effect once, and the messages of each pair have to arrive in order. After the faults nothing may
--- stay suspended or lingering, and no record may be left.
+-- stay suspended or lingering, and no record may be left. The protocol's invariants are checked at each step.
 --
 -- Nodes 2 to 4 run the hub h. Node 5 observes h, and alone runs the hub `front`. Node 1 observes both, and has the clients.
 --
 -- PHUB_SPEC_SEEDS=n: the number of runs of each configuration, from PHUB_SPEC_SEED on.
 -- timeout: 600
 local folders = require "spec.support.folders"
+local invariants = require "spec.support.invariants"
 local once = require "spec.support.once"
 local testing = require "phub.testing"
 local core = require "phub.core"
@@ -80,6 +81,7 @@ function ways.new_cart(state, to)
 end
 
 local function code(callbacks)
+  invariants.trace()
   local spec, NO_EFFECT = once.spec, { circular_call = true, calling_self = true, no_child = true }
   function once.spec(id) return spec(id, { sleep_after = 1000, key_lifetime = KEY_MS }) end
 
@@ -198,6 +200,7 @@ describe("exactly_once under random faults", function()
           if seed % 2 == 0 then config.migration_strategy = phub.strategy.migration.hot_swap { handover = true } end
           return (number == 1 or number == 5) and configure({ hub_id = "front" }, number, storage)
         end })
+        invariants.watch(c)
         c:slow(1, 10)
         c[1]:run(start_clients)
         c:faults { n = 8, nodes = { 2, 3, 4, 5 },

@@ -70,7 +70,8 @@ end
 --- The change to lua/phub/once under which clusters are started: { module, old text, new text }.
 once.breakage = nil
 
-local function broken_source(breakage)
+--- The source of a module with that change, for `once.preload`.
+function once.broken_source(breakage)
   local name, old, new = table.unpack(breakage)
   local path = assert(package.searchpath("phub.once." .. name, package.path))
   local file <close> = assert(io.open(path))
@@ -82,7 +83,20 @@ local function broken_source(breakage)
   return { name = "phub.once." .. name, path = path, source = source }
 end
 
-function once.check_breakage(breakage) broken_source(breakage) end
+function once.check_breakage(breakage) once.broken_source(breakage) end
+
+--- Has the node load a broken source, if there is one, in place of the module's file.
+function once.preload(broken)
+  if not broken then return end
+  assert(not package.loaded[broken.name], "the module is loaded already")
+  package.preload[broken.name] = assert(load(broken.source, "@" .. broken.path))
+end
+
+--- A cluster with a broken source is expected to fail, so it does not print its log.
+function once.without_log_if(broken, cluster)
+  if not broken then return cluster end
+  return setmetatable(cluster, { __index = getmetatable(cluster).__index, __close = cluster.close })
+end
 
 local Cluster = {}
 
@@ -161,9 +175,9 @@ end
 ---@param options? { nodes?: integer, hub?: (fun(config: table): table?), node?: table }
 function once.cluster(code, options)
   options = options or {}
-  local nodes, configure, broken = options.nodes or 3, options.hub, once.breakage and broken_source(once.breakage)
+  local nodes, configure, broken = options.nodes or 3, options.hub, once.breakage and once.broken_source(once.breakage)
   local cluster = testing.cluster { nodes = nodes, node = options.node, timeout = 600000, setup = function()
-    if broken then package.preload[broken.name] = assert(load(broken.source, "@" .. broken.path)) end
+    once.preload(broken)
     if code then code(once.code) end
     local config = { hub_id = "h", partition_tolerance_strategy =
       phub.strategy.partition_tolerance.static_quorum { quorum_size = nodes // 2 + 1, startup_confirm = true } }
@@ -171,8 +185,7 @@ function once.cluster(code, options)
     start_hubs(config, second or nil)
   end }
   for name, method in pairs(Cluster) do rawset(cluster, name, method) end
-  if not broken then return cluster end
-  return setmetatable(cluster, { __index = getmetatable(cluster).__index, __close = cluster.close }) -- without its log
+  return once.without_log_if(broken, cluster)
 end
 
 --- A cluster with children in these places, by default a on node 2 and b on node 3.

@@ -12,6 +12,19 @@ static bool is_writable(const ph_saver *s) {
   return s->handle.state == PH_HANDLE_OPEN && !s->handle.removes;
 }
 
+static void report(const ph_saver *s, ph_save_event event) {
+  const ph_hub *h = s->handle.hub;
+  if (!h->node->on_save) return;
+  event.hub = (ph_key){h->id, h->id_len};
+  event.child.p = ph_row_id(s->handle.row, &event.child.n);
+  h->node->on_save(h->node->on_save_ctx, &event);
+}
+
+static void report_commit(const ph_saver *s) {
+  if (!s->handle.error)
+    report(s, (ph_save_event){.kind = PH_SAVE_COMMIT, .write = s->handle.committed});
+}
+
 /* ---- Replies */
 
 /* Calls are answered, and others that wait are woken. A mark holds the address of a ph_commit. */
@@ -87,6 +100,7 @@ static void await_write(ph_saver *s) {
 }
 
 void ph__saver_release(ph_saver *s, int err) {
+  if (!err) report(s, (ph_save_event){.kind = PH_SAVE_COMMIT, .write = s->handle.written});
   send_replies(s, AT_THE_END, err);
   answer_all(s->handle.hub->sys, &s->parting, err);
 }
@@ -124,6 +138,7 @@ static void changed(ph_handle *handle) {
   if (!s->was_open) s->inherits = handle->has_state;
   s->was_open = true;
   time_commit(s);
+  report_commit(s);
   send_replies(s, handle->committed, handle->error);
   if (s->readers && ph__saver_can_read(s)) answer_all(handle->hub->sys, &s->readers, 0);
   if (s->readers) handle->backend->hurry(handle);
@@ -153,6 +168,11 @@ static int save(ph_saver *s, ph_key state) {
                 .restores = s->child->blank};
   if (s->child->spec->sleep_after) s->saved_at = ph_now(handle->hub->env);
   int err = is_writable(s) ? handle->backend->write(handle, state.p ? &w : NULL) : 0;
+  if (state.p && !err && is_writable(s)) {
+    report(s,
+           (ph_save_event){.kind = PH_SAVE_WRITE, .write = handle->written, .changes = w.changes});
+    report_commit(s);
+  }
   if (state.p && w.changes.n) ph_buf_deinit(&s->changes);
   if (err) return err;
   if (state.p && handle->written != before && !w.restores) {
@@ -286,6 +306,7 @@ void ph__saver_close(ph_saver *s) {
 int ph__saver_open(ph_saver *s) {
   ph__saver_close(s);
   s->handle.since = ph__own_fact(s->child)->since;
+  report(s, (ph_save_event){.kind = PH_SAVE_OPEN});
   return ph__handle_open(&s->handle);
 }
 

@@ -7,6 +7,8 @@ require "phub.testing.refused" ()
 ---@field exit fun(code: integer)  the node ends with this step
 ---@field halt fun()  the test goes on
 ---@field log fun(line: string)
+---@field trace fun(...: string)  adds an event to the cluster's trace (lua/src/testing/trace.h)
+---@field trace_saves fun()  has the node trace its saves and commits from now on
 
 local function set_time(native)
   local date, time = os.date, os.time
@@ -60,6 +62,7 @@ return function(native, seed)
   set_collector()
   set_output(native)
   set_exit(native)
+  core.trace, core.trace_saves = native.trace, native.trace_saves
   local agent = require "phub.testing.agent"(native.log, native.halt)
   local start = agent.start
   function agent.start(options)

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "testing/trace.h"
+
 static const char inside_key = 0;
 
 enum { LINE_SIZE = 1200 };
@@ -39,11 +41,19 @@ static int inside_log(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg functions[] = {{"wall", inside_wall},
-                                     {"exit", inside_exit},
-                                     {"halt", inside_halt},
-                                     {"log", inside_log},
-                                     {NULL, NULL}};
+static int inside_trace(lua_State *L) {
+  return lph_trace_arguments(L, self(L));
+}
+
+static int inside_trace_saves(lua_State *L) {
+  lph_trace_saves(self(L));
+  return 0;
+}
+
+static const luaL_Reg functions[] = {
+    {"wall", inside_wall}, {"exit", inside_exit},   {"halt", inside_halt},
+    {"log", inside_log},   {"trace", inside_trace}, {"trace_saves", inside_trace_saves},
+    {NULL, NULL}};
 
 /* ---- Life ---- */
 

@@ -12,8 +12,9 @@
 typedef struct lph_sim_node {
   lph_simulated at;
   void (*log)(struct lph_sim_node *n, const char *line);
-  ph_env env;   /* its memory and log */
-  lua_State *L; /* NULL: it is down */
+  ph_buf *trace; /* of the cluster: see trace.h */
+  ph_env env;    /* its memory and log */
+  lua_State *L;  /* NULL: it is down */
   lph_arena *arena;
   lph_ctx *ctx;
   uint64_t seed;
@@ -24,7 +25,7 @@ typedef struct lph_sim_node {
   char why[LPH_PATH];
 } lph_sim_node;
 
-/* at, log, seed: given. Starts it, with the package.path and cpath of L. 0, or an error and
+/* at, log, trace, seed: given. Starts it, with the package.path and cpath of L. 0, or an error and
  * n->why. */
 int lph_sim_begin(lph_sim_node *n, lua_State *L) PH_MUST_CHECK;
 /* Killed: no finalizer runs. */

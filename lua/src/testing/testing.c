@@ -7,6 +7,7 @@
 #include "hub/memdb.h"
 #include "testing/node.h"
 #include "testing/testing.h"
+#include "testing/trace.h"
 
 static const char type_name[] = "phub.simulated";
 
@@ -19,7 +20,7 @@ typedef struct cluster {
   lph_sim_node *nodes[NODES];
   int count;
   uint64_t seed;
-  ph_buf log;
+  ph_buf log, trace;
 } cluster;
 
 static cluster *check(lua_State *L) {
@@ -68,6 +69,11 @@ static int method_log(lua_State *L) {
   return 1;
 }
 
+/* trace() -> the events since the last call */
+static int method_trace(lua_State *L) {
+  return lph_trace_take(L, &check(L)->trace);
+}
+
 /* ---- Nodes ---- */
 
 static member *new_member(cluster *c) {
@@ -75,6 +81,7 @@ static member *new_member(cluster *c) {
   if (!m) return NULL;
   m->c = c;
   m->node.log = node_log;
+  m->node.trace = &c->trace;
   m->node.at.world = c->w;
   m->node.at.database = c->database;
   m->node.at.host = ph_world_host(c->w);
@@ -281,6 +288,7 @@ static int method_close(lua_State *L) {
     ph_free(&c->env, c->nodes[i]);
   }
   ph_buf_deinit(&c->log);
+  ph_buf_deinit(&c->trace);
   return 0;
 }
 
@@ -296,6 +304,7 @@ static const luaL_Reg methods[] = {{"begin", method_begin},
                                    {"set_time", method_set_time},
                                    {"run", method_run},
                                    {"log", method_log},
+                                   {"trace", method_trace},
                                    {"close", method_close},
                                    {"database_link", method_database_link},
                                    {"database_faults", method_database_faults},
@@ -312,6 +321,7 @@ static int core_simulate(lua_State *L) {
   ph_env_real(&c->env);
   c->seed = (uint64_t)seed;
   ph_buf_init(&c->log, &c->env);
+  ph_buf_init(&c->trace, &c->env);
   if (luaL_newmetatable(L, type_name)) {
     luaL_setfuncs(L, methods, 0);
     lua_pushvalue(L, -1);
