@@ -214,6 +214,14 @@ static int core_error(lua_State *L) {
   return 1;
 }
 
+/* equals_packed(value, packed) -> true if the value has the contents that were packed */
+static int core_equals_packed(lua_State *L) {
+  size_t n;
+  const char *packed = luaL_checklstring(L, 2, &n);
+  lua_pushboolean(L, lph_equals_packed(lph_get(L), L, 1, packed, n));
+  return 1;
+}
+
 static int core_copy(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   luaL_checkany(L, 1);
@@ -223,11 +231,9 @@ static int core_copy(lua_State *L) {
   return rc < 0 ? lph_error(L, rc, "%s", path) : 1;
 }
 
-static const luaL_Reg functions[] = {{"object", core_object},
-                                     {"transparent", core_transparent},
-                                     {"error", core_error},
-                                     {"copy", core_copy},
-                                     {NULL, NULL}};
+static const luaL_Reg functions[] = {
+    {"object", core_object}, {"transparent", core_transparent},     {"error", core_error},
+    {"copy", core_copy},     {"equals_packed", core_equals_packed}, {NULL, NULL}};
 
 /* The module's parts; another open (package.loaded cleared by the user) makes them again. */
 static void open_parts(lph_ctx *ctx, lua_State *L) {

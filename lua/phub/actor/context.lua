@@ -7,6 +7,7 @@ local context = {}
 ---@class phub.actor.instance  the state of an actor's gen_server
 ---@field def phub.actor.definition
 ---@field data? table  `self`, which is what is saved; nil while the actor does not exist
+---@field fields? table  `self` of the running method, also while the actor does not exist yet
 ---@field caller? string  of the running method, as are the next fields
 ---@field refusal? phub.error  the latest that a helper has returned
 ---@field is_deleted? boolean

@@ -1,22 +1,15 @@
 -- Errors for mistakes in a program that uses actors. Each names the program's line, and says what to write.
+local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local spelling = require "phub.internal.spelling"
 
 local mistakes = {}
 
-local PHUB = debug.getinfo(1, "S").source:match "^(.*)actor/mistakes%.lua$" or "=?"
-
 --- "FILE:LINE: " of the nearest caller outside phub. Empty if tail calls have removed all of them.
 ---@return string
 function mistakes.place()
-  for level = 2, math.huge do
-    local info = debug.getinfo(level, "Sl")
-    if not info then break end
-    if info.currentline > 0 and info.source:sub(1, #PHUB) ~= PHUB then
-      return ("%s:%d: "):format(info.short_src, info.currentline)
-    end
-  end
-  return ""
+  local place = program.place()
+  return place and place .. ": " or ""
 end
 
 ---@param format string

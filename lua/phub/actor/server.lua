@@ -5,11 +5,27 @@ local core = require "phub.core"
 local helpers = require "phub.actor.helpers"
 local messages = require "phub.actor.messages"
 local mistakes = require "phub.actor.mistakes"
+local notes = require "phub.once.notes"
+local program = require "phub.internal.program"
 local registry = require "phub.actor.registry"
 local states = require "phub.actor.states"
 local timer_names = require "phub.actor.timer_names"
 
 local server = {}
+
+local DISCARDED = "%s:%s has refused as its actor's first method, and has had no effect, so its changes and " ..
+  "timers are discarded. To keep them, return a value instead of a refusal, or create the actor with another method"
+
+local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
+
+-- A refused request must not create an actor, or anybody could fill the storage with such requests. But after an effect,
+-- the state and the timers may be all that remembers a debt.
+local function survives_refusal(def, method, data)
+  local has_effect, has_timer = notes.effects()
+  if not has_timer and is_default(def, data) then return false end
+  if not has_effect then program.warn_once(program.place_of(def.methods[method]), DISCARDED, def.name, method) end
+  return has_effect
+end
 
 ---@param instance phub.actor.instance
 ---@param message phub.actor.message
@@ -23,10 +39,12 @@ local function run(instance, message)
   local method = def.methods[message[1]] or error(mistakes.no_method(def, message[1]), 0)
   local data = instance.data or states.adopt(def, core.copy(def.state))
   instance.caller, instance.is_deleted, instance.generator, instance.refusal = message.caller, false, nil, nil
+  instance.fields = data
   local reply = messages.reply(method(data, table.unpack(message, 2, message.n)))
+  instance.fields = nil
   if instance.is_deleted then
     instance.data = nil
-  elseif reply.reason == nil then
+  elseif instance.data or reply.reason == nil or survives_refusal(def, message[1], data) then
     instance.data = data
   end
   return reply
@@ -57,9 +75,28 @@ local function describe_message(value)
   return message and "the timer " .. messages.describe(message)
 end
 
+local function place_of(instance, value)
+  local message = messages.is_valid(value) and value or assert(timer_message(value))
+  return program.place_of(instance.def.methods[message[1]])
+end
+
+local function set_saved_state(instance, saved)
+  instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
+end
+
+-- A migration may have put tables of the module into the state.
+local function migrate(def, saved, version)
+  if saved == nil then return nil end
+  local migrated, reason = def.migrate_state(saved, version)
+  if not migrated and reason ~= nil then return migrated, reason end
+  if migrated == nil then migrated = saved end
+  local packed = core.once_pack(migrated, "state")
+  return packed and core.once_unpack(packed) or migrated
+end
+
 -- The previous instance may have crashed between a commit and its notice.
 local function restore(instance, saved)
-  instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
+  set_saved_state(instance, saved)
   states.announce(instance)
 end
 
@@ -75,9 +112,11 @@ function server.module(def)
     prepare_handover_state = function(instance) return instance.data end,
     alter_handover_state = restore,
     state_version = def.state_version,
-    migrate_state = def.migrate_state and function(saved, version)
-      if saved ~= nil then return def.migrate_state(saved, version) end
-    end,
+    migrate_state = def.migrate_state and function(saved, version) return migrate(def, saved, version) end,
+    set_saved_state = set_saved_state,
+    fields_of = function(instance) return instance.fields end,
+    is_default = function(instance) return is_default(def, instance.data) end,
+    place_of = place_of,
     is_empty = function(instance) return instance.data == nil end,
     state_changed = states.announce,
     refusal_of = helpers.refusal_of,

@@ -16,6 +16,7 @@ local options = {}
 ---@field max_size? integer  bytes of the response's body, default 8 MiB
 ---@field redirects? integer  how many to follow, default 0
 ---@field ca? string  a PEM file with the certificates to trust, instead of the system's
+---@field step? string  a replay recognises the request by this name alone, so its URL and body may vary
 
 ---@class phub.http.prepared
 ---@field name string  the method and the host, which is all that messages and journals show
@@ -28,6 +29,7 @@ local options = {}
 ---@field max_size integer
 ---@field redirects integer
 ---@field ca? string
+---@field step? string
 
 local TIMEOUT_MS, MAX_SIZE, MAX_URL, MAX_METHOD, MAX_NAME = 30000, 8 << 20, 64 << 10, 32, 255
 local TOKEN = "^[A-Za-z0-9!#$%%&'*+.^_`|~-]+$"
@@ -52,6 +54,7 @@ local RULES = {
   max_size = schema.integer(0),
   redirects = schema.integer(0, 50),
   ca = function(path) return (type(path) ~= "string" or path:find "\0") and "the path of a PEM file" end,
+  step = schema.string(MAX_NAME),
 }
 
 local function refuse(key, message) return core.refuse("invalid_option", tostring(key), message) end
@@ -94,7 +97,7 @@ function options.prepare(given)
     name = (method .. " " .. host_of(given.url)):sub(1, MAX_NAME), url = given.url, method = method, headers = headers,
     body = body or NEEDS_BODY[method] and "" or nil, timeout = given.timeout or TIMEOUT_MS,
     retry_for = given.retry_for or 0, max_size = given.max_size or MAX_SIZE, redirects = given.redirects or 0,
-    ca = given.ca,
+    ca = given.ca, step = given.step,
   }
 end
 

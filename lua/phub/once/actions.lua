@@ -1,8 +1,10 @@
 -- The casts, calls and steps of a callback. Each gets its outcome from the journal, or is recorded and carried out.
+local changes = require "phub.once.changes"
 local core = require "phub.core"
 local deadlock = require "phub.once.deadlock"
 local journal = require "phub.once.journal"
 local outbox = require "phub.once.outbox"
+local rehearsal = require "phub.once.rehearsal"
 local values = require "phub.once.values"
 
 local actions = {}
@@ -157,12 +159,30 @@ local function take_reading(self, run, entry, fn)
   return entry.outcome
 end
 
+-- Runs a function of the program, which may change the state, unlike those of readings, queries and requests.
+local function run_own_step(self, run, fn, key)
+  local find_changes = changes.watch(self, fn)
+  local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(run, fn)
+  local outcome, has_failed = run_step(run, fn, key)
+  if note_variables then note_variables() end
+  outcome.changes = find_changes()
+  local err = outcome.changes and select(2, core.once_pack(outcome, "the step's results and fields"))
+  if err then return { error = err }, true end
+  return outcome, has_failed
+end
+
 local function take_step(self, run, number, fn, is_reading)
   local entry = run.entries[number]
   journal.begin(self, run)
   actions.commit_journal(self, run)
   local outcome, has_failed
-  if is_reading then outcome, has_failed = run_step(run, fn) else outcome, has_failed = run_step(run, fn, entry.id) end
+  if is_reading then
+    outcome, has_failed = run_step(run, fn)
+  elseif entry.request or entry.is_query then
+    outcome, has_failed = run_step(run, fn, entry.id)
+  else
+    outcome, has_failed = run_own_step(self, run, fn, entry.id)
+  end
   if has_failed then
     journal.amend_last(run, "outcome", outcome)
   else
@@ -182,14 +202,16 @@ actions.queries = setmetatable({}, { __mode = "k" })
 ---@param run phub.once.run
 ---@param name? string
 ---@param fn fun(key: string): ...
+---@param request? phub.once.identity  if fn makes a request to an outside service
 ---@return any ...
-function actions.step(self, run, name, fn)
+function actions.step(self, run, name, fn, request)
   core.check_wait()
   local reading = reading_name(fn)
   local new = { kind = "step", id = values.new_id(), name = name or reading or "", is_reading = reading and true }
-  new.is_query = actions.queries[fn]
+  new.is_query, new.request = actions.queries[fn], request
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
+  if entry.outcome and entry.outcome.changes then changes.assign(self, entry.outcome.changes) end
   local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
     take_step(self, run, number, fn, reading ~= nil)
   if outcome.error ~= nil then error(core.copy(outcome.error), 0) end

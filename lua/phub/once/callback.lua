@@ -10,6 +10,7 @@ local instances = require "phub.once.instance"
 local journal = require "phub.once.journal"
 local keys = require "phub.once.keys"
 local outbox = require "phub.once.outbox"
+local rehearsal = require "phub.once.rehearsal"
 local runs = require "phub.once.run"
 local values = require "phub.once.values"
 
@@ -46,12 +47,22 @@ local function restored_state(self, run)
   return (self:pack_state())
 end
 
+local function affects_others(self, run)
+  return run.has_spawned or run.casts[1] or run.held[1] or run.replies[1] or journal.has_effect(self)
+end
+
 -- True if the callback has changed nothing, so that a repetition of its message may simply run again.
 local function is_read(self, run, result)
-  if result.changed or result.stopping or run.has_acted or run.casts[1] or run.held[1] or run.replies[1] then
-    return false
-  end
-  return not journal.has_effect(self) and (run.outcome ~= nil or run.message.callback ~= "handle_call")
+  if result.changed or result.stopping or run.has_acted or affects_others(self, run) then return false end
+  return run.outcome ~= nil or run.message.callback ~= "handle_call"
+end
+
+-- True if the child was empty, and its next message finds the same state as it would have without this callback. Such a
+-- call needs a receipt, but is no effect for its caller.
+local function only_creates(self, run, result)
+  local is_default = run.was_empty and run.message.sender and self.module.is_default
+  if not is_default or affects_others(self, run) then return false end
+  return result.ends or not run.has_acted and is_default(self.state)
 end
 
 -- Everything that can fail, so that the commit cannot.
@@ -60,6 +71,9 @@ local function attempt(self, run, value)
   if self.ended then ending.revive(self) end
   run.was_empty = ending.is_empty(self)
   local restored = restored_state(self, run)
+  local set_saved_state = self.module.set_saved_state
+  local before = set_saved_state and rehearsal.is_enabled() and self:pack_state()
+  core.once_begin_order(run.version ~= 3)
   core.once_intercept(true)
   local reply, state = call_module(self, message, value)
   core.once_intercept(false)
@@ -88,6 +102,10 @@ local function attempt(self, run, value)
   if not result.stopping and ending.is_empty(self) then
     result.ends, result.reason, result.packed = true, "normal", ending.NO_STATE
   end
+  if only_creates(self, run, result) and run.outcome then run.outcome.unchanged = true end
+  if before then rehearsal.perform(self, run, before, result.packed, call_module) end
+  -- The next callback has to begin as its replay would: with tables that nothing else shares, and that have no past.
+  if set_saved_state then set_saved_state(self.state, core.once_unpack(result.packed)) end
   return result
 end
 
@@ -283,6 +301,7 @@ end
 ---@return table?
 function callback.run(self, message, value, caller, by_id)
   local run = runs.new(message, caller, by_id)
+  run.version = journal.version(self)
   self:enter("running", run)
   local ok, result = xpcall(attempt, as_reason, self, run, value)
   if ok then

@@ -13,6 +13,7 @@ local entries = {}
 ---@field name? string  of a step; "" if it has none. Steps that 0.2.0 has recorded lack the field
 ---@field is_reading? true  a step that reads the clock or draws a random number
 ---@field is_query? true  a step that waits but only reads, as `find` does
+---@field request? phub.once.identity  of a step that is a request to an outside service, since 0.4.0
 ---@field outcome? phub.once.outcome
 ---@field refusal? phub.error  was raised instead, for a reason that a replay may not find
 ---@field sent? true  a cast that is in the outbox, or has been
@@ -56,13 +57,28 @@ function entries.has_failed(entry)
   return outcome and outcome.error ~= nil and not outcome.had_effect or false
 end
 
+local function is_same_request(recorded, new)
+  if recorded.name then
+    if new.name then return recorded.name == new.name end
+  elseif new.name and recorded.is_unsent then
+    return true
+  end
+  return recorded.url == new.url and recorded.body == new.body
+end
+
+-- 0.2.0 has recorded no names of steps, and 0.3.0 only the method and the host of a request.
+local function is_same_step(recorded, new)
+  if recorded.request then return new.request ~= nil and is_same_request(recorded.request, new.request) end
+  return recorded.name == nil or recorded.name == (new.request and new.request.summary or new.name)
+end
+
 --- True if a replay may take the recorded entry for the new one.
 ---@param recorded phub.once.entry
 ---@param new phub.once.entry
 ---@return boolean
 function entries.match(recorded, new)
   if recorded.kind ~= new.kind or recorded.hub ~= new.hub or recorded.child ~= new.child then return false end
-  if new.kind == "step" then return recorded.name == nil or recorded.name == new.name end
+  if new.kind == "step" then return is_same_step(recorded, new) end
   return recorded.body == new.body or values.digest(recorded.body) == values.digest(new.body)
 end
 
@@ -89,6 +105,31 @@ function entries.describe(entry, module)
     return ("a %s of %s"):format(entry.kind, table.concat(core.once_unpack(entry.body), ", "))
   end
   return ("a %s to %s with %s"):format(entry.kind, entry.child, (entries.text(entry.body, module.describe_message)))
+end
+
+local function describe_with_place(entry, module)
+  local request = entry.request
+  if not request then return entries.describe(entry, module) end
+  return ("the request %s%s%s"):format(request.summary, request.name and (" named %q"):format(request.name) or "",
+    request.place and " at " .. request.place or "")
+end
+
+-- The URL and the body may hold secrets, so the text only says which of them differs.
+local function differing_part(recorded, new)
+  if not (recorded and new) or recorded.summary ~= new.summary then return "" end
+  return recorded.url ~= new.url and ", with another URL" or recorded.body ~= new.body and ", with another body" or ""
+end
+
+--- Two entries that do not match, in words. Either may be missing.
+---@param recorded phub.once.entry?
+---@param new phub.once.entry?
+---@param module table  of the server
+---@return string
+function entries.contrast(recorded, new, module)
+  local before = recorded and describe_with_place(recorded, module) or "missing"
+  if not new then return ("was %s, and now is left out"):format(before) end
+  return ("was %s, and now is %s%s")
+    :format(before, describe_with_place(new, module), differing_part(recorded and recorded.request, new.request))
 end
 
 return entries

@@ -7,6 +7,7 @@ local core = require "phub.core"
 local inbox = require "phub.once.inbox"
 local journal = require "phub.once.journal"
 local outbox = require "phub.once.outbox"
+local rehearsal = require "phub.once.rehearsal"
 local succession = require "phub.once.succession"
 local values = require "phub.once.values"
 
@@ -210,7 +211,8 @@ end
 function intercept.effect(act, ...)
   local self, run = current()
   if self and run then
-    run.has_acted = true
+    if run.rehearses then rehearsal.stop(run, { text = "it spawns or signals a process" }) end
+    run.has_acted, run.has_spawned = true, true
     if coroutine.isyieldable() then actions.commit_journal(self, run) end
   end
   return act(...)
@@ -248,16 +250,21 @@ end
 function intercept.timer(change, ...)
   local self, run = current()
   if not self or not run then misuse("a replay skips a step, and would lose this timer: change it after the step") end
+  if run.rehearses then
+    run:add("timers", run.rehearses.timers[#run.timers + 1] or false)
+    return run.timers[#run.timers]
+  end
   local result, err = change(...)
   if err then self:or_crash(error, err, 0) end
   run.has_acted = run.has_acted or result ~= false
+  run:add("timers", result)
   return result
 end
 
 function intercept.sleep(sleep, ms)
   local _, run = current()
   if run then run.sleeps = (run.sleeps or 0) + 1 end
-  return sleep(ms)
+  return sleep(run and run.rehearses and 0 or ms)
 end
 
 function intercept.step(_, name, fn)

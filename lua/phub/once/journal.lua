@@ -9,6 +9,8 @@
 local core = require "phub.core"
 local entries = require "phub.once.entries"
 local instances = require "phub.once.instance"
+local rehearsal = require "phub.once.rehearsal"
+local release = require "phub.internal.release"
 local values = require "phub.once.values"
 
 local journal = {}
@@ -24,7 +26,7 @@ local journal = {}
 
 ---@class phub.once.head
 ---@field message phub.once.input
----@field version? 2  starts and stops are entries. Absent if 0.2.0 has begun the journal
+---@field version? 2|3  the rules that the callback runs by: see journal.version. Absent if 0.2.0 has begun the journal
 ---@field error? string  why the callback is suspended
 ---@field attempts? integer
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
@@ -35,9 +37,10 @@ local journal = {}
 ---@field entries phub.once.entry[]  as in their records
 
 local NONE = {}
-local DIVERGED = "the replay differs from the journal: entry %d was %s, and now %s. If the code has changed, " ..
+local DIVERGED = "the replay differs from the journal: entry %d %s. If the code has changed, " ..
   "restore the code that wrote the journal. If the callback uses time, random numbers or outside services " ..
   "without gen_server.step, no replay can repeat this entry: give the callback up with phub abandon"
+local VARYING = ". Make a request that depends on a cache inside a step, and give one that may vary the option step"
 
 ---@param self phub.once.instance
 ---@param records table<string, table>
@@ -49,6 +52,16 @@ function journal.load(self, records)
 end
 
 local function recorded(self) return self.journal and self.journal.entries or NONE end
+
+--- The version of the rules for a run that begins now. A callback follows them from its first line, before it has a journal.
+--- With 2, starts and stops are entries. With 3, `next`, `table.sort` and JSON behave as in 0.4.0, which a node of 0.3.0
+--- could not replay, so that version is used only once such nodes are shut out.
+---@param self phub.once.instance
+---@return integer?
+function journal.version(self)
+  if self.journal then return self.journal.head.version end
+  return self.exactly_once and release.require(self.hub, release.V0_4) and 3 or 2
+end
 
 --- True if the journal has, or would have, entries for starts and stops.
 ---@param self phub.once.instance
@@ -63,7 +76,7 @@ function journal.begin(self, run)
   if not run.message.body then
     error(core.error("too_large", "the message of this callback is too large to be saved"), 0)
   end
-  self.journal = { head = { message = run.message, version = 2 }, entries = {} }
+  self.journal = { head = { message = run.message, version = run.version }, entries = {} }
   self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
 end
 
@@ -177,9 +190,11 @@ end
 -- ---- Replay
 
 -- The error stays, also if the callback catches it.
-local function diverge(self, run, now)
+local function diverge(self, run, new)
   local number = run.consumed + 1
-  run:enter("diverged", DIVERGED:format(number, entries.describe(recorded(self)[number], self.module), now))
+  local old = recorded(self)[number]
+  local advice = (old.request or new and new.request) and VARYING or ""
+  run:enter("diverged", DIVERGED:format(number, entries.contrast(old, new, self.module)) .. advice)
   error(run.divergence, 0)
 end
 
@@ -230,8 +245,16 @@ local function find(self, run, new)
     return nil
   end
   old = skip_unsent_casts(list, run)
-  if old and not entries.match(old, new) then diverge(self, run, "is " .. entries.describe(new, self.module)) end
+  if old and not entries.match(old, new) then diverge(self, run, new) end
   return old
+end
+
+-- A rehearsal has to repeat every entry of the first run, since the code has not changed.
+local function repeat_entry(self, run, new)
+  local old = run.rehearses.entries[#run.entries + 1]
+  if not (old and entries.match(old, new)) then rehearsal.stop(run, rehearsal.entry_difference(self, run, new)) end
+  run:add("entries", old)
+  return old, #run.entries
 end
 
 --- Adds the journal's next entry to the run, or else the new one. Raises if the replay differs from the journal.
@@ -242,6 +265,7 @@ end
 ---@return integer  its number
 function journal.next_entry(self, run, new)
   check_may_go_on(self, run)
+  if run.rehearses then return repeat_entry(self, run, new) end
   local old, number = find(self, run, new), #run.entries + 1
   if old then run.consumed = run.consumed + 1 end
   if old and old.child and run.last_messages and run.last_messages[target_of(old)] == old then
@@ -262,7 +286,7 @@ function journal.is_replaying(self, run) return run.consumed < #recorded(self) e
 ---@param run phub.once.run
 function journal.check_complete(self, run)
   check_may_go_on(self, run)
-  if self.journal and skip_unsent_casts(self.journal.entries, run) then diverge(self, run, "is left out") end
+  if self.journal and skip_unsent_casts(self.journal.entries, run) then diverge(self, run, nil) end
 end
 
 return journal

@@ -22,6 +22,16 @@ function notes.server()
   if run then return self.state, run.phase == "stepping" end
 end
 
+--- Whether the callback has had an effect or will send a cast, and whether it has set a timer.
+---@return boolean has_effect
+---@return boolean has_timer
+function notes.effects()
+  local self, run = current()
+  local has_timer = false
+  for _, result in ipairs(run.timers) do has_timer = has_timer or result == true end
+  return journal.has_effect(self) or run.casts[1] ~= nil, has_timer
+end
+
 local function last_wait(run)
   for number = #run.entries, 1, -1 do
     local entry = run.entries[number]

@@ -169,6 +169,8 @@ function requests.make(self, run, request)
   local fut, complete = new_future(self, run, number)
   if entry.result then
     complete(values.result(entry.result))
+  elseif run.rehearses then
+    complete(nil, core.error("timeout", "the first run has not waited for this result"))
   else
     journal.write(self, run)
     local pending, err = send(self, run, number, request, entry ~= new)

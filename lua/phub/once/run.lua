@@ -19,6 +19,7 @@ local runs = {}
 ---@field message phub.once.input
 ---@field caller? phub.ref  who waits for the answer to an envelope
 ---@field by_id? boolean  the message was sent to the child's id, so the next instance will not get it again by itself
+---@field version? integer  of the journal's rules: see journal.version
 ---@field began_at number  process.now() at the start of this attempt
 ---@field step_at? number  process.now() at the start of its latest step
 ---@field entries phub.once.entry[]  those that this attempt has made
@@ -29,6 +30,8 @@ local runs = {}
 ---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]  to earlier calls
 ---@field casts { number?: integer, message: phub.once.message }[]  that are not in the outbox; sends have no number
 ---@field held function[]  other sends, for after the commit
+---@field timers (number|boolean)[]  the results of its changes of timers
+---@field answers? table<string, integer>  how often each request inside a step has been answered
 ---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass
 ---@field cast_targets? table<string, true>  of its casts, by values.address
 ---@field starts? table<string, phub.future.object>  its starts, likewise
@@ -37,6 +40,10 @@ local runs = {}
 ---@field timed_at? integer  `waits` plus `sleeps` at that moment
 ---@field has_acted? boolean  it has changed a timer, or made a spawn, signal, start or stop
 ---@field was_empty? boolean  by the module's is_empty, before the callback
+---@field has_spawned? true  or has signalled a process, which a rehearsal could not mute
+---@field set_in_step? string  while rehearsals are on: a variable that the function of a step has set
+---@field rehearses? phub.once.run  of a rehearsal: the run that it repeats
+---@field difference? phub.once.difference  of a rehearsal that has diverged
 local Run = {}
 Run.__index = Run
 
@@ -58,7 +65,8 @@ local NONE = setmetatable({}, { __newindex = function() error("the lists of a ru
 ---@return phub.once.run
 function runs.new(message, caller, by_id)
   return setmetatable({ phase = "executing", message = message, caller = caller, by_id = by_id, began_at = core.now(),
-    entries = NONE, written = 0, consumed = 0, waits = 0, replies = NONE, casts = NONE, held = NONE }, Run)
+    entries = NONE, written = 0, consumed = 0, waits = 0, replies = NONE, casts = NONE, held = NONE,
+    timers = NONE }, Run)
 end
 
 --- Performs a transition.
@@ -79,7 +87,7 @@ function Run:enter(phase, cause)
 end
 
 --- Appends to one of the run's lists.
----@param name "entries"|"replies"|"casts"|"held"
+---@param name "entries"|"replies"|"casts"|"held"|"timers"
 ---@param item any
 function Run:add(name, item)
   local list = self[name]

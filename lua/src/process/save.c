@@ -102,8 +102,24 @@ static int pack_state(lua_State *L, lph_proc *lp, int idx, char *path, size_t pa
   return pack_state(L, lp, idx, path, path_len); /* a finalizer may have used the buffer */
 }
 
+/* The saved bytes of an exactly_once server, if the state still has their contents. A state that
+ * was unpacked from them may pack to other bytes, which must not count as a change. */
+static const ph_bytes *unchanged_bytes(lua_State *L, lph_proc *lp, int idx) {
+  if (!lp->has_records || !lp->p->exactly_once) return NULL;
+  const ph_bytes *saved = PH_CONTAINER(lp->foreign, lph_rare, foreign)->saved;
+  if (!saved) return NULL;
+  lph_versioned last = lph_versioned_read(saved->data, saved->len);
+  if (last.version != lp->module->version) return NULL;
+  return lph_equals_packed(lph_proc_ctx(lp), L, idx, last.value, last.len) ? saved : NULL;
+}
+
 int lph_save_pack(lua_State *L, lph_proc *lp, int idx, char *path, size_t path_len) {
   ph_buf *b = &lph_proc_ctx(lp)->packed;
+  const ph_bytes *saved = unchanged_bytes(L, lp, idx);
+  if (saved) {
+    ph_buf_reset(b);
+    return ph_buf_append(b, saved->data, saved->len);
+  }
   int err = pack_state(L, lp, idx, path, path_len);
   if (!err) lph_versioned_end(b, lp->module->version);
   return !err && b->oom ? PH_ENOMEM : err;

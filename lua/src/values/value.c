@@ -330,14 +330,10 @@ static int pack_array(packer *pk, int idx, uint32_t n, int depth) {
   return 0;
 }
 
-/* A table of LPH_KIND_JSON_DECODED is a map whose header is wider than its size requires. So it is
- * an ordinary map for hashes, for SQL and for older releases. A larger one loses its kind. */
-enum { MAP32 = 0xdf, MAX_DECODED_PAIRS = UINT16_MAX };
-
 static int pack_map(packer *pk, int idx, uint32_t n, bool is_decoded, int depth) {
   lua_State *L = pk->L;
-  if (is_decoded && n <= MAX_DECODED_PAIRS)
-    ph_w_raw(pk->out, (const uint8_t[]){MAP32, 0, 0, (uint8_t)(n >> 8), (uint8_t)n}, 5);
+  if (is_decoded && n <= LPH_MAX_DECODED_PAIRS)
+    ph_w_raw(pk->out, (const uint8_t[]){LPH_MAP32, 0, 0, (uint8_t)(n >> 8), (uint8_t)n}, 5);
   else
     ph_w_map(pk->out, n);
   lua_pushnil(L);
@@ -510,10 +506,31 @@ static bool good_key(lua_State *L, int idx) {
   return v == v; /* a NaN is no key */
 }
 
+static bool is_index(lua_State *L, int idx, lua_Integer size) {
+  return lua_isinteger(L, idx) && (lua_Unsigned)lua_tointeger(L, idx) - 1 < (lua_Unsigned)size;
+}
+
+/* Lua 5.5 searches the hash part for a table's length in random steps, so a list with holes would
+ * have different lengths on different nodes, and in a replay. Such a list, which is on the top, is
+ * replaced by one with an array part of this size. Lua 5.4 needs none of this, and stored journals
+ * depend on the lengths that it finds in the hash part. */
+static void move_to_array(lua_State *L, lua_Integer size) {
+  int source = lua_gettop(L), others = 0;
+  for (lua_pushnil(L); lua_next(L, source); lua_pop(L, 1)) others += !is_index(L, -2, size);
+  lua_createtable(L, (int)size, others);
+  for (lua_pushnil(L); lua_next(L, source); lua_rawset(L, source + 1)) {
+    lua_pushvalue(L, -2);
+    lua_insert(L, -2);
+  }
+  lua_replace(L, source);
+}
+
 static int unpack_map(lph_ctx *ctx, lua_State *L, ph_reader *r, uint32_t n, int depth) {
   luaL_checkstack(L, 6, NULL);
   lua_createtable(L, 0, (int)n);
   int at = lua_gettop(L);
+  lua_Integer reach = 2 * (lua_Integer)n + 2; /* of a list that is at most half holes */
+  bool has_index = false;
   for (; n; n--) {
     int rc = unpack_value(ctx, L, r, depth + 1);
     if (rc == 0 && !good_key(L, at + 1)) rc = PH_EMALFORMED;
@@ -522,8 +539,10 @@ static int unpack_map(lph_ctx *ctx, lua_State *L, ph_reader *r, uint32_t n, int 
       lua_settop(L, at - 1);
       return rc;
     }
+    if (LUA_VERSION_NUM >= 505 && is_index(L, at + 1, reach)) has_index = true;
     lua_rawset(L, at);
   }
+  if (has_index) move_to_array(L, reach);
   return 0;
 }
 
@@ -594,7 +613,7 @@ static int unpack_value(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
     return unpack_array(ctx, L, r, t.len, depth);
   case PH_T_MAP:
     rc = unpack_map(ctx, L, r, t.len, depth);
-    if (rc == 0 && *tag == MAP32 && t.len <= MAX_DECODED_PAIRS) {
+    if (rc == 0 && *tag == LPH_MAP32 && t.len <= LPH_MAX_DECODED_PAIRS) {
       lph_kind_push(ctx, L, LPH_KIND_JSON_DECODED);
       lua_setmetatable(L, -2);
     }

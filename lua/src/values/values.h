@@ -8,6 +8,10 @@
 void lph_slots_free(lph_ctx *ctx);
 
 /* value.c */
+/* A table of LPH_KIND_JSON_DECODED is a map whose header is wider than its size requires. So it is
+ * an ordinary map for hashes, for SQL and for older releases. A larger one loses its kind. */
+enum { LPH_MAP32 = 0xdf, LPH_MAX_DECODED_PAIRS = UINT16_MAX };
+
 /* pushes a reason and unrefs it, also when that raises [-0, +1] */
 void lph_take_reason(lph_ctx *ctx, lua_State *L, ph_bytes *reason);
 /* As lph_pack, but a table that appears in two places is PH_ENOTSERIAL, too. */
@@ -20,6 +24,11 @@ void lph_path_error(lph_ctx *ctx, int err, char *path, size_t path_size);
 /* the kind of the table at idx by its metatable: 0 none, -1 one that does not travel */
 int lph_table_kind(lph_ctx *ctx, lua_State *L, int idx);
 bool lph_is_name(const char *s, size_t n); /* letters, digits and _, as in t.name */
+
+/* equal.c */
+/* True if the value at idx is what these bytes unpack to. The caller keeps the bytes alive, since a
+ * finalizer may run. Raises for lack of memory. */
+bool lph_equals_packed(lph_ctx *ctx, lua_State *L, int idx, const void *packed, size_t n);
 
 /* published.c */
 bool lph_is_published(const lph_ctx *ctx, const ph_msg *m); /* to several subscribers here? */

@@ -1,0 +1,41 @@
+-- Points at the user's program, as opposed to phub's own modules, in errors and warnings.
+local core = require "phub.core"
+
+local program = {}
+
+local PHUB = debug.getinfo(1, "S").source:match "^(.*)internal/program%.lua$" or "=?"
+
+local warned = {} ---@type table<string, true>
+
+--- "FILE:LINE" of the nearest caller outside phub; nil if tail calls have removed all of them.
+---@return string?
+function program.place()
+  for level = 2, math.huge do
+    local info = debug.getinfo(level, "Sl")
+    if not info then return nil end
+    if info.currentline > 0 and info.source:sub(1, #PHUB) ~= PHUB then
+      return ("%s:%d"):format(info.short_src, info.currentline)
+    end
+  end
+end
+
+--- "FILE:LINE" at which a function is defined.
+---@param fn function
+---@return string
+function program.place_of(fn)
+  local info = debug.getinfo(fn, "S")
+  return ("%s:%d"):format(info.short_src, info.linedefined)
+end
+
+--- Logs a warning about a line of the program, unless this node has logged one of that kind for that line.
+---@param place string?
+---@param format string  identifies the kind of warning
+---@param ... any
+function program.warn_once(place, format, ...)
+  local prefix = place and place .. ": " or ""
+  if warned[prefix .. format] then return end
+  warned[prefix .. format] = true
+  core.log("warn", prefix .. format:format(...))
+end
+
+return program

@@ -1,0 +1,80 @@
+-- Requests to outside services, as phub.http makes them, and their idempotency keys.
+--
+-- In a callback, a request is a step whose entry identifies the request, so that a replay cannot give its answer or its
+-- key to another one. Inside a step, a request has no entry, and its key is derived from the step's.
+local actions = require "phub.once.actions"
+local core = require "phub.core"
+local journal = require "phub.once.journal"
+
+local outside = {}
+
+---@class phub.once.identity  what a journal holds of a request. None of the fields shows a secret
+---@field summary string  the method and the host
+---@field url string  a digest of the method and the URL
+---@field body string  a digest of the body
+---@field name? string  the program's name for a request that may vary
+---@field place? string  the program's line
+---@field is_unsent? true  every attempt has failed before anything was sent
+
+--- Where the calling code runs. "spawned" is a process that a callback has spawned, as each replay does again.
+---@return "callback"|"step"|"spawned"|"elsewhere"
+function outside.context()
+  if not core.once_is_intercepted() then return "elsewhere" end
+  local self = core.once_instance(core.self())
+  if not self then return "spawned" end
+  local run = self.exactly_once and self.run
+  return not run and "elsewhere" or run.phase == "stepping" and "step" or "callback"
+end
+
+-- An entry that a replay has taken over stands for the new request from now on, and has to lose `is_unsent` before
+-- anything is sent. Entries of 0.3.0 have no identity, and stay as they are.
+local function attempt(self, run, identity, send)
+  local number = #run.entries
+  local entry = run.entries[number]
+  local recorded = entry.request
+  local was_unsent = recorded == identity or recorded ~= nil and recorded.is_unsent
+  if recorded and recorded ~= identity then
+    entry.name, entry.request = identity.name or identity.summary, identity
+    journal.update(self, run, number)
+    actions.commit_journal(self, run)
+  end
+  local result, err = send(entry.id)
+  if err and not was_unsent then
+    err.unsent = nil -- an attempt before the crash may have been sent
+  elseif err and err.unsent then
+    identity.is_unsent = true
+    journal.update(self, run, number)
+  end
+  return result, err
+end
+
+--- Makes a request as a step of the running callback.
+---@param identity phub.once.identity
+---@param send fun(key: string): any, phub.error?  the error has the field `unsent` if nothing was sent
+---@return any
+---@return phub.error?
+function outside.request(identity, send)
+  local self = core.once_instance(core.self())
+  local run = self.run
+  local function fn() return attempt(self, run, identity, send) end
+  return actions.step(self, run, identity.name or identity.summary, fn, identity)
+end
+
+--- The key for a request inside a step. Identical requests share a key until one of them has been answered, so the
+--- step's own retries are recognised as well as a repetition of the whole step. Services remember these keys across a
+--- deploy, so the derivation must not change.
+---@param identity phub.once.identity
+---@return string key
+---@return fun() count_answer
+function outside.key_in_step(identity)
+  local run = core.once_instance(core.self()).run
+  local subject = identity.name and "n" .. identity.name or "d" .. identity.url .. identity.body
+  local step_key = run.entries[#run.entries].id
+  local slot = step_key .. " " .. subject
+  run.answers = run.answers or {}
+  local mac = core.hmac_sha256(step_key, (run.answers[slot] or 0) .. " " .. subject)
+  local function count_answer() run.answers[slot] = (run.answers[slot] or 0) + 1 end
+  return ("%016x%016x"):format((">i8i8"):unpack(mac)), count_answer
+end
+
+return outside
