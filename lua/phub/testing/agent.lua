@@ -24,6 +24,7 @@ end
 return function(log, halt)
   local agent = {}
   local results -- of the last `run`
+  local differences = {} -- that rehearsals have found
 
   local function failed(err)
     local fails = is_assertion()
@@ -34,6 +35,16 @@ return function(log, halt)
   function agent.start(options) assert(phub.node.start(options)) end
 
   function agent.intercept_http() require "phub.testing.http".intercept(agent, halt) end
+
+  function agent.rehearse()
+    require "phub.once.rehearsal".enable(function(text)
+      log(text)
+      differences[#differences + 1] = text
+      halt()
+    end)
+  end
+
+  function agent.take_difference() return table.remove(differences, 1) end
 
   --- Runs a function as a process; `take` has its results once that has ended.
   function agent.run(packed, asserts)

@@ -26,9 +26,16 @@ local TOLD = 50 -- lines of the log after an error
 -- The time in so many ms. The world counts in ns.
 local function due(world, ms) return world:now() + math.ceil(math.min(ms, 1e12) * 1e6) end
 
+local function check_rehearsals(world, number)
+  local is_up, is_paused = world:is_up(number)
+  local difference = is_up and not is_paused and world:call(number, "take_difference")
+  if difference then error(difference, 0) end
+end
+
 -- Lets time pass until the deadline, or until a node has something for the test.
 local function advance(cluster, deadline)
   cluster.world:run(deadline)
+  for number = 1, cluster.options.rehearse and #cluster or 0 do check_rehearsals(cluster.world, number) end
   for number = 1, cluster.options.http and #cluster or 0 do
     require "phub.testing.http".answer(cluster.world, number, cluster.options.http)
   end
@@ -162,6 +169,7 @@ function Cluster:launch(node)
   options.join = options.join or join
   self:note("starts", node.number)
   if self.options.http then self.world:call(node.number, "intercept_http") end
+  if self.options.rehearse then self.world:call(node.number, "rehearse") end
   self.world:call(node.number, "start", options)
   local setup = self.options.setup
   if type(setup) == "function" then

@@ -25,6 +25,7 @@ local CHECKS = {
   seed = function(v) return math.type(v) ~= "integer" and "an integer" end,
   node = function(v) return type(v) ~= "table" and "a table of options for node.start" end,
   real = function(v) return type(v) ~= "boolean" and "true or false" end,
+  rehearse = function(v) return type(v) ~= "boolean" and "true or false" end,
   timeout = function(v) return not (type(v) == "number" and v > 0) and "a number of milliseconds above 0" end,
   http = function(v) return type(v) ~= "function" and "a function that answers requests" end,
   actors = function(v)
@@ -43,6 +44,7 @@ local CHECKS = {
 ---@field setup? function|{ [1]: string, [2]: string, [3]: any[]? }  runs on each node that starts
 ---@field actors? string|phub.testing.actors  a file of actor types, which each node serves after `setup`
 ---@field http? fun(request: phub.testing.request): phub.testing.response?  answers phub.http instead of the network
+---@field rehearse? boolean  each method with a journal runs again as a replay, and a difference fails the test
 ---@field time? number  what the wall clocks show at first, in ms since 1970
 ---@field node? phub.node.options  more options for node.start
 ---@field timeout? number  ms of the cluster's time that `run`, `settle` and `stop` may take, default 60000
