@@ -80,5 +80,22 @@ local Stage = actor("stage", {
 })
 function Stage.open() end
 
+-- Each view is another one, and takes long to encode.
+local ROWS = {}
+for i = 1, 10000 do ROWS[i] = { id = i } end
+local Heavy = actor("heavy", {
+  public = { take = "value: integer", clock = "", heap = "" },
+  view = function() return { rows = ROWS, clock = os.clock() } end,
+  allow = function() return true end,
+})
+function Heavy.take() end
+function Heavy.clock() return os.clock() end
+
+function Heavy.heap()
+  collectgarbage()
+  collectgarbage()
+  return collectgarbage "count" * 1024
+end
+
 local Vault = actor("vault", { public = { open = "" } }) -- without `allow` and `view`
 function Vault.open() end

@@ -1,13 +1,16 @@
 #include "net/tcp/httpd.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/index.h"
 #include "base/invariant.h"
 #include "net/tcp/httpd_head.h"
 #include "net/tcp/mhd.h"
@@ -17,6 +20,7 @@
 enum {
   CONNECTION_BYTES = 32 * 1024, /* the library's buffer, of which a request's head may fill half */
   SMALL_BYTES = 4096,           /* a transfer of this size is never aborted to make room */
+  SHARES = 1024,                /* of max_buffered. Owners are hashed to them */
   ROUNDS = 8                    /* of the library in one run; each takes one step a connection */
 };
 
@@ -41,6 +45,7 @@ typedef struct conn {
   uint64_t due;
   ph_list transfer; /* in ph_httpd.transfers while `buffered` is not 0 */
   size_t buffered;
+  uint64_t owner; /* of the transfer; changes only while `buffered` is 0 */
   struct MHD_Response *response;
   unsigned status;
   bool sends_file;
@@ -53,9 +58,11 @@ struct ph_httpd {
   ph_httpd_info info;
   struct MHD_Daemon *daemon;
   ph_list ready, taken;
-  ph_list timed;     /* ordered by `due` */
-  ph_list transfers; /* the oldest first */
-  size_t buffered;   /* their sum */
+  ph_list timed;         /* ordered by `due` */
+  ph_list transfers;     /* the oldest first */
+  size_t buffered;       /* their sum */
+  size_t shares[SHARES]; /* that sum, by owner */
+  uint64_t seed;
   ph_buf rejections; /* of ph_httpd_rejection */
 };
 
@@ -73,7 +80,8 @@ static void set_buffered(ph_httpd *h, conn *c, size_t bytes) {
   if (bytes <= SMALL_BYTES) bytes = 0;
   if (bytes && !c->buffered) ph_list_push(&h->transfers, &c->transfer);
   if (!bytes && c->buffered) ph_list_remove(&c->transfer);
-  h->buffered = h->buffered - c->buffered + bytes;
+  h->buffered += bytes - c->buffered;
+  h->shares[c->owner % SHARES] += bytes - c->buffered;
   c->buffered = bytes;
 }
 
@@ -130,16 +138,28 @@ static void reject(ph_httpd *h, conn *c, unsigned status) {
   abort_conn(h, c);
 }
 
-/* The oldest transfers make room, so that stalled clients cannot keep others out. */
+/* The oldest transfer gives way, so that stalled clients cannot keep others out. But one owner must
+ * not push out everybody else's transfers, so a large share comes first. */
+static conn *choose_victim(ph_httpd *h, const conn *spared) {
+  conn *victim = NULL;
+  size_t largest = h->cfg.max_buffered / 4;
+  PH_EACH(conn, c, &h->transfers, transfer) {
+    size_t share = h->shares[c->owner % SHARES];
+    if (c == spared || (victim && share <= largest)) continue;
+    victim = c;
+    if (share > largest) largest = share;
+  }
+  return victim;
+}
+
 static void buffer(ph_httpd *h, conn *c, size_t bytes) {
+  conn *victim;
   set_buffered(h, c, bytes);
-  PH_EACH_SAFE(conn, oldest, &h->transfers, transfer) {
-    if (h->buffered <= h->cfg.max_buffered) break;
-    if (oldest == c) continue;
-    if (oldest->state == READING_BODY)
-      reject(h, oldest, MHD_HTTP_SERVICE_UNAVAILABLE);
+  while (h->buffered > h->cfg.max_buffered && (victim = choose_victim(h, c))) {
+    if (victim->state == READING_BODY)
+      reject(h, victim, MHD_HTTP_SERVICE_UNAVAILABLE);
     else
-      abort_conn(h, oldest);
+      abort_conn(h, victim);
   }
 }
 
@@ -181,6 +201,19 @@ static void read_head(ph_httpd *h, conn *c) {
     enter(h, c, READING_BODY);
 }
 
+static void note_owner(void *owner, const char *name, const char *value) {
+  uint64_t *hash = owner;
+  if (strcasecmp(name, "Authorization") == 0) *hash = ph_hash(value, strlen(value), *hash);
+}
+
+static void buffer_body(ph_httpd *h, conn *c) {
+  if (!c->buffered && c->request.body.cap > SMALL_BYTES) {
+    c->owner = h->seed;
+    ph_httpd_each_header(&c->request, note_owner, &c->owner);
+  }
+  buffer(h, c, c->request.body.cap);
+}
+
 static void read_body(ph_httpd *h, conn *c, const char *data, size_t size) {
   ph_buf *body = &c->request.body;
   if (size == 0)
@@ -190,10 +223,23 @@ static void read_body(ph_httpd *h, conn *c, const char *data, size_t size) {
   else if (ph_buf_append(body, data, size) < 0)
     reject(h, c, MHD_HTTP_SERVICE_UNAVAILABLE);
   else
-    buffer(h, c, body->cap);
+    buffer_body(h, c);
 }
 
 /* ---- Callbacks of the library ---------------------------------------------------------------- */
+
+static void format_peer(conn *c) {
+  const struct sockaddr *peer =
+      ph__mhd.get_connection_info(c->mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+  const struct in6_addr *v6 = &((const struct sockaddr_in6 *)peer)->sin6_addr;
+  char *text = c->request.peer;
+  if (peer->sa_family == AF_INET)
+    inet_ntop(AF_INET, &((const struct sockaddr_in *)peer)->sin_addr, text, PH_HTTPD_PEER);
+  else if (IN6_IS_ADDR_V4MAPPED(v6))
+    inet_ntop(AF_INET, v6->s6_addr + 12, text, PH_HTTPD_PEER);
+  else
+    inet_ntop(AF_INET6, v6, text, PH_HTTPD_PEER);
+}
 
 static void on_connection(void *ctx, struct MHD_Connection *mhd, void **slot,
                           enum MHD_ConnectionNotificationCode code) {
@@ -208,6 +254,7 @@ static void on_connection(void *ctx, struct MHD_Connection *mhd, void **slot,
     }
     *c = (conn){.state = IDLE, .mhd = mhd, .fd = fd};
     ph_buf_init(&c->request.body, &h->env);
+    format_peer(c);
     start_timeout(h, c);
     h->info.descriptors++;
   } else if (c) {
@@ -351,7 +398,17 @@ void ph_httpd_reply(ph_httpd *h, ph_httpd_request *r, const ph_httpd_response *r
   enter(h, c, WRITING);
   c->sends_file = response->file != NULL;
   if (c->sends_file) h->info.descriptors++;
+  c->owner = response->owner;
   buffer(h, c, response->size);
+}
+
+size_t ph_httpd_unsent(const ph_httpd *h, uint64_t owner) {
+  size_t bytes = 0;
+  if (!h->shares[owner % SHARES]) return 0;
+  PH_EACH(const conn, c, &h->transfers, transfer) {
+    if (c->owner == owner) bytes += c->buffered;
+  }
+  return bytes;
 }
 
 int ph_httpd_detach(ph_httpd *h, ph_httpd_request *r) {
@@ -391,7 +448,7 @@ int ph_httpd_new(ph_loop *l, const ph_httpd_config *cfg, ph_httpd **out) {
   if (!ph__mhd_load()) return PH_ENOTSUP;
   ph_httpd *h = ph_alloc(l->env, sizeof *h);
   if (!h) return PH_ENOMEM;
-  *h = (ph_httpd){.env = *l->env, .cfg = *cfg, .info.listener = -1};
+  *h = (ph_httpd){.env = *l->env, .cfg = *cfg, .info.listener = -1, .seed = ph_random64(l->env)};
   ph_list_init(&h->ready);
   ph_list_init(&h->taken);
   ph_list_init(&h->timed);

@@ -12,14 +12,16 @@
 #include "base/buf.h"
 #include "net/tcp/loop.h"
 
-enum { PH_HTTPD_HEADERS = 16, PH_HTTPD_ADDRESS = 128 };
+enum { PH_HTTPD_HEADERS = 64, PH_HTTPD_ADDRESS = 128, PH_HTTPD_PEER = 46 };
 
 typedef struct ph_httpd ph_httpd;
 
 typedef struct ph_httpd_config {
   const char *listen;
   size_t max_body;
-  /* For all large bodies and responses in transit. Beyond it, the oldest transfer is aborted. */
+  /* For all large bodies and responses in transit. Beyond it, the oldest transfer is aborted; first
+   * those of an owner who holds more than a quarter. Bodies with equal Authorization headers have
+   * one owner. */
   size_t max_buffered;
   uint64_t timeout; /* for each of: being idle, reading a request, writing a response; ns */
 } ph_httpd_config;
@@ -35,8 +37,9 @@ typedef struct ph_httpd_info {
 /* Valid until the request is answered or detached, even if the client has gone. */
 typedef struct ph_httpd_request {
   const char *method, *version;
-  char *target; /* the path and the query, not decoded */
-  ph_buf body;  /* the taker may deinit it */
+  char peer[PH_HTTPD_PEER]; /* the client's IP address */
+  char *target;             /* the path and the query, not decoded */
+  ph_buf body;              /* the taker may deinit it */
 } ph_httpd_request;
 
 typedef struct ph_httpd_response {
@@ -46,6 +49,7 @@ typedef struct ph_httpd_response {
   const char *body; /* copied */
   size_t size;
   const char *file; /* a path, instead of the body */
+  uint64_t owner;   /* any number that identifies the recipient */
 } ph_httpd_response;
 
 /* A request that was not read to its end. The taker sends the status and closes the socket. */
@@ -76,6 +80,8 @@ void ph_httpd_each_header(ph_httpd_request *r, ph_httpd_header_fn *fn, void *ctx
 bool ph_httpd_is_own_user(ph_httpd_request *r);
 /* Closes the connection if the response is NULL or cannot be built. */
 void ph_httpd_reply(ph_httpd *h, ph_httpd_request *r, const ph_httpd_response *response);
+/* The bytes of this owner's large responses that are still being written. */
+size_t ph_httpd_unsent(const ph_httpd *h, uint64_t owner);
 /* Hands the socket over to the caller. -1: no descriptor is free, and the connection is closed. */
 int ph_httpd_detach(ph_httpd *h, ph_httpd_request *r);
 

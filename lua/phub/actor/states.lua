@@ -1,26 +1,9 @@
--- Reads the committed states of actors, and announces their changes.
+-- Reads the committed states of actors.
 local core = require "phub.core"
+local hub_states = require "phub.hub.states"
 local registry = require "phub.actor.registry"
 
-local states = {}
-
-local TOPIC_BYTES = 255
-
--- Actors with very long names may share a topic, which only causes a needless read.
-local function topic_of(id) return ("phub.actor " .. id):sub(1, TOPIC_BYTES) end
-
---- The topic that gets `true` after each change of the actor's state, and when a new instance has loaded that state.
----@param def phub.actor.definition
----@param name string|integer
----@return string
-function states.topic(def, name) return topic_of(registry.id(def, name)) end
-
---- Publishes that notice for the calling actor.
----@param instance { topic: string? }  remembers the topic
-function states.announce(instance)
-  instance.topic = instance.topic or topic_of(select(2, core.once_child()))
-  core.publish(instance.topic, true)
-end
+local states = { announce = require "phub.actor.notices".announce }
 
 --- Makes `self` of a saved state. Raises if the state is no table.
 ---@param def phub.actor.definition
@@ -39,30 +22,53 @@ local function migrate(def, state, version)
   return states.adopt(def, migrated == nil and state or migrated)
 end
 
---- The actor's committed state, in this node's version. Neither creates nor wakes the actor.
+--- The actor's committed state, as it is saved. Neither creates nor wakes the actor.
 ---@param def phub.actor.definition
 ---@param name string|integer
 ---@param timeout number
----@return table|false|nil state  false: the actor does not exist
----@return phub.error? err  `newer_state`, `bad_state`, or why the state cannot be reached
-function states.read(def, name, timeout)
-  local entry, saved
-  local _, err = require "phub.hub.states".read(registry.HUB, { registry.id(def, name) }, timeout,
+---@return string|false|nil packed  false: the actor does not exist
+---@return phub.error? err  why the state cannot be reached
+function states.fetch(def, name, timeout)
+  local entry
+  local _, err = hub_states.read(registry.HUB, { registry.id(def, name) }, timeout,
     function(entries) entry = entries[1] end)
   err = err or entry.err
-  if err and (err.code == "no_child" or err.code == "not_found") then
-    if not core.once_is_stopping(registry.HUB) then return false end
-    err = core.error("not_alive", "the hub of actors is stopping")
-  end
-  if not err then saved, err = core.state_unpack(entry.packed) end
+  if not err then return entry.packed end
+  if err.code ~= "no_child" and err.code ~= "not_found" then return nil, err end
+  if not core.once_is_stopping(registry.HUB) then return false end
+  return nil, core.error("not_alive", "the hub of actors is stopping")
+end
+
+--- Makes `self` of the result of `fetch`, in this node's version.
+---@param def phub.actor.definition
+---@param packed string|false
+---@return table|false|nil state  false: the actor does not exist
+---@return phub.error? err  `newer_state`, `bad_state`
+---@return string? revision  is equal for equal states
+function states.decode(def, packed)
+  if not packed then return false, nil, "" end
+  local saved, err = core.state_unpack(packed)
   if not saved then return nil, err end
-  if saved.state == nil then return false end
+  if saved.state == nil then return false, nil, "" end
   if saved.version > def.state_version then
     return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(saved.version))
   end
   local ok, state = pcall(migrate, def, saved.state, saved.version)
-  if ok then return state end
+  if ok then return state, nil, saved.revision end
   return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(saved.version, core.text(state)))
+end
+
+--- The actor's committed state: `fetch`, and then `decode`.
+---@param def phub.actor.definition
+---@param name string|integer
+---@param timeout number
+---@return table|false|nil state
+---@return phub.error? err
+function states.read(def, name, timeout)
+  local packed, err = states.fetch(def, name, timeout)
+  if packed == nil then return nil, err end
+  local state, problem = states.decode(def, packed)
+  return state, problem
 end
 
 return states

@@ -10,7 +10,7 @@ local TIMEOUT = "heartbeat-timeout"
 ---@class phub.command.launcher  the part in which `phub serve` differs from `phub run`
 ---@field name string  of the command
 ---@field load fun(file: string): function?, string?
----@field node_options fun(index: integer): table<string, string|true>  further options for one of several nodes
+---@field node_options fun(index: integer): table<string, string|string[]|true>  further options for one of several nodes
 
 ---@type phub.command.launcher
 local RUN = { name = "run", load = loadfile, node_options = function() return {} end }
@@ -87,7 +87,9 @@ local function spec_of(given, i, names, env, launcher)
   words[#words + 1] = launcher.name
   add_option(words, "name", names[i])
   for _, name in ipairs(ADDRESSES) do add_option(words, name, port_after(given[name], i)) end
-  for name, value in pairs(launcher.node_options(i)) do add_option(words, name, value) end
+  for name, value in pairs(launcher.node_options(i)) do
+    for _, each in ipairs(type(value) == "table" and value or { value }) do add_option(words, name, each) end
+  end
   add_option(words, TIMEOUT, given[TIMEOUT])
   for _, where in ipairs(given.join or {}) do add_option(words, "join", where) end
   for other, name in ipairs(names) do

@@ -42,6 +42,18 @@ end
 
 -- ---- one node ------------------------------------------------------------------------------------
 
+--- A word that is not NAME=NUMBER becomes a budget that gateway.check refuses.
+---@param given table
+---@return phub.gateway.options
+local function gateway_options(given)
+  local budgets = {}
+  for _, word in ipairs(given.budget or {}) do
+    local name, value = word:match "^([^=]*)=?(.*)$"
+    budgets[name] = math.tointeger(tonumber(value)) or value
+  end
+  return { listen = given.http, static = given.static, budgets = budgets }
+end
+
 ---@param given table
 ---@return string? problem
 local function start_serving(given)
@@ -52,7 +64,7 @@ local function start_serving(given)
   end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
-  local gateway, err = phub.gateway.start { listen = given.http, static = given.static }
+  local gateway, err = phub.gateway.start(gateway_options(given))
   if not gateway then return "--http: " .. assert(err).message end
   greet(given[1], gateway.address)
 end
@@ -133,8 +145,8 @@ local function complete(given)
   end
   if given[SIZE] and tonumber(given[SIZE]) < (tonumber(given.n) or 1) then return "--cluster-size is less than -n" end
   given[SIZE] = given[SIZE] or given.n or "1"
-  local _, err = require "phub".gateway.check { listen = given.http, static = given.static }
-  local FLAGS = { listen = "--http: ", static = "--static: ", secret = "" }
+  local _, err = require "phub".gateway.check(gateway_options(given))
+  local FLAGS = { listen = "--http: ", static = "--static: ", secret = "", budgets = "--budget: " }
   return err and (err.message:gsub("^invalid option: (%a+): ", FLAGS))
 end
 
@@ -168,7 +180,8 @@ local function serve(given)
     load = function() return load_program(given) end,
     node_options = function(index)
       local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
-      return { storage = storage, static = given.static, reload = given.reload, [SIZE] = given[SIZE] }
+      return { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
+        [SIZE] = given[SIZE] }
     end,
   })
 end
@@ -177,6 +190,7 @@ local options = {
   http = { value = "ADDRESS", help = "the gateway's address (default: 127.0.0.1:8080)" },
   storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
+  budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
   reload = { help = "restart when a loaded file changes" },
   [SIZE] = { value = "COUNT", help = "the number of nodes in the cluster (default: 1, or that of -n)" },
   [HEARTBEAT] = { value = "MS", help = "how long a node may be silent (default: 2000)" },

@@ -1,6 +1,5 @@
--- Who sends a request, and what they may do. The checks return the response that denies the request, or nil.
+-- Who sends a request. The checks return the response that denies the request, or nil.
 local core = require "phub.core"
-local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
 local token = require "phub.gateway.token"
 
@@ -74,23 +73,6 @@ function access.authenticate(request, config, url_token)
   if not is_backend then request.user, problem = token.verify(text, config, core.wall() / 1000) end
   if problem then return response.error(401, "unauthorized", problem) end
   if named then return response.bad_request "Phub-User works only without a secret; send the user's token" end
-end
-
---- The answer does not depend on the actor's state or existence.
----@param user phub.gateway.user?
----@param def phub.actor.definition
----@param name string
----@param action string  a method, or "view"
----@return phub.gateway.response?
-function access.authorize(user, def, name, action)
-  if #name == 0 or #name > registry.MAX_NAME then
-    return response.bad_request(("an actor's name has 1 to %d bytes"):format(registry.MAX_NAME))
-  end
-  if not user then return nil end
-  if not def.allow then return response.forbidden() end
-  local ok, verdict = xpcall(def.allow, debug.traceback, user, name, action)
-  if not ok then core.log("error", ("gateway: allow of %s has failed: %s"):format(def.name, core.text(verdict))) end
-  if not ok or verdict ~= true then return response.forbidden() end
 end
 
 return access

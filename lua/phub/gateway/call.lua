@@ -1,26 +1,48 @@
--- POST /TYPE/NAME/METHOD
-local access = require "phub.gateway.access"
-local backlog = require "phub.gateway.backlog"
+-- A client's call of a public method, whatever the transport: authorisation, arguments, budgets, and the call itself.
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
-local input = require "phub.gateway.input"
-local response = require "phub.gateway.response"
+local failure = require "phub.gateway.failure"
+local permission = require "phub.gateway.permission"
+local registry = require "phub.actor.registry"
 local signature = require "phub.internal.signature"
+local stored_keys = require "phub.gateway.stored_keys"
+local turns = require "phub.gateway.turns"
+
+local call = {}
+
+---@class phub.gateway.caller  an authenticated sender, for the time of one request
+---@field user? phub.gateway.user  nil for a backend
+---@field lease phub.gateway.lease
+
+---@class phub.gateway.call
+---@field def phub.actor.definition
+---@field name string
+---@field method string
+---@field body string  the text that holds the arguments
+---@field decode fun(body: string): table<string, any>?, string?  returns the arguments by name, or a problem
+---@field key? string
+---@field key_seconds? number
 
 local MAX_KEY = 128
 local KEY_SECONDS = 24 * 3600
 local CALL_BYTES, TEXT_FACTOR, TABLE_FACTOR = 4096, 4, 32 -- memory for a call, and for each byte of its body
+local MAX_CALL_BYTES = 64 << 20                           -- any call must fit into an idle gateway
+local MAX_HOLD_MS = 60000
 
 local signatures = {} ---@type table<string, phub.gateway.signature>  by their text
 
----@param request phub.gateway.request
+---@param def phub.actor.definition
+---@param method string
+---@return boolean
+function call.is_public(def, method) return def.public ~= nil and rawget(def.public, method) ~= nil end
+
+---@param wanted phub.gateway.call
+---@param sub? string
 ---@param timeout number
----@return table? options  for calls.invoke
+---@return phub.actor.call_options?
 ---@return string? problem
-local function options_of(request, timeout)
-  local key, lifetime = request.headers["idempotency-key"], request.headers["phub-key-lifetime"]
-  local sub = request.user and request.user.sub
-  local seconds = lifetime and (tonumber(lifetime:match "^%d+$") or 0) or KEY_SECONDS
+local function options_of(wanted, sub, timeout)
+  local key, seconds = wanted.key, wanted.key_seconds or KEY_SECONDS
   if seconds < 1 then return nil, "Phub-Key-Lifetime: a whole number of seconds expected, at least 1" end
   if not key then return { caller = sub, timeout = timeout } end
   if #key == 0 or #key > MAX_KEY then return nil, ("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY) end
@@ -30,13 +52,13 @@ local function options_of(request, timeout)
   }
 end
 
----@param declared string
----@param body string
+---@param wanted phub.gateway.call
 ---@return { n: integer, [integer]: any }?
 ---@return string? problem
-local function arguments_of(declared, body)
-  local named, problem = input.object(body)
+local function arguments_of(wanted)
+  local named, problem = wanted.decode(wanted.body)
   if not named then return nil, problem end
+  local declared = wanted.def.public[wanted.method]
   signatures[declared] = signatures[declared] or assert(signature.parse(declared))
   return signature.bind(signatures[declared], named)
 end
@@ -51,30 +73,87 @@ local function memory_of(args, body)
   return CALL_BYTES + #body * TEXT_FACTOR
 end
 
----@param request phub.gateway.request
----@param config phub.gateway.config
----@param def phub.actor.definition
----@param name string
----@param method string
----@return phub.gateway.response
-return function(request, config, def, name, method)
-  local declared = def.public and rawget(def.public, method)
-  if not declared then return response.not_found "there is no such public method" end
-  request.method_label = method
-  local options, bad_header = options_of(request, config.timeout) -- before `allow` can change the claims
-  local denial = access.authorize(request.user, def, name, method)
-  if denial then return denial end
-  local args, bad_body = arguments_of(declared, request.body)
-  if not (options and args) then return response.bad_request(assert(bad_header or bad_body)) end
-
-  local slot <close> = backlog.admit(def, name, memory_of(args, request.body), config.max_calls)
-  if not slot then return response.busy "too many calls are waiting, and this attempt did not run" end
-  local result, err = calls.invoke(def, name, method, args, options)
-  if not err then return response.json(result) end
-  if err.code == "timeout" and not err.waiting or err.code == "circular_call" then
-    backlog.hold(slot, def, name, config.timeout)
-  elseif err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
-    core.log("error", ("gateway: %s of %s: %s"):format(method, def.name, err.message))
-  end
-  return response.failure(err)
+--- About the size in which an actor stores this result or error.
+---@param outcome any
+---@return integer
+local function size_of(outcome)
+  if type(outcome) == "table" then outcome = core.state_pack(outcome) end
+  return type(outcome) == "string" and #outcome or 0
 end
+
+--- A timeout does not take a call out of the actor's mailbox. Such a call therefore counts until a ping that was sent after
+--- it is answered.
+---@param lease phub.gateway.lease
+---@param wanted phub.gateway.call
+---@param bytes integer
+---@param waited number  ms
+local function keep_counting(lease, wanted, bytes, waited)
+  if waited >= MAX_HOLD_MS then return end
+  local def, name, held = wanted.def, wanted.name, lease:fork()
+  held:add(registry.id(def, name), 1)
+  held:add("call_bytes", bytes)
+  local pid = core.spawn(function()
+    local _ <close> = held
+    calls.ping(def, name, MAX_HOLD_MS - waited)
+  end)
+  if not pid then held:close() end
+end
+
+--- Counts the reply of a user's call, and its key unless the call did not run.
+---@param lease phub.gateway.lease
+---@param key? phub.gateway.key
+---@param outcome any  the result or the error
+---@param failed? phub.gateway.failure
+local function count_reply(lease, key, outcome, failed)
+  local account, status = lease.account, failed and failed.status
+  local bytes = status == 504 and account.largest_reply or size_of(outcome)
+  if key and status ~= 503 then stored_keys.count(lease, key, bytes) end
+  account.largest_reply = math.max(account.largest_reply, bytes)
+end
+
+---@param lease phub.gateway.lease
+---@param wanted phub.gateway.call
+---@param args { n: integer, [integer]: any }
+---@param options phub.actor.call_options
+---@return any, phub.gateway.failure?
+local function invoke(lease, wanted, args, options)
+  local def, account, id = wanted.def, lease.account, registry.id(wanted.def, wanted.name)
+  local bytes = math.min(memory_of(args, wanted.body) + account.largest_reply, MAX_CALL_BYTES)
+  local denial, key = lease:take("call_bytes", bytes) or lease:take(id, 1), nil
+  if options.key and not (denial or account.is_backend) then
+    local lifetime = math.max(options.key_lifetime or KEY_SECONDS * 1000, options.timeout)
+    key, denial = stored_keys.reserve(lease, id, options.key, lifetime)
+  end
+  if denial then return nil, denial end
+
+  local result, err = calls.invoke(def, wanted.name, wanted.method, args, options)
+  local failed = err and failure.of_call(err)
+  if not account.is_backend then count_reply(lease, key, err or result, failed) end
+  if not err then return result end
+  if err.code == "timeout" and not err.waiting or err.code == "circular_call" then
+    keep_counting(lease, wanted, bytes, options.timeout)
+  elseif err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
+    core.log("error", ("gateway: %s of %s: %s"):format(wanted.method, def.name, err.message))
+  end
+  return nil, failed
+end
+
+--- Returns the method's result, which may be nil or false. What the call has held stays in the caller's lease.
+---@param caller phub.gateway.caller
+---@param timeout number
+---@param wanted phub.gateway.call
+---@return any, phub.gateway.failure?
+function call.run(caller, timeout, wanted)
+  if not call.is_public(wanted.def, wanted.method) then
+    return nil, failure.not_found "there is no such public method"
+  end
+  local options, bad_key = options_of(wanted, caller.user and caller.user.sub, timeout) -- `allow` can change the claims
+  local denial = permission.check(caller.user, wanted.def, wanted.name, wanted.method)
+  if denial then return nil, denial end
+  if not options then return nil, failure.bad_request(assert(bad_key)) end
+  local args, problem = turns.run(caller.lease.account, arguments_of, wanted)
+  if not args then return nil, failure.bad_request(problem) end
+  return invoke(caller.lease, wanted, args, options)
+end
+
+return call

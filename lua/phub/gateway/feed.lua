@@ -1,49 +1,100 @@
--- One process for each watched actor reads the committed state, and passes it to the watchers on this node.
+-- One process for each watched actor learns its committed states, and passes them to the watchers on this node.
 --
--- Views never go backwards, even across connections and nodes: a feed's reads do not overlap, and a watcher gets only the
--- results of reads that began after it had joined. Notices carry no data, because a crash after a commit loses them.
+-- Views never go backwards, even across connections and nodes: a feed's reads do not overlap, a watcher begins with the
+-- result of a read that began after it had joined, and a notice replaces a read only if its state is provably no older than
+-- the last one (phub/actor/notices.lua). A crash after a commit loses the notice, so reads remain the fallback.
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
+local json = require "phub.json"
 local metrics = require "phub.gateway.metrics"
 local node = require "phub.node"
+local notices = require "phub.actor.notices"
+local registry = require "phub.actor.registry"
 local states = require "phub.actor.states"
+local turns = require "phub.gateway.turns"
 local view = require "phub.gateway.view"
 
 local feed = {}
 
-local PAUSE_MS = 50      -- between the beginnings of two reads
+local PAUSE_MS = 50      -- between the beginnings of two updates
 local WATCHER_MS = 0.05  -- a change for very many watchers lengthens that pause, to leave time for calls
 local REFRESH_MS = 30000 -- `phub stop` publishes nothing
 -- A read from a database can overtake the subscription, or the last commit of a node that has crashed. One more read follows.
 local SETTLE_MS = 1000
 local READ_MS, RETRY_MS = 5000, 250
 local GIVE_UP_MS = 10000 -- of failed reads. The watchers are closed, so that their clients try another node
+local LARGE_BYTES = 16384
+local KEEP_MS = 1000     -- for which slow watchers may keep a large state in memory
+local WEAK = { __mode = "v" }
 
 ---@class phub.gateway.snapshot
----@field state table|false  false if the actor does not exist
----@field backend_event? string  the same for all backends, so it is made once
+---@field state? table|false  false if the actor does not exist; nil once the snapshot has expired (see feed.refresh)
+---@field watchers integer  how many the feed had
+---@field events table<phub.gateway.event_format, phub.gateway.shared_events>
 
----@class phub.gateway.watcher  neither function may wait
----@field update fun(self: phub.gateway.watcher, source: phub.gateway.feed, snapshot: phub.gateway.snapshot)
----@field close fun(self: phub.gateway.watcher)
+---@class phub.gateway.feed_reader  neither function may wait
+---@field update fun(self: phub.gateway.feed_reader, source: phub.gateway.feed, snapshot: phub.gateway.snapshot)
+---@field close fun(self: phub.gateway.feed_reader)
 
 ---@class phub.gateway.feed
----@field path string  TYPE/NAME
+---@field quoted_path string  TYPE/NAME as JSON
 ---@field def phub.actor.definition
 ---@field name string
+---@field package id string  of the actor
 ---@field package pid? phub.pid  nil until the server runs
+---@field package subscription phub.actor.subscription
 ---@field package reads integer  that have begun
 ---@field package delivered integer  the value of `reads` for the last successful one
----@field package digest? string  of its state
+---@field package revision? string  of the last state that was delivered
+---@field package announced? string  a packed state from a notice, which waits for the end of the pause
 ---@field package paused_until number
 ---@field package due number  the time of the next read
 ---@field package failing_since? number
 ---@field package unsettled_until number
----@field package watchers table<phub.gateway.watcher, integer>  the value of `reads` when each joined
+---@field package watchers table<phub.gateway.feed_reader, integer>  the value of `reads` when each joined
 ---@field package count integer  of the watchers
 
-local feeds = {} ---@type table<string, phub.gateway.feed>  by path
+local feeds = {} ---@type table<string, phub.gateway.feed>  by the actor's id
 local monitor ---@type phub.ref?
+local large_states = { turn = 0, spent = 0 } ---@type phub.gateway.turn_taker
+
+-- ---- delivering ----------------------------------------------------------------------------------
+
+---@param weak phub.gateway.snapshot[]
+local function expire_later(weak)
+  core.spawn(function()
+    core.sleep(KEEP_MS)
+    local snapshot = weak[1]
+    if snapshot then snapshot.state, snapshot.events = nil, {} end
+  end)
+end
+
+--- An unchanged state goes only to new watchers. Otherwise each client that joins would cost a view for all the others.
+---@param self phub.gateway.feed
+---@param packed string|false
+---@param began number
+---@return phub.error?
+local function deliver(self, packed, began)
+  local is_large = packed and #packed > LARGE_BYTES
+  local state, err, revision
+  if is_large then
+    state, err, revision = turns.run(large_states, view.decode, self.def, packed)
+  else
+    state, err, revision = view.decode(self.def, packed)
+  end
+  if err then return err end
+  local oldest = revision == self.revision and self.delivered or 0
+  local snapshot, updates = { state = state, watchers = self.count, events = {} }, 0
+  for watcher, joined in next, self.watchers do
+    if joined >= oldest and joined < self.reads then
+      watcher:update(self, snapshot)
+      updates = updates + 1
+    end
+  end
+  if is_large and updates > 0 then expire_later(setmetatable({ snapshot }, WEAK)) end
+  self.revision, self.delivered = revision, self.reads
+  self.paused_until = began + math.max(PAUSE_MS, updates * WATCHER_MS)
+end
 
 -- ---- the server of one feed, which has no coroutine while it is idle -----------------------------
 
@@ -60,52 +111,52 @@ local function read_within(self, ms)
   gen_server.timer("read", due - now)
 end
 
---- An unchanged state goes only to new watchers. Otherwise each client that joins would cost a view for all the others.
----@param self phub.gateway.feed
----@param state table|false
----@return integer  the number of watchers that have got the state
-local function deliver(self, state)
-  local packed = core.once_pack(state, "state")
-  local digest = packed and core.hmac_sha256("state", packed)
-  local oldest = digest and digest == self.digest and self.delivered or 0
-  local snapshot, count = { state = state }, 0
-  for watcher, joined in pairs(self.watchers) do
-    if joined >= oldest and joined < self.reads then
-      watcher:update(self, snapshot)
-      count = count + 1
-    end
-  end
-  self.digest, self.delivered = digest, self.reads
-  return count
-end
-
 ---@param self phub.gateway.feed
 ---@return boolean  false if the feed gives up
 local function read(self)
   local began = core.now()
-  self.reads, self.due = self.reads + 1, math.huge
-  local state, err = view.read(self.def, self.name, READ_MS)
-  local updates = err and 0 or deliver(self, state or false)
-  self.paused_until = began + math.max(PAUSE_MS, updates * WATCHER_MS)
+  self.reads, self.due, self.announced, self.paused_until = self.reads + 1, math.huge, nil, began + PAUSE_MS
+  local packed, err = states.fetch(self.def, self.name, READ_MS)
+  err = err or deliver(self, packed or false, began)
+  self.subscription:note_read(not err and packed or nil)
   self.failing_since = err and (self.failing_since or began)
   read_within(self, err and RETRY_MS or began < self.unsettled_until and SETTLE_MS or REFRESH_MS)
   return not err or err.code ~= "newer_state" and core.now() - self.failing_since < GIVE_UP_MS
 end
 
----@param path string
+---@param self phub.gateway.feed
+local function deliver_announced(self)
+  local packed = self.announced
+  self.announced = nil
+  if packed and deliver(self, packed, core.now()) then read_within(self, 0) end
+end
+
+---@param self phub.gateway.feed
+---@param notice any
+local function handle_notice(self, notice)
+  local packed, is_waiting = self.subscription:state_in(notice), self.announced ~= nil
+  if not packed then return read_within(self, 0) end
+  self.announced = packed
+  if is_waiting then return end
+  local pause = self.paused_until - core.now()
+  if pause > 0 then gen_server.timer("announced", pause) else deliver_announced(self) end
+end
+
+---@param id string
 ---@return phub.gateway.feed
-function server.init(path)
-  local self = feeds[path]
-  self.pid = core.self()
-  assert(core.subscribe(states.topic(self.def, self.name)))
+function server.init(id)
+  local self = feeds[id]
+  self.pid, self.subscription = core.self(), notices.subscribe(id)
   read_within(self, 0)
   return self
 end
 
 ---@param self phub.gateway.feed
----@param message any  anything but the timer is a reason to read
+---@param message any
 function server.handle_info(self, message)
+  if message[1] == "topic" then return handle_notice(self, message[3]) end
   if message[1] ~= "timer" then return read_within(self, 0) end
+  if message[2] == "announced" then return deliver_announced(self) end
   if self.count > 0 and read(self) then return end
   server.terminate(self) -- before another watcher can join
   return gen_server.stopping "normal"
@@ -113,9 +164,9 @@ end
 
 ---@param self phub.gateway.feed
 function server.terminate(self)
-  if feeds[self.path] ~= self then return end
-  feeds[self.path], metrics.watched_actors = nil, metrics.watched_actors - 1
-  for watcher in pairs(self.watchers) do watcher:close() end
+  if feeds[self.id] ~= self then return end
+  feeds[self.id], metrics.watched_actors = nil, metrics.watched_actors - 1
+  for watcher in next, self.watchers do watcher:close() end
 end
 
 -- ---- watchers ------------------------------------------------------------------------------------
@@ -126,38 +177,48 @@ local function wake(self)
 end
 
 local function on_node_change()
-  for _, each in pairs(feeds) do
+  for _, each in next, feeds do
     each.unsettled_until = core.now() + SETTLE_MS
     wake(each)
   end
 end
 
+--- Has the current state sent to a watcher, even if it has not changed. Does not wait.
+---@param self phub.gateway.feed
+---@param watcher phub.gateway.feed_reader
+function feed.refresh(self, watcher)
+  if (self.watchers[watcher] or -1) >= self.delivered then return end
+  self.watchers[watcher] = self.reads
+  wake(self)
+end
+
 --- Does not wait.
 ---@param def phub.actor.definition
 ---@param name string
----@param watcher phub.gateway.watcher  joins each actor at most once
+---@param watcher phub.gateway.feed_reader  joins each actor at most once
 ---@return phub.gateway.feed
 function feed.join(def, name, watcher)
   monitor = monitor or node.monitor(on_node_change)
-  local path = def.name .. "/" .. name
-  local self = feeds[path]
+  local id = registry.id(def, name)
+  local self = feeds[id]
   if not self then
     self = {
-      path = path, def = def, name = name, reads = 0, delivered = 0, watchers = {}, count = 0,
+      id = id, quoted_path = assert(json.encode(def.name .. "/" .. name)), def = def, name = name,
+      reads = 0, delivered = 0, watchers = {}, count = 0,
       paused_until = -math.huge, due = math.huge, unsettled_until = core.now() + SETTLE_MS,
     }
     assert(core.spawn(function()
-      if not gen_server.start(server, path) then server.terminate(self) end
+      if not gen_server.start(server, id) then server.terminate(self) end
     end))
-    feeds[path], metrics.watched_actors = self, metrics.watched_actors + 1
+    feeds[id], metrics.watched_actors = self, metrics.watched_actors + 1
   end
-  self.watchers[watcher], self.count = self.reads, self.count + 1
-  wake(self)
+  feed.refresh(self, watcher)
+  self.count = self.count + 1
   return self
 end
 
 ---@param self phub.gateway.feed
----@param watcher phub.gateway.watcher
+---@param watcher phub.gateway.feed_reader
 function feed.leave(self, watcher)
   self.watchers[watcher], self.count = nil, self.count - 1
   if self.count == 0 then wake(self) end

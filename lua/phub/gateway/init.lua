@@ -1,11 +1,17 @@
 -- The gateway offers the public methods and the views of actors over HTTP (doc/api/gateway.md).
 --
---   server.lua   connections, and a process for each request
---   routes.lua   parses the URL (input.lua), authenticates (access.lua, token.lua), and chooses one of:
---                call.lua with backlog.lua, view.lua, stream.lua with feed.lua, openapi.lua, static.lua
+-- The modules that know HTTP:
+--   server.lua     connections, and a process for each request
+--   router.lua     parses the URL (input.lua), authenticates (access.lua, token.lua), and chooses one of
+--                  endpoints.lua, stream.lua, lists.lua, openapi.lua and static.lua
+-- The modules that serve any transport, and report failures as the values of failure.lua:
+--   call.lua       a call; permission.lua asks `allow`
+--   view.lua       a view; watcher.lua and feed.lua keep it live
+--   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
 local access = require "phub.gateway.access"
+local Budgets = require "phub.gateway.budgets"
 local core = require "phub.core"
-local routes = require "phub.gateway.routes"
+local router = require "phub.gateway.router"
 local schema = require "phub.internal.schema"
 local secrets = require "phub.internal.secrets"
 local Server = require "phub.gateway.server"
@@ -24,6 +30,7 @@ local gateway = {}
 ---@field max_body? integer  bytes; default 1 MiB
 ---@field max_calls? integer  unanswered calls to one actor; default 128
 ---@field max_connections? integer  default 10000
+---@field budgets? phub.gateway.budget_options
 
 ---@class phub.gateway.config : phub.gateway.verifier
 ---@field listen string
@@ -32,6 +39,7 @@ local gateway = {}
 ---@field io_timeout integer
 ---@field max_body integer
 ---@field max_calls integer
+---@field budgets phub.gateway.budgets
 ---@field max_connections integer
 
 ---@class phub.gateway.handle
@@ -54,7 +62,7 @@ local RULES = {
     if type(value) ~= "string" or select(2, core.real_path(value)) ~= "directory" then return "a directory" end
   end,
   timeout = schema.integer(1), io_timeout = schema.integer(1), max_body = schema.integer(1, 32 << 20),
-  max_calls = schema.integer(1), max_connections = schema.integer(1),
+  max_calls = schema.integer(1), max_connections = schema.integer(1), budgets = schema.table,
 }
 
 local running = {} ---@type table<phub.gateway.server, true>
@@ -84,11 +92,14 @@ local function read_audience(given) return given or (os.getenv "PHUB_GATEWAY_AUD
 local function configure(options)
   local wrong, message = schema.check(options, RULES)
   if wrong ~= nil then return core.refuse("invalid_option", tostring(wrong), message) end
+  wrong, message = schema.check(options.budgets or {}, Budgets.RULES)
+  if wrong ~= nil then return core.refuse("invalid_option", "budgets", ("%s: %s"):format(wrong, message)) end
   local forms, err = read_secret(options.secret)
   if err then return nil, err end
   local config = {} ---@type table<string, any>
   config.secrets, config.audience, config.static = forms, read_audience(options.audience), options.static
   for name, default in pairs(DEFAULTS) do config[name] = options[name] or default end
+  config.budgets = Budgets.new(options.budgets, config.max_calls)
   if forms or access.is_loopback(config.listen) then return config end
   return core.refuse("invalid_option", "listen", "an address other than loopback needs a secret in " .. VARIABLE)
 end
@@ -111,7 +122,7 @@ function gateway.start(options)
   local config, err = configure(options or {})
   if not config then return nil, err end
   local server
-  server, err = Server.start(config, routes)
+  server, err = Server.start(config, router)
   if not server then return nil, err end
   running[server] = true
   if not config.secrets then

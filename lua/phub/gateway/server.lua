@@ -2,6 +2,7 @@
 -- This module knows nothing about actors. phub's own code is not preempted, so its processes share tables freely.
 local core = require "phub.core"
 local metrics = require "phub.gateway.metrics"
+local reclaim = require "phub.gateway.reclaim"
 local response = require "phub.gateway.response"
 local Socket = require "phub.gateway.socket"
 
@@ -10,15 +11,16 @@ local RESERVED_FILES = 256 -- for the cluster, the storage and the program
 local MAX_BUFFERED = 64 << 20
 local POLL_MS = 10
 
----@class phub.gateway.request
+---@class phub.gateway.request : phub.gateway.caller  the router sets `user` and `lease`, and the server closes the lease
 ---@field method string
 ---@field target string
 ---@field version string  such as "HTTP/1.1"
 ---@field is_from_own_user boolean  the peer is of the node's OS user or root; found out only without a secret
+---@field address string  the client's IP address
 ---@field body string
 ---@field headers table<string, string|false>  by name in lower case; false if the header is repeated
+---@field repeated? table<string, string[]>  the values of the repeated headers
 ---@field query table<string, string[]>  set by the router
----@field user? phub.gateway.user  set by the router; nil for a backend
 ---@field type_label string  for metrics: a declared type, or ""
 ---@field method_label string  for metrics: a public method, the name of a route, or ""
 
@@ -66,10 +68,11 @@ function Server:reject(raw, status)
   end)
 end
 
--- Closes the connection of a request whose process ends without a response. The client then knows that the outcome is
--- unknown.
+-- Releases what a request holds, and closes the connection if its process ends without a response. The client then knows
+-- that the outcome is unknown.
 local Pending = {}
 function Pending:__close()
+  if self.request and self.request.lease then self.request.lease:close() end
   if not self.handle or self.server.state == "closed" then return end
   self.server.httpd:reply(self.handle)
   self.server:schedule_turn()
@@ -82,22 +85,25 @@ end
 function Server:answer(handle)
   if self.state == "closed" then return end
   local pending <close> = setmetatable({ server = self, handle = handle }, Pending)
-  local began, method, target, body, headers, version = core.now(), self.httpd:read(handle)
-  if method ~= "POST" then body = "" end -- no limit would count it while the request waits
+  local began, method, target, body, version, address, headers, repeated = core.now(), self.httpd:read(handle)
   local request = {
     method = method, target = target, body = body, headers = headers, type_label = "", method_label = "",
     version = version, is_from_own_user = not self.config.secrets and self.httpd:is_own_user(handle),
+    address = address, repeated = repeated,
   }
+  pending.request = request
   local reply, raw = self.handler(request, self.config), nil
   if self.state == "closed" then return end
   if reply.stream and self.state == "draining" then reply = response.busy "the gateway is stopping" end
   if reply.stream then
     raw = self.httpd:detach(handle)
   else
-    self.httpd:reply(handle, reply.status, reply.headers, reply.body, reply.file)
+    local owner = request.lease and request.lease.account.number
+    self.httpd:reply(handle, reply.status, reply.headers, reply.body, reply.file, owner)
   end
   pending.handle = nil
   self:schedule_turn()
+  reclaim.note(#reply.body)
   metrics.count(request.type_label, request.method_label, reply.status, core.now() - began)
   if raw then return self:adopt(raw), reply end
 end
@@ -181,6 +187,9 @@ function Server.start(config, handler)
     max_descriptors = math.min(config.max_connections, math.max(files - RESERVED_FILES, files // 2)),
     has_turn_scheduled = false,
   }, Server)
+  config.budgets.transport = {
+    max_connections = self.max_descriptors, unsent = function(owner) return httpd:unsent(owner) end,
+  }
   self.address, self.listener, self.events = httpd:endpoints()
   keep_running(Server.pump, self)
   keep_running(Server.listen, self)

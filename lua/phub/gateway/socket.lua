@@ -5,7 +5,7 @@ local core = require "phub.core"
 local LINGER_MS = 2000
 local REASONS = { [200] = "OK", [400] = "Bad Request", [413] = "Content Too Large", [503] = "Service Unavailable" }
 
----@class phub.gateway.socket
+---@class phub.gateway.socket : phub.gateway.sink
 ---@field private raw table  the userdata of lua/src/gateway/detached.c
 ---@field private timeout number  for one write, in ms
 ---@field private on_close? fun(socket: phub.gateway.socket)  nil once the socket is closed

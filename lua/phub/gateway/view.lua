@@ -1,63 +1,159 @@
--- GET /TYPE/NAME, and the views that streams send.
-local access = require "phub.gateway.access"
+-- Reads actors' states and turns them into views, whatever the transport.
 local core = require "phub.core"
+local failure = require "phub.gateway.failure"
+local future = require "phub.future"
 local json = require "phub.json"
-local response = require "phub.gateway.response"
+local permission = require "phub.gateway.permission"
 local states = require "phub.actor.states"
+local turns = require "phub.gateway.turns"
 
-local view = {
-  FAILURE = { code = "view_failed", message = "the view has failed; the server's log has the reason" },
-}
+local view = {}
 
-local HEADERS = response.headers "application/json"
+local FAILED = failure.new(500, "view_failed", "the view has failed; the server's log has the reason")
+local FAILED_JSON = assert(json.encode(FAILED.error))
+local MAX_READERS = 8     -- of one user. The size of a state is unknown until it has arrived
+local SHARING_TRIALS = 32 -- results of one state that are compared although none has been equal to another
+local SEED = core.once_random()
+local WEAK = { __mode = "v" }
 
 ---@param user phub.gateway.user?
 ---@param def phub.actor.definition?
 ---@param name string
----@return phub.gateway.response? denial
+---@return phub.gateway.failure? denial
 function view.authorize(user, def, name)
-  if not (def and def.view) then return response.not_found "there is no such actor type with a view" end
-  return access.authorize(user, def, name, "view")
+  if not (def and def.view) then return failure.not_found "there is no such actor type with a view" end
+  return permission.check(user, def, name, "view")
 end
 
---- Like states.read, and logs a failed migration, of which the actor's own node may know nothing.
+--- Like states.decode, and logs a failed migration, of which the actor's own node may know nothing.
 ---@param def phub.actor.definition
----@param name string
----@param timeout number
----@return table|false|nil, phub.error?
-function view.read(def, name, timeout)
-  local state, err = states.read(def, name, timeout)
+---@param packed string|false
+---@return table|false|nil state, phub.error? err, string? revision
+function view.decode(def, packed)
+  local state, err, revision = states.decode(def, packed)
   if err and err.code == "bad_state" then core.log("error", ("gateway: %s: %s"):format(def.name, err.message)) end
-  return state, err
+  return state, err, revision
 end
 
 ---@param def phub.actor.definition
----@param state table
----@param user phub.gateway.user?
+---@param ok boolean  whether the view function has returned
+---@param value any  its result or its error
 ---@return string?  JSON; nil if the view has failed, which is logged
-function view.render(def, state, user)
-  local ok, value = xpcall(def.view, debug.traceback, state, user)
+local function encode(def, ok, value)
   local text, err = nil, value
   if ok then text, err = json.encode(value) end
   if not text then core.log("error", ("gateway: the view of %s has failed: %s"):format(def.name, core.text(err))) end
   return text
 end
 
----@param request phub.gateway.request
----@param config phub.gateway.config
+-- ---- single views --------------------------------------------------------------------------------
+
+---@class phub.gateway.readers  a semaphore, which <close> releases
+---@field count integer
+---@field [integer] phub.future.object  of the requests that wait
+local Readers = {}
+
+function Readers:__close()
+  if self[1] then table.remove(self, 1):resolve(true) else self.count = self.count - 1 end
+end
+
+--- The wait is bounded, since each of the earlier readers has a deadline.
+---@param account phub.gateway.account
+---@return phub.gateway.readers?
+local function await_reading(account)
+  if account.is_backend then return nil end
+  local readers = account.readers or setmetatable({ count = 0 }, Readers)
+  account.readers = readers
+  if readers.count < MAX_READERS then
+    readers.count = readers.count + 1
+  else
+    readers[#readers + 1] = future.new()
+    readers[#readers]:await(math.huge)
+  end
+  return readers
+end
+
+---@param err phub.error
+---@return phub.gateway.failure
+local function unreadable(err) return failure.new(503, err.code, "the actor's state cannot be read at the moment") end
+
+---@param caller phub.gateway.caller
+---@param def phub.actor.definition
+---@param packed string|false
+---@return string?, phub.gateway.failure?
+local function render(caller, def, packed)
+  local denial = caller.lease.account:check("unsent_bytes", 0)
+  if denial then return nil, denial end
+  local state, err = view.decode(def, packed)
+  if err then return nil, unreadable(err) end
+  if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
+  local text = encode(def, xpcall(def.view, debug.traceback, state, caller.user))
+  return text, not text and FAILED or nil
+end
+
+--- Authorises the caller, and returns the actor's current view as JSON.
+---@param caller phub.gateway.caller
+---@param timeout number
 ---@param def phub.actor.definition
 ---@param name string
----@return phub.gateway.response
-function view.get(request, config, def, name)
-  request.method_label = "view"
-  local denial = view.authorize(request.user, def, name)
-  if denial then return denial end
-  local state, err = view.read(def, name, config.timeout)
-  if err then return response.error(503, err.code, "the actor's state cannot be read at the moment") end
-  if not state then return response.error(404, "no_actor", "the actor does not exist") end
-  local text = view.render(def, state, request.user)
-  if not text then return response.json({ error = view.FAILURE }, 500) end
-  return { status = 200, headers = HEADERS, body = text .. "\n" }
+---@return string?, phub.gateway.failure?
+function view.get(caller, timeout, def, name)
+  local denial = view.authorize(caller.user, def, name)
+  if denial then return nil, denial end
+  local account, deadline = caller.lease.account, core.now() + timeout
+  local _ <close> = await_reading(account)
+  local packed, err = states.fetch(def, name, math.max(deadline - core.now(), 0))
+  if err then return nil, unreadable(err) end
+  return turns.run(account, render, caller, def, packed)
+end
+
+-- ---- live views ----------------------------------------------------------------------------------
+
+--- Frames a JSON object for a transport.
+---@alias phub.gateway.event_format fun(object: string, is_failure: boolean): string
+
+---@class phub.gateway.event
+---@field text string
+---@field fingerprint integer
+
+--- The events of one snapshot in one format. They are weak, so only the watchers that are still writing keep them.
+---@class phub.gateway.shared_events
+---@field by_result table<string|true, phub.gateway.event>  by the packed result of the view; `true`: that of all backends
+---@field credit integer  packing is wasted if each user has another view, so it stops when this reaches 0
+
+---@param source phub.gateway.feed
+---@param text string?  nil if the view has failed
+---@param format phub.gateway.event_format
+---@return phub.gateway.event
+local function new_event(source, text, format)
+  local member = text and ',"view":' or ',"error":'
+  text = format('{"actor":' .. source.quoted_path .. member .. (text or FAILED_JSON) .. "}", not text)
+  return { text = text, fingerprint = core.fingerprint(text, SEED) }
+end
+
+--- The event that shows a state to a user. Users whose views are equal share one event, which is encoded once.
+---@param source phub.gateway.feed
+---@param snapshot phub.gateway.snapshot
+---@param state table|false  of the snapshot
+---@param user phub.gateway.user?
+---@param format phub.gateway.event_format
+---@return phub.gateway.event
+function view.event(source, snapshot, state, user, format)
+  if not state then return new_event(source, "null", format) end
+  local def, shared = source.def, snapshot.events[format]
+  if not shared then
+    shared = { by_result = setmetatable({}, WEAK), credit = snapshot.watchers > 1 and SHARING_TRIALS or 0 }
+    snapshot.events[format] = shared
+  end
+  local event = not user and shared.by_result[true]
+  if event then return event end
+  local ok, value = xpcall(def.view, debug.traceback, state, user)
+  local result = not user or ok and shared.credit > 0 and core.state_pack(value)
+  event = result and shared.by_result[result]
+  shared.credit = shared.credit + (event and SHARING_TRIALS or -1)
+  event = event or new_event(source, encode(def, ok, value), format)
+  if result then shared.by_result[result] = event end
+  return event
 end
 
 return view

@@ -13,7 +13,7 @@ typedef struct lph_detached lph_detached;
 lph_detached *lph_detached_push(lua_State *L);
 void lph_detached_adopt(lph_detached *socket, int fd);
 
-/* crypto.c, system.c */
-extern const luaL_Reg lph_crypto_functions[], lph_system_functions[];
+/* crypto.c, fingerprint.c, system.c */
+extern const luaL_Reg lph_crypto_functions[], lph_fingerprint_functions[], lph_system_functions[];
 
 #endif

@@ -28,6 +28,8 @@ static ph_httpd_request *check_handle(lua_State *L) {
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
+enum { HEADERS = 8, REPEATED }; /* on the stack of httpd_read */
+
 /* Lua may raise an error, so it is not called from inside the library. */
 static void collect_header(void *buf, const char *name, const char *value) {
   const char *pair[] = {name, value};
@@ -41,19 +43,36 @@ static void push_lower(lua_State *L, const char *text) {
   luaL_pushresult(&b);
 }
 
-/* Adds a header to the table on the top. A repeated header becomes false. [-0, +0] */
+/* Appends the value on the top to the list of the name below it, in the table at REPEATED [-1, +0]
+ */
+static void add_repetition(lua_State *L) {
+  if (lua_isnil(L, REPEATED)) {
+    lua_newtable(L);
+    lua_replace(L, REPEATED);
+  }
+  luaL_getsubtable(L, REPEATED, lua_tostring(L, -2));
+  lua_insert(L, -2);
+  lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+  lua_pop(L, 1);
+}
+
+/* Adds a header to the table at HEADERS. A repeated header becomes false. [-0, +0] */
 static void set_header(lua_State *L, const char *name, const char *value) {
   size_t n = strlen(value);
   while (n > 0 && (value[n - 1] == ' ' || value[n - 1] == '\t')) n--;
   push_lower(L, name);
   lua_pushvalue(L, -1);
-  bool is_repeated = lua_rawget(L, -3) != LUA_TNIL;
-  lua_pop(L, 1);
-  if (is_repeated)
-    lua_pushboolean(L, false);
+  int earlier = lua_rawget(L, HEADERS);
+  if (earlier == LUA_TSTRING)
+    add_repetition(L);
   else
-    lua_pushlstring(L, value, n);
-  lua_rawset(L, -3);
+    lua_pop(L, 1);
+  lua_pushlstring(L, value, n);
+  if (earlier != LUA_TNIL) {
+    add_repetition(L);
+    lua_pushboolean(L, false);
+  }
+  lua_rawset(L, HEADERS);
 }
 
 /* take() -> the handle of a complete request, or nothing */
@@ -63,25 +82,29 @@ static int httpd_take(lua_State *L) {
   return r ? 1 : 0;
 }
 
-/* read(handle) -> method, target, body, headers by their names in lower case, version */
+/* read(handle) -> method, target, body, version, the peer's address, headers by their names in
+ * lower case, and lists of the values of repeated headers or nil */
 static int httpd_read(lua_State *L) {
   server *s = check_open(L);
   ph_httpd_request *r = check_handle(L);
   const char *pair[2];
+  lua_settop(L, 2);
   lua_pushstring(L, r->method);
   lua_pushstring(L, r->target);
   lua_pushlstring(L, (const char *)ph_buf_at(&r->body), ph_buf_size(&r->body));
+  lua_pushstring(L, r->version);
+  lua_pushstring(L, r->peer);
   ph_buf_deinit(&r->body);
   ph_buf_reset(&s->headers);
   ph_httpd_each_header(r, collect_header, &s->headers);
   if (s->headers.oom) return lph_raise(L, PH_ENOMEM, NULL);
   lua_createtable(L, 0, (int)(ph_buf_size(&s->headers) / sizeof pair));
+  lua_pushnil(L);
   for (size_t at = 0; at < ph_buf_size(&s->headers); at += sizeof pair) {
     memcpy(pair, ph_buf_at(&s->headers) + at, sizeof pair);
     set_header(L, pair[0], pair[1]);
   }
-  lua_pushstring(L, r->version);
-  return 5;
+  return REPEATED - 2;
 }
 
 /* is_own_user(handle) -> whether the peer belongs to this OS user or to root */
@@ -109,7 +132,16 @@ static int httpd_take_rejection(lua_State *L) {
   return 2;
 }
 
-/* reply(handle, status, headers, body[, file]); without a status the connection is closed */
+/* Adds the header whose name is at `name`, and whose value is on the top. */
+static void add_header(lua_State *L, ph_httpd_response *r, int name) {
+  bool is_text = lua_type(L, name) == LUA_TSTRING && lua_type(L, -1) == LUA_TSTRING;
+  luaL_argcheck(L, is_text && r->header_count < PH_HTTPD_HEADERS, 4, "invalid headers");
+  r->headers[r->header_count][0] = lua_tostring(L, name);
+  r->headers[r->header_count++][1] = lua_tostring(L, -1);
+}
+
+/* reply(handle, status, headers, body[, file[, owner]]); without a status the connection is closed.
+ * A header's value is a string, or a list of strings. */
 static int httpd_reply(lua_State *L) {
   ph_httpd *h = check_open(L)->httpd;
   ph_httpd_response r = {.status = (unsigned)luaL_optinteger(L, 3, 0)};
@@ -117,15 +149,27 @@ static int httpd_reply(lua_State *L) {
     luaL_checktype(L, 4, LUA_TTABLE);
     r.body = luaL_checklstring(L, 5, &r.size);
     r.file = luaL_optstring(L, 6, NULL);
+    r.owner = (uint64_t)luaL_optinteger(L, 7, 0);
     for (lua_pushnil(L); lua_next(L, 4); lua_pop(L, 1)) {
-      bool is_text = lua_type(L, -2) == LUA_TSTRING && lua_type(L, -1) == LUA_TSTRING;
-      luaL_argcheck(L, is_text && r.header_count < PH_HTTPD_HEADERS, 4, "invalid headers");
-      r.headers[r.header_count][0] = lua_tostring(L, -2);
-      r.headers[r.header_count++][1] = lua_tostring(L, -1);
+      if (!lua_istable(L, -1)) {
+        add_header(L, &r, -2);
+        continue;
+      }
+      for (lua_Integer i = 1; lua_rawgeti(L, -1, i) != LUA_TNIL; lua_pop(L, 1), i++)
+        add_header(L, &r, -3);
+      lua_pop(L, 1);
     }
   }
   ph_httpd_reply(h, check_handle(L), r.status ? &r : NULL);
   return 0;
+}
+
+/* unsent(owner) -> bytes of the owner's responses that are being written; 0 after `close` */
+static int httpd_unsent(lua_State *L) {
+  const ph_httpd *h = ((server *)luaL_checkudata(L, 1, httpd_name))->httpd;
+  uint64_t owner = (uint64_t)luaL_checkinteger(L, 2);
+  lua_pushinteger(L, h ? (lua_Integer)ph_httpd_unsent(h, owner) : 0);
+  return 1;
 }
 
 /* detach(handle) -> socket, which is closed if no descriptor was free */
@@ -207,6 +251,7 @@ void lph_open_gateway(lph_ctx *ctx, lua_State *L) {
                                      {"is_own_user", httpd_is_own_user},
                                      {"take_rejection", httpd_take_rejection},
                                      {"reply", httpd_reply},
+                                     {"unsent", httpd_unsent},
                                      {"detach", httpd_detach},
                                      {"accept", httpd_accept},
                                      {"run", httpd_run},
@@ -218,6 +263,7 @@ void lph_open_gateway(lph_ctx *ctx, lua_State *L) {
                                      {NULL, NULL}};
   lph_setfuncs(ctx, L, functions);
   lph_setfuncs(ctx, L, lph_crypto_functions);
+  lph_setfuncs(ctx, L, lph_fingerprint_functions);
   lph_setfuncs(ctx, L, lph_system_functions);
   luaL_newmetatable(L, httpd_name);
   lph_setfuncs(ctx, L, methods);

@@ -1,6 +1,7 @@
-/* System calls that Lua lacks: for static files, the limit of connections, and reloading. */
+/* System calls that Lua lacks: for static files, the limit of connections, memory and reloading. */
 #include <errno.h>
 #include <limits.h>
+#include <mimalloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,6 +33,14 @@ static int open_files_limit(lua_State *L) {
   return 1;
 }
 
+/* trim_memory() gives free memory back to the system */
+static int trim_memory(lua_State *L) {
+  (void)L;
+  mi_collect(true);
+  ph_env_trim();
+  return 0;
+}
+
 /* exec(program, argument...) replaces this OS process, or returns nil, err */
 static int exec(lua_State *L) {
   const char *program = luaL_checkstring(L, 1);
@@ -44,5 +53,8 @@ static int exec(lua_State *L) {
   return lph_error(L, PH_EIO, "cannot run %s: %s", program, strerror(errno));
 }
 
-const luaL_Reg lph_system_functions[] = {
-    {"real_path", real_path}, {"open_files_limit", open_files_limit}, {"exec", exec}, {NULL, NULL}};
+const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
+                                         {"open_files_limit", open_files_limit},
+                                         {"trim_memory", trim_memory},
+                                         {"exec", exec},
+                                         {NULL, NULL}};

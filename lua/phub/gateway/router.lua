@@ -1,14 +1,13 @@
 -- Finds the handler of a request. Only preflights, the JavaScript client and static files come before authentication.
 local access = require "phub.gateway.access"
-local call = require "phub.gateway.call"
+local endpoints = require "phub.gateway.endpoints"
 local input = require "phub.gateway.input"
 local lists = require "phub.gateway.lists"
 local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
 local static = require "phub.gateway.static"
-local view = require "phub.gateway.view"
 
----@class phub.gateway.route
+---@class phub.gateway.endpoint
 ---@field method "GET"|"POST"
 ---@field segments integer  of the path
 ---@field handle fun(request: phub.gateway.request, config: phub.gateway.config, ...: any): phub.gateway.response
@@ -16,7 +15,7 @@ local view = require "phub.gateway.view"
 ---@field reads_url_token? boolean
 
 -- By the first segment, which no actor type can have. A handler gets the further segments.
----@type table<string, phub.gateway.route>
+---@type table<string, phub.gateway.endpoint>
 local BUILT_IN = {
   ["_watch"] = { method = "GET", segments = 1, handle = require "phub.gateway.stream", reads_url_token = true },
   ["_list"] = { method = "GET", segments = 3, handle = lists.get },
@@ -26,10 +25,10 @@ local BUILT_IN = {
 }
 
 -- By the number of segments. A handler gets the actor type and the further segments.
----@type table<integer, phub.gateway.route>
+---@type table<integer, phub.gateway.endpoint>
 local OF_ACTORS = {
-  [2] = { method = "GET", segments = 2, handle = view.get },
-  [3] = { method = "POST", segments = 3, handle = call },
+  [2] = { method = "GET", segments = 2, handle = endpoints.view },
+  [3] = { method = "POST", segments = 3, handle = endpoints.call },
 }
 
 local PREFLIGHT = { status = 204, body = "", headers = {
@@ -44,25 +43,30 @@ local PREFLIGHT = { status = 204, body = "", headers = {
 ---@return phub.gateway.response
 local function dispatch(request, config, path)
   local def = registry.get(path[1])
-  local route = def and OF_ACTORS[#path] or BUILT_IN[path[1]]
+  local endpoint = def and OF_ACTORS[#path] or BUILT_IN[path[1]]
   local method = request.method == "HEAD" and path[1] ~= "_watch" and "GET" or request.method
-  if config.static and method == "GET" and not (def or route) then
+  if config.static and method == "GET" and not (def or endpoint) then
     request.method_label = "_static"
     return static.get(config.static, path)
   end
-  if def then request.type_label = def.name elseif route then request.method_label = path[1] end
+  if def then request.type_label = def.name elseif endpoint then request.method_label = path[1] end
 
-  local url_tokens = route and route.reads_url_token and request.query.token or {}
-  local denial = not (route and route.is_open) and access.authenticate(request, config, url_tokens[1])
+  local url_tokens = endpoint and endpoint.reads_url_token and request.query.token or {}
+  local denial = not (endpoint and endpoint.is_open) and access.authenticate(request, config, url_tokens[1])
   if denial then return denial end
-  if not route or route.segments ~= #path then
+  if not endpoint or endpoint.segments ~= #path then
     return response.not_found "there is no such path or actor type; see /_openapi"
   end
-  if route.method ~= method then
-    return response.wrong_method(route.method == "GET" and path[1] ~= "_watch" and "GET, HEAD" or route.method)
+  if endpoint.method ~= method then
+    return response.wrong_method(endpoint.method == "GET" and path[1] ~= "_watch" and "GET, HEAD" or endpoint.method)
   end
-  if def then return route.handle(request, config, def, path[2], path[3]) end
-  return route.handle(request, config, table.unpack(path, 2))
+  if not endpoint.is_open then
+    request.lease = config.budgets:lease(request.user and request.user.sub)
+    local refusal = request.lease:admit(#request.body)
+    if refusal then return response.failure(refusal) end
+  end
+  if def then return endpoint.handle(request, config, def, path[2], path[3]) end
+  return endpoint.handle(request, config, table.unpack(path, 2))
 end
 
 ---@param request phub.gateway.request

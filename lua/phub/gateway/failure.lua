@@ -1,0 +1,62 @@
+-- Why a request has failed, independent of its transport, and the table that maps the errors of calls to statuses.
+local failure = {}
+
+---@class phub.gateway.failure
+---@field status integer
+---@field error { code: string, message: string, reason?: any, details?: any }  what the client gets
+
+---@param status integer
+---@param code string
+---@param message string
+---@return phub.gateway.failure
+function failure.new(status, code, message)
+  if not utf8.len(message) then message = message:gsub("[\x80-\xFF]", "?") end
+  return { status = status, error = { code = code, message = message } }
+end
+
+---@param message string
+---@return phub.gateway.failure
+function failure.bad_request(message) return failure.new(400, "bad_request", message) end
+
+---@param message? string
+---@return phub.gateway.failure
+function failure.forbidden(message) return failure.new(403, "forbidden", message or "this is not allowed") end
+
+---@param message string
+---@return phub.gateway.failure
+function failure.not_found(message) return failure.new(404, "not_found", message) end
+
+--- For a request that has not run because of a limit or a budget.
+---@param message string
+---@return phub.gateway.failure
+function failure.busy(message) return failure.new(503, "busy", message) end
+
+local STATUSES = {
+  key_reused = 422, abandoned = 500, not_serialisable = 500,
+  busy = 503, not_alive = 503, partitioned = 503, strategy_mismatch = 503, old_members = 503, start_failed = 503,
+  no_child = 503, noproc = 503,
+}
+
+-- phub's own messages may name nodes, files and other actors.
+local MESSAGES = {
+  [422] = "this Idempotency-Key was used for another request",
+  [500] = "the method has failed; the server's log has the reason",
+  [503] = "the actor is unavailable, and this attempt did not run",
+  [504] = "the outcome is unknown; repeat the call only with the same Idempotency-Key",
+}
+
+---@param err phub.error
+---@return phub.gateway.failure
+function failure.of_call(err)
+  local code = err.code
+  if code == "refused" then
+    local message = type(err.reason) == "string" and "refused: " .. err.reason or "refused"
+    return { status = 422, error = { code = code, message = message, reason = err.reason, details = err.details } }
+  end
+  local status = STATUSES[code] or 504
+  if code == "exit" and err.rolled_back then status = 500 end
+  if code == "timeout" and err.waiting then status = 503 end
+  return failure.new(status, code, MESSAGES[status])
+end
+
+return failure

@@ -1,0 +1,100 @@
+-- Counts a user's idempotency keys and their replies against the budget key_bytes, until they expire.
+--
+-- Actors store the keys, so the gateway estimates their memory. It remembers a fingerprint of each key, because a repeated
+-- call stores nothing, and must get its outcome even when the budget is used up.
+local core = require "phub.core"
+
+local stored_keys = {}
+
+local KEY_BYTES = 200    -- of a record and its fingerprint, without the key and the reply
+local ACTOR_BYTES = 4096 -- a key keeps a child in memory, even if the actor does not exist
+local STEPS = 8          -- a key is counted for up to an eighth longer than its lifetime
+local RELEASES = 1000    -- of accounts, between two yields
+local SEED = core.once_random()
+
+---@class phub.gateway.key
+---@field actor integer  a fingerprint
+---@field name integer  a fingerprint of the actor, the key and its lifetime
+---@field lifetime number  ms
+---@field bytes integer  without the reply
+
+---@class phub.gateway.key_batch  the keys of one account that expire together
+---@field lease phub.gateway.lease
+---@field [integer] integer  their fingerprints, and those of their actors
+
+local batches = {} ---@type table<number, table<phub.gateway.account, phub.gateway.key_batch>>  by the time of expiry
+
+---@param due number
+local function release_at(due)
+  while core.now() < due do core.sleep(due - core.now()) end
+  local expired, count = batches[due] or {}, 0
+  batches[due] = nil
+  for account, batch in pairs(expired) do
+    local expiries = assert(account.keys)
+    for _, fingerprint in ipairs(batch) do
+      if (expiries[fingerprint] or 0) <= due then expiries[fingerprint] = nil end
+    end
+    batch.lease:close()
+    count = count + 1
+    if count % RELEASES == 0 then core.yield() end
+  end
+end
+
+---@param lease phub.gateway.lease
+---@param lifetime number
+---@return phub.gateway.key_batch
+local function batch_for(lease, lifetime)
+  local step = 2 ^ math.floor(math.log(lifetime / STEPS, 2))
+  local due = ((core.now() + lifetime) // step + 1) * step
+  if not batches[due] then
+    assert(core.spawn(release_at, due))
+    batches[due] = {}
+  end
+  local batch = batches[due][lease.account] or { lease = lease:fork() }
+  batches[due][lease.account] = batch
+  return batch
+end
+
+---@param account phub.gateway.account
+---@param fingerprint integer
+---@return boolean
+local function is_counted(account, fingerprint)
+  return account.keys ~= nil and (account.keys[fingerprint] or 0) > core.now()
+end
+
+--- Reserves room for a key and its reply while the call is in progress.
+---@param lease phub.gateway.lease  of the call
+---@param id string  of the actor
+---@param text string  the key
+---@param lifetime number  ms
+---@return phub.gateway.key key
+---@return phub.gateway.failure? denial
+function stored_keys.reserve(lease, id, text, lifetime)
+  local account, actor = lease.account, core.fingerprint(id, SEED)
+  local key = {
+    actor = actor, name = core.fingerprint(text, actor + math.ceil(lifetime)), lifetime = lifetime,
+    bytes = KEY_BYTES + #text + (is_counted(account, actor) and 0 or ACTOR_BYTES),
+  }
+  if is_counted(account, key.name) then return key end
+  return key, lease:take("key_bytes", key.bytes + account.largest_reply)
+end
+
+--- Counts the key of a call that may have run. Call it before `largest_reply` is updated.
+---@param lease phub.gateway.lease  of the call
+---@param key phub.gateway.key
+---@param reply_bytes integer
+function stored_keys.count(lease, key, reply_bytes)
+  local account = lease.account
+  local is_repeated = is_counted(account, key.name)
+  -- An earlier attempt with an unknown outcome was counted with an estimate.
+  local bytes = is_repeated and reply_bytes - account.largest_reply or key.bytes + reply_bytes
+  if bytes <= 0 then return end
+  local batch, expiry, expiries = batch_for(lease, key.lifetime), core.now() + key.lifetime, account.keys or {}
+  account.keys = expiries
+  batch.lease:add("key_bytes", bytes)
+  if is_repeated then return end
+  if not is_counted(account, key.actor) then batch[#batch + 1], expiries[key.actor] = key.actor, expiry end
+  batch[#batch + 1], expiries[key.name] = key.name, expiry
+end
+
+return stored_keys
