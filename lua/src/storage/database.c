@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "net/tcp/loop.h"
+#include "storage/log_buffer.h"
 #include "wire/reader.h"
 
 enum {
@@ -170,7 +171,8 @@ static int has_committed(void *arg, sqlite3 *sql, const char *name, int pages) {
 
 static int connect_to(lph_db *db) {
   int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX;
-  if (sqlite3_open_v2(lph_file(db->path, LPH_DATABASE).text, &db->sql, flags, NULL))
+  const char *vfs = db->syncs ? lph_buffered_vfs() : NULL;
+  if (sqlite3_open_v2(lph_file(db->path, LPH_DATABASE).text, &db->sql, flags, vfs))
     return lph_sql_error(db);
   sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL); /* until all is read */
   sqlite3_busy_timeout(db->sql, BUSY_MS);
@@ -542,6 +544,12 @@ static void roll_back(lph_db *db) {
   lph_children_rolled_back(&db->children);
 }
 
+static int commit(lph_db *db) {
+  int err = lph_buffered_commit(db->commit) == SQLITE_DONE ? 0 : lph_sql_error(db);
+  sqlite3_reset(db->commit);
+  return err;
+}
+
 static int transact(lph_db *db, transaction *t) {
   errno = 0;
   int err = lph_sql_finish(db, db->begin);
@@ -550,7 +558,7 @@ static int transact(lph_db *db, transaction *t) {
   lph_bind_number(db->count, 1, t->sum);
   lph_bind_number(db->count, 2, t->writes);
   if (!err) err = lph_sql_finish(db, db->count);
-  if (!err) err = lph_sql_finish(db, db->commit);
+  if (!err) err = commit(db);
   if (err) {
     roll_back(db);
     return err;

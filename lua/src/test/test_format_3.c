@@ -33,6 +33,7 @@ static lph_db db;
 static lph_lookup lookup;
 static record stored[RECORDS], wanted[RECORDS];
 static uint64_t draws;
+static bool syncs; /* and so buffers its commits: see log_buffer.h */
 
 static uint32_t draw(uint32_t below) {
   return (uint32_t)(ph_hash64(++draws) % below);
@@ -99,7 +100,7 @@ static int reopen(void) {
   ph_key value;
   int more;
   lph_db_close(&db);
-  assert_int_equal(lph_db_open(&db, folder, (ph_key){"h", 1}, false), 0);
+  assert_int_equal(lph_db_open(&db, folder, (ph_key){"h", 1}, syncs), 0);
   db.lookup = &lookup;
   for (uint32_t i; (more = lph_db_read(&db, &value)) > 0; seen[i] = true) {
     memcpy(&i, value.p, sizeof i);
@@ -135,7 +136,7 @@ static void finish_conversion(void) {
 }
 
 static int setup(void **state) {
-  (void)state;
+  if (state) syncs = *state != NULL;
   const char *tmp = getenv("TMPDIR");
   snprintf(folder, sizeof folder, "%s/phub-format-3-XXXXXX", tmp ? tmp : "/tmp");
   assert_non_null(mkdtemp(folder));
@@ -304,16 +305,38 @@ static void a_commit_writes_few_pages(void **state) {
   assert_true(large < small + 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+static long write_calls(void) {
+  char text[256] = "";
+  FILE *file = fopen("/proc/self/io", "r");
+  assert_non_null(file);
+  assert_true(fread(text, 1, sizeof text - 1, file) > 0);
+  fclose(file);
+  return strtol(strstr(text, "syscw:") + strlen("syscw:"), NULL, 10);
+}
+
+static void a_commit_takes_few_system_calls(void **state) {
+  (void)state;
+  if (access("/proc/self/io", R_OK)) skip();
+  pages_written();
+  long before = write_calls();
+  fill(3);
+  assert_true(write_calls() - before < pages_written() / 10);
+  check_lookups();
+  assert_int_equal(reopen(), 0);
+}
+
+#define TEST(name)        cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define SYNCED_TEST(name) cmocka_unit_test_prestate_setup_teardown(name, setup, teardown, &syncs)
 
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(random_writes_are_read_back_before_during_and_after_the_conversion),
-      TEST(a_kill_during_the_conversion_loses_nothing),
-      TEST(a_full_disk_during_the_conversion_loses_nothing),
+      SYNCED_TEST(a_kill_during_the_conversion_loses_nothing),
+      SYNCED_TEST(a_full_disk_during_the_conversion_loses_nothing),
       TEST(a_write_that_fails_leaves_no_trace_in_the_locator),
       TEST(damage_is_found_and_a_complete_write_repairs_it),
       TEST(a_commit_writes_few_pages),
+      SYNCED_TEST(a_commit_takes_few_system_calls),
   };
   ph_env_real(&env);
   return cmocka_run_group_tests(tests, NULL, NULL);
