@@ -380,10 +380,13 @@ static int check_record(lph_db *db, sqlite3_stmt *s) {
   return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": a record has a wrong checksum");
 }
 
-static bool belongs_in_bundle(ph_key key, ph_key value) {
+/* Of a record in the table `records`. Notes if it is a child's record that stays there. */
+static bool belongs_in_bundle(lph_db *db, ph_key key, ph_key value) {
   lph_entry e = {.value = value};
   ph_key id;
-  return lph_split_key(key, &e.name, &id) && lph_is_bundled(e);
+  if (!lph_split_key(key, &e.name, &id)) return false;
+  db->has_large_records |= !lph_is_bundled(e);
+  return lph_is_bundled(e);
 }
 
 static int read_record(lph_db *db, ph_key *value) {
@@ -393,7 +396,7 @@ static int read_record(lph_db *db, ph_key *value) {
   *value = lph_bytes_at(db->scan, 2);
   db->read ^= lph_number_at(db->scan, 1);
   db->is_converting |=
-      db->version >= LPH_BUNDLED_FORMAT && belongs_in_bundle(lph_bytes_at(db->scan, 0), *value);
+      db->version >= LPH_BUNDLED_FORMAT && belongs_in_bundle(db, lph_bytes_at(db->scan, 0), *value);
   int err = check_record(db, db->scan);
   return err ? err : 1;
 }
@@ -503,7 +506,9 @@ static int route_change(lph_db *db, ph_key key, ph_key value, bool is_converting
   if (!lph_split_key(key, &e.name, &id)) return change(db, key, value, sum);
   bool is_bundled = lph_is_bundled(e);
   lph_children_change(&db->children, id, (lph_entry){e.name, is_bundled ? value : none});
-  if (lph_is_keyed(e.name) && !is_converting) return 0;
+  db->has_large_records |= !is_bundled;
+  bool may_be_in_records = is_converting || (db->has_large_records && !lph_is_keyed(e.name));
+  if (!may_be_in_records) return 0;
   return change(db, key, is_bundled ? none : value, sum);
 }
 
@@ -609,7 +614,7 @@ static int collect_step(lph_db *db, ph_buf *changes, ph_buf *last) {
     bytes += value.n;
     ph_buf_reset(last);
     ph_w_raw(last, key.p, key.n);
-    if (!belongs_in_bundle(key, value)) continue;
+    if (!belongs_in_bundle(db, key, value)) continue;
     if ((found = check_record(db, s))) break;
     ph_w_bin(changes, key.p, key.n);
     ph_w_bin(changes, value.p, value.n);
