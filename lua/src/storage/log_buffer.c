@@ -2,7 +2,6 @@
 
 #include <pthread.h>
 #include <stdbool.h>
-#include <stddef.h>
 #include <string.h>
 
 enum { CAPACITY = 64 << 10 }; /* The unix VFS takes less than 128 KiB in one write. */
@@ -15,8 +14,8 @@ typedef struct buffer {
 
 typedef struct log_file {
   sqlite3_file base;
-  buffer *buffer;     /* NULL: no commit is under way */
-  max_align_t real[]; /* the default VFS's file */
+  buffer *buffer;       /* NULL: no commit is under way */
+  sqlite3_int64 real[]; /* the default VFS's file. SQLite aligns files to 8 bytes. */
 } log_file;
 
 static sqlite3_vfs vfs, *real_vfs;
