@@ -12,7 +12,7 @@ local LAYERS = {
   { "peer" },
   { "strategy", "hub", "start_result", "stop_result", "distributor", "hook_manager", "os_process" },
   { "once" },
-  { "http", "find" },
+  { "http", "find", "crypto" },
   { "inspect" },
   { "node", "init" },
   { "actor" },

@@ -16,6 +16,7 @@ local storage = require "phub.hub.storage"
 ---@field actor phub.actor  loaded when it is used first
 ---@field cqueues table  cqueues, whose loops let other processes run; loaded when it is used first
 ---@field copas table  copas, whose loop lets other processes run; loaded when it is used first
+---@field crypto phub.crypto  loaded when it is used first
 ---@field gateway phub.gateway  loaded when it is used first
 ---@field http phub.http  loaded when it is used first
 ---@field json phub.json  loaded when it is used first
@@ -120,7 +121,7 @@ core.stop_hubs = stop_hubs
 -- These need libraries that phub can do without.
 local OPTIONAL = {
   socket = "phub.socket", luv = "phub.luv", cqueues = "phub.cqueues", copas = "phub.copas",
-  json = "phub.json", actor = "phub.actor", gateway = "phub.gateway", http = "phub.http",
+  json = "phub.json", actor = "phub.actor", gateway = "phub.gateway", http = "phub.http", crypto = "phub.crypto",
 }
 
 return setmetatable(phub, {

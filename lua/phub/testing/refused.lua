@@ -49,6 +49,11 @@ end
 --- Before any module of phub's that takes these from the core is loaded.
 return function()
   for field, name in pairs(CORE) do core[field] = refusal(name) end
+  local refuse_offload = core.offload
+  function core.offload(module, name, ...) -- phub.crypto's hashes depend only on their arguments
+    if module == "phub.core" and name == "scrypt" then return core.scrypt(...) end
+    return refuse_offload()
+  end
   function core.program_start() return nil, core.error("not_supported", text "os_process") end
   function core.curl_open() error("phub.http has no network here: give testing.cluster a function http", 0) end
   function core.log_to() end -- the node's lines go to the test

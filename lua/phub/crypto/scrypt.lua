@@ -1,0 +1,52 @@
+-- Runs scrypt in the threads of process.offload, in the order of the calls, and leaves threads for other work.
+--
+-- Workers wait for the threads, not the callers. A thread cannot be interrupted, so callers that are killed at a timeout
+-- would otherwise free their places early, and fill the pool.
+local background = require "phub.internal.background"
+local core = require "phub.core"
+require "phub.future"
+
+local MAX_WORKERS = 2
+
+---@class phub.crypto.job
+---@field args? any[]  nil once the caller has gone
+---@field done phub.future.object
+
+local jobs, first, last = {}, 1, 0 ---@type table<integer, phub.crypto.job>, integer, integer
+local workers = 0
+
+local Job = { __close = function(job) job.args = nil end }
+
+local function work()
+  while first <= last do
+    local job = jobs[first]
+    jobs[first], first = nil, first + 1
+    if job.args then job.done:resolve { pcall(core.offload, "phub.core", "scrypt", table.unpack(job.args)) } end
+  end
+end
+
+local function run_worker()
+  repeat until pcall(work) -- only a lack of memory fails
+  workers = workers - 1
+end
+
+--- Raises if the node lacks memory or threads.
+---@param password string
+---@param salt string
+---@param cost phub.crypto.cost
+---@param size integer  bytes of the result
+---@return string
+return function(password, salt, cost, size)
+  core.check_wait()
+  local job <close> = setmetatable({
+    args = { password, salt, 1 << cost.ln, cost.r, cost.p, size }, done = core.future_new(),
+  }, Job)
+  jobs[last + 1], last = job, last + 1
+  if workers < MAX_WORKERS then
+    background(run_worker)
+    workers = workers + 1
+  end
+  local ok, key, err = table.unpack((job.done:await(math.huge)))
+  if not (ok and key) then error(err or key, 0) end
+  return key
+end

@@ -1,0 +1,12 @@
+-- Starts a process that serves the whole node, whoever happens to need it first.
+local core = require "phub.core"
+
+--- In a method the spawn is no effect, and the process does not count as one that the method has spawned.
+---@param fn function
+return function(fn)
+  local is_intercepted = core.once_is_intercepted()
+  core.once_intercept(false)
+  local ok, pid, err = pcall(core.spawn, fn)
+  core.once_intercept(is_intercepted)
+  if not (ok and pid) then error(err or pid, 0) end
+end
