@@ -168,7 +168,7 @@ int lph_sim_begin(lph_sim_node *n, lua_State *L) {
   n->ctx = NULL;
   int rc = ph_world_begin(n->at.world, n->at.host, &n->env, step, n);
   if (rc < 0) return rc;
-  n->L = lph_arena_state(&n->arena, (uint32_t)n->seed, &why);
+  n->L = lph_arena_state(&n->arena, (uint32_t)n->seed + n->starts++ * 0x9e3779b9, &why);
   if (!n->L) {
     ph_world_crash(n->at.world, n->at.host);
     snprintf(n->why, sizeof n->why, "%s", why);

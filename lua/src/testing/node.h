@@ -18,7 +18,8 @@ typedef struct lph_sim_node {
   lph_arena *arena;
   lph_ctx *ctx;
   uint64_t seed;
-  ph_buf values; /* packed: arguments, then results */
+  uint32_t starts; /* each gives Lua another hash seed, as a new OS process does */
+  ph_buf values;   /* packed: arguments, then results */
   bool paused, exits;
   uint32_t refused; /* this part of 2^32 allocations fails in its steps */
   int exit_code;
