@@ -1,7 +1,9 @@
--- `next` and `table.sort` inside methods.
+-- `next` and `table.sort` inside methods, and the rules of 0.3.0 for what that release has stored.
 local actor = require "phub.actor"
 local actors = require "spec.support.actors"
 local folders = require "spec.support.folders"
+local json = require "phub.json"
+local stage = require "spec.support.stage"
 local testing = require "phub.testing"
 
 local function in_method(name, script)
@@ -94,5 +96,21 @@ describe("table.sort in a method", function()
     assert.same({ 3, 2, 1, 1, "x" }, list)
     assert.error_matches(function() table.sort(list, 1) end, "^bad argument #2 to 'sort'")
     assert.error_matches(function() table.sort "a" end, "table expected")
+  end)
+end)
+
+describe("a method whose journal has the version of 0.3.0", function()
+  after_each(folders.remove)
+
+  it("gets the keys and the JSON of that release", function()
+    local s <close> = stage.new { script = function()
+      local emptied = json.decode '{"a": 1}'
+      emptied.a = nil
+      return { keys_of(next, { 1, [0] = 0 }), json.encode { 0.1, 0.1 + 0.2, emptied },
+        (pcall(actor.cancel, "note", json.null)) }
+    end }
+    assert.same({ { 0, 1 }, "[0.1,0.30000000000000004,{}]", true }, s:call("p", "script"))
+    s.node:run(function() require "phub.once.journal".version = function() return 2 end end)
+    assert.same({ { 1, 0 }, "[0.10000000000000001,0.30000000000000004,[]]", false }, s:call("p", "script"))
   end)
 end)

@@ -50,7 +50,7 @@ end
 
 local function strip_metatables(value)
   if type(value) ~= "table" then return value end
-  for _, field in next, value do strip_metatables(field) end
+  for _, field in core.unordered_next, value do strip_metatables(field) end
   return setmetatable(value, nil)
 end
 
@@ -63,6 +63,23 @@ local EXTENSION_BYTE = "[\xc7-\xc9\xd4-\xd8]"
 function values.digest(packed)
   if packed:find(EXTENSION_BYTE) then packed = values.pack(strip_metatables(core.once_unpack(packed)), "message") end
   return core.once_hash(packed)
+end
+
+local function with_old_floats(value)
+  if type(value) == "string" and value:find "^[[{]" then return core.json_old_text(value) or value end
+  if type(value) ~= "table" then return value end
+  for key, field in core.unordered_next, value do value[key] = with_old_floats(field) end
+  return value
+end
+
+--- The digest that 0.3.0 has stored for the same request, if the caller has put results of json.encode into it. That
+--- release wrote floats with more digits.
+---@param packed string
+---@return integer?
+function values.old_digest(packed)
+  local ok, old = pcall(with_old_floats, (core.once_unpack(packed))) -- jansson may be missing
+  local repacked = ok and core.once_pack(old, "message")
+  return repacked and values.digest(repacked) or nil
 end
 
 ---@param code string
