@@ -6,6 +6,7 @@ local core = require "phub.core"
 local declare = require "phub.actor.declare"
 local hub = require "phub.actor.hub"
 local messages = require "phub.actor.messages"
+local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
 local readings = require "phub.actor.readings"
 local registry = require "phub.actor.registry"
@@ -34,9 +35,11 @@ end
 ---@type fun(): integer
 actor.now = readings.now
 
---- The name of the actor whose method is running.
+--- The name of the actor whose method or migrate_state is running.
 ---@return string
 function actor.name()
+  local migrating = migration.current()
+  if migrating then return migrating.name end
   context.expect("name", true)
   local _, id = core.once_child()
   return (select(2, registry.parse_id(id)))
@@ -62,28 +65,39 @@ function actor.step(name, fn, ...)
   return phub.gen_server.step(name, fn)
 end
 
+-- The timer's name and note. A migration may cancel the timer of a method that no longer exists.
 local function timer_name(what, method, ...)
-  local def = context.expect(what).def
+  local migrating = migration.current()
+  local def = (migrating or context.expect(what)).def
   if type(method) ~= "string" then
     mistakes.raise("actor.%s: the name of a method expected, got %s", what, schema.show(method))
   end
-  if not def.methods[method] then mistakes.raise("actor.%s: %s", what, mistakes.no_method(def, method)) end
+  if not def.methods[method] and not (migrating and what == "cancel") then
+    mistakes.raise("actor.%s: %s", what, mistakes.no_method(def, method))
+  end
   local message = messages.new(method, ...)
   local packed, err = core.once_pack(message, "arguments")
   if not packed then mistakes.raise("actor.%s: %s", what, err.message) end
   if #packed > timer_names.MAX_BYTES then
     mistakes.raise("actor.%s: the arguments exceed %d bytes: keep the data in the state", what, timer_names.MAX_BYTES)
   end
-  local ok, name = pcall(timer_names.encode, message)
+  local ok, name, note = pcall(timer_names.encode, message)
   if not ok then mistakes.raise("actor.%s: %s", what, name) end
-  return name
+  return name, note
+end
+
+local function has_timers()
+  local migrating = migration.current()
+  return not (migrating and migrating.is_read)
 end
 
 local function set_timer(what, ms, offset, ...)
   if type(ms) ~= "number" or ms ~= ms then
     mistakes.raise('actor.%s: milliseconds expected, got %s: write actor.%s(ms, "method")', what, schema.show(ms), what)
   end
-  phub.gen_server.timer(timer_name(what, ...), math.max(0, math.ceil(ms + 0.0 + offset + ROUNDING_MS)))
+  local name, note = timer_name(what, ...)
+  if not has_timers() then return end
+  core.server_noted_timer(name, math.max(0, math.ceil(ms + 0.0 + offset + ROUNDING_MS)), nil, note)
 end
 
 --- Calls a method of this actor after `ms` milliseconds. Replaces a timer with the same method and arguments.
@@ -108,7 +122,10 @@ end
 ---@param method string
 ---@param ... any
 ---@return boolean
-function actor.cancel(method, ...) return phub.gen_server.cancel_timer(timer_name("cancel", method, ...)) ~= false end
+function actor.cancel(method, ...)
+  local name = timer_name("cancel", method, ...)
+  return has_timers() and phub.gen_server.cancel_timer(name) ~= false
+end
 
 setmetatable(actor --[[@as table]], { __call = function(_, name, options)
   if options == nil then return declare.lookup(name) end

@@ -4,6 +4,7 @@ local context = require "phub.actor.context"
 local core = require "phub.core"
 local helpers = require "phub.actor.helpers"
 local messages = require "phub.actor.messages"
+local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
 local notes = require "phub.once.notes"
 local program = require "phub.internal.program"
@@ -61,7 +62,7 @@ end
 
 local function timer_message(event)
   local is_timer = type(event) == "table" and event[1] == "timer" and type(event[2]) == "string"
-  return is_timer and timer_names.decode(event[2]) or nil
+  return is_timer and timer_names.decode(event[2], event[3]) or nil
 end
 
 local function handle_info(instance, event)
@@ -87,7 +88,8 @@ end
 -- A migration may have put tables of the module into the state.
 local function migrate(def, saved, version)
   if saved == nil then return nil end
-  local migrated, reason = def.migrate_state(saved, version)
+  local _, name = registry.parse_id((select(2, core.once_child())))
+  local migrated, reason = migration.run(def, name, saved, version)
   if not migrated and reason ~= nil then return migrated, reason end
   if migrated == nil then migrated = saved end
   local packed = core.once_pack(migrated, "state")

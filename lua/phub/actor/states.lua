@@ -1,6 +1,7 @@
 -- Reads the committed states of actors.
 local core = require "phub.core"
 local hub_states = require "phub.hub.states"
+local migration = require "phub.actor.migration"
 local registry = require "phub.actor.registry"
 
 local states = { announce = require "phub.actor.notices".announce }
@@ -14,10 +15,10 @@ function states.adopt(def, state)
   return setmetatable(state, def.metatable)
 end
 
-local function migrate(def, state, version)
+local function migrate(def, name, state, version)
   if version == def.state_version then return states.adopt(def, state) end
   if not def.migrate_state then error("the type has no migrate_state", 0) end
-  local migrated, reason = def.migrate_state(state, version)
+  local migrated, reason = migration.run(def, tostring(name), state, version, true)
   if not migrated and reason ~= nil then error(reason, 0) end
   return states.adopt(def, migrated == nil and state or migrated)
 end
@@ -41,11 +42,12 @@ end
 
 --- Makes `self` of the result of `fetch`, in this node's version.
 ---@param def phub.actor.definition
+---@param name string|integer
 ---@param packed string|false
 ---@return table|false|nil state  false: the actor does not exist
 ---@return phub.error? err  `newer_state`, `bad_state`
 ---@return string? revision  is equal for equal states
-function states.decode(def, packed)
+function states.decode(def, name, packed)
   if not packed then return false, nil, "" end
   local saved, err = core.state_unpack(packed)
   if not saved then return nil, err end
@@ -53,7 +55,7 @@ function states.decode(def, packed)
   if saved.version > def.state_version then
     return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(saved.version))
   end
-  local ok, state = pcall(migrate, def, saved.state, saved.version)
+  local ok, state = pcall(migrate, def, name, saved.state, saved.version)
   if ok then return state, nil, saved.revision end
   return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(saved.version, core.text(state)))
 end
@@ -67,7 +69,7 @@ end
 function states.read(def, name, timeout)
   local packed, err = states.fetch(def, name, timeout)
   if packed == nil then return nil, err end
-  local state, problem = states.decode(def, packed)
+  local state, problem = states.decode(def, name, packed)
   return state, problem
 end
 

@@ -80,7 +80,7 @@ local function deliver(self, packed, began)
   if is_large then
     state, err, revision = turns.run(large_states, view.decode, self.def, packed)
   else
-    state, err, revision = view.decode(self.def, packed)
+    state, err, revision = view.decode(self.def, self.name, packed)
   end
   if err then return err end
   local oldest = revision == self.revision and self.delivered or 0

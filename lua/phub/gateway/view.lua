@@ -27,10 +27,11 @@ end
 
 --- Like states.decode, and logs a failed migration, of which the actor's own node may know nothing.
 ---@param def phub.actor.definition
+---@param name string
 ---@param packed string|false
 ---@return table|false|nil state, phub.error? err, string? revision
-function view.decode(def, packed)
-  local state, err, revision = states.decode(def, packed)
+function view.decode(def, name, packed)
+  local state, err, revision = states.decode(def, name, packed)
   if err and err.code == "bad_state" then core.log("error", ("gateway: %s: %s"):format(def.name, err.message)) end
   return state, err, revision
 end
@@ -81,10 +82,10 @@ local function unreadable(err) return failure.new(503, err.code, "the actor's st
 ---@param def phub.actor.definition
 ---@param packed string|false
 ---@return string?, phub.gateway.failure?
-local function render(caller, def, packed)
+local function render(caller, def, name, packed)
   local denial = caller.lease.account:check("unsent_bytes", 0)
   if denial then return nil, denial end
-  local state, err = view.decode(def, packed)
+  local state, err = view.decode(def, name, packed)
   if err then return nil, unreadable(err) end
   if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
   local text = encode(def, xpcall(def.view, debug.traceback, state, caller.user))
@@ -104,7 +105,7 @@ function view.get(caller, timeout, def, name)
   local _ <close> = await_reading(account)
   local packed, err = states.fetch(def, name, math.max(deadline - core.now(), 0))
   if err then return nil, unreadable(err) end
-  return turns.run(account, render, caller, def, packed)
+  return turns.run(account, render, caller, def, name, packed)
 end
 
 -- ---- live views ----------------------------------------------------------------------------------

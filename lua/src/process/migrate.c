@@ -80,6 +80,9 @@ static int migrate(lua_State *L) {
   if (from > t->proc->module->version) return refuse(L, t, "only newer code can use the state");
   if (lua_getfield(L, AT_MODULE, "migrate_state") != LUA_TFUNCTION)
     return refuse(L, t, "the module has no function migrate_state");
+  /* Cancelling a saved timer then tells whether it was running. Only a durable instance is
+   * sure to end if the migration of its first state fails. */
+  if (t->proc->p->saves && t->request->cls == PH_C_ALTER) lph_timers_take(L, t->proc, t->request);
   lua_pushvalue(L, AT_RECEIVED);
   lua_pushinteger(L, from);
   return migrated(L, lua_pcallk(L, 2, 2, 0, (lua_KContext)t, migrated), (lua_KContext)t);
