@@ -36,7 +36,8 @@ local EFFECTS = {
   "assert(Peer(name):note(next(self.set)))",
   "Peer(name, { cast = true }):note(x)",
   "x = assert(http.request { url = 'https://bank.test/' .. name, json = { x } }).body",
-  "x = actor.step('fetch', function() return http.request { url = 'https://bank.test/' .. name, json = { x } }.body end)",
+  "x = actor.step('fetch', function() " ..
+    "return http.request { url = 'https://bank.test/' .. name, json = { x } }.body end)",
   "actor.step('count', function() self.steps = (self.steps or 0) + 1 end)",
 }
 
