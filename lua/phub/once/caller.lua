@@ -19,20 +19,34 @@ local function check_options(options)
   if type(key) ~= "string" or #key == 0 or #key > MOST_KEY_BYTES then
     return core.refuse("invalid_option", "key", "a string of 1 to 255 bytes expected")
   end
-  local wrong, message = schema.check({ timeout = options.timeout }, { timeout = schema.ms })
-  if wrong then return core.refuse("invalid_option", "timeout", message) end
+  if options.timeout ~= nil and schema.ms(options.timeout) then
+    return core.refuse("invalid_option", schema.check({ timeout = options.timeout }, { timeout = schema.ms }))
+  end
   local lifetime = options.key_lifetime
   if lifetime == nil or type(lifetime) == "number" and lifetime >= 1 then return true end
   return core.refuse("invalid_option", "key_lifetime", "milliseconds (a number >= 1) expected")
 end
 
--- A child without exactly_once ends with its keys, so a resend must not start it again.
-local function attempt(call, hub, target, envelope, options, doubt)
-  if doubt and type(target) == "table" and not target.exactly_once then target = target.id end
-  local kind, err = values.kind_of(hub, target, options.timeout)
+local OWN_OPTIONS = { key = true, key_lifetime = true, timeout = true }
+
+-- The options that hub:call has to check and use itself; nil if there are none, as is usual.
+local function other_options(options)
+  local others
+  for name, value in next, options do
+    if not OWN_OPTIONS[name] then
+      others = others or {}
+      others[name] = value
+    end
+  end
+  return others
+end
+
+local function attempt(call, hub, target, envelope, timeout, others)
+  local kind, err = values.kind_of(hub, target, timeout)
   if not kind then return nil, err end
   if kind == "plain" then return { plain = true } end
-  return call(hub, target, envelope, options)
+  if others then others.timeout = timeout end
+  return call(hub, target, envelope, others or timeout)
 end
 
 --- Sends the call again until it has an outcome or its time is over.
@@ -49,15 +63,14 @@ function caller.call(call, hub, target, message, options)
   local body
   body, err = core.once_pack(message, "message")
   if not body then return nil, err end
-  local envelope, rest = values.envelope { op = "keyed", key = options.key, body = body }, {}
-  for name, value in next, options do rest[name] = value end
-  rest.key, rest.key_lifetime, rest.timeout = nil, nil, options.timeout or TIMEOUT_MS
-  envelope.lifetime, envelope.timeout = options.key_lifetime, rest.timeout < math.huge and rest.timeout or RESEND_MS
+  local timeout, others = options.timeout or TIMEOUT_MS, other_options(options)
+  local envelope = values.envelope { op = "keyed", key = options.key, body = body, lifetime = options.key_lifetime,
+    timeout = timeout < math.huge and timeout or RESEND_MS }
   local deadline, pause = core.now() + envelope.timeout, FIRST_PAUSE_MS
   local doubt -- the error of an attempt that may have run
   repeat
     local answer
-    answer, err = attempt(call, hub, target, envelope, rest, doubt)
+    answer, err = attempt(call, hub, target, envelope, timeout, others)
     if answer and answer.plain then
       return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target)))
     end
@@ -66,9 +79,11 @@ function caller.call(call, hub, target, message, options)
     if doubt and err.code == "timeout" then break end
     if not RESENT[err.code] then return nil, doubt or err end
     doubt = IN_DOUBT[err.code] and err or doubt
+    -- A child without exactly_once ends with its keys, so a resend must not start it again.
+    if doubt and type(target) == "table" and not target.exactly_once then target = target.id end
     core.sleep(math.max(0, math.min(pause, deadline - core.now())))
-    pause, rest.timeout = math.min(2 * pause, MOST_PAUSE_MS), deadline - core.now()
-  until rest.timeout <= 0
+    pause, timeout = math.min(2 * pause, MOST_PAUSE_MS), deadline - core.now()
+  until timeout <= 0
   local late = core.error("timeout", ("no outcome after %s; call again with the same key"):format((doubt or err).code))
   if not doubt and err.code == "partitioned" then late.waiting = "partitioned" end -- no attempt was delivered
   return nil, late
