@@ -14,6 +14,7 @@ local values = require "phub.once.values"
 local server = {}
 
 local FLUSH_MS = 10000 -- for which the removal of a receipt waits for a save
+local VACANT_TICKS = 5 -- for which an empty child without tickets waits for its first message
 
 local function no_child(self) return values.failure("no_child", ("child %s has ended"):format(self.id)) end
 
@@ -93,10 +94,21 @@ function operations.succeed(self, envelope, caller)
   return exit
 end
 
+-- A callback ends a child whose state is empty, but no callback may come: the sender of a `prepare` that has started the
+-- child may have died, or the message that has started it may have been lost with its node.
+local function is_vacant(self) return self.saved_by ~= "callback" and not self.ended and ending.is_empty(self) end
+
+local function end_vacant(self)
+  local terminate = ending.begin(self, { reason = "normal" })
+  self:save(ending.NO_STATE)
+  terminate()
+end
+
 function operations.tick(self)
   self.tick_at, self.tick_timer, self.ticks = nil, nil, self.ticks + 1
   inbox.tick(self)
   reminders.tick(self)
+  if self.ticks >= VACANT_TICKS and not next(self.tickets) and is_vacant(self) then end_vacant(self) end
   if self.dirty_at and core.now() >= flush_time(self) then self:flush() end
 end
 
@@ -131,6 +143,7 @@ end
 local function load(module, state)
   local self, records = instances.unpark(), nil
   if not self then self, records = instances.load() end
+  if not self then return nil end
   self.module, self.state = module, state
   keys.resume(self)
   if succession.take_over(self) then save(self) end
@@ -155,7 +168,7 @@ local function resume(self, name)
 end
 
 local function settle(self)
-  local has_work = next(self.receipts) ~= nil or next(self.tickets) ~= nil
+  local has_work = next(self.receipts) ~= nil or next(self.tickets) ~= nil or is_vacant(self)
   if has_work then self:schedule_tick() elseif self.dirty_at then self:schedule_tick(flush_time(self)) end
   core.once_set_idle(not has_work and not self.dirty_at and self.outbox.count == 0)
   return ending.exit_if_done(self)
@@ -186,6 +199,7 @@ function server.dispatch(name, module, state, value, from, needs, by_id)
   local self = core.once_instance(core.self())
   if not (self and self.exactly_once) and not may_handle(value) then return nil, refuse(value, from) end
   self = self or load(module, state)
+  if not self then return nil end
   if not self.ended then self.state = state end
   local exit
   if self.phase == "starting" and self.exactly_once then
