@@ -25,7 +25,7 @@ groups:
           summary: "Hub {{ $labels.hub }} on {{ $labels.instance }}: {{ $labels.kind }}. `phub status` says what to do."
 
       - alert: PhubProblem
-        expr: phub_hub_problems{severity="warning", kind!~"single_copies|waiting_children"} > 0
+        expr: phub_hub_problems{severity="warning", kind!~"single_copies|waiting_children|hanging"} > 0
         for: 5m
         annotations:
           summary: "Hub {{ $labels.hub }} on {{ $labels.instance }}: {{ $labels.kind }}. `phub status` says what to do."
@@ -64,6 +64,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Children of hub {{ $labels.hub }} keep failing and restarting."
+
+      - alert: PhubMethodHangs
+        expr: phub_oldest_callback_seconds > 300
+        labels: { severity: warning }
+        annotations:
+          summary: "A method on {{ $labels.instance }} has run for over 5 minutes. `phub status` names its actor."
 
       - alert: PhubCallsFailing
         expr: >

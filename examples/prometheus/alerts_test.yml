@@ -168,3 +168,16 @@ tests:
             exp_annotations:
               summary: "Hub h dropped saved states in a conflict. The log of b has details."
       - { alertname: PhubStatesDropped, eval_time: 90m, exp_alerts: [] }
+
+  - interval: 1m
+    input_series:
+      - { series: 'phub_oldest_callback_seconds{job="phub",instance="a"}', values: 0x10 60+60x30 }
+      - { series: 'phub_oldest_callback_seconds{job="phub",instance="b"}', values: 20x40 }
+    alert_rule_test:
+      - { alertname: PhubMethodHangs, eval_time: 14m, exp_alerts: [] }
+      - alertname: PhubMethodHangs
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { job: phub, instance: a, severity: warning }
+            exp_annotations:
+              summary: "A method on a has run for over 5 minutes. `phub status` names its actor."

@@ -5,10 +5,11 @@ local stuck = require "phub.inspect.stuck"
 local WAIT_MS = 15000
 
 return {
-  summary = "discards a suspended callback or a failing cast of an exactly_once child",
+  summary = "discards a suspended or hanging callback, or a failing cast, of an exactly_once child",
   notes = [[
 The calls that the callback has made are not undone: the command prints them, so that you can repair their effects.
-A child without a suspended callback loses its oldest failing cast instead, or else a callback whose step hangs.]],
+A child without a suspended callback loses its oldest failing cast instead, or else a callback that has run
+for a second and is not waiting for a call.]],
   arguments = "ID",
   least = 1,
   asks = true,

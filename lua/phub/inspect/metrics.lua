@@ -46,6 +46,8 @@ metrics.TOTALS = {
   { "suspended_children", "gauge",
     "Children of this node with exactly_once whose callback has failed and is retried." },
   { "failing_casts", "gauge", "Casts of this node's children with exactly_once that have failed and are retried." },
+  { "oldest_callback_seconds", "gauge",
+    "Age of the oldest running method of an actor, or callback with exactly_once or a key, on this node." },
   { "child_restarts_total", "counter", "Children of this node that have ended and were to start again." },
   { "child_moves_total", "counter", "Children that have come to this node after they had run on another one." },
   { "processes", "gauge", "Processes of this node." },
@@ -86,6 +88,8 @@ function metrics.read()
     values.missing_nodes = values.missing_nodes + stats.missing_nodes
   end
   values.suspended_children, values.failing_casts = stuck.count()
+  local oldest = stuck.running()[1]
+  values.oldest_callback_seconds = oldest and oldest.ms / 1000 or 0
   values.cpu_seconds_total = os.clock()
   values.memory_bytes = resident()
   values.lua_memory_bytes = math.floor(collectgarbage "count" * 1024)

@@ -8,6 +8,7 @@ local readiness = require "phub.hub.readiness"
 ---@field waiting table<string, integer>  children without an instance, by reason
 ---@field suspended string[]  ids of children on this node
 ---@field failing_senders string[]  likewise, of those with a failing cast
+---@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
 
 ---@class phub.problem.finding
 ---@field text string  follows "hub ID: "
@@ -178,6 +179,14 @@ return {
     advice = "`phub why ID` shows the error. Remove its cause, or give the cast up with `phub abandon ID`.",
     find = function(facts, report)
       report_children(report, facts.failing_senders, "has a failing cast", "have a failing cast")
+    end,
+  },
+  {
+    name = "hanging", severity = "warning",
+    advice = "`phub why ID` shows the method and what it waits for. `phub abandon ID` ends the method.",
+    find = function(facts, report)
+      report_children(report, facts.hanging, "has been in one method for over 5 minutes",
+        "have been in one method for over 5 minutes")
     end,
   },
 }

@@ -23,13 +23,15 @@ local problems = {}
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
 
+local HANGING_MS = 300000 -- as in the alert PhubMethodHangs
+
 local RANKS = {}
 for rank, kind in ipairs(kinds) do RANKS[kind.name] = rank end
 
 ---@param waiting table<string, table<string, integer>>
 ---@return phub.problem.facts[]
 local function gather_facts(waiting)
-  local all, children = metrics.of_hubs(), stuck.children()
+  local all, children, running = metrics.of_hubs(), stuck.children(), stuck.running()
   ---@cast all phub.problem.facts[]
   for _, facts in ipairs(all) do
     local id = facts.hub.hub_id
@@ -37,6 +39,10 @@ local function gather_facts(waiting)
     for _, child in ipairs(children) do
       if child.hub == id and child.suspended then table.insert(facts.suspended, child.id) end
       if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child.id) end
+    end
+    facts.hanging = {}
+    for _, child in ipairs(running) do
+      if child.hub == id and child.ms > HANGING_MS then table.insert(facts.hanging, child.id) end
     end
   end
   return all

@@ -17,6 +17,18 @@ function stuck.children() return control() and control().stuck() or {} end
 ---@return phub.once.status?
 function stuck.status(pid) return control() and control().status(pid) or nil end
 
+--- The same for a child that this node is stopping.
+---@param hub string
+---@param id string
+---@return phub.once.status?
+function stuck.status_of_stopping(hub, id)
+  local pid = control() and control().pid_of(hub, id)
+  return pid and stuck.status(pid) or nil
+end
+
+---@return { hub: string, id: string, ms: number }[]  the callbacks that are running on this node, the oldest first
+function stuck.running() return control() and control().running() or {} end
+
 --- The numbers of suspended children and of failing casts on this node.
 ---@return integer, integer
 function stuck.count()
@@ -27,7 +39,16 @@ function stuck.count()
   return suspended, casts
 end
 
---- Discards a child's suspended callback, or else its oldest failing cast. Waits if the child is between two instances.
+-- The node that runs the child, or that waits for its callback in order to stop it.
+local function node_of(hub, id)
+  local pid = core.get_pid(hub, id)
+  if pid then return pid.node end
+  local node, state = core.child_holder(hub, id, 1)
+  return state == "stopping" and node or nil
+end
+
+--- Discards a child's suspended callback, or else its oldest failing cast, or else a callback that does not return. Waits
+--- if the child is between two instances.
 ---@param hub string
 ---@param id string
 ---@return phub.once.status?  what was discarded
@@ -42,11 +63,11 @@ function stuck.abandon(hub, id)
     if not spec or not spec.exactly_once or waiting == "asleep" then
       return nil, core.error("not_found", ("child %s has neither a suspended callback nor a failing cast"):format(id))
     end
-    local pid = core.get_pid(hub, id)
-    if pid then
-      local answers, errors = ask.some({ pid.node }, { "once", "abandon", hub, id }, ASK_MS)
-      local err = errors[pid.node]
-      if not err or err.code ~= "again" then return answers[pid.node], err end
+    local node = node_of(hub, id)
+    if node then
+      local answers, errors = ask.some({ node }, { "once", "abandon", hub, id }, ASK_MS)
+      local err = errors[node]
+      if not err or err.code ~= "again" then return answers[node], err end
     end
     core.sleep(POLL_MS)
   until core.now() > deadline

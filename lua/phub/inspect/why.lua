@@ -66,6 +66,8 @@ local function holders(hub, id)
       list[i].started, list[i].call = info.started, core.pending_call(detail)
       list[i].mailbox = info.mailbox ~= 0 and info.mailbox or nil
       list[i].once = stuck.status(detail)
+    elseif node == core.node_self() and state == "stopping" then
+      list[i].once = stuck.status_of_stopping(hub, id)
     elseif node == core.node_self() and state == "asleep" then
       list[i].wakes = core.child_wakes(hub, id)
     elseif node == core.node_self() and detail ~= nil then
@@ -218,6 +220,12 @@ local function duration_text(ms)
   return ms < 1000 and ("%d ms"):format(ms // 1) or ("%d.%d s"):format(ms // 1000, ms % 1000 // 100)
 end
 
+---@param running { message: string, ms: number }
+---@return string
+local function running_text(running)
+  return ("has been running %s for %s"):format(running.message, duration_text(running.ms))
+end
+
 ---@param step { name?: string, ms: number }
 ---@return string
 local function step_text(step)
@@ -254,6 +262,7 @@ function why.text(answer)
   local parts = {}
   for _, holder in ipairs(answer.nodes) do
     parts[#parts + 1] = holder_text(holder) .. load_text(holder)
+    parts[#parts + 1] = holder.once and holder.once.running and running_text(holder.once.running)
     parts[#parts + 1] = holder.once and holder.once.step and step_text(holder.once.step)
     for _, text in ipairs(holder.once and stuck.texts(holder.once) or {}) do parts[#parts + 1] = text end
   end

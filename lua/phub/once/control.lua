@@ -5,6 +5,7 @@ local core = require "phub.core"
 local deadlock = require "phub.once.deadlock"
 local entries = require "phub.once.entries"
 local instances = require "phub.once.instance"
+local journal = require "phub.once.journal"
 local outbox = require "phub.once.outbox"
 local reminders = require "phub.once.reminders"
 local values = require "phub.once.values"
@@ -26,6 +27,7 @@ local control = {}
 ---@class phub.once.status
 ---@field suspended? phub.once.suspension
 ---@field failing_casts? phub.once.failing_cast[]
+---@field running? { message: string, ms: integer }  the callback that is running, and for how long
 ---@field waits_for? { hub: string, child: string }
 ---@field step? { name?: string, ms: integer }  that is running, and for how long
 ---@field outbox? integer  casts that are not delivered
@@ -33,7 +35,7 @@ local control = {}
 ---@field keys? integer
 ---@field ended? true
 
-local STALLED_MS = 1000 -- after which a callback that waits in a step, or by itself, may be abandoned
+local STALLED_MS, POLL_MS = 1000, 20 -- a callback that has run for that long may be abandoned
 
 -- A step whose result must not be shown, as that of phub.http, has a summary in it.
 local function summary_of(results) return results[1].__summary end
@@ -47,11 +49,15 @@ local function entry_text(entry, module)
   return text .. ": " .. entries.text(outcome.reply, entry.kind == "call" and module.describe_reply or summary_of)
 end
 
-local function journal_lines(self)
-  local message = self.journal.head.message
+local function message_text(self, message)
+  if not message.body then return message.callback end
   local text, is_own = entries.text(message.body, self.module.describe_message)
-  local lines = { is_own and text or ("%s with %s"):format(message.callback, text) }
-  for number, entry in ipairs(self.journal.entries) do
+  return is_own and text or ("%s with %s"):format(message.callback, text)
+end
+
+local function journal_lines(self, message)
+  local lines = { message_text(self, message) }
+  for number, entry in ipairs(self.journal and self.journal.entries or {}) do
     lines[number + 1] = ("%d. %s"):format(number, entry_text(entry, self.module))
   end
   return lines
@@ -60,7 +66,7 @@ end
 local function suspension_of(self)
   local head = self.journal and self.journal.head
   if not head or not head.error or head.abandoned then return nil end
-  return { error = head.error, attempts = head.attempts, journal = journal_lines(self) }
+  return { error = head.error, attempts = head.attempts, journal = journal_lines(self, head.message) }
 end
 
 local function failing_cast(self, item)
@@ -81,19 +87,44 @@ local function running_step(run)
   return { name = name ~= "" and name or nil, ms = math.floor(core.now() - run.step_at) }
 end
 
+--- A child that is being stopped has no pid in the registry, but may still finish its callback.
+---@param hub string
+---@param id string
+---@return phub.pid?
+function control.pid_of(hub, id)
+  local pid = core.get_pid(hub, id)
+  if pid then return pid end
+  for self in next, instances.running do
+    if self.id == id and self.hub == hub and self:is_alive() then return self.pid end
+  end
+end
+
+--- The callbacks that are running on this node, the oldest first.
+---@return { hub: string, id: string, ms: number }[]
+function control.running()
+  local now, list = core.now(), {}
+  for self in next, instances.running do
+    if self:is_alive() then list[#list + 1] = { hub = self.hub, id = self.id, ms = now - self.run.began_at } end
+  end
+  table.sort(list, function(a, b) return a.ms > b.ms or a.ms == b.ms and a.id < b.id end)
+  return list
+end
+
 ---@param pid phub.pid  of this node
 ---@return phub.once.status?
 function control.status(pid)
   local self = core.once_instance(pid)
   if not self then return nil end
-  local casts, item, keys = {}, self.run and self.run.waits_for, core.once_count_keys(pid)
+  local run = self.run
+  local casts, item, keys = {}, run and run.waits_for, core.once_count_keys(pid)
   for i, failed in ipairs(outbox.failures(self)) do casts[i] = failing_cast(self, failed) end
   return {
     suspended = suspension_of(self), failing_casts = casts[1] and casts, ended = self.ended and true or nil,
     waits_for = item and { hub = item.message.hub, child = values.id_of(item.message.to) },
     outbox = self.outbox.count > 0 and self.outbox.count or nil,
     receipts = count(self.receipts), keys = keys > 0 and keys or nil,
-    step = running_step(self.run),
+    running = run and { message = message_text(self, run.message), ms = math.floor(core.now() - run.began_at) },
+    step = running_step(run),
   }
 end
 
@@ -116,14 +147,19 @@ function control.stuck()
   return list
 end
 
--- The next instance discards the journal, because only that one has the state from before the callback.
+-- The next instance discards the journal, because only that one has the state from before the callback. The callback may
+-- go on during the checkpoint, but with the mark in its journal it can neither add an entry nor commit. A message that is
+-- too large for a journal has no receipt and is no timer, so the end of the process discards it.
 local function abandon_callback(self, suspension)
-  local head = self.journal.head
-  head.abandoned = true
-  self:put(instances.JOURNAL, head)
-  self:log("warn",
-    ("abandons its suspended callback: %s\n%s"):format(suspension.error, table.concat(suspension.journal, "\n")))
-  if not self:checkpoint() then return nil end
+  if self.run and self.run.message.body then journal.begin(self, self.run) end
+  if self.journal then
+    self.journal.head.abandoned = true
+    self:put(instances.JOURNAL, self.journal.head)
+  end
+  local kind = suspension.attempts > 0 and "suspended" or "running"
+  self:log("warn", ("abandons its %s callback: %s\n%s")
+    :format(kind, suspension.error, table.concat(suspension.journal, "\n")))
+  if self.journal and not self:checkpoint() then return nil end
   core.once_roll_back(self.pid, true)
   core.once_crash(self.pid)
   return { suspended = suspension }
@@ -137,25 +173,33 @@ local function abandon_cast(self, item)
   return self:checkpoint() and { failing_casts = { cast } } or nil
 end
 
--- Describes a callback that makes no progress, once it has been so for long enough. A call is not given up: its
--- target may be running it, and is the child to look at.
+-- Describes the running callback once it has run for long enough. A call is not given up, because its target may be
+-- running it. So a callback that makes many calls is caught between two of them.
 local function await_stall(self)
   local run = self.run
   if not run then return nil end
   core.sleep(math.max(0, run.began_at + STALLED_MS - core.now()))
-  local is_stalled = self:is_alive() and self.run == run and run.phase ~= "calling"
-  if not is_stalled or not self.journal then return nil end
+  local deadline = core.now() + STALLED_MS
+  while run.phase == "calling" and core.now() < deadline do core.sleep(POLL_MS) end
+  local is_stalled = self:is_alive() and self.run == run and run.phase ~= "calling" and run.phase ~= "returned"
+  if not is_stalled or self.ended then return nil end
   return { error = run.phase == "stepping" and "its step does not return" or "it does not return", attempts = 0,
-    journal = journal_lines(self) }
+    journal = journal_lines(self, run.message) }
+end
+
+local function nothing_to_abandon(self)
+  local call = self.run and self.run.waits_for and self.run.waits_for.message
+  if not call then
+    return core.error("not_found", ("child %s has neither a suspended callback nor a failing cast"):format(self.id))
+  end
+  return core.error("not_found", ("child %s waits for the reply of child %s of hub %s: see phub why for that child")
+    :format(self.id, values.id_of(call.to), call.hub))
 end
 
 local function abandon(self)
   local suspension, item = suspension_of(self), outbox.failures(self)[1]
   if not suspension and not item then suspension = await_stall(self) or suspension_of(self) end
-  if not suspension and not item then
-    return nil,
-      core.error("not_found", ("child %s has neither a suspended callback nor a failing cast"):format(self.id))
-  end
+  if not suspension and not item then return nil, nothing_to_abandon(self) end
   local done
   if suspension then done = abandon_callback(self, suspension) else done = abandon_cast(self, item) end
   if done then return done end
@@ -173,7 +217,7 @@ local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = re
 ---@return phub.error?  `again`: the child does not run here at this moment
 function control.answer(question, hub, id, call)
   if question == "is_unneeded" then return reminders.is_unneeded(hub, id, call) end
-  local pid = core.get_pid(hub, id)
+  local pid = control.pid_of(hub, id)
   local self = pid and core.once_instance(pid)
   if not self then return nil, core.error("again", ("child %s does not run on %s"):format(id, core.node_self())) end
   return QUESTIONS[question](self, call)

@@ -73,6 +73,10 @@ local RETRY_MS, TICK_MS, PARK_MS = 500, 1000, 5000
 ---@type table<integer, phub.once.instance>  by core.once_opening, which shows that no other node has had the records
 local parked = setmetatable({}, { __mode = "v" })
 
+--- The instances on this node whose phase is "running", including some whose process has been killed.
+---@type table<phub.once.instance, true>
+instances.running = setmetatable({}, { __mode = "k" })
+
 local EMPTY = {}
 local OR_EMPTY = { __index = function() return EMPTY end }
 
@@ -107,6 +111,7 @@ function Instance:enter(phase, run)
   local from, last_run = self.phase, self.run
   if not TRANSITIONS[from][phase] then error(("an instance cannot go from %s to %s"):format(from, phase)) end
   self.phase, self.run, self.parking = phase, run, nil
+  if run or last_run then instances.running[self] = run and true end
   if phase == "parked" then
     self.parking = { deadline = core.now() + PARK_MS, over = core.future_new(), changes = {} }
   end
