@@ -53,7 +53,20 @@ uint64_t ph_child_stop_target(const ph_child *c);
 uint64_t ph_child_opening(ph_child *c);
 /* The process is about to exit in order to discard a callback. The child restarts without delay. */
 void ph_child_expect_rollback(ph_child *c);
-/* While a child is busy, the signal to shut down waits, for at most the child's `shutdown`. */
-void ph_child_set_busy(ph_child *c, bool busy);
+
+/* What a child is doing decides how long a move or a shutdown waits for it. */
+typedef enum ph_activity {
+  PH_ACTIVITY_IDLE,
+  PH_ACTIVITY_CALLBACK, /* the signal to shut down waits, for at most the child's `shutdown` */
+  PH_ACTIVITY_STEP,     /* a step runs, or its result is not saved: see ph_child_begin_step */
+  PH_ACTIVITY_SUSPENDED /* it will read no message, so nothing waits for it */
+} ph_activity;
+void ph_child_set_activity(ph_child *c, ph_activity activity); /* any but PH_ACTIVITY_STEP */
+
+/* The next instance would repeat a step whose result is not saved. So a move waits for the step
+ * however long it takes, and a leaving node until its own time is over. False: the child has used
+ * up its `shutdown` already. It is about to be stopped, and must leave the step to the next
+ * instance. `name` is for the log. */
+bool ph_child_begin_step(ph_child *c, ph_key name) PH_MUST_CHECK;
 
 #endif

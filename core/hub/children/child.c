@@ -42,6 +42,7 @@ static void extra_free(ph_child *c) {
   ph_timer_stop(&h->sys->timers, &c->extra->timer);
   ph__sleep_disarm(c);
   ph_bytes_unref(h->env, c->extra->reason);
+  ph_bytes_unref(h->env, c->extra->step);
   ph_ranges_deinit(&c->extra->merged);
   ph__move_free(c->extra->move);
   ph__role_end(c);
@@ -117,6 +118,7 @@ static int kill_process(ph_hub *h, const ph_child *c) {
 static void timer(ph_timer *t) {
   ph_child *c = PH_CONTAINER(t, ph_extra, timer)->child;
   ph_hub *h = c->hub;
+  if ((c->reads || c->state == PH_CH_STOPPING) && ph__once_waits_for_step(h, c)) return;
   if (c->reads) {
     ph__child_looks(c);
     return;
@@ -675,6 +677,7 @@ void ph__child_signal(ph_hub *h, ph_child *c) {
   uint64_t ms = c->spec->shutdown, left = ph__leave_left(h);
   /* What `terminate` does with a state must not be done without it. */
   bool brutal = ms == PH_SHUTDOWN_BRUTAL || has_lapsed(h) || (c->blank && !PH_BROKEN(BLANK));
+  brutal |= c->proc->trap_exit && ph__once_is_suspended(c); /* it would not read the signal */
   if (h->self.leaving && left < ms) ms = left; /* the rest of a leave needs some time, too */
   int err = brutal ? kill_process(h, c) : ph__once_delays_signal(c) ? 0 : ask_to_end(h, c);
   if (err) ms = VERDICT_MS; /* no memory for a signal: it is killed soon */

@@ -45,7 +45,11 @@ typedef struct ph_extra { /* what only those have that have failed, move, have a
   bool restore_failed;         /* the last instance could not take over the saved state */
   bool needs_other_code;       /* ... or a fork, because of its version: another node is to try */
   bool defers;                 /* it backs off only because another node has the child too */
-  bool busy, signal_waits, rolls_back, is_asked; /* once.c */
+  /* once.c */
+  bool signal_waits, rolls_back, is_asked;
+  bool is_overdue;            /* its `shutdown` has passed during a step */
+  uint8_t activity;           /* ph_activity */
+  ph_bytes *step;             /* the name of the step of PH_ACTIVITY_STEP; may be NULL */
   uint64_t end_cause;         /* of the end that its instance has announced; 0: nobody has asked */
   ph_bytes *reason;           /* of the failure after which it waits, until it runs again */
   struct ph_move *move;       /* NULL: it does not move with its state */
@@ -237,6 +241,10 @@ uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
 void ph__once_runs(ph_hub *h, ph_child *c); /* its first message makes it read its journal */
 bool ph__once_exited(ph_child *c);          /* True if the instance has announced a rollback. */
 bool ph__once_delays_signal(ph_child *c);   /* True: ph__child_signal is called again later. */
+bool ph__once_is_busy(const ph_child *c);   /* in a callback */
+bool ph__once_is_suspended(const ph_child *c);
+/* The child's time to end, or to read its messages, is over. True: the timer runs again. */
+bool ph__once_waits_for_step(ph_hub *h, ph_child *c);
 /* Ends the child's start without a tombstone, and starts its successor. PH_ENOMEM */
 int ph__once_pass_on(ph_hub *h, ph_child *c) PH_MUST_CHECK;
 struct ph_handle;

@@ -7,14 +7,16 @@
  *  3. Nobody reaches them any more. Once no message can be on its way to a child, it reads the rest
  *     and ends.
  *
- * Nobody waits for a child that takes no message for as long as its `shutdown` allows. */
+ * Nobody waits for a child that takes no message for as long as its `shutdown` allows, unless
+ * the child is in a step (once.c). */
 #include "hub/internal.h"
 
 enum { MORE_MS = 1000, PATIENCE_MS = 5000 };
 
 /* Messages by child id, states of other instances, and a callback that may call other children */
 static bool has_mail(const ph_child *c) {
-  if (c->extra && c->extra->busy) return true;
+  if (ph__once_is_busy(c)) return true;
+  if (ph__once_is_suspended(c)) return false;
   const ph_msg *m = c->proc && c->proc->handover != PH_HANDS_NOTHING ? c->proc->mailbox.head : NULL;
   while (m && !m->by_id && !ph_msg_hands_over(m)) m = m->next;
   return m != NULL;

@@ -133,18 +133,94 @@ void ph_child_expect_rollback(ph_child *c) {
   c->proc->served = true; /* waiting messages must not count this instance as a failed one */
 }
 
-void ph_child_set_busy(ph_child *c, bool busy) {
-  c->extra->busy = busy;
-  if (busy || !c->extra->signal_waits) return;
-  c->extra->signal_waits = false;
-  if (c->state == PH_CH_STOPPING) ph__child_signal(c->hub, c);
+/* ---- What a move or a shutdown waits for */
+
+enum { STEP_POLL_MS = 250 }; /* so that a leave which begins meanwhile sets its own limit */
+
+static ph_activity activity_of(const ph_child *c) {
+  return c->extra ? (ph_activity)c->extra->activity : PH_ACTIVITY_IDLE;
+}
+
+bool ph__once_is_busy(const ph_child *c) {
+  return activity_of(c) == PH_ACTIVITY_CALLBACK || activity_of(c) == PH_ACTIVITY_STEP;
+}
+
+bool ph__once_is_suspended(const ph_child *c) {
+  return activity_of(c) == PH_ACTIVITY_SUSPENDED;
+}
+
+static void forget_step(const ph_child *c) {
+  ph_bytes_unref(c->hub->env, c->extra->step);
+  c->extra->step = NULL;
+}
+
+static void wait_at_most(ph_child *c, uint64_t ms) {
+  uint64_t left = ph__leave_left(c->hub);
+  if (c->hub->self.leaving && left < ms) ms = left;
+  if (ms != PH_SHUTDOWN_INFINITY) ph__child_timer(c, ms);
+}
+
+void ph_child_set_activity(ph_child *c, ph_activity activity) {
+  ph_extra *t = c->extra;
+  PH_ASSERT(activity != PH_ACTIVITY_STEP);
+  if (t->activity == PH_ACTIVITY_STEP) {
+    forget_step(c);
+    /* The rest of the callback gets the usual time. */
+    if (t->is_overdue && (c->reads || c->state == PH_CH_STOPPING))
+      wait_at_most(c, c->spec->shutdown);
+  }
+  t->activity = (uint8_t)activity;
+  if (activity == PH_ACTIVITY_CALLBACK) return;
+  bool is_suspended = activity == PH_ACTIVITY_SUSPENDED, signals = t->signal_waits || is_suspended;
+  t->signal_waits = false;
+  if (is_suspended && c->reads)
+    ph__child_read(c, false);
+  else if (signals && c->state == PH_CH_STOPPING)
+    ph__child_signal(c->hub, c);
+}
+
+bool ph_child_begin_step(ph_child *c, ph_key name) {
+  ph_extra *t = c->extra;
+  bool is_ending = c->state == PH_CH_STOPPING || c->hub->self.leaving;
+  if (is_ending && (t->is_overdue || c->stuck)) {
+    ph_child_set_activity(c, PH_ACTIVITY_SUSPENDED);
+    return false;
+  }
+  forget_step(c);
+  t->step = ph_bytes_new(c->hub->env, name.p, name.n);
+  t->activity = PH_ACTIVITY_STEP;
+  t->is_overdue = false;
+  return true;
+}
+
+/* A restart on request does not wait, and neither does an instance that cannot commit any more. */
+bool ph__once_waits_for_step(ph_hub *h, ph_child *c) {
+  if (activity_of(c) != PH_ACTIVITY_STEP || ph__is_over(c)) return false;
+  if (!ph_child_has_register(c) || ph__partitioned(&h->self)) return false;
+  if (h->self.leaving ? ph__leave_left(h) == 0 : !ph__moves_on(c)) return false;
+  c->extra->is_overdue = true;
+  wait_at_most(c, STEP_POLL_MS);
+  return true;
 }
 
 bool ph__once_delays_signal(ph_child *c) {
-  if (!c->extra || !c->extra->busy || c->proc->trap_exit) return false;
+  if (!ph__once_is_busy(c) || c->proc->trap_exit) return false;
   if (c->stuck) return false; /* the last node has waited for it already */
   return c->extra->signal_waits = true;
 }
+
+static void log_cut_step(const ph_child *c) {
+  const ph_hub *h = c->hub;
+  const ph_bytes *step = c->extra->step;
+  bool is_named = step && step->len > 0, is_late = h->self.leaving && ph__leave_left(h) == 0;
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: child %.*s is stopped during %s%.*s, which will run again%s", h->id,
+          (int)c->row->id_len, c->row->id, is_named ? "the step " : "a step",
+          is_named ? (int)step->len : 0, is_named ? (const char *)step->data : "",
+          is_late ? ": dsup_shutdown_timeout is over" : "");
+}
+
+/* ---- From instance to instance */
 
 void ph__once_runs(ph_hub *h, ph_child *c) {
   ph_msg *m = ph_msg_bytes(h->sys, PH_C_SAVE, NULL, 0);
@@ -165,9 +241,15 @@ static void return_unread_calls(const ph_proc *p) {
 
 bool ph__once_exited(ph_child *c) {
   ph_extra *t = c->extra;
-  bool rolls_back = t && t->rolls_back;
-  if (rolls_back) return_unread_calls(c->proc);
-  if (t) t->busy = t->signal_waits = t->rolls_back = t->is_asked = false;
+  if (!t) return false;
+  bool rolls_back = t->rolls_back;
+  if (rolls_back)
+    return_unread_calls(c->proc);
+  else if (t->activity == PH_ACTIVITY_STEP && c->state == PH_CH_STOPPING)
+    log_cut_step(c);
+  forget_step(c);
+  t->activity = PH_ACTIVITY_IDLE;
+  t->signal_waits = t->is_overdue = t->rolls_back = t->is_asked = false;
   return rolls_back;
 }
 

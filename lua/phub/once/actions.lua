@@ -5,6 +5,7 @@ local deadlock = require "phub.once.deadlock"
 local journal = require "phub.once.journal"
 local outbox = require "phub.once.outbox"
 local rehearsal = require "phub.once.rehearsal"
+local shutdown = require "phub.once.shutdown"
 local values = require "phub.once.values"
 
 local actions = {}
@@ -175,6 +176,7 @@ local function take_step(self, run, number, fn, is_reading)
   local entry = run.entries[number]
   journal.begin(self, run)
   actions.commit_journal(self, run)
+  shutdown.begin_step(run, entry)
   local outcome, has_failed
   if is_reading then
     outcome, has_failed = run_step(run, fn)
@@ -189,6 +191,7 @@ local function take_step(self, run, number, fn, is_reading)
     entry.outcome = outcome
     journal.update(self, run, number)
   end
+  shutdown.end_step(self, run, entry)
   return outcome
 end
 

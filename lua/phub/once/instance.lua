@@ -117,10 +117,11 @@ function Instance:enter(phase, run)
   end
   if not INVARIANTS[phase](self, last_run) then error("an instance has broken the invariant of the phase " .. phase) end
   if not self.exactly_once then return end
-  if phase == "running" then
-    core.once_set_busy(true)
+  -- The result of a step is saved by the commit or the suspension that follows at once.
+  if phase == "running" or phase == "finishing" and last_run.step_at then
+    core.once_set_activity(self.pid, "callback")
   elseif from == "finishing" and phase ~= "parked" then
-    core.once_set_busy(false)
+    core.once_set_activity(self.pid, phase == "suspended" and "suspended" or "idle")
   end
 end
 
@@ -152,14 +153,16 @@ local function attach(self)
 end
 
 --- Reads the records of the calling server, which must be a durable child.
----@return phub.once.instance
----@return table<string, table>  the records by kind and name, for the modules that own them
+---@return phub.once.instance?  nil: the child has lost its register, and its process is killed
+---@return table<string, table>?  the records by kind and name, for the modules that own them
 function instances.load()
   local self = setmetatable({
     tickets = {}, queues = {}, releases = {}, outbox = { casts = {}, count = 0, bytes = 0, last = 0 },
     phase = "starting", saved_by = "earlier process", ticks = 0, reminders = 0, open_keys = {}, answered_keys = {},
   }, Instance)
-  local records = sort_records(core.once_add_messages(core.self(), attach(self)))
+  local records = attach(self)
+  if not records then return nil end
+  records = sort_records(core.once_add_messages(self.pid, records))
   self.receipts = rawget(records, instances.RECEIPT) or {}
   self.clock, self.ended = records[instances.CLOCK][""], records[instances.ENDED][""]
   return self, records

@@ -4,6 +4,7 @@
 -- earlier casts. The courier sends a message again until its outcome is known.
 local core = require "phub.core"
 local instances = require "phub.once.instance"
+local shutdown = require "phub.once.shutdown"
 local values = require "phub.once.values"
 
 local outbox = {}
@@ -202,7 +203,7 @@ local function may_block_stop(self, queue) return self.ended and self.ended.stop
 local function deliver(self, queue, item)
   local pause = FIRST_PAUSE_MS
   while self:is_alive() do
-    local result = transmit(self, item.message)
+    local result = shutdown.unless_ended(self, transmit, item.message)
     if not self:is_alive() then return end
     local tag = result.tag
     if tag == "answered" or tag == "plain" or tag == "stopping" and may_block_stop(self, queue) then

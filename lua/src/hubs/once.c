@@ -127,11 +127,23 @@ const char *lph_once_refuses_replacement(const ph_bytes *saved) {
   return NULL;
 }
 
-/* attach(instance) -> the records that belong to the state, by name */
+static void kill_server(const lph_proc *lp) { /* of this node, which takes no memory */
+  ph_sys *sys = lp->p->sys;
+  (void)!ph_signal(sys, lp->p->pid, lp->p->pid, ph_reason_get(sys, PH_REASON_KILL), true);
+}
+
+/* attach(instance) -> the records that belong to the state, by name
+ *
+ * The child may have lost its register since its start, to another owner or because the hub ends.
+ * That is no failure: the server is killed, as it would be a moment later, and gets nothing. */
 static int attach(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
-  lph_proc *lp = own_server(L);
+  lph_proc *lp = ctx->cur->proc;
   ph_bytes *value = NULL;
+  if (!is_durable_server(lp) || !ph_child_has_register(ph_child_of(lp->p))) {
+    if (lp && lp->p) kill_server(lp);
+    return 0;
+  }
   int err = lph_foreign(ctx, lp) ? ph_child_read(ph_child_of(lp->p), &value) : PH_ENOMEM;
   if (err) return lph_raise(L, err, NULL);
   lph_rare *rare = rare_of(lp);
@@ -222,11 +234,6 @@ static int check_spec(lua_State *L) {
 }
 
 /* ---- Saves */
-
-static void kill_server(const lph_proc *lp) { /* of this node, which takes no memory */
-  ph_sys *sys = lp->p->sys;
-  (void)!ph_signal(sys, lp->p->pid, lp->p->pid, ph_reason_get(sys, PH_REASON_KILL), true);
-}
 
 /* crash(pid) */
 static int crash(lua_State *L) {
@@ -391,9 +398,21 @@ static int roll_back(lua_State *L) {
   return 0;
 }
 
-static int set_busy(lua_State *L) {
-  ph_child_set_busy(ph_child_of(own_server(L)->p), lua_toboolean(L, 1));
+/* set_activity(pid, name) */
+static int set_activity(lua_State *L) {
+  static const char *const names[] = {"callback", "idle", "suspended", NULL};
+  static const ph_activity activities[] = {PH_ACTIVITY_CALLBACK, PH_ACTIVITY_IDLE,
+                                           PH_ACTIVITY_SUSPENDED};
+  int index = luaL_checkoption(L, 2, NULL, names);
+  const lph_proc *lp = live_server(L);
+  if (lp) ph_child_set_activity(ph_child_of(lp->p), activities[index]);
   return 0;
+}
+
+/* begin_step(name) -> false: the child is about to be stopped */
+static int begin_step(lua_State *L) {
+  ph_key name = check_packed(L, 1);
+  return push_boolean(L, ph_child_begin_step(ph_child_of(own_server(L)->p), name));
 }
 
 static int set_idle(lua_State *L) {
@@ -498,6 +517,7 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_answer", answer},
                                      {"once_args", args},
                                      {"once_attach", attach},
+                                     {"once_begin_step", begin_step},
                                      {"once_check_spec", check_spec},
                                      {"once_checkpoint", checkpoint},
                                      {"once_child", child},
@@ -521,7 +541,7 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_restarts", restarts},
                                      {"once_roll_back", roll_back},
                                      {"once_save", save},
-                                     {"once_set_busy", set_busy},
+                                     {"once_set_activity", set_activity},
                                      {"once_set_ended", set_ended},
                                      {"once_set_idle", set_idle},
                                      {"once_set_successor", set_successor},
