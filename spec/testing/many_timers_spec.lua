@@ -49,7 +49,8 @@ describe("a durable server with many timers", function()
       assert.equal(count, cluster[1]:run(call, {}))
       return os.clock() - before
     end
-    local few, many = cost(800), cost(8000)
+    local few, many = 0, cost(8000)
+    for _ = 1, 10 do few = few + cost(800) / 10 end -- a single one takes milliseconds, and varies by a factor of two
     assert.is_true(many < 30 * few, ("%.3f s and %.3f s"):format(few, many))
   end)
 end)
