@@ -21,6 +21,7 @@ local BUSTED = os.getenv("BUSTED") or '"$(command -v busted)"'
 local SAN = os.getenv("SAN") or ""
 local CC = os.getenv("CC") or "gcc"
 local IN_CI = os.getenv("CI") == "true"
+local SEED = os.getenv("PHUB_SPEC_SEED")
 local PRELOAD = os.getenv("PRELOAD") ~= "" and os.getenv("PRELOAD") or nil
 local VALGRIND = (os.getenv("VALGRIND") or "") ~= ""
 local TIMEOUT = tonumber(os.getenv("SPEC_TIMEOUT")) or 180
@@ -51,6 +52,7 @@ local function environment(logdir, is_spec, mark)
   local function add(name, value)
     vars[#vars + 1] = name .. "=" .. value
   end
+  if SEED then add("PHUB_FIRST_SEED", SEED) end -- for every testing.seeds
   -- Nodes find each other by name in this folder, and the command phub dials all that it finds there.
   local runtime_dir = ("%s/run.%s"):format(logdir, mark)
   assert(os.execute("mkdir -m 700 " .. quote(runtime_dir)))

@@ -71,6 +71,11 @@ describe("the test runner", function()
     end)
   end
 
+  it("lets every testing.seeds begin with the run's seed", function()
+    local file = write("a_spec.lua", [[it("has the seed", function() assert(os.getenv "PHUB_FIRST_SEED" == "77") end)]])
+    assert.equal(0, run_with({ PHUB_SPEC_SEED = "77" }, file))
+  end)
+
   it("starts commands only as slots are free, and never two of one name", function()
     write("total", "3\n")
     write("job", 'echo "+$1" >>DIR/order; sleep 0.2; echo "-$1" >>DIR/order; exit 3')

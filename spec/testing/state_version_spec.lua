@@ -257,8 +257,10 @@ describe("the two sides of a partition with different state versions", function(
   end
 
   it("merge in the newer version, whichever side continues", function()
-    local sides = {}
-    testing.seeds(8, function()
+    local sides, tried = {}, 0
+    testing.seeds(100, function() -- the seed decides which side continues
+      tried = tried + 1
+      if tried > 8 and sides.old and sides.new then return end
       local cluster <close> = cluster_of({ 1, 1 }, { handle_call = sign, alter_handover_state = merge "euros" })
       cluster[1]:run(add, "w", "before")
       cluster:cut({ 1 }, { 2 })

@@ -425,7 +425,7 @@ describe("testing.seeds", function()
         cluster[1]:run(add, "ann", 1)
         cluster[2]:kill()
         if seed == 4 then error "lost" end
-      end)
+      end, 1)
     end)
     assert.is_false(ok)
     assert.same({ 1, 2, 3, 4 }, seeds)
@@ -435,23 +435,26 @@ describe("testing.seeds", function()
   end)
 
   it("keeps busted's failures", function()
-    local ok, err = pcall(testing.seeds, 1, function() assert.equal(1, 2) end)
+    local ok, err = pcall(testing.seeds, 1, function() assert.equal(1, 2) end, 1)
     assert.is_false(ok)
     assert.equal("failure", getmetatable(err).__type)
     assert.matches("Expected objects to be equal.*seed 1; ", err.message)
   end)
 
-  it("tries PHUB_SEED alone", function()
-    local function run(seed)
+  it("tries PHUB_SEED alone, and else begins with PHUB_FIRST_SEED", function()
+    local function run(seed, first)
       local script = [[
         local testing = require "phub.testing"
-        testing.seeds(9, function(seed) print(seed) end)
+        testing.seeds(2, function(seed) print(seed) end)
         print(testing.cluster { nodes = 0 }.seed)]]
-      local command = ("PHUB_SEED=%s %s -e '%s' 2>&1"):format(seed, os.getenv "LUA" or "lua5.4", script)
+      local command = ("PHUB_SEED=%s PHUB_FIRST_SEED=%s %s -e '%s' 2>&1")
+        :format(seed, first or "", os.getenv "LUA" or "lua5.4", script)
       local pipe <close> = assert(io.popen(command))
       return pipe:read "a"
     end
-    assert.equal("17\n17\n", run "17")
+    assert.equal("17\n17\n", run("17", "40"))
+    assert.equal("40\n41\n1\n", run("", "40"))
+    assert.equal("1\n2\n1\n", run "")
     assert.matches('PHUB_SEED: an integer expected, got "seven"', run "seven")
   end)
 

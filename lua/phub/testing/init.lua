@@ -10,9 +10,17 @@ local start = require "phub.testing.cluster"
 ---@class phub.testing
 local testing = {}
 
-local given = (os.getenv "PHUB_SEED" or ""):match ".+"
-local chosen = math.tointeger(tonumber(given)) -- the one that is to be repeated
-if given and not chosen then error(("PHUB_SEED: an integer expected, got %q"):format(given), 0) end
+---@param name string  of an environment variable
+---@return integer?
+local function seed_from(name)
+  local given = (os.getenv(name) or ""):match ".+"
+  local seed = math.tointeger(tonumber(given))
+  if given and not seed then error(("%s: an integer expected, got %q"):format(name, given), 0) end
+  return seed
+end
+
+local chosen = seed_from "PHUB_SEED" -- the one that is to be repeated
+local default_first = seed_from "PHUB_FIRST_SEED" or 1
 local current -- of testing.seeds
 
 local function fail(field, expected, value)
@@ -73,15 +81,15 @@ local function name_seed(err, seed)
   return err
 end
 
---- Calls fn(seed) with the seeds from 1 to n, which clusters in it have by default. An error ends that, and names the seed.
+--- Calls fn(seed) with n seeds in a row, which clusters in it have by default. An error ends that, and names the seed.
 --- With PHUB_SEED=17 in the environment that seed is the only one.
 ---@param n integer
 ---@param fn fun(seed: integer)
----@param first? integer  begin with this seed instead of 1
+---@param first? integer  default: PHUB_FIRST_SEED in the environment, else 1
 function testing.seeds(n, fn, first)
   if math.type(n) ~= "integer" or n < 1 then schema.argerror(1, "seeds", "integer above 0", n) end
   if type(fn) ~= "function" then schema.argerror(2, "seeds", "function", fn) end
-  first = first or 1
+  first = first or default_first
   if math.type(first) ~= "integer" then schema.argerror(3, "seeds", "integer", first) end
   for seed = chosen or first, chosen or first + n - 1 do
     current = seed
