@@ -180,7 +180,7 @@ function gateway.serve(file, options)
   return start(options or {}, function(http) return { "serve", file, "--http", http, "--storage", folders.new() } end)
 end
 
---- Runs gateway.APP with `phub run`. `options.gateway` and `options.hub` are fields of a table, in Lua.
+--- Runs `options.app` or gateway.APP with `phub run`. `options.gateway` and `options.hub` are fields of a table, in Lua.
 function gateway.run(options)
   local file = folders.new() .. "/main.lua"
   folders.write(file, ([[
@@ -189,7 +189,7 @@ function gateway.run(options)
     phub.actor.start { %s }
     assert(phub.gateway.start { listen = ..., %s })
     io.stdout:write "Serving\n":flush()
-  ]]):format(gateway.APP, options.hub or "", options.gateway or ""))
+  ]]):format(options.app or gateway.APP, options.hub or "", options.gateway or ""))
   return start(options, function(http) return { "run", file, http } end)
 end
 

@@ -12,7 +12,11 @@ local calls = {}
 ---@field caller? string  what actor.caller() returns in the method
 ---@field cast? boolean  do not wait for the method
 
+--- Gets a function that sends the call, followed by that function's arguments.
+---@alias phub.actor.guard fun(send: function, def: phub.actor.definition, spec: phub.hub_child_spec, message: phub.actor.message, options: phub.actor.call_options): any, phub.error?
+
 local hub_call, hub_cast = core.hub_call, core.hub_cast
+local guards = {} ---@type table<phub.pid, phub.actor.guard>
 
 ---@param def phub.actor.definition
 ---@param name string|integer
@@ -28,14 +32,31 @@ end
 ---@param options phub.actor.call_options
 ---@return any
 ---@return phub.error?
-function calls.send(def, spec, message, options)
-  if options.cast then return hub_cast(registry.HUB, spec, message) end
+local function call(def, spec, message, options)
   local keyed = options.key and { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
   local reply, err = hub_call(registry.HUB, spec, message, keyed or options.timeout)
   if err then return nil, err end
   if reply.reason ~= nil then return nil, messages.refusal(def, message[1], reply) end
   return reply[1]
 end
+
+---@param def phub.actor.definition
+---@param spec phub.hub_child_spec
+---@param message phub.actor.message
+---@param options phub.actor.call_options
+---@return any
+---@return phub.error?
+function calls.send(def, spec, message, options)
+  if options.cast then return hub_cast(registry.HUB, spec, message) end
+  local guard = next(guards) and guards[core.self()]
+  if guard then return guard(call, def, spec, message, options) end
+  return call(def, spec, message, options)
+end
+
+--- Has the calls of a process pass through `guard`, until it is set to nil. The gateway applies its limits this way.
+---@param pid phub.pid
+---@param guard? phub.actor.guard
+function calls.set_guard(pid, guard) guards[pid] = guard end
 
 --- Calls a method whose name and arguments the caller has checked. The result may be nil or false, so test the error.
 ---@param def phub.actor.definition

@@ -7,6 +7,7 @@ local messages = require "phub.actor.messages"
 local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
 local notes = require "phub.once.notes"
+local notices = require "phub.actor.notices"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.registry"
 local states = require "phub.actor.states"
@@ -99,7 +100,7 @@ end
 -- The previous instance may have crashed between a commit and its notice.
 local function restore(instance, saved)
   set_saved_state(instance, saved)
-  states.announce(instance)
+  notices.announce(instance)
 end
 
 --- The gen_server module for a type.
@@ -120,7 +121,7 @@ function server.module(def)
     is_default = function(instance) return is_default(def, instance.data) end,
     place_of = place_of,
     is_empty = function(instance) return instance.data == nil end,
-    state_changed = states.announce,
+    state_changed = notices.announce,
     refusal_of = helpers.refusal_of,
     describe_message = describe_message,
     describe_reply = messages.describe_reply,

@@ -4,7 +4,7 @@ local hub_states = require "phub.hub.states"
 local migration = require "phub.actor.migration"
 local registry = require "phub.actor.registry"
 
-local states = { announce = require "phub.actor.notices".announce }
+local states = {}
 
 --- Makes `self` of a saved state. Raises if the state is no table.
 ---@param def phub.actor.definition

@@ -58,14 +58,16 @@ end
 ---@return string? problem
 local function start_serving(given)
   local phub, registry = require "phub", require "phub.actor.registry"
-  if not registry.all()[1] then return given[1] .. " declares no actor type" end
+  if not (registry.all()[1] or require "phub.gateway.route.patterns".exist()) then
+    return given[1] .. " declares no actor type and no route"
+  end
   if phub.is_alive(registry.HUB) then
     return given[1] .. " calls actor.start, which phub serve does itself; remove the call, or use phub run"
   end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
   local gateway, err = phub.gateway.start(gateway_options(given))
-  if not gateway then return "--http: " .. assert(err).message end
+  if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
   greet(given[1], gateway.address)
 end
 

@@ -1,4 +1,5 @@
 -- A client's call of a public method, whatever the transport: authorisation, arguments, budgets, and the call itself.
+local backlog = require "phub.gateway.backlog"
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local failure = require "phub.gateway.failure"
@@ -27,7 +28,6 @@ local MAX_KEY = 128
 local KEY_SECONDS = 24 * 3600
 local CALL_BYTES, TEXT_FACTOR, TABLE_FACTOR = 4096, 4, 32 -- memory for a call, and for each byte of its body
 local MAX_CALL_BYTES = 64 << 20                           -- any call must fit into an idle gateway
-local MAX_HOLD_MS = 60000
 
 local signatures = {} ---@type table<string, phub.gateway.signature>  by their text
 
@@ -81,24 +81,6 @@ local function size_of(outcome)
   return type(outcome) == "string" and #outcome or 0
 end
 
---- A timeout does not take a call out of the actor's mailbox. Such a call therefore counts until a ping that was sent after
---- it is answered.
----@param lease phub.gateway.lease
----@param wanted phub.gateway.call
----@param bytes integer
----@param waited number  ms
-local function keep_counting(lease, wanted, bytes, waited)
-  if waited >= MAX_HOLD_MS then return end
-  local def, name, held = wanted.def, wanted.name, lease:fork()
-  held:add(registry.id(def, name), 1)
-  held:add("call_bytes", bytes)
-  local pid = core.spawn(function()
-    local _ <close> = held
-    calls.ping(def, name, MAX_HOLD_MS - waited)
-  end)
-  if not pid then held:close() end
-end
-
 --- Counts the reply of a user's call, and its key unless the call did not run.
 ---@param lease phub.gateway.lease
 ---@param key? phub.gateway.key
@@ -130,8 +112,8 @@ local function invoke(lease, wanted, args, options)
   local failed = err and failure.of_call(err)
   if not account.is_backend then count_reply(lease, key, err or result, failed) end
   if not err then return result end
-  if err.code == "timeout" and not err.waiting or err.code == "circular_call" then
-    keep_counting(lease, wanted, bytes, options.timeout)
+  if backlog.may_be_queued(err) then
+    backlog.hold(lease, def, wanted.name, bytes, options.timeout)
   elseif err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
     core.log("error", ("gateway: %s of %s: %s"):format(wanted.method, def.name, err.message))
   end

@@ -22,9 +22,10 @@ local function unescape(text)
   return utf8.len(text) and text
 end
 
+--- Parses a query or a URL-encoded form. Returns nil if it is malformed.
 ---@param text string
 ---@return table<string, string[]>?
-local function parse_query(text)
+function input.query(text)
   local query = {}
   if text == "" then return query end
   for pair in text:gsub("%+", " "):gmatch "[^&]+" do
@@ -61,7 +62,7 @@ function input.target(target)
     if not segment then return nil end
     segments[#segments + 1] = segment
   end
-  return segments, parse_query(query)
+  return segments, input.query(query)
 end
 
 --- A body that is a JSON object, or empty.

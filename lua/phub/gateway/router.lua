@@ -1,8 +1,10 @@
--- Finds the handler of a request. Only preflights, the JavaScript client and static files come before authentication.
+-- Finds the handler of a request. Only preflights, the JavaScript client, static files and routes need no token.
 local access = require "phub.gateway.access"
 local endpoints = require "phub.gateway.endpoints"
+local handler = require "phub.gateway.route.handler"
 local input = require "phub.gateway.input"
 local lists = require "phub.gateway.lists"
+local patterns = require "phub.gateway.route.patterns"
 local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
 local static = require "phub.gateway.static"
@@ -37,6 +39,38 @@ local PREFLIGHT = { status = 204, body = "", headers = {
   ["Access-Control-Max-Age"] = "7200",
 } }
 
+--- A request with a missing or invalid token is a stranger's.
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@param path string[]
+---@param route phub.gateway.route
+---@return phub.gateway.response
+local function serve_route(request, config, path, route)
+  request.method_label = route.pattern
+  local denial = access.authenticate(request, config)
+  if denial and denial.status == 503 then return handler.without_cors(denial) end -- the token cannot be checked now
+  if denial then request.user = nil end
+  request.is_backend = config.secrets ~= nil and not denial and not request.user
+  return handler.serve(route, request, path, config)
+end
+
+--- Serves a path that belongs neither to an actor type nor to the gateway, if it has a route or may be a static file.
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@param path string[]
+---@return phub.gateway.response?
+local function serve_other_path(request, config, path)
+  local route = patterns.find(request.method, path)
+  if route then return serve_route(request, config, path, route) end
+  local methods = patterns.methods_of(path)
+  if config.static and (request.method == "GET" or request.method == "HEAD") then
+    request.method_label = "_static"
+    local file = static.get(config.static, path)
+    if file.status ~= 404 or not methods then return file end
+  end
+  return methods and handler.without_cors(response.wrong_method(methods))
+end
+
 ---@param request phub.gateway.request
 ---@param config phub.gateway.config
 ---@param path string[]
@@ -45,10 +79,9 @@ local function dispatch(request, config, path)
   local def = registry.get(path[1])
   local endpoint = def and OF_ACTORS[#path] or BUILT_IN[path[1]]
   local method = request.method == "HEAD" and path[1] ~= "_watch" and "GET" or request.method
-  if config.static and method == "GET" and not (def or endpoint) then
-    request.method_label = "_static"
-    return static.get(config.static, path)
-  end
+  local reply = not (def or endpoint) and serve_other_path(request, config, path)
+  if reply then return reply end
+  if method == "OPTIONS" then return PREFLIGHT end
   if def then request.type_label = def.name elseif endpoint then request.method_label = path[1] end
 
   local url_tokens = endpoint and endpoint.reads_url_token and request.query.token or {}
@@ -77,9 +110,11 @@ return function(request, config)
   if host and target then request.target, request.headers.host = target, request.headers.host and host end
   local denial = access.screen(request, config)
   if denial then return denial end
-  if request.method == "OPTIONS" then return PREFLIGHT end
   local path, query = input.target(request.target)
-  if not (path and query) then return response.bad_request "the URL must be a path in percent-encoded UTF-8" end
-  request.query = query
-  return dispatch(request, config, path)
+  if path and query then
+    request.query = query
+    return dispatch(request, config, path)
+  end
+  if request.method == "OPTIONS" and not (path and patterns.methods_of(path)) then return PREFLIGHT end
+  return response.bad_request "the URL must be a path in percent-encoded UTF-8"
 end

@@ -21,8 +21,9 @@ local POLL_MS = 10
 ---@field headers table<string, string|false>  by name in lower case; false if the header is repeated
 ---@field repeated? table<string, string[]>  the values of the repeated headers
 ---@field query table<string, string[]>  set by the router
+---@field is_backend? boolean  set for a route, where a request without a user may also be a stranger's
 ---@field type_label string  for metrics: a declared type, or ""
----@field method_label string  for metrics: a public method, the name of a route, or ""
+---@field method_label string  for metrics: a public method, the name of an endpoint, a route's pattern, or ""
 
 ---@class phub.gateway.server
 ---@field address string

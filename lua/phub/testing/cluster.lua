@@ -84,6 +84,17 @@ function Node:run(fn, ...)
   return await(self, "run")
 end
 
+--- Passes an HTTP request to the node's routes and actors as its gateway would, and returns the response.
+---@param request phub.testing.gateway_request
+---@return phub.testing.gateway_response
+function Node:request(request)
+  if type(request) ~= "table" then schema.argerror(1, "request", "table", request) end
+  local problem = require "phub.testing.gateway".check(request)
+  if problem then error(("bad argument #1 to 'request' (%s)"):format(problem), 2) end
+  check_up(self, "request")
+  return self:run(function(given) return require "phub.testing.gateway".answer(given) end, request)
+end
+
 --- As kill -9: nothing is sent or saved any more.
 function Node:kill()
   check_up(self, "kill")

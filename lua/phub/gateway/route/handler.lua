@@ -1,0 +1,146 @@
+-- Runs the handler of a route in a process of its own, so that whatever the handler does fails only its request.
+local calls = require "phub.actor.calls"
+local core = require "phub.core"
+local errors = require "phub.internal.error"
+local failure = require "phub.gateway.failure"
+local form = require "phub.gateway.route.form"
+local new_guard = require "phub.gateway.route.guard"
+local response = require "phub.gateway.response"
+local result = require "phub.gateway.route.result"
+local turns = require "phub.gateway.turns"
+
+local handler = {}
+
+---@class phub.gateway.route_request
+---@field method string
+---@field path string  as it was sent, without the query
+---@field params table<string, string>  the decoded segments that the pattern names
+---@field query table<string, string>  the first value of each parameter
+---@field query_string string  as it was sent
+---@field headers table<string, string>  by name in lower case; the values of a repeated header are joined
+---@field address string  the IP address of the client, or of the proxy
+---@field body string
+---@field user? phub.gateway.user  the claims of a valid token
+---@field backend boolean  true if the token is the secret
+
+---@alias phub.gateway.handler fun(request: phub.gateway.route_request): phub.gateway.route_result
+
+local HANDLER_BYTES, BODY_FACTOR = 4096, 4 -- memory for a handler, and for each byte of its body
+local MAX_BYTES = 64 << 20                 -- any request must fit into an idle gateway
+local LARGE_BODY = 16384
+local FAILED = failure.new(500, "route_failed", "the route has failed; the server's log has the reason")
+local LATE = failure.new(504, "timeout", "the route has not answered in time, and its outcome is unknown")
+
+-- Errors that no call of an actor causes, and that would otherwise count as an unknown outcome.
+local MISTAKES = { invalid_argument = true, invalid_option = true, cannot_wait = true }
+local BAD_INPUT = { invalid_json = "the JSON is invalid", invalid_form = "the form is invalid" }
+
+--- The gateway's own response for a path with a route. Unlike its others, it has no header for CORS.
+---@param reply phub.gateway.response
+---@return phub.gateway.response
+function handler.without_cors(reply)
+  local headers = {}
+  for name, value in next, reply.headers do headers[name] = not name:find "^Access%-Control%-" and value or nil end
+  return { status = reply.status, headers = headers, body = reply.body }
+end
+
+---@param failed phub.gateway.failure
+---@return phub.gateway.response
+local function refuse(failed) return handler.without_cors(response.failure(failed)) end
+
+---@param route phub.gateway.route
+---@param what string
+local function log(route, what) core.log("error", ("gateway: the route %s %s"):format(route.pattern, what)) end
+
+-- ---- in the handler's process --------------------------------------------------------------------
+
+---@param raised any
+---@return { raised: any, traceback: string }
+local function with_traceback(raised) return { raised = raised, traceback = debug.traceback("", 2) } end
+
+---@param route phub.gateway.route
+---@param raised any
+---@param traceback string
+---@return phub.gateway.failure
+local function failure_of(route, raised, traceback)
+  local code = errors.is(raised) and raised.code
+  if BAD_INPUT[code] then return failure.bad_request(BAD_INPUT[code]) end
+  local failed = code and not MISTAKES[code] and failure.of_call(raised) or FAILED
+  if failed.status == 500 or failed.status == 504 then log(route, "has failed: " .. core.text(raised) .. traceback) end
+  return failed
+end
+
+---@param route phub.gateway.route
+---@param request phub.gateway.route_request
+---@param account phub.gateway.account
+---@return phub.gateway.response
+local function respond(route, request, account)
+  if #request.body > LARGE_BODY then turns.spend(account) end -- the handler will probably decode the body
+  local ok, returned = xpcall(route.handler, with_traceback, request)
+  if not ok then return refuse(failure_of(route, returned.raised, returned.traceback)) end
+  local is_valid, reply = turns.run(account, pcall, result.response, returned)
+  if is_valid then return reply end
+  log(route, "has returned no valid response: " .. core.text(reply))
+  return refuse(FAILED)
+end
+
+-- ---- in the request's process --------------------------------------------------------------------
+
+---@param route phub.gateway.route
+---@param request phub.gateway.request
+---@param path string[]
+---@return phub.gateway.route_request
+local function request_for(route, request, path)
+  local params, headers = {}, request.headers
+  for position, name in next, route.params do params[name] = path[position] end
+  for name, values in next, request.repeated or {} do
+    headers[name] = table.concat(values, name == "cookie" and "; " or ", ")
+  end
+  local sent_path, query_string = request.target:match "^([^?]*)%??(.*)$"
+  return {
+    method = request.method, path = sent_path, params = params, query = form.first_values(request.query),
+    query_string = query_string, headers = headers, address = request.address, body = request.body,
+    user = request.user, backend = request.is_backend == true,
+  }
+end
+
+---@param request phub.gateway.request
+---@return integer
+local function memory_of(request) return math.min(HANDLER_BYTES + #request.body * BODY_FACTOR, MAX_BYTES) end
+
+-- Ends the handler's process with its request, whatever has ended that request.
+local Running = {}
+function Running:__close()
+  core.kill(self.pid, "kill")
+  calls.set_guard(self.pid, nil)
+end
+
+---@param route phub.gateway.route
+---@param request phub.gateway.request
+---@param path string[]
+---@param timeout number
+---@return phub.gateway.response
+local function run(route, request, path, timeout)
+  local lease, given, reply = request.lease, request_for(route, request, path), nil
+  local pid, ref = assert(core.spawn_monitor(function() reply = respond(route, given, lease.account) end))
+  local _ <close> = setmetatable({ pid = pid }, Running)
+  calls.set_guard(pid, new_guard(lease, memory_of(request)))
+  local ended = core.receive(function(message) return type(message) == "table" and message[2] == ref end, timeout)
+  if reply then return reply end
+  log(route, ended and "has exited: " .. core.text(ended[4]) or ("has not answered within %d ms"):format(timeout))
+  return refuse(ended and FAILED or LATE)
+end
+
+--- Answers a request whose sender is known. Strangers, who are neither users nor backends, share the route's account.
+---@param route phub.gateway.route
+---@param request phub.gateway.request
+---@param path string[]
+---@param config phub.gateway.config
+---@return phub.gateway.response
+function handler.serve(route, request, path, config)
+  request.lease = config.budgets:lease(request.user and request.user.sub or not request.is_backend and route or nil)
+  local denial = request.lease:admit(memory_of(request))
+  return denial and refuse(denial) or run(route, request, path, config.timeout)
+end
+
+return handler

@@ -1,0 +1,92 @@
+-- Checks the options of a gateway, and completes them from the environment and the defaults.
+local access = require "phub.gateway.access"
+local Budgets = require "phub.gateway.budgets"
+local core = require "phub.core"
+local patterns = require "phub.gateway.route.patterns"
+local schema = require "phub.internal.schema"
+local secrets = require "phub.internal.secrets"
+
+---@class phub.gateway.options
+---@field listen? string  default "127.0.0.1:8080"
+---@field secret? string  at least 32 bytes; default: PHUB_GATEWAY_SECRET. Without one, only local requests are served
+---@field audience? string  what the claim `aud` of a token must name, if it has one; default: PHUB_GATEWAY_AUDIENCE
+---@field static? string  a directory whose files are served without a token
+---@field timeout? integer  ms to wait for a result; default 10000
+---@field io_timeout? integer  ms for reading a request, or for a write; default 30000
+---@field max_body? integer  bytes; default 1 MiB
+---@field max_calls? integer  unanswered calls to one actor; default 128
+---@field max_connections? integer  default 10000
+---@field budgets? phub.gateway.budget_options
+
+---@class phub.gateway.config : phub.gateway.verifier
+---@field listen string
+---@field static? string
+---@field timeout integer
+---@field io_timeout integer
+---@field max_body integer
+---@field max_calls integer
+---@field budgets phub.gateway.budgets
+---@field max_connections integer
+
+local MIN_SECRET = 32
+local VARIABLE = "PHUB_GATEWAY_SECRET"
+
+local settings = { VARIABLE = VARIABLE }
+
+local DEFAULTS = {
+  listen = "127.0.0.1:8080", timeout = 10000, io_timeout = 30000, max_body = 1 << 20, max_calls = 128,
+  max_connections = 10000,
+}
+local RULES = {
+  listen = function(value) return not (type(value) == "string" and value:find "^%g+:%d+$") and "HOST:PORT" or nil end,
+  secret = function() end, -- read_secret checks it, because a rule's message shows the value
+  audience = function(value) return (type(value) ~= "string" or value == "") and "a name" or nil end,
+  static = function(value)
+    if type(value) ~= "string" or select(2, core.real_path(value)) ~= "directory" then return "a directory" end
+  end,
+  timeout = schema.integer(1), io_timeout = schema.integer(1), max_body = schema.integer(1, 32 << 20),
+  max_calls = schema.integer(1), max_connections = schema.integer(1), budgets = schema.table,
+}
+
+--- A secret from a file often ends with a line break, which a header cannot hold, but with which a login may sign.
+---@param given any
+---@return string[]?  the secret without surrounding white space, and as it was given if that differs
+---@return phub.error?
+function settings.read_secret(given)
+  local source = given == nil and VARIABLE or "the secret"
+  if given == nil then given = os.getenv(VARIABLE) end
+  if given == nil then return nil end
+  local trimmed = type(given) == "string" and given:gsub("^\xEF\xBB\xBF", ""):match "^%s*(.*%S)" or ""
+  if #trimmed < MIN_SECRET then
+    return core.refuse("invalid_option", "secret", ("%s must have at least %d bytes"):format(source, MIN_SECRET))
+  end
+  secrets.remember_value(given)
+  return { trimmed, trimmed ~= given and given or nil }
+end
+
+---@param given? string
+---@return string?
+function settings.read_audience(given)
+  return given or (os.getenv "PHUB_GATEWAY_AUDIENCE" or ""):match "^%s*(.*%S)"
+end
+
+---@param options phub.gateway.options
+---@return phub.gateway.config?, phub.error?
+function settings.configure(options)
+  local wrong, message = schema.check(options, RULES)
+  if wrong ~= nil then return core.refuse("invalid_option", tostring(wrong), message) end
+  wrong, message = schema.check(options.budgets or {}, Budgets.RULES)
+  if wrong ~= nil then return core.refuse("invalid_option", "budgets", ("%s: %s"):format(wrong, message)) end
+  local conflict = patterns.conflict()
+  if conflict then return nil, core.error("invalid_argument", conflict) end
+  local forms, err = settings.read_secret(options.secret)
+  if err then return nil, err end
+  local config = {} ---@type table<string, any>
+  config.secrets, config.audience, config.static = forms, settings.read_audience(options.audience), options.static
+  for name, default in pairs(DEFAULTS) do config[name] = options[name] or default end
+  config.budgets = Budgets.new(options.budgets, config.max_calls)
+  if forms or access.is_loopback(config.listen) then return config end
+  return core.refuse("invalid_option", "listen", "an address other than loopback needs a secret in " .. VARIABLE)
+end
+
+return settings
