@@ -305,7 +305,7 @@ static int next(lua_State *L) {
 static int begin_order(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_proc *lp = ctx->cur->proc;
-  luaL_argcheck(L, lp && lp->has_records, 1, "no exactly_once child");
+  if (!lp || !lp->has_records) return luaL_error(L, "the caller is no durable server");
   lp->old_rules = lua_toboolean(L, 1);
   lph_slot_drop(ctx, rare_of(ctx)->cursors);
   rare_of(ctx)->cursors = 0;
