@@ -114,3 +114,16 @@ describe("a method whose journal has the version of 0.3.0", function()
     assert.same({ { 1, 0 }, "[0.10000000000000001,0.30000000000000004,[]]", false }, s:call("p", "script"))
   end)
 end)
+
+it("a key of 0.3.0 matches although the floats in a JSON argument have become shorter", function()
+  finally(folders.remove)
+  local s <close> = stage.new {}
+  s.node:run(function()
+    local function note(text) return actor "puppet"("p", { key = "k", timeout = 30000 }):note { text } end
+    assert(note '{"a":0.10000000000000001,"b":0.30000000000000004,"c":null}')
+    assert(note(json.encode { a = 0.1, b = 0.1 + 0.2, c = json.null }))
+    assert.equal("key_reused", select(2, note(json.encode { a = 0.2, b = 0.1 + 0.2, c = json.null })).code)
+    assert.equal("key_reused", select(2, note "{no JSON").code)
+  end)
+  assert.equal(1, #s:state().log)
+end)

@@ -64,7 +64,7 @@ function operations.needs(self, envelope, caller) reply_now(self, caller, self.o
 function operations.keyed(self, envelope, caller, needs)
   local digest, result, receipt = values.digest(envelope.body), keys.find(self, envelope.key)
   if result == "unreadable" then return nil end -- the instance is about to be stopped, and the caller then resends
-  if receipt and receipt.digest ~= digest then
+  if receipt and receipt.digest ~= digest and receipt.digest ~= values.old_digest(envelope.body) then
     local outcome = values.failure("key_reused", "this key was used for another message: give each request its own key")
     return reply_now(self, caller, { outcome = outcome })
   elseif receipt then
