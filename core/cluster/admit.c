@@ -1,12 +1,11 @@
 /* Which of several connections to one name is kept.
  *
  * 1. Another incarnation of a linked name gets in only when the old link does not answer a probe,
- *    and of a name that only others link, when they do not any more. An older one does not get in:
- *    it is told that the newer one is gone, and if nobody has known it yet (a process was started
- *    again, and its clock had been set back) it takes a later incarnation and comes again. If
- *    others know it already it cannot do that, for what it has begun bears its incarnation: it gets
- *    in as it is, unless it is one that the newer one has replaced, for then the others have given
- *    it up.
+ *    and of a name that only others link, when they do not any more. One with a lower number is
+ *    told that the other is gone, and if nobody has known it yet (a process was started again, and
+ *    its clock had been set back) it takes a higher incarnation and comes again. If others know it
+ *    already it cannot do that, for what it has begun bears its incarnation: it gets in as it is,
+ *    unless this node has seen another process take its place.
  * 2. The same incarnation of a linked name: a client that finds it linked gives up. A server probes
  *    too: mostly the client has lost its link and the probe finds that out at once; but a PROOF may
  *    also be old, sent before the client took this node's own connection and gave up its one.
@@ -14,8 +13,11 @@
  *    keeps that one if its own name is the lower, else gives it up for this one. Having sent its
  *    PROOF, the lower never takes another, so both keep the same.
  *
- * What another node has let in is believed without a probe (state.c): where two of one name live,
- * each in a group that did not know of the other, all must keep the same one, which is the newer.
+ * Incarnations come from wall clocks, so the higher one may belong to a dead predecessor, of which
+ * a node that was paused or cut off still reports. Therefore no report ends a link (state.c), and a
+ * node gives up its name only when a peer has seen the other process alive: see has_witnessed.
+ * Where two of one name live, each in a group that did not know of the other, each dials the other
+ * group and is refused after a probe. The numbers then only break the tie: the lower one gives up.
  */
 #include <string.h>
 
@@ -60,13 +62,17 @@ static bool lives_elsewhere(const ph__node *node) {
   return node->peer && node->in_view && !node->link && !node->edge && !node->refused;
 }
 
-/* of an older incarnation: the newer one is a process of before its time, as far as is known here
- */
+/* True if this node has known the incarnation of l, and has linked another one since. */
+static bool was_replaced(const ph__link *l, const ph__node *node) {
+  for (int i = 0; i < PH__BEFORE; i++)
+    if (l->hand->incarnation == node->before[i]) return node->was_linked;
+  return false;
+}
+
+/* Of a lower incarnation: the higher one is a predecessor, as far as is known here. */
 static bool is_later(const ph__link *l, const ph__node *node) {
-  for (int i = 0; i < PH__BEFORE; i++) {
-    if (l->hand->incarnation == node->before[i]) return false;
-  }
-  return l->hand->known && !node->link && !node->challenger && !lives_elsewhere(node);
+  bool is_free = !node->link && !node->challenger && !lives_elsewhere(node);
+  return l->hand->known && is_free && !was_replaced(l, node);
 }
 
 /* True if l is of an older incarnation, and the redial of the newer one has yet to show whether
@@ -76,7 +82,8 @@ static bool is_undecided(const ph__link *l, const ph__node *node) {
          !node->refused && node->address && strcmp(node->address, l->hand->address) != 0;
 }
 
-static void conflict(ph__link *l) {
+/* has_answered: the node of that name has just answered a probe. */
+static void conflict(ph__link *l, bool has_answered) {
   ph_cluster *c = l->c;
   const ph__hand *h = l->hand;
   ph_note(&c->env, "a stale or double incarnation is refused", h->name, h->name_len);
@@ -85,7 +92,9 @@ static void conflict(ph__link *l) {
   bool gone = node && h->incarnation < node->incarnation && !node->link && !lives_elsewhere(node);
   if (!gone && ph__once(c, "conflict", h->name, h->name_len))
     ph_logf(&c->env, PH_LOG_WARN, "cluster: %s: another live node has this name", h->name);
-  ph__reject_conflict(l, node ? node->incarnation : 0, gone);
+  /* Without an incarnation in the answer, l only waits and dials again. */
+  bool has_witnessed = node && (has_answered || was_replaced(l, node));
+  ph__reject_conflict(l, gone || has_witnessed ? node->incarnation : 0, gone);
 }
 
 void ph__admit(ph__link *l) {
@@ -96,13 +105,13 @@ void ph__admit(ph__link *l) {
   bool newer = node && h->incarnation > node->incarnation;
   if (l->target) ph__target_met(l->target, h->name, h->name_len);
   if (node && l->client && h->incarnation == node->incarnation) node->found_at = h->dialled;
-  if (c->leaving) {
+  if (c->leaving || c->replaced) {
     ph__link_end(l, 0, false);
   } else if (ph__hidden(l) || (node && node->hidden)) {
     ph__hidden_admit(l, node);
   } else if (ph__is_self(c, h->name, h->name_len) || (older && (!node->link || node->challenger)) ||
              (newer && lives_elsewhere(node))) {
-    conflict(l);
+    conflict(l, false);
   } else if (is_undecided(l, node)) {
     ph__link_end(l, PH_ECLOSED, false); /* it dials again */
   } else if (node && node->disconnected && !h->wanted) {
@@ -156,7 +165,7 @@ int ph__probe_message(ph__link *l, uint32_t type, uint64_t seq) {
   if (x->hand->incarnation == node->incarnation) {
     ph__reject(x, PH_EDUPLICATE);
   } else {
-    conflict(x);
+    conflict(x, true);
   }
   return 0;
 }

@@ -184,6 +184,8 @@ struct ph__node {
   uint64_t hash;
   uint64_t incarnation;        /* that was linked or heard of: the newest, mostly; 0: none */
   uint64_t before[PH__BEFORE]; /* those that had its place, the last one first; 0: none */
+  bool was_linked;             /* this incarnation was seen alive here, after those in `before` */
+  uint64_t renewed_at;         /* when it took their place, ns */
   uint64_t key;                /* of name and incarnation */
   uint64_t peer;               /* 0: down */
   char *address;               /* advertised; NULL: neither linked nor heard of */
@@ -327,7 +329,7 @@ struct ph_cluster {
   uint64_t ask_due, ask_last; /* when one of all is asked for its summary; PH_NEVER: not wanted */
   bool view_late; /* the view may have changed by what others say: looked at in the next turn */
   ph__edges edges;
-  bool replaced;  /* a newer incarnation of this name was seen */
+  bool replaced;  /* another process has this node's name: it links nobody any more */
   uint64_t epoch; /* the last given to a stream */
   uint64_t woken; /* this process was stopped: nobody is down before this; 0: it was not */
   uint64_t doubt; /* a node refuses this one: when those that still link it are to have answered; 0:
@@ -472,8 +474,8 @@ void ph__state_flush(ph_cluster *c);
 void ph__state_scan(ph_cluster *c, uint64_t now);
 /* The first that is said on a link. */
 void ph__state_greet(ph__link *l);
-/* A newer incarnation is known: what was of the older one ends. say: told to its link first. */
-void ph__state_renew(ph__node *node, uint64_t incarnation, const void *say, size_t n);
+/* Another incarnation has the name: what was of the former one ends. */
+void ph__state_renew(ph__node *node, uint64_t incarnation);
 void ph__state_forget(ph__node *node);
 int ph__state_receive(ph__link *l, ph_reader *r, uint32_t fields, const void *p, size_t n);
 void ph__summary_send(ph__link *l, bool answer);

@@ -116,7 +116,7 @@ int ph__lost_receive(ph__link *l, ph_reader *r, uint32_t fields) {
     ph_free(&c->env, address);
     return PH_ENOMEM;
   }
-  if (node->incarnation != w.incarnation) ph__state_renew(node, w.incarnation, NULL, 0);
+  if (node->incarnation != w.incarnation) ph__state_renew(node, w.incarnation);
   ph_free(&c->env, node->address);
   node->address = address;
   (void)lost_by_word(node, c->seen + (w.ms < DAY / PH_MS(1) ? PH_MS(w.ms) : DAY));

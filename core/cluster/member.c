@@ -125,6 +125,7 @@ static void attach(ph__node *node, ph__link *l, char *address) {
   ph_free(&c->env, node->address);
   node->address = address;
   node->link = l;
+  node->was_linked = true;
   ph__edges_link(node, true);
   node->down_due = PH_NEVER;
   ph__lost_over(node);
@@ -174,7 +175,7 @@ int ph__member_up(ph__link *l) {
   /* with `edge` its link is made again, and what was told on the last one may be lost */
   if (node->incarnation == h->incarnation && node->in_view && !node->edge)
     l->asks = c->seen + PH_MS(PH__CALM);
-  if (node->incarnation != h->incarnation) ph__state_renew(node, h->incarnation, NULL, 0);
+  if (node->incarnation != h->incarnation) ph__state_renew(node, h->incarnation);
   if (l->client) node->found_at = h->dialled;
   node->features = (uint8_t)h->features;
   if (stalled) ph__member_down(node, false);

@@ -32,7 +32,8 @@ enum {
   GATHER_SHIFT = 4,
   GATHER_PART = 4, /* for each change is told to all */
   ASK = 2000,      /* ms: one is asked by then, news or not */
-  FORWARDERS = 2
+  FORWARDERS = 2,
+  REVERT = 1000 /* ms before reports can take a name back to a lower incarnation */
 };
 
 #define NUMBER_MAX (UINT64_C(1) << 62)
@@ -124,6 +125,12 @@ void ph__replaced(ph_cluster *c, uint64_t by) {
   c->replaced = true;
   ph_logf(&c->env, PH_LOG_WARN, "cluster: a newer node has taken this node's name, %s", c->name);
   ph__tell(c, PH_EV_REPLACED, by, 0, NULL, 0);
+  /* Its peers admit the other process only once these links are gone. */
+  PH_EACH(ph__node, node, &c->nodes, in_all) {
+    if (node->link) ph__link_end(node->link, 0, false);
+    if (!node->hidden) ph__edge_down(node);
+    ph__challenge_over(node);
+  }
 }
 
 /* ---- those of others ---- */
@@ -136,13 +143,9 @@ void ph__state_forget(ph__node *node) {
   c->view_dirty = true;
 }
 
-void ph__state_renew(ph__node *node, uint64_t incarnation, const void *say, size_t n) {
+void ph__state_renew(ph__node *node, uint64_t incarnation) {
   ph_cluster *c = node->c;
-  ph__link *l = node->link;
-  if (l) {
-    if (n) ph__control_raw(l, say, n); /* so that it learns that it was replaced */
-    ph__link_end(l, 0, true);
-  }
+  if (node->link) ph__link_end(node->link, 0, true);
   ph__stream_end(node);
   if (node->edge || node->edge_dirty) c->own_whole = true; /* the key told is another one's */
   ph__edge_set(node, false);
@@ -160,6 +163,8 @@ void ph__state_renew(ph__node *node, uint64_t incarnation, const void *say, size
   memmove(node->before + 1, node->before, sizeof node->before - sizeof *node->before);
   node->before[0] = node->incarnation;
   node->incarnation = incarnation;
+  node->was_linked = false;
+  node->renewed_at = c->seen;
   node->found_at = 0;
   node->key = ph__key(node->name, node->name_len, incarnation);
   if (node->target && !ph__target_wanted(node->target)) ph__target_drop(node->target, PH_ECLOSED);
@@ -287,26 +292,35 @@ static void check_link(ph__node *node) {
   ph__link_failed(l, PH_ECLOSED);
 }
 
+/* A report of another incarnation proves nothing: see admit.c. */
 static void about_self(ph_cluster *c, const state *s) {
-  if (s->incarnation > c->incarnation) {
-    ph__replaced(c, s->incarnation);
-  } else if (s->incarnation == c->incarnation && s->number > c->number &&
-             s->number < NUMBER_MAX / 2) { /* else there would be none left for what follows */
-    c->number = s->number;                 /* of nobody's making; what follows has a larger one */
+  if (s->incarnation == c->incarnation && s->number > c->number &&
+      s->number < NUMBER_MAX / 2) { /* else there would be none left for what follows */
+    c->number = s->number;          /* of nobody's making; what follows has a larger one */
     c->own_whole = true;
     own_changed(c, true);
   }
 }
 
+/* True if a report of another incarnation replaces the known one. A lower one has to wait, or two
+ * reports could chase each other around the cluster. */
+static bool yields_to(const ph__node *node, uint64_t incarnation) {
+  if (node->link) return false;
+  if (incarnation > node->incarnation) return true;
+  return !node->in_view && !node->peer && node->c->seen >= node->renewed_at + PH_MS(REVERT);
+}
+
 /* The node that this is news of; NULL: none, err tells why. */
-static ph__node *news(ph__link *l, const state *s, const void *p, size_t n, int *err) {
+static ph__node *news(ph__link *l, const state *s, int *err) {
   ph_cluster *c = l->c;
   ph__node *node = ph__node_find(c, s->name, s->name_len);
   *err = 0;
   if (node && node->hidden) return NULL;
-  bool older = node && s->incarnation < node->incarnation;
-  if (older || (node && s->incarnation == node->incarnation && s->number <= node->number))
+  if (node && s->incarnation != node->incarnation && !yields_to(node, s->incarnation)) {
+    if (s->incarnation > node->incarnation) ask_soon(c); /* the link may be gone by then */
     return NULL;
+  }
+  if (node && s->incarnation == node->incarnation && s->number <= node->number) return NULL;
   bool known = node && node->incarnation == s->incarnation && node->number;
   if (node && node->incarnation != s->incarnation)
     ph_note(&c->env, "a newer incarnation is heard of", s->name, s->name_len);
@@ -325,7 +339,7 @@ static ph__node *news(ph__link *l, const state *s, const void *p, size_t n, int 
     *err = PH_ENOMEM;
     return NULL;
   }
-  if (node->incarnation != s->incarnation) ph__state_renew(node, s->incarnation, p, n);
+  if (node->incarnation != s->incarnation) ph__state_renew(node, s->incarnation);
   if (address) {
     ph_free(&c->env, node->address);
     node->address = address;
@@ -345,7 +359,7 @@ int ph__state_receive(ph__link *l, ph_reader *r, uint32_t fields, const void *p,
   if (l->base == PH_NEVER && s.name_len == l->node->name_len &&
       memcmp(s.name, l->node->name, s.name_len) == 0)
     l->base = s.number;
-  ph__node *node = news(l, &s, p, n, &err);
+  ph__node *node = news(l, &s, &err);
   if (!node || l->state == PH__DEAD) return err;
   err = merge(node, &s);
   if (err < 0) return err == PH_EALREADY ? 0 : err;

@@ -302,6 +302,89 @@ static void killed_node_is_back_before_all_know(void **state) {
   sim_end(&s);
 }
 
+static void nobody_is_replaced(sim *s) {
+  for (int i = 0; i < s->count; i++) assert_int_equal(sim_told(s, i, PH_EV_REPLACED, NULL), 0);
+}
+
+/* n0 is paused while n1 and n2 restart, and afterwards still reports the former n1. */
+static void a_report_of_a_dead_predecessor_replaces_nobody(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 40; seed += te_stride()) {
+    sim s;
+    sim_world(&s, seed, 3);
+    sim_pause(&s, 0, true);
+    for (int i = 1; i <= 2; i++) {
+      if (seed % 2) ph_memnet_cut(s.net, i, 0); /* n0 will find its links silent, and not closed */
+      sim_crash(&s, i);
+    }
+    int other = sim_host(&s), fresh = sim_add(&s);
+    assert_int_equal(sim_start(&s, other, "n1@sim", SET_BACK, NULL), 0);
+    sim_join(&s, other, fresh);
+    sim_ms(&s, 1000);
+    sim_join(&s, seed % 4 < 2 ? fresh : other, 0);
+    sim_pause(&s, 0, false);
+    three_meet(&s, other, SET_BACK);
+    assert_int_equal(sim_told(&s, fresh, PH_EV_NODE_DOWN, "n1@sim"), 0);
+    sim_end(&s);
+  }
+}
+
+/* n0 remembers the former n1, and reaches the new one only through n2. */
+static void a_successor_with_a_lower_incarnation_is_reached_by_relay(void **state) {
+  (void)state;
+  sim s;
+  pair(&s, 12);
+  sim_crash(&s, 1);
+  sim_cut(&s, 0, 1, true);
+  int i = sim_add(&s);
+  sim_restart(&s, 1, "n1@sim", SET_BACK);
+  sim_join(&s, 1, i);
+  sim_ms(&s, 1000);
+  sim_join(&s, i, 0);
+  assert_true(sim_until(&s, sim_view, 40000));
+  sim_ms(&s, 40000);
+  assert_true(sim_view(&s));
+  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, SET_BACK);
+  nobody_is_replaced(&s);
+  sim_end(&s);
+}
+
+enum { NODES = 4, STEPS = 30 };
+
+static void restart_with_any_clock(sim *s, int i, int step) {
+  if (s->n[i].paused) sim_pause(s, i, false);
+  sim_crash(s, i);
+  sim_restart(s, i, sim_name(i), 1000 * (1 + te_below(&s->te, 1000)) + 10 * (uint64_t)step);
+  for (int k = 0; k < NODES; k++)
+    if (k != i) sim_join(s, i, k);
+}
+
+/* Each name has one process at a time, so none of them may ever give up. */
+static void restarts_with_random_clocks_replace_nobody(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 150; seed += te_stride()) {
+    sim s;
+    sim_world(&s, seed, NODES);
+    for (int step = 0; step < STEPS; step++) {
+      int i = (int)te_below(&s.te, NODES), k = (i + 1 + (int)te_below(&s.te, NODES - 1)) % NODES;
+      uint64_t what = te_below(&s.te, 4);
+      if (what == 0) sim_pause(&s, i, !s.n[i].paused);
+      if (what == 1) sim_cut(&s, i, k, te_below(&s.te, 2));
+      if (what >= 2) restart_with_any_clock(&s, i, step);
+      sim_ms(&s, te_below(&s.te, step % 3 ? 300 : 5000));
+      nobody_is_replaced(&s);
+    }
+    for (int i = 0; i < NODES; i++) {
+      if (s.n[i].paused) sim_pause(&s, i, false);
+      for (int k = 0; k < i; k++) sim_cut(&s, i, k, false);
+    }
+    sim_ms(&s, 60000);
+    nobody_is_replaced(&s);
+    assert_true(sim_mesh(&s));
+    sim_end(&s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(joins_with_its_clock_set_back),
@@ -316,6 +399,9 @@ int main(void) {
       cmocka_unit_test(older_one_that_is_met_first_keeps_its_name),
       cmocka_unit_test(relayed_node_keeps_its_name),
       cmocka_unit_test(killed_node_is_back_before_all_know),
+      cmocka_unit_test(a_report_of_a_dead_predecessor_replaces_nobody),
+      cmocka_unit_test(a_successor_with_a_lower_incarnation_is_reached_by_relay),
+      cmocka_unit_test(restarts_with_random_clocks_replace_nobody),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
