@@ -62,10 +62,10 @@ static bool lives_elsewhere(const ph__node *node) {
   return node->peer && node->in_view && !node->link && !node->edge && !node->refused;
 }
 
-/* True if this node has known the incarnation of l, and has linked another one since. */
+/* True if this node has known the incarnation of l, and has seen another one alive since. */
 static bool was_replaced(const ph__link *l, const ph__node *node) {
   for (int i = 0; i < PH__BEFORE; i++)
-    if (l->hand->incarnation == node->before[i]) return node->was_linked;
+    if (l->hand->incarnation == node->before[i]) return node->has_outlived;
   return false;
 }
 
@@ -141,9 +141,12 @@ bool ph__is_known(const ph_cluster *c) {
   return c->known;
 }
 
+/* Two successors in a row may be told of the same predecessor, by different peers. The offset keeps
+ * them from taking the same incarnation. */
 void ph__renew(ph_cluster *c, uint64_t newest) {
-  if (ph__is_known(c) || c->leaving || newest >= PH__INCARNATION_MAX) return;
-  c->incarnation = newest + 1;
+  enum { SPREAD = 1 << 14 };
+  if (ph__is_known(c) || c->leaving || newest > PH__INCARNATION_MAX - SPREAD) return;
+  c->incarnation = newest + 1 + c->incarnation % SPREAD;
   c->key = ph__key(c->name, c->name_len, c->incarnation);
   ph__edges_renew(c);
   c->own_whole = c->view_dirty = true;
@@ -159,6 +162,7 @@ int ph__probe_message(ph__link *l, uint32_t type, uint64_t seq) {
   }
   ph__node *node = l->node;
   ph__link *x = node->challenger;
+  node->has_outlived = true;
   if (!x || seq != node->probe_seq) return 0;
   node->challenger = NULL;
   x->node = NULL;

@@ -184,7 +184,7 @@ struct ph__node {
   uint64_t hash;
   uint64_t incarnation;        /* that was linked or heard of: the newest, mostly; 0: none */
   uint64_t before[PH__BEFORE]; /* those that had its place, the last one first; 0: none */
-  bool was_linked;             /* this incarnation was seen alive here, after those in `before` */
+  bool has_outlived;           /* it has answered a probe since it took their place */
   uint64_t renewed_at;         /* when it took their place, ns */
   uint64_t key;                /* of name and incarnation */
   uint64_t peer;               /* 0: down */

@@ -125,7 +125,6 @@ static void attach(ph__node *node, ph__link *l, char *address) {
   ph_free(&c->env, node->address);
   node->address = address;
   node->link = l;
-  node->was_linked = true;
   ph__edges_link(node, true);
   node->down_due = PH_NEVER;
   ph__lost_over(node);
@@ -196,6 +195,8 @@ int ph__member_up(ph__link *l) {
   ph__heartbeat_send(l);
   ph__state_greet(l);
   ph__lost_tell(l);
+  /* A delayed handshake can complete after the death of its process, and so proves nothing. */
+  if (node->before[0] && !node->has_outlived) ph__control_number(l, PH_M_PROBE, 0);
   ph__targets_over(node, t, 0);
   ph__challenge_over(node);
   return 0;

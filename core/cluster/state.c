@@ -163,7 +163,7 @@ void ph__state_renew(ph__node *node, uint64_t incarnation) {
   memmove(node->before + 1, node->before, sizeof node->before - sizeof *node->before);
   node->before[0] = node->incarnation;
   node->incarnation = incarnation;
-  node->was_linked = false;
+  node->has_outlived = false;
   node->renewed_at = c->seen;
   node->found_at = 0;
   node->key = ph__key(node->name, node->name_len, incarnation);

@@ -2,6 +2,7 @@
 -- timeout: 120
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 local FAST = "heartbeat_interval = 200, heartbeat_timeout = 1600"
@@ -20,7 +21,10 @@ local RUNS = [[
 ]]
 
 describe("a node whose name another process has taken", function()
-  after_each(function() os_process.finish() end)
+  after_each(function()
+    os_process.finish()
+    folders.remove()
+  end)
 
   it("ends its hubs and is no node any more", function()
     local c = cluster.start(3, { node = "{ " .. FAST .. " }" })
@@ -65,4 +69,24 @@ describe("a node whose name another process has taken", function()
     assert.matches("replaced by another process of its name; this one ends with exit code 79\n", old.errors)
     c:stop()
   end)
+
+  for _, command in ipairs { "run", "serve" } do
+    it(("makes phub %s exit with an error"):format(command), function()
+      local c = cluster.start(1, { node = "{ " .. FAST .. " }", hub = false })
+      local name = ("replaced-%d@127.0.0.1"):format(require "luv".os_getpid())
+      local file = folders.new() .. "/app.lua"
+      assert(io.open(file, "w")):write [[ require "phub.actor"("counter", {}) ]]:close()
+      local args = { command, file, "--name", name, "--listen", "127.0.0.1:0", "--join", c[1].address }
+      if command == "serve" then table.move({ "--http", "127.0.0.1:0" }, 1, 2, #args + 1, args) end
+      local old = os_process.script("lua/bin/phub", { args = args, env = { PHUB_COOKIE = cluster.cookie } })
+      eventually(function() return #c[1]:sees() == 1, old.errors end, 15000)
+      old:signal "stop"
+      eventually(function() return #c[1]:sees() == 0 end, 10000)
+      c:add { node = ("{ name = %q, %s }"):format(name, FAST) }
+      eventually(function() return #c[1]:sees() == 1 end, 10000)
+      old:signal "cont"
+      assert.same({ code = 79 }, old:wait(30000))
+      c:stop()
+    end)
+  end
 end)

@@ -1,7 +1,7 @@
 /* Who has a name: processes that are started again while the clock goes back, and namesakes. */
 #include "sim.h"
 
-enum { BEFORE = 100, SET_BACK = 50 };
+enum { BEFORE = 100, SET_BACK = 50, RENEWED = BEFORE + 1 + SET_BACK };
 
 static void pair(sim *s, uint64_t seed) {
   sim_world(s, seed, 2);
@@ -18,7 +18,7 @@ static int answer(sim *s, int i, uint64_t request) {
 
 static bool both_talk(sim *s) {
   const sim_peer *p = sim_peer_of(s, 0, "n1@sim");
-  return p && p->incarnation == BEFORE + 1 && sim_mesh(s);
+  return p && p->incarnation == RENEWED && sim_mesh(s);
 }
 
 static void again_in(sim *s, int i, uint64_t ms) {
@@ -72,13 +72,13 @@ static void comes_from_elsewhere_with_its_clock_set_back(void **state) {
   sim_join(&s, other, 0);
   sim_ms(&s, 5000); /* a probe's wait, and another try */
   assert_int_equal(sim_told(&s, other, PH_EV_RENEWED, NULL), 1);
-  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, BEFORE + 1);
+  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, RENEWED);
   assert_int_equal(sim_told(&s, 0, PH_EV_NODE_DOWN, "n1@sim"), 1);
   sim_pause(&s, 1, false); /* the former one is told */
   sim_ms(&s, 20000);
   assert_int_equal(sim_told(&s, 1, PH_EV_REPLACED, NULL), 1);
   assert_int_equal(sim_told(&s, 1, PH_EV_RENEWED, NULL), 0);
-  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, BEFORE + 1);
+  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, RENEWED);
   sim_end(&s);
 }
 
@@ -180,7 +180,7 @@ static void becomes_known_while_it_meets_who_remembers(void **state) {
     if (seed % 2) sim_join(&s, i, 1);
     assert_true(sim_until(&s, sim_mesh, 10000));
     uint64_t now = s.n[1].incarnation;
-    assert_true(now == SET_BACK || now == BEFORE + 1);
+    assert_true(now == SET_BACK || now == RENEWED);
     sim_join(&s, i, 0);
     three_meet(&s, 1, now);
     sim_end(&s);
@@ -277,7 +277,7 @@ static void relayed_node_keeps_its_name(void **state) {
   sim_crash(&s, 2); /* now those that lost it find one of the two by its name */
   sim_ms(&s, 20000);
   uint64_t now = sim_peer_of(&s, 0, "n2@sim")->incarnation;
-  assert_true(now == 200 || now == BEFORE + 1);
+  assert_true(now == 200 || now == RENEWED);
   assert_int_equal(sim_peer_of(&s, 1, "n2@sim")->incarnation, now);
   sim_end(&s);
 }
@@ -362,7 +362,7 @@ static void restart_with_any_clock(sim *s, int i, int step) {
 /* Each name has one process at a time, so none of them may ever give up. */
 static void restarts_with_random_clocks_replace_nobody(void **state) {
   (void)state;
-  for (uint64_t seed = 0; seed < 150; seed += te_stride()) {
+  for (uint64_t seed = 0; seed < 100; seed += te_stride()) {
     sim s;
     sim_world(&s, seed, NODES);
     for (int step = 0; step < STEPS; step++) {

@@ -22,7 +22,7 @@ static bool scenario(uint64_t seed, long n) {
   assert_true(hs_until(s, hs_formed, NULL, 30000));
   bool tripped = te_tripped(&s->n[1].mem);
   te_fail_in(&s->n[1].mem, 0);
-  assert_int_equal(s->n[1].incarnation, before + 1);
+  assert_true(s->n[1].incarnation > before);
   if (!hs_until(s, hs_quiet, NULL, 30000)) {
     hs_dump(s);
     fail_msg("n = %ld: not quiet", n);
