@@ -231,6 +231,7 @@ previous: build/released/$(RELEASED)/build/release/phub/core.so
 mixed: all previous
 	@$(IN_TREE) $(LUA) spec/core/mixed.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade.lua build/released/$(RELEASED)
+	@$(IN_TREE) $(LUA) spec/core/upgrade_actors.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_members.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_count.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_postgres.lua build/released/$(RELEASED)
