@@ -17,21 +17,6 @@ local function describe(hub)
   return parts[1] and table.concat(parts, ", ") or "-"
 end
 
--- A node of release 0.2.0 sends no list of problems.
----@param hubs phub.inspect.hub[]
----@return phub.problem[]
-local function problems_of_old_node(hubs)
-  local list = {}
-  for _, hub in ipairs(hubs) do
-    local function add(text) list[#list + 1] = text and { hub = hub.id, text = text } or nil end
-    add(hub.missing and "waits for the storage of " .. table.concat(hub.missing, ", "))
-    add(hub.partitioned and (hub.lost_database and "has lost its database" or "has no quorum"))
-    add(hub.storage_error and ("its storage cannot be written (%s)"):format(hub.storage_error))
-    for _, reason in ipairs(keys(hub.waiting)) do add(reason ~= "moving" and ("children wait (%s)"):format(reason)) end
-  end
-  return list
-end
-
 -- Problems with the same advice are adjacent, and share it.
 ---@param problems phub.problem[]
 local function show_problems(problems)
@@ -72,7 +57,10 @@ return {
   run = function(given, node)
     local status, err = node:ask { "status", OTHERS_MS }
     if not status then return command.failed(err) end
-    status.problems = status.problems or problems_of_old_node(status.hubs)
+    if not status.problems then
+      out.complain(("%s runs phub %s, which is too old for this command"):format(out.plain(status.node), status.version))
+      return command.NO
+    end
     if given.json then
       for _, hub in ipairs(status.hubs) do
         json.object(hub.running)

@@ -52,7 +52,6 @@ local function ask_to_restart(node, hub_id, child, deadline)
   local answers, errors = ask.some({ node }, { "restart_here", hub_id, child }, math.max(deadline - core.now(), 0))
   local err = errors[node]
   if err and err.code == "node_receive_timeout" then return nil, core.error("timeout", node .. " does not answer") end
-  if err and err.code == "no_child" then return false end -- the previous release goes by its own registry
   return answers[node], err
 end
 

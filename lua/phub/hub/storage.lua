@@ -162,23 +162,12 @@ function storage.knows_of(hub_id, time)
   return founded ~= nil and founded <= time and time <= (ended or math.huge) + TOGETHER_MS
 end
 
--- Observers of release 0.2.0 answer `knows_of` as if they were members.
-local function is_member(name, hub_id)
-  local status = ask.node(name, { "status" }, PATIENCE_MS)
-  for _, hub in ipairs(status and status.hubs or {}) do
-    for _, member in ipairs(hub.id == hub_id and hub.nodes or {}) do
-      if member == name then return true end
-    end
-  end
-  return false
-end
-
 -- A node in view that knows of that time, or nil.
 local function knows_better(hub_id, written)
   local deadline = core.now() + PATIENCE_MS
   while core.node_started() and core.now() < deadline and (core.node_joins() or core.node_list()[1]) do
     for name, knows in pairs(ask.all({ "knows_of", hub_id, written }, PATIENCE_MS)) do
-      if knows == true and is_member(name, hub_id) then return name end
+      if knows == true then return name end
     end
     core.sleep(LOOK_MS)
   end

@@ -1,18 +1,16 @@
 -- What a node tells the status pages of all nodes: how it does, and what it knows of one child.
 local core = require "phub.core"
 local metrics = require "phub.inspect.metrics"
-local stuck = require "phub.inspect.stuck"
 
 local watch = {}
 
-local LINES, STUCK = 100, 10
+local LINES = 100
 local SHOWN_ID = 100 -- bytes of an id that the log shows
 
 ---@class phub.watch.node
 ---@field metrics table<string, number>
 ---@field moves integer[]     children that came here from other nodes, in each of the last 60 minutes, the newest first
 ---@field restarts integer[]  children that were started again here
----@field stuck? { hub: string, id: string, suspended: boolean }[]  the first that need an operator, for pages of 0.2.0
 ---@field calls? phub.watch.calls  nil: the node has no hub, or is of an earlier release
 
 ---@class phub.watch.calls  of children, from this node, in all its hubs
@@ -35,9 +33,7 @@ end
 ---@return phub.watch.node
 function watch.node()
   local moves, restarts = core.tallies()
-  local children = table.move(stuck.children(), 1, STUCK, 1, {})
-  return { metrics = metrics.read(), moves = moves, restarts = restarts, calls = calls(),
-    stuck = children[1] and children }
+  return { metrics = metrics.read(), moves = moves, restarts = restarts, calls = calls() }
 end
 
 -- Does a line of the log name this child? "child ID of hub HUB", or "hub HUB: ... child ID: ..."

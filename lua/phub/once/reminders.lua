@@ -40,7 +40,7 @@ function reminders.is_unneeded(hub, child, id)
   if not core.is_alive(hub) then return nil end
   local kind, err = values.kind_of(hub, child, ASK_MS)
   if kind and kind ~= "exactly_once" then return true end
-  local pid, needed = kind and not core.once_has_old_members(hub) and core.get_pid(hub, child), nil
+  local pid, needed = kind and core.get_pid(hub, child), nil
   if pid then
     needed = ask.some({ pid.node }, { "once", "needs", hub, child, id }, ASK_MS)[pid.node]
   elseif kind then
@@ -61,16 +61,16 @@ local function ask_other_nodes(sender, id)
   return false
 end
 
-local function is_unneeded(self, sender, id)
+local function is_unneeded(sender, id)
   local answer = reminders.is_unneeded(sender.hub, sender.id, id)
-  if answer ~= nil or core.once_has_old_members(self.hub) then return answer end
+  if answer ~= nil then return answer end
   return ask_other_nodes(sender, id)
 end
 
 local function remind(self, id, receipt, schedule)
   self.reminders, schedule.since = self.reminders + 1, math.huge
   self:spawn(function()
-    if is_unneeded(self, receipt.sender, id) then
+    if is_unneeded(receipt.sender, id) then
       core.server_cast(self.pid, values.envelope { op = "release", id = id })
     end
     schedule.pause = math.min(2 * schedule.pause, MOST_TICKS)

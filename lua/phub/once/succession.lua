@@ -33,11 +33,11 @@ end
 
 -- ---- The stopped child
 
---- True if the child was stopped, and all members can handle a successor.
+--- True if the child was stopped, so that it can have a successor.
 ---@param self phub.once.instance
 ---@return boolean
 function succession.is_open(self)
-  return self.ended ~= nil and self.ended.stopped == true and not core.once_has_old_members(self.hub)
+  return self.ended ~= nil and self.ended.stopped == true
 end
 
 --- Ends the child in favour of one with this spec. Returns the result of gen_server.stopping, or nil and an error.
