@@ -77,7 +77,7 @@ describe("a node whose name another process has taken", function()
       local file = folders.new() .. "/app.lua"
       assert(io.open(file, "w")):write [[ require "phub.actor"("counter", {}) ]]:close()
       local args = { command, file, "--name", name, "--listen", "127.0.0.1:0", "--join", c[1].address }
-      if command == "serve" then table.move({ "--http", "127.0.0.1:0" }, 1, 2, #args + 1, args) end
+      if command == "serve" then table.move({ "--http", "127.0.0.1:0", "--cluster-size", "2" }, 1, 4, #args + 1, args) end
       local old = os_process.script("lua/bin/phub", { args = args, env = { PHUB_COOKIE = cluster.cookie } })
       eventually(function() return #c[1]:sees() == 1, old.errors end, 15000)
       old:signal "stop"

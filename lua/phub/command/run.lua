@@ -53,6 +53,7 @@ local function run_one(given, program)
   local ok, err = require "phub".node.start {
     name = name_of(given), listen = given.listen, advertise = given.advertise, join = given.join,
     cookie = secrets.cookie, tls = secrets.tls, heartbeat_timeout = tonumber(given[TIMEOUT]),
+    exit_when_replaced = true,
     status = given.status and { listen = given.status, token = secrets.status_token },
   }
   if not ok then return command.misused(tostring(err)) end
