@@ -124,7 +124,9 @@ local function add_nodes(list, reports, errors)
     end
   end
   for name, err in pairs(errors) do
-    if err.code ~= "not_supported" then -- as release 0.2.0 answers
+    if err.code == "not_supported" then
+      add("refused", ("%s is refused: its release of phub is too old"):format(name), "Upgrade that node, one release at a time.")
+    else
       add("silent_node", ("%s does not answer (%s)"):format(name, err.code),
         "Check whether the node is down or overloaded. If Lua code blocks the node, its log names the place.")
     end

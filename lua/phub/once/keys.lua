@@ -8,10 +8,9 @@ local instances = require "phub.once.instance"
 
 local keys = {}
 
----@class phub.once.clock  times are in ms. 0.2.0 writes only the first three fields
+---@class phub.once.clock  times are in ms. Clocks that 0.2.0 has stored have only `now` and `period`
 ---@field now integer  when the period began
 ---@field period integer  of the timer that is running
----@field trusted boolean  for 0.2.0, which counts the periods of a sleeper in full
 ---@field process? integer  identifies the OS process of `at`
 ---@field at? integer  process.now() at `now`
 ---@field wall? integer  the wall clock at `now`; it never goes back
@@ -45,7 +44,7 @@ local function set_timer(ms) assert(core.server_timer(core.once_timer, ms)) end
 local function start_period(self, period)
   local clock, at = self.clock, monotonic()
   clock.now, clock.at, clock.wall = time_of(clock), at, math.max(clock.wall + at - clock.at, core.wall())
-  clock.period, clock.trusted = period, self.sleep_after ~= nil
+  clock.period = period
   self:put(instances.CLOCK, clock)
   set_timer(period)
 end
@@ -83,7 +82,7 @@ end
 ---@return integer
 function keys.expiry(self, lifetime)
   lifetime = lifetime or LIFETIME
-  self.clock = self.clock or { now = 0, period = math.maxinteger, trusted = false, process = PROCESS, at = monotonic(),
+  self.clock = self.clock or { now = 0, period = math.maxinteger, process = PROCESS, at = monotonic(),
     wall = 0, all_answered = true }
   local period = period_for(self, lifetime)
   if period < self.clock.period then start_period(self, period) end

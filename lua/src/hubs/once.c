@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "hub/once.h"
-#include "hub/release.h"
 #include "hubs/hubs.h"
 #include "process/once.h"
 #include "process/pairs.h"
@@ -483,11 +482,6 @@ static int is_stopping(lua_State *L) {
   return push_boolean(L, !h || ph_hub_is_stopping(h));
 }
 
-static int has_old_members(lua_State *L) {
-  const ph_hub *h = hub_of(L);
-  return push_boolean(L, h && ph_hub_has_members_before(h, PH_RELEASE_0_3));
-}
-
 /* gen_server.step([name,] fn) */
 static int step(lua_State *L) {
   enum { MOST_NAME = 255 };
@@ -523,7 +517,6 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_child", child},
                                      {"once_crash", crash},
                                      {"once_flush", flush},
-                                     {"once_has_old_members", has_old_members},
                                      {"once_has_state", has_state},
                                      {"once_has_timer", has_timer},
                                      {"once_hash", hash},
