@@ -77,7 +77,8 @@ describe("a node whose name another process has taken", function()
       local file = folders.new() .. "/app.lua"
       assert(io.open(file, "w")):write [[ require "phub.actor"("counter", {}) ]]:close()
       local args = { command, file, "--name", name, "--listen", "127.0.0.1:0", "--join", c[1].address }
-      if command == "serve" then table.move({ "--http", "127.0.0.1:0", "--cluster-size", "2" }, 1, 4, #args + 1, args) end
+      local serving = command == "serve" and { "--http", "127.0.0.1:0", "--cluster-size", "2" } or {}
+      table.move(serving, 1, #serving, #args + 1, args)
       local old = os_process.script("lua/bin/phub", { args = args, env = { PHUB_COOKIE = cluster.cookie } })
       eventually(function() return #c[1]:sees() == 1, old.errors end, 15000)
       old:signal "stop"

@@ -61,7 +61,8 @@ local CHECK = [[
   assert(running == 0)
   for i, n in ipairs(counts) do
     local a, b = assert(Account("a" .. i):books()), assert(Account("b" .. i):books())
-    assert(a.paid == n and a.rung == n and b.received == n and b.notified == n and a.sum == b.sum, phub.json.encode { n, a, b })
+    assert(a.paid == n and a.rung == n and b.received == n and b.notified == n and a.sum == b.sum,
+      phub.json.encode { n, a, b })
     assert(Account("a" .. i, { key = "k0" }):pay("b" .. i) == 1, "the first key is lost")
   end
   return true ]]
@@ -74,9 +75,11 @@ local function upgrade(c, storage_of)
   for i, port in ipairs(free_ports(CLIENT)) do addresses[i] = "127.0.0.1:" .. port end
 
   local function boot(i, env)
-    nodes[i] = c:add { env = env, node = ("{ name = 'n%d@upgrade', listen = %q, join = { %q }, heartbeat_timeout = 4000 }")
-      :format(i, addresses[i], table.concat(addresses, ",", 1, NODES)) }
-    nodes[i]:eval_within(WAIT_MS, START, { storage = storage_of(i), cluster_size = NODES, runs_children = i ~= CLIENT })
+    local node = ("{ name = 'n%d@upgrade', listen = %q, join = { %q }, heartbeat_timeout = 4000 }")
+      :format(i, addresses[i], table.concat(addresses, ",", 1, NODES))
+    nodes[i] = c:add { env = env, node = node }
+    nodes[i]:eval_within(WAIT_MS, START,
+      { storage = storage_of(i), cluster_size = NODES, runs_children = i ~= CLIENT })
   end
 
   local function counts()

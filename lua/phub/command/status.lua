@@ -58,7 +58,7 @@ return {
     local status, err = node:ask { "status", OTHERS_MS }
     if not status then return command.failed(err) end
     if not status.problems then
-      out.complain(("%s runs phub %s, which is too old for this command"):format(out.plain(status.node), status.version))
+      out.complain(("%s runs phub %s, too old for this command"):format(out.plain(status.node), status.version))
       return command.NO
     end
     if given.json then

@@ -125,7 +125,8 @@ local function add_nodes(list, reports, errors)
   end
   for name, err in pairs(errors) do
     if err.code == "not_supported" then
-      add("refused", ("%s is refused: its release of phub is too old"):format(name), "Upgrade that node, one release at a time.")
+      add("refused", ("%s is refused: its release of phub is too old"):format(name),
+        "Upgrade that node, one release at a time.")
     else
       add("silent_node", ("%s does not answer (%s)"):format(name, err.code),
         "Check whether the node is down or overloaded. If Lua code blocks the node, its log names the place.")
