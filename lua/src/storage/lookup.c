@@ -122,7 +122,8 @@ static int select_anywhere(lph_lookup *l, ph_key key, ph_key *value) {
 
 int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) {
   pthread_mutex_lock(&l->mutex);
-  int found = l->sql ? select_anywhere(l, key, value) : PH_ESTORAGE;
+  int found = l->select_head ? select_from_head(l, key, value) : 0; /* the usual place */
+  if (found == 0) found = l->sql ? select_anywhere(l, key, value) : PH_ESTORAGE;
   pthread_mutex_unlock(&l->mutex);
   return found;
 }
