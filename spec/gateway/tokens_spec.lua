@@ -38,4 +38,17 @@ describe("a token", function()
     local token, err = require "phub.gateway".token({ sub = "ann", exp = now * 1000 }, gateway.SECRET)
     assert.same({ nil, "invalid_argument" }, { token, err.code })
   end)
+
+  it("can be verified by a program, by the same rules", function()
+    local verify, secret, exp = require "phub.gateway".verify, gateway.SECRET, os.time() + 600
+    local claims = { sub = "ann", exp = exp, aud = "reset", roles = { "admin" } }
+    assert.same(claims, verify(gateway.jwt(claims), secret .. "\n", "reset"))
+    for _, token in ipairs {
+      false, "", "a.b.c", secret, gateway.jwt(claims), gateway.jwt { sub = "ann", exp = exp - 601 },
+      gateway.jwt({ sub = "ann", exp = exp }, { secret = "other" }),
+    } do
+      local user, err = verify(token or nil, secret)
+      assert.same({ nil, "invalid_token" }, { user, err.code })
+    end
+  end)
 end)

@@ -41,9 +41,10 @@ local function parse(hash)
   local ln, r, p, salt, key = hash:match "^%$scrypt%$ln=([1-9]%d?),r=([1-9]%d?),p=([1-9]%d?)%$([^$]*)%$([^$]*)$"
   if not ln then return nil end
   local cost = { ln = tonumber(ln), r = tonumber(r), p = tonumber(p) }
-  salt, key = encodings.from_base64(salt), encodings.from_base64(key)
-  if not (salt and key and #key >= MIN_KEY_BYTES and is_affordable(cost)) then return nil end
-  return { cost = cost, salt = salt, key = key }
+  local salt_bytes = encodings.from_base64(salt --[[@as string]])
+  local key_bytes = encodings.from_base64(key --[[@as string]])
+  if not (salt_bytes and key_bytes and #key_bytes >= MIN_KEY_BYTES and is_affordable(cost)) then return nil end
+  return { cost = cost, salt = salt_bytes, key = key_bytes }
 end
 
 ---@param password string

@@ -1,20 +1,15 @@
 -- Who sends a request. The checks return the response that denies the request, or nil.
 local core = require "phub.core"
+local is_loopback = require "phub.gateway.is_loopback"
+local jwt = require "phub.gateway.jwt"
 local response = require "phub.gateway.response"
 local token = require "phub.gateway.token"
 
-local access = {}
+local access = { is_loopback = is_loopback }
 
 local SINGLE_HEADERS = { "authorization", "phub-user", "idempotency-key", "phub-key-lifetime", "host", "origin" }
 local NEEDS_SECRET = "without a secret the gateway is for development, and this request %s. To serve others, " ..
   "start the node with PHUB_GATEWAY_SECRET set to the output of `openssl rand -hex 32`"
-
----@param address string  a host, with or without a port
----@return boolean
-function access.is_loopback(address)
-  local host = address:lower():gsub(":%d+$", "")
-  return host == "localhost" or host == "[::1]" or host:find "^127%.%d+%.%d+%.%d+$" ~= nil
-end
 
 -- A page of another site can send requests to localhost, or have its own name resolve to 127.0.0.1. A proxy would make
 -- the whole internet local. nginx adds no header by default, but it sends HTTP/1.0 and runs as a user of its own.
@@ -29,10 +24,10 @@ local function sign_of_stranger(request)
   end
   if request.version == "HTTP/1.0" then return "uses HTTP/1.0, as proxies do" end
   local origin = headers.origin
-  if origin and not access.is_loopback(origin:lower():match "^https?://(.*)$" or "") then
+  if origin and not is_loopback(origin:lower():match "^https?://(.*)$" or "") then
     return "comes from another site"
   end
-  if not access.is_loopback(headers.host or "") then return "is not for localhost" end
+  if not is_loopback(headers.host or "") then return "is not for localhost" end
   if not request.is_from_own_user then return "cannot be traced to the node's OS user or to root" end
 end
 
@@ -52,7 +47,7 @@ function access.screen(request, config)
   return sign and response.forbidden(NEEDS_SECRET:format(sign)) or nil
 end
 
---- Sets `request.user`, which stays nil for a backend.
+--- Sets `request.user`, which stays nil for a backend. May wait for the keys of a trusted provider.
 ---@param request phub.gateway.request
 ---@param config phub.gateway.config
 ---@param url_token? string  a user's token from the query
@@ -60,18 +55,18 @@ end
 function access.authenticate(request, config, url_token)
   local named = request.headers["phub-user"]
   if not config.secrets then
-    if named and not token.is_subject(named) then return response.bad_request "Phub-User: 1 to 100 bytes expected" end
+    if named and not jwt.is_subject(named) then return response.bad_request "Phub-User: 1 to 100 bytes expected" end
     request.user = named and { sub = named } or nil
     return nil
   end
   local authorization = request.headers.authorization or ""
   local _, scheme_end = authorization:find "^[Bb][Ee][Aa][Rr][Ee][Rr] +"
   local bearer = scheme_end and authorization:sub(scheme_end + 1)
-  local text, is_backend, problem = bearer or url_token, false, nil
+  local text, is_backend, problem, is_temporary = bearer or url_token, false, nil, false
   if not text then return response.error(401, "unauthorized", "the header Authorization: Bearer TOKEN is required") end
   for i = 1, #config.secrets do is_backend = is_backend or core.equals_secret(bearer or "", config.secrets[i]) end
-  if not is_backend then request.user, problem = token.verify(text, config, core.wall() / 1000) end
-  if problem then return response.error(401, "unauthorized", problem) end
+  if not is_backend then request.user, problem, is_temporary = token.verify(text, config, core.wall() / 1000) end
+  if problem then return is_temporary and response.busy(problem) or response.error(401, "unauthorized", problem) end
   if named then return response.bad_request "Phub-User works only without a secret; send the user's token" end
 end
 

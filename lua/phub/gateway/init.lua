@@ -2,7 +2,7 @@
 --
 -- The modules that know HTTP:
 --   server.lua     connections, and a process for each request
---   router.lua     parses the URL (input.lua), authenticates (access.lua, token.lua), and chooses one of
+--   router.lua     parses the URL (input.lua), authenticates (access.lua, token.lua, oidc/), and chooses one of
 --                  endpoints.lua, stream.lua, lists.lua, openapi.lua, static.lua and the program's routes (route/)
 -- The modules that serve any transport, and report failures as the values of failure.lua:
 --   call.lua       a call; permission.lua asks `allow`, and backlog.lua counts calls that have timed out
@@ -10,6 +10,8 @@
 --   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"
+local notes = require "phub.once.notes"
+local oidc = require "phub.gateway.oidc"
 local patterns = require "phub.gateway.route.patterns"
 local router = require "phub.gateway.router"
 local schema = require "phub.internal.schema"
@@ -26,8 +28,9 @@ local gateway = {}
 
 local GRACE_MS = 1000
 local VARIABLE = settings.VARIABLE
+local TRUST_NEEDS_SECRET = "gateway.trust needs a secret in " .. VARIABLE
 
-local running = {} ---@type table<phub.gateway.server, true>
+local running = {} ---@type table<phub.gateway.server, phub.gateway.config>
 
 --- Validates the options of `start`, and starts nothing.
 ---@param options phub.gateway.options
@@ -46,10 +49,12 @@ function gateway.start(options)
   if options ~= nil and type(options) ~= "table" then schema.argerror(1, "start", "table", options) end
   local config, err = settings.configure(options or {})
   if not config then return nil, err end
+  if oidc.is_trusted() and not config.secrets then return nil, core.error("invalid_argument", TRUST_NEEDS_SECRET) end
   local server
   server, err = Server.start(config, router)
   if not server then return nil, err end
-  running[server] = true
+  running[server] = config
+  oidc.start()
   if not config.secrets then
     core.log("warn", ("the gateway at %s is for development: without %s, it trusts every local request"):format(
       server.address, VARIABLE))
@@ -93,6 +98,38 @@ function gateway.token(claims, secret)
   local forms, err = settings.read_secret(secret)
   if not forms then return nil, err or core.error("invalid_argument", VARIABLE .. " is not set") end
   return token.sign(claims, forms[1])
+end
+
+--- Checks a user's token as a gateway does. In a method, the time is that of `actor.now`.
+---@param text? string  nil, as from a missing cookie, is an invalid token
+---@param secret? string  default: PHUB_GATEWAY_SECRET
+---@param audience? string  default: PHUB_GATEWAY_AUDIENCE
+---@return phub.gateway.user?
+---@return phub.error? err  `invalid_token`; `busy` without a trusted provider's keys; `invalid_argument`, `invalid_option`
+function gateway.verify(text, secret, audience)
+  if text ~= nil and type(text) ~= "string" then schema.argerror(1, "verify", "string", text) end
+  if audience ~= nil and type(audience) ~= "string" then schema.argerror(3, "verify", "string", audience) end
+  local forms, err = settings.read_secret(secret)
+  if not forms then return nil, err or core.error("invalid_argument", VARIABLE .. " is not set") end
+  local server, is_in_step = notes.server()
+  local now = server ~= nil and not is_in_step and notes.time() or core.wall()
+  local verifier = { secrets = forms, audience = settings.read_audience(audience) }
+  local user, problem, is_temporary = token.verify(text or "", verifier, now / 1000)
+  if user then return user end
+  return nil, core.error(is_temporary and "busy" or "invalid_token", problem)
+end
+
+--- Has all gateways of this node accept the tokens of an OpenID Connect provider. Raises for wrong options, for a second
+--- provider, and if a gateway runs without a secret.
+---@param options phub.gateway.trust_options
+function gateway.trust(options)
+  if type(options) ~= "table" then schema.argerror(1, "trust", "table", options) end
+  for _, config in pairs(running) do
+    if not config.secrets then error(TRUST_NEEDS_SECRET, 2) end
+  end
+  local problem = oidc.trust(options)
+  if problem then error("gateway.trust: " .. problem, 2) end
+  if next(running) then oidc.start() end
 end
 
 --- A node that leaves calls this before its hubs stop.
