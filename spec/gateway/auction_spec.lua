@@ -1,4 +1,5 @@
--- The rules of examples/auction, on a simulated node. proxy_spec.lua tests its page.
+-- The rules of examples/auction, on a simulated node, and its login. proxy_spec.lua tests its page.
+local gateway = require "spec.support.gateway"
 local testing = require "phub.testing"
 
 describe("the auction", function()
@@ -34,5 +35,45 @@ describe("the auction", function()
     for user, balance in pairs { ann = 500, bob = 50, cleo = 450 } do
       assert.equal(balance, state("wallet:" .. user).balance)
     end
+  end)
+end)
+
+describe("the auction's login", function()
+  local node
+  before_each(function() node = gateway.serve("examples/auction/auction.lua", { secret = gateway.SECRET }) end)
+  after_each(gateway.finish)
+
+  local function send(form)
+    local headers = { Authorization = false, ["Content-Type"] = "application/x-www-form-urlencoded" }
+    return node:connect():send("POST", "/login", form, headers)
+  end
+
+  it("gives a name to one of two who ask at once, and then needs that password", function()
+    local forms = { "name=ann&password=first+secret", "name=ann&password=second+secret" }
+    local pending = { send(forms[1]), send(forms[2]) }
+    local statuses = { pending[1]:response(), (pending[2]:response()) }
+    local winner = statuses[1] == 200 and 1 or 2
+    assert.same({ true, false }, { statuses[winner] == 200, statuses[3 - winner] == 200 })
+    assert.equal(401, (send(forms[3 - winner]):response()))
+    local ann = { Authorization = "Bearer " .. select(2, send(forms[winner]):response()).token }
+    assert.same({ 200, 403, 404 }, {
+      node:post("/wallet/ann/top_up", nil, ann), node:post("/wallet/bob/top_up", nil, ann),
+      (node:post("/account/ann/get", nil, ann)),
+    })
+    for _, form in ipairs {
+      "", "name=bob", "name=bob&password=short", "name=%FF&password=long+enough", "name=the+house&password=long+enough",
+    } do
+      assert.equal(400, send(form):response(), form)
+    end
+  end)
+
+  it("does not stall other calls when it is flooded", function()
+    local logins = {}
+    for i = 1, 40 do logins[i] = send(("name=user%d&password=long+enough"):format(i)) end
+    for _ = 1, 20 do assert.equal(200, (node:post("/wallet/ann/top_up", nil, gateway.as "ann"))) end
+    local unanswered = 0
+    for _, login in ipairs(logins) do unanswered = unanswered + (login:has_input() and 0 or 1) end
+    assert.is_true(unanswered >= 10, unanswered)
+    assert.equal(200, (logins[1]:response()))
   end)
 end)

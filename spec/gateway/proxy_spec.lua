@@ -44,7 +44,8 @@ describe("the auction's page", function()
 
   local function enter(url, name)
     local page = browser:open(url)
-    page:type("#name", name .. "\n")
+    page:type("#name", name)
+    page:type("#password", "open sesame\n")
     shows(page, "#balance", "$0")
     page:type("#top-up", "\n")
     shows(page, "#balance", "$500")
@@ -58,16 +59,20 @@ describe("the auction's page", function()
   end
 
   it("works without a secret, and shows what users type as text", function()
-    local page = enter(gateway.serve(AUCTION, { args = PAGES }).url, "Zoë <b>")
+    local url = gateway.serve(AUCTION, { args = PAGES }).url
+    local page = enter(url, "Zoë <b>")
     page:type("#title", "<img src=x> & co\n")
     shows(page, "article h3", "<img src=x> & co")
     shows(page, "article small", "Offered by Zoë <b>")
+    local other = browser:open(url)
+    other:type("#name", "Zoë <b>")
+    other:type("#password", "another password\n")
+    shows(other, "#notice", "Wrong password.")
   end)
 
   it("works behind nginx, through a kill of the node that serves its stream", function()
     local nodes = gateway.cluster(AUCTION, PAGES)
-    local login = 'location /login/ { proxy_pass http://phub; proxy_set_header Authorization "Bearer %s"; }'
-    local url = nginx(nodes, login:format(gateway.SECRET)).url
+    local url = nginx(nodes).url
     assert.equal(200, (nodes[1]:post("/auction/lamp/open", { title = "Lamp", seconds = 3600 })))
     local ann = enter(url, "ann")
     shows(ann, ".price", "$0")
