@@ -23,14 +23,17 @@ uint64_t ph_hub_wake_at(ph_hub *h, const char *id, size_t len);
  * PH_EPARTITIONED, PH_ENOMEM. */
 
 /* The waiter gets the state as a reply, once it is committed and is known to have been the latest
- * one. The reply is empty if the child has saved nothing yet. */
-int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter) PH_MUST_CHECK;
+ * one. The reply is empty if the child has saved nothing yet. Its records include the rows of an
+ * actor only on request. */
+int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
+                      bool with_rows) PH_MUST_CHECK;
 /* The state that ph_hub_replace_state would replace now (owned), or NULL. It may be uncommitted. */
 int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
                       ph_bytes **state) PH_MUST_CHECK;
-/* Writes a packed value, and keeps the records. The instance is killed and the child restarts. The
- * waiter is woken once the write is committed; with PH_EEXIT if that is unknown. */
-int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter,
-                         ph_key value) PH_MUST_CHECK;
+/* Writes a packed value, and these changes of records (PH_EMALFORMED). The instance is killed and
+ * the child restarts. The waiter is woken once the write is committed; with PH_EEXIT if that is
+ * unknown. */
+int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_key value,
+                         ph_key changes) PH_MUST_CHECK;
 
 #endif

@@ -15,7 +15,7 @@ local SECTIONS = {
   "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
   "gateway",
   "find",
-  "actor", "order", "served", "failover",
+  "actor", "order", "served", "rows", "failover",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 

@@ -177,7 +177,8 @@ end
 
 --- Runs `phub serve`.
 function gateway.serve(file, options)
-  return start(options or {}, function(http) return { "serve", file, "--http", http, "--storage", folders.new() } end)
+  local storage = options and options.storage or folders.new()
+  return start(options or {}, function(http) return { "serve", file, "--http", http, "--storage", storage } end)
 end
 
 --- Runs `options.app` or gateway.APP with `phub run`. `options.gateway` and `options.hub` are fields of a table, in Lua.
@@ -194,11 +195,11 @@ function gateway.run(options)
 end
 
 --- Three nodes of `phub serve` with a secret.
-function gateway.cluster(file, args)
+function gateway.cluster(file, args, storage, within)
   local nodes, addresses = {}, {}
   for i, port in ipairs(free_ports(3)) do addresses[i] = "127.0.0.1:" .. port end
   for i, address in ipairs(addresses) do
-    nodes[i] = gateway.serve(file, { secret = gateway.SECRET, args = {
+    nodes[i] = gateway.serve(file, { secret = gateway.SECRET, storage = storage, within = within, args = {
       "--listen", address, "--join", table.concat(addresses, ","), "--cluster-size", "3", table.unpack(args or {}),
     } })
   end

@@ -52,6 +52,7 @@ static ph_section section_of(ph_key key) {
   ph_key name = ph__record_name(key);
   int kind = name.n ? *(const uint8_t *)name.p : 0;
   if (kind == 'k') return PH_SECTION_KEYS;
+  if (kind == 'w') return PH_SECTION_ROWS;
   return kind == 'j' || kind == 'o' || kind == 'r' ? PH_SECTION_MESSAGES : PH_SECTION_STATE;
 }
 
@@ -216,17 +217,27 @@ void ph__keyed_write(const ph_keyed *k, ph_buf *out) {
   for (ph_section s = 0; s < PH_SECTIONS; s++) write_section(k, s, out);
 }
 
-ph_bytes *ph__keyed_join(const ph_env *env, ph_key state, const ph_keyed *k) {
+static ph_bytes *join(const ph_env *env, ph_key state, const ph_keyed *k, bool with_rows) {
   size_t count = ph__section_count(k, PH_SECTION_STATE);
+  if (with_rows) count += ph__section_count(k, PH_SECTION_ROWS);
   if (count == 0) return ph_bytes_new(env, state.p, state.n);
   ph_buf b;
   ph_buf_init(&b, env);
   ph_w_raw(&b, state.p, state.n);
   ph_w_map(&b, (uint32_t)count);
   write_section(k, PH_SECTION_STATE, &b);
+  if (with_rows) write_section(k, PH_SECTION_ROWS, &b);
   ph_bytes *joined = b.oom ? NULL : ph_bytes_new(env, ph_buf_at(&b), ph_buf_size(&b));
   ph_buf_deinit(&b);
   return joined;
+}
+
+ph_bytes *ph__keyed_join(const ph_env *env, ph_key state, const ph_keyed *k) {
+  return join(env, state, k, false);
+}
+
+ph_bytes *ph__keyed_join_rows(const ph_env *env, ph_key state, const ph_keyed *k) {
+  return join(env, state, k, true);
 }
 
 void ph__keyed_split(const ph_bytes *joined, ph_key *state, ph_key *changes) {

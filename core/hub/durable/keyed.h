@@ -23,6 +23,7 @@ typedef enum ph_section {
   PH_SECTION_STATE,    /* read together with the state, like timers */
   PH_SECTION_MESSAGES, /* entries of the journal, the outbox and receipts */
   PH_SECTION_KEYS,     /* idempotency keys */
+  PH_SECTION_ROWS,     /* the rows of an actor */
   PH_SECTIONS
 } ph_section;
 
@@ -65,6 +66,8 @@ void ph__keyed_write(const ph_keyed *k, ph_buf *out); /* all of them, as changes
 /* What an instance reads: the state, then a map of the records in PH_SECTION_STATE if there are
  * any. NULL: no memory */
 ph_bytes *ph__keyed_join(const ph_env *env, ph_key state, const ph_keyed *k);
+/* The same with the records in PH_SECTION_ROWS too. */
+ph_bytes *ph__keyed_join_rows(const ph_env *env, ph_key state, const ph_keyed *k);
 void ph__keyed_split(const ph_bytes *joined, ph_key *state, ph_key *changes);
 
 #endif

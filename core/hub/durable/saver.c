@@ -257,8 +257,8 @@ int ph__saver_confirm(ph_saver *s, ph_ref waiter, ph_key reply) {
   return write_for(s, waiter, NULL, reply);
 }
 
-int ph__saver_replace(ph_saver *s, ph_ref waiter, ph_key state) {
-  int err = write_for(s, waiter, &(ph_write){.state = state}, (ph_key){0});
+int ph__saver_replace(ph_saver *s, ph_ref waiter, ph_key state, ph_key changes) {
+  int err = write_for(s, waiter, &(ph_write){.state = state, .changes = changes}, (ph_key){0});
   if (!err) s->replaced = s->child->proc != NULL;
   s->opening = 0;
   return err;

@@ -59,6 +59,6 @@ int ph__saver_await_value(ph_saver *s, ph_ref waiter) PH_MUST_CHECK;
  * and the fence has held. PH_ENOMEM: nothing has changed. */
 int ph__saver_confirm(ph_saver *s, ph_ref waiter, ph_key reply) PH_MUST_CHECK;
 /* The same after a write of this state. The caller has to end the instance. */
-int ph__saver_replace(ph_saver *s, ph_ref waiter, ph_key state) PH_MUST_CHECK;
+int ph__saver_replace(ph_saver *s, ph_ref waiter, ph_key state, ph_key changes) PH_MUST_CHECK;
 
 #endif

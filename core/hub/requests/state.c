@@ -58,21 +58,33 @@ int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_b
   return err ? err : read_value(&s->handle, state);
 }
 
-int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter) {
+static int add_rows(ph_handle *handle, ph_bytes **joined) {
+  ph_key state, records;
+  ph__keyed_split(*joined, &state, &records);
+  ph_bytes *whole = ph__keyed_join_rows(handle->hub->env, state, handle->backend->records(handle));
+  ph_bytes_unref(handle->hub->env, *joined);
+  *joined = whole;
+  return whole ? 0 : PH_ENOMEM;
+}
+
+int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, bool with_rows) {
   ph_saver *s;
   ph_bytes *state = NULL;
   int err = find_saver(h, id, len, waiter, &s);
   if (!err) err = read_value(&s->handle, &state);
+  if (!err && state && with_rows) err = add_rows(&s->handle, &state);
   if (!err)
     err = ph__saver_confirm(s, waiter, state ? (ph_key){state->data, state->len} : (ph_key){0});
   ph_bytes_unref(h->env, state);
   return err;
 }
 
-int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_key value) {
+int ph_hub_replace_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_key value,
+                         ph_key changes) {
   ph_saver *s;
-  int err = find_saver(h, id, len, waiter, &s);
-  if (!err) err = ph__saver_replace(s, waiter, value);
+  int err = ph__keyed_check(changes);
+  if (!err) err = find_saver(h, id, len, waiter, &s);
+  if (!err) err = ph__saver_replace(s, waiter, value, changes);
   if (err) return err;
   ph_logf(h->env, PH_LOG_INFO, "hub %s: the saved state of child %.*s is replaced on request",
           h->id, (int)len, id);

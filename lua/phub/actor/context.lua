@@ -11,6 +11,9 @@ local context = {}
 ---@field caller? string  of the running method, as are the next fields
 ---@field refusal? phub.error  the latest that a helper has returned
 ---@field is_deleted? boolean
+---@field transaction? phub.rows.transaction  once the method has used rows
+---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
+---@field store? phub.rows.store  once any method has used rows
 ---@field generator? integer  the state of math.random
 local Instance = {}
 

@@ -8,6 +8,7 @@ local hub = require "phub.actor.hub"
 local mistakes = require "phub.actor.mistakes"
 local reference = require "phub.actor.reference"
 local registry = require "phub.actor.registry"
+local rows = require "phub.actor.rows"
 local schema = require "phub.internal.schema"
 local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
@@ -23,6 +24,8 @@ local declare = {}
 ---@field public public? table<string, string>  the signatures of the methods that the gateway offers
 ---@field view? fun(self: table, user: table?): any
 ---@field allow? fun(user: table, name: string, action: string): boolean?
+---@field rows? table<string, { keep?: integer }>  the actor's collections
+---@field migrate_row? fun(collection: string, value: any, from_version: integer): any
 ---@field index? string[][]
 ---@field lists? table<string, phub.find.list>
 
@@ -39,6 +42,8 @@ local RULES = {
   public = schema.table,
   view = is_function,
   allow = is_function,
+  rows = schema.table,
+  migrate_row = is_function,
   index = schema.table,
   lists = schema.table,
 }
@@ -180,6 +185,7 @@ function declare.new(name, options)
   end
   mistakes.check_options(what, options, RULES)
   check_public(what, options.public or {})
+  if options.rows then rows.check_option(what, options.rows) end
   local problem = find_options.check(options)
   if problem then mistakes.raise("%s: %s", what, problem) end
   local state, err = core.copy(options.state or {}, "state")

@@ -10,6 +10,7 @@ local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
 local readings = require "phub.actor.readings"
 local registry = require "phub.actor.registry"
+local rows = require "phub.actor.rows"
 local schema = require "phub.internal.schema"
 local timer_names = require "phub.actor.timer_names"
 
@@ -51,6 +52,11 @@ function actor.caller() return context.expect("caller", true).caller end
 
 --- Ends the actor, with its state and timers, when the method returns.
 function actor.delete() context.expect "delete".is_deleted = true end
+
+--- One of the collections that the type's option `rows` declares: an ordered map that is saved with the method.
+---@param name string
+---@return phub.actor.collection
+function actor.rows(name) return rows.collection(name) end
 
 --- Calls fn(key) and records its results, which a replay gets instead. fn runs at least once, always with the same key.
 ---@param name string

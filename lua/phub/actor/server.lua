@@ -10,6 +10,7 @@ local notes = require "phub.once.notes"
 local notices = require "phub.actor.notices"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.registry"
+local rehearsal = require "phub.once.rehearsal"
 local states = require "phub.actor.states"
 local timer_names = require "phub.actor.timer_names"
 
@@ -20,11 +21,13 @@ local DISCARDED = "%s:%s has refused as its actor's first method, and has had no
 
 local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
 
--- A refused request must not create an actor, or anybody could fill the storage with such requests. But after an effect,
+-- A refused request must not create an actor, or anybody could fill the storage with such requests. But after an
+-- effect,
 -- the state and the timers may be all that remembers a debt.
-local function survives_refusal(def, method, data)
-  local has_effect, has_timer = notes.effects()
-  if not has_timer and is_default(def, data) then return false end
+local function survives_refusal(instance, method, data)
+  local def, has_effect, has_timer = instance.def, notes.effects()
+  local has_rows = instance.transaction and instance.transaction:has_writes()
+  if not has_timer and not has_rows and is_default(def, data) then return false end
   if not has_effect then program.warn_once(program.place_of(def.methods[method]), DISCARDED, def.name, method) end
   return has_effect
 end
@@ -41,12 +44,13 @@ local function run(instance, message)
   local method = def.methods[message[1]] or error(mistakes.no_method(def, message[1]), 0)
   local data = instance.data or states.adopt(def, core.copy(def.state))
   instance.caller, instance.is_deleted, instance.generator, instance.refusal = message.caller, false, nil, nil
-  instance.fields = data
+  instance.fields, instance.transaction = data, nil
   local reply = messages.reply(method(data, table.unpack(message, 2, message.n)))
   instance.fields = nil
+  if instance.transaction and not instance.is_deleted then instance.transaction:finish() end
   if instance.is_deleted then
     instance.data = nil
-  elseif instance.data or reply.reason == nil or survives_refusal(def, message[1], data) then
+  elseif instance.data or reply.reason == nil or survives_refusal(instance, message[1], data) then
     instance.data = data
   end
   return reply
@@ -103,6 +107,18 @@ local function restore(instance, saved)
   notices.announce(instance)
 end
 
+local function changed_records(instance)
+  local transaction = instance.transaction
+  instance.transaction, instance.first_transaction = nil, rehearsal.is_enabled() and transaction or nil
+  return transaction and instance.data and transaction:records()
+end
+
+local function rehearsed_difference(instance)
+  local first, second = instance.first_transaction, instance.transaction
+  instance.first_transaction, instance.transaction = nil, nil
+  return instance.data and (first and first:difference(second) or second and second:difference(first))
+end
+
 --- The gen_server module for a type.
 ---@param def phub.actor.definition
 ---@return table
@@ -119,6 +135,8 @@ function server.module(def)
     set_saved_state = set_saved_state,
     fields_of = function(instance) return instance.fields end,
     is_default = function(instance) return is_default(def, instance.data) end,
+    changed_records = def.rows and changed_records,
+    rehearsed_difference = rehearsed_difference,
     place_of = place_of,
     is_empty = function(instance) return instance.data == nil end,
     state_changed = notices.announce,

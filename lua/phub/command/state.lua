@@ -18,13 +18,34 @@ local function complain(id, err)
   out.complain(err.code == "not_found" and id .. " has no saved state" or ("%s: %s"):format(id, tostring(err)))
 end
 
---- A state that cannot be converted, for example for lack of memory, must not end an export.
----@param hub string
+--- One committed state with its rows, packed.
+---@param session phub.command.state.session
+---@param id string
+---@return string?, phub.error?
+local function read_whole(session, id)
+  local pieces = {}
+  local ok, err = session.node:ask({ "whole_state", session.hub, id, session.ms }, session.ms + ANSWER_MS,
+    function(more) table.move(more, 1, #more, #pieces + 1, pieces) end)
+  return ok and table.concat(pieces), err
+end
+
+---@param session phub.command.state.session
 ---@param entry phub.states.entry
 ---@return string?, phub.error?
-local function line_of(hub, entry)
+local function convert(session, entry)
+  local packed, err = entry.packed, nil
+  if (core.state_unpack(packed) or {}).summary then packed, err = read_whole(session, entry.id) end
+  if not packed then return nil, err end
+  return require "phub.command.state_json".encode(session.hub, entry.id, packed)
+end
+
+--- A state that cannot be converted, for example for lack of memory, must not end an export.
+---@param session phub.command.state.session
+---@param entry phub.states.entry
+---@return string?, phub.error?
+local function line_of(session, entry)
   if entry.err then return nil, entry.err end
-  local ok, line, err = pcall(require "phub.command.state_json".encode, hub, entry.id, entry.packed)
+  local ok, line, err = pcall(convert, session, entry)
   if ok then return line, err end
   return nil, core.error("exit", tostring(line))
 end
@@ -37,17 +58,19 @@ end
 local function print_states(session, ids, failed)
   local done = {}
   local function show(entry)
-    local line, err = line_of(session.hub, entry)
+    local line, err = line_of(session, entry)
     if line then out.line(line) else failed(entry.id, assert(err)) end
   end
   while ids[1] do
     local question = { "states", session.hub, ids, session.ms }
+    local batch = {}
     local ok, err = session.node:ask(question, session.ms + ANSWER_MS, function(entries)
-      for _, entry in ipairs(entries) do
-        if not done[entry.id] then show(entry) end
-        done[entry.id] = true
-      end
+      table.move(entries, 1, #entries, #batch + 1, batch)
     end)
+    for _, entry in ipairs(batch) do
+      if not done[entry.id] then show(entry) end
+      done[entry.id] = true
+    end
     if not ok then return nil, err end
     local rest = {}
     for _, id in ipairs(ids) do rest[#rest + 1] = not done[id] and id or nil end
@@ -96,6 +119,31 @@ local HINTS = {
   node_receive_timeout = "the state may have been replaced",
 }
 
+local function replace(session, id, change)
+  return session.node:ask({ "set_state", session.hub, id, change, session.ms }, session.ms + ANSWER_MS)
+end
+
+-- Only the rows that differ are sent, so the change depends on the revision that they were compared with.
+local function replace_with_rows(session, id, change)
+  local deadline, rows, revision = core.now() + session.ms, change.rows, change.revision
+  while true do
+    local packed, err = read_whole(session, id)
+    if not packed then return nil, err end
+    local saved
+    saved, err = core.state_unpack(packed)
+    if not saved then return nil, err end
+    local changed, problem
+    change.rows, problem = require "phub.command.state_rows".changes(saved, rows, change.version or saved.version)
+    if problem then return nil, core.error("invalid_argument", problem) end
+    if revision and revision ~= saved.revision and change.rows ~= "" then
+      return nil, core.error("state_changed", "the state has changed since that revision was read")
+    end
+    change.revision = revision or saved.revision
+    changed, err = replace(session, id, change)
+    if revision or not err or err.code ~= "state_changed" or core.now() >= deadline then return changed, err end
+  end
+end
+
 ---@param session phub.command.state.session
 ---@return integer?
 local function set(session)
@@ -103,7 +151,7 @@ local function set(session)
   local change, problem = require "phub.command.state_json".decode(given[3] or io.stdin:read "a" or "", id)
   if not change then return command.misused(problem --[[@as string]]) end
   if given.force then change.revision = nil end
-  local changed, err = session.node:ask({ "set_state", session.hub, id, change, session.ms }, session.ms + ANSWER_MS)
+  local changed, err = (change.rows ~= nil and replace_with_rows or replace)(session, id, change)
   if err and err.code == "not_found" then
     complain(id, err)
     return command.NO
@@ -128,7 +176,8 @@ return {
   summary = "prints or replaces the saved state of a child, or prints those of a whole hub",
   notes = [[
 get prints one line of JSON, and export prints such a line for each child. set reads the same form, from its argument or
-from standard input, and restarts the child. It keeps the timers, and refuses if "revision" is not the current one:
+from standard input, and restarts the child. It keeps the timers, and the rows unless "rows" is given. It refuses if
+"revision" is not the current one:
   phub state get ann | jq '.state.balance = 10' | phub state set ann
   phub state set ann '{"state": {"balance": 10}}'
   phub state export --hub bank > bank.jsonl

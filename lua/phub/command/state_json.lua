@@ -5,6 +5,7 @@
 local core = require "phub.core"
 local encoding = require "phub.command.encoding"
 local json = require "phub.inspect.json"
+local state_rows = require "phub.command.state_rows"
 local value = require "phub.command.value"
 require "phub" -- the metatables of its objects, which states may hold
 
@@ -13,8 +14,9 @@ local state_json = {}
 local MAX_VERSION = 0xFFFFFFFF
 local MAX_TABLES = 64 -- levels of a state
 
--- "$table" in "$object" takes four levels. The line, a tag in the innermost table and the tag's text take one each.
-local JSON_RULES = { max_depth = 4 * MAX_TABLES + 3, unique_names = true }
+-- "$table" in "$object" takes four levels. The line, a tag in the innermost table and the tag's text take one each,
+-- and four more surround a row.
+local JSON_RULES = { max_depth = 4 * MAX_TABLES + 7, unique_names = true }
 
 -- ---- tags ----------------------------------------------------------------------------------------
 
@@ -196,19 +198,20 @@ end
 --- The line that `phub state get` prints.
 ---@param hub_id string
 ---@param id string
----@param packed string
+---@param packed string  with the rows, if the child has any
 ---@return string?, phub.error?
 function state_json.encode(hub_id, id, packed)
   local saved, err = core.state_unpack(packed)
   if not saved then return nil, err end
   local timers = next(saved.timers) and saved.timers
-  return ('{"hub":%s,"id":%s,"version":%d,"revision":"%s","state":%s%s}'):format(encode(hub_id), encode(id),
-    saved.version, saved.revision, encode(saved.state), timers and ',"timers":' .. encode(timers) or "")
+  return ('{"hub":%s,"id":%s,"version":%d,"revision":"%s","state":%s%s%s}'):format(encode(hub_id), encode(id),
+    saved.version, saved.revision, encode(saved.state), timers and ',"timers":' .. encode(timers) or "",
+    saved.summary and ',"rows":' .. encode(state_rows.field(saved)) or "")
 end
 
 -- ---- reading -------------------------------------------------------------------------------------
 
-local FIELDS = { hub = true, id = true, version = true, revision = true, state = true, timers = true }
+local FIELDS = { hub = true, id = true, version = true, revision = true, state = true, timers = true, rows = true }
 local EXPECTED = 'an object such as {"state": ...} expected, as phub state get prints it'
 
 ---@param line any
@@ -226,10 +229,11 @@ local function change_of(line, id)
   if revision ~= nil and type(revision) ~= "string" then refuse '"revision": a string expected' end
   if line.id ~= nil and untag(line.id) ~= id then refuse(('"id" is not %s'):format(encode(id))) end
   local packed, err = core.state_pack(untag(line.state))
-  return { packed = packed or refuse(err.message), version = version, revision = revision }
+  return { packed = packed or refuse(err.message), version = version, revision = revision,
+    rows = untag(line.rows) }
 end
 
---- The change that the input of `phub state set` asks for.
+--- The change that the input of `phub state set` asks for. Its `rows` are as given, for state_rows.changes.
 ---@param text string
 ---@param id string
 ---@return phub.states.change?

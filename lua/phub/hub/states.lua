@@ -6,6 +6,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
+local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 
 local states = {}
@@ -14,6 +15,7 @@ local POLL_MS = 10
 local ANSWER_MS = 1000        -- for a holder's answer, after its own timeout
 local PAGE_MS = 4000          -- for a page of ids
 local WINDOW = 32             -- reads that a holder has under way for one request
+local PIECE_BYTES, PIECES = 16384, 32 -- of a state with its rows: in one string, and in one message
 local ANSWER_BYTES = 1 << 20  -- a holder begins no further window after this much
 
 ---@class phub.states.entry
@@ -25,6 +27,7 @@ local ANSWER_BYTES = 1 << 20  -- a holder begins no further window after this mu
 ---@field packed string  from core.state_pack
 ---@field version? integer  default: that of the saved state
 ---@field revision? string  the change is refused unless the saved state has this revision
+---@field rows? string  packed changes of the records of an actor's rows
 
 ---@param deadline number
 ---@return number
@@ -111,7 +114,8 @@ local function read_window(hub_id, ids, ms)
   return entries
 end
 
---- Passes entries to `say`. A state with so many timers that no message can hold it becomes an error of that child alone.
+--- Passes entries to `say`. A state with so many timers that no message can hold it becomes an error of that child
+--- alone.
 ---@param entries phub.states.entry[]
 ---@param say fun(entries: phub.states.entry[])  raises an error if an entry is too large
 local function deliver(entries, say)
@@ -192,6 +196,58 @@ function states.read(hub_id, ids, ms, say)
   return true
 end
 
+--- Asks the child's holder a question, whose last argument is the time that is left, until the holder is not busy.
+---@param hub_id string
+---@param id string
+---@param question table
+---@param ms number
+---@param say? fun(part: any[])
+---@return any, phub.error?
+local function ask_settled_holder(hub_id, id, question, ms, say)
+  local deadline, last = core.now() + ms, #question + 1
+  repeat
+    local nodes, err = nodes_for(hub_id, id, deadline)
+    if not nodes then return nil, err end
+    for _, node in ipairs(nodes) do
+      question[last] = left(deadline)
+      local answer, problem = ask_holder(node, question, deadline, say)
+      if not is_busy(problem) then return answer, problem end
+    end
+    core.sleep(POLL_MS)
+  until core.now() >= deadline
+  return nil, timed_out(hub_id, id)
+end
+
+--- Passes the state of a child that this node holds, with its rows, to `say`, in pieces.
+---@param hub_id string
+---@param id string
+---@param ms number
+---@param say fun(pieces: string[])
+---@return true?, phub.error?
+function states.read_whole_here(hub_id, id, ms, say)
+  local packed, err = core.state_read(hub_id, id, ms, true)
+  if not packed then return nil, err end
+  for first = 1, #packed, PIECES * PIECE_BYTES do
+    local pieces = {}
+    for at = first, math.min(first + PIECES * PIECE_BYTES - 1, #packed), PIECE_BYTES do
+      pieces[#pieces + 1] = packed:sub(at, at + PIECE_BYTES - 1)
+    end
+    say(pieces)
+    core.sleep(0)
+  end
+  return true
+end
+
+--- The same for a child on any node. Together the pieces are one committed state, for core.state_unpack.
+---@param hub_id string
+---@param id string
+---@param ms number
+---@param say fun(pieces: string[])
+---@return true?, phub.error?
+function states.read_whole(hub_id, id, ms, say)
+  return ask_settled_holder(hub_id, id, { "whole_state_here", hub_id, id }, ms, say)
+end
+
 -- ---- replacements --------------------------------------------------------------------------------
 
 ---@param hub_id string
@@ -200,7 +256,7 @@ end
 ---@param ms number
 ---@return boolean?, phub.error?
 function states.replace_here(hub_id, id, change, ms)
-  return core.state_replace(hub_id, id, ms, change.packed, change.version, change.revision)
+  return core.state_replace(hub_id, id, ms, change.packed, change.version, change.revision, change.rows)
 end
 
 --- Replaces a child's state. After any failure but `busy` the write may have happened, so it is not repeated.
@@ -211,17 +267,10 @@ end
 ---@return boolean? changed  false: the child has that state already
 ---@return phub.error?
 function states.replace(hub_id, id, change, ms)
-  local deadline = core.now() + ms
-  repeat
-    local nodes, err = nodes_for(hub_id, id, deadline)
-    if not nodes then return nil, err end
-    for _, node in ipairs(nodes) do
-      local changed, problem = ask_holder(node, { "set_state_here", hub_id, id, change, left(deadline) }, deadline)
-      if not is_busy(problem) then return changed, problem end
-    end
-    core.sleep(POLL_MS)
-  until core.now() >= deadline
-  return nil, timed_out(hub_id, id)
+  if change.rows and not release.require(hub_id, release.V0_4) then
+    return nil, core.error("old_members", "rows can be stored only when no node runs release 0.3.0")
+  end
+  return ask_settled_holder(hub_id, id, { "set_state_here", hub_id, id, change }, ms)
 end
 
 return states

@@ -225,6 +225,8 @@ local questions = {
   state_ids = function(_, hub_id, part) return states.ids(hub_id, part) end,
   states = function(say, hub_id, ids, ms) return states.read(hub_id, ids, ms, say) end,
   states_here = function(say, hub_id, ids, ms) return states.read_here(hub_id, ids, ms, say) end,
+  whole_state = function(say, hub_id, id, ms) return states.read_whole(hub_id, id, ms, say) end,
+  whole_state_here = function(say, hub_id, id, ms) return states.read_whole_here(hub_id, id, ms, say) end,
   set_state = function(_, hub_id, id, change, ms) return states.replace(hub_id, id, change, ms) end,
   set_state_here = function(_, hub_id, id, change, ms) return states.replace_here(hub_id, id, change, ms) end,
 }

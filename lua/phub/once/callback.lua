@@ -10,6 +10,7 @@ local instances = require "phub.once.instance"
 local journal = require "phub.once.journal"
 local keys = require "phub.once.keys"
 local outbox = require "phub.once.outbox"
+local records = require "phub.once.records"
 local rehearsal = require "phub.once.rehearsal"
 local runs = require "phub.once.run"
 local values = require "phub.once.values"
@@ -62,7 +63,7 @@ end
 local function only_creates(self, run, result)
   local is_default = run.was_empty and run.message.sender and self.module.is_default
   if not is_default or affects_others(self, run) then return false end
-  return result.ends or not run.has_acted and is_default(self.state)
+  return result.ends or not (run.has_acted or result.records) and is_default(self.state)
 end
 
 -- Everything that can fail, so that the commit cannot.
@@ -102,6 +103,8 @@ local function attempt(self, run, value)
   if not result.stopping and ending.is_empty(self) then
     result.ends, result.reason, result.packed = true, "normal", ending.NO_STATE
   end
+  if not result.ends then result.records = records.take(self) end
+  if result.records then result.changed = true end
   if only_creates(self, run, result) and run.outcome then run.outcome.unchanged = true end
   if before then rehearsal.perform(self, run, before, result.packed, call_module) end
   -- The next callback has to begin as its replay would: with tables that nothing else shares, and that have no past.
@@ -165,6 +168,7 @@ local function commit(self, run, result)
   for i = 1, #run.casts do outbox.add_cast(self, run.casts[i].message) end
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
+  if result.records then records.put(self, result.records) end
   local terminate = result.ends and self.exactly_once and ending.begin(self, { reason = result.reason })
   self:save(result.packed)
   self.saved_by = "callback"

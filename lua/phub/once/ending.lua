@@ -3,6 +3,7 @@
 local core = require "phub.core"
 local inbox = require "phub.once.inbox"
 local instances = require "phub.once.instance"
+local records = require "phub.once.records"
 local values = require "phub.once.values"
 
 local ending = {}
@@ -53,6 +54,7 @@ function ending.begin(self, ended)
   local state, terminate = self.state, not self.ended and self.module.terminate
   self.ended = ended
   self:put(instances.ENDED, ended)
+  records.remove_all(self)
   inbox.resolve_all(self, values.unanswered(ended.reason))
   ending.silence(self)
   if not ending.is_needed(self) then core.once_announce_end(ended.cause) end

@@ -4,8 +4,10 @@
 -- The time and the seed are notes on records that the journal has anyway: on the message, or on the latest call or step.
 -- So they cost no commit and are no effect, and a replay may read them more or less often than the first attempt did.
 local core = require "phub.core"
+local entries = require "phub.once.entries"
 local instances = require "phub.once.instance"
 local journal = require "phub.once.journal"
+local values = require "phub.once.values"
 
 local notes = {}
 
@@ -30,6 +32,21 @@ function notes.effects()
   local has_timer = false
   for _, result in ipairs(run.timers) do has_timer = has_timer or result == true end
   return journal.has_effect(self) or run.casts[1] ~= nil, has_timer
+end
+
+--- True until the callback's first effect. The answer depends only on the entries that this run has made, so a replay
+--- gets the same answer at the same place.
+---@return boolean
+function notes.may_refuse()
+  local _, run = current()
+  local has_cast = {}
+  for _, entry in ipairs(run.entries) do
+    local target = entry.child and not entry.refusal and values.address(entry.hub, entry.child)
+    if entry.kind ~= "cast" and entries.is_effect(entry) then return false end
+    if entry.kind == "call" and has_cast[target] then return false end -- the call has sent the cast
+    if entry.kind == "cast" and target then has_cast[target] = true end
+  end
+  return true
 end
 
 local function last_wait(run)

@@ -99,6 +99,8 @@ end
 
 local function compare_results(self, first, packed, reply)
   local difference = compare("self", packed, self.module.prepare_handover_state(self.state))
+  local row = not difference and self.module.rehearsed_difference(self.state)
+  if row then return { text = row .. " differs" } end
   if difference or first.message.callback ~= "handle_call" then return difference end
   difference = compare("result", first.outcome.reply, reply)
   return difference and { text = "the result differs", evidence = difference.evidence }

@@ -8,19 +8,23 @@
 #include "hub/state.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
+#include "hubs/rows.h"
 #include "process/once.h"
 #include "values/versioned.h"
 #include "wire/writer.h"
 
-enum { A_HUB = 1, A_ID, A_MS, A_VALUE, A_VERSION, A_REVISION };
+enum { A_HUB = 1, A_ID, A_MS, A_VALUE, A_VERSION, A_REVISION, A_CHANGES };
+enum { A_WITH_ROWS = A_VALUE }; /* of a read */
 
 typedef struct revision {
   char text[sizeof "0123456789abcdef"];
 } revision;
 
-static revision revision_of(lph_versioned state) {
+/* The summary of an actor's rows changes with each of them. */
+static revision revision_of(lph_versioned state, ph_key summary) {
   revision r;
   uint64_t hash = ph_hash64(ph_value_hash(state.value, state.len) + state.version);
+  if (summary.n) hash = ph_hash64(hash ^ ph_value_hash(summary.p, summary.n));
   snprintf(r.text, sizeof r.text, "%016" PRIx64, hash);
   return r;
 }
@@ -79,12 +83,14 @@ static int read_again(lua_State *L, int status, lua_KContext k) {
   (void)status;
   int err = failure(k) ? failure(k) : begin(L, &q);
   if (err) return lph_error(L, err, NULL);
-  return await(L, &q, ph_hub_read_state(q.hub, q.id, q.len, q.waiter), was_read, read_again);
+  err = ph_hub_read_state(q.hub, q.id, q.len, q.waiter, lua_toboolean(L, A_WITH_ROWS));
+  return await(L, &q, err, was_read, read_again);
 }
 
-/* state_read(hub, id, ms) -> the packed state and records. The error `busy` invites a retry, and
- * `not_found` says that the child has no saved state. */
+/* state_read(hub, id, ms[, with rows]) -> the packed state and records. The error `busy` invites a
+ * retry, and `not_found` says that the child has no saved state. */
 static int state_read(lua_State *L) {
+  lua_settop(L, A_WITH_ROWS);
   return read_again(L, LUA_OK, 0);
 }
 
@@ -103,14 +109,15 @@ static int was_replaced(lua_State *L, int status, lua_KContext k) {
   return 1;
 }
 
-static int write_state(lph_ctx *ctx, const request *q, lph_versioned state) {
+static int write_state(lph_ctx *ctx, const request *q, lph_versioned state, ph_key changes) {
   ph_buf b;
   ph_buf_init(&b, ctx->env);
   lph_versioned_begin(&b, state.version);
   ph_w_raw(&b, state.value, state.len);
   lph_versioned_end(&b, state.version);
   ph_key packed = {ph_buf_at(&b), ph_buf_size(&b)};
-  int err = b.oom ? PH_ENOMEM : ph_hub_replace_state(q->hub, q->id, q->len, q->waiter, packed);
+  int err =
+      b.oom ? PH_ENOMEM : ph_hub_replace_state(q->hub, q->id, q->len, q->waiter, packed, changes);
   ph_buf_deinit(&b);
   return err;
 }
@@ -136,21 +143,27 @@ static int replace_again(lua_State *L, int status, lua_KContext k) {
 
   lph_versioned old = {.version = LPH_FIRST_VERSION}, new;
   if (saved) old = lph_versioned_read(saved->data, saved->len);
-  revision current = saved ? revision_of(old) : (revision){""};
-  const char *refusal = saved ? lph_once_refuses_replacement(saved) : NULL;
-  ph_bytes_unref(ctx->env, saved);
+  ph_key changes = {0};
+  changes.p = lua_tolstring(L, A_CHANGES, &changes.n);
   new.version = lua_isnil(L, A_VERSION) ? old.version : (uint32_t)lua_tointeger(L, A_VERSION);
   new.value = (const uint8_t *)lua_tolstring(L, A_VALUE, &new.len);
+  ph_key summary = saved ? lph_rows_summary((ph_key){saved->data, saved->len}) : (ph_key){0};
+  revision current = saved ? revision_of(old, summary) : (revision){""};
+  bool is_same = !changes.n && strcmp(revision_of(new, summary).text, current.text) == 0;
+  const char *refusal = saved ? lph_once_refuses_replacement(saved) : NULL;
+  ph_bytes_unref(ctx->env, saved);
 
-  if (strcmp(revision_of(new).text, current.text) == 0)
-    return await(L, &q, ph_hub_read_state(q.hub, q.id, q.len, q.waiter), was_kept, replace_again);
+  if (is_same) {
+    err = ph_hub_read_state(q.hub, q.id, q.len, q.waiter, false);
+    return await(L, &q, err, was_kept, replace_again);
+  }
   if (would_reset(&q, new)) refusal = "the state of a durable child cannot be set to nil";
   if (refusal) {
     lph_wait_drop(q.task);
     return lph_error(L, PH_EINVAL, "%s", refusal);
   }
   if (lua_isnil(L, A_REVISION) || strcmp(lua_tostring(L, A_REVISION), current.text) == 0)
-    return await(L, &q, write_state(ctx, &q, new), was_replaced, replace_again);
+    return await(L, &q, write_state(ctx, &q, new, changes), was_replaced, replace_again);
   lph_wait_drop(q.task);
   lua_pushnil(L);
   lph_push_error_code(L, "state_changed", "the state has changed since that revision was read");
@@ -177,13 +190,15 @@ static int check_value(lua_State *L) {
   return n > lph_get(L)->max_message ? PH_ETOOLARGE : ph_value_check(packed, n);
 }
 
-/* state_replace(hub, id, ms, packed value[, version[, revision]]) -> true, or false if the child
- * has that state already. Without a version the state keeps its own. Errors as of state_read. */
+/* state_replace(hub, id, ms, packed value[, version[, revision[, changes of records]]]) -> true, or
+ * false if the child has that state already. Without a version the state keeps its own. Errors as
+ * of state_read. */
 static int state_replace(lua_State *L) {
-  lua_settop(L, A_REVISION);
+  lua_settop(L, A_CHANGES);
   lua_Integer version = luaL_optinteger(L, A_VERSION, LPH_FIRST_VERSION);
   luaL_argcheck(L, version >= LPH_FIRST_VERSION && version <= UINT32_MAX, A_VERSION, "no version");
   (void)luaL_optstring(L, A_REVISION, NULL);
+  (void)luaL_optstring(L, A_CHANGES, NULL);
   int err = check_value(L);
   return err ? lph_error(L, err, NULL) : replace_again(L, LUA_OK, 0);
 }
@@ -245,7 +260,8 @@ static int push_timers(lua_State *L, ph_reader *r) {
   return err;
 }
 
-/* state_unpack(packed) -> { state=, timers=, version=, revision= }; the pending timers by name */
+/* state_unpack(packed) -> { state=, timers=, version=, revision=, summary=, rows= }; the pending
+ * timers and the records of rows by name */
 static int state_unpack(lua_State *L) {
   ph_reader r;
   lua_settop(L, 1);
@@ -255,10 +271,13 @@ static int state_unpack(lua_State *L) {
   if (err) return lph_error(L, err, NULL);
   lua_setfield(L, 2, "timers");
   lua_setfield(L, 2, "state");
-  lph_versioned state = lph_versioned_read(lua_tostring(L, 1), lua_rawlen(L, 1));
+  ph_key saved = {lua_tostring(L, 1), lua_rawlen(L, 1)};
+  err = lph_rows_unpack(L, saved);
+  if (err) return lph_error(L, err, NULL);
+  lph_versioned state = lph_versioned_read(saved.p, saved.n);
   lua_pushinteger(L, state.version);
   lua_setfield(L, 2, "version");
-  lph_field(L, "revision", revision_of(state).text);
+  lph_field(L, "revision", revision_of(state, lph_rows_summary(saved)).text);
   return 1;
 }
 
@@ -280,4 +299,5 @@ static const luaL_Reg functions[] = {
 
 void lph_open_state(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
+  lph_open_rows(ctx, L);
 }

@@ -1,0 +1,46 @@
+-- Records that belong to a module's state, such as the rows of an actor. They are committed with the callback that has
+-- changed them, and end with the state.
+local core = require "phub.core"
+local release = require "phub.internal.release"
+
+local records = {}
+
+---@class phub.once.records  the result of a module's `changed_records`
+---@field values table<string, any>  by the name of the record; false removes the record
+---@field on_save fun()  called when the records are put, which is just before the save
+
+local POLL_MS = 100
+local SUMMARY = "W" -- lua/phub/rows/format.lua
+
+local next = core.unordered_next
+
+--- The changes of the callback that has just returned. A node of 0.3.0 would take these records for a part of the state,
+--- so the callback waits until no such node can read them.
+---@param self phub.once.instance
+---@return phub.once.records?
+function records.take(self)
+  local changes = self.module.changed_records and self.module.changed_records(self.state)
+  if changes and not release.require(self.hub, release.V0_4) then
+    self:log("info", "waits to save its rows until no node runs release 0.3.0")
+    repeat core.sleep(POLL_MS) until release.require(self.hub, release.V0_4)
+  end
+  return changes
+end
+
+--- Puts the changes, atomically with the next save.
+---@param self phub.once.instance
+---@param changes phub.once.records
+function records.put(self, changes)
+  for name, value in next, changes.values do self:put(name, value or nil) end
+  changes.on_save()
+end
+
+--- Removes all such records, atomically with the next save. The register may outlive the state, and hold another one.
+---@param self phub.once.instance
+function records.remove_all(self)
+  if not core.once_saved_record(self.pid, SUMMARY) then return end
+  self:put(SUMMARY, nil)
+  for _, name in ipairs(core.once_row_names(self.pid)) do self:put(name, nil) end
+end
+
+return records

@@ -1,0 +1,48 @@
+-- The saved rows of one instance of an actor. The register holds the rows themselves. This module adds their order,
+-- which it builds when a collection is first scanned, and then keeps up to date.
+local core = require "phub.core"
+local format = require "phub.rows.format"
+local indexes = require "phub.rows.index"
+
+local stores = {}
+
+---@class phub.rows.store
+---@field pid phub.pid  of the actor's process
+---@field tallies table<string, phub.rows.tally>  by collection. A save replaces the table and never changes it
+---@field indexes table<string, phub.rows.index>  by collection, of those that have been scanned
+local Store = {}
+Store.__index = Store
+
+-- A register that is lost must never read as "no such row", even to a method that catches the error.
+local function check_readable(pid, result)
+  if result ~= false then return result end
+  core.once_crash(pid)
+  error(core.error("exit", "the instance has lost its saved rows, and restarts"), 0)
+end
+
+---@param pid phub.pid
+---@return phub.rows.store
+function stores.new(pid)
+  local summary = check_readable(pid, core.once_saved_record(pid, format.SUMMARY))
+  return setmetatable({ pid = pid, tallies = summary and summary.collections or {}, indexes = {} }, Store)
+end
+
+---@param name string
+---@return phub.rows.record?
+function Store:record(name) return check_readable(self.pid, core.once_saved_record(self.pid, name)) end
+
+--- The keys of a collection's saved rows. The caller must not change the result.
+---@param collection string
+---@return phub.rows.index
+function Store:index(collection)
+  if self.indexes[collection] then return self.indexes[collection] end
+  local keys = check_readable(self.pid, core.once_row_keys(self.pid, format.prefix(collection)))
+  local count = self.tallies[collection] and self.tallies[collection].count or 0
+  if #keys ~= count then
+    error(("the saved rows are damaged: the collection %s has %d of %d rows"):format(collection, #keys, count), 0)
+  end
+  self.indexes[collection] = indexes.new(keys)
+  return self.indexes[collection]
+end
+
+return stores

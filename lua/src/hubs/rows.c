@@ -1,0 +1,182 @@
+#include "hubs/rows.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "hub/rows.h"
+#include "hubs/hubs.h"
+#include "hubs/once.h"
+
+enum { SUMMARY = 'W', ROW = 'w', STRING_KEY = 's', INTEGER_BYTES = 8 };
+
+/* ---- Order */
+
+static int compare_bytes(ph_key a, ph_key b) {
+  int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
+  return order ? order : (a.n > b.n) - (a.n < b.n);
+}
+
+typedef struct row_key {
+  ph_key text; /* p is NULL for an integer */
+  int64_t integer;
+} row_key;
+
+static int compare_keys(const void *left, const void *right) {
+  const row_key *a = left, *b = right;
+  if (a->text.p && b->text.p) return compare_bytes(a->text, b->text);
+  if (a->text.p || b->text.p) return a->text.p ? 1 : -1;
+  return (a->integer > b->integer) - (a->integer < b->integer);
+}
+
+static row_key check_key(lua_State *L, int arg) {
+  row_key key = {0};
+  if (lua_type(L, arg) == LUA_TSTRING)
+    key.text.p = lua_tolstring(L, arg, &key.text.n);
+  else
+    key.integer = luaL_checkinteger(L, arg);
+  return key;
+}
+
+static int row_key_is_less(lua_State *L) {
+  row_key a = check_key(L, 1), b = check_key(L, 2);
+  lua_pushboolean(L, compare_keys(&a, &b) < 0);
+  return 1;
+}
+
+static bool parse_key(ph_key name, ph_key prefix, row_key *key) {
+  if (name.n <= prefix.n || memcmp(name.p, prefix.p, prefix.n) != 0) return false;
+  const uint8_t *kind = (const uint8_t *)name.p + prefix.n;
+  *key = (row_key){.text = {kind + 1, name.n - prefix.n - 1}};
+  if (*kind == STRING_KEY) return true;
+  if (key->text.n != INTEGER_BYTES) return false;
+  uint64_t bits = 0;
+  for (int i = 1; i <= INTEGER_BYTES; i++) bits = bits << 8 | kind[i];
+  *key = (row_key){.integer = (int64_t)bits};
+  return true;
+}
+
+/* Counts the keys with this prefix, and the bytes of those that are strings. With `keys`, also
+ * stores up to `room` of them there, and their bytes behind them. */
+static size_t collect_keys(const ph_child *c, ph_key prefix, row_key *keys, size_t room,
+                           size_t *bytes) {
+  ph_index_iter it = {0};
+  size_t count = 0, used = 0;
+  row_key key;
+  for (ph_named x; ph_child_next_row(c, &it, &x);) {
+    if (!parse_key(x.name, prefix, &key)) continue;
+    if (keys && count < room && used + key.text.n <= *bytes) {
+      if (key.text.p) key.text.p = memcpy((char *)(keys + room) + used, key.text.p, key.text.n);
+      keys[count] = key;
+    }
+    count++;
+    used += key.text.n;
+  }
+  *bytes = used;
+  return count;
+}
+
+/* row_keys(pid, prefix) -> the keys of a collection's saved rows, in ascending order; false: the
+ * records cannot be read. The keys are copied, since an allocation may run a finalizer. */
+static int row_keys(lua_State *L) {
+  ph_key prefix;
+  prefix.p = luaL_checklstring(L, 2, &prefix.n);
+  const ph_child *c = lph_once_child(L);
+  size_t bytes = 0, count = c ? collect_keys(c, prefix, NULL, 0, &bytes) : 0, copied = bytes;
+  row_key *keys = lua_newuserdatauv(L, count * sizeof *keys + bytes, 0);
+  c = lph_once_child(L);
+  if (!c || collect_keys(c, prefix, keys, count, &copied) != count || copied != bytes) {
+    lua_pushboolean(L, false);
+    return 1;
+  }
+  qsort(keys, count, sizeof *keys, compare_keys);
+  lua_createtable(L, (int)count, 0);
+  for (size_t i = 0; i < count; i++) {
+    if (keys[i].text.p)
+      lua_pushlstring(L, keys[i].text.p, keys[i].text.n);
+    else
+      lua_pushinteger(L, keys[i].integer);
+    lua_rawseti(L, -2, (lua_Integer)i + 1);
+  }
+  return 1;
+}
+
+/* ---- Saved states */
+
+static ph_reader records_of(ph_key saved) {
+  ph_reader r;
+  uint32_t count;
+  ph_reader_init(&r, saved.p, saved.n);
+  if (ph_r_skip(&r) || ph_r_map(&r, &count)) ph_reader_init(&r, NULL, 0);
+  return r;
+}
+
+/* The next record with a binary name. */
+static bool next_record(ph_reader *r, ph_named *out) {
+  const uint8_t *key, *value;
+  size_t key_len, value_len;
+  while (!ph_r_value(r, &key, &key_len) && !ph_r_value(r, &value, &value_len)) {
+    ph_reader name;
+    ph_token t;
+    ph_reader_init(&name, key, key_len);
+    if (ph_r_next(&name, &t) || t.type != PH_T_BIN || t.len == 0) continue;
+    *out = (ph_named){{t.ptr, t.len}, {value, value_len}};
+    return true;
+  }
+  return false;
+}
+
+static int kind_of(const ph_named *x) {
+  return *(const char *)x->name.p;
+}
+
+ph_key lph_rows_summary(ph_key saved) {
+  ph_reader r = records_of(saved);
+  for (ph_named x; next_record(&r, &x);)
+    if (kind_of(&x) == SUMMARY) return x.value;
+  return (ph_key){0};
+}
+
+static int push_value(lua_State *L, ph_key packed) {
+  ph_reader r;
+  ph_reader_init(&r, packed.p, packed.n);
+  return lph_unpack(lph_get(L), L, &r);
+}
+
+int lph_rows_unpack(lua_State *L, ph_key saved) {
+  ph_key summary = lph_rows_summary(saved);
+  if (!summary.n) return 0;
+  int top = lua_gettop(L), err = push_value(L, summary);
+  if (err) return err;
+  lua_setfield(L, top, "summary");
+  lua_newtable(L);
+  ph_reader r = records_of(saved);
+  for (ph_named x; !err && next_record(&r, &x);) {
+    if (kind_of(&x) != ROW) continue;
+    lua_pushlstring(L, x.name.p, x.name.n);
+    if (!(err = push_value(L, x.value))) lua_rawset(L, top + 1);
+  }
+  lua_settop(L, top + 1);
+  lua_setfield(L, top, "rows");
+  return err;
+}
+
+/* row_names(pid) -> the names of the records of all saved rows */
+static int row_names(lua_State *L) {
+  ph_index_iter it = {0};
+  ph_named x;
+  lua_newtable(L);
+  for (const ph_child *c; (c = lph_once_child(L)) && ph_child_next_row(c, &it, &x);) {
+    lua_pushlstring(L, x.name.p, x.name.n);
+    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
+  }
+  return 1;
+}
+
+static const luaL_Reg functions[] = {{"once_row_keys", row_keys},
+                                     {"once_row_names", row_names},
+                                     {"row_key_is_less", row_key_is_less},
+                                     {NULL, NULL}};
+
+void lph_open_rows(lph_ctx *ctx, lua_State *L) {
+  lph_setfuncs(ctx, L, functions);
+}

@@ -1,0 +1,15 @@
+/* The order of the rows of actors, and rows in saved states. lua/phub/rows/format.lua defines the
+ * names of their records. */
+#ifndef LPH_HUBS_ROWS_H
+#define LPH_HUBS_ROWS_H
+
+#include "lphub.h"
+
+/* The packed summary of the rows, in a state that is followed by its records. Empty: no rows. */
+ph_key lph_rows_summary(ph_key saved);
+/* Sets the fields `summary` and `rows` of the table on the top, from such a state [-0, +0]. */
+int lph_rows_unpack(lua_State *L, ph_key saved) PH_MUST_CHECK;
+
+void lph_open_rows(lph_ctx *ctx, lua_State *L);
+
+#endif
