@@ -112,30 +112,39 @@ static int topic_publish(lua_State *L) {
   return lph_when_room(L, "send", publish);
 }
 
-static int list_subscribers(lua_State *L) {
-  lph_ctx *ctx = lph_get(L);
-  size_t n;
-  const char *name = lua_tolstring(L, 1, &n);
+/* Pushes a string with the packed pid and info of each subscriber. A finaliser may change the
+ * subscribers, so Lua allocates nothing during the iteration. Stopping the collector instead would
+ * cost a minor collection for each call, since its restart drops its credit. */
+static void push_snapshot(lph_ctx *ctx, lua_State *L, const char *name, size_t n) {
+  ph_buf *b = &ctx->packed;
   ph_subscribers it = {0};
-  lua_newtable(L);
+  ph_buf_reset(b);
   while (ph_subscribers_next(&ctx->node->topics, name, n, &it)) {
-    lph_push_pid(L, it.pid);
-    if (it.info)
-      lph_unpack_bytes(ctx, L, it.info);
-    else
-      lua_pushboolean(L, 1);
-    lua_rawset(L, -3);
+    ph_w_uint(b, it.pid);
+    it.info ? ph_w_raw(b, it.info->data, it.info->len) : ph_w_bool(b, true);
   }
-  return 1;
+  if (b->oom) lph_raise(L, PH_ENOMEM, NULL);
+  lua_pushlstring(L, (const char *)ph_buf_at(b), ph_buf_size(b));
 }
 
 static int topic_subscribers(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   size_t n;
-  (void)check_name(L, &n);
+  const char *name = check_name(L, &n);
   lph_main_turn(ctx, L);
-  lua_settop(L, 1);
-  return lph_resting(ctx, L, list_subscribers);
+  push_snapshot(ctx, L, name, n);
+  const char *snapshot = lua_tolstring(L, -1, &n);
+  ph_reader r, info;
+  ph_reader_init(&r, snapshot, n);
+  lua_newtable(L);
+  uint64_t pid;
+  for (const uint8_t *value; ph_r_uint(&r, &pid) == 0 && ph_r_value(&r, &value, &n) == 0;) {
+    ph_reader_init(&info, value, n);
+    lph_push_pid(L, pid);
+    if (lph_unpack(ctx, L, &info) < 0) lua_pushnil(L);
+    lua_rawset(L, -3);
+  }
+  return 1;
 }
 
 static const luaL_Reg functions[] = {{"subscribe", topic_subscribe},
