@@ -37,7 +37,7 @@ local Stopping = getmetatable(core.stopping())
 
 ---@param value any
 ---@return boolean  true for a result of gen_server.stopping
-function values.is_stopping(value) return getmetatable(value) == Stopping end
+function values.is_stopping(value) return value ~= nil and getmetatable(value) == Stopping end
 
 --- Raises `not_serialisable` or `too_large`.
 ---@param value any
@@ -54,14 +54,14 @@ local function strip_metatables(value)
   return setmetatable(value, nil)
 end
 
-local EXTENSION_BYTE = "[\xc7-\xc9\xd4-\xd8]"
-
 --- A hash that does not depend on the order of table fields. The core hashes phub's error objects as opaque bytes, so
 --- a value that may contain one is hashed as plain tables.
 ---@param packed string
 ---@return integer
 function values.digest(packed)
-  if packed:find(EXTENSION_BYTE) then packed = values.pack(strip_metatables(core.once_unpack(packed)), "message") end
+  if core.once_may_have_extension(packed) then
+    packed = values.pack(strip_metatables(core.once_unpack(packed)), "message")
+  end
   return core.once_hash(packed)
 end
 
