@@ -63,7 +63,7 @@ describe("self", function()
         local lengths = {}
         for i, list in ipairs(self.lists) do
           table.insert(list, true)
-          lengths[i] = #list .. " " .. #given
+          lengths[i] = #list .. " " .. #given[i]
         end
         Puppet "witness":note(lengths)
         linger()

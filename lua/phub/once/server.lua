@@ -126,6 +126,7 @@ local function handle_plain(self, name, value, from, needs, by_id)
   local timer = name == "timer" and value[2] or nil
   local message =
     { callback = timer and "handle_info" or name, body = core.once_pack(value, "message"), from = from, timer = timer }
+  if message.body then value = core.once_unpack(message.body) end -- as in a replay, where a list's holes may shift `#`
   return callback.run(self, message, value, nil, by_id)
 end
 
