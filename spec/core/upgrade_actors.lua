@@ -17,7 +17,11 @@ local OLD = {
 local NODES, CLIENT, CALLERS, WAIT_MS = 3, 4, 8, 90000
 
 local START = [[
-  local actor = require "phub.actor"
+  package.loaded["phub.http.transport"] = { send = function(request)
+    phub.process.sleep(10)
+    return { status = 200, headers = {}, body = request.url }
+  end }
+  local actor, http = require "phub.actor", require "phub.http"
   Account = actor("account", { state = { paid = 0, received = 0, notified = 0, rung = 0 } })
   function Account:pay(to)
     self.paid = self.paid + 1
@@ -25,6 +29,11 @@ local START = [[
     assert(Account(to):receive(amount) == self.paid)
     local key = actor.step("send", function(key) phub.process.sleep(30) return key end)
     assert(type(key) == "string")
+    local url = "https://bank.test/" .. amount
+    assert(http.request { url = url, body = "" }.body == url)
+    local order = { "e", "d", "c", "b", "a", "ff", "g", "h" }
+    table.sort(order, function(a, b) return #a < #b end) -- which each release does in its own way
+    Account(to):books(order)
     self.sum = (self.sum or 0) + amount
     assert(Account(to, { cast = true }):notify())
     actor.after(300, "ring", self.paid)
