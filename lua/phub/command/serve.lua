@@ -51,7 +51,7 @@ local function gateway_options(given)
     local name, value = word:match "^([^=]*)=?(.*)$"
     budgets[name] = math.tointeger(tonumber(value)) or value
   end
-  return { listen = given.http, static = given.static, budgets = budgets }
+  return { listen = given.http, static = given.static, budgets = budgets, dev = given.dev }
 end
 
 ---@param given table
@@ -64,6 +64,7 @@ local function start_serving(given)
   if phub.is_alive(registry.HUB) then
     return given[1] .. " calls actor.start, which phub serve does itself; remove the call, or use phub run"
   end
+  if given.dev then require "phub.once.rehearsal".enable() end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
   local gateway, err = phub.gateway.start(gateway_options(given))
@@ -138,6 +139,7 @@ end
 ---@return string? problem
 local function complete(given)
   given.http = (given.http or "8080"):gsub("^:?(%d+)$", "127.0.0.1:%1")
+  given.reload = given.reload or given.dev
   given.storage = given.storage or given[1] .. ".data"
   given[HEARTBEAT] = given[HEARTBEAT] or "2000"
   if given.storage == "" then return "--storage: a directory or a PostgreSQL URL expected" end
@@ -183,7 +185,7 @@ local function serve(given)
     node_options = function(index)
       local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
       return { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
-        [SIZE] = given[SIZE] }
+        dev = given.dev, [SIZE] = given[SIZE] }
     end,
   })
 end
@@ -193,6 +195,7 @@ local options = {
   storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
+  dev = { help = "--reload, rehearse each method, show errors in responses, and serve only this machine" },
   reload = { help = "restart when a loaded file changes" },
   [SIZE] = { value = "COUNT", help = "the number of nodes in the cluster (default: 1, or that of -n)" },
   [HEARTBEAT] = { value = "MS", help = "how long a node may be silent (default: 2000)" },
@@ -203,7 +206,7 @@ return {
   summary = "runs a file of actors, and offers their public methods and views over HTTP",
   notes = [[
 Starts a node as phub run does, runs FILE, and then starts its actors and a gateway:
-  phub serve auction.lua --static public --reload
+  phub serve auction.lua --static public --dev
 Without PHUB_GATEWAY_SECRET (at least 32 bytes), the gateway is for development, and serves only local requests.
 With -n, the nodes use consecutive ports, and each has a subdirectory of the storage.]],
   arguments = run.arguments,

@@ -10,6 +10,7 @@ local access = { is_loopback = is_loopback }
 local SINGLE_HEADERS = { "authorization", "phub-user", "idempotency-key", "phub-key-lifetime", "host", "origin" }
 local NEEDS_SECRET = "without a secret the gateway is for development, and this request %s. To serve others, " ..
   "start the node with PHUB_GATEWAY_SECRET set to the output of `openssl rand -hex 32`"
+local IN_DEVELOPMENT = "this gateway runs with --dev, and this request %s. To serve others, start the node without it"
 
 -- A page of another site can send requests to localhost, or have its own name resolve to 127.0.0.1. A proxy would make
 -- the whole internet local. nginx adds no header by default, but it sends HTTP/1.0 and runs as a user of its own.
@@ -43,8 +44,8 @@ function access.screen(request, config)
   local host = request.headers.host
   if not host and request.version ~= "HTTP/1.0" then return response.bad_request "the header Host is missing" end
   if host and host:find "[%c /?#@\\]" then return response.bad_request "Host: HOST or HOST:PORT expected" end
-  local sign = not config.secrets and sign_of_stranger(request)
-  return sign and response.forbidden(NEEDS_SECRET:format(sign)) or nil
+  local sign = config.is_local and sign_of_stranger(request)
+  return sign and response.forbidden((config.is_dev and IN_DEVELOPMENT or NEEDS_SECRET):format(sign)) or nil
 end
 
 --- Sets `request.user`, which stays nil for a backend. May wait for the keys of a trusted provider.

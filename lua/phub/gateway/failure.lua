@@ -1,18 +1,27 @@
 -- Why a request has failed, independent of its transport, and the table that maps the errors of calls to statuses.
+local core = require "phub.core"
+
 local failure = {}
 
 ---@class phub.gateway.failure
 ---@field status integer
 ---@field error { code: string, message: string, reason?: any, details?: any }  what the client gets
+---@field cause? any  the application's error, which a client gets only from a gateway with the option dev
 
 ---@param status integer
 ---@param code string
 ---@param message string
+---@param cause? any
 ---@return phub.gateway.failure
-function failure.new(status, code, message)
+function failure.new(status, code, message, cause)
   if not utf8.len(message) then message = message:gsub("[\x80-\xFF]", "?") end
-  return { status = status, error = { code = code, message = message } }
+  return { status = status, error = { code = code, message = message }, cause = cause }
 end
+
+--- The same failure with the text of its cause as the message.
+---@param failed phub.gateway.failure
+---@return phub.gateway.failure
+function failure.reveal(failed) return failure.new(failed.status, failed.error.code, core.text(failed.cause)) end
 
 ---@param message string
 ---@return phub.gateway.failure
@@ -56,7 +65,8 @@ function failure.of_call(err)
   local status = STATUSES[code] or 504
   if code == "exit" and err.rolled_back then status = 500 end
   if code == "timeout" and err.waiting then status = 503 end
-  return failure.new(status, code, MESSAGES[status])
+  local raised = type(err.reason) == "table" and err.reason[1] == "error" and err.reason[2]
+  return failure.new(status, code, MESSAGES[status], status == 500 and (raised or err) or nil)
 end
 
 return failure

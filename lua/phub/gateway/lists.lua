@@ -145,7 +145,7 @@ function lists.get(request, config, type_name, list_name)
   local ok, wanted = xpcall(query_of, debug.traceback, list, request.user, args)
   if not ok then
     core.log("error", ("gateway: the list %s of %s has failed: %s"):format(list_name, def.name, core.text(wanted)))
-    return response.error(500, "list_failed", "the list has failed; the server's log has the reason")
+    return response.error(500, "list_failed", "the list has failed; the server's log has the reason", wanted)
   end
   if not wanted then return response.forbidden() end
   problem = check_claims_in(wanted.where, of_token)

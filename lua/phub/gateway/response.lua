@@ -10,6 +10,7 @@ local response = {}
 ---@field headers table<string, string|string[]>  checked, if they can hold text from a request
 ---@field body string
 ---@field file? string  a path, instead of the body
+---@field failure? phub.gateway.failure  that the response reports
 ---@field stream? fun(socket: phub.gateway.socket)  writes the body; the connection is closed when it returns
 
 --- Every origin is allowed, because the gateway reads no cookies.
@@ -45,18 +46,25 @@ function response.json(value, status)
   local text, err = json.encode(value)
   if text then return response.json_text(text, status) end
   core.log("error", "gateway: a result cannot be written as JSON: " .. tostring(err))
-  return response.error(500, "not_serialisable", "the result cannot be written as JSON")
+  return response.error(500, "not_serialisable", "the result cannot be written as JSON", err)
 end
 
 ---@param failed phub.gateway.failure
 ---@return phub.gateway.response
-function response.failure(failed) return response.json({ error = failed.error }, failed.status) end
+function response.failure(failed)
+  local reply = response.json({ error = failed.error }, failed.status)
+  reply.failure = reply.failure or failed
+  return reply
+end
 
 ---@param status integer
 ---@param code string
 ---@param message string
+---@param cause? any
 ---@return phub.gateway.response
-function response.error(status, code, message) return response.failure(failure.new(status, code, message)) end
+function response.error(status, code, message, cause)
+  return response.failure(failure.new(status, code, message, cause))
+end
 
 ---@param message string
 ---@return phub.gateway.response

@@ -2,6 +2,7 @@
 local access = require "phub.gateway.access"
 local endpoints = require "phub.gateway.endpoints"
 local handler = require "phub.gateway.route.handler"
+local failure = require "phub.gateway.failure"
 local input = require "phub.gateway.input"
 local lists = require "phub.gateway.lists"
 local patterns = require "phub.gateway.route.patterns"
@@ -102,6 +103,14 @@ local function dispatch(request, config, path)
   return endpoint.handle(request, config, table.unpack(path, 2))
 end
 
+---@param reply phub.gateway.response
+---@return phub.gateway.response
+local function with_cause(reply)
+  local failed = reply.failure
+  if failed and failed.cause ~= nil then reply.body = response.failure(failure.reveal(failed)).body end
+  return reply
+end
+
 ---@param request phub.gateway.request
 ---@param config phub.gateway.config
 ---@return phub.gateway.response
@@ -113,7 +122,8 @@ return function(request, config)
   local path, query = input.target(request.target)
   if path and query then
     request.query = query
-    return dispatch(request, config, path)
+    local reply = dispatch(request, config, path)
+    return config.is_dev and with_cause(reply) or reply
   end
   if request.method == "OPTIONS" and not (path and patterns.methods_of(path)) then return PREFLIGHT end
   return response.bad_request "the URL must be a path in percent-encoded UTF-8"

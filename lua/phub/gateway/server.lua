@@ -89,7 +89,7 @@ function Server:answer(handle)
   local began, method, target, body, version, address, headers, repeated = core.now(), self.httpd:read(handle)
   local request = {
     method = method, target = target, body = body, headers = headers, type_label = "", method_label = "",
-    version = version, is_from_own_user = not self.config.secrets and self.httpd:is_own_user(handle),
+    version = version, is_from_own_user = self.config.is_local and self.httpd:is_own_user(handle),
     address = address, repeated = repeated,
   }
   pending.request = request

@@ -11,6 +11,7 @@ local secrets = require "phub.internal.secrets"
 ---@field secret? string  at least 32 bytes; default: PHUB_GATEWAY_SECRET. Without one, only local requests are served
 ---@field audience? string  what the claim `aud` of a token must name, if it has one; default: PHUB_GATEWAY_AUDIENCE
 ---@field static? string  a directory whose files are served without a token
+---@field dev? boolean  puts the text of an error into its 500, and serves only local requests, even with a secret
 ---@field timeout? integer  ms to wait for a result; default 10000
 ---@field io_timeout? integer  ms for reading a request, or for a write; default 30000
 ---@field max_body? integer  bytes; default 1 MiB
@@ -21,6 +22,8 @@ local secrets = require "phub.internal.secrets"
 ---@class phub.gateway.config : phub.gateway.verifier
 ---@field listen string
 ---@field static? string
+---@field is_dev boolean
+---@field is_local boolean  serves only the developer's own machine
 ---@field timeout integer
 ---@field io_timeout integer
 ---@field max_body integer
@@ -46,6 +49,7 @@ local RULES = {
   end,
   timeout = schema.integer(1), io_timeout = schema.integer(1), max_body = schema.integer(1, 32 << 20),
   max_calls = schema.integer(1), max_connections = schema.integer(1), budgets = schema.table,
+  dev = schema.boolean,
 }
 
 --- A secret from a file often ends with a line break, which a header cannot hold, but with which a login may sign.
@@ -85,7 +89,9 @@ function settings.configure(options)
   config.secrets, config.audience, config.static = forms, settings.read_audience(options.audience), options.static
   for name, default in pairs(DEFAULTS) do config[name] = options[name] or default end
   config.budgets = Budgets.new(options.budgets, config.max_calls)
-  if forms or access.is_loopback(config.listen) then return config end
+  config.is_dev, config.is_local = options.dev == true, options.dev or not forms
+  if not config.is_local or access.is_loopback(config.listen) then return config end
+  if config.is_dev then return core.refuse("invalid_option", "listen", "development mode serves only loopback") end
   return core.refuse("invalid_option", "listen", "an address other than loopback needs a secret in " .. VARIABLE)
 end
 

@@ -40,11 +40,12 @@ end
 ---@param ok boolean  whether the view function has returned
 ---@param value any  its result or its error
 ---@return string?  JSON; nil if the view has failed, which is logged
+---@return any err
 local function encode(def, ok, value)
   local text, err = nil, value
   if ok then text, err = json.encode(value) end
   if not text then core.log("error", ("gateway: the view of %s has failed: %s"):format(def.name, core.text(err))) end
-  return text
+  return text, err
 end
 
 -- ---- single views --------------------------------------------------------------------------------
@@ -88,8 +89,8 @@ local function render(caller, def, name, packed)
   local state, err = view.decode(def, name, packed)
   if err then return nil, unreadable(err) end
   if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
-  local text = encode(def, xpcall(def.view, debug.traceback, state, caller.user))
-  return text, not text and FAILED or nil
+  local text, cause = encode(def, xpcall(def.view, debug.traceback, state, caller.user))
+  return text, not text and failure.new(FAILED.status, FAILED.error.code, FAILED.error.message, cause) or nil
 end
 
 --- Authorises the caller, and returns the actor's current view as JSON.

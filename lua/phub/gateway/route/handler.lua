@@ -28,8 +28,11 @@ local handler = {}
 local HANDLER_BYTES, BODY_FACTOR = 4096, 4 -- memory for a handler, and for each byte of its body
 local MAX_BYTES = 64 << 20                 -- any request must fit into an idle gateway
 local LARGE_BODY = 16384
-local FAILED = failure.new(500, "route_failed", "the route has failed; the server's log has the reason")
 local LATE = failure.new(504, "timeout", "the route has not answered in time, and its outcome is unknown")
+
+local function route_failed(cause)
+  return failure.new(500, "route_failed", "the route has failed; the server's log has the reason", cause)
+end
 
 -- Errors that no call of an actor causes, and that would otherwise count as an unknown outcome.
 local MISTAKES = { invalid_argument = true, invalid_option = true, cannot_wait = true }
@@ -41,7 +44,7 @@ local BAD_INPUT = { invalid_json = "the JSON is invalid", invalid_form = "the fo
 function handler.without_cors(reply)
   local headers = {}
   for name, value in next, reply.headers do headers[name] = not name:find "^Access%-Control%-" and value or nil end
-  return { status = reply.status, headers = headers, body = reply.body }
+  return { status = reply.status, headers = headers, body = reply.body, failure = reply.failure }
 end
 
 ---@param failed phub.gateway.failure
@@ -65,7 +68,7 @@ local function with_traceback(raised) return { raised = raised, traceback = debu
 local function failure_of(route, raised, traceback)
   local code = errors.is(raised) and raised.code
   if BAD_INPUT[code] then return failure.bad_request(BAD_INPUT[code]) end
-  local failed = code and not MISTAKES[code] and failure.of_call(raised) or FAILED
+  local failed = code and not MISTAKES[code] and failure.of_call(raised) or route_failed(raised)
   if failed.status == 500 or failed.status == 504 then log(route, "has failed: " .. core.text(raised) .. traceback) end
   return failed
 end
@@ -81,7 +84,7 @@ local function respond(route, request, account)
   local is_valid, reply = turns.run(account, pcall, result.response, returned)
   if is_valid then return reply end
   log(route, "has returned no valid response: " .. core.text(reply))
-  return refuse(FAILED)
+  return refuse(route_failed(reply))
 end
 
 -- ---- in the request's process --------------------------------------------------------------------
@@ -128,7 +131,7 @@ local function run(route, request, path, timeout)
   local ended = core.receive(function(message) return type(message) == "table" and message[2] == ref end, timeout)
   if reply then return reply end
   log(route, ended and "has exited: " .. core.text(ended[4]) or ("has not answered within %d ms"):format(timeout))
-  return refuse(ended and FAILED or LATE)
+  return refuse(ended and route_failed(ended[4]) or LATE)
 end
 
 --- Answers a request whose sender is known. Strangers, who are neither users nor backends, share the route's account.
