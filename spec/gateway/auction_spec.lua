@@ -36,6 +36,13 @@ describe("the auction", function()
       assert.equal(balance, state("wallet:" .. user).balance)
     end
   end)
+
+  it("gives a token that another simulated node accepts", function()
+    local cluster <close> = testing.cluster { nodes = 2, actors = "examples/auction/auction.lua" }
+    local login = cluster[1]:request { path = "/login", form = { name = "ann", password = "open sesame" } }
+    local headers = { Authorization = "Bearer " .. login.json.token }
+    assert.equal(200, cluster[2]:request { method = "POST", path = "/wallet/ann/top_up", headers = headers }.status)
+  end)
 end)
 
 describe("the auction's login", function()

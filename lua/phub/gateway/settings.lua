@@ -34,7 +34,10 @@ local secrets = require "phub.internal.secrets"
 local MIN_SECRET = 32
 local VARIABLE = "PHUB_GATEWAY_SECRET"
 
-local settings = { VARIABLE = VARIABLE }
+local settings = {
+  VARIABLE = VARIABLE,
+  default_secret = nil, ---@type string?  set by phub.testing, for an environment without a secret
+}
 
 local DEFAULTS = {
   listen = "127.0.0.1:8080", timeout = 10000, io_timeout = 30000, max_body = 1 << 20, max_calls = 128,
@@ -58,7 +61,7 @@ local RULES = {
 ---@return phub.error?
 function settings.read_secret(given)
   local source = given == nil and VARIABLE or "the secret"
-  if given == nil then given = os.getenv(VARIABLE) end
+  if given == nil then given = os.getenv(VARIABLE) or settings.default_secret end
   if given == nil then return nil end
   local trimmed = type(given) == "string" and given:gsub("^\xEF\xBB\xBF", ""):match "^%s*(.*%S)" or ""
   if #trimmed < MIN_SECRET then

@@ -52,7 +52,8 @@ local config ---@type phub.gateway.config?
 ---@return phub.gateway.config
 local function configure()
   local settings = require "phub.gateway.settings"
-  local made, err = settings.configure { secret = not os.getenv(settings.VARIABLE) and SECRET or nil }
+  settings.default_secret = SECRET
+  local made, err = settings.configure {}
   if not made then error(assert(err).message, 0) end
   made.budgets.transport = { max_connections = made.max_connections, unsent = function() return 0 end }
   return made
