@@ -520,7 +520,7 @@ describe("exactly_once", function()
     ["a release before the save"] = { "instance", "if result.holder then self.releases[#self.releases + 1] = {",
       "if result.holder then core.server_cast(result.holder, values.envelope { op = 'release', id = id }) _ = {" },
     ["an answer before the save"] = { "reminders", " or not self:checkpoint()", "" },
-    ["expiry by age"] = { "reminders", "if is_unneeded(self, receipt.sender, id) then", "if true then" },
+    ["expiry by age"] = { "reminders", "if is_unneeded(receipt.sender, id) then", "if true then" },
   }, function()
     for _, ms in ipairs { 500, 600000 } do
       local c <close> = start(transfers)
