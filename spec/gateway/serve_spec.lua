@@ -102,6 +102,27 @@ describe("phub serve", function()
     assert.same({ code = 130 }, node.process:wait(gateway.MS))
   end)
 
+  it("stops without waiting for a request to a suspended actor, and finishes the other requests", function()
+    folders.write(file, [[
+      local actor, process = require "phub.actor", require "phub.process"
+      local Job = actor("job", { public = { fail = "", run = "" } })
+      function Job:fail() error(actor.step("fail", function() return "a bug" end)) end
+      function Job:run()
+        actor.step("run", function() io.stderr:write "running\n" process.sleep(300) end)
+        return "done"
+      end
+    ]])
+    local node = gateway.run { app = file, gateway = "timeout = 600000" }
+    local failing = node:connect():send("POST", "/job/a/fail", "", { ["Idempotency-Key"] = "k" })
+    node.process:expect_error("is suspended", gateway.MS)
+    local running = node:connect():send("POST", "/job/b/run")
+    node.process:expect_error("running", gateway.MS)
+    node.process:signal "term"
+    assert.same({ 200, "done" }, { table.unpack({ running:response() }, 1, 2) })
+    assert.is_nil(failing:response())
+    assert.is_table(node.process:wait(gateway.MS))
+  end)
+
   it("serves static files without a token, but nothing private or outside", function()
     local outside = folders.new() .. "/outside.txt"
     for _, name in ipairs { "sub", "counter" } do assert(uv.fs_mkdir(folder .. "/" .. name, 448)) end

@@ -5,6 +5,7 @@
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local registry = require "phub.actor.registry"
+local waits = require "phub.gateway.waits"
 
 local backlog = {}
 
@@ -27,7 +28,7 @@ function backlog.hold(lease, def, name, bytes, waited)
   held:add("call_bytes", bytes)
   local pid = core.spawn(function()
     local _ <close> = held
-    calls.ping(def, name, MAX_HOLD_MS - waited)
+    waits.call(held, waits.NO_CLIENT, calls.ping, def, name, MAX_HOLD_MS - waited)
   end)
   if not pid then held:close() end
 end

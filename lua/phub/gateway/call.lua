@@ -8,6 +8,7 @@ local registry = require "phub.actor.registry"
 local signature = require "phub.internal.signature"
 local stored_keys = require "phub.gateway.stored_keys"
 local turns = require "phub.gateway.turns"
+local waits = require "phub.gateway.waits"
 
 local call = {}
 
@@ -108,7 +109,7 @@ local function invoke(lease, wanted, args, options)
   end
   if denial then return nil, denial end
 
-  local result, err = calls.invoke(def, wanted.name, wanted.method, args, options)
+  local result, err = waits.call(lease, id, calls.invoke, def, wanted.name, wanted.method, args, options)
   local failed = err and failure.of_call(err)
   if not account.is_backend then count_reply(lease, key, err or result, failed) end
   if not err then return result end

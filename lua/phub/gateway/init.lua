@@ -6,6 +6,7 @@
 --                  endpoints.lua, stream.lua, lists.lua, openapi.lua, static.lua and the program's routes (route/)
 -- The modules that serve any transport, and report failures as the values of failure.lua:
 --   call.lua       a call; permission.lua asks `allow`, and backlog.lua counts calls that have timed out
+--   waits.lua      the calls in progress, of which a stop ends those to suspended actors
 --   view.lua       a view; watcher.lua and feed.lua keep it live
 --   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
 local core = require "phub.core"
@@ -18,6 +19,7 @@ local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
 local settings = require "phub.gateway.settings"
 local token = require "phub.gateway.token"
+local waits = require "phub.gateway.waits"
 
 ---@class phub.gateway
 local gateway = {}
@@ -60,7 +62,7 @@ function gateway.start(options)
       server.address, VARIABLE))
   end
   local function stop()
-    server:stop(GRACE_MS)
+    waits.stop(server, GRACE_MS)
     running[server] = nil
     return true
   end
@@ -138,7 +140,7 @@ function core.stop_gateways(grace)
   for server in pairs(running) do server:drain() end
   while next(running) do
     local server = next(running) --[[@as phub.gateway.server]]
-    server:stop(grace or GRACE_MS)
+    waits.stop(server, grace or GRACE_MS)
     running[server] = nil
   end
 end

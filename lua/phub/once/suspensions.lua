@@ -84,15 +84,24 @@ end
 ---@param list phub.once.suspensions
 function suspensions.receive(node, list) lists[node] = next(list) and list or nil end
 
+--- Why a child is suspended; nil if no node has reported that it is.
+---@param hub string
+---@param id string
+---@return string?
+function suspensions.error_of(hub, id)
+  for _, list in next, lists do
+    local reason = list[key_of(hub, id)]
+    if reason then return reason end
+  end
+end
+
 --- Adds the cause to the timeout of a call, if the child is suspended. lua/src/hubs/messages.c calls this function.
 ---@param err phub.error
 ---@param hub string
 ---@param id string
 function suspensions.explain(err, hub, id)
-  for _, list in next, lists do
-    local reason = list[key_of(hub, id)]
-    if reason then err.message, err.suspended, err.reason = "the child is suspended", true, reason end
-  end
+  local reason = suspensions.error_of(hub, id)
+  if reason then err.message, err.suspended, err.reason = "the child is suspended", true, reason end
 end
 
 return suspensions

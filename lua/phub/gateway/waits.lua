@@ -1,0 +1,58 @@
+-- The processes of a gateway that wait for an actor, so that a stop need not wait for those that will get no answer.
+local core = require "phub.core"
+local registry = require "phub.actor.registry"
+
+local waits = {}
+
+local POLL_MS = 50
+
+--- For a call whose answer no client waits for.
+waits.NO_CLIENT = ""
+
+---@type table<phub.gateway.budgets, table<phub.pid, string>>  by gateway and process: the actor's id
+local waiting = setmetatable({}, { __mode = "k" })
+
+--- Returns the two results of fn(...), which calls this actor.
+---@param lease phub.gateway.lease
+---@param id string
+---@param fn function
+---@return any
+---@return phub.error?
+function waits.call(lease, id, fn, ...)
+  local gateway, pid = lease.account.budgets, core.self()
+  local processes = waiting[gateway] or {}
+  waiting[gateway], processes[pid] = processes, id
+  local ok, result, err = pcall(fn, ...)
+  processes[pid] = nil
+  if not ok then error(result, 0) end
+  return result, err
+end
+
+-- The end of a request's process closes its connection. That tells the client, truly, that the outcome is unknown.
+---@param processes table<phub.pid, string>
+local function end_needless(processes)
+  local suspensions = require "phub.once.suspensions"
+  for pid, id in next, processes do
+    if id == waits.NO_CLIENT or suspensions.error_of(registry.HUB, id) then
+      processes[pid] = nil
+      core.kill(pid, "kill")
+    end
+  end
+end
+
+--- Stops a server. The requests in progress are finished, except for those to a suspended actor.
+---@param server phub.gateway.server
+---@param grace number  ms for which idle connections may still begin a request
+function waits.stop(server, grace)
+  local gateway = server.config.budgets
+  core.spawn(function()
+    while server.state ~= "closed" do
+      end_needless(waiting[gateway] or {})
+      core.sleep(POLL_MS)
+    end
+  end)
+  server:stop(grace)
+  end_needless(waiting[gateway] or {})
+end
+
+return waits
