@@ -494,6 +494,7 @@ static int change(lph_db *db, ph_key key, ph_key value, uint64_t *total) {
 
 static bool read_bytes(ph_reader *r, ph_key *out) {
   const uint8_t *p = NULL;
+  out->n = 0;
   bool ok = ph_r_is_nil(r) || ph_r_bin(r, &p, &out->n, UINT32_MAX) == 0;
   out->p = p;
   return ok;
