@@ -14,8 +14,8 @@ description = {
   detailed = [[
     phub runs child processes on the nodes of a cluster: each child has its place, every node
     knows where everything runs, and a node that joins, leaves or dies moves only what must move.
-    Needs the libraries libmicrohttpd, libpq, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and xxHash with their
-    headers. Once phub is built, only hubs that use PostgreSQL need libpq.]],
+    Needs the libraries jansson, libcurl, libmicrohttpd, libpq, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and xxHash
+    with their headers. Once phub is built, the first four are loaded only by programs that use them.]],
   license = "MIT",
 }
 supported_platforms = { "linux" }
@@ -24,8 +24,10 @@ dependencies = {
 }
 -- Headers only: the build asks pkg-config for the libraries, whose names and folders vary.
 -- LuaRocks accepts one path for a header, and libpq-fe.h is in include/postgresql/ on Debian but in include/ on other
--- systems. So make checks for libpq with pkg-config before it compiles anything, and names the missing package.
+-- systems. The folder of curl/curl.h varies too. So make checks for these two before it compiles anything, and names the
+-- missing package.
 external_dependencies = {
+  JANSSON = { header = "jansson.h" },
   MICROHTTPD = { header = "microhttpd.h" },
   MIMALLOC = { header = "mimalloc.h" },
   MSGPACK = { header = "msgpack.h" },
