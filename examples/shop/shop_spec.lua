@@ -25,6 +25,6 @@ describe("the shop", function()
       local differences, paid = cluster[1]:run(books.audit, VISITS, bank.collected)
       for what, difference in pairs(differences) do assert(difference == 0, ("%s: %+d"):format(what, difference)) end
       assert(paid > VISITS / 5, "too few orders were paid")
-    end, tonumber(os.getenv "PHUB_SPEC_SEED"))
+    end)
   end)
 end)
