@@ -174,3 +174,22 @@ for name, fields in pairs { exactly_once = {}, durable = { exactly_once = false 
     end)
   end)
 end
+
+describe("a checkpoint that fails for lack of memory", function()
+  it("ends the instance, whose changes of records are lost", function()
+    local c <close> = once.placed(nil, { a = 2 })
+    c[2]:run(function()
+      local pid = phub.get_pid("h", "a")
+      once.node.survives = "no checkpoint has failed"
+      process.spawn(function()
+        process.sleep(1000)
+        repeat until not pcall(core.once_checkpoint, pid)
+        once.node.survives = core.once_instance(pid) ~= nil
+      end)
+    end)
+    c[2]:refuse_memory(0.01)
+    c:sleep(20000)
+    c[2]:refuse_memory(0)
+    assert.is_false(c[2]:run(function() return once.node.survives end))
+  end)
+end)

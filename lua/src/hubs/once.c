@@ -305,7 +305,8 @@ static int checkpointed(lua_State *L, int status, lua_KContext k) {
   return push_boolean(L, ((const lph_task *)k)->err == 0);
 }
 
-/* checkpoint(pid) -> true once the records are committed; false: they may not be */
+/* checkpoint(pid) -> true once the records are committed; false: they may not be. A failed save has
+ * dropped the changes, so it kills the server: a later checkpoint would pass for their commit. */
 static int checkpoint(lua_State *L) {
   lph_task *t = lph_wait_begin(L, lph_get(L));
   const lph_proc *lp = live_server(L);
@@ -314,6 +315,7 @@ static int checkpoint(lua_State *L) {
   if (!err) err = ph_child_save(ph_child_of(lp->p), t->w.obj.ref, state->data, state->len);
   if (!err) return lph_wait(L, t, checkpointed);
   lph_wait_drop(t);
+  if (lp) kill_server(lp);
   return err == PH_ENOMEM ? lph_raise(L, err, NULL) : push_boolean(L, false);
 }
 
