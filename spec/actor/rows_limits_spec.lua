@@ -46,7 +46,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
 
       for _ = 1, ROWS // BATCH do call_full(nodes[1], "fill", { name = "items", count = BATCH, bytes = BYTES }) end
       assert.equal("too_large", call_full(nodes[1], "fill", { name = "items", count = 1, bytes = 1 }).error.reason)
-      for _, signal in ipairs { "sigkill", "sigterm" } do
+      for _, signal in ipairs { "kill", "term" } do
         for i, node in ipairs(nodes) do
           local other = nodes[i % #nodes + 1]
           node.process:signal(signal)

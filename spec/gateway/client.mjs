@@ -32,6 +32,7 @@ test("passes names, keys, results and refusals", async () => {
   const client = connect(`${url}/`, { token }), name = "a/b?c#d é";
   assert.deepEqual(await (await client.probe(name)).who({}, { key: "ключ" }), { name, caller: "ann" });
   assert.equal(await client.actor("probe", 7).call("echo", { value: false }), false);
+  assert.deepEqual(await client.probe(7).peek({ value: { a: ["&", 1] } }, { read: true }), { a: ["&", 1] });
   assert.equal(await client.probe("absent").view(), null);
   await assert.rejects(client.unknown("a").view(), { status: 404 });
   await assert.rejects(client.wallet("ann").transfer({ to: "b", amount: 3 }), { reason: "no_funds", details: { missing: 3 } });

@@ -29,8 +29,9 @@ local Probe = actor("probe", {
   public = {
     echo = "value: any?", types = "s: string, i: integer, n: number, b: boolean?", who = "", set = "to: integer",
     fail = "", suspend = "", binary = "", refuse = "reason: string", block = "", release = "name: string",
-    is_blocked = "name: string", text = "bytes: integer",
+    is_blocked = "name: string", text = "bytes: integer", peek = "value: any?",
   },
+  reads = { "peek" },
   view = function(self)
     assert(self.n >= 0, "a confidential error")
     return { n = self.n, padding = self.n >= 1000 and ("x"):rep(1 << 20) or nil }
@@ -41,6 +42,7 @@ local Probe = actor("probe", {
 local blocked = {} -- by name: true while `block` waits, and false once the actor is released
 
 function Probe.echo(_, value) return value end
+function Probe.peek(_, value) return value end
 function Probe.types(_, s, i, _, b) return { s = s, i = math.type(i), b = b } end
 function Probe.who() return { name = actor.name(), caller = actor.caller() } end
 function Probe:set(n) self.n = n end

@@ -1,6 +1,8 @@
 -- Sends calls and casts to actors.
 local core = require "phub.core"
 local messages = require "phub.actor.messages"
+local notes = require "phub.once.notes"
+local readers = require "phub.actor.readers"
 local registry = require "phub.actor.registry"
 
 local calls = {}
@@ -33,8 +35,13 @@ end
 ---@return any
 ---@return phub.error?
 local function call(def, spec, message, options)
-  local keyed = options.key and { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
-  local reply, err = hub_call(registry.HUB, spec, message, keyed or options.timeout)
+  local reply, err
+  if def.readers and def.readers[message[1]] and not notes.is_journalled() then
+    reply, err = readers.call(def, spec.id, message, options.timeout)
+  else
+    local keyed = options.key and { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
+    reply, err = hub_call(registry.HUB, spec, message, keyed or options.timeout)
+  end
   if err then return nil, err end
   if reply.reason ~= nil then return nil, messages.refusal(def, message[1], reply) end
   return reply[1]

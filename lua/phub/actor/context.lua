@@ -1,4 +1,5 @@
 -- Which actor's method, if any, the calling code belongs to.
+local core = require "phub.core"
 local mistakes = require "phub.actor.mistakes"
 local notes = require "phub.once.notes"
 
@@ -11,6 +12,7 @@ local context = {}
 ---@field caller? string  of the running method, as are the next fields
 ---@field refusal? phub.error  the latest that a helper has returned
 ---@field is_deleted? boolean
+---@field has_not_run? boolean  the message went to a reader or found no actor, and gets no receipt and no key
 ---@field transaction? phub.rows.transaction  once the method has used rows
 ---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
 ---@field store? phub.rows.store  once any method has used rows
@@ -28,13 +30,39 @@ function context.current()
   return not is_in_step and getmetatable(instance) == Instance and instance or nil
 end
 
---- The instance whose method is running. Raises if there is none.
+---@class phub.actor.reader  what stands for the instance while a reader runs
+---@field def phub.actor.definition
+---@field name string
+---@field caller? string
+---@field refusal? phub.error
+---@field transaction? phub.rows.transaction
+
+local readers = setmetatable({}, { __mode = "v" }) ---@type table<phub.pid, phub.actor.reader>
+
+local InReader = { __close = function(self) readers[self.pid] = nil end }
+
+--- The calling process runs this reader until the result is closed.
+---@param reader phub.actor.reader
+---@return table
+function context.enter_reader(reader)
+  readers[core.self()] = reader
+  return setmetatable({ pid = core.self() }, InReader)
+end
+
+---@return phub.actor.reader?
+function context.reader() return readers[core.self()] end
+
+--- The instance whose method is running. Raises if there is none. What a step may do, a reader may do too.
 ---@param what string  the function of phub.actor that asks
 ---@param allows_step? boolean
 ---@return phub.actor.instance
 function context.expect(what, allows_step)
   local instance, is_in_step = notes.server()
-  if getmetatable(instance) ~= Instance then mistakes.raise("actor.%s works only inside a method of an actor", what) end
+  if getmetatable(instance) ~= Instance then
+    local reader = context.reader() or mistakes.raise("actor.%s works only inside a method of an actor", what)
+    if not allows_step then mistakes.raise("actor.%s does not work in a reader, which changes nothing", what) end
+    return reader --[[@as phub.actor.instance]]
+  end
   if is_in_step and not allows_step then
     mistakes.raise("actor.%s does not work inside a step, which a replay skips: call it after the step", what)
   end

@@ -24,6 +24,8 @@ local declare = {}
 ---@field public public? table<string, string>  the signatures of the methods that the gateway offers
 ---@field view? fun(self: table, user: table?): any
 ---@field allow? fun(user: table, name: string, action: string): boolean?
+---@field reads? string[]  the methods that only read, and run beside the others
+---@field created_by? string[]  the only methods that create an actor
 ---@field rows? table<string, { keep?: integer }>  the actor's collections
 ---@field migrate_row? fun(collection: string, value: any, from_version: integer): any
 ---@field index? string[][]
@@ -34,6 +36,20 @@ local UNDECLARED = 'actor type %s is not declared: write actor("%s", { ... }), o
 
 local function is_function(value) return type(value) ~= "function" and "a function" or nil end
 
+local function is_names(list)
+  local count = 0
+  for _ in next, type(list) == "table" and list or {} do count = count + 1 end
+  local is_valid = type(list) == "table"
+  for i = 1, count do is_valid = is_valid and type(list[i]) == "string" end
+  return not is_valid and "a list of names of methods" or nil
+end
+
+local function set_of(list)
+  local set = {}
+  for _, name in ipairs(list) do set[name] = true end
+  return set
+end
+
 local RULES = {
   state = schema.table,
   sleep_after = schema.number(1000, 1e12, true),
@@ -42,6 +58,8 @@ local RULES = {
   public = schema.table,
   view = is_function,
   allow = is_function,
+  reads = is_names,
+  created_by = is_names,
   rows = schema.table,
   migrate_row = is_function,
   index = schema.table,
@@ -193,6 +211,7 @@ function declare.new(name, options)
   local def = mention(name)
   for option, value in next, options do def[option] = value end
   def.state, def.place = state, mistakes.place()
+  def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS
   local module = server.module(def)
   types[name] = function() return gen_server.start_link(module) end
@@ -208,12 +227,21 @@ function declare.lookup(name)
   return mention(name).class
 end
 
+local function check_methods(def, option, methods)
+  for method in next, methods or {} do
+    if not def.methods[method] then error(def.place .. option .. ": " .. mistakes.no_method(def, method), 0) end
+  end
+end
+
 --- Checks what can be known only when the program has defined all its types and methods.
 function declare.check_complete()
   for name, def in next, mentioned do
     if not def.state then core.log("warn", def.place .. UNDECLARED:format(name, name)) end
-    for method in next, def.public or {} do
-      if not def.methods[method] then error(("%spublic: %s"):format(def.place, mistakes.no_method(def, method)), 0) end
+    check_methods(def, "public", def.public)
+    check_methods(def, "reads", def.readers)
+    check_methods(def, "created_by", def.creators)
+    for method in next, def.readers and def.creators or {} do
+      if def.readers[method] then error(("%screated_by: %s is a reader"):format(def.place, method), 0) end
     end
   end
 end

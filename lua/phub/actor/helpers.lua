@@ -9,7 +9,8 @@ local helpers = {}
 
 local function remember(method, ...)
   local value, reason = ...
-  local instance = value == nil and reason ~= nil and not errors.is(reason) and context.current()
+  local instance = value == nil and reason ~= nil and not errors.is(reason) and
+    (context.current() or context.reader())
   if instance then instance.refusal = messages.refusal(instance.def, method, messages.reply(...)) end
   return ...
 end
@@ -23,7 +24,7 @@ function helpers.wrap(method, fn)
 end
 
 --- The refusal that a raised value stands for, if any. Lua puts the line in front of a string.
----@param instance phub.actor.instance
+---@param instance phub.actor.instance|phub.actor.reader
 ---@param raised any
 ---@return phub.error?
 function helpers.refusal_of(instance, raised)

@@ -40,7 +40,7 @@ actor.now = readings.now
 ---@return string
 function actor.name()
   local migrating = migration.current()
-  if migrating then return migrating.name end
+  if migrating or context.reader() then return (migrating or context.reader()).name end
   context.expect("name", true)
   local _, id = core.once_child()
   return (select(2, registry.parse_id(id)))

@@ -2,7 +2,7 @@
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 
-local messages = { PING = "phub.ping" }
+local messages = { PING = "phub.ping", NO_ACTOR = { reason = "no_actor" } }
 
 ---@class phub.actor.message  the method's name, followed by its arguments
 ---@field n integer  the index of the last argument

@@ -11,6 +11,8 @@ local registry = { HUB = catalog.HUB, MAX_NAME = 255 }
 ---@field metatable table  of `self`
 ---@field start string[]  for specs
 ---@field place string  where the type was declared, or else first mentioned
+---@field readers? table<string, true>  the option `reads`
+---@field creators? table<string, true>  the option `created_by`
 ---@field state table
 ---@field state_version integer
 

@@ -57,7 +57,7 @@ end
 ---@return any
 function Collection:get(key)
   local transaction, collection = open(self, "get")
-  return transaction:get(collection, check_key("get", key), context.current() ~= nil)
+  return transaction:get(collection, check_key("get", key), (context.current() or context.reader()) ~= nil)
 end
 
 --- Saves a copy of the value. nil deletes the row.

@@ -9,6 +9,7 @@ local mistakes = require "phub.actor.mistakes"
 local notes = require "phub.once.notes"
 local notices = require "phub.actor.notices"
 local program = require "phub.internal.program"
+local readers = require "phub.actor.readers"
 local registry = require "phub.actor.registry"
 local rehearsal = require "phub.once.rehearsal"
 local states = require "phub.actor.states"
@@ -22,14 +23,19 @@ local DISCARDED = "%s:%s has refused as its actor's first method, and has had no
 local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
 
 -- A refused request must not create an actor, or anybody could fill the storage with such requests. But after an
--- effect,
--- the state and the timers may be all that remembers a debt.
+-- effect, the state and the timers may be all that remembers a debt.
 local function survives_refusal(instance, method, data)
   local def, has_effect, has_timer = instance.def, notes.effects()
   local has_rows = instance.transaction and instance.transaction:has_writes()
-  if not has_timer and not has_rows and is_default(def, data) then return false end
+  if not has_timer and not has_rows and is_default(def, data) then return has_effect and def.creators ~= nil end
   if not has_effect then program.warn_once(program.place_of(def.methods[method]), DISCARDED, def.name, method) end
   return has_effect
+end
+
+-- A journal with an effect has begun before the type had `created_by`, and has to be completed.
+local function lacks_actor(instance, method)
+  local creators = instance.def.creators
+  return creators ~= nil and not instance.data and not creators[method] and not notes.effects()
 end
 
 ---@param instance phub.actor.instance
@@ -37,11 +43,17 @@ end
 ---@return phub.actor.reply
 local function run(instance, message)
   local def = instance.def
+  instance.has_not_run = false
   if not messages.is_valid(message) then
     if message == messages.PING then return {} end
     error(('this child is an actor: call it as actor("%s")(name):method(...)'):format(def.name), 0)
   end
   local method = def.methods[message[1]] or error(mistakes.no_method(def, message[1]), 0)
+  local is_reader = def.readers and def.readers[message[1]] and not notes.effects()
+  if is_reader or lacks_actor(instance, message[1]) then
+    instance.has_not_run = true
+    return is_reader and readers.handle(def, message) or messages.NO_ACTOR
+  end
   local data = instance.data or states.adopt(def, core.copy(def.state))
   instance.caller, instance.is_deleted, instance.generator, instance.refusal = message.caller, false, nil, nil
   instance.fields, instance.transaction = data, nil
@@ -134,7 +146,8 @@ function server.module(def)
     migrate_state = def.migrate_state and function(saved, version) return migrate(def, saved, version) end,
     set_saved_state = set_saved_state,
     fields_of = function(instance) return instance.fields end,
-    is_default = function(instance) return is_default(def, instance.data) end,
+    is_default = function(instance) return not def.creators and is_default(def, instance.data) end,
+    has_not_run = (def.readers or def.creators) and function(instance) return instance.has_not_run end,
     changed_records = def.rows and changed_records,
     rehearsed_difference = rehearsed_difference,
     place_of = place_of,

@@ -21,7 +21,7 @@ local call = {}
 ---@field name string
 ---@field method string
 ---@field body string  the text that holds the arguments
----@field decode fun(body: string): table<string, any>?, string?  returns the arguments by name, or a problem
+---@field decode fun(body: string, params: phub.gateway.signature): table?, string?  the arguments by name, or a problem
 ---@field key? string
 ---@field key_seconds? number
 
@@ -37,6 +37,11 @@ local signatures = {} ---@type table<string, phub.gateway.signature>  by their t
 ---@return boolean
 function call.is_public(def, method) return def.public ~= nil and rawget(def.public, method) ~= nil end
 
+---@param def phub.actor.definition
+---@param method string
+---@return boolean
+function call.is_reader(def, method) return def.readers ~= nil and def.readers[method] == true end
+
 ---@param wanted phub.gateway.call
 ---@param sub? string
 ---@param timeout number
@@ -45,7 +50,7 @@ function call.is_public(def, method) return def.public ~= nil and rawget(def.pub
 local function options_of(wanted, sub, timeout)
   local key, seconds = wanted.key, wanted.key_seconds or KEY_SECONDS
   if seconds < 1 then return nil, "Phub-Key-Lifetime: a whole number of seconds expected, at least 1" end
-  if not key then return { caller = sub, timeout = timeout } end
+  if not key or call.is_reader(wanted.def, wanted.method) then return { caller = sub, timeout = timeout } end
   if #key == 0 or #key > MAX_KEY then return nil, ("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY) end
   return {
     caller = sub, timeout = timeout, key_lifetime = seconds < KEY_SECONDS and seconds * 1000 or nil,
@@ -57,10 +62,10 @@ end
 ---@return { n: integer, [integer]: any }?
 ---@return string? problem
 local function arguments_of(wanted)
-  local named, problem = wanted.decode(wanted.body)
-  if not named then return nil, problem end
   local declared = wanted.def.public[wanted.method]
   signatures[declared] = signatures[declared] or assert(signature.parse(declared))
+  local named, problem = wanted.decode(wanted.body, signatures[declared])
+  if not named then return nil, problem end
   return signature.bind(signatures[declared], named)
 end
 
@@ -113,7 +118,7 @@ local function invoke(lease, wanted, args, options)
   local failed = err and failure.of_call(err)
   if not account.is_backend then count_reply(lease, key, err or result, failed) end
   if not err then return result end
-  if backlog.may_be_queued(err) then
+  if backlog.may_be_queued(err) and not call.is_reader(def, wanted.method) then
     backlog.hold(lease, def, wanted.name, bytes, options.timeout)
   elseif err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
     core.log("error", ("gateway: %s of %s: %s"):format(wanted.method, def.name, err.message))

@@ -1,4 +1,4 @@
--- POST /TYPE/NAME/METHOD and GET /TYPE/NAME: translates between HTTP and call.lua or view.lua.
+-- POST /TYPE/NAME/METHOD, GET /TYPE/NAME/READER and GET /TYPE/NAME: translates between HTTP and call.lua or view.lua.
 local call = require "phub.gateway.call"
 local input = require "phub.gateway.input"
 local response = require "phub.gateway.response"
@@ -25,6 +25,20 @@ function endpoints.call(request, config, def, name, method)
     def = def, name = name, method = method, body = request.body, decode = input.object,
     key = request.headers["idempotency-key"] or nil,
     key_seconds = lifetime and (tonumber(lifetime:match "^%d+$") or 0) or nil,
+  }))
+end
+
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@param def phub.actor.definition
+---@param name string
+---@param method string  a public reader
+---@return phub.gateway.response
+function endpoints.read(request, config, def, name, method)
+  request.method_label = method
+  return turns.run(request.lease.account, respond, call.run(request, config.timeout, {
+    def = def, name = name, method = method, body = request.target,
+    decode = function(_, params) return input.query_arguments(params, request.query) end,
   }))
 end
 

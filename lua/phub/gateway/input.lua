@@ -1,5 +1,6 @@
 -- Parses the target and the body of a request.
 local core = require "phub.core"
+local json = require "phub.json"
 
 local input = {}
 
@@ -76,6 +77,25 @@ function input.object(body)
   local value, err = core.json_decode(body, MAX_DEPTH, false) -- the server has limited the size
   if err then return nil, "invalid JSON: " .. err.message end
   return value
+end
+
+--- The arguments in a URL's query, by name. A value is JSON, unless its parameter is a string or the text is no JSON.
+---@param params phub.gateway.signature
+---@param query table<string, string[]>
+---@return table<string, any>?, string? problem
+function input.query_arguments(params, query)
+  local named = {}
+  for name, values in pairs(query) do
+    if values[2] then return nil, "an argument is repeated" end
+    named[name] = values[1]
+  end
+  for _, param in ipairs(params) do
+    if named[param.name] and param.type ~= "string" then
+      local value, err = json.decode(named[param.name])
+      if not err then named[param.name] = value end
+    end
+  end
+  return named
 end
 
 return input

@@ -25,17 +25,9 @@ end
 ---@param texts table<string, string[]>  from the URL
 ---@return table<string, any>?, string? problem
 local function arguments_of(list, texts)
-  local params, named = lists.params(list), {}
-  for name, values in pairs(texts) do
-    if values[2] then return nil, "an argument is repeated" end
-    named[name] = values[1]
-  end
-  for _, param in ipairs(params) do
-    if named[param.name] and param.type ~= "string" then
-      local value, err = json.decode(named[param.name])
-      if not err then named[param.name] = value end
-    end
-  end
+  local params = lists.params(list)
+  local named, repeated = input.query_arguments(params, texts)
+  if not named then return nil, repeated end
   local args, problem = signature.bind(params, named)
   if not args then return nil, problem end
   for i, param in ipairs(params) do named[param.name] = args[i] end

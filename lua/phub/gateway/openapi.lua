@@ -82,11 +82,36 @@ local function call_operation(def, method)
   end
   return {
     operationId = def.name .. "." .. method, tags = { def.name },
+    description = def.creators and (def.creators[method] and "Creates the actor if it does not exist." or
+      'Refuses with the reason "no_actor" if the actor does not exist, and then stores no key.'),
     summary = ("%s(%s)"):format(method, def.public[method]), parameters = { NAME, KEY, LIFETIME },
     requestBody = { required = #required > 0, content = json_content {
       type = "object", properties = properties, required = required[1] and required, additionalProperties = false,
     } },
     responses = responses("The method's result.", json_content(ANY), { 413, 422, 500, 504 }),
+  }
+end
+
+---@param params phub.gateway.signature
+---@param parameters table[]  gets them
+---@return table[]
+local function add_query_parameters(params, parameters)
+  for _, param in ipairs(params) do
+    parameters[#parameters + 1] =
+      { name = param.name, ["in"] = "query", required = not param.is_optional, schema = SCHEMAS[param.type] }
+  end
+  return parameters
+end
+
+---@param def phub.actor.definition
+---@param method string
+---@return table
+local function read_operation(def, method)
+  return {
+    operationId = def.name .. ".read." .. method, tags = { def.name },
+    summary = ("%s(%s), which changes nothing"):format(method, def.public[method]),
+    parameters = add_query_parameters(assert(signature.parse(def.public[method])), { NAME }),
+    responses = responses("The reader's result.", json_content(ANY), { 422, 500, 504 }),
   }
 end
 
@@ -99,14 +124,9 @@ local function add_lists(all, def)
     requestBody = { content = json_content(QUERY) }, responses = page,
   } }
   for name, list in pairs(def.lists or {}) do
-    local parameters = {}
-    for i, param in ipairs(lists.params(list)) do
-      local schema = SCHEMAS[param.type]
-      parameters[i] = { name = param.name, ["in"] = "query", required = not param.is_optional, schema = schema }
-    end
     all[("/_list/%s/%s"):format(def.name, name)] = { get = {
       operationId = def.name .. ".list." .. name, tags = { def.name }, summary = "Read the list " .. name,
-      parameters = parameters, responses = page,
+      parameters = add_query_parameters(lists.params(list), {}), responses = page,
     } }
   end
 end
@@ -119,7 +139,10 @@ local function paths()
   } } }
   for _, def in ipairs(registry.all()) do
     local base = "/" .. def.name .. "/{name}"
-    for method in pairs(def.public or {}) do all[base .. "/" .. method] = { post = call_operation(def, method) } end
+    for method in pairs(def.public or {}) do
+      all[base .. "/" .. method] = { post = call_operation(def, method),
+        get = def.readers and def.readers[method] and read_operation(def, method) }
+    end
     all[base] = def.view and { get = {
       operationId = def.name .. ".view", tags = { def.name }, summary = "Read the view", parameters = { NAME },
       responses = responses("The view.", json_content(ANY), { 500 }),

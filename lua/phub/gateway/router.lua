@@ -1,5 +1,6 @@
 -- Finds the handler of a request. Only preflights, the JavaScript client, static files and routes need no token.
 local access = require "phub.gateway.access"
+local call = require "phub.gateway.call"
 local endpoints = require "phub.gateway.endpoints"
 local handler = require "phub.gateway.route.handler"
 local failure = require "phub.gateway.failure"
@@ -33,6 +34,8 @@ local OF_ACTORS = {
   [2] = { method = "GET", segments = 2, handle = endpoints.view },
   [3] = { method = "POST", segments = 3, handle = endpoints.call },
 }
+
+local READ = { method = "GET", segments = 3, handle = endpoints.read }
 
 local PREFLIGHT = { status = 204, body = "", headers = {
   ["Access-Control-Allow-Origin"] = "*", ["Access-Control-Allow-Methods"] = "GET, POST",
@@ -80,6 +83,8 @@ local function dispatch(request, config, path)
   local def = registry.get(path[1])
   local endpoint = def and OF_ACTORS[#path] or BUILT_IN[path[1]]
   local method = request.method == "HEAD" and path[1] ~= "_watch" and "GET" or request.method
+  local is_reader = def and #path == 3 and call.is_public(def, path[3]) and call.is_reader(def, path[3])
+  if is_reader and method == "GET" then endpoint = READ end
   local reply = not (def or endpoint) and serve_other_path(request, config, path)
   if reply then return reply end
   if method == "OPTIONS" then return PREFLIGHT end
@@ -92,6 +97,7 @@ local function dispatch(request, config, path)
     return response.not_found "there is no such path or actor type; see /_openapi"
   end
   if endpoint.method ~= method then
+    if is_reader then return response.wrong_method "GET, HEAD, POST" end
     return response.wrong_method(endpoint.method == "GET" and path[1] ~= "_watch" and "GET, HEAD" or endpoint.method)
   end
   if not endpoint.is_open then

@@ -142,7 +142,8 @@ end
 
 local function record_outcomes(self, run, result)
   local message, caller = run.message, run.caller
-  if message.sender and is_read(self, run, result) then
+  local has_not_run = type(message.from) == "table" and self.module.has_not_run and self.module.has_not_run(self.state)
+  if has_not_run or message.sender and is_read(self, run, result) then
     local outcome = { reply = outcome_of(run, result).reply, unchanged = true }
     return caller and core.server_reply(caller, { outcome = outcome })
   end

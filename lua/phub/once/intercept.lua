@@ -7,6 +7,7 @@ local core = require "phub.core"
 local inbox = require "phub.once.inbox"
 local journal = require "phub.once.journal"
 local outbox = require "phub.once.outbox"
+local reads = require "phub.once.reads"
 local rehearsal = require "phub.once.rehearsal"
 local succession = require "phub.once.succession"
 local values = require "phub.once.values"
@@ -20,7 +21,8 @@ local function misuse(text, ...) error(core.error("invalid_argument", text:forma
 -- The instance and its run, if this code is a callback of an exactly_once child, and outside of a step.
 local function current()
   local self = core.once_instance(core.self())
-  local run = self and self.exactly_once and self.run
+  if not self then return reads.check_may_act() end
+  local run = self.exactly_once and self.run
   if run and run.phase ~= "stepping" then return self, run end
 end
 

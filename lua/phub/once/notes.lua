@@ -7,6 +7,7 @@ local core = require "phub.core"
 local entries = require "phub.once.entries"
 local instances = require "phub.once.instance"
 local journal = require "phub.once.journal"
+local reads = require "phub.once.reads"
 local values = require "phub.once.values"
 
 local notes = {}
@@ -22,6 +23,14 @@ end
 function notes.server()
   local self, run = current()
   if run then return self.state, run.phase == "stepping" end
+end
+
+--- True if a call from here gets an entry in a journal. Raises in a read, which must not call.
+---@return boolean
+function notes.is_journalled()
+  local _, run = current()
+  if not run then reads.check_may_act() end
+  return run ~= nil and run.phase ~= "stepping"
 end
 
 --- Whether the callback has had an effect or will send a cast, and whether it has set a timer.

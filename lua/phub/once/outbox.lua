@@ -5,6 +5,7 @@
 local core = require "phub.core"
 local instances = require "phub.once.instance"
 local shutdown = require "phub.once.shutdown"
+local reads = require "phub.once.reads"
 local values = require "phub.once.values"
 
 local outbox = {}
@@ -105,6 +106,9 @@ end
 -- this one before the ticket was issued, and so the checkpoint fails.
 ---@return phub.once.result
 local function transmit(self, message)
+  local read = message.kind == "call" and reads.transports[message.hub]
+  local outcome = read and read(values.id_of(message.to), message.body, ATTEMPT_MS)
+  if read and outcome ~= false then return outcome and outbox.answered(outcome) or UNKNOWN end
   local kind, err = values.kind_of(message.hub, message.to, ATTEMPT_MS)
   if not kind then return explain(message, err) end
   if kind ~= "exactly_once" or message.kind == "send" then return PLAIN end

@@ -10,6 +10,7 @@ local stores = {}
 ---@field pid phub.pid  of the actor's process
 ---@field tallies table<string, phub.rows.tally>  by collection. A save replaces the table and never changes it
 ---@field indexes table<string, phub.rows.index>  by collection, of those that have been scanned
+---@field snapshots table<phub.rows.transaction, true>  of the readers that are running
 local Store = {}
 Store.__index = Store
 
@@ -24,7 +25,19 @@ end
 ---@return phub.rows.store
 function stores.new(pid)
   local summary = check_readable(pid, core.once_saved_record(pid, format.SUMMARY))
-  return setmetatable({ pid = pid, tallies = summary and summary.collections or {}, indexes = {} }, Store)
+  return setmetatable({ pid = pid, tallies = summary and summary.collections or {}, indexes = {},
+    snapshots = setmetatable({}, { __mode = "k" }) }, Store)
+end
+
+--- The rows of an actor that has none.
+stores.EMPTY = { tallies = {}, indexes = {}, record = function() end, index = function() return indexes.new {} end }
+
+--- Has a reader's transaction keep the rows as they are now through later saves, until the result is closed.
+---@param transaction phub.rows.transaction
+---@return table
+function Store:keep_for(transaction)
+  self.snapshots[transaction] = true
+  return setmetatable({}, { __close = function() self.snapshots[transaction] = nil end })
 end
 
 ---@param name string

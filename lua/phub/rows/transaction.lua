@@ -207,6 +207,16 @@ function Transaction:has_writes()
   return false
 end
 
+-- The snapshot of a reader takes the saved rows that this transaction is about to replace as its own writes.
+local function preserve(self, snapshot)
+  for name, c in next, self.collections do
+    local kept = snapshot:collection(name)
+    for key in next, c.writes do
+      if kept.writes[key] == nil then kept.writes[key] = record_of(snapshot, kept, key) or false end
+    end
+  end
+end
+
 --- What the commit has to save, after `finish`. nil if nothing has changed.
 ---@return phub.once.records?
 function Transaction:records()
@@ -219,6 +229,7 @@ function Transaction:records()
   end
   values[format.SUMMARY] = { revision = core.once_random(), collections = tallies }
   local function on_save()
+    for snapshot in next, store.snapshots do preserve(self, snapshot) end
     store.tallies = tallies
     for name, c in next, self.collections do
       if next(c.writes) ~= nil then store.indexes[name] = c.index end

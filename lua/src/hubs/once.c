@@ -167,6 +167,14 @@ static int has_state(lua_State *L) {
   return push_boolean(L, rare_of(own_server(L))->saved != NULL);
 }
 
+/* saved_state(pid) -> the packed state as last saved; nothing if the server has ended */
+static int saved_state(lua_State *L) {
+  const lph_proc *lp = live_server(L);
+  const ph_bytes *saved = lp ? rare_of(lp)->saved : NULL;
+  if (saved) lua_pushlstring(L, (const char *)saved->data, saved->len);
+  return saved != NULL;
+}
+
 static int args(lua_State *L) {
   lph_unpack_bytes(lph_get(L), L, rare_of(own_server(L))->args);
   return 1;
@@ -545,6 +553,7 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_restarts", restarts},
                                      {"once_roll_back", roll_back},
                                      {"once_save", save},
+                                     {"once_saved_state", saved_state},
                                      {"once_set_activity", set_activity},
                                      {"once_set_ended", set_ended},
                                      {"once_set_idle", set_idle},

@@ -20,6 +20,8 @@ export interface RequestOptions {
 export interface CallOptions extends RequestOptions {
   /** The idempotency key. Default: a random one. */
   key?: string;
+  /** For a reader: sends a GET without a key, which is repeated until the timeout and never has an unknown outcome. */
+  read?: boolean;
 }
 
 export class PhubError extends Error {

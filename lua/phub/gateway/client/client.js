@@ -385,13 +385,22 @@ function segment(name) {
   return `/${encodeURIComponent(name)}`;
 }
 
+function queryOf(args) {
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(args ?? {})) {
+    if (value != null) query.set(name, typeof value === "object" && !(value instanceof Date) ? stringify(value) : textOf(value));
+  }
+  return query;
+}
+
 export function connect(urls = new URL(".", import.meta.url), options = {}) {
   const transport = new Transport(urls, options);
   const watches = new Watches(transport);
 
   function actor(type, name) {
     const path = segment(type) + segment(name);
-    async function call(method, args, { key, signal, timeout } = {}) {
+    async function call(method, args, { key, read, signal, timeout } = {}) {
+      if (read) return transport.request(`${path}${segment(method)}?${queryOf(args)}`, { signal, timeout });
       const body = stringify(args ?? {});
       const lifetime = key == null ? KEY_SECONDS : MAX_KEY_SECONDS; // the application may repeat its own key much later
       key ??= await randomKey();
@@ -404,9 +413,7 @@ export function connect(urls = new URL(".", import.meta.url), options = {}) {
   }
 
   async function list(type, name, params, { signal, timeout } = {}) {
-    const given = new URLSearchParams();
-    for (const [param, value] of Object.entries(params ?? {})) if (value != null) given.set(param, textOf(value));
-    return transport.request(`/_list${segment(type)}${segment(name)}?${given}`, { signal, timeout });
+    return transport.request(`/_list${segment(type)}${segment(name)}?${queryOf(params)}`, { signal, timeout });
   }
 
   async function find(type, query, { signal, timeout } = {}) {

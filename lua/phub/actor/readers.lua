@@ -1,0 +1,170 @@
+-- Runs readers: the methods of the option `reads`, which see a copy of the last committed state and rows.
+--
+-- An actor that is awake is read on its node, beside its process. The reader takes the state as last saved, and answers
+-- once a checkpoint has shown that this save is committed and that no other node has taken the actor over. So the state
+-- was the latest one at some moment of the call, which makes readers linearizable.
+--
+-- Any other actor is read like a view: the caller's node fetches the committed state, and runs the reader itself. That
+-- wakes nobody and writes nothing. Only if the actor has rows, or a state that this node's code cannot use, is it
+-- woken.
+local ask = require "phub.peer.ask"
+local context = require "phub.actor.context"
+local core = require "phub.core"
+local errors = require "phub.internal.error"
+local helpers = require "phub.actor.helpers"
+local messages = require "phub.actor.messages"
+local reads = require "phub.once.reads"
+local registry = require "phub.actor.registry"
+local states = require "phub.actor.states"
+local stores = require "phub.rows.store"
+local transactions = require "phub.rows.transaction"
+local values = require "phub.once.values"
+
+local readers = {}
+
+local TIMEOUT_MS, POLL_MS = 5000, 10
+
+-- ---- Running a reader
+
+local function as_reason(err) return { "error", values.portable(err), debug.traceback(nil, 2) } end
+
+local function failure_of(reader, message, reason)
+  local raised = type(reason) == "table" and reason[2] or reason
+  local refusal = helpers.refusal_of(reader, raised) or errors.is(raised) and raised.code == "refused" and raised
+  if refusal then return { error = refusal, unchanged = true } end
+  local traceback = type(reason) == "table" and "\n" .. reason[3] or ""
+  core.log("error", ("hub %s: child %s has failed in the reader %s: %s%s"):format(registry.HUB,
+    registry.id(reader.def, reader.name), messages.describe(message), core.text(raised), traceback))
+  local outcome = values.failure("exit", "the reader has failed", reason)
+  outcome.error.rolled_back, outcome.unchanged = true, true
+  return outcome
+end
+
+---@param reader phub.actor.reader
+---@param data table|false  `self`; false if the actor does not exist
+---@param message phub.actor.message
+---@return boolean ok
+---@return any  the packed reply, or the reason of the failure
+local function run(reader, data, message)
+  local def = reader.def
+  if not data and def.creators then return true, values.pack(messages.NO_ACTOR, "reply") end
+  local _ <close> = context.enter_reader(reader)
+  return reads.call_passively(function()
+    local self = data or states.adopt(def, core.copy(def.state))
+    return values.pack(messages.reply(def.methods[message[1]](self, table.unpack(message, 2, message.n))), "reply")
+  end, as_reason)
+end
+
+local function outcome_of(reader, message, ok, result)
+  return ok and { reply = result, unchanged = true } or failure_of(reader, message, result)
+end
+
+local function new_reader(def, name, message, store)
+  local transaction = def.rows and transactions.new(store or stores.EMPTY, def, function() return true end)
+  return { def = def, name = name, caller = message.caller, transaction = transaction }
+end
+
+-- ---- On the actor's node
+
+--- The reader's outcome on the state as last saved, which may be uncommitted. nil if that state has ended meanwhile.
+---@param child phub.once.instance
+local function read_saved(child, def, name, message)
+  local instance, packed = child.state, core.once_saved_state(child.pid)
+  local data = packed and states.decode(def, name, packed)
+  if data == nil then return nil end
+  if data and def.rows then instance.store = instance.store or stores.new(child.pid) end
+  local reader = new_reader(def, name, message, data and instance.store or nil)
+  local _ <close> = data and def.rows and instance.store:keep_for(reader.transaction) or nil
+  local ok, result = run(reader, data, message)
+  if data and (child.state ~= instance or not child:is_alive()) then return nil end -- its rows may be gone
+  return outcome_of(reader, message, ok, result)
+end
+
+---@return phub.once.outcome?  nil: the actor does not run here, or this node's code has no such reader
+local function read_here(id, body, timeout)
+  local def, name = registry.parse_id(id)
+  local pid, message = core.get_pid(registry.HUB, id), core.once_unpack(body)
+  local child = pid and core.once_instance(pid)
+  if not (child and def and def.readers and def.readers[message[1]]) then return nil end
+  return reads.perform(function()
+    local outcome = read_saved(child, def, name, message)
+    return outcome and child:checkpoint() and outcome or nil
+  end, timeout)
+end
+
+ask.handle("read_actor", function(_, id, body, timeout) return read_here(id, body, timeout) end)
+
+--- For a message that has come through the actor's mailbox, as a cast or a timer does. Its reply waits for the commit.
+---@param def phub.actor.definition
+---@param message phub.actor.message
+---@return phub.actor.reply
+function readers.handle(def, message)
+  local child = core.once_instance(core.self())
+  local _, name = registry.parse_id(child.id)
+  local outcome = reads.perform(function() return read_saved(child, def, name, message) end, math.huge)
+  local reply, err = values.result(outcome or values.failure("exit", "the actor's state cannot be read"))
+  return reply or error(err, 0)
+end
+
+-- ---- On the caller's node
+
+local function read_awake(id, body, timeout)
+  local pid = core.get_pid(registry.HUB, id)
+  if not pid then return nil end
+  if pid.node == core.node_self() then return read_here(id, body, timeout) end
+  return (ask.node(pid.node, { "read_actor", id, body, timeout }, timeout))
+end
+
+-- Returns nothing if the actor has to be woken.
+local function read_fetched(def, name, body, timeout)
+  local packed, err = states.fetch(def, name, timeout)
+  if packed == nil then return nil, err end
+  if packed and def.rows and (core.state_unpack(packed) or {}).summary then return nil end
+  local message = core.once_unpack(body)
+  return reads.perform(function()
+    local data, reader = states.decode(def, name, packed), new_reader(def, name, message)
+    if data ~= nil then return outcome_of(reader, message, run(reader, data, message)) end
+  end, timeout)
+end
+
+---@return phub.once.outcome?
+---@return phub.error?
+local function read(def, name, body, timeout)
+  local id, deadline = registry.id(def, name), core.now() + timeout
+  local function left() return math.max(deadline - core.now(), 0) end
+  repeat
+    if not core.is_alive(registry.HUB) then return nil, core.error("not_alive", "the hub of actors does not run") end
+    local outcome, err = read_awake(id, body, left()), nil
+    if not outcome and left() > 0 then outcome, err = read_fetched(def, name, body, left()) end
+    if outcome then return outcome end
+    if err and err.code == "partitioned" then return nil, err end
+    if err or core.get_pid(registry.HUB, id) or not core.child_await(registry.HUB, id, left()) then
+      core.sleep(POLL_MS) end
+  until left() == 0
+  return nil, core.error("timeout", "the reader has not answered in time")
+end
+
+--- Calls a reader from outside a method. Returns its reply.
+---@param def phub.actor.definition
+---@param id string
+---@param message phub.actor.message
+---@param timeout? number
+---@return phub.actor.reply?
+---@return phub.error?
+function readers.call(def, id, message, timeout)
+  local body, err = core.once_pack(message, "message")
+  local outcome
+  if body then outcome, err = read(def, select(2, registry.parse_id(id)), body, timeout or TIMEOUT_MS) end
+  if not outcome then return nil, err end
+  return values.result(outcome)
+end
+
+reads.transports[registry.HUB] = function(id, body, timeout)
+  local def, name = registry.parse_id(id)
+  if not (def and def.readers) then return false end
+  local message = core.once_unpack(body)
+  if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
+  return (read(def, name, body, timeout))
+end
+
+return readers

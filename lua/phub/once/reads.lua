@@ -1,0 +1,60 @@
+-- Reads: calls that a layer above answers from a child's committed state, outside the child's mailbox, as the readers
+-- of actors are. A read may be repeated at will, so its code must not act, and it needs neither ticket nor receipt.
+local core = require "phub.core"
+
+local reads = {}
+
+--- By hub: returns the outcome of a call that is a read, false for any other call, and nil if the read has to be tried
+--- again. To a caller's journal a read is an ordinary call, since a replay may run code in which it is no read.
+---@type table<string, fun(id: string, body: string, timeout: number): phub.once.outcome|false|nil>
+reads.transports = {}
+
+local passive = {} ---@type table<phub.pid, true>
+
+local Process = { __close = function(self)
+  if core.alive(self.pid) then core.kill(self.pid, "kill") end
+  passive[self.pid] = nil
+end }
+
+--- Runs fn in a process of its own, which is killed after `timeout` ms or with the caller. Returns fn's first result,
+--- or
+--- nil if there is none in time. fn must not raise.
+---@param fn fun(): any
+---@param timeout number
+---@return any
+function reads.perform(fn, timeout)
+  local done, is_intercepted = core.future_new(), core.once_is_intercepted()
+  core.once_intercept(false)
+  local ok, pid = pcall(core.spawn_unheld, function() done:resolve { (fn()) } end)
+  core.once_intercept(is_intercepted)
+  if not ok then error(pid, 0) end
+  local _ <close> = setmetatable({ pid = assert(pid) }, Process)
+  local result = done:await(timeout)
+  return result and result[1]
+end
+
+local function end_passive(pid, ...)
+  core.once_intercept(false)
+  passive[pid] = nil
+  return ...
+end
+
+--- xpcall for a program's code inside `reads.perform`. A call, a send or a request raises an error.
+---@param fn function
+---@param handler function
+---@return boolean, any ...
+function reads.call_passively(fn, handler)
+  local pid = core.self()
+  passive[pid] = true
+  core.once_intercept(true)
+  return end_passive(pid, xpcall(fn, handler))
+end
+
+--- Raises if the calling code is that of a read.
+function reads.check_may_act()
+  if not passive[core.self()] then return end
+  error(core.error("invalid_argument", "a reader cannot call, send or make a request: take the method out of " ..
+    "the option reads"), 0)
+end
+
+return reads
