@@ -15,6 +15,7 @@
 #include "io/command.h"
 #include "io/curl.h"
 #include "io/io.h"
+#include "io/zones.h"
 #include "modules/modules.h"
 #include "node/node.h"
 #include "storage/client.h"
@@ -256,6 +257,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_wait_fd(ctx, L);
   lph_open_stream(ctx, L);
   lph_open_curl(ctx, L);
+  lph_open_zones(ctx, L);
   lph_open_foreign(ctx, L);
   lph_open_callbacks(ctx, L);
   lph_open_offload(ctx, L);

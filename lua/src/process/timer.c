@@ -588,25 +588,29 @@ static bool check_options(lua_State *L, int arg) {
   return every;
 }
 
-/* (name, ms, options, note) */
+/* (name, ms, options, note, keeps_due): with keeps_due, a running timer gets only the new note */
 static int set_noted_timer(lua_State *L) {
-  enum { NOTE = 4 };
+  enum { NOTE = 4, KEEPS_DUE };
   check_name(L);
   if (lua_isnoneornil(L, 2)) luaL_typeerror(L, 2, "number of milliseconds");
   uint64_t ms = lph_check_ms(L, 2, 0);
   bool every = check_options(L, 3);
   if (every && !ms) luaL_argerror(L, 2, "a timer with every = true needs at least 1 ms");
   (void)luaL_optstring(L, NOTE, NULL);
-  lua_settop(L, NOTE);
+  lua_settop(L, KEEPS_DUE);
   lph_proc *lp = check_server(L);
   (void)push_records(L, lp);
   record *r = find(L, 1);
   if (!r) r = add(L, 1);
   if (lp->phase == LPH_G_INIT) r->init = true;
   r->commits = rare_of(lp)->commits;
-  int err = begin(L, lp, 1, r, lph_due(lph_proc_ctx(lp), ms), every ? ns_of(ms) : 0);
-  if (err) return lph_error(L, err, NULL);
-  r->length = ms;
+  if (r->ref && lua_toboolean(L, KEEPS_DUE)) {
+    mark_changed(L, lp, 1);
+  } else {
+    int err = begin(L, lp, 1, r, lph_due(lph_proc_ctx(lp), ms), every ? ns_of(ms) : 0);
+    if (err) return lph_error(L, err, NULL);
+    r->length = ms;
+  }
   lua_pushvalue(L, NOTE);
   set_note(L, 1);
   lua_pushboolean(L, 1);
@@ -638,6 +642,17 @@ static int cancel_timer(lua_State *L) {
   return 1;
 }
 
+/* running_timer(name) -> its interval in ms or 0, and its note; nothing if it does not run */
+static int running_timer(lua_State *L) {
+  check_name(L);
+  (void)push_records(L, check_server(L));
+  const record *r = find(L, 1);
+  if (!r || !r->ref) return 0;
+  lua_pushinteger(L, (lua_Integer)(r->every / PH_MS(1)));
+  (void)push_note(L, lua_gettop(L) - 1, 1);
+  return 2;
+}
+
 static int server_timer(lua_State *L) {
   return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "timer", set_timer) : set_timer(L);
 }
@@ -653,6 +668,7 @@ static int server_cancel_timer(lua_State *L) {
 
 static const luaL_Reg functions[] = {{"server_timer", server_timer},
                                      {"server_noted_timer", server_noted_timer},
+                                     {"server_running_timer", running_timer},
                                      {"server_cancel_timer", server_cancel_timer},
                                      {NULL, NULL}};
 

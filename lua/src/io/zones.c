@@ -1,0 +1,95 @@
+#include "io/zones.h"
+
+#include <dlfcn.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "io/io.h"
+#include "preempt/pieces.h"
+#include "values/values.h"
+
+/* ---- The library. These declarations are those of GLib 2.68, so the build needs no header. */
+
+typedef struct time_zone time_zone;
+enum { TIME_TYPE_UNIVERSAL = 2 };
+
+static struct {
+  time_zone *(*new_identifier)(const char *identifier);
+  int (*find_interval)(time_zone *zone, int type, int64_t time);
+  int32_t (*get_offset)(time_zone *zone, int interval);
+  void (*unref)(time_zone *zone);
+  bool is_ready;
+} glib;
+
+static void load(void) {
+  ph_stdio_hold();
+  void *library = dlopen("libglib-2.0.so.0", RTLD_NOW | RTLD_LOCAL);
+  ph_stdio_release();
+#define FIND(name) (*(void **)&glib.name = dlsym(library, "g_time_zone_" #name))
+  glib.is_ready =
+      library && FIND(new_identifier) && FIND(find_interval) && FIND(get_offset) && FIND(unref);
+#undef FIND
+}
+
+/* ---- Zones */
+
+static const char zone_name[] = "phub.zone";
+
+/* The directory of zones also holds tables and notes. */
+static bool is_zone_file(const char *path) {
+  char magic[4];
+  FILE *file = fopen(path, "re");
+  if (!file) return false;
+  bool is_zone = fread(magic, sizeof magic, 1, file) == 1 && !memcmp(magic, "TZif", sizeof magic);
+  (void)fclose(file);
+  return is_zone;
+}
+
+static int zone_close(lua_State *L) {
+  time_zone **zone = lua_touserdata(L, 1);
+  if (*zone) glib.unref(*zone);
+  *zone = NULL;
+  return 0;
+}
+
+/* open(name) -> zone; or nil and a message. The caller has checked that the name is a relative path
+ * without dots. GLib gets the whole path, since it would take some names for POSIX rules. */
+static int zone_open(lua_State *L) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  const char *name = luaL_checkstring(L, 1), *directory = getenv("TZDIR");
+  pthread_once(&once, load);
+  if (!directory || directory[0] != '/') directory = "/usr/share/zoneinfo";
+  const char *path = lua_pushfstring(L, "%s/%s", directory, name);
+  time_zone **zone = lua_newuserdatauv(L, sizeof(time_zone *), 0);
+  *zone = NULL;
+  luaL_setmetatable(L, zone_name);
+  ph_stdio_hold();
+  if (glib.is_ready && is_zone_file(path)) *zone = glib.new_identifier(path);
+  ph_stdio_release();
+  if (*zone) return 1;
+  lua_pushnil(L);
+  if (glib.is_ready)
+    lua_pushfstring(L, "%s (Debian package tzdata) has no zone \"%s\"", directory, name);
+  else
+    lua_pushliteral(L, "time zones need GLib 2.68 or later (Debian package libglib2.0-0)");
+  return 2;
+}
+
+/* offset(zone, seconds since 1970) -> the seconds by which local time is ahead of UTC then */
+static int zone_offset(lua_State *L) {
+  time_zone *zone = *(time_zone **)luaL_checkudata(L, 1, zone_name);
+  luaL_argcheck(L, zone != NULL, 1, "the zone is closed");
+  int interval = glib.find_interval(zone, TIME_TYPE_UNIVERSAL, luaL_checkinteger(L, 2));
+  lua_pushinteger(L, glib.get_offset(zone, interval));
+  return 1;
+}
+
+static const luaL_Reg functions[] = {
+    {"zone_open", zone_open}, {"zone_offset", zone_offset}, {NULL, NULL}};
+
+void lph_open_zones(lph_ctx *ctx, lua_State *L) {
+  lph_setfuncs(ctx, L, functions);
+  lph_closable(L, zone_name, zone_close);
+}
