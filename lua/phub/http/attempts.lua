@@ -1,4 +1,4 @@
--- Repeats a request for as long as its option retry_for allows.
+-- Repeats a request for as long as its option retry_for allows, but not after the first line of a stream.
 local core = require "phub.core"
 local retry_after = require "phub.http.retry_after"
 local transport = require "phub.http.transport"
@@ -29,20 +29,25 @@ local function failure(request, code, message, is_sent)
   return err
 end
 
---- An error has the field `unsent` if no attempt has sent any part of the request.
+--- An error has the field `unsent` if no attempt has sent any part of the request. An interruption makes it fail.
 ---@param request phub.http.prepared
 ---@return phub.http.response?
 ---@return phub.error?
 function attempts.send(request)
   local deadline = core.now() + request.retry_for
   local is_sent, has_timed_out = false, false -- after a timeout, the other kept connections may be dead as well
+  local stream, interruption = request.stream, request.interruption
   for attempt = 1, math.maxinteger do
+    if interruption and interruption.error then return nil, interruption.error end
+    if stream then stream:restart() end
     local response, code, message, is_unsent = transport.send(request, has_timed_out)
     is_sent, has_timed_out = is_sent or not is_unsent, has_timed_out or code == "timeout"
-    local pause = is_transient(response, code) and next_pause(response, attempt, deadline - core.now())
+    if response and stream then stream:finish() end
+    local may_repeat = is_transient(response, code) and not (stream and stream.count > 0)
+    local pause = may_repeat and next_pause(response, attempt, deadline - core.now())
     if not pause and response then return response end
     if not pause then return nil, failure(request, code, message, is_sent) end
-    core.sleep(pause)
+    if interruption then interruption:sleep(pause) else core.sleep(pause) end
   end
 end
 

@@ -1,8 +1,9 @@
 -- Sends one request and reads its response, with libcurl.
 --
 -- All requests share one client, and so its connections. One of the waiting processes, the leader, waits for the client's
--- descriptor and wakes the others when their transfers finish. A leader that leaves wakes a successor. One that vanishes
--- without closing its variables, as an abandoned coroutine does, is replaced after LEASE_MS.
+-- descriptor and wakes the others when their transfers finish or have data. A leader that leaves, or that passes data to
+-- the program, wakes a successor. One that vanishes without closing its variables, as an abandoned coroutine does, is
+-- replaced after LEASE_MS.
 local core = require "phub.core"
 require "phub.future"
 
@@ -17,6 +18,8 @@ local exchange = {}
 ---@field ca? string
 ---@field deadline number  by core.now()
 ---@field is_fresh? boolean  needs a new connection
+---@field stream? phub.http.stream  gets the body of a 2xx response
+---@field interruption? phub.interruption
 
 ---@class phub.http.outcome  either a response, or a code and a message
 ---@field response? phub.http.response
@@ -38,20 +41,24 @@ local function wake(id)
   if future then future:resolve(true) end
 end
 
-local Waiter = { __close = function(self)
-  followers[self.id] = nil
-  if leader == self.id then leader = nil end
+local function resign(waiter)
+  followers[waiter.id] = nil
+  if leader == waiter.id then leader = nil end
   if not leader then wake((core.unordered_next(followers))) end
-end }
+end
 
-local function wait(id, ms)
+local Waiter = { __close = resign }
+
+-- News may have come while on_line ran, so `has_news` is asked once a wake-up can reach the process.
+local function wait(id, ms, has_news)
   if leader and leader ~= id and core.now() < led_at + LEASE_MS then
     local future = core.future_new()
     followers[id] = future
-    future:await(math.min(ms, LEASE_MS))
+    if leader and not has_news() then future:await(math.min(ms, LEASE_MS)) end
     return
   end
   followers[id], leader, led_at = nil, id, core.now()
+  if has_news() then return end
   local _, err = core.wait_fd(descriptor, "r", math.min(ms, LEASE_MS / 2))
   if err and err.code ~= "timeout" then error(err, 0) end
   for _, finished in ipairs(core.curl_advance(client)) do wake(finished) end
@@ -89,6 +96,26 @@ local function escape(url)
   return origin .. rest:gsub("[\128-\255]", escape_byte)
 end
 
+local function await_result(waiter, handle, outgoing)
+  local stream, interruption = outgoing.stream, outgoing.interruption
+  local _ <close> = interruption and interruption:watch(function()
+    if leader == waiter.id then core.curl_wake(client) else wake(waiter.id) end
+  end)
+  local function has_news() return interruption and interruption.error or core.curl_has_news(handle) end
+  repeat
+    wait(waiter.id, math.max(0, outgoing.deadline - core.now()), has_news)
+    if interruption and interruption.error then return { code = "noconnection", message = "interrupted" } end
+    local chunk = stream and core.curl_read(handle)
+    if stream and chunk then
+      resign(waiter)
+      if not stream:write(chunk) then return { code = "too_large", message = "the response is too large" } end
+    end
+    local result = core.curl_result(handle)
+    if result then return result end
+  until core.now() >= outgoing.deadline
+  return { code = "timeout", message = "no complete response in time" }
+end
+
 local function transfer(outgoing, decompresses)
   core.check_wait()
   if not client then client, descriptor = core.curl_open() end
@@ -98,13 +125,8 @@ local function transfer(outgoing, decompresses)
   local is_repeatable = IDEMPOTENT[outgoing.method] or outgoing.headers["idempotency-key"] ~= nil
   local handle <close> = core.curl_begin(client, waiter.id, escape(outgoing.url), outgoing.method,
     header_lines(outgoing.headers), outgoing.body, outgoing.max_size, outgoing.ca, decompresses, is_repeatable,
-    outgoing.is_fresh)
-  local result
-  repeat
-    wait(waiter.id, math.max(0, outgoing.deadline - core.now()))
-    result = core.curl_result(handle)
-  until result or core.now() >= outgoing.deadline
-  return result or { code = "timeout", message = "no complete response in time" }, core.curl_is_sent(handle)
+    outgoing.is_fresh, outgoing.stream ~= nil)
+  return await_result(waiter, handle, outgoing), core.curl_is_sent(handle)
 end
 
 -- Some servers put a charset or the like into Content-Encoding, which makes libcurl fail.
@@ -118,7 +140,9 @@ end
 local function run(outgoing, decompresses)
   local result, is_sent = transfer(outgoing, decompresses)
   local headers = parse_headers(result.head or "")
-  if result.code == "bad_response" and decompresses and outgoing.method == "GET" and has_unknown_encoding(headers) then
+  local may_repeat = decompresses and outgoing.method == "GET" and not (outgoing.stream and outgoing.stream.count > 0)
+  if result.code == "bad_response" and may_repeat and has_unknown_encoding(headers) then
+    if outgoing.stream then outgoing.stream:restart() end
     local outcome = run(outgoing, false)
     outcome.is_unsent = false
     return outcome

@@ -10,7 +10,7 @@ local http = {}
 ---@class phub.http.response
 ---@field status integer
 ---@field headers table<string, string>  with names in lower case
----@field body string
+---@field body string  empty if on_line has got the body
 
 --- Sends a request, and waits for the whole response, whatever its status. In a method of an actor, or in any other
 --- exactly_once callback, the request is a step.

@@ -17,6 +17,7 @@ local options = {}
 ---@field redirects? integer  how many to follow, default 0
 ---@field ca? string  a PEM file with the certificates to trust, instead of the system's
 ---@field step? string  a replay recognises the request by this name alone, so its URL and body may vary
+---@field on_line? fun(line: string)  gets each line of the body of a 2xx response as it arrives
 
 ---@class phub.http.prepared
 ---@field name string  the method and the host, which is all that messages and journals show
@@ -30,6 +31,10 @@ local options = {}
 ---@field redirects integer
 ---@field ca? string
 ---@field step? string
+---@field on_line? fun(line: string)
+---@field has_max_size boolean  the program has given that option
+---@field stream? phub.http.stream  the sender makes one for on_line
+---@field interruption? phub.interruption
 
 local TIMEOUT_MS, MAX_SIZE, MAX_URL, MAX_METHOD, MAX_NAME = 30000, 8 << 20, 64 << 10, 32, 255
 local TOKEN = "^[A-Za-z0-9!#$%%&'*+.^_`|~-]+$"
@@ -55,6 +60,7 @@ local RULES = {
   redirects = schema.integer(0, 50),
   ca = function(path) return (type(path) ~= "string" or path:find "\0") and "the path of a PEM file" end,
   step = schema.string(MAX_NAME),
+  on_line = function(fn) return type(fn) ~= "function" and "a function" end,
 }
 
 local function refuse(key, message) return core.refuse("invalid_option", tostring(key), message) end
@@ -97,7 +103,7 @@ function options.prepare(given)
     name = (method .. " " .. host_of(given.url)):sub(1, MAX_NAME), url = given.url, method = method, headers = headers,
     body = body or NEEDS_BODY[method] and "" or nil, timeout = given.timeout or TIMEOUT_MS,
     retry_for = given.retry_for or 0, max_size = given.max_size or MAX_SIZE, redirects = given.redirects or 0,
-    ca = given.ca, step = given.step,
+    ca = given.ca, step = given.step, on_line = given.on_line, has_max_size = given.max_size ~= nil,
   }
 end
 

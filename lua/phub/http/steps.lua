@@ -3,6 +3,8 @@ local attempts = require "phub.http.attempts"
 local core = require "phub.core"
 local outside = require "phub.once.outside"
 local program = require "phub.internal.program"
+local recorded = require "phub.http.recorded"
+local streams = require "phub.http.stream"
 local values = require "phub.once.values"
 
 local steps = {}
@@ -26,26 +28,27 @@ local function send(request, key)
   return attempts.send(request)
 end
 
+-- A stream that is not recorded may be endless, so the default of max_size limits only each line.
+local function send_unrecorded(request, key)
+  local on_line, max_size = request.on_line, request.has_max_size and request.max_size or math.maxinteger
+  request.stream = on_line and streams.new(function(line) on_line(line) end, request.max_size, max_size)
+  return send(request, key)
+end
+
 local SENDERS = {}
 
--- A response may hold secrets too, so the log and `phub why` show only the summary.
-function SENDERS.callback(request)
-  local recorded, err = outside.request(identify(request), function(key)
-    local response, failure = send(request, key)
-    return response and { response = response, __summary = "status " .. response.status }, failure
-  end)
-  if recorded then return recorded.response end
-  return nil, err
-end
+function SENDERS.callback(request) return recorded.send(request, identify(request), send) end
 
 function SENDERS.step(request)
   local key, count_answer = outside.key_in_step(identify(request))
-  local response, err = send(request, key)
+  local response, err = send_unrecorded(request, key)
   if response and response.status < 500 then count_answer() end
   return response, err
 end
 
-function SENDERS.elsewhere(request) return send(request, request.retry_for > 0 and values.new_id() or nil) end
+function SENDERS.elsewhere(request)
+  return send_unrecorded(request, request.retry_for > 0 and values.new_id() or nil)
+end
 
 function SENDERS.spawned(request)
   if NOT_IDEMPOTENT[request.method] and not request.headers["idempotency-key"] then

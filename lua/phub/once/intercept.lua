@@ -213,6 +213,7 @@ end
 function intercept.effect(act, ...)
   local self, run = current()
   if self and run then
+    run:check_outside_on_line "a spawn or a signal"
     if run.rehearses then rehearsal.stop(run, { text = "it spawns or signals a process" }) end
     run.has_acted, run.has_spawned = true, true
     if coroutine.isyieldable() then actions.commit_journal(self, run) end
@@ -265,6 +266,7 @@ end
 
 function intercept.sleep(sleep, ms)
   local _, run = current()
+  if run then run:check_outside_on_line "a sleep" end
   if run then run.sleeps = (run.sleeps or 0) + 1 end
   return sleep(run and run.rehearses and 0 or ms)
 end

@@ -202,6 +202,7 @@ local function check_may_go_on(self, run)
   if run.phase == "diverged" then error(run.divergence, 0) end
   if self.journal and self.journal.head.abandoned then error("the callback was abandoned", 0) end
   if run.phase ~= "executing" then
+    run:check_outside_on_line "a call, cast, step or request"
     error(core.error("invalid_argument", "a callback of an exactly_once child makes its calls and steps one after " ..
       "the other: let the coroutine finish first, or use casts"), 0)
   end

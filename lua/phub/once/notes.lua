@@ -85,7 +85,7 @@ end
 function notes.time()
   local self, run = current()
   local sleeps = run.sleeps or 0
-  if run.timed_at ~= run.waits + sleeps then
+  if run.timed_at ~= run.waits + sleeps and not run:is_in_on_line() then
     run.time = math.max(run.time or 0, recall(self, run, last_wait(run), sleeps, core.wall))
     run.timed_at = run.waits + sleeps
   end

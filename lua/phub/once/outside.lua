@@ -5,8 +5,12 @@
 local actions = require "phub.once.actions"
 local core = require "phub.core"
 local journal = require "phub.once.journal"
+local notes = require "phub.once.notes"
+local release = require "phub.internal.release"
 
 local outside = {}
+
+local POLL_MS = 100
 
 ---@class phub.once.identity  what a journal holds of a request. None of the fields shows a secret
 ---@field summary string  the method and the host
@@ -15,6 +19,9 @@ local outside = {}
 ---@field name? string  the program's name for a request that may vary
 ---@field place? string  the program's line
 ---@field is_unsent? true  every attempt has failed before anything was sent
+
+---@class phub.once.answer  what a journal holds of a request's result
+---@field interrupted? phub.error  taken from the run's interruption, which has ended the request
 
 --- Where the calling code runs. "spawned" is a process that a callback has spawned, as each replay does again.
 ---@return "callback"|"step"|"spawned"|"elsewhere"
@@ -28,7 +35,7 @@ end
 
 -- An entry that a replay has taken over stands for the new request from now on, and has to lose `is_unsent` before
 -- anything is sent. Entries of 0.3.0 have no identity, and stay as they are.
-local function attempt(self, run, identity, send)
+local function attempt(self, run, identity, send, interruption)
   local number = #run.entries
   local entry = run.entries[number]
   local recorded = entry.request
@@ -38,7 +45,7 @@ local function attempt(self, run, identity, send)
     journal.update(self, run, number)
     actions.commit_journal(self, run)
   end
-  local result, err = send(entry.id)
+  local result, err = send(entry.id, interruption)
   if err and not was_unsent then
     err.unsent = nil -- an attempt before the crash may have been sent
   elseif err and err.unsent then
@@ -50,14 +57,43 @@ end
 
 --- Makes a request as a step of the running callback.
 ---@param identity phub.once.identity
----@param send fun(key: string): any, phub.error?  the error has the field `unsent` if nothing was sent
+---@param send fun(key: string, interruption: phub.interruption?): phub.once.answer?, phub.error?  the error has the
+---  field `unsent` if nothing was sent
+---@param is_interruptible? boolean  `send` gets the run's interruption, if it has one
 ---@return any
 ---@return phub.error?
-function outside.request(identity, send)
+function outside.request(identity, send, is_interruptible)
   local self = core.once_instance(core.self())
   local run = self.run
-  local function fn() return attempt(self, run, identity, send) end
+  local function fn() return attempt(self, run, identity, send, is_interruptible and run.interruption or nil) end
   return actions.step(self, run, identity.name or identity.summary, fn, identity)
+end
+
+--- Waits until no node of 0.3.0 can replay the running callback, because that release would skip the lines of a stream.
+--- Then reads the callback's clock, which stands still during the stream.
+function outside.prepare_stream()
+  local self = core.once_instance(core.self())
+  self.run:check_outside_on_line "a request"
+  if self.run.version ~= 3 and not release.require(self.hub, release.V0_4) then
+    self:log("info", "waits with a streamed request until no node runs release 0.3.0")
+    repeat core.sleep(POLL_MS) until release.require(self.hub, release.V0_4)
+  end
+  notes.time()
+end
+
+--- Calls on_line as pcall does. The function counts as the callback's own code, and not as a part of the step.
+---@param phase "receiving"|"rereading"
+---@param on_line fun(line: string)
+---@param line string
+---@return boolean
+---@return any
+function outside.pass_line(phase, on_line, line)
+  local run = core.once_instance(core.self()).run
+  local former = run.phase
+  run:enter(phase)
+  local ok, err = pcall(on_line, line)
+  run:enter(former)
+  return ok, err
 end
 
 --- The key for a request inside a step. Identical requests share a key until one of them has been answered, so the

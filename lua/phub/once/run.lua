@@ -3,6 +3,8 @@
 --   executing   the callback's own code runs, or waits for something that the journal does not record
 --   calling     the callback waits for the outcome of a call
 --   stepping    the function of a step runs
+--   receiving   inside the step of a streamed request, its function on_line gets a line
+--   rereading   on_line gets a line from the journal
 --   diverged    the replay differs from the journal. The run cannot return, even if the callback catches the error
 --   returned    the callback has returned, and has done all that the journal says
 --   failed      the callback has raised an error or was interrupted, or its result cannot be saved
@@ -10,7 +12,7 @@ local core = require "phub.core"
 
 local runs = {}
 
----@alias phub.once.run_phase "executing"|"calling"|"stepping"|"diverged"|"returned"|"failed"
+---@alias phub.once.run_phase "executing"|"calling"|"stepping"|"receiving"|"rereading"|"diverged"|"returned"|"failed"
 
 ---@class phub.once.run
 ---@field phase phub.once.run_phase  changed only by `enter`
@@ -42,15 +44,18 @@ local runs = {}
 ---@field was_empty? boolean  by the module's is_empty, before the callback
 ---@field has_spawned? true  or has signalled a process, which a rehearsal could not mute
 ---@field set_in_step? string  while rehearsals are on: a variable that the function of a step has set
+---@field interruption? phub.interruption  ends its GET or streamed request
 ---@field rehearses? phub.once.run  of a rehearsal: the run that it repeats
 ---@field difference? phub.once.difference  of a rehearsal that has diverged
 local Run = {}
 Run.__index = Run
 
 local TRANSITIONS = {
-  executing = { calling = true, stepping = true, diverged = true, returned = true, failed = true },
+  executing = { calling = true, stepping = true, rereading = true, diverged = true, returned = true, failed = true },
   calling = { executing = true, failed = true },
-  stepping = { executing = true, failed = true },
+  stepping = { executing = true, receiving = true, failed = true },
+  receiving = { stepping = true, failed = true },
+  rereading = { executing = true, failed = true },
   diverged = { failed = true },
   returned = { failed = true },
   failed = {},
@@ -76,14 +81,24 @@ function Run:enter(phase, cause)
   if not TRANSITIONS[self.phase][phase] then error(("a run cannot go from %s to %s"):format(self.phase, phase)) end
   assert(self.written <= #self.entries, "a run has written an entry that it has not made")
   if self.phase == "calling" then self.waits_for = nil end
+  if self.phase == "executing" and phase == "stepping" then self.step_at = core.now() end
   self.phase = phase
   if phase == "calling" then
     self.waits_for = assert(cause)
   elseif phase == "diverged" then
     self.divergence = assert(cause)
-  elseif phase == "stepping" then
-    self.step_at = core.now()
   end
+end
+
+---@return boolean
+function Run:is_in_on_line() return self.phase == "receiving" or self.phase == "rereading" end
+
+--- Raises inside on_line. The request's entry is open then, and a crash would repeat the request with other lines.
+---@param what string  the action
+function Run:check_outside_on_line(what)
+  if not self:is_in_on_line() then return end
+  error(core.error("invalid_argument",
+    ("in a method, on_line cannot wait, or make %s: collect the lines, and act after the request"):format(what)), 0)
 end
 
 --- Appends to one of the run's lists.

@@ -19,6 +19,7 @@
 
 enum {
   MAX_HEAD = 256 << 10,
+  MAX_UNREAD = 64 << 10, /* of a stream, beyond which its connection is not read */
   IDLE_CONNECTIONS = 64,
   LOOKUP_THREADS = 1024,
   SLICE_NS = 2000000, /* after which `advance` lets other processes run */
@@ -35,6 +36,7 @@ enum { RESULT_TOO_LARGE = 100, MULTI_RESOLVE_THREADS_MAX = 20, MULTI_QUICK_EXIT 
   X(easy_init)                                                                                     \
   X(easy_setopt)                                                                                   \
   X(easy_getinfo)                                                                                  \
+  X(easy_pause)                                                                                    \
   X(easy_strerror)                                                                                 \
   X(easy_cleanup)                                                                                  \
   X(slist_append)                                                                                  \
@@ -72,7 +74,8 @@ typedef struct client {
   CURLM *multi;
   int epoll, timer;
   ph_list queue;       /* transfers that libcurl has not been given yet */
-  int queue_event;     /* readable while the queue may hold any */
+  int queue_event;     /* readable while the queue may hold any, and after `wake` */
+  ph_list readable;    /* streams that have received data since the last `advance` */
   struct stat ca;      /* of the file of CAs that the latest transfer has used */
   uint64_t ca_seen_at; /* uv_hrtime() when that version of the file was first seen */
 } client;
@@ -85,13 +88,15 @@ typedef struct transfer {
   CURL *easy; /* NULL: closed */
   struct curl_slist *headers;
   lua_Integer id;
-  ph_list queued;
+  ph_list queued, readable;
   ph_buf head, body; /* of the response */
   size_t head_bytes; /* including interim responses and trailers */
   size_t max_size;
   bool is_repeatable; /* libcurl may send the request again by itself */
   bool is_sent;       /* the server may have received a part of the request */
   bool has_head;      /* the headers of the final response are complete */
+  bool streams;       /* the body of a 2xx response is read in parts */
+  bool is_paused;     /* until the next `read` */
   bool is_done, is_too_large;
   CURLcode result;
 } transfer;
@@ -139,6 +144,7 @@ static int client_open(lua_State *L) {
   client *c = lua_newuserdatauv(L, sizeof *c, 0);
   *c = closed_client;
   ph_list_init(&c->queue);
+  ph_list_init(&c->readable);
   luaL_setmetatable(L, client_name);
   ph_stdio_hold();
   c->epoll = epoll_create1(EPOLL_CLOEXEC);
@@ -205,22 +211,33 @@ static void run_slice(client *c) {
   uselocale(former);
 }
 
-/* advance(client) -> the ids of the transfers that have finished */
+/* advance(client) -> the ids of the transfers that have finished, or have data to read */
 static int client_advance(lua_State *L) {
   client *c = luaL_checkudata(L, 1, client_name);
   int left;
   run_slice(c);
   lua_newtable(L);
-  lua_Integer finished = 0;
+  lua_Integer count = 0;
   for (const CURLMsg *m; (m = curl.multi_info_read(c->multi, &left));) {
     transfer *t = NULL;
     curl.easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t);
     t->is_done = true;
     t->result = m->data.result;
     lua_pushinteger(L, t->id);
-    lua_rawseti(L, -2, ++finished);
+    lua_rawseti(L, -2, ++count);
+  }
+  for (const transfer *t; (t = PH_POP(transfer, &c->readable, readable));) {
+    lua_pushinteger(L, t->id);
+    lua_rawseti(L, -2, ++count);
   }
   return 1;
+}
+
+/* wake(client): ends the wait for the client's descriptor */
+static int client_wake(lua_State *L) {
+  const client *c = luaL_checkudata(L, 1, client_name);
+  (void)eventfd_write(c->queue_event, 1);
+  return 0;
 }
 
 /* ---- Requests */
@@ -244,10 +261,27 @@ static size_t on_head(const char *line, size_t size, size_t n, void *arg) {
   return n;
 }
 
+static bool is_streaming(const transfer *t) {
+  return t->streams && t->has_head && status_of(t) / 100 == 2;
+}
+
+static bool has_unread(const transfer *t) {
+  return ph_buf_size(&t->body) > 0 && is_streaming(t);
+}
+
+/* After a pause, libcurl passes the same bytes again. */
+static size_t on_stream(transfer *t, const char *bytes, size_t n) {
+  t->is_paused = ph_buf_size(&t->body) >= MAX_UNREAD;
+  if (t->is_paused) return CURL_WRITEFUNC_PAUSE;
+  if (ph_list_empty(&t->readable)) ph_list_push(&t->client->readable, &t->readable);
+  return ph_buf_append(&t->body, bytes, n) ? 0 : n;
+}
+
 /* Gets the body after it has been decompressed. */
 static size_t on_body(const char *bytes, size_t size, size_t n, void *arg) {
   transfer *t = arg;
   (void)size;
+  if (is_streaming(t)) return on_stream(t, bytes, n);
   t->is_too_large = t->is_too_large || n > t->max_size - ph_buf_size(&t->body);
   return t->is_too_large || ph_buf_append(&t->body, bytes, n) ? 0 : n;
 }
@@ -348,6 +382,7 @@ static int transfer_close(lua_State *L) {
   transfer *t = lua_touserdata(L, 1);
   if (!t->easy) return 0;
   ph_list_remove(&t->queued);
+  ph_list_remove(&t->readable);
   curl.multi_remove_handle(t->client->multi, t->easy);
   curl.easy_cleanup(t->easy);
   curl.slist_free_all(t->headers);
@@ -358,21 +393,24 @@ static int transfer_close(lua_State *L) {
 }
 
 /* begin(client, id, url, method, header lines, body, max_size, ca, decompresses, is_repeatable,
- * is_fresh) -> transfer */
+ * is_fresh, streams) -> transfer */
 static int transfer_begin(lua_State *L) {
   enum { CLIENT = 1, ID, URL, METHOD, HEADERS, BODY, MAX_SIZE, CA, DECODES, REPEATABLE, FRESH };
+  enum { STREAMS = FRESH + 1 };
   const ph_env *env = lph_env(lph_get(L));
   client *c = luaL_checkudata(L, CLIENT, client_name);
   size_t n;
   const char *body = luaL_optlstring(L, BODY, NULL, &n), *ca = luaL_optstring(L, CA, NULL);
   luaL_checktype(L, HEADERS, LUA_TTABLE);
-  lua_settop(L, FRESH);
+  lua_settop(L, STREAMS);
   transfer *t = lua_newuserdatauv(L, sizeof *t, 1);
   *t = (transfer){.client = c,
                   .id = luaL_checkinteger(L, ID),
                   .max_size = (size_t)luaL_checkinteger(L, MAX_SIZE),
-                  .is_repeatable = lua_toboolean(L, REPEATABLE)};
+                  .is_repeatable = lua_toboolean(L, REPEATABLE),
+                  .streams = lua_toboolean(L, STREAMS)};
   ph_list_init(&t->queued);
+  ph_list_init(&t->readable);
   ph_buf_init(&t->head, env);
   ph_buf_init(&t->body, env);
   luaL_setmetatable(L, transfer_name);
@@ -443,14 +481,15 @@ static void set_failure(lua_State *L, const transfer *t) {
 }
 
 /* result(transfer) -> { status, head, body, location } or { code, message, head }; nothing until it
- * has finished. libcurl reports success for a response that ends inside its headers. */
+ * has finished, and its stream has been read. libcurl reports success for a response that ends
+ * inside its headers. */
 static int transfer_result(lua_State *L) {
   const transfer *t = luaL_checkudata(L, 1, transfer_name);
   const char *location = NULL;
-  if (!t->easy || !t->is_done) return 0;
+  if (!t->easy || !t->is_done || has_unread(t)) return 0;
   lua_createtable(L, 0, 4);
   set_bytes(L, "head", &t->head);
-  if (t->result != CURLE_OK || !t->has_head) {
+  if (t->result != CURLE_OK || !t->has_head || t->is_paused) {
     set_failure(L, t);
     return 1;
   }
@@ -462,6 +501,27 @@ static int transfer_result(lua_State *L) {
   return 1;
 }
 
+/* read(transfer) -> the part of a stream that has arrived since the last call; nothing if there is
+ * none. When libcurl resumes, it calls on_body with the bytes that it has kept. */
+static int transfer_read(lua_State *L) {
+  transfer *t = luaL_checkudata(L, 1, transfer_name);
+  if (!t->easy || !has_unread(t)) return 0;
+  lua_pushlstring(L, (const char *)ph_buf_at(&t->body), ph_buf_size(&t->body));
+  ph_buf_reset(&t->body);
+  if (!t->is_paused || t->is_done) return 1;
+  t->is_paused = false;
+  t->result = curl.easy_pause(t->easy, CURLPAUSE_CONT);
+  t->is_done = t->result != CURLE_OK;
+  return 1;
+}
+
+/* has_news(transfer) -> true if `read` or `result` would return something */
+static int transfer_has_news(lua_State *L) {
+  const transfer *t = luaL_checkudata(L, 1, transfer_name);
+  lua_pushboolean(L, t->easy && (t->is_done || has_unread(t)));
+  return 1;
+}
+
 /* is_sent(transfer) -> false if the server cannot have received any of the request so far */
 static int transfer_is_sent(lua_State *L) {
   const transfer *t = luaL_checkudata(L, 1, transfer_name);
@@ -469,10 +529,15 @@ static int transfer_is_sent(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {
-    {"curl_open", client_open},         {"curl_advance", client_advance},
-    {"curl_begin", transfer_begin},     {"curl_result", transfer_result},
-    {"curl_is_sent", transfer_is_sent}, {NULL, NULL}};
+static const luaL_Reg functions[] = {{"curl_open", client_open},
+                                     {"curl_advance", client_advance},
+                                     {"curl_begin", transfer_begin},
+                                     {"curl_result", transfer_result},
+                                     {"curl_is_sent", transfer_is_sent},
+                                     {"curl_read", transfer_read},
+                                     {"curl_has_news", transfer_has_news},
+                                     {"curl_wake", client_wake},
+                                     {NULL, NULL}};
 
 void lph_open_curl(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
