@@ -62,7 +62,7 @@ function gateway.start(options)
       server.address, VARIABLE))
   end
   local function stop()
-    waits.stop(server, GRACE_MS)
+    waits.stop(server, config.budgets, GRACE_MS)
     running[server] = nil
     return true
   end
@@ -140,7 +140,7 @@ function core.stop_gateways(grace)
   for server in pairs(running) do server:drain() end
   while next(running) do
     local server = next(running) --[[@as phub.gateway.server]]
-    waits.stop(server, grace or GRACE_MS)
+    waits.stop(server, running[server].budgets, grace or GRACE_MS)
     running[server] = nil
   end
 end

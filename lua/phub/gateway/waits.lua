@@ -42,16 +42,18 @@ end
 
 --- Stops a server. The requests in progress are finished, except for those to a suspended actor.
 ---@param server phub.gateway.server
+---@param gateway phub.gateway.budgets  of the server
 ---@param grace number  ms for which idle connections may still begin a request
-function waits.stop(server, grace)
-  local gateway = server.config.budgets
+function waits.stop(server, gateway, grace)
+  local is_stopping = true
   core.spawn(function()
-    while server.state ~= "closed" do
+    while is_stopping do
       end_needless(waiting[gateway] or {})
       core.sleep(POLL_MS)
     end
   end)
   server:stop(grace)
+  is_stopping = false
   end_needless(waiting[gateway] or {})
 end
 

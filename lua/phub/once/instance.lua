@@ -118,7 +118,7 @@ function Instance:enter(phase, run)
   if not INVARIANTS[phase](self, last_run) then error("an instance has broken the invariant of the phase " .. phase) end
   if not self.exactly_once then return end
   -- The result of a step is saved by the commit or the suspension that follows at once.
-  if phase == "running" or phase == "finishing" and last_run.step_at then
+  if phase == "running" or last_run and last_run.step_at then
     core.once_set_activity(self.pid, "callback")
   elseif from == "finishing" and phase ~= "parked" then
     core.once_set_activity(self.pid, phase == "suspended" and "suspended" or "idle")
