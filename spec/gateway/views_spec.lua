@@ -48,6 +48,24 @@ describe("a stream", function()
     for _, stream in ipairs(streams) do stream:close() end
   end)
 
+  it("shares a view only between users for whom it is equal, and calls it once if it takes no user", function()
+    node:post "/stage/b/open"
+    local streams = {}
+    for i, sub in ipairs { "ann", "bob", "ann", "cid" } do
+      streams[i] = node:watch("actor=stage/b&actor=badge/b", gateway.as(sub))
+      streams[i].sub = sub
+      for _ = 1, 2 do streams[i]:event() end
+    end
+    node:post "/stage/b/touch"
+    local first = streams[1]:event().view
+    for i = 2, #streams do assert.equal(first, streams[i]:event().view) end
+    node:post "/badge/b/open"
+    for _, stream in ipairs(streams) do
+      assert.equal(stream.sub == "ann", stream:event().view.is_ann)
+      stream:close()
+    end
+  end)
+
   it("carries up to 100 actors", function()
     local query, missing = {}, {}
     for i = 1, 100 do query[i], missing["wallet/w" .. i] = "actor=wallet/w" .. i, true end

@@ -73,7 +73,7 @@ end
 
 local renders = 0
 local Stage = actor("stage", {
-  public = { open = "" },
+  public = { open = "", touch = "" },
   view = function()
     renders = renders + 1
     return renders
@@ -81,13 +81,21 @@ local Stage = actor("stage", {
   allow = function() return true end,
 })
 function Stage.open() end
+function Stage:touch() self.is_touched = true end
+
+local Badge = actor("badge", {
+  public = { open = "" },
+  view = function(_, user) return { is_ann = user.sub == "ann" } end,
+  allow = function() return true end,
+})
+function Badge.open() end
 
 -- Each view is another one, and takes long to encode.
 local ROWS = {}
 for i = 1, 10000 do ROWS[i] = { id = i } end
 local Heavy = actor("heavy", {
   public = { take = "value: integer", clock = "", heap = "" },
-  view = function() return { rows = ROWS, clock = os.clock() } end,
+  view = function(_, user) return { rows = ROWS, clock = os.clock(), user = user and user.sub } end,
   allow = function() return true end,
 })
 function Heavy.take() end

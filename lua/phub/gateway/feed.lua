@@ -42,7 +42,7 @@ local WEAK = { __mode = "v" }
 ---@field name string
 ---@field package id string  of the actor
 ---@field package pid? phub.pid  nil until the server runs
----@field package subscription phub.actor.subscription
+---@field package subscription? phub.actor.subscription
 ---@field package reads integer  that have begun
 ---@field package delivered integer  the value of `reads` for the last successful one
 ---@field package revision? string  of the last state that was delivered

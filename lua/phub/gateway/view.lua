@@ -120,7 +120,8 @@ end
 
 --- The events of one snapshot in one format. They are weak, so only the watchers that are still writing keep them.
 ---@class phub.gateway.shared_events
----@field by_result table<string|true, phub.gateway.event>  by the packed result of the view; `true`: that of all backends
+---@field by_result table<string|true, phub.gateway.event>  by the packed result of the view; `true`: that of a view without a user
+---@field takes_user boolean  false if the view function has no parameter for the user, so that one call serves all
 ---@field credit integer  packing is wasted if each user has another view, so it stops when this reaches 0
 
 ---@param source phub.gateway.feed
@@ -131,6 +132,13 @@ local function new_event(source, text, format)
   local member = text and ',"view":' or ',"error":'
   text = format('{"actor":' .. source.quoted_path .. member .. (text or FAILED_JSON) .. "}", not text)
   return { text = text, fingerprint = core.fingerprint(text, SEED) }
+end
+
+---@param fn function
+---@return boolean
+local function takes_user(fn)
+  local info = type(fn) == "function" and debug.getinfo(fn, "u")
+  return not info or info.isvararg or info.nparams > 1
 end
 
 --- The event that shows a state to a user. Users whose views are equal share one event, which is encoded once.
@@ -144,9 +152,14 @@ function view.event(source, snapshot, state, user, format)
   if not state then return new_event(source, "null", format) end
   local def, shared = source.def, snapshot.events[format]
   if not shared then
-    shared = { by_result = setmetatable({}, WEAK), credit = snapshot.watchers > 1 and SHARING_TRIALS or 0 }
+    local is_crowd = snapshot.watchers > 1
+    shared = {
+      by_result = setmetatable({}, WEAK), credit = is_crowd and SHARING_TRIALS or 0,
+      takes_user = not is_crowd or takes_user(def.view),
+    }
     snapshot.events[format] = shared
   end
+  if not shared.takes_user then user = nil end
   local event = not user and shared.by_result[true]
   if event then return event end
   local ok, value = xpcall(def.view, debug.traceback, state, user)

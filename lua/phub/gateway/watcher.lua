@@ -12,6 +12,7 @@ local view = require "phub.gateway.view"
 
 local JOIN_MS = 0.2      -- about what a new feed and its first read cost
 local BATCH = 64         -- watchers that a writer serves before other processes run
+local SMALL_BYTES = 4096 -- such an event needs no budget, since a watcher writes one at a time
 local ROOM_POLL_MS = 100 -- while the user's unsent bytes are beyond their budget
 
 ---@class phub.gateway.sink  the transport of a watcher
@@ -23,39 +24,42 @@ local ROOM_POLL_MS = 100 -- while the user's unsent bytes are beyond their budge
 ---@field private format phub.gateway.event_format
 ---@field private user phub.gateway.user?
 ---@field private lease phub.gateway.lease
+---@field private account phub.gateway.account
+---@field private expects_large boolean  the last view was large, so the next is not rendered while there is no room
 ---@field expires number  ms since 1970
 ---@field private state "idle"|"queued"|"writing"|"closed"
 ---@field private sent table<phub.gateway.feed, integer|false>  the fingerprint of the last event of each watched actor
----@field private unsent table<phub.gateway.feed, phub.gateway.snapshot>
----@field private order phub.gateway.feed[]  the keys of `unsent`, oldest first, so that a busy actor starves no other
+---@field private unsent table<phub.gateway.feed, phub.gateway.snapshot|false>
+---@field private order phub.gateway.feed[]  the actors with an unsent state, oldest first, so that a busy actor starves no other
 ---@field private signal? string  is written before the next view
 local Watcher = {}
 Watcher.__index = Watcher
 
 -- ---- writing -------------------------------------------------------------------------------------
 
---- Returns nothing if the user has no room for another event.
+--- Returns nothing if the event is large, and the user has no room for it.
 ---@private
 ---@param source phub.gateway.feed
 ---@param snapshot phub.gateway.snapshot
 ---@return phub.gateway.event?
 function Watcher:render(source, snapshot)
-  local account, state = self.lease.account, snapshot.state -- the snapshot may expire during the wait
+  local account, state = self.account, snapshot.state or false -- the snapshot may expire during the wait
   local began = turns.await(account)
-  if not account:is_within_budget "unsent_bytes" then return nil end
-  local event = turns.finish(account, began, view.event(source, snapshot, state, self.user, self.format))
-  return account:is_within_budget "unsent_bytes" and event or nil -- the view function may have been preempted
+  if self.expects_large and not account:is_within_budget "unsent_bytes" then return nil end
+  local event = view.event(source, snapshot, state, self.user, self.format)
+  turns.finish(account, began)
+  self.expects_large = #event.text > SMALL_BYTES
+  if not self.expects_large or account:is_within_budget "unsent_bytes" then return event end
 end
 
 ---@private
----@param event phub.gateway.event
+---@param text string
 ---@return boolean
-function Watcher:write_event(event)
-  if core.wall() >= self.expires then return false end
-  self.lease:add("unsent_bytes", #event.text)
-  local is_written = self.sink:write(event.text)
-  if self.state ~= "closed" then self.lease:add("unsent_bytes", -#event.text) end
-  reclaim.note(#event.text)
+function Watcher:write_large(text)
+  self.lease:add("unsent_bytes", #text)
+  local is_written = self.sink:write(text)
+  if self.state ~= "closed" then self.lease:add("unsent_bytes", -#text) end
+  reclaim.note(#text)
   return is_written
 end
 
@@ -70,11 +74,14 @@ function Watcher:write_view(source, snapshot)
     core.sleep(ROOM_POLL_MS)
     return true
   end
-  table.remove(self.order, 1)
-  if self.unsent[source] == snapshot then self.unsent[source] = nil else table.insert(self.order, source) end
-  if event.fingerprint == self.sent[source] then return true end
-  self.sent[source] = event.fingerprint
-  return self:write_event(event)
+  local order, unsent, sent = self.order, self.unsent, self.sent
+  table.remove(order, 1)
+  if unsent[source] == snapshot then unsent[source] = false else order[#order + 1] = source end
+  if event.fingerprint == sent[source] then return true end
+  sent[source] = event.fingerprint
+  if core.wall() >= self.expires then return false end
+  if self.expects_large then return self:write_large(event.text) end
+  return self.sink:write(event.text)
 end
 
 ---@private
@@ -82,14 +89,15 @@ end
 function Watcher:write_all()
   while self.state == "writing" do
     local signal, source = self.signal, self.order[1]
+    local snapshot = self.unsent[source]
     if signal then
       self.signal = nil
       if not self.sink:write(signal) then return false end
     elseif not source then
       return true
-    elseif self.unsent[source].state ~= nil then
-      if not self:write_view(source, self.unsent[source]) then return false end
-    elseif self.lease.account:is_within_budget "unsent_bytes" then
+    elseif snapshot and snapshot.state ~= nil then
+      if not self:write_view(source, snapshot) then return false end
+    elseif self.account:is_within_budget "unsent_bytes" then
       feed.refresh(source, self)
       return true
     else
@@ -173,10 +181,10 @@ end
 ---@param format phub.gateway.event_format
 ---@return phub.gateway.watcher
 function Watcher.new(caller, sink, format)
-  local user = caller.user
+  local user, lease = caller.user, caller.lease:fork()
   local self = setmetatable({
     sink = sink, format = format, user = user, expires = (user and user.exp or math.huge) * 1000.0, state = "idle",
-    sent = {}, unsent = {}, order = {}, lease = caller.lease:fork(),
+    sent = {}, unsent = {}, order = {}, lease = lease, account = lease.account, expects_large = false,
   }, Watcher)
   self.lease:add("streams", 1)
   metrics.streams = metrics.streams + 1
