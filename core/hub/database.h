@@ -84,7 +84,8 @@ typedef enum ph_db_kind {
 
   PH_DB_FIND = 20, /* a row CHILD, if there is such a child */
   /* The same, its row STATE, and rows KEYED, of which one may come twice. Records with binary keys
-   * are left out unless m is 1. n: 0, or the position from a row MORE. */
+   * are left out unless m is 1, except for the summary of an actor's rows, which is named "W".
+   * n: 0, or the position from a row MORE. */
   PH_DB_LOAD,
   PH_DB_SESSIONS, /* a row SESSION for each session of the hub */
   PH_DB_MARKS,    /* a row ID for each child of this session that is PH_DB_STOPPED */
@@ -141,6 +142,10 @@ typedef struct ph_database {
   void (*send)(struct ph_database *db, ph_key request);
   /* The hub ends, also during a request. Not called if ph_hub_new fails. */
   void (*close)(struct ph_database *db);
+  /* Nodes of 0.3.0 can use the database, so it must get nothing that they would misread. A reply
+   * may end that, for good. */
+  bool admits_0_3;
+  bool has_old_functions; /* those of 0.3.0, which lack PH_DB_KEEP */
 } ph_database;
 
 struct ph_hub;

@@ -194,7 +194,8 @@ int ph_memdb_connect(ph_memdb *db, int host, ph_node *node, ph_key name, ph_key 
   if (host >= PH_MEMDB_HOSTS || db->faults.is_down || db->faults.is_cut[host]) return PH_ESTORAGE;
   connection *c = ph_zalloc(&db->env, sizeof *c + hub.n);
   if (!c) return PH_ENOMEM;
-  c->database = (ph_database){ph_memdb_identity(name, hub), send, disconnect};
+  c->database =
+      (ph_database){.identity = ph_memdb_identity(name, hub), .send = send, .close = disconnect};
   c->db = db;
   c->node = node;
   c->host = host;

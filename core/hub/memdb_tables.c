@@ -385,9 +385,9 @@ static ph_key unwrap(const uint8_t *p, size_t n) {
   return ph_r_next(&r, &t) ? key_of(NULL) : (ph_key){t.ptr, t.len};
 }
 
-static bool is_binary(ph_key packed) {
+static bool is_read_with_state(ph_key packed) {
   uint8_t tag = packed.n ? *(const uint8_t *)packed.p : 0;
-  return tag >= 0xc4 && tag <= 0xc6;
+  return tag < 0xc4 || tag > 0xc6 || ph_key_is(&packed, "\xc4\x01W", 3);
 }
 
 /* A position is 1 + the top 56 bits of the key's hash, and a page is a range of positions. */
@@ -400,7 +400,7 @@ static void read_records(call *c, const entry *e, const ph_db_op *op) {
   for (const ph_keyed_record *x; (x = ph__keyed_next(&e->records, &it));) {
     ph_key key = unwrap(x->key, x->key_len), value = ph__record_value(x);
     int64_t position = 1 + (int64_t)(ph_hash(key.p, key.n, 0) >> 8);
-    if (position < op->n || position >= end || (op->m != 1 && is_binary(key))) continue;
+    if (position < op->n || position >= end || (op->m != 1 && !is_read_with_state(key))) continue;
     emit(c, (ph_db_row){.kind = PH_DB_KEYED, .a = key, .b = unwrap(value.p, value.n)});
   }
   c->is_full = end <= last;

@@ -135,7 +135,7 @@ local function start_clients()
   end
 end
 
-local STORAGES = { directories = folders.new }
+local STORAGES = { directories = folders.new, PostgreSQL = function() return "postgresql://simulated" end }
 
 for storage, new_storage in pairs(STORAGES) do
   describe("a reader with " .. storage, function()

@@ -5,7 +5,7 @@ local eventually = require "spec.support.eventually"
 local gateway = require "spec.support.gateway"
 local servers = require "spec.support.servers"
 
-for _, storage in ipairs { "directories" } do
+for _, storage in ipairs { "directories", "PostgreSQL" } do
   describe("phub state with rows and " .. storage, function()
     local node, postgres
     setup(function()

@@ -167,9 +167,9 @@ describe("PostgreSQL as a storage", function()
     refused("storage_failed", "password authentication failed", "postgresql://guarded:hunter@" .. at)
     refused("storage_failed", "permission denied", ("postgresql://guarded:%s@%s"):format(PASSWORD, at))
     refused("storage_failed", "permission denied", (server.url:gsub("phub@", "tenant@")))
+    server:sql("update phub.format set version = 4", name)
+    refused("storage_version", "format 4", url)
     server:sql("update phub.format set version = 3", name)
-    refused("storage_version", "format 3", url)
-    server:sql("update phub.format set version = 2", name)
     assert.equal("ok", node:eval(START, { storage = url }))
     assert.equal(2, node:eval(ADD, "c"))
   end)
@@ -357,7 +357,7 @@ describe("PostgreSQL as a storage", function()
       assert.equal("1", server:sql("select * from phub.format", name))
     end
     check_sample(url, 5, 4)
-    eventually(function() return server:sql("select * from phub.format", name) == "2" end)
+    eventually(function() return server:sql("select * from phub.format", name) == "3" end)
     assert.equal("0", server:sql("select count(*) from pg_attribute where attgenerated <> ''", name))
   end)
 
@@ -369,6 +369,59 @@ describe("PostgreSQL as a storage", function()
       return hub:call("once", { "add", 7 }, { key = "sample" }), hub:call("once", { "add", 1 }) ]] })
     assert.equal('{"text": "sample"}|t', server:sql([[
       select fields, fields = state from phub.fields f join phub.states on id_bytes = f.id ]], name))
+  end)
+
+  it("of format 3 opens, whole", function()
+    local url, name = new_database()
+    server:sql(folders.read(SAMPLE:format(3)), name)
+    check_sample(url, 6, 5, " wallet")
+    c[1]:eval_within(60000, [[ for i = 1, 40 do assert(hub:call("wallet", 1, { key = "deposit " .. i }) == i) end ]])
+  end)
+
+  local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_4) ]]
+
+  it("of format 2 takes format 3 once no hub has a session of 0.3.0, and then opens none for it", function()
+    local url, name = new_database()
+    local function open_as_0_3(id)
+      return pcall(server.sql, server, ([[
+        select phub.write_2(id, %d, 0, 'old', 1, '{}', '{}', '{}', '{}', '{}', '{}') from phub.hub where name = 'actors'
+      ]]):format(id), name)
+    end
+    server:sql(folders.read(SAMPLE:format(2)), name)
+    local node = boot(url)
+    node:eval(ADD, "c")
+    assert.is_true((open_as_0_3(1)))
+    eventually(function() return server:sql("select hub from phub.old_sessions", name) == "actors\nactors" end)
+    assert.equal("2", server:sql("select phub.convert()", name))
+    assert.is_false(node:eval(REQUIRE))
+    assert.matches("needs format 3", command(1, "import", folders.copy "spec/support/storage-3-rows", url))
+
+    server:sql("select phub.close(hub, id, -1) from phub.session where outcome = ''", name)
+    eventually(function() return node:eval(REQUIRE) end)
+    assert.equal("3", server:sql("select * from phub.format", name))
+    assert.matches("has format 3, which this release of phub cannot read", (select(2, open_as_0_3(2))))
+    assert.equal("1", server:sql("select count(*) from phub.session", name))
+    assert.equal(2, node:eval(ADD, "c"))
+  end)
+
+  it("of format 2 serves a user who does not own it, and keeps its format until its owner has started", function()
+    local url, name = new_database()
+    local call = [[ return hub:call("once", { "add", (...) }, { key = select(2, ...), timeout = 60000 }) ]]
+    local as_tenant = url:gsub("phub@", "tenant@")
+    server:sql(folders.read(SAMPLE:format(2)) .. [[
+      delete from phub.session where hub = (select id from phub.hub where name = 'actors');
+      grant usage on schema phub to tenant;
+      grant select, insert, update, delete on all tables in schema phub to tenant ]], name)
+    local node = boot(as_tenant)
+    node.process:expect_error "does not own the functions"
+    assert.same({ 8, 8 }, { node:eval(call, 1, "first"), (node:eval(call, 0, "unchanged")) })
+    assert.is_false(node:eval(REQUIRE))
+    c:leave()
+    assert.equal("2", server:sql("select * from phub.format", name))
+    boot(url)
+    node = boot(as_tenant)
+    eventually(function() return node:eval(REQUIRE) end)
+    assert.same({ 9, 8 }, { node:eval(call, 1, "second"), (node:eval(call, 0, "unchanged")) })
   end)
 
   it("does not write a state that has not changed, also in a schema that 0.3.0 has made", function()

@@ -99,6 +99,8 @@ local function upgrade()
   await_progress()
   assert(format() == "2" and neighbour:eval [[ return phub.call("other", spec "a", "count") ]] == 1)
   neighbour:eval "assert(phub.stop 'other')"
+  eventually(function() return format() == "3" end, WAIT_MS)
+  assert(neighbour:eval(START, { hub_id = "other", storage = server.url }) == "storage_version")
   await_progress()
   client:eval "stops = true"
   eventually(function() return client:eval(CHECK) end, WAIT_MS)

@@ -137,9 +137,11 @@ static void close_client(ph_database *db) {
   if (!detaches) client_free(c);
 }
 
-static void update_identity(lph_client *c) {
+static void update_database(lph_client *c) {
   c->place = c->pg.place;
   c->database.identity = (c->pg.identity ^ c->place) | 1;
+  c->database.admits_0_3 = c->pg.format < 3;
+  c->database.has_old_functions = c->pg.has_old_functions;
 }
 
 static void report(lph_client *c) {
@@ -151,7 +153,7 @@ static void report(lph_client *c) {
   pthread_mutex_unlock(&c->mutex);
   if (has_news) ph_hub_database_waits(c->hub->h, obstacle);
   if (!is_answered) return;
-  update_identity(c);
+  update_database(c);
   ph_hub_database_replied(c->hub->h, c->err, c->pg.why,
                           (ph_key){ph_buf_at(&c->reply), ph_buf_size(&c->reply)});
 }
@@ -285,7 +287,7 @@ int lph_client_open(lua_State *L, lph_ctx *ctx, lph_opening *opening, const char
   while (c->state == CONNECTS) pthread_cond_wait(&c->work, &c->mutex);
   pthread_mutex_unlock(&c->mutex);
   int err = c->err;
-  update_identity(c);
+  update_database(c);
   if (!err) {
     *out = &c->database;
     return 0;

@@ -26,7 +26,17 @@ static void append_bytes(ph_buf *column, ph_key bytes) {
   if (bytes.n) ph_w_raw(column, bytes.p, bytes.n);
 }
 
-static int fill_columns(lph_pg *pg, ph_reader *r) {
+static void append_operation(ph_buf *columns, const ph_db_op *op) {
+  append_number(&columns[0], op->kind);
+  append_bytes(&columns[1], op->id);
+  append_number(&columns[2], op->n);
+  append_number(&columns[3], op->m);
+  append_bytes(&columns[4], op->a);
+  append_bytes(&columns[5], op->b);
+}
+
+/* The request that opens a session tells the server which format this release reads. */
+static int fill_columns(lph_pg *pg, const ph_db_head *head, ph_reader *r) {
   ph_buf *c = pg->columns;
   uint32_t count = 0;
   for (int i = 0; i < LPH_PG_COLUMNS; i++) {
@@ -36,14 +46,13 @@ static int fill_columns(lph_pg *pg, ph_reader *r) {
     for (size_t k = 0; k < sizeof header / sizeof *header; k++)
       append_big_endian(&c[i], header[k], 4);
   }
+  if (head->type == PH_DB_WRITE && head->batch == 0) {
+    append_operation(c, &(ph_db_op){.n = LPH_PG_FORMAT});
+    count++;
+  }
   for (ph_db_op op; ph_reader_left(r); count++) {
     if (ph_db_r_op(r, &op)) return PH_EMALFORMED;
-    append_number(&c[0], op.kind);
-    append_bytes(&c[1], op.id);
-    append_number(&c[2], op.n);
-    append_number(&c[3], op.m);
-    append_bytes(&c[4], op.a);
-    append_bytes(&c[5], op.b);
+    append_operation(c, &op);
   }
   for (int i = 0; i < LPH_PG_COLUMNS; i++) {
     if (c[i].oom) return PH_ENOMEM;
@@ -100,7 +109,7 @@ int lph_pg_execute(lph_pg *pg, ph_key request, ph_buf *reply) {
   ph_reader_init(&r, request.p, request.n);
   int err = ph_db_r_head(&r, &head);
   bool is_empty = !ph_reader_left(&r);
-  if (err || (err = fill_columns(pg, &r))) return lph_pg_fail(pg, err, ph_err_text(err));
+  if (err || (err = fill_columns(pg, &head, &r))) return lph_pg_fail(pg, err, ph_err_text(err));
   err = call(pg, &head, &result);
   ph_buf_reset(reply);
   if (!err) head.type == PH_DB_WRITE ? pack_outcomes(result, reply) : pack_rows(pg, result, reply);

@@ -1,11 +1,10 @@
--- The tables of format 2, which doc/dev/database.md describes. setup.c runs this file and those in
--- sql/ once, in one transaction.
+-- The tables of formats 2 and 3, which doc/dev/database.md describes. setup.c runs this file and
+-- those in sql/ once, in one transaction.
 --
--- In a schema of format 1 they only add what is missing, and nodes of the previous release keep
--- working. phub.convert changes the rest when the last of those nodes has gone.
+-- In a schema of format 1 they only add what is missing. phub.convert changes the rest.
 
 create table if not exists phub.format (version int not null);
-insert into phub.format select 2 where not exists (select from phub.format);
+insert into phub.format select 3 where not exists (select from phub.format);
 
 create table if not exists phub.hub (
   id bigint primary key, -- random, so that it also tells databases apart
@@ -17,8 +16,8 @@ create table if not exists phub.session (
   hub bigint not null references phub.hub,
   node bytea not null,
   started bigint not null,
-  batch bigint not null default 0, -- -2: closed. Other values and `outcome` serve format 1.
-  outcome bytea not null default ''
+  batch bigint not null default 0, -- -2: closed
+  outcome bytea not null default '' -- one byte: the newest format that the node reads. Empty: 2
 ) with (fillfactor = 20);
 
 -- Every write locks its session first, so the locks that follow cannot deadlock with a write.
@@ -130,28 +129,4 @@ begin
   elsif getdatabaseencoding() <> 'UTF8' then
     raise 'actors need a database with the encoding UTF8, not %', getdatabaseencoding();
   end if;
-end $$;
-
--- The sessions that keep the schema at format 1.
-create view phub.old_sessions as
-  select s.id, encode(name, 'escape') as hub, encode(node, 'escape') as node
-  from phub.session s join phub.hub h on h.id = s.hub
-  where s.batch <> -2 and not exists (select from phub.batch where session = s.id);
-
--- Completes format 2 if that is possible now, and returns the format. Rewrites no table.
--- phub.write and phub.read stay, for a node of the previous release that was only cut off.
-create function phub.convert() returns int language plpgsql set lock_timeout = '200ms' as $$
-begin
-  if (select version from phub.format) = 1 and not exists (select from phub.old_sessions) then
-    lock phub.session in exclusive mode;
-    set local lock_timeout = '20ms';
-    if (select version from phub.format) = 1 and not exists (select from phub.old_sessions) then
-      alter table phub.record alter digest drop expression;
-      alter table phub.format replica identity full; -- a publication refuses the update otherwise
-      update phub.format set version = 2;
-    end if;
-  end if;
-  return (select version from phub.format);
-exception when lock_not_available or insufficient_privilege then
-  return 1;
 end $$;

@@ -1,4 +1,4 @@
-/* Creates the schema phub, or brings it from format 1 to format 2. */
+/* Creates the schema phub, or brings an earlier one to format 3. */
 #include <stdio.h>
 
 #include "storage/libpq.h"
@@ -8,24 +8,25 @@ __asm__(".section .rodata\n"
         ".globl lph_schema\n" /* with -flto its user may be in another file */
         ".hidden lph_schema\n"
         "lph_schema: .incbin \"lua/src/storage/schema.sql\"\n"
-        ".incbin \"lua/src/storage/sql/write.sql\"\n"
-        ".incbin \"lua/src/storage/sql/read.sql\"\n"
         ".incbin \"lua/src/storage/sql/states.sql\"\n"
         ".byte 0\n"
-        ".globl lph_apply\n"
-        ".hidden lph_apply\n"
-        "lph_apply: .incbin \"lua/src/storage/sql/apply.sql\"\n"
+        ".globl lph_functions\n"
+        ".hidden lph_functions\n"
+        "lph_functions: .incbin \"lua/src/storage/sql/write.sql\"\n"
+        ".incbin \"lua/src/storage/sql/apply.sql\"\n"
+        ".incbin \"lua/src/storage/sql/read.sql\"\n"
+        ".incbin \"lua/src/storage/sql/convert.sql\"\n"
         ".byte 0\n"
         ".previous\n");
-__attribute__((visibility("hidden"))) extern const char lph_schema[], lph_apply[];
+__attribute__((visibility("hidden"))) extern const char lph_schema[], lph_functions[];
 
 enum { CONVERT_MS = 2000 };
 
 #define HAS_TABLE(name)                                                                            \
   "exists (select from pg_tables where schemaname = 'phub' and tablename = '" name "')"
-#define HAS_CURRENT_APPLY                                                                          \
+#define HAS_CURRENT_FUNCTIONS                                                                      \
   "exists (select from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = "     \
-  "'phub' and proname = 'apply' and obj_description(p.oid, 'pg_proc') is not null)"
+  "'phub' and proname = 'admit')"
 
 /* The advisory lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the
  * right to create schemas even if the schema exists. lock_timeout leaves autovacuum time to yield.
@@ -40,16 +41,18 @@ static const char INSTALL_BEGIN[] =
     "if not exists (select from pg_namespace where nspname = 'phub') then "
     "create schema phub; end if;"
     "if not " HAS_TABLE("batch") " then\n";
-static const char INSTALL_APPLY[] = "end if; if not " HAS_CURRENT_APPLY " then\n";
-static const char INSTALL_END[] = "end if; end $install$; commit";
+/* A user who does not own the functions of 0.3.0 goes on with them, in format 2. */
+static const char INSTALL_FUNCTIONS[] = "end if; if not " HAS_CURRENT_FUNCTIONS " then begin\n";
+static const char INSTALL_END[] =
+    "exception when insufficient_privilege then end; end if; end $install$; commit";
 
 static int install(lph_pg *pg) {
   ph_buf sql;
   ph_buf_init(&sql, &pg->env);
   ph_w_raw(&sql, INSTALL_BEGIN, strlen(INSTALL_BEGIN));
   ph_w_raw(&sql, lph_schema, strlen(lph_schema));
-  ph_w_raw(&sql, INSTALL_APPLY, strlen(INSTALL_APPLY));
-  ph_w_raw(&sql, lph_apply, strlen(lph_apply));
+  ph_w_raw(&sql, INSTALL_FUNCTIONS, strlen(INSTALL_FUNCTIONS));
+  ph_w_raw(&sql, lph_functions, strlen(lph_functions));
   ph_w_raw(&sql, INSTALL_END, sizeof INSTALL_END);
   int err = sql.oom ? lph_pg_fail(pg, PH_ENOMEM, "out of memory")
                     : lph_pg_command(pg, (const char *)ph_buf_at(&sql));
@@ -91,7 +94,7 @@ static int read_format(lph_pg *pg) {
 int lph_pg_set_up(lph_pg *pg) {
   enum { READS_COMMITTED, HAS_SCHEMA, IS_INSTALLED, FACTS };
   static const char survey[] = "select current_setting('default_transaction_isolation') like "
-                               "'read %', " HAS_TABLE("format") ", " HAS_CURRENT_APPLY;
+                               "'read %', " HAS_TABLE("format") ", " HAS_CURRENT_FUNCTIONS;
   int64_t facts[FACTS] = {0};
   int err = check_server(pg);
   if (err || (err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;
@@ -100,12 +103,14 @@ int lph_pg_set_up(lph_pg *pg) {
                        "default_transaction_isolation must be read committed for this user");
   if (facts[HAS_SCHEMA] && (err = read_format(pg))) return err;
   if (facts[IS_INSTALLED] || (err = install(pg))) return err;
+  if ((err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;
+  pg->has_old_functions = !facts[IS_INSTALLED];
   return read_format(pg);
 }
 
 /* A command is one message, so the server cannot be left waiting for its end with the locks. */
 int lph_pg_convert(lph_pg *pg) {
-  if (pg->format != 1 || ph_now(&pg->env) < pg->convert_at) return 0;
+  if (pg->format == LPH_PG_FORMAT || ph_now(&pg->env) < pg->convert_at) return 0;
   int err = lph_pg_command(pg, "select phub.convert()");
   pg->convert_at = ph_due(&pg->env, CONVERT_MS);
   return err ? err : read_format(pg);

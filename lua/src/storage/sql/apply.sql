@@ -1,6 +1,3 @@
--- setup.c also runs this file in a schema whose phub.apply has no comment, as 0.3.0 leaves it. That
--- version lacks only KEEP, so nodes of both releases work with this one.
-
 -- The operations of a batch, in the order of their ids, so that batches do not deadlock.
 create or replace function phub.apply(h bigint, me bigint, kinds bigint[], ids bytea[], ns bigint[],
   ms bigint[], a_bytes bytea[], b_bytes bytea[]) returns bytea language plpgsql as $$
@@ -69,5 +66,3 @@ begin
   end loop;
   return outcomes;
 end $$;
-
-comment on function phub.apply is 'Executes the operations of a batch';

@@ -2,7 +2,7 @@
 --
 -- Being stable, the function reads from one snapshot. It locks no rows, so a client that is slow to
 -- fetch the result delays nobody. In a read of the sessions, x of the first row is phub.place().
-create function phub.read_2(h bigint, me bigint, this_batch bigint,
+create or replace function phub.read_2(h bigint, me bigint, this_batch bigint,
   kinds bigint[], ids bytea[], ns bigint[], ms bigint[])
 returns table (op bigint, kind bigint, x bigint, y bigint, z bigint, a bytea, b bytea)
 language plpgsql stable
@@ -46,6 +46,10 @@ begin
         kind := 2; x := null; y := null; z := null; a := saved; b := null;
         return next;
         loaded := loaded + length(saved);
+        if ms[i] <> 1 then -- the summary of an actor's rows
+          return query select op, 3::bigint, x, y, z, key, value from phub.record
+            where hub = h and id = ids[i] and digest = sha256('\xc40157');
+        end if;
       end if;
       -- The position of a record is 1 + the first seven bytes of its digest.
       low := substr(int8send(greatest(ns[i] - 1, 0)), 2);

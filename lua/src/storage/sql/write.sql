@@ -1,4 +1,5 @@
 -- Writes. core/hub/database.h describes the operations, their outcomes and the values of `due`.
+-- Nodes of 0.3.0 call these functions too, as long as the schema has format 2.
 --
 -- Plans must not depend on statistics, because a table that was empty a moment ago may be huge. So
 -- no statement joins a table. Each names a whole primary key, or an order that only one index has,
@@ -9,12 +10,11 @@ create or replace function phub.ends_with_release(due bigint, lingers boolean, h
 returns boolean language sql immutable
 as 'select (due = -1 and not lingers) or (due = -2 and not has_state)';
 
--- Deletes a locked child. A child with many records leaves a tombstone (owner = -1) for phub.purge,
--- except in format 1, where no node may be left to purge it.
-create function phub.erase(h bigint, child_id bytea) returns void language plpgsql as $$
+-- Deletes a locked child. A child with many records leaves a tombstone (owner = -1) for phub.purge.
+create or replace function phub.erase(h bigint, child_id bytea) returns void language plpgsql as $$
 begin
   perform from phub.record where hub = h and id = child_id offset 1000 limit 1;
-  if found and (select version from phub.format) > 1 then
+  if found then
     update phub.child set owner = -1, due = -1, start = 0, state = null
       where hub = h and id = child_id;
     delete from phub.fields where hub = h and id = child_id;
@@ -24,7 +24,7 @@ begin
 end $$;
 
 -- Deletes a page of a locked tombstone's records. `start` holds the position of the next page.
-create function phub.purge(h bigint, child_id bytea) returns void language plpgsql as $$
+create or replace function phub.purge(h bigint, child_id bytea) returns void language plpgsql as $$
 declare
   low constant bytea := (select int8send(start) from phub.child where hub = h and id = child_id);
   high constant bytea := (select digest from phub.record
@@ -40,7 +40,7 @@ begin
 end $$;
 
 -- Frees these locked rows of a closed session, except for those that the server refuses to change.
-create function phub.free(tids tid[]) returns void language plpgsql as $$
+create or replace function phub.free(tids tid[]) returns void language plpgsql as $$
 begin
   perform phub.erase(hub, id) from phub.child where ctid = any (tids)
     and phub.ends_with_release(coalesce(due, 0), lingers, state is not null);
@@ -52,14 +52,14 @@ exception when others then
   end if;
 end $$;
 
-create function phub.last_batch(s phub.session) returns bigint language sql stable as $$
+create or replace function phub.last_batch(s phub.session) returns bigint language sql stable as $$
   select coalesce((select number from phub.batch where session = s.id order by era desc limit 1),
     s.batch)
 $$;
 
 -- The server commits a statement only when the end of the request has arrived, and has no timeout
 -- for that wait. This ends the backend that waits so with the lock of this session.
-create function phub.evict(target bigint) returns void language plpgsql as $$
+create or replace function phub.evict(target bigint) returns void language plpgsql as $$
 begin
   perform pg_terminate_backend(pid) from pg_stat_activity
   where backend_xid = (select xmax from phub.session where id = target)
@@ -69,7 +69,7 @@ exception when insufficient_privilege then -- Some providers hide these views.
 end $$;
 
 -- PH_DB_CLOSE. Frees pages of rows for 100 ms, or for a quarter of statement_timeout.
-create function phub.close(h bigint, target bigint, expected bigint) returns int
+create or replace function phub.close(h bigint, target bigint, expected bigint) returns int
 language plpgsql as $$
 declare
   deadline constant timestamptz := statement_timestamp()
@@ -108,7 +108,7 @@ begin
 end $$;
 
 -- PH_DB_DECLARE
-create function phub.declare(h bigint, me bigint, child_id bytea, n bigint, m bigint,
+create or replace function phub.declare(h bigint, me bigint, child_id bytea, n bigint, m bigint,
   a bytea, b bytea) returns void language plpgsql as $$
 begin
   insert into phub.static as s (hub, id, version, hash) values (h, child_id, n, m)
@@ -124,7 +124,7 @@ begin
 end $$;
 
 -- One operation on a child. Returns the outcome.
-create function phub.change(h bigint, me bigint, kind bigint, child_id bytea, n bigint, m bigint,
+create or replace function phub.change(h bigint, me bigint, kind bigint, child_id bytea, n bigint, m bigint,
   a bytea, b bytea, may_wait boolean) returns int language plpgsql as $$
 declare
   c record; -- all null if there is no row
@@ -220,7 +220,7 @@ end $$;
 
 -- A backend that waits for a standby does not notice that its client has ended, so a node
 -- ends the one from its previous start. The advisory lock only marks that backend.
-create function phub.evict_previous(h bigint, node_name bytea) returns void language plpgsql as $$
+create or replace function phub.evict_previous(h bigint, node_name bytea) returns void language plpgsql as $$
 declare
   mark constant int := hashtextextended(encode(node_name, 'hex'), h) & 2147483647;
 begin
@@ -232,8 +232,9 @@ begin
 exception when insufficient_privilege then
 end $$;
 
--- PH_DB_WRITE. Returns the outcomes, or null if the session is closed.
-create function phub.write_2(h bigint, me bigint, this_batch bigint, node_name bytea,
+-- PH_DB_WRITE. Returns the outcomes, or null if the session is closed. In batch 0, ns[1] is the
+-- newest format that the node reads. Nodes of 0.3.0 do not send it.
+create or replace function phub.write_2(h bigint, me bigint, this_batch bigint, node_name bytea,
   hub_started bigint, kinds bigint[], ids bytea[], ns bigint[], ms bigint[],
   a_bytes bytea[], b_bytes bytea[])
 returns bytea language plpgsql
@@ -242,7 +243,7 @@ set plan_cache_mode = force_generic_plan set lock_timeout = '2s' as $$
 declare
   previous bigint;
   outcomes bytea;
-  updates_session boolean;
+  is_renamed boolean;
   ignored text;
 begin
   -- These two last until the commit. A warning is the only sign that the standby lacks a commit.
@@ -252,22 +253,21 @@ begin
   end if;
   if this_batch = 0 then
     perform phub.evict_previous(h, node_name);
-    insert into phub.session (id, hub, node, started) values (me, h, node_name, hub_started)
+    insert into phub.session (id, hub, node, started, outcome)
+      values (me, h, node_name, hub_started, coalesce(substr(int8send(ns[1]), 8), ''))
       on conflict do nothing;
     if found then insert into phub.batch (session) values (me); end if;
+    perform phub.admit(coalesce(ns[1], 2));
     return '';
   end if;
 
   -- The lock is written to the log, so the commit of a repetition waits for the standby too.
-  select node <> node_name or (select version from phub.format) = 1 into updates_session
-    from phub.session where id = me for update;
+  select node <> node_name into is_renamed from phub.session where id = me for update;
   select number, outcome into previous, outcomes from phub.batch
     where session = me and era between (this_batch - 1) / 32 and this_batch / 32;
   if previous = this_batch then return outcomes; end if;
   if previous is distinct from this_batch - 1 then return null; end if;
-  if updates_session then
-    update phub.session set batch = this_batch, node = node_name where id = me;
-  end if;
+  if is_renamed then update phub.session set node = node_name where id = me; end if;
 
   if cardinality(kinds) = 0 then -- An empty batch fails too if no child can be written.
     update phub.child set due = due where false;
