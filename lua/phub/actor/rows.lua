@@ -32,24 +32,30 @@ local function check_declared(def, name)
 end
 
 -- A replay skips a step, so a step may only read.
+---@return phub.rows.transaction, phub.rows.collection
 local function open(self, operation, writes)
   if getmetatable(self) ~= Collection then
     mistakes.raise('call %s with a colon, as in actor.rows "messages":%s(...)', operation, operation)
   end
   local instance = context.expect("rows(...):" .. operation, not writes)
   check_declared(instance.def, self.name)
-  if not instance.transaction then
+  local transaction = instance.transaction
+  if not transaction then
     instance.store = instance.store or stores.new(core.self())
-    instance.transaction = transactions.new(instance.store, instance.def, notes.may_refuse)
+    transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], notes.may_refuse)
+    instance.transaction = transaction
   end
-  return instance.transaction, instance.transaction:collection(self.name)
+  return transaction, transaction:collection(self.name)
 end
 
+---@return phub.rows.key
 local function check_key(operation, value)
-  local shown = type(value) == "string" and ("one of %d bytes"):format(#value) or schema.show(value)
-  return format.key(value) or
+  local key = format.key(value)
+  if not key then
     mistakes.raise("%s: a key is an integer or a string of up to %d bytes, got %s", operation, format.MAX_KEY_BYTES,
-      shown)
+      type(value) == "string" and ("one of %d bytes"):format(#value) or schema.show(value))
+  end
+  return key --[[@as phub.rows.key]]
 end
 
 --- The row's value, or nil. Changes to a table that `get` has returned are saved with the method.
