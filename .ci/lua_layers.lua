@@ -12,7 +12,7 @@ local LAYERS = {
   { "peer" },
   { "strategy", "hub", "start_result", "stop_result", "distributor", "hook_manager", "os_process" },
   { "once" },
-  { "http", "find", "crypto", "rows" },
+  { "http", "find", "crypto", "rows", "cron" },
   { "inspect" },
   { "node", "init" },
   { "actor" },

@@ -15,7 +15,8 @@ description = {
     phub runs child processes on the nodes of a cluster: each child has its place, every node
     knows where everything runs, and a node that joins, leaves or dies moves only what must move.
     Needs the libraries jansson, libcurl, libmicrohttpd, libpq, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and xxHash
-    with their headers. Once phub is built, the first four are loaded only by programs that use them.]],
+    with their headers. Once phub is built, the first four are loaded only by programs that use them.
+    Schedules with a time zone load GLib, and read tzdata.]],
   license = "MIT",
 }
 supported_platforms = { "linux" }

@@ -11,7 +11,9 @@ local mistakes = require "phub.actor.mistakes"
 local readings = require "phub.actor.readings"
 local registry = require "phub.actor.registry"
 local rows = require "phub.actor.rows"
+local schedules = require "phub.actor.schedules"
 local schema = require "phub.internal.schema"
+local starters = require "phub.actor.starters"
 local timer_names = require "phub.actor.timer_names"
 
 --- `actor(TYPE, options)` declares an actor type, and `actor(TYPE)` returns it.
@@ -29,7 +31,19 @@ local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in secon
 ---@return phub.hub
 function actor.start(options)
   declare.check_complete()
-  return hub.start(options == nil and {} or options --[[@as table]])
+  local started = hub.start(options == nil and {} or options --[[@as table]])
+  starters.begin(started)
+  return started
+end
+
+--- Runs fn in a process on this node once actors can be called, and again after a pause whenever it raises an error.
+---@param fn fun()
+function actor.on_start(fn)
+  if type(fn) ~= "function" then mistakes.raise("actor.on_start: a function expected, got %s", schema.show(fn)) end
+  if core.once_is_intercepted() or context.reader() then
+    mistakes.raise "actor.on_start does not work inside a method: call it when the file loads"
+  end
+  starters.add(fn)
 end
 
 --- The time in ms since 1970. In a method, a replay gets the same time.
@@ -122,6 +136,16 @@ function actor.at(time, method, ...)
     mistakes.raise("actor.at: %s looks like seconds since 1970: multiply by 1000, or use actor.now()", time)
   end
   set_timer("at", time, -now, method, ...)
+end
+
+--- Calls a method of this actor repeatedly. Setting the same schedule again keeps the due time.
+---@param when phub.actor.when  an interval in ms, or a cron expression with a time zone, by default UTC
+---@param method string
+---@param ... any
+function actor.every(when, method, ...)
+  local schedule = schedules.parse(when)
+  local name, note = timer_name("every", method, ...)
+  if has_timers() then schedules.set(name, note, schedule) end
 end
 
 --- Cancels the timer with this method and these arguments. False if there is none.

@@ -12,6 +12,7 @@ local program = require "phub.internal.program"
 local readers = require "phub.actor.readers"
 local registry = require "phub.actor.registry"
 local rehearsal = require "phub.once.rehearsal"
+local schedules = require "phub.actor.schedules"
 local states = require "phub.actor.states"
 local timer_names = require "phub.actor.timer_names"
 
@@ -79,12 +80,22 @@ end
 
 local function timer_message(event)
   local is_timer = type(event) == "table" and event[1] == "timer" and type(event[2]) == "string"
-  return is_timer and timer_names.decode(event[2], event[3]) or nil
+  return is_timer and timer_names.decode(event[2], (schedules.read_note(event[3]))) or nil
 end
 
 local function handle_info(instance, event)
   local message = timer_message(event)
-  if message then run_unanswered(instance, message) end
+  if not message then return end
+  schedules.renew(event[2], event[3])
+  run_unanswered(instance, message)
+end
+
+-- A run that has refused or was abandoned does not end its schedule.
+local function timer_discarded(_, event)
+  local ok, err = pcall(schedules.renew, event[2], event[3])
+  if ok then return end
+  local _, id = core.once_child()
+  core.log("error", ("hub %s: child %s has lost a schedule: %s"):format(registry.HUB, id, core.text(err)))
 end
 
 local function describe_message(value)
@@ -140,6 +151,7 @@ function server.module(def)
     handle_call = run,
     handle_cast = run_unanswered,
     handle_info = handle_info,
+    timer_discarded = timer_discarded,
     prepare_handover_state = function(instance) return instance.data end,
     alter_handover_state = restore,
     state_version = def.state_version,

@@ -335,6 +335,8 @@ local function discard(self, message)
     local err = core.error("abandoned", "the callback was abandoned, and may have had some effects")
     keep_receipt(self, message, { error = err, had_effect = true })
   end
+  local timer_discarded = message.timer and self.module.timer_discarded
+  if timer_discarded then timer_discarded(self.state, core.once_unpack(message.body)) end
   journal.remove(self)
   self:save((self:pack_state()))
 end

@@ -1,0 +1,38 @@
+-- The due times of a cron expression in a time zone.
+local expression = require "phub.cron.expression"
+local zones = require "phub.cron.zones"
+
+local cron = {}
+
+---@class phub.cron.schedule
+---@field text string  the zone and the expression, as in "UTC 0 2 * * *"
+---@field expression phub.cron.expression
+---@field offset_at phub.cron.zone
+
+---@param text string
+---@param zone string
+---@return phub.cron.schedule?
+---@return string? problem  begins with the wrong field
+function cron.new(text, zone)
+  local parsed, plain_text = expression.parse(text)
+  if not parsed then return nil, "cron: " .. plain_text end
+  local offset_at, problem = zones.open(zone)
+  if not offset_at then return nil, "zone: " .. problem end
+  return { text = zone .. " " .. plain_text, expression = parsed, offset_at = offset_at }
+end
+
+--- The first due time after `time`. Both are ms since 1970.
+---@param schedule phub.cron.schedule
+---@param time integer
+---@return integer
+function cron.next(schedule, time)
+  local now = time // 1000
+  local minute = (now + schedule.offset_at(now)) // 60
+  while true do -- more than once only while the clocks repeat an hour
+    minute = expression.first_from(schedule.expression, minute + 1)
+    local due = zones.reaches(schedule.offset_at, minute * 60)
+    if due > now then return due * 1000 end
+  end
+end
+
+return cron

@@ -1,0 +1,47 @@
+-- Converts between UTC and the local time of a zone. Both are seconds since 1970.
+local core = require "phub.core"
+
+local zones = {}
+
+---@alias phub.cron.zone fun(time: integer): integer  the seconds by which local time is ahead at a time in UTC
+
+local MAX_NAME, DAY = 64, 24 * 3600
+
+---@type table<string, phub.cron.zone>
+local opened = { UTC = function() return 0 end }
+
+-- These entries of tzdata differ from machine to machine, or count leap seconds.
+local function is_portable(name) return name ~= "localtime" and name ~= "posixrules" and not name:find "^right/" end
+
+---@param name string
+---@return phub.cron.zone?
+---@return string? problem
+function zones.open(name)
+  if opened[name] then return opened[name] end
+  if #name > MAX_NAME or not name:find "^[A-Za-z][A-Za-z0-9/_+-]*$" or not is_portable(name) then
+    return nil, ('a name such as "Europe/Berlin" expected, got %q'):format(name:sub(1, MAX_NAME))
+  end
+  local zone, problem = core.zone_open(name)
+  if not zone then return nil, problem .. ': write a name such as "Europe/Berlin", with its capital letters' end
+  opened[name] = function(time) return core.zone_offset(zone, time) end
+  return opened[name]
+end
+
+--- The first moment at which the zone's clocks show this time or a later one. So a time that they show twice is the
+--- first of the two, and one that they skip is the moment of the change.
+---@param offset_at phub.cron.zone
+---@param local_time integer
+---@return integer
+function zones.reaches(offset_at, local_time)
+  local by_former = local_time - offset_at(local_time - DAY)
+  if by_former + offset_at(by_former) == local_time then return by_former end
+  local by_later = local_time - offset_at(local_time + DAY)
+  local low, high = math.min(by_former, by_later), math.max(by_former, by_later)
+  while low < high do
+    local middle = (low + high) // 2
+    if middle + offset_at(middle) >= local_time then high = middle else low = middle + 1 end
+  end
+  return low
+end
+
+return zones
