@@ -32,7 +32,7 @@ local GREEDY = {
   keys = { 50, function(i) return "POST", "/probe/document/text", { bytes = 2 * MIB }, short_key("keys", i) end },
   streams = { 30, function() return "GET", "/_watch?actor=probe/large" end },
   watches = { 3, watch_many },
-  views = { 30, function() return "GET", "/probe/large" end },
+  views = { 30, function() return "GET", "/probe/huge" end }, -- larger than the kernel's buffers
   calls = { 30, function(i) return "POST", "/probe/slow" .. i % 4 .. "/block" end },
   bodies = { 10, function() return "POST", "/probe/slow0/echo", BODY end },
 }
@@ -71,6 +71,7 @@ describe("beside greedy users", function()
     local node = gateway.run { secret = gateway.SECRET, gateway = OPTIONS, within = within }
     local function heap() return (select(2, node:post "/heavy/a/heap")) end
     node:post("/probe/large/set", { to = 1000 })
+    node:post("/probe/huge/set", { to = 6000 })
     node:connect():send("POST", "/probe/document/text", { bytes = 2 * MIB }, short_key("keys", 0)):line()
     local ann = gateway.as "ann"
     local stream = node:watch("actor=wallet/ann", ann)

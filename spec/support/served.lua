@@ -34,7 +34,7 @@ local Probe = actor("probe", {
   reads = { "peek" },
   view = function(self)
     assert(self.n >= 0, "a confidential error")
-    return { n = self.n, padding = self.n >= 1000 and ("x"):rep(1 << 20) or nil }
+    return { n = self.n, padding = self.n >= 1000 and ("x"):rep(self.n // 1000 << 20) or nil }
   end,
   allow = function(_, name) return assert(name ~= "raises", "a confidential error") and (name ~= "truthy" or 1) end,
 })
