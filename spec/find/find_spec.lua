@@ -81,7 +81,7 @@ for _, storage in ipairs { "directory", "database" } do
 
     it("is repeated by the replay of a method that its failure has suspended", function()
       local _, err = in_method [[
-        assert(Item("other"):put {});
+        assert(Item("other"):put { a = 1 });
         (...).seen = #assert(Item.find { min_version = not is_repaired and 2 or nil }) ]]
       assert.is_true(err.suspended)
       for _, node in ipairs(cluster) do node:run(function() _G.is_repaired = true end) end
