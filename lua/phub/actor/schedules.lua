@@ -70,6 +70,7 @@ function schedules.set(name, letters, schedule)
     core.server_noted_timer(name, schedule, EVERY, letters, interval == schedule)
     return
   end
+  ---@cast schedule phub.cron.schedule
   local _, due, text = schedules.read_note(note)
   if text == schedule.text then return set_cron(name, letters, schedule, due, true) end
   await_upgrade()

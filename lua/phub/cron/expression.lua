@@ -46,11 +46,9 @@ end
 local function parse_range(field, text)
   if text == "*" then return field.low, field.high end
   local from, to = text:match "^([^-]+)-([^-]+)$"
-  local first, problem = parse_value(field, from or text)
-  if not first then return nil, problem end
-  local last = first
-  if to then last, problem = parse_value(field, to) end
-  if not last then return nil, problem end
+  local first, first_problem = parse_value(field, from or text)
+  local last, last_problem = parse_value(field, to or text)
+  if not (first and last) then return nil, first_problem or last_problem end
   if to == "sun" and first > 0 then last = 7 end
   if first > last then return nil, ("the range %s runs backwards: write two ranges"):format(text) end
   return first, last
