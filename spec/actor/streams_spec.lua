@@ -127,6 +127,8 @@ describe("a stream in a method", function()
         table.insert(self.log, line)
         if line == "b" then run.interruption:trigger "first" end
       end)
+      _G.assert(run.interruption == nil, "an interruption disarms the run, also in a replay")
+      run.interruption = interruption.new()
       run.interruption:trigger "second"
       table.insert(self.log, http.request { url = URL, body = "" }.body)
       attempt(http.request, { url = URL })

@@ -1,5 +1,6 @@
 -- Sends calls and casts to actors.
 local core = require "phub.core"
+local fence = require "phub.actor.tasks.fence"
 local messages = require "phub.actor.messages"
 local notes = require "phub.once.notes"
 local readers = require "phub.actor.readers"
@@ -35,11 +36,14 @@ end
 ---@return any
 ---@return phub.error?
 local function call(def, spec, message, options)
+  local keyed = options.key and { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
+  local job = fence.job_for(def, spec.id)
   local reply, err
-  if def.readers and def.readers[message[1]] and not notes.is_journalled() then
+  if job then
+    reply, err = fence.call(job, message, keyed or options.timeout)
+  elseif def.readers and def.readers[message[1]] and not notes.is_journalled() then
     reply, err = readers.call(def, spec.id, message, options.timeout)
   else
-    local keyed = options.key and { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
     reply, err = hub_call(registry.HUB, spec, message, keyed or options.timeout)
   end
   if err then return nil, err end
@@ -54,7 +58,11 @@ end
 ---@return any
 ---@return phub.error?
 function calls.send(def, spec, message, options)
-  if options.cast then return hub_cast(registry.HUB, spec, message) end
+  if options.cast then
+    local job = fence.job_for(def, spec.id)
+    if job then return fence.cast(job, message) end
+    return hub_cast(registry.HUB, spec, message)
+  end
   local guard = next(guards) and guards[core.self()]
   if guard then return guard(call, def, spec, message, options) end
   return call(def, spec, message, options)

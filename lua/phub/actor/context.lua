@@ -17,13 +17,27 @@ local context = {}
 ---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
 ---@field store? phub.rows.store  once any method has used rows
 ---@field generator? integer  the state of math.random
+---@field records? table<string, any>  the method's changes in phub.actor.records
+---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task
+---@field ids? integer  how many ids of tasks or maps the method has made
+---@field from? phub.once.from  of a hidden actor's call, unless its reply is deferred
+---@field job? phub.actor.job  while the function of a task or an item runs
+---@field task_function? function  that function
+---@field has_cast_to_owner? boolean  of that function
 local Instance = {}
 
 ---@param def phub.actor.definition
 ---@return phub.actor.instance
 function context.new(def) return setmetatable({ def = def }, Instance) end
 
---- The instance whose method is running; nil outside methods and inside steps.
+---@param state any  of a gen_server
+---@return boolean
+function context.is_instance(state) return getmetatable(state) == Instance end
+
+-- The functions of phub.actor that a task may use. The others would act on its hidden actor.
+local IN_TASKS = { name = true, caller = true, step = true, map = true, emit = true }
+
+--- The instance whose method or task is running; nil outside methods and inside steps.
 ---@return phub.actor.instance?
 function context.current()
   local instance, is_in_step = notes.server()
@@ -62,6 +76,9 @@ function context.expect(what, allows_step)
     local reader = context.reader() or mistakes.raise("actor.%s works only inside a method of an actor", what)
     if not allows_step then mistakes.raise("actor.%s does not work in a reader, which changes nothing", what) end
     return reader --[[@as phub.actor.instance]]
+  end
+  if instance.job and not IN_TASKS[what] then
+    mistakes.raise("actor.%s does not work in a task, which has no state: call a method of the owner", what)
   end
   if is_in_step and not allows_step then
     mistakes.raise("actor.%s does not work inside a step, which a replay skips: call it after the step", what)

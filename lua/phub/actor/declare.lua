@@ -9,6 +9,7 @@ local mistakes = require "phub.actor.mistakes"
 local reference = require "phub.actor.reference"
 local registry = require "phub.actor.registry"
 local rows = require "phub.actor.rows"
+local runner = require "phub.actor.tasks.runner"
 local schema = require "phub.internal.schema"
 local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
@@ -147,6 +148,7 @@ local function new_class(def)
     __newindex = function(_, key, value) define(def, key, value) end,
     __index = function(_, key)
       if DEFAULTS[key] and def.state and def.members[key] == nil then return bind_default(def, key) end
+      if key == "tasks" and def.members.tasks == nil then return def.tasks end
       check_no_field(def, key)
       if not STATICS[key] then return def.members[key] end
       check_declared(def)
@@ -174,7 +176,7 @@ local function mention(name)
       MAX_TYPE - 1, schema.show(name))
   end
   ---@type table
-  local def = { name = name, methods = {}, members = {}, start = { "phub.actor.types", name },
+  local def = { name = name, methods = {}, members = {}, tasks = {}, start = { "phub.actor.types", name },
     place = mistakes.place() }
   def.class, def.metatable, mentioned[name] = new_class(def), new_state_metatable(def), def
   return def
@@ -215,6 +217,7 @@ function declare.new(name, options)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS
   local module = server.module(def)
   types[name] = function() return gen_server.start_link(module) end
+  runner.declare(def)
   registry.add(def)
   return def.class
 end

@@ -5,9 +5,11 @@ local context = require "phub.actor.context"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
 local hub = require "phub.actor.hub"
+local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.messages"
 local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
+local owner = require "phub.actor.tasks.owner"
 local readings = require "phub.actor.readings"
 local registry = require "phub.actor.registry"
 local rows = require "phub.actor.rows"
@@ -50,12 +52,13 @@ end
 ---@type fun(): integer
 actor.now = readings.now
 
---- The name of the actor whose method or migrate_state is running.
+--- The name of the actor whose method, task or migrate_state is running.
 ---@return string
 function actor.name()
   local migrating = migration.current()
   if migrating or context.reader() then return (migrating or context.reader()).name end
-  context.expect("name", true)
+  local job = context.expect("name", true).job
+  if job then return job.owner end
   local _, id = core.once_child()
   return (select(2, registry.parse_id(id)))
 end
@@ -84,6 +87,25 @@ function actor.step(name, fn, ...)
   end
   return phub.gen_server.step(name, fn)
 end
+
+--- Starts Type.tasks[name](owner, ...) with the method's commit, and does not wait for it.
+---@param name string
+---@param ... any
+---@return string id
+function actor.task(name, ...) return owner.start(name, ...) end
+
+--- Cancels a task of this actor with the method's commit. False if the task has ended, or if `id` is nil.
+---@param id string?
+---@return boolean
+function actor.cancel_task(id) return owner.cancel(id) end
+
+--- In a task: runs Type.tasks[name](owner, item) for each item, `limit` at a time.
+---@param name string
+---@param items any[]
+---@param options? { limit?: integer }
+---@return any[] results  in the order of the items; false for one that was refused or abandoned
+---@return table<integer, phub.error> errors  of those items
+function actor.map(name, items, options) return map.run(name, items, options) end
 
 -- The timer's name and note. A migration may cancel the timer of a method that no longer exists.
 local function timer_name(what, method, ...)

@@ -7,11 +7,13 @@ local messages = { PING = "phub.ping", NO_ACTOR = { reason = "no_actor" } }
 ---@class phub.actor.message  the method's name, followed by its arguments
 ---@field n integer  the index of the last argument
 ---@field caller? string
+---@field task? string  the id of the sender, if that is a task of the target
 ---@field [integer] any
 
 ---@class phub.actor.reply  the method's result at index 1, or a refusal
 ---@field reason? any
 ---@field details? any
+---@field cancelled? true  the target does not list the task that has called
 
 --- Trailing nils are dropped, so that a key or a timer does not depend on them.
 ---@param method string

@@ -164,6 +164,7 @@ reads.transports[registry.HUB] = function(id, body, timeout)
   if not (def and def.readers) then return false end
   local message = core.once_unpack(body)
   if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
+  if message.task then return false end -- the fence is in the actor's process
   return (read(def, name, body, timeout))
 end
 

@@ -8,6 +8,7 @@ local registry = { HUB = catalog.HUB, MAX_NAME = 255 }
 ---@field class table  what `actor(TYPE)` returns
 ---@field methods table<string, function>
 ---@field members table<string, any>  the methods, and the constants that were assigned to the type
+---@field tasks table<string, function>  Type.tasks, unless the type has a member of that name
 ---@field metatable table  of `self`
 ---@field start string[]  for specs
 ---@field place string  where the type was declared, or else first mentioned

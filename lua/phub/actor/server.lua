@@ -8,8 +8,10 @@ local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
 local notes = require "phub.once.notes"
 local notices = require "phub.actor.notices"
+local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local readers = require "phub.actor.readers"
+local records = require "phub.actor.records"
 local registry = require "phub.actor.registry"
 local rehearsal = require "phub.once.rehearsal"
 local schedules = require "phub.actor.schedules"
@@ -19,7 +21,8 @@ local timer_names = require "phub.actor.timer_names"
 local server = {}
 
 local DISCARDED = "%s:%s has refused as its actor's first method, and has had no effect, so its changes and " ..
-  "timers are discarded. To keep them, return a value instead of a refusal, or create the actor with another method"
+  "timers are discarded, and no task is started. To keep them, return a value instead of a refusal, or create the " ..
+  "actor with another method"
 
 local function is_default(def, data) return core.equals_packed(data, (core.once_pack(def.state, "state"))) end
 
@@ -27,7 +30,7 @@ local function is_default(def, data) return core.equals_packed(data, (core.once_
 -- effect, the state and the timers may be all that remembers a debt.
 local function survives_refusal(instance, method, data)
   local def, has_effect, has_timer = instance.def, notes.effects()
-  local has_rows = instance.transaction and instance.transaction:has_writes()
+  local has_rows = instance.records or instance.transaction and instance.transaction:has_writes()
   if not has_timer and not has_rows and is_default(def, data) then return has_effect and def.creators ~= nil end
   if not has_effect then program.warn_once(program.place_of(def.methods[method]), DISCARDED, def.name, method) end
   return has_effect
@@ -49,6 +52,8 @@ local function run(instance, message)
     if message == messages.PING then return {} end
     error(('this child is an actor: call it as actor("%s")(name):method(...)'):format(def.name), 0)
   end
+  local fenced = message.task and owner.intercept(instance, message)
+  if fenced then return fenced end
   local method = def.methods[message[1]] or error(mistakes.no_method(def, message[1]), 0)
   local is_reader = def.readers and def.readers[message[1]] and not notes.effects()
   if is_reader or lacks_actor(instance, message[1]) then
@@ -65,6 +70,7 @@ local function run(instance, message)
     instance.data = nil
   elseif instance.data or reply.reason == nil or survives_refusal(instance, message[1], data) then
     instance.data = data
+    if instance.task_changes then owner.finish(instance) end
   end
   return reply
 end
@@ -109,7 +115,10 @@ local function place_of(instance, value)
   return program.place_of(instance.def.methods[message[1]])
 end
 
+server.timer_message, server.describe_message = timer_message, describe_message
+
 local function set_saved_state(instance, saved)
+  instance.records, instance.task_changes, instance.ids = nil, nil, nil
   instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
 end
 
@@ -133,7 +142,7 @@ end
 local function changed_records(instance)
   local transaction = instance.transaction
   instance.transaction, instance.first_transaction = nil, rehearsal.is_enabled() and transaction or nil
-  return transaction and instance.data and transaction:records()
+  return instance.data and records.add_changes(instance, transaction and transaction:records())
 end
 
 local function rehearsed_difference(instance)
@@ -160,7 +169,9 @@ function server.module(def)
     fields_of = function(instance) return instance.fields end,
     is_default = function(instance) return not def.creators and is_default(def, instance.data) end,
     has_not_run = (def.readers or def.creators) and function(instance) return instance.has_not_run end,
-    changed_records = def.rows and changed_records,
+    changed_records = changed_records,
+    dependants = function() return owner.child_ids(def) end,
+    has_durable_sleeps = true,
     rehearsed_difference = rehearsed_difference,
     place_of = place_of,
     is_empty = function(instance) return instance.data == nil end,

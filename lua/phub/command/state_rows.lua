@@ -11,13 +11,20 @@ local state_rows = {}
 
 ---@alias phub.command.state_rows.field table<string, { last?: integer, items: phub.command.state_rows.item[] }>
 
+-- The records of phub.actor.records lie among the rows, and are neither shown nor replaced.
+local function own_rows(saved)
+  local rows, hidden = {}, format.prefix ""
+  for name, record in pairs(saved.rows or {}) do rows[name] = name:sub(1, #hidden) ~= hidden and record or nil end
+  return rows
+end
+
 --- The field "rows" for a result of core.state_unpack that has its rows.
 ---@param saved table
 ---@return phub.command.state_rows.field
 function state_rows.field(saved)
   local field = {}
   for name, tally in pairs(saved.summary.collections) do field[name] = { last = tally.last, items = {} } end
-  for name, record in pairs(saved.rows) do
+  for name, record in pairs(own_rows(saved)) do
     local collection, key = format.parse(name)
     table.insert(field[collection].items, { key = key, version = record[1], value = core.once_unpack(record[2]) })
   end
@@ -85,7 +92,7 @@ local function totals(tallies)
 end
 
 local function changes_of(saved, field, version)
-  local old, old_tallies = saved.rows or {}, saved.summary and saved.summary.collections or {}
+  local old, old_tallies = own_rows(saved), saved.summary and saved.summary.collections or {}
   local records, tallies, changes, is_changed = {}, {}, {}, false
   if type(field) ~= "table" then refuse(EXPECTED) end
   for name, tally in pairs(old_tallies) do tallies[name] = { count = 0, bytes = 0, last = tally.last } end

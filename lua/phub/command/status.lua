@@ -43,6 +43,10 @@ local function show(status)
   if not rows[2] then return out.line "no hubs" end
   out.line ""
   out.columns(rows)
+  local tasks = status.tasks
+  if tasks then
+    out.line(("\ntasks: %d running, %d waiting, %d suspended"):format(tasks.running, tasks.waiting, tasks.suspended))
+  end
   for _, hub in ipairs(status.hubs) do
     for _, node in ipairs(hub.drained or {}) do
       out.line(out.plain(("hub %s: %s is drained, until `phub drain --undo %s`"):format(hub.id, node, node)))

@@ -7,6 +7,7 @@ local core = require "phub.core"
 local existence = require "phub.hub.existence"
 local problems = require "phub.inspect.problems"
 local states = require "phub.hub.states"
+local tasks = require "phub.inspect.tasks"
 local watch = require "phub.inspect.watch"
 local why = require "phub.inspect.why"
 
@@ -32,6 +33,7 @@ local inspect = {}
 ---@field nodes string[]  all in view, this one too
 ---@field hubs phub.inspect.hub[]  of this node
 ---@field problems? phub.problem[]  of all nodes in view, if they were asked
+---@field tasks? phub.inspect.task_counts  likewise, if actors have any
 
 ---@class phub.inspect.place  where instances run, or what children without one wait for
 ---@field hub string
@@ -88,7 +90,7 @@ function inspect.status(timeout)
   table.sort(nodes)
   for i, hub in ipairs(hubs_of()) do hubs[i] = hub_status(hub) end
   return { node = core.node_self(), address = core.node_address(), version = core.version, nodes = nodes, hubs = hubs,
-    problems = timeout and problems.all(hubs, timeout) }
+    problems = timeout and problems.all(hubs, timeout), tasks = timeout and tasks.count() }
 end
 
 --- Calls each(ids, place) for some children at a time, in no order. They have no table each, as there may be a million.
@@ -205,6 +207,8 @@ local questions = {
   traces = function(_, id, hub_id) return inspect.traces(id, hub_id) end,
   why_here = function(_, hub_id, id) return why.here(hub_id, id) end,
   once = function(_, ...) return require "phub.once.control".answer(...) end,
+  count_tasks = function() return tasks.count_here() end,
+  list_tasks = function(_, owner) return tasks.list_here(owner) end,
   row_problem = function(_, hub_id, id) return core.row_problem(hub_id, id) or false end,
   missed = function(_, hub_id) return existence.missed(hub_id) end,
   knows_of = function(_, hub_id, time) return require "phub.hub.storage".knows_of(hub_id, time) end,

@@ -1,6 +1,7 @@
 -- phub.metrics: what this node does, in numbers.
 local core = require "phub.core"
 local stuck = require "phub.inspect.stuck"
+local tasks = require "phub.inspect.tasks"
 
 local metrics = {}
 
@@ -48,6 +49,8 @@ metrics.TOTALS = {
   { "failing_casts", "gauge", "Casts of this node's children with exactly_once that have failed and are retried." },
   { "oldest_callback_seconds", "gauge",
     "Age of the oldest running method of an actor, or callback with exactly_once or a key, on this node." },
+  { "tasks", "gauge", "Tasks of actors, and items of their maps, that are under way on this node." },
+  { "waiting_tasks", "gauge", "Those of them that sleep or wait for a map." },
   { "child_restarts_total", "counter", "Children of this node that have ended and were to start again." },
   { "child_moves_total", "counter", "Children that have come to this node after they had run on another one." },
   { "processes", "gauge", "Processes of this node." },
@@ -90,6 +93,8 @@ function metrics.read()
   values.suspended_children, values.failing_casts = stuck.count()
   local oldest = stuck.running()[1]
   values.oldest_callback_seconds = oldest and oldest.ms / 1000 or 0
+  local counts = tasks.count_here()
+  values.tasks, values.waiting_tasks = counts.running + counts.waiting + counts.suspended, counts.waiting
   values.cpu_seconds_total = os.clock()
   values.memory_bytes = resident()
   values.lua_memory_bytes = math.floor(collectgarbage "count" * 1024)

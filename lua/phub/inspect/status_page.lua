@@ -167,6 +167,7 @@ function nodeCard(name, node, running, most, drained) {
   if (node.error) return card.append(make("span", { className: "waits" }, `no answer: ${node.error}`)), card
   const percent = load(name, node.metrics), mib = Math.round(node.metrics.memory_bytes / 2 ** 20)
   card.append(make("span", {}, `${percent === undefined ? "" : percent + " % of a core, "}${number.format(mib)} MiB`))
+  if (node.metrics.tasks) card.append(make("span", {}, plural(node.metrics.tasks, "task")))
   return card
 }
 

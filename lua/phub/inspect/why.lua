@@ -6,6 +6,7 @@ local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local stuck = require "phub.inspect.stuck"
 local rows = require "phub.hub.rows"
+local tasks = require "phub.inspect.tasks"
 
 local why = {}
 
@@ -39,6 +40,7 @@ local NO_DATABASE = "the database does not answer"
 ---@field wakes? integer  as that of a holder, for a child that sleeps in the database
 ---@field founding? { needed: integer, present: integer }  members, while there are too few to found the cluster
 ---@field database? string  why the child's rows cannot be written or read, usually the server's message
+---@field tasks? phub.inspect.task_list  of an actor
 ---@field awaits? string[]  nodes that are away, and whose storage may know more
 ---@field reason? string  of a failure, or why this node cannot tell whether there is such a child
 
@@ -162,6 +164,7 @@ end
 function why.of(hubs, id)
   local found = {}
   for _, hub in ipairs(hubs) do found[#found + 1] = known(hub, id) or in_database(hub, id) end
+  for _, answer in ipairs(found) do answer.tasks = tasks.list(answer.hub, id) end
   if found[1] then return with_row_problems(found) end
   for _, hub in ipairs(hubs) do
     local reason = doubt(hub, id, ASK_MS)
@@ -250,10 +253,9 @@ local function load_text(holder)
     queued == 1 and "1 message is" or queued .. " messages are")
 end
 
---- What follows the child's id in a sentence.
 ---@param answer phub.why.answer
 ---@return string
-function why.text(answer)
+local function child_text(answer)
   local blocked = answer.database and "waits for the database: " .. answer.database
   if blocked and not answer.nodes[1] then return blocked end
   if answer.waiting == "asleep" and not answer.nodes[1] then
@@ -276,5 +278,10 @@ function why.text(answer)
   if answer.awaits then parts[#parts + 1] = "start or forget " .. table.concat(answer.awaits, ", ") end
   return table.concat(parts, "; ")
 end
+
+--- What follows the child's id in a sentence.
+---@param answer phub.why.answer
+---@return string
+function why.text(answer) return child_text(answer) .. (answer.tasks and "; " .. tasks.text(answer.tasks) or "") end
 
 return why

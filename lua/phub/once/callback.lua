@@ -1,6 +1,7 @@
 -- Runs one callback, and commits it together with its receipt, casts and replies.
 --
 -- A callback that fails is rolled back by a restart of its process, which is the path that a crash takes as well.
+local cancels = require "phub.once.cancels"
 local core = require "phub.core"
 local ending = require "phub.once.ending"
 local entries = require "phub.once.entries"
@@ -244,9 +245,9 @@ local function log_failure(self, message, reason, refusal)
 end
 
 -- The state from before the callback is gone, so the next instance has to save that the timer has fired.
-local function drop_timer(self, run)
+local function drop_timer(self, run, refusal)
   journal.begin(self, run)
-  self.journal.head.abandoned = true
+  self.journal.head.abandoned, self.journal.head.refusal = true, refusal and values.portable(refusal)
   self:put(instances.JOURNAL, self.journal.head)
   self:flush()
 end
@@ -276,7 +277,7 @@ end
 local function fail(self, run, reason, refusal)
   log_failure(self, run.message, reason, refusal)
   if run.message.timer and not run.was_empty then
-    drop_timer(self, run)
+    drop_timer(self, run, refusal)
   else
     report_failure(self, run, reason, refusal)
   end
@@ -315,6 +316,7 @@ function callback.run(self, message, value, caller, by_id)
   end
   core.once_intercept(false)
   if lacks_memory(result) then error(type(result) == "table" and result[2] or result, 0) end
+  result[3] = run.traceback or result[3]
   return handle_failure(self, run, result)
 end
 
@@ -330,13 +332,13 @@ function callback.interrupted(reason)
   return nil, handle_failure(self, run, reason) --[[@as table]]
 end
 
-local function discard(self, message)
+local function discard(self, message, cause)
   if type(message.from) == "table" then
     local err = core.error("abandoned", "the callback was abandoned, and may have had some effects")
     keep_receipt(self, message, { error = err, had_effect = true })
   end
   local timer_discarded = message.timer and self.module.timer_discarded
-  if timer_discarded then timer_discarded(self.state, core.once_unpack(message.body)) end
+  if timer_discarded then timer_discarded(self.state, core.once_unpack(message.body), cause) end
   journal.remove(self)
   self:save((self:pack_state()))
 end
@@ -347,7 +349,8 @@ end
 function callback.replay(self)
   local head = self.journal.head
   if head.message.timer then core.once_skip_timer(head.message.timer) end
-  if head.abandoned then return discard(self, head.message) end
+  if head.abandoned then return discard(self, head.message, head.refusal) end
+  if cancels.ends_suspension(self) then return discard(self, head.message, cancels.error()) end
   callback.suspended[self] = head.error and true or nil
   if head.error then require "phub.once.suspensions".publish(callback.suspended) end
   journal.forget_failure(self)

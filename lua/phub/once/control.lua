@@ -1,6 +1,7 @@
 -- What a node tells about its exactly_once children, and `phub abandon`. A child that is suspended or waits cannot read
 -- its mailbox, so these functions work on its instance from another process.
 local callback = require "phub.once.callback"
+local cancels = require "phub.once.cancels"
 local core = require "phub.core"
 local deadlock = require "phub.once.deadlock"
 local entries = require "phub.once.entries"
@@ -99,14 +100,49 @@ function control.pid_of(hub, id)
   end
 end
 
---- The callbacks that are running on this node, the oldest first.
+--- The callbacks that are running on this node, the oldest first. Tasks are meant to last, and are left out.
 ---@return { hub: string, id: string, ms: number }[]
 function control.running()
   local now, list = core.now(), {}
   for self in next, instances.running do
-    if self:is_alive() then list[#list + 1] = { hub = self.hub, id = self.id, ms = now - self.run.began_at } end
+    if self:is_alive() and not self.run.is_task then
+      list[#list + 1] = { hub = self.hub, id = self.id, ms = now - self.run.began_at }
+    end
   end
   table.sort(list, function(a, b) return a.ms > b.ms or a.ms == b.ms and a.id < b.id end)
+  return list
+end
+
+---@class phub.once.task  a task of an actor, or an item of its map
+---@field owner string  the actor's child id
+---@field name string  of the function
+---@field index? integer  of an item
+---@field id? string  the task's own child id
+---@field node? string
+---@field state? "running"|"waiting"|"suspended"  "waiting": in a sleep or a map
+---@field is_cancelled? true
+
+local function describe_task(self)
+  local task = self.module.describe_task(self.state)
+  if not task then return nil end
+  task.id, task.node, task.is_cancelled = self.id, core.node_self(), self.is_cancelled
+  task.state = suspension_of(self) and "suspended" or self.run and self.run.is_idle and "waiting" or "running"
+  return task
+end
+
+--- The tasks and items that are running or suspended on this node, in no order.
+---@param owner? string  only those of this actor
+---@return phub.once.task[]
+function control.tasks(owner)
+  local list = {}
+  local function add(self)
+    local task = self.module.describe_task and self:is_alive() and describe_task(self)
+    if task and task.owner == (owner or task.owner) then list[#list + 1] = task end
+  end
+  for self in next, instances.running do add(self) end
+  for self in next, callback.suspended do
+    if self.phase == "suspended" then add(self) end
+  end
   return list
 end
 
@@ -206,13 +242,14 @@ local function abandon(self)
   return nil, core.error("exit", "the instance has ended meanwhile: see with phub why whether the child is still stuck")
 end
 
-local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = reminders.needs, abandon = abandon }
+local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = reminders.needs, abandon = abandon,
+  cancel = cancels.accept }
 
 --- Answers a question about a child on this node.
----@param question "probe"|"revoke"|"needs"|"abandon"|"is_unneeded"  the last one is about a child on any node
+---@param question "probe"|"revoke"|"needs"|"abandon"|"cancel"|"is_unneeded"  the last one is about a child on any node
 ---@param hub string
 ---@param id string
----@param call string  a message id; nil for abandon
+---@param call string  a message id; nil for abandon and cancel
 ---@return any
 ---@return phub.error?  `again`: the child does not run here at this moment
 function control.answer(question, hub, id, call)

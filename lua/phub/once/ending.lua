@@ -1,8 +1,10 @@
 -- The end of an exactly_once child. Its state ends at once. Its process stays until the outbox is empty and no receipt
 -- is needed, and a message with a spec gives it a new state meanwhile.
+local cancels = require "phub.once.cancels"
 local core = require "phub.core"
 local inbox = require "phub.once.inbox"
 local instances = require "phub.once.instance"
+local outbox = require "phub.once.outbox"
 local records = require "phub.once.records"
 local values = require "phub.once.values"
 
@@ -46,13 +48,21 @@ function ending.report_change(self)
   if not ok then self:log("error", "has failed in state_changed: " .. core.text(err)) end
 end
 
+-- The module names the children that exist only for this state, such as the tasks of an actor.
+local function cancel_dependants(self)
+  if not (self.module.dependants and core.once_saved_record(self.pid, records.INCARNATION)) then return end
+  for _, id in ipairs(self.module.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id)) end
+end
+
 --- Ends the state, atomically with the next save, which has to write NO_STATE. Returns a function for after that save.
 ---@param self phub.once.instance
 ---@param ended phub.once.ended
 ---@return function
 function ending.begin(self, ended)
   local state, terminate = self.state, not self.ended and self.module.terminate
-  self.ended = ended
+  cancel_dependants(self)
+  if self.is_cancelled then self:put(instances.CANCELLED, nil) end
+  self.ended, self.is_cancelled = ended, nil
   self:put(instances.ENDED, ended)
   records.remove_all(self)
   inbox.resolve_all(self, values.unanswered(ended.reason))

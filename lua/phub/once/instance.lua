@@ -51,6 +51,7 @@ local values = require "phub.once.values"
 ---@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
 ---@field clock? phub.once.clock
 ---@field ended? phub.once.ended
+---@field is_cancelled? true  see cancels.lua
 ---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state
 ---@field dirty_at? number  process.now() at the first change of a record since the last save
 ---@field ticks integer
@@ -66,7 +67,7 @@ local instances = {}
 
 --- The first byte of a record's name. lua/src/hubs/once.c and core/hub know some of them.
 instances.JOURNAL, instances.ENTRY, instances.CAST, instances.RECEIPT = "J", "j", "o", "r"
-instances.KEY, instances.CLOCK, instances.ENDED = "k", "C", "E"
+instances.KEY, instances.CLOCK, instances.ENDED, instances.CANCELLED = "k", "C", "E", "X"
 
 local RETRY_MS, TICK_MS, PARK_MS = 500, 1000, 5000
 
@@ -165,6 +166,7 @@ function instances.load()
   records = sort_records(core.once_add_messages(self.pid, records))
   self.receipts = rawget(records, instances.RECEIPT) or {}
   self.clock, self.ended = records[instances.CLOCK][""], records[instances.ENDED][""]
+  self.is_cancelled = records[instances.CANCELLED][""]
   return self, records
 end
 

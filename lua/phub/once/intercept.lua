@@ -11,6 +11,7 @@ local reads = require "phub.once.reads"
 local rehearsal = require "phub.once.rehearsal"
 local succession = require "phub.once.succession"
 local values = require "phub.once.values"
+local waits = require "phub.once.waits"
 
 local intercept = {}
 
@@ -265,10 +266,13 @@ function intercept.timer(change, ...)
 end
 
 function intercept.sleep(sleep, ms)
-  local _, run = current()
-  if run then run:check_outside_on_line "a sleep" end
-  if run then run.sleeps = (run.sleeps or 0) + 1 end
-  return sleep(run and run.rehearses and 0 or ms)
+  local self, run = current()
+  if not self or not run then return sleep(ms) end
+  run:check_outside_on_line "a sleep"
+  run.sleeps = (run.sleeps or 0) + 1
+  local is_durable = self.module.has_durable_sleeps and run.phase == "executing" and type(ms) == "number" and ms >= 0
+  if is_durable then return waits.sleep(self, run, ms) end
+  return sleep(run.rehearses and 0 or ms)
 end
 
 function intercept.step(_, name, fn)

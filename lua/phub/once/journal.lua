@@ -31,6 +31,7 @@ local journal = {}
 ---@field attempts? integer
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
 ---@field abandoned? true  the next instance discards the journal
+---@field refusal? phub.error  that the callback of a timer has raised, and for which it is discarded
 
 ---@class phub.once.journal
 ---@field head phub.once.head

@@ -67,18 +67,39 @@ local function last_wait(run)
 end
 
 -- The note on entry `number`, or on the message. A record that is not in the journal yet takes its notes along.
-local function recall(self, run, number, key, make)
+local function write(self, run, number, key, value)
   local record = run.entries[number] or run.message
   record.notes = record.notes or {}
-  if record.notes[key] then return record.notes[key] end
-  record.notes[key] = make()
+  record.notes[key] = value
   if self.journal and not number then
     self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
   elseif self.journal and self.journal.entries[number] == record then
     journal.update(self, run, number)
   end
-  return record.notes[key]
+  return value
 end
+
+local function read(run, number, key)
+  local record = run.entries[number] or run.message
+  return record.notes and record.notes[key]
+end
+
+local function recall(self, run, number, key, make)
+  return read(run, number, key) or write(self, run, number, key, make())
+end
+
+--- A note on the run's latest call or step, or on its message.
+---@param run phub.once.run
+---@param key string
+---@return any
+function notes.get(run, key) return read(run, last_wait(run), key) end
+
+--- Sets such a note, atomically with the next save.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param key string
+---@param value any
+function notes.set(self, run, key, value) write(self, run, last_wait(run), key, value) end
 
 --- The wall time in ms. It advances only with the callback's calls, steps and sleeps, and never goes back.
 ---@return integer

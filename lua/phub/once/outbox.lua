@@ -2,6 +2,7 @@
 --
 -- Casts are records of their own. A call is saved in the journal, and only takes its place in the queue, behind the
 -- earlier casts. The courier sends a message again until its outcome is known.
+local cancels = require "phub.once.cancels"
 local core = require "phub.core"
 local instances = require "phub.once.instance"
 local shutdown = require "phub.once.shutdown"
@@ -11,7 +12,7 @@ local values = require "phub.once.values"
 local outbox = {}
 
 ---@class phub.once.message  what a callback sends
----@field kind "call"|"cast"|"send"  a send is treated like a cast to a child without exactly_once
+---@field kind "call"|"cast"|"send"|"cancel"  a send is treated like a cast to a child without exactly_once
 ---@field id string
 ---@field hub string
 ---@field to string|phub.hub_child_spec
@@ -106,6 +107,7 @@ end
 -- this one before the ticket was issued, and so the checkpoint fails.
 ---@return phub.once.result
 local function transmit(self, message)
+  if message.kind == "cancel" then return cancels.transmit(self, message) and outbox.answered {} or UNKNOWN end
   local read = message.kind == "call" and reads.transports[message.hub]
   local outcome = read and read(values.id_of(message.to), message.body, ATTEMPT_MS)
   if read and outcome ~= false then return outcome and outbox.answered(outcome) or UNKNOWN end
@@ -129,7 +131,10 @@ local DEFER_MS, DEFER_POLL_MS = 60000, 100
 
 local function describe(message) return ("%s of hub %s"):format(values.id_of(message.to), message.hub) end
 
-local function queue_name(message) return values.address(message.hub, values.id_of(message.to)) end
+local function queue_name(message)
+  local address = values.address(message.hub, values.id_of(message.to))
+  return message.kind == "cancel" and "cancel " .. address or address
+end
 
 local function log_drop(self, message, err)
   self:log("warn", ("drops a %s to %s: %s"):format(message.kind, describe(message), tostring(err)))
@@ -180,7 +185,8 @@ local function finish_cast(self, item, result)
   forget_cast(self, item)
   if result.tag == "answered" then
     self:release(result, message.id)
-    if result.outcome.error then log_drop(self, message, result.outcome.error) end
+    local err = result.outcome.error
+    if err and not (self.module.outlives_targets and err.code == "no_child") then log_drop(self, message, err) end
   elseif self:checkpoint() then
     local is_deferred = result.tag == "stopping" or self.deferred and self.deferred[queue_name(message)]
     if is_deferred then defer(self, message) else send_plain(self, message) end

@@ -66,7 +66,9 @@ function outside.request(identity, send, is_interruptible)
   local self = core.once_instance(core.self())
   local run = self.run
   local function fn() return attempt(self, run, identity, send, is_interruptible and run.interruption or nil) end
-  return actions.step(self, run, identity.name or identity.summary, fn, identity)
+  local answer, err = actions.step(self, run, identity.name or identity.summary, fn, identity)
+  if answer and answer.interrupted then run.interruption = nil end -- a run is interrupted once
+  return answer, err
 end
 
 --- Waits until no node of 0.3.0 can replay the running callback, because that release would skip the lines of a stream.

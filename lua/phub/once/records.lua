@@ -3,7 +3,7 @@
 local core = require "phub.core"
 local release = require "phub.internal.release"
 
-local records = {}
+local records = { INCARNATION = "I" } -- exists if lua/phub/actor/records.lua has any record
 
 ---@class phub.once.records  the result of a module's `changed_records`
 ---@field values table<string, any>  by the name of the record; false removes the record
@@ -21,7 +21,7 @@ local next = core.unordered_next
 function records.take(self)
   local changes = self.module.changed_records and self.module.changed_records(self.state)
   if changes and not release.require(self.hub, release.V0_4) then
-    self:log("info", "waits to save its rows until no node runs release 0.3.0")
+    self:log("info", "waits to save its rows or tasks until no node runs release 0.3.0")
     repeat core.sleep(POLL_MS) until release.require(self.hub, release.V0_4)
   end
   return changes
@@ -38,8 +38,11 @@ end
 --- Removes all such records, atomically with the next save. The register may outlive the state, and hold another one.
 ---@param self phub.once.instance
 function records.remove_all(self)
-  if not core.once_saved_record(self.pid, SUMMARY) then return end
-  self:put(SUMMARY, nil)
+  local has_rows = core.once_saved_record(self.pid, SUMMARY)
+  local has_incarnation = core.once_saved_record(self.pid, records.INCARNATION)
+  if not has_rows and not has_incarnation then return end
+  if has_rows then self:put(SUMMARY, nil) end
+  if has_incarnation then self:put(records.INCARNATION, nil) end
   for _, name in ipairs(core.once_row_names(self.pid)) do self:put(name, nil) end
 end
 

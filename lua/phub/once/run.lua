@@ -45,6 +45,10 @@ local runs = {}
 ---@field has_spawned? true  or has signalled a process, which a rehearsal could not mute
 ---@field set_in_step? string  while rehearsals are on: a variable that the function of a step has set
 ---@field interruption? phub.interruption  ends its GET or streamed request
+---@field is_task? true  a cancel may interrupt it, and its sleeps delay no stop
+---@field is_idle? true  it is in a wait that delays no stop
+---@field unsaved_sleep? number  ms for which it has slept since a sleep was last committed
+---@field traceback? string  of an error that a task has raised
 ---@field rehearses? phub.once.run  of a rehearsal: the run that it repeats
 ---@field difference? phub.once.difference  of a rehearsal that has diverged
 local Run = {}

@@ -32,7 +32,7 @@ function shutdown.end_step(self, run, entry)
   self:spawn(function()
     core.sleep(SAVE_MS)
     if is_latest() and self.dirty_at then self:checkpoint() end
-    if is_latest() then core.once_set_activity(self.pid, "callback") end
+    if is_latest() and not run.is_idle then core.once_set_activity(self.pid, "callback") end
   end)
 end
 

@@ -1,0 +1,46 @@
+-- A task's side of the fence. Its messages to the owner carry the task's id, and no spec, so they never create the owner.
+local cancels = require "phub.once.cancels"
+local context = require "phub.actor.context"
+local core = require "phub.core"
+local jobs = require "phub.actor.tasks.jobs"
+local notes = require "phub.once.notes"
+local registry = require "phub.actor.registry"
+local waits = require "phub.once.waits"
+
+local fence = {}
+
+--- The job that is running in this process, if this actor is its owner.
+---@param def phub.actor.definition
+---@param id string
+---@return phub.actor.job?
+function fence.job_for(def, id)
+  if not def.members.tasks and not core.unordered_next(def.tasks) then return nil end
+  local instance = notes.server()
+  local job = context.is_instance(instance) and instance.job
+  return job and jobs.owner_id(job) == id and job or nil
+end
+
+---@param job phub.actor.job
+---@param message phub.actor.message
+---@return true?
+---@return phub.error?
+function fence.cast(job, message)
+  message.task, notes.server().has_cast_to_owner = job.task, true
+  return core.hub_cast(registry.HUB, jobs.owner_id(job), message)
+end
+
+--- Returns the owner's reply. Raises `cancelled` if the owner does not list the task.
+---@param job phub.actor.job
+---@param message phub.actor.message
+---@param options? table|number  of a call from a step
+---@return phub.actor.reply?
+---@return phub.error?
+function fence.call(job, message, options)
+  message.task = job.task
+  local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, options)
+  if not (reply and reply.cancelled or err and err.code == "no_child") then return reply, err end
+  if context.current() then waits.note_cancel() end -- a replay skips a step
+  error(cancels.error(), 0)
+end
+
+return fence

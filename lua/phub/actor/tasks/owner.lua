@@ -1,0 +1,90 @@
+-- The owner's side of tasks: it lists their ids, starts and cancels them with its commits, and checks their messages.
+local context = require "phub.actor.context"
+local core = require "phub.core"
+local jobs = require "phub.actor.tasks.jobs"
+local mistakes = require "phub.actor.mistakes"
+local records = require "phub.actor.records"
+local schema = require "phub.internal.schema"
+local waits = require "phub.once.waits"
+
+local owner = {}
+
+---@class phub.actor.task_changes  of the running method
+---@field started phub.actor.job[]
+---@field cancelled string[]  ids
+---@field is_new table<string, true>  the ids of `started`
+
+--- The method in a task's last message. No program's method has such a name.
+owner.ENDED = "phub.task_ended"
+
+local TASKS = "tasks" -- the group of records: the name of the function, by id
+local CANCELLED, DONE = { cancelled = true }, {}
+
+local function changes_of(instance)
+  instance.task_changes = instance.task_changes or { started = {}, cancelled = {}, is_new = {} }
+  return instance.task_changes
+end
+
+--- actor.task
+---@param name string
+---@param ... any
+---@return string id
+function owner.start(name, ...)
+  local instance = context.expect "task"
+  jobs.function_of("task", instance.def, name)
+  local packed, err = core.once_pack(table.pack(...), "arguments")
+  if not packed then mistakes.raise("actor.task: %s", err.message) end
+  local id, changes, type_name = jobs.new_id(instance), changes_of(instance), instance.def.name
+  records.put(instance, TASKS, id, name)
+  changes.is_new[id] = true
+  table.insert(changes.started, { type = type_name, owner = select(2, core.once_child()):sub(#type_name + 2),
+    incarnation = records.incarnation(instance), task = id, name = name, arguments = core.once_unpack(packed) })
+  return id
+end
+
+--- actor.cancel_task
+---@param id string?
+---@return boolean
+function owner.cancel(id)
+  local instance = context.expect "cancel_task"
+  if id ~= nil and type(id) ~= "string" then
+    mistakes.raise("actor.cancel_task: the result of actor.task expected, got %s", schema.show(id))
+  end
+  if not id or not records.get(instance, TASKS, id) then return false end
+  records.put(instance, TASKS, id, nil)
+  local changes = changes_of(instance)
+  if not changes.is_new[id] then table.insert(changes.cancelled, id) end
+  return true
+end
+
+--- Sends the starts and cancels of a method that has returned, and has left an actor.
+---@param instance phub.actor.instance
+function owner.finish(instance)
+  local changes = changes_of(instance)
+  for _, job in ipairs(changes.started) do
+    if records.get(instance, TASKS, job.task) then jobs.start(job.task, job) end
+  end
+  for _, id in ipairs(changes.cancelled) do waits.cancel(jobs.child_id(instance.def.name, id)) end
+end
+
+--- The fence. Returns the reply to a task's message, unless its method may run.
+---@param instance phub.actor.instance
+---@param message phub.actor.message
+---@return table?
+function owner.intercept(instance, message)
+  if not (instance.data and records.get(instance, TASKS, message.task)) then return CANCELLED end
+  if message[1] ~= owner.ENDED then return nil end
+  records.put(instance, TASKS, message.task, nil)
+  return DONE
+end
+
+--- The child ids of the tasks that the calling actor has saved.
+---@param def phub.actor.definition
+---@return string[]
+function owner.child_ids(def)
+  local ids = records.saved_keys(TASKS) --[[@as string[] ]]
+  for i, id in ipairs(ids) do ids[i] = jobs.child_id(def.name, id) end
+  return ids
+end
+
+return owner

@@ -1,0 +1,119 @@
+-- The hidden actor that runs one task, or one item of a map. A cast stores the job and a timer runs it, because a cast
+-- stays in its sender's outbox until its method has returned.
+local context = require "phub.actor.context"
+local core = require "phub.core"
+local errors = require "phub.internal.error"
+local fence = require "phub.actor.tasks.fence"
+local hidden = require "phub.actor.hidden"
+local hidden_specs = require "phub.actor.hidden_specs"
+local jobs = require "phub.actor.tasks.jobs"
+local messages = require "phub.actor.messages"
+local owner = require "phub.actor.tasks.owner"
+local program = require "phub.internal.program"
+local registry = require "phub.actor.registry"
+local server = require "phub.actor.server"
+local waits = require "phub.once.waits"
+
+local runner = {}
+
+local MAX_RESULT_BYTES = 1 << 20
+
+---@class phub.actor.item_outcome
+---@field result? any
+---@field error? phub.error
+
+---@class phub.actor.runner  the state
+---@field job phub.actor.job
+---@field outcome? phub.actor.item_outcome  while it waits to be reported
+local Runner = {}
+
+local function title(job)
+  return ("%s %s of %s"):format(job.index and ("item %d of the map"):format(job.index) or "the task", job.name,
+    jobs.owner_id(job))
+end
+
+---@param job phub.actor.job
+function Runner:start(job)
+  self.job = job
+  hidden.after(0, "run", title(job))
+end
+
+-- A task's last message follows its casts in their queue.
+local function finish(job, outcome)
+  if job.map then
+    hidden_specs.cast(job.map, "finish", job.index, outcome)
+  else
+    assert(fence.cast(job, messages.new(owner.ENDED)))
+  end
+  context.expect "delete".is_deleted = true
+end
+
+local function copy_result(job, value)
+  local packed, err = core.once_pack(value, "the result")
+  if packed and #packed <= MAX_RESULT_BYTES then return core.once_unpack(packed) end
+  error(("%s cannot return its result: %s"):format(title(job), err and err.message or "it exceeds 1 MiB"), 0)
+end
+
+---@return phub.actor.item_outcome
+local function outcome_of(def, job, ok, ...)
+  if not ok then
+    local err = ...
+    if not (errors.is(err) and err.code == "cancelled") then error(err, 0) end
+    return { error = core.error(err.code, err.message) }
+  end
+  local reply = messages.reply(...)
+  if reply.reason == nil then return { result = job.map and copy_result(job, reply[1]) } end
+  if job.map then return { error = messages.refusal(def, job.name, reply) } end
+  core.log("warn", ("hub %s: %s has refused: %s"):format(registry.HUB, title(job), core.text(reply.reason)))
+  return {}
+end
+
+function Runner:run()
+  local job, instance = self.job, context.expect "task"
+  local def = assert(registry.get(job.type))
+  local fn, arguments = jobs.function_of("task", def, job.name), core.copy(job.arguments)
+  instance.job, instance.task_function, instance.has_cast_to_owner = job, fn, false
+  local outcome =
+    outcome_of(def, job, waits.run_task(fn, def.class(job.owner), table.unpack(arguments, 1, arguments.n)))
+  instance.job = nil
+  if not (job.map and instance.has_cast_to_owner) then return finish(job, outcome) end
+  self.outcome = outcome
+  hidden.after(0, "report")
+end
+
+-- A call waits for the earlier casts to its target. So the task cannot end, and lose its id, before they have run.
+function Runner:report()
+  if self.job.map then core.hub_call(registry.HUB, jobs.owner_id(self.job), messages.PING) end
+  finish(self.job, self.outcome)
+end
+
+-- The timer was abandoned, has raised a refusal, or was cancelled while it was suspended.
+local function timer_discarded(instance, _, cause)
+  local data = instance.data
+  data.outcome = data.outcome or { error = cause or core.error("abandoned", "the item was abandoned") }
+  hidden.after(0, "report")
+end
+
+local function describe_message(value)
+  local timer = server.timer_message(value)
+  if timer and timer[1] == "run" then return timer[2] end
+  return server.describe_message(value)
+end
+
+local function place_of(instance) return program.place_of(instance.task_function or Runner.report) end
+
+---@return phub.once.task?
+local function describe_task(instance)
+  local job = instance.data and instance.data.job
+  return job and { owner = jobs.owner_id(job), name = job.name, index = job.index }
+end
+
+--- Declares the hidden type that runs the tasks of a program's type.
+---@param def phub.actor.definition
+function runner.declare(def)
+  hidden.declare(jobs.runner_type(def.name), Runner, { timer_discarded = timer_discarded,
+    describe_message = describe_message, place_of = place_of, describe_task = describe_task,
+    outlives_targets = true })
+end
+
+return runner
