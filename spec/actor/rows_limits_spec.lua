@@ -3,6 +3,7 @@
 -- timeout: 600
 -- An actor at the limits of rows survives a crash, a rolling restart and its deletion while its neighbours keep answering.
 local gateway = require "spec.support.gateway"
+local socket = require "socket"
 local servers = require "spec.support.servers"
 
 local ROWS, BYTES, BATCH, NEIGHBOURS = 100000, 660, 5000, 12
@@ -34,7 +35,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
         local key = { ["Idempotency-Key"] = "call " .. rounds }
         repeat
           local connection <close> = node:connect():send("POST", "/shelf/full/" .. method, arguments, key)
-          repeat call_neighbours(node) until connection:has_input()
+          repeat call_neighbours(node) until socket.select({ connection.socket }, nil, 0.2)[1]
           status, result = connection:response()
         until status ~= 504 and status ~= 503
         return result
