@@ -46,7 +46,7 @@ local function call(def, spec, message, options)
   else
     reply, err = hub_call(registry.HUB, spec, message, keyed or options.timeout)
   end
-  if err then return nil, err end
+  if not reply then return nil, err end
   if reply.reason ~= nil then return nil, messages.refusal(def, message[1], reply) end
   return reply[1]
 end

@@ -22,8 +22,8 @@ local function misuse(text, ...) error(core.error("invalid_argument", text:forma
 -- The instance and its run, if this code is a callback of an exactly_once child, and outside of a step.
 local function current()
   local self = core.once_instance(core.self())
-  if not self then return reads.check_may_act() end
-  local run = self.exactly_once and self.run
+  if not self then reads.check_may_act() end
+  local run = self and self.exactly_once and self.run
   if run and run.phase ~= "stepping" then return self, run end
 end
 
