@@ -122,10 +122,11 @@ describe("a stream in a method", function()
     local s <close>, keys = start({ talk = function(self)
       local run = core.once_instance(core.self()).run
       local function attempt(...) table.insert(self.log, tostring(select(2, pcall(...)))) end
-      run.interruption = interruption.new()
+      local first = interruption.new()
+      run.interruption = first
       attempt(stream, function(line)
         table.insert(self.log, line)
-        if line == "b" then run.interruption:trigger "first" end
+        if line == "b" then first:trigger "first" end
       end)
       _G.assert(run.interruption == nil, "an interruption disarms the run, also in a replay")
       run.interruption = interruption.new()
