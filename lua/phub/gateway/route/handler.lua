@@ -80,7 +80,10 @@ end
 local function respond(route, request, account)
   if #request.body > LARGE_BODY then turns.spend(account) end -- the handler will probably decode the body
   local ok, returned = xpcall(route.handler, with_traceback, request)
-  if not ok then return refuse(failure_of(route, returned.raised, returned.traceback)) end
+  if not ok then
+    local caught = returned --[[@as table]]
+    return refuse(failure_of(route, caught.raised, caught.traceback))
+  end
   local is_valid, reply = turns.run(account, pcall, result.response, returned)
   if is_valid then return reply end
   log(route, "has returned no valid response: " .. core.text(reply))
