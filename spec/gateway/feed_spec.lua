@@ -56,6 +56,20 @@ describe("a feed", function()
     end
   end)
 
+  it("delivers small and large states", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    local sizes = cluster[1]:run(function()
+      local reader, seen = watch("probe", "a", "n"), {}
+      for i, size in ipairs { 10, 100000, 20 } do
+        assert(phub.actor "probe" "a":set(("x"):rep(size)))
+        process.sleep(2000)
+        seen[i] = #tostring(reader[#reader])
+      end
+      return seen
+    end)
+    assert.same({ 10, 100000, 20 }, sizes)
+  end)
+
   for name, storage in pairs { directories = false, PostgreSQL = "postgresql://simulated/phub" } do
     it("never goes backwards, and ends with the latest state, through faults with " .. name, function()
       testing.seeds(os.getenv "PHUB_SPEC_FULL" and 40 or 3, function()

@@ -78,7 +78,7 @@ local function deliver(self, packed, began)
   local is_large = packed and #packed > LARGE_BYTES
   local state, err, revision
   if is_large then
-    state, err, revision = turns.run(large_states, view.decode, self.def, packed)
+    state, err, revision = turns.run(large_states, view.decode, self.def, self.name, packed)
   else
     state, err, revision = view.decode(self.def, self.name, packed)
   end
