@@ -1,6 +1,7 @@
 -- Each budget of a user, the shares of the gateway's limits, and turns.
 local eventually = require "spec.support.eventually"
 local gateway = require "spec.support.gateway"
+local testing = require "phub.testing"
 
 local KIB, MIB = 1 << 10, 1 << 20
 local as = gateway.as
@@ -69,6 +70,29 @@ describe("a user's budget", function()
       end
       assert.is_true(admitted >= 5 and admitted <= 10, sub .. " " .. admitted)
     end
+  end)
+
+  it("bounds replies under keys that the gateway has counted, but the actor no longer stores", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = gateway.APP }
+    cluster[1]:run(function()
+      local settings = require "phub.gateway.settings"
+      local configure = settings.configure
+      function settings.configure() return configure { budgets = { key_bytes = MIB } } end
+    end)
+    local function count_admitted(bytes, lifetime)
+      local admitted = 0
+      for key = 1, 30 do
+        local reply = cluster[1]:request { path = "/probe/a/text", json = { bytes = bytes }, user = "ann",
+          headers = { ["Idempotency-Key"] = key, ["Phub-Key-Lifetime"] = lifetime } }
+        if reply.status == 200 then admitted = admitted + 1 end
+      end
+      return admitted
+    end
+    assert.equal(30, count_admitted(1, 60))
+    assert.equal(0, count_admitted(2, 3600)) -- key_reused, which stores nothing
+    cluster:sleep(600000)
+    local admitted = count_admitted(100 * KIB, 3600)
+    assert.is_true(admitted >= 10 and admitted <= 12, admitted)
   end)
 
   it("bounds calls in progress, and their memory", function()

@@ -28,7 +28,8 @@ function backlog.hold(lease, def, name, bytes, waited)
   held:add("call_bytes", bytes)
   local pid = core.spawn(function()
     local _ <close> = held
-    waits.call(held, waits.NO_CLIENT, calls.ping, def, name, MAX_HOLD_MS - waited)
+    local _ <close> = waits.begin(held, waits.NO_CLIENT, core.self())
+    calls.ping(def, name, MAX_HOLD_MS - waited)
   end)
   if not pid then held:close() end
 end

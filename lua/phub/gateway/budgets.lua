@@ -39,7 +39,8 @@ Budgets.__index = Budgets
 ---@field number integer  identifies the account to the HTTP server
 ---@field is_backend boolean
 ---@field largest_reply integer  bytes; the estimate for replies that have not arrived (call.lua)
----@field keys? table<integer, number>  for stored_keys.lua
+---@field keys? table<integer, number>  for stored_keys.lua: when they expire, by fingerprint
+---@field replies? table<integer, integer>  for stored_keys.lua: the bytes that were counted for their replies
 ---@field readers? phub.gateway.readers  for view.lua
 ---@field package id any
 ---@field package leases integer

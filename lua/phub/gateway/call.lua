@@ -95,7 +95,7 @@ end
 local function count_reply(lease, key, outcome, failed)
   local account, status = lease.account, failed and failed.status
   local bytes = status == 504 and account.largest_reply or size_of(outcome)
-  if key and status ~= 503 then stored_keys.count(lease, key, bytes) end
+  if key and status ~= 503 then stored_keys.count(lease, key, bytes, status == 504) end
   account.largest_reply = math.max(account.largest_reply, bytes)
 end
 
@@ -114,7 +114,8 @@ local function invoke(lease, wanted, args, options)
   end
   if denial then return nil, denial end
 
-  local result, err = waits.call(lease, id, calls.invoke, def, wanted.name, wanted.method, args, options)
+  local _ <close> = waits.begin(lease, id, core.self())
+  local result, err = calls.invoke(def, wanted.name, wanted.method, args, options)
   local failed = err and failure.of_call(err)
   if not account.is_backend then count_reply(lease, key, err or result, failed) end
   if not err then return result end

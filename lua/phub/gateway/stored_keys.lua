@@ -8,6 +8,7 @@ local stored_keys = {}
 
 local KEY_BYTES = 200    -- of a record and its fingerprint, without the key and the reply
 local ACTOR_BYTES = 4096 -- a key keeps a child in memory, even if the actor does not exist
+local SMALL_REPLY = 512  -- bytes; the sizes of larger replies are remembered
 local STEPS = 8          -- a key is counted for up to an eighth longer than its lifetime
 local RELEASES = 1000    -- of accounts, between two yields
 local SEED = core.once_random()
@@ -30,9 +31,9 @@ local function release_at(due)
   local expired, count = batches[due] or {}, 0
   batches[due] = nil
   for account, batch in pairs(expired) do
-    local expiries = assert(account.keys)
+    local expiries, replies = assert(account.keys), assert(account.replies)
     for _, fingerprint in ipairs(batch) do
-      if (expiries[fingerprint] or 0) <= due then expiries[fingerprint] = nil end
+      if (expiries[fingerprint] or 0) <= due then expiries[fingerprint], replies[fingerprint] = nil, nil end
     end
     batch.lease:close()
     count = count + 1
@@ -79,22 +80,27 @@ function stored_keys.reserve(lease, id, text, lifetime)
   return key, lease:take("key_bytes", key.bytes + account.largest_reply)
 end
 
---- Counts the key of a call that may have run. Call it before `largest_reply` is updated.
+--- Counts the key of a call that may have run.
+---
+--- A repetition with a larger reply may have been new to the actor: an earlier attempt can be refused without storing its
+--- key. So it is counted again, and beyond the budget it ends the exemption of the user's repetitions.
 ---@param lease phub.gateway.lease  of the call
 ---@param key phub.gateway.key
 ---@param reply_bytes integer
-function stored_keys.count(lease, key, reply_bytes)
+---@param is_estimate boolean  the outcome is unknown
+function stored_keys.count(lease, key, reply_bytes, is_estimate)
   local account = lease.account
-  local is_repeated = is_counted(account, key.name)
-  -- An earlier attempt with an unknown outcome was counted with an estimate.
-  local bytes = is_repeated and reply_bytes - account.largest_reply or key.bytes + reply_bytes
-  if bytes <= 0 then return end
-  local batch, expiry, expiries = batch_for(lease, key.lifetime), core.now() + key.lifetime, account.keys or {}
-  account.keys = expiries
-  batch.lease:add("key_bytes", bytes)
-  if is_repeated then return end
+  if is_counted(account, key.name) then
+    if is_estimate or reply_bytes <= (account.replies[key.name] or SMALL_REPLY) then return end
+    if not account:is_within_budget "key_bytes" then account.keys, account.replies = nil, nil end
+  end
+  local batch, expiry = batch_for(lease, key.lifetime), core.now() + key.lifetime
+  local expiries, replies = account.keys or {}, account.replies or {}
+  account.keys, account.replies = expiries, replies
+  batch.lease:add("key_bytes", key.bytes + reply_bytes)
   if not is_counted(account, key.actor) then batch[#batch + 1], expiries[key.actor] = key.actor, expiry end
   batch[#batch + 1], expiries[key.name] = key.name, expiry
+  replies[key.name] = reply_bytes > SMALL_REPLY and reply_bytes or nil
 end
 
 return stored_keys

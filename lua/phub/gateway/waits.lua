@@ -12,20 +12,18 @@ waits.NO_CLIENT = ""
 ---@type table<phub.gateway.budgets, table<phub.pid, string>>  by gateway and process: the actor's id
 local waiting = setmetatable({}, { __mode = "k" })
 
---- Returns the two results of fn(...), which calls this actor.
+local Wait = { __close = function(wait) wait.processes[wait.pid] = nil end }
+
+--- Notes that a process waits for this actor, until the result is closed.
 ---@param lease phub.gateway.lease
 ---@param id string
----@param fn function
----@return any
----@return phub.error?
-function waits.call(lease, id, fn, ...)
-  local gateway, pid = lease.account.budgets, core.self()
+---@param pid phub.pid
+---@return table
+function waits.begin(lease, id, pid)
+  local gateway = lease.account.budgets
   local processes = waiting[gateway] or {}
   waiting[gateway], processes[pid] = processes, id
-  local ok, result, err = pcall(fn, ...)
-  processes[pid] = nil
-  if not ok then error(result, 0) end
-  return result, err
+  return setmetatable({ processes = processes, pid = pid }, Wait)
 end
 
 -- The end of a request's process closes its connection. That tells the client, truly, that the outcome is unknown.
