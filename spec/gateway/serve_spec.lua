@@ -111,15 +111,22 @@ describe("phub serve", function()
         actor.step("run", function() io.stderr:write "running\n" process.sleep(300) end)
         return "done"
       end
+      require "phub.gateway".route("POST /hook", function()
+        io.stderr:write "hooked\n"
+        return { json = assert(Job("a", { timeout = 600000 }):run()) }
+      end)
     ]])
     local node = gateway.run { app = file, gateway = "timeout = 600000" }
     local failing = node:connect():send("POST", "/job/a/fail", "", { ["Idempotency-Key"] = "k" })
     node.process:expect_error("is suspended", gateway.MS)
+    local routed = node:connect():send("POST", "/hook")
+    node.process:expect_error("hooked", gateway.MS)
     local running = node:connect():send("POST", "/job/b/run")
     node.process:expect_error("running", gateway.MS)
     node.process:signal "term"
     assert.same({ 200, "done" }, { table.unpack({ running:response() }, 1, 2) })
     assert.is_nil(failing:response())
+    assert.is_nil(routed:response())
     assert.is_table(node.process:wait(gateway.MS))
   end)
 
@@ -147,6 +154,16 @@ describe("phub serve", function()
       assert.equal(404, visitor:get("/" .. path), path)
     end
     assert.equal(401, (visitor:get "/counter/a"))
+  end)
+
+  it("judges the name of a static file in linear time", function()
+    local is_name, long = require "phub.gateway.private_files".is_name, ("a"):rep(15000)
+    local function cost(path, times)
+      local began = os.clock()
+      for _ = 1, times do assert.is_false(is_name(path)) end
+      return os.clock() - began
+    end
+    assert.is_true(cost("/" .. long .. "/x", 1) < cost("/x/" .. long, 100))
   end)
 
   it("serves no backups of Lua files and no private keys, but certificates and assets with similar names", function()

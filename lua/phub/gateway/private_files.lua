@@ -25,7 +25,7 @@ function private.is_name(path)
   local extension = path:match "%.(%w+)$"
   if path:gsub("^/%.well%-known/", "/"):find "/%." or path:find "/hub%.db" then return true end
   if path:find "%.lua%.data/" or path:find "[~#]$" or BACKUPS[extension] then return true end
-  return not WEB_ASSETS[extension] and path:match "[^/]*$":find "%.luac?%f[^a-z]" ~= nil
+  return not WEB_ASSETS[extension] and path:match "^.*/(.*)":find "%.luac?%f[^a-z]" ~= nil
 end
 
 ---@param head string
@@ -37,10 +37,10 @@ local function has_private_key(head)
 end
 
 --- True for a file that contains a private key, or that is named like a key and does not show that it is public.
----@param path string  of a regular file
+---@param path string  of a regular file; absolute
 ---@return boolean
 function private.may_hold_key(path)
-  local name = path:lower():match "[^/]*$"
+  local name = path:lower():match "^.*/(.*)"
   local extension = name:match "%.(%w+)$"
   if WEB_ASSETS[extension] then return false end
   local file <close> = io.open(path, "rb")

@@ -1,6 +1,8 @@
 -- Applies `max_calls` to the calls of a route's handler, and keeps its keys apart from those of users and backends.
 local backlog = require "phub.gateway.backlog"
+local call = require "phub.gateway.call"
 local core = require "phub.core"
+local waits = require "phub.gateway.waits"
 
 local TIMEOUT_MS = 5000 -- of a call without that option
 local MAX_PAUSE_MS = 100
@@ -33,23 +35,27 @@ local function escape(key)
   return is_reserved and "route:" .. key or key
 end
 
+--- Runs in the request's process, and the result in the handler's.
 ---@param request_lease phub.gateway.lease
 ---@param bytes integer  the estimated memory of a call
 ---@return phub.actor.guard
 return function(request_lease, bytes)
+  local request_pid = core.self()
   return function(send, def, spec, message, options)
     local lease <close> = request_lease:fork()
+    local _ <close> = waits.begin(lease, spec.id, request_pid)
     local began, timeout = core.now(), options.timeout or TIMEOUT_MS
     local denial = await_room(lease, spec.id, began + timeout)
     if denial then return nil, core.error("busy", denial.error.message) end
     local pending <close> = setmetatable({
-      lease = lease, def = def, name = spec.id:sub(#def.name + 2), bytes = bytes, began = began, is_queued = true,
+      lease = lease, def = def, name = spec.id:sub(#def.name + 2), bytes = bytes, began = began,
+      is_queued = not call.is_reader(def, message[1]), -- a reader does not wait in the mailbox
     }, Pending)
     local adjusted = {}
     for name, value in next, options do adjusted[name] = value end
     adjusted.key, adjusted.timeout = escape(options.key), math.max(began + timeout - core.now(), 0)
     local result, err = send(def, spec, message, adjusted)
-    pending.is_queued = err ~= nil and backlog.may_be_queued(err)
+    pending.is_queued = pending.is_queued and err ~= nil and backlog.may_be_queued(err)
     return result, err
   end
 end
