@@ -113,6 +113,18 @@ describe("a method whose journal has the version of 0.3.0", function()
     s.node:run(function() require "phub.once.journal".version = function() return 2 end end)
     assert.same({ { 1, 0 }, "[0.10000000000000001,0.30000000000000004,[]]", false }, s:call("p", "script"))
   end)
+
+  it("packs an emptied JSON object as that release does, so that either can replay its calls", function()
+    local s <close> = stage.new { script = function()
+      local emptied = json.decode '{"a": 1}'
+      emptied.a = nil
+      local values = require "phub.once.values"
+      return values.pack({ emptied }, "message") == values.pack({ {} }, "message")
+    end }
+    assert.is_false(s:call("p", "script"))
+    s.node:run(function() require "phub.once.journal".version = function() return 2 end end)
+    assert.is_true(s:call("p", "script"))
+  end)
 end)
 
 it("a key of 0.3.0 matches although the floats in a JSON argument have become shorter", function()

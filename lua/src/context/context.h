@@ -152,6 +152,7 @@ struct lph_proc {
   bool unsaved : 1;      /* gen_server: a callback has failed, and may have changed its state */
   bool intercepted : 1;  /* its calls and sends go through lua/phub/once/intercept.lua */
   bool old_rules : 1;    /* gen_server: see lph_has_old_rules */
+  bool is_reader : 1;    /* it runs a reader of an actor, and has an lph_rare */
   bool has_records : 1;  /* gen_server: lph_rare.instance is set */
   bool ended : 1;        /* gen_server with exactly_once: its state has ended, with `terminate` */
   ph_pid parent;         /* who started it */
@@ -322,6 +323,20 @@ bool lph_is_own(const lph_ctx *ctx); /* false: this OS process is a fork of the 
 
 static inline lph_ctx *lph_proc_ctx(const lph_proc *lp) { /* not of one that has ended */
   return lp->p->sys->host.ctx;
+}
+
+static inline bool lph_is_intercepted(const lph_ctx *ctx) {
+  return ctx->cur->proc && ctx->cur->proc->intercepted;
+}
+
+static inline bool lph_is_journalled(const lph_ctx *ctx) { /* a callback with exactly_once runs */
+  return lph_is_intercepted(ctx) && ctx->cur->proc->p && ctx->cur->proc->p->exactly_once;
+}
+
+/* True in a callback whose journal 0.3.0 has begun, or may have to replay. `next`, `table.sort`,
+ * phub.json and the packing of values then give the results of that release. */
+static inline bool lph_has_old_rules(const lph_ctx *ctx) {
+  return lph_is_journalled(ctx) && ctx->cur->proc->old_rules;
 }
 
 #endif

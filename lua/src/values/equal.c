@@ -29,8 +29,9 @@ static bool equals_items(lph_ctx *ctx, lua_State *L, ph_reader *r, const ph_toke
 }
 
 /* Decoded JSON objects are marked by the width of their map's header, where that is possible. */
-static int packed_kind(int kind, const ph_token *header) {
-  bool can_mark = header->type == PH_T_MAP ? header->len <= LPH_MAX_DECODED_PAIRS : !header->len;
+static int packed_kind(const lph_ctx *ctx, int kind, const ph_token *header) {
+  bool can_mark = header->type == PH_T_MAP ? header->len <= LPH_MAX_DECODED_PAIRS
+                                           : !header->len && !lph_has_old_rules(ctx);
   return kind == LPH_KIND_JSON_DECODED && !can_mark ? LPH_KIND_PLAIN : kind;
 }
 
@@ -47,7 +48,7 @@ static bool equals_table(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
   }
   if (header.type != PH_T_ARRAY && header.type != PH_T_MAP) return false;
   if (*tag == LPH_MAP32 && header.len <= LPH_MAX_DECODED_PAIRS) kind = LPH_KIND_JSON_DECODED;
-  int own_kind = packed_kind(lph_table_kind(ctx, L, -1), &header);
+  int own_kind = packed_kind(ctx, lph_table_kind(ctx, L, -1), &header);
   return own_kind >= 0 && (uint64_t)own_kind == kind && equals_items(ctx, L, r, &header, depth);
 }
 

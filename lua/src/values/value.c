@@ -360,7 +360,7 @@ static int pack_plain(packer *pk, int idx, bool is_decoded, int depth) {
   int rc = shape(pk->L, idx, &n, &array);
   if (rc < 0) return refuse(pk->ctx, rc, "larger than max_message");
   if ((rc = check_room(pk, n)) < 0) return rc;
-  if (is_decoded && n == 0) array = false;
+  if (is_decoded && n == 0) array = lph_has_old_rules(pk->ctx); /* a replay compares messages */
   return array ? pack_array(pk, idx, n, depth) : pack_map(pk, idx, n, is_decoded, depth);
 }
 
