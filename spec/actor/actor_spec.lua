@@ -104,7 +104,7 @@ describe("a method", function()
   end)
 
   on_node("announces changes only, and its actor is read while it sleeps", function()
-    phub.topic.subscribe(require "phub.actor.notices".topic "wallet:ann")
+    phub.topic.subscribe(states.topic(registry.get "wallet", "ann"))
     Wallet "ann":get()
     assert(calls.ping(registry.get "wallet", "ann", 1000))
     assert.is_nil(phub.process.receive(100))

@@ -157,7 +157,7 @@ describe("a node without actors or HTTP", function()
       local phub = require "phub"
       assert(phub.node.start { name = "plain@127.0.0.1" })
       assert(phub.start_link { hub_id = "h" })
-      assert(require "phub.peer.ask".answer { "status" } and phub.metrics())
+      assert(require "phub.inspect.answers".answer { "status" } and phub.metrics())
       local loaded = io.open "/proc/self/maps":read "a"
       for name in pairs(package.loaded) do loaded = loaded .. " " .. name end
       print(loaded:match "libcurl" or loaded:match "libjansson" or loaded:match "phub%.actor%S*") ]]

@@ -2,9 +2,16 @@
 local core = require "phub.core"
 local hub_states = require "phub.hub.states"
 local migration = require "phub.actor.migration"
+local notices = require "phub.actor.notices"
 local registry = require "phub.actor.registry"
 
 local states = {}
+
+--- The topic that gets a notice after each change of the actor's state.
+---@param def phub.actor.definition
+---@param name string|integer
+---@return string
+function states.topic(def, name) return notices.topic(registry.id(def, name)) end
 
 --- Makes `self` of a saved state. Raises if the state is no table.
 ---@param def phub.actor.definition

@@ -241,4 +241,7 @@ end
 -- What every node answers. The layers above add their questions with ask.handle.
 inspect.questions = questions
 
+--- Answers one of these questions, or one of a layer above, in the calling process.
+inspect.answer = ask.answer
+
 return inspect
