@@ -63,7 +63,7 @@ function calls.send(def, spec, message, options)
     if job then return fence.cast(job, message) end
     return hub_cast(registry.HUB, spec, message)
   end
-  local guard = next(guards) and guards[core.self()]
+  local guard = core.unordered_next(guards) and guards[core.self()]
   if guard then return guard(call, def, spec, message, options) end
   return call(def, spec, message, options)
 end
