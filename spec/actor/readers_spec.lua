@@ -235,6 +235,68 @@ describe("on one node", function()
   end)
 end)
 
+describe("a reader", function()
+  after_each(folders.remove)
+
+  local function shelf(options)
+    local folder = options.folder or folders.new()
+    return testing.cluster { nodes = 1, setup = function()
+      local Shelf = actor("shelf", { rows = { books = {} }, reads = { "order", "watch" },
+        state_version = options.version, migrate_state = function() error "cannot migrate" end })
+      function Shelf:fill()
+        for i = 1, 50 do self["book" .. i] = i % 2 end
+        actor.rows "books":append "first"
+      end
+      function Shelf.fail() error "as planned" end
+      local function order(self)
+        local by_pairs, by_next = {}, {}
+        for name in pairs(self) do by_pairs[#by_pairs + 1] = name end
+        for name in next, self do by_next[#by_next + 1] = name end
+        table.sort(by_next, function(a, b) return self[a] < self[b] end)
+        return { by_pairs, by_next }
+      end
+      Shelf.order, Shelf.order_in_method = order, order
+      actor("sign", { state = { a1 = 1, b2 = 1, c3 = 0, d4 = 0, e5 = 1, f6 = 0 }, reads = { "order" } }).order = order
+      function Shelf.watch()
+        for _ = 1, 200 do
+          phub.process.sleep(0)
+          _G.assert(actor.rows "books":get(1) == "first")
+        end
+      end
+      actor.start { storage = folder }
+    end }
+  end
+
+  it("traverses and sorts as a method does, also on a node where no actor has run", function()
+    local c <close> = shelf {}
+    assert.same({ { "a1", "b2", "c3", "d4", "e5", "f6" }, { "c3", "d4", "f6", "a1", "b2", "e5" } },
+      call(c[1], "sign:a", "order"))
+    call(c[1], "shelf:a", "fill")
+    assert.same(assert(call(c[1], "shelf:a", "order_in_method")), call(c[1], "shelf:a", "order"))
+  end)
+
+  it("keeps its rows while a failing method restarts the actor", function()
+    local c <close> = shelf {}
+    call(c[1], "shelf:a", "fill")
+    assert.same({ true }, { c[1]:run(function()
+      phub.process.spawn(function()
+        for _ = 1, 5 do actor "shelf" "a":fail() end
+      end)
+      return actor "shelf" "a":watch()
+    end) })
+  end)
+
+  it("says that its actor cannot start", function()
+    local folder = folders.new()
+    do
+      local old <close> = shelf { folder = folder }
+      call(old[1], "shelf:a", "fill")
+    end
+    local c <close> = shelf { folder = folder, version = 2 }
+    assert.matches("does not run %(state%)", select(2, call(c[1], "shelf:a", "order")).message)
+  end)
+end)
+
 describe("the options reads and created_by", function()
   it("must list methods", function()
     assert.error_matches(function() actor("bad_reads", { reads = { get = true } }) end, "a list of names of methods")

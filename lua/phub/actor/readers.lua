@@ -66,17 +66,23 @@ end
 
 -- ---- On the actor's node
 
---- The reader's outcome on the state as last saved, which may be uncommitted. nil if that state has ended meanwhile.
+--- The reader's outcome on the state as last saved, which may be uncommitted. nil if the read has to be repeated.
+---
+--- The snapshot of the rows is taken together with the state, because migrate_state and the reader may be preempted. The
+--- snapshot reads through the actor's process, so it is lost if a rollback restarts that process or the actor is deleted.
 ---@param child phub.once.instance
 local function read_saved(child, def, name, message)
-  local instance, packed = child.state, core.once_saved_state(child.pid)
-  local data = packed and states.decode(def, name, packed)
+  local instance, pid = child.state, child.pid
+  local packed = core.once_saved_state(pid)
+  if not packed then return nil end
+  local has_rows = def.rows and not child.ended
+  if has_rows then instance.store = instance.store or stores.new(pid) end
+  local reader = new_reader(def, name, message, has_rows and instance.store or nil)
+  local _ <close> = has_rows and instance.store:keep_for(reader.transaction) or nil
+  local data = states.decode(def, name, packed)
   if data == nil then return nil end
-  if data and def.rows then instance.store = instance.store or stores.new(child.pid) end
-  local reader = new_reader(def, name, message, data and instance.store or nil)
-  local _ <close> = data and def.rows and instance.store:keep_for(reader.transaction) or nil
   local ok, result = run(reader, data, message)
-  if data and (child.state ~= instance or not child:is_alive()) then return nil end -- its rows may be gone
+  if has_rows and (child.state ~= instance or core.once_instance(pid) ~= child) then return nil end
   return outcome_of(reader, message, ok, result)
 end
 
@@ -130,7 +136,7 @@ end
 ---@return phub.once.outcome?
 ---@return phub.error?
 local function read(def, name, body, timeout)
-  local id, deadline = registry.id(def, name), core.now() + timeout
+  local id, deadline, cause = registry.id(def, name), core.now() + timeout, nil
   local function left() return math.max(deadline - core.now(), 0) end
   repeat
     if not core.is_alive(registry.HUB) then return nil, core.error("not_alive", "the hub of actors does not run") end
@@ -138,10 +144,14 @@ local function read(def, name, body, timeout)
     if not outcome and left() > 0 then outcome, err = read_fetched(def, name, body, left()) end
     if outcome then return outcome end
     if err and err.code == "partitioned" then return nil, err end
-    if err or core.get_pid(registry.HUB, id) or not core.child_await(registry.HUB, id, left()) then
-      core.sleep(POLL_MS) end
+    local is_woken = false
+    if not err and not core.get_pid(registry.HUB, id) then
+      is_woken, err = core.child_await(registry.HUB, id, left())
+    end
+    if not is_woken then core.sleep(POLL_MS) end
+    cause = err or cause
   until left() == 0
-  return nil, core.error("timeout", "the reader has not answered in time")
+  return nil, core.error("timeout", "the reader has not answered in time" .. (cause and ": " .. cause.message or ""))
 end
 
 --- Calls a reader from outside a method. Returns its reply.

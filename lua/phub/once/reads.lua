@@ -17,8 +17,7 @@ local Process = { __close = function(self)
 end }
 
 --- Runs fn in a process of its own, which is killed after `timeout` ms or with the caller. Returns fn's first result,
---- or
---- nil if there is none in time. fn must not raise.
+--- or nil if there is none in time. fn must not raise.
 ---@param fn fun(): any
 ---@param timeout number
 ---@return any
@@ -39,12 +38,14 @@ local function end_passive(pid, ...)
   return ...
 end
 
---- xpcall for a program's code inside `reads.perform`. A call, a send or a request raises an error.
+--- xpcall for a program's code inside `reads.perform`. A call, a send or a request raises an error. `pairs`, `next` and
+--- `table.sort` work as in a callback, so that the result does not depend on the node.
 ---@param fn function
 ---@param handler function
 ---@return boolean, any ...
 function reads.call_passively(fn, handler)
   local pid = core.self()
+  core.once_begin_reader()
   passive[pid] = true
   core.once_intercept(true)
   return end_passive(pid, xpcall(fn, handler))

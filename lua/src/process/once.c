@@ -119,10 +119,9 @@ void lph_once_release(lph_proc *lp) {
   if (!rare) return;
   ph_bytes_unref(ctx->env, rare->saved);
   lph_slot_drop(ctx, rare->instance);
-  lph_slot_drop(ctx, rare->cursors);
   ph_bytes_unref(ctx->env, rare->args);
   rare->saved = rare->args = NULL;
-  rare->instance = rare->cursors = 0;
+  rare->instance = 0;
   lp->has_records = false;
 }
 

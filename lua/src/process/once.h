@@ -31,23 +31,14 @@ void lph_once_release(lph_proc *lp);
 
 /* ---- Functions that a callback calls */
 
-static inline bool lph_is_intercepted(const lph_ctx *ctx) {
-  return ctx->cur->proc && ctx->cur->proc->intercepted;
-}
-
-static inline bool lph_is_journalled(const lph_ctx *ctx) { /* a callback with exactly_once runs */
-  return lph_is_intercepted(ctx) && ctx->cur->proc->p && ctx->cur->proc->p->exactly_once;
-}
-
-/* True in a callback whose journal 0.3.0 has begun, or may have to replay. `next`, `table.sort` and
- * phub.json then give the results of that release. */
-static inline bool lph_has_old_rules(const lph_ctx *ctx) {
-  return lph_is_journalled(ctx) && ctx->cur->proc->old_rules;
+static inline bool lph_is_reader(const lph_ctx *ctx) {
+  return lph_is_intercepted(ctx) && ctx->cur->proc->is_reader;
 }
 
 /* True if `next` and `table.sort` have to give the same results on every node. */
 static inline bool lph_is_ordered(const lph_ctx *ctx) {
-  return ctx->has_once && !ctx->closing && lph_is_journalled(ctx) && !ctx->cur->proc->old_rules;
+  if (!ctx->has_once || ctx->closing) return false;
+  return lph_is_journalled(ctx) ? !ctx->cur->proc->old_rules : lph_is_reader(ctx);
 }
 
 /* Calls the function `name` of phub.once.intercept with f, followed by the arguments. As lph_wait.

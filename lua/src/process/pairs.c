@@ -161,7 +161,8 @@ static int pairs(lua_State *L) {
   luaL_checkany(L, 1);
   bool is_plain = lua_istable(L, 1) && luaL_getmetafield(L, 1, "__pairs") == LUA_TNIL;
   lua_settop(L, 1);
-  if (is_plain && ctx->has_once && !ctx->closing && lph_is_journalled(ctx)) return sorted_pairs(L);
+  if (is_plain && ctx->has_once && !ctx->closing && (lph_is_journalled(ctx) || lph_is_reader(ctx)))
+    return sorted_pairs(L);
   if (is_plain && !lua_isnil(L, lua_upvalueindex(NEXT))) {
     lua_pushvalue(L, lua_upvalueindex(NEXT));
     lua_pushvalue(L, 1);
@@ -194,7 +195,7 @@ static void push_next(lua_State *L, int former) {
 
 enum { SOURCE = 1, PREVIOUS, CURSORS };
 
-static lph_rare *rare_of(const lph_ctx *ctx) { /* a process with a journal has one */
+static lph_rare *rare_of(const lph_ctx *ctx) { /* a callback and a reader have one */
   return PH_CONTAINER(ctx->cur->proc->foreign, lph_rare, foreign);
 }
 
@@ -312,6 +313,16 @@ static int begin_order(lua_State *L) {
   return 0;
 }
 
+/* begin_reader(): while the calling process is intercepted, it gets the order of a callback */
+static int begin_reader(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  lph_proc *lp = ctx->cur->proc;
+  if (!lp) return luaL_error(L, "the caller is no process");
+  if (!lph_foreign(ctx, lp)) return lph_raise(L, PH_ENOMEM, NULL);
+  lp->is_reader = ctx->has_once = true;
+  return 0;
+}
+
 static int has_old_rules(lua_State *L) {
   lua_pushboolean(L, lph_has_old_rules(lph_get(L)));
   return 1;
@@ -344,6 +355,7 @@ static void replace_next(lph_ctx *ctx, lua_State *L, int globals) {
 
 void lph_pairs_open(lph_ctx *ctx, lua_State *L) {
   static const luaL_Reg functions[] = {{"once_begin_order", begin_order},
+                                       {"once_begin_reader", begin_reader},
                                        {"once_has_old_rules", has_old_rules},
                                        {"unordered_next", unordered_next},
                                        {NULL, NULL}};

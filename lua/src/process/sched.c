@@ -29,7 +29,10 @@ lph_proc *lph_proc_new(lph_ctx *ctx, const ph_behaviour *bh, ph_pid parent) {
 }
 
 static void free_rare(lph_ctx *ctx, lph_proc *lp) {
-  if (lp->foreign) ph_free(ctx->env, PH_CONTAINER(lp->foreign, lph_rare, foreign));
+  if (!lp->foreign) return;
+  lph_rare *rare = PH_CONTAINER(lp->foreign, lph_rare, foreign);
+  lph_slot_drop(ctx, rare->cursors);
+  ph_free(ctx->env, rare);
   lp->foreign = NULL;
 }
 
