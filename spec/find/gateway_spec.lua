@@ -28,6 +28,11 @@ local APP = [[
   function Note:put(owner, rank, done)
     self.owner, self.rank, self.done, self.secret = owner, rank, done, "classified"
   end
+  require "phub.gateway".route("GET /found/{by}", function(request)
+    local user = request.user or assert(require "phub.gateway".verify(request.query.link))
+    local found, err = Note[request.params.by] { where = { owner = user.owner } }
+    return { json = found or err.message }
+  end)
   function Note:binary() return Note("\xFF"):put("binary", 0, false) end
 
   -- Finds can be held, and are counted meanwhile.
@@ -96,6 +101,16 @@ describe("the gateway's lists", function()
       local status, body = get(claims)
       assert.equal(400, status)
       assert.matches("the token's claim", body.error.message)
+    end
+  end)
+
+  it("leave a route no claim to take for a range either", function()
+    local function token_of(owner) return gateway.jwt { sub = "eve", exp = os.time() + 600, owner = owner } end
+    assert.equal(2, (select(2, node:get("/found/count?link=" .. token_of "ann"))))
+    for _, owner in ipairs { {}, { from = "" } } do
+      local token = token_of(owner)
+      assert.matches("the token's claim", (select(2, node:get("/found/find", { Authorization = "Bearer " .. token }))))
+      assert.matches("the token's claim", (select(2, node:get("/found/count?link=" .. token))))
     end
   end)
 

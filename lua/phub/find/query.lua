@@ -65,6 +65,24 @@ local RULES = {
   timeout = schema.ms,
 }
 
+local claims = setmetatable({}, { __mode = "k" }) ---@type table<table, true>
+
+--- Marks the tables in a token's claims, so that no query takes one for a range. A claim such as `"org": []` would be a
+--- range without bounds, and match every actor.
+---@param parent table
+function query.mark_claims(parent)
+  for _, value in next, parent do
+    if type(value) == "table" then
+      claims[value] = true
+      query.mark_claims(value)
+    end
+  end
+end
+
+---@param value any
+---@return boolean
+function query.is_claim(value) return claims[value] == true end
+
 ---@param field string
 ---@param wanted any
 ---@return phub.find.condition?, string? problem
@@ -72,6 +90,7 @@ local function condition_of(field, wanted)
   local condition = { field = field, equal = fields.normalise(wanted) }
   if condition.equal ~= nil then return condition end
   if type(wanted) ~= "table" then return nil, VALUE .. " expected" end
+  if claims[wanted] then return nil, "a single value expected, but the token's claim is an array or an object" end
   for key, bound in pairs(wanted) do
     if key ~= "from" and key ~= "below" then return nil, "a range has only the keys from and below" end
     if type(bound) == "boolean" then return nil, "a range has numbers or texts as its bounds" end
@@ -96,6 +115,7 @@ local function refuse(key, problem) return core.refuse("invalid_argument", key, 
 function query.plan(type_name, given)
   local key, message = schema.check(given, RULES)
   if key ~= nil then return refuse(fields.is_name(key) and key or "a key of the query", message) end
+  if claims[given.where] and not next(given.where) then return refuse("where", "the token's claim is empty") end
   local conditions = {}
   for field, wanted in pairs(given.where or {}) do
     if not fields.is_name(field) then return refuse("where", "the name of a field must be an identifier") end

@@ -76,29 +76,6 @@ local function respond(sub, config, def, wanted)
   end) or response.busy "too many lists are being read"
 end
 
----@param value any
----@param found table<table, true>
----@return table<table, true>  `found`, with all tables in `value`
-local function collect_tables(value, found)
-  if type(value) ~= "table" or found[value] then return found end
-  found[value] = true
-  for _, inner in pairs(value) do collect_tables(inner, found) end
-  return found
-end
-
---- A claim such as `"org": []` would be a range without bounds, and match every actor. Parameters are never tables.
----@param where? table
----@param of_token table<table, true>
----@return string? problem
-local function check_claims_in(where, of_token)
-  if of_token[where] and not next(where --[[@as table]]) then return "where: the token's claim is empty" end
-  for field, value in pairs(where or {}) do
-    if of_token[value] then
-      return ("where.%s: a single value expected, but the token's claim is an array or an object"):format(field)
-    end
-  end
-end
-
 --- Calls the list's function, and returns a copy of its query, or nil for a refusal. Raises if the application has made a
 --- mistake. A wrong value in a condition is likely to be the user's, and is refused later.
 ---@param list phub.find.list
@@ -112,7 +89,8 @@ local function query_of(list, user, args)
   assert(type(declared) == "table", "query must return a table or nil")
   for key, value in pairs(declared) do wanted[key] = value end
   local _, err = plan_of("", wanted)
-  if err and not err.key:find "^where%." then error(err.message, 0) end
+  local is_users_mistake = err and (err.key:find "^where%." or err.key == "where" and query.is_claim(wanted.where))
+  if err and not is_users_mistake then error(err.message, 0) end
   local is_shown = not wanted.order
   for _, name in ipairs(wanted.select) do is_shown = is_shown or wanted.order == name or wanted.order == "-" .. name end
   assert(is_shown, "select must include the field of order, because cursors reveal its values")
@@ -133,15 +111,12 @@ function lists.get(request, config, type_name, list_name)
   if not args then return response.bad_request(assert(problem)) end
   local after, limit = args.after, args.limit
   args.after, args.limit = nil, nil
-  local of_token = collect_tables(request.user, {})
   local ok, wanted = xpcall(query_of, debug.traceback, list, request.user, args)
   if not ok then
     core.log("error", ("gateway: the list %s of %s has failed: %s"):format(list_name, def.name, core.text(wanted)))
     return response.error(500, "list_failed", "the list has failed; the server's log has the reason", wanted)
   end
   if not wanted then return response.forbidden() end
-  problem = check_claims_in(wanted.where, of_token)
-  if problem then return response.bad_request(problem) end
   wanted.after, wanted.limit = after, math.min(limit or math.huge, wanted.limit)
   return respond(sub, config, def, wanted)
 end

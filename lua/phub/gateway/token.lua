@@ -3,6 +3,7 @@ local core = require "phub.core"
 local json = require "phub.json"
 local jwt = require "phub.gateway.jwt"
 local oidc = require "phub.gateway.oidc"
+local query = require "phub.find.query"
 
 local token = {}
 
@@ -42,14 +43,11 @@ local function is_signed(parts, secrets)
   return false
 end
 
---- Waits if a provider's token needs keys that the node has not fetched yet.
 ---@param text string
 ---@param verifier phub.gateway.verifier
----@param now number  seconds since 1970
----@return phub.gateway.user?
----@return string? problem  never quotes the token
----@return boolean? is_temporary  the token cannot be checked at the moment
-function token.verify(text, verifier, now)
+---@param now number
+---@return phub.gateway.user?, string? problem, boolean? is_temporary
+local function claims_of(text, verifier, now)
   local parts = jwt.split(text)
   if not parts then return nil, "the token is invalid" end
   local header = parts.header == HEADER and HEADER_FIELDS or jwt.decode(parts.header)
@@ -63,6 +61,19 @@ function token.verify(text, verifier, now)
   if problem then return nil, problem end
   if claims.aud ~= nil and not jwt.is_for(claims, verifier.audience) then return nil, FOR_ANOTHER_AUDIENCE end
   return claims
+end
+
+--- Waits if a provider's token needs keys that the node has not fetched yet.
+---@param text string
+---@param verifier phub.gateway.verifier
+---@param now number  seconds since 1970
+---@return phub.gateway.user?
+---@return string? problem  never quotes the token
+---@return boolean? is_temporary  the token cannot be checked at the moment
+function token.verify(text, verifier, now)
+  local claims, problem, is_temporary = claims_of(text, verifier, now)
+  if claims then query.mark_claims(claims) end
+  return claims, problem, is_temporary
 end
 
 return token
