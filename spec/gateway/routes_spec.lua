@@ -147,7 +147,15 @@ describe("a route", function()
   it("gives a raised phub error its usual status", function()
     local status, body = run(node, "assert(Account 'a':paid(-1))")
     assert.same({ 422, "negative" }, { status, body.error.reason })
-    assert.equal(400, (run(node, "assert(json.decode '{')")))
+    for code, expected in pairs {
+      ["assert(json.decode '[classified]')"] = { 400, "^invalid JSON: line 1, column %d+: invalid token$" },
+      ["assert(require 'phub.gateway'.form 'a=100%')"] = { 400, "percent%-encoded" },
+      ["assert(require 'phub.gateway'.verify('a.b', ('s'):rep(32)))"] = { 401, "the token is invalid" },
+    } do
+      status, body = run(node, code)
+      assert.equal(expected[1], status, code)
+      assert.matches(expected[2], body.error.message)
+    end
     assert.equal(504, (run(node, "assert(Account 'slow':paid(0)) assert(Account('slow', { timeout = 100 }):wait())")))
   end)
 

@@ -36,7 +36,15 @@ end
 
 -- Errors that no call of an actor causes, and that would otherwise count as an unknown outcome.
 local MISTAKES = { invalid_argument = true, invalid_option = true, cannot_wait = true }
-local BAD_INPUT = { invalid_json = "the JSON is invalid", invalid_form = "the form is invalid" }
+
+-- Errors that the request has probably caused.
+---@type table<string, fun(message: string): phub.gateway.failure>
+local BAD_INPUT = {
+  invalid_form = failure.bad_request,
+  invalid_token = function(message) return failure.new(401, "unauthorized", message) end,
+  -- The text may not be the sender's, so the answer quotes none of it.
+  invalid_json = function(message) return failure.bad_request("invalid JSON: " .. message:gsub(" near .*", "")) end,
+}
 
 --- The gateway's own response for a path with a route. Unlike its others, it has no header for CORS.
 ---@param reply phub.gateway.response
@@ -67,7 +75,7 @@ local function with_traceback(raised) return { raised = raised, traceback = debu
 ---@return phub.gateway.failure
 local function failure_of(route, raised, traceback)
   local code = errors.is(raised) and raised.code
-  if BAD_INPUT[code] then return failure.bad_request(BAD_INPUT[code]) end
+  if BAD_INPUT[code] then return BAD_INPUT[code](raised.message) end
   local failed = code and not MISTAKES[code] and failure.of_call(raised) or route_failed(raised)
   if failed.status == 500 or failed.status == 504 then log(route, "has failed: " .. core.text(raised) .. traceback) end
   return failed
