@@ -24,6 +24,15 @@ describe("a gateway with a secret", function()
     end
   end)
 
+  it("reads an argument of the type any from a URL as from a body", function()
+    for text, value in pairs { ["12"] = 12, ["%2212%22"] = "12", ["007"] = "007", word = "word", ["[1]"] = { 1 } } do
+      is_result(value, node:get("/probe/a/peek?value=" .. text))
+    end
+    for _, text in ipairs { "[null]", "[1", "99999999999999999999", ("["):rep(32) .. ("]"):rep(32) } do
+      is_error(400, "bad_request", node:get("/probe/a/peek?value=" .. text))
+    end
+  end)
+
   it("rejects wrong arguments and bodies, and runs nothing", function()
     for _, body in ipairs {
       "", "[]", "5", "null", "amount=5", '{"amount":"5"}', '{"amount":1.5}', '{"amount":1e300}', '{"amount":5,"x":1}',

@@ -39,6 +39,15 @@ test("passes names, keys, results and refusals", async () => {
   for (const wrong of [undefined, "", "..", 1.5]) assert.throws(() => client.wallet(wrong), TypeError);
 });
 
+test("gives a reader the same arguments with and without `read`", async () => {
+  const probe = connect(url, { token }).probe(7);
+  const strings = ["123", " true", "null", '"x"', "[draft]", "-", "a b+&", "", "x".repeat(20_000), "é".repeat(4000)];
+  for (const value of [...strings, new Date(0), NaN, 2n ** 62n, 2 ** 60, false, { a: null }]) {
+    assert.deepEqual(await probe.peek({ value }, { read: true }), await probe.peek({ value }));
+  }
+  for (const value of [2n ** 64n, [null], "\ud800"]) await assert.rejects(probe.peek({ value }, { read: true }), { status: 400 });
+});
+
 test("repeats a call with one key and fresh tokens", async (t) => {
   const server = await scripted(t, reset, reply(502, "<html>"), failure(503, "busy"), failure(504, "exit"), reply(200, "5"));
   let tokens = 0;

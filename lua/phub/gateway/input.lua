@@ -79,6 +79,17 @@ function input.object(body)
   return value
 end
 
+--- A value of the type `any` follows the rules of a body. A text that does not begin like JSON stands for itself.
+---@param text string
+---@return any, string? problem
+local function any_value(text)
+  if text:find "^%s*null%s*$" then return nil end
+  local value, err = core.json_decode(text, MAX_DEPTH - 1, false)
+  if not err then return value end
+  if text:find '^%s*[[{"]' or text:find "^%s*%-?[1-9]%d*%s*$" then return nil, "invalid JSON: " .. err.message end
+  return text
+end
+
 --- The arguments in a URL's query, by name. A value is JSON, unless its parameter is a string or the text is no JSON.
 ---@param params phub.gateway.signature
 ---@param query table<string, string[]>
@@ -90,8 +101,13 @@ function input.query_arguments(params, query)
     named[name] = values[1]
   end
   for _, param in ipairs(params) do
-    if named[param.name] and param.type ~= "string" then
-      local value, err = json.decode(named[param.name])
+    local text = named[param.name]
+    if text and param.type == "any" then
+      local value, problem = any_value(text)
+      if problem then return nil, ("argument %s: %s"):format(param.name, problem) end
+      named[param.name] = value
+    elseif text and param.type ~= "string" then
+      local value, err = json.decode(text)
       if not err then named[param.name] = value end
     end
   end

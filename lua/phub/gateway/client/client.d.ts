@@ -20,7 +20,7 @@ export interface RequestOptions {
 export interface CallOptions extends RequestOptions {
   /** The idempotency key. Default: a random one. */
   key?: string;
-  /** For a reader: sends a GET without a key, which is repeated until the timeout and never has an unknown outcome. */
+  /** For a reader: never has an unknown outcome, and sends a GET if a URL can carry the arguments unchanged. */
   read?: boolean;
 }
 

@@ -5,7 +5,7 @@
 //   const stop = client.wallet("ann").watch((view) => console.log(view));
 
 const STREAM_ACTORS = 100; // the gateway's limit
-const STREAM_URL_BYTES = 6000; // proxies refuse request lines of 8 KB
+const URL_BYTES = 6000; // proxies refuse request lines of 8 KB
 const KEY_SECONDS = 600;
 const MAX_KEY_SECONDS = 86_400; // the gateway's limit
 const TIMEOUT_MS = 300_000;
@@ -210,7 +210,8 @@ class Transport {
   }
 
   // Repeats a request until it has an outcome. A request without a key must change nothing.
-  async request(path, { body, key, lifetime = KEY_SECONDS, signal, timeout = this.options.timeout ?? TIMEOUT_MS } = {}) {
+  async request(path, options = {}) {
+    const { body, key, lifetime = KEY_SECONDS, isReader, signal, timeout = this.options.timeout ?? TIMEOUT_MS } = options;
     const { keyLifetime = lifetime, attemptTimeout = 15_000 } = this.options;
     // By the wall clock, which keeps running while a laptop sleeps: a forgotten key would run the call again.
     const deadline = Date.now() + Math.min(timeout, (Math.min(keyLifetime, MAX_KEY_SECONDS) * 1000) / 2);
@@ -232,7 +233,7 @@ class Transport {
       } catch (error) {
         last = error;
         if (headers) {
-          isInDoubt ||= key !== undefined && mayHaveRun(error);
+          isInDoubt ||= key !== undefined && !isReader && mayHaveRun(error);
           if (!isTransient(error) && (error.status === 422 || error.status === 500)) throw error;
           if (!isTransient(error)) break; // this says nothing about earlier attempts
         } else if (failures === 0) break; // `token` has failed; later, that may be part of the outage
@@ -267,7 +268,7 @@ function groupsOf(actors) {
   let bytes = Infinity;
   for (const actor of actors) {
     const size = parameter(actor).length + 1;
-    if (bytes + size > STREAM_URL_BYTES || groups.at(-1).length === STREAM_ACTORS) {
+    if (bytes + size > URL_BYTES || groups.at(-1).length === STREAM_ACTORS) {
       groups.push([]);
       bytes = 0;
     }
@@ -393,6 +394,17 @@ function queryOf(args) {
   return query;
 }
 
+// In a URL, the gateway takes a string such as "123" for JSON if the parameter's type is `any`.
+const mayBeMisread = (value) => typeof value === "string" && /^\s*([-\d"[{]|true|false|null)/.test(value);
+
+// The query for the arguments in `body`, or null if a URL cannot carry them unchanged.
+function readerQueryOf(body) {
+  const hasLoneSurrogate = /\\ud[89a-f]/.test(body);
+  if (body.length > URL_BYTES || hasLoneSurrogate) return null;
+  const args = parse(body), query = String(queryOf(args));
+  return query.length > URL_BYTES || Object.values(args).some(mayBeMisread) ? null : query;
+}
+
 export function connect(urls = new URL(".", import.meta.url), options = {}) {
   const transport = new Transport(urls, options);
   const watches = new Watches(transport);
@@ -400,11 +412,12 @@ export function connect(urls = new URL(".", import.meta.url), options = {}) {
   function actor(type, name) {
     const path = segment(type) + segment(name);
     async function call(method, args, { key, read, signal, timeout } = {}) {
-      if (read) return transport.request(`${path}${segment(method)}?${queryOf(args)}`, { signal, timeout });
       const body = stringify(args ?? {});
+      const query = read ? readerQueryOf(body) : null;
+      if (query !== null) return transport.request(`${path}${segment(method)}?${query}`, { signal, timeout });
       const lifetime = key == null ? KEY_SECONDS : MAX_KEY_SECONDS; // the application may repeat its own key much later
       key ??= await randomKey();
-      return transport.request(path + segment(method), { body, key, lifetime, signal, timeout });
+      return transport.request(path + segment(method), { body, key, lifetime, isReader: read, signal, timeout });
     }
     const view = ({ signal, timeout } = {}) =>
       transport.request(path, { signal, timeout }).catch((error) => (error.code === "no_actor" ? null : Promise.reject(error)));
