@@ -15,7 +15,7 @@ local SECTIONS = {
   "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
   "gateway",
   "find",
-  "actor", "order", "served", "rows", "failover",
+  "actor", "order", "served", "rows", "tasks", "failover",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 
