@@ -23,7 +23,7 @@ local function measure_costs(b)
   local count = b.full and 5000 or 1000
   local order = { what = "an order", value = cpu("tasks.orders", count, "measured") }
   for _, row in ipairs {
-    { key = "task_cpu", what = "CPU time of a trivial task, with the call that starts it", work = "trivial", n = count },
+    { key = "task_cpu", what = "CPU time of a trivial task and its starting call", work = "trivial", n = count },
     { key = "task_item_cpu", what = "CPU time of a trivial item of a map", work = "map", n = ITEMS },
   } do
     local value = cpu("tasks." .. row.work, row.n)
@@ -45,7 +45,7 @@ local function measure_sleepers(b)
   b:row { key = "task_lua_memory", nodes = 1, n = SLEEPERS, unit = "bytes", what = "... of which Lua uses",
     value = lua / SLEEPERS }
   b:row { key = "task_delete", nodes = 1, n = SLEEPERS, unit = "s", value = seconds,
-    what = "from the delete of their owner until all have ended" }
+    what = "from their owner's delete until all have ended" }
   b:check("10,000 sleeping tasks cost under 100 MB", bytes < 100e6, ("%.0f MB"):format(bytes / 1e6))
   c[1]:kill()
 end

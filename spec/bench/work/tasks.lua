@@ -61,7 +61,8 @@ local function await_tasks(name)
 end
 
 local function await_ends()
-  while hidden_actors.ids()[1] do process.sleep(100) end
+  while phub.metrics().tasks > 0 do process.sleep(500) end
+  while hidden_actors.ids()[1] do process.sleep(200) end
 end
 
 --- Each of the next three functions returns the number of its operations.
