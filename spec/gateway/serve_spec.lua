@@ -149,7 +149,7 @@ describe("phub serve", function()
     local upwards = "../" .. outside:match "[^/]+/[^/]+$"
     for _, path in ipairs {
       upwards, upwards:gsub("%.%./", "%%2e%%2e%%2f"), outside, "link.txt", ".env", "app.lua", "app.lua%00.txt", "data/",
-      "data/hub.db", "data/hub.db-wal",
+      "data/hub.db", "data/hub.db-wal", "data/lock",
     } do
       assert.equal(404, visitor:get("/" .. path), path)
     end
@@ -172,10 +172,14 @@ describe("phub serve", function()
     local refused = {
       ["tls.pem"] = public .. pem, deploy = pem, ["account.json"] = require "dkjson".encode { private_key = pem },
       ["key.der"] = require "mime".unb64((pem:gsub("%-+[%u ]+%-+", ""):gsub("\n", ""))),
+      ["utf16.txt"] = "\xFF\xFE" .. pem:gsub(".", "%0\0"), ["jwks.json"] = '{"keys": [{"kty": "OKP", "d": "AA"}]}',
+      putty = "PuTTY-User-Key-File-3: ssh-ed25519", ssh2 = "---- BEGIN SSH2 ENCRYPTED PRIVATE KEY ----",
     }
     for name in ([[app.lua~ app.lua.bak #app.lua# APP.LUA app.lua.1 app.lua_old app.lua.txt app.luac app.bak
+      app.bak2 app.old.2024-05-01 master.key.1
       app.lua.data/lock master.key id_rsa store.p12]]):gmatch "%S+" do refused[name] = "text" end
     local served = { ["public.pem"] = public, ["mode.lua.js"] = "PRIVATE KEY-----", ["a.luau"] = "a", empty = "" }
+    served["public.json"], served.lock = '{"keys": [{"kty": "OKP", "x": "AA"}]}', "a"
     assert(uv.fs_mkdir(folder .. "/app.lua.data", 448))
     local visitor = gateway.at(gateway.serve(file, { secret = gateway.SECRET, args = { "--static", folder } }).port)
     for status, files in pairs { [404] = refused, [200] = served } do

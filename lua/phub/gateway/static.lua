@@ -42,7 +42,7 @@ function static.get(directory, segments)
   local path, kind
   if root and not private.is_name(wanted) then path, kind = core.real_path(root .. wanted) end
   if path and path:sub(1, #root + 1) == root .. "/" and not private.is_name(path:sub(#root + 1)) then
-    if kind == "file" and not private.may_hold_key(path) then return file(path) end
+    if kind == "file" and not (private.may_hold_key(path) or private.is_storage_lock(path)) then return file(path) end
     if kind == "directory" and last ~= "" then return redirect_to_directory(last) end
   end
   return response.not_found "there is no such file or actor type"
