@@ -41,7 +41,7 @@ Budgets.__index = Budgets
 ---@field largest_reply integer  bytes; the estimate for replies that have not arrived (call.lua)
 ---@field keys? table<integer, number>  for stored_keys.lua: when they expire, by fingerprint
 ---@field replies? table<integer, integer>  for stored_keys.lua: the bytes that were counted for their replies
----@field readers? phub.gateway.readers  for view.lua
+---@field read_slots? phub.gateway.read_slots  for read_slots.lua
 ---@field package id any
 ---@field package leases integer
 ---@field package held table<string, integer>  by resource

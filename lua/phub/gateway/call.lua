@@ -4,6 +4,7 @@ local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local failure = require "phub.gateway.failure"
 local permission = require "phub.gateway.permission"
+local read_slots = require "phub.gateway.read_slots"
 local registry = require "phub.actor.registry"
 local signature = require "phub.internal.signature"
 local stored_keys = require "phub.gateway.stored_keys"
@@ -116,10 +117,11 @@ local function invoke(lease, wanted, args, options)
 
   local _ <close> = waits.begin(lease, id, core.self())
   local result, err = calls.invoke(def, wanted.name, wanted.method, args, options)
-  local failed = err and failure.of_call(err)
+  local is_reader = call.is_reader(def, wanted.method)
+  local failed = err and (is_reader and failure.of_read(err) or failure.of_call(err))
   if not account.is_backend then count_reply(lease, key, err or result, failed) end
   if not err then return result end
-  if backlog.may_be_queued(err) and not call.is_reader(def, wanted.method) then
+  if backlog.may_be_queued(err) and not is_reader then
     backlog.hold(lease, def, wanted.name, bytes, options.timeout)
   elseif err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
     core.log("error", ("gateway: %s of %s: %s"):format(wanted.method, def.name, err.message))
@@ -142,6 +144,10 @@ function call.run(caller, timeout, wanted)
   if not options then return nil, failure.bad_request(assert(bad_key)) end
   local args, problem = turns.run(caller.lease.account, arguments_of, wanted)
   if not args then return nil, failure.bad_request(problem) end
+  if not call.is_reader(wanted.def, wanted.method) then return invoke(caller.lease, wanted, args, options) end
+  local deadline = core.now() + timeout
+  local _ <close> = read_slots.await(caller.lease.account)
+  options.timeout = math.max(deadline - core.now(), 0)
   return invoke(caller.lease, wanted, args, options)
 end
 

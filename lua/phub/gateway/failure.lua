@@ -69,4 +69,12 @@ function failure.of_call(err)
   return failure.new(status, code, MESSAGES[status], status == 500 and (raised or err) or nil)
 end
 
+--- A reader changes nothing, so it has no unknown outcome.
+---@param err phub.error
+---@return phub.gateway.failure
+function failure.of_read(err)
+  local failed = failure.of_call(err)
+  return failed.status == 504 and failure.new(503, err.code, "the actor cannot be read at the moment") or failed
+end
+
 return failure

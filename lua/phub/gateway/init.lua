@@ -7,7 +7,7 @@
 -- The modules that serve any transport, and report failures as the values of failure.lua:
 --   call.lua       a call; permission.lua asks `allow`, and backlog.lua counts calls that have timed out
 --   waits.lua      the calls in progress, of which a stop ends those to suspended actors
---   view.lua       a view; watcher.lua and feed.lua keep it live
+--   view.lua       a view; watcher.lua and feed.lua keep it live, and read_slots.lua limits reads
 --   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"

@@ -1,9 +1,9 @@
 -- Reads actors' states and turns them into views, whatever the transport.
 local core = require "phub.core"
 local failure = require "phub.gateway.failure"
-local future = require "phub.future"
 local json = require "phub.json"
 local permission = require "phub.gateway.permission"
+local read_slots = require "phub.gateway.read_slots"
 local states = require "phub.actor.states"
 local turns = require "phub.gateway.turns"
 
@@ -11,7 +11,6 @@ local view = {}
 
 local FAILED = failure.new(500, "view_failed", "the view has failed; the server's log has the reason")
 local FAILED_JSON = assert(json.encode(FAILED.error))
-local MAX_READERS = 8     -- of one user. The size of a state is unknown until it has arrived
 local SHARING_TRIALS = 32 -- results of one state that are compared although none has been equal to another
 local SEED = core.once_random()
 local WEAK = { __mode = "v" }
@@ -50,31 +49,6 @@ end
 
 -- ---- single views --------------------------------------------------------------------------------
 
----@class phub.gateway.readers  a semaphore, which <close> releases
----@field count integer
----@field [integer] phub.future.object  of the requests that wait
-local Readers = {}
-
-function Readers:__close()
-  if self[1] then table.remove(self, 1):resolve(true) else self.count = self.count - 1 end
-end
-
---- The wait is bounded, since each of the earlier readers has a deadline.
----@param account phub.gateway.account
----@return phub.gateway.readers?
-local function await_reading(account)
-  if account.is_backend then return nil end
-  local readers = account.readers or setmetatable({ count = 0 }, Readers)
-  account.readers = readers
-  if readers.count < MAX_READERS then
-    readers.count = readers.count + 1
-  else
-    readers[#readers + 1] = future.new()
-    readers[#readers]:await(math.huge)
-  end
-  return readers
-end
-
 ---@param err phub.error
 ---@return phub.gateway.failure
 local function unreadable(err) return failure.new(503, err.code, "the actor's state cannot be read at the moment") end
@@ -103,7 +77,7 @@ function view.get(caller, timeout, def, name)
   local denial = view.authorize(caller.user, def, name)
   if denial then return nil, denial end
   local account, deadline = caller.lease.account, core.now() + timeout
-  local _ <close> = await_reading(account)
+  local _ <close> = read_slots.await(account)
   local packed, err = states.fetch(def, name, math.max(deadline - core.now(), 0))
   if err then return nil, unreadable(err) end
   return turns.run(account, render, caller, def, name, packed)
