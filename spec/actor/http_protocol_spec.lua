@@ -75,6 +75,7 @@ describe("phub.http", function()
         { seen[#seen].line, got.body, seen[#seen]["Content-Type"] })
     end
     assert.same({ "too_large" }, failure { url = url .. "/307", body = "12", redirects = 1, max_size = 1 })
+    assert.equal(304, http.request { url = url .. "/304", body = "1", redirects = 1 }.status)
   end)
 
   it("resolves locations, and gives credentials only to their origin", function()

@@ -7,6 +7,7 @@ local exchange = require "phub.http.exchange"
 local transport = {}
 
 local MAX_REDIRECT_BODY = 1 << 20
+local NOT_MODIFIED = 304 -- is no redirect, even with a Location
 local DEFAULT_PORTS = { http = 80, https = 443 }
 local ONLY_FOR_ORIGIN = { authorization = true, cookie = true, host = true }
 
@@ -71,7 +72,7 @@ function transport.send(request, is_fresh)
     local response = outcome.response
     if not response and hop > 0 then return nil, outcome.code, "after a redirect: " .. outcome.message end
     if not response then return nil, outcome.code, outcome.message, outcome.is_unsent end
-    if request.redirects == 0 or not outcome.location then
+    if request.redirects == 0 or not outcome.location or response.status == NOT_MODIFIED then
       if #response.body > request.max_size then return nil, "too_large", "the response is too large" end
       return response
     end
