@@ -44,6 +44,11 @@ describe("a rehearsal", function()
       actor.step("charge", function() receipt = "hunter2" end)
       self.order = { receipt = receipt }
     end, "self.order.receipt is missing.*sets the variable receipt" },
+    ["a local table that a step fills"] = { function(self)
+      local receipts = {}
+      actor.step("charge", function() receipts[1] = "hunter2" end)
+      self.receipts = receipts
+    end, "self.receipts%[1%] is missing.*sets the variable receipts" },
     ["a local that points into a field that a step changes"] = { function(self)
       local log = self.log
       actor.step("charge", function() log[1] = true end)

@@ -122,6 +122,31 @@ describe("rows", function()
     assert.is_true(call(c, "put", "map", 1, 10))
   end)
 
+  it("keep a step's changes to a table from get in a replay and a rehearsal, with a warning", function()
+    local c <close> = start({ fill = function()
+      for key = 1, 3 do actor.rows "map":put(key, { due = true }) end
+    end, pay = function()
+      for key = 1, 3 do
+        local order = actor.rows "map":get(key)
+        order.is_begun = key == 2 or nil
+        actor.step("charge", function()
+          core.log("warn", "charged")
+          if key < 3 then order.receipt, order.due = { key }, nil end
+        end)
+        order.is_done = true
+      end
+      actor.step("wait", function() phub.process.sleep(5000) end)
+    end, all = function() return (actor.rows "map":list()) end }, nil, { rehearse = true })
+    call(c, "fill")
+    c[1]:run(function() actor "box"("b", { cast = true }):pay() end)
+    c:sleep(1000)
+    restart(c)
+    assert.same({ { receipt = { 1 }, is_done = true }, { receipt = { 2 }, is_begun = true, is_done = true },
+      { due = true, is_done = true } }, (call(c, "all")))
+    assert.equal(3, select(2, c:log():gsub("charged", "")))
+    assert.equal(1, select(2, c:log():gsub("a step has changed the field %a+ of a row of map", "")))
+  end)
+
   it("name the program's line and the mistake", function()
     local mistakes = {
       ["has no collection \"mesages\""] = function() actor.rows "mesages" end,

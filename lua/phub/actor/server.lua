@@ -15,6 +15,7 @@ local records = require "phub.actor.records"
 local registry = require "phub.actor.registry"
 local rehearsal = require "phub.once.rehearsal"
 local schedules = require "phub.actor.schedules"
+local rows = require "phub.actor.rows"
 local states = require "phub.actor.states"
 local timer_names = require "phub.actor.timer_names"
 
@@ -145,6 +146,14 @@ local function changed_records(instance)
   return instance.data and records.add_changes(instance, transaction and transaction:records())
 end
 
+local function attached_rows(instance) return instance.transaction and instance.transaction:attached() end
+
+-- The code of a replay may have lost the collection.
+local function attach_row(instance, collection, key)
+  local is_declared = instance.def.rows and instance.def.rows[collection]
+  return is_declared and rows.collection(collection):get(key)
+end
+
 local function rehearsed_difference(instance)
   local first, second = instance.first_transaction, instance.transaction
   instance.first_transaction, instance.transaction = nil, nil
@@ -167,6 +176,8 @@ function server.module(def)
     migrate_state = def.migrate_state and function(saved, version) return migrate(def, saved, version) end,
     set_saved_state = set_saved_state,
     fields_of = function(instance) return instance.fields end,
+    attached_rows = attached_rows,
+    attach_row = attach_row,
     is_default = function(instance) return not def.creators and is_default(def, instance.data) end,
     has_not_run = (def.readers or def.creators) and function(instance) return instance.has_not_run end,
     changed_records = changed_records,

@@ -162,12 +162,13 @@ end
 
 -- Runs a function of the program, which may change the state, unlike those of readings, queries and requests.
 local function run_own_step(self, run, fn, key)
-  local find_changes = changes.watch(self, fn)
+  local note_changes = changes.watch(self, fn)
   local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(run, fn)
   local outcome, has_failed = run_step(run, fn, key)
-  if note_variables then note_variables() end
-  outcome.changes = find_changes()
-  local err = outcome.changes and select(2, core.once_pack(outcome, "the step's results and fields"))
+  note_changes(outcome)
+  local has_changes = outcome.changes or outcome.row_changes
+  if note_variables then note_variables(not has_changes) end
+  local err = has_changes and select(2, core.once_pack(outcome, "the step's results and fields"))
   if err then return { error = err }, true end
   return outcome, has_failed
 end
@@ -214,7 +215,7 @@ function actions.step(self, run, name, fn, request)
   new.is_query, new.request = actions.queries[fn], request
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
-  if entry.outcome and entry.outcome.changes then changes.assign(self, entry.outcome.changes) end
+  if entry.outcome then changes.assign(self, entry.outcome) end
   local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
     take_step(self, run, number, fn, reading ~= nil)
   if outcome.error ~= nil then error(core.copy(outcome.error), 0) end

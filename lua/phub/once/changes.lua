@@ -1,5 +1,5 @@
--- The top-level fields of the state that a step's function changes. A replay skips the function, so the new values are
--- recorded with the step's results, and the replay assigns them.
+-- The top-level fields that a step's function changes, in the state and in the rows that the method has got. A replay
+-- skips the function, so the new values are recorded with the step's results, and the replay assigns them.
 local core = require "phub.core"
 local program = require "phub.internal.program"
 
@@ -8,8 +8,9 @@ local changes = {}
 local next = core.unordered_next
 
 ---@alias phub.once.changes table<any, string>  packed values by key; a removed field has a packed nil
+---@alias phub.once.row_changes { collection: string, key: integer|string, fields: phub.once.changes }[]
 
-local WARNING = "a step has changed the field %s of the state. A replay skips the step and assigns the field, so a " ..
+local WARNING = "a step has changed %s. A replay skips the step and assigns the field, so a " ..
   "local that points into the field keeps the old contents: return the value, and assign it after the step"
 
 -- A module that saves something else than its state has to say which table holds the fields.
@@ -21,36 +22,81 @@ end
 
 local function pack(value) return (core.once_pack(value, "field")) end
 
---- Takes a snapshot of the fields, and returns a function that finds the changes since. A value that cannot be
---- serialised is left out: the callback has to remove it before the commit anyway.
----@param self phub.once.instance
----@param fn function  of the step
----@return fun(): phub.once.changes?
-function changes.watch(self, fn)
-  local fields, before = fields_of(self) or {}, {}
-  for key, value in next, fields do before[key] = pack(value) or false end
+-- A value that cannot be serialised is left out: the callback has to remove it before the commit anyway.
+local function snapshot(fields)
+  local packed = {}
+  for key, value in next, fields do packed[key] = pack(value) or false end
+  return packed
+end
+
+local function difference(before, fields)
+  local found = {}
+  for key, value in next, fields do
+    local is_same = before[key] and core.equals_packed(value, before[key])
+    if not is_same and type(key) ~= "table" and pack(key) then found[key] = pack(value) end
+  end
+  for key in next, before do
+    if rawget(fields, key) == nil and type(key) ~= "table" and pack(key) then found[key] = pack(nil) end
+  end
+  return next(found) ~= nil and found or nil
+end
+
+local function assign(fields, recorded)
+  for key, packed in next, recorded do rawset(fields, key, core.once_unpack(packed)) end
+end
+
+-- A method may hold thousands of rows, so a row gets a snapshot of its fields only if it differs from its packed form.
+local function watch_rows(self)
+  local rows, snapshots = self.module.attached_rows and self.module.attached_rows(self.state) or {}, {}
+  for _, row in ipairs(rows) do
+    if not core.equals_packed(row.value, row.packed) then snapshots[row] = snapshot(row.value) end
+  end
   return function()
-    local found = {}
-    for key, value in next, fields do
-      local is_same = before[key] and core.equals_packed(value, before[key])
-      if not is_same and type(key) ~= "table" and pack(key) then found[key] = pack(value) end
+    local list = {}
+    for _, row in ipairs(rows) do
+      local before = snapshots[row] or
+        not core.equals_packed(row.value, row.packed) and snapshot(core.once_unpack(row.packed))
+      local fields = before and difference(before, row.value)
+      if fields then list[#list + 1] = { collection = row.collection, key = row.key, fields = fields } end
     end
-    for key in next, before do
-      if rawget(fields, key) == nil and type(key) ~= "table" and pack(key) then found[key] = pack(nil) end
-    end
-    local first = next(found)
-    if first == nil then return nil end
-    program.warn_once(program.place_of(fn), WARNING, core.text(first))
-    return found
+    return list[1] and list
   end
 end
 
+--- Takes a snapshot, and returns a function that notes the changes since then in the step's outcome.
 ---@param self phub.once.instance
----@param recorded phub.once.changes
-function changes.assign(self, recorded)
-  local fields = fields_of(self)
-  if not fields then return end
-  for key, packed in next, recorded do rawset(fields, key, core.once_unpack(packed)) end
+---@param fn function  of the step
+---@return fun(outcome: phub.once.outcome)
+function changes.watch(self, fn)
+  local fields = fields_of(self) or {}
+  local before, changed_rows = snapshot(fields), watch_rows(self)
+  return function(outcome)
+    outcome.changes, outcome.row_changes = difference(before, fields), changed_rows()
+    local field = changes.describe(outcome)
+    if field then program.warn_once(program.place_of(fn), WARNING, field) end
+  end
+end
+
+--- One of the fields that a step has changed, in words. nil if there is none.
+---@param outcome phub.once.outcome
+---@return string?
+function changes.describe(outcome)
+  if outcome.changes then return ("the field %s of the state"):format(core.text((next(outcome.changes)))) end
+  local row = outcome.row_changes and outcome.row_changes[1]
+  return row and ("the field %s of a row of %s"):format(core.text((next(row.fields))), row.collection)
+end
+
+--- Repeats the changes of a recorded step.
+---@param self phub.once.instance
+---@param outcome phub.once.outcome
+function changes.assign(self, outcome)
+  local fields = outcome.changes and fields_of(self)
+  if fields then assign(fields, outcome.changes) end
+  if not outcome.row_changes then return end
+  for _, row in ipairs(outcome.row_changes) do
+    local value = self.module.attach_row(self.state, row.collection, row.key)
+    if type(value) == "table" then assign(value, row.fields) end
+  end
 end
 
 return changes

@@ -9,6 +9,7 @@ local values = {}
 ---@field had_effect? true  in spite of the error
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field changes? phub.once.changes  of a step: the fields of the state that its function has changed
+---@field row_changes? phub.once.row_changes  of a step: the same for rows
 ---@field failed? true  of a start or stop: it has failed for some child
 ---@field is_pending? true  of a start or stop: the hub has accepted it
 

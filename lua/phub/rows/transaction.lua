@@ -14,13 +14,19 @@ local transactions = {}
 ---@field state_version integer
 ---@field migrate_row? fun(collection: string, value: any, from_version: integer): any
 
+---@class phub.rows.attached  a row whose table `get` has returned
+---@field collection string
+---@field key phub.rows.key
+---@field value table
+---@field packed string  the value as `get` has returned it
+
 ---@class phub.rows.collection  within a transaction
 ---@field name string
 ---@field prefix string
 ---@field keep? integer
 ---@field tally phub.rows.tally
 ---@field writes table<phub.rows.key, phub.rows.record|false>  false: deleted
----@field attached table<phub.rows.key, { value: table, packed: string }>  the tables that `get` has returned
+---@field attached table<phub.rows.key, phub.rows.attached>  the tables that `get` has returned
 ---@field index? phub.rows.index  with the writes
 ---@field owns_index? boolean  false while `index` is that of the store
 
@@ -145,8 +151,19 @@ function Transaction:get(c, key, attaches)
   local record = record_of(self, c, key)
   if not record then return nil end
   local value, packed = value_of(self, c, record)
-  if attaches and type(value) == "table" then c.attached[key] = { value = value, packed = packed } end
+  if attaches and type(value) == "table" then
+    c.attached[key] = { collection = c.name, key = key, value = value, packed = packed }
+  end
   return value
+end
+
+---@return phub.rows.attached[]  in no particular order
+function Transaction:attached()
+  local list = {}
+  for _, c in next, self.collections do
+    for _, row in next, c.attached do list[#list + 1] = row end
+  end
+  return list
 end
 
 ---@param c phub.rows.collection
