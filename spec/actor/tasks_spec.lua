@@ -182,6 +182,36 @@ describe("a task", function()
     assert.same({ { 1 } }, s:call "peek")
   end)
 
+  it("waits with its method while a node of the previous release could read its records", function()
+    local s <close> = start { work = function() write "ran" end }
+    s.node:run(function()
+      require "phub.internal.release".require = function() return _G.is_upgraded end
+      actor "boss"("b", { cast = true }):start "work"
+    end)
+    s.cluster:sleep(10000)
+    assert.same({ {}, {} }, { s:hidden(), s:diary() })
+    s.node:run(function() _G.is_upgraded = true end)
+    s:assert_quiet()
+    assert.same({ "ran" }, s:diary())
+  end)
+
+  it("survives with its owner's rows, whose export does not show it", function()
+    local s <close> = start { work = function(boss) process.sleep(HOUR) boss:note "done" end,
+      methods = { put = function() actor.rows "items":put(1, "one") end } }
+    s:act "put"
+    s:act("start", "work")
+    local field, changes = s.node:run(function()
+      local state_rows, format = require "phub.command.state_rows", require "phub.rows.format"
+      local saved = { summary = { collections = { items = { count = 0, bytes = 0, last = 0 } } },
+        rows = { [format.name(format.prefix "" .. "\5tasks", "id")] = "work" } }
+      return state_rows.field(saved), (state_rows.changes(saved, {}, 1))
+    end)
+    assert.same({ { items = { last = 0, items = {} } }, "" }, { field, changes })
+    s:crash()
+    s.cluster:sleep(HOUR)
+    assert.same({ { "done" }, 1 }, { s:call "peek", s:call "count_records" })
+  end)
+
   it("names the mistakes of a program", function()
     local function problem(fn, ...) return select(2, pcall(fn, ...)) end
     local s <close> = start { work = function(boss)

@@ -56,6 +56,6 @@ end
 --- Answers a deferred call with the method's commit.
 ---@param from phub.once.from
 ---@param value any
-function hidden.reply(from, value) gen_server.reply(from, messages.reply(value)) end
+function hidden.reply(from, value) gen_server.reply(from --[[@as any]], messages.reply(value)) end
 
 return hidden

@@ -59,10 +59,12 @@ function jobs.function_of(what, def, name)
   if type(tasks) ~= "table" then
     mistakes.raise("actor.%s: actor type %s has a member tasks of its own: rename it", what, def.name)
   end
-  if type(name) == "string" and type(tasks[name]) == "function" then return tasks[name] end
-  local closest = type(name) == "string" and spelling.closest(name, tasks)
-  return mistakes.raise("actor.%s: actor type %s has no task %s: %s", what, def.name, schema.show(name),
-    closest and ("did you mean %s?"):format(closest) or "define it as in function Type.tasks.name(owner, ...)")
+  if type(name) ~= "string" or type(tasks[name]) ~= "function" then
+    local closest = type(name) == "string" and spelling.closest(name, tasks)
+    mistakes.raise("actor.%s: actor type %s has no task %s: %s", what, def.name, schema.show(name),
+      closest and ("did you mean %s?"):format(closest) or "define it as in function Type.tasks.name(owner, ...)")
+  end
+  return tasks[name]
 end
 
 return jobs

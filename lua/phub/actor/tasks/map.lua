@@ -114,10 +114,10 @@ local function check_items(items)
   if err then mistakes.raise("actor.map: %s", err.message) end
 end
 
-local function raise_cancelled(results, errors)
-  local err = cancels.error()
+local function cancelled_with(results, errors)
+  local err = cancels.error() --[[@as table]]
   err.results, err.errors = results, errors
-  error(err, 0)
+  return err
 end
 
 --- actor.map
@@ -128,12 +128,13 @@ end
 ---@return table<integer, phub.error> errors
 function map.run(name, items, options)
   local instance = context.expect "map"
-  local task = instance.job or mistakes.raise "actor.map works only in a task: start one with actor.task"
+  if not instance.job then mistakes.raise "actor.map works only in a task: start one with actor.task" end
+  local task = instance.job --[[@as phub.actor.job]]
   jobs.function_of("map", assert(registry.get(task.type)), name)
   if options ~= nil then mistakes.check_options("actor.map", options, RULES) end
   check_items(items)
   local id = jobs.new_id(instance)
-  if waits.is_cancelled_here() then raise_cancelled({}, {}) end
+  if waits.is_cancelled_here() then error(cancelled_with({}, {}), 0) end
   if items[1] == nil then return {}, {} end
   local spec, job = hidden_specs.new(TYPE, id), {}
   for key, value in core.unordered_next, task do job[key] = value end
@@ -144,7 +145,7 @@ function map.run(name, items, options)
   if ended.failure then error(ended.failure, 0) end
   if not ended.is_cancelled then return ended.results, ended.errors end
   waits.note_cancel()
-  return raise_cancelled(ended.results, ended.errors)
+  error(cancelled_with(ended.results, ended.errors), 0)
 end
 
 return map

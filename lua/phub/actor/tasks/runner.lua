@@ -55,7 +55,9 @@ local function copy_result(job, value)
 end
 
 ---@return phub.actor.item_outcome
-local function outcome_of(def, job, ok, ...)
+local function end_job(instance, def, ok, ...)
+  local job = instance.job
+  instance.job = nil
   if not ok then
     local err = ...
     if not (errors.is(err) and err.code == "cancelled") then error(err, 0) end
@@ -74,8 +76,7 @@ function Runner:run()
   local fn, arguments = jobs.function_of("task", def, job.name), core.copy(job.arguments)
   instance.job, instance.task_function, instance.has_cast_to_owner = job, fn, false
   local outcome =
-    outcome_of(def, job, waits.run_task(fn, def.class(job.owner), table.unpack(arguments, 1, arguments.n)))
-  instance.job = nil
+    end_job(instance, def, waits.run_task(fn, def.class(job.owner), table.unpack(arguments, 1, arguments.n)))
   if not (job.map and instance.has_cast_to_owner) then return finish(job, outcome) end
   self.outcome = outcome
   hidden.after(0, "report")
