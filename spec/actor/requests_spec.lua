@@ -161,3 +161,29 @@ it("a POST without a key in a spawned process logs one warning", function()
   for _ = 1, 2 do s:begin "notify" end
   assert.same({ 7, 1 }, { #seen, s:count "has no Idempotency-Key" })
 end)
+
+describe("a coroutine that is left waiting suspends its method with a clear error, and breaks no invariant:", function()
+  local function in_background(fn, ...) coroutine.wrap(fn)(...) end
+
+  for name, script in pairs {
+    ["before its request is sent"] = function() in_background(post, "slow") end,
+    ["beside another request"] = function()
+      in_background(post, "slow")
+      post "charges"
+    end,
+    ["during its request"] = function()
+      in_background(post, "slow")
+      process.sleep(1500)
+    end,
+    ["during its call"] = function() in_background(function() actor "wallet" "ann":deposit(1) end) end,
+  } do
+    it(name, function()
+      local s <close> = start { script = script }
+      local _, err = s:call("p", "script")
+      assert.is_true(err.suspended)
+      assert.matches("one after the other", tostring(err))
+      s.cluster:sleep(10000)
+      assert.equal(0, s:count "a run cannot go")
+    end)
+  end
+end)

@@ -98,7 +98,7 @@ local function await(self, run, item)
     end
     result = item.done:await(CHECK_MS)
   end
-  run:enter "executing"
+  run:resume "executing"
   return result
 end
 
@@ -142,9 +142,9 @@ end
 
 -- The second result is true if fn has raised an error, or has returned nil and an error.
 local function run_step(run, fn, ...)
-  run:enter "stepping"
+  run:resume "stepping"
   local results = table.pack(pcall(fn, ...))
-  run:enter "executing"
+  run:resume "executing"
   if not results[1] then return { error = values.portable(results[2]) }, true end
   local packed, err = core.once_pack({ n = results.n - 1, table.unpack(results, 2, results.n) }, "the step's results")
   return { reply = packed, error = err }, not packed or results[2] == nil and results[3] ~= nil
@@ -176,6 +176,7 @@ end
 local function take_step(self, run, number, fn, is_reading)
   local entry = run.entries[number]
   journal.begin(self, run)
+  run:enter "preparing"
   actions.commit_journal(self, run)
   shutdown.begin_step(run, entry)
   local outcome, has_failed

@@ -2,6 +2,7 @@
 --
 --   executing   the callback's own code runs, or waits for something that the journal does not record
 --   calling     the callback waits for the outcome of a call
+--   preparing   the callback waits until a step may begin, above all for the commit of its entry
 --   stepping    the function of a step runs
 --   receiving   inside the step of a streamed request, its function on_line gets a line
 --   rereading   on_line gets a line from the journal
@@ -9,10 +10,12 @@
 --   returned    the callback has returned, and has done all that the journal says
 --   failed      the callback has raised an error or was interrupted, or its result cannot be saved
 local core = require "phub.core"
+require "phub.future"
 
 local runs = {}
 
----@alias phub.once.run_phase "executing"|"calling"|"stepping"|"receiving"|"rereading"|"diverged"|"returned"|"failed"
+---@alias phub.once.run_phase
+---| "executing"|"calling"|"preparing"|"stepping"|"receiving"|"rereading"|"diverged"|"returned"|"failed"
 
 ---@class phub.once.run
 ---@field phase phub.once.run_phase  changed only by `enter`
@@ -55,8 +58,10 @@ local Run = {}
 Run.__index = Run
 
 local TRANSITIONS = {
-  executing = { calling = true, stepping = true, rereading = true, diverged = true, returned = true, failed = true },
+  executing = { calling = true, preparing = true, stepping = true, rereading = true, diverged = true, returned = true,
+    failed = true },
   calling = { executing = true, failed = true },
+  preparing = { stepping = true, failed = true },
   stepping = { executing = true, receiving = true, failed = true },
   receiving = { stepping = true, failed = true },
   rereading = { executing = true, failed = true },
@@ -85,13 +90,21 @@ function Run:enter(phase, cause)
   if not TRANSITIONS[self.phase][phase] then error(("a run cannot go from %s to %s"):format(self.phase, phase)) end
   assert(self.written <= #self.entries, "a run has written an entry that it has not made")
   if self.phase == "calling" then self.waits_for = nil end
-  if self.phase == "executing" and phase == "stepping" then self.step_at = core.now() end
+  if self.phase ~= "receiving" and phase == "stepping" then self.step_at = core.now() end
   self.phase = phase
   if phase == "calling" then
     self.waits_for = assert(cause)
   elseif phase == "diverged" then
     self.divergence = assert(cause)
   end
+end
+
+--- A transition after a wait. If that wait was in a coroutine, the callback may have failed meanwhile. The coroutine
+--- then must not go on, and waits for the end of its process, which is about to be rolled back.
+---@param phase phub.once.run_phase
+function Run:resume(phase)
+  if self.phase == "failed" then core.future_new():await() end
+  self:enter(phase)
 end
 
 ---@return boolean
