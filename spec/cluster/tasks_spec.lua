@@ -2,11 +2,12 @@
 -- Tasks that stream from a server on the loopback interface, on real nodes. `make bench ONLY=tasks` times the cancel.
 local actor = require "phub.actor"
 local eventually = require "spec.support.eventually"
+local gateway = require "spec.support.gateway"
 local hidden_actors = require "spec.support.hidden_actors"
 local os_process = require "spec.support.os_process"
 local testing = require "phub.testing"
 
-local MS = 60000
+local MS, APP = 60000, "spec/support/assistant.lua"
 
 -- Prints its port, and then what happens to each request. A line of an answer is the request's number. The first
 -- request for /hang stops half way, until its client closes the connection.
@@ -39,13 +40,17 @@ describe("a task that streams on real nodes", function()
 
   after_each(function()
     server:kill()
-    os_process.finish()
+    gateway.finish()
   end)
 
-  local function start(nodes)
+  local function start_server()
     server = os_process.lua(SERVER)
-    local url = "http://127.0.0.1:" .. eventually(function() return server.out:match "^(%d+)\n" end, MS)
-    return testing.cluster { nodes = nodes, real = true, actors = "spec/support/assistant.lua" }, url
+    return "http://127.0.0.1:" .. eventually(function() return server.out:match "^(%d+)\n" end, MS)
+  end
+
+  local function start(nodes)
+    local url = start_server()
+    return testing.cluster { nodes = nodes, real = true, actors = APP }, url
   end
 
   local function count(word) return select(2, server.out:gsub(word, "")) end
@@ -60,6 +65,21 @@ describe("a task that streams on real nodes", function()
     eventually(function() return count "closed" == 1 end, MS)
     await_end(cluster[1])
     assert.same({ {}, 1 }, { cluster[1]:run(call, "a", "get"), count "streaming" })
+  end)
+
+  it("is shown by phub status, phub why and the metrics", function()
+    local url, node = start_server(), gateway.serve(APP, { secret = gateway.SECRET }):await_ready()
+    local function phub(...)
+      local process = gateway.phub({ ... }, { env = { PHUB_NODE = node.name } })
+      assert.equal(0, process:wait(MS).code, process.out .. process.errors)
+      return process.out
+    end
+    assert.equal(200, (node:post("/assistant/a/ask", { url = url .. "/hang" })))
+    eventually(function() return count "streaming" == 1 end, MS)
+    assert.matches("\ntasks: 1 running, 0 waiting, 0 suspended\n", phub "status")
+    local id = assert(phub("why", "assistant:a"):match "has 1 task: answer %((_task%.assistant:%x+), running on ")
+    assert.matches("the task answer of assistant:a .* has been in the step POST", phub("why", id))
+    assert.matches("\nphub_tasks 1\n", node:metrics())
   end)
 
   it("ends with one whole answer after a kill -9 in mid-stream", function()

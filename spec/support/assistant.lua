@@ -2,7 +2,7 @@
 local actor = require "phub.actor"
 local http = require "phub.http"
 
-local Assistant = actor("assistant", { state = { answers = {} } })
+local Assistant = actor("assistant", { state = { answers = {} }, public = { ask = "url: string" } })
 
 function Assistant:ask(url) self.task = actor.task("answer", url) end
 
