@@ -128,12 +128,12 @@ describe("rows", function()
     end, pay = function()
       for key = 1, 3 do
         local order = actor.rows "map":get(key)
-        order.is_begun = key == 2 or nil
+        order.is_begun, order.temporary = key == 2 or nil, key == 2 and print or nil
         actor.step("charge", function()
           core.log("warn", "charged")
           if key < 3 then order.receipt, order.due = { key }, nil end
         end)
-        order.is_done = true
+        order.is_done, order.temporary = true, nil
       end
       actor.step("wait", function() phub.process.sleep(5000) end)
     end, all = function() return (actor.rows "map":list()) end }, nil, { rehearse = true })

@@ -45,18 +45,24 @@ local function assign(fields, recorded)
   for key, packed in next, recorded do rawset(fields, key, core.once_unpack(packed)) end
 end
 
--- A method may hold thousands of rows, so a row gets a snapshot of its fields only if it differs from its packed form.
-local function watch_rows(self)
-  local rows, snapshots = self.module.attached_rows and self.module.attached_rows(self.state) or {}, {}
-  for _, row in ipairs(rows) do
-    if not core.equals_packed(row.value, row.packed) then snapshots[row] = snapshot(row.value) end
+local function snapshot_rows(collections)
+  local list = {}
+  for collection, rows in next, collections do
+    for key, row in next, rows do list[#list + 1] = { collection = collection, key = key, before = snapshot(row) } end
   end
+  return list
+end
+
+-- A method may hold thousands of rows at each of its steps, so they are first compared as one value.
+local function watch_rows(self)
+  local collections = self.module.attached_rows and self.module.attached_rows(self.state) or {}
+  local packed = pack(collections)
+  local snapshots = not packed and snapshot_rows(collections)
   return function()
+    if packed and core.equals_packed(collections, packed) then return nil end
     local list = {}
-    for _, row in ipairs(rows) do
-      local before = snapshots[row] or
-        not core.equals_packed(row.value, row.packed) and snapshot(core.once_unpack(row.packed))
-      local fields = before and difference(before, row.value)
+    for _, row in ipairs(snapshots or snapshot_rows(core.once_unpack(packed))) do
+      local fields = difference(row.before, collections[row.collection][row.key])
       if fields then list[#list + 1] = { collection = row.collection, key = row.key, fields = fields } end
     end
     return list[1] and list

@@ -14,19 +14,14 @@ local transactions = {}
 ---@field state_version integer
 ---@field migrate_row? fun(collection: string, value: any, from_version: integer): any
 
----@class phub.rows.attached  a row whose table `get` has returned
----@field collection string
----@field key phub.rows.key
----@field value table
----@field packed string  the value as `get` has returned it
-
 ---@class phub.rows.collection  within a transaction
 ---@field name string
 ---@field prefix string
 ---@field keep? integer
 ---@field tally phub.rows.tally
 ---@field writes table<phub.rows.key, phub.rows.record|false>  false: deleted
----@field attached table<phub.rows.key, phub.rows.attached>  the tables that `get` has returned
+---@field attached table<phub.rows.key, table>  the tables that `get` has returned
+---@field originals table<phub.rows.key, string>  packed: what each of those tables held then
 ---@field index? phub.rows.index  with the writes
 ---@field owns_index? boolean  false while `index` is that of the store
 
@@ -63,7 +58,7 @@ function Transaction:collection(name)
   if self.collections[name] then return self.collections[name] end
   local saved = self.store.tallies[name] or { count = 0, bytes = 0, last = 0 }
   self.collections[name] = { name = name, prefix = format.prefix(name), keep = self.rules.rows[name].keep, writes = {},
-    attached = {}, tally = { count = saved.count, bytes = saved.bytes, last = saved.last },
+    attached = {}, originals = {}, tally = { count = saved.count, bytes = saved.bytes, last = saved.last },
     index = self.store.indexes[name] }
   return self.collections[name]
 end
@@ -146,24 +141,21 @@ end
 ---@return any
 function Transaction:get(c, key, attaches)
   local attached = c.attached[key]
-  if attached and attaches then return attached.value end
-  if attached then return core.once_unpack(pack(self, c, attached.value)[2]) end
+  if attached and attaches then return attached end
+  if attached then return core.once_unpack(pack(self, c, attached)[2]) end
   local record = record_of(self, c, key)
   if not record then return nil end
   local value, packed = value_of(self, c, record)
-  if attaches and type(value) == "table" then
-    c.attached[key] = { collection = c.name, key = key, value = value, packed = packed }
-  end
+  if attaches and type(value) == "table" then c.attached[key], c.originals[key] = value, packed end
   return value
 end
 
----@return phub.rows.attached[]  in no particular order
+--- The tables that `get` has returned, by collection and key.
+---@return table<string, table<phub.rows.key, table>>
 function Transaction:attached()
-  local list = {}
-  for _, c in next, self.collections do
-    for _, row in next, c.attached do list[#list + 1] = row end
-  end
-  return list
+  local collections = {}
+  for name, c in next, self.collections do collections[name] = c.attached end
+  return collections
 end
 
 ---@param c phub.rows.collection
@@ -206,8 +198,8 @@ function Transaction:finish()
   local bytes, grown = self.bytes, {}
   for name, c in next, self.collections do
     for key, attached in next, c.attached do
-      if not core.equals_packed(attached.value, attached.packed) then
-        write(self, c, key, record_of(self, c, key), pack(self, c, attached.value))
+      if not core.equals_packed(attached, c.originals[key]) then
+        write(self, c, key, record_of(self, c, key), pack(self, c, attached))
         grown[name] = true
       end
     end
