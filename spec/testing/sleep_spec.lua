@@ -327,3 +327,29 @@ describe("sleep_after", function()
     end))
   end)
 end)
+
+describe("a sleeper whose start was accepted just before another node joined", function()
+  it("stays asleep when it moves to the node that accepted the start", function()
+    for seed = 1, 8 do
+      local cluster <close> = testing.cluster { nodes = 5, seed = seed, timeout = HOUR }
+      local first, joiner = cluster[1], cluster[2]
+      first:run(sleeper.start_hub)
+      for i = 3, 5 do cluster[i]:run(sleeper.start_hub, nil, nil, true) end
+      cluster:sleep(1000)
+      first:pause() -- It then reads the requests and the joiner's greeting in one turn, in an order that the seed picks.
+      for i = 1, 30 do
+        cluster[3 + i % 3]:run(function() process.spawn(sleeper.call, sleeper.spec("w" .. i), "add", 1) end)
+      end
+      joiner:run(sleeper.start_hub)
+      cluster:sleep(50)
+      first:resume()
+      cluster:sleep(10000)
+      local before = first:run(function() return sleeper.inits end)
+      assert.is_true(before < 30)
+      joiner:stop()
+      cluster:sleep(3000)
+      for i = 1, 30 do assert.is_true(is_asleep(first, "w" .. i)) end
+      assert.equal(before, first:run(function() return sleeper.inits end), "seed " .. seed)
+    end
+  end)
+end)
