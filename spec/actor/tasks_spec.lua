@@ -1,5 +1,6 @@
 -- Tasks, maps and durable sleeps on one simulated node. tasks_model_spec.lua adds several nodes and random faults.
 local actor = require "phub.actor"
+local core = require "phub.core"
 local folders = require "spec.support.folders"
 local hidden_actors = require "spec.support.hidden_actors"
 local http = require "phub.http"
@@ -147,6 +148,24 @@ describe("a task", function()
     s:abandon(id)
     s:assert_clean()
     assert.same({ "once" }, s:diary())
+  end)
+
+  it("is no longer suspended once a replay has passed its error", function()
+    local s <close> = start { work = function(_, next_wait)
+      local due = actor.now() + 10000
+      actor.step("flaky", function() _G.assert(core.wall() > due, "as planned") end)
+      if next_wait == "step" then actor.step("long", function() process.sleep(60000) end) else process.sleep(HOUR) end
+    end }
+    local function status() return s.node:run(function() return inspect.status(1000) end) end
+    s:act("start", "work", "step")
+    s:act("start", "work", "sleep")
+    s.cluster:sleep(8000)
+    assert.equal(2, status().tasks.suspended)
+    assert.equal(2, select(2, s.cluster:log():gsub("is suspended, and", "")))
+    s.cluster:sleep(20000)
+    assert.same({ { running = 1, waiting = 1, suspended = 0 }, {} }, { status().tasks, status().problems })
+    s:crash()
+    assert.equal(0, status().tasks.suspended)
   end)
 
   it("ends at a cancel if it is suspended without an effect, and by a refusal", function()
@@ -436,6 +455,22 @@ describe("a map", function()
     assert.same({}, s:diary())
     s:assert_quiet()
     assert.same({ { "cancelled", { 0, false, "undone" }, "cancelled" }, { 500 } }, s:diary())
+  end)
+
+  it("is cancelled when its task is abandoned", function()
+    local s <close> = start { work = function() actor.map("item", { core.wall(), 2 }, { limit = 1 }) end,
+      item = function()
+        write "began"
+        process.sleep(math.huge)
+      end }
+    local id = "_task.boss:" .. s:act("start", "work")
+    s:crash()
+    s.cluster:sleep(5000)
+    assert.matches("the replay differs", s.cluster:log())
+    s:abandon(id)
+    s.cluster:sleep(120000)
+    s:assert_clean()
+    assert.same({ "began" }, s:diary())
   end)
 
   it("does not begin after a cancel", function()

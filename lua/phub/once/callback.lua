@@ -216,6 +216,7 @@ local function suspend(self, run, reason)
     self:log("error", ("is suspended, and will run its callback again: %s%s"):format(text, traceback_of(reason)))
   end
   journal.mark_retry(self, run)
+  journal.mark_failure(self, run)
   head.error, head.attempts = text, (head.attempts or 0) + 1
   self:put(instances.JOURNAL, head)
   callback.suspended[self] = true

@@ -29,6 +29,7 @@ local journal = {}
 ---@field version? 2|3  the rules that the callback runs by: see journal.version. Absent if 0.2.0 has begun the journal
 ---@field error? string  why the callback is suspended
 ---@field attempts? integer
+---@field failed_after? integer  of a task: how many entries and sleeps it had made at that error
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
 ---@field abandoned? true  the next instance discards the journal
 ---@field refusal? phub.error  that the callback of a timer has raised, and for which it is discarded
@@ -160,6 +161,25 @@ local function last_waited(list)
   return number
 end
 
+local function progress(run) return #run.entries + (run.sleeps or 0) end
+
+--- Notes where a task has failed, for journal.check_recovery.
+---@param self phub.once.instance
+---@param run phub.once.run
+function journal.mark_failure(self, run) self.journal.head.failed_after = run.is_task and progress(run) or nil end
+
+--- Ends the suspension of a task whose replay has passed the place of its error. A method stays suspended until its
+--- commit, but a task may go on for days.
+---@param self phub.once.instance
+---@param run phub.once.run
+function journal.check_recovery(self, run)
+  local head = self.journal and self.journal.head
+  if not (head and head.failed_after and progress(run) > head.failed_after) then return end
+  head.error, head.attempts, head.failed_after = nil, nil, nil
+  self:or_crash(self.put, self, instances.JOURNAL, head)
+  self:log("info", "has passed the error that had suspended it")
+end
+
 --- Has the next attempt make the journal's last call, start or stop again, if that has failed without effect. The
 --- callback has raised an error after it, and would get the same failure for ever.
 ---@param self phub.once.instance
@@ -274,6 +294,7 @@ function journal.next_entry(self, run, new)
     run.last_messages[target_of(old)] = nil
   end
   run:add("entries", old or new)
+  if run.is_task then journal.check_recovery(self, run) end
   return old or new, number
 end
 

@@ -83,6 +83,7 @@ end
 ---@param ms number
 function waits.sleep(self, run, ms)
   core.check_wait()
+  journal.check_recovery(self, run)
   if not sleep(self, run, ms) then return end
   run.interruption = nil
   error(cancels.error(), 0)
@@ -135,6 +136,15 @@ function waits.delegate(id, call)
   local _ <close> = run.interruption and run.interruption:watch(pass_on)
   if is_interrupted(run) then pass_on() end
   return call()
+end
+
+--- For a callback that is being discarded: cancels the child for which it has waited in waits.delegate, if there is one.
+---@param prefix string  of the ids of such children
+function waits.cancel_delegate(prefix)
+  local self = current()
+  local last = self.journal.entries[#self.journal.entries]
+  local is_open = last and last.kind == "call" and not last.outcome and last.child:sub(1, #prefix) == prefix
+  if is_open then outbox.add_cast(self, cancels.new(self.hub, last.child)) end
 end
 
 --- Cancels a child of the same hub with the commit of the calling callback.

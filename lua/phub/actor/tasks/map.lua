@@ -120,6 +120,9 @@ local function cancelled_with(results, errors)
   return err
 end
 
+--- Cancels the map that an abandoned task or item has waited for, since nobody else could.
+function map.cancel_open() waits.cancel_delegate(hidden_specs.id(TYPE, "")) end
+
 --- actor.map
 ---@param name string
 ---@param items any[]

@@ -7,6 +7,7 @@ local fence = require "phub.actor.tasks.fence"
 local hidden = require "phub.actor.hidden"
 local hidden_specs = require "phub.actor.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
+local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.messages"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
@@ -92,6 +93,7 @@ end
 local function timer_discarded(instance, _, cause)
   local data = instance.data
   data.outcome = data.outcome or { error = cause or core.error("abandoned", "the item was abandoned") }
+  map.cancel_open()
   hidden.after(0, "report")
 end
 
