@@ -64,7 +64,7 @@ local function declare()
     Ledger(name):add "begin"
     local ok, err = pcall(work, owner, name, plan)
     if not ok and err.code ~= "cancelled" then error(err) end
-    phub.process.sleep(ok and 0 or 300) -- must not be interrupted again
+    if not ok then phub.process.sleep(300) end -- a second interruption would end the task without "undone"
     Ledger(name):add(ok and "done" or "undone")
   end
 
@@ -147,7 +147,7 @@ local function judge(name, plan)
   check(events.begin, "has not begun")
   check(ledger.running == 0, "an item has not ended")
   check(ledger.most <= plan.limit, "has exceeded its limit")
-  check(not (events.done and events.undone), "has ended twice")
+  check(events.done ~= events.undone, "has not ended exactly once")
   for index = 2, #plan.items do
     check(events["item " .. index - 1] or not events["item " .. index], "has left out an item")
   end
