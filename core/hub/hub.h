@@ -32,6 +32,14 @@ typedef struct ph_store {
   /* The value of one record as it was last written, good until the next call: 1. 0: there is none.
    * Or an error. During a write it may be either version. NULL: the hub keeps all in memory. */
   int (*get)(struct ph_store *s, ph_key key, ph_key *value);
+  /* Passes the value of each record PH_RECORD_KEYED with this seed and id to `each`, whose error
+   * ends the call. A record that is missing may go unnoticed. Needed if `get` is given. */
+  int (*get_keyed)(struct ph_store *s, uint64_t seed, ph_key id,
+                   int (*each)(void *ctx, ph_key value), void *ctx);
+  /* Set by the hub for `read`, which may ask once it has returned a child's other records and its
+   * marks of loose records. False: the child's remaining keyed records may be left out. */
+  bool (*needs_keyed)(struct ph_hub *h, ph_key id);
+  struct ph_hub *hub;
   /* The hub ends, also during a write. Not called if ph_hub_new fails. */
   void (*close)(struct ph_store *s);
   /* The format that the next write needs, set by the hub: 1 (or 0) to 3. A higher format converts

@@ -1,4 +1,5 @@
 -- A page of 50 rows among sleeping actors, with a directory and in PostgreSQL.
+local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
@@ -26,9 +27,32 @@ local function cost(node, pids, pages)
   return measure.by(clock, node.eval_within, node, 300000, READ_PAGES, pages) / pages * 1000
 end
 
+-- Starts three nodes, which have the same names each time.
+local function start_nodes(c, disks)
+  local nodes, pids = {}, {}
+  c.count = 0
+  for i, disk in ipairs(disks) do
+    nodes[i] = items.add_node(c, { cluster_size = 3, storage = disk })
+    pids[i] = nodes[i].process.pid
+  end
+  return nodes, pids
+end
+
+local function after_restart(b, c, disks, count)
+  for _, node in ipairs(c) do node:kill() end
+  local nodes = start_nodes(c, disks)
+  for _, which in ipairs { "first", "second", "third" } do
+    local began = uv.hrtime()
+    nodes[1]:eval_within(300000, READ_PAGES, 1)
+    b:row { key = "find_restart_" .. which, nodes = 3, n = count, unit = "s", value = (uv.hrtime() - began) / 1e9,
+      what = ("the %s find after all nodes have started again"):format(which) }
+  end
+  for _, node in ipairs(nodes) do node:kill() end
+end
+
 local function with_directory(b, count)
-  local c, pids = cluster.start(0), {}
-  for i = 1, 3 do pids[i] = items.add_node(c, { cluster_size = 3, storage = folders.new() }).process.pid end
+  local c, disks = cluster.start(0), { folders.new(), folders.new(), folders.new() }
+  local _, pids = start_nodes(c, disks)
   for first = 1, count, BATCH do
     local states = {}
     for i = first, first + BATCH - 1 do states["i" .. i] = { a = i % 2 == 0 and "open" or "sold", b = i } end
@@ -39,7 +63,7 @@ local function with_directory(b, count)
     what = "CPU time of all nodes for the first find with a directory" }
   b:row { key = "find_directory", nodes = 3, n = count, unit = "ms", value = cost(c[1], pids, PAGES),
     what = "... for each later page of 50" }
-  for _, node in ipairs(c) do node:kill() end
+  after_restart(b, c, disks, count)
 end
 
 local function with_postgres(b, count)

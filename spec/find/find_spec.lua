@@ -109,6 +109,29 @@ for _, storage in ipairs { "directory", "database" } do
   end)
 end
 
+describe("a find after all nodes have crashed", function()
+  after_each(folders.remove)
+
+  it("reads sleepers before their claims, and shows later changes", function()
+    local cluster <close> = items.cluster "directory"
+    local SLEEPERS, LATENCY_MS = 1500, 200
+    cluster[1]:run(items.put, numbered(SLEEPERS))
+    cluster:sleep(5000)
+    cluster[1]:run(items.put, { i1 = { a = -1 } })
+    cluster:sleep(5000)
+    for i = 1, 3 do cluster[i]:kill() end
+    cluster:slow(LATENCY_MS, LATENCY_MS)
+    for i = 1, 3 do cluster[i]:start() end
+    local query = { order = "a", limit = 3, timeout = 60000 }
+    assert.equal(SLEEPERS, cluster[1]:run(items.count, { timeout = 60000 }))
+    assert.equal("i1 i2 i3", names(cluster[1]:run(items.find, query)))
+    cluster[2]:run(items.put, { i9 = { a = -2 }, i2 = { a = 10 } })
+    assert.equal("i9 i1 i3", names(cluster[3]:run(items.find, query)))
+    cluster:sleep(60000)
+    assert.equal("i9 i1 i3", names(cluster[3]:run(items.find, query)))
+  end)
+end)
+
 describe("the rounds of a find", function()
   after_each(folders.remove)
 

@@ -45,7 +45,7 @@ static bool may_start(ph_saver *s) {
 
 /* True: the child backs off, or is passed over. */
 static bool fails_to_load(ph_hub *h, ph_child *c, ph_handle *handle) {
-  int err = handle->backend->load ? handle->backend->load(handle) : 0;
+  int err = handle->backend->load ? handle->backend->load(handle, true) : 0;
   if (!err) return false;
   ph_bytes *reason = ph_reason_str(h->sys, ph_err_code(err), strlen(ph_err_code(err)));
   set_reason(c, reason);

@@ -22,7 +22,7 @@ int ph_child_read(ph_child *c, ph_bytes **value) {
   ph_handle *handle = &ph__saver_of(c)->handle;
   *value = NULL;
   if (handle->state != PH_HANDLE_OPEN) return PH_EEXIT;
-  int err = handle->backend->load ? handle->backend->load(handle) : 0;
+  int err = handle->backend->load ? handle->backend->load(handle, true) : 0;
   if (err) return err;
   if (handle->has_state) *value = handle->backend->read(handle);
   return handle->has_state && !*value ? PH_ENOMEM : 0;

@@ -34,7 +34,7 @@ static bool is_wanted(const ph_hub *h, const response *x, const ph_copy *c) {
 /* A grant without the copies would hide writes, so there is none if they cannot be read. */
 static bool load_wanted(ph_hub *h, const response *x, const ph_reg *reg) {
   for (ph_copy *c = reg->copies; c; c = c->next)
-    if (c->is_evicted && is_wanted(h, x, c) && ph__copy_load(h, c)) return false;
+    if (is_wanted(h, x, c) && ph__copy_load(h, c)) return false;
   return true;
 }
 
@@ -245,6 +245,11 @@ static void keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
   (void)ph__retire_below(h, reg, c->epoch, &lineage);
 }
 
+static bool is_own_pair(const ph_hub *h, const ph_peer *from, const ph_copy *c) {
+  return from && c->epoch.owner == from->status.id && !ph__is_import(c) &&
+         c->epoch.second == h->durable.peers.self->status.id;
+}
+
 int ph__on_write(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   response x = {.kind = PH_R_WROTE};
   ph_sync sync;
@@ -253,12 +258,42 @@ int ph__on_write(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (err || (err = ph__r_cargo(h, in, &c))) return err;
   ph_reg *reg = ph__register_find(h, id);
   x.epoch = c->epoch;
-  bool is_pair = from && x.epoch.owner == from->status.id && !ph__is_import(c) &&
-                 x.epoch.second == h->durable.peers.self->status.id;
-  if (!is_pair || !may_write(h, reg, x.epoch)) {
+  if (!is_own_pair(h, from, c) || !may_write(h, reg, x.epoch)) {
     ph__copy_free(h, c);
     return from ? refuse(h, from, id, x.epoch) : 0;
   }
+  keep(h, reg, c);
+  return respond(h, from, &x, id, sync);
+}
+
+/* NULL: this node lacks that value, or has had a later write. */
+static ph_copy *renewed_copy(const ph_reg *reg, ph_version base, const ph_copy *c) {
+  ph_copy *old = ph__copy_find(reg, base.epoch);
+  if (!old || old->version != base.version || old->is_damaged) return NULL;
+  return ph__copy_find(reg, c->epoch) || ph__keyed_count(&c->records) ? NULL : old;
+}
+
+/* After a refusal the owner claims again, and sends the whole copy. */
+int ph__on_renew(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
+  response x = {.kind = PH_R_WROTE};
+  ph_sync sync;
+  ph_version base;
+  ph_copy *c;
+  if (read_write(&in->r, &x, &sync) || ph__r_epoch(h, &in->r, &base.epoch) ||
+      ph_r_uint(&in->r, &base.version))
+    return PH_EMALFORMED;
+  int err = ph__r_copy(h, in, &c);
+  if (err) return err;
+  ph_reg *reg = ph__register_find(h, id);
+  x.epoch = c->epoch;
+  bool is_allowed = is_own_pair(h, from, c) && may_write(h, reg, x.epoch);
+  ph_copy *old = is_allowed ? renewed_copy(reg, base, c) : NULL;
+  if (!old) {
+    ph__copy_free(h, c);
+    return from ? refuse(h, from, id, x.epoch) : 0;
+  }
+  ph__note(h, "a second keeps a sleeper's records under a new claim", reg->row);
+  ph__copy_succeed(h, c, old);
   keep(h, reg, c);
   return respond(h, from, &x, id, sync);
 }
@@ -275,7 +310,9 @@ int ph__on_patch(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   x.epoch.second = h->durable.peers.self->status.id;
   ph_reg *reg = ph__register_find(h, id);
   ph_copy *c = may_write(h, reg, x.epoch) ? ph__copy_find(reg, x.epoch) : NULL;
-  if (!c || c->version != patch.from || ph__copy_load(h, c)) return refuse(h, from, id, x.epoch);
+  bool wakes = !patch.wake_at || patch.changes.n;
+  if (!c || c->version != patch.from || (wakes ? ph__copy_load(h, c) : ph__copy_load_state(h, c)))
+    return refuse(h, from, id, x.epoch);
   int err = ph__copy_patch(h, c, &patch);
   return err ? err : respond(h, from, &x, id, sync);
 }

@@ -299,6 +299,18 @@ static void relabel(const choice *x, ph_copy *own, ph_bytes *lineage) {
   ph__copy_changed(h, own);
 }
 
+/* A sleeper's records need not be read and sent if the second was of its last pair too. The second
+ * checks that it has the same version. */
+static void note_base(const choice *x) {
+  ph_writer *w = x->w;
+  const ph_copy *c = x->base;
+  bool is_sleeper_here = c && c->reg && c->kind == PH_COPY_VALUE && c->wake_at && ph__has_state(c);
+  const ph_claim *last = is_sleeper_here ? ph__claim_find(x->reg, c->epoch) : NULL;
+  w->base = last ? (ph_version){c->epoch, c->version} : (ph_version){0};
+  w->renews = last && last->flags & PH_CLAIM_COMMITTED && c->evicted.bytes && w->epoch.second &&
+              (w->epoch.second == c->epoch.second || w->epoch.second == c->epoch.owner);
+}
+
 /* The base becomes the writer's own copy, under the new epoch. */
 static int take_over(choice *x) {
   ph_hub *h = x->h;
@@ -320,6 +332,7 @@ static int take_over(choice *x) {
     return PH_ENOMEM;
   }
   if (!x->strict) note_absorbed(x);
+  note_base(x);
   if (fresh) fresh->since = w->handle->since;
   if (fresh) ph__copy_keep(h, x->reg, fresh);
   if (x->base && !x->base->reg) take_offer(x, x->base);

@@ -50,6 +50,7 @@ void ph__copy_drop(ph_hub *h, ph_copy *c) {
     ph__writer_end(h, reg->writer, PH_HANDLE_FENCED);
   }
   ph__copy_changed(h, c);
+  ph__copy_end_eviction(h, c);
   if (!ph__discard_records(h, c)) records_changed(h, c);
   ph_copy **at = &reg->copies;
   while (*at != c) at = &(*at)->next;
@@ -58,6 +59,18 @@ void ph__copy_drop(ph_hub *h, ph_copy *c) {
   h->durable.registers.imports -= ph__is_import(c);
   ph__copy_free(h, c);
   ph__row_dirty(h, reg->row);
+}
+
+/* The seed goes along, so the storage keeps the records as they are. */
+void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old) {
+  PH_ASSERT(ph__keyed_count(&c->records) == 0);
+  ph_keyed none = c->records;
+  c->records = old->records;
+  c->evicted = old->evicted;
+  c->keeps_summary = old->keeps_summary;
+  old->records = none;
+  old->evicted = (ph_bulk){0};
+  ph__copy_drop(h, old);
 }
 
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind) {
@@ -92,6 +105,7 @@ static void touched(void *ctx, uint64_t hash) {
 }
 
 int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) {
+  PH_ASSERT(changes.n == 0 || c->evicted.bytes == 0);
   /* Nearly all states have the length that they had before. */
   bool in_place = state.p && c->state && c->state->refs == 1 && c->state->len == state.n;
   ph_bytes *next = state.p && !in_place ? ph_bytes_new(h->env, state.p, state.n) : NULL;
@@ -114,6 +128,7 @@ int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) {
 }
 
 void ph__copy_erase(ph_hub *h, ph_copy *c) {
+  ph__copy_end_eviction(h, c);
   if (ph__discard_records(h, c))
     c->records.seed = next_seed(h); /* the old one names the loose records */
   else
@@ -121,7 +136,7 @@ void ph__copy_erase(ph_hub *h, ph_copy *c) {
   ph__release_records(h, &c->records);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
-  c->is_evicted = false;
+  c->is_evicted = c->is_damaged = false;
   c->wake_at = 0;
   ph__copy_changed(h, c);
 }
@@ -167,13 +182,13 @@ int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) {
 }
 
 ph_bytes *ph__copy_read(ph_hub *h, ph_copy *c) {
-  if (ph__copy_load(h, c)) return NULL;
+  if (ph__copy_load_state(h, c)) return NULL;
   if (ph__keyed_count(&c->records) == 0) return ph_bytes_ref(c->state);
   return ph__keyed_join(h->env, (ph_key){c->state->data, c->state->len}, &c->records);
 }
 
 size_t ph__copy_size(const ph_copy *c) {
-  return (c->state ? c->state->len : 0) + c->records.bytes;
+  return (c->state ? c->state->len : 0) + ph__records_size(c);
 }
 
 /* ---- How long they are kept */
@@ -278,7 +293,7 @@ static void w_bytes(ph_buf *b, const ph_bytes *x) {
   ph__w_bytes(b, x ? x->data : NULL, x ? x->len : 0);
 }
 
-void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records) {
+void ph__w_copy_fields(ph_hub *h, ph_batch *b, const ph_copy *c) {
   ph_buf *body = &b->body;
   PH_ASSERT(!c->is_evicted);
   ph__w_epoch(body, c->epoch);
@@ -294,8 +309,13 @@ void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records) {
   w_bytes(body, c->meta);
   w_bytes(body, c->lineage);
   w_bytes(body, c->state);
-  ph_w_map(body, records ? (uint32_t)ph__keyed_count(&c->records) : 0);
-  if (records) ph__keyed_write(&c->records, body);
+}
+
+void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records) {
+  PH_ASSERT(c->evicted.bytes == 0);
+  ph__w_copy_fields(h, b, c);
+  ph_w_map(&b->body, records ? (uint32_t)ph__keyed_count(&c->records) : 0);
+  if (records) ph__keyed_write(&c->records, &b->body);
 }
 
 int ph__r_bytes(ph_reader *r, ph_key *out) {

@@ -153,11 +153,12 @@ int ph__on_register(ph_hub *h, ph_member *m, ph_rows *in) {
       [PH_R_RETIRE] = ph__on_retire,   [PH_R_FORKED] = ph__on_forked,
       [PH_R_TABLE] = ph__on_table_row, [PH_R_BARRIER] = ph__on_barrier,
       [PH_R_STORED] = ph__on_stored,   [PH_R_PURGE] = ph__on_purge,
-      [PH_R_PIECE] = ph__on_piece,     [PH_R_TAKEN] = ph__on_taken};
+      [PH_R_PIECE] = ph__on_piece,     [PH_R_TAKEN] = ph__on_taken,
+      [PH_R_RENEW] = ph__on_renew};
   uint64_t kind;
   const char *id;
   size_t n;
-  if (ph_r_uint(&in->r, &kind) || kind < PH_R_CLAIM || kind > PH_R_TAKEN || ph__r_id(in, &id, &n))
+  if (ph_r_uint(&in->r, &kind) || kind < PH_R_CLAIM || kind > PH_R_RENEW || ph__r_id(in, &id, &n))
     return PH_EMALFORMED;
   return handlers[kind](h, ph__peer_of(h, m), (ph_key){id, n}, in);
 }
@@ -348,7 +349,7 @@ static uint64_t longest_copy_ms(const ph_hub *h) {
   size_t most = 0;
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
     for (const ph_copy *c = reg->copies; c; c = c->next)
-      if (c->records.bytes > most) most = c->records.bytes;
+      if (ph__records_size(c) > most) most = ph__records_size(c);
   return ph__partitioned(&h->self) ? 0 : most / LEAVE_COPY_BYTES;
 }
 

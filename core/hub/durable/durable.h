@@ -70,11 +70,14 @@ typedef struct ph_backend {
   int (*open)(ph_handle *handle);
   void (*close)(ph_handle *handle);
   /* The rest needs an open handle, except for `hurry` and `remove`.
-   * Optional: brings the state into memory. PH_ENOMEM, or the error of the storage. */
-  int (*load)(ph_handle *handle);
+   * Optional: brings what `read` needs into memory, and optionally all other records too.
+   * PH_ENOMEM, or the error of the storage. */
+  int (*load)(ph_handle *handle, bool with_records);
   /* The state, laid out by ph__keyed_join. NULL: `load` has failed. */
   ph_bytes *(*read)(ph_handle *handle);
-  const struct ph_keyed *(*records)(ph_handle *handle); /* as last written; borrowed */
+  /* As last written; borrowed. Keys and rows are there only after `load`, but then for as long as
+   * the child has a process. */
+  const struct ph_keyed *(*records)(ph_handle *handle);
   /* Atomic. NULL, or an unchanged value, only checks the fence; `written` does not advance if the
    * fence is known to hold. After an error, as of `load`, nothing has changed. */
   int (*write)(ph_handle *handle, const ph_write *w);
@@ -205,7 +208,9 @@ ph_on_message ph__on_status, ph__on_ballot, ph__on_vote, ph__on_pull, ph__on_pul
 
 /* Appends the messages of a record to `value`; none if the record is to be removed. */
 void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n, ph_buf *value);
-void ph__durable_each_record(
+bool ph__needs_keyed(ph_hub *h, ph_key id); /* see ph_store */
+/* PH_ENOMEM, or the error with which evicted records could not be read. */
+int ph__durable_each_record(
     ph_hub *h, void (*each)(void *ctx, ph_record_kind kind, const char *name, size_t n), void *ctx);
 int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) PH_MUST_CHECK; /* one such message */
 int ph__durable_loaded(ph_hub *h) PH_MUST_CHECK;         /* all records have been read */

@@ -1,19 +1,64 @@
-/* With a storage, the state of a sleeping child leaves memory on both nodes of its pair.
+/* With a storage, the state of a sleeping child leaves memory on both nodes of its pair, and so
+ * does its bulk: its keys and rows.
  *
- * A copy is evicted only while the storage has its record as it is. Whatever needs the state reads
- * it back synchronously, and marks the row dirty, so that it is evicted again. The record may be
- * written again meanwhile, but with the same state, since a change needs the state in memory. */
+ * A copy is evicted only while the storage has its records as they are. Whatever needs the state or
+ * the bulk reads it back synchronously, and marks the row dirty, so that it is evicted again. The
+ * records may be written again meanwhile, but with the same contents, since a change needs them in
+ * memory. The copy keeps a digest of its bulk, so a missing record is never taken for an absent
+ * one.
+ */
 #include "hub/internal.h"
 
-int ph__copy_load(ph_hub *h, ph_copy *c) {
+/* ---- Loading */
+
+int ph__copy_load_state(ph_hub *h, ph_copy *c) {
   if (!c->is_evicted) return 0;
   int err = ph__stored_state(h, c, &c->state);
   if (err) ph__report_unreadable(h, c->reg->row, err);
   if (err && err != PH_EDAMAGED) return err;
-  c->is_evicted = c->is_damaged = err != 0;
+  c->is_evicted = err != 0;
+  c->is_damaged |= err != 0;
   ph__row_dirty(h, c->reg->row);
   return err;
 }
+
+/* A damaged copy gives way to that of the other node. If there is no other node, the child would
+ * begin anew without its keys, so the copy stays, and the child cannot start. */
+static void note_damaged_bulk(ph_hub *h, ph_copy *c) {
+  c->keeps_summary = true;
+  if (!c->epoch.second || c->is_damaged) return;
+  c->is_damaged = true;
+  ph__row_dirty(h, c->reg->row);
+}
+
+int ph__copy_load_bulk(ph_hub *h, ph_copy *c) {
+  if (!c->evicted.bytes) return 0;
+  ph_keyed bulk = {.seed = c->records.seed};
+  int err = ph__stored_bulk(h, c, &bulk);
+  if (!err) ph__bulk_move(&bulk, &c->records, c->evicted.bytes);
+  ph__release_records(h, &bulk);
+  if (err) ph__report_unreadable(h, c->reg->row, err);
+  if (err == PH_EDAMAGED) note_damaged_bulk(h, c);
+  if (err) return err;
+  c->evicted = (ph_bulk){0};
+  c->keeps_summary = false;
+  ph__row_dirty(h, c->reg->row);
+  return 0;
+}
+
+int ph__copy_load(ph_hub *h, ph_copy *c) {
+  int err = ph__copy_load_state(h, c);
+  return err ? err : ph__copy_load_bulk(h, c);
+}
+
+/* Records are deleted by name. Those that cannot be read go when all others are written anew. */
+void ph__copy_end_eviction(ph_hub *h, ph_copy *c) {
+  if (h->registry.unstored.noted && ph__copy_load_bulk(h, c)) ph__unstored_all(h);
+  c->evicted = (ph_bulk){0};
+  c->keeps_summary = false;
+}
+
+/* ---- Damage */
 
 /* This node may have acknowledged writes that it has no more, like a lazy node after a crash. So it
  * settles none of its claims, and the other node of each pair has to answer. */
@@ -32,15 +77,34 @@ static void disown_claims(ph_hub *h, ph_reg *reg) {
 void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg) {
   for (ph_copy *c = reg->copies, *next; c; c = next) {
     next = c->next;
-    if (!c->is_damaged || !c->is_evicted) continue;
+    if (!c->is_damaged) continue;
     if (ph__is_import(c)) ph__report_lost(h, reg->row);
     disown_claims(h, reg);
     ph__copy_drop(h, c);
   }
 }
 
-void ph__copy_evict(ph_hub *h, ph_copy *c) {
-  if (!c->wake_at || !c->state || !h->cfg.store || !h->cfg.store->get) return;
+/* ---- Evicting */
+
+static bool may_evict(const ph_hub *h, const ph_copy *c) {
+  return c->wake_at && h->cfg.store && h->cfg.store->get;
+}
+
+static bool has_bulk_in_memory(const ph_copy *c) {
+  return ph__keyed_count(&c->records) > ph__count_without_bulk(&c->records);
+}
+
+void ph__copy_evict_bulk(ph_hub *h, ph_copy *c) {
+  if (!may_evict(h, c) || !has_bulk_in_memory(c)) return;
+  ph__note(h, "a sleeper's keys and rows leave memory", c->reg->row);
+  ph_keyed bulk = {.seed = c->records.seed};
+  c->evicted = ph__bulk_of(&c->records);
+  ph__bulk_move(&c->records, &bulk, c->evicted.bytes);
+  ph__release_records(h, &bulk);
+}
+
+void ph__copy_evict_state(ph_hub *h, ph_copy *c) {
+  if (!may_evict(h, c) || !c->state) return;
   ph__note(h, "a sleeper's state leaves memory", c->reg->row);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
@@ -61,13 +125,17 @@ static bool is_stored(const ph_hub *h, const ph_reg *reg) {
 static bool is_in_use(const ph_writer *w, const ph_copy *c) {
   if (!w || w->own != c) return false;
   bool has_unsent_patch = w->head != SIZE_MAX;
-  return has_unsent_patch || !w->handle->dormant;
+  const ph_child *child = c->reg->row->child;
+  return has_unsent_patch || !w->handle->dormant || (child && (child->proc || child->wanted));
 }
 
 void ph__copies_evict(ph_hub *h, ph_reg *reg) {
-  for (ph_copy *c = h->cfg.store ? reg->copies : NULL; c; c = c->next)
-    if (c->wake_at && c->state && !is_in_use(reg->writer, c) && is_stored(h, reg))
-      ph__copy_evict(h, c);
+  for (ph_copy *c = h->cfg.store ? reg->copies : NULL; c; c = c->next) {
+    if (!c->wake_at || (!c->state && !has_bulk_in_memory(c))) continue;
+    if (is_in_use(reg->writer, c) || !is_stored(h, reg)) continue;
+    ph__copy_evict_state(h, c);
+    ph__copy_evict_bulk(h, c);
+  }
 }
 
 void ph__durable_evict(ph_hub *h, const ph_index *keys) {

@@ -1,5 +1,6 @@
 #include "hub/durable/keyed.h"
 
+#include "base/invariant.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -215,6 +216,43 @@ static void write_section(const ph_keyed *k, ph_section s, ph_buf *out) {
 
 void ph__keyed_write(const ph_keyed *k, ph_buf *out) {
   for (ph_section s = 0; s < PH_SECTIONS; s++) write_section(k, s, out);
+}
+
+bool ph__is_in_bulk(ph_key key) {
+  return section_of(key) >= PH_SECTION_KEYS;
+}
+
+ph_bulk ph__bulk_of(const ph_keyed *k) {
+  ph_bulk bulk = {0};
+  for (ph_section s = PH_SECTION_KEYS; s < PH_SECTIONS; s++) {
+    ph_index_iter it = {0};
+    for (const ph_keyed_record *x; (x = ph__section_next(k, s, &it));) {
+      ph_key value = ph__record_value(x);
+      bulk.bytes += size_of(x);
+      bulk.digest += ph_hash(value.p, value.n, x->hash);
+    }
+  }
+  return bulk;
+}
+
+void ph__bulk_move(ph_keyed *from, ph_keyed *to, size_t bytes) {
+  PH_ASSERT(from->seed == to->seed);
+  for (ph_section s = PH_SECTION_KEYS; s < PH_SECTIONS; s++) {
+    PH_ASSERT(ph__section_count(to, s) == 0);
+    ph_index *empty = to->sections[s];
+    to->sections[s] = from->sections[s];
+    from->sections[s] = empty;
+  }
+  from->bytes -= bytes;
+  to->bytes += bytes;
+}
+
+size_t ph__count_without_bulk(const ph_keyed *k) {
+  return ph__section_count(k, PH_SECTION_STATE) + ph__section_count(k, PH_SECTION_MESSAGES);
+}
+
+void ph__write_without_bulk(const ph_keyed *k, ph_buf *out) {
+  for (ph_section s = 0; s < PH_SECTION_KEYS; s++) write_section(k, s, out);
 }
 
 static ph_bytes *join(const ph_env *env, ph_key state, const ph_keyed *k, bool with_rows) {

@@ -22,7 +22,7 @@ typedef struct ph_keyed_record {
 typedef enum ph_section {
   PH_SECTION_STATE,    /* read together with the state, like timers */
   PH_SECTION_MESSAGES, /* entries of the journal, the outbox and receipts */
-  PH_SECTION_KEYS,     /* idempotency keys */
+  PH_SECTION_KEYS,     /* idempotency keys; the bulk begins here */
   PH_SECTION_ROWS,     /* the rows of an actor */
   PH_SECTIONS
 } ph_section;
@@ -62,6 +62,18 @@ const ph_keyed_record *ph__section_next(const ph_keyed *k, ph_section s, ph_inde
 const ph_keyed_record *ph__keyed_get(const ph_keyed *k, ph_key key);
 const ph_keyed_record *ph__keyed_by_hash(const ph_keyed *k, uint64_t hash);
 void ph__keyed_write(const ph_keyed *k, ph_buf *out); /* all of them, as changes */
+
+/* The *bulk* is the sections of keys and rows, which leave memory while their child sleeps. */
+typedef struct ph_bulk {
+  uint64_t bytes;  /* of its keys and values; 0: it has no records */
+  uint64_t digest; /* of the same, whatever their order; depends on the seed */
+} ph_bulk;
+bool ph__is_in_bulk(ph_key key);
+ph_bulk ph__bulk_of(const ph_keyed *k);
+/* Moves a bulk of this size to records with the same seed that have none. */
+void ph__bulk_move(ph_keyed *from, ph_keyed *to, size_t bytes);
+size_t ph__count_without_bulk(const ph_keyed *k);
+void ph__write_without_bulk(const ph_keyed *k, ph_buf *out); /* as changes */
 
 /* What an instance reads: the state, then a map of the records in PH_SECTION_STATE if there are
  * any. NULL: no memory */

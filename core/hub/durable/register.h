@@ -8,7 +8,7 @@
  *   table.c     the claims that this node knows, by child
  *   copy.c      the values that this node keeps; keyed.h: their records
  *   pieces.h    large copies are sent and stored in pieces
- *   eviction.c  the states of sleeping children leave memory
+ *   eviction.c  the states, keys and rows of sleeping children leave memory
  *   lineage.c   which writes a copy includes
  *   acceptor.c  this node as a voter on claims, and as a second
  *   claim.c     this node as a claimant; choose.c: which copy a claim continues
@@ -87,14 +87,16 @@ typedef struct ph_copy {
   ph_number num;
   uint8_t kind;   /* ph_copy_kind */
   bool is_orphan; /* its start has ended without a tombstone: unless it is merged, that is a loss */
-  bool may_be_fork; /* without a roster, it was last changed while a peer was lost */
-  bool is_evicted;  /* it has a state, which only the storage keeps: see ph__copy_load */
-  bool is_damaged;  /* and the storage has lost it; the copy is about to be dropped */
-  bool is_loose;    /* the storage has records of it, but not the copy: see staging.c */
-  uint64_t wake_at; /* see ph_handle */
-  ph_spec *spec;    /* NULL: the start was not known */
+  bool may_be_fork;   /* without a roster, it was last changed while a peer was lost */
+  bool is_evicted;    /* it has a state, which only the storage keeps: see ph__copy_load */
+  bool is_damaged;    /* the storage has lost an evicted part; the copy is about to be dropped */
+  bool keeps_summary; /* its stored record must describe `evicted`, whose records may be missing */
+  bool is_loose;      /* the storage has records of it, but not the copy: see staging.c */
+  uint64_t wake_at;   /* see ph_handle */
+  ph_spec *spec;      /* NULL: the start was not known */
   ph_bytes *meta, *state, *lineage;
   ph_keyed records; /* its seed also names the copy in the storage */
+  ph_bulk evicted;  /* the records that only the storage keeps */
 } ph_copy;
 
 typedef struct ph_patch { /* turns one version of a copy into a later one */
@@ -152,6 +154,11 @@ typedef struct ph_unmerged { /* a fork that the instance has yet to see */
   ph_bytes *state, *lineage;
 } ph_unmerged;
 
+typedef struct ph_version { /* names a value: all copies with this epoch and version are equal */
+  ph_epoch epoch;
+  uint64_t version;
+} ph_version;
+
 typedef struct ph_writer { /* ph_handle.impl */
   ph_list all;
   ph_list due; /* in a queue of ph_writers, or in a peer's backlog */
@@ -163,6 +170,7 @@ typedef struct ph_writer { /* ph_handle.impl */
   ph_number absorbed; /* a live start whose state it has taken over; counter 0: none */
   ph_bytes *offered;  /* the lineage of the fork that the instance was sent last */
   ph_epoch epoch;
+  ph_version base; /* the sleeper's copy here that the claim has continued; version 0: none */
   uint64_t second_run, second_generation; /* of that peer, when it was chosen and last written to */
 
   /* One write is under way at a time. Later ones wait, and then share a round trip. */
@@ -181,6 +189,7 @@ typedef struct ph_writer { /* ph_handle.impl */
   uint8_t lazy;      /* of the claim's flags */
   bool awaits_second : 1;
   bool sends_whole : 1;   /* the second may lack the version that a patch would need */
+  bool renews : 1;        /* but it should have `base`, whose records then need not be sent */
   bool sends_lineage : 1; /* it has changed */
   bool in_lineage : 1;    /* the lineage records a change under this epoch */
   bool dirty : 1;         /* a change is not committed yet */
@@ -189,6 +198,7 @@ typedef struct ph_writer { /* ph_handle.impl */
   bool retires : 1;       /* the others are yet to hear that the claim is committed, */
   bool sent_retires : 1;  /* and they do when the write under way is */
   bool outbid : 1;        /* another node has refused this epoch */
+  bool is_sought : 1;     /* a find waits for its claim */
   bool refreshes : 1;     /* a new claim is wanted */
   bool unhurried : 1, delayed : 1, deferred : 1; /* it is in that queue */
   uint32_t paced; /* its claim counts in this ph_pacing.round; 0: in none */
@@ -197,8 +207,9 @@ typedef struct ph_writer { /* ph_handle.impl */
 
 typedef struct ph_pacing { /* of the claims of dormant handles */
   uint32_t round;
-  size_t under_way;     /* of this round */
-  uint64_t progress_at; /* when one last began or ended, ns */
+  size_t under_way;               /* of this round */
+  uint64_t progress_at;           /* when one last began or ended, ns */
+  uint64_t paused_at, resumes_at; /* of the last pause for a find, ns */
 } ph_pacing;
 
 typedef struct ph_writers {
@@ -449,7 +460,8 @@ typedef enum ph_register_row {
   PH_R_STORED,    /* roster, token: all before that barrier is on disk */
   PH_R_PURGE,     /* roster, counter */
   PH_R_PIECE,     /* see ph_piece_part */
-  PH_R_TAKEN      /* token, the number of pieces received; 0: the shipment is declined */
+  PH_R_TAKEN,     /* token, the number of pieces received; 0: the shipment is declined */
+  PH_R_RENEW /* as WRITE, but before the copy the epoch and version of the one with its records */
 } ph_register_row;
 
 typedef enum ph_sync {
@@ -502,38 +514,57 @@ ph_copy *ph__copy_new(ph_hub *h);          /* NULL: no memory */
 void ph__copy_free(ph_hub *h, ph_copy *c); /* one that is not kept; NULL allowed */
 void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c);
 void ph__copy_drop(ph_hub *h, ph_copy *c); /* fences the writer whose own copy this is */
+/* A copy without records, which is about to be kept, takes those of a kept one, which is dropped.
+ */
+void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old);
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind);
 void ph__copy_changed(ph_hub *h, const ph_copy *c);
 ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);    /* never an import */
 int ph__copy_compare(const ph_copy *a, const ph_copy *b); /* by epoch and version */
-/* Atomic: 1 if something has changed, else 0 or PH_ENOMEM. state.p NULL: the state stays. */
+/* Atomic: 1 if something has changed, else 0 or PH_ENOMEM. state.p NULL: the state stays. Changes
+ * need the records in memory. */
 int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) PH_MUST_CHECK;
 void ph__copy_erase(ph_hub *h, ph_copy *c);                  /* its state and records */
 bool ph__copy_mark(ph_hub *h, ph_copy *c, uint64_t wake_at); /* false: it had that mark */
 int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) PH_MUST_CHECK; /* a loaded one */
 ph_bytes *ph__copy_read(ph_hub *h, ph_copy *c); /* see ph_backend.read */
+static inline size_t ph__records_size(const ph_copy *c) {
+  return c->records.bytes + c->evicted.bytes;
+}
 size_t ph__copy_size(const ph_copy *c);
 /* True if the copy's start has ended, and no later start of the id is to inherit the state. */
 bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num);
 void ph__copies_tidy(ph_hub *h, ph_reg *reg); /* drops those that are obsolete, or have lost */
 void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records); /* a loaded one */
+void ph__w_copy_fields(ph_hub *h, ph_batch *b,
+                       const ph_copy *c); /* all before the map of records */
 int ph__r_copy(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK;
 void ph__w_patch(ph_buf *b, const ph_patch *p);
 int ph__r_patch(ph_reader *r, ph_patch *out) PH_MUST_CHECK;
 int ph__r_bytes(ph_reader *r, ph_key *out) PH_MUST_CHECK; /* a bin, or nil: p NULL */
 
 /* ---- eviction.c */
-/* The state is in memory until the row is next looked at. PH_ENOMEM, or the storage's error. */
+/* The state and all records are in memory until the row is next looked at. PH_ENOMEM, or the
+ * storage's error. */
 int ph__copy_load(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
-void ph__copy_evict(ph_hub *h, ph_copy *c); /* if it is asleep; the storage must have its state */
+int ph__copy_load_state(ph_hub *h, ph_copy *c) PH_MUST_CHECK; /* The same without the bulk, */
+int ph__copy_load_bulk(ph_hub *h, ph_copy *c) PH_MUST_CHECK;  /* and only the bulk. */
+/* Before the records of a kept copy are deleted: none is evicted afterwards. */
+void ph__copy_end_eviction(ph_hub *h, ph_copy *c);
+/* These two do nothing unless the copy is asleep. The storage must have what leaves memory. */
+void ph__copy_evict_state(ph_hub *h, ph_copy *c);
+void ph__copy_evict_bulk(ph_hub *h, ph_copy *c);
 void ph__copies_evict(ph_hub *h, ph_reg *reg); /* those that nothing needs in memory */
 void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg);
 
 /* ---- pacing.c */
-bool ph__pacing_has_room(ph_hub *h);
-void ph__pacing_begin(ph_hub *h, ph_writer *w); /* its claim has begun */
-void ph__pacing_end(ph_hub *h, ph_writer *w);   /* it is committed or given up, if there was one */
-uint64_t ph__pacing_due(const ph_hub *h);       /* when there is room at the latest, ns */
+bool ph__pacing_has_room(ph_hub *h, const ph_writer *w);
+void ph__pacing_pause(ph_hub *h); /* a find has read a sleeper that waits for its turn */
+void ph__pacing_prefer(ph_hub *h, ph_writer *w); /* a find cannot, and needs its claim */
+void ph__pacing_begin(ph_hub *h, ph_writer *w);  /* its claim has begun */
+void ph__pacing_end(ph_hub *h, ph_writer *w);    /* it is committed or given up, if there was one */
+uint64_t ph__pacing_due(const ph_hub *h,
+                        const ph_writer *w); /* when there is room at the latest, ns */
 
 /* ---- lineage.c */
 enum { PH_LINEAGE_MOST = 32 };
@@ -568,7 +599,8 @@ bool ph__lineage_has_forgotten(const ph_lineage *l, const ph_copy *c);
 void ph__lineage_keep_last_change(ph_lineage *l, uint64_t counter);
 
 /* ---- acceptor.c */
-ph_on_register_row ph__on_claim, ph__on_write, ph__on_patch, ph__on_retire, ph__on_barrier;
+ph_on_register_row ph__on_claim, ph__on_write, ph__on_renew, ph__on_patch, ph__on_retire,
+    ph__on_barrier;
 /* A write under this claim is committed. True: a lower copy here is not included in that write. */
 bool ph__retire_below(ph_hub *h, ph_reg *reg, ph_epoch e, const ph_lineage *l);
 bool ph__must_sync(const ph_hub *h, ph_sync sync); /* before an acknowledgement */
@@ -696,6 +728,8 @@ void ph__name_serial(uint64_t serial, char out[8]); /* numbers in the names of r
 uint64_t ph__named_serial(const char *name);
 /* Reads the state of the kept copy from the storage; owned. PH_EDAMAGED: it is not there. */
 int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) PH_MUST_CHECK;
+/* The same for its evicted records, which go into `out`. */
+int ph__stored_bulk(ph_hub *h, const ph_copy *c, ph_keyed *out) PH_MUST_CHECK;
 size_t ph__name_keyed(uint64_t seed, uint64_t hash, ph_key id, char out[PH_RECORD_NAME]);
 void ph__record_unstored(ph_hub *h, const ph_copy *c, uint64_t hash);
 

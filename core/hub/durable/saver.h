@@ -26,7 +26,7 @@ typedef struct ph_saver { /* ph_extra.saver */
   ph_buf changes;                /* of records, for the next write */
   ph_bytes *shown;               /* what ph_child_saved has lent out */
   ph_bytes *fields;              /* cached by find/scan.c; NULL if the state is no table */
-  uint64_t fields_of;            /* the write that `fields` is derived from; 0: none */
+  uint64_t fields_of;            /* what `fields` is derived from: see scan.c; 0: nothing */
   uint64_t needed;               /* the child stays on this node until this write is committed */
   /* For the commit latency: the oldest uncommitted change, and the first one after it; ns */
   uint64_t timed_write, timed_at, later_at;

@@ -64,22 +64,99 @@ static ph_copy *copy_by_seed(const ph_reg *reg, uint64_t seed) {
   return c;
 }
 
-void ph__durable_each_record(ph_hub *h, void (*each)(void *, ph_record_kind, const char *, size_t),
-                             void *ctx) {
+typedef void record_fn(void *ctx, ph_record_kind kind, const char *name, size_t n);
+
+/* An evicted bulk does not stay in memory, since all children may be written. A damaged one is left
+ * out, and the copy's summary goes on telling of that. */
+static int each_keyed(ph_hub *h, ph_copy *c, record_fn *each, void *ctx) {
   char name[PH_RECORD_NAME];
-  if (!h->durable.cluster.id) return;
+  ph_index_iter it = {0};
+  bool was_evicted = c->evicted.bytes != 0;
+  int err = ph__copy_load_bulk(h, c);
+  for (const ph_keyed_record *x; (x = ph__keyed_next(&c->records, &it));)
+    each(ctx, PH_RECORD_KEYED, name, name_record(c, x->hash, name));
+  if (was_evicted) ph__copy_evict_bulk(h, c);
+  return err == PH_EDAMAGED ? 0 : err;
+}
+
+int ph__durable_each_record(ph_hub *h, record_fn *each, void *ctx) {
+  if (!h->durable.cluster.id) return 0;
   each(ctx, PH_RECORD_CLUSTER, "", 0);
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    for (ph_copy *c = reg->copies; c; c = c->next) {
+      int err = each_keyed(h, c, each, ctx);
+      if (err) return err;
+    }
     if (reg->claims) each(ctx, PH_RECORD_CLAIMS, reg->row->id, reg->row->id_len);
     if (reg->copies) each(ctx, PH_RECORD_COPIES, reg->row->id, reg->row->id_len);
-    for (const ph_copy *c = reg->copies; c; c = c->next) {
-      ph_index_iter it = {0};
-      for (const ph_keyed_record *x; (x = ph__keyed_next(&c->records, &it));)
-        each(ctx, PH_RECORD_KEYED, name, name_record(c, x->hash, name));
-    }
   }
   ph__loose_each(h, each, ctx);
   ph__discarded_each(h, each, ctx);
+  return 0;
+}
+
+/* ---- Summaries
+ *
+ * A stored copy's map of records is empty, since each has a record of its own. A sleeper with a
+ * sizeable bulk has a summary there instead: all of its other records, and one that describes the
+ * bulk. A node that starts then needs none of the copy's keyed records. */
+
+enum { SUMMARY_LEAST_BULK = 256, SUMMARY_MOST = 4096 }; /* bytes */
+static const ph_key BULK_KEY = {"\xc4\x01#", 3};
+
+static ph_bulk bulk_to_summarise(const ph_hub *h, const ph_copy *c) {
+  if (c->keeps_summary) return c->evicted;
+  if (!c->wake_at || h->cfg.store->format < 3) return (ph_bulk){0};
+  ph_bulk bulk = c->evicted.bytes ? c->evicted : ph__bulk_of(&c->records);
+  bool pays = bulk.bytes >= SUMMARY_LEAST_BULK && ph__records_size(c) - bulk.bytes <= SUMMARY_MOST;
+  return pays ? bulk : (ph_bulk){0};
+}
+
+static void write_summary(const ph_hub *h, const ph_copy *c, ph_buf *b) {
+  ph_bulk bulk = bulk_to_summarise(h, c);
+  ph_w_map(b, bulk.bytes ? 1 + (uint32_t)ph__count_without_bulk(&c->records) : 0);
+  if (!bulk.bytes) return;
+  ph__write_without_bulk(&c->records, b);
+  ph_w_raw(b, BULK_KEY.p, BULK_KEY.n);
+  ph_w_array(b, 2);
+  ph_w_uint(b, bulk.bytes);
+  ph_w_uint(b, bulk.digest);
+}
+
+/* Gives a copy that was just read its stored seed, and the records of its summary. */
+static int take_summary(ph_hub *h, ph_copy *c, uint64_t seed) {
+  ph_keyed summary = c->records;
+  const ph_keyed_record *bulk = ph__keyed_get(&summary, BULK_KEY);
+  ph_buf *changes = &h->durable.scratch;
+  ph_reader r;
+  uint32_t fields;
+  int err = 0;
+  c->records = (ph_keyed){.seed = seed};
+  ph_buf_reset(changes);
+  if (bulk) {
+    ph_reader_init(&r, ph__record_value(bulk).p, ph__record_value(bulk).n);
+    if (ph_r_array(&r, &fields) || ph_r_uint(&r, &c->evicted.bytes) ||
+        ph_r_uint(&r, &c->evicted.digest))
+      err = PH_EMALFORMED;
+    ph__write_without_bulk(&summary, changes);
+    ph_w_raw(changes, BULK_KEY.p, BULK_KEY.n);
+    ph_w_nil(changes);
+  }
+  c->keeps_summary = c->evicted.bytes != 0;
+  ph__keyed_clear(h->env, &summary);
+  ph_key packed = {ph_buf_at(changes), ph_buf_size(changes)};
+  if (changes->oom || ph__keyed_apply(h->env, &c->records, packed, NULL, NULL) < 0)
+    return PH_ENOMEM;
+  return err;
+}
+
+bool ph__needs_keyed(ph_hub *h, ph_key id) {
+  const ph_reg *reg = ph__register_find(h, id);
+  for (const ph_copy *c = reg ? reg->copies : NULL; c; c = c->next)
+    if (!c->keeps_summary) return true;
+  if (!reg || !reg->copies) return true;
+  ph__note(h, "a start leaves out a sleeper's records", reg->row);
+  return false;
 }
 
 /* ---- Written */
@@ -112,11 +189,12 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
 /* False: its state cannot be read. An evicted state does not stay, since all may be written. */
 static bool pack_copy(ph_hub *h, ph_batch *b, ph_copy *c) {
   bool was_evicted = c->is_evicted;
-  if (ph__copy_load(h, c)) return false;
+  if (ph__copy_load_state(h, c)) return false;
   ph_w_str(&b->body, c->reg->row->id, c->reg->row->id_len);
   ph_w_uint(&b->body, c->records.seed);
-  ph__w_copy(h, b, c, false);
-  if (was_evicted) ph__copy_evict(h, c);
+  ph__w_copy_fields(h, b, c);
+  write_summary(h, c, &b->body);
+  if (was_evicted) ph__copy_evict_state(h, c);
   return true;
 }
 
@@ -147,6 +225,7 @@ static void pack_keyed(ph_hub *h, const char *name, size_t n, ph_buf *b) {
   const ph_keyed *records = c ? &c->records : NULL;
   bool is_mark = !c && ph__loose_records(h, seed, &records) && hash == PH_LOOSE_MARK;
   const ph_keyed_record *x = records && !is_mark ? ph__keyed_by_hash(records, hash) : NULL;
+  PH_ASSERT(x || !c || !c->evicted.bytes); /* or this would delete an evicted record */
   if (!x && !is_mark) return;
   head(h, b, is_mark ? PH_S_LOOSE : PH_S_KEYED, is_mark ? 2 : 4);
   ph_w_str(b, id.p, id.n);
@@ -236,15 +315,18 @@ static int read_copy(ph_hub *h, ph_member *self, ph_rows *in) {
   (void)self;
   if (err || (err = ph_r_uint(&in->r, &seed)) || (err = ph__r_copy(h, in, &c))) return err;
   ph_copy *early = copy_by_seed(reg, seed);
-  ph__keyed_clear(h->env, &c->records);
-  c->records.seed = seed;
-  if (early) {
-    c->records = early->records;
-    early->records = (ph_keyed){0};
-    ph__copy_drop(h, early);
+  if ((err = take_summary(h, c, seed))) {
+    ph__copy_free(h, c);
+    return err;
   }
+  if (early && !c->keeps_summary) {
+    c->records = early->records;
+    c->evicted = early->evicted;
+    early->records = (ph_keyed){0};
+  }
+  if (early) ph__copy_drop(h, early);
   ph__copy_keep(h, reg, c);
-  ph__copy_evict(h, c);
+  ph__copy_evict_state(h, c);
   return 0;
 }
 
@@ -263,6 +345,7 @@ static int read_keyed(ph_hub *h, ph_reader *r, bool is_mark) {
   }
   if (is_mark && c->epoch.owner) return PH_EMALFORMED;
   c->is_loose |= is_mark;
+  if (c->evicted.bytes) return 0; /* its summary stands for the record */
   return ph__copy_update(h, c, (ph_key){0}, change) < 0 ? PH_ENOMEM : 0;
 }
 
@@ -319,6 +402,41 @@ int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) {
   return err;
 }
 
+typedef struct bulk_reader {
+  const ph_env *env;
+  ph_keyed *out;
+} bulk_reader;
+
+static int read_into_bulk(void *ctx, ph_key value) {
+  enum { FIELDS_BEFORE_KEY = 4 }; /* type, hub, child and seed */
+  const bulk_reader *x = ctx;
+  ph_reader r;
+  uint32_t fields;
+  ph_reader_init(&r, value.p, value.n);
+  int err = ph_r_array(&r, &fields);
+  for (int i = 0; i < FIELDS_BEFORE_KEY && !err; i++) err = ph_r_skip(&r);
+  ph_key change = {r.p, ph_reader_left(&r)};
+  if (err || ph__keyed_check(change)) return PH_EDAMAGED;
+  if (!ph__is_in_bulk(change)) return 0;
+  return ph__keyed_apply(x->env, x->out, change, NULL, NULL) < 0 ? PH_ENOMEM : 0;
+}
+
+static int bulk_in(ph_hub *h, ph_store *store, const ph_copy *c, ph_keyed *out) {
+  ph__release_records(h, out);
+  int err = store->get_keyed(store, c->records.seed, ph__register_id(c->reg), read_into_bulk,
+                             &(bulk_reader){h->env, out});
+  if (err) return err;
+  ph_bulk found = ph__bulk_of(out);
+  return found.bytes == c->evicted.bytes && found.digest == c->evicted.digest ? 0 : PH_EDAMAGED;
+}
+
+int ph__stored_bulk(ph_hub *h, const ph_copy *c, ph_keyed *out) {
+  int err = h->cfg.store ? PH_EDAMAGED : PH_ENOTALIVE;
+  for (ph_store *store = h->cfg.store; store && err == PH_EDAMAGED; store = store->next)
+    err = bulk_in(h, store, c, out);
+  return err;
+}
+
 /* ---- All is read */
 
 /* After a crash, the disk of a lazy node may lack writes that the node had acknowledged. */
@@ -359,6 +477,7 @@ int ph__durable_loaded(ph_hub *h) {
     for (const ph_copy *c = reg->copies; c; c = c->next)
       if (!c->epoch.owner || (!ph__is_import(c) && !ph__claim_find(reg, c->epoch)))
         return PH_EDAMAGED;
+    for (ph_copy *c = reg->copies; c; c = c->next) ph__copy_evict_bulk(h, c);
     if (!h->durable.was_closed) forget_witness(h, reg);
   }
   h->durable.roster.promised_at = ph_now(h->env);

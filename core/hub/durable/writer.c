@@ -210,6 +210,19 @@ static void send_copy(ph_hub *h, const ph_writer *w, ph_peer *second) {
   ph__cargo_end(h, &cargo);
 }
 
+static void send_renewal(ph_hub *h, const ph_writer *w, ph_peer *second) {
+  ph_batch *b = ph__register_row(h, second, PH_R_RENEW, ph__register_id(w->reg));
+  if (!b) return;
+  size_t before = ph_buf_size(&b->body);
+  ph_w_uint(&b->body, w->sent);
+  ph_w_uint(&b->body, w->sync);
+  ph__w_epoch(&b->body, w->base.epoch);
+  ph_w_uint(&b->body, w->base.version);
+  ph__w_copy_fields(h, b, w->own);
+  ph_w_map(&b->body, 0);
+  ph__use_room(h, second, ph_buf_size(&b->body) - before);
+}
+
 static void send_patch(ph_hub *h, const ph_writer *w, ph_peer *second) {
   ph_batch *b = ph__register_row(h, second, PH_R_PATCH, ph__register_id(w->reg));
   if (!b) return;
@@ -225,11 +238,22 @@ static void send_patch(ph_hub *h, const ph_writer *w, ph_peer *second) {
 static void send_to_second(ph_hub *h, ph_writer *w, ph_peer *second) {
   w->awaits_second = !PH_BROKEN(SAVED);
   w->second_generation = second->generation;
-  w->sends_whole ? send_copy(h, w, second) : send_patch(h, w, second);
+  if (w->renews)
+    send_renewal(h, w, second);
+  else
+    w->sends_whole ? send_copy(h, w, second) : send_patch(h, w, second);
+  w->renews = false;
+}
+
+static bool can_renew(ph_hub *h, const ph_writer *w, const ph_peer *second) {
+  if (!w->renews || w->own->version != 1) return false;
+  if (!second->member || ph__runs_before(second->member, PH_RELEASE_0_4)) return false;
+  return !ph__copy_load_state(h, w->own) && ph__fits_one_message(h, w->own->state->len);
 }
 
 /* False: the write waits. Only a whole copy can go in pieces. */
-static bool prepare_for_second(ph_hub *h, ph_writer *w) {
+static bool prepare_for_second(ph_hub *h, ph_writer *w, const ph_peer *second) {
+  if ((w->renews = can_renew(h, w, second))) return true;
   size_t changes = ph_buf_size(&w->changes);
   if (!w->sends_whole && changes && !ph__fits_one_message(h, changes + patch_of(w).middle.n))
     w->sends_whole = true;
@@ -246,7 +270,7 @@ static void send_write(ph_hub *h, ph_writer *w) {
     ph__lag_watch(h, w, second);
     return;
   }
-  if (second && !prepare_for_second(h, w)) return;
+  if (second && !prepare_for_second(h, w, second)) return;
   bool changed = w->sends_whole || w->dirty;
   w->sent = w->handle->written;
   w->sent_version = w->own->version;
@@ -300,7 +324,7 @@ static void lose(ph_hub *h, ph_writer *w) {
 /* False: the writer may not claim now. */
 static bool claim(ph_hub *h, ph_writer *w) {
   if (!w->handle->dormant) return ph__claim_begin(h, w);
-  if (!ph__pacing_has_room(h)) {
+  if (!ph__pacing_has_room(h, w)) {
     enqueue(h, w, &h->durable.writers.deferred);
     return false;
   }
@@ -376,7 +400,8 @@ static void recheck_some(ph_hub *h) {
 static uint64_t advance_deferred(ph_hub *h) {
   ph_list *deferred = &h->durable.writers.deferred;
   for (int i = 0; i < SLICE && !ph_list_empty(deferred); i++) {
-    if (!ph__pacing_has_room(h)) return ph__pacing_due(h);
+    const ph_writer *next = PH_FIRST(ph_writer, deferred, due);
+    if (!ph__pacing_has_room(h, next)) return ph__pacing_due(h, next);
     advance(h, PH_POP(ph_writer, deferred, due));
   }
   if (!ph_list_empty(deferred)) ph__kick(h);
@@ -527,7 +552,7 @@ static void keep_changes(ph_writer *w, ph_key changes) {
 static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
   ph_copy *own = w->own;
   if (x->wake_at) return ph__copy_mark(h, own, x->wake_at);
-  int err = ph__copy_load(h, own);
+  int err = x->changes.n ? ph__copy_load(h, own) : ph__copy_load_state(h, own);
   if (err) return err;
   bool had_state = own->state != NULL;
   bool differs = !had_state || ph__narrow_patch(own->state, x->state, &w->head, &w->tail);
@@ -595,8 +620,9 @@ static void close_handle(ph_handle *handle) {
   ph_free(h->env, w);
 }
 
-static int load_value(ph_handle *handle) {
-  return ph__copy_load(handle->hub, ((const ph_writer *)handle->impl)->own);
+static int load_value(ph_handle *handle, bool with_records) {
+  ph_copy *own = ((const ph_writer *)handle->impl)->own;
+  return with_records ? ph__copy_load(handle->hub, own) : ph__copy_load_state(handle->hub, own);
 }
 
 static ph_bytes *read_value(ph_handle *handle) {

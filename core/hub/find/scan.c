@@ -53,11 +53,54 @@ static bool is_committed_under_highest_claim(const ph_handle *handle) {
          ph__epoch_compare(highest->epoch, w->epoch) == 0;
 }
 
-static int cache_fields(ph_hub *h, ph_saver *s, ph_scan *scan) {
-  if (s->fields_of == s->handle.written) return 0;
-  ph_copy *own = ((const ph_writer *)s->handle.impl)->own;
+/* True if no write can have been acknowledged under the claim without reaching this node's copy. */
+static bool has_all_writes(const ph_hub *h, const ph_claim *c) {
+  uint64_t self = h->durable.peers.self->status.id;
+  if (h->company.is_from_backup || (h->cfg.store && h->cfg.store->is_backup)) return false;
+  return c->flags & PH_CLAIM_WITNESSED ||
+         (c->epoch.owner == self && !(c->flags & PH_CLAIM_LAZY_OWNER)) ||
+         (c->epoch.second == self && !(c->flags & PH_CLAIM_LAZY_SECOND));
+}
+
+/* The copy of a sleeper that waits for its turn to claim, if that has the last state which was
+ * committed under the only claim. A sleep mark is written only after all changes are committed. */
+static ph_copy *unclaimed_sleeper(const ph_hub *h, const ph_row *r) {
+  const ph_claim *last = r->reg->claims;
+  ph_copy *c = r->reg->copies;
+  if (!last || last->next || !(last->flags & PH_CLAIM_COMMITTED) || !has_all_writes(h, last))
+    return NULL;
+  if (!c || c->next || c->kind != PH_COPY_VALUE || !c->wake_at) return NULL;
+  bool is_current = ph__epoch_compare(c->epoch, last->epoch) == 0;
+  return is_current && ph_number_eq(c->num, r->live->num) ? c : NULL;
+}
+
+static bool stays(const ph_hub *h, uint64_t id) {
+  const ph_peer *p = ph__peer(h, id);
+  return p && p->member && !p->member->leaving && !ph__drained(p->member);
+}
+
+/* True if both replicas stay where they are, so that nothing depends on the next claim. */
+static bool has_whole_pair(const ph_hub *h, const ph_copy *c) {
+  return stays(h, c->epoch.owner) && (!c->epoch.second || stays(h, c->epoch.second));
+}
+
+/* Fields are cached under the number of a write, or else under this tag, which is no such number.
+ */
+static uint64_t tag_of(ph_version v) {
+  return ph_hash64(ph_hash64(v.epoch.counter + v.epoch.owner) + v.version) | UINT64_C(1) << 63;
+}
+
+/* Fields from before the claim stay valid if the claim has continued that copy. */
+static uint64_t tag_of_own(ph_saver *s) {
+  const ph_writer *w = s->handle.impl;
+  if (w->own->version == 1 && s->fields_of == tag_of(w->base)) s->fields_of = s->handle.written;
+  return s->handle.written;
+}
+
+static int cache_fields(ph_hub *h, ph_saver *s, ph_copy *own, uint64_t tag, ph_scan *scan) {
+  if (s->fields_of == tag) return 0;
   ph_bytes *fields = NULL;
-  int err = ph__copy_load(h, own);
+  int err = ph__copy_load_state(h, own);
   if (!err && own->state) {
     scan->work += own->state->len / BYTES_PER_WORK;
     err = ph_fields_pack(h->env, (ph_key){own->state->data, own->state->len}, &fields);
@@ -66,7 +109,7 @@ static int cache_fields(ph_hub *h, ph_saver *s, ph_scan *scan) {
   if (err) return err;
   ph_bytes_unref(h->env, s->fields);
   s->fields = fields;
-  s->fields_of = s->handle.written;
+  s->fields_of = tag;
   return 0;
 }
 
@@ -75,10 +118,18 @@ static int cache_fields(ph_hub *h, ph_saver *s, ph_scan *scan) {
 static int scan_actor(ph_hub *h, const ph_row *r, ph_checksum sum, ph_scan *scan) {
   ph_key name = {r->id + scan->type.n + 1, r->id_len - scan->type.n - 1};
   ph_saver *s = ph__saver_of(r->child);
-  if (s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant) return 0; /* see pacing.c */
-  if (scan->defers_all || !s || !is_committed_under_highest_claim(&s->handle))
+  int err;
+  if (s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant) { /* see pacing.c */
+    ph_copy *c = scan->defers_all ? NULL : unclaimed_sleeper(h, r);
+    if (!c && !scan->defers_all) ph__pacing_prefer(h, s->handle.impl);
+    if (!c) return 0;
+    if (has_whole_pair(h, c)) ph__pacing_pause(h);
+    err = cache_fields(h, s, c, tag_of((ph_version){c->epoch, c->version}), scan);
+  } else if (scan->defers_all || !s || !is_committed_under_highest_claim(&s->handle)) {
     return scan->defer(scan, name, sum);
-  int err = cache_fields(h, s, scan);
+  } else {
+    err = cache_fields(h, s, ((const ph_writer *)s->handle.impl)->own, tag_of_own(s), scan);
+  }
   if (err) return err == PH_ENOMEM ? err : 0;
   add(&scan->read, sum);
   if (!s->fields) return 0;

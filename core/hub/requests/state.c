@@ -45,8 +45,8 @@ static int find_saver(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_s
   return (*out)->end == PH_END_NONE ? 0 : PH_EBUSY;
 }
 
-static int read_value(ph_handle *handle, ph_bytes **state) {
-  int err = handle->backend->load ? handle->backend->load(handle) : 0;
+static int read_value(ph_handle *handle, bool with_rows, ph_bytes **state) {
+  int err = handle->backend->load ? handle->backend->load(handle, with_rows) : 0;
   if (err) return err;
   *state = handle->has_state ? handle->backend->read(handle) : NULL;
   return handle->has_state && !*state ? PH_ENOMEM : 0;
@@ -55,7 +55,7 @@ static int read_value(ph_handle *handle, ph_bytes **state) {
 int ph_hub_peek_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_bytes **state) {
   ph_saver *s;
   int err = find_saver(h, id, len, waiter, &s);
-  return err ? err : read_value(&s->handle, state);
+  return err ? err : read_value(&s->handle, false, state);
 }
 
 static int add_rows(ph_handle *handle, ph_bytes **joined) {
@@ -71,7 +71,7 @@ int ph_hub_read_state(ph_hub *h, const char *id, size_t len, ph_ref waiter, bool
   ph_saver *s;
   ph_bytes *state = NULL;
   int err = find_saver(h, id, len, waiter, &s);
-  if (!err) err = read_value(&s->handle, &state);
+  if (!err) err = read_value(&s->handle, with_rows, &state);
   if (!err && state && with_rows) err = add_rows(&s->handle, &state);
   if (!err)
     err = ph__saver_confirm(s, waiter, state ? (ph_key){state->data, state->len} : (ph_key){0});

@@ -120,7 +120,7 @@ static void pack_all(packer *p) {
   ph_range x;
   pack(p, PH_RECORD_COMPANY, "", 0);
   pack(p, PH_RECORD_LIST, "", 0);
-  ph__durable_each_record(h, pack_one, p);
+  p->out->oom |= ph__durable_each_record(h, pack_one, p) != 0;
   for (const ph_requester *q = NULL; (q = ph__requester_after(h, q));)
     for (uint64_t from = 0; ph_ranges_next(&q->ended, from, &x); from = x.last + 1)
       pack(p, PH_RECORD_ENDED, name, ph__ended_name(q, x, name));
@@ -194,6 +194,8 @@ static void go_on_counting(ph_hub *h) {
 static int read_store(ph_hub *h, ph_store *store) {
   ph_key value;
   int err;
+  store->needs_keyed = ph__needs_keyed;
+  store->hub = h;
   while ((err = store->read(store, &value)) > 0) {
     ph_reader r;
     const uint8_t *message;

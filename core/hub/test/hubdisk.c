@@ -51,6 +51,23 @@ const ph_bytes *hs_disk_discarded(const hs_disk *d, size_t i) {
   return NULL;
 }
 
+size_t hs_disk_count(const hs_disk *d, ph_record_kind kind) {
+  size_t n, count = 0;
+  for (const record *r = records(d, &n); n > 0; n--, r++) count += r->key->data[0] == kind;
+  return count;
+}
+
+void hs_disk_lose(hs_disk *d, const char *key) {
+  size_t n, len = strlen(key);
+  for (record *r = records(d, &n); n > 0; n--, r++)
+    for (size_t at = 0; r->key->data[0] == PH_RECORD_KEYED && at + len <= r->value->len; at++)
+      if (memcmp(r->value->data + at, key, len) == 0) {
+        erase(d, r);
+        return;
+      }
+  fail();
+}
+
 static void change(hs_disk *d, ph_reader *in) {
   const uint8_t *key, *value;
   size_t key_len, len, n;
@@ -77,15 +94,44 @@ static void written(ph_timer *t) {
   ph_hub_stored(n->hub, n->disk.fails, "it fails");
 }
 
+enum { KEYED_NAME = 17 }; /* the kind, the seed and the hash */
+
+static bool is_keyed(const record *r) {
+  return r->key->data[0] == PH_RECORD_KEYED;
+}
+
+static ph_key child_of(const record *r) {
+  return (ph_key){r->key->data + KEYED_NAME, r->key->len - KEYED_NAME};
+}
+
+/* Half of the keyed records, and no mark, are read last and only if the hub needs them. */
+static bool is_read_last(const record *r) {
+  return is_keyed(r) && r->key->data[KEYED_NAME - 1] & 1;
+}
+
 static int disk_read(ph_store *store, ph_key *value) {
   hs_disk *d = of(store);
   size_t n;
-  const record *all = records(d, &n);
-  while (d->read < n && all[d->read].key->data[0] == PH_RECORD_DISCARDED) d->read++;
-  if (d->read == n) return 0;
-  *value = (ph_key){all[d->read].value->data, all[d->read].value->len};
-  d->read++;
-  return 1;
+  for (const record *all = records(d, &n); d->read < 2 * n;) {
+    bool is_second_pass = d->read >= n;
+    const record *r = &all[d->read++ % n];
+    if (r->key->data[0] == PH_RECORD_DISCARDED || is_read_last(r) != is_second_pass) continue;
+    if (is_second_pass && !store->needs_keyed(store->hub, child_of(r))) continue;
+    *value = (ph_key){r->value->data, r->value->len};
+    return 1;
+  }
+  return 0;
+}
+
+static int disk_get_keyed(ph_store *store, uint64_t seed, ph_key id,
+                          int (*each)(void *ctx, ph_key value), void *ctx) {
+  size_t n;
+  int err = of(store)->unreadable ? PH_ESTORAGE : 0;
+  for (const record *r = records(of(store), &n); n > 0 && !err; n--, r++)
+    if (is_keyed(r) && ph__named_serial((const char *)r->key->data + 1) == seed &&
+        ph_key_is(&id, child_of(r).p, child_of(r).n))
+      err = each(ctx, (ph_key){r->value->data, r->value->len});
+  return err;
 }
 
 static int disk_get(ph_store *store, ph_key key, ph_key *value) {
@@ -124,6 +170,7 @@ ph_store *hs_disk_open(hs_disk *d, bool always) {
                         .read = disk_read,
                         .write = disk_write,
                         .get = disk_get,
+                        .get_keyed = disk_get_keyed,
                         .close = disk_close,
                         .mark_copy = disk_mark_copy};
   d->read = 0;

@@ -254,6 +254,8 @@ ph_store *hs_disk_open(hs_disk *d, bool always);
 void hs_disk_wipe(hs_disk *d);
 void hs_disk_copy(hs_disk *to, const hs_disk *from);
 const ph_bytes *hs_disk_discarded(const hs_disk *d, size_t i); /* NULL: past the last such state */
+size_t hs_disk_count(const hs_disk *d, ph_record_kind kind);
+void hs_disk_lose(hs_disk *d, const char *key); /* the keyed record with this packed key */
 
 /* ---- hubcalls.c */
 typedef struct hs_call { /* the first fields are given, and the others 0 */

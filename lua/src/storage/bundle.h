@@ -32,6 +32,13 @@ static inline bool lph_is_keyed(ph_key name) {
   return name.n == LPH_KEYED_NAME;
 }
 
+/* The mark of loose records stays in the head, where a node finds it without reading the parts. */
+static inline bool lph_may_be_in_part(ph_key name) {
+  static const char mark_hash[8] = {0};
+  if (!lph_is_keyed(name)) return false;
+  return memcmp((const char *)name.p + name.n - sizeof mark_hash, mark_hash, sizeof mark_hash) != 0;
+}
+
 /* False if a child's record stays in the table `records` in format 3. */
 static inline bool lph_is_bundled(lph_entry e) {
   return lph_is_keyed(e.name) || e.value.n <= LPH_SMALL_VALUE;

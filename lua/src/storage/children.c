@@ -108,24 +108,27 @@ static int next_part(lph_db *db, lph_head *head, ph_key *bundle) {
   return found == 0 && head->parts ? lph_db_wrong_checksum(db, head->id) : found;
 }
 
-static int next_bundle(lph_db *db) {
+static int next_bundle(lph_db *db, const ph_store *store) {
   lph_children *c = &db->children;
   sqlite3_stmt *heads = c->statements[LPH_SCAN_HEADS];
+  if (c->is_at_head)
+    c->reads_parts = c->reading.parts && store->needs_keyed(store->hub, c->reading.id);
+  c->is_at_head = false;
   int found = c->reads_parts ? next_part(db, &c->reading, &c->unread) : 0;
   if (found) return found;
   found = lph_sql_step(db, heads);
   if (found > 0) found = take_head(db, heads, lph_bytes_at(heads, 4), &c->reading, &c->unread);
   if (found <= 0) return found;
   db->read ^= c->reading.sum;
-  c->reads_parts = c->reading.parts != 0;
+  c->is_at_head = true;
   statement(db, LPH_SCAN_PARTS, c->reading.number);
   return 1;
 }
 
-int lph_children_read(lph_db *db, ph_key *value) {
+int lph_children_read(lph_db *db, const ph_store *store, ph_key *value) {
   lph_entry e;
   while (!lph_bundle_next(&db->children.unread, &e)) {
-    int found = next_bundle(db);
+    int found = next_bundle(db, store);
     if (found <= 0) return found;
   }
   *value = e.value;
@@ -253,7 +256,7 @@ static int read_head(update *u) {
     if (x)
       x->is_in_head = u->has_changed = true;
     else
-      lph_bundle_add(lph_is_keyed(e.name) ? &c->older : &c->head, e);
+      lph_bundle_add(lph_may_be_in_part(e.name) ? &c->older : &c->head, e);
   }
   sqlite3_reset(s);
   return found < 0 ? found : 0;
@@ -282,7 +285,7 @@ static int add_new_values(update *u) {
     if (!x->entry.value.p) continue;
     if (!u->head.number && (err = insert_head(u))) break;
     u->has_changed = true;
-    if (!lph_is_keyed(x->entry.name))
+    if (!lph_may_be_in_part(x->entry.name))
       lph_bundle_add(&c->head, x->entry);
     else if (x->entry.value.n <= LPH_SMALL_VALUE)
       lph_bundle_add(&c->newer, x->entry);

@@ -11,6 +11,7 @@
 #ifndef LPH_CHILDREN_H
 #define LPH_CHILDREN_H
 
+#include "hub/hub.h"
 #include "storage/bundle.h"
 #include "storage/locator.h"
 #include "storage/sql.h"
@@ -43,7 +44,7 @@ typedef struct lph_children {
   ph_buf head, older, newer, other; /* bundles that are being put together */
   /* The reading of all records */
   lph_head reading; /* `parts` has the checksums that are yet to be seen */
-  bool reads_parts;
+  bool is_at_head, reads_parts;
   ph_key unread; /* the rest of the current bundle */
 } lph_children;
 
@@ -52,7 +53,7 @@ void lph_children_deinit(lph_children *c);
 int lph_children_create(struct lph_db *db) PH_MUST_CHECK;  /* the tables */
 int lph_children_prepare(struct lph_db *db) PH_MUST_CHECK; /* the statements that are NULL */
 /* As ph_store.read. The checksums of the heads go into lph_db.read. */
-int lph_children_read(struct lph_db *db, ph_key *value) PH_MUST_CHECK;
+int lph_children_read(struct lph_db *db, const ph_store *store, ph_key *value) PH_MUST_CHECK;
 
 /* ---- In a transaction */
 

@@ -212,6 +212,16 @@ static int prepare_all(lph_db *db) {
   return err || db->version < LPH_BUNDLED_FORMAT ? err : lph_children_prepare(db);
 }
 
+/* Includes the indexes. The table `parts` is left out, since a node reads only those parts that it
+ * needs, and their checksums then show any damage. */
+static int check_integrity(lph_db *db) {
+  if (db->version < LPH_BUNDLED_FORMAT)
+    return expect(db, "PRAGMA integrity_check(1)", "ok", PH_EDAMAGED);
+  int err = expect(db, "PRAGMA integrity_check(storage)", "ok", PH_EDAMAGED);
+  if (!err) err = expect(db, "PRAGMA integrity_check(records)", "ok", PH_EDAMAGED);
+  return err ? err : expect(db, "PRAGMA integrity_check(children)", "ok", PH_EDAMAGED);
+}
+
 /* phub's own files are in WAL mode, and the result of VACUUM INTO is not. */
 static void detect_backup(lph_db *db) {
   db->is_backup = expect(db, "PRAGMA journal_mode", "wal", PH_ESTORAGE) != 0;
@@ -244,7 +254,7 @@ int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
   if (err > 0 && !hub.p) return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " names no hub");
   bool empty = err > 0;
   if (!err) err = check_hub(db, hub);
-  if (!err) err = expect(db, "PRAGMA integrity_check(1)", "ok", PH_EDAMAGED); /* with the index */
+  if (!err) err = check_integrity(db);
   if (!err) detect_backup(db);
   if (!err || empty) err = check_writes(db, log.st_size);
   if (!err && empty) err = make_tables(db, hub);
@@ -401,9 +411,9 @@ static int read_record(lph_db *db, ph_key *value) {
   return err ? err : 1;
 }
 
-int lph_db_read(lph_db *db, ph_key *value) {
+int lph_db_read(lph_db *db, const ph_store *store, ph_key *value) {
   int found = db->has_read_records ? 0 : read_record(db, value);
-  if (!found && db->version >= LPH_BUNDLED_FORMAT) found = lph_children_read(db, value);
+  if (!found && db->version >= LPH_BUNDLED_FORMAT) found = lph_children_read(db, store, value);
   if (found) return found;
   if (db->read != db->sum)
     return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": records are missing, or old");

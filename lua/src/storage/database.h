@@ -55,7 +55,7 @@ typedef struct lph_db {
 int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
 void lph_db_close(lph_db *db);
 /* as those of ph_store; all is read before the first write */
-int lph_db_read(lph_db *db, ph_key *value) PH_MUST_CHECK;
+int lph_db_read(lph_db *db, const ph_store *store, ph_key *value) PH_MUST_CHECK;
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew,
                  unsigned format) PH_MUST_CHECK;
 /* Once all is read, between writes: frees caches, and does a step of the conversion to format 3.

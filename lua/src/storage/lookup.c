@@ -38,9 +38,11 @@ static int error_of(int code) {
 void lph_lookup_disconnect(lph_lookup *l) {
   pthread_mutex_lock(&l->mutex);
   sqlite3_finalize(l->select);
+  sqlite3_finalize(l->select_range);
   sqlite3_finalize(l->select_head);
+  sqlite3_finalize(l->select_parts);
   sqlite3_close(l->sql);
-  l->select = l->select_head = NULL;
+  l->select = l->select_range = l->select_head = l->select_parts = NULL;
   l->sql = NULL;
   pthread_mutex_unlock(&l->mutex);
 }
@@ -54,6 +56,10 @@ int lph_lookup_connect(lph_lookup *l, const char *folder) {
   if (!code)
     code = sqlite3_prepare_v2(l->sql, "SELECT sum, value FROM records WHERE key = ?", -1,
                               &l->select, NULL);
+  if (!code)
+    code = sqlite3_prepare_v2(l->sql,
+                              "SELECT sum, value, key FROM records WHERE key >= ? ORDER BY key", -1,
+                              &l->select_range, NULL);
   if (code) lph_lookup_disconnect(l);
   pthread_mutex_unlock(&l->mutex);
   return code ? error_of(code) : 0;
@@ -81,11 +87,31 @@ static int select_record(lph_lookup *l, ph_key key, ph_key *value) {
   return found;
 }
 
-static int copy_from_head(lph_lookup *l, ph_key name, ph_key id, ph_key *value) {
-  ph_key bundle = lph_bytes_at(l->select_head, 2);
+/* 1: the statement is at a row. */
+static int step(sqlite3_stmt *s) {
+  int code = sqlite3_step(s);
+  return code == SQLITE_ROW ? 1 : code == SQLITE_DONE ? 0 : error_of(code);
+}
+
+/* Checks the bundle of a head or a part. The columns are sum, parts and bundle. 1: it is intact. */
+static int take_bundle(const lph_lookup *l, sqlite3_stmt *s, ph_key id, ph_key *bundle) {
+  *bundle = lph_bytes_at(s, 2);
   if (sqlite3_errcode(l->sql) == SQLITE_NOMEM) return PH_ENOMEM;
-  uint64_t sum = lph_number_at(l->select_head, 0), parts = lph_number_at(l->select_head, 1);
-  if (sum != lph_bundle_checksum(id, parts, bundle)) return PH_EDAMAGED;
+  return lph_number_at(s, 0) == lph_bundle_checksum(id, lph_number_at(s, 1), *bundle) ? 1
+                                                                                      : PH_EDAMAGED;
+}
+
+/* 1: select_head is at the child's head. The caller resets it in any case. */
+static int step_to_head(lph_lookup *l, ph_key id, ph_key *bundle) {
+  static const char text[] = "SELECT sum, parts, bundle, number FROM children WHERE id = ?";
+  int code = l->select_head ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_head, NULL);
+  if (code) return code == SQLITE_ERROR ? 0 : error_of(code); /* an older format lacks the table */
+  lph_bind_bytes(l->select_head, 1, id);
+  int found = step(l->select_head);
+  return found > 0 ? take_bundle(l, l->select_head, id, bundle) : found;
+}
+
+static int copy_from_bundle(lph_lookup *l, ph_key bundle, ph_key name, ph_key *value) {
   for (lph_entry e; lph_bundle_next(&bundle, &e);) {
     if (!ph_key_is(&name, e.name.p, e.name.n)) continue;
     ph_buf_reset(&l->value);
@@ -97,16 +123,10 @@ static int copy_from_head(lph_lookup *l, ph_key name, ph_key id, ph_key *value) 
 }
 
 static int select_from_head(lph_lookup *l, ph_key key, ph_key *value) {
-  static const char text[] = "SELECT sum, parts, bundle FROM children WHERE id = ?";
-  ph_key name, id;
+  ph_key name, id, bundle = {0};
   if (!lph_split_key(key, &name, &id)) return 0;
-  int code = l->select_head ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_head, NULL);
-  if (code) return code == SQLITE_ERROR ? 0 : error_of(code); /* an older format lacks the table */
-  lph_bind_bytes(l->select_head, 1, id);
-  code = sqlite3_step(l->select_head);
-  int found = code == SQLITE_ROW    ? copy_from_head(l, name, id, value)
-              : code == SQLITE_DONE ? 0
-                                    : error_of(code);
+  int found = step_to_head(l, id, &bundle);
+  if (found > 0) found = copy_from_bundle(l, bundle, name, value);
   sqlite3_reset(l->select_head);
   return found;
 }
@@ -126,4 +146,88 @@ int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) {
   if (found == 0) found = l->sql ? select_anywhere(l, key, value) : PH_ESTORAGE;
   pthread_mutex_unlock(&l->mutex);
   return found;
+}
+
+/* ---- The keyed records of a copy */
+
+typedef struct keyed_search {
+  uint8_t prefix[9]; /* of their names: the kind and the seed */
+  ph_key id;
+  lph_value_fn *each;
+  void *ctx;
+} keyed_search;
+
+static bool has_prefix(const keyed_search *x, ph_key name) {
+  return name.n >= LPH_KEYED_NAME && memcmp(name.p, x->prefix, sizeof x->prefix) == 0;
+}
+
+static int search_bundle(const keyed_search *x, ph_key bundle) {
+  int err = 0;
+  for (lph_entry e; !err && lph_bundle_next(&bundle, &e);)
+    if (has_prefix(x, e.name)) err = x->each(x->ctx, e.value);
+  return err;
+}
+
+/* Where they are in format 2, and until the conversion has moved them. */
+static int search_records(const lph_lookup *l, const keyed_search *x) {
+  sqlite3_stmt *s = l->select_range;
+  int found = 0, err = 0;
+  lph_bind_bytes(s, 1, (ph_key){x->prefix, sizeof x->prefix});
+  while (!err && (found = step(s)) > 0) {
+    ph_key value = lph_bytes_at(s, 1), key = lph_bytes_at(s, 2);
+    if (sqlite3_errcode(l->sql) == SQLITE_NOMEM)
+      err = PH_ENOMEM;
+    else if (!has_prefix(x, key))
+      break;
+    else
+      err = lph_number_at(s, 0) == lph_record_checksum(key, value) ? x->each(x->ctx, value)
+                                                                   : PH_EDAMAGED;
+  }
+  sqlite3_reset(s);
+  return found < 0 ? found : err;
+}
+
+/* unseen: the XOR of the checksums of the parts */
+static int search_parts(lph_lookup *l, const keyed_search *x, uint64_t child, uint64_t unseen) {
+  static const char text[] = "SELECT sum, 0, bundle FROM parts WHERE child = ?";
+  int code = l->select_parts ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_parts, NULL);
+  if (code) return error_of(code);
+  sqlite3_stmt *s = l->select_parts;
+  ph_key bundle;
+  int result;
+  lph_bind_number(s, 1, child);
+  while ((result = step(s)) > 0 && (result = take_bundle(l, s, x->id, &bundle)) > 0) {
+    unseen ^= lph_number_at(s, 0);
+    if ((result = search_bundle(x, bundle))) break;
+  }
+  sqlite3_reset(s);
+  return result == 0 && unseen ? PH_EDAMAGED : result;
+}
+
+static int search_child(lph_lookup *l, const keyed_search *x) {
+  ph_key bundle = {0};
+  int found = step_to_head(l, x->id, &bundle);
+  int err = found > 0 ? search_bundle(x, bundle) : found;
+  uint64_t parts = found > 0 ? lph_number_at(l->select_head, 1) : 0;
+  if (!err && parts) err = search_parts(l, x, lph_number_at(l->select_head, 3), parts);
+  sqlite3_reset(l->select_head);
+  return err;
+}
+
+/* One transaction, because a write may move records to other rows. */
+static int search_anywhere(lph_lookup *l, const keyed_search *x) {
+  int code = sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL);
+  int err = code ? error_of(code) : search_records(l, x);
+  if (!err) err = search_child(l, x);
+  sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
+  return err;
+}
+
+int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each, void *ctx) {
+  keyed_search x = {.prefix = {'k'}, .id = id, .each = each, .ctx = ctx};
+  for (int i = 0; i < 8; i++) x.prefix[1 + i] = (uint8_t)(seed >> (56 - 8 * i));
+  pthread_mutex_lock(&l->mutex);
+  int err = l->sql ? search_anywhere(l, &x) : PH_ESTORAGE;
+  pthread_mutex_unlock(&l->mutex);
+  return err;
 }

@@ -1,4 +1,4 @@
-/* Reads single records of a storage on the hub's thread, while another thread writes.
+/* Reads the records of single children on the hub's thread, while another thread writes.
  *
  * It is a second SQLite connection. With a write-ahead log a reader does not wait for the writer,
  * and sees the last commit. The connection stays open, so it also works if the files are removed.
@@ -15,21 +15,26 @@
 typedef struct lph_lookup {
   pthread_mutex_t mutex; /* recursive; for the connection */
   sqlite3 *sql;          /* NULL: not connected */
-  sqlite3_stmt *select;
-  sqlite3_stmt *select_head; /* NULL until a lookup has found the tables of format 3 */
-  ph_buf value;              /* of the last lph_lookup_get */
+  sqlite3_stmt *select, *select_range;
+  sqlite3_stmt *select_head,
+      *select_parts; /* NULL until a lookup has found the tables of format 3 */
+  ph_buf value;      /* of the last lph_lookup_get */
 } lph_lookup;
 
 void lph_lookup_init(lph_lookup *l, const ph_env *env);
 void lph_lookup_deinit(lph_lookup *l);
 /* As ph_store.get, except for keyed records: also PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM. */
 int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) PH_MUST_CHECK;
+typedef int lph_value_fn(void *ctx, ph_key value);
+/* As ph_store.get_keyed, with the same errors. */
+int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each,
+                     void *ctx) PH_MUST_CHECK;
 
 /* For the thread that writes. */
 int lph_lookup_connect(lph_lookup *l,
                        const char *folder) PH_MUST_CHECK; /* PH_ESTORAGE, PH_ENOMEM */
 void lph_lookup_disconnect(lph_lookup *l);
-/* Between these two, lph_lookup_get waits: the files are being replaced. */
+/* Between these two, lookups wait: the files are being replaced. */
 void lph_lookup_pause(lph_lookup *l);
 void lph_lookup_resume(lph_lookup *l);
 

@@ -122,7 +122,7 @@ static lph_storage *of(ph_store *store) {
 
 static int store_read(ph_store *store, ph_key *value) {
   lph_storage *s = of(store);
-  int more = lph_db_read(&s->db, value);
+  int more = lph_db_read(&s->db, store, value);
   if (more) return more;
   pthread_mutex_lock(&s->mutex);
   s->is_read = true;
@@ -150,6 +150,11 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
 
 static int store_get(ph_store *store, ph_key key, ph_key *value) {
   return lph_lookup_get(&of(store)->lookup, key, value);
+}
+
+static int store_get_keyed(ph_store *store, uint64_t seed, ph_key id, lph_value_fn *each,
+                           void *ctx) {
+  return lph_lookup_keyed(&of(store)->lookup, seed, id, each, ctx);
 }
 
 static void store_mark_copy(ph_store *store, const char *original) {
@@ -207,6 +212,7 @@ lph_storage *lph_storage_new(lph_ctx *ctx, bool always) {
                         .read = store_read,
                         .write = store_write,
                         .get = store_get,
+                        .get_keyed = store_get_keyed,
                         .close = store_close,
                         .mark_copy = store_mark_copy};
   s->ctx = ctx;

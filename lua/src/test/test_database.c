@@ -43,13 +43,20 @@ static void put(unsigned format, const char *key, const char *value) {
   assert_int_equal(write_one(format, key, value, false), 0);
 }
 
+static bool needs_keyed(ph_hub *h, ph_key id) {
+  (void)h, (void)id;
+  return true;
+}
+
+static const ph_store reads_all = {.needs_keyed = needs_keyed};
+
 /* The number of records, or an error. */
 static int reopen(void) {
   ph_key value;
   int count = 0, more;
   lph_db_close(&db);
   assert_int_equal(lph_db_open(&db, folder, (ph_key){"h", 1}, false), 0);
-  while ((more = lph_db_read(&db, &value)) > 0) count++;
+  while ((more = lph_db_read(&db, &reads_all, &value)) > 0) count++;
   return more < 0 ? more : count;
 }
 

@@ -43,8 +43,8 @@ static ph_key key_of(uint32_t i) {
   static char key[64];
   uint32_t child = i / PER_CHILD, n = i % PER_CHILD;
   int len = n < NAMED ? snprintf(key, sizeof key, "%cchild%u", "crve"[n], child)
-                      : snprintf(key, sizeof key, "k%016llxchild%u",
-                                 (unsigned long long)ph_hash64(i), child);
+                      : snprintf(key, sizeof key, "kseed%04u%08xchild%u", child * 2 + n % 2,
+                                 (unsigned)ph_hash64(i), child);
   return (ph_key){key, (size_t)len};
 }
 
@@ -85,7 +85,33 @@ static void assert_stored(uint32_t i, ph_key value) {
   assert_memory_equal(value.p, expected.p, value.n);
 }
 
+static int note_found(void *seen, ph_key value) {
+  uint32_t i;
+  memcpy(&i, value.p, sizeof i);
+  assert_true(i < RECORDS && !((bool *)seen)[i]);
+  assert_stored(i, value);
+  ((bool *)seen)[i] = true;
+  return 0;
+}
+
+/* Looks up the keyed records with the seed and the child of the record `first`. */
+static void check_keyed_lookup(uint32_t first) {
+  bool seen[RECORDS] = {false};
+  ph_key key = key_of(first), name = {0}, id = {"", 0};
+  uint64_t seed = 0;
+  assert_true(lph_split_key(key, &name, &id));
+  for (int i = 1; i <= 8; i++) seed = seed << 8 | ((const uint8_t *)name.p)[i];
+  char child[16];
+  memcpy(child, id.p, id.n);
+  assert_int_equal(lph_lookup_keyed(&lookup, seed, (ph_key){child, id.n}, note_found, seen), 0);
+  for (uint32_t i = 0; i < RECORDS; i++) {
+    bool is_of_copy = i / PER_CHILD == first / PER_CHILD && i >= first && i % 2 == first % 2;
+    assert_int_equal(seen[i], is_of_copy && stored[i].size > 0);
+  }
+}
+
 static void check_lookups(void) {
+  check_keyed_lookup(draw(CHILDREN) * PER_CHILD + NAMED + draw(2));
   for (uint32_t i = 0; i < RECORDS; i++) {
     ph_key value;
     if (i % PER_CHILD >= NAMED) continue;
@@ -93,6 +119,13 @@ static void check_lookups(void) {
     if (stored[i].size) assert_stored(i, value);
   }
 }
+
+static bool needs_keyed(ph_hub *h, ph_key id) {
+  (void)h, (void)id;
+  return true;
+}
+
+static const ph_store reads_all = {.needs_keyed = needs_keyed};
 
 /* Checks that the database has each stored record once, and no other. Returns an error, or 0. */
 static int reopen(void) {
@@ -102,7 +135,7 @@ static int reopen(void) {
   lph_db_close(&db);
   assert_int_equal(lph_db_open(&db, folder, (ph_key){"h", 1}, syncs), 0);
   db.lookup = &lookup;
-  for (uint32_t i; (more = lph_db_read(&db, &value)) > 0; seen[i] = true) {
+  for (uint32_t i; (more = lph_db_read(&db, &reads_all, &value)) > 0; seen[i] = true) {
     memcpy(&i, value.p, sizeof i);
     assert_true(i < RECORDS && !seen[i]);
     assert_stored(i, value);

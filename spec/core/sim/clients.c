@@ -5,7 +5,7 @@
 
 enum { IN_USE = 4, PER_CHILD = 3, CLIENTS = IN_USE * PER_CHILD };
 enum { THINK_MS = 400, HURRY_MS = 4, PROBE_MS = 5000, RETRY_MS = 200, SHOWN = 24 };
-enum { KINDS = LIN_READ + 1, RECORDS = 7, VALUES = 128 };
+enum { KINDS = LIN_READ + 1, RECORDS = 7, LONG_RECORD = 2, VALUES = 128 };
 
 static const char *const kind_names[KINDS] = {"start", "stop", "increment", "finish", "read"};
 
@@ -91,11 +91,20 @@ static uint64_t argument_of(const hs_kid *k) {
   return ph_r_array(&r, &count) || ph_r_uint(&r, &argument) ? 0 : argument;
 }
 
-/* The increment that finds the count n writes this record, whose key and value are small integers.
- */
+/* The records of a child are idempotency keys, rows, and others, which stay in memory. */
+static ph_key record_key(uint32_t n, uint8_t room[4]) {
+  uint8_t i = n % RECORDS;
+  memcpy(room, (uint8_t[]){0xc4, 2, i % 3 == 1 ? 'k' : 'w', i}, 4);
+  return i % 3 ? (ph_key){room, 4} : (ph_key){room + 3, 1};
+}
+
+/* The increment that finds the count n writes this record. Its value is a small integer, or for one
+ * key a list that begins with that, and is long enough for a summary in the storage. */
 static void put_record(const hs_kid *k, uint32_t n) {
-  uint8_t key = n % RECORDS, value = n % VALUES;
-  assert_int_equal(ph_hub_record(k->proc, (ph_key){&key, 1}, (ph_key){&value, 1}), 0);
+  enum { LONG = 255 };
+  uint8_t key[4], list[4 + LONG] = {0x92, n % VALUES, 0xc4, LONG};
+  ph_key value = n % RECORDS == LONG_RECORD ? (ph_key){list, sizeof list} : (ph_key){list + 1, 1};
+  assert_int_equal(ph_hub_record(k->proc, record_key(n, key), value), 0);
 }
 
 /* The records have to be those of the state, whichever way they were copied. */
@@ -106,8 +115,8 @@ static void check_records(sim *s, const hs_kid *k) {
   uint32_t count = unpack_state(k->heard).count, first = count > RECORDS ? count - RECORDS : 0;
   bool agree = ph__keyed_count(records) == count - first;
   for (uint32_t n = first; agree && n < count; n++) {
-    const ph_keyed_record *x = ph__keyed_get(records, (ph_key){&(uint8_t){n % RECORDS}, 1});
-    agree = x && *(const uint8_t *)ph__record_value(x).p == n % VALUES;
+    const ph_keyed_record *x = ph__keyed_get(records, record_key(n, (uint8_t[4]){0}));
+    agree = x && ((const uint8_t *)ph__record_value(x).p)[n % RECORDS == LONG_RECORD] == n % VALUES;
   }
   if (!agree) sim_fail(s, "c%d has the count %u, but not the records of that state", k->id, count);
 }

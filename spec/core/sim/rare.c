@@ -83,6 +83,9 @@ static const char *const known[] = {
     "a rejected request is split",
     "a write waits for its row",
     "a sleeper's state leaves memory",
+    "a sleeper's keys and rows leave memory",
+    "a start leaves out a sleeper's records",
+    "a second keeps a sleeper's records under a new claim",
     /* of the histories */
     SIM_SEEKS_CLUSTER,
     SIM_LONE_OBSERVER,

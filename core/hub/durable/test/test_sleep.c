@@ -206,6 +206,127 @@ static void a_child_that_falls_asleep_in_a_partition_does_not_fork(void **state)
   sc_free(s);
 }
 
+/* ---- Keys and rows */
+
+enum { BULK = 40 };
+
+static sc *with_a_bulk(int nodes, const char *strategy) {
+  uint8_t value[2 + 20] = {0xc4, 20};
+  sc *s = sc_new(nodes, strategy, SC_ALWAYS);
+  sc_found(s);
+  hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+  s->w->sleep_after = SLEEP_AFTER_MS;
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 1);
+  PH_EACH(const hs_kid, k, &s->w->n[0].kids, list)
+    for (uint8_t i = 0; k->id == s->id && i <= BULK; i++) {
+      uint8_t key[] = {0xc4, 2, i == BULK ? 'r' : i % 2 ? 'k' : 'w', i};
+      assert_int_equal(
+          ph_hub_record(k->proc, (ph_key){key, sizeof key}, (ph_key){value, sizeof value}), 0);
+    }
+  sc_count_to(s, 0, 1, 2);
+  hs_ms(s->w, 3 * SLEEP_AFTER_MS);
+  return s;
+}
+
+static size_t in_memory(const sc *s, int node) {
+  return ph__keyed_count(&copy_at(s, node)->records);
+}
+
+static size_t on_disk(const sc *s, int node) {
+  return hs_disk_count(&s->w->n[node].disk, PH_RECORD_KEYED);
+}
+
+/* Wakes the child, which has to find all records. */
+static void increment_with_bulk(sc *s, int to) {
+  assert_int_equal(sc_call(s, 0, SC_INCREMENT, 2 * SC_PATIENCE_MS), to);
+  int holder = 0;
+  while (!hs_row(s->w, holder, s->id)->child) holder++;
+  assert_int_equal(in_memory(s, holder), BULK + 1);
+  hs_ms(s->w, SC_SILENCE_MS);
+}
+
+static int get_no_keyed(ph_store *store, uint64_t seed, ph_key id, int (*each)(void *, ph_key),
+                        void *ctx) {
+  (void)store, (void)seed, (void)id, (void)each, (void)ctx;
+  fail();
+  return PH_ESTORAGE;
+}
+
+static void keys_and_rows_leave_memory_and_are_not_read_at_a_start(void **state) {
+  (void)state;
+  sc *s = with_a_bulk(3, SC_TWO_OF_THREE);
+  assert_int_equal(in_memory(s, 0) + in_memory(s, 1), 2);
+  increment_with_bulk(s, 3);
+  sc_crash(s, "012");
+  sc_restart(s, "0");
+  assert_int_equal(in_memory(s, 0), 1);
+  assert_false(ph__needs_keyed(s->w->n[0].hub, (ph_key){s->name, strlen(s->name)}));
+  sc_restart(s, "12");
+  s->w->n[0].disk.store.get_keyed = s->w->n[1].disk.store.get_keyed = get_no_keyed;
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(in_memory(s, 0) + in_memory(s, 1), 2);
+  assert_true(ph__handle_is_committed(&ph__saver_of(hs_row(s->w, 0, s->id)->child)->handle));
+  for (int i = 0; i < 2; i++) s->w->n[i].disk.store.get_keyed = s->w->n[2].disk.store.get_keyed;
+  increment_with_bulk(s, 4);
+  assert_int_equal(on_disk(s, 1), BULK + 1);
+  sc_free(s);
+}
+
+static void evicted_records_survive_a_rewrite_and_end_with_their_child(void **state) {
+  (void)state;
+  for (int is_unreadable = 0; is_unreadable < 2; is_unreadable++) {
+    sc *s = with_a_bulk(3, SC_TWO_OF_THREE);
+    ph__unstored_all(s->w->n[0].hub);
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(in_memory(s, 0), 1);
+    increment_with_bulk(s, 3);
+    s->w->n[1].disk.unreadable = is_unreadable;
+    hs_stop_all(s->w, 0, s->id, 1);
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(on_disk(s, 0) + on_disk(s, 1), 0);
+    sc_free(s);
+  }
+}
+
+static void a_missing_record_is_taken_from_the_other_replica(void **state) {
+  (void)state;
+  for (int i = 0; i < 8; i++) {
+    int node = i & 1;
+    sc *s = with_a_bulk(3, i & 2 ? SC_TWO_OF_THREE : SC_NO_QUORUM);
+    if (i & 4) sc_crash(s, "012");
+    hs_disk_lose(&s->w->n[node].disk, "\xc4\x02k\x01");
+    if (i & 4) sc_restart(s, "012");
+    hs_ms(s->w, SC_SILENCE_MS);
+    increment_with_bulk(s, 3);
+    assert_int_equal(on_disk(s, 0) + on_disk(s, 1) + on_disk(s, 2), 2 * (BULK + 1));
+    increment_with_bulk(s, 4);
+    assert_true(s->errors > 0);
+    assert_int_equal(s->replicas_lost, 0);
+    sc_free(s);
+  }
+}
+
+static void a_child_whose_only_copy_lacks_a_record_does_not_start(void **state) {
+  (void)state;
+  sc *s = with_a_bulk(1, SC_NO_QUORUM);
+  hs_disk_lose(&s->w->n[0].disk, "\xc4\x02k\x01");
+  for (int i = 0; i < 3; i++) {
+    assert_true(sc_call(s, 0, SC_READ, SC_SILENCE_MS) < 0);
+    assert_int_equal(s->w->starts[s->id], 1);
+    if (i == 1) ph__unstored_all(s->w->n[0].hub);
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(ph_hub_storage_error(s->w->n[0].hub), 0);
+    sc_crash(s, "0");
+    sc_restart(s, "0");
+  }
+  assert_true(s->errors > 0);
+  hs_stop_all(s->w, 0, s->id, 1);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(on_disk(s, 0), 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_state_leaves_memory_once_it_is_stored),
@@ -220,6 +341,10 @@ int main(void) {
       cmocka_unit_test(a_fork_wakes_a_sleeper),
       cmocka_unit_test(a_sleeper_does_not_fork_in_a_partition),
       cmocka_unit_test(a_child_that_falls_asleep_in_a_partition_does_not_fork),
+      cmocka_unit_test(keys_and_rows_leave_memory_and_are_not_read_at_a_start),
+      cmocka_unit_test(evicted_records_survive_a_rewrite_and_end_with_their_child),
+      cmocka_unit_test(a_missing_record_is_taken_from_the_other_replica),
+      cmocka_unit_test(a_child_whose_only_copy_lacks_a_record_does_not_start),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
