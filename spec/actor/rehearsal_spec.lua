@@ -135,6 +135,20 @@ describe("a rehearsal", function()
     assert.is_false(s:state())
   end)
 
+  it("compares only the fields of a state that has a version", function()
+    local cluster <close> = require "phub.testing".cluster { nodes = 1, rehearse = true, setup = function()
+      local Note = actor("note", { state_version = 2, migrate_state = function() end })
+      function Note:set(text)
+        process.sleep(100)
+        self.text = text or counted()
+      end
+      actor.start()
+    end }
+    local function set(text) return cluster[1]:run(function() return actor "note"("n"):set(text) end) end
+    assert.is_true(set "the same")
+    assert.error_matches(set, "self.text has another value")
+  end)
+
   it("leaves out a method that has no journal, or that spawns", function()
     local s <close> = start { plain = counted, spawn = function()
       journal()

@@ -103,7 +103,8 @@ local function compare(name, packed, value)
 end
 
 local function compare_results(self, first, packed, reply)
-  local difference = compare("self", packed, self.module.prepare_handover_state(self.state))
+  local without_version = core.once_pack(core.once_unpack(packed), "state")
+  local difference = compare("self", without_version, self.module.prepare_handover_state(self.state))
   local row = not difference and self.module.rehearsed_difference(self.state)
   if row then return { text = row .. " differs" } end
   if difference or first.message.callback ~= "handle_call" then return difference end
