@@ -103,6 +103,23 @@ describe("actor.every", function()
         assert.equal(2, cluster[1]:run(function() return #actor "job"("k"):get().runs end))
       end)
 
+      it("ends when a run is abandoned whose method a deploy has removed", function()
+        local folder = folders.new()
+        local cluster <close> = testing.cluster { nodes = 1, time = MARCH_29, setup = function()
+          declare()
+          if actor.now() < MARCH_29 + HOUR then actor "job".removed = function() end end
+          actor.start { storage = folder }
+        end }
+        local function abandon()
+          cluster:sleep(2 * MINUTE)
+          return cluster[1]:run(function() return require "phub.inspect.stuck".abandon("actors", "job:j") ~= nil end)
+        end
+        assert(call(cluster, "set", when, "removed"))
+        skip_to(cluster, MARCH_29 + DAY)
+        assert.same({ true, false }, { abandon(), abandon() })
+        assert.is_true(call(cluster, "open"))
+      end)
+
       it("keeps its arguments and its times through moves and failovers", function()
         local cluster <close> = start(MARCH_29, 3)
         call(cluster, "set", when, "run", { json.object(), {} })

@@ -2,6 +2,7 @@
 -- child whose `is_empty` holds, so an actor without data leaves nothing behind.
 local context = require "phub.actor.context"
 local core = require "phub.core"
+local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.helpers"
 local messages = require "phub.actor.messages"
 local migration = require "phub.actor.migration"
@@ -97,8 +98,13 @@ local function handle_info(instance, event)
   run_unanswered(instance, message)
 end
 
--- A run that has refused or was abandoned does not end its schedule.
-local function timer_discarded(_, event)
+-- A run that has refused or was abandoned does not end its schedule, unless a deploy has removed the method.
+local function timer_discarded(instance, event)
+  local message = timer_message(event)
+  if message and not instance.def.methods[message[1]] then
+    gen_server.cancel_timer(event[2])
+    return
+  end
   local ok, err = pcall(schedules.renew, event[2], event[3])
   if ok then return end
   local _, id = core.once_child()
