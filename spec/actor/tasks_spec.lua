@@ -240,13 +240,13 @@ describe("a task", function()
         problem(actor.map, "work", { ("x"):rep(10001):byte(1, -1) }) }
     end, methods = { try = function()
       return { problem(actor.task, "works"), problem(actor.task, "work", print), problem(actor.cancel_task, 7),
-        problem(actor.map, "work", {}), actor.cancel_task(nil), actor.cancel_task "unknown" }
+        problem(actor.map, "work", {}), actor.cancel_task(nil), actor.cancel_task "unknown", actor.cancel_task(false) }
     end } }
     local found = s:call "try"
     for i, text in ipairs { "did you mean work", "arguments", "result of actor.task expected", "only in a task" } do
       assert.matches(text, found[i])
     end
-    assert.same({ false, false }, { found[5], found[6] })
+    assert.same({ false, false, false }, { found[5], found[6], found[7] })
     s:act("start", "work")
     found = s:call "peek"[1]
     for i, text in ipairs { "task does not work in a task", "after does not work in a task", "delete does not",

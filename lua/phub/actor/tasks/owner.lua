@@ -43,11 +43,11 @@ function owner.start(name, ...)
 end
 
 --- actor.cancel_task
----@param id string?
+---@param id string|false|nil
 ---@return boolean
 function owner.cancel(id)
   local instance = context.expect "cancel_task"
-  if id ~= nil and type(id) ~= "string" then
+  if id and type(id) ~= "string" then
     mistakes.raise("actor.cancel_task: the result of actor.task expected, got %s", schema.show(id))
   end
   if not id or not records.get(instance, TASKS, id) then return false end
