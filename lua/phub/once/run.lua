@@ -15,7 +15,15 @@ require "phub.future"
 local runs = {}
 
 ---@alias phub.once.run_phase
----| "executing"|"calling"|"preparing"|"stepping"|"receiving"|"rereading"|"diverged"|"returned"|"failed"
+---| "executing"
+---| "calling"
+---| "preparing"
+---| "stepping"
+---| "receiving"
+---| "rereading"
+---| "diverged"
+---| "returned"
+---| "failed"
 
 ---@class phub.once.run
 ---@field phase phub.once.run_phase  changed only by `enter`
