@@ -120,6 +120,36 @@ describe("actor.every", function()
         assert.is_true(call(cluster, "open"))
       end)
 
+      for what, case in pairs {
+        cancels = { minutes = { 60 } },
+        ["sets a cron expression for"] = { minutes = { 60, 65, 70 }, new = { cron = "*/5 * * * *" } },
+        ["sets an interval for"] = { minutes = { 60, 64, 68 }, new = 4 * MINUTE },
+      } do
+        it("obeys a migration that " .. what .. " the schedule of a suspended run", function()
+          local folder = folders.new()
+          local cluster <close> = testing.cluster { nodes = 1, time = MARCH_29, rehearse = true, setup = function()
+            local is_fixed = actor.now() >= MARCH_29 + HOUR
+            local Job = actor("job", { state = { runs = {} }, state_version = is_fixed and 2 or 1,
+              migrate_state = function()
+                if case.new then actor.every(case.new, "run") else actor.cancel "run" end
+              end })
+            function Job.set() actor.every(when, "run") end
+            function Job:run()
+              _G.assert(is_fixed, "as planned")
+              phub.process.sleep(100)
+              table.insert(self.runs, os.time() * 1000)
+            end
+            function Job:get() return self end
+            actor.start { storage = folder }
+          end }
+          call(cluster, "set")
+          cluster:sleep(2 * MINUTE)
+          skip_to(cluster, MARCH_29 + HOUR)
+          cluster:sleep(11 * MINUTE)
+          assert.same(case.minutes, runs(cluster, MARCH_29, MINUTE))
+        end)
+      end
+
       it("keeps its arguments and its times through moves and failovers", function()
         local cluster <close> = start(MARCH_29, 3)
         call(cluster, "set", when, "run", { json.object(), {} })

@@ -77,6 +77,16 @@ function schedules.set(name, letters, schedule)
   set_cron(name, letters, schedule, require "phub.cron".next(schedule, core.wall()))
 end
 
+--- Before a replay: false if the timer has lost the cron schedule with which it has fired, or has got another one.
+---@param name string
+---@param note? string  with which it has fired
+---@return boolean
+function schedules.is_unchanged(name, note)
+  local _, due, text = schedules.read_note(note)
+  local _, saved_due, saved_text = schedules.read_note((select(2, core.server_running_timer(name))))
+  return due == saved_due and text == saved_text
+end
+
 --- Sets a timer that has fired again, if it has a cron schedule. Raises if this node lacks the zone.
 ---@param name string
 ---@param note? string

@@ -91,10 +91,23 @@ local function timer_message(event)
   return is_timer and timer_names.decode(event[2], (schedules.read_note(event[3]))) or nil
 end
 
+-- A replay completes its run, but must not undo what migrate_state has done to the schedule.
+local function check_timer(instance, event)
+  local is_unchanged = schedules.is_unchanged(event[2], event[3])
+  instance.outdated_timer = not is_unchanged and event or nil
+  return is_unchanged
+end
+
+local function renew(instance, event)
+  local outdated = instance.outdated_timer
+  if outdated and outdated[2] == event[2] and outdated[3] == event[3] then return end
+  schedules.renew(event[2], event[3])
+end
+
 local function handle_info(instance, event)
   local message = timer_message(event)
   if not message then return end
-  schedules.renew(event[2], event[3])
+  renew(instance, event)
   run_unanswered(instance, message)
 end
 
@@ -105,7 +118,7 @@ local function timer_discarded(instance, event)
     gen_server.cancel_timer(event[2])
     return
   end
-  local ok, err = pcall(schedules.renew, event[2], event[3])
+  local ok, err = pcall(renew, instance, event)
   if ok then return end
   local _, id = core.once_child()
   core.log("error", ("hub %s: child %s has lost a schedule: %s"):format(registry.HUB, id, core.text(err)))
@@ -175,6 +188,7 @@ function server.module(def)
     handle_call = run,
     handle_cast = run_unanswered,
     handle_info = handle_info,
+    check_timer = check_timer,
     timer_discarded = timer_discarded,
     prepare_handover_state = function(instance) return instance.data end,
     alter_handover_state = restore,

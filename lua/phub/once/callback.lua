@@ -344,12 +344,19 @@ local function discard(self, message, cause)
   self:save((self:pack_state()))
 end
 
+-- The saved timer is still due, unless a migration has cancelled or replaced it since it fired.
+local function skip_timer(self, message)
+  local check_timer = self.module.check_timer
+  if check_timer and not check_timer(self.state, core.once_unpack(message.body)) then return end
+  core.once_skip_timer(message.timer)
+end
+
 --- Runs the callback of the journal again, or discards it if it was abandoned.
 ---@param self phub.once.instance
 ---@return table?
 function callback.replay(self)
   local head = self.journal.head
-  if head.message.timer then core.once_skip_timer(head.message.timer) end
+  if head.message.timer then skip_timer(self, head.message) end
   if head.abandoned then return discard(self, head.message, head.refusal) end
   if cancels.ends_suspension(self) then return discard(self, head.message, cancels.error()) end
   callback.suspended[self] = head.error and true or nil
