@@ -13,6 +13,9 @@
  * later, so this gate suits messages, and not what is stored. */
 bool ph_hub_has_members_before(const ph_hub *h, uint64_t release);
 
+/* True if the upgrade to `release` has ended, so that the hub may hold what older nodes misread. */
+bool ph_hub_refuses_before(const ph_hub *h, uint64_t release);
+
 /* Ends the upgrade to `release`: the hub refuses older nodes from now on, and so do all nodes that
  * meet this one. Call it before storing what older nodes would misread. False, without an effect,
  * while such a node is reachable, or while this node cannot tell because it has not met its cluster

@@ -404,6 +404,21 @@ describe("PostgreSQL as a storage", function()
     assert.equal(2, node:eval(ADD, "c"))
   end)
 
+  it("of format 2 imports a hub only if none of its folders refuses 0.3.0", function()
+    local url, name = new_database()
+    local disks = { folders.new(), folders.new() }
+    server:sql(folders.read(SAMPLE:format(2)) .. "update phub.hub set name = 'other' where name = 'h'", name)
+    for _, disk in ipairs(disks) do boot(disk) end
+    tally.hubs(c)
+    c[2]:eval(ADD, "c")
+    c[1]:stop()
+    eventually(function() return c[2]:eval(REQUIRE) end)
+    c[2]:stop()
+    assert.matches("needs format 3", command(1, "import", disks[1], disks[2], url))
+    assert.matches("is imported", command(0, "import", folders.copy "spec/support/storage-2", url))
+    assert.equal("2", server:sql("select * from phub.format", name))
+  end)
+
   it("of format 2 serves a user who does not own it, and keeps its format until its owner has started", function()
     local url, name = new_database()
     local call = [[ return hub:call("once", { "add", (...) }, { key = select(2, ...), timeout = 60000 }) ]]

@@ -248,6 +248,15 @@ void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n
 
 /* ---- Read, in any order */
 
+/* The last field of the cluster's record, which is optional. */
+static int read_required_release(ph_hub *h, ph_reader *r) {
+  uint64_t release;
+  if (!ph_reader_left(r)) return 0;
+  if (ph_r_uint(r, &release)) return PH_EMALFORMED;
+  ph__refuse_before(h, release);
+  return 0;
+}
+
 /* Of several storages, the roster of the first that has the highest one counts. */
 static int read_further_cluster(ph_hub *h, ph_reader *r) {
   ph_roster *roster = &h->durable.roster;
@@ -261,13 +270,14 @@ static int read_further_cluster(ph_hub *h, ph_reader *r) {
   err = number > roster->number ? ph__r_ids(r, &roster->members) : ph_r_skip(r);
   if (number > roster->number) roster->number = number;
   for (int i = 0; i < PH_VOTE_FIELDS && !err; i++) err = ph_r_skip(r);
-  return err ? err : ph__r_peers(h, r);
+  if (!err) err = ph__r_peers(h, r);
+  return err ? err : read_required_release(h, r);
 }
 
 static int read_cluster(ph_hub *h, ph_reader *r) {
   ph_durable *d = &h->durable;
   ph_founding *c = &d->cluster;
-  uint64_t flags, counter, required_release;
+  uint64_t flags, counter;
   if (c->id && h->cfg.store->next) return read_further_cluster(h, r);
   if (c->id || ph_r_uint(r, &c->id) || !c->id || ph_r_uint(r, &c->at) ||
       ph_r_uint(r, &c->previous) || ph_r_uint(r, &flags) || ph__r_counter(h, r, &counter) ||
@@ -281,10 +291,7 @@ static int read_cluster(ph_hub *h, ph_reader *r) {
   int err = ph__r_ids(r, &d->roster.members);
   if (!err) err = ph__r_vote(h, r, &d->roster.promised, &d->roster.accepted, &d->roster.value);
   if (!err) err = ph__r_peers(h, r);
-  if (err || !ph_reader_left(r)) return err;
-  if (ph_r_uint(r, &required_release)) return PH_EMALFORMED;
-  ph__refuse_before(h, required_release);
-  return 0;
+  return err ? err : read_required_release(h, r);
 }
 
 static int read_register(ph_hub *h, ph_reader *r, ph_reg **out) {

@@ -13,6 +13,10 @@ bool ph_hub_has_members_before(const ph_hub *h, uint64_t release) {
   return false;
 }
 
+bool ph_hub_refuses_before(const ph_hub *h, uint64_t release) {
+  return release <= oldest_admitted(h);
+}
+
 static bool knows_cluster(const ph_hub *h) {
   if (ph__observes(h)) return h->members.hellos > 0;
   return h->view.settled && !ph__partitioned(&h->self);
@@ -21,7 +25,7 @@ static bool knows_cluster(const ph_hub *h) {
 bool ph_hub_require_release(ph_hub *h, uint64_t release) {
   PH_ASSERT(release <= PH_RELEASE);
   if (release >= PH_RELEASE_0_4 && h->cfg.database && h->cfg.database->admits_0_3) return false;
-  if (release <= oldest_admitted(h)) return true;
+  if (ph_hub_refuses_before(h, release)) return true;
   if (!knows_cluster(h) || ph_hub_has_members_before(h, release)) return false;
   ph__refuse_before(h, release);
   return true;

@@ -115,7 +115,7 @@ static int export_sources(import *x, lua_State *L) {
   ph_hub *h;
   int err = ph_hub_new(lph_node(x->ctx), &config, &h);
   if (err) return fail_to_read(x, err, L);
-  x->needs_format_3 = ph_hub_require_release(h, PH_RELEASE_0_4);
+  x->needs_format_3 = ph_hub_refuses_before(h, PH_RELEASE_0_4);
   err = ph_hub_export(h, &x->export);
   ph_hub_free(h);
   x->sources->storage = NULL; /* the hub has closed it */
