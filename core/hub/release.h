@@ -18,8 +18,9 @@ bool ph_hub_refuses_before(const ph_hub *h, uint64_t release);
 
 /* Ends the upgrade to `release`: the hub refuses older nodes from now on, and so do all nodes that
  * meet this one. Call it before storing what older nodes would misread. False, without an effect,
- * while such a node is reachable, or while this node cannot tell because it has not met its cluster
- * or has no quorum. Also false until its database, if it has one, refuses such nodes. */
+ * while such a node is reachable, or has a storage and was seen to go down, or while this node
+ * cannot tell because it has not met its cluster or has no quorum. Also false until its database,
+ * if it has one, refuses such nodes. */
 bool ph_hub_require_release(ph_hub *h, uint64_t release);
 
 #endif

@@ -318,6 +318,7 @@ static void detach(ph_hub *h, ph_member *m) {
   ph_peer *p = m->peer;
   m->peer = NULL;
   p->member = NULL;
+  p->last_release = m->release;
   p->run++;
   p->lag = (ph_peer_lag){0};
   p->named_at = ph_now(h->env);

@@ -270,11 +270,12 @@ typedef struct ph_peer { /* a member of the hub, present or past; or this node *
   ph_status status;  /* as last heard */
   ph_member *member; /* NULL: it is absent */
   char *name;
-  uint32_t slot;       /* peers are numbered densely */
-  uint64_t run;        /* rises when it is lost: what it has promised in memory may be gone */
-  uint64_t generation; /* when messages to it may last have been lost or ignored */
-  uint64_t named_at;   /* when a claim or the roster was last seen to name it, ns */
-  bool named;          /* so it was at the last sweep, or it has been present since */
+  uint32_t slot;         /* peers are numbered densely */
+  uint64_t run;          /* rises when it is lost: what it has promised in memory may be gone */
+  uint64_t generation;   /* when messages to it may last have been lost or ignored */
+  uint64_t named_at;     /* when a claim or the roster was last seen to name it, ns */
+  uint64_t last_release; /* that it ran when this node last lost it; 0: unknown */
+  bool named;            /* so it was at the last sweep, or it has been present since */
   bool dead, forgotten;
   bool lost;    /* it is absent, and has not said that it leaves */
   bool voter;   /* it is in the roster */

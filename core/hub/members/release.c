@@ -17,20 +17,6 @@ bool ph_hub_refuses_before(const ph_hub *h, uint64_t release) {
   return release <= oldest_admitted(h);
 }
 
-static bool knows_cluster(const ph_hub *h) {
-  if (ph__observes(h)) return h->members.hellos > 0;
-  return h->view.settled && !ph__partitioned(&h->self);
-}
-
-bool ph_hub_require_release(ph_hub *h, uint64_t release) {
-  PH_ASSERT(release <= PH_RELEASE);
-  if (release >= PH_RELEASE_0_4 && h->cfg.database && h->cfg.database->admits_0_3) return false;
-  if (ph_hub_refuses_before(h, release)) return true;
-  if (!knows_cluster(h) || ph_hub_has_members_before(h, release)) return false;
-  ph__refuse_before(h, release);
-  return true;
-}
-
 void ph__refuse_before(ph_hub *h, uint64_t release) {
   if (release <= oldest_admitted(h) || release > h->node->release) return;
   h->members.required_release = release;

@@ -14,7 +14,8 @@ release.V0_4 = 4
 release.has_members_before = core.has_members_before
 
 --- Makes the hub refuse nodes of releases before `since` from now on. Call it before storing what they would misread.
---- False, without an effect, while such a node is reachable, or while this node has no quorum or has not met its cluster.
+--- False, without an effect, while such a node is reachable or is expected back, or while this node has no quorum or
+--- has not met its cluster.
 ---@type fun(hub: string, since: phub.release): boolean
 release.require = core.require_release
 

@@ -61,6 +61,9 @@ static void a_required_release_is_stored_in_format_3(void **state) {
   sc_crash(s, "2");
   sc_await_view(s, "01");
   hs_ms(s->w, SC_SILENCE_MS);
+  assert_false(ph_hub_require_release(hub(s, 0), PH_RELEASE_0_4)); /* node 2 may return as it is */
+  sc_forget(s, 0, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
   assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE_0_4));
   hs_ms(s->w, SC_SILENCE_MS);
   assert_int_equal(format_of(s, 1), 3);

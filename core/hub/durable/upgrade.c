@@ -1,0 +1,27 @@
+/* Decides when a rolling upgrade may end: see hub/release.h. */
+#include "hub/internal.h"
+#include "hub/release.h"
+
+static bool knows_cluster(const ph_hub *h) {
+  if (ph__observes(h)) return h->members.hellos > 0;
+  return h->view.settled && !ph__partitioned(&h->self);
+}
+
+/* A member with a storage is expected back, also after a graceful stop, until it is forgotten. */
+static bool misses_peer_before(const ph_hub *h, uint64_t release) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    bool is_expected = !p->member && !p->dead && !p->forgotten && ph__id_has_storage(p->status.id);
+    if (is_expected && p->last_release && p->last_release < release) return true;
+  }
+  return false;
+}
+
+bool ph_hub_require_release(ph_hub *h, uint64_t release) {
+  PH_ASSERT(release <= PH_RELEASE);
+  if (release >= PH_RELEASE_0_4 && h->cfg.database && h->cfg.database->admits_0_3) return false;
+  if (ph_hub_refuses_before(h, release)) return true;
+  if (!knows_cluster(h) || ph_hub_has_members_before(h, release)) return false;
+  if (misses_peer_before(h, release)) return false;
+  ph__refuse_before(h, release);
+  return true;
+}
