@@ -59,8 +59,13 @@ local function sleeper_bytes(meter, sleepers, rows)
   end)
   uv.sleep(3 * SLEEP_MS)
   for _, node in ipairs(nodes) do node.process:kill() end
-  for i, node in ipairs(nodes) do pids[i] = node:start().process.pid end
+  for i, node in ipairs(nodes) do -- together, or the first two would copy the sleepers of the third
+    node.process = gateway.phub(node.args, { env = { PHUB_GATEWAY_SECRET = node.secret }, within = node.within })
+    pids[i] = node.process.pid
+  end
+  for _, node in ipairs(nodes) do node.process:expect("^Serving", gateway.MS) end
   for _, node in ipairs(nodes) do node:await_ready() end
+  uv.sleep(3 * SLEEP_MS)
   return (resident(pids) - empty) / sleepers
 end
 

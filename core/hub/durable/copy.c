@@ -40,6 +40,7 @@ void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
   reg->copies = c;
   h->durable.registers.imports += ph__is_import(c);
   ph__copy_changed(h, c);
+  if (c->evicted.bytes) return; /* the storage has all of its records already */
   c->is_loose ? ph__staging_end(h, c) : records_changed(h, c);
 }
 
