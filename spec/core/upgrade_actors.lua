@@ -79,6 +79,8 @@ local CHECK = [[
 local FIRST_TIMERS = [[
   for i in ipairs(counts) do assert(Account("a" .. i):cancel_first_timer() == true, "a timer is lost") end ]]
 
+local PLAN_BACKUP = [[ return select(2, require "phub.peer.ask".answer { "backup", "plan" }).code ]]
+
 local function upgrade(c, storage_of)
   local nodes, addresses = {}, {}
   for i, port in ipairs(free_ports(CLIENT)) do addresses[i] = "127.0.0.1:" .. port end
@@ -124,6 +126,8 @@ local function upgrade(c, storage_of)
   nodes[CLIENT]:eval(LOAD, CALLERS, {})
   await_progress()
   restart(1, "kill")
+  local refusal = nodes[1]:eval_within(WAIT_MS, PLAN_BACKUP)
+  assert(refusal == "old_members", "a backup is not refused")
   restart(1, "kill", OLD)
   restart(1, "stop")
   restart(2, "kill")

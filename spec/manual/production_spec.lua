@@ -85,7 +85,8 @@ describe("the set-up for production", function()
     deposit(1)
     deploy()
     deposit(2)
-    for host = 1, 3 do run(host, BLOCKS.backup) end
+    run(1, BLOCKS.backup)
+    for host = 2, 3 do run(host, "cp host1/monday.phub /backup") end
     deposit(3)
     stop(1, 2, 3)
     for host = 1, 3 do run(host, BLOCKS.restore) end

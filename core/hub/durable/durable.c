@@ -217,6 +217,7 @@ uint64_t ph__durable_run(ph_hub *h) {
     ph__transfer_look(h);
   }
   ph__status_announce(h);
+  next = earlier(next, ph__pause_run(h));
   next = earlier(next, ph__writers_run(h));
   ph__shipments_run(h);
   ph__sweeps_run(h);

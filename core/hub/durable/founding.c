@@ -107,6 +107,7 @@ bool ph__lacks_founders(const ph_hub *h) {
 static uint64_t own_flags(ph_hub *h, uint64_t others) {
   ph_founding *c = &h->durable.cluster;
   bool wants = !ph_list_empty(&h->durable.writers.all) || h->durable.format_1_rows > 0;
+  wants |= c->is_wanted;
   wants |= h->cfg.founding_size > 1; /* at once, because a member may be down at the first save */
   uint64_t flags = wants ? PH_WANTS_CLUSTER : 0, now = ph_now(h->env);
   if (!((flags | others) & PH_WANTS_CLUSTER)) {

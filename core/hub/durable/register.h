@@ -14,6 +14,7 @@
  *   claim.c     this node as a claimant; choose.c: which copy a claim continues
  *   writer.c    this node as an owner: the implementation of handles
  *   pacing.c    limits the claims that nobody waits for
+ *   pause.c     holds commits and claims back for a backup or a restore
  *   lag.c       finds seconds that are slow or silent
  *   peers.c     the identities of members, their status, and their deaths
  *   clones.c    two nodes with copies of one storage
@@ -212,6 +213,13 @@ typedef struct ph_pacing { /* of the claims of dormant handles */
   uint64_t paused_at, resumes_at; /* of the last pause for a find, ns */
 } ph_pacing;
 
+typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
+  uint64_t until;         /* ns; 0: there is none */
+  uint64_t number;
+  uint64_t generation; /* of the peers when it began */
+  ph_fence flushed;
+} ph_pause;
+
 typedef struct ph_writers {
   ph_list all;
   ph_list attempts;  /* ph_candidacy.list */
@@ -220,6 +228,7 @@ typedef struct ph_writers {
   ph_list delayed;   /* they were outbid, or lacked memory, and wait for `retry_at` */
   ph_list deferred;  /* their handles are dormant, and they wait for their turn to claim */
   ph_pacing pacing;
+  ph_pause pause;
   uint64_t retry_at, unhurried_at;
   size_t claiming, writing, blocked;
   bool recheck;   /* members or the roster have changed: all are looked at */
@@ -319,6 +328,7 @@ typedef struct ph_founding {
   bool was_chosen;   /* this node entered it beside a rival */
   bool previous_lost;
   bool used, grown;
+  bool is_wanted;       /* see ph_hub_want_cluster */
   bool is_fork;         /* founded again by a node that knows the children: its states can merge */
   bool hasty;           /* it was founded although nodes that `join` names were missing */
   uint8_t greets;       /* ph_greeting */
@@ -635,6 +645,7 @@ void ph__forks_free(ph_hub *h, ph_unmerged *forks);
 void ph__send_retire(ph_hub *h, const ph_reg *reg, const ph_claim *c, const ph_bytes *lineage);
 bool ph__writers_are_rechecked(const ph_hub *h); /* has the last recheck reached all of them? */
 uint64_t ph__writers_run(ph_hub *h);
+uint64_t ph__pause_run(ph_hub *h); /* pause.c: ends a pause that is due; when to call again, ns */
 /* Lowers *head and *tail to the bytes that both states have at their ends. False: they are equal.
  */
 bool ph__narrow_patch(const ph_bytes *old, ph_key state, size_t *head, size_t *tail);

@@ -160,6 +160,7 @@ static bool breaks_claim(const ph_writer *w, int own_disk) {
 
 static void check_commit(ph_hub *h, ph_writer *w) {
   if (!w->sent || w->awaits_second || ph__fence_waits(&w->stored)) return;
+  if (h->durable.writers.pause.until) return;
   int own = w->sync == PH_SYNC_NONE ? 0 : ph__disk(h);
   int disk = ph__either_disk(own, w->second_disk);
   if (is_outbid(w)) {
@@ -323,6 +324,7 @@ static void lose(ph_hub *h, ph_writer *w) {
 
 /* False: the writer may not claim now. */
 static bool claim(ph_hub *h, ph_writer *w) {
+  if (h->durable.writers.pause.until) return false;
   if (!w->handle->dormant) return ph__claim_begin(h, w);
   if (!ph__pacing_has_room(h, w)) {
     enqueue(h, w, &h->durable.writers.deferred);
@@ -345,7 +347,10 @@ static void keep_writing(ph_hub *h, ph_writer *w) {
   if (wants_claim && claim(h, w)) return;
   if (w->awaits_second && ph__peer(h, w->epoch.second)->generation != w->second_generation)
     cancel_write(h, w);
-  if (!w->sent && (w->sends_whole || !ph__handle_is_committed(w->handle))) send_write(h, w);
+  if (w->sent)
+    check_commit(h, w); /* a pause may have held the commit back */
+  else if (w->sends_whole || !ph__handle_is_committed(w->handle))
+    send_write(h, w);
 }
 
 static bool is_claim_outdated(ph_hub *h, const ph_writer *w) {

@@ -26,7 +26,8 @@ static bool is_over(const ph_hub *h, const ph_stopped *s) {
       PH_BROKEN(STOP_STAYS))
     return false;
   const ph_static *x = ph__static_of(h->statics.highest, s->row);
-  return !x || (s->spec && s->spec != ph__spec_hash(x->spec));
+  /* A stop from a backup lacks the last two bits of the hash. */
+  return !x || (s->spec && s->spec >> 2 != ph__spec_hash(x->spec) >> 2);
 }
 
 bool ph__stop_judge(ph_hub *h, ph_stopped *s) {

@@ -21,7 +21,7 @@ local command = {
 local NAMES = {
   "serve", "run",
   "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "drain",
-  "forget", "reset-cluster-size", "import", "find", "index", "completion",
+  "forget", "reset-cluster-size", "backup", "restore", "import", "find", "index", "completion",
 }
 command.names = NAMES
 

@@ -23,6 +23,7 @@ local function start()
   local o, err = node_options.complete {
     name = own_name(), cookie = secrets.cookie, tls = secrets.tls, heartbeat_interval = 100, heartbeat_timeout = 60000,
     max_message = 1 << 30, max_queue = 1 << 31,
+    unyieldable_timeout = 86400000, -- `phub backup` writes its whole file during one call of C
   }
   if not o then return nil, tostring(err) end
   o.listen = nil

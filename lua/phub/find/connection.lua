@@ -5,6 +5,7 @@ local connection = {}
 
 ---@class phub.find.connection
 ---@field hub_id string
+---@field most_bytes? integer
 ---@field handle any  lua/src/find/connection.c
 local Connection = {}
 Connection.__index = Connection
@@ -15,16 +16,19 @@ function Connection:__close()
 end
 
 ---@param hub_id string
+---@param most_bytes? integer  of a result; default: max_message
 ---@return phub.find.connection
-function connection.new(hub_id) return setmetatable({ hub_id = hub_id }, Connection) end
+function connection.new(hub_id, most_bytes)
+  return setmetatable({ hub_id = hub_id, most_bytes = most_bytes }, Connection)
+end
 
 --- Runs the statements as one transaction, and returns the rows of the last one in PostgreSQL's binary format.
----@param statements phub.find.statement[]
+---@param statements phub.find.statement[]|string  a string is a request of a restore
 ---@param ms number
 ---@return string[][]?, phub.error?
 function Connection:run(statements, ms)
   local handle, err = self.handle, nil
-  if not handle then handle, err = core.find_connect(self.hub_id) end
+  if not handle then handle, err = core.find_connect(self.hub_id, self.most_bytes) end
   if not handle then return nil, err end
   self.handle = handle
   local fd, problem = handle:send(statements)

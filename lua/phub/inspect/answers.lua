@@ -226,6 +226,7 @@ local questions = {
   build_indexes = function(_, drops) return require "phub.find.indexes".build(drops) end,
   find_here = function(_, ...) return require "phub.find.scan".here(...) end,
   count_here = function(_, ...) return require "phub.find.scan".here(...) end,
+  backup = function(...) return require "phub.inspect.backup"(...) end,
   state_ids = function(_, hub_id, part) return states.ids(hub_id, part) end,
   states = function(say, hub_id, ids, ms) return states.read(hub_id, ids, ms, say) end,
   states_here = function(say, hub_id, ids, ms) return states.read_here(hub_id, ids, ms, say) end,

@@ -8,6 +8,7 @@
 #include "context/context.h"
 #include "find/find.h"
 #include "net/tcp/loop.h"
+#include "storage/backup.h"
 #include "storage/client.h"
 #include "storage/libpq.h"
 #include "wire/writer.h"
@@ -32,13 +33,15 @@ typedef struct connection {
   lph_pg_statement statements[STATEMENTS];
   char *strings[STRINGS]; /* to which the statements point */
   size_t statement_count, string_count, most_bytes;
-  ph_buf rows; /* a packed array for each */
+  ph_buf request; /* of a restore, instead of the statements */
+  ph_buf rows;    /* a packed array for each */
   int err;
 } connection;
 
 static void clear_statements(connection *c) {
   while (c->string_count > 0) ph_free(&c->pg.env, c->strings[--c->string_count]);
   c->statement_count = 0;
+  ph_buf_deinit(&c->request);
 }
 
 static void connection_free(connection *c) {
@@ -61,6 +64,14 @@ static void take_row(void *ctx, size_t statement, const ph_key *columns, int cou
     ph_w_str(&c->rows, columns[i].n ? columns[i].p : "", columns[i].n);
 }
 
+static int run(connection *c) {
+  ph_key request = {ph_buf_at(&c->request), ph_buf_size(&c->request)};
+  if (!request.n) return lph_pg_query(&c->pg, c->statements, c->statement_count, take_row, c);
+  int err = lph_pg_import(&c->pg, request, &c->rows);
+  ph_buf_reset(&c->rows);
+  return err;
+}
+
 static void *execute(void *arg) {
   connection *c = arg;
   c->err = lph_pg_connect(&c->pg);
@@ -68,7 +79,7 @@ static void *execute(void *arg) {
     connection_free(c);
     return NULL;
   }
-  if (!c->err) c->err = lph_pg_query(&c->pg, c->statements, c->statement_count, take_row, c);
+  if (!c->err) c->err = run(c);
   (void)eventfd_write(c->done, 1);
   return NULL;
 }
@@ -114,13 +125,15 @@ static void add_statement(lua_State *L, connection *c) {
       c->strings[first], (int)count - 1, (const char *const *)c->strings + first + 1};
 }
 
-/* connection:send(statements) -> a descriptor, or nil, err */
+/* connection:send(statements) -> a descriptor, or nil, err. A string is a request of an export. */
 static int connection_send(lua_State *L) {
   connection *c = check_connection(L, IDLE);
-  luaL_checktype(L, 2, LUA_TTABLE);
+  size_t n = 0;
+  const char *request = lua_istable(L, 2) ? NULL : luaL_checklstring(L, 2, &n);
   clear_statements(c);
   ph_buf_reset(&c->rows);
-  for (lua_Integer i = 1; lua_rawgeti(L, 2, i) != LUA_TNIL; i++) add_statement(L, c);
+  if (request && ph_buf_append(&c->request, request, n)) return lph_error(L, PH_ENOMEM, NULL);
+  for (lua_Integer i = 1; !request && lua_rawgeti(L, 2, i) != LUA_TNIL; i++) add_statement(L, c);
   c->state = c->pg.conn ? EXECUTES : CONNECTS;
   int err = ph_thread_start(&c->thread, STACK, execute, c);
   if (err) {
@@ -174,10 +187,12 @@ static int find_database(lua_State *L) {
   return 2;
 }
 
-/* find_connect(hub) -> a connection, which connects when it is used; or nil, err */
+/* find_connect(hub[, most bytes of a result]) -> a connection, which connects when it is used; or
+ * nil, err */
 static int find_connect(lua_State *L) {
   ph_env env;
   address at;
+  lua_Integer most_bytes = luaL_optinteger(L, 2, (lua_Integer)lph_get(L)->max_message);
   connection **box = lua_newuserdatauv(L, sizeof(connection *), 0);
   *box = NULL;
   luaL_setmetatable(L, CONNECTION);
@@ -187,7 +202,9 @@ static int find_connect(lua_State *L) {
   if (!c) return lph_error(L, PH_ENOMEM, NULL);
   int err = lph_pg_init(&c->pg, at.target);
   ph_buf_init(&c->rows, &c->pg.env);
-  c->most_bytes = lph_get(L)->max_message;
+  ph_buf_init(&c->request, &c->pg.env);
+  c->most_bytes = (size_t)most_bytes;
+  c->pg.identity = at.hub;
   c->pg.is_patient = true; /* Lua has the timeout */
   ph_stdio_hold();
   c->done = eventfd(0, EFD_CLOEXEC);

@@ -5,6 +5,7 @@
 #include "hubs/hubs.h"
 #include "proc/supervisor.h"
 #include "process/sleep.h"
+#include "storage/backup.h"
 #include "storage/client.h"
 #include "storage/storage.h"
 #include "strategy/own.h"
@@ -283,6 +284,8 @@ void lph_hub_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_votes_functions);
   lph_setfuncs(ctx, L, lph_storage_functions);
   lph_setfuncs(ctx, L, lph_client_functions);
+  lph_setfuncs(ctx, L, lph_backup_functions);
+  lph_setfuncs(ctx, L, lph_snapshot_functions);
   lph_setfuncs(ctx, L, lph_save_functions);
   lph_setfuncs(ctx, L, lph_hook_functions);
   lph_setfuncs(ctx, L, lph_history_functions);

@@ -228,6 +228,20 @@ static void detect_backup(lph_db *db) {
   *db->why = '\0';
 }
 
+/* Of a database without tables. 1: it is new, or a crash has interrupted make_tables, which begins
+ * with one of these two settings in every release. Any other one may be the backup of a wrong path,
+ * and must not pass for a new storage. */
+static int check_unfinished(lph_db *db) {
+  bool is_own = expect(db, "PRAGMA page_count", "0", PH_ESTORAGE) == 0 ||
+                expect(db, "PRAGMA auto_vacuum", "1", PH_ESTORAGE) == 0 ||
+                expect(db, "PRAGMA journal_mode", "wal", PH_ESTORAGE) == 0;
+  *db->why = '\0';
+  if (is_own) return 1;
+  return lph_db_fail(db, PH_EDAMAGED,
+                     LPH_DATABASE " is an empty database without phub's tables, such as the backup "
+                                  "of a wrong path. Remove it to start without data");
+}
+
 int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
   struct stat log;
   char whole[PATH_MAX], original[256];
@@ -252,6 +266,7 @@ int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
   if (!err) err = connect_to(db);
   if (!err) err = check_version(db);
   if (err > 0 && !hub.p) return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " names no hub");
+  if (err > 0) err = check_unfinished(db);
   bool empty = err > 0;
   if (!err) err = check_hub(db, hub);
   if (!err) err = check_integrity(db);

@@ -183,4 +183,5 @@ const luaL_Reg lph_client_functions[] = {
     {"database_read", database_read},       {"hub_database", hub_database},
     {"row_problem", row_problem},           {"database_connect", database_connect},
     {"client_open", lph_opening_new},       {"client_connects", lph_opening_connects},
-    {"storage_import", lph_storage_import}, {NULL, NULL}};
+    {"storage_import", lph_storage_import}, {"storage_export", lph_storage_export},
+    {"backup_import", lph_backup_import},   {NULL, NULL}};

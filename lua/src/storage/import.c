@@ -1,14 +1,18 @@
 /* `phub import`: copies a hub from the folders of its storages into PostgreSQL, in one transaction.
  *
- * Opening a storage writes to it, so temporary copies are opened instead. The hub that reads the
- * copies ends before its first turn, and starts no child. */
+ * `phub backup` and `phub restore` replace one of the two ends with a backup.
+ *
+ * Opening a storage writes to it, so an import opens temporary copies instead. The hub that holds
+ * the data ends before its first turn, and starts no child. */
 #include "storage/import.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "hub/backup.h"
 #include "hub/release.h"
+#include "storage/backup.h"
 #include "storage/client.h"
 #include "storage/files.h"
 #include "storage/postgres.h"
@@ -22,6 +26,9 @@ typedef struct source {
 typedef struct import {
   ph_export export;
   lph_ctx *ctx;
+  lua_State *L;
+  int function;     /* the index of a Lua function that replaces the database; 0: there is none */
+  int first_folder; /* the index of its name */
   lph_pg pg;
   ph_buf reply;
   source *sources;
@@ -58,9 +65,49 @@ static int write_batch(ph_export *export, ph_key request) {
   import *x = PH_CONTAINER(export, import, export);
   int err = x->has_begun ? 0 : begin(x);
   if (err) return err;
-  err = lph_pg_execute(&x->pg, request, &x->reply);
-  if (err) return fail(x, err == PH_EREFUSED ? PH_ESTORAGE : err, x->pg.why);
-  return ph_buf_size(&x->reply) > 1 ? 0 : fail(x, PH_ESTORAGE, "the session was closed");
+  err = lph_pg_import(&x->pg, request, &x->reply);
+  return err ? fail(x, err, x->pg.why) : 0;
+}
+
+/* (function, bytes as a ph_key) */
+static int call_with_bytes(lua_State *L) {
+  const ph_key *bytes = lua_touserdata(L, 2);
+  lua_pushvalue(L, 1);
+  lua_pushlstring(L, bytes->p, bytes->n);
+  lua_call(L, 1, 1);
+  return 1;
+}
+
+static int pass_bytes(ph_export *export, ph_key bytes) {
+  import *x = PH_CONTAINER(export, import, export);
+  lua_pushcfunction(x->L, call_with_bytes);
+  lua_pushvalue(x->L, x->function);
+  lua_pushlightuserdata(x->L, &bytes);
+  bool goes_on = lua_pcall(x->L, 2, 1, 0) == LUA_OK && lua_toboolean(x->L, -1);
+  bool has_message = lua_type(x->L, -1) == LUA_TSTRING;
+  int err = goes_on ? 0 : fail(x, PH_EIO, has_message ? lua_tostring(x->L, -1) : "");
+  lua_pop(x->L, 1);
+  return err;
+}
+
+static int pass_entries(ph_export *export, ph_key request) {
+  ph_buf *entries = &PH_CONTAINER(export, import, export)->reply;
+  ph_buf_reset(entries);
+  int err = ph_backup_translate(request, entries);
+  if (err || ph_buf_size(entries) == 0) return err;
+  return pass_bytes(export, (ph_key){ph_buf_at(entries), ph_buf_size(entries)});
+}
+
+/* Frees the hub. */
+static int export_hub(import *x, ph_hub *h) {
+  int err = ph_hub_export(h, &x->export);
+  ph_hub_free(h);
+  if (err || x->function || !(err = lph_pg_command(&x->pg, "commit"))) return err;
+  return fail(x, err, x->pg.why);
+}
+
+static const char *folder_name(const import *x, size_t i) {
+  return lua_tostring(x->L, x->first_folder + (int)i);
 }
 
 static int fail_at(import *x, int err, const char *folder, const char *why) {
@@ -85,10 +132,10 @@ static int copy_folder(import *x, source *s, const char *folder) {
 }
 
 static int open_source(import *x, source *s, const char *folder) {
-  int err = copy_folder(x, s, folder);
+  int err = x->function ? 0 : copy_folder(x, s, folder);
   if (err) return err;
   if (!(s->storage = lph_storage_new(x->ctx, true))) return PH_ENOMEM;
-  if ((err = lph_storage_open(s->storage, s->copy.text, NULL, 0)))
+  if ((err = lph_storage_open(s->storage, x->function ? folder : s->copy.text, NULL, 0)))
     return fail_at(x, err, folder, lph_storage_why(s->storage));
   ph_key id = lph_storage_hub(s->storage);
   if (s == x->sources) {
@@ -100,35 +147,32 @@ static int open_source(import *x, source *s, const char *folder) {
   return fail_at(x, PH_ESTORAGEUSED, folder, "the folder belongs to another hub than the first");
 }
 
-static int fail_to_read(import *x, int err, lua_State *L) {
+static int fail_to_read(import *x, int err) {
   if (err == PH_ECONFLICT) return fail(x, PH_ESTORAGEUSED, "the folders are of different clusters");
   for (size_t i = 0; i < x->count; i++) {
     const char *why = lph_storage_why(x->sources[i].storage);
-    if (*why) return fail_at(x, err, lua_tostring(L, (int)i + 1), why);
+    if (*why) return fail_at(x, err, folder_name(x, i), why);
   }
   return err;
 }
 
-static int export_sources(import *x, lua_State *L) {
-  ph_hub_config config = {
-      .hub_id = x->hub, .hub_id_len = x->hub_len, .store = lph_storage_store(x->sources->storage)};
+static int export_sources(import *x) {
+  ph_hub_config config = {.hub_id = LPH_OFFLINE_HUB,
+                          .hub_id_len = sizeof LPH_OFFLINE_HUB - 1,
+                          .store = lph_storage_store(x->sources->storage)};
   ph_hub *h;
   int err = ph_hub_new(lph_node(x->ctx), &config, &h);
-  if (err) return fail_to_read(x, err, L);
+  if (err) return fail_to_read(x, err);
   x->needs_format_3 = ph_hub_refuses_before(h, PH_RELEASE_0_4);
-  err = ph_hub_export(h, &x->export);
-  ph_hub_free(h);
-  x->sources->storage = NULL; /* the hub has closed it */
-  if (err || !(err = lph_pg_command(&x->pg, "commit"))) return err;
-  return fail(x, err, x->pg.why);
+  x->sources->storage = NULL; /* the hub closes it */
+  return export_hub(x, h);
 }
 
-/* The names of the folders are at the bottom of the stack. */
-static int import_folders(import *x, lua_State *L) {
+static int export_folders(import *x) {
   int err = 0;
   for (size_t i = 0; i < x->count && !err; i++)
-    err = open_source(x, &x->sources[i], lua_tostring(L, (int)i + 1));
-  if (!err) err = export_sources(x, L);
+    err = open_source(x, &x->sources[i], folder_name(x, i));
+  if (!err) err = export_sources(x);
   for (const source *s = x->sources; s < x->sources + x->count; s++) {
     lph_storage_close(s->storage);
     if (*s->copy.text) lph_files_remove(s->copy.text);
@@ -136,27 +180,66 @@ static int import_folders(import *x, lua_State *L) {
   return err;
 }
 
-/* storage_import(folder..., target) -> hub id, children, states; or nil, err */
-int lph_storage_import(lua_State *L) {
-import x = {.export.write = write_batch, .ctx = lph_get(L) };
-  int last = lua_gettop(L);
-  for (int i = 1; i <= last || i <= 2; i++) luaL_checkstring(L, i);
-  x.count = (size_t)last - 1;
-  x.sources =
-      memset(lua_newuserdatauv(L, x.count * sizeof(source), 0), 0, x.count * sizeof(source));
-  int err = lph_pg_init(&x.pg, lua_tostring(L, last));
-  ph_buf_init(&x.reply, &x.pg.env);
-  err = err ? fail(&x, err, x.pg.why) : import_folders(&x, L);
-  ph_buf_deinit(&x.reply);
-  lph_pg_deinit(&x.pg);
+static int export_entries(import *x, ph_key entries) {
+  ph_store empty = {0};
+  ph_hub *h;
+  int err = lph_backup_load(x->ctx, entries, 1, &empty, &h);
+  x->needs_format_3 = true;
+  return err ? err : export_hub(x, h);
+}
+
+/* ---- Lua's functions */
+
+static void check_folders(import *x, int first, int last) {
+  for (int i = first; i <= last || i == first; i++) luaL_checkstring(x->L, i);
+  x->first_folder = first;
+  x->count = (size_t)(last - first) + 1;
+  size_t size = x->count * sizeof(source);
+  x->sources = memset(lua_newuserdatauv(x->L, size, 0), 0, size);
+}
+
+/* `target` is NULL with a function. The source is the entries, unless there are folders. */
+static int run(import *x, const char *target, ph_key entries) {
+  lua_State *L = x->L;
+  int err = target ? lph_pg_init(&x->pg, target) : 0;
+  ph_buf_init(&x->reply, lph_env(x->ctx));
+  err = err ? fail(x, err, x->pg.why) : x->count ? export_folders(x) : export_entries(x, entries);
+  ph_buf_deinit(&x->reply);
+  if (target) lph_pg_deinit(&x->pg);
   if (err) {
     lua_pushnil(L);
     lph_push_error_code(L, err == PH_ECONFLICT ? "storage_incomplete" : ph_err_code(err),
-                        *x.export.why ? x.export.why : ph_err_text(err));
+                        *x->export.why ? x->export.why : ph_err_text(err));
     return 2;
   }
-  lua_pushlstring(L, x.hub, x.hub_len);
-  lua_pushinteger(L, (lua_Integer)x.export.children);
-  lua_pushinteger(L, (lua_Integer)x.export.states);
+  lua_pushlstring(L, x->hub, x->hub_len);
+  lua_pushinteger(L, (lua_Integer)x->export.children);
+  lua_pushinteger(L, (lua_Integer)x->export.states);
   return 3;
+}
+
+int lph_storage_import(lua_State *L) {
+import x = {.export.write = write_batch, .ctx = lph_get(L), .L = L };
+  int last = lua_gettop(L);
+  const char *target = luaL_checkstring(L, last < 2 ? 2 : last);
+  check_folders(&x, 1, last - 1);
+  return run(&x, target, (ph_key){0});
+}
+
+int lph_storage_export(lua_State *L) {
+import x = {.export.write = pass_entries, .ctx = lph_get(L), .L = L, .function = 1 };
+  luaL_checktype(L, 1, LUA_TFUNCTION);
+  check_folders(&x, 2, lua_gettop(L));
+  return run(&x, NULL, (ph_key){0});
+}
+
+int lph_backup_import(lua_State *L) {
+import x = {.ctx = lph_get(L), .L = L, .function = lua_isfunction(L, 3) ? 3 : 0 };
+  ph_key entries;
+  entries.p = luaL_checklstring(L, 1, &entries.n);
+  const char *hub = luaL_checklstring(L, 2, &x.hub_len);
+  luaL_argcheck(L, x.hub_len > 0 && x.hub_len <= PH_MAX_ID, 2, "a hub's id expected");
+  memcpy(x.hub, hub, x.hub_len);
+  x.export.write = x.function ? pass_bytes : write_batch;
+  return run(&x, x.function ? NULL : luaL_checkstring(L, 3), entries);
 }

@@ -1,4 +1,4 @@
-/* Moves a hub from SQLite to PostgreSQL. */
+/* Copies a hub from directories or from a backup, to PostgreSQL or to a backup. */
 #ifndef LPH_IMPORT_H
 #define LPH_IMPORT_H
 
@@ -7,5 +7,11 @@
 /* storage_import(folder, connection string) -> the hub's id, and how many children and states it
  * has; or nil, err. It blocks. */
 int lph_storage_import(lua_State *L);
+/* storage_export(fn, folder...) -> the same. Calls fn(entries) for each part of a backup, as long
+ * as fn returns true. Opens the folders themselves, which changes them. */
+int lph_storage_export(lua_State *L);
+/* backup_import(entries, hub id, target) -> the same. `target` is a connection string, or a
+ * function that gets each request for the database instead, and returns true. */
+int lph_backup_import(lua_State *L);
 
 #endif

@@ -252,6 +252,10 @@ const char *lph_storage_why(const lph_storage *s) {
   return s->db.why;
 }
 
+const char *lph_storage_path(const lph_storage *s) {
+  return s->db.path;
+}
+
 ph_store *lph_storage_store(lph_storage *s) {
   return &s->store;
 }

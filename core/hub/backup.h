@@ -1,0 +1,43 @@
+/* The hub's part in `phub backup` and `phub restore`. doc/dev/backup.md has the design, and the
+ * format of a backup's entries. */
+#ifndef PH_HUB_BACKUP_H
+#define PH_HUB_BACKUP_H
+
+#include "hub/hub.h"
+
+/* ---- Pauses, for a hub with a store: durable/pause.c */
+
+typedef struct ph_pause_status {
+  bool is_ready;    /* the hub works, in an agreed view that has its quorum */
+  bool is_founded;  /* this node has the roster of a cluster */
+  uint64_t id;      /* of this member */
+  uint64_t members; /* the sum of the ids of all reachable members, this one included */
+} ph_pause_status;
+
+ph_pause_status ph_hub_pause_status(const ph_hub *h);
+/* Makes the hub found a cluster even though no child needs one. */
+void ph_hub_want_cluster(ph_hub *h);
+/* This node commits no write and begins no claim for at most `ms`. Returns the number of the pause,
+ * or 0 if another one is under way. */
+uint64_t ph_hub_pause(ph_hub *h, uint64_t ms);
+/* Ends that pause. False: it had ended already, or a member has arrived during it. */
+bool ph_hub_resume(ph_hub *h, uint64_t pause);
+/* Begins to write all that the store lacks, whatever its `always` says. */
+void ph_hub_flush(ph_hub *h);
+int ph_hub_flushed(const ph_hub *h); /* 0: that is done. PH_EAGAIN, or the error of the store */
+
+/* ---- Entries: storage/backup.c */
+
+/* Appends the entries for one request of ph_hub_export. PH_EMALFORMED, PH_ENOMEM */
+int ph_backup_translate(ph_key request, ph_buf *entries) PH_MUST_CHECK;
+
+bool ph_hub_is_empty(const ph_hub *h); /* It has no child and no state. */
+/* Adds the children of a backup, with their states as imports. All members that pass the same
+ * `identity` get the same starts and copies. `announces`: the other nodes are sent the starts.
+ * After PH_EMALFORMED for an entry that cannot be parsed, nothing has changed. PH_ENOMEM */
+int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces) PH_MUST_CHECK;
+/* For a new hub that gets no turn: passes all records to its store's `write`, as those of a cluster
+ * that has lost its founder. The nodes that open such stores found the real cluster. PH_ENOMEM */
+int ph_hub_store_restored(ph_hub *h, uint64_t identity) PH_MUST_CHECK;
+
+#endif

@@ -1,0 +1,64 @@
+/* A pause of this node's commits and claims: see hub/backup.h.
+ *
+ * Writes still reach seconds and disks, but no reply or message that depends on them leaves. So
+ * while all members pause, their storages can be read at different moments. */
+#include "hub/backup.h"
+#include "hub/internal.h"
+
+ph_pause_status ph_hub_pause_status(const ph_hub *h) {
+  const ph_peers *peers = &h->durable.peers;
+  bool works = h->life.stage == PH_WORKS && !ph__restores(h);
+  ph_pause_status s = {.is_ready = works && h->view.agreed && !ph__partitioned(&h->self),
+                       .is_founded = h->durable.roster.number != 0,
+                       .id = peers->self->status.id,
+                       .members = peers->self->status.id};
+  PH_EACH(const ph_peer, p, &peers->all, all)
+    if (p != peers->self && p->member) s.members += p->status.id; /* 0 for an observer */
+  return s;
+}
+
+void ph_hub_want_cluster(ph_hub *h) {
+  h->durable.cluster.is_wanted = h->durable.changed = true;
+  ph__kick(h);
+}
+
+uint64_t ph_hub_pause(ph_hub *h, uint64_t ms) {
+  ph_pause *pause = &h->durable.writers.pause;
+  if (pause->until) return 0;
+  pause->until = ph_due(h->env, ms);
+  pause->generation = h->durable.peers.generation;
+  ph__kick(h);
+  return pause->number = ph_random64(h->env) | 1;
+}
+
+/* Writes that wait for their commit overtake the check of all writers, most of which may sleep. */
+static void resume(ph_hub *h) {
+  ph_writers *all = &h->durable.writers;
+  all->pause.until = all->pause.number = 0;
+  all->recheck = true;
+  PH_EACH(ph_writer, w, &all->all, all)
+    if (w->sent || (w->step == PH_WRITER_WAITS && !w->handle->dormant)) ph__writer_wake(h, w);
+  ph__kick(h);
+}
+
+bool ph_hub_resume(ph_hub *h, uint64_t number) {
+  const ph_pause *pause = &h->durable.writers.pause;
+  if (!pause->until || pause->number != number) return false;
+  resume(h);
+  return pause->generation == h->durable.peers.generation;
+}
+
+uint64_t ph__pause_run(ph_hub *h) {
+  const ph_pause *pause = &h->durable.writers.pause;
+  if (pause->until && ph_now(h->env) >= pause->until) resume(h);
+  return pause->until ? pause->until : PH_NEVER;
+}
+
+void ph_hub_flush(ph_hub *h) {
+  ph__fence(h, &h->durable.writers.pause.flushed, PH_DISK, NULL);
+  ph__kick(h);
+}
+
+int ph_hub_flushed(const ph_hub *h) {
+  return ph__fence_waits(&h->durable.writers.pause.flushed) ? PH_EAGAIN : h->storage.err;
+}

@@ -1,0 +1,125 @@
+-- Backup and restore of a hub with directories. The node that the command asks coordinates the members.
+local core = require "phub.core"
+local release = require "phub.internal.release"
+local sessions = require "phub.inspect.backup.sessions"
+
+local directories = {}
+
+local BACKUP_PAUSE_MS, RESTORE_PAUSE_MS = 900, 120000
+local FOUNDING_MS, ANSWER_MS, POLL_MS = 15000, 5000, 2
+
+---@param hub string
+---@param ms number
+---@return true?, phub.error?
+local function flush(hub, ms)
+  local deadline = core.now() + ms
+  core.backup_flush(hub)
+  while core.now() < deadline do
+    local is_done, err = core.backup_flushed(hub)
+    if is_done ~= false then return is_done, err end
+    core.sleep(POLL_MS)
+  end
+  return nil, core.error("timeout", "the disk is too slow")
+end
+
+--- A member that does not take part could commit during the pause, so each node checks whom it reaches.
+---@param session phub.backup.session
+---@param members integer  see phub.backup.status
+---@param ms integer
+---@return true?, phub.error?
+local function pause(session, members, ms)
+  local status, err = core.backup_status(session.hub)
+  if not status then return nil, err end
+  if not status.is_ready or status.members ~= members then
+    return nil, core.error("busy", "the members of the hub have changed")
+  end
+  session.pause, err = core.backup_pause(session.hub, ms)
+  return session.pause and true, err
+end
+
+--- The steps of one member.
+---@type table<string, fun(session: phub.backup.session, ...): any, phub.error?>
+directories.steps = {}
+local steps = directories.steps
+
+function steps.snapshot(session, members)
+  local ok, err = pause(session, members, BACKUP_PAUSE_MS)
+  if ok then ok, err = flush(session.hub, BACKUP_PAUSE_MS) end
+  if not ok then return nil, err end
+  session.source, err = core.snapshot_open(session.hub)
+  session.resource = session.source --[[@as any]]
+  return session.source and true, err
+end
+
+function steps.resume(session)
+  local number = session.pause
+  session.pause = nil
+  if number and core.backup_resume(session.hub, number) then return true end
+  return nil, core.error("timeout", "the node has not stayed paused until all snapshots were open")
+end
+
+function steps.found(session)
+  local deadline = core.now() + FOUNDING_MS
+  core.backup_want_cluster(session.hub)
+  while core.now() < deadline do
+    local status, err = core.backup_status(session.hub)
+    if not status then return nil, err end
+    if status.is_founded and release.require(session.hub, release.V0_4) then return true end
+    core.sleep(10 * POLL_MS)
+  end
+  return nil, core.error("busy", "the cluster is not founded yet; start all of its nodes")
+end
+
+function steps.hold(session, members) return pause(session, members, RESTORE_PAUSE_MS) end
+
+function steps.load(session, identity, is_first)
+  local ok, err = core.restore_hub(session.hub, sessions.take_upload(session), identity, is_first)
+  if not ok then return nil, err end
+  return flush(session.hub, RESTORE_PAUSE_MS)
+end
+
+--- Runs a step on these nodes at once.
+---@param nodes string[]
+---@param ms number
+---@param ... any  the session's id, the step and its arguments
+---@return true?, phub.error?
+local function on_all(nodes, ms, ...)
+  return sessions.ask_all(nodes, ms, "step", ...)
+end
+
+--- Opens a snapshot on each member. They are valid only if all members were paused at the same time.
+---@param id string
+---@param plan phub.backup.plan
+---@return true?, phub.error?
+function directories.snapshot(id, plan)
+  local are_open, err = on_all(plan.nodes, BACKUP_PAUSE_MS, id, "snapshot", plan.members)
+  local have_paused, problem = on_all(plan.nodes, ANSWER_MS, id, "resume")
+  return are_open and have_paused, err or problem
+end
+
+---@param id string
+---@param nodes string[]
+---@param identity integer
+---@return true?, phub.error?  `incomplete`: some nodes may have changed
+local function load_all(id, nodes, identity)
+  local ok, err = on_all({ nodes[1] }, RESTORE_PAUSE_MS, id, "load", identity, true)
+  if err and (err.code == "storage_in_use" or err.code == "malformed") then return nil, err end
+  if ok then ok, err = on_all({ table.unpack(nodes, 2) }, RESTORE_PAUSE_MS, id, "load", identity, false) end
+  return ok, err and core.error("incomplete", err.message)
+end
+
+--- Loads the entries that each member has been sent. No child opens its register before all members have them.
+---@param id string
+---@param plan phub.backup.plan
+---@param identity integer
+---@return true?, phub.error?
+function directories.restore(id, plan, identity)
+  local nodes = plan.nodes
+  local ok, err = on_all(nodes, FOUNDING_MS + ANSWER_MS, id, "found")
+  if ok then ok, err = on_all(nodes, ANSWER_MS, id, "hold", plan.members) end
+  if ok then ok, err = load_all(id, nodes, identity) end
+  on_all(nodes, ANSWER_MS, id, "resume")
+  return ok, err
+end
+
+return directories

@@ -1,0 +1,131 @@
+-- Backup and restore of a hub in PostgreSQL. Each is one transaction, on a further connection of this node.
+local connection = require "phub.find.connection"
+local core = require "phub.core"
+local release = require "phub.internal.release"
+local sessions = require "phub.inspect.backup.sessions"
+
+local postgres = {}
+
+local STATEMENT_MS, FORMAT_MS, POLL_MS = 600000, 10000, 50
+local SMALL_BYTES = 8192 -- Larger entries are fetched a few at a time.
+local SIZES = { { test = "<=", rows = 1000 }, { test = ">", rows = 4 } }
+
+-- The children that a closed session would leave behind.
+local LIVES = "c.hub = $1 and c.owner <> -1 and " ..
+  "not phub.ends_with_release(coalesce(c.due, 0), c.lingers, c.state is not null)"
+local HAS_STATE = LIVES .. " and c.state is not null"
+
+-- Each query gives the fields n, id, a and b of one kind of entry: see doc/dev/backup.md.
+local QUERIES = {
+  { "C", "select (static is not null)::int, id, spec, coalesce(meta, '') from phub.child c where " .. LIVES },
+  { "S", "select 0, id, state, ''::bytea from phub.child c where " .. HAS_STATE },
+  { "R", "select 0, id, key, value from phub.record join phub.child c using (hub, id) where " .. HAS_STATE },
+  { "W", "select coalesce(due, 9223372036854775807), id, ''::bytea, ''::bytea from phub.child c where " ..
+    HAS_STATE .. " and coalesce(due, 1) > 0" },
+  { "X", "select version, id, int8send(hash), ''::bytea from phub.static s where hub = $1 and hash <> 0 and " ..
+    "not exists (select from phub.child c where c.id = s.id and " .. LIVES .. ")" },
+}
+local CURSOR = "declare %s no scroll cursor for select '%s'::bytea || int8send(n::bigint) || " ..
+  "int4send(length(id)) || id || int4send(length(a)) || a || int4send(length(b)) || b " ..
+  "from (%s) entry(n, id, a, b) where length(a) + length(b) %s %d"
+
+---@class phub.backup.transaction
+---@field connection phub.find.connection
+---@field hub string  the hub's number in the database
+---@field fetches string[]  of a backup: a statement for each cursor that has not reached its end
+local Transaction = {}
+Transaction.__index = Transaction
+
+function Transaction:close() self.connection:__close() end
+
+---@param ... string  the statement and its parameters
+---@return string[][]?, phub.error?
+function Transaction:run(...) return self.connection:run({ { ... } }, STATEMENT_MS) end
+
+---@return (string|false)?, phub.error?
+function Transaction:read()
+  while self.fetches[1] do
+    local rows, err = self:run(self.fetches[1])
+    if not rows then return nil, err end
+    local entries = {}
+    for i, row in ipairs(rows) do entries[i] = row[1] end
+    if entries[1] then return table.concat(entries) end
+    table.remove(self.fetches, 1)
+  end
+  return false
+end
+
+---@param session phub.backup.session
+---@param begin string
+---@return phub.backup.transaction?, phub.error?
+local function open(session, begin)
+  local hub = core.find_database(session.hub)
+  if not hub then return nil, core.error("not_alive", "the hub has stopped") end
+  local transaction = setmetatable({ connection = connection.new(session.hub, math.maxinteger), hub = tostring(hub),
+    fetches = {} }, Transaction)
+  session.resource = transaction
+  for _, statement in ipairs { begin, "set local statement_timeout = 0" } do
+    local ok, err = transaction:run(statement)
+    if not ok then return nil, err end
+  end
+  local rows, err = transaction:run("select 1 from phub.hub where id = $1", transaction.hub)
+  if rows and rows[1] then return transaction end
+  return nil, err or core.error("storage_failed", "the connection leads to another database than that of the hub")
+end
+
+---@type table<string, fun(session: phub.backup.session, ...): any, phub.error?>
+postgres.steps = {}
+local steps = postgres.steps
+
+--- Returns the numbers of children and of states.
+function steps.begin_backup(session)
+  local transaction, err = open(session, "begin isolation level repeatable read read only")
+  if not transaction then return nil, err end
+  for _, query in ipairs(QUERIES) do
+    for _, size in ipairs(SIZES) do
+      local name = "entries_" .. #transaction.fetches
+      local ok, problem = transaction:run(CURSOR:format(name, query[1], query[2], size.test, SMALL_BYTES),
+        transaction.hub)
+      if not ok then return nil, problem end
+      table.insert(transaction.fetches, ("fetch %d from %s"):format(size.rows, name))
+    end
+  end
+  session.source = transaction --[[@as phub.backup.source]]
+  local rows, problem = transaction:run("select count(*), count(state) from phub.child c where " .. LIVES,
+    transaction.hub)
+  if not rows then return nil, problem end
+  return { children = (">i8"):unpack(rows[1][1]), states = ((">i8"):unpack(rows[1][2])) }
+end
+
+function steps.begin_restore(session)
+  local transaction, err = open(session, "begin isolation level read committed")
+  if not transaction then return nil, err end
+  local rows, problem = transaction:run("select pg_try_advisory_xact_lock($1)::int", transaction.hub)
+  if not rows then return nil, problem end
+  if (">i4"):unpack(rows[1][1]) == 0 then return nil, core.error("busy", "another restore is under way") end
+  rows, problem = transaction:run("select 1 from phub.child where hub = $1 limit 1", transaction.hub)
+  if not rows or rows[1] then return nil, problem or core.error("storage_in_use", "the hub has children") end
+  local deadline = core.now() + FORMAT_MS
+  while not release.require(session.hub, release.V0_4) do
+    if core.now() >= deadline then
+      return nil, core.error("old_members", "nodes of release 0.3.0 can still use the database; upgrade them first")
+    end
+    core.sleep(POLL_MS)
+  end
+  return true
+end
+
+--- Executes the request that was uploaded.
+function steps.write(session)
+  local transaction = session.resource --[[@as phub.backup.transaction]]
+  local ok, err = transaction.connection:run(sessions.take_upload(session), STATEMENT_MS)
+  return ok and true, err
+end
+
+function steps.commit(session)
+  local transaction = session.resource --[[@as phub.backup.transaction]]
+  local ok, err = transaction:run "commit"
+  return ok and true, err
+end
+
+return postgres

@@ -1,0 +1,81 @@
+-- What a node holds for one run of `phub backup` or `phub restore`. A session that is not used for a minute is closed,
+-- since its command may have died.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+
+local sessions = {}
+
+local IDLE_MS, POLL_MS = 60000, 1000
+
+---@class phub.backup.source
+---@field read fun(self: phub.backup.source): (string|false)?, phub.error?  the next part; false at the end
+
+---@class phub.backup.session
+---@field hub string
+---@field piece_bytes integer  the longest string that a message may carry
+---@field uploaded string[]
+---@field source? phub.backup.source
+---@field resource? { close: fun(self: any) }
+---@field pause? integer  see core/hub/backup.h
+---@field users integer  questions that are being answered
+---@field used_at number
+
+local open = {} ---@type table<string, phub.backup.session>
+
+---@param id string
+function sessions.close(id)
+  local session = open[id]
+  if not session then return end
+  open[id] = nil
+  if session.pause then core.backup_resume(session.hub, session.pause) end
+  if session.resource then session.resource:close() end
+end
+
+---@param id string
+---@param hub string
+---@param piece_bytes integer
+function sessions.open(id, hub, piece_bytes)
+  local session = { hub = hub, piece_bytes = piece_bytes, uploaded = {}, users = 0, used_at = core.now() }
+  open[id] = session
+  core.spawn(function()
+    while open[id] == session do
+      if session.users == 0 and core.now() - session.used_at > IDLE_MS then sessions.close(id) end
+      core.sleep(POLL_MS)
+    end
+  end)
+end
+
+--- Calls fn(session, ...).
+---@param id string
+---@param fn fun(session: phub.backup.session, ...): any, phub.error?
+---@return any, phub.error?
+function sessions.use(id, fn, ...)
+  local session = open[id]
+  if not session then return nil, core.error("timeout", "the node has restarted, or has waited too long") end
+  session.users = session.users + 1
+  local _ <close> = setmetatable({}, { __close = function()
+    session.users, session.used_at = session.users - 1, core.now()
+  end })
+  return fn(session, ...)
+end
+
+---@param session phub.backup.session
+---@return string  all that was uploaded since the last call
+function sessions.take_upload(session)
+  local bytes = table.concat(session.uploaded)
+  session.uploaded = {}
+  return bytes
+end
+
+--- Puts the question "backup" to these nodes at once. The error is that of one node, with its name.
+---@param nodes string[]
+---@param ms number
+---@return true?, phub.error?
+function sessions.ask_all(nodes, ms, ...)
+  local _, failed = ask.some(nodes, { "backup", ... }, ms)
+  local node, err = next(failed)
+  if not node or not err then return true end
+  return nil, core.error(err.code, ("%s: %s"):format(node, err.message))
+end
+
+return sessions

@@ -1,0 +1,259 @@
+/* Pauses of a running hub, and restores: into that hub, into a directory, and into a database. */
+#include "storage/backup.h"
+
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "context/context.h"
+#include "hub/backup.h"
+#include "storage/database.h"
+#include "storage/libpq.h"
+
+static ph_key check_bytes(lua_State *L, int arg) {
+  ph_key bytes;
+  bytes.p = luaL_checklstring(L, arg, &bytes.n);
+  return bytes;
+}
+
+/* The hub of argument 1; NULL unless it runs here with a directory. */
+static ph_hub *hub_with_directory(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  return hub && hub->storage ? hub->h : NULL;
+}
+
+static int result(lua_State *L, int err) {
+  if (err) return lph_error(L, err, NULL);
+  lua_pushboolean(L, true);
+  return 1;
+}
+
+/* ---- A running hub: see hub/backup.h */
+
+static void set_boolean(lua_State *L, const char *name, bool value) {
+  lua_pushboolean(L, value);
+  lua_setfield(L, -2, name);
+}
+
+static void set_integer(lua_State *L, const char *name, uint64_t value) {
+  lua_pushinteger(L, (lua_Integer)value);
+  lua_setfield(L, -2, name);
+}
+
+/* backup_status(hub) -> a phub.backup.status, or nil, err */
+static int backup_status(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  const lph_hub *hub = lph_hub_to(L, ctx, 1);
+  if (!hub) return lph_no_hub(L);
+  lua_newtable(L);
+  set_integer(L, "max_message", ctx->max_message);
+  set_boolean(L, "has_database", ph_hub_has_database(hub->h));
+  set_boolean(L, "has_directory", hub->storage != NULL);
+  if (!hub->storage) return 1;
+  ph_pause_status s = ph_hub_pause_status(hub->h);
+  set_boolean(L, "is_ready", s.is_ready);
+  set_boolean(L, "is_founded", s.is_founded);
+  set_boolean(L, "is_empty", ph_hub_is_empty(hub->h));
+  set_integer(L, "id", s.id);
+  set_integer(L, "members", s.members);
+  return 1;
+}
+
+/* backup_want_cluster(hub) */
+static int backup_want_cluster(lua_State *L) {
+  ph_hub *h = hub_with_directory(L);
+  if (h) ph_hub_want_cluster(h);
+  return 0;
+}
+
+/* backup_pause(hub, ms) -> the number of the pause, or nil, err */
+static int backup_pause(lua_State *L) {
+  ph_hub *h = hub_with_directory(L);
+  if (!h) return lph_no_hub(L);
+  uint64_t number = ph_hub_pause(h, (uint64_t)luaL_checkinteger(L, 2));
+  if (!number) return lph_error(L, PH_EBUSY, "another backup or restore is under way");
+  lua_pushinteger(L, (lua_Integer)number);
+  return 1;
+}
+
+/* backup_resume(hub, number) -> whether the pause has held until now */
+static int backup_resume(lua_State *L) {
+  ph_hub *h = hub_with_directory(L);
+  lua_pushboolean(L, h && ph_hub_resume(h, (uint64_t)luaL_checkinteger(L, 2)));
+  return 1;
+}
+
+/* backup_flush(hub) */
+static int backup_flush(lua_State *L) {
+  ph_hub *h = hub_with_directory(L);
+  if (h) ph_hub_flush(h);
+  return 0;
+}
+
+/* backup_flushed(hub) -> whether the flush is done, or nil, err */
+static int backup_flushed(lua_State *L) {
+  const ph_hub *h = hub_with_directory(L);
+  if (!h) return lph_no_hub(L);
+  int err = ph_hub_flushed(h);
+  if (err != PH_EAGAIN) return result(L, err);
+  lua_pushboolean(L, false);
+  return 1;
+}
+
+/* restore_hub(hub, entries, identity, is_first) -> true, or nil, err. The first member decides
+ * whether the hub is empty, since the others may have heard from it. */
+static int restore_hub(lua_State *L) {
+  ph_key entries = check_bytes(L, 2);
+  uint64_t identity = (uint64_t)luaL_checkinteger(L, 3);
+  bool is_first = lua_toboolean(L, 4);
+  ph_hub *h = hub_with_directory(L);
+  if (!h) return lph_no_hub(L);
+  if (!ph_hub_pause_status(h).is_founded)
+    return lph_error(L, PH_EBUSY, "the node has no cluster yet");
+  if (is_first && !ph_hub_is_empty(h)) return result(L, PH_ESTORAGEUSED);
+  return result(L, ph_hub_restore(h, entries, identity, is_first));
+}
+
+/* ---- Hubs without turns */
+
+static int read_nothing(ph_store *store, ph_key *value) {
+  (void)store;
+  (void)value;
+  return 0;
+}
+
+static void close_nothing(ph_store *store) {
+  (void)store;
+}
+
+int lph_backup_load(lph_ctx *ctx, ph_key entries, uint64_t identity, ph_store *store,
+                    ph_hub **out) {
+  ph_hub_config config = {
+      .hub_id = LPH_OFFLINE_HUB, .hub_id_len = sizeof LPH_OFFLINE_HUB - 1, .store = store};
+  store->read = read_nothing;
+  store->close = close_nothing;
+  int err = ph_hub_new(lph_node(ctx), &config, out);
+  if (err) return err;
+  err = ph_hub_restore(*out, entries, identity, false);
+  if (err) ph_hub_free(*out);
+  return err;
+}
+
+typedef struct directory {
+  ph_store store;
+  lph_db db;
+  int err; /* of the write */
+} directory;
+
+static void write_directory(ph_store *store, const uint8_t *changes, size_t n, bool anew) {
+  directory *d = PH_CONTAINER(store, directory, store);
+  d->err = lph_db_write(&d->db, changes, n, anew, store->format);
+}
+
+static int fill_directory(lph_ctx *ctx, directory *d, ph_key entries, uint64_t identity) {
+  ph_hub *h;
+  ph_key none;
+  int err = lph_db_read(&d->db, &d->store, &none);
+  if (err) return err < 0 ? err : PH_ESTORAGEUSED;
+  if ((err = lph_backup_load(ctx, entries, identity, &d->store, &h))) return err;
+  err = ph_hub_store_restored(h, identity);
+  ph_hub_free(h);
+  return err ? err : d->err;
+}
+
+/* restore_directory(path, hub id, entries, identity) -> true, or nil, err. The directory is new.
+ * Afterwards its database has no log, so that the file can be moved alone. */
+static int restore_directory(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  const char *path = luaL_checkstring(L, 1);
+  ph_key hub = check_bytes(L, 2), entries = check_bytes(L, 3);
+  uint64_t identity = (uint64_t)luaL_checkinteger(L, 4);
+  directory d = {.store.write = write_directory};
+  int err = lph_db_open(&d.db, path, hub, true);
+  if (!err) err = fill_directory(ctx, &d, entries, identity);
+  lph_db_close(&d.db);
+  if (!err && access(lph_file(path, LPH_LOG).text, F_OK) == 0) err = PH_EDISKFULL;
+  return err && *d.db.why ? lph_error(L, err, "%s", d.db.why) : result(L, err);
+}
+
+/* ---- Databases */
+
+/* The operations that create or save a child must all have been done. */
+static bool has_created_all(ph_key request, ph_key outcomes) {
+  ph_reader r;
+  ph_db_head head;
+  ph_db_op op;
+  ph_reader_init(&r, request.p, request.n);
+  if (ph_db_r_head(&r, &head)) return false;
+  for (size_t i = 0; ph_reader_left(&r); i++) {
+    if (ph_db_r_op(&r, &op) || i >= outcomes.n) return false;
+    bool must_be_done = op.kind == PH_DB_CREATE || op.kind == PH_DB_SAVE;
+    if (must_be_done && ((const uint8_t *)outcomes.p)[i] != PH_DB_DONE) return false;
+  }
+  return true;
+}
+
+int lph_pg_import(lph_pg *pg, ph_key request, ph_buf *reply) {
+  ph_reader r;
+  ph_db_row row;
+  uint32_t rows;
+  int err = lph_pg_hard_error(pg, lph_pg_execute(pg, request, reply));
+  if (err) return err;
+  ph_reader_init(&r, ph_buf_at(reply), ph_buf_size(reply));
+  if (ph_r_array(&r, &rows) || rows == 0 || ph_db_r_row(&r, &row))
+    return lph_pg_fail(pg, PH_ESTORAGE, "the session was closed");
+  if (has_created_all(request, row.a)) return 0;
+  return lph_pg_fail(pg, PH_ESTORAGEUSED, "a child of the same id was started meanwhile");
+}
+
+/* ---- Files */
+
+/* make_private_directory(template) -> the path, in which XXXXXX is replaced; or nil, message */
+static int make_private_directory(lua_State *L) {
+  ph_key template = check_bytes(L, 1);
+  char *path = memcpy(lua_newuserdatauv(L, template.n + 1, 0), template.p, template.n + 1);
+  if (!mkdtemp(path)) return luaL_fileresult(L, 0, NULL);
+  lua_pushstring(L, path);
+  return 1;
+}
+
+/* make_storage_directory(path) -> true, or nil, message. Fails if a hub has it open. */
+static int make_storage_directory(lua_State *L) {
+  int lock = -1;
+  if (lph_lock_folder(luaL_checkstring(L, 1), &lock)) return luaL_fileresult(L, 0, NULL);
+  close(lock);
+  return result(L, 0);
+}
+
+/* remove_storage_directory(path) removes the files of a storage, and the directory if it is empty
+ */
+static int remove_storage_directory(lua_State *L) {
+  lph_files_remove(luaL_checkstring(L, 1));
+  return 0;
+}
+
+/* publish_file(from, to) -> true, or nil, message. Gives a complete file its mode and its name. */
+static int publish_file(lua_State *L) {
+  const char *from = luaL_checkstring(L, 1), *to = luaL_checkstring(L, 2);
+  char copy[PATH_MAX];
+  snprintf(copy, sizeof copy, "%s", to);
+  bool failed =
+      chmod(from, 0600) || lph_sync_file(from) || rename(from, to) || lph_sync_file(dirname(copy));
+  return luaL_fileresult(L, !failed, NULL);
+}
+
+const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
+                                         {"backup_want_cluster", backup_want_cluster},
+                                         {"backup_pause", backup_pause},
+                                         {"backup_resume", backup_resume},
+                                         {"backup_flush", backup_flush},
+                                         {"backup_flushed", backup_flushed},
+                                         {"restore_hub", restore_hub},
+                                         {"restore_directory", restore_directory},
+                                         {"make_private_directory", make_private_directory},
+                                         {"make_storage_directory", make_storage_directory},
+                                         {"remove_storage_directory", remove_storage_directory},
+                                         {"publish_file", publish_file},
+                                         {NULL, NULL}};

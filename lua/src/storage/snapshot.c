@@ -1,0 +1,215 @@
+/* Copies a running storage to another host, without files on the node.
+ *
+ * A snapshot is a read transaction on a connection of its own. Its dump is a sequence of packed
+ * values: a string is an SQL statement, and an array has parameters for the last statement. The
+ * dump follows the database's own schema, so it works for every format. */
+
+#include "net/tcp/loop.h"
+#include "storage/backup.h"
+#include "storage/files.h"
+#include "storage/sql.h"
+#include "storage/storage.h"
+#include "wire/writer.h"
+
+#define DUMP "phub.storage.dump"
+
+enum { PART_BYTES = 256 << 10, BUSY_MS = 100 };
+
+typedef struct dump { /* either end */
+  sqlite3 *sql;
+  sqlite3_stmt *schema; /* of a snapshot: the statements that remain */
+  sqlite3_stmt *rows;   /* the SELECT of the current table, or its INSERT */
+  bool has_ended;
+  ph_buf part;
+} dump;
+
+static int dump_close(lua_State *L) {
+  dump *d = luaL_checkudata(L, 1, DUMP);
+  sqlite3_finalize(d->schema);
+  sqlite3_finalize(d->rows);
+  sqlite3_close(d->sql);
+  ph_buf_deinit(&d->part);
+  d->schema = d->rows = NULL;
+  d->sql = NULL;
+  return 0;
+}
+
+static dump *check_open(lua_State *L) {
+  dump *d = luaL_checkudata(L, 1, DUMP);
+  luaL_argcheck(L, d->sql, 1, "the dump is closed");
+  return d;
+}
+
+static int fail(lua_State *L, int code) {
+  code &= 0xff;
+  int err = code == SQLITE_FULL ? PH_EDISKFULL : code == SQLITE_CORRUPT ? PH_EDAMAGED : PH_ESTORAGE;
+  return lph_error(L, err, LPH_DATABASE ": %s", sqlite3_errstr(code));
+}
+
+/* ---- Reading */
+
+static void pack_row(sqlite3_stmt *s, ph_buf *out) {
+  int count = sqlite3_column_count(s);
+  ph_w_array(out, (uint32_t)count);
+  for (int i = 0; i < count; i++) {
+    int type = sqlite3_column_type(s, i);
+    if (type == SQLITE_NULL) {
+      ph_w_nil(out);
+    } else if (type == SQLITE_INTEGER) {
+      ph_w_int(out, sqlite3_column_int64(s, i));
+    } else {
+      ph_key bytes = lph_bytes_at(s, i);
+      (type == SQLITE_BLOB ? ph_w_bin : ph_w_str)(out, bytes.n ? bytes.p : "", bytes.n);
+    }
+  }
+}
+
+static int begin_table(dump *d, const unsigned char *name) {
+  char *select = sqlite3_mprintf("SELECT * FROM \"%w\"", name);
+  int code = select ? sqlite3_prepare_v2(d->sql, select, -1, &d->rows, NULL) : SQLITE_NOMEM;
+  sqlite3_free(select);
+  if (code) return code;
+  char *insert = sqlite3_mprintf("INSERT INTO \"%w\" VALUES (?", name);
+  for (int i = 1; insert && i < sqlite3_column_count(d->rows); i++)
+    insert = sqlite3_mprintf("%z, ?", insert);
+  if (!insert || !(insert = sqlite3_mprintf("%z)", insert))) return SQLITE_NOMEM;
+  ph_w_cstr(&d->part, insert);
+  sqlite3_free(insert);
+  return SQLITE_OK;
+}
+
+static int read_next(dump *d) {
+  int code = sqlite3_step(d->rows ? d->rows : d->schema);
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return code;
+  if (d->rows && code == SQLITE_ROW) {
+    pack_row(d->rows, &d->part);
+  } else if (d->rows) {
+    sqlite3_finalize(d->rows);
+    d->rows = NULL;
+  } else if (code == SQLITE_DONE) {
+    ph_w_cstr(&d->part, "COMMIT");
+    d->has_ended = true;
+  } else {
+    ph_key statement = lph_bytes_at(d->schema, 0);
+    const unsigned char *table = sqlite3_column_text(d->schema, 1);
+    ph_w_str(&d->part, statement.p, statement.n);
+    if (table) return begin_table(d, table);
+  }
+  return SQLITE_OK;
+}
+
+/* snapshot:read() -> the next part of the dump, false at its end, or nil, err */
+static int dump_read(lua_State *L) {
+  dump *d = check_open(L);
+  int code = d->schema ? SQLITE_OK : SQLITE_MISUSE;
+  ph_buf_reset(&d->part);
+  while (!code && !d->has_ended && !d->part.oom && ph_buf_size(&d->part) < PART_BYTES)
+    code = read_next(d);
+  if (code || d->part.oom) return fail(L, code ? code : SQLITE_NOMEM);
+  if (ph_buf_size(&d->part))
+    lua_pushlstring(L, (const char *)ph_buf_at(&d->part), ph_buf_size(&d->part));
+  else
+    lua_pushboolean(L, false);
+  return 1;
+}
+
+/* ---- Writing */
+
+static int run(sqlite3_stmt *s) {
+  sqlite3_step(s);
+  return sqlite3_reset(s);
+}
+
+static int write_statement(dump *d, const ph_token *text) {
+  sqlite3_finalize(d->rows);
+  int code = sqlite3_prepare_v2(d->sql, (const char *)text->ptr, (int)text->len, &d->rows, NULL);
+  return code || sqlite3_bind_parameter_count(d->rows) > 0 ? code : run(d->rows);
+}
+
+static int bind(sqlite3_stmt *s, int i, const ph_token *t) {
+  if (t->type == PH_T_NIL) return sqlite3_bind_null(s, i);
+  if (t->type == PH_T_INT || t->type == PH_T_UINT) return sqlite3_bind_int64(s, i, t->i);
+  if (t->type == PH_T_BIN) return sqlite3_bind_blob64(s, i, t->ptr, t->len, SQLITE_STATIC);
+  if (t->type != PH_T_STR) return SQLITE_CORRUPT;
+  return sqlite3_bind_text(s, i, (const char *)t->ptr, (int)t->len, SQLITE_STATIC);
+}
+
+static int write_row(const dump *d, ph_reader *r, uint32_t count) {
+  int code = SQLITE_OK;
+  ph_token t;
+  for (uint32_t i = 1; !code && i <= count; i++)
+    code = ph_r_next(r, &t) ? SQLITE_CORRUPT : bind(d->rows, (int)i, &t);
+  return code ? code : run(d->rows);
+}
+
+/* copy:write(part) -> true, or nil, err */
+static int dump_write(lua_State *L) {
+  dump *d = check_open(L);
+  size_t n;
+  const char *part = luaL_checklstring(L, 2, &n);
+  int code = SQLITE_OK;
+  ph_reader r;
+  ph_reader_init(&r, part, n);
+  for (ph_token t; !code && ph_reader_left(&r);)
+    code = ph_r_next(&r, &t)                 ? SQLITE_CORRUPT
+           : t.type == PH_T_STR              ? write_statement(d, &t)
+           : t.type == PH_T_ARRAY && d->rows ? write_row(d, &r, t.len)
+                                             : SQLITE_CORRUPT;
+  if (code) return fail(L, code);
+  lua_pushboolean(L, true);
+  return 1;
+}
+
+/* ---- Opening */
+
+static dump *push_dump(lua_State *L) {
+  static const luaL_Reg methods[] = {{"read", dump_read},   {"write", dump_write},
+                                     {"close", dump_close}, {"__close", dump_close},
+                                     {"__gc", dump_close},  {NULL, NULL}};
+  dump *d = memset(lua_newuserdatauv(L, sizeof *d, 0), 0, sizeof *d);
+  ph_buf_init(&d->part, lph_env(lph_get(L)));
+  if (luaL_newmetatable(L, DUMP)) {
+    luaL_setfuncs(L, methods, 0);
+    lua_pushvalue(L, -1);
+    lua_setfield(L, -2, "__index");
+  }
+  lua_setmetatable(L, -2);
+  return d;
+}
+
+static int connect_to(dump *d, const char *folder, int flags, const char *script) {
+  ph_stdio_hold();
+  int code = sqlite3_open_v2(lph_file(folder, LPH_DATABASE).text, &d->sql, flags, NULL);
+  if (!code) code = sqlite3_busy_timeout(d->sql, BUSY_MS);
+  if (!code) code = sqlite3_exec(d->sql, script, NULL, NULL, NULL);
+  ph_stdio_release();
+  return code;
+}
+
+/* snapshot_open(hub) -> a snapshot of its directory as it is now, or nil, err */
+static int snapshot_open(lua_State *L) {
+  static const char schema[] =
+      "SELECT 'PRAGMA application_id = ' || application_id, NULL FROM pragma_application_id "
+      "UNION ALL SELECT 'PRAGMA user_version = ' || user_version, NULL FROM pragma_user_version "
+      "UNION ALL SELECT sql, CASE type WHEN 'table' THEN name END FROM sqlite_master "
+      "WHERE sql NOT NULL AND tbl_name <> 'discarded' AND name NOT LIKE 'sqlite%'";
+  dump *d = push_dump(L);
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  if (!hub || !hub->storage) return lph_no_hub(L);
+  int code = connect_to(d, lph_storage_path(hub->storage), SQLITE_OPEN_READONLY,
+                        "BEGIN; SELECT writes FROM storage");
+  if (!code) code = sqlite3_prepare_v2(d->sql, schema, -1, &d->schema, NULL);
+  return code ? fail(L, code) : 1;
+}
+
+/* snapshot_copy(folder) -> a new database in that folder, which takes a dump; or nil, err */
+static int snapshot_copy(lua_State *L) {
+  const char *folder = luaL_checkstring(L, 1);
+  int code = connect_to(push_dump(L), folder, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE,
+                        "PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = OFF;"
+                        "PRAGMA synchronous = OFF; BEGIN");
+  return code ? fail(L, code) : 1;
+}
+
+const luaL_Reg lph_snapshot_functions[] = {
+    {"snapshot_open", snapshot_open}, {"snapshot_copy", snapshot_copy}, {NULL, NULL}};

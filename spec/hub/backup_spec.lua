@@ -1,0 +1,151 @@
+-- skip: thread valgrind (real nodes and PostgreSQL)
+-- Backups of hubs without actors, and the pause that a backup needs. spec/actor/backup_spec.lua has the rest.
+local core = require "phub.core"
+local phub = require "phub"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
+local inside = require "spec.support.inside"
+local servers = require "spec.support.servers"
+
+local MS = gateway.MS
+local COUNTER = { id = "counter", start = { "spec.support.counter", "start" }, durable = true }
+
+describe("a pause for a backup", function()
+  after_each(function()
+    phub.run(function() assert(phub.stop "h") end)
+    folders.remove()
+  end)
+
+  local function open()
+    local hub = assert(phub.start_link { hub_id = "h", storage = folders.new() })
+    assert.equal(1, hub:call(COUNTER, "add"))
+    return hub
+  end
+
+  it("holds commits and new children back until it is ended", inside(function()
+    local hub, other = open(), { id = "other", start = COUNTER.start, durable = true }
+    local pause = assert(core.backup_pause(hub, MS))
+    assert.equal("busy", select(2, core.backup_pause(hub, MS)).code)
+    assert.equal("timeout", select(2, hub:call("counter", "add", 100)).code)
+    assert.equal("timeout", select(2, hub:call(other, "where", 100)).code)
+    assert.is_false(core.backup_resume(hub, pause + 2))
+    assert.is_true(core.backup_resume(hub, pause))
+    assert.equal(3, hub:call("counter", "add", MS))
+    assert.equal(1, hub:call(other, "add", MS))
+  end))
+
+  it("ends by itself, and is not confirmed then", inside(function()
+    local hub = open()
+    local pause = assert(core.backup_pause(hub, 50))
+    assert.equal(2, hub:call("counter", "add", MS))
+    assert.is_false(core.backup_resume(hub, pause))
+  end))
+end)
+
+describe("the backup of a hub without actors", function()
+  local postgres, file
+  before_each(function() file = folders.new() .. "/backup" end)
+  after_each(function()
+    if postgres then postgres:stop() end
+    postgres = nil
+    gateway.finish()
+  end)
+
+  -- Starts a node with the hub "h", runs `script`, and returns the node's name.
+  local function run(storage, script)
+    local program, name = folders.new() .. "/main.lua", gateway.name() .. "@127.0.0.1"
+    folders.write(program, ([[
+      local phub, core = require "phub", require "phub.core"
+      local function spec(id, durable, more)
+        local fields = { id = id, start = { "spec.support.counter", "start" }, durable = durable }
+        for key, value in pairs(more or {}) do fields[key] = value end
+        return fields
+      end
+      phub.run(function()
+        local hub = assert(phub.start_link { hub_id = "h", storage = %s, child_specs_version = 1,
+          child_specs = { spec("static", true), spec("stopped", false) } })
+        local function await(id)
+          while not hub:child_lookup(id) do phub.process.sleep(10) end
+        end
+        await "static"
+        %s
+        io.stdout:write "ready\n":flush()
+        phub.process.sleep(600000)
+      end)
+    ]]):format(storage, script))
+    gateway.phub { "run", program, "--name", name }:expect("^ready", MS)
+    return name
+  end
+
+  local function command(node, ...)
+    local process = gateway.phub({ ... }, { env = { PHUB_NODE = node or false } })
+    return process:wait(MS).code, process.out .. process.errors
+  end
+
+  local function succeed(...)
+    local code, text = command(...)
+    assert.equal(0, code, text)
+    return text
+  end
+
+  local FILL = [[
+    assert(hub:call("static", "add", 60000))
+    await "stopped"
+    assert(hub:call("stopped", "add", 60000))
+    assert(hub:stop_child("stopped", { awaitable = true }):await())
+    assert(hub:start_child(spec("plain"), { awaitable = true, metadata = { tag = "red" } }):await())
+    assert(hub:call(spec("deleted", true), "add", 60000))
+    assert(hub:stop_child("deleted", { awaitable = true }):await())
+    for _ = 1, 5 do assert(hub:call(spec("sleeper", true, { sleep_after = 1000 }), "add", 60000)) end
+    while select(4, hub:child_lookup("sleeper", { with_metadata = true })) ~= "asleep" do phub.process.sleep(20) end
+    for _ = 1, 7 do assert(hub:call(spec("\xff\0binary", true), "add", 60000)) end
+  ]]
+  local CHECK = [[
+    assert(hub:call("static", "add", 60000) == 2)
+    assert(hub:call("plain", "add", 60000) == 1)
+    assert(select(3, hub:child_lookup("plain", { with_metadata = true })).tag == "red")
+    assert(hub:call("sleeper", "add", 60000) == 6)
+    assert(hub:call("\xff\0binary", "add", 60000) == 8)
+    assert(select(2, hub:call("deleted", "add", 60000)).code == "no_child")
+    assert(not hub:call("stopped", "add", 500))
+  ]]
+
+  it("keeps static, stopped, plain and sleeping children, from storage to storage", function()
+    postgres = servers.postgres()
+    local url, directory = postgres:create "restored", folders.new()
+    local node = run(("{ path = %q, sync = 'interval' }"):format(folders.new()), FILL)
+    assert.matches("4 children, 3 saved states", succeed(node, "backup", file))
+    assert.matches("needs an empty cluster", (select(2, command(node, "restore", file))))
+    succeed(nil, "restore", file, "--storage", url)
+    node = run(("%q"):format(url), "")
+    assert.matches('"children": ?4', succeed(node, "backup", file, "--json"))
+    succeed(nil, "restore", file, "--storage", directory)
+    run(("%q"):format(directory), CHECK)
+  end)
+
+  it("is discarded if a node has not stayed paused, and is then taken again", function()
+    local node = run(("%q"):format(folders.new()), FILL .. [[
+      local resume, attempts = core.backup_resume, 0
+      function core.backup_resume(...)
+        attempts = attempts + 1
+        if attempts <= 2 then phub.process.sleep(1000) end
+        return resume(...)
+      end
+    ]])
+    local code, text = command(node, "backup", file, "--timeout", "0")
+    assert.same({ 1, {} }, { code, folders.names(file:match "^(.*)/") })
+    assert.matches("no backup was written", text)
+    assert.matches("4 children.*has not stayed paused.*trying again", succeed(node, "backup", file))
+  end)
+
+  it("needs --hub if several hubs have a storage", function()
+    local node = run(("%q"):format(folders.new()), ([[
+      assert(phub.start_link { hub_id = "second", storage = %q })
+      assert(phub.start_link { hub_id = "unstored" })
+    ]]):format(folders.new()))
+    assert.matches("choose a hub with %-%-hub: h, second", (select(2, command(node, "backup", file))))
+    assert.matches("no node runs the hub unstored", (select(2, command(node, "backup", file, "--hub", "unstored"))))
+    assert.matches("0 children", succeed(node, "backup", file, "--hub", "second"))
+    assert.matches("hub second is restored", succeed(node, "restore", file))
+  end)
+end)
