@@ -92,10 +92,13 @@ local function read_here(id, body, timeout)
   local pid, message = core.get_pid(registry.HUB, id), core.once_unpack(body)
   local child = pid and core.once_instance(pid)
   if not (child and def and def.readers and def.readers[message[1]]) then return nil end
-  return reads.perform(function()
+  local result = reads.perform(function()
     local outcome = read_saved(child, def, name, message)
     return outcome and child:checkpoint() and outcome or nil
   end, timeout)
+  -- A read may fail only because the actor's process has ended, and then it has to be repeated.
+  if result and result.error and core.once_instance(pid) ~= child then return nil end
+  return result
 end
 
 ask.handle("read_actor", function(_, id, body, timeout) return read_here(id, body, timeout) end)

@@ -1,6 +1,7 @@
 -- Reads: calls that a layer above answers from a child's committed state, outside the child's mailbox, as the readers
 -- of actors are. A read may be repeated at will, so its code must not act, and it needs neither ticket nor receipt.
 local core = require "phub.core"
+local values = require "phub.once.values"
 
 local reads = {}
 
@@ -16,15 +17,26 @@ local Process = { __close = function(self)
   passive[self.pid] = nil
 end }
 
---- Runs fn in a process of its own, which is killed after `timeout` ms or with the caller. Returns fn's first result,
---- or nil if there is none in time. fn must not raise.
----@param fn fun(): any
+--- The outcome of a read in which phub's own code has raised, for example because a record is damaged.
+---@param err any
+---@return phub.once.outcome
+local function failure_of(err)
+  local traceback = debug.traceback(nil, 2)
+  core.log("error", ("a read has failed: %s\n%s"):format(core.text(err), traceback))
+  local outcome = values.failure("exit", "the read has failed", { "error", values.portable(err), traceback })
+  outcome.error.rolled_back, outcome.unchanged = true, true
+  return outcome
+end
+
+--- Runs fn in a process of its own, which is killed after `timeout` ms or with the caller. Returns fn's outcome, a
+--- failure if fn raises, or nil if there is no outcome in time.
+---@param fn fun(): phub.once.outcome?
 ---@param timeout number
----@return any
+---@return phub.once.outcome?
 function reads.perform(fn, timeout)
   local done, is_intercepted = core.future_new(), core.once_is_intercepted()
   core.once_intercept(false)
-  local ok, pid = pcall(core.spawn_unheld, function() done:resolve { (fn()) } end)
+  local ok, pid = pcall(core.spawn_unheld, function() done:resolve { (select(2, xpcall(fn, failure_of))) } end)
   core.once_intercept(is_intercepted)
   if not ok then error(pid, 0) end
   local _ <close> = setmetatable({ pid = assert(pid) }, Process)
