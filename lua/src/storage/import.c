@@ -219,7 +219,7 @@ static int run(import *x, const char *target, ph_key entries) {
 }
 
 int lph_storage_import(lua_State *L) {
-import x = {.export.write = write_batch, .ctx = lph_get(L), .L = L };
+  struct import x = {.export.write = write_batch, .ctx = lph_get(L), .L = L};
   int last = lua_gettop(L);
   const char *target = luaL_checkstring(L, last < 2 ? 2 : last);
   check_folders(&x, 1, last - 1);
@@ -227,14 +227,14 @@ import x = {.export.write = write_batch, .ctx = lph_get(L), .L = L };
 }
 
 int lph_storage_export(lua_State *L) {
-import x = {.export.write = pass_entries, .ctx = lph_get(L), .L = L, .function = 1 };
+  struct import x = {.export.write = pass_entries, .ctx = lph_get(L), .L = L, .function = 1};
   luaL_checktype(L, 1, LUA_TFUNCTION);
   check_folders(&x, 2, lua_gettop(L));
   return run(&x, NULL, (ph_key){0});
 }
 
 int lph_backup_import(lua_State *L) {
-import x = {.ctx = lph_get(L), .L = L, .function = lua_isfunction(L, 3) ? 3 : 0 };
+  struct import x = {.ctx = lph_get(L), .L = L, .function = lua_isfunction(L, 3) ? 3 : 0};
   ph_key entries;
   entries.p = luaL_checklstring(L, 1, &entries.n);
   const char *hub = luaL_checklstring(L, 2, &x.hub_len);
