@@ -229,10 +229,26 @@ static int add_free_child(exporter *x, const ph_db_op *import, const saved *s) {
   return 0;
 }
 
-static int add_child(exporter *x, const ph_row *r, const saved *s) {
-  ph_copy *c = has_state(s) ? s->copy : NULL;
-  int err = c ? ph__copy_load(x->h, c) : 0;
+static bool is_replica_of(const ph_copy *c, const ph_copy *other) {
+  return c != other && c->kind == other->kind && ph_number_eq(c->num, other->num) &&
+         ph__copy_compare(c, other) == 0;
+}
+
+/* A sleeper's damage may stay unnoticed until it wakes, so an equal copy from another storage
+ * replaces a damaged one. */
+static int load_copy(const exporter *x, const ph_row *r, saved *s) {
+  const ph_copy *chosen = s->copy;
+  int err = ph__copy_load(x->h, s->copy);
+  for (ph_copy *c = r->reg->copies; c && err == PH_EDAMAGED; c = c->next)
+    if (is_replica_of(c, chosen)) err = ph__copy_load(x->h, s->copy = c);
+  if (err == PH_EDAMAGED) (void)refuse(x, r, "has damaged records, and no intact replica");
+  return err;
+}
+
+static int add_child(exporter *x, const ph_row *r, saved *s) {
+  int err = has_state(s) ? load_copy(x, r, s) : 0;
   if (err) return err;
+  const ph_copy *c = has_state(s) ? s->copy : NULL;
   ph_db_op import = {.kind = PH_DB_IMPORT,
                      .id = {r->id, r->id_len},
                      .n = c && !s->is_static ? ph__due_of(c->wake_at) : PH_DB_RUNS,
