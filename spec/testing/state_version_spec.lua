@@ -233,6 +233,7 @@ describe("a durable server with a state_version", function()
           end)
         end
       end)
+      for i = 1, 8 do assert(client:run(add, "w" .. i, 0)) end -- the deploy has to find a founded cluster with states
       for version = 2, 3 do
         for i = 1, 3 do deploy(cluster[i], version) end
       end
