@@ -23,7 +23,7 @@ int ph__copy_load_state(ph_hub *h, ph_copy *c) {
 }
 
 /* A damaged copy gives way to that of the other node. If there is no other node, the child would
- * begin anew without its keys, so the copy stays, and the child cannot start. */
+ * restart without its keys, so the copy stays, and the child cannot start. */
 static void note_damaged_bulk(ph_hub *h, ph_copy *c) {
   c->keeps_summary = true;
   if (!c->epoch.second || c->is_damaged) return;

@@ -72,7 +72,7 @@ function outside.request(identity, send, is_interruptible)
 end
 
 --- Waits until no node of 0.3.0 can replay the running callback, because that release would skip the lines of a stream.
---- Then reads the callback's clock, which stands still during the stream.
+--- Then reads the callback's clock, which does not advance during the stream.
 function outside.prepare_stream()
   local self = core.once_instance(core.self())
   self.run:check_outside_on_line "a request"
