@@ -2,6 +2,7 @@
 -- Backups of hubs without actors, and the pause that a backup needs. spec/actor/backup_spec.lua has the rest.
 local core = require "phub.core"
 local phub = require "phub"
+local uv = require "luv"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local inside = require "spec.support.inside"
@@ -136,6 +137,31 @@ describe("the backup of a hub without actors", function()
     assert.same({ 1, {} }, { code, folders.names(file:match "^(.*)/") })
     assert.matches("no backup was written", text)
     assert.matches("4 children.*has not stayed paused.*trying again", succeed(node, "backup", file))
+  end)
+
+  it("replaces only a regular file that is no part of a storage", function()
+    local storage, dir = folders.new(), file:match "^(.*)/"
+    local node = run(("%q"):format(storage), "")
+    folders.write(file, "the last backup")
+    assert(os.execute(("mkfifo '%s/fifo'"):format(dir)))
+    assert(uv.fs_symlink("backup", dir .. "/link"))
+    assert(uv.fs_symlink("missing", dir .. "/dangling"))
+    assert(uv.fs_symlink(".", dir .. "/folder"))
+    for path, pattern in pairs {
+      [dir .. "/fifo"] = "regular file expected",
+      [dir .. "/dangling"] = "regular file expected",
+      [dir .. "/link"] = "symbolic link",
+      [storage .. "/hub.db"] = "storage uses this name",
+      [storage .. "/hub.db-wal"] = "storage uses this name",
+    } do
+      local inode = uv.fs_lstat(path).ino
+      local code, text = command(node, "backup", path)
+      assert.same({ 2, inode }, { code, uv.fs_lstat(path).ino }, text)
+      assert.matches(pattern, text)
+    end
+    assert.equal("the last backup", folders.read(file))
+    succeed(node, "backup", dir .. "/folder/backup")
+    assert.matches("^phub backup\n", folders.read(file))
   end)
 
   it("needs --hub if several hubs have a storage", function()

@@ -7,6 +7,8 @@ local out = require "phub.command.print"
 
 local RETRY_MS = 1000
 local DEFAULT_TIMEOUT = "30"
+local NO_FILE = "the name of a regular file expected"
+local IS_STORAGE_FILE = { ["hub.db"] = true, ["hub.db-wal"] = true, ["hub.db-shm"] = true, lock = true }
 
 -- Errors that a change of members or a slow node can cause.
 local IS_TEMPORARY = {
@@ -130,12 +132,23 @@ local function attempt_until(given, link, workspace, deadline)
   end
 end
 
--- The file replaces what has its name, which must not be a device, for example.
+-- The file replaces whatever has its name, even a device or a link such as /dev/stdout. The name is checked without
+-- opening it, which would block on a FIFO.
 ---@param path string
----@return boolean
-local function is_replaceable(path)
-  local file <close> = io.open(path)
-  return path ~= "" and path ~= "-" and (not file or select(2, core.real_path(path)) == "file")
+---@return string? problem
+local function check_name(path)
+  local folder, name = path:match "^(.-)([^/]*)$"
+  if IS_STORAGE_FILE[name] then return "a node's storage uses this name; choose another" end
+  if name == "" or path == "-" then return NO_FILE end
+  local resolved, kind = core.real_path(path)
+  if not resolved then
+    local exists = os.rename(path, path) -- POSIX: changes nothing, and follows no link.
+    return exists and NO_FILE or nil
+  end
+  if kind ~= "file" then return NO_FILE end
+  local resolved_folder, resolved_name = resolved:match "^(.*/)(.*)$"
+  if resolved_name == name and core.real_path(resolved_folder) == core.real_path(folder .. ".") then return nil end
+  return "this is a symbolic link; give the name of the file itself"
 end
 
 ---@param given table
@@ -144,7 +157,8 @@ end
 local function run(given, link)
   local path, seconds = given[1], tonumber(given.timeout or DEFAULT_TIMEOUT)
   if not seconds or seconds < 0 then return command.misused "--timeout: a number of seconds expected" end
-  if not is_replaceable(path) then return command.misused(path .. ": the name of a regular file expected") end
+  local objection = check_name(path)
+  if objection then return command.misused(("%s: %s"):format(path, objection)) end
   local workspace, problem = core.make_private_directory(path .. ".partial-XXXXXX")
   if not workspace then return command.failed(core.error("io", ("%s: %s"):format(path, problem))) end
   local _ <close> = setmetatable({}, { __close = function()
