@@ -45,6 +45,19 @@ describe("phub.socket does as luasocket:", function()
     for _, object in ipairs { server, client, accepted } do object:close() end
   end))
 
+  it("select times out if its time ends between two readings of the clock", inside(function()
+    local server, now, readings = assert(luasocket.bind("127.0.0.1", 0)), process.now, 0
+    local _ <close> = setmetatable({}, { __close = function()
+      process.now = now
+      server:close()
+    end })
+    function process.now()
+      readings = readings + 1
+      return readings * 600
+    end
+    assert.equal("timeout", (select(3, socket.select({ server }, nil, 1))))
+  end))
+
   it("connects by setpeername, and treats an address of the other family alike", inside(function()
     local server = assert(luasocket.bind("127.0.0.1", 0))
     local _, port = server:getsockname()

@@ -27,7 +27,7 @@ local batches = {} ---@type table<number, table<phub.gateway.account, phub.gatew
 
 ---@param due number
 local function release_at(due)
-  while core.now() < due do core.sleep(due - core.now()) end
+  while core.now() < due do core.sleep(math.max(due - core.now(), 0)) end
   local expired, count = batches[due] or {}, 0
   batches[due] = nil
   for account, batch in pairs(expired) do

@@ -26,11 +26,11 @@ function select.select(receivers, senders, seconds, key)
       for _, object in ipairs(receivers or {}) do ends[object] = true end
       for _, object in ipairs(senders or {}) do ends[object] = true end
       waits[set] = ends
-      process.wait_fd(set, "r", due - process.now())
+      process.wait_fd(set, "r", math.max(due - process.now(), 0))
       waits[set] = nil
       return look(receivers, senders, 0)
     end
-    process.sleep(math.min(LOOK_MS, due - process.now())) -- too many files are open
+    process.sleep(math.min(LOOK_MS, math.max(due - process.now(), 0))) -- too many files are open
     r, w, err = look(receivers, senders, 0)
   end
   return r, w, err
