@@ -135,8 +135,8 @@ void ph__join_target_up(ph_hub *h) {
     h->members.awaited_targets = 0;
 }
 
-void ph__join_target_down(ph_hub *h, const ph_member *m) {
-  bool is_unmet = m->phase == PH_UNKNOWN || m->phase == PH_MEETING;
+void ph__join_target_down(ph_hub *h, const ph_member *m, bool may_split) {
+  bool is_unmet = m->phase == PH_UNKNOWN || m->phase == PH_MEETING || (may_split && !m->leaving);
   if (!is_unmet || h->durable.cluster.id || !ph_node_joins(h->node, m->node)) return;
   size_t targets = count_join_targets(h);
   if (targets > h->members.awaited_targets) h->members.awaited_targets = targets;

@@ -258,7 +258,8 @@ bool ph__requester_gone(ph_hub *h, ph_number num);
  * hub had met. Such a target may have a cluster, or found one without this node. */
 bool ph__all_joined(const ph_hub *h);
 void ph__join_target_up(ph_hub *h);
-void ph__join_target_down(ph_hub *h, const ph_member *m);
+/* may_split: the nodes in view, with m, are enough for two quorums. Then m counts as unmet. */
+void ph__join_target_down(ph_hub *h, const ph_member *m, bool may_split);
 bool ph__some_sealed(const ph_hub *h); /* Is there a member that nobody waits for? */
 bool ph__all_met(const ph_hub *h);     /* Is nobody about to enter the view? */
 bool ph__others_stay(const ph_hub *h); /* in the view */

@@ -36,6 +36,24 @@ static void an_empty_node_waits_for_the_nodes_that_it_is_to_join(void **state) {
   sc_free(s);
 }
 
+static void two_halves_that_are_both_quorums_found_no_clusters(void **state) {
+  (void)state;
+  hs_call calls[2];
+  sc *s = sc_new(4, SC_TWO_OF_THREE, SC_ALWAYS);
+  for (int i = 0; i < 4; i++) {
+    s->w->n[i].node.join_hooks.all_joined = NULL; /* all have answered */
+    s->w->n[i].hub->cfg.founding_timeout = UINT64_MAX;
+  }
+  sc_partition(s, "01|23");
+  for (int i = 0; i < 2; i++) increment_on_demand(s, 2 * i, &calls[i]);
+  hs_ms(s->w, FOUNDING_TIMEOUT_MS / 2);
+  assert_true(calls[0].busy && calls[1].busy);
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(calls[0].result + calls[1].result, 1 + 2);
+  sc_free(s);
+}
+
 static bool node_1_has_a_link(hs *w, void *arg) {
   (void)arg;
   return ph_sys_node_named(&w->n[1].node.sys, w->n[0].name, strlen(w->n[0].name)) != NULL;
@@ -203,6 +221,7 @@ static void a_provisional_cluster_gives_way_also_to_that_of_a_former_member(void
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_node_that_is_lost_before_the_hubs_have_met_has_not_answered),
+      cmocka_unit_test(two_halves_that_are_both_quorums_found_no_clusters),
       cmocka_unit_test(an_empty_node_waits_for_the_nodes_that_it_is_to_join),
       cmocka_unit_test(a_cluster_founded_by_timeout_gives_way_and_keeps_its_state),
       cmocka_unit_test(two_established_clusters_refuse_each_other),
