@@ -108,13 +108,15 @@ describe("phub.coroutine", function()
       local copas = phub.copas
       assert(coroutine == phub.coroutine)
       phub.run(function()
+        local has_run = false
         copas.addthread(function()
-          phub.process.sleep(50)
+          repeat phub.process.sleep(1) until has_run -- never ends if the sleep blocks copas' loop
           print "the other"
         end)
         copas.addthread(function()
           copas.sleep(0.001)
           print "one"
+          has_run = true
         end)
         copas.loop()
       end)]]
