@@ -33,13 +33,16 @@ describe("a sleeper on a single node", function()
           { ["Idempotency-Key"] = "first" })
       end
       for _, name in ipairs { "a", "b" } do assert.equal(100, (select(2, fill(name)))) end
-      eventually(function()
-        local why = gateway.phub({ "why", "shelf:b" }, { env = { PHUB_NODE = node.name } })
-        why:wait(gateway.MS)
-        return why.out:find "sleep"
-      end, gateway.MS)
+      -- They may fall asleep in either order, and a start reads all records of an actor that was awake.
+      for _, id in ipairs { "shelf:a", "shelf:b" } do
+        eventually(function()
+          local why = gateway.phub({ "why", id }, { env = { PHUB_NODE = node.name } })
+          why:wait(gateway.MS)
+          return why.out:find "is asleep on"
+        end, gateway.MS)
+      end
       node.process:signal "term"
-      node.process:wait(gateway.MS)
+      assert.equal(143, node.process:wait(gateway.MS).code)
       damage(folder, statement)
 
       node:start():await_ready()
