@@ -62,17 +62,10 @@ static bool lives_elsewhere(const ph__node *node) {
   return node->peer && node->in_view && !node->link && !node->edge && !node->refused;
 }
 
-/* True if this node has known the incarnation of l, and has seen another one alive since. */
-static bool was_replaced(const ph__link *l, const ph__node *node) {
-  for (int i = 0; i < PH__BEFORE; i++)
-    if (l->hand->incarnation == node->before[i]) return node->has_outlived;
-  return false;
-}
-
 /* Of a lower incarnation: the higher one is a predecessor, as far as is known here. */
 static bool is_later(const ph__link *l, const ph__node *node) {
   bool is_free = !node->link && !node->challenger && !lives_elsewhere(node);
-  return l->hand->known && is_free && !was_replaced(l, node);
+  return l->hand->known && is_free && !ph__was_replaced(node, l->hand->incarnation);
 }
 
 /* True if l is of an older incarnation, and the redial of the newer one has yet to show whether
@@ -93,7 +86,7 @@ static void conflict(ph__link *l, bool has_answered) {
   if (!gone && ph__once(c, "conflict", h->name, h->name_len))
     ph_logf(&c->env, PH_LOG_WARN, "cluster: %s: another live node has this name", h->name);
   /* Without an incarnation in the answer, l only waits and dials again. */
-  bool has_witnessed = node && (has_answered || was_replaced(l, node));
+  bool has_witnessed = node && (has_answered || ph__was_replaced(node, h->incarnation));
   ph__reject_conflict(l, gone || has_witnessed ? node->incarnation : 0, gone);
 }
 
@@ -162,7 +155,7 @@ int ph__probe_message(ph__link *l, uint32_t type, uint64_t seq) {
   }
   ph__node *node = l->node;
   ph__link *x = node->challenger;
-  node->has_outlived = true;
+  ph__state_confirm(node);
   if (!x || seq != node->probe_seq) return 0;
   node->challenger = NULL;
   x->node = NULL;

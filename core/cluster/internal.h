@@ -177,20 +177,25 @@ struct ph__link {
   bool has_said;
 };
 
+/* An incarnation that had a name before the current one. */
+typedef struct ph__former {
+  uint64_t incarnation; /* 0: none */
+  bool is_replaced;     /* another process of that name has answered this node since */
+} ph__former;
+
 /* A name. Lives while anything is known of it that matters (see ph__member_scan). */
 struct ph__node {
   ph_cluster *c;
   ph_list in_all;
   uint64_t hash;
-  uint64_t incarnation;        /* that was linked or heard of: the newest, mostly; 0: none */
-  uint64_t before[PH__BEFORE]; /* those that had its place, the last one first; 0: none */
-  bool has_outlived;           /* it has answered a probe since it took their place */
-  uint64_t renewed_at;         /* when it took their place, ns */
-  uint64_t key;                /* of name and incarnation */
-  uint64_t peer;               /* 0: down */
-  char *address;               /* advertised; NULL: neither linked nor heard of */
-  uint64_t found_at;           /* hash of an address that this incarnation answered at; 0: none */
-  ph__link *link;              /* direct */
+  uint64_t incarnation;          /* that was linked or heard of: the newest, mostly; 0: none */
+  ph__former before[PH__BEFORE]; /* those that had its place, the last one first */
+  uint64_t renewed_at;           /* when it took their place, ns */
+  uint64_t key;                  /* of name and incarnation */
+  uint64_t peer;                 /* 0: down */
+  char *address;                 /* advertised; NULL: neither linked nor heard of */
+  uint64_t found_at;             /* hash of an address that this incarnation answered at; 0: none */
+  ph__link *link;                /* direct */
 
   /* Its link state, as it says: whom it is linked to (edges.c); `edges` are the keys of these that
    * have no slot, in order. */
@@ -476,6 +481,10 @@ void ph__state_scan(ph_cluster *c, uint64_t now);
 void ph__state_greet(ph__link *l);
 /* Another incarnation has the name: what was of the former one ends. */
 void ph__state_renew(ph__node *node, uint64_t incarnation);
+/* The current incarnation has answered a probe or an OPEN, so it has outlived the former ones. */
+void ph__state_confirm(ph__node *node);
+/* True if this node has known that incarnation, and has seen another one alive since. */
+bool ph__was_replaced(const ph__node *node, uint64_t incarnation);
 void ph__state_forget(ph__node *node);
 int ph__state_receive(ph__link *l, ph_reader *r, uint32_t fields, const void *p, size_t n);
 void ph__summary_send(ph__link *l, bool answer);

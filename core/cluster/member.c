@@ -196,7 +196,8 @@ int ph__member_up(ph__link *l) {
   ph__state_greet(l);
   ph__lost_tell(l);
   /* A delayed handshake can complete after the death of its process, and so proves nothing. */
-  if (node->before[0] && !node->has_outlived) ph__control_number(l, PH_M_PROBE, 0);
+  if (node->before[0].incarnation && !node->before[0].is_replaced)
+    ph__control_number(l, PH_M_PROBE, 0);
   ph__targets_over(node, t, 0);
   ph__challenge_over(node);
   return 0;

@@ -150,6 +150,7 @@ static int establish(ph__node *node, const uint64_t said[3]) {
   if (!l) return PH_ENOMEM;
   l->allowed = node->stream_window;
   node->stream = l;
+  ph__state_confirm(node); /* its OPEN has named an epoch that was chosen for this incarnation */
   ph__kept_go_on(l, said);
   bool tell = !node->stalled && (!node->peer || node->kept.lost);
   int err = tell ? ph__member_reached(node) : 0;

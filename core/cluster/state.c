@@ -143,6 +143,25 @@ void ph__state_forget(ph__node *node) {
   c->view_dirty = true;
 }
 
+void ph__state_confirm(ph__node *node) {
+  for (int i = 0; i < PH__BEFORE; i++) node->before[i].is_replaced = true;
+}
+
+bool ph__was_replaced(const ph__node *node, uint64_t incarnation) {
+  for (int i = 0; i < PH__BEFORE; i++)
+    if (node->before[i].incarnation == incarnation) return node->before[i].is_replaced;
+  return false;
+}
+
+/* An incarnation that returns leaves the list, so reports that alternate push no other one out. */
+static void set_incarnation(ph__node *node, uint64_t incarnation) {
+  size_t moved = 0;
+  while (moved < PH__BEFORE - 1 && node->before[moved].incarnation != incarnation) moved++;
+  memmove(node->before + 1, node->before, moved * sizeof *node->before);
+  node->before[0] = (ph__former){.incarnation = node->incarnation};
+  node->incarnation = incarnation;
+}
+
 void ph__state_renew(ph__node *node, uint64_t incarnation) {
   ph_cluster *c = node->c;
   if (node->link) ph__link_end(node->link, 0, true);
@@ -160,10 +179,7 @@ void ph__state_renew(ph__node *node, uint64_t incarnation) {
   ph__kept_forget(node);
   /* what other processes of this name did says nothing of this one's links */
   node->flaps = node->stream_flaps = 0;
-  memmove(node->before + 1, node->before, sizeof node->before - sizeof *node->before);
-  node->before[0] = node->incarnation;
-  node->incarnation = incarnation;
-  node->has_outlived = false;
+  set_incarnation(node, incarnation);
   node->renewed_at = c->seen;
   node->found_at = 0;
   node->key = ph__key(node->name, node->name_len, incarnation);
@@ -303,10 +319,12 @@ static void about_self(ph_cluster *c, const state *s) {
 }
 
 /* True if a report of another incarnation replaces the known one. A lower one has to wait, or two
- * reports could chase each other around the cluster. */
+ * reports could chase each other around the cluster. An incarnation that admit.c would refuse as
+ * replaced must not come back through a relay either. */
 static bool yields_to(const ph__node *node, uint64_t incarnation) {
   if (node->link) return false;
   if (incarnation > node->incarnation) return true;
+  if (ph__was_replaced(node, incarnation)) return false;
   return !node->in_view && !node->peer && node->c->seen >= node->renewed_at + PH_MS(REVERT);
 }
 

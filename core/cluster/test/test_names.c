@@ -349,6 +349,65 @@ static void a_successor_with_a_lower_incarnation_is_reached_by_relay(void **stat
   sim_end(&s);
 }
 
+static int start_namesake(sim *s, uint64_t incarnation, int joins, bool is_cut_from_n0) {
+  int host = sim_host(s);
+  for (int i = is_cut_from_n0 ? 0 : 1; i <= 2; i++) sim_cut(s, host, i, true);
+  assert_int_equal(sim_start(s, host, "n1@sim", incarnation, NULL), 0);
+  sim_join(s, host, joins);
+  return host;
+}
+
+/* In a partition, n0 sees a successor of n1 alive. Afterwards n2 reports the former n1, which
+ * cannot reach n0 itself. is_relayed: n0 has no link to the successor. has_third: n0 also receives
+ * a report of a third process, which never answers. */
+static void replaced_node_stays_out(bool is_relayed, bool has_third) {
+  sim s;
+  sim_world(&s, 13, 3);
+  int relay = sim_add(&s);
+  for (int i = 1; i <= 2; i++) {
+    sim_cut(&s, 0, i, true);
+    sim_cut(&s, relay, i, true);
+  }
+  sim_ms(&s, 20000);
+  sim_join(&s, relay, 0);
+  int successor = start_namesake(&s, 200, relay, is_relayed);
+  sim_ms(&s, 5000);
+  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, 200);
+  sim_crash(&s, successor);
+  sim_ms(&s, 5000);
+  if (has_third) {
+    int third = start_namesake(&s, 300, relay, true);
+    sim_ms(&s, 200);
+    assert_int_equal(sim_node_at(&s, 0, 1)->incarnation, 300);
+    sim_crash(&s, third);
+  }
+  sim_crash(&s, relay);
+  sim_cut(&s, 0, 2, false);
+  sim_ms(&s, 40000);
+  assert_non_null(sim_peer_of(&s, 0, "n2@sim"));
+  assert_int_equal(sim_told(&s, 0, PH_EV_NODE_UP, "n1@sim"), 2);
+  sim_cut(&s, 0, 1, false);
+  sim_ms(&s, 40000);
+  assert_int_equal(sim_told(&s, 1, PH_EV_REPLACED, NULL), 1);
+  assert_int_equal(sim_told(&s, 0, PH_EV_NODE_UP, "n1@sim"), 2);
+  sim_end(&s);
+}
+
+static void a_report_does_not_bring_back_a_replaced_node(void **state) {
+  (void)state;
+  replaced_node_stays_out(false, false);
+}
+
+static void a_successor_that_answers_by_relay_replaces_a_node(void **state) {
+  (void)state;
+  replaced_node_stays_out(true, false);
+}
+
+static void a_report_of_a_third_process_does_not_undo_a_replacement(void **state) {
+  (void)state;
+  replaced_node_stays_out(false, true);
+}
+
 enum { NODES = 4, STEPS = 30 };
 
 static void restart_with_any_clock(sim *s, int i, int step) {
@@ -401,6 +460,9 @@ int main(void) {
       cmocka_unit_test(killed_node_is_back_before_all_know),
       cmocka_unit_test(a_report_of_a_dead_predecessor_replaces_nobody),
       cmocka_unit_test(a_successor_with_a_lower_incarnation_is_reached_by_relay),
+      cmocka_unit_test(a_report_does_not_bring_back_a_replaced_node),
+      cmocka_unit_test(a_successor_that_answers_by_relay_replaces_a_node),
+      cmocka_unit_test(a_report_of_a_third_process_does_not_undo_a_replacement),
       cmocka_unit_test(restarts_with_random_clocks_replace_nobody),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
