@@ -16,11 +16,17 @@ function certificates.run(command)
   assert(result.code == 0, errors)
 end
 
---- Removes a folder of files; works while the interpreter ends, too.
+local function paths_in(folder)
+  local paths, scan = {}, uv.fs_scandir(folder)
+  for name in function() return scan and uv.fs_scandir_next(scan) end do paths[#paths + 1] = folder .. "/" .. name end
+  return paths
+end
+
+--- Removes a folder of files.
 ---@param folder string
-function certificates.remove(folder)
-  local scan = uv.fs_scandir(folder)
-  for name in function() return scan and uv.fs_scandir_next(scan) end do os.remove(folder .. "/" .. name) end
+---@param paths? string[] its files, for a finalizer: a scan that begins while the interpreter ends is never freed
+function certificates.remove(folder, paths)
+  for _, path in ipairs(paths or paths_in(folder)) do os.remove(path) end
   os.remove(folder)
 end
 
@@ -31,7 +37,7 @@ function certificates.dir()
     dir = os.tmpname()
     os.remove(dir)
     certificates.run(("mkdir %s && spec/support/certificates.sh %s 127.0.0.1"):format(dir, dir))
-    certificates.cleaner = setmetatable({}, { __gc = function() certificates.remove(dir) end })
+    certificates.cleaner = setmetatable(paths_in(dir), { __gc = function(paths) certificates.remove(dir, paths) end })
   end
   return dir
 end
