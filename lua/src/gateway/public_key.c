@@ -8,6 +8,7 @@
 #include <openssl/evp.h>
 #include <openssl/param_build.h>
 #include <stdbool.h>
+#include <string.h>
 
 static const char *const key_name = "phub.public_key";
 
@@ -15,9 +16,12 @@ typedef enum key_kind { RSA_KEY, P256_KEY, ED25519_KEY } key_kind;
 
 enum { MAX_NUMBER_BYTES = 2048, P256_BYTES = 32 };
 
+/* A key keeps its bytes, and no object of OpenSSL, because a simulated node that crashes runs no
+ * finalizers. */
 typedef struct public_key {
   key_kind kind;
-  EVP_PKEY *pkey;
+  size_t first_size, second_size;
+  unsigned char data[]; /* the arguments of public_key, side by side */
 } public_key;
 
 typedef struct bytes {
@@ -71,42 +75,41 @@ static EVP_PKEY *new_p256(bytes point) {
   return point.size == 1 + 2 * P256_BYTES ? from_params("EC", params) : NULL;
 }
 
-static int free_key(lua_State *L) {
-  public_key *key = luaL_checkudata(L, 1, key_name);
-  EVP_PKEY_free(key->pkey);
-  key->pkey = NULL;
-  return 0;
+static EVP_PKEY *new_pkey(const public_key *key) {
+  bytes first = {key->data, key->first_size}, second = {first.at + first.size, key->second_size};
+  if (key->kind == RSA_KEY) return new_rsa(first, second);
+  if (key->kind == P256_KEY) return new_p256(first);
+  return EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, first.at, first.size);
 }
 
 int lph_public_key(lua_State *L) {
   static const char *const kinds[] = {"RSA", "P-256", "Ed25519", NULL};
   key_kind kind = (key_kind)luaL_checkoption(L, 1, NULL, kinds);
-  bytes first = check_bytes(L, 2), second = kind == RSA_KEY ? check_bytes(L, 3) : first;
-  public_key *key = lua_newuserdatauv(L, sizeof *key, 0);
-  *key = (public_key){.kind = kind};
-  if (luaL_newmetatable(L, key_name)) {
-    lua_pushcfunction(L, free_key);
-    lua_setfield(L, -2, "__gc");
-  }
+  bytes first = check_bytes(L, 2);
+  bytes second = kind == RSA_KEY ? check_bytes(L, 3) : (bytes){first.at, 0};
+  public_key *key = lua_newuserdatauv(L, sizeof *key + first.size + second.size, 0);
+  *key = (public_key){.kind = kind, .first_size = first.size, .second_size = second.size};
+  memcpy(key->data, first.at, first.size);
+  memcpy(key->data + first.size, second.at, second.size);
+  luaL_newmetatable(L, key_name);
   lua_setmetatable(L, -2);
-  if (kind == RSA_KEY)
-    key->pkey = new_rsa(first, second);
-  else if (kind == P256_KEY)
-    key->pkey = new_p256(first);
-  else
-    key->pkey = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, first.at, first.size);
+  EVP_PKEY *pkey = new_pkey(key);
+  int results = pkey ? 1 : 0;
+  EVP_PKEY_free(pkey);
   ERR_clear_error();
-  return key->pkey ? 1 : 0;
+  return results;
 }
 
 /* ---- Signatures ------------------------------------------------------------------------------ */
 
 static bool verify(const public_key *key, bytes text, bytes signature) {
   const EVP_MD *digest = key->kind == ED25519_KEY ? NULL : EVP_sha256();
+  EVP_PKEY *pkey = new_pkey(key);
   EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-  bool is_valid = ctx && EVP_DigestVerifyInit(ctx, NULL, digest, NULL, key->pkey) == 1 &&
+  bool is_valid = pkey && ctx && EVP_DigestVerifyInit(ctx, NULL, digest, NULL, pkey) == 1 &&
                   EVP_DigestVerify(ctx, signature.at, signature.size, text.at, text.size) == 1;
   EVP_MD_CTX_free(ctx);
+  EVP_PKEY_free(pkey);
   return is_valid;
 }
 
@@ -132,7 +135,6 @@ static bool verify_p256(const public_key *key, bytes text, bytes signature) {
 
 int lph_verify_signature(lua_State *L) {
   const public_key *key = luaL_checkudata(L, 1, key_name);
-  luaL_argcheck(L, key->pkey, 1, "the key is closed");
   bytes text = check_bytes(L, 2), signature = check_bytes(L, 3);
   bool is_valid =
       key->kind == P256_KEY ? verify_p256(key, text, signature) : verify(key, text, signature);
