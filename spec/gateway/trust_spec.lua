@@ -139,6 +139,20 @@ describe("a gateway that trusts a provider", function()
     end
   end)
 
+  it("logs each new cause of a failing fetch once", function()
+    local status
+    local issuer = setmetatable({ issuer = "https://login.example/" }, Provider)
+    local cluster <close> = testing.cluster { nodes = 1, actors = issuer:program(),
+      http = function() return status and { status = status } end }
+    cluster[1]:run(function() require "phub.gateway.oidc".start() end)
+    cluster:sleep(60000)
+    status = 404
+    cluster:sleep(60000)
+    local log = cluster:log()
+    assert.equal(2, select(2, log:gsub("its keys cannot be fetched", "")), log)
+    assert.matches("cannot be fetched: [^\n]* the status 404", log)
+  end)
+
   it("needs a secret, an audience and a secure issuer", function()
     local file = folders.new() .. "/app.lua"
     for message, options in pairs {

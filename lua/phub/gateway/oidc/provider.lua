@@ -62,7 +62,7 @@ function Provider:run()
   while true do
     local _, problem = pcall(self.fetch, self)
     problem = problem and tostring(problem)
-    if problem and not self.problem then self:log("warn", "its keys cannot be fetched: " .. problem) end
+    if problem and problem ~= self.problem then self:log("warn", "its keys cannot be fetched: " .. problem) end
     if self.problem and not problem then self:log("info", "its keys have been fetched") end
     self.problem = problem
     self:enter "idle"
