@@ -1,5 +1,5 @@
-/* The hub's part in `phub backup` and `phub restore`. doc/dev/backup.md has the design, and the
- * format of a backup's entries. */
+/* The hub's part in `phub backup` and `phub restore`. doc/dev/backup_design.md has the design, and
+ * the format of a backup's entries. */
 #ifndef PH_HUB_BACKUP_H
 #define PH_HUB_BACKUP_H
 

@@ -1,4 +1,4 @@
-/* What the host needs of a hub for children with `exactly_once` (doc/dev/exactly_once.md).
+/* What the host needs of a hub for children with `exactly_once` (doc/dev/once_protocol.md).
  *
  * The host keeps their journals, outboxes and receipts as keyed records. The hub's part is that no
  * record is deleted early: such a child is restarted after every exit that it has not announced,

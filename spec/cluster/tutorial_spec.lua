@@ -1,7 +1,7 @@
 -- skip: thread (adds no work for threads)
 -- timeout: 400
--- doc/tutorial.md, step by step: its commands run the server of examples/, and its players, two windows of a browser, see
--- what it shows.
+-- doc/hub_tutorial.md, step by step: its commands run the server of examples/, and its players, two windows of a
+-- browser, see what it shows.
 local phub = require "phub"
 local browser = require "spec.support.browser"
 local eventually = require "spec.support.eventually"
@@ -80,7 +80,7 @@ local function read(path)
   return file:read "a"
 end
 
-local tutorial = read "doc/tutorial.md"
+local tutorial = read "doc/hub_tutorial.md"
 
 it("the tutorial has the code of the example", function()
   local pieces = {}
@@ -114,7 +114,7 @@ describe("a lobby", function()
   end))
 end)
 
-describe("doc/tutorial.md", function()
+describe("doc/hub_tutorial.md", function()
   local dir, env, ports, chromium
   local servers, players, points, home -- by port; pages by name; by name; the node that runs the lobby
 

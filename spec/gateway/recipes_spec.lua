@@ -1,9 +1,9 @@
--- The recipes of doc/guide/http.md print what the page says. proxy_spec.lua runs the one for nginx.
+-- The recipes of doc/guide/clients.md print what the page says. proxy_spec.lua runs the one for nginx.
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"
 
-local PAGE = folders.read "doc/guide/http.md"
+local PAGE = folders.read "doc/guide/clients.md"
 
 describe("the recipe for", function()
   local folder, node

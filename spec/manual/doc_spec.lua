@@ -4,10 +4,10 @@ local os_process = require "spec.support.os_process"
 
 -- Pages whose Lua is run elsewhere.
 local NOT_RUN = {
-  ["doc/tutorial.md"] = true, -- tutorial_spec
-  ["doc/guide/tutorial.md"] = true, ["doc/guide/testing.md"] = true, ["doc/guide/stuck.md"] = true, -- guide_spec
+  ["doc/hub_tutorial.md"] = true, -- tutorial_spec
+  ["doc/guide/tutorial.md"] = true, ["doc/guide/testing_actors.md"] = true, ["doc/guide/stuck.md"] = true, -- guide_spec
   ["doc/api/supervisor.md"] = true, -- supervisor_spec
-  ["doc/testing.md"] = true, -- testing_spec
+  ["doc/test_clusters.md"] = true, -- testing_spec
 }
 
 local function read(path)
@@ -57,6 +57,17 @@ for _, path in ipairs(paths) do
   end
 end
 
+describe("the pages", function()
+  it("have distinct names", function()
+    local path_of = {}
+    for _, path in ipairs(paths) do
+      local name = path:match "[^/]+$"
+      assert.is_nil(path_of[name], path)
+      path_of[name] = path
+    end
+  end)
+end)
+
 describe("links", function()
   -- The names by which a page's headings can be linked.
   local function anchors(text)
@@ -93,7 +104,7 @@ describe("links", function()
   end
 
   it("to files of the tree name files that exist", function()
-    for line in lines "grep -noE '(core|lua|spec)/[a-z_/]+\\.(c|h|lua|def)' doc/dev/*.md" do
+    for line in lines "grep -rnoE '\\b(core|lua|spec)/[a-z_/]+\\.(c|h|lua|def)\\b' doc/dev core lua" do
       assert.is_truthy(io.open(line:match "[^:]+$"), line)
     end
   end)

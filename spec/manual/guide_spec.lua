@@ -108,7 +108,7 @@ describe("a reader", function()
   it("builds the auction and tests it", function()
     follow "doc/guide/tutorial.md"
     stop_server()
-    follow "doc/guide/testing.md"
+    follow "doc/guide/testing_actors.md"
   end)
 
   it("repairs what is stuck", function()

@@ -1,4 +1,4 @@
--- The rules of doc/dev/exactly_once.md. Each has a scenario, which has to pass, and to fail when the rule is taken out.
+-- The rules of doc/dev/once_protocol.md. Each has a scenario, which has to pass, and to fail when the rule is taken out.
 local once = require "spec.support.once"
 local core = require "phub.core"
 local phub = require "phub"

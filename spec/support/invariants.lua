@@ -1,4 +1,4 @@
--- Checks the invariants of the exactly-once protocol (doc/dev/exactly_once.md) at each step of a simulated cluster.
+-- Checks the invariants of the exactly-once protocol (doc/dev/once_protocol.md) at each step of a simulated cluster.
 --
 -- The checker follows the cluster's trace (lua/src/testing/trace.h). It learns of writes and commits from the core, and
 -- of messages from the primitives that lua/phub/once calls, so it trusts nothing that lua/phub/once keeps in memory.

@@ -1,4 +1,4 @@
--- nginx with the configuration of doc/guide/http.md, in front of three nodes of spec.support.gateway.
+-- nginx with the configuration of doc/guide/clients.md, in front of three nodes of spec.support.gateway.
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
@@ -18,7 +18,7 @@ return function(nodes, locations)
   for kind in ("client_body proxy fastcgi uwsgi scgi"):gmatch "%S+" do
     settings = ("%s %s_temp_path %s;"):format(settings, kind, kind)
   end
-  folders.write(folder .. "/nginx.conf", PREAMBLE .. folders.read "doc/guide/http.md":match "```nginx\n(.-)```"
+  folders.write(folder .. "/nginx.conf", PREAMBLE .. folders.read "doc/guide/clients.md":match "```nginx\n(.-)```"
     :gsub("10%.0%.0%.(%d):8080", function(i) return "127.0.0.1:" .. nodes[tonumber(i)].port end)
     :gsub("listen 80;", ("listen 127.0.0.1:%d; %s"):format(proxy.port, locations or ""))
     :gsub("\nhttp {", "%0" .. settings))

@@ -18,7 +18,7 @@ typedef struct ph_keyed_record {
 } ph_keyed_record;
 
 /* Each section has its own index, so reading one costs nothing for the size of the others. The
- * first byte of a binary key selects the section (doc/dev/exactly_once.md). */
+ * first byte of a binary key selects the section (doc/dev/once_protocol.md). */
 typedef enum ph_section {
   PH_SECTION_STATE,    /* read together with the state, like timers */
   PH_SECTION_MESSAGES, /* entries of the journal, the outbox and receipts */

@@ -1,4 +1,4 @@
--- The file of `phub backup`. doc/dev/backup.md has its format.
+-- The file of `phub backup`. doc/dev/backup_design.md has its format.
 local core = require "phub.core"
 
 local backup_file = {}

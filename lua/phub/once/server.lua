@@ -1,4 +1,4 @@
--- Handles every message of an exactly_once server, and the envelopes that other servers get (doc/dev/exactly_once.md).
+-- Handles every message of an exactly_once server, and the envelopes that other servers get (doc/dev/once_protocol.md).
 local callback = require "phub.once.callback"
 local core = require "phub.core"
 local ending = require "phub.once.ending"

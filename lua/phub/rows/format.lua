@@ -1,5 +1,5 @@
 -- How the rows of an actor are stored: each is a keyed record, and one more record, the summary, counts them.
--- Storages hold this form, so it must stay readable (doc/dev/rows.md).
+-- Storages hold this form, so it must stay readable (doc/dev/rows_design.md).
 local format = {}
 
 ---@alias phub.rows.key integer|string

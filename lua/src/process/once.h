@@ -1,5 +1,5 @@
 /* The way into lua/phub/once, which implements `exactly_once` and idempotency keys
- * (doc/dev/exactly_once.md). Its modules are loaded when they are first needed. */
+ * (doc/dev/once_protocol.md). Its modules are loaded when they are first needed. */
 #ifndef LPH_ONCE_H
 #define LPH_ONCE_H
 

@@ -1,5 +1,5 @@
 /* A durable child that is a gen_server: its state is packed after each callback, and what the
- * callback has answered waits until two nodes have it (core/hub/saves/saves.h). Other children
+ * callback has answered waits until two nodes have it (core/hub/durable/saver.h). Other children
  * call process.save. */
 #include "process/save.h"
 

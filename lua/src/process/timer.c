@@ -16,7 +16,7 @@
  *
  * A timer that was set in this OS process runs on the monotonic clock, and its wall time is derived
  * when it is saved. For a restored timer only the wall time is known, so its monotonic time is the
- * derived one. A step of the wall clock changes whichever is derived (doc/dev/clocks.md). */
+ * derived one. A step of the wall clock changes whichever is derived (doc/dev/protocol.md). */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>

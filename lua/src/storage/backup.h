@@ -1,4 +1,4 @@
-/* The binding of `phub backup` and `phub restore`: see doc/dev/backup.md. */
+/* The binding of `phub backup` and `phub restore`: see doc/dev/backup_design.md. */
 #ifndef LPH_BACKUP_H
 #define LPH_BACKUP_H
 

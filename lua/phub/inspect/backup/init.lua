@@ -1,4 +1,4 @@
--- The node's side of `phub backup` and `phub restore`: the question "backup". doc/dev/backup.md has the design.
+-- The node's side of `phub backup` and `phub restore`: the question "backup". doc/dev/backup_design.md has the design.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local directories = require "phub.inspect.backup.directories"

@@ -15,7 +15,7 @@ local LIVES = "c.hub = $1 and c.owner <> -1 and " ..
   "not phub.ends_with_release(coalesce(c.due, 0), c.lingers, c.state is not null)"
 local HAS_STATE = LIVES .. " and c.state is not null"
 
--- Each query gives the fields n, id, a and b of one kind of entry: see doc/dev/backup.md.
+-- Each query gives the fields n, id, a and b of one kind of entry: see doc/dev/backup_design.md.
 local QUERIES = {
   { "C", "select (static is not null)::int, id, spec, coalesce(meta, '') from phub.child c where " .. LIVES },
   { "S", "select 0, id, state, ''::bytea from phub.child c where " .. HAS_STATE },
