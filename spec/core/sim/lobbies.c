@@ -22,6 +22,7 @@ typedef struct guest {
   hs_call call;
   uint64_t since; /* it calls, ns */
   bool inside;    /* or about to enter, or unsure about that */
+  bool has_left;  /* its call repeats a leave that took effect, so the lobby need not wait for it */
 } guest;
 
 typedef struct lobby {
@@ -89,6 +90,7 @@ static void answered(hs_call *c) {
   struct sim_lobbies *l = c->ctx;
   guest *g = PH_CONTAINER(c, guest, call);
   bool gone = c->err == PH_ENOCHILD && !c->fn; /* with the node that alone knew it */
+  gone |= c->err == PH_EEXIT && g->has_left;   /* the last guest left before the call was read */
   bool shut = c->err == PH_ENOTALIVE && (l->s->n[c->node].leave_at || !sim_hub(l->s, c->node));
   shut |= c->err == PH_ENOCONN && l->s->n[c->node].departing; /* its own node has left */
   if (c->err && !shut && !(l->crashed && (gone || c->err == PH_ENOCONN)))
@@ -108,6 +110,7 @@ static void act(struct sim_lobbies *l, int i) {
   if (!g->inside) c->id = FIRST + sim_below(l->s, LOBBIES);
   c->value[0] = 0x91;
   c->value[1] = (uint8_t)(i | (c->fn ? 0 : LEAVES));
+  g->has_left = again && !c->fn && !(l->at[c->id - FIRST].in >> i & 1);
   g->inside = true;
   g->since = sim_now(l->s);
   hs_call_begin(c);
