@@ -64,7 +64,7 @@ function ending.begin(self, ended)
   if self.is_cancelled then self:put(instances.CANCELLED, nil) end
   self.ended, self.is_cancelled = ended, nil
   self:put(instances.ENDED, ended)
-  records.remove_all(self)
+  records.begin_removal(self)
   inbox.resolve_all(self, values.unanswered(ended.reason))
   ending.silence(self)
   if not ending.is_needed(self) then core.once_announce_end(ended.cause) end

@@ -10,6 +10,7 @@ local records = { INCARNATION = "I" } -- exists if lua/phub/actor/records.lua ha
 ---@field on_save fun()  called when the records are put, which is just before the save
 
 local POLL_MS = 100
+local ROWS_PER_COMMIT = 1000 -- of an ended state. All children of the node wait for the write that is under way
 local SUMMARY = "W" -- lua/phub/rows/format.lua
 
 local next = core.unordered_next
@@ -35,15 +36,30 @@ function records.put(self, changes)
   changes.on_save()
 end
 
---- Removes all such records, atomically with the next save. The register may outlive the state, and hold another one.
+local function remove_page(self, names, first)
+  for i = first, math.min(first + ROWS_PER_COMMIT - 1, #names) do self:put(names[i], nil) end
+end
+
+--- Removes such records, atomically with the next save. Of many rows, most are left to `remove_leftovers`.
 ---@param self phub.once.instance
-function records.remove_all(self)
+function records.begin_removal(self)
   local has_rows = core.once_saved_record(self.pid, SUMMARY)
   local has_incarnation = core.once_saved_record(self.pid, records.INCARNATION)
   if not has_rows and not has_incarnation then return end
   if has_rows then self:put(SUMMARY, nil) end
   if has_incarnation then self:put(records.INCARNATION, nil) end
-  for _, name in ipairs(core.once_row_names(self.pid)) do self:put(name, nil) end
+  remove_page(self, core.once_row_names(self.pid), 1)
+end
+
+--- Removes the rows that an ended state has left, over several commits. The register may outlive the state and hold
+--- another one, so a server that stays has to call this before its next message, also after a restart.
+---@param self phub.once.instance
+function records.remove_leftovers(self)
+  local names = core.once_row_names(self.pid)
+  for first = 1, #names, ROWS_PER_COMMIT do
+    remove_page(self, names, first)
+    if not self:checkpoint() then return end
+  end
 end
 
 return records

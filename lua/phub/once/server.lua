@@ -7,6 +7,7 @@ local instances = require "phub.once.instance"
 local journal = require "phub.once.journal"
 local keys = require "phub.once.keys"
 local outbox = require "phub.once.outbox"
+local records = require "phub.once.records"
 local reminders = require "phub.once.reminders"
 local succession = require "phub.once.succession"
 local values = require "phub.once.values"
@@ -142,17 +143,17 @@ end
 -- ---- The instance
 
 local function load(module, state)
-  local self, records = instances.unpark(), nil
-  if not self then self, records = instances.load() end
+  local self, loaded = instances.unpark(), nil
+  if not self then self, loaded = instances.load() end
   if not self then return nil end
   self.module, self.state = module, state
   keys.resume(self)
   if succession.take_over(self) then save(self) end
   if self.ended then ending.silence(self) end
-  if not records then return self end
+  if not loaded then return self end
   if self.exactly_once then
-    journal.load(self, records)
-    outbox.load(self, records[instances.CAST])
+    journal.load(self, loaded)
+    outbox.load(self, loaded[instances.CAST])
   else -- as with any call to such a child, the reply may have died with the instance
     inbox.resolve_all(self, values.failure("exit", "the callback has run, and its instance has ended before the reply"))
   end
@@ -169,6 +170,7 @@ local function resume(self, name)
 end
 
 local function settle(self)
+  if self.ended and ending.is_needed(self) then records.remove_leftovers(self) end -- or they end with the register
   local has_work = next(self.receipts) ~= nil or next(self.tickets) ~= nil or is_vacant(self)
   if has_work then self:schedule_tick() elseif self.dirty_at then self:schedule_tick(flush_time(self)) end
   core.once_set_idle(not has_work and not self.dirty_at and self.outbox.count == 0)
