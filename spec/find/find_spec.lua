@@ -132,6 +132,60 @@ describe("a find after all nodes have crashed", function()
   end)
 end)
 
+describe("the first find among sleepers", function()
+  after_each(folders.remove)
+
+  -- Runs on a node. A scan reports its work, which includes each state that it has loaded.
+  local function count_work()
+    local methods = debug.getregistry()["phub.selection"]
+    local scan = methods.scan
+    local function add(work, ...)
+      _G.work = _G.work + (work or 0)
+      return work, ...
+    end
+    _G.work = 0
+    function methods.scan(...) return add(scan(...)) end
+  end
+
+  local function work_of_find(cluster)
+    for i = 1, 3 do cluster[i]:run(function() _G.work = 0 end) end
+    assert.equal("i1 i2 i3", names(cluster[1]:run(items.find, { order = "a", limit = 3 })))
+    local sum = 0
+    for i = 1, 3 do sum = sum + cluster[i]:run(function() return _G.work end) end
+    return sum
+  end
+
+  -- The work of the first and of the second find, among sleepers that also have these values.
+  local function work_of_finds(values, restarts)
+    local cluster <close> = items.cluster("directory", count_work)
+    local states = numbered(30)
+    for _, state in pairs(states) do
+      for key, value in pairs(values) do state[key] = value end
+    end
+    cluster[1]:run(items.put, states)
+    cluster:sleep(60000)
+    if restarts then
+      for i = 1, 3 do cluster[i]:kill() end
+      for i = 1, 3 do cluster[i]:start() end
+      cluster:sleep(60000)
+    end
+    return work_of_find(cluster), work_of_find(cluster)
+  end
+
+  for when, restarts in pairs { ["once they sleep"] = false, ["after a restart"] = true } do
+    it("loads no state " .. when .. ", however large the values that are no fields", function()
+      local first, second = work_of_finds({ text = ("x"):rep(5000) }, restarts)
+      assert.equal(second, first)
+    end)
+
+    it("loads those with large fields " .. when .. ", since these leave memory", function()
+      local text = ("x"):rep(200)
+      local first, second = work_of_finds({ b = text, c = text, d = text }, restarts)
+      assert.is_true(first > second)
+    end)
+  end
+end)
+
 describe("the rounds of a find", function()
   after_each(folders.remove)
 

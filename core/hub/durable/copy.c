@@ -1,4 +1,5 @@
 /* Copies of a register's value: how they change, how long they are kept, and how they are sent. */
+#include "hub/fields.h"
 #include "hub/internal.h"
 
 static uint64_t next_seed(ph_hub *h) {
@@ -18,6 +19,7 @@ void ph__copy_free(ph_hub *h, ph_copy *c) {
   ph_spec_unref(&h->specs, c->spec);
   ph_bytes_unref(h->env, c->meta);
   ph_bytes_unref(h->env, c->state);
+  ph_bytes_unref(h->env, c->fields);
   ph_bytes_unref(h->env, c->lineage);
   ph__release_records(h, &c->records);
   ph_free(h->env, c);
@@ -93,6 +95,27 @@ int ph__copy_compare(const ph_copy *a, const ph_copy *b) {
   return order ? order : (a->version > b->version) - (a->version < b->version);
 }
 
+/* ---- Fields */
+
+bool ph__is_actor(const ph_spec *spec) {
+  return ph_same(spec->module, spec->module_len, PH_ACTOR_MODULE, sizeof PH_ACTOR_MODULE - 1);
+}
+
+int ph__copy_cache_fields(ph_hub *h, ph_copy *c) {
+  if (c->has_fields) return 0;
+  int err = ph__copy_load_state(h, c);
+  if (!err && c->state)
+    err = ph_fields_pack(h->env, (ph_key){c->state->data, c->state->len}, &c->fields);
+  c->has_fields = !err;
+  return err;
+}
+
+void ph__copy_forget_fields(ph_hub *h, ph_copy *c) {
+  ph_bytes_unref(h->env, c->fields);
+  c->fields = NULL;
+  c->has_fields = false;
+}
+
 /* ---- Values */
 
 typedef struct touch {
@@ -117,6 +140,7 @@ int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) {
     ph_bytes_unref(h->env, next);
     return changed;
   }
+  if (state.p && c->has_fields) ph__copy_forget_fields(h, c);
   if (in_place) memmove(c->state->data, state.p, state.n);
   if (next) {
     ph_bytes_unref(h->env, c->state);
@@ -135,6 +159,7 @@ void ph__copy_erase(ph_hub *h, ph_copy *c) {
   else
     records_changed(h, c);
   ph__release_records(h, &c->records);
+  ph__copy_forget_fields(h, c);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
   c->is_evicted = c->is_damaged = false;

@@ -6,8 +6,12 @@
  * records may be written again meanwhile, but with the same contents, since a change needs them in
  * memory. The copy keeps a digest of its bulk, so a missing record is never taken for an absent
  * one.
+ *
+ * An actor's fields stay if they are small, so that a find need not read every sleeper back.
  */
 #include "hub/internal.h"
+
+enum { KEPT_FIELDS_MOST = 512 }; /* bytes */
 
 /* ---- Loading */
 
@@ -103,9 +107,17 @@ void ph__copy_evict_bulk(ph_hub *h, ph_copy *c) {
   ph__release_records(h, &bulk);
 }
 
+/* Without memory for them, the next find loads the state. */
+static void keep_small_fields(ph_hub *h, ph_copy *c) {
+  if (c->has_fields || !c->spec || !ph__is_actor(c->spec)) return;
+  if (ph__copy_cache_fields(h, c)) return;
+  if (c->fields && c->fields->len > KEPT_FIELDS_MOST) ph__copy_forget_fields(h, c);
+}
+
 void ph__copy_evict_state(ph_hub *h, ph_copy *c) {
   if (!may_evict(h, c) || !c->state) return;
   ph__note(h, "a sleeper's state leaves memory", c->reg->row);
+  keep_small_fields(h, c);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
   c->is_evicted = true;

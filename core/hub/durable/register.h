@@ -93,9 +93,11 @@ typedef struct ph_copy {
   bool is_damaged;    /* the storage has lost an evicted part; the copy is about to be dropped */
   bool keeps_summary; /* its stored record must describe `evicted`, whose records may be missing */
   bool is_loose;      /* the storage has records of it, but not the copy: see staging.c */
+  bool has_fields;    /* `fields` is derived from the current state */
   uint64_t wake_at;   /* see ph_handle */
   ph_spec *spec;      /* NULL: the start was not known */
   ph_bytes *meta, *state, *lineage;
+  ph_bytes *fields; /* cached for finds, also while evicted; NULL if the state is no table */
   ph_keyed records; /* its seed also names the copy in the storage */
   ph_bulk evicted;  /* the records that only the storage keeps */
 } ph_copy;
@@ -543,6 +545,10 @@ static inline size_t ph__records_size(const ph_copy *c) {
   return c->records.bytes + c->evicted.bytes;
 }
 size_t ph__copy_size(const ph_copy *c);
+bool ph__is_actor(const ph_spec *spec);
+/* Sets `fields`, which lasts until the state changes. Fails like ph__copy_load. */
+int ph__copy_cache_fields(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
+void ph__copy_forget_fields(ph_hub *h, ph_copy *c);
 /* True if the copy's start has ended, and no later start of the id is to inherit the state. */
 bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num);
 void ph__copies_tidy(ph_hub *h, ph_reg *reg); /* drops those that are obsolete, or have lost */

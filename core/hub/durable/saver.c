@@ -299,7 +299,7 @@ void ph__saver_exited(ph_saver *s) {
 void ph__saver_close(ph_saver *s) {
   ph__handle_close(&s->handle);
   ph__saver_release(s, PH_EEXIT);
-  s->needed = s->timed_at = s->later_at = s->fields_of = s->opening = 0;
+  s->needed = s->timed_at = s->later_at = s->opening = 0;
   s->was_open = s->merging = s->gathers = false;
 }
 
@@ -317,7 +317,6 @@ void ph__saver_free(ph_saver *s) {
   ph__saver_close(s);
   answer_all(h->sys, &s->readers, PH_EEXIT);
   ph_bytes_unref(h->env, s->shown);
-  ph_bytes_unref(h->env, s->fields);
   ph_spec_unref(&h->specs, s->handle.successor.spec);
   ph_bytes_unref(h->env, s->handle.successor.meta);
   s->child->extra->saver = NULL;

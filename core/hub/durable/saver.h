@@ -25,8 +25,6 @@ typedef struct ph_saver { /* ph_extra.saver */
   ph_msg *readers;               /* their refs wait until the value can be read */
   ph_buf changes;                /* of records, for the next write */
   ph_bytes *shown;               /* what ph_child_saved has lent out */
-  ph_bytes *fields;              /* cached by find/scan.c; NULL if the state is no table */
-  uint64_t fields_of;            /* what `fields` is derived from: see scan.c; 0: nothing */
   uint64_t needed;               /* the child stays on this node until this write is committed */
   /* For the commit latency: the oldest uncommitted change, and the first one after it; ns */
   uint64_t timed_write, timed_at, later_at;

@@ -1,4 +1,3 @@
-#include "hub/fields.h"
 #include "hub/find.h"
 #include "hub/internal.h"
 
@@ -39,8 +38,7 @@ static bool has_prefix(const ph_row *r, ph_key type) {
 }
 
 static bool is_actor(const ph_spec *spec, ph_key type) {
-  return ph_same(spec->module, spec->module_len, PH_ACTOR_MODULE, sizeof PH_ACTOR_MODULE - 1) &&
-         ph_key_is(&type, spec->function, spec->function_len);
+  return ph__is_actor(spec) && ph_key_is(&type, spec->function, spec->function_len);
 }
 
 /* True if the handle's value was committed under the highest claim that this node knows. */
@@ -84,33 +82,11 @@ static bool has_whole_pair(const ph_hub *h, const ph_copy *c) {
   return stays(h, c->epoch.owner) && (!c->epoch.second || stays(h, c->epoch.second));
 }
 
-/* Fields are cached under the number of a write, or else under this tag, which is no such number.
- */
-static uint64_t tag_of(ph_version v) {
-  return ph_hash64(ph_hash64(v.epoch.counter + v.epoch.owner) + v.version) | UINT64_C(1) << 63;
-}
-
-/* Fields from before the claim stay valid if the claim has continued that copy. */
-static uint64_t tag_of_own(ph_saver *s) {
-  const ph_writer *w = s->handle.impl;
-  if (w->own->version == 1 && s->fields_of == tag_of(w->base)) s->fields_of = s->handle.written;
-  return s->handle.written;
-}
-
-static int cache_fields(ph_hub *h, ph_saver *s, ph_copy *own, uint64_t tag, ph_scan *scan) {
-  if (s->fields_of == tag) return 0;
-  ph_bytes *fields = NULL;
-  int err = ph__copy_load_state(h, own);
-  if (!err && own->state) {
-    scan->work += own->state->len / BYTES_PER_WORK;
-    err = ph_fields_pack(h->env, (ph_key){own->state->data, own->state->len}, &fields);
-  }
-  scan->work += WORK_OF_LOAD;
-  if (err) return err;
-  ph_bytes_unref(h->env, s->fields);
-  s->fields = fields;
-  s->fields_of = tag;
-  return 0;
+static int cache_fields(ph_hub *h, ph_copy *c, ph_scan *scan) {
+  if (c->has_fields) return 0;
+  int err = ph__copy_cache_fields(h, c);
+  scan->work += WORK_OF_LOAD + (c->state ? c->state->len / BYTES_PER_WORK : 0);
+  return err;
 }
 
 /* An actor that is neither read nor deferred makes the checksums differ, so the caller asks again.
@@ -118,23 +94,23 @@ static int cache_fields(ph_hub *h, ph_saver *s, ph_copy *own, uint64_t tag, ph_s
 static int scan_actor(ph_hub *h, const ph_row *r, ph_checksum sum, ph_scan *scan) {
   ph_key name = {r->id + scan->type.n + 1, r->id_len - scan->type.n - 1};
   ph_saver *s = ph__saver_of(r->child);
-  int err;
+  ph_copy *c;
   if (s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant) { /* see pacing.c */
-    ph_copy *c = scan->defers_all ? NULL : unclaimed_sleeper(h, r);
+    c = scan->defers_all ? NULL : unclaimed_sleeper(h, r);
     if (!c && !scan->defers_all) ph__pacing_prefer(h, s->handle.impl);
     if (!c) return 0;
     if (has_whole_pair(h, c)) ph__pacing_pause(h);
-    err = cache_fields(h, s, c, tag_of((ph_version){c->epoch, c->version}), scan);
   } else if (scan->defers_all || !s || !is_committed_under_highest_claim(&s->handle)) {
     return scan->defer(scan, name, sum);
   } else {
-    err = cache_fields(h, s, ((const ph_writer *)s->handle.impl)->own, tag_of_own(s), scan);
+    c = ((const ph_writer *)s->handle.impl)->own;
   }
+  int err = cache_fields(h, c, scan);
   if (err) return err == PH_ENOMEM ? err : 0;
   add(&scan->read, sum);
-  if (!s->fields) return 0;
-  scan->work += s->fields->len / BYTES_PER_WORK;
-  return scan->visit(scan, name, s->fields);
+  if (!c->fields) return 0;
+  scan->work += c->fields->len / BYTES_PER_WORK;
+  return scan->visit(scan, name, c->fields);
 }
 
 /* Other children may have such ids too. Those with a register are counted, because a node that
