@@ -16,11 +16,22 @@
 
 enum { SLICE = 256, MOVES = 1000 };
 
+/* With a roster, a durable start whose child has run has taken effect, and only a tombstone ends
+ * it. Its requester may never return: the start may come from a storage of an earlier cluster. */
+static bool needs_no_requester(ph_hub *h, const ph_row *r) {
+  const ph_intent *in = r->live;
+  if (!in->spec->durable || ph__roster_size(h) == 0) return false;
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (ph__has_run(f) && ph_number_eq(f->num, in->num)) return ph__requester_gone(h, in->num);
+  return false;
+}
+
 /* Two live starts of one id, after a cut: the larger one stays once it is confirmed. Only its
  * requester can confirm or withdraw it. While the requester is out of view both stay, for a node
  * that is out of view may know that the larger one was withdrawn. */
 static void resolve(ph_hub *h, ph_row *r) {
-  const ph_intent *in = r->live;
+  ph_intent *in = r->live;
+  if (!in->confirmed && needs_no_requester(h, r)) ph__intent_confirm(h, r, in);
   if (!in->confirmed) {
     ph_member *requester = ph__member(h, h->sys->nodes[in->num.node]);
     if (!ph__requester_gone(h, in->num)) ph__unsure_send(h, requester, r, in->num);
