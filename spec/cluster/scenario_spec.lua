@@ -288,6 +288,13 @@ describe("a hub on three nodes", function()
       local b = assert(other:start_children(list, { awaitable = true }))
       local results = assert(phub.future.all { a, b })
       return { results[1].status, results[2].status } ]]))
+    for i = 2, 3 do -- the other registries learn of a start after its requester
+      eventually(function() return on(i, [[
+        for n = 1, 20 do
+          if not (hub:get_pid("x" .. n) and other:get_pid("x" .. n)) then return false end
+        end
+        return true ]]) end)
+    end
     assert.equal(20, on(2, [[
       local n = 0
       for i = 1, 20 do
