@@ -4,12 +4,13 @@ local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
+local SLOWER = require "spec.support.slower"
 
 local FULL = os.getenv "PHUB_SPEC_FULL"
 local CHILDREN = FULL and 20000 or 5000
 local POINTS = FULL and 10 or 3
 local LATER_MS = FULL and 5000 or 1500
-local TIMEOUT_MS = 10000
+local TIMEOUT_MS = 10000 * SLOWER
 local SLOW_MS = 100
 local LEAST = 0.9 -- of the children are in `started`
 
@@ -64,7 +65,7 @@ describe("an awaited start, while another node is killed,", function()
   local function told(answer)
     local started, errors, took = answer(60000)
     assert.is_string(started, errors)
-    assert.is_true(took < TIMEOUT_MS + 500, ("resolved after %.0f ms"):format(took))
+    assert.is_true(took < TIMEOUT_MS + 500 * SLOWER, ("resolved after %.0f ms"):format(took))
     local where = {}
     started, errors = lines(started), lines(errors)
     for _, id in ipairs(started) do
