@@ -10,6 +10,7 @@ local context = {}
 ---@field data? table  `self`, which is what is saved; nil while the actor does not exist
 ---@field fields? table  `self` of the running method, also while the actor does not exist yet
 ---@field caller? string  of the running method, as are the next fields
+---@field call? phub.actor.call
 ---@field refusal? phub.error  the latest that a helper has returned
 ---@field is_deleted? boolean
 ---@field has_not_run? boolean  the message went to a reader or found no actor, and gets no receipt and no key
@@ -49,6 +50,7 @@ end
 ---@field def phub.actor.definition
 ---@field name string
 ---@field caller? string
+---@field call? phub.actor.call
 ---@field refusal? phub.error
 ---@field transaction? phub.rows.transaction
 

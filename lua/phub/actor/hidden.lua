@@ -12,7 +12,7 @@ local hidden = {}
 
 local function new_module(name, methods, overrides)
   ---@type table
-  local def = { name = name, methods = methods, state = {}, state_version = 1,
+  local def = { name = name, methods = methods, state = {}, state_version = 1, is_hidden = true,
     metatable = core.transparent { __index = methods } }
   local module = server.module(def)
   local handle_call = module.handle_call

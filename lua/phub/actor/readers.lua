@@ -13,6 +13,7 @@ local core = require "phub.core"
 local errors = require "phub.internal.error"
 local helpers = require "phub.actor.helpers"
 local messages = require "phub.actor.messages"
+local observers = require "phub.actor.observers"
 local reads = require "phub.once.reads"
 local registry = require "phub.actor.registry"
 local states = require "phub.actor.states"
@@ -47,11 +48,16 @@ end
 ---@return any  the packed reply, or the reason of the failure
 local function run(reader, data, message)
   local def = reader.def
-  if not data and def.creators then return true, values.pack(messages.NO_ACTOR, "reply") end
+  if not data and def.creators then
+    if reader.call then reader.call.reply = messages.NO_ACTOR end
+    return true, values.pack(messages.NO_ACTOR, "reply")
+  end
   local _ <close> = context.enter_reader(reader)
   return reads.call_passively(function()
     local self = data or states.adopt(def, core.copy(def.state))
-    return values.pack(messages.reply(def.methods[message[1]](self, table.unpack(message, 2, message.n))), "reply")
+    local reply = messages.reply(def.methods[message[1]](self, table.unpack(message, 2, message.n)))
+    if reader.call then reader.call.reply = reply end
+    return values.pack(reply, "reply")
   end, as_reason)
 end
 
@@ -59,9 +65,28 @@ local function outcome_of(reader, message, ok, result)
   return ok and { reply = result, unchanged = true } or failure_of(reader, message, result)
 end
 
-local function new_reader(def, name, message, store)
+local function new_reader(def, name, message, store, call)
   local transaction = def.rows and transactions.new(store or stores.EMPTY, def, function() return true end)
-  return { def = def, name = name, caller = message.caller, transaction = transaction }
+  return { def = def, name = name, caller = message.caller, transaction = transaction, call = call }
+end
+
+-- ---- Observing. An attempt that has to be repeated has no end.
+
+local function begin_read(def, id, message)
+  local call = { def = def, id = id, type = def.name, method = message[1], kind = "read", message = message,
+    began_at = core.now() }
+  observers.begin(call)
+  return call
+end
+
+local function end_read(call, outcome)
+  local err = outcome and outcome.error
+  if err then
+    observers.fail(call, err.reason, err.code == "refused" and err or nil)
+  elseif outcome then
+    observers.finish(call)
+  end
+  return outcome
 end
 
 -- ---- On the actor's node
@@ -71,13 +96,13 @@ end
 --- The snapshot of the rows is taken together with the state, because migrate_state and the reader may be preempted. The
 --- snapshot reads through the actor's process, so it is lost if a rollback restarts that process or the actor is deleted.
 ---@param child phub.once.instance
-local function read_saved(child, def, name, message)
+local function read_saved(child, def, name, message, call)
   local instance, pid = child.state, child.pid
   local packed = core.once_saved_state(pid)
   if not packed then return nil end
   local has_rows = def.rows and not child.ended
   if has_rows then instance.store = instance.store or stores.new(pid) end
-  local reader = new_reader(def, name, message, has_rows and instance.store or nil)
+  local reader = new_reader(def, name, message, has_rows and instance.store or nil, call)
   local _ <close> = has_rows and instance.store:keep_for(reader.transaction) or nil
   local data = states.decode(def, name, packed)
   if data == nil then return nil end
@@ -92,13 +117,14 @@ local function read_here(id, body, timeout)
   local pid, message = core.get_pid(registry.HUB, id), core.once_unpack(body)
   local child = pid and core.once_instance(pid)
   if not (child and def and def.readers and def.readers[message[1]]) then return nil end
+  local call = begin_read(def, id, message)
   local result = reads.perform(function()
-    local outcome = read_saved(child, def, name, message)
+    local outcome = read_saved(child, def, name, message, call)
     return outcome and child:checkpoint() and outcome or nil
   end, timeout)
   -- A read may fail only because the actor's process has ended, and then it has to be repeated.
   if result and result.error and core.once_instance(pid) ~= child then return nil end
-  return result
+  return end_read(call, result)
 end
 
 ask.handle("read_actor", function(_, id, body, timeout) return read_here(id, body, timeout) end)
@@ -130,10 +156,11 @@ local function read_fetched(def, name, body, timeout)
   if packed == nil then return nil, err end
   if packed and def.rows and (core.state_unpack(packed) or {}).summary then return nil end
   local message = core.once_unpack(body)
-  return reads.perform(function()
-    local data, reader = states.decode(def, name, packed), new_reader(def, name, message)
+  local call = begin_read(def, registry.id(def, name), message)
+  return end_read(call, reads.perform(function()
+    local data, reader = states.decode(def, name, packed), new_reader(def, name, message, nil, call)
     if data ~= nil then return outcome_of(reader, message, run(reader, data, message)) end
-  end, timeout)
+  end, timeout))
 end
 
 ---@return phub.once.outcome?

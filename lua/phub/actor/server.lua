@@ -9,6 +9,7 @@ local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
 local notes = require "phub.once.notes"
 local notices = require "phub.actor.notices"
+local observers = require "phub.actor.observers"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local readers = require "phub.actor.readers"
@@ -47,7 +48,7 @@ end
 ---@param instance phub.actor.instance
 ---@param message phub.actor.message
 ---@return phub.actor.reply
-local function run(instance, message)
+local function perform(instance, message)
   local def = instance.def
   instance.has_not_run = false
   if not messages.is_valid(message) then
@@ -74,6 +75,12 @@ local function run(instance, message)
     instance.data = data
     if instance.task_changes then owner.finish(instance) end
   end
+  return reply
+end
+
+local function run(instance, message)
+  local reply, call = perform(instance, message), instance.call
+  if call and not call.reply then call.reply = reply end
   return reply
 end
 
@@ -135,7 +142,36 @@ local function place_of(instance, value)
   return program.place_of(instance.def.methods[message[1]])
 end
 
-server.timer_message, server.describe_message = timer_message, describe_message
+local KINDS = { handle_call = "call", handle_cast = "cast", handle_info = "timer" }
+
+---@return phub.actor.call?  nil for a message that names no method
+local function new_call(instance, once_run, value, id)
+  local def, kind = instance.def, KINDS[once_run.message.callback]
+  local message = kind == "timer" and timer_message(value) or value
+  if not messages.is_valid(message) then return nil end
+  local is_own = def.is_hidden or not def.methods[message[1]] and message[1]:find "^phub%."
+  return { def = def, id = id, type = def.name, method = message[1], kind = kind, message = message, run = once_run,
+    began_at = once_run.began_at, is_hidden = is_own and true or nil }
+end
+
+local function run_began(instance, once_run, value, id)
+  instance.call = new_call(instance, once_run, value, id)
+  if instance.call then observers.begin(instance.call) end
+end
+
+local function run_saved(instance)
+  local call = instance.call
+  instance.call = nil
+  if call then observers.finish(call) end
+end
+
+local function run_failed(instance, ...)
+  local call = instance.call
+  instance.call = nil
+  if call then observers.fail(call, ...) end
+end
+
+server.timer_message, server.describe_message, server.new_call = timer_message, describe_message, new_call
 
 local function set_saved_state(instance, saved)
   instance.records, instance.task_changes, instance.ids = nil, nil, nil
@@ -188,6 +224,9 @@ function server.module(def)
     handle_call = run,
     handle_cast = run_unanswered,
     handle_info = handle_info,
+    run_began = run_began,
+    run_saved = run_saved,
+    run_failed = run_failed,
     check_timer = check_timer,
     timer_discarded = timer_discarded,
     prepare_handover_state = function(instance) return instance.data end,

@@ -75,6 +75,7 @@ local function attempt(self, run, value)
   local restored = restored_state(self, run)
   local set_saved_state = self.module.set_saved_state
   local before = set_saved_state and rehearsal.is_enabled() and self:pack_state()
+  if self.module.run_began then self.module.run_began(self.state, run, value, self.id) end
   core.once_begin_order(run.version ~= 3)
   core.once_intercept(true)
   local reply, state = call_module(self, message, value)
@@ -171,8 +172,10 @@ local function commit(self, run, result)
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
   if result.records then records.put(self, result.records) end
+  local state = self.state
   local terminate = result.ends and self.exactly_once and ending.begin(self, { reason = result.reason })
   self:save(result.packed)
+  if self.module.run_saved then self.module.run_saved(state) end
   self.saved_by = "callback"
   for i = 1, #run.held do send_held(self, run.held[i]) end
   if not terminate then
@@ -293,9 +296,9 @@ local function handle_failure(self, run, reason)
   self:enter "finishing"
   local refusal = refusal_of(self, reason)
   local is_abandoned = self.journal and self.journal.head.abandoned
-  if is_abandoned or journal.has_effect(self) or run.message.timer and not refusal then
-    return suspend(self, run, reason)
-  end
+  local suspends = is_abandoned or journal.has_effect(self) or run.message.timer and not refusal
+  if self.module.run_failed then self.module.run_failed(self.state, reason, refusal, suspends) end
+  if suspends then return suspend(self, run, reason) end
   return fail(self, run, reason, refusal)
 end
 

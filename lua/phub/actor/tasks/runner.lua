@@ -9,6 +9,7 @@ local hidden_specs = require "phub.actor.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
 local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.messages"
+local observers = require "phub.actor.observers"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.registry"
@@ -62,9 +63,11 @@ local function end_job(instance, def, ok, ...)
   if not ok then
     local err = ...
     if not (errors.is(err) and err.code == "cancelled") then error(err, 0) end
+    instance.call.reply = { reason = err.code }
     return { error = core.error(err.code, err.message) }
   end
   local reply = messages.reply(...)
+  instance.call.reply = reply
   if reply.reason == nil then return { result = job.map and copy_result(job, reply[1]) } end
   if job.map then return { error = messages.refusal(def, job.name, reply) } end
   core.log("warn", ("hub %s: %s has refused: %s"):format(registry.HUB, title(job), core.text(reply.reason)))
@@ -103,6 +106,19 @@ local function describe_message(value)
   return server.describe_message(value)
 end
 
+-- Observers see the run of a job as a call of its owner.
+local function run_began(instance, ...)
+  local call, job = server.new_call(instance, ...), instance.data and instance.data.job
+  instance.call = call
+  if not call then return end
+  if job and call.method == "run" then
+    call.id, call.type, call.method, call.index = jobs.owner_id(job), job.type, job.name, job.index
+    call.kind, call.is_hidden = "task", nil
+    call.message = messages.new(job.name, table.unpack(job.arguments, 1, job.arguments.n))
+  end
+  observers.begin(call)
+end
+
 local function place_of(instance) return program.place_of(instance.task_function or Runner.report) end
 
 ---@return phub.once.task?
@@ -116,7 +132,7 @@ end
 function runner.declare(def)
   hidden.declare(jobs.runner_type(def.name), Runner, { timer_discarded = timer_discarded,
     describe_message = describe_message, place_of = place_of, describe_task = describe_task,
-    outlives_targets = true })
+    outlives_targets = true, run_began = run_began })
 end
 
 return runner
