@@ -3,6 +3,7 @@ local core = require "phub.core"
 local fence = require "phub.actor.tasks.fence"
 local messages = require "phub.actor.messages"
 local notes = require "phub.once.notes"
+local origins = require "phub.once.origins"
 local readers = require "phub.actor.readers"
 local registry = require "phub.actor.registry"
 
@@ -42,8 +43,10 @@ local function call(def, spec, message, options)
   if job then
     reply, err = fence.call(job, message, keyed or options.timeout)
   elseif def.readers and def.readers[message[1]] and not notes.is_journalled() then
+    message.origin = origins.current()
     reply, err = readers.call(def, spec.id, message, options.timeout)
   else
+    if not keyed then message.origin = origins.entered() end
     reply, err = hub_call(registry.HUB, spec, message, keyed or options.timeout)
   end
   if not reply then return nil, err end
@@ -61,6 +64,7 @@ function calls.send(def, spec, message, options)
   if options.cast then
     local job = fence.job_for(def, spec.id)
     if job then return fence.cast(job, message) end
+    message.origin = origins.entered()
     return hub_cast(registry.HUB, spec, message)
   end
   local guard = core.unordered_next(guards) and guards[core.self()]

@@ -2,6 +2,7 @@
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local mistakes = require "phub.actor.mistakes"
+local origins = require "phub.once.origins"
 local registry = require "phub.actor.registry"
 local signature = require "phub.internal.signature"
 
@@ -39,6 +40,7 @@ function command.call(call)
   if not args then
     return nil, core.error("invalid_argument", ("%s(%s): %s"):format(call.method, def.public[call.method], problem))
   end
+  local _ <close> = origins.enter "command"
   local result, err = calls.invoke(def, name, call.method, args, call.options)
   if err then return nil, err end
   return { result }

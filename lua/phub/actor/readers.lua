@@ -14,6 +14,7 @@ local errors = require "phub.internal.error"
 local helpers = require "phub.actor.helpers"
 local messages = require "phub.actor.messages"
 local observers = require "phub.actor.observers"
+local origins = require "phub.once.origins"
 local reads = require "phub.once.reads"
 local registry = require "phub.actor.registry"
 local states = require "phub.actor.states"
@@ -199,13 +200,14 @@ function readers.call(def, id, message, timeout)
   return values.result(outcome)
 end
 
-reads.transports[registry.HUB] = function(id, body, timeout)
+reads.transports[registry.HUB] = function(id, body, timeout, sender, origin)
   local def, name = registry.parse_id(id)
   if not (def and def.readers) then return false end
   local message = core.once_unpack(body)
   if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
   if message.task then return false end -- the fence is in the actor's process
-  return (read(def, name, body, timeout))
+  message.origin = origins.from_child(sender, origin)
+  return (read(def, name, core.once_pack(message, "message") or body, timeout))
 end
 
 return readers

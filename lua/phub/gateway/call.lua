@@ -3,6 +3,7 @@ local backlog = require "phub.gateway.backlog"
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local failure = require "phub.gateway.failure"
+local origins = require "phub.once.origins"
 local permission = require "phub.gateway.permission"
 local read_slots = require "phub.gateway.read_slots"
 local registry = require "phub.actor.registry"
@@ -116,6 +117,7 @@ local function invoke(lease, wanted, args, options)
   if denial then return nil, denial end
 
   local _ <close> = waits.begin(lease, id, core.self())
+  local _ <close> = origins.enter(options.caller and "user" or "backend", options.caller)
   local result, err = calls.invoke(def, wanted.name, wanted.method, args, options)
   local is_reader = call.is_reader(def, wanted.method)
   local failed = err and (is_reader and failure.of_read(err) or failure.of_call(err))

@@ -33,7 +33,7 @@ local function entry_for(self, run, message, refusal)
   local entry, number = journal.next_entry(self, run, { kind = message.kind, id = values.new_id(), hub = message.hub,
     child = values.id_of(message.to), body = message.body, refusal = refusal })
   if entry.refusal then error(core.copy(entry.refusal), 0) end
-  message.id = entry.id
+  message.id, message.origin = entry.id, run.origin
   return entry, number
 end
 

@@ -1,5 +1,6 @@
 -- Calls with an idempotency key, and late replies to them.
 local core = require "phub.core"
+local origins = require "phub.once.origins"
 local schema = require "phub.internal.schema"
 local values = require "phub.once.values"
 
@@ -65,7 +66,7 @@ function caller.call(call, hub, target, message, options)
   if not body then return nil, err end
   local timeout, others = options.timeout or TIMEOUT_MS, other_options(options)
   local envelope = values.envelope { op = "keyed", key = options.key, body = body, lifetime = options.key_lifetime,
-    timeout = timeout < math.huge and timeout or RESEND_MS }
+    timeout = timeout < math.huge and timeout or RESEND_MS, origin = origins.current() }
   local deadline, pause = core.now() + envelope.timeout, FIRST_PAUSE_MS
   local doubt -- the error of an attempt that may have run
   repeat

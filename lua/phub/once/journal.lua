@@ -23,6 +23,8 @@ local journal = {}
 ---@field digest? integer  of a message with a key
 ---@field lifetime? integer  of that key, in ms
 ---@field timer? string
+---@field origin? phub.once.origin
+---@field span? phub.trace.context  the same in a replay
 
 ---@class phub.once.head
 ---@field message phub.once.input

@@ -18,6 +18,7 @@ local outbox = {}
 ---@field to string|phub.hub_child_spec
 ---@field body string  packed
 ---@field metadata? phub.metadata
+---@field origin? phub.once.origin
 
 ---@class phub.once.item
 ---@field message phub.once.message
@@ -109,7 +110,7 @@ end
 local function transmit(self, message)
   if message.kind == "cancel" then return cancels.transmit(self, message) and outbox.answered {} or UNKNOWN end
   local read = message.kind == "call" and reads.transports[message.hub]
-  local outcome = read and read(values.id_of(message.to), message.body, ATTEMPT_MS)
+  local outcome = read and read(values.id_of(message.to), message.body, ATTEMPT_MS, self.id, message.origin)
   if read and outcome ~= false then return outcome and outbox.answered(outcome) or UNKNOWN end
   local kind, err = values.kind_of(message.hub, message.to, ATTEMPT_MS)
   if not kind then return explain(message, err) end
@@ -119,7 +120,7 @@ local function transmit(self, message)
   if answer and answer.ticket then
     if not self:checkpoint() then return UNKNOWN end
     answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
-      kind = message.kind, body = message.body, sender = self.address })
+      kind = message.kind, body = message.body, sender = self.address, origin = message.origin })
   end
   if err then return explain(message, err) end
   return result_of(answer)

@@ -7,7 +7,7 @@ local reads = {}
 
 --- By hub: returns the outcome of a call that is a read, false for any other call, and nil if the read has to be tried
 --- again. To a caller's journal a read is an ordinary call, since a replay may run code in which it is no read.
----@type table<string, fun(id: string, body: string, timeout: number): phub.once.outcome|false|nil>
+---@type table<string, fun(id: string, body: string, timeout: number, sender: string, origin?: phub.once.origin): phub.once.outcome|false|nil>
 reads.transports = {}
 
 local passive = {} ---@type table<phub.pid, true>

@@ -32,6 +32,7 @@ local runs = {}
 ---@field message phub.once.input
 ---@field caller? phub.ref  who waits for the answer to an envelope
 ---@field by_id? boolean  the message was sent to the child's id, so the next instance will not get it again by itself
+---@field origin? phub.once.origin  of its calls and casts
 ---@field version? integer  of the journal's rules: see journal.version
 ---@field began_at number  process.now() at the start of this attempt
 ---@field step_at? number  process.now() at the start of its latest step

@@ -53,7 +53,7 @@ function operations.execute(self, envelope, caller, needs)
     return reply_now(self, caller, retry or { outcome = no_child(self) })
   end
   local message = { callback = envelope.kind == "call" and "handle_call" or "handle_cast", body = envelope.body,
-    from = new_from(self, envelope.id), sender = envelope.sender }
+    from = new_from(self, envelope.id), sender = envelope.sender, origin = envelope.origin }
   return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
 end
 
@@ -77,7 +77,7 @@ function operations.keyed(self, envelope, caller, needs)
     return reply_now(self, caller, { outcome = no_child(self) })
   end
   local message = { callback = "handle_call", body = envelope.body, from = new_from(self, nil, envelope.key),
-    digest = digest, lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout) }
+    digest = digest, lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout), origin = envelope.origin }
   return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
 end
 

@@ -10,6 +10,7 @@ local jobs = require "phub.actor.tasks.jobs"
 local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.messages"
 local observers = require "phub.actor.observers"
+local origins = require "phub.once.origins"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.registry"
@@ -79,6 +80,7 @@ function Runner:run()
   local def = assert(registry.get(job.type))
   local fn, arguments = jobs.function_of("task", def, job.name), core.copy(job.arguments)
   instance.job, instance.task_function, instance.has_cast_to_owner = job, fn, false
+  origins.set_sender("task", job.name .. " of " .. jobs.owner_id(job))
   local outcome =
     end_job(instance, def, waits.run_task(fn, def.class(job.owner), table.unpack(arguments, 1, arguments.n)))
   if not (job.map and instance.has_cast_to_owner) then return finish(job, outcome) end

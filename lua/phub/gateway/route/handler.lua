@@ -5,6 +5,7 @@ local errors = require "phub.internal.error"
 local failure = require "phub.gateway.failure"
 local form = require "phub.gateway.route.form"
 local new_guard = require "phub.gateway.route.guard"
+local origins = require "phub.once.origins"
 local response = require "phub.gateway.response"
 local result = require "phub.gateway.route.result"
 local turns = require "phub.gateway.turns"
@@ -136,7 +137,11 @@ end
 ---@return phub.gateway.response
 local function run(route, request, path, timeout)
   local lease, given, reply = request.lease, request_for(route, request, path), nil
-  local pid, ref = assert(core.spawn_monitor(function() reply = respond(route, given, lease.account) end))
+  local origin = origins.entered()
+  local pid, ref = assert(core.spawn_monitor(function()
+    local _ <close> = origins.enter("route", route.pattern, origin and origin.trace)
+    reply = respond(route, given, lease.account)
+  end))
   local _ <close> = setmetatable({ pid = pid }, Running)
   calls.set_guard(pid, new_guard(lease, memory_of(request)))
   local ended = core.receive(function(message) return type(message) == "table" and message[2] == ref end, timeout)
