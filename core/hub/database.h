@@ -84,8 +84,8 @@ typedef enum ph_db_kind {
 
   PH_DB_FIND = 20, /* a row CHILD, if there is such a child */
   /* The same, its row STATE, and rows KEYED, of which one may come twice. Records with binary keys
-   * are left out unless m is 1, except for the summary of an actor's rows, which is named "W".
-   * n: 0, or the position from a row MORE. */
+   * are left out unless m is 1, except for an actor's incarnation "I" and the summary "W" of its
+   * rows. n: 0, or the position from a row MORE. */
   PH_DB_LOAD,
   PH_DB_SESSIONS, /* a row SESSION for each session of the hub */
   PH_DB_MARKS,    /* a row ID for each child of this session that is PH_DB_STOPPED */

@@ -387,7 +387,8 @@ static ph_key unwrap(const uint8_t *p, size_t n) {
 
 static bool is_read_with_state(ph_key packed) {
   uint8_t tag = packed.n ? *(const uint8_t *)packed.p : 0;
-  return tag < 0xc4 || tag > 0xc6 || ph_key_is(&packed, "\xc4\x01W", 3);
+  return tag < 0xc4 || tag > 0xc6 || ph_key_is(&packed, "\xc4\x01W", 3) ||
+         ph_key_is(&packed, "\xc4\x01I", 3);
 }
 
 /* A position is 1 + the top 56 bits of the key's hash, and a page is a range of positions. */

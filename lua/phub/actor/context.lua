@@ -20,6 +20,8 @@ local context = {}
 ---@field generator? integer  the state of math.random
 ---@field records? table<string, any>  the method's changes in phub.actor.records
 ---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task
+---@field batch? phub.actor.batch  once the method has emitted an event
+---@field gap_reporter? phub.pid  once this process has published events
 ---@field outdated_timer? table  the event of a replayed timer whose schedule a migration has changed
 ---@field ids? integer  how many ids of tasks or maps the method has made
 ---@field from? phub.once.from  of a hidden actor's call, unless its reply is deferred

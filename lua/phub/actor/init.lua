@@ -4,6 +4,7 @@ local ask = require "phub.peer.ask"
 local context = require "phub.actor.context"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
+local events = require "phub.actor.events"
 local hub = require "phub.actor.hub"
 local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.messages"
@@ -87,6 +88,12 @@ function actor.step(name, fn, ...)
   end
   return phub.gen_server.step(name, fn)
 end
+
+--- Sends an event to the actor's watchers: from a method with its commit, and from a task at once.
+---@param name string
+---@param data any  that can be written as JSON
+---@param options? phub.actor.emit_options
+function actor.emit(name, data, options) events.emit(name, data, options) end
 
 --- Starts Type.tasks[name](owner, ...) with the method's commit, and does not wait for it.
 ---@param name string

@@ -10,6 +10,7 @@
 --
 -- Subscribers of 0.3.0 have no number, and take every notice for `true`.
 local core = require "phub.core"
+local records = require "phub.once.records"
 
 local notices = {}
 
@@ -22,6 +23,7 @@ local MIN_GAP_MS, MAX_SKIPPED = 10, 2
 ---@field id string  actors with very long names may share a topic
 ---@field sender phub.pid
 ---@field packed string
+---@field incarnation? integer
 ---@field numbers table<phub.pid, integer|true>  by subscriber
 
 ---@param id string  of an actor
@@ -42,8 +44,10 @@ local function notice_with_state(instance)
   for _, number in next, numbers do
     if number ~= true then
       local packed = core.once_pack_state(instance.data)
-      if not packed or #packed > MAX_STATE_BYTES then return nil end
-      return { id = select(2, core.once_child()), sender = core.self(), packed = packed, numbers = numbers }
+      local incarnation = core.once_saved_record(core.self(), records.INCARNATION)
+      if not packed or #packed > MAX_STATE_BYTES or incarnation == false then return nil end
+      return { id = select(2, core.once_child()), sender = core.self(), packed = packed, incarnation = incarnation,
+        numbers = numbers }
     end
   end
 end

@@ -10,6 +10,7 @@ local metrics = require "phub.gateway.metrics"
 local node = require "phub.node"
 local notices = require "phub.actor.notices"
 local registry = require "phub.actor.registry"
+local Relay = require "phub.gateway.relay"
 local states = require "phub.actor.states"
 local turns = require "phub.gateway.turns"
 local view = require "phub.gateway.view"
@@ -29,6 +30,8 @@ local WEAK = { __mode = "v" }
 
 ---@class phub.gateway.snapshot
 ---@field state? table|false  false if the actor does not exist; nil once the snapshot has expired (see feed.refresh)
+---@field serial integer  grows with each change of the state
+---@field incarnation? integer
 ---@field watchers integer  how many the feed had
 ---@field events table<phub.gateway.event_format, phub.gateway.shared_events>
 
@@ -46,7 +49,11 @@ local WEAK = { __mode = "v" }
 ---@field package reads integer  that have begun
 ---@field package delivered integer  the value of `reads` for the last successful one
 ---@field package revision? string  of the last state that was delivered
----@field package announced? string  a packed state from a notice, which waits for the end of the pause
+---@field package incarnation? integer  of that state
+---@field package serial integer  of that state
+---@field package announced? phub.actor.notice  with a state, which waits for the end of the pause
+---@field package is_behind boolean  only a read makes sure that the state is as new as the events that have arrived
+---@field package relay? phub.gateway.relay  once a watcher has wanted events
 ---@field package paused_until number
 ---@field package due number  the time of the next read
 ---@field package failing_since? number
@@ -72,9 +79,10 @@ end
 --- An unchanged state goes only to new watchers. Otherwise each client that joins would cost a view for all the others.
 ---@param self phub.gateway.feed
 ---@param packed string|false
+---@param incarnation? integer
 ---@param began number
 ---@return phub.error?
-local function deliver(self, packed, began)
+local function deliver(self, packed, incarnation, began)
   local is_large = packed and #packed > LARGE_BYTES
   local state, err, revision
   if is_large then
@@ -83,8 +91,11 @@ local function deliver(self, packed, began)
     state, err, revision = view.decode(self.def, self.name, packed)
   end
   if err then return err end
-  local oldest = revision == self.revision and self.delivered or 0
-  local snapshot, updates = { state = state, watchers = self.count, events = {} }, 0
+  local is_same = revision == self.revision and incarnation == self.incarnation
+  local oldest, updates = is_same and self.delivered or 0, 0
+  self.serial = self.serial + (is_same and 0 or 1)
+  local snapshot =
+    { state = state, serial = self.serial, incarnation = incarnation, watchers = self.count, events = {} }
   for watcher, joined in next, self.watchers do
     if joined >= oldest and joined < self.reads then
       watcher:update(self, snapshot)
@@ -92,8 +103,13 @@ local function deliver(self, packed, began)
     end
   end
   if is_large and updates > 0 then expire_later(setmetatable({ snapshot }, WEAK)) end
-  self.revision, self.delivered = revision, self.reads
+  self.revision, self.incarnation, self.delivered = revision, incarnation, self.reads
   self.paused_until = began + math.max(PAUSE_MS, updates * WATCHER_MS)
+end
+
+---@param self phub.gateway.feed
+local function release_events(self)
+  if self.relay and not self.is_behind and not self.announced then self.relay:release(self.serial, self.incarnation) end
 end
 
 -- ---- the server of one feed, which has no coroutine while it is idle -----------------------------
@@ -111,13 +127,22 @@ local function read_within(self, ms)
   gen_server.timer("read", due - now)
 end
 
+--- Events wait until that read has succeeded.
+---@param self phub.gateway.feed
+local function catch_up(self)
+  self.is_behind = true
+  read_within(self, 0)
+end
+
 ---@param self phub.gateway.feed
 ---@return boolean  false if the feed gives up
 local function read(self)
   local began = core.now()
   self.reads, self.due, self.announced, self.paused_until = self.reads + 1, math.huge, nil, began + PAUSE_MS
   local packed, err = states.fetch(self.def, self.name, READ_MS)
-  err = err or deliver(self, packed or false, began)
+  err = err or deliver(self, packed or false, packed and core.state_incarnation(packed) or nil, began)
+  self.is_behind = err ~= nil
+  release_events(self)
   self.subscription:note_read(not err and packed or nil)
   self.failing_since = err and (self.failing_since or began)
   read_within(self, err and RETRY_MS or began < self.unsettled_until and SETTLE_MS or REFRESH_MS)
@@ -126,20 +151,35 @@ end
 
 ---@param self phub.gateway.feed
 local function deliver_announced(self)
-  local packed = self.announced
+  local notice = self.announced
   self.announced = nil
-  if packed and deliver(self, packed, core.now()) then read_within(self, 0) end
+  if notice and deliver(self, notice.packed, notice.incarnation, core.now()) then catch_up(self) end
+  release_events(self)
 end
 
 ---@param self phub.gateway.feed
 ---@param notice any
 local function handle_notice(self, notice)
   local packed, is_waiting = self.subscription:state_in(notice), self.announced ~= nil
-  if not packed then return read_within(self, 0) end
-  self.announced = packed
+  if not packed then return catch_up(self) end
+  self.announced = notice
   if is_waiting then return end
   local pause = self.paused_until - core.now()
   if pause > 0 then gen_server.timer("announced", pause) else deliver_announced(self) end
+end
+
+---@param self phub.gateway.feed
+---@param batch phub.actor.batch
+local function handle_batch(self, batch)
+  if batch.id ~= self.id or not self.relay then return end
+  if self.relay:receive(batch) then catch_up(self) else release_events(self) end
+end
+
+--- Notices and events may have been lost.
+---@param self phub.gateway.feed
+local function handle_gap(self)
+  if self.relay then self.relay:note_gap() end
+  catch_up(self)
 end
 
 ---@param id string
@@ -154,7 +194,11 @@ end
 ---@param self phub.gateway.feed
 ---@param message any
 function server.handle_info(self, message)
-  if message[1] == "topic" then return handle_notice(self, message[3]) end
+  if message[1] == "topic" then
+    local is_batch = type(message[3]) == "table" and message[3].events
+    return (is_batch and handle_batch or handle_notice)(self, message[3])
+  end
+  if message == "gap" or message[1] == "topic_missed" then return handle_gap(self) end
   if message[1] ~= "timer" then return read_within(self, 0) end
   if message[2] == "announced" then return deliver_announced(self) end
   if self.count > 0 and read(self) then return end
@@ -179,7 +223,7 @@ end
 local function on_node_change()
   for _, each in next, feeds do
     each.unsettled_until = core.now() + SETTLE_MS
-    wake(each)
+    if each.pid then core.send(each.pid, "gap") end
   end
 end
 
@@ -204,7 +248,7 @@ function feed.join(def, name, watcher)
   if not self then
     self = {
       id = id, quoted_path = assert(json.encode(def.name .. "/" .. name)), def = def, name = name,
-      reads = 0, delivered = 0, watchers = {}, count = 0,
+      reads = 0, delivered = 0, serial = 0, is_behind = true, watchers = {}, count = 0,
       paused_until = -math.huge, due = math.huge, unsettled_until = core.now() + SETTLE_MS,
     }
     assert(core.spawn(function()
@@ -215,6 +259,14 @@ function feed.join(def, name, watcher)
   feed.refresh(self, watcher)
   self.count = self.count + 1
   return self
+end
+
+--- Where the watchers that have joined get the actor's events.
+---@param self phub.gateway.feed
+---@return phub.gateway.relay
+function feed.relay(self)
+  self.relay = self.relay or Relay.new(self.quoted_path)
+  return self.relay
 end
 
 ---@param self phub.gateway.feed

@@ -8,6 +8,7 @@
 --   call.lua       a call; permission.lua asks `allow`, and backlog.lua counts calls that have timed out
 --   waits.lua      the calls in progress, of which a stop ends those to suspended actors
 --   view.lua       a view; watcher.lua and feed.lua keep it live, and read_slots.lua limits reads
+--   relay.lua      passes an actor's events from its feed to each watch.lua
 --   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"

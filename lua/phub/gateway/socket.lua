@@ -9,7 +9,7 @@ local REASONS = { [200] = "OK", [400] = "Bad Request", [413] = "Content Too Larg
 ---@field private raw table  the userdata of lua/src/gateway/detached.c
 ---@field private timeout number  for one write, in ms
 ---@field private on_close? fun(socket: phub.gateway.socket)  nil once the socket is closed
-local Socket = {}
+local Socket = { is_stream = true }
 Socket.__index = Socket
 
 ---@param raw table

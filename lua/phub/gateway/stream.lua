@@ -1,4 +1,4 @@
--- GET /_watch: live views as server-sent events. The request's process waits for the end of the stream.
+-- GET /_watch: live views and events as server-sent events. The request's process waits for the end of the stream.
 local core = require "phub.core"
 local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
@@ -22,9 +22,10 @@ end
 ---@param caller phub.gateway.caller
 ---@param actors { def: phub.actor.definition, name: string }[]
 ---@param heartbeat integer  ms
-local function serve(socket, caller, actors, heartbeat)
+---@param has_events boolean
+local function serve(socket, caller, actors, heartbeat, has_events)
   local watcher <close> = Watcher.new(caller, socket, format)
-  for _, actor in ipairs(actors) do watcher:watch(actor.def, actor.name) end
+  for _, actor in ipairs(actors) do watcher:watch(actor.def, actor.name, has_events) end
   while true do
     local left = watcher.expires - core.wall()
     if left <= 0 or not socket:stays_open(math.min(left, heartbeat)) then return end
@@ -51,6 +52,7 @@ return function(request)
   local refusal = Watcher.admit(caller.lease, #actors)
   if refusal then return response.failure(refusal) end
   local is_fast = (request.query.heartbeat or {})[1] == "fast"
-  local function stream(socket) serve(socket, caller, actors, is_fast and FAST_HEARTBEAT_MS or HEARTBEAT_MS) end
+  local heartbeat, has_events = is_fast and FAST_HEARTBEAT_MS or HEARTBEAT_MS, (request.query.events or {})[1] == "1"
+  local function stream(socket) serve(socket, caller, actors, heartbeat, has_events) end
   return { status = 200, headers = is_fast and FAST_HEADERS or HEADERS, body = "", stream = stream }
 end

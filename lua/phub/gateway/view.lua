@@ -91,6 +91,7 @@ end
 ---@class phub.gateway.event
 ---@field text string
 ---@field fingerprint integer
+---@field is_visible boolean  the view is neither null nor a failure
 
 --- The events of one snapshot in one format. They are weak, so only the watchers that are still writing keep them.
 ---@class phub.gateway.shared_events
@@ -103,9 +104,9 @@ end
 ---@param format phub.gateway.event_format
 ---@return phub.gateway.event
 local function new_event(source, text, format)
-  local member = text and ',"view":' or ',"error":'
+  local member, is_visible = text and ',"view":' or ',"error":', text ~= nil and text ~= "null"
   text = format('{"actor":' .. source.quoted_path .. member .. (text or FAILED_JSON) .. "}", not text)
-  return { text = text, fingerprint = core.fingerprint(text, SEED) }
+  return { text = text, fingerprint = core.fingerprint(text, SEED), is_visible = is_visible }
 end
 
 ---@param fn function

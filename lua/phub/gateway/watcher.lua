@@ -1,4 +1,4 @@
--- Writes the views of some actors to one client, whatever the transport.
+-- Writes the views and events of some actors to one client, whatever the transport.
 --
 -- A watcher keeps the latest unsent state of each actor, so a slow client skips states instead of building a queue. Of a
 -- view that it has sent, it keeps only a fingerprint. An idle watcher has no process: a shared writer serves the watchers
@@ -7,30 +7,36 @@ local core = require "phub.core"
 local feed = require "phub.gateway.feed"
 local metrics = require "phub.gateway.metrics"
 local reclaim = require "phub.gateway.reclaim"
+local registry = require "phub.actor.registry"
 local turns = require "phub.gateway.turns"
 local view = require "phub.gateway.view"
+local Watch = require "phub.gateway.watch"
 
 local JOIN_MS = 0.2      -- about what a new feed and its first read cost
 local BATCH = 64         -- watchers that a writer serves before other processes run
 local SMALL_BYTES = 4096 -- such an event needs no budget, since a watcher writes one at a time
 local ROOM_POLL_MS = 100 -- while the user's unsent bytes are beyond their budget
+local MAX_EVENT_BYTES = 1 << 20 -- in the queues of one watcher
+local BURST = 64         -- writes of events before other processes run
 
 ---@class phub.gateway.sink  the transport of a watcher
 ---@field write fun(self: phub.gateway.sink, text: string): boolean  may wait; false if the client is gone or too slow
 ---@field close fun(self: phub.gateway.sink)  makes the owner of the watcher close it
+---@field is_stream? boolean  one write may hold several messages
 
----@class phub.gateway.watcher : phub.gateway.feed_reader  is ended by <close>
+---@class phub.gateway.watcher  is ended by <close>
 ---@field private sink phub.gateway.sink
 ---@field private format phub.gateway.event_format
 ---@field private user phub.gateway.user?
+---@field sub? string  of the user
 ---@field private lease phub.gateway.lease
 ---@field private account phub.gateway.account
 ---@field private expects_large boolean  the last view was large, so the next is not rendered while there is no room
 ---@field expires number  ms since 1970
 ---@field private state "idle"|"queued"|"writing"|"closed"
----@field private sent table<phub.gateway.feed, integer|false>  the fingerprint of the last event of each watched actor
----@field private unsent table<phub.gateway.feed, phub.gateway.snapshot|false>
----@field private order phub.gateway.feed[]  the actors with an unsent state, oldest first, so that a busy actor starves no other
+---@field private watches table<string, phub.gateway.watch>  by the actor's id
+---@field private order phub.gateway.watch[]  those with something to write, oldest first, so that a busy actor starves no other
+---@field private event_bytes integer  of the events that are queued or being written
 ---@field private signal? string  is written before the next view
 local Watcher = {}
 Watcher.__index = Watcher
@@ -64,41 +70,79 @@ function Watcher:write_large(text)
 end
 
 ---@private
----@param source phub.gateway.feed
----@param snapshot phub.gateway.snapshot
+---@param parcel phub.gateway.parcel
+---@return string[]
+function Watcher:texts_of(parcel)
+  local format, texts = self.format, {}
+  for i, object in ipairs(parcel.objects) do texts[i] = format(object, false) end
+  parcel.texts[format] = self.sink.is_stream and { table.concat(texts) } or texts
+  return parcel.texts[format]
+end
+
+---@private
+---@param watch phub.gateway.watch
 ---@return boolean
-function Watcher:write_view(source, snapshot)
-  local event = self:render(source, snapshot)
-  if self.state == "closed" then return false end
-  if not event then
-    core.sleep(ROOM_POLL_MS)
-    return true
+function Watcher:write_events(watch)
+  local writes = 0
+  while writes < BURST and watch:has_events() do
+    local parcel, is_visible = watch:take_events()
+    for _, text in ipairs(is_visible and (parcel.texts[self.format] or self:texts_of(parcel)) or {}) do
+      if watch.is_over then break end
+      if core.wall() >= self.expires or not self.sink:write(text) then return false end
+      writes = writes + 1
+      if writes % BURST == 0 then core.sleep(0) end
+    end
+    self:count_events(-parcel.bytes)
   end
-  local order, unsent, sent = self.order, self.unsent, self.sent
-  table.remove(order, 1)
-  if unsent[source] == snapshot then unsent[source] = false else order[#order + 1] = source end
-  if event.fingerprint == sent[source] then return true end
-  sent[source] = event.fingerprint
+  return true
+end
+
+---@private
+---@param watch phub.gateway.watch
+---@param event phub.gateway.event
+---@return boolean
+function Watcher:write_view(watch, event)
+  if event.fingerprint == watch.fingerprint then return true end
+  watch.fingerprint = event.fingerprint
   if core.wall() >= self.expires then return false end
   if self.expects_large then return self:write_large(event.text) end
   return self.sink:write(event.text)
+end
+
+--- Writes the view and some events of the first watch in the order.
+---@private
+---@param watch phub.gateway.watch
+---@return boolean
+function Watcher:write_first(watch)
+  local snapshot = watch.unsent
+  local event = snapshot and self:render(watch.source, snapshot)
+  if watch.is_over then return true end
+  if snapshot and not event then
+    core.sleep(ROOM_POLL_MS)
+    return true
+  end
+  table.remove(self.order, 1)
+  watch.is_due = nil
+  if snapshot and event then watch:note_rendered(snapshot, event.is_visible) end
+  if event and not self:write_view(watch, event) or not self:write_events(watch) then return false end
+  if watch.unsent or watch:has_events() then self:note_due(watch) end
+  return true
 end
 
 ---@private
 ---@return boolean  false if the watcher has to end
 function Watcher:write_all()
   while self.state == "writing" do
-    local signal, source = self.signal, self.order[1]
-    local snapshot = self.unsent[source]
+    local signal, watch = self.signal, self.order[1]
     if signal then
       self.signal = nil
       if not self.sink:write(signal) then return false end
-    elseif not source then
+    elseif not watch then
       return true
-    elseif snapshot and snapshot.state ~= nil then
-      if not self:write_view(source, snapshot) then return false end
+    elseif not watch.unsent or watch.unsent.state ~= nil then
+      if not self:write_first(watch) then return false end
     elseif self.account:is_within_budget "unsent_bytes" then
-      feed.refresh(source, self)
+      feed.refresh(watch.source, watch)
       return true
     else
       core.sleep(ROOM_POLL_MS)
@@ -152,14 +196,28 @@ function Watcher:schedule()
   if self.state == "queued" and not has_spare_writer then spawn_writer() end
 end
 
--- ---- for feeds -----------------------------------------------------------------------------------
+-- ---- for watches ---------------------------------------------------------------------------------
 
----@param source phub.gateway.feed
----@param snapshot phub.gateway.snapshot
-function Watcher:update(source, snapshot)
-  if not self.unsent[source] then self.order[#self.order + 1] = source end
-  self.unsent[source] = snapshot
+---@param watch phub.gateway.watch  that has something to write
+function Watcher:note_due(watch)
+  if not watch.is_due then watch.is_due, self.order[#self.order + 1] = true, watch end
   self:schedule()
+end
+
+---@param bytes integer  of further events
+---@return boolean
+function Watcher:has_room_for(bytes)
+  local total = self.event_bytes + bytes
+  return total <= SMALL_BYTES or total <= MAX_EVENT_BYTES and self.account:is_within_budget "unsent_bytes"
+end
+
+--- Counts queued events. A negative amount releases them.
+---@param bytes integer
+function Watcher:count_events(bytes)
+  local before = self.event_bytes
+  self.event_bytes = before + bytes
+  local charge = math.max(before + bytes, SMALL_BYTES) - math.max(before, SMALL_BYTES)
+  if charge ~= 0 and self.state ~= "closed" then self.lease:add("unsent_bytes", charge) end
 end
 
 function Watcher:close() self.sink:close() end
@@ -184,18 +242,46 @@ function Watcher.new(caller, sink, format)
   local user, lease = caller.user, caller.lease:fork()
   local self = setmetatable({
     sink = sink, format = format, user = user, expires = (user and user.exp or math.huge) * 1000.0, state = "idle",
-    sent = {}, unsent = {}, order = {}, lease = lease, account = lease.account, expects_large = false,
+    sub = user and user.sub, watches = {}, order = {}, event_bytes = 0, lease = lease, account = lease.account,
+    expects_large = false,
   }, Watcher)
   self.lease:add("streams", 1)
   metrics.streams = metrics.streams + 1
   return self
 end
 
+--- Does nothing if the actor is watched already.
 ---@param def phub.actor.definition
----@param name string  of an actor that the user may view, and that this watcher does not watch yet
-function Watcher:watch(def, name)
-  self.sent[feed.join(def, name, self)] = false
+---@param name string  of an actor that the user may view
+---@param has_events? boolean
+function Watcher:watch(def, name, has_events)
+  local id = registry.id(def, name)
+  if self.watches[id] then return end
+  self.watches[id] = Watch.new(self, def, name, has_events)
   self.lease:add("watches", 1)
+end
+
+--- No further message of the actor is begun.
+---@param def phub.actor.definition
+---@param name string
+function Watcher:unwatch(def, name)
+  local id, order = registry.id(def, name), self.order
+  local watch = self.watches[id]
+  if not watch then return end
+  self.watches[id] = nil
+  self.lease:add("watches", -1)
+  watch:leave()
+  for i = #order, 1, -1 do
+    if order[i] == watch then table.remove(order, i) end
+  end
+  if order[1] then self:schedule() end -- the others may have waited behind that watch
+end
+
+--- Takes the claims of a renewed token, and renders all views again.
+---@param user phub.gateway.user  with the same `sub`
+function Watcher:set_user(user)
+  self.user, self.expires = user, (user.exp or math.huge) * 1000.0
+  for _, watch in pairs(self.watches) do watch:renew() end
 end
 
 --- Writes a text between two views, instead of an earlier one that is still waiting.
@@ -208,7 +294,7 @@ end
 function Watcher:__close()
   self.state, metrics.streams = "closed", metrics.streams - 1
   self.lease:close()
-  for source in pairs(self.sent) do feed.leave(source, self) end
+  for _, watch in pairs(self.watches) do watch:leave() end
 end
 
 return Watcher

@@ -50,7 +50,8 @@ local function restored_state(self, run)
 end
 
 local function affects_others(self, run)
-  return run.has_spawned or run.casts[1] or run.held[1] or run.replies[1] or journal.has_effect(self)
+  local has_sends = run.casts[1] or run.held[1] or run.after_commit
+  return run.has_spawned or has_sends or run.replies[1] or journal.has_effect(self)
 end
 
 -- True if the callback has changed nothing, so that a repetition of its message may simply run again.
@@ -180,6 +181,7 @@ local function commit(self, run, result)
   for i = 1, #run.held do send_held(self, run.held[i]) end
   if not terminate then
     if result.changed then ending.report_change(self) end
+    if run.after_commit then send_held(self, run.after_commit) end
     return result.stopping and core.stopping(result.reason)
   end
   terminate()

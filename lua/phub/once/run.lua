@@ -44,6 +44,7 @@ local runs = {}
 ---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]  to earlier calls
 ---@field casts { number?: integer, message: phub.once.message }[]  that are not in the outbox; sends have no number
 ---@field held function[]  other sends, for after the commit
+---@field after_commit? function  a send that follows the module's state_changed, unless the state ends
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field answers? table<string, integer>  how often each request inside a step has been answered
 ---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass

@@ -107,6 +107,15 @@ function waits.run_task(fn, ...)
   return xpcall(fn, note_traceback, ...)
 end
 
+--- True while the callback repeats what an earlier attempt has certainly done, because a later entry or sleep is recorded.
+---@return boolean
+function waits.is_retracing()
+  local self, run = current()
+  if run.rehearses or run.phase == "rereading" or journal.is_replaying(self, run) then return true end
+  local last = notes.get(run, "sleep")
+  return last ~= nil and last.number > (run.sleeps or 0)
+end
+
 --- The callback has learnt of its cancel from the outcome of a call, which counts as its interruption.
 function waits.note_cancel() select(2, current()).interruption = nil end
 

@@ -95,6 +95,18 @@ function Node:request(request)
   return self:run(function(given) return require "phub.testing.gateway".answer(given) end, request)
 end
 
+--- Watches an actor through the node's gateway, with its events.
+---@param options phub.testing.watch_options
+---@return phub.testing.watch?
+---@return phub.testing.gateway_response? refusal
+function Node:watch(options)
+  if type(options) ~= "table" then schema.argerror(1, "watch", "table", options) end
+  local problem = require "phub.testing.watch".check(options)
+  if problem then error(("bad argument #1 to 'watch' (%s)"):format(problem), 2) end
+  check_up(self, "watch")
+  return require "phub.testing.watch".new(self, options)
+end
+
 --- As kill -9: nothing is sent or saved any more.
 function Node:kill()
   check_up(self, "kill")

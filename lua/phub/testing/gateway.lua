@@ -101,9 +101,12 @@ local function response_of(reply)
   return { status = reply.status, headers = headers, body = reply.body, json = is_json and json.decode(reply.body) }
 end
 
+gateway.escape, gateway.response_of = escape, response_of
+
 ---@param given phub.testing.gateway_request
----@return phub.testing.gateway_response
-function gateway.answer(given)
+---@return phub.gateway.response
+---@return phub.gateway.lease?  of the request
+function gateway.route(given)
   config = config or configure()
   local body, content_type = body_of(given)
   local headers = {
@@ -115,7 +118,14 @@ function gateway.answer(given)
     headers = headers, body = body or "", address = given.address or "127.0.0.1", type_label = "", method_label = "",
   }
   local reply = require "phub.gateway.router"(request, config)
-  if request.lease then request.lease:close() end
+  return reply, request.lease
+end
+
+---@param given phub.testing.gateway_request
+---@return phub.testing.gateway_response
+function gateway.answer(given)
+  local reply, lease = gateway.route(given)
+  if lease then lease:close() end
   if reply.stream or reply.file then error("node:request serves neither streams nor files", 0) end
   return response_of(reply)
 end

@@ -7,7 +7,7 @@
 #include "hubs/hubs.h"
 #include "hubs/once.h"
 
-enum { SUMMARY = 'W', ROW = 'w', STRING_KEY = 's', INTEGER_BYTES = 8 };
+enum { INCARNATION = 'I', SUMMARY = 'W', ROW = 'w', STRING_KEY = 's', INTEGER_BYTES = 8 };
 
 /* ---- Order */
 
@@ -129,11 +129,15 @@ static int kind_of(const ph_named *x) {
   return *(const char *)x->name.p;
 }
 
-ph_key lph_rows_summary(ph_key saved) {
+static ph_key find_record(ph_key saved, int kind) {
   ph_reader r = records_of(saved);
   for (ph_named x; next_record(&r, &x);)
-    if (kind_of(&x) == SUMMARY) return x.value;
+    if (kind_of(&x) == kind) return x.value;
   return (ph_key){0};
+}
+
+ph_key lph_rows_summary(ph_key saved) {
+  return find_record(saved, SUMMARY);
 }
 
 static int push_value(lua_State *L, ph_key packed) {
@@ -160,6 +164,15 @@ int lph_rows_unpack(lua_State *L, ph_key saved) {
   return err;
 }
 
+/* state_incarnation(packed) -> the actor's incarnation; nothing if it has none */
+static int state_incarnation(lua_State *L) {
+  ph_key saved;
+  saved.p = luaL_checklstring(L, 1, &saved.n);
+  ph_key value = find_record(saved, INCARNATION);
+  int err = value.n ? push_value(L, value) : 0;
+  return err ? lph_raise(L, err, NULL) : value.n != 0;
+}
+
 /* row_names(pid) -> the names of the records of all saved rows */
 static int row_names(lua_State *L) {
   ph_index_iter it = {0};
@@ -172,7 +185,8 @@ static int row_names(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {{"once_row_keys", row_keys},
+static const luaL_Reg functions[] = {{"state_incarnation", state_incarnation},
+                                     {"once_row_keys", row_keys},
                                      {"once_row_names", row_names},
                                      {"row_key_is_less", row_key_is_less},
                                      {NULL, NULL}};

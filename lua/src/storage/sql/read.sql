@@ -46,7 +46,9 @@ begin
         kind := 2; x := null; y := null; z := null; a := saved; b := null;
         return next;
         loaded := loaded + length(saved);
-        if ms[i] <> 1 then -- the summary of an actor's rows
+        if ms[i] <> 1 then -- an actor's incarnation, and the summary of its rows
+          return query select op, 3::bigint, x, y, z, key, value from phub.record
+            where hub = h and id = ids[i] and digest = sha256('\xc40149');
           return query select op, 3::bigint, x, y, z, key, value from phub.record
             where hub = h and id = ids[i] and digest = sha256('\xc40157');
         end if;
