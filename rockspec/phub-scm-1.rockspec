@@ -14,8 +14,8 @@ description = {
   detailed = [[
     phub runs child processes on the nodes of a cluster: each child has its place, every node
     knows where everything runs, and a node that joins, leaves or dies moves only what must move.
-    Needs the libraries jansson, libcurl, libmicrohttpd, libpq, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and xxHash
-    with their headers. Once phub is built, the first four are loaded only by programs that use them.
+    Needs the libraries jansson, libcurl, libmicrohttpd, libpq, wslay, libuv, mimalloc, msgpack-c, OpenSSL, SQLite and
+    xxHash with their headers. Once phub is built, the first five are loaded only by programs that use them.
     Schedules with a time zone load GLib, and read tzdata.]],
   license = "MIT",
 }
@@ -35,6 +35,7 @@ external_dependencies = {
   OPENSSL = { header = "openssl/ssl.h" },
   SQLITE = { header = "sqlite3.h" },
   UV = { header = "uv.h" },
+  WSLAY = { header = "wslay/wslay.h" },
   XXHASH = { header = "xxhash.h" },
 }
 build = {

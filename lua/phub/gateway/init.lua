@@ -4,6 +4,7 @@
 --   server.lua     connections, and a process for each request
 --   router.lua     parses the URL (input.lua), authenticates (access.lua, token.lua, oidc/), and chooses one of
 --                  endpoints.lua, stream.lua, lists.lua, openapi.lua, static.lua and the program's routes (route/)
+--   websocket/     calls and views as the messages of a WebSocket
 -- The modules that serve any transport, and report failures as the values of failure.lua:
 --   call.lua       a call; permission.lua asks `allow`, and backlog.lua counts calls that have timed out
 --   waits.lua      the calls in progress, of which a stop ends those to suspended actors

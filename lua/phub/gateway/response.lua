@@ -57,6 +57,15 @@ function response.failure(failed)
   return reply
 end
 
+--- Puts the text of the application's error into the body, for development.
+---@param reply phub.gateway.response
+---@return phub.gateway.response
+function response.with_cause(reply)
+  local failed = reply.failure
+  if failed and failed.cause ~= nil then reply.body = response.failure(failure.reveal(failed)).body end
+  return reply
+end
+
 ---@param status integer
 ---@param code string
 ---@param message string

@@ -1,9 +1,9 @@
 -- Finds the handler of a request. Only preflights, the JavaScript client, static files and routes need no token.
+-- A WebSocket sends its token later.
 local access = require "phub.gateway.access"
 local call = require "phub.gateway.call"
 local endpoints = require "phub.gateway.endpoints"
 local handler = require "phub.gateway.route.handler"
-local failure = require "phub.gateway.failure"
 local input = require "phub.gateway.input"
 local lists = require "phub.gateway.lists"
 local patterns = require "phub.gateway.route.patterns"
@@ -22,6 +22,7 @@ local static = require "phub.gateway.static"
 ---@type table<string, phub.gateway.endpoint>
 local BUILT_IN = {
   ["_watch"] = { method = "GET", segments = 1, handle = require "phub.gateway.stream", reads_url_token = true },
+  ["_socket"] = { method = "GET", segments = 1, handle = require "phub.gateway.websocket", is_open = true },
   ["_list"] = { method = "GET", segments = 3, handle = lists.get },
   ["_find"] = { method = "POST", segments = 2, handle = lists.find },
   ["_openapi"] = { method = "GET", segments = 1, handle = require "phub.gateway.openapi" },
@@ -34,6 +35,8 @@ local OF_ACTORS = {
   [2] = { method = "GET", segments = 2, handle = endpoints.view },
   [3] = { method = "POST", segments = 3, handle = endpoints.call },
 }
+
+local STREAMS = { ["_watch"] = true, ["_socket"] = true } -- have no HEAD
 
 local READ = { method = "GET", segments = 3, handle = endpoints.read }
 
@@ -82,7 +85,7 @@ end
 local function dispatch(request, config, path)
   local def = registry.get(path[1])
   local endpoint = def and OF_ACTORS[#path] or BUILT_IN[path[1]]
-  local method = request.method == "HEAD" and path[1] ~= "_watch" and "GET" or request.method
+  local method = request.method == "HEAD" and not STREAMS[path[1]] and "GET" or request.method
   local is_reader = def and #path == 3 and call.is_public(def, path[3]) and call.is_reader(def, path[3])
   if is_reader and method == "GET" then endpoint = READ end
   local reply = not (def or endpoint) and serve_other_path(request, config, path)
@@ -98,7 +101,7 @@ local function dispatch(request, config, path)
   end
   if endpoint.method ~= method then
     if is_reader then return response.wrong_method "GET, HEAD, POST" end
-    return response.wrong_method(endpoint.method == "GET" and path[1] ~= "_watch" and "GET, HEAD" or endpoint.method)
+    return response.wrong_method(endpoint.method == "GET" and not STREAMS[path[1]] and "GET, HEAD" or endpoint.method)
   end
   if not endpoint.is_open then
     request.lease = config.budgets:lease(request.user and request.user.sub)
@@ -107,14 +110,6 @@ local function dispatch(request, config, path)
   end
   if def then return endpoint.handle(request, config, def, path[2], path[3]) end
   return endpoint.handle(request, config, table.unpack(path, 2))
-end
-
----@param reply phub.gateway.response
----@return phub.gateway.response
-local function with_cause(reply)
-  local failed = reply.failure
-  if failed and failed.cause ~= nil then reply.body = response.failure(failure.reveal(failed)).body end
-  return reply
 end
 
 ---@param request phub.gateway.request
@@ -129,7 +124,7 @@ return function(request, config)
   if path and query then
     request.query = query
     local reply = dispatch(request, config, path)
-    return config.is_dev and with_cause(reply) or reply
+    return config.is_dev and response.with_cause(reply) or reply
   end
   if request.method == "OPTIONS" and not (path and patterns.methods_of(path)) then return PREFLIGHT end
   return response.bad_request "the URL must be a path in percent-encoded UTF-8"

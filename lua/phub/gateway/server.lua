@@ -204,13 +204,16 @@ function Server:drain()
   self.state = "draining"
   self.httpd:drain()
   core.fd_closed(self.listener)
-  for socket in pairs(self.sockets) do socket:close() end
+  for socket in pairs(self.sockets) do
+    if socket.drainer then socket.drainer:drain() else socket:close() end
+  end
 end
 
 function Server:close()
   if self.state == "closed" then return end
   self:drain()
   self.state = "closed"
+  for socket in pairs(self.sockets) do socket:close() end
   self.httpd:close()
   core.fd_closed(self.events)
 end
@@ -224,7 +227,8 @@ function Server:stop(grace)
   while self.state == "draining" and core.now() < deadline do
     self:turn()
     local connections, exchanges = self.httpd:load()
-    if connections == 0 or exchanges == 0 and core.now() >= idle_until then break end
+    local is_idle = connections == 0 or exchanges == 0 and core.now() >= idle_until
+    if is_idle and self.socket_count == 0 then break end
     core.sleep(POLL_MS)
   end
   self:close()

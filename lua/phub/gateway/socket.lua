@@ -3,10 +3,14 @@
 local core = require "phub.core"
 
 local LINGER_MS = 2000
-local REASONS = { [200] = "OK", [400] = "Bad Request", [413] = "Content Too Large", [503] = "Service Unavailable" }
+local REASONS = {
+  [101] = "Switching Protocols", [200] = "OK", [400] = "Bad Request", [413] = "Content Too Large",
+  [503] = "Service Unavailable",
+}
 
 ---@class phub.gateway.socket : phub.gateway.sink
----@field private raw table  the userdata of lua/src/gateway/detached.c
+---@field drainer? { drain: fun(self: any) }  ends the connection when the gateway stops, instead of `close`
+---@field raw table  the userdata of lua/src/gateway/detached.c
 ---@field private timeout number  for one write, in ms
 ---@field private on_close? fun(socket: phub.gateway.socket)  nil once the socket is closed
 local Socket = { is_stream = true }
@@ -55,7 +59,8 @@ end
 ---@param reply phub.gateway.response
 ---@return boolean
 function Socket:respond(reply)
-  local lines = { ("HTTP/1.1 %d %s"):format(reply.status, REASONS[reply.status]), "Connection: close" }
+  local lines = { ("HTTP/1.1 %d %s"):format(reply.status, REASONS[reply.status]) }
+  lines[2] = reply.status == 101 and "Connection: Upgrade" or "Connection: close"
   for name, value in pairs(reply.headers) do lines[#lines + 1] = name .. ": " .. value end
   if not reply.stream then lines[#lines + 1] = "Content-Length: " .. #reply.body end
   return self:write(table.concat(lines, "\r\n") .. "\r\n\r\n" .. reply.body)

@@ -1,0 +1,183 @@
+-- The calls of one socket, and its requests for single views. Those to one actor wait in a lane, which one process works
+-- off. Each holds a lease like an HTTP request from its arrival on, and runs even if the socket has closed meanwhile.
+local call = require "phub.gateway.call"
+local core = require "phub.core"
+local failure = require "phub.gateway.failure"
+local message = require "phub.gateway.websocket.message"
+local metrics = require "phub.gateway.metrics"
+local registry = require "phub.actor.registry"
+local response = require "phub.gateway.response"
+local turns = require "phub.gateway.turns"
+local view = require "phub.gateway.view"
+local codes = require "phub.gateway.websocket.frames".codes
+
+local GROUPS = 64 -- of actors, which bounds the memory for `after`. Actors of one group can cause each other a needless 503
+local SMALL_BYTES = 512
+local SEED = core.once_random()
+local STOPPING = failure.busy "the gateway is stopping"
+local OVERTAKES = failure.busy "the call named by `after` has no outcome, and this attempt did not run"
+local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long, and this attempt did not run")
+
+---@class phub.gateway.socket_call : phub.gateway.caller, phub.gateway.call
+---@field id? integer
+---@field after? integer
+---@field path string  TYPE/NAME
+---@field is_view boolean
+---@field began number
+---@field next? phub.gateway.socket_call  in its lane
+
+---@class phub.gateway.socket_calls
+---@field private connection phub.gateway.connection
+---@field private config phub.gateway.config
+---@field private lanes table<string, phub.gateway.socket_call>  the last call of each, by the actor's path
+---@field private undecided table<integer, integer>  by group: the highest id that has got 503 or 504
+---@field private is_draining? boolean
+local Calls = {}
+Calls.__index = Calls
+
+---@param connection phub.gateway.connection
+---@param config phub.gateway.config
+---@return phub.gateway.socket_calls
+function Calls.new(connection, config)
+  return setmetatable({ connection = connection, config = config, lanes = {}, undecided = {} }, Calls)
+end
+
+---@param path string
+---@return integer
+local function group_of(path) return core.fingerprint(path, SEED) % GROUPS end
+
+--- Puts the body of an HTTP response into a message.
+---@param head string  the members before the status, each with a comma
+---@param reply phub.gateway.response
+---@return string
+function Calls.message_of(head, reply)
+  if reply.status == 200 then return "{" .. head .. '"result":' .. reply.body:sub(1, -2) .. "}" end
+  return "{" .. head .. '"status":' .. reply.status .. "," .. reply.body:sub(2, -2)
+end
+
+---@private
+---@param job phub.gateway.socket_call
+---@param result any  JSON for a view
+---@param failed? phub.gateway.failure
+function Calls:answer(job, result, failed)
+  local def, id, status = job.def, job.id, failed and failed.status or 200
+  if id then
+    local reply = failed and response.failure(failed) or (job.is_view and response.json_text or response.json)(result)
+    if self.config.is_dev then reply = response.with_cause(reply) end
+    status = reply.status
+    if status == 503 or status == 504 then
+      local group = group_of(job.path)
+      self.undecided[group] = math.max(self.undecided[group] or 0, id)
+    end
+    self.connection:send(Calls.message_of('"id":' .. id .. ",", reply))
+  end
+  local label = def and (job.is_view and "view" or call.is_public(def, job.method) and job.method)
+  metrics.count(def and def.name or "", label or "", status, core.now() - job.began)
+end
+
+---@private
+---@param job phub.gateway.socket_call
+---@return any, phub.gateway.failure?
+function Calls:run(job)
+  if job.after and job.after <= (self.undecided[group_of(job.path)] or -1) then return nil, OVERTAKES end
+  local timeout = job.began + self.config.timeout - core.now()
+  local denial = timeout <= 0 and TOO_LATE or job.lease.account:check("unsent_bytes", 0)
+  if denial then return nil, denial end
+  if job.is_view then return view.get(job, timeout, job.def, job.name) end
+  return call.run(job, timeout, job)
+end
+
+---@private
+function Calls:close_if_drained()
+  if self.is_draining and not next(self.lanes) then self.connection:close(codes.GOING_AWAY, STOPPING.error.message) end
+end
+
+-- A process that ends before its lane is empty leaves outcomes unknown, which only a closed socket tells the client.
+local Lane = {}
+function Lane:__close() self.calls:end_lane(self.path, self.job) end
+
+---@package
+---@param path string
+---@param job? phub.gateway.socket_call  the first that has no answer
+function Calls:end_lane(path, job)
+  self.lanes[path] = nil
+  local code = self.is_draining and codes.GOING_AWAY or codes.INTERNAL_ERROR
+  if job then self.connection:close(code, "the outcome of a call is unknown") end
+  while job do
+    job.lease:close()
+    job = job.next
+  end
+  self:close_if_drained()
+end
+
+---@private
+---@param lane { job: phub.gateway.socket_call? }
+function Calls:work_off(lane)
+  local _ <close> = lane
+  while lane.job do
+    local job = lane.job --[[@as phub.gateway.socket_call]]
+    turns.run(job.lease.account, self.answer, self, job, self:run(job))
+    lane.job = job.next
+    job.lease:close()
+  end
+end
+
+--- `allow` may change the claims, and over HTTP each request has its own.
+---@param user? phub.gateway.user
+---@return phub.gateway.user?
+function Calls.copy_of(user)
+  if not user then return nil end
+  local copy = {}
+  for name, value in next, user do copy[name] = value end
+  return setmetatable(copy, getmetatable(user))
+end
+
+--- Decoded arguments can take 32 times the memory of their text, so a large call that has to wait keeps only the text.
+---@param given phub.gateway.message
+---@param text string
+---@param has_to_wait boolean
+---@return fun(text: string): table
+local function decoder_for(given, text, has_to_wait)
+  if has_to_wait and #text > SMALL_BYTES then return message.arguments end
+  local args = given.args or {}
+  return function() return args end
+end
+
+--- Does not wait.
+---@param given phub.gateway.message  with `call` or `view`
+---@param text string  its source
+---@param user? phub.gateway.user
+---@param lease phub.gateway.lease  of the socket
+function Calls:add(given, text, user, lease)
+  local path, method = given.view, nil
+  if not path then path, method = given.call:match "^(.*)/(.*)$" end
+  local type_name, name = (path or ""):match "^([^/]*)/(.*)$"
+  local last = self.lanes[path]
+  local job = {
+    id = given.id, after = given.after, path = path or "", is_view = given.view ~= nil, began = core.now(),
+    user = Calls.copy_of(user), lease = lease:fork(), def = type_name and registry.get(type_name), name = name,
+    method = method, body = text, decode = decoder_for(given, text, last ~= nil), key = given.key,
+    key_seconds = given.key_lifetime,
+  }
+  local denial = not job.def and failure.not_found "there is no such path or actor type; see /_openapi"
+    or self.is_draining and STOPPING or job.lease:admit(#text)
+  if denial then
+    job.lease:close()
+    return self:answer(job, nil, denial)
+  end
+  self.lanes[job.path] = job
+  if last then
+    last.next = job
+    return
+  end
+  local lane = setmetatable({ calls = self, path = job.path, job = job }, Lane)
+  if not core.spawn(function() self:work_off(lane) end) then self:end_lane(job.path, job) end
+end
+
+--- Refuses further calls, and closes the socket when the others have been answered.
+function Calls:drain()
+  self.is_draining = true
+  self:close_if_drained()
+end
+
+return Calls

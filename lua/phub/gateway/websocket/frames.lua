@@ -1,0 +1,95 @@
+-- WebSocket frames (RFC 6455, 5): makes the server's, and joins the pieces of a client's, which wslay has parsed.
+local frames = { TEXT = 1, CLOSE = 8, PING = 9, PONG = 10 }
+
+local CONTINUATION, TEXT, BINARY, CLOSE, PONG = 0, frames.TEXT, 2, frames.CLOSE, frames.PONG
+local FIN = 0x80
+local MAX_REASON = 123
+local PIECE_BYTES = 64 -- the memory of a piece, without its text
+
+---@enum phub.gateway.close_code
+frames.codes = {
+  GOING_AWAY = 1001, PROTOCOL_ERROR = 1002, UNSUPPORTED_DATA = 1003, INVALID_TEXT = 1007, TOO_LARGE = 1009,
+  INTERNAL_ERROR = 1011, TRY_AGAIN = 1013, UNAUTHORIZED = 4401, TOO_SLOW = 4408,
+}
+local codes = frames.codes
+
+---@param opcode integer
+---@param payload string
+---@return string
+function frames.new(opcode, payload)
+  if #payload < 126 then return string.char(FIN | opcode, #payload) .. payload end
+  if #payload < 1 << 16 then return (">BBI2"):pack(FIN | opcode, 126, #payload) .. payload end
+  return (">BBI8"):pack(FIN | opcode, 127, #payload) .. payload
+end
+
+---@param text string
+---@return string
+function frames.text(text) return frames.new(TEXT, text) end
+
+---@param code? integer
+---@param reason? string  ASCII
+---@return string
+function frames.close(code, reason)
+  return frames.new(CLOSE, code and (">I2"):pack(code) .. (reason or ""):sub(1, MAX_REASON) or "")
+end
+
+--- The code with which a client's close frame is answered.
+---@param payload string
+---@return integer?
+function frames.closing_code(payload)
+  if payload == "" then return nil end
+  local code = #payload >= 2 and (">I2"):unpack(payload) or 0
+  local is_valid = code >= 1000 and code <= 1003 or code >= 1007 and code <= 1014 or code >= 3000 and code <= 4999
+  if not is_valid then return codes.PROTOCOL_ERROR end
+  return utf8.len(payload, 3) and code or codes.INVALID_TEXT
+end
+
+---@class phub.gateway.assembly  what has arrived of a message, and of a control frame between its fragments
+---@field [integer] string  the pieces of the message
+---@field bytes integer  their sum
+---@field has_message? boolean
+---@field is_inside_frame? boolean
+---@field control? string
+
+---@return phub.gateway.assembly
+function frames.assembly() return { bytes = 0 } end
+
+---@param assembly phub.gateway.assembly
+---@return integer
+function frames.memory_of(assembly) return assembly.bytes + #assembly * PIECE_BYTES end
+
+--- Adds a piece of a frame. Returns the opcode and the payload of the message or control frame that it completes, or
+--- nothing; or false, a close code and a reason. An assembly serves for one message.
+---@param assembly phub.gateway.assembly
+---@param max_bytes integer  of a message
+---@param piece string
+---@param opcode integer
+---@param is_final boolean  the frame's FIN
+---@param missing integer  bytes of the frame that are still to come
+---@return integer|false|nil, string|integer|nil, string?
+function frames.add(assembly, max_bytes, piece, opcode, is_final, missing)
+  local begins_frame = not assembly.is_inside_frame
+  assembly.is_inside_frame = missing > 0 or nil
+  if opcode > PONG or opcode > BINARY and opcode < CLOSE then return false, codes.PROTOCOL_ERROR, "unknown opcode" end
+  if opcode >= CLOSE then
+    piece = (assembly.control or "") .. piece
+    assembly.control = missing > 0 and piece or nil
+    if missing > 0 then return nil end
+    return opcode, piece
+  end
+  if begins_frame and (opcode == CONTINUATION) ~= (assembly.has_message == true) then
+    return false, codes.PROTOCOL_ERROR, "fragments out of order"
+  end
+  if opcode == BINARY then return false, codes.UNSUPPORTED_DATA, "text messages expected" end
+  if missing > max_bytes - assembly.bytes - #piece then
+    return false, codes.TOO_LARGE, ("the message is larger than %d bytes"):format(max_bytes)
+  end
+  assembly.has_message, assembly.bytes = true, assembly.bytes + #piece
+  if piece ~= "" then assembly[#assembly + 1] = piece end
+  if missing > 0 or not is_final then return nil end
+  local text = assembly[2] and table.concat(assembly) or assembly[1] or ""
+  if not utf8.len(text) then return false, codes.INVALID_TEXT, "the message is not UTF-8" end
+  return TEXT, text
+end
+
+return frames

@@ -1,0 +1,184 @@
+-- The messages of one WebSocket: its user's token, calls and watches. It is the sink of that user's watcher.
+local access = require "phub.gateway.access"
+local Calls = require "phub.gateway.websocket.calls"
+local core = require "phub.core"
+local failure = require "phub.gateway.failure"
+local frames = require "phub.gateway.websocket.frames"
+local json = require "phub.json"
+local message = require "phub.gateway.websocket.message"
+local registry = require "phub.actor.registry"
+local response = require "phub.gateway.response"
+local turns = require "phub.gateway.turns"
+local view = require "phub.gateway.view"
+local Watcher = require "phub.gateway.watcher"
+
+local JOIN_MS = 0.2 -- about what a new feed and its first read cost
+local NEEDS_TOKEN = failure.new(401, "unauthorized", 'the first message must be {"token": TOKEN}, within 5 s')
+local EXPIRED = failure.new(401, "unauthorized", "the token has expired")
+local OTHER_USER = failure.new(401, "unauthorized", "a renewed token must be of the same user")
+local codes = frames.codes
+
+---@class phub.gateway.session : phub.gateway.socket_handler, phub.gateway.sink
+---@field private connection phub.gateway.connection
+---@field private config phub.gateway.config
+---@field private lease? phub.gateway.lease  of the connection; nil until a token is accepted
+---@field private user? phub.gateway.user  nil for a backend
+---@field private calls? phub.gateway.socket_calls
+---@field private watcher? phub.gateway.watcher
+---@field private began number
+---@field private watched table<string, true>  by TYPE/NAME
+local Session = {
+  is_stream = true,
+  token_ms = 5000, -- tests on a loaded machine need more
+}
+Session.__index = Session
+
+---@param connection phub.gateway.connection
+---@param config phub.gateway.config
+---@return phub.gateway.session
+function Session.new(connection, config)
+  return setmetatable({ connection = connection, config = config, began = core.now(), watched = {} }, Session)
+end
+
+---@private
+---@param head string  the members that say what has failed, each with a comma
+---@param failed phub.gateway.failure
+function Session:report(head, failed) self.connection:send(Calls.message_of(head, response.failure(failed))) end
+
+---@private
+---@param failed phub.gateway.failure
+function Session:refuse(failed)
+  self:report("", failed)
+  self.connection:close(failed.status == 503 and codes.TRY_AGAIN or codes.UNAUTHORIZED, failed.error.code)
+end
+
+-- ---- watches -------------------------------------------------------------------------------------
+
+---@param path string
+---@return phub.actor.definition?, string
+local function actor_of(path)
+  local type_name, name = path:match "^([^/]*)/(.*)$"
+  return type_name and registry.get(type_name), name
+end
+
+---@private
+---@param path string
+---@param denial phub.gateway.failure
+function Session:deny(path, denial) self:report('"actor":' .. json.encode(path) .. ",", denial) end
+
+---@private
+---@param path string
+function Session:watch(path)
+  if self.watched[path] then return end
+  local account, def, name = assert(self.lease).account, actor_of(path)
+  turns.spend(account, JOIN_MS)
+  local denial = view.authorize(Calls.copy_of(self.user), def, name) or account:check("watches", 1)
+  if denial then return self:deny(path, denial) end
+  self.watched[path] = true
+  self.watcher:watch(assert(def), name, true)
+end
+
+---@private
+---@param path string
+function Session:unwatch(path)
+  if not self.watched[path] then return end
+  local def, name = actor_of(path)
+  self.watched[path] = nil
+  self.watcher:unwatch(assert(def), name)
+end
+
+---@param frame string
+---@return boolean
+function Session:write(frame) return self.connection:write(frame) end
+
+--- Only the watcher calls this.
+function Session:close()
+  if self:check_deadline() > 0 then self.connection:close(codes.INTERNAL_ERROR, "a watched actor cannot be read") end
+end
+
+-- ---- tokens --------------------------------------------------------------------------------------
+
+---@private
+---@return number
+function Session:seconds_left() return (self.user and self.user.exp or math.huge) - core.wall() / 1000 end
+
+---@return number ms
+function Session:check_deadline()
+  local ms = self.lease and self:seconds_left() * 1000 or self.began + self.token_ms - core.now()
+  if ms <= 0 then self:refuse(self.lease and EXPIRED or NEEDS_TOKEN) end
+  return ms
+end
+
+---@private
+---@param user? phub.gateway.user
+---@return phub.gateway.failure?
+function Session:admit(user)
+  local lease = self.config.budgets:lease(user and user.sub)
+  self.connection:admit(lease, self.config.max_body)
+  local denial = lease.account:check("streams", 1)
+  if denial then return denial end
+  self.lease, self.user = lease, user
+  self.watcher = Watcher.new({ user = user, lease = lease }, self, frames.text)
+end
+
+---@private
+---@param user? phub.gateway.user
+---@return phub.gateway.failure?
+function Session:renew(user)
+  if (user and user.sub) ~= (self.user and self.user.sub) then return OTHER_USER end
+  local account = assert(self.lease).account
+  for path in next, self.watched do
+    local denial = turns.run(account, view.authorize, Calls.copy_of(user), actor_of(path))
+    if denial then
+      self:unwatch(path)
+      self:deny(path, denial)
+    end
+  end
+  self.user = user
+  self.watcher:set_user(user)
+end
+
+---@private
+---@param given phub.gateway.message
+function Session:authenticate(given)
+  local request = { headers = { authorization = "Bearer " .. given.token, ["phub-user"] = given.user } }
+  local denial = access.authenticate(request --[[@as phub.gateway.request]], self.config)
+  if denial then return self:refuse(assert(denial.failure)) end
+  local failed = (self.lease and self.renew or self.admit)(self, request.user)
+  if failed then return self:refuse(failed) end
+  local seconds = self:seconds_left()
+  self.connection:send(assert(json.encode {
+    ready = true, max_bytes = self.config.max_body, expires_in = seconds < math.huge and seconds // 0.001 / 1000 or nil,
+  }))
+end
+
+-- ---- for the connection --------------------------------------------------------------------------
+
+---@param text string
+function Session:on_message(text)
+  local given, kind, problem = message.parse(text)
+  if kind == "token" then return self:authenticate(given) end
+  if not self.lease then return self:refuse(NEEDS_TOKEN) end
+  if self:check_deadline() <= 0 then return end
+  if problem then
+    self:report(given.id and '"id":' .. given.id .. "," or "", failure.bad_request(problem))
+  elseif given.watch then
+    self:watch(given.watch)
+  elseif given.unwatch then
+    self:unwatch(given.unwatch)
+  elseif kind then
+    self.calls = self.calls or Calls.new(self.connection, self.config)
+    self.calls:add(given, text, self.user, self.lease)
+  end
+end
+
+function Session:drain()
+  self.calls = self.calls or Calls.new(self.connection, self.config)
+  self.calls:drain()
+end
+
+function Session:stop()
+  local _ <close> = self.watcher
+end
+
+return Session

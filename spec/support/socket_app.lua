@@ -1,0 +1,36 @@
+-- The actors of the WebSocket's specs. The gateway waits long for pongs and tokens, since a spec can stall.
+local actor = require "phub.actor"
+local process = require "phub.process"
+
+require "phub.gateway.websocket.connection".pong_ms = 60000
+require "phub.gateway.websocket.session".token_ms = 60000
+
+dofile "spec/support/served.lua"
+
+local Log = actor("log", {
+  state = { entries = {} },
+  public = { add = "entry: integer", list = "", wait_for = "path: string", shout = "bytes: integer, times: integer" },
+  view = function(self, user) return { count = #self.entries, role = user and user.role } end,
+  allow = function(user, name)
+    local is_allowed = name ~= "staff" or user.role == "staff"
+    user.sub, user.role = "spoiled", "spoiled"
+    return is_allowed
+  end,
+})
+
+function Log:add(entry)
+  table.insert(self.entries, entry)
+  return actor.caller()
+end
+
+function Log:list() return self.entries end
+
+function Log.wait_for(_, path)
+  actor.step("wait", function()
+    while not os.remove(path) do process.sleep(5) end
+  end)
+end
+
+function Log.shout(_, bytes, times)
+  for i = 1, times do actor.emit("shout", { number = i, text = ("x"):rep(bytes) }) end
+end
