@@ -40,6 +40,12 @@ describe("a WebSocket", function()
     assert.matches('phub_gateway_requests_total{type="probe",method="refuse",status="422"} 2', node:metrics(), 1, true)
   end)
 
+  it("confirms an unwatch that has an id", function()
+    local client = websocket.open(node)
+    assert.same({ actor = "probe/left" }, client:send { watch = "probe/left" }:next())
+    assert.same({ result = true }, client:ask { unwatch = "probe/left" })
+  end)
+
   it("shares a user's keys with HTTP and with other sockets", function()
     local function deposit(sub, amount)
       return websocket.open(node, sub):ask { call = "wallet/k/deposit", args = { amount = amount }, key = "k" }
@@ -123,7 +129,9 @@ describe("a WebSocket", function()
     assert.equal(4401, client:close_code())
     local ready = websocket.open(node, "ann").ready
     assert.is_true(ready.expires_in > 3000 and ready.expires_in <= 3600)
-    assert.same({ ready = true, max_bytes = 1 << 20 }, websocket.open(node).ready)
+    local other = websocket.open(node).ready
+    assert.same({ ready = true, max_bytes = 1 << 20, nonce = other.nonce }, other)
+    assert.is_true(#ready.nonce == 32 and ready.nonce ~= other.nonce)
   end)
 
   it("refuses a renewal for another user", function()

@@ -49,7 +49,7 @@ local KINDS = {
   call = { call = path, id = count, after = count, args = object, key = text, key_lifetime = count },
   view = { view = path, id = count, after = count },
   watch = { watch = path },
-  unwatch = { unwatch = path },
+  unwatch = { unwatch = path, id = count },
   token = { token = text, user = text },
 }
 local NAMES = { "call", "watch", "unwatch", "view", "token" }

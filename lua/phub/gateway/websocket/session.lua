@@ -2,6 +2,7 @@
 local access = require "phub.gateway.access"
 local Calls = require "phub.gateway.websocket.calls"
 local core = require "phub.core"
+local encodings = require "phub.crypto.encodings"
 local failure = require "phub.gateway.failure"
 local frames = require "phub.gateway.websocket.frames"
 local json = require "phub.json"
@@ -13,6 +14,7 @@ local view = require "phub.gateway.view"
 local Watcher = require "phub.gateway.watcher"
 
 local JOIN_MS = 0.2 -- about what a new feed and its first read cost
+local NONCE_BYTES = 16
 local NEEDS_TOKEN = failure.new(401, "unauthorized", 'the first message must be {"token": TOKEN}, within 5 s')
 local EXPIRED = failure.new(401, "unauthorized", "the token has expired")
 local OTHER_USER = failure.new(401, "unauthorized", "a renewed token must be of the same user")
@@ -149,6 +151,7 @@ function Session:authenticate(given)
   local seconds = self:seconds_left()
   self.connection:send(assert(json.encode {
     ready = true, max_bytes = self.config.max_body, expires_in = seconds < math.huge and seconds // 0.001 / 1000 or nil,
+    nonce = encodings.hex(core.random_bytes(NONCE_BYTES)), -- for the keys of a client without good random numbers
   }))
 end
 
@@ -166,6 +169,7 @@ function Session:on_message(text)
     self:watch(given.watch)
   elseif given.unwatch then
     self:unwatch(given.unwatch)
+    if given.id then self.connection:send('{"id":' .. given.id .. ',"result":true}') end
   elseif kind then
     self.calls = self.calls or Calls.new(self.connection, self.config)
     self.calls:add(given, text, self.user, self.lease)
