@@ -16,6 +16,7 @@ local SECTIONS = {
   "gateway",
   "find",
   "actor", "order", "served", "rows", "tasks", "failover",
+  "observing",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 

@@ -86,6 +86,37 @@ describe("the status page", function()
     assert.is_true(moves >= COUNT / 4) -- all of the second node, at least
   end)
 
+  it("shows the methods, suspended actors and tasks of all nodes, and the open streams", function()
+    start(1)
+    for _, node in ipairs { c[1], c:add() } do
+      node:eval [[ require "spec.support.observed" phub.actor.start { cluster_size = 2 } ]]
+    end
+    local gateway = require "spec.support.gateway".at(free_ports(1)[1])
+    c[2]:eval([[
+      assert(phub.gateway.start { listen = "127.0.0.1:" .. ... })
+      local Account = phub.actor "account"
+      for i = 1, 8 do assert(Account(i, { timeout = 60000 }):idle()) end
+      Account "stuck":hang()
+      phub.process.spawn(function()
+        while true do
+          Account(1):refuse()
+          Account(2):fail()
+          phub.process.sleep(200)
+        end
+      end) ]], gateway.port)
+    local _ <close> = gateway:watch "actor=account/1"
+    local page <close> = setmetatable({ browser = browser.start() }, { __close = function(o) o.browser:stop() end })
+    local tab = page.browser:open(("http://127.0.0.1:%d/"):format(port))
+    for _, pattern in ipairs { "1 open stream", "account\t1\t8\nshop\t0\t0",
+      "account:refuse\t([%d.]*[1-9][%d.]*)\t%1\t0\t\u{2264} ",
+      "account:fail\t([%d.]*[1-9][%d.]*)\t0\t%1\t\u{2264} " } do
+      eventually(function()
+        local text = tab:run "return document.querySelector('#application').innerText"
+        return text:find(pattern), text
+      end, MS)
+    end
+  end)
+
   it("shows a cut, a leave, calls, a child that waits and a child's life, also on a phone; names are text", function()
     start(2)
     begin { children.spec(MARKUP) }
@@ -123,7 +154,7 @@ describe("the status page", function()
     eventually(function() return text "#gone" == "" end, MS)
 
     shows("#counts", "/min")
-    shows("table:not(#traffic) thead", "Child\tHub\tNode")
+    shows("table:not(.numbers) thead", "Child\tHub\tNode")
     c[1]:eval([[
       local id = ...
       caller = phub.process.spawn(function()

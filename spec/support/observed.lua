@@ -3,7 +3,8 @@ local actor = require "phub.actor"
 local gateway = require "phub.gateway"
 
 local Account = actor("account", { state = { balance = 0 }, reads = { "get", "check" }, sleep_after = 1000,
-  public = { add = "amount: integer", get = "" }, allow = function() return true end })
+  history = 1000, rows = { notes = {} }, public = { add = "amount: integer", get = "" },
+  allow = function() return true end, view = function(self) return self.balance end })
 
 function Account:add(amount)
   self.balance = self.balance + amount
@@ -19,6 +20,9 @@ function Account.fail() error("as planned", 0) end
 function Account.later(_, ms, amount) actor.after(ms, "add", amount) end
 function Account.collect(_, amount) actor.task("fetch", amount) end
 function Account.close() actor.delete() end
+function Account.note(_, text) actor.rows "notes":append(text) end
+function Account.idle() actor.task "rest" end
+function Account.tasks.rest() require "phub.process".sleep(3600000) end
 function Account.tasks.fetch(account, amount) return account:add(amount) end
 
 function Account:hang()
@@ -30,6 +34,11 @@ end
 local Shop = actor("shop", {})
 function Shop.bill(_, name, amount) return Account(name):add(amount) end
 function Shop.tip(_, name, amount) Account(name, { cast = true }):add(amount) end
+
+gateway.route("POST /flood", function(request)
+  for _ = 1, tonumber(request.body) do assert(Account "flooded":get()) end
+  return { status = 200 }
+end)
 
 gateway.route("POST /hooks/{name}", function(request)
   return { status = 200, json = assert(Account(request.params.name):add(tonumber(request.body))) }

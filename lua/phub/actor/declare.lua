@@ -4,6 +4,7 @@ local core = require "phub.core"
 local find_options = require "phub.find.options"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.helpers"
+local history = require "phub.actor.history"
 local hub = require "phub.actor.hub"
 local mistakes = require "phub.actor.mistakes"
 local reference = require "phub.actor.reference"
@@ -29,6 +30,7 @@ local declare = {}
 ---@field created_by? string[]  the only methods that create an actor
 ---@field rows? table<string, { keep?: integer }>  the actor's collections
 ---@field migrate_row? fun(collection: string, value: any, from_version: integer): any
+---@field history? integer  how many of its last changes an actor keeps
 ---@field index? string[][]
 ---@field lists? table<string, phub.find.list>
 
@@ -63,6 +65,7 @@ local RULES = {
   created_by = is_names,
   rows = schema.table,
   migrate_row = is_function,
+  history = schema.integer(1, history.MAX_ENTRIES),
   index = schema.table,
   lists = schema.table,
 }

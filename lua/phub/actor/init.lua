@@ -25,6 +25,8 @@ local timer_names = require "phub.actor.timer_names"
 local actor = {}
 
 ask.handle("call_actor", function(_, call) return require "phub.actor.command".call(call) end)
+ask.handle("tail", function(...) return require "phub.actor.tail".answer(...) end)
+ask.handle("actor_history", function(...) return require "phub.actor.history".answer(...) end)
 
 local ROUNDING_MS = 2 -- saved timers are rounded, and a method must not see an earlier time than it was set for
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms

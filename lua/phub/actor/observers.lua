@@ -1,7 +1,9 @@
 -- The one place where the begin and the end of each method is seen, for `phub tail`, metrics and traces.
 --
 -- A replay is observed like a first run, a rehearsal is not, and a method whose node crashes has no end.
+local application = require "phub.inspect.application"
 local core = require "phub.core"
+local histograms = require "phub.inspect.histograms"
 
 local observers = {}
 
@@ -19,6 +21,8 @@ local observers = {}
 ---@field run? phub.once.run  nil for "read"
 ---@field index? integer  of an item of a map
 ---@field is_hidden? true  a message of phub itself
+---@field before? phub.actor.snapshot  if the type has a history
+---@field args? any[]  shortened, while `phub tail --args` runs
 ---@field reply? phub.actor.reply  once the method has returned
 ---@field outcome? phub.actor.call_outcome  at the end, as are the next fields
 ---@field reason? any  of the refusal, or the error
@@ -58,18 +62,42 @@ function observers.begin(call)
   if list[1] then notify("began", call) end
 end
 
+--- The name of the function as the program has defined it in its type.
+---@param call phub.actor.call
+---@return string
+function observers.method_name(call) return call.kind == "task" and "tasks." .. call.method or call.method end
+
+local counters = {} ---@type table<phub.actor.definition, table<string, phub.inspect.method>>  tasks have their own def
+
+-- Callers choose the names of methods that do not exist, so these share their counters.
+local function counters_of(call)
+  local def, method = call.def, call.method
+  local name = (call.kind == "task" or def.methods[method]) and observers.method_name(call)
+  if not name then method, name = "?", "?" end
+  counters[def] = counters[def] or {}
+  counters[def][method] = counters[def][method] or application.add_method(call.type, name)
+  return counters[def][method]
+end
+
+local function count(call, outcome, ms)
+  local of_type = counters[call.def]
+  local of_method = of_type and of_type[call.method] or counters_of(call)
+  of_method.outcomes[outcome] = of_method.outcomes[outcome] + 1
+  histograms.add(of_method.durations, ms)
+end
+
 --- Without an outcome, the call's reply decides it.
 ---@param call phub.actor.call
 ---@param outcome? phub.actor.call_outcome
 ---@param reason? any
 function observers.finish(call, outcome, reason)
+  local reply, ms = not outcome and call.reply, core.now() - call.began_at
+  if reply then reason = reply.cancelled and "cancelled" or reply.reason end
+  outcome = outcome or reason == nil and "ok" or "refused"
+  if not call.is_hidden then count(call, outcome, ms) end
   if not list[1] then return end
-  if not outcome then
-    local reply = call.reply or {}
-    call.result, reason = reply[1], reply.cancelled and "cancelled" or reply.reason
-    outcome = reason == nil and "ok" or "refused"
-  end
-  call.outcome, call.reason, call.ms = outcome, reason, core.now() - call.began_at
+  call.outcome, call.reason, call.ms = outcome, reason, ms
+  if reply then call.result = reply[1] end
   notify("ended", call)
 end
 

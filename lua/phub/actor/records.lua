@@ -38,7 +38,8 @@ end
 function records.incarnation(instance)
   local incarnation = read(instance, INCARNATION)
   if incarnation then return incarnation end
-  incarnation = ("<i8"):unpack(core.hmac_sha256(("<i8"):pack(notes.seed()), "incarnation"))
+  local seed = notes.server() and notes.seed() or core.once_random() -- a history entry is made after the method
+  incarnation = ("<i8"):unpack(core.hmac_sha256(("<i8"):pack(seed), "incarnation"))
   write(instance, INCARNATION, incarnation)
   return incarnation
 end
@@ -64,6 +65,13 @@ end
 ---@param group string
 ---@return phub.rows.key[]
 function records.saved_keys(group) return check_readable(core.once_row_keys(core.self(), prefix_of(group))) end
+
+--- A value in a result of core.state_unpack that has its rows.
+---@param saved table
+---@param group string
+---@param key phub.rows.key
+---@return any
+function records.find(saved, group, key) return saved.rows and saved.rows[format.name(prefix_of(group), key)] end
 
 local function do_nothing() end
 

@@ -4,6 +4,7 @@ local context = require "phub.actor.context"
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.helpers"
+local history = require "phub.actor.history"
 local messages = require "phub.actor.messages"
 local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
@@ -156,7 +157,10 @@ end
 
 local function run_began(instance, once_run, value, id)
   instance.call = new_call(instance, once_run, value, id)
-  if instance.call then observers.begin(instance.call) end
+  local call, def = instance.call, instance.def
+  if not call then return end
+  if def.history then call.before = history.snapshot(instance.data or def.state) end
+  observers.begin(call)
 end
 
 local function run_saved(instance)
@@ -198,6 +202,8 @@ end
 local function changed_records(instance)
   local transaction = instance.transaction
   instance.transaction, instance.first_transaction = nil, rehearsal.is_enabled() and transaction or nil
+  local before = instance.data and instance.call and instance.call.before
+  if before then history.record(instance, before, transaction) end
   return instance.data and records.add_changes(instance, transaction and transaction:records())
 end
 

@@ -20,8 +20,8 @@ local command = {
 --- In the order of the help.
 local NAMES = {
   "serve", "run",
-  "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "drain",
-  "forget", "reset-cluster-size", "backup", "restore", "import", "find", "index", "completion",
+  "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
+  "drain", "forget", "reset-cluster-size", "backup", "restore", "import", "find", "index", "completion",
 }
 command.names = NAMES
 

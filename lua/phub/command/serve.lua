@@ -70,6 +70,7 @@ local function start_serving(given)
   local gateway, err = phub.gateway.start(gateway_options(given))
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
   greet(given[1], gateway.address)
+  if given.dev then require "phub.command.own_tail"() end
 end
 
 -- Serving begins when the program calls phub.run, or else when it returns.
@@ -195,7 +196,7 @@ local options = {
   storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
-  dev = { help = "--reload, rehearse each method, show errors in responses, and serve only this machine" },
+  dev = { help = "--reload, rehearse and print each method, show errors in responses, and serve only this machine" },
   reload = { help = "restart when a loaded file changes" },
   [SIZE] = { value = "COUNT", help = "the number of nodes in the cluster (default: 1, or that of -n)" },
   [HEARTBEAT] = { value = "MS", help = "how long a node may be silent (default: 2000)" },

@@ -1,4 +1,6 @@
 -- The counters of all gateways of this node. Labels come from the program, never from a request.
+local application = require "phub.inspect.application"
+local histograms = require "phub.inspect.histograms"
 local prometheus = require "phub.inspect.prometheus"
 
 local metrics = {
@@ -14,7 +16,7 @@ local metrics = {
 ---@field statuses table<integer, integer>
 ---@field durations phub.histogram
 
-local BOUNDS = { 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10 }
+function application.count_streams() return metrics.streams end
 
 local by_type = {} ---@type table<string, table<string, phub.gateway.series>>
 
@@ -22,9 +24,7 @@ local by_type = {} ---@type table<string, table<string, phub.gateway.series>>
 ---@param method string
 ---@return phub.gateway.series
 local function add_series(type_name, method)
-  local durations = { bounds = BOUNDS, buckets = {}, count = 0, sum = 0 }
-  for i = 1, #BOUNDS + 1 do durations.buckets[i] = 0 end
-  local series = { type = type_name, method = method, statuses = {}, durations = durations }
+  local series = { type = type_name, method = method, statuses = {}, durations = histograms.new() }
   by_type[type_name] = by_type[type_name] or {}
   by_type[type_name][method] = series
   table.insert(metrics.series, series)
@@ -39,10 +39,7 @@ end
 function metrics.count(type_name, method, status, ms)
   local series = by_type[type_name] and by_type[type_name][method] or add_series(type_name, method)
   series.statuses[status] = (series.statuses[status] or 0) + 1
-  local durations, seconds, bucket = series.durations, ms / 1000, 1
-  while bucket <= #BOUNDS and seconds > BOUNDS[bucket] do bucket = bucket + 1 end
-  durations.buckets[bucket] = durations.buckets[bucket] + 1
-  durations.count, durations.sum = durations.count + 1, durations.sum + seconds
+  histograms.add(series.durations, ms)
 end
 
 local add_histogram, family = prometheus.add_histogram, prometheus.family

@@ -34,8 +34,8 @@ return [==[
   input { flex: 1 1 12rem }
   table { width: 100%; border-collapse: collapse; margin-top: .5rem }
   th { padding: .3rem .4rem; text-align: left; color: var(--faint); font-size: .85rem }
-  .wide { overflow-x: auto } #traffic td:first-child { min-width: 7rem } #traffic td + td { white-space: nowrap }
-  #traffic td + td, #traffic th + th { text-align: right; font-variant-numeric: tabular-nums }
+  .wide { overflow-x: auto } .numbers td:first-child { min-width: 7rem } .numbers td + td { white-space: nowrap }
+  .numbers td + td, .numbers th + th { text-align: right; font-variant-numeric: tabular-nums }
   td { border-top: 1px solid var(--line); padding: .3rem .4rem } td + td { max-width: 35vw; overflow-wrap: break-word }
   td button { background: none; border: 0; padding: 0; color: var(--move); text-align: left; cursor: pointer;
     overflow-wrap: anywhere }
@@ -50,8 +50,22 @@ return [==[
 <div id="nodes" class="side"></div>
 <section id="away" hidden><p class="faint">not in view from here</p><div id="gone" class="side"></div></section>
 <p id="left" class="faint"></p>
+<section id="application" hidden>
+  <h2>Actors</h2>
+  <p id="streams" class="faint"></p>
+  <div class="wide"><table class="numbers">
+    <thead><tr><th scope="col">Type</th><th scope="col">Suspended</th><th scope="col">Tasks</th></tr></thead>
+    <tbody id="types"></tbody>
+  </table></div>
+  <div class="wide"><table class="numbers">
+    <thead><tr><th scope="col">Method</th><th scope="col">Runs/s</th><th scope="col">Refusals/s</th>
+      <th scope="col">Errors/s</th><th scope="col">Median</th><th scope="col">99th percentile</th></tr></thead>
+    <tbody id="methods"></tbody>
+  </table></div>
+  <p class="faint">in the last ten seconds, on all nodes, without the wait in the mailbox and for the commit</p>
+</section>
 <h2>Calls of children</h2>
-<div class="wide"><table id="traffic">
+<div class="wide"><table id="traffic" class="numbers">
   <thead><tr><th scope="col">From node</th><th scope="col">Calls/s</th><th scope="col">Errors/s</th>
     <th scope="col">Median</th><th scope="col">99th percentile</th></tr></thead>
   <tbody id="calls"></tbody>
@@ -91,7 +105,7 @@ return [==[
 "use strict"
 const byId = id => document.getElementById(id)
 const number = new Intl.NumberFormat("en"), POLL_MS = 2000, WINDOW_MS = 10000
-let before = {}, callSamples = {}, chosenNode = "", open = null
+let before = {}, callSamples = {}, methodSamples = {}, chosenNode = "", open = null
 
 // Strings become text, never HTML.
 function make(kind, fields, ...content) {
@@ -208,13 +222,60 @@ function quantile(recent, bounds, q) {
   return !recent.count ? "-" : i < bounds.length ? `\u2264 ${duration(bounds[i])}` : `> ${duration(bounds[i - 1])}`
 }
 
+const rate = (n, seconds) => number.format(Number((n / seconds).toPrecision(3)))
+const tableRow = cells => make("tr", {}, ...cells.map(text => make("td", {}, text)))
+
+// Adds a node's rates of the last WINDOW_MS to the sums, which are by type and method.
+function addMethods(name, application, sums) {
+  const now = { at: application.at, methods: new Map(application.methods.map(it => [`${it.type}:${it.method}`, it])) }
+  const hasGrown = ([key, old]) => now.methods.has(key) && now.methods.get(key).durations.count >= old.durations.count
+  let samples = methodSamples[name] || []
+  const last = samples[samples.length - 1]
+  if (last && (now.at < last.at || ![...last.methods].every(hasGrown))) samples = [] // a restart
+  samples = methodSamples[name] = [...samples.filter(it => it === last || now.at - it.at <= WINDOW_MS), now]
+  const seconds = (now.at - samples[0].at) / 1000
+  for (const [key, { durations, outcomes }] of now.methods) {
+    if (!sums.has(key)) sums.set(key, { count: 0, refusals: 0, errors: 0, bounds: durations.bounds, buckets: [] })
+    if (!seconds) continue
+    const sum = sums.get(key), old = samples[0].methods.get(key)
+    const gain = outcome => Math.max(0, outcomes[outcome] - (old ? old.outcomes[outcome] : 0)) / seconds
+    sum.refusals += gain("refused")
+    sum.errors += gain("failed") + gain("suspended")
+    sum.buckets = durations.buckets.map((n, i) =>
+      (sum.buckets[i] || 0) + Math.max(0, n - (old ? old.durations.buckets[i] : 0)) / seconds)
+    sum.count = sum.buckets.reduce((a, b) => a + b)
+  }
+}
+
+function showApplication(state) {
+  const methods = new Map(), types = new Map()
+  let streams = 0
+  for (const [name, { application }] of Object.entries(state.nodes)) {
+    if (!application) continue
+    addMethods(name, application, methods)
+    streams += application.streams
+    for (const [type, { suspended, tasks }] of Object.entries(application.types)) {
+      const sum = types.get(type) || [0, 0]
+      types.set(type, [sum[0] + suspended, sum[1] + tasks])
+    }
+  }
+  byId("application").hidden = types.size === 0
+  byId("streams").textContent = plural(streams, "open stream")
+  byId("types").replaceChildren(...[...types.keys()].sort().map(type =>
+    tableRow([type, ...types.get(type).map(n => number.format(n))])))
+  byId("methods").replaceChildren(...[...methods.keys()].sort().map(key => {
+    const sum = methods.get(key), rates = [sum.count, sum.refusals, sum.errors]
+    return tableRow([key, ...rates.map(n => sum.buckets.length ? rate(n, 1) : "-"),
+      ...[0.5, 0.99].map(q => quantile(sum, sum.bounds, q))])
+  }))
+}
+
 function showCalls(state) {
-  const rate = (n, seconds) => number.format(Number((n / seconds).toPrecision(3)))
   byId("calls").replaceChildren(...Object.keys(state.nodes).sort().map(name => {
     const calls = state.nodes[name].calls, recent = calls && recentCalls(name, calls)
     const cells = !recent ? ["-", "-", "-", "-"] : [rate(recent.count, recent.seconds),
       rate(recent.errors, recent.seconds), ...[0.5, 0.99].map(q => quantile(recent, calls.bounds, q))]
-    return make("tr", {}, ...[name, ...cells].map(text => make("td", {}, text)))
+    return tableRow([name, ...cells])
   }))
 }
 
@@ -252,7 +313,7 @@ function showHubs(state) {
 async function refresh() {
   try {
     const state = await ask("state")
-    for (const show of [showSummary, showNodes, showCalls, showChart, showHubs]) show(state)
+    for (const show of [showSummary, showNodes, showApplication, showCalls, showChart, showHubs]) show(state)
   } catch (error) {
     byId("summary").className = "bad"
     byId("summary").textContent = `This node does not answer: ${error.message}`

@@ -22,6 +22,8 @@ local function of_this_node(owner)
   return package.loaded["phub.once.server"] and require "phub.once.control".tasks(owner) or {}
 end
 
+tasks.of_this_node = of_this_node
+
 ---@return phub.inspect.task_counts
 function tasks.count_here()
   local counts = { running = 0, waiting = 0, suspended = 0 }

@@ -1,4 +1,5 @@
 -- What a node tells the status pages of all nodes: how it does, and what it knows of one child.
+local application = require "phub.inspect.application"
 local core = require "phub.core"
 local metrics = require "phub.inspect.metrics"
 
@@ -12,6 +13,7 @@ local SHOWN_ID = 100 -- bytes of an id that the log shows
 ---@field moves integer[]     children that came here from other nodes, in each of the last 60 minutes, the newest first
 ---@field restarts integer[]  children that were started again here
 ---@field calls? phub.watch.calls  nil: the node has no hub, or is of an earlier release
+---@field application? phub.inspect.application  nil: the node is of an earlier release
 
 ---@class phub.watch.calls  of children, from this node, in all its hubs
 ---@field at number  when they were counted, ms of this node's clock
@@ -33,7 +35,8 @@ end
 ---@return phub.watch.node
 function watch.node()
   local moves, restarts = core.tallies()
-  return { metrics = metrics.read(), moves = moves, restarts = restarts, calls = calls() }
+  return { metrics = metrics.read(), moves = moves, restarts = restarts, calls = calls(),
+    application = application.read() }
 end
 
 -- Does a line of the log name this child? "child ID of hub HUB", or "hub HUB: ... child ID: ..."

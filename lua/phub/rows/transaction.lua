@@ -216,6 +216,16 @@ function Transaction:has_writes()
   return false
 end
 
+--- By collection, how many rows are written or deleted. nil if there is none.
+---@return table<string, integer>?
+function Transaction:count_writes()
+  local counts = {}
+  for name, c in next, self.collections do
+    for _ in next, c.writes do counts[name] = (counts[name] or 0) + 1 end
+  end
+  return next(counts) and counts
+end
+
 -- The snapshot of a reader takes the saved rows that this transaction is about to replace as its own writes.
 local function preserve(self, snapshot)
   for name, c in next, self.collections do

@@ -367,6 +367,14 @@ function Cluster:faults(options)
   faults.run(self, self.seed * 1000 + self.rounds, options or {})
 end
 
+--- The history of an actor whose type has that option, the oldest entry first. Raises if it cannot be read.
+---@param id string  TYPE:NAME
+---@return phub.actor.history_entry[]
+function Cluster:history(id)
+  if type(id) ~= "string" then schema.argerror(1, "history", "string", id) end
+  return require "phub.testing.history"(self, id)
+end
+
 --- The time, in ms.
 ---@return number
 function Cluster:now() return self.world:now() / 1e6 end

@@ -147,19 +147,19 @@ static int push_value(lua_State *L, ph_key packed) {
 }
 
 int lph_rows_unpack(lua_State *L, ph_key saved) {
-  ph_key summary = lph_rows_summary(saved);
-  if (!summary.n) return 0;
-  int top = lua_gettop(L), err = push_value(L, summary);
-  if (err) return err;
-  lua_setfield(L, top, "summary");
-  lua_newtable(L);
+  int top = lua_gettop(L), err = 0;
   ph_reader r = records_of(saved);
   for (ph_named x; !err && next_record(&r, &x);) {
-    if (kind_of(&x) != ROW) continue;
-    lua_pushlstring(L, x.name.p, x.name.n);
-    if (!(err = push_value(L, x.value))) lua_rawset(L, top + 1);
+    if (kind_of(&x) != ROW && kind_of(&x) != SUMMARY) continue;
+    if (lua_gettop(L) == top) lua_newtable(L);
+    if (kind_of(&x) == SUMMARY) {
+      if (!(err = push_value(L, x.value))) lua_setfield(L, top, "summary");
+    } else {
+      lua_pushlstring(L, x.name.p, x.name.n);
+      if (!(err = push_value(L, x.value))) lua_rawset(L, top + 1);
+    }
   }
-  lua_settop(L, top + 1);
+  lua_settop(L, top + 1); /* nil without rows */
   lua_setfield(L, top, "rows");
   return err;
 }

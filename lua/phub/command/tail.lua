@@ -1,0 +1,79 @@
+-- `phub tail`. The nodes' side is phub/actor/tail.lua.
+local command = require "phub.command"
+local core = require "phub.core"
+local lines = require "phub.command.lines"
+local out = require "phub.command.print"
+
+local LOOK_MS = 100
+
+local function is_before(a, b)
+  if a.time ~= b.time then return a.time < b.time end
+  if a.node ~= b.node then return a.node < b.node end
+  return a.number < b.number
+end
+
+-- Names the nodes whose methods are not shown: each once, until they are.
+local function report_nodes(nodes, reported)
+  local count = 0
+  for node, state in pairs(nodes) do
+    if state == true then
+      count = count + 1
+    elseif state ~= reported[node] then
+      out.complain(node .. (state == "not_supported" and " has no actors, or runs release 0.3.0" or
+        " has not answered") .. ": its methods are not shown")
+    end
+  end
+  if not next(reported) then
+    out.complain(("waiting for methods on %d node%s"):format(count, count == 1 and "" or "s"))
+  end
+end
+
+local function show(line, as_json)
+  if not as_json then return out.line(lines.method(line)) end
+  line.time, line.number, line.ms = lines.time(line.time), nil, math.floor(line.ms * 1000) / 1000
+  out.json(line)
+end
+
+---@return phub.error?
+local function show_next(node, cursors, as_json)
+  local found = {}
+  local batches, err = node:ask({ "tail", "take_all", core.node_self(), cursors }, nil,
+    function(more) table.move(more, 1, #more, #found + 1, found) end)
+  if not batches then return err end
+  table.sort(found, is_before)
+  for _, line in ipairs(found) do show(line, as_json) end
+  for name, batch in pairs(batches) do
+    cursors[name] = batch.cursor
+    if batch.lost > 0 and as_json then out.json { lost = batch.lost, node = name } end
+    if batch.lost > 0 and not as_json then out.line(lines.lost(batch.lost, name)) end
+  end
+end
+
+local function run(given, node)
+  local cursors, reported, err = {}, {}, nil
+  core.spawn(function()
+    local question = { "tail", "keep_open", core.node_self(), { target = given[1], has_args = given.args } }
+    local _, problem = node:ask(question, math.huge, function(_, nodes)
+      report_nodes(nodes, reported)
+      reported = nodes
+    end)
+    err = problem or core.error("noconnection", node.node .. " has ended the tail")
+  end)
+  while not err and out.flush() do
+    core.sleep(LOOK_MS)
+    err = next(reported) and show_next(node, cursors, given.json) or err
+  end
+  return err and command.failed(err)
+end
+
+return {
+  summary = "prints each method of an actor as it ends, on all nodes, until interrupted",
+  notes = [[
+A line has the time, the actor, the method, the sender, the outcome and the duration. With --json, each line is a
+separate object. Nothing is stored: if the output is too slow, lines are lost, and a line says how many.]],
+  arguments = "[TYPE|ID]",
+  most = 1,
+  asks = true,
+  options = { args = { help = "also print arguments and results, which may be secrets" } },
+  run = run,
+}
