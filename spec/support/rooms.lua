@@ -1,4 +1,4 @@
--- Actors with events and presence. Only a room's members have a view.
+-- Actors with events. Only a room's members have a view.
 local phub = require "phub"
 local actor, process = phub.actor, phub.process
 

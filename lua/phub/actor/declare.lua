@@ -15,6 +15,7 @@ local schema = require "phub.internal.schema"
 local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
 local types = require "phub.actor.types"
+require "phub.actor.presence.lease" -- any node may have to run that hidden type
 
 local declare = {}
 
@@ -31,6 +32,7 @@ local declare = {}
 ---@field rows? table<string, { keep?: integer }>  the actor's collections
 ---@field migrate_row? fun(collection: string, value: any, from_version: integer): any
 ---@field history? integer  how many of its last changes an actor keeps
+---@field presence? { grace?: number }  calls the methods joined(user) and left(user); grace in ms, default 5000
 ---@field index? string[][]
 ---@field lists? table<string, phub.find.list>
 
@@ -66,6 +68,7 @@ local RULES = {
   rows = schema.table,
   migrate_row = is_function,
   history = schema.integer(1, history.MAX_ENTRIES),
+  presence = schema.table,
   index = schema.table,
   lists = schema.table,
 }
@@ -198,6 +201,13 @@ local function check_public(what, public)
   end
 end
 
+local function check_presence(what, options)
+  mistakes.check_options(what .. ": presence", options.presence, { grace = schema.number(0, 1e12, true) })
+  if not options.view then mistakes.raise("%s: presence needs a view, which users can watch", what) end
+  local readers = set_of(options.reads or {})
+  if readers.joined or readers.left then mistakes.raise("%s: with presence, joined and left are no readers", what) end
+end
+
 ---@param name string
 ---@param options phub.actor.options
 ---@return table class
@@ -209,6 +219,7 @@ function declare.new(name, options)
   mistakes.check_options(what, options, RULES)
   check_public(what, options.public or {})
   if options.rows then rows.check_option(what, options.rows) end
+  if options.presence then check_presence(what, options) end
   local problem = find_options.check(options)
   if problem then mistakes.raise("%s: %s", what, problem) end
   local state, err = core.copy(options.state or {}, "state")
@@ -246,6 +257,7 @@ function declare.check_complete()
     check_methods(def, "public", def.public)
     check_methods(def, "reads", def.readers)
     check_methods(def, "created_by", def.creators)
+    check_methods(def, "presence", def.presence and { joined = true, left = true })
     for method in next, def.readers and def.creators or {} do
       if def.readers[method] then error(("%screated_by: %s is a reader"):format(def.place, method), 0) end
     end

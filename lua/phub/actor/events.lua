@@ -1,6 +1,7 @@
 -- actor.emit: publishes events in batches, on the topic of the actor's notices (doc/dev/events_design.md).
 --
 -- A method's batch follows the notice of its commit, so a subscriber knows which state the events belong to.
+local ask = require "phub.peer.ask"
 local context = require "phub.actor.context"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
@@ -13,6 +14,10 @@ local schema = require "phub.internal.schema"
 local waits = require "phub.once.waits"
 
 local events = {}
+
+--- The question of phub.gateway.barrier. Any answer will do.
+events.PING = "events_ping"
+ask.handle(events.PING, function() return true end)
 
 ---@class phub.actor.emit_options
 ---@field to string  the `sub` of the only user who gets the event

@@ -9,6 +9,7 @@ local messages = { PING = "phub.ping", NO_ACTOR = { reason = "no_actor" } }
 ---@field caller? string
 ---@field task? string  the id of the sender, if that is a task of the target
 ---@field origin? phub.once.origin  only where no key or journal sees the message: other origins are in envelopes
+---@field is_presence? true  a timer of phub.actor.presence calls the method
 ---@field [integer] any
 
 ---@class phub.actor.reply  the method's result at index 1, or a refusal

@@ -21,6 +21,7 @@ local schedules = require "phub.actor.schedules"
 local rows = require "phub.actor.rows"
 local states = require "phub.actor.states"
 local timer_names = require "phub.actor.timer_names"
+local users = require "phub.actor.presence.users"
 
 local server = {}
 
@@ -56,7 +57,9 @@ local function perform(instance, message)
     if message == messages.PING then return {} end
     error(('this child is an actor: call it as actor("%s")(name):method(...)'):format(def.name), 0)
   end
-  local fenced = message.task and owner.intercept(instance, message)
+  if message[1] == users.REPORT then return users.report(instance, table.unpack(message, 2, message.n)) end
+  local fenced = message.task and owner.intercept(instance, message) or
+    message.is_presence and users.intercept(instance, message)
   if fenced then return fenced end
   local method = def.methods[message[1]] or error(mistakes.no_method(def, message[1]), 0)
   local is_reader = def.readers and def.readers[message[1]] and not notes.effects()
@@ -73,6 +76,7 @@ local function perform(instance, message)
   if instance.is_deleted then
     instance.data = nil
   elseif instance.data or reply.reason == nil or survives_refusal(instance, message[1], data) then
+    if def.presence and not instance.data then records.incarnation(instance) end
     instance.data = data
     if instance.task_changes then owner.finish(instance) end
   end
@@ -96,7 +100,7 @@ end
 
 local function timer_message(event)
   local is_timer = type(event) == "table" and event[1] == "timer" and type(event[2]) == "string"
-  return is_timer and timer_names.decode(event[2], (schedules.read_note(event[3]))) or nil
+  return is_timer and users.translate(timer_names.decode(event[2], (schedules.read_note(event[3])))) or nil
 end
 
 -- A replay completes its run, but must not undo what migrate_state has done to the schedule.

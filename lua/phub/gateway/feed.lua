@@ -3,6 +3,7 @@
 -- Views never go backwards, even across connections and nodes: a feed's reads do not overlap, a watcher begins with the
 -- result of a read that began after it had joined, and a notice replaces a read only if its state is provably no older than
 -- the last one (phub/actor/notices.lua). A crash after a commit loses the notice, so reads remain the fallback.
+local barrier = require "phub.gateway.barrier"
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local json = require "phub.json"
@@ -23,6 +24,7 @@ local REFRESH_MS = 30000 -- `phub stop` publishes nothing
 -- A read from a database can overtake the subscription, or the last commit of a node that has crashed. One more read follows.
 local SETTLE_MS = 1000
 local READ_MS, RETRY_MS = 5000, 250
+local BARRIER_MS = 500   -- for which a view waits until all nodes send events here
 local GIVE_UP_MS = 10000 -- of failed reads. The watchers are closed, so that their clients try another node
 local LARGE_BYTES = 16384
 local KEEP_MS = 1000     -- for which slow watchers may keep a large state in memory
@@ -43,7 +45,7 @@ local WEAK = { __mode = "v" }
 ---@field quoted_path string  TYPE/NAME as JSON
 ---@field def phub.actor.definition
 ---@field name string
----@field package id string  of the actor
+---@field id string  of the actor
 ---@field package pid? phub.pid  nil until the server runs
 ---@field package subscription? phub.actor.subscription
 ---@field package reads integer  that have begun
@@ -53,6 +55,8 @@ local WEAK = { __mode = "v" }
 ---@field package serial integer  of that state
 ---@field package announced? phub.actor.notice  with a state, which waits for the end of the pause
 ---@field package is_behind boolean  only a read makes sure that the state is as new as the events that have arrived
+---@field package is_known? true  a barrier has followed the subscription and the last change of the nodes
+---@field package barrier? phub.gateway.barrier  that was not passed in time, and for which events wait
 ---@field package relay? phub.gateway.relay  once a watcher has wanted events
 ---@field package paused_until number
 ---@field package due number  the time of the next read
@@ -109,7 +113,8 @@ end
 
 ---@param self phub.gateway.feed
 local function release_events(self)
-  if self.relay and not self.is_behind and not self.announced then self.relay:release(self.serial, self.incarnation) end
+  local must_wait = self.is_behind or self.announced or self.barrier and not self.barrier.is_passed
+  if self.relay and not must_wait then self.relay:release(self.serial, self.incarnation) end
 end
 
 -- ---- the server of one feed, which has no coroutine while it is idle -----------------------------
@@ -134,9 +139,17 @@ local function catch_up(self)
   read_within(self, 0)
 end
 
+--- A watcher gets the events that follow its view or a report of a gap, so neither may come before all nodes send them.
+---@param self phub.gateway.feed
+local function become_known(self)
+  self.is_known, self.barrier = true, barrier.await(BARRIER_MS)
+  if self.barrier then self.relay:note_gap() end
+end
+
 ---@param self phub.gateway.feed
 ---@return boolean  false if the feed gives up
 local function read(self)
+  if self.relay and not self.is_known then become_known(self) end
   local began = core.now()
   self.reads, self.due, self.announced, self.paused_until = self.reads + 1, math.huge, nil, began + PAUSE_MS
   local packed, err = states.fetch(self.def, self.name, READ_MS)
@@ -179,6 +192,7 @@ end
 ---@param self phub.gateway.feed
 local function handle_gap(self)
   if self.relay then self.relay:note_gap() end
+  self.is_known = nil
   catch_up(self)
 end
 
@@ -260,6 +274,11 @@ function feed.join(def, name, watcher)
   self.count = self.count + 1
   return self
 end
+
+--- That of the last state that was delivered.
+---@param self phub.gateway.feed
+---@return integer?
+function feed.incarnation(self) return self.incarnation end
 
 --- Where the watchers that have joined get the actor's events.
 ---@param self phub.gateway.feed

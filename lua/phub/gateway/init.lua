@@ -9,13 +9,14 @@
 --   call.lua       a call; permission.lua asks `allow`, and backlog.lua counts calls that have timed out
 --   waits.lua      the calls in progress, of which a stop ends those to suspended actors
 --   view.lua       a view; watcher.lua and feed.lua keep it live, and read_slots.lua limits reads
---   relay.lua      passes an actor's events from its feed to each watch.lua
+--   relay.lua      passes an actor's events from its feed to each watch.lua; presence.lua reports who watches
 --   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"
 local notes = require "phub.once.notes"
 local oidc = require "phub.gateway.oidc"
 local patterns = require "phub.gateway.route.patterns"
+local presence = require "phub.gateway.presence"
 local router = require "phub.gateway.router"
 local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
@@ -145,6 +146,7 @@ function core.stop_gateways(grace)
     waits.stop(server, running[server].budgets, grace or GRACE_MS)
     running[server] = nil
   end
+  presence.flush()
 end
 
 return gateway

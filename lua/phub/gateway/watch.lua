@@ -1,6 +1,8 @@
 -- What one watcher knows of one actor: the view that it has sent, the state that it has yet to render, and a bounded queue
 -- of events. An overflow of the queue leaves a report of the gap in its place.
 local feed = require "phub.gateway.feed"
+local presence = require "phub.gateway.presence"
+local users = require "phub.actor.presence.users"
 
 ---@class phub.gateway.watch : phub.gateway.feed_reader, phub.gateway.listener
 ---@field watcher phub.gateway.watcher
@@ -47,8 +49,16 @@ function Watch:drop_events()
   while self.queue.last > 0 do self.watcher:count_events(-self:pop().bytes) end
 end
 
+---@private
+---@param incarnation? integer
+function Watch:set_incarnation(incarnation)
+  self.incarnation = incarnation
+  if self.source.def.presence and self.watcher.sub then presence.set(self, incarnation) end
+end
+
 function Watch:leave()
   self.is_over, self.unsent = true, nil
+  self:set_incarnation(nil)
   if self.relay then
     self.relay:remove(self, self.watcher.sub)
     self:drop_events()
@@ -88,7 +98,8 @@ end
 ---@param is_visible boolean  its view is neither null nor a failure
 function Watch:note_rendered(snapshot, is_visible)
   if self.unsent == snapshot then self.unsent = nil end
-  self.serial, self.incarnation = snapshot.serial, is_visible and snapshot.incarnation or nil
+  self.serial = snapshot.serial
+  self:set_incarnation(is_visible and (snapshot.incarnation or users.NO_INCARNATION) or nil)
 end
 
 --- Has the view rendered again. Events wait for that.

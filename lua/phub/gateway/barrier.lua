@@ -1,0 +1,46 @@
+-- Finds out when all nodes know the subscriptions that this node has made so far. Until then they publish past it.
+--
+-- A node learns of a subscription before any later message, so one round trip to each is enough. All feeds share it.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+local events = require "phub.actor.events"
+
+local barrier = {}
+
+local ASK_MS = 60000 -- the loss of a node ends the wait earlier
+
+---@class phub.gateway.barrier
+---@field is_passed boolean
+---@field passed phub.future.object
+---@field late phub.pid[]  get the message "wake" when it is passed
+
+local upcoming ---@type phub.gateway.barrier?
+local asker    ---@type phub.pid?
+
+local function ask_all()
+  while upcoming do
+    local round = upcoming
+    upcoming = nil
+    pcall(ask.some, core.node_list(), { events.PING }, ASK_MS)
+    round.is_passed = true
+    round.passed:resolve(true)
+    for _, pid in ipairs(round.late) do core.send(pid, "wake") end
+  end
+  asker = nil
+end
+
+--- Waits for up to `ms`. If that is not enough, the calling process gets the message "wake" later.
+---@param ms number
+---@return phub.gateway.barrier?  nil if it is passed
+function barrier.await(ms)
+  if not core.node_started() or not core.node_list()[1] then return nil end
+  upcoming = upcoming or { is_passed = false, passed = core.future_new(), late = {} }
+  local round = upcoming
+  if not (asker and core.alive(asker)) then asker = assert(core.spawn(ask_all)) end
+  round.passed:await(ms)
+  if round.is_passed then return nil end
+  table.insert(round.late, core.self())
+  return round
+end
+
+return barrier
