@@ -16,7 +16,7 @@ async function until(condition) {
 async function scripted(t, ...answers) {
   const requests = [];
   const server = createServer((request, response) => {
-    requests.push(request.headers);
+    requests.push({ ...request.headers, url: request.url });
     answers[Math.min(requests.length, answers.length) - 1](response);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -155,4 +155,19 @@ test("reconnects a stream, and skips repeated and incomplete events", async (t) 
   await until(() => views.length === 2);
   stop();
   assert.deepEqual(views, [1, 2]);
+});
+
+test("asks a stream for events only if a watch takes them, and reports a gap after the next view", async (t) => {
+  const lines = (...messages) => messages.map((message) => `data: ${JSON.stringify({ actor: "a/b", ...message })}\n\n`).join("");
+  const keepOpen = (text) => (response) => response.writeHead(200).write(text);
+  const server = await scripted(t, keepOpen(lines({ view: 1 })),
+    reply(200, lines({ view: 1 }, { event: "e", data: 5 }, { missed: true }, { unknown: true })), keepOpen(lines({ view: 2 })));
+  const client = connect(server.url), views = [], seen = [];
+  client.a("b").watch((view) => views.push(view));
+  await until(() => views.length === 1);
+  client.a("b").watch((view) => seen.push(view), null, { onEvent: (...event) => seen.push(event), onMissed: () => seen.push("missed") });
+  await until(() => seen.length === 5);
+  client.close();
+  assert.deepEqual([views, seen], [[1, 2], [1, ["e", 5], "missed", 2, "missed"]]);
+  assert.deepEqual(server.requests.map((request) => request.url.endsWith("&events=1")), [false, true, true]);
 });

@@ -11,6 +11,11 @@ describe("the JavaScript client", function()
     assert.same({ code = 0 }, tests:wait(gateway.MS), tests.out .. tests.errors)
   end)
 
+  it("passes the tests of socket_client.mjs", function()
+    local tests = gateway.javascript "spec/gateway/socket_client.mjs"
+    assert.same({ code = 0 }, tests:wait(gateway.MS), tests.out .. tests.errors)
+  end)
+
   it("has phub's version", function()
     local package = require "dkjson".decode(folders.read "lua/phub/gateway/client/package.json")
     assert.equal(require "phub"._VERSION, "phub " .. package.version)

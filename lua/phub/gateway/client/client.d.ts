@@ -7,8 +7,15 @@ export interface Options {
   keyLifetime?: number;
   /** Milliseconds for which a request is repeated. Default: five minutes. At most half of `keyLifetime`. */
   timeout?: number;
-  /** Milliseconds after which one attempt is given up. Default: 15,000. */
+  /** Milliseconds after which one attempt over HTTP is given up. Default: 15,000. */
   attemptTimeout?: number;
+  /**
+   * With "socket", calls and watches share one WebSocket, and the calls to one actor take effect in their order.
+   * `view`, `list`, `find` and calls with `read` always use HTTP. Default: "http".
+   */
+  transport?: "http" | "socket";
+  /** The class to use instead of the global WebSocket, which Node has from version 22. That of the package ws works. */
+  WebSocket?: new (url: string) => any;
 }
 
 export interface RequestOptions {
@@ -37,13 +44,20 @@ export class PhubError extends Error {
   key?: string;
 }
 
+export interface EventHandlers {
+  /** Gets what the actor emits from the first view on. `data` is null if the event has none. */
+  onEvent?: (name: string, data: any) => void;
+  /** Events may have been lost. After a reconnect, this is called once events arrive again. */
+  onMissed?: () => void;
+}
+
 export interface Reference<View = any> {
   /** Calls a method, even one that is named like a member of this interface. */
   call(method: string, args?: object, options?: CallOptions): Promise<any>;
   /** The view, or null if the actor does not exist. */
   view(options?: RequestOptions): Promise<View | null>;
   /** Follows the view through reconnects, and returns the function that stops. */
-  watch(onView: (view: View | null) => void, onError?: (error: PhubError) => void): () => void;
+  watch(onView: (view: View | null) => void, onError?: ((error: PhubError) => void) | null, handlers?: EventHandlers): () => void;
 }
 
 type Method<F> = F extends (args: infer Args) => infer Result
@@ -86,7 +100,7 @@ export type Client<Types = Record<string, Untyped>> = {
   list(type: string, list: string, params?: Record<string, Field | null | undefined>, options?: RequestOptions): Promise<Page>;
   /** Runs any query. Only backends may. */
   find(type: string, query?: Query, options?: RequestOptions): Promise<Page>;
-  /** Stops all watches. */
+  /** Stops all watches, and closes the socket once the calls in progress have ended. */
   close(): void;
 } & { [Type in keyof Types]: (name: string | number | bigint) => Actor<Types[Type]> };
 

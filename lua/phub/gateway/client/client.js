@@ -12,6 +12,9 @@ const TIMEOUT_MS = 300_000;
 const SILENCE_MS = 5000; // a stream has a heartbeat every 2 s
 const LONG_SILENCE_MS = 35_000; // or every 15 s, if the gateway does not confirm the faster one
 const PING_MS = 1500; // an attempt that waits this long pings its gateway, which then has as long again to answer
+const WINDOW = 32; // a socket's unanswered calls to one actor; each counts against the user's budget
+const MAX_UNAVAILABLE = 3; // failures in a row, after which a socket turns to another gateway
+const GIVEN_UP = "the request was aborted or has timed out";
 const REPEATED = new Set([0, 408, 429, 502, 503, 504]); // 0: no response
 
 export class PhubError extends Error {
@@ -62,6 +65,11 @@ async function errorOf(response) {
 const isProxyFailure = (error) => error.code === "proxy_error" && error.status >= 500;
 const isTransient = (error) => REPEATED.has(error.status) || isProxyFailure(error);
 const mayHaveRun = (error) => error.status === 0 || error.status === 504 || isProxyFailure(error);
+
+function unknownOutcome(cause, key) {
+  const unknown = { code: "unknown_outcome", message: "the call may or may not have taken effect" };
+  return Object.assign(new PhubError(504, unknown, cause), { key });
+}
 
 // Aborts with `parent`, or after `ms` without a restart.
 function watchdog(ms, parent) {
@@ -209,18 +217,22 @@ class Transport {
     }
   }
 
+  // The deadline is by the wall clock, which keeps running while a laptop sleeps: a forgotten key would run the call again.
+  limits({ lifetime = KEY_SECONDS, timeout = this.options.timeout ?? TIMEOUT_MS }) {
+    const { keyLifetime = lifetime } = this.options;
+    return { keyLifetime, deadline: Date.now() + Math.min(timeout, (Math.min(keyLifetime, MAX_KEY_SECONDS) * 1000) / 2) };
+  }
+
   // Repeats a request until it has an outcome. A request without a key must change nothing.
   async request(path, options = {}) {
-    const { body, key, lifetime = KEY_SECONDS, isReader, signal, timeout = this.options.timeout ?? TIMEOUT_MS } = options;
-    const { keyLifetime = lifetime, attemptTimeout = 15_000 } = this.options;
-    // By the wall clock, which keeps running while a laptop sleeps: a forgotten key would run the call again.
-    const deadline = Date.now() + Math.min(timeout, (Math.min(keyLifetime, MAX_KEY_SECONDS) * 1000) / 2);
+    const { body, key, isReader, signal } = options, { attemptTimeout = 15_000 } = this.options;
+    const { keyLifetime, deadline } = this.limits(options);
     const more = new Headers(body ? { "Content-Type": "application/json" } : {});
     if (key !== undefined) {
       more.set("Idempotency-Key", headerText(key));
       more.set("Phub-Key-Lifetime", keyLifetime);
     }
-    let last = noResponse("the request was aborted or has timed out");
+    let last = noResponse(GIVEN_UP);
     let isInDoubt = false;
     for (let failures = 0; Date.now() < deadline && !signal?.aborted; failures++) {
       let headers;
@@ -240,9 +252,7 @@ class Transport {
       }
       await backOff(failures, signal);
     }
-    if (!isInDoubt) throw last;
-    const unknown = { code: "unknown_outcome", message: "the call may or may not have taken effect" };
-    throw Object.assign(new PhubError(504, unknown, last), { key });
+    throw isInDoubt ? unknownOutcome(last, key) : last;
   }
 }
 
@@ -279,54 +289,99 @@ function groupsOf(actors) {
 }
 
 // A failing callback must not end a stream that others share.
-function notify(callback, value) {
+function notify(callback, ...values) {
   try {
-    callback(value);
+    callback?.(...values);
   } catch (error) {
     console.error(error);
   }
 }
 
-// All watches of a client share streams, because a browser opens only six connections to a host. An actor is never on
-// two streams at once, so its views stay in order.
+// The callbacks of a client's watches. Calls `onChange(actor)` when an actor gains a listener or loses its last one.
 class Watches {
   listeners = new Map(); // sets, by TYPE/NAME
 
-  constructor(transport) {
-    this.transport = transport;
+  constructor(onChange) {
+    this.onChange = onChange;
   }
 
-  add(actor, onView, onError = console.error) {
-    if (typeof onView !== "function") throw new TypeError("watch: a function expected");
-    const listener = { onView, onError };
-    if (!this.listeners.has(actor)) this.listeners.set(actor, new Set());
-    const set = this.listeners.get(actor).add(listener);
-    this.reconnect();
+  of(actor) {
+    return this.listeners.get(actor) ?? new Set();
+  }
+
+  add(actor, onView, onError, { onEvent, onMissed } = {}) {
+    const listener = { onView, onError: onError ?? console.error, onEvent, onMissed };
+    if (!onView || Object.values(listener).some((callback) => callback != null && typeof callback !== "function")) {
+      throw new TypeError("watch: a function expected");
+    }
+    const set = this.of(actor).add(listener);
+    this.listeners.set(actor, set);
+    this.onChange(actor);
     return () => {
       if (set.delete(listener) && set.size === 0) this.remove(actor);
     };
   }
 
   remove(actor) {
-    this.listeners.get(actor)?.clear();
+    this.of(actor).clear();
     this.listeners.delete(actor);
-    this.reconnect();
+    this.onChange(actor);
+  }
+
+  needsEvents(actor) {
+    return [...this.of(actor)].some(({ onEvent, onMissed }) => onEvent || onMissed);
+  }
+
+  // The gap is reported with the next view, when events arrive again. What a listener fetches then has no further gap.
+  interrupt(actor) {
+    for (const listener of this.of(actor)) listener.hasGap = listener.last !== undefined;
+  }
+
+  deliver(message) {
+    if ("view" in message || message.error) return this.show(message);
+    for (const { last, onEvent, onMissed } of this.of(message.actor)) {
+      if (last === undefined) continue; // a watch begins with a view
+      if (message.missed) notify(onMissed);
+      else if ("event" in message) notify(onEvent, message.event, message.data);
+    }
+  }
+
+  show({ actor, view, error }) {
+    const text = stringify({ view, error }), set = this.of(actor);
+    for (const listener of set) {
+      const { last, hasGap } = listener;
+      Object.assign(listener, { last: text, hasGap: false });
+      if (last !== text && error) notify(listener.onError, new PhubError(500, error));
+      else if (last !== text) notify(listener.onView, view);
+      if (hasGap && set.has(listener)) notify(listener.onMissed);
+    }
+  }
+
+  report(actor, error) {
+    for (const { onError } of [...this.of(actor)]) notify(onError, error);
+  }
+
+  end(actor, error) {
+    const listeners = [...this.of(actor)];
+    this.remove(actor);
+    for (const { onError } of listeners) notify(onError, error);
+  }
+}
+
+// All watches of a client share streams, because a browser opens only six connections to a host. An actor is never on
+// two streams at once, so its views stay in order.
+class Streams {
+  watches = new Watches(() => this.reconnect());
+
+  constructor(transport) {
+    this.transport = transport;
   }
 
   reconnect() {
     this.connection?.abort();
     const { signal } = (this.connection = new AbortController());
-    queueMicrotask(() => signal.aborted || groupsOf(this.listeners.keys()).forEach((group) => this.follow(group, signal)));
-  }
-
-  deliver({ actor, view, error }) {
-    const text = stringify({ view, error });
-    for (const listener of this.listeners.get(actor) ?? []) {
-      if (listener.last === text) continue;
-      listener.last = text;
-      if (error) notify(listener.onError, new PhubError(500, error));
-      else notify(listener.onView, view);
-    }
+    const actors = this.watches.listeners;
+    queueMicrotask(() => signal.aborted || groupsOf(actors.keys()).forEach((group) => this.follow(group, signal)));
   }
 
   // The gateway refuses a stream as a whole. Halving the list finds the actors that are the reason.
@@ -335,11 +390,7 @@ class Watches {
       const half = actors.length >> 1;
       return this.probe(actors.slice(0, half), signal).then(() => this.probe(actors.slice(half), signal));
     }
-    for (const actor of actors) {
-      const listeners = [...(this.listeners.get(actor) ?? [])];
-      this.remove(actor);
-      for (const { onError } of listeners) notify(onError, error);
-    }
+    for (const actor of actors) this.watches.end(actor, error);
   }
 
   async open(actors, signal, read) {
@@ -347,13 +398,14 @@ class Watches {
     let headers;
     try {
       headers = await this.transport.headers(Math.min(this.transport.options.timeout ?? TIMEOUT_MS, TIMEOUT_MS), signal);
-      const path = `/_watch?${actors.map(parameter).join("&")}&heartbeat=fast`;
+      const needsEvents = actors.some((actor) => this.watches.needsEvents(actor));
+      const path = `/_watch?${actors.map(parameter).join("&")}&heartbeat=fast${needsEvents ? "&events=1" : ""}`;
       await this.transport.attempt(path, { headers, signal }, this.transport.patience(SILENCE_MS), read);
     } catch (error) {
       if (signal.aborted || (headers && isTransient(error))) return;
       const mayRenew = error.status === 401 && typeof this.transport.options.token === "function";
       if (headers && !mayRenew) return this.refused(actors, error, signal);
-      for (const actor of actors) this.listeners.get(actor)?.forEach(({ onError }) => notify(onError, error));
+      for (const actor of actors) this.watches.report(actor, error);
     }
   }
 
@@ -364,13 +416,302 @@ class Watches {
   async follow(actors, signal) {
     for (let failures = 0; !signal.aborted; failures++) {
       const began = Date.now();
+      for (const actor of actors) this.watches.interrupt(actor);
       await this.open(actors, signal, async (response, timer) => {
-        for await (const event of events(response, timer)) if (!signal.aborted) this.deliver(event);
+        for await (const event of events(response, timer)) if (!signal.aborted) this.watches.deliver(event);
         throw noResponse("the stream has ended");
       });
       if (Date.now() - began > 2000) failures = 0;
       await backOff(failures, signal);
     }
+  }
+}
+
+// One WebSocket, from its token to its end. `onMessage` gets the messages that answer no request.
+class Link {
+  answers = new Map(); // callbacks, by id
+  views = new Map(); // of each watched actor: the text of its latest view, or null before the first
+  unwatching = new Map(); // by actor: the id of the unwatch that the gateway has not confirmed
+  lastId = 0;
+  unavailable = 0; // failures in a row
+  ready; // the gateway's latest answer to a token
+
+  constructor(transport, parent, onMessage) {
+    const { WebSocket = globalThis.WebSocket } = transport.options;
+    this.transport = transport;
+    this.socket = new WebSocket(`${transport.urls[transport.current].replace(/^http/, "ws")}/_socket`);
+    this.timer = watchdog(transport.patience(SILENCE_MS), parent);
+    this.ended = aborted(this.timer.signal).then(() => this.release());
+    this.socket.onerror = this.socket.onclose = () => this.close();
+    this.socket.onmessage = ({ data }) => {
+      if (this.timer.signal.aborted) return;
+      this.timer.restart(SILENCE_MS);
+      try {
+        this.receive(data, onMessage);
+      } catch (cause) {
+        this.close(noResponse(cause));
+      }
+    };
+  }
+
+  get isOpen() {
+    return this.ready !== undefined && !this.timer.signal.aborted;
+  }
+
+  authenticate(token) {
+    const { user } = this.transport.options;
+    this.socket.send(stringify({ token: token ?? "", user: user?.toString() }));
+  }
+
+  // A token that the function fails to renew expires, and the next link reports that.
+  async renew(ms) {
+    this.renewal?.cancel();
+    const timer = (this.renewal = watchdog(Math.max(Math.min(ms / 2, MAX_KEY_SECONDS * 1000), 1000), this.timer.signal));
+    await aborted(timer.signal);
+    timer.cancel();
+    if (!this.isOpen) return;
+    const token = await this.transport.bearer(TIMEOUT_MS, this.timer.signal).catch(() => null);
+    if (this.isOpen && token) this.authenticate(token);
+    else if (this.isOpen) this.renew(ms / 2);
+  }
+
+  receive(text, onMessage) {
+    const message = parse(text);
+    if (message.ready) {
+      this.ready = message;
+      this.transport.silences = 0;
+      if (message.expires_in && typeof this.transport.options.token === "function") this.renew(message.expires_in * 1000);
+    } else if (message.status && !this.ready) {
+      return this.close(new PhubError(message.status, message.error));
+    }
+    const onAnswer = this.answers.get(message.id);
+    this.answers.delete(message.id);
+    if (onAnswer) onAnswer(message);
+    else if (!this.unwatching.has(message.actor)) onMessage(message, text);
+  }
+
+  // `members` is the JSON of an object without its braces. Returns the id, or nothing if the gateway would close the socket.
+  request(members, onAnswer) {
+    const id = ++this.lastId, text = `{"id":${id},${members}}`, limit = this.ready.max_bytes;
+    if (text.length * 3 > limit && new TextEncoder().encode(text).length > limit) return;
+    this.answers.set(id, onAnswer);
+    this.socket.send(text);
+    return id;
+  }
+
+  watch(actor) {
+    this.views.set(actor, null);
+    this.socket.send(stringify({ watch: actor }));
+  }
+
+  // Messages that are in transit must not be taken for the beginning of a later watch.
+  unwatch(actor) {
+    this.views.delete(actor);
+    const id = this.request(`"unwatch":${stringify(actor)}`, () => {
+      if (this.unwatching.get(actor) === id) this.unwatching.delete(actor);
+    });
+    this.unwatching.set(actor, id);
+  }
+
+  close(error = noResponse("the socket has closed")) {
+    if (!this.timer.signal.aborted) this.error = error;
+    this.timer.abort();
+  }
+
+  release() {
+    this.timer.cancel();
+    this.socket.onopen = null;
+    this.socket.close();
+    if (this.error) return this.error;
+    this.socket.terminate?.(); // the package ws would wait for the silent peer
+    this.transport.silences++;
+    return noResponse("the gateway is silent");
+  }
+}
+
+// Carries a client's calls and watches over one link after another. The calls to one actor form a lane, and take effect in
+// their order: each names the one before it in `after`, so that a failure stops the rest, and the lane is sent again.
+class Socket {
+  lanes = new Map(); // by TYPE/NAME
+  watches = new Watches((actor) => {
+    this.use();
+    queueMicrotask(() => this.follow(actor));
+  });
+
+  constructor(transport) {
+    if (!(transport.options.WebSocket ?? globalThis.WebSocket)) {
+      throw new TypeError("connect: there is no global WebSocket; pass the class in the option WebSocket");
+    }
+    this.transport = transport;
+  }
+
+  get isNeeded() {
+    return this.lanes.size > 0 || this.watches.listeners.size > 0;
+  }
+
+  use() {
+    if (!this.isNeeded) return;
+    this.isClosing = false;
+    if (!this.running) this.run((this.running = new AbortController()).signal);
+  }
+
+  // Calls in progress keep the socket until they end.
+  close() {
+    this.isClosing = true;
+    if (this.isNeeded) return;
+    this.link?.close();
+    this.running?.abort();
+    this.running = undefined;
+  }
+
+  async run(signal) {
+    for (let failures = 0; !signal.aborted; failures++) {
+      const began = Date.now();
+      await this.connect(signal);
+      if (Date.now() - began > 2000) failures = 0;
+      if (this.isNeeded) await backOff(failures, signal);
+      if (!this.isNeeded && !signal.aborted) this.close();
+    }
+  }
+
+  // Returns when the link has ended.
+  async connect(signal) {
+    const { transport } = this, { options, urls } = transport;
+    let link;
+    try {
+      const token = await transport.bearer(Math.min(options.timeout ?? TIMEOUT_MS, TIMEOUT_MS), signal);
+      if (signal.aborted) return;
+      link = this.link = new Link(transport, signal, (message, text) => this.receive(message, text));
+      link.socket.onopen = () => link.authenticate(token);
+    } catch (error) {
+      if (signal.aborted) return;
+      // For a call that has been tried, the failure of `token` may be part of the outage.
+      for (const call of this.calls()) if (!call.last) this.fail(call, error);
+      for (const actor of [...this.watches.listeners.keys()]) this.watches.report(actor, error);
+      return;
+    }
+    const error = await link.ended, isFinal = !isTransient(error);
+    if (signal.aborted) return;
+    if (!isFinal) transport.current = (transport.current + 1) % urls.length;
+    for (const call of this.calls()) {
+      call.isInDoubt ||= call.id !== undefined;
+      Object.assign(call, { id: undefined, last: error });
+      if (isFinal) this.fail(call, error);
+    }
+    for (const lane of this.lanes.values()) lane.isBroken = false;
+    const mayRenew = error.status === 401 && typeof options.token === "function";
+    for (const actor of [...this.watches.listeners.keys()]) {
+      this.watches.interrupt(actor);
+      if (mayRenew) this.watches.report(actor, error);
+      else if (isFinal) this.watches.end(actor, error);
+    }
+  }
+
+  receive(message, text) {
+    const { actor, status } = message, { link, watches } = this;
+    if (message.ready) {
+      for (const watched of watches.listeners.keys()) this.follow(watched);
+      for (const lane of [...this.lanes.values()]) this.send(lane);
+    }
+    if (!link.views.has(actor)) return;
+    if (!status) {
+      if ("view" in message || message.error) link.views.set(actor, text);
+      return watches.deliver(message);
+    }
+    link.views.delete(actor);
+    if (status !== 503) return watches.end(actor, new PhubError(status, message.error));
+    watches.interrupt(actor);
+    backOff(Infinity).then(() => this.follow(actor));
+  }
+
+  // Makes the link watch the actor if and only if it has listeners, and gives new listeners the latest view.
+  follow(actor) {
+    const { link, watches } = this;
+    if (!link?.isOpen) return;
+    const isWanted = watches.listeners.has(actor), latest = link.views.get(actor);
+    if (isWanted && latest === undefined) link.watch(actor);
+    else if (isWanted && latest) watches.show(parse(latest));
+    else if (!isWanted && latest !== undefined) link.unwatch(actor);
+  }
+
+  calls() {
+    return [...this.lanes.values()].flatMap((lane) => [...lane.calls]);
+  }
+
+  call(actor, method, body, options) {
+    const { key, signal } = options, { keyLifetime, deadline } = this.transport.limits(options);
+    const members = `"call":${stringify(`${actor}/${method}`)},"args":${body},"key_lifetime":${stringify(keyLifetime)}`;
+    return new Promise((resolve, reject) => {
+      if (signal?.aborted) throw noResponse(GIVEN_UP);
+      if (!this.lanes.has(actor)) this.lanes.set(actor, { actor, calls: new Set(), failures: 0 });
+      const lane = this.lanes.get(actor), timer = watchdog(deadline - Date.now(), signal);
+      const call = { lane, members, key: key?.toString(), deadline, timer, resolve, reject };
+      timer.signal.addEventListener("abort", () => {
+        this.fail(call);
+        this.send(lane);
+      });
+      lane.calls.add(call);
+      this.use();
+      this.send(lane);
+    });
+  }
+
+  // Sends the calls that are not on their way. A broken lane first waits for all of its answers, and then for a pause.
+  send(lane) {
+    const { link } = this;
+    if (!link?.isOpen || lane.isPaused) return;
+    if (lane.isBroken) {
+      if (lane.calls.size === 0 || [...lane.calls].some((call) => call.id !== undefined)) return;
+      Object.assign(lane, { isBroken: false, isPaused: true });
+      return void backOff(lane.failures++).then(() => this.send(Object.assign(lane, { isPaused: false })));
+    }
+    let after, count = 0;
+    for (const call of lane.calls) {
+      if (call.id === undefined) this.attempt(call, after);
+      if (call.id === undefined) continue;
+      after = call.id;
+      if (++count === WINDOW) break;
+    }
+  }
+
+  attempt(call, after) {
+    const { link } = this;
+    if (Date.now() >= call.deadline) return this.fail(call);
+    call.key ??= `${link.ready.nonce}-${link.lastId}`;
+    const members = `${call.members},"key":${stringify(call.key)}${after ? `,"after":${after}` : ""}`;
+    call.id = link.request(members, (answer) => this.answered(call, answer));
+    if (call.id === undefined) this.fail(call, new PhubError(413, { code: "too_large", message: "the call is too large" }));
+  }
+
+  answered(call, answer) {
+    const { link } = this, { lane } = call, error = answer.status && new PhubError(answer.status, answer.error);
+    call.id = undefined;
+    if (error && isTransient(error)) {
+      if (!lane.isBroken && error.code !== "busy") link.unavailable++;
+      if (link.unavailable >= MAX_UNAVAILABLE && this.transport.urls.length > 1) link.close(error);
+      call.isInDoubt ||= mayHaveRun(error);
+      call.last = error;
+      lane.isBroken = true;
+    } else {
+      link.unavailable = lane.failures = 0;
+      if (!error) this.settle(call, call.resolve, answer.result);
+      else if (error.status === 422 || error.status === 500) this.settle(call, call.reject, error);
+      else this.fail(call, error); // this says nothing about earlier attempts
+    }
+    this.send(lane);
+  }
+
+  fail(call, error = call.last ?? noResponse(GIVEN_UP)) {
+    this.settle(call, call.reject, call.isInDoubt || call.id !== undefined ? unknownOutcome(error, call.key) : error);
+  }
+
+  settle(call, how, outcome) {
+    const { lane } = call;
+    if (!lane.calls.delete(call)) return;
+    if (lane.calls.size === 0) this.lanes.delete(lane.actor);
+    call.timer.cancel();
+    how(outcome);
+    if (this.isClosing) this.close();
   }
 }
 
@@ -407,21 +748,26 @@ function readerQueryOf(body) {
 
 export function connect(urls = new URL(".", import.meta.url), options = {}) {
   const transport = new Transport(urls, options);
-  const watches = new Watches(transport);
+  if (!["http", "socket"].includes(options.transport ?? "http")) throw new TypeError('connect: transport is "http" or "socket"');
+  const socket = options.transport === "socket" ? new Socket(transport) : undefined;
+  const { watches } = socket ?? new Streams(transport);
 
   function actor(type, name) {
-    const path = segment(type) + segment(name);
+    const path = segment(type) + segment(name), id = `${type}/${name}`;
     async function call(method, args, { key, read, signal, timeout } = {}) {
       const body = stringify(args ?? {});
       const query = read ? readerQueryOf(body) : null;
       if (query !== null) return transport.request(`${path}${segment(method)}?${query}`, { signal, timeout });
       const lifetime = key == null ? KEY_SECONDS : MAX_KEY_SECONDS; // the application may repeat its own key much later
+      const target = path + segment(method);
+      // A socket would take a slash for a part of the actor's name.
+      if (socket && !read && !`${type}${method}`.includes("/")) return socket.call(id, method, body, { key, lifetime, signal, timeout });
       key ??= await randomKey();
-      return transport.request(path + segment(method), { body, key, lifetime, isReader: read, signal, timeout });
+      return transport.request(target, { body, key, lifetime, isReader: read, signal, timeout });
     }
     const view = ({ signal, timeout } = {}) =>
       transport.request(path, { signal, timeout }).catch((error) => (error.code === "no_actor" ? null : Promise.reject(error)));
-    const watch = (onView, onError) => watches.add(`${type}/${name}`, onView, onError);
+    const watch = (onView, onError, handlers) => watches.add(id, onView, onError, handlers);
     return withNames({ call, view, watch }, (method) => (args, callOptions) => call(method, args, callOptions));
   }
 
@@ -433,6 +779,10 @@ export function connect(urls = new URL(".", import.meta.url), options = {}) {
     return transport.request(`/_find${segment(type)}`, { body: stringify(query ?? {}), signal, timeout });
   }
 
-  const close = () => [...watches.listeners.keys()].forEach((watched) => watches.remove(watched));
+  function close() {
+    for (const watched of [...watches.listeners.keys()]) watches.remove(watched);
+    socket?.close();
+  }
+
   return withNames({ actor, list, find, close }, (type) => (name) => actor(type, name));
 }

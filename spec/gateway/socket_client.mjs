@@ -1,0 +1,182 @@
+// Tests of the JavaScript client's transport "socket", against scripted WebSockets.
+import assert from "node:assert/strict";
+import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "../../lua/phub/gateway/client/client.js";
+
+async function until(condition) {
+  while (!condition()) await sleep(2);
+}
+
+// A client, and the functions with which a test plays its gateway.
+function scripted(t, options, urls = "https://phub.invalid/api/") {
+  const opened = [];
+  class WebSocket {
+    sent = [];
+    constructor(url) {
+      this.url = url;
+      opened.push(this);
+    }
+    send(text) {
+      this.sent.push(JSON.parse(text));
+    }
+    close() {
+      this.isClosed = true;
+    }
+    say(...messages) {
+      for (const message of messages) this.onmessage({ data: JSON.stringify(message) });
+    }
+    async take(count) {
+      await until(() => this.sent.length >= count);
+      return this.sent.splice(0, count);
+    }
+  }
+  let nonces = 0;
+  async function open() {
+    await until(() => opened.length > 0);
+    const socket = opened.shift();
+    socket.onopen();
+    [socket.hello] = await socket.take(1);
+    return socket;
+  }
+  async function accept(more) {
+    const socket = await open();
+    socket.say({ ready: true, max_bytes: 1000, nonce: `n${++nonces}`, ...more });
+    return socket;
+  }
+  const client = connect(urls, { transport: "socket", WebSocket, ...options });
+  t.after(() => client.close());
+  return { client, open, accept };
+}
+
+const failure = (id, status, code) => ({ id, status, error: { code, message: code } });
+
+function record(reference) {
+  const seen = [], note = (value) => seen.push(value);
+  const handlers = { onEvent: (...event) => note(event), onMissed: () => note("missed") };
+  return [seen, reference.watch(note, (error) => note(error.code), handlers)];
+}
+
+test("chains the calls to one actor, and sends them again in order with their keys", async (t) => {
+  const { client, accept } = scripted(t, { token: "t" });
+  const results = Promise.all([client.a("b/c").m({ n: 1 }), client.a("b/c").m({ n: 2 }, { key: "own" }), client.a("d").m()]);
+  const first = await accept(), [one, two, other] = await first.take(3);
+  assert.deepEqual([first.url, first.hello], ["wss://phub.invalid/api/_socket", { token: "t" }]);
+  assert.deepEqual(two, { id: 2, call: "a/b/c/m", args: { n: 2 }, key: "own", key_lifetime: 86400, after: 1 });
+  assert.deepEqual([one.key_lifetime, other.after, one.key === other.key], [600, undefined, false]);
+  first.say(failure(one.id, 504, "timeout"), { id: other.id, result: null });
+  const late = client.a("b/c").m({ n: 3 });
+  first.say(failure(two.id, 503, "busy"));
+  const again = await first.take(3);
+  assert.deepEqual(again.map(({ id, after, args }) => [id, after, args.n]), [[4, undefined, 1], [5, 4, 2], [6, 5, 3]]);
+  first.onclose();
+  const second = await accept(), last = await second.take(3);
+  assert.deepEqual(last.map(({ key }) => key), [one.key, "own", again[2].key]);
+  second.say(...last.map(({ id, args }) => ({ id, result: args.n })));
+  assert.deepEqual([await results, await late], [[1, 2, null], 3]);
+});
+
+test("has at most 32 unanswered calls to an actor", async (t) => {
+  const { client, accept } = scripted(t);
+  const results = Promise.all(Array.from({ length: 40 }, () => client.a("b").m()));
+  const socket = await accept();
+  assert.equal(socket.sent.length, 32);
+  for (let id = 1; id <= 40; id++) socket.say({ id, result: id });
+  assert.equal((await results)[39], 40);
+});
+
+test("tells a call that did not run from one with an unknown outcome", async (t) => {
+  const { client, open, accept } = scripted(t);
+  const outcome = (...values) => client.a("b").m(...values).catch((error) => `${error.code} ${error.key ?? ""}`.trim());
+  assert.equal(await outcome({}, { timeout: 1 }), "unreachable");
+  const controller = new AbortController(), { signal } = controller;
+  const outcomes = [outcome({ text: "é".repeat(500) }), outcome(), outcome({}, { key: "k", signal }), outcome({}, { key: "l" })];
+  const socket = await accept(), [refused] = await socket.take(3);
+  socket.say(failure(refused.id, 422, "refused"));
+  controller.abort();
+  socket.onerror();
+  const next = await open();
+  outcomes.push(outcome());
+  next.say(failure(undefined, 401, "unauthorized"));
+  assert.deepEqual(await Promise.all(outcomes), ["too_large", "refused", "unknown_outcome k", "unknown_outcome l", "unauthorized"]);
+});
+
+test("does not send a call again after half of its key's lifetime by the wall clock", async (t) => {
+  const { client, accept } = scripted(t), result = assert.rejects(client.a("b").m(), { code: "unknown_outcome" });
+  (await accept()).onclose();
+  const later = Date.now() + 300_000;
+  t.mock.method(Date, "now", () => later);
+  assert.deepEqual((await accept()).sent, []);
+  await result;
+});
+
+test("turns to the next gateway after silence, and after repeated failures", async (t) => {
+  const { client, accept } = scripted(t, {}, ["http://one.invalid", "http://two.invalid"]);
+  const result = client.a("b").m(), silent = await accept(), failing = await accept();
+  for (let i = 0; i < 3; i++) failing.say(failure((await failing.take(1))[0].id, 503, "partitioned"));
+  const last = await accept();
+  last.say({ id: 1, result: 5 });
+  assert.deepEqual([await result, silent.isClosed, failing.isClosed], [5, true, true]);
+  assert.deepEqual([failing.url === silent.url, last.url === silent.url], [false, true]);
+});
+
+test("shares a watch, and reports a gap after the first view of a new socket", async (t) => {
+  const { client, accept } = scripted(t), actor = "a/b";
+  const [early] = record(client.a("b")), first = await accept();
+  first.say({ actor, view: 1 }, { actor, event: "e", data: null }, { actor, missed: true }, {}, { actor, unknown: 1 });
+  const [late] = record(client.a("b"));
+  await until(() => late.length === 1);
+  first.say({ actor, error: { code: "view_failed" } }, { actor, view: 2 });
+  first.onclose();
+  const second = await accept();
+  second.say({ actor, view: 2 }, { actor, ...failure(undefined, 503, "busy") });
+  assert.deepEqual([first.sent, await second.take(2)], [[{ watch: actor }], [{ watch: actor }, { watch: actor }]]);
+  second.say({ actor, view: 3 }, { actor, ...failure(undefined, 403, "forbidden") }, { actor, view: 4 });
+  const rest = ["view_failed", 2, "missed", 3, "missed", "forbidden"];
+  assert.deepEqual([early, late], [[1, ["e", null], "missed", ...rest], [1, ...rest]]);
+});
+
+test("does not take the messages of an ended watch for those of the next", async (t) => {
+  const { client, accept } = scripted(t), actor = "a/b";
+  const [, stop] = record(client.a("b")), socket = await accept();
+  stop();
+  const [, { id }] = await socket.take(2), [seen] = record(client.a("b"));
+  await socket.take(1);
+  socket.say({ actor, view: 1 }, { actor, event: "old" }, { id, result: true }, { actor, view: 2 });
+  assert.deepEqual(seen, [2]);
+});
+
+test("renews a token, and keeps a watch after a refused one only if a function gives them", async (t) => {
+  let tokens = 0;
+  const renewing = scripted(t, { token: async () => `t${++tokens}` }), fixed = scripted(t, { token: "t" });
+  for (const { client, open } of [renewing, fixed]) {
+    const [seen] = record(client.a("b"));
+    (await open()).say(failure(undefined, 401, "unauthorized"));
+    await until(() => seen[0] === "unauthorized");
+  }
+  const socket = await renewing.accept({ expires_in: 0.1 });
+  assert.deepEqual([socket.hello, ...(await socket.take(2))], [{ token: "t2" }, { watch: "a/b" }, { token: "t3" }]);
+  fixed.client.a("c").watch(() => {});
+  assert.deepEqual(await (await fixed.accept()).take(1), [{ watch: "a/c" }]);
+});
+
+test("passes on the error of the function `token`", async (t) => {
+  const { client } = scripted(t, { token: () => Promise.reject(new Error("logged out")) });
+  await assert.rejects(client.a("b").m(), /logged out/);
+});
+
+test("closes its socket when the last call has ended, and can be used again", async (t) => {
+  const { client, accept } = scripted(t);
+  for (const value of [1, 2]) {
+    const result = client.a("b").m(), socket = await accept();
+    client.close();
+    socket.say({ id: 1, result: value });
+    assert.equal(await result, value);
+    await until(() => socket.isClosed);
+  }
+});
+
+test("refuses wrong options", (t) => {
+  assert.throws(() => connect("http://phub.invalid", { transport: "ws" }), TypeError);
+  assert.throws(() => scripted(t).client.a("b").watch(() => {}, null, { onEvent: 5 }), TypeError);
+});
