@@ -13,3 +13,5 @@ files["lua/phub"] = { globals = { "coroutine.resume", "coroutine.wrap", "corouti
 -- these belong to the simulation in simulated nodes
 files["lua/phub/testing"] = { globals = { "os.time", "os.date", "os.clock", "os.exit", "math.randomseed" } }
 files["examples/prosody"] = { read_globals = { "module", "prosody" } }
+files["lua/phub_client.lua"] = { std = "min" }
+files["examples/clients"] = { std = "min" }

@@ -7,6 +7,7 @@ local NOT_RUN = {
   ["doc/hub_tutorial.md"] = true, -- tutorial_spec
   ["doc/guide/tutorial.md"] = true, ["doc/guide/testing_actors.md"] = true, ["doc/guide/stuck.md"] = true, -- guide_spec
   ["doc/api/supervisor.md"] = true, -- supervisor_spec
+  ["doc/api/lua_client.md"] = true, -- lua_client_spec
   ["doc/test_clusters.md"] = true, -- testing_spec
 }
 

@@ -207,6 +207,15 @@ function gateway.cluster(file, args, storage, within)
   return nodes
 end
 
+--- The node whose gateway has the only watcher.
+function gateway.watching(nodes)
+  return eventually(function()
+    for _, node in ipairs(nodes) do
+      if node:metrics():find "\nphub_gateway_watched_actors 1\n" then return node end
+    end
+  end, gateway.MS)
+end
+
 --- Runs a script with Node.
 function gateway.javascript(...)
   return gateway.own(os_process.start("node", {

@@ -12,9 +12,10 @@ daemon off; master_process off; pid nginx.pid;
 ]]
 
 ---@param locations? string  further ones
+---@param directives? string  for the block `http`
 ---@return table  a client without a token
-return function(nodes, locations)
-  local folder, proxy, settings = folders.new(), gateway.at(free_ports(1)[1]), "access_log off;"
+return function(nodes, locations, directives)
+  local folder, proxy, settings = folders.new(), gateway.at(free_ports(1)[1]), "access_log off;" .. (directives or "")
   for kind in ("client_body proxy fastcgi uwsgi scgi"):gmatch "%S+" do
     settings = ("%s %s_temp_path %s;"):format(settings, kind, kind)
   end

@@ -1,0 +1,512 @@
+-- The client of phub's gateway for Lua 5.1 to 5.5 and LuaJIT. It needs no other file of phub. MIT licence.
+--
+--   local client = require "phub_client".connect { url = "wss://example.com", token = token, json = json, open = open }
+--   client:actor("match", 7):call("move", { to = "e4" }, function(result, err) end)
+--   client:update() -- in every frame
+--
+-- Only `update` uses the socket and runs callbacks. The calls to one actor form a lane, and take effect in their order:
+-- each names the one before it in `after`, so that a failure stops the rest, and the lane is sent again.
+-- Game engines seed math.random badly, so keys begin with the random `nonce` that the gateway gives to each socket.
+
+---@class phub_client.error
+---@field status integer  as over HTTP, or 0 without an answer
+---@field code string  the gateway's, or "unreachable" or "unknown_outcome"
+---@field message string
+---@field reason? any  of a refusal, as is `details`
+---@field details? any
+---@field key? string  of a call with an unknown outcome
+
+---@alias phub_client.callback fun(result: any, err?: phub_client.error)
+---@alias phub_client.socket { send: fun(text: string), close: fun(), update?: fun() }
+---@alias phub_client.socket_events { open: fun(), message: fun(text: string), close: fun(reason?: any) }
+
+---@class phub_client.options
+---@field url string|string[]  such as "wss://example.com"
+---@field open fun(url: string, on: phub_client.socket_events): phub_client.socket
+---@field json { encode: (fun(value: table): string), decode: fun(text: string): any }
+---@field token? string|fun(): string?  a function returns the current token, or nil while there is none
+---@field user? string  for a gateway without a secret
+---@field now? fun(): number  in seconds. Default: os.time
+---@field timeout? number  ms for which a call is repeated. Default: five minutes
+---@field on_error? fun(err: phub_client.error)  for calls and watches without a callback of their own. Default: prints
+
+---@class phub_client.handlers
+---@field on_view? fun(view: any)
+---@field on_event? fun(name: string, data: any)
+---@field on_missed? fun()
+---@field on_error? fun(err: phub_client.error)
+
+local TIMEOUT_MS, SILENCE_MS, MAX_SILENCE_MS, HEARTBEAT_MS, MAX_PAUSE_MS = 300000, 5000, 35000, 1500, 2000
+local KEY_SECONDS, OWN_KEY_SECONDS = 600, 86400 -- an application may repeat its own key much later
+local WINDOW = 32                               -- unanswered calls to one actor; each counts against the user's budget
+local MAX_UNAVAILABLE = 3                       -- failures in a row, after which the client turns to another gateway
+local TRANSIENT = { [0] = true, [503] = true, [504] = true }
+local UTF8 = {
+  "^[\194-\223][\128-\191]", "^[\225-\236\238\239][\128-\191][\128-\191]", "^\224[\160-\191][\128-\191]",
+  "^\237[\128-\159][\128-\191]", "^\240[\144-\191][\128-\191][\128-\191]", "^\244[\128-\143][\128-\191][\128-\191]",
+  "^[\241-\243][\128-\191][\128-\191][\128-\191]",
+}
+
+-- The gateway closes a socket for any other text, so the client would repeat such a message for ever.
+local function is_utf8(text)
+  local at = text:find "[\128-\255]"
+  while at do
+    local sequence
+    for i = 1, #UTF8 do sequence = sequence or text:match(UTF8[i], at) end
+    if not sequence then return false end
+    at = text:find("[\128-\255]", at + #sequence)
+  end
+  return true
+end
+
+local function is_text(value) return type(value) == "string" and is_utf8(value) end
+local function is_word(value) return is_text(value) and value:find "^[^/]+$" ~= nil end
+local function escape(character) return ("\\u%04x"):format(character:byte()) end
+local function quote(text) return '"' .. text:gsub('["\\]', "\\%0"):gsub("[^ -\255]", escape) .. '"' end
+
+local function expect(condition, what)
+  if not condition then error("phub_client: " .. what .. " expected", 3) end
+end
+
+local Error = { __tostring = function(err) return err.code .. ": " .. err.message end }
+
+local function new_error(status, fields)
+  fields.status = status
+  return setmetatable(fields, Error)
+end
+
+local function unreachable(reason) return new_error(0, { code = "unreachable", message = tostring(reason) }) end
+
+-- Advances the client's time in ms, which never goes back.
+local function tick(client)
+  local now = client.now()
+  client.time, client.clock = client.time + math.max(now - client.clock, 0) * 1000, now
+  return client.time
+end
+
+-- From 0 to 1, to spread the clients' load. Using math.random would change the sequence that a game gets from it.
+local function random(client, salt)
+  for byte in (salt or "\1"):gmatch "." do client.seed = (client.seed * 48271 + byte:byte()) % 2147483647 end
+  return client.seed / 2147483647
+end
+
+local function after_pause(client, failures)
+  return client.time + math.min(MAX_PAUSE_MS, 25 * 2 ^ failures) * (0.5 + random(client) / 2)
+end
+
+-- Queues a callback. That of a listener is skipped if the listener has stopped by then.
+local function notify(client, listener, callback, ...)
+  if not callback then return end
+  client.last_due = client.last_due + 1
+  client.due[client.last_due] = { listener = listener, callback = callback, count = select("#", ...), ... }
+end
+
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
+local function run_callbacks(client)
+  while client.first_due <= client.last_due do
+    local due = client.due[client.first_due]
+    client.due[client.first_due], client.first_due = nil, client.first_due + 1
+    if not (due.listener and due.listener.is_stopped) then due.callback(unpack(due, 1, due.count)) end
+  end
+end
+
+-- ---- a link: one socket, from its token to its end -------------------------------------------------
+
+local function write(client, text)
+  local link = client.link
+  link.wrote_at = client.time
+  local ok, reason = pcall(link.socket.send, text)
+  if not ok then link.on.close(reason) end
+end
+
+-- Returns the request's id, or nil if the gateway would close the socket for its size.
+local function request(client, members, on_answer)
+  local link = client.link
+  link.last_id = link.last_id + 1
+  local text = ('{"id":%d,%s}'):format(link.last_id, members)
+  if #text > link.ready.max_bytes then return nil end
+  link.answers[link.last_id] = on_answer
+  write(client, text)
+  return link.last_id
+end
+
+local function token_message(client)
+  local token, user = client.options.token or "", client.options.user
+  if type(token) == "function" then token = token() end
+  if not is_text(token) then return nil end
+  return '{"token":' .. quote(token) .. (user and ',"user":' .. quote(user) or "") .. "}"
+end
+
+-- ---- calls -----------------------------------------------------------------------------------------
+
+local function settle(client, call, result, err)
+  if call.is_settled then return end
+  call.is_settled = true
+  if call.callback then return notify(client, nil, call.callback, result, err) end
+  if err then notify(client, nil, client.on_error, err) end
+end
+
+local function fail(client, call, err)
+  if call.lifetime and (call.id or call.is_in_doubt) then
+    local message = "the call may or may not have taken effect"
+    err = new_error(504, { code = "unknown_outcome", message = message, key = call.key, cause = err })
+  end
+  settle(client, call, nil, err)
+end
+
+local function answered(client, lane, call, answer)
+  local link, err = client.link, answer.status and new_error(answer.status, answer.error)
+  call.id = nil
+  if err and TRANSIENT[err.status] then
+    if not lane.is_broken and err.code ~= "busy" then link.unavailable = link.unavailable + 1 end
+    if link.unavailable >= MAX_UNAVAILABLE and #client.urls > 1 then link.on.close(err) end
+    lane.is_broken, call.last, call.is_in_doubt = true, err, call.is_in_doubt or err.status == 504
+    return
+  end
+  link.unavailable, lane.failures = 0, 0
+  if err and err.code == "no_actor" and not call.lifetime then err = nil end
+  if err and err.status < 422 then return fail(client, call, err) end -- this says nothing about earlier attempts
+  settle(client, call, answer.result, err)
+end
+
+local function attempt(client, lane, call, after)
+  local members = call.members .. (after and (',"after":%d'):format(after) or "")
+  if call.lifetime then
+    call.key = call.key or ("%s-%d"):format(client.link.ready.nonce, client.link.last_id)
+    members = ('%s,"key":%s,"key_lifetime":%d'):format(members, quote(call.key), call.lifetime)
+  end
+  call.id = request(client, members, function(answer) answered(client, lane, call, answer) end)
+  if not call.id then fail(client, call, new_error(413, { code = "too_large", message = "the call is too large" })) end
+end
+
+-- Drops the calls that have ended, and sends the rest. A broken lane first waits for its answers, and for a pause.
+local function advance(client, lane, may_send)
+  local count, has_unanswered, date = 0, false, os.time()
+  for i = 1, #lane do
+    local call = lane[i]
+    -- `now` may stand still while a device sleeps, and a key that the gateway has forgotten would run the call again.
+    if client.time >= call.deadline or date >= call.last_date then
+      fail(client, call, call.last or unreachable "the call has timed out")
+    end
+    lane[i] = nil
+    if not call.is_settled then
+      count = count + 1
+      lane[count], has_unanswered = call, has_unanswered or call.id ~= nil
+    end
+  end
+  if lane.is_broken and not has_unanswered then
+    lane.is_broken, lane.resume_at, lane.failures = false, after_pause(client, lane.failures), lane.failures + 1
+  end
+  if not may_send or lane.is_broken or client.time < lane.resume_at then return end
+  local after
+  for i = 1, math.min(count, WINDOW) do
+    if not lane[i].id then attempt(client, lane, lane[i], after) end
+    after = lane[i].id or after
+  end
+end
+
+local function enqueue(client, actor, call, timeout)
+  local lane = client.lanes[actor] or { failures = 0, resume_at = 0 }
+  call.deadline = tick(client) + (timeout or client.options.timeout or TIMEOUT_MS)
+  call.last_date = os.time() + (call.lifetime or math.huge) / 2
+  client.lanes[actor], lane[#lane + 1] = lane, call
+end
+
+-- ---- watches ---------------------------------------------------------------------------------------
+
+-- The gap is reported with the next view, when events arrive again. What a listener fetches then has no further gap.
+local function interrupt(watch)
+  watch.is_sent, watch.latest = false, nil
+  for _, listener in ipairs(watch) do listener.has_gap = listener.last ~= nil end
+end
+
+local function report(client, watch, err)
+  for _, listener in ipairs(watch) do notify(client, listener, listener.on_error, err) end
+end
+
+local function decode(client, text)
+  local message = client.options.json.decode(text)
+  for name, value in pairs(message) do
+    if value == client.null then message[name] = nil end
+  end
+  return message
+end
+
+local function show(client, watch, text, message)
+  watch.latest = text
+  for _, listener in ipairs(watch) do
+    if listener.last ~= text and message.error then
+      notify(client, listener, listener.on_error, new_error(500, message.error))
+    elseif listener.last ~= text then
+      notify(client, listener, listener.on_view, message.view)
+    end
+    if listener.has_gap then notify(client, listener, listener.on_missed) end
+    listener.last, listener.has_gap = text, false
+  end
+end
+
+local function deliver(client, watch, text, message)
+  if message.status == 503 then
+    interrupt(watch)
+    watch.resume_at = after_pause(client, math.huge)
+  elseif message.status then
+    client.watches[message.actor] = nil
+    report(client, watch, new_error(message.status, message.error))
+  elseif message.event or message.missed then
+    for _, listener in ipairs(watch) do
+      if listener.last and message.missed then
+        notify(client, listener, listener.on_missed)
+      elseif listener.last then
+        notify(client, listener, listener.on_event, message.event, message.data)
+      end
+    end
+  elseif message.error or message.view ~= nil or text:find '"view":%s*null' then
+    show(client, watch, text, message)
+  end
+end
+
+-- Makes the gateway watch the actor while it has listeners, and gives new listeners the latest view.
+local function follow(client, actor, watch)
+  local link = client.link
+  if #watch == 0 then
+    client.watches[actor] = nil
+    if not watch.is_sent then return end
+    -- Messages that are in transit must not be taken for the beginning of a later watch.
+    local id
+    id = request(client, '"unwatch":' .. quote(actor), function()
+      if link.unwatching[actor] == id then link.unwatching[actor] = nil end
+    end)
+    link.unwatching[actor] = id
+  elseif watch.latest and not watch[#watch].last then
+    show(client, watch, watch.latest, decode(client, watch.latest))
+  elseif link and link.ready and not watch.is_sent and client.time >= watch.resume_at then
+    watch.is_sent = true
+    write(client, '{"watch":' .. quote(actor) .. "}")
+  end
+end
+
+-- ---- connecting ------------------------------------------------------------------------------------
+
+local function disconnect(client, err)
+  local link, is_final = client.link, not TRANSIENT[err.status]
+  client.link = nil
+  if link.socket then pcall(link.socket.close) end
+  if not is_final then client.current = client.current % #client.urls + 1 end
+  if client.time - link.began_at > MAX_PAUSE_MS then client.failures = 0 end
+  client.resume_at, client.failures = after_pause(client, client.failures), client.failures + 1
+  for _, lane in pairs(client.lanes) do
+    lane.is_broken = false
+    for _, call in ipairs(lane) do
+      call.id, call.last, call.is_in_doubt = nil, err, call.is_in_doubt or call.id ~= nil
+      if is_final then fail(client, call, err) end
+    end
+  end
+  local may_renew = err.status == 401 and type(client.options.token) == "function"
+  for actor, watch in pairs(client.watches) do
+    interrupt(watch)
+    if is_final then report(client, watch, err) end
+    if is_final and not may_renew then client.watches[actor] = nil end
+  end
+end
+
+local function connect(client)
+  local hello = token_message(client)
+  if not hello then return end
+  local link = { hello = hello, inbox = {}, answers = {}, unwatching = {}, last_id = 0, unavailable = 0 }
+  link.on = {
+    open = function() link.is_open = true end,
+    message = function(text) link.inbox[#link.inbox + 1] = text end,
+    close = function(reason) link.error = link.error or unreachable(reason or "the socket has closed") end,
+  }
+  client.link, link.began_at, link.heard_at = link, client.time, client.time
+  local ok, socket = pcall(client.options.open, client.urls[client.current], link.on)
+  if ok and type(socket) == "table" then link.socket = socket else link.on.close(socket) end
+end
+
+local function receive(client, text)
+  local link, message = client.link, decode(client, text)
+  local on_answer, watch = link.answers[message.id], client.watches[message.actor]
+  if on_answer then
+    link.answers[message.id] = nil
+    on_answer(message)
+  elseif message.ready then
+    link.ready, client.silences = message, 0
+    link.renew_at = message.expires_in and client.time + math.max(message.expires_in * 500, 1000)
+    random(client, message.nonce)
+  elseif message.status and not link.ready then
+    link.error = new_error(message.status, message.error)
+  elseif watch and watch.is_sent and not link.unwatching[message.actor] then
+    deliver(client, watch, text, message)
+  end
+end
+
+local function read(client, link)
+  local ok, reason = true, nil
+  if link.socket and link.socket.update then ok, reason = pcall(link.socket.update) end
+  local inbox = link.inbox
+  if inbox[1] then link.inbox, link.heard_at = {}, client.time end
+  for i = 1, #inbox do
+    local is_understood, problem = pcall(receive, client, inbox[i])
+    if not is_understood then return link.on.close(problem) end
+  end
+  if not ok then link.on.close(reason) end
+  -- On a slow network every gateway seems stalled, so each round without an answer doubles the time that they get.
+  local patience = math.min(SILENCE_MS * 2 ^ math.floor(client.silences / #client.urls), MAX_SILENCE_MS)
+  if link.error or client.time - link.heard_at <= patience then return end
+  client.silences = client.silences + 1
+  link.on.close "the gateway is silent"
+end
+
+local function keep_alive(client, link)
+  if not link.wrote_at then return write(client, link.hello) end
+  if link.renew_at and client.time >= link.renew_at then
+    link.renew_at = client.time + 1000
+    local hello = token_message(client)
+    if hello and hello ~= link.hello then
+      link.hello = hello
+      write(client, hello)
+    end
+  end
+  -- Not every WebSocket library answers pings.
+  if link.ready and client.time - link.wrote_at >= HEARTBEAT_MS then write(client, "{}") end
+end
+
+-- The keys of a table. A socket's `send` may yield to code that adds more, which `pairs` does not survive.
+local function keys_of(map)
+  local keys = {}
+  for key in pairs(map) do keys[#keys + 1] = key end
+  return keys
+end
+
+-- ---- the interface ---------------------------------------------------------------------------------
+
+---@class phub_client.reference
+---@field package client table
+---@field package id string
+local Reference = {}
+Reference.__index = Reference
+
+--- Calls a method, and repeats the call under one key until it has an outcome.
+---@param method string
+---@param args? table  by name
+---@param callback? phub_client.callback
+---@param options? { key?: string, timeout?: number }
+function Reference:call(method, args, callback, options)
+  local key, timeout = options and options.key, options and options.timeout
+  expect(is_word(method) and type(args or {}) == "table", "a method's name and a table of arguments")
+  expect(callback == nil or type(callback) == "function", "a function as the callback")
+  expect((key == nil or is_text(key)) and type(timeout or 0) == "number", "a string as key and a number as timeout")
+  local body = args and assert(self.client.options.json.encode(args)) or "{}"
+  local call = { callback = callback, key = key, lifetime = key and OWN_KEY_SECONDS or KEY_SECONDS }
+  call.members = '"call":' .. quote(self.id .. "/" .. method) .. ',"args":' .. body
+  if is_utf8(body) then return enqueue(self.client, self.id, call, timeout) end
+  fail(self.client, call, new_error(400, { code = "bad_request", message = "the arguments are not UTF-8" }))
+end
+
+--- Reads the view once. It is nil if the actor does not exist.
+---@param callback phub_client.callback
+function Reference:view(callback)
+  expect(type(callback) == "function", "a function as the callback")
+  enqueue(self.client, self.id, { callback = callback, members = '"view":' .. quote(self.id) })
+end
+
+--- Follows the view and the events through reconnects, and returns the function that stops.
+---@param handlers phub_client.handlers
+---@return fun()
+function Reference:watch(handlers)
+  expect(type(handlers) == "table", "a table of handlers")
+  local listener = { on_view = false, on_event = false, on_missed = false, on_error = self.client.on_error }
+  for name, handler in pairs(handlers) do
+    expect(listener[name] ~= nil and type(handler) == "function", "on_view, on_event, on_missed or on_error")
+    listener[name] = handler
+  end
+  local watch = self.client.watches[self.id] or { resume_at = 0 }
+  self.client.watches[self.id], watch[#watch + 1] = watch, listener
+  return function()
+    listener.is_stopped = true
+    for i = #watch, 1, -1 do
+      if watch[i] == listener then table.remove(watch, i) end
+    end
+  end
+end
+
+---@class phub_client.client
+---@field [string] any
+local Client = {}
+Client.__index = Client
+
+---@param kind string  the actor's type
+---@param name string|integer
+---@return phub_client.reference
+function Client:actor(kind, name)
+  if type(name) == "number" and name % 1 == 0 then
+    name = tostring(name):match "^%-?%d+$" or math.abs(name) < 2 ^ 53 and ("%.0f"):format(name) or name
+  end
+  expect(is_word(kind) and is_text(name) and #name >= 1 and #name <= 255, "a type and a name of 1 to 255 bytes")
+  return setmetatable({ client = self, id = kind .. "/" .. name }, Reference)
+end
+
+--- Sends, receives, and runs the callbacks. An error in a callback passes through, and the next update continues.
+function Client:update()
+  tick(self)
+  if self.link then read(self, self.link) end
+  if self.link and self.link.error then disconnect(self, self.link.error) end
+  run_callbacks(self)
+  if not self.link and self.time >= self.resume_at and (next(self.lanes) or next(self.watches)) then connect(self) end
+  local link = self.link
+  if link and link.is_open and link.socket then keep_alive(self, link) end
+  for _, actor in ipairs(keys_of(self.watches)) do follow(self, actor, self.watches[actor]) end
+  for _, actor in ipairs(keys_of(self.lanes)) do
+    advance(self, self.lanes[actor], link and link.ready)
+    if #self.lanes[actor] == 0 then self.lanes[actor] = nil end
+  end
+  run_callbacks(self)
+end
+
+--- True while the gateway has accepted the token, and has not been silent since.
+---@return boolean
+function Client:is_connected() return self.link ~= nil and self.link.ready ~= nil end
+
+--- Closes the socket, stops all watches, and fails the calls that are in progress.
+function Client:close()
+  local err = unreachable "the client was closed"
+  if self.link then disconnect(self, err) end
+  for _, watch in pairs(self.watches) do
+    for _, listener in ipairs(watch) do listener.is_stopped = true end
+  end
+  for _, lane in pairs(self.lanes) do
+    for _, call in ipairs(lane) do fail(self, call, err) end
+  end
+  self.lanes, self.watches = {}, {}
+  run_callbacks(self)
+end
+
+local phub_client = { _VERSION = "phub_client 0.4.0" }
+
+--- The socket is opened by the first `update` after a call or a watch.
+---@param options phub_client.options
+---@return phub_client.client
+function phub_client.connect(options)
+  expect(type(options) == "table" and type(options.open) == "function", "a function in the option open")
+  expect(options.json and options.json.encode and options.json.decode, "a JSON library in the option json")
+  expect(type(options.token) == "function" or is_text(options.token or ""), "a string or a function as token")
+  expect(is_text(options.user or ""), "a string as user")
+  expect(type(options.timeout or 0) == "number", "a number as timeout")
+  local urls, given = {}, type(options.url) == "table" and options.url or { options.url }
+  for i, url in ipairs(given --[[@as string[] ]]) do
+    expect(type(url) == "string" and url:find "^wss?://", "a URL that begins with ws:// or wss://")
+    urls[i] = url:gsub("/+$", "") .. "/_socket"
+  end
+  expect(urls[1], "the option url")
+  local client = setmetatable({
+    options = options, urls = urls, now = options.now or os.time, on_error = options.on_error or print,
+    null = options.json.decode "[null]"[1], lanes = {}, watches = {}, due = {}, first_due = 1, last_due = 0,
+    time = 0, resume_at = 0, failures = 0, silences = 0, seed = 1,
+  }, Client)
+  client.clock = client.now()
+  client.current = math.floor(random(client, client.clock .. tostring(client) .. " ") * #urls) + 1
+  return client
+end
+
+return phub_client
