@@ -14,6 +14,7 @@ local LAYERS = {
   { "once" },
   { "http", "find", "crypto", "rows", "cron" },
   { "inspect" },
+  { "trace" },
   { "node", "init" },
   { "actor" },
   { "gateway" },

@@ -185,6 +185,7 @@ local function leave(ends_program)
   if core.stop_gateways then core.stop_gateways() end
   if core.stop_hubs then core.stop_hubs() end
   if ends_program then await_run() end
+  if core.flush_spans then core.flush_spans() end
   if not core.node_started() then return true end
   -- Other nodes have done the work by now, or will: their replies must find this node.
   local late = core.now() + in_force.shutdown_timeout

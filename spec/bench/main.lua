@@ -16,7 +16,7 @@ local SECTIONS = {
   "gateway", "events",
   "find",
   "actor", "order", "served", "rows", "tasks", "failover",
-  "observing",
+  "observing", "tracing",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 

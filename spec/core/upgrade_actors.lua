@@ -1,6 +1,7 @@
 -- A rolling upgrade of actors from the previous release, with directories and with PostgreSQL. Keyed calls go on throughout,
 -- and their methods have journals, casts and timers. Nodes are stopped and killed in turn, and the first one is rolled back
--- once, so that each release replays journals of the other. Nothing is lost or doubled. `make mixed` runs this.
+-- once, so that each release replays journals of the other. Nothing is lost or doubled. The new nodes trace, and so pass
+-- spans in messages, journals and timers. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/upgrade_actors.lua OTHER_TREE [directories|PostgreSQL]
 local cluster = require "spec.support.cluster"
@@ -14,10 +15,12 @@ local tree, only = assert(arg[1], "which other tree?"), arg[2] or ""
 local OLD = {
   LUA_PATH = (("@/lua/?.lua;@/lua/?/init.lua;./?.lua;;"):gsub("@", tree)), LUA_CPATH = tree .. "/build/release/?.so;;",
 }
+local TRACED = { OTEL_EXPORTER_OTLP_ENDPOINT = "http://collector.test", OTEL_BSP_SCHEDULE_DELAY = "50" }
 local NODES, CLIENT, CALLERS, WAIT_MS = 3, 4, 8, 90000
 
 local START = [[
   package.loaded["phub.http.transport"] = { send = function(request)
+    has_exported = has_exported or request.url:find "/v1/traces$" ~= nil
     phub.process.sleep(10)
     return { status = 200, headers = {}, body = request.url }
   end }
@@ -88,7 +91,7 @@ local function upgrade(c, storage_of)
   local function boot(i, env)
     local node = ("{ name = 'n%d@upgrade', listen = %q, join = { %q }, heartbeat_timeout = 4000 }")
       :format(i, addresses[i], table.concat(addresses, ",", 1, NODES))
-    nodes[i] = c:add { env = env, node = node }
+    nodes[i] = c:add { env = env or TRACED, node = node }
     nodes[i]:eval_within(WAIT_MS, START,
       { storage = storage_of(i), cluster_size = NODES, runs_children = i ~= CLIENT })
   end
@@ -133,6 +136,7 @@ local function upgrade(c, storage_of)
   restart(2, "kill")
   restart(3, "stop")
   local before = check()
+  eventually(function() return nodes[1]:eval "return has_exported" or nodes[2]:eval "return has_exported" end, WAIT_MS)
 
   nodes[CLIENT]:stop(WAIT_MS) -- the last node of the previous release
   boot(CLIENT)

@@ -7,7 +7,7 @@ local registry = require "phub.actor.registry"
 local schema = require "phub.internal.schema"
 local storage = require "phub.hub.storage"
 
-local hub = { has_started = false }
+local hub = { has_started = false, is_traced = false }
 
 ---@class phub.actor.start_options : phub.config
 ---@field hub_id? "actors"

@@ -10,6 +10,7 @@ local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.messages"
 local migration = require "phub.actor.migration"
 local mistakes = require "phub.actor.mistakes"
+local origins = require "phub.once.origins"
 local owner = require "phub.actor.tasks.owner"
 local readings = require "phub.actor.readings"
 local registry = require "phub.actor.registry"
@@ -18,6 +19,8 @@ local schedules = require "phub.actor.schedules"
 local schema = require "phub.internal.schema"
 local starters = require "phub.actor.starters"
 local timer_names = require "phub.actor.timer_names"
+local trace_headers = require "phub.trace.headers"
+local trace_settings = require "phub.trace.settings"
 
 --- `actor(TYPE, options)` declares an actor type, and `actor(TYPE)` returns it.
 ---@class phub.actor
@@ -36,6 +39,11 @@ local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in secon
 ---@return phub.hub
 function actor.start(options)
   declare.check_complete()
+  local tracing = not hub.is_traced and trace_settings.read()
+  if tracing then
+    require "phub.actor.tracing".start(tracing)
+    hub.is_traced = true
+  end
   local started = hub.start(options == nil and {} or options --[[@as table]])
   starters.begin(started)
   return started
@@ -69,6 +77,15 @@ end
 --- The `sub` of the gateway's user who has called this method, or the reference's option `caller`; else nil.
 ---@return string?
 function actor.caller() return context.expect("caller", true).caller end
+
+--- The id of the trace in which this method, task or route runs, for a program's own log; nil if there is none.
+---@return string?  32 hexadecimal digits
+function actor.trace_id()
+  local reader, child = context.reader(), core.once_instance(core.self())
+  local span = reader and reader.call and reader.call.span or child and child.run and child.run.message.span or
+    not child and origins.trace()
+  return span and span.trace_id or nil
+end
 
 --- Ends the actor, with its state and timers, when the method returns.
 function actor.delete() context.expect "delete".is_deleted = true end
@@ -148,6 +165,8 @@ local function set_timer(what, ms, offset, ...)
   end
   local name, note = timer_name(what, ...)
   if not has_timers() then return end
+  local trace = hub.is_traced and origins.trace()
+  if trace then note = timer_names.add_traceparent(note, trace_headers.traceparent(trace)) end
   core.server_noted_timer(name, math.max(0, math.ceil(ms + 0.0 + offset + ROUNDING_MS)), nil, note)
 end
 

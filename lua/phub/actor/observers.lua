@@ -20,6 +20,8 @@ local observers = {}
 ---@field began_at number  process.now()
 ---@field run? phub.once.run  nil for "read"
 ---@field index? integer  of an item of a map
+---@field task_trace? phub.trace.context  in which the task was started
+---@field span? phub.actor.span  while tracing is on
 ---@field is_hidden? true  a message of phub itself
 ---@field before? phub.actor.snapshot  if the type has a history
 ---@field args? any[]  shortened, while `phub tail --args` runs

@@ -35,6 +35,7 @@ local function failure_of(reader, message, reason)
   local refusal = helpers.refusal_of(reader, raised) or errors.is(raised) and raised.code == "refused" and raised
   if refusal then return { error = refusal, unchanged = true } end
   local traceback = type(reason) == "table" and "\n" .. reason[3] or ""
+  local _ <close> = origins.enter(nil, nil, reader.call and reader.call.span)
   core.log("error", ("hub %s: child %s has failed in the reader %s: %s%s"):format(registry.HUB,
     registry.id(reader.def, reader.name), messages.describe(message), core.text(raised), traceback))
   local outcome = values.failure("exit", "the reader has failed", reason)

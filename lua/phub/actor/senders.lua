@@ -3,12 +3,6 @@ local senders = {}
 
 ---@alias phub.actor.sender_kind "user"|"backend"|"route"|"command"|"actor"|"task"|"timer"|"program"
 
----@class phub.trace.context  a span, as W3C Trace Context passes it on
----@field trace_id string  32 hexadecimal digits
----@field span_id string  16 hexadecimal digits
----@field is_sampled boolean
----@field state? string  the header tracestate
-
 ---@param message phub.actor.message
 ---@param input? phub.once.input  nil for a reader
 ---@return phub.once.origin?

@@ -2,7 +2,8 @@
 -- every node, and the arguments are read back from the name. Names are stored, so their form must not change.
 --
 -- Whether a table is a JSON object is no part of the name, so that `{}` and `json.object()` identify the same timer. The
--- timer's note says it, with one letter for each table in the order of the name.
+-- timer's note says it, with one letter for each table in the order of the name. A timer that was set in a trace has "+"
+-- and the traceparent before these letters.
 local core = require "phub.core"
 
 local timer_names = { MAX_BYTES = 64 << 10 }
@@ -10,7 +11,7 @@ local timer_names = { MAX_BYTES = 64 << 10 }
 local WORDS = { ["true"] = true, ["false"] = false, null = core.json_null }
 local LETTERS = { [core.json_object] = "o", [core.json_decoded] = "d" }
 local METATABLES = { o = core.json_object, d = core.json_decoded }
-local PLAIN = "-"
+local PLAIN, TRACED = "-", "^%+(%x+%-%x+%-%x+%-%x%x)"
 
 local ESCAPES, BYTES = {}, {}
 for byte = 0, 255 do
@@ -55,6 +56,15 @@ function timer_names.encode(message)
   return message[1] .. "(" .. table.concat(arguments, ",") .. ")", table.concat(letters):match "^.*[^-]"
 end
 
+---@param note? string  from timer_names.encode
+---@param traceparent string
+---@return string
+function timer_names.add_traceparent(note, traceparent) return "+" .. traceparent .. (note or "") end
+
+---@param note? string
+---@return string?
+function timer_names.traceparent_of(note) return note and note:match(TRACED) end
+
 -- The value at `at`, and the position behind it.
 local function read(name, at, next_letter)
   local text, after = name:match('^"([^"]*)"()', at)
@@ -75,7 +85,7 @@ end
 ---@param note? string
 ---@return phub.actor.message
 function timer_names.decode(name, note)
-  local next_letter = (not core.once_has_old_rules() and note or ""):gmatch "."
+  local next_letter = (not core.once_has_old_rules() and note or ""):gsub(TRACED, ""):gmatch "."
   local method, at = name:match "^([^(]*)()"
   local message = { method, n = 1 }
   while at < #name - 1 do

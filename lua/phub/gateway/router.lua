@@ -4,6 +4,7 @@ local access = require "phub.gateway.access"
 local call = require "phub.gateway.call"
 local endpoints = require "phub.gateway.endpoints"
 local handler = require "phub.gateway.route.handler"
+local hub = require "phub.actor.hub"
 local input = require "phub.gateway.input"
 local lists = require "phub.gateway.lists"
 local patterns = require "phub.gateway.route.patterns"
@@ -115,7 +116,7 @@ end
 ---@param request phub.gateway.request
 ---@param config phub.gateway.config
 ---@return phub.gateway.response
-return function(request, config)
+local function answer(request, config)
   local host, target = input.absolute_target(request.target)
   if host and target then request.target, request.headers.host = target, request.headers.host and host end
   local denial = access.screen(request, config)
@@ -128,4 +129,12 @@ return function(request, config)
   end
   if request.method == "OPTIONS" and not (path and patterns.methods_of(path)) then return PREFLIGHT end
   return response.bad_request "the URL must be a path in percent-encoded UTF-8"
+end
+
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@return phub.gateway.response
+return function(request, config)
+  if hub.is_traced then return require "phub.gateway.tracing".answer(answer, request, config) end
+  return answer(request, config)
 end

@@ -5,6 +5,14 @@ local transport = require "phub.http.transport"
 
 local attempts = {}
 
+---@class phub.http.attempt  is closed when the attempt has ended
+---@field status? integer
+---@field code? string  of the failure
+
+--- Set while tracing is on.
+---@type (fun(request: phub.http.prepared, number: integer): phub.http.attempt?)?
+attempts.observe = nil
+
 local FIRST_PAUSE_MS, MAX_PAUSE_MS, MAX_ASKED_MS = 100, 10000, 3600 * 1000
 local MAY_HAVE_ACTED = { noconnection = true, timeout = true, bad_response = true, too_large = true }
 
@@ -29,6 +37,13 @@ local function failure(request, code, message, is_sent)
   return err
 end
 
+local function send_once(request, number, is_fresh)
+  local attempt <close> = attempts.observe and attempts.observe(request, number)
+  local response, code, message, is_unsent = transport.send(request, is_fresh)
+  if attempt then attempt.status, attempt.code = response and response.status, code end
+  return response, code, message, is_unsent
+end
+
 --- An error has the field `unsent` if no attempt has sent any part of the request. An interruption makes it fail.
 ---@param request phub.http.prepared
 ---@return phub.http.response?
@@ -40,10 +55,11 @@ function attempts.send(request)
   for attempt = 1, math.maxinteger do
     if interruption and interruption.error then return nil, interruption.error end
     if stream then stream:restart() end
-    local response, code, message, is_unsent = transport.send(request, has_timed_out)
+    local response, code, message, is_unsent = send_once(request, attempt, has_timed_out)
     is_sent, has_timed_out = is_sent or not is_unsent, has_timed_out or code == "timeout"
     if response and stream then stream:finish() end
-    local may_repeat = is_transient(response, code) and not (stream and stream.count > 0)
+    local may_repeat = (request.is_transient or is_transient)(response, code, is_unsent) and
+      not (stream and stream.count > 0)
     local pause = may_repeat and next_pause(response, attempt, deadline - core.now())
     if not pause and response then return response end
     if not pause then return nil, failure(request, code, message, is_sent) end

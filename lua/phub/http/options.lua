@@ -34,6 +34,7 @@ local options = {}
 ---@field on_line? fun(line: string)
 ---@field has_max_size boolean  the program has given that option
 ---@field stream? phub.http.stream  the sender makes one for on_line
+---@field is_transient? fun(response?: phub.http.response, code?: string, is_unsent?: boolean): boolean?  what is repeated
 ---@field interruption? phub.interruption
 
 local TIMEOUT_MS, MAX_SIZE, MAX_URL, MAX_METHOD, MAX_NAME = 30000, 8 << 20, 64 << 10, 32, 255

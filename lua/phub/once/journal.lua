@@ -24,7 +24,7 @@ local journal = {}
 ---@field lifetime? integer  of that key, in ms
 ---@field timer? string
 ---@field origin? phub.once.origin
----@field span? phub.trace.context  the same in a replay
+---@field span? phub.trace.span  which a replay continues
 
 ---@class phub.once.head
 ---@field message phub.once.input

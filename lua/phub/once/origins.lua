@@ -48,6 +48,18 @@ function origins.current()
   return origins.from_child(self.id, self.run.origin)
 end
 
+--- The span in which the calling code runs.
+---@return phub.trace.context?
+function origins.trace()
+  local self = core.once_instance(core.self())
+  local origin = self and self.run and self.run.origin or origins.entered()
+  return origin and origin.trace
+end
+
+--- Has the further messages of the running callback continue this trace.
+---@param trace? phub.trace.context
+function origins.set_trace(trace) core.once_instance(core.self()).run.origin = trace and { trace = trace } end
+
 --- Gives the further messages of the running callback this sender.
 ---@param kind string
 ---@param name string

@@ -138,6 +138,7 @@ end
 
 local function run_again(self, first, packed, call)
   local run = runs.new(first.message, first.caller, first.by_id)
+  run.origin = first.origin
   run.rehearses, run.version, self.run = first, first.version, run
   core.once_begin_order(run.version ~= 3)
   core.once_intercept(true)

@@ -7,6 +7,7 @@ local hidden_specs = require "phub.actor.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
 local messages = require "phub.actor.messages"
 local mistakes = require "phub.actor.mistakes"
+local origins = require "phub.once.origins"
 local records = require "phub.actor.records"
 local registry = require "phub.actor.registry"
 local schema = require "phub.internal.schema"
@@ -30,6 +31,7 @@ local RULES = { limit = schema.integer(1, MAX_ITEMS) }
 ---@field ended integer
 ---@field bytes integer  of the results
 ---@field is_cancelled? true
+---@field trace? phub.trace.context  of the task
 local Map = {}
 
 local function item_id(self, index) return self.id .. "." .. index end
@@ -46,6 +48,7 @@ local function answer(self, instance)
 end
 
 local function advance(self, instance)
+  origins.set_trace(self.trace) -- and not that of the item that has ended
   while not self.is_cancelled and self.started < self.count and self.started - self.ended < self.limit do
     self.started = self.started + 1
     local job = core.copy(self.job)
@@ -71,7 +74,7 @@ end
 function Map:start(id, job, items, limit)
   local instance = context.expect "map"
   self.id, self.job, self.from, self.count, self.limit = id, job, hidden.defer_reply(), #items, limit
-  self.started, self.ended, self.bytes = 0, 0, 0
+  self.started, self.ended, self.bytes, self.trace = 0, 0, 0, origins.trace()
   for index, item in ipairs(items) do records.put(instance, ITEMS, index, { arguments = { item, n = 1 } }) end
   advance(self, instance)
 end

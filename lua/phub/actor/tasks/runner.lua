@@ -27,6 +27,7 @@ local MAX_RESULT_BYTES = 1 << 20
 
 ---@class phub.actor.runner  the state
 ---@field job phub.actor.job
+---@field trace? phub.trace.context  of the method or task that has started the job
 ---@field outcome? phub.actor.item_outcome  while it waits to be reported
 local Runner = {}
 
@@ -37,7 +38,7 @@ end
 
 ---@param job phub.actor.job
 function Runner:start(job)
-  self.job = job
+  self.job, self.trace = job, origins.trace()
   hidden.after(0, "run", title(job))
 end
 
@@ -115,7 +116,7 @@ local function run_began(instance, ...)
   if not call then return end
   if job and call.method == "run" then
     call.id, call.type, call.method, call.index = jobs.owner_id(job), job.type, job.name, job.index
-    call.kind, call.is_hidden = "task", nil
+    call.kind, call.is_hidden, call.task_trace = "task", nil, instance.data.trace
     call.message = messages.new(job.name, table.unpack(job.arguments, 1, job.arguments.n))
   end
   observers.begin(call)

@@ -3,10 +3,13 @@
 local call = require "phub.gateway.call"
 local core = require "phub.core"
 local failure = require "phub.gateway.failure"
+local hub = require "phub.actor.hub"
 local message = require "phub.gateway.websocket.message"
 local metrics = require "phub.gateway.metrics"
+local origins = require "phub.once.origins"
 local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
+local trace_headers = require "phub.trace.headers"
 local turns = require "phub.gateway.turns"
 local view = require "phub.gateway.view"
 local codes = require "phub.gateway.websocket.frames".codes
@@ -24,6 +27,7 @@ local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long,
 ---@field path string  TYPE/NAME
 ---@field is_view boolean
 ---@field began number
+---@field trace? phub.trace.context
 ---@field next? phub.gateway.socket_call  in its lane
 
 ---@class phub.gateway.socket_calls
@@ -84,6 +88,7 @@ function Calls:run(job)
   local denial = timeout <= 0 and TOO_LATE or job.lease.account:check("unsent_bytes", 0)
   if denial then return nil, denial end
   if job.is_view then return view.get(job, timeout, job.def, job.name) end
+  local _ <close> = job.trace and origins.enter(nil, nil, job.trace)
   return call.run(job, timeout, job)
 end
 
@@ -158,6 +163,7 @@ function Calls:add(given, text, user, lease)
     user = Calls.copy_of(user), lease = lease:fork(), def = type_name and registry.get(type_name), name = name,
     method = method, body = text, decode = decoder_for(given, text, last ~= nil), key = given.key,
     key_seconds = given.key_lifetime,
+    trace = hub.is_traced and trace_headers.parse(given.traceparent, given.tracestate) or nil,
   }
   local denial = not job.def and failure.not_found "there is no such path or actor type; see /_openapi"
     or self.is_draining and STOPPING or job.lease:admit(#text)

@@ -15,6 +15,8 @@ local message = {}
 ---@field args? table<string, any>
 ---@field key? string
 ---@field key_lifetime? integer  seconds
+---@field traceparent? string
+---@field tracestate? string
 
 local MAX_DEPTH = 33 -- the arguments may be as deep as a body
 local MAX_ID = 1 << 53
@@ -46,7 +48,8 @@ local function object(value) return type(value) == "table" and value[1] == nil a
 
 -- The members of each kind of message, which is named after its first.
 local KINDS = {
-  call = { call = path, id = count, after = count, args = object, key = text, key_lifetime = count },
+  call = { call = path, id = count, after = count, args = object, key = text, key_lifetime = count,
+    traceparent = text, tracestate = text },
   view = { view = path, id = count, after = count },
   watch = { watch = path },
   unwatch = { unwatch = path, id = count },
