@@ -34,3 +34,20 @@ end
 function Log.shout(_, bytes, times)
   for i = 1, times do actor.emit("shout", { number = i, text = ("x"):rep(bytes) }) end
 end
+
+local Ledger = actor("ledger", {
+  state = { last = {}, total = 0, faults = 0 },
+  public = { open = "", write = "number: integer" },
+  view = function(self) return self end,
+  allow = function() return true end,
+})
+
+function Ledger.open() end
+
+function Ledger:write(number)
+  local user = actor.caller()
+  if number ~= (self.last[user] or 0) + 1 then self.faults = self.faults + 1 end
+  self.last[user], self.total = number, self.total + 1
+  actor.emit("written", self.total)
+  return number
+end

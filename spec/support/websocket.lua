@@ -4,9 +4,10 @@
 --   local answer = client:ask { call = "wallet/ann/deposit", args = { amount = 5 } }
 local dkjson = require "dkjson"
 local gateway = require "spec.support.gateway"
+local os_process = require "spec.support.os_process"
 local uv = require "luv"
 
-local websocket = { TEXT = 1, BINARY = 2, CLOSE = 8, PING = 9, PONG = 10, APP = "spec/support/socket_app.lua" }
+local websocket = { TEXT = 1, CLOSE = 8, PING = 9, PONG = 10, APP = "spec/support/socket_app.lua" }
 
 local MASK = { 0x37, 0xFA, 0x21, 0x3D }
 
@@ -138,6 +139,13 @@ end
 --- A node with a secret and websocket.APP. `options` are fields of the gateway's options, in Lua.
 function websocket.node(options)
   return gateway.run { app = websocket.APP, secret = gateway.SECRET, gateway = options }
+end
+
+--- Runs socket_peer.py.
+function websocket.python(...)
+  return gateway.own(os_process.start("/usr/bin/python3", {
+    args = { "spec/support/socket_peer.py", ... }, env = { LD_PRELOAD = false, PHUB_GATEWAY_SECRET = gateway.SECRET },
+  }))
 end
 
 return websocket
