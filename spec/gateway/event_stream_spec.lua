@@ -37,6 +37,19 @@ describe("a stream", function()
     assert.same({ 2, 3 }, { plain:event().view, plain:event().view })
   end)
 
+  it("counts its unsent events against its user's budget, and releases them", function()
+    local node = gateway.run { app = APP, secret = gateway.SECRET,
+      gateway = "io_timeout = 600000, budgets = { unsent_bytes = 100000 }" }
+    local slow = watching(node, "ann")
+    local function status() return (node:get("/room/a", gateway.as "ann")) end
+    eventually(function()
+      node:post("/room/a/flood", { count = 5, bytes = 60000 })
+      return status() == 503
+    end, gateway.MS)
+    slow:close()
+    eventually(function() return status() == 200 end, gateway.MS)
+  end)
+
   it("costs bounded memory while its client reads nothing, slows nobody, and then reports the gap", function()
     local node = gateway.run { app = APP, secret = gateway.SECRET, gateway = "io_timeout = 600000" }
     local slow, fast = watching(node, "ann"), watching(node, "bob")

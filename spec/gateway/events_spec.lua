@@ -131,6 +131,40 @@ describe("an event of a method", function()
     assert.equal("missed", heard(cluster, ann, 5000))
   end)
 
+  it("does not reach a slow client whom its commit has excluded", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    call(cluster[1], "set", "ann", true, "first")
+    local written = cluster[1]:run(function()
+      local sink, room = { is_stream = true }, phub.actor "room" "a"
+      function sink:write(text)
+        self[#self + 1] = text
+        phub.process.sleep(1000)
+        return true
+      end
+      local lease = require "phub.gateway.budgets".new(nil, 128):lease "ann"
+      local caller = { user = { sub = "ann" }, lease = lease }
+      local watcher <close> = require "phub.gateway.watcher".new(caller, sink, function(object) return object end)
+      watcher:watch(require "phub.actor.registry".get "room", "a", true)
+      phub.process.sleep(2000)
+      assert(room:say "shared")
+      phub.process.sleep(200)
+      assert(room:set("ann", false, "secret"))
+      phub.process.sleep(5000)
+      return table.concat(sink)
+    end)
+    assert.matches('"view":1}.*"shared"}{"actor":"room/a","view":null}$', written)
+  end)
+
+  it("follows a report of a gap if a node was too slow to confirm the subscription", function()
+    local cluster <close> = testing.cluster { actors = APP }
+    call(cluster[1], "set", "ann", true, "first")
+    local home = places(cluster, "room:")
+    cluster:slow(400, 400)
+    local ann = watching(home, "ann")
+    call(home, "say", "late")
+    assert.equal("missed late", heard(cluster, ann, 5000))
+  end)
+
   it("raises for a mistake", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     local function expect(text, ...)
@@ -178,6 +212,16 @@ describe("an event of a task", function()
       end
     end)
     assert.matches("^missed[mised ]* end$", heard(cluster, ann, 70000))
+  end)
+
+  it("is repeated after an error, behind a report of a gap", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    call(cluster[1], "add", "ann")
+    local ann = watching(cluster[1], "ann")
+    call(cluster[1], "start", "stumble")
+    assert.equal("1", heard(cluster, ann))
+    cluster[1]:run(function() _G.is_fixed = true end)
+    assert.equal("missed 1", heard(cluster, ann, 5000))
   end)
 
   it("does not reach the watchers of a new actor with the same name", function()

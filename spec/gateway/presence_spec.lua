@@ -164,6 +164,29 @@ describe("presence", function()
     assert.equal(12, count "+ann -ann")
   end)
 
+  it("ignores reports for another incarnation, old batches, and a gateway whose users are being withdrawn", function()
+    local cluster <close> = start { nodes = 1 }
+    local results = cluster[1]:run(function()
+      local lease, def = require "phub.actor.presence.lease", require "phub.actor.registry".get "table"
+      local incarnation = assert(core.state_incarnation(require "phub.actor.states".fetch(def, "a", 5000)))
+      local gateway, results = lease.open(), {}
+      local function renew(number, user, change)
+        local reports = { ["table:a"] = { incarnation = incarnation + change, users = { [user] = true } } }
+        for i = 1, 100 do reports["table:" .. i] = reports["table:a"] end
+        results[#results + 1] = lease.renew(gateway, number, reports)
+        phub.process.sleep(500)
+      end
+      renew(1, "ann", 1)
+      renew(3, "bob", 0)
+      renew(2, "cid", 0)
+      lease.MAX_REPORTS = 1 -- so the withdrawal takes two seconds
+      phub.process.sleep(lease.MS)
+      renew(4, "dan", 0)
+      return results
+    end)
+    assert.same({ { true, true, true, false }, "+bob -bob" }, { results, log_after(cluster, 10000) })
+  end)
+
   it("reaches an actor that is older than the option, also while its node has the older code", function()
     local file = folders.new() .. "/app.lua"
     folders.write(file, (folders.read(APP):gsub("presence = %b{},", "")))

@@ -61,6 +61,11 @@ function Room.tasks.count(_, last, ms)
   end
 end
 
+function Room.tasks.stumble()
+  actor.emit("count", 1)
+  assert(_G.is_fixed, "a bug")
+end
+
 -- Goes on after a cancel, since a step is not interrupted.
 function Room.tasks.chatter(_, last)
   actor.step("chatter", function()

@@ -214,10 +214,10 @@ end
 --- Counts queued events. A negative amount releases them.
 ---@param bytes integer
 function Watcher:count_events(bytes)
-  local before = self.event_bytes
-  self.event_bytes = before + bytes
-  local charge = math.max(before + bytes, SMALL_BYTES) - math.max(before, SMALL_BYTES)
-  if charge ~= 0 and self.state ~= "closed" then self.lease:add("unsent_bytes", charge) end
+  local before, after = self.event_bytes, self.event_bytes + bytes
+  self.event_bytes = after
+  if before <= SMALL_BYTES and after <= SMALL_BYTES or self.state == "closed" then return end
+  self.lease:add("unsent_bytes", math.max(after, SMALL_BYTES) - math.max(before, SMALL_BYTES))
 end
 
 function Watcher:close() self.sink:close() end
