@@ -155,6 +155,24 @@ describe("an event of a method", function()
     assert.matches('"view":1}.*"shared"}{"actor":"room/a","view":null}$', written)
   end)
 
+  it("does not reach an excluded user if the notice of the change has failed", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    call(cluster[1], "add", "ann")
+    local ann = watching(cluster[1], "ann")
+    call(cluster[1], "say", "first")
+    assert.equal("first", heard(cluster, ann, 5000))
+    cluster[1]:run(function()
+      local publish = core.publish
+      function core.publish()
+        core.publish = publish
+        return nil, core.error("no_memory", "a planted failure")
+      end
+    end)
+    call(cluster[1], "set", "ann", false)
+    call(cluster[1], "say", "secret")
+    assert.equal("vnil", heard(cluster, ann))
+  end)
+
   it("follows a report of a gap if a node was too slow to confirm the subscription", function()
     local cluster <close> = testing.cluster { actors = APP }
     call(cluster[1], "set", "ann", true, "first")

@@ -21,6 +21,7 @@ local context = {}
 ---@field records? table<string, any>  the method's changes in phub.actor.records
 ---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task
 ---@field batch? phub.actor.batch  once the method has emitted an event
+---@field owes_notice boolean  see phub.actor.notices
 ---@field gap_reporter? phub.pid  once this process has published events
 ---@field outdated_timer? table  the event of a replayed timer whose schedule a migration has changed
 ---@field ids? integer  how many ids of tasks or maps the method has made
@@ -32,7 +33,7 @@ local Instance = {}
 
 ---@param def phub.actor.definition
 ---@return phub.actor.instance
-function context.new(def) return setmetatable({ def = def }, Instance) end
+function context.new(def) return setmetatable({ def = def, owes_notice = false }, Instance) end
 
 ---@param state any  of a gen_server
 ---@return boolean

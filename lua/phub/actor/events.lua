@@ -33,6 +33,7 @@ ask.handle(events.PING, function() return true end)
 ---@field has_gap? true  other events were lost after these
 ---@field incarnation? integer  this field and the next are absent if the batch only reports a gap
 ---@field sender? phub.pid
+---@field lacks_notice? true  the notice of the last change was not published
 ---@field task? string  the child id of the sender, if that is a task or an item
 
 local MAX_NAME, MAX_DATA_BYTES, MAX_BATCH_BYTES = 255, 64 << 10, 512 << 10
@@ -85,7 +86,7 @@ end
 local function publish(instance, batch)
   local pid, id = core.self(), batch.id
   instance.gap_reporter = instance.gap_reporter or core.spawn_unheld(function() report_kill(pid, id) end)
-  batch.sender = pid
+  batch.sender, batch.lacks_notice = pid, instance.owes_notice or nil
   if not core.publish(notices.topic(id), batch) then publish_gap(id) end
 end
 

@@ -36,6 +36,7 @@ function notices.topic(id) return ("phub.actor " .. id):sub(1, TOPIC_BYTES) end
 ---@field data? table
 ---@field topic? string
 ---@field announced_at? number
+---@field owes_notice boolean  the last notice has failed for lack of memory
 
 ---@param instance phub.actor.announcer
 ---@return phub.actor.notice?
@@ -56,10 +57,11 @@ end
 --- state, because a new instance also announces the state that it has loaded.
 ---@param instance phub.actor.announcer
 function notices.announce(instance)
+  instance.owes_notice = true
   local now, previous = core.now(), instance.announced_at
   instance.topic, instance.announced_at = instance.topic or notices.topic(select(2, core.once_child())), now
   local may_carry_state = previous and now - previous >= MIN_GAP_MS and instance.data
-  core.publish(instance.topic, may_carry_state and notice_with_state(instance) or true)
+  instance.owes_notice = not core.publish(instance.topic, may_carry_state and notice_with_state(instance) or true)
 end
 
 -- ---- a subscriber --------------------------------------------------------------------------------

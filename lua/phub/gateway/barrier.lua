@@ -17,11 +17,24 @@ local ASK_MS = 60000 -- the loss of a node ends the wait earlier
 local upcoming ---@type phub.gateway.barrier?
 local asker    ---@type phub.pid?
 
+-- Unlike ask.all, this ends even if a lack of memory ends one of its processes. All events of the node depend on it.
+local function ping_all()
+  local deadline, answers = core.now() + ASK_MS, {}
+  for i, name in ipairs(core.node_list()) do
+    answers[i] = core.future_new()
+    core.spawn(function()
+      pcall(ask.node, name, { events.PING }, ASK_MS)
+      answers[i]:resolve(true)
+    end)
+  end
+  for _, answer in ipairs(answers) do answer:await(math.max(deadline - core.now(), 0)) end
+end
+
 local function ask_all()
   while upcoming do
     local round = upcoming
     upcoming = nil
-    pcall(ask.some, core.node_list(), { events.PING }, ASK_MS)
+    pcall(ping_all)
     round.is_passed = true
     round.passed:resolve(true)
     for _, pid in ipairs(round.late) do core.send(pid, "wake") end

@@ -99,7 +99,7 @@ function Relay:receive(batch)
   if previous and previous ~= sender and (batch.task or previous.node ~= sender.node) then self:note_gap() end
   if self.bytes + batch.bytes > MAX_WAITING_BYTES then self.waiting, self.bytes = { GAP }, 0 end
   self.waiting[#self.waiting + 1], self.bytes = batch, self.bytes + batch.bytes
-  return previous ~= sender
+  return previous ~= sender or batch.lacks_notice == true
 end
 
 -- ---- releasing -----------------------------------------------------------------------------------
