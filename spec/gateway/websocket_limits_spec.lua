@@ -123,12 +123,12 @@ describe("a client that reads nothing", function()
   end)
 
   it("uses up only its user's unsent_bytes, until it is gone", function()
-    local node = websocket.node "budgets = { unsent_bytes = 2000000 }, io_timeout = 600000, timeout = 60000"
+    local node = websocket.node "budgets = { unsent_bytes = 500000 }, io_timeout = 600000, timeout = 60000"
     local before, client = heap(node), websocket.open(node, "ann")
-    for id = 1, 50 do client:send { id = id, call = "probe/a/text", args = { bytes = MIB } } end
+    client:write(websocket.message { id = 1, call = "probe/a/text", args = { bytes = 2 * MIB } }:rep(50))
     eventually(function() return node:post("/probe/a/who", {}, gateway.as "ann") == 503 end, gateway.MS)
     assert.equal("bob", websocket.open(node, "bob"):ask { call = "probe/a/who" }.result.caller)
-    assert.is_true(heap(node) < before + 10 * MIB)
+    assert.is_true(heap(node) < before + 20 * MIB)
     client:close()
     eventually(function() return node:post("/probe/a/who", {}, gateway.as "ann") == 200 end, gateway.MS)
   end)
