@@ -13,12 +13,14 @@ local PIECES = {
 }
 local MESSAGES = {
   '{"id":1,"call":"probe/a/echo","args":{"value":[1,{"a":"b"}]},"key":"k","key_lifetime":60,"after":0}',
-  '{"call":"probe/a/types","args":{"s":"s","i":1,"n":2.5}}', '{"id":2,"view":"wallet/ann"}', '{"watch":"wallet/ann"}',
+  '{"call":"probe/a/types","args":{"s":"s","i":1,"n":2.5},"traceparent":"00-1-2-01","tracestate":"a=b"}',
+  '{"id":2,"view":"wallet/ann"}', '{"watch":"wallet/ann"}',
   '{"unwatch":"wallet/ann"}', '{"watch":"log/a"}', "{}",
 }
 local TYPES = {
   token = "string", user = "string", watch = "string", unwatch = "string", view = "string", call = "string",
   key = "string", id = "integer", after = "integer", key_lifetime = "integer", args = "table",
+  traceparent = "string", tracestate = "string",
 }
 
 local function pick(list) return list[math.random(#list)] end

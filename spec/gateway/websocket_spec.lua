@@ -134,7 +134,10 @@ describe("a WebSocket", function()
     assert.is_true(#ready.nonce == 32 and ready.nonce ~= other.nonce)
   end)
 
-  it("refuses a renewal for another user", function()
+  it("takes a renewal only for the same user", function()
+    local backend = websocket.open(node):send { watch = "probe/renewed" }
+    assert.equal("probe/renewed", backend:next().actor)
+    assert.is_true(backend:send { token = gateway.SECRET }:next().ready)
     for first, second in pairs { ann = websocket.token "bob", bob = gateway.SECRET, [false] = websocket.token "ann" } do
       assert.equal(4401, websocket.open(node, first or nil):send { token = second }:close_code())
     end

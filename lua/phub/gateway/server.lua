@@ -205,7 +205,7 @@ function Server:drain()
   self.httpd:drain()
   core.fd_closed(self.listener)
   for socket in pairs(self.sockets) do
-    if socket.drainer then socket.drainer:drain() else socket:close() end
+    if socket.owner then socket.owner:drain() else socket:close() end
   end
 end
 
@@ -213,7 +213,9 @@ function Server:close()
   if self.state == "closed" then return end
   self:drain()
   self.state = "closed"
-  for socket in pairs(self.sockets) do socket:close() end
+  for socket in pairs(self.sockets) do
+    if socket.owner then socket.owner:abort() else socket:close() end
+  end
   self.httpd:close()
   core.fd_closed(self.events)
 end

@@ -9,7 +9,7 @@ local REASONS = {
 }
 
 ---@class phub.gateway.socket : phub.gateway.sink
----@field drainer? { drain: fun(self: any) }  ends the connection when the gateway stops, instead of `close`
+---@field owner? phub.gateway.connection  has taken the socket over from the process of its request, and closes it
 ---@field raw table  the userdata of lua/src/gateway/detached.c
 ---@field private timeout number  for one write, in ms
 ---@field private on_close? fun(socket: phub.gateway.socket)  nil once the socket is closed
@@ -34,7 +34,10 @@ function Socket:close()
   core.fd_closed(fd)
   on_close(self)
 end
-Socket.__close = Socket.close
+
+function Socket:__close()
+  if not self.owner then self:close() end
+end
 
 ---@private
 ---@param mode "r"|"w"

@@ -1,9 +1,11 @@
--- An open WebSocket. One process reads its frames, answers pings, notices silence and closes it. Any process may send.
+-- An open WebSocket. Any process may send. At most one, the reader, reads frames, answers pings, notices silence and releases
+-- the connection. The reader ends when it has nothing to do, and idle.lua has the next one started.
 --
 -- Silence is measured from a ping, so a node that has stalled does not blame its clients. A ping can be stuck behind a large
 -- frame, so a client that takes queued bytes also counts as alive.
 local core = require "phub.core"
 local frames = require "phub.gateway.websocket.frames"
+local idle = require "phub.gateway.websocket.idle"
 local Output = require "phub.gateway.websocket.output"
 local turns = require "phub.gateway.turns"
 
@@ -23,7 +25,7 @@ local codes = frames.codes
 ---@field drain fun(self: any)  the gateway stops
 ---@field stop fun(self: any)  the connection has begun to close
 
----@class phub.gateway.connection : phub.gateway.output_owner  is released by <close>
+---@class phub.gateway.connection : phub.gateway.output_owner, phub.gateway.idler
 ---@field private state "open"|"closing"|"closed"
 ---@field private socket phub.gateway.socket
 ---@field private reader table  the userdata of lua/src/gateway/frames.c
@@ -66,14 +68,10 @@ function Connection:is_open() return self.state == "open" end
 
 -- ---- sending -------------------------------------------------------------------------------------
 
---- Ends the reader's wait.
----@private
-function Connection:wake() core.fd_closed(self.socket.raw:getfd()) end
-
 --- Closes without a close frame, since the client would not get one.
----@private
 function Connection:abort()
   self.state = "closed"
+  self:resume()
   self.socket:close()
 end
 
@@ -132,7 +130,7 @@ function Connection:close(code, reason)
   if self.state ~= "open" then return end
   self.state = "closing"
   self:send_frame(frames.close(code, reason))
-  self:wake()
+  self:resume()
 end
 
 -- ---- reading -------------------------------------------------------------------------------------
@@ -203,30 +201,46 @@ function Connection:keep_time()
   return self:keep_time()
 end
 
---- Returns when the connection has ended. Input is read before the time is checked, since the node may have stalled.
----@param handler phub.gateway.socket_handler
-function Connection:serve(handler)
-  local socket, has_input = self.socket, false
-  self.handler, socket.drainer = handler, handler
+--- Input is read before the time is checked, since the node may have stalled.
+---@private
+function Connection:serve()
+  local _ <close> = self
   while self.state == "open" do
-    local is_full = self.output ~= nil and self.output:is_full()
-    if has_input and not is_full then
+    local is_full, has_input = self.output ~= nil and self.output:is_full(), false
+    if not is_full then
       if self.lease then has_input = turns.run(self.lease.account, self.read, self) else has_input = self:read() end
     end
     local ms = self:keep_time()
-    if self.state ~= "open" then break end
     if is_full then
       core.sleep(FULL_POLL_MS)
-      has_input = true
-    elseif not has_input then
-      local _, err = core.wait_fd(socket.raw, "r", ms)
-      has_input = not err or err.code ~= "timeout"
+    elseif self.state == "open" and not has_input then
+      if idle.add(self, self.socket.raw:getfd(), ms) then return end
+      self:close(codes.TRY_AGAIN, "the gateway lacks resources")
     end
   end
   self:finish()
 end
 
+--- Starts a reader, unless there is one.
+function Connection:resume()
+  if not self.idle_tick then return end
+  local pid = core.spawn(function() self:serve() end)
+  idle.remove(self, self.socket.raw:getfd())
+  if not pid then self:__close() end
+end
+
+--- Takes the socket over. The calling process is the first reader.
+---@param handler phub.gateway.socket_handler
+function Connection:start(handler)
+  self.handler, self.socket.owner = handler, self
+  self:serve()
+end
+
 -- ---- closing -------------------------------------------------------------------------------------
+
+function Connection:drain()
+  if self.handler then self.handler:drain() end
+end
 
 ---@private
 function Connection:stop_handler()
@@ -243,7 +257,9 @@ function Connection:finish()
   if self.state == "closing" and not self.output then self.socket:linger() end
 end
 
+--- At the end of a reader.
 function Connection:__close()
+  if self.idle_tick then return end
   self:abort()
   self:stop_handler()
   self.reader:close()

@@ -1,9 +1,10 @@
--- GET /_socket: the opening handshake of a WebSocket (RFC 6455, 4.2). The request's process goes on to read its messages.
+-- GET /_socket: the opening handshake of a WebSocket (RFC 6455, 4.2).
 --
 --   session.lua     the messages of one user (doc/api/websocket.md), which message.lua parses
 --   calls.lua       runs that user's calls, in order for each actor
 --   connection.lua  reads frames, notices silence, and closes
 --   frames.lua      joins frames to messages, and makes frames
+--   idle.lua        waits for the sockets that have no process
 --   output.lua      the frames that wait for a slow client
 local Connection = require "phub.gateway.websocket.connection"
 local core = require "phub.core"
@@ -54,11 +55,10 @@ return function(request, config)
   local reader = core.frame_reader()
   if not reader then return response.error(501, "not_supported", "WebSockets need the library libwslay") end
   local accept = encodings.base64(core.digest("sha1", request.headers["sec-websocket-key"] .. GUID))
-  local reply = { status = 101, headers = { Upgrade = "websocket", ["Sec-WebSocket-Accept"] = accept }, body = "" }
-  function reply.stream(socket)
-    reply.headers, reply.stream = nil, nil -- the server keeps the reply while the socket is open
-    local connection <close> = Connection.new(socket, reader, config.io_timeout)
-    connection:serve(Session.new(connection, config))
+  local function stream(socket)
+    local connection = Connection.new(socket, reader, config.io_timeout)
+    connection:start(Session.new(connection, config))
   end
-  return reply
+  local headers = { Upgrade = "websocket", ["Sec-WebSocket-Accept"] = accept }
+  return { status = 101, headers = headers, body = "", stream = stream }
 end

@@ -7,6 +7,7 @@ local failure = require "phub.gateway.failure"
 local frames = require "phub.gateway.websocket.frames"
 local json = require "phub.json"
 local message = require "phub.gateway.websocket.message"
+local metrics = require "phub.gateway.metrics"
 local registry = require "phub.actor.registry"
 local response = require "phub.gateway.response"
 local turns = require "phub.gateway.turns"
@@ -26,7 +27,7 @@ local codes = frames.codes
 ---@field private lease? phub.gateway.lease  of the connection; nil until a token is accepted
 ---@field private user? phub.gateway.user  nil for a backend
 ---@field private calls? phub.gateway.socket_calls
----@field private watcher? phub.gateway.watcher
+---@field private watcher? phub.gateway.watcher  nil until the first watch
 ---@field private began number
 ---@field private watched table<string, true>  by TYPE/NAME
 local Session = {
@@ -56,6 +57,14 @@ end
 
 -- ---- watches -------------------------------------------------------------------------------------
 
+--- A socket counts as one stream. Its watcher takes that over.
+---@private
+---@param change integer
+function Session:count_stream(change)
+  self.lease:add("streams", change)
+  metrics.streams = metrics.streams + change
+end
+
 ---@param path string
 ---@return phub.actor.definition?, string
 local function actor_of(path)
@@ -76,6 +85,10 @@ function Session:watch(path)
   turns.spend(account, JOIN_MS)
   local denial = view.authorize(Calls.copy_of(self.user), def, name) or account:check("watches", 1)
   if denial then return self:deny(path, denial) end
+  if not self.watcher then
+    self.watcher = Watcher.new({ user = self.user, lease = assert(self.lease) }, self, frames.text)
+    self:count_stream(-1)
+  end
   self.watched[path] = true
   self.watcher:watch(assert(def), name, true)
 end
@@ -120,7 +133,7 @@ function Session:admit(user)
   local denial = lease.account:check("streams", 1)
   if denial then return denial end
   self.lease, self.user = lease, user
-  self.watcher = Watcher.new({ user = user, lease = lease }, self, frames.text)
+  self:count_stream(1)
 end
 
 ---@private
@@ -137,7 +150,7 @@ function Session:renew(user)
     end
   end
   self.user = user
-  self.watcher:set_user(user)
+  if self.watcher and user then self.watcher:set_user(user) end
 end
 
 ---@private
@@ -182,7 +195,8 @@ function Session:drain()
 end
 
 function Session:stop()
-  local _ <close> = self.watcher
+  local watcher <close> = self.watcher
+  if self.lease and not watcher then self:count_stream(-1) end
 end
 
 return Session
