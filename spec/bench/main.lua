@@ -14,7 +14,7 @@ local SECTIONS = {
   "start", "pauses", "single", "reads", "change", "move", "memory", "growth", "calls", "messages", "tls", "preempt",
   "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
   "gateway", "events",
-  "find",
+  "find", "websockets",
   "actor", "order", "served", "rows", "tasks", "failover",
   "observing", "tracing",
 }
