@@ -48,7 +48,7 @@ function Output:count(bytes)
   if self.lease then self.lease:add("unsent_bytes", bytes) end
 end
 
----@private
+---@package
 ---@param sent integer  bytes of the first frame
 function Output:run(sent)
   local _ <close> = self
