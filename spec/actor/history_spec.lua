@@ -57,6 +57,8 @@ describe("the history of an actor", function()
     assert.equal(1, set("tags", { "a", b = 1 }).number)
     assert.same({ tags = { old = { "a", b = 1 }, new = false } }, set("tags", false).changes)
     assert.same({ tags = { old = false } }, set("tags", nil).changes)
+    call(cluster[1], "account:a", "fail")
+    assert.same({ balance = { old = 0, new = 1 } }, set("balance", 1).changes)
     assert.equal(set("x", 0 / 0).number, set("x", 0 / 0).number)
     assert.same({ ["[7]"] = { new = ("é"):rep(49) .. "..." } }, set(7, ("é"):rep(1000)).changes)
     assert.equal('{"' .. ("x"):rep(98) .. "...", set("list", { ("x"):rep(1000) }).changes.list.new)
@@ -66,12 +68,16 @@ describe("the history of an actor", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     local function add(keep, count)
       cluster[1]:run(function() require "phub.actor.registry".get "account".history = keep end)
+      cluster:sleep(5000) -- as after a deploy, the actor has a new instance
       for _ = 1, count do call(cluster[1], "account:a", "add", 1) end
       return column(cluster:history "account:a", "number")
     end
     assert.same({ 3, 4, 5 }, add(3, 5))
-    assert.same({ 3, 4, 5, 6, 7 }, add(5, 2))
-    assert.same({ 7, 8 }, add(2, 1))
+    for last = 6, 9 do assert.same({ last - 2, last - 1, last }, add(3, 1)) end
+    assert.same({ 7, 8, 9, 10, 11 }, add(5, 2))
+    assert.same({ 9, 10, 11, 12, 13 }, add(5, 2))
+    assert.same({ 13, 14 }, add(2, 1))
+    assert.same({ 14, 15 }, add(2, 1))
     call(cluster[1], "account:a", "close")
     assert.error_matches(function() cluster:history "account:a" end, "there is no actor account:a")
     assert.same({ 1 }, add(2, 1))

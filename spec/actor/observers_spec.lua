@@ -42,6 +42,25 @@ describe("an observer of actors", function()
     assert.same({ "call account:a close: ok true" }, observe(cluster, "account:a", "close"))
   end)
 
+  it("is not needed for methods to be counted", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = "spec/support/actors.lua" }
+    local counts = cluster[1]:run(function()
+      local puppet, counts = require "phub.actor" "puppet" "p", {}
+      local Puppet = require "phub.actor" "puppet"
+      function Puppet.try(_, how)
+        if how == "return" then return nil, "no" end
+        if how == "raise" then _G.assert(Puppet "other":try "return") end
+        if how == "fail" then error "as planned" end
+      end
+      for _, how in ipairs { "ok", "ok", "return", "raise", "fail" } do puppet:try(how) end
+      for name in ("one two"):gmatch "%a+" do require "phub".call("actors", "puppet:p", { name, n = 1 }) end
+      for _, method in ipairs(require "phub.inspect.application".methods) do counts[method.method] = method.outcomes end
+      return counts
+    end)
+    assert.same({ ok = 2, refused = 3, failed = 1, suspended = 0 }, counts.try)
+    assert.same({ ok = 0, refused = 0, failed = 2, suspended = 0 }, counts["?"])
+  end)
+
   it("sees refusals, failures and suspensions", function()
     local cluster <close> = start()
     assert.same({ "call account:a refuse: refused no_funds" }, observe(cluster, "account:a", "refuse"))

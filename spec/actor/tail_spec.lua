@@ -79,12 +79,45 @@ describe("on three nodes,", function()
     assert.same({ 2, ESCAPE }, { #entries, entries[1].sender:sub(6) })
     assert.same({ number = 3, time = "T", method = "add", sender = "route POST /hooks/{name}", outcome = "ok",
       changes = { balance = { old = 5, new = 3 } } }, entries[2])
+    local set = start(nodes[1], "state", "set", "account:h", "--force")
+    set:write '{"state": {"balance": 50}}'
+    set:close_stdin()
+    assert.same({ code = 0 }, set:wait(MS), set.errors)
+    nodes[2]:post("/hooks/h", "1")
+    assert.matches("\n4 .* ok  balance: 50 %-> 51\n$", (select(2, run(nodes[3], "history", "account:h"))))
   end)
 
   it("both explain mistakes", function()
     assert.same({ 1, "phub: invalid_argument: acount is neither an actor type nor TYPE:NAME\n" },
       { run(nodes[1], "tail", "acount") })
     assert.same({ 1, "phub: no_child: there is no actor account:none\n" }, { run(nodes[1], "history", "account:none") })
+  end)
+
+  it("phub history names each change of a balance once, while the nodes crash in turn", function()
+    local expected, balance = {}, 0
+    local function change(node, sender, amount, path, body)
+      local function status() return node:post(path, body, gateway.as("ann", "key " .. #expected)) end
+      eventually(function() return status() == 200 end, MS)
+      assert.equal(200, (status()))
+      expected[#expected + 1], balance = ("%s  ok  balance: %d -> %d"):format(sender, balance, balance + amount),
+        balance + amount
+    end
+    for i, victim in ipairs(nodes) do
+      local node = nodes[i % #nodes + 1]
+      local under_way <close> = node:connect()
+      under_way:send("POST", "/shop/c/bill", { name = "c", amount = 10 }, gateway.as("ann", "key " .. #expected))
+      victim.process:kill()
+      change(node, "actor shop:c", 10, "/shop/c/bill", { name = "c", amount = 10 })
+      change(node, "user ann", 1, "/account/c/add", { amount = 1 })
+      change(node, "timer", 100, "/account/c/later", { ms = 0, amount = 100 })
+      eventually(function() return select(2, node:get "/account/c/get") == balance end, MS)
+      victim:start():await_ready()
+    end
+    local lines = {}
+    for line in select(2, run(nodes[1], "history", "account:c", "--field", "balance")):gmatch "  add  ([^\n]+)" do
+      lines[#lines + 1] = line:gsub("  +", "  ")
+    end
+    assert.same(expected, lines)
   end)
 end)
 

@@ -3,7 +3,8 @@ local actor = require "phub.actor"
 local gateway = require "phub.gateway"
 
 local Account = actor("account", { state = { balance = 0 }, reads = { "get", "check" }, sleep_after = 1000,
-  history = 1000, rows = { notes = {} }, public = { add = "amount: integer", get = "" },
+  history = 1000, rows = { notes = {} },
+  public = { add = "amount: integer", get = "", later = "ms: integer, amount: integer" },
   allow = function() return true end, view = function(self) return self.balance end })
 
 function Account:add(amount)
@@ -16,7 +17,6 @@ function Account.check() error "a broken reader" end
 function Account:set(field, value) self[field] = value end
 function Account.refuse() return nil, "no_funds" end
 function Account:insist() assert(self:refuse()) end
-function Account.fail() error("as planned", 0) end
 function Account.later(_, ms, amount) actor.after(ms, "add", amount) end
 function Account.collect(_, amount) actor.task("fetch", amount) end
 function Account.close() actor.delete() end
@@ -25,13 +25,18 @@ function Account.idle() actor.task "rest" end
 function Account.tasks.rest() require "phub.process".sleep(3600000) end
 function Account.tasks.fetch(account, amount) return account:add(amount) end
 
+function Account:fail()
+  self.balance = -1
+  error("as planned", 0)
+end
+
 function Account:hang()
   self.balance = -1
   actor.step("effect", function() end)
   error("after an effect", 0)
 end
 
-local Shop = actor("shop", {})
+local Shop = actor("shop", { public = { bill = "name: string, amount: integer" }, allow = function() return true end })
 function Shop.bill(_, name, amount) return Account(name):add(amount) end
 function Shop.tip(_, name, amount) Account(name, { cast = true }):add(amount) end
 

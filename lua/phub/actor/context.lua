@@ -10,13 +10,17 @@ local context = {}
 ---@field data? table  `self`, which is what is saved; nil while the actor does not exist
 ---@field fields? table  `self` of the running method, also while the actor does not exist yet
 ---@field caller? string  of the running method, as are the next fields
----@field call? phub.actor.call
+---@field call? phub.actor.call|false  unless the method is only counted
+---@field counters? phub.inspect.method|false  if it is only counted
+---@field began_at? number
+---@field has_refused? boolean
 ---@field refusal? phub.error  the latest that a helper has returned
 ---@field is_deleted? boolean
 ---@field has_not_run? boolean  the message went to a reader or found no actor, and gets no receipt and no key
 ---@field transaction? phub.rows.transaction  once the method has used rows
 ---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
 ---@field store? phub.rows.store  once any method has used rows
+---@field history? phub.actor.history  once any method has begun, if the type has that option
 ---@field generator? integer  the state of math.random
 ---@field records? table<string, any>  the method's changes in phub.actor.records
 ---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task

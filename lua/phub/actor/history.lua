@@ -1,6 +1,6 @@
 -- The option `history`: each method that changes a field or a row adds an entry, in the same commit.
 --
--- The entries are a group of phub.actor.records, by number. Its key "range" holds the first and the last number.
+-- The entries are a group of phub.actor.records, whose keys from 1 on are the slots of a ring. So an entry costs one record.
 local core = require "phub.core"
 local excerpts = require "phub.actor.excerpts"
 local hub_states = require "phub.hub.states"
@@ -10,7 +10,7 @@ local senders = require "phub.actor.senders"
 
 local history = { MAX_ENTRIES = 10000 }
 
-local GROUP, RANGE = "history", "range"
+local GROUP = "history"
 local MAX_FIELDS = 32 -- in one entry
 
 local next = core.unordered_next
@@ -28,42 +28,88 @@ local next = core.unordered_next
 ---@field trace_id? string
 
 ---@class phub.actor.history_record  Storages hold this form, so it must stay readable.
----@field [1] integer  time
----@field [2] string  method
----@field [3] string  sender
----@field [4] { [1]: string, [2]: any, [3]: any }[]  each field's name, old value and new value
+---@field [1] integer  number
+---@field [2] integer  time
+---@field [3] string  method
+---@field [4] string  sender
+---@field [integer] any  from 5 on, each field's name, old value and new value
 ---@field reason? any
 ---@field omitted? integer
 ---@field rows? table<string, integer>
 ---@field trace_id? string
 
----@class phub.actor.snapshot  the fields before a method
----@field values table<any, any>  a table is packed
----@field is_table? table<any, true>
+--- What an instance knows of its last commit. A method that fails to commit ends its instance, and this with it.
+---@class phub.actor.history
+---@field values table<any, any>  the fields; a table is packed
+---@field is_table table<any, boolean>
+---@field slot? integer  of the newest entry, once the ring has been searched
+---@field number? integer  of that entry
+
+-- ---- The ring
+
+---@param get fun(slot: integer): phub.actor.history_record?
+---@return phub.actor.history_record[]  the oldest first
+local function read_ring(get)
+  local all = {}
+  for slot = 1, math.huge do
+    all[slot] = get(slot)
+    if not all[slot] then break end
+  end
+  table.sort(all, function(a, b) return a[1] < b[1] end)
+  return all
+end
+
+local function shrink_ring(instance, get, size)
+  local all = read_ring(get)
+  for slot = 1, #all do records.put(instance, GROUP, slot, all[#all - size + slot]) end
+end
+
+-- The numbers rise from the first slot up to the newest entry, and are lower or absent after it.
+---@return integer slot, integer number
+local function find_end(instance, size)
+  local function get(slot) return records.get(instance, GROUP, slot) end
+  if get(size + 1) then shrink_ring(instance, get, size) end
+  local first, low, high = get(1), 1, size
+  if not first then return 0, 0 end
+  while low < high do
+    local middle = (low + high + 1) // 2
+    local record = get(middle)
+    if record and record[1] > first[1] then low = middle else high = middle - 1 end
+  end
+  return low, get(low)[1]
+end
+
+local function append(instance, last, record)
+  local size = instance.def.history
+  if not last.slot then last.slot, last.number = find_end(instance, size) end
+  last.slot, last.number = last.slot % size + 1, last.number + 1
+  record[1] = last.number
+  records.put(instance, GROUP, last.slot, record)
+end
 
 -- ---- Writing
 
---- Taken before each method, and not from the saved state, which may be that from before a migration.
----@param fields table
----@return phub.actor.snapshot
-function history.snapshot(fields)
-  local values, is_table = {}, nil
-  for key, value in next, fields do
-    if type(value) == "table" then
-      is_table = is_table or {}
-      value, is_table[key] = assert(core.once_pack(value, "state")), true
-    end
-    values[key] = value
-  end
-  return { values = values, is_table = is_table }
+local function remember(last, key, value)
+  local is_table = type(value) == "table"
+  if is_table then value = assert(core.once_pack(value, "state")) end
+  last.values[key], last.is_table[key] = value, is_table or nil
 end
 
-local function changed_keys(before, fields)
-  local keys, values, is_table = {}, before.values, before.is_table
+--- For before an instance's first method. The saved state would not do, since it may be that from before a migration.
+---@param fields table
+---@return phub.actor.history
+function history.new(fields)
+  local last = { values = {}, is_table = {} }
+  for key, value in next, fields do remember(last, key, value) end
+  return last
+end
+
+local function changed_keys(last, fields)
+  local keys, values, is_table = {}, last.values, last.is_table
   for key, new in next, fields do
     local old = values[key]
     local is_same
-    if is_table and is_table[key] then
+    if is_table[key] then
       is_same = core.equals_packed(new, old)
     else
       is_same = old == new or old ~= old and new ~= new
@@ -91,53 +137,45 @@ local function put_declared_first(keys, declared)
   end
 end
 
-local function changes_of(keys, before, fields)
-  local changes = {}
-  for i = 1, math.min(#keys, MAX_FIELDS) do
-    local key = keys[i]
-    local old = before.values[key]
-    if before.is_table and before.is_table[key] then old = core.once_unpack(old) end
-    changes[i] = { name_of(key), excerpts.value(old), excerpts.value(rawget(fields, key)) }
-  end
-  return changes
-end
-
-local function append(instance, record)
-  local range = records.get(instance, GROUP, RANGE)
-  local first, last = range and range[1] or 1, range and range[2] + 1 or 1
-  records.put(instance, GROUP, last, record)
-  while last - first >= instance.def.history do
-    records.put(instance, GROUP, first, nil)
-    first = first + 1
-  end
-  records.put(instance, GROUP, RANGE, { first, last })
+-- The field's name, its old value and its new value.
+local function describe_change(last, fields, key)
+  local old = last.values[key]
+  if last.is_table[key] then old = core.once_unpack(old) end
+  return name_of(key), excerpts.value(old), excerpts.value(rawget(fields, key))
 end
 
 --- Adds the entry of a method that has returned and has left an actor, unless the method has changed nothing.
 ---@param instance phub.actor.instance
----@param before phub.actor.snapshot
 ---@param transaction? phub.rows.transaction
-function history.record(instance, before, transaction)
-  local call, fields = assert(instance.call), assert(instance.data)
-  local keys, rows = changed_keys(before, fields), transaction and transaction:count_writes()
+function history.record(instance, transaction)
+  local call, fields, last = instance.call, instance.data, instance.history ---@type any, any, any
+  local keys, rows = changed_keys(last, fields), transaction and transaction:count_writes()
   if #keys == 0 and not rows then return end
   local message, input = call.message, call.run.message
   if #keys > MAX_FIELDS then put_declared_first(keys, instance.def.state) end
-  local record = { core.wall(), call.method, excerpts.name(senders.text(senders.of(message, input))),
-    changes_of(keys, before, fields) }
-  record.reason, record.trace_id = excerpts.value(call.reply.reason), senders.trace_id(message, input)
-  record.rows, record.omitted = rows, #keys > MAX_FIELDS and #keys - MAX_FIELDS or nil
-  append(instance, record)
+  local record = { 0, core.wall(), call.method, excerpts.name(senders.text(senders.of(message, input))), nil, nil, nil }
+  for i = 1, #keys do
+    local key, at = keys[i], 3 * i + 2
+    if i <= MAX_FIELDS then record[at], record[at + 1], record[at + 2] = describe_change(last, fields, key) end
+    remember(last, key, rawget(fields, key))
+  end
+  record.trace_id, record.rows = senders.trace_id(message, input), rows
+  if call.reply.reason ~= nil then record.reason = excerpts.value(call.reply.reason) end
+  if #keys > MAX_FIELDS then record.omitted = #keys - MAX_FIELDS end
+  append(instance, last, record)
 end
 
 -- ---- Reading
 
 ---@param record phub.actor.history_record
 ---@return phub.actor.history_entry
-local function entry_of(number, record)
+local function entry_of(record)
   local changes = {}
-  for _, change in ipairs(record[4]) do changes[change[1]] = { old = change[2], new = change[3] } end
-  return { number = number, time = record[1], method = record[2], sender = record[3], changes = changes,
+  for at = 5, math.huge, 3 do
+    if not record[at] then break end
+    changes[record[at]] = { old = record[at + 1], new = record[at + 2] }
+  end
+  return { number = record[1], time = record[2], method = record[3], sender = record[4], changes = changes,
     outcome = record.reason == nil and "ok" or "refused", reason = record.reason, omitted = record.omitted,
     rows = record.rows, trace_id = record.trace_id }
 end
@@ -163,16 +201,13 @@ function history.read(id, timeout)
   end
   local saved, err = read_saved(id, timeout)
   if not saved then return nil, err end
-  local range = records.find(saved, GROUP, RANGE)
-  if not range and not def.history then
+  local entries = read_ring(function(slot) return records.find(saved, GROUP, slot) end)
+  if not entries[1] and not def.history then
     return nil, core.error("invalid_argument",
       ("actor type %s keeps no history: declare it with an option such as history = 100"):format(def.name))
   end
   if saved.state == nil then return nil, core.error("no_child", "there is no actor " .. id) end
-  local entries = {}
-  for number = range and range[1] or 1, range and range[2] or 0 do
-    entries[#entries + 1] = entry_of(number, records.find(saved, GROUP, number))
-  end
+  for i, record in ipairs(entries) do entries[i] = entry_of(record) end
   return entries
 end
 

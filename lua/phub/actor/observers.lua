@@ -1,9 +1,8 @@
 -- The one place where the begin and the end of each method is seen, for `phub tail`, metrics and traces.
 --
 -- A replay is observed like a first run, a rehearsal is not, and a method whose node crashes has no end.
-local application = require "phub.inspect.application"
 local core = require "phub.core"
-local histograms = require "phub.inspect.histograms"
+local counters = require "phub.actor.counters"
 
 local observers = {}
 
@@ -23,7 +22,6 @@ local observers = {}
 ---@field task_trace? phub.trace.context  in which the task was started
 ---@field span? phub.actor.span  while tracing is on
 ---@field is_hidden? true  a message of phub itself
----@field before? phub.actor.snapshot  if the type has a history
 ---@field args? any[]  shortened, while `phub tail --args` runs
 ---@field reply? phub.actor.reply  once the method has returned
 ---@field outcome? phub.actor.call_outcome  at the end, as are the next fields
@@ -38,6 +36,7 @@ local observers = {}
 ---@field ended? fun(call: phub.actor.call)
 
 local list = {} ---@type phub.actor.observer[]
+observers.list = list
 
 ---@param observer phub.actor.observer
 function observers.add(observer) list[#list + 1] = observer end
@@ -69,25 +68,6 @@ end
 ---@return string
 function observers.method_name(call) return call.kind == "task" and "tasks." .. call.method or call.method end
 
-local counters = {} ---@type table<phub.actor.definition, table<string, phub.inspect.method>>  tasks have their own def
-
--- Callers choose the names of methods that do not exist, so these share their counters.
-local function counters_of(call)
-  local def, method = call.def, call.method
-  local name = (call.kind == "task" or def.methods[method]) and observers.method_name(call)
-  if not name then method, name = "?", "?" end
-  counters[def] = counters[def] or {}
-  counters[def][method] = counters[def][method] or application.add_method(call.type, name)
-  return counters[def][method]
-end
-
-local function count(call, outcome, ms)
-  local of_type = counters[call.def]
-  local of_method = of_type and of_type[call.method] or counters_of(call)
-  of_method.outcomes[outcome] = of_method.outcomes[outcome] + 1
-  histograms.add(of_method.durations, ms)
-end
-
 --- Without an outcome, the call's reply decides it.
 ---@param call phub.actor.call
 ---@param outcome? phub.actor.call_outcome
@@ -96,11 +76,18 @@ function observers.finish(call, outcome, reason)
   local reply, ms = not outcome and call.reply, core.now() - call.began_at
   if reply then reason = reply.cancelled and "cancelled" or reply.reason end
   outcome = outcome or reason == nil and "ok" or "refused"
-  if not call.is_hidden then count(call, outcome, ms) end
+  if not call.is_hidden then counters.add(counters.of(call, observers.method_name(call)), outcome, ms) end
   if not list[1] then return end
   call.outcome, call.reason, call.ms = outcome, reason, ms
   if reply then call.result = reply[1] end
   notify("ended", call)
+end
+
+---@param refusal? phub.error
+---@param is_suspended? boolean
+---@return phub.actor.call_outcome
+function observers.outcome_of_failure(refusal, is_suspended)
+  return is_suspended and "suspended" or refusal and "refused" or "failed"
 end
 
 --- For a method that has raised an error or a refusal, or whose result cannot be saved.
@@ -109,9 +96,9 @@ end
 ---@param refusal? phub.error
 ---@param is_suspended? boolean
 function observers.fail(call, reason, refusal, is_suspended)
-  if refusal and not is_suspended then return observers.finish(call, "refused", refusal.reason) end
-  if type(reason) == "table" and reason[1] == "error" then reason = reason[2] end
-  observers.finish(call, is_suspended and "suspended" or "failed", reason)
+  local outcome = observers.outcome_of_failure(refusal, is_suspended)
+  if refusal and outcome == "refused" then return observers.finish(call, outcome, refusal.reason) end
+  observers.finish(call, outcome, type(reason) == "table" and reason[1] == "error" and reason[2] or reason)
 end
 
 return observers

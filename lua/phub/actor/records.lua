@@ -11,7 +11,11 @@ local records = {}
 local INCARNATION = records_of_once.INCARNATION
 
 -- These records lie among the rows, in a collection without a name.
-local function prefix_of(group) return format.prefix "" .. string.pack("s1", group) end
+local prefixes = {}
+local function prefix_of(group)
+  prefixes[group] = prefixes[group] or format.prefix "" .. string.pack("s1", group)
+  return prefixes[group]
+end
 
 -- A register that is lost must never read as "no such record".
 local function check_readable(result)

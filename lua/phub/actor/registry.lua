@@ -14,6 +14,7 @@ local registry = { HUB = catalog.HUB, MAX_NAME = 255 }
 ---@field place string  where the type was declared, or else first mentioned
 ---@field readers? table<string, true>  the option `reads`
 ---@field creators? table<string, true>  the option `created_by`
+---@field counters? table<string, phub.inspect.method>  of the methods that have run here; of a runner, its tasks
 ---@field is_hidden? true  see phub.actor.hidden
 ---@field state table
 ---@field state_version integer

@@ -2,6 +2,7 @@
 -- child whose `is_empty` holds, so an actor without data leaves nothing behind.
 local context = require "phub.actor.context"
 local core = require "phub.core"
+local counters = require "phub.actor.counters"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.helpers"
 local history = require "phub.actor.history"
@@ -86,6 +87,7 @@ end
 local function run(instance, message)
   local reply, call = perform(instance, message), instance.call
   if call and not call.reply then call.reply = reply end
+  instance.has_refused = reply.reason ~= nil or reply.cancelled
   return reply
 end
 
@@ -159,24 +161,32 @@ local function new_call(instance, once_run, value, id)
     began_at = once_run.began_at, is_hidden = is_own and true or nil }
 end
 
+-- While nobody looks, a call or a cast is only counted.
 local function run_began(instance, once_run, value, id)
-  instance.call = new_call(instance, once_run, value, id)
-  local call, def = instance.call, instance.def
+  local def = instance.def
+  if def.counters and not (observers.list[1] or def.history or once_run.message.callback == "handle_info") then
+    instance.counters, instance.began_at = type(value) == "table" and def.counters[value[1]], once_run.began_at
+    if instance.counters then return end
+  end
+  local call = new_call(instance, once_run, value, id)
+  instance.call = call
   if not call then return end
-  if def.history then call.before = history.snapshot(instance.data or def.state) end
+  if def.history and not instance.history then instance.history = history.new(instance.data or def.state) end
   observers.begin(call)
 end
 
 local function run_saved(instance)
-  local call = instance.call
-  instance.call = nil
+  local call, method = instance.call, instance.counters
+  instance.call, instance.counters = false, false
+  if method then counters.add(method, instance.has_refused and "refused" or "ok", core.now() - instance.began_at) end
   if call then observers.finish(call) end
 end
 
-local function run_failed(instance, ...)
-  local call = instance.call
-  instance.call = nil
-  if call then observers.fail(call, ...) end
+local function run_failed(instance, reason, ...)
+  local call, method = instance.call, instance.counters
+  instance.call, instance.counters = false, false
+  if method then counters.add(method, observers.outcome_of_failure(...), core.now() - instance.began_at) end
+  if call then observers.fail(call, reason, ...) end
 end
 
 server.timer_message, server.describe_message, server.new_call = timer_message, describe_message, new_call
@@ -200,14 +210,14 @@ end
 -- The previous instance may have crashed between a commit and its notice.
 local function restore(instance, saved)
   set_saved_state(instance, saved)
+  instance.history = nil
   notices.announce(instance)
 end
 
 local function changed_records(instance)
   local transaction = instance.transaction
   instance.transaction, instance.first_transaction = nil, rehearsal.is_enabled() and transaction or nil
-  local before = instance.data and instance.call and instance.call.before
-  if before then history.record(instance, before, transaction) end
+  if instance.history and instance.data and instance.call then history.record(instance, transaction) end
   return instance.data and records.add_changes(instance, transaction and transaction:records())
 end
 
