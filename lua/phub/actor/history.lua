@@ -201,13 +201,14 @@ function history.read(id, timeout)
   end
   local saved, err = read_saved(id, timeout)
   if not saved then return nil, err end
-  local entries = read_ring(function(slot) return records.find(saved, GROUP, slot) end)
-  if not entries[1] and not def.history then
+  local ring = read_ring(function(slot) return records.find(saved, GROUP, slot) end)
+  if not ring[1] and not def.history then
     return nil, core.error("invalid_argument",
       ("actor type %s keeps no history: declare it with an option such as history = 100"):format(def.name))
   end
   if saved.state == nil then return nil, core.error("no_child", "there is no actor " .. id) end
-  for i, record in ipairs(entries) do entries[i] = entry_of(record) end
+  local entries = {}
+  for i, record in ipairs(ring) do entries[i] = entry_of(record) end
   return entries
 end
 

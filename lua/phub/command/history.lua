@@ -33,7 +33,7 @@ end
 
 local function print_json(entries)
   for _, entry in ipairs(entries) do
-    entry.time = lines.time(entry.time)
+    entry.time = lines.time(entry.time --[[@as integer]])
     json.object(entry.changes)
     out.json(entry)
   end

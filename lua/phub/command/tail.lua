@@ -30,7 +30,7 @@ end
 
 local function show(line, as_json)
   if not as_json then return out.line(lines.method(line)) end
-  line.time, line.number, line.ms = lines.time(line.time), nil, math.floor(line.ms * 1000) / 1000
+  line.time, line.number, line.ms = lines.time(line.time --[[@as integer]]), nil, math.floor(line.ms * 1000) / 1000
   out.json(line)
 end
 

@@ -83,7 +83,7 @@ local function add_histogram(add, labels, histogram)
 end
 
 ---@generic K
----@param counts table<K, integer>
+---@param counts table<K, any>
 ---@return K[]
 local function sorted_keys(counts)
   local keys = {}

@@ -4,7 +4,7 @@ local function read(id, timeout)
   return entries, err and err.message
 end
 
----@param cluster phub.testing.cluster
+---@param cluster table  a phub.testing.cluster
 ---@param id string
 ---@return phub.actor.history_entry[]
 return function(cluster, id)
