@@ -126,6 +126,19 @@ describe("a trace", function()
     assert.is_true(span.endTimeUnixNano - span.startTimeUnixNano >= 19e9)
   end)
 
+  it("lacks a method whose save is not committed", function()
+    local scene <close> = start(3)
+    scene:post "/order/1/count"
+    local others, owner = {}, nil
+    for i = 1, 3 do
+      local is_owner = scene.cluster[i].name == scene:span "order.count".resource["service.instance.id"]
+      if is_owner then owner = i else table.insert(others, i) end
+    end
+    scene.cluster:cut({ owner }, others)
+    assert.is_nil((scene.cluster[owner]:run(function() return actor "order"(1, { timeout = 1000 }):count() end)))
+    assert.equal(1, #scene.collector:named "order.count")
+  end)
+
   it("has at most one span for each commit while nodes crash and are cut off", function()
     testing.seeds(2, function()
       local scene <close> = start(3, { OTEL_BSP_SCHEDULE_DELAY = "1" })
