@@ -164,6 +164,20 @@ describe("presence", function()
     assert.equal(12, count "+ann -ann")
   end)
 
+  it("reports each actor in its turn, while others change faster than the batches go", function()
+    local cluster <close> = start { nodes = 1 }
+    for number = 1, 20 do call(cluster[1], number, "open") end
+    cluster[1]:run(function() require "phub.actor.presence.lease".MAX_REPORTS = 2 end)
+    for round = 1, 100 do
+      local passing = {}
+      for number = 1, 10 do passing[number] = watch(cluster[1], "eve", number) end
+      for number = 11, round == 3 and 20 or 0 do watch(cluster[1], "ann", number) end
+      cluster:sleep(60)
+      for _, each in ipairs(passing) do each:close() end
+    end
+    for number = 11, 20 do assert.equal("+ann", log_after(cluster, 0, number)) end
+  end)
+
   it("ignores reports for another incarnation, old batches, and a gateway whose users are being withdrawn", function()
     local cluster <close> = start { nodes = 1 }
     local results = cluster[1]:run(function()

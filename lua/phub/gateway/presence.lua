@@ -20,9 +20,15 @@ local FLUSH_MS, POLL_MS = 1000, 10
 
 local audiences = {} ---@type table<string, phub.gateway.audience>  by the actor's id
 local changed = {}   ---@type table<string, true>  the ids of the actors that need a report
+local order = {}     ---@type string[]  those ids, oldest first, so that busy actors starve no other
 local sending        ---@type table<string, phub.actor.presence_report>?  the batch that is under way
 local reporter       ---@type phub.pid?
 local idle           ---@type phub.future.object?  for which the reporter waits
+
+---@param id string
+local function note_change(id)
+  if not changed[id] then changed[id], order[#order + 1] = true, id end
+end
 
 ---@param id string
 ---@return phub.actor.presence_report
@@ -40,11 +46,12 @@ end
 ---@return integer  their watchers
 local function take_batch()
   local batch, reports, total = {}, 0, 0
-  for id in next, changed do
+  for _, id in ipairs(order) do
     local report, count = report_of(id)
     batch[id], changed[id], reports, total = report, nil, reports + 1, total + count
     if reports == lease.MAX_REPORTS or total >= MAX_USERS then break end
   end
+  order = table.move(order, reports + 1, #order, 1, {})
   return batch, total
 end
 
@@ -65,7 +72,7 @@ local function serve(gateway)
     local holds = lease.renew(gateway, number, batch)
     sending = nil
     if holds == false then return end
-    for id in next, holds and {} or batch do changed[id] = true end
+    for id in next, holds and {} or batch do note_change(id) end
     if holds then renewed_at = began end
     core.sleep(holds and math.min(math.max(PAUSE_MS, watchers * USER_MS), RENEW_MS) or RETRY_MS)
   end
@@ -74,8 +81,8 @@ end
 local function serve_new_lease()
   local gateway = lease.open()
   if not gateway then return core.sleep(RETRY_MS) end
-  changed = {}
-  for id in next, audiences do changed[id] = true end
+  changed, order = {}, {}
+  for id in next, audiences do note_change(id) end
   serve(gateway)
 end
 
@@ -88,7 +95,7 @@ local function report()
       core.sleep(RETRY_MS)
     end
   end
-  reporter, changed = nil, {}
+  reporter, changed, order = nil, {}, {}
 end
 
 --- Notes of which incarnation a user's watch has a view. Does not wait.
@@ -98,7 +105,7 @@ function presence.set(watch, incarnation)
   local id = watch.source.id
   local audience = audiences[id] or { source = watch.source, watches = {} }
   if audience.watches[watch] == incarnation then return end
-  changed[id] = true
+  note_change(id)
   audience.watches[watch], audience.source = incarnation, incarnation and watch.source or audience.source
   audiences[id] = next(audience.watches) and audience or nil
   if idle then idle:resolve(true) end
