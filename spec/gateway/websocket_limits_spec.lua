@@ -88,6 +88,14 @@ describe("a WebSocket", function()
     assert.equal("ann", first:write(websocket.frame(0, "{}")):ask { call = "probe/a/who" }.result.caller)
   end)
 
+  it("keeps only the text of a large call until its arguments are counted", function()
+    local node = websocket.node "timeout = 60000"
+    local before, client = heap(node), websocket.open(node, "ann")
+    for i = 1, 8 do client:send(('{"call":"gate/%d/hold","args":{"value":[%s{}]}}'):format(i, ("{},"):rep(30000))) end
+    eventually(function() return select(2, node:post "/gate/a/count") == 8 end, gateway.MS)
+    assert.is_true(heap(node) < before + 5 * MIB)
+  end)
+
   it("is closed if a message takes longer than io_timeout", function()
     local client = websocket.open(websocket.node "io_timeout = 3000", "ann")
     assert.equal(4408, client:write(websocket.frame(websocket.TEXT, "{", { is_final = false })):close_code())

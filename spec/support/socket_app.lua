@@ -35,6 +35,25 @@ function Log.shout(_, bytes, times)
   for i = 1, times do actor.emit("shout", { number = i, text = ("x"):rep(bytes) }) end
 end
 
+-- Its `allow` keeps the calls to `hold` waiting, and changes the claims.
+local held = 0
+local Gate = actor("gate", {
+  public = { hold = "value: any", count = "", whisper = "to: string" },
+  view = function() return true end,
+  allow = function(user, _, action)
+    if action == "hold" then
+      held = held + 1
+      process.sleep(600000)
+    end
+    user.sub = "spoiled"
+    return true
+  end,
+})
+
+function Gate.hold() end
+function Gate.count() return held end
+function Gate.whisper(_, to) actor.emit("whisper", to, { to = to }) end
+
 local Ledger = actor("ledger", {
   state = { last = {}, total = 0, faults = 0 },
   public = { open = "", write = "number: integer" },

@@ -15,7 +15,7 @@ local view = require "phub.gateway.view"
 local codes = require "phub.gateway.websocket.frames".codes
 
 local GROUPS = 64 -- of actors, which bounds the memory for `after`. Actors of one group can cause each other a needless 503
-local SMALL_BYTES = 512
+local SMALL_BYTES = 1024
 local SEED = core.once_random()
 local STOPPING = failure.busy "the gateway is stopping"
 local OVERTAKES = failure.busy "the call named by `after` has no outcome, and this attempt did not run"
@@ -35,6 +35,7 @@ local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long,
 ---@field private config phub.gateway.config
 ---@field private lanes table<string, phub.gateway.socket_call>  the last call of each, by the actor's path
 ---@field private undecided table<integer, integer>  by group: the highest id that has got 503 or 504
+---@field private malformed? integer  the highest id of such a message
 ---@field private is_draining? boolean
 local Calls = {}
 Calls.__index = Calls
@@ -137,13 +138,13 @@ function Calls.copy_of(user)
   return setmetatable(copy, getmetatable(user))
 end
 
---- Decoded arguments can take 32 times the memory of their text, so a large call that has to wait keeps only the text.
+--- Decoded arguments can take 32 times the memory of their text, and no budget counts that while a call waits for its lane,
+--- for `allow` or for a turn. So a large call keeps only the text.
 ---@param given phub.gateway.message
 ---@param text string
----@param has_to_wait boolean
 ---@return fun(text: string): table
-local function decoder_for(given, text, has_to_wait)
-  if has_to_wait and #text > SMALL_BYTES then return message.arguments end
+local function decoder_for(given, text)
+  if #text > SMALL_BYTES then return message.arguments end
   local args = given.args or {}
   return function() return args end
 end
@@ -161,12 +162,13 @@ function Calls:add(given, text, user, lease)
   local job = {
     id = given.id, after = given.after, path = path or "", is_view = given.view ~= nil, began = core.now(),
     user = Calls.copy_of(user), lease = lease:fork(), def = type_name and registry.get(type_name), name = name,
-    method = method, body = text, decode = decoder_for(given, text, last ~= nil), key = given.key,
+    method = method, body = text, decode = decoder_for(given, text), key = given.key,
     key_seconds = given.key_lifetime,
     trace = hub.is_traced and trace_headers.parse(given.traceparent, given.tracestate) or nil,
   }
   local denial = not job.def and failure.not_found "there is no such path or actor type; see /_openapi"
-    or self.is_draining and STOPPING or job.lease:admit(#text)
+    or self.is_draining and STOPPING or job.after and job.after <= (self.malformed or -1) and OVERTAKES
+    or job.lease:admit(#text)
   if denial then
     job.lease:close()
     return self:answer(job, nil, denial)
@@ -179,6 +181,11 @@ function Calls:add(given, text, user, lease)
   local lane = setmetatable({ calls = self, path = job.path, job = job }, Lane)
   if not core.spawn(function() self:work_off(lane) end) then self:end_lane(job.path, job) end
 end
+
+--- A malformed message may have been a link in a chain of `after`. Neither its actor nor its own `after` is known, so each
+--- later call that may depend on it gets 503.
+---@param id integer
+function Calls:note_malformed(id) self.malformed = math.max(self.malformed or 0, id) end
 
 --- Refuses further calls, and closes the socket when the others have been answered.
 function Calls:drain()

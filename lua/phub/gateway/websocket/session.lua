@@ -170,6 +170,13 @@ end
 
 -- ---- for the connection --------------------------------------------------------------------------
 
+---@private
+---@return phub.gateway.socket_calls
+function Session:get_calls()
+  self.calls = self.calls or Calls.new(self.connection, self.config)
+  return self.calls
+end
+
 ---@param text string
 function Session:on_message(text)
   local given, kind, problem = message.parse(text)
@@ -177,6 +184,7 @@ function Session:on_message(text)
   if not self.lease then return self:refuse(NEEDS_TOKEN) end
   if self:check_deadline() <= 0 then return end
   if problem then
+    if given.id then self:get_calls():note_malformed(given.id) end
     self:report(given.id and '"id":' .. given.id .. "," or "", failure.bad_request(problem))
   elseif given.watch then
     self:watch(given.watch)
@@ -184,15 +192,11 @@ function Session:on_message(text)
     self:unwatch(given.unwatch)
     if given.id then self.connection:send('{"id":' .. given.id .. ',"result":true}') end
   elseif kind then
-    self.calls = self.calls or Calls.new(self.connection, self.config)
-    self.calls:add(given, text, self.user, self.lease)
+    self:get_calls():add(given, text, self.user, self.lease)
   end
 end
 
-function Session:drain()
-  self.calls = self.calls or Calls.new(self.connection, self.config)
-  self.calls:drain()
-end
+function Session:drain() self:get_calls():drain() end
 
 function Session:stop()
   local watcher <close> = self.watcher
