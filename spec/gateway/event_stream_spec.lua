@@ -37,6 +37,15 @@ describe("a stream", function()
     assert.same({ 2, 3 }, { plain:event().view, plain:event().view })
   end)
 
+  it("gets the events for its token's user, although `allow` has changed the claims", function()
+    local node = gateway.run { app = "spec/support/socket_app.lua", secret = gateway.SECRET }
+    node:post("/gate/a/whisper", { to = "nobody" })
+    local stream = node:watch("actor=gate/a&events=1", gateway.as "ann")
+    assert.is_true(stream:event().view)
+    for _, to in ipairs { "spoiled", "ann" } do node:post("/gate/a/whisper", { to = to }) end
+    assert.equal("ann", stream:event().data)
+  end)
+
   it("counts its unsent events against its user's budget, and releases them", function()
     local node = gateway.run { app = APP, secret = gateway.SECRET,
       gateway = "io_timeout = 600000, budgets = { unsent_bytes = 100000 }" }

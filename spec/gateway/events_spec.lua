@@ -254,6 +254,24 @@ describe("an event of a task", function()
   end)
 end)
 
+describe("a renewed token", function()
+  it("has its many views read in turns, so that other users' work comes between them", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    assert.is_true(cluster[1]:run(function()
+      local def, user = require "phub.actor.registry".get "room", { sub = "ann" }
+      local lease <close> = require "phub.gateway.budgets".new(nil, 1):lease "ann"
+      local sink = { write = function() return true end, close = function() end }
+      local watcher <close> = require "phub.gateway.watcher".new({ user = user, lease = lease }, sink, tostring)
+      for number = 1, 100 do watcher:watch(def, tostring(number), true) end
+      core.sleep(500)
+      local has_run = false
+      core.spawn(function() has_run = true end)
+      watcher:set_user(user)
+      return has_run
+    end))
+  end)
+end)
+
 describe("node:watch", function()
   it("returns the gateway's refusal, waits for messages, and ends with its node or token", function()
     local cluster <close> = testing.cluster { actors = APP }

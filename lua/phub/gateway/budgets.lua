@@ -100,6 +100,9 @@ end
 
 -- ---- accounts ------------------------------------------------------------------------------------
 
+---@return string?  nil unless this is a user's account
+function Account:sub() return type(self.id) == "string" and self.id or nil end
+
 ---@param resource string
 ---@return boolean
 function Account:is_within_budget(resource)
@@ -115,7 +118,7 @@ end
 ---@return phub.gateway.failure?
 function Account:check(resource, amount)
   if self:is_within_budget(resource) then return check_limit(self, resource, amount) end
-  local whose = type(self.id) == "string" and "this user's" or "this route's"
+  local whose = self:sub() and "this user's" or "this route's"
   return failure.busy(("%s budget %s (%d) is used up, and this attempt did not run"):format(
     whose, resource, self.budgets.budget[resource]))
 end

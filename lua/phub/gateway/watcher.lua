@@ -28,7 +28,7 @@ local BURST = 64         -- writes of events before other processes run
 ---@field private sink phub.gateway.sink
 ---@field private format phub.gateway.event_format
 ---@field private user phub.gateway.user?
----@field sub? string  of the user
+---@field sub? string  of the token; `allow` and `view` can change the claims
 ---@field private lease phub.gateway.lease
 ---@field private account phub.gateway.account
 ---@field private expects_large boolean  the last view was large, so the next is not rendered while there is no room
@@ -242,7 +242,7 @@ function Watcher.new(caller, sink, format)
   local user, lease = caller.user, caller.lease:fork()
   local self = setmetatable({
     sink = sink, format = format, user = user, expires = (user and user.exp or math.huge) * 1000.0, state = "idle",
-    sub = user and user.sub, watches = {}, order = {}, event_bytes = 0, lease = lease, account = lease.account,
+    sub = lease.account:sub(), watches = {}, order = {}, event_bytes = 0, lease = lease, account = lease.account,
     expects_large = false,
   }, Watcher)
   self.lease:add("streams", 1)
@@ -277,11 +277,14 @@ function Watcher:unwatch(def, name)
   if order[1] then self:schedule() end -- the others may have waited behind that watch
 end
 
---- Takes the claims of a renewed token, and renders all views again.
+--- Takes the claims of a renewed token, and renders all views again. Each costs a read, so this waits for turns.
 ---@param user phub.gateway.user  with the same `sub`
 function Watcher:set_user(user)
   self.user, self.expires = user, (user.exp or math.huge) * 1000.0
-  for _, watch in pairs(self.watches) do watch:renew() end
+  for _, watch in pairs(self.watches) do
+    turns.spend(self.account, JOIN_MS)
+    watch:renew()
+  end
 end
 
 --- Writes a text between two views, instead of an earlier one that is still waiting.
