@@ -49,6 +49,17 @@ function Scene:span(name)
   return found[1]
 end
 
+-- Creates order:1 on one of three nodes. Returns the number of that node, and those of the others.
+function Scene:find_owner()
+  self:post "/order/1/count"
+  local others, owner = {}, nil
+  for i = 1, 3 do
+    local is_owner = self.cluster[i].name == self:span "order.count".resource["service.instance.id"]
+    if is_owner then owner = i else table.insert(others, i) end
+  end
+  return owner, others
+end
+
 function Scene:count(what) return tonumber(self.cluster[1]:run(function()
   return prometheus.text():match("\nphub_" .. what .. "_spans_total (%d+)")
 end)) end
@@ -128,16 +139,25 @@ describe("a trace", function()
 
   it("lacks a method whose save is not committed", function()
     local scene <close> = start(3)
-    scene:post "/order/1/count"
-    local others, owner = {}, nil
-    for i = 1, 3 do
-      local is_owner = scene.cluster[i].name == scene:span "order.count".resource["service.instance.id"]
-      if is_owner then owner = i else table.insert(others, i) end
-    end
+    local owner, others = scene:find_owner()
     scene.cluster:cut({ owner }, others)
     assert.is_nil((scene.cluster[owner]:run(function() return actor "order"(1, { timeout = 1000 }):count() end)))
     assert.equal(1, #scene.collector:named "order.count")
   end)
+
+  for outcome, has_effect in pairs { failed = false, suspended = true } do
+    it("has one span of a method that is " .. outcome .. " on a node that is cut off, and in its replay", function()
+      local scene <close> = start(3)
+      local owner, others = scene:find_owner()
+      scene.cluster[others[1]]:run(function(...) actor "order"(1, { key = "k", timeout = 500 }):fail_late(...) end,
+        has_effect)
+      scene.cluster:cut({ owner }, others)
+      scene.cluster:sleep(60000)
+      local span = scene:span "order.fail_late"
+      assert.equal(outcome, span.attributes["phub.outcome"])
+      assert.not_equal(scene.cluster[owner].name, span.resource["service.instance.id"])
+    end)
+  end
 
   it("has at most one span for each commit while nodes crash and are cut off", function()
     testing.seeds(2, function()

@@ -57,6 +57,12 @@ function Order.suspend()
   assert(not _G.is_broken, "no luck")
 end
 
+function Order.fail_late(_, has_effect)
+  if has_effect then assert(Stock(1):take()) end
+  process.sleep(1000)
+  error "no luck"
+end
+
 gateway.route("POST /hooks/{name}", function(request)
   assert(Order(request.params.name):count())
   assert(http.request { url = request.body, headers = { traceparent = request.query.own } })

@@ -61,11 +61,22 @@ local function finish(call, error_type)
     call.kind == "cast" and otlp.CONSUMER or otlp.INTERNAL, attributes, error_type)
 end
 
+-- Until a method's outcome is committed, a replay may continue its span. That also holds for a failure with a journal.
+---@param call phub.actor.call
+---@param error_type? string
+local function export(call, error_type)
+  if not call.span.is_sampled then return end
+  local run, text = call.run, finish(call, error_type)
+  if not run then return exporter.add(text) end
+  if run.phase == "returned" then return exporter.add_after_commit(text) end
+  function run.after_failure() exporter.add_after_commit(text) end
+end
+
 -- A suspension may last for days, so the span ends at the first error. All further attempts share one new span.
 ---@param call phub.actor.call
 local function end_suspended(call)
   if call.span.is_retry then return end
-  if call.span.is_sampled then exporter.add(finish(call, "suspended")) end
+  export(call, "suspended")
   local retry = spans.begin(call.span) --[[@as phub.actor.span]]
   retry.is_retry, call.run.message.span = true, retry
 end
@@ -76,9 +87,7 @@ local function ended(call)
   if not span then return end
   if call.run and call.run.phase == "failed" then trace.failed[core.self()] = span end
   if outcome == "suspended" then return end_suspended(call) end
-  if not span.is_sampled then return end
-  local add = call.run and call.run.phase == "returned" and exporter.add_after_commit or exporter.add
-  add(finish(call, outcome == "failed" and "failed" or nil))
+  export(call, outcome == "failed" and "failed" or nil)
 end
 
 ---@param settings phub.trace.settings

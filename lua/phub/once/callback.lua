@@ -226,7 +226,9 @@ local function suspend(self, run, reason)
   self:put(instances.JOURNAL, head)
   callback.suspended[self] = true
   require "phub.once.suspensions".publish(callback.suspended)
-  if self:checkpoint() and type(run.message.from) == "userdata" and head.attempts == 1 then
+  local is_saved = self:checkpoint()
+  if is_saved and run.after_failure then send_held(self, run.after_failure) end
+  if is_saved and type(run.message.from) == "userdata" and head.attempts == 1 then
     core.once_refuse(run.message.from, exit_error(SUSPENDED, reason, "suspended"))
   end
   self:enter "suspended"
@@ -287,6 +289,7 @@ local function fail(self, run, reason, refusal)
   else
     report_failure(self, run, reason, refusal)
   end
+  if run.after_failure then send_held(self, run.after_failure) end
   if not run.was_empty then return roll_back(self, reason, self.exactly_once and run.by_id ~= false) end
   local terminate = ending.begin(self, { reason = "normal" })
   self:save(ending.NO_STATE)

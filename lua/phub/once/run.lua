@@ -45,6 +45,7 @@ local runs = {}
 ---@field casts { number?: integer, message: phub.once.message }[]  that are not in the outbox; sends have no number
 ---@field held function[]  other sends, for after the commit
 ---@field after_commit? function  a send that follows the module's state_changed, unless the state ends
+---@field after_failure? function  a send that follows the save of a suspension, or of the removal of the journal
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field answers? table<string, integer>  how often each request inside a step has been answered
 ---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass
