@@ -64,6 +64,54 @@ describe("the history of an actor", function()
     assert.equal('{"' .. ("x"):rep(98) .. "...", set("list", { ("x"):rep(1000) }).changes.list.new)
   end)
 
+  it("shows where a large value has changed", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    local function change(old, new)
+      call(cluster[1], "account:a", "set", "x", old)
+      call(cluster[1], "account:a", "set", "x", new)
+      local found = table.remove(cluster:history "account:a").changes.x
+      return { found.old, found.new }
+    end
+    local long, kept = ("é"):rep(100), "..." .. ("é"):rep(10)
+    assert.same({ kept .. "é1", kept .. "è2" }, change(long .. "é1", long .. "è2"))
+    assert.same({ kept, kept .. "!" }, change(long, long .. "!"))
+    assert.same({ "a" .. ("é"):rep(49) .. "...", "b" }, change("a" .. long, "b"))
+    assert.same({ "{..., [3] = nil}", '{..., [3] = "c"}' }, change({ long, 0 / 0 }, { long, 0 / 0, "c" }))
+    assert.same({ '{..., ann["a b"] = 1}', '{..., ann["a b"] = nil}' },
+      change({ long, ann = { ["a b"] = 1, c = {} } }, { long, ann = { c = {} } }))
+    assert.same({ ('{..., text = "%s"}'):format(kept), ('{..., text = "%s!"}'):format(kept) },
+      change({ text = long }, { text = long .. "!" }))
+    local numbers = {}
+    for i = 1, 1000 do numbers[i] = i end
+    assert.matches("^{%.%.%., %[1%] = 2, %[2%] = 3, .*%.%.%.$", change(numbers, { table.unpack(numbers, 2) })[2])
+  end)
+
+  it("takes values that are nested as deeply as a state or a message allows", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    cluster[1]:run(function()
+      local function nested(depth) return depth == 1 and {} or { nested(depth - 1) } end
+      actor "account".nest = function(self, depth, reason_depth)
+        self.nested = nested(depth)
+        return nil, reason_depth and nested(reason_depth)
+      end
+      _G.assert(select(2, actor "account" "a":nest(63)) == nil)
+      actor "account"("a", { cast = true }):nest(1, 64)
+    end)
+    cluster:sleep(1000)
+    local entries = cluster:history "account:a"
+    assert.same({ "ok", "refused" }, column(entries, "outcome"))
+    assert.same({ "string", "string" }, { type(entries[1].changes.nested.new), type(entries[2].reason) })
+  end)
+
+  it("takes no room from rows, and goes on when they are full", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    cluster[1]:run(function() require "phub.rows.format".MAX_ROWS = 3 end)
+    for _ = 1, 3 do assert.is_true(call(cluster[1], "account:a", "note", "text")) end
+    assert.equal("too_large", select(2, call(cluster[1], "account:a", "note", "text")).reason)
+    assert.equal(1, call(cluster[1], "account:a", "add", 1))
+    assert.same({ "note", "note", "note", "add" }, column(cluster:history "account:a", "method"))
+  end)
+
   it("keeps the last entries, follows a change of the option, and ends with the actor", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     local function add(keep, count)

@@ -141,7 +141,7 @@ end
 local function describe_change(last, fields, key)
   local old = last.values[key]
   if last.is_table[key] then old = core.once_unpack(old) end
-  return name_of(key), excerpts.value(old), excerpts.value(rawget(fields, key))
+  return name_of(key), excerpts.change(old, rawget(fields, key))
 end
 
 --- Adds the entry of a method that has returned and has left an actor, unless the method has changed nothing.
