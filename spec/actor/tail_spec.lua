@@ -87,6 +87,16 @@ describe("on three nodes,", function()
     assert.matches("\n4 .* ok  balance: 50 %-> 51\n$", (select(2, run(nodes[3], "history", "account:h"))))
   end)
 
+  it("neither lets a name pass for further columns", function()
+    local process, name = tail(nodes[1], "account:c  d"), "ann  ok \u{A0}1 \u{2003}a b "
+    local shown = [[user ann\x20\x20ok \xc2\xa01 \xe2\x80\x83a b\x20]]
+    nodes[1]:post("/account/c%20%20d/add", { amount = 1 }, gateway.as(name))
+    assert.matches(pattern([[account:c\x20\x20d]], "add", shown, "ok"), process:line(MS))
+    process:kill()
+    assert.equal(("1  T  add  %s  ok  balance: 0 -> 1\n"):format(shown),
+      (select(2, run(nodes[1], "history", "account:c  d")):gsub(TIME, "T")))
+  end)
+
   it("both explain mistakes", function()
     assert.same({ 1, "phub: invalid_argument: acount is neither an actor type nor TYPE:NAME\n" },
       { run(nodes[1], "tail", "acount") })

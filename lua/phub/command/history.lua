@@ -42,8 +42,8 @@ end
 local function print_text(entries)
   local rows = {}
   for i, entry in ipairs(entries) do
-    rows[i] = { tostring(entry.number), lines.time(entry.time), entry.method, entry.sender, lines.outcome(entry),
-      changes_text(entry) .. (entry.trace_id and "  trace " .. entry.trace_id or "") }
+    rows[i] = { tostring(entry.number), lines.time(entry.time), entry.method, lines.cell(entry.sender),
+      lines.outcome(entry), changes_text(entry) .. (entry.trace_id and "  trace " .. entry.trace_id or "") }
   end
   out.columns(rows)
 end

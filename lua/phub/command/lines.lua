@@ -14,24 +14,36 @@ function lines.time(ms) return ("%s.%03dZ"):format(os.date("!%Y-%m-%dT%H:%M:%S",
 ---@return string
 function lines.value(value) return value == nil and "nil" or core.whole_text(value) end
 
+local function hex(bytes) return (("\\x%02x"):rep(#bytes):format(bytes:byte(1, -1))) end
+
+local WIDE_BLANKS = { "\xC2\xA0", "\xE2\x80[\x80-\x8A\xAF]", "\xE2\x81\x9F", "\xE3\x80\x80" }
+
+--- Two blanks separate columns. So a user's text keeps only single spaces between words, and other blanks become visible.
+---@param text string
+---@return string
+function lines.cell(text)
+  for _, blank in ipairs(WIDE_BLANKS) do text = text:gsub(blank, hex) end
+  return (text:gsub("  +", hex):gsub("^ ", hex):gsub(" $", hex))
+end
+
 ---@param ended phub.tail.line|phub.actor.history_entry
 ---@return string
 function lines.outcome(ended)
-  return ended.reason == nil and ended.outcome or ("%s: %s"):format(ended.outcome, core.text(ended.reason))
+  return ended.reason == nil and ended.outcome or lines.cell(ended.outcome .. ": " .. core.text(ended.reason))
 end
 
 ---@param line phub.tail.line
 ---@return string
 function lines.method(line)
-  local method, outcome = line.method, lines.outcome(line)
+  local method, outcome = lines.cell(line.method), lines.outcome(line)
   if line.args then
     local args = {}
     for i, arg in ipairs(line.args) do args[i] = arg == core.json_null and "nil" or lines.value(arg) end
     method = ("%s(%s)"):format(method, table.concat(args, ", "))
     if line.outcome == "ok" then outcome = "ok: " .. lines.value(line.result) end
   end
-  return out.plain(table.concat({ lines.time(line.time), line.actor, method, line.sender, outcome,
-    ("%.2f ms"):format(line.ms) }, "  "))
+  return out.plain(table.concat({ lines.time(line.time), lines.cell(line.actor), method, lines.cell(line.sender),
+    outcome, ("%.2f ms"):format(line.ms) }, "  "))
 end
 
 ---@param count integer
