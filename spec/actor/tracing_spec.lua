@@ -146,7 +146,7 @@ describe("a trace", function()
   end)
 
   for outcome, has_effect in pairs { failed = false, suspended = true } do
-    it("has one span of a method that is " .. outcome .. " on a node that is cut off, and in its replay", function()
+    it("has one span for the outcome " .. outcome .. " on a node that is cut off, and in the replay", function()
       local scene <close> = start(3)
       local owner, others = scene:find_owner()
       scene.cluster[others[1]]:run(function(...) actor "order"(1, { key = "k", timeout = 500 }):fail_late(...) end,
@@ -271,13 +271,14 @@ describe("the export of spans", function()
 
   it("is off without an endpoint, when disabled, and after a wrong setting, which is logged", function()
     for _, variables in ipairs { { OTEL_EXPORTER_OTLP_ENDPOINT = false }, { OTEL_SDK_DISABLED = "TRUE" },
-      { OTEL_TRACES_EXPORTER = "none" }, { OTEL_EXPORTER_OTLP_PROTOCOL = "grpc" },
+      { OTEL_TRACES_EXPORTER = "none" }, { OTEL_TRACES_EXPORTER = "console" }, { OTEL_EXPORTER_OTLP_PROTOCOL = "grpc" },
       { OTEL_EXPORTER_OTLP_ENDPOINT = "confidential:4318" }, { OTEL_EXPORTER_OTLP_HEADERS = "a=confidential%0A" } } do
       local scene <close> = start(1, variables)
       assert.equal(200, scene:post("/hooks/a", { traceparent = traceparent() }, "http://a.test").status)
       assert.same({ 0 }, { #scene.exports, scene.requests[1].headers.traceparent })
       local name, value = next(variables)
-      assert.equal(name:find "OTLP" ~= nil and value ~= false, scene.cluster:log():find("tracing: " .. name) ~= nil)
+      local is_wrong = name:find "OTLP" ~= nil and value ~= false or value == "console"
+      assert.equal(is_wrong, scene.cluster:log():find("tracing: " .. name) ~= nil)
       assert.is_nil(scene.cluster:log():find "confidential")
     end
   end)
@@ -306,5 +307,14 @@ describe("the export of spans", function()
     assert.equal(0, #scene.collector.spans)
     scene.cluster[1]:stop()
     assert.equal(2, #scene.collector.spans)
+    assert.is_nil(scene.cluster:log():find "tracing:")
+  end)
+
+  it("is given up by a node that stops without a collector, which is logged", function()
+    local scene <close> = start(1)
+    scene.collector_answer = { unsent = true }
+    scene:post "/order/1/count"
+    scene.cluster[1]:stop()
+    assert.truthy(scene.cluster:log():find "tracing: spans are dropped: the collector has not taken the last 2 in time")
   end)
 end)

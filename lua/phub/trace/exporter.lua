@@ -101,6 +101,9 @@ function exporter.flush()
     core.sleep(POLL_MS)
   until not queue[1] and sending == 0 or core.now() >= deadline
   is_flushing = false
+  local left = #queue + sending
+  if left == 0 then return end
+  core.log("warn", ("tracing: spans are dropped: the collector has not taken the last %d in time"):format(left))
 end
 
 --- Not for callbacks, whose interception the processes would inherit.

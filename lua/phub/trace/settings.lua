@@ -40,7 +40,7 @@ end
 local function read_integer(name, default)
   local value = math.tointeger(tonumber(get(name) or default))
   if value and value > 0 then return value end
-  warn(name, "a positive integer expected")
+  warn(name, "a positive integer expected, so it is " .. default)
   return default
 end
 
@@ -64,7 +64,7 @@ end
 local function read_ratio()
   local ratio = tonumber(get "OTEL_TRACES_SAMPLER_ARG" or 1)
   if ratio and ratio >= 0 and ratio <= 1 then return ratio end
-  warn("OTEL_TRACES_SAMPLER_ARG", "a number from 0 to 1 expected")
+  warn("OTEL_TRACES_SAMPLER_ARG", "a number from 0 to 1 expected, so it is 1")
   return 1
 end
 
@@ -73,7 +73,8 @@ local function read_sampler()
   local root, count = (get "OTEL_TRACES_SAMPLER" or "parentbased_always_on"):lower():gsub("^parentbased_", "")
   local ratio = RATIOS[root] or root == "traceidratio" and read_ratio()
   if ratio then return { follows_parent = count == 1, ratio = ratio } end
-  warn("OTEL_TRACES_SAMPLER", "always_on, always_off or traceidratio expected, with or without parentbased_")
+  warn("OTEL_TRACES_SAMPLER", "always_on, always_off or traceidratio expected, with or without parentbased_, so it " ..
+    "is parentbased_always_on")
   return { follows_parent = true, ratio = 1 }
 end
 
@@ -84,7 +85,10 @@ end
 
 local function is_disabled()
   local exporters = (get "OTEL_TRACES_EXPORTER" or "otlp"):lower()
-  return (get "OTEL_SDK_DISABLED" or ""):lower() == "true" or not exporters:find "%f[%w]otlp%f[%W]"
+  if (get "OTEL_SDK_DISABLED" or ""):lower() == "true" or exporters == "none" then return true end
+  if exporters:find "%f[%w]otlp%f[%W]" then return false end
+  warn("OTEL_TRACES_EXPORTER", "otlp or none expected, so tracing is off")
+  return true
 end
 
 --- nil if tracing is off.
