@@ -22,7 +22,7 @@ local next = core.unordered_next
 function records.take(self)
   local changes = self.module.changed_records and self.module.changed_records(self.state)
   if changes and not release.require(self.hub, release.V0_4) then
-    self:log("info", "waits to save its rows, tasks or events until no node runs release 0.3.0")
+    self:log("info", "waits to save its rows, history, tasks or events until no node runs release 0.3.0")
     repeat core.sleep(POLL_MS) until release.require(self.hub, release.V0_4)
   end
   return changes
