@@ -1,6 +1,7 @@
 -- actor.emit: publishes events in batches, on the topic of the actor's notices (doc/dev/events_design.md).
 --
--- A method's batch follows the notice of its commit, so a subscriber knows which state the events belong to.
+-- A method's batch follows the notice of its commit, so a subscriber knows when its view is new enough. The batch also
+-- carries the state of that commit, since a subscriber skips states.
 local ask = require "phub.peer.ask"
 local context = require "phub.actor.context"
 local core = require "phub.core"
@@ -33,6 +34,7 @@ ask.handle(events.PING, function() return true end)
 ---@field has_gap? true  other events were lost after these
 ---@field incarnation? integer  this field and the next are absent if the batch only reports a gap
 ---@field sender? phub.pid
+---@field packed? string  the state that a method has committed with the events
 ---@field lacks_notice? true  the notice of the last change was not published
 ---@field task? string  the child id of the sender, if that is a task or an item
 
@@ -113,8 +115,8 @@ local function emit_in_method(instance, child, event)
   if not run.after_commit then
     local new = { id = child.id, events = {}, bytes = 0, incarnation = records.incarnation(instance) }
     instance.batch, run.after_commit = new, function()
-      instance.batch = nil
-      publish(instance, new)
+      instance.batch, new.packed = nil, core.once_pack_state(instance.data)
+      if new.packed then publish(instance, new) else publish_gap(new.id) end
     end
   end
   local batch = assert(instance.batch)

@@ -33,6 +33,7 @@ local WEAK = { __mode = "v" }
 ---@class phub.gateway.snapshot
 ---@field state? table|false  false if the actor does not exist; nil once the snapshot has expired (see feed.refresh)
 ---@field serial integer  grows with each change of the state
+---@field revision? string
 ---@field incarnation? integer
 ---@field watchers integer  how many the feed had
 ---@field events table<phub.gateway.event_format, phub.gateway.shared_events>
@@ -98,8 +99,10 @@ local function deliver(self, packed, incarnation, began)
   local is_same = revision == self.revision and incarnation == self.incarnation
   local oldest, updates = is_same and self.delivered or 0, 0
   self.serial = self.serial + (is_same and 0 or 1)
-  local snapshot =
-    { state = state, serial = self.serial, incarnation = incarnation, watchers = self.count, events = {} }
+  local snapshot = {
+    state = state, serial = self.serial, revision = revision, incarnation = incarnation, watchers = self.count,
+    events = {},
+  }
   for watcher, joined in next, self.watchers do
     if joined >= oldest and joined < self.reads then
       watcher:update(self, snapshot)

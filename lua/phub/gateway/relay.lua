@@ -1,7 +1,8 @@
 -- Passes the events of one actor from its feed to the watchers that want them, and notices gaps.
 --
 -- Events wait here until the feed has a state that is at least as new as their commit. Each watcher then renders that
--- state before it writes them, so the view decides who gets them (doc/dev/events_design.md).
+-- state before it writes them (doc/dev/events_design.md).
+local Commit = require "phub.gateway.commit"
 local events = require "phub.actor.events"
 
 local MAX_WAITING_BYTES = 1 << 20
@@ -14,16 +15,22 @@ local METHODS = ""       -- stands for the actor itself among its tasks
 ---@field bytes integer  0 for a report of a gap
 ---@field serial integer  of the snapshot that a watcher has to render first
 ---@field incarnation? integer  nil: any
+---@field commit? phub.gateway.commit  of a method's events
 ---@field texts table<phub.gateway.event_format, string[]>  the objects as they are written
 
 ---@class phub.gateway.listener
 ---@field post fun(self: phub.gateway.listener, parcel: phub.gateway.parcel)  must not wait
 
+---@class phub.gateway.waiting_batch : phub.actor.batch
+---@field commit? phub.gateway.commit  instead of `packed`
+---@field commit_bytes? integer  0 if an earlier batch has the same one
+
 ---@class phub.gateway.relay
 ---@field private prefix string  of each object
 ---@field private listeners table<phub.gateway.listener, true>
 ---@field private by_user table<string, table<phub.gateway.listener, true>>
----@field private waiting phub.actor.batch[]
+---@field private waiting phub.gateway.waiting_batch[]
+---@field private last { commit: phub.gateway.commit? }  weak. Batches with equal states share it
 ---@field private bytes integer  of those batches
 ---@field private senders table<string, phub.pid>  by task: the process whose events have been checked by a read
 ---@field private older_senders table<string, phub.pid>
@@ -31,6 +38,7 @@ local METHODS = ""       -- stands for the actor itself among its tasks
 local Relay = {}
 Relay.__index = Relay
 
+local WEAK = { __mode = "v" }
 local GAP = { events = {}, bytes = 0, has_gap = true }
 
 ---@param quoted_path string  TYPE/NAME as JSON
@@ -38,7 +46,7 @@ local GAP = { events = {}, bytes = 0, has_gap = true }
 function Relay.new(quoted_path)
   return setmetatable({
     prefix = '{"actor":' .. quoted_path .. ",", listeners = {}, by_user = {}, waiting = {}, bytes = 0,
-    senders = {}, older_senders = {}, sender_count = 0,
+    senders = {}, older_senders = {}, sender_count = 0, last = setmetatable({}, WEAK),
   }, Relay)
 end
 
@@ -85,6 +93,20 @@ function Relay:note_sender(batch)
   return previous
 end
 
+--- A copy of the batch that keeps the state only as long as its commit does.
+---@private
+---@param batch phub.actor.batch
+---@return phub.gateway.waiting_batch
+function Relay:with_commit(batch)
+  local commit, bytes = self.last.commit, 0
+  if not commit or commit.packed ~= batch.packed then
+    commit = Commit.new(batch.packed)
+    self.last.commit, bytes = commit, commit.bytes
+  end
+  return { id = batch.id, events = batch.events, bytes = batch.bytes + bytes, has_gap = batch.has_gap,
+    incarnation = batch.incarnation, commit = commit, commit_bytes = bytes }
+end
+
 --- Returns true if the batch has to wait for a read, because the notices of its commit may not have come this way.
 ---@param batch phub.actor.batch
 ---@return boolean
@@ -97,8 +119,9 @@ function Relay:receive(batch)
   local previous = self:note_sender(batch) ---@type any
   -- The next process may be heard before this node learns that the previous one's node is lost.
   if previous and previous ~= sender and (batch.task or previous.node ~= sender.node) then self:note_gap() end
-  if self.bytes + batch.bytes > MAX_WAITING_BYTES then self.waiting, self.bytes = { GAP }, 0 end
-  self.waiting[#self.waiting + 1], self.bytes = batch, self.bytes + batch.bytes
+  local kept = batch.packed and self:with_commit(batch) or batch --[[@as phub.gateway.waiting_batch]]
+  if self.bytes + kept.bytes > MAX_WAITING_BYTES then self.waiting, self.bytes = { GAP }, 0 end
+  self.waiting[#self.waiting + 1], self.bytes = kept, self.bytes + kept.bytes
   return previous ~= sender or batch.lacks_notice == true
 end
 
@@ -118,14 +141,17 @@ local function post(listeners, parcel)
 end
 
 ---@private
----@param batch phub.actor.batch
+---@param batch phub.gateway.waiting_batch
 ---@param serial integer
 function Relay:post_events(batch, serial)
-  local list, objects, bytes = batch.events, {}, 0
+  local list, objects, bytes, has_commit = batch.events, {}, 0, {}
   for i, event in ipairs(list) do
     objects[#objects + 1], bytes = self.prefix .. event.members .. "}", bytes + #self.prefix + events.size(event)
     if not list[i + 1] or list[i + 1].to ~= event.to then
-      local parcel = { objects = objects, bytes = bytes, serial = serial, incarnation = batch.incarnation, texts = {} }
+      if not has_commit[event.to or true] then bytes = bytes + (batch.commit_bytes or 0) end
+      has_commit[event.to or true] = true
+      local parcel = { objects = objects, bytes = bytes, serial = serial, incarnation = batch.incarnation,
+        commit = batch.commit, texts = {} }
       post(not event.to and self.listeners or self.by_user[event.to], parcel)
       objects, bytes = {}, 0
     end
@@ -140,10 +166,9 @@ function Relay:release(serial, incarnation)
   if not waiting[1] then return end
   self.waiting, self.bytes = {}, 0
   for _, batch in ipairs(waiting) do
-    if incarnation and (batch.incarnation or incarnation) == incarnation then
-      self:post_events(batch, serial)
-      if batch.has_gap then post(self.listeners, self:missed(serial)) end
-    end
+    local is_current = incarnation and (batch.incarnation or incarnation) == incarnation
+    if is_current or batch.commit then self:post_events(batch, serial) end -- a watcher reports what it cannot write
+    if is_current and batch.has_gap then post(self.listeners, self:missed(serial)) end
   end
 end
 

@@ -13,6 +13,9 @@ local users = require "phub.actor.presence.users"
 ---@field is_over? true
 ---@field private serial? integer  of the last snapshot that was rendered; nil until there is one
 ---@field private incarnation? integer  of that snapshot, if the view was neither null nor a failure
+---@field visible_revision? string  of that snapshot, likewise
+---@field private visible_from integer  this field and the next: the last run of serials that were all rendered and visible
+---@field private visible_to integer
 ---@field private relay? phub.gateway.relay  this field and the next only if the watcher wants events
 ---@field private queue? { [integer]: phub.gateway.parcel, first: integer, last: integer }
 local Watch = {}
@@ -24,7 +27,7 @@ Watch.__index = Watch
 ---@param has_events? boolean
 ---@return phub.gateway.watch
 function Watch.new(watcher, def, name, has_events)
-  local self = setmetatable({ watcher = watcher }, Watch)
+  local self = setmetatable({ watcher = watcher, visible_from = 0, visible_to = -1 }, Watch)
   self.source = feed.join(def, name, self)
   if has_events then
     self.relay, self.queue = feed.relay(self.source), { first = 1, last = 0 }
@@ -80,7 +83,7 @@ function Watch:close() self.watcher:close() end
 ---@param parcel phub.gateway.parcel
 function Watch:post(parcel)
   local watcher, queue = self.watcher, assert(self.queue)
-  local is_excluded = not (self.unsent or self.incarnation)
+  local is_excluded = not (self.unsent or self.incarnation or parcel.commit)
   local repeats_gap = parcel.bytes == 0 and queue.last > 0 and queue[queue.last].bytes == 0
   if is_excluded or repeats_gap then return end
   if not watcher:has_room_for(parcel.bytes) then
@@ -98,13 +101,17 @@ end
 ---@param is_visible boolean  its view is neither null nor a failure
 function Watch:note_rendered(snapshot, is_visible)
   if self.unsent == snapshot then self.unsent = nil end
-  self.serial = snapshot.serial
+  self.serial, self.visible_revision = snapshot.serial, is_visible and snapshot.revision or nil
+  if is_visible then
+    if not self.incarnation or snapshot.serial > self.visible_to + 1 then self.visible_from = snapshot.serial end
+    self.visible_to = snapshot.serial
+  end
   self:set_incarnation(is_visible and (snapshot.incarnation or users.NO_INCARNATION) or nil)
 end
 
 --- Has the view rendered again. Events wait for that.
 function Watch:renew()
-  self.serial = nil
+  self.serial, self.visible_revision = nil, nil
   feed.refresh(self.source, self)
 end
 
@@ -117,10 +124,19 @@ end
 
 --- Removes that parcel. The caller has to release its bytes.
 ---@return phub.gateway.parcel
----@return boolean  whether the user may see it
-function Watch:take_events()
-  local parcel, incarnation = self:pop(), self.incarnation
-  return parcel, incarnation ~= nil and (parcel.incarnation or incarnation) == incarnation
+function Watch:take_events() return self:pop() end
+
+--- What the client gets for a parcel: the parcel itself, a report of the gap, or nothing.
+---@param parcel phub.gateway.parcel
+---@param was_visible? boolean  at the commit of a method's events; nil if that is unknown
+---@return phub.gateway.parcel?
+function Watch:judge(parcel, was_visible)
+  local incarnation = self.incarnation
+  local is_current = incarnation ~= nil and (parcel.incarnation or incarnation) == incarnation
+  if parcel.bytes == 0 then return is_current and parcel or nil end
+  if not parcel.commit and parcel.serial >= self.visible_from then was_visible = parcel.serial <= self.visible_to end
+  if was_visible and is_current then return parcel end
+  if was_visible or was_visible == nil and is_current then return self.relay:missed(parcel.serial) end
 end
 
 return Watch

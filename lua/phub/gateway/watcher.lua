@@ -81,12 +81,27 @@ end
 
 ---@private
 ---@param watch phub.gateway.watch
+---@param commit? phub.gateway.commit
+---@return boolean?
+function Watcher:could_see(watch, commit)
+  if not commit then return nil end
+  local began = turns.await(self.account)
+  local is_visible = commit:is_visible(watch, self.user, self.format)
+  turns.finish(self.account, began)
+  return is_visible
+end
+
+---@private
+---@param watch phub.gateway.watch
 ---@return boolean
 function Watcher:write_events(watch)
-  local writes = 0
+  local writes, has_missed = 0, false
   while writes < BURST and watch:has_events() do
-    local parcel, is_visible = watch:take_events()
-    for _, text in ipairs(is_visible and (parcel.texts[self.format] or self:texts_of(parcel)) or {}) do
+    local parcel = watch:take_events()
+    local sent = watch:judge(parcel, self:could_see(watch, parcel.commit))
+    local is_gap = sent ~= nil and sent.bytes == 0
+    if is_gap and has_missed then sent = nil elseif sent then has_missed = is_gap end
+    for _, text in ipairs(sent and (sent.texts[self.format] or self:texts_of(sent)) or {}) do
       if watch.is_over then break end
       if core.wall() >= self.expires or not self.sink:write(text) then return false end
       writes = writes + 1
