@@ -10,7 +10,7 @@ local WEAK = { __mode = "v" }
 ---@class phub.gateway.commit
 ---@field packed? string  nil once it has expired
 ---@field bytes integer  what it counts against the limits of queues
----@field private snapshot? phub.gateway.snapshot  once a watcher has needed it
+---@field package snapshot? phub.gateway.snapshot  once a watcher has needed it
 local Commit = {}
 Commit.__index = Commit
 
