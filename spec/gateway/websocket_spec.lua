@@ -70,6 +70,9 @@ describe("a WebSocket", function()
       assert.same({ 400, id }, { answer.status, answer.id or false }, text)
     end
     assert.equal(404, client:send "{}":ask { call = "probe" }.status)
+    assert.equal("call: TYPE/NAME/METHOD expected", client:ask { call = "probe/a" }.error.message)
+    assert.equal("view: TYPE/NAME expected", client:ask { view = "probe" }.error.message)
+    assert.equal("watch: TYPE/NAME expected", client:send { watch = "probe" }:next().error.message)
   end)
 
   it("runs the calls to one actor in order, while another actor is busy, and answers none without an id", function()

@@ -19,6 +19,8 @@ local SMALL_BYTES = 1024
 local SEED = core.once_random()
 local STOPPING = failure.busy "the gateway is stopping"
 local OVERTAKES = failure.busy "the call named by `after` has no outcome, and this attempt did not run"
+local BAD_CALL_PATH = failure.not_found "call: TYPE/NAME/METHOD expected"
+local BAD_VIEW_PATH = failure.not_found "view: TYPE/NAME expected"
 local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long, and this attempt did not run")
 
 ---@class phub.gateway.socket_call : phub.gateway.caller, phub.gateway.call
@@ -166,7 +168,8 @@ function Calls:add(given, text, user, lease)
     key_seconds = given.key_lifetime,
     trace = hub.is_traced and trace_headers.parse(given.traceparent, given.tracestate) or nil,
   }
-  local denial = not job.def and failure.not_found "there is no such path or actor type; see /_openapi"
+  local denial = not type_name and (job.is_view and BAD_VIEW_PATH or BAD_CALL_PATH)
+    or not job.def and failure.not_found "there is no such path or actor type; see /_openapi"
     or self.is_draining and STOPPING or job.after and job.after <= (self.malformed or -1) and OVERTAKES
     or job.lease:admit(#text)
   if denial then

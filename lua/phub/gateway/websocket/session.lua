@@ -19,6 +19,7 @@ local NONCE_BYTES = 16
 local NEEDS_TOKEN = failure.new(401, "unauthorized", 'the first message must be {"token": TOKEN}, within 5 s')
 local EXPIRED = failure.new(401, "unauthorized", "the token has expired")
 local OTHER_USER = failure.new(401, "unauthorized", "a renewed token must be of the same user")
+local BAD_PATH = failure.not_found "watch: TYPE/NAME expected"
 local codes = frames.codes
 
 ---@class phub.gateway.session : phub.gateway.socket_handler, phub.gateway.sink
@@ -83,7 +84,8 @@ function Session:watch(path)
   if self.watched[path] then return end
   local account, def, name = assert(self.lease).account, actor_of(path)
   turns.spend(account, JOIN_MS)
-  local denial = view.authorize(Calls.copy_of(self.user), def, name) or account:check("watches", 1)
+  local denial = not name and BAD_PATH or view.authorize(Calls.copy_of(self.user), def, name)
+    or account:check("watches", 1)
   if denial then return self:deny(path, denial) end
   if not self.watcher then
     self.watcher = Watcher.new({ user = self.user, lease = assert(self.lease) }, self, frames.text)
