@@ -155,6 +155,14 @@ describe("an event of a method", function()
     assert.matches('"view":1}.*"shared"}{"actor":"room/a","view":null}$', written)
   end)
 
+  it("does not reach a user whose view is false", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    cluster[1]:run(function() require "phub.actor.registry".get "room".view = function() return false end end)
+    local ann = watching(cluster[1], "ann")
+    call(cluster[1], "say", "secret")
+    assert.equal("vfalse", heard(cluster, ann))
+  end)
+
   it("does not reach an excluded user if the notice of the change has failed", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     call(cluster[1], "add", "ann")

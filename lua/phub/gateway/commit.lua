@@ -28,7 +28,7 @@ function Commit.new(packed)
   return self
 end
 
---- Whether the user's view of this state is neither null nor a failure. Nil if the state has expired or cannot be read.
+--- Whether the user's view of this state is not null, false or a failure. Nil if the state has expired or cannot be read.
 ---@param watch phub.gateway.watch
 ---@param user phub.gateway.user?
 ---@param format phub.gateway.event_format

@@ -91,7 +91,7 @@ end
 ---@class phub.gateway.event
 ---@field text string
 ---@field fingerprint integer
----@field is_visible boolean  the view is neither null nor a failure
+---@field is_visible boolean  the view is not null, false or a failure
 
 --- The events of one snapshot in one format. They are weak, so only the watchers that are still writing keep them.
 ---@class phub.gateway.shared_events
@@ -104,7 +104,7 @@ end
 ---@param format phub.gateway.event_format
 ---@return phub.gateway.event
 local function new_event(source, text, format)
-  local member, is_visible = text and ',"view":' or ',"error":', text ~= nil and text ~= "null"
+  local member, is_visible = text and ',"view":' or ',"error":', text ~= nil and text ~= "null" and text ~= "false"
   text = format('{"actor":' .. source.quoted_path .. member .. (text or FAILED_JSON) .. "}", not text)
   return { text = text, fingerprint = core.fingerprint(text, SEED), is_visible = is_visible }
 end

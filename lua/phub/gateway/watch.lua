@@ -12,7 +12,7 @@ local users = require "phub.actor.presence.users"
 ---@field is_due? true  the watch is in its watcher's order
 ---@field is_over? true
 ---@field private serial? integer  of the last snapshot that was rendered; nil until there is one
----@field private incarnation? integer  of that snapshot, if the view was neither null nor a failure
+---@field private incarnation? integer  of that snapshot, if the view was not null, false or a failure
 ---@field visible_revision? string  of that snapshot, likewise
 ---@field private visible_from integer  this field and the next: the last run of serials that were all rendered and visible
 ---@field private visible_to integer
@@ -98,7 +98,7 @@ end
 -- ---- for the watcher -----------------------------------------------------------------------------
 
 ---@param snapshot phub.gateway.snapshot
----@param is_visible boolean  its view is neither null nor a failure
+---@param is_visible boolean  its view is not null, false or a failure
 function Watch:note_rendered(snapshot, is_visible)
   if self.unsent == snapshot then self.unsent = nil end
   self.serial, self.visible_revision = snapshot.serial, is_visible and snapshot.revision or nil
