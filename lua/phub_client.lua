@@ -482,6 +482,8 @@ function Client:close()
   run_callbacks(self)
 end
 
+local OPTIONS = { url = 1, open = 1, json = 1, token = 1, user = 1, now = 1, timeout = 1, on_error = 1 }
+
 local phub_client = { _VERSION = "phub_client 0.4.0" }
 
 --- The socket is opened by the first `update` after a call or a watch.
@@ -489,6 +491,7 @@ local phub_client = { _VERSION = "phub_client 0.4.0" }
 ---@return phub_client.client
 function phub_client.connect(options)
   expect(type(options) == "table" and type(options.open) == "function", "a function in the option open")
+  for name in pairs(options) do expect(OPTIONS[name], "a known option instead of " .. tostring(name)) end
   expect(options.json and options.json.encode and options.json.decode, "a JSON library in the option json")
   expect(type(options.token) == "function" or is_text(options.token or ""), "a string or a function as token")
   expect(is_text(options.user or ""), "a string as user")
@@ -496,6 +499,7 @@ function phub_client.connect(options)
   local urls, given = {}, type(options.url) == "table" and options.url or { options.url }
   for i, url in ipairs(given --[[@as string[] ]]) do
     expect(type(url) == "string" and url:find "^wss?://", "a URL that begins with ws:// or wss://")
+    expect(not url:find "/_socket/*$", "a URL without /_socket")
     urls[i] = url:gsub("/+$", "") .. "/_socket"
   end
   expect(urls[1], "the option url")

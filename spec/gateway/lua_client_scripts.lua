@@ -249,6 +249,7 @@ tests["passes any UTF-8, and refuses other bytes and wrong arguments"] = functio
     function() client:actor("a", 1.5) end, function() client:actor("a/b", "c") end, function() actor:call "m/n" end,
     function() actor:call("m", 5) end, function() actor:watch { onView = print } end,
     function() scripted { url = "http://phub.invalid" } end, function() scripted { token = 5 } end,
+    function() scripted { tokn = "t" } end, function() scripted { url = "ws://phub.invalid/_socket" } end,
   } do
     assert(select(2, pcall(wrong)):find "phub_client: .* expected")
   end
