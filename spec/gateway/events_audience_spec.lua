@@ -90,3 +90,30 @@ describe("a client that stops reading while it is excluded", function()
     end)
   end
 end)
+
+describe("a client that reads nothing", function()
+  it("has the states of its events counted, also if they first came with another user's events", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    burst(cluster[1], { { "pad", 15000 }, { "set", "ann", true, "first" } })
+    local written = cluster[1]:run(function()
+      local sink, room, sleep = { is_stream = true }, phub.actor "room" "a", phub.process.sleep
+      function sink:write(text)
+        self[#self + 1] = text
+        if #self == 1 then sleep(10000) end
+        return true
+      end
+      local budgets = require "phub.gateway.budgets".new(nil, 128)
+      budgets.transport = { unsent = function() return 0 end }
+      local caller = { user = { sub = "ann" }, lease = budgets:lease "ann" }
+      local watcher <close> = require "phub.gateway.watcher".new(caller, sink, function(object) return object end)
+      watcher:watch(require "phub.actor.registry".get "room", "a", true)
+      for _ = 1, 100 do
+        sleep(20)
+        _G.assert(room:add "bob" and room:whisper "bob" and room:whisper "ann")
+      end
+      sleep(20000)
+      return table.concat(sink)
+    end)
+    assert.matches('"missed":true', written)
+  end)
+end)

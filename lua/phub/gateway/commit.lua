@@ -10,6 +10,7 @@ local WEAK = { __mode = "v" }
 ---@class phub.gateway.commit
 ---@field packed? string  nil once it has expired
 ---@field bytes integer  what it counts against the limits of queues
+---@field private charged table<string|true, true>  the users whose queues have counted it; `true`: all
 ---@field package snapshot? phub.gateway.snapshot  once a watcher has needed it
 local Commit = {}
 Commit.__index = Commit
@@ -17,7 +18,7 @@ Commit.__index = Commit
 ---@param packed string
 ---@return phub.gateway.commit
 function Commit.new(packed)
-  local self = setmetatable({ packed = packed, bytes = math.min(#packed, LARGE_BYTES) }, Commit)
+  local self = setmetatable({ packed = packed, bytes = math.min(#packed, LARGE_BYTES), charged = {} }, Commit)
   if #packed <= LARGE_BYTES then return self end
   local weak = setmetatable({ self }, WEAK)
   core.spawn(function()
@@ -26,6 +27,15 @@ function Commit.new(packed)
     if commit then commit.packed, commit.snapshot = nil, nil end
   end)
   return self
+end
+
+--- What the state adds to a parcel. It counts once for each addressee, however many batches share it.
+---@param to? string
+---@return integer
+function Commit:charge(to)
+  if self.charged[to or true] then return 0 end
+  self.charged[to or true] = true
+  return self.bytes
 end
 
 --- Whether the user's view of this state is not null, false or a failure. Nil if the state has expired or cannot be read.

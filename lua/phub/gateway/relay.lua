@@ -23,7 +23,6 @@ local METHODS = ""       -- stands for the actor itself among its tasks
 
 ---@class phub.gateway.waiting_batch : phub.actor.batch
 ---@field commit? phub.gateway.commit  instead of `packed`
----@field commit_bytes? integer  0 if an earlier batch has the same one
 
 ---@class phub.gateway.relay
 ---@field private prefix string  of each object
@@ -104,7 +103,7 @@ function Relay:with_commit(batch)
     self.last.commit, bytes = commit, commit.bytes
   end
   return { id = batch.id, events = batch.events, bytes = batch.bytes + bytes, has_gap = batch.has_gap,
-    incarnation = batch.incarnation, commit = commit, commit_bytes = bytes }
+    incarnation = batch.incarnation, commit = commit }
 end
 
 --- Returns true if the batch has to wait for a read, because the notices of its commit may not have come this way.
@@ -144,12 +143,11 @@ end
 ---@param batch phub.gateway.waiting_batch
 ---@param serial integer
 function Relay:post_events(batch, serial)
-  local list, objects, bytes, has_commit = batch.events, {}, 0, {}
+  local list, objects, bytes = batch.events, {}, 0
   for i, event in ipairs(list) do
     objects[#objects + 1], bytes = self.prefix .. event.members .. "}", bytes + #self.prefix + events.size(event)
     if not list[i + 1] or list[i + 1].to ~= event.to then
-      if not has_commit[event.to or true] then bytes = bytes + (batch.commit_bytes or 0) end
-      has_commit[event.to or true] = true
+      if batch.commit then bytes = bytes + batch.commit:charge(event.to) end
       local parcel = { objects = objects, bytes = bytes, serial = serial, incarnation = batch.incarnation,
         commit = batch.commit, texts = {} }
       post(not event.to and self.listeners or self.by_user[event.to], parcel)
