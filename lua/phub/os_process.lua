@@ -235,11 +235,14 @@ local function run(server, state)
     if ENDS[what] then program:close() else kill(id, program) end
   end })
   state.program = program
-  local write = receiver(state)
+  local write, has_started = receiver(state), false
   repeat
     what, value = next_event(program)
-    if what == "output" then
-      write(value)
+    if what == "started" or what == "output" then -- the first output may overtake "started"
+      if not has_started then tell "started" end
+      has_started = true
+      if what == "output" then write(value) end
+      process.yield() -- this loop is not preempted, and a program may write without a pause
     elseif what == "warning" then
       core.log("warn", ("%s: %s"):format(id, value))
     else

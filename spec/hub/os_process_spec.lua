@@ -225,6 +225,45 @@ describe("phub.os_process", function()
     package.loaded["spec.slow"] = nil
   end))
 
+  it("counts a program as started if its output comes before the keeper says so", function()
+    local p = os_process.lua [[
+      local phub, core = require "phub", require "phub.core"
+      local function ignore() end
+      function core.program_start()
+        local events, read = { "output", "started", "output" }, 0
+        local program = { kill = ignore, close = ignore }
+        function program.stop() events[4] = "exited" end
+        function program.receive()
+          read = read + 1
+          while not events[read] or read == 2 and not _G.has_started do phub.process.sleep(1) end
+          return events[read], events[read] == "exited" and 0 or "line\n"
+        end
+        return program
+      end
+      phub.run(function()
+        local pid = assert(phub.os_process.start_link { id = "a", cmd = { "unused" } })
+        _G.has_started = true
+        phub.process.sleep(50)
+        assert(phub.process.alive(pid))
+        assert(phub.gen_server.stop(pid))
+      end)]]
+    assert.same({ code = 0 }, p:wait(), p.errors)
+  end)
+
+  it("lets other processes run beside a program whose output never pauses", function()
+    local p = os_process.lua [[
+      local phub = require "phub"
+      phub.run(function()
+        local hub = assert(phub.start_link { hub_id = "h" })
+        local spec = assert(phub.os_process.spec { id = "a", cmd = { "yes", "line" },
+          output = { hub = "h", child = "typo" }, env = { LD_PRELOAD = false } })
+        assert(hub:start_child(spec, { awaitable = true })):await()
+        for _ = 1, 5 do phub.process.sleep(10) end
+        assert(phub.stop(hub))
+      end)]]
+    assert.same({ code = 0 }, p:wait(), p.errors)
+  end)
+
   it("logs once that the child for its output cannot be reached", function()
     local p = os_process.lua [[
       local phub = require "phub"
