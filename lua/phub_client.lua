@@ -185,7 +185,8 @@ local function advance(client, lane, may_send)
   local count, has_unanswered, date = 0, false, os.time()
   for i = 1, #lane do
     local call = lane[i]
-    -- `now` may stand still while a device sleeps, and a key that the gateway has forgotten would run the call again.
+    -- The clock `now` may not advance while a device is suspended, so the wall clock is checked too. A call that is
+    -- repeated after its idempotency key has expired would run twice.
     if client.time >= call.deadline or date >= call.last_date then
       fail(client, call, call.last or unreachable "the call has timed out")
     end
