@@ -8,6 +8,8 @@ local events = require "phub.actor.events"
 local barrier = {}
 
 local ASK_MS = 60000 -- the loss of a node ends the wait earlier
+local RETRY_MS = 100
+local ENDS_WAIT = { noconnection = true, node_receive_timeout = true, not_supported = true }
 
 ---@class phub.gateway.barrier
 ---@field is_passed boolean
@@ -17,24 +19,28 @@ local ASK_MS = 60000 -- the loss of a node ends the wait earlier
 local upcoming ---@type phub.gateway.barrier?
 local asker    ---@type phub.pid?
 
+---@param name string
+---@return boolean  false if the question or its answer was lost although the node is still connected
+local function ping(name)
+  local ok, _, err = pcall(ask.node, name, { events.PING }, ASK_MS)
+  return ok and (not err or ENDS_WAIT[err.code] == true)
+end
+
 -- Unlike ask.all, this ends even if a lack of memory ends one of its processes. All events of the node depend on it.
 local function ping_all()
-  local deadline, answers = core.now() + ASK_MS, {}
+  local deadline, answers = core.now() + ASK_MS + RETRY_MS, {}
   for i, name in ipairs(core.node_list()) do
     answers[i] = core.future_new()
-    core.spawn(function()
-      pcall(ask.node, name, { events.PING }, ASK_MS)
-      answers[i]:resolve(true)
-    end)
+    assert(core.spawn(function() answers[i]:resolve(ping(name)) end))
   end
-  for _, answer in ipairs(answers) do answer:await(math.max(deadline - core.now(), 0)) end
+  for _, answer in ipairs(answers) do assert(answer:await(math.max(deadline - core.now(), 0))) end
 end
 
 local function ask_all()
   while upcoming do
     local round = upcoming
     upcoming = nil
-    pcall(ping_all)
+    while not pcall(ping_all) do pcall(core.sleep, RETRY_MS) end
     round.is_passed = true
     round.passed:resolve(true)
     for _, pid in ipairs(round.late) do core.send(pid, "wake") end
