@@ -102,6 +102,24 @@ describe("phub serve", function()
     assert.same({ code = 130 }, node.process:wait(gateway.MS))
   end)
 
+  it("does not take a lack of descriptors for a changed file", function()
+    folders.write(file, COUNTER .. [[
+      require "phub.gateway".route("POST /exhaust", function()
+        local open, refused = io.open, 0
+        function io.open()
+          refused = refused + 1
+          return nil, "Too many open files", 24
+        end
+        repeat require "phub.process".sleep(10) until refused >= 6
+        io.open = open
+        return { json = "survived" }
+      end)
+    ]])
+    local node = gateway.serve(file, { args = { "--reload" } })
+    assert.same({ 200, "survived" }, { table.unpack({ node:post "/exhaust" }, 1, 2) })
+    assert.is_nil(node.process.errors:find "has changed")
+  end)
+
   it("stops without waiting for a request to a suspended actor, and finishes the other requests", function()
     folders.write(file, [[
       local actor, process = require "phub.actor", require "phub.process"

@@ -10,19 +10,21 @@ local readiness = require "phub.hub.readiness"
 local reload = {}
 
 local POLL_MS = 100
+local IS_TRANSIENT = { [4] = true, [12] = true, [23] = true, [24] = true } -- EINTR, ENOMEM, ENFILE, EMFILE
 
 local texts = {} ---@type table<string, string|false>  by path, from before the file was loaded; false if it was missing
 
 ---@param path string
----@return string|false
+---@return string|false|nil  nil if the node lacks the descriptors or the memory to find out
 local function read(path)
-  local file <close> = io.open(path, "rb")
+  local file <close>, _, errno = io.open(path, "rb")
+  if IS_TRANSIENT[errno] then return nil end
   return file and file:read "a" or false
 end
 
 ---@param path any
 local function note(path)
-  if type(path) == "string" and texts[path] == nil then texts[path] = read(path) end
+  if type(path) == "string" and texts[path] == nil then texts[path] = read(path) or false end
 end
 
 --- Notes the files of `require`, `dofile` and `loadfile` from now on.
@@ -45,7 +47,8 @@ local function await_change()
   while true do
     core.sleep(POLL_MS)
     for path, text in pairs(texts) do
-      if read(path) ~= text then return path end
+      local current = read(path)
+      if current ~= nil and current ~= text then return path end
     end
   end
 end
