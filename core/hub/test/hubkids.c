@@ -187,6 +187,11 @@ int hs_id_of(const char *id, size_t n) {
   return atoi(text);
 }
 
+/* The fuzzer's peer may name any function. */
+static bool has_function(const hs_node *n, char kind) {
+  return kind >= 'a' && kind <= 'z' && !(n->lacks & HS_KIND(kind));
+}
+
 static void host_start(void *ctx, ph_hub *hub, const char *id, size_t len, const ph_spec *spec,
                        uint64_t token) {
   hs_node *n = ctx;
@@ -195,7 +200,7 @@ static void host_start(void *ctx, ph_hub *hub, const char *id, size_t len, const
   char f = spec->function[0];
   const ph_row *r = ph__row_find(hub, id, len);
   ph_number num = ph__child_num(r->child);
-  if (n->lacks & HS_KIND(f)) {
+  if (!has_function(n, f)) {
     ph_hub_lacks(hub, token, PH_ENOMODULE, "there is no module c");
     return;
   }
@@ -221,7 +226,7 @@ static void host_start(void *ctx, ph_hub *hub, const char *id, size_t len, const
 
 static void host_check(void *ctx, ph_hub *hub, const ph_entry *e, uint64_t token) {
   const hs_node *n = ctx;
-  int err = n->lacks & HS_KIND(e->function[0]) ? PH_ENOMODULE : 0;
+  int err = has_function(n, e->function[0]) ? 0 : PH_ENOMODULE;
   ph_hub_checked(hub, token, err, "there is no module c");
 }
 

@@ -1,5 +1,6 @@
 #!/bin/bash
 # run.sh SECONDS NAME...: each fuzzer for so long; ends with `N passed, N failed`.
+# PHUB_SPEC_SEED is the seed of the mutations; without it, libFuzzer chooses one.
 set -u
 cd "$(dirname "$0")/../../.." || exit 1
 seconds=$1
@@ -11,9 +12,9 @@ mkdir -p build/fuzz/found build/fuzz/log
 for name in "$@"; do
   mkdir -p "build/fuzz/learnt/$name" "build/fuzz/corpus/$name"
   log=build/fuzz/log/$name
-  if "build/fuzz/fuzz_$name" -max_total_time="$seconds" -entropic=0 -timeout=20 -rss_limit_mb=1024 -print_final_stats=1 \
-    -artifact_prefix="build/fuzz/found/$name-" "build/fuzz/learnt/$name" "build/fuzz/corpus/$name" \
-    >"$log" 2>&1; then
+  if "build/fuzz/fuzz_$name" -max_total_time="$seconds" -seed="${PHUB_SPEC_SEED:-0}" -entropic=0 -timeout=20 \
+    -rss_limit_mb=1024 -print_final_stats=1 -artifact_prefix="build/fuzz/found/$name-" \
+    "build/fuzz/learnt/$name" "build/fuzz/corpus/$name" >"$log" 2>&1; then
     passed=$((passed + 1))
     result=ok
   else
