@@ -1,18 +1,22 @@
 -- The demo: lua5.4 examples/demo.lua [FOLDER]
 --
--- Three nodes, each an OS process, run one child per text file. Each child counts the words in its
+-- The first act, demo/deposits.lua, shows actors behind HTTP. The second act shows supervised processes:
+-- three nodes, each an OS process, run one child per text file. Each child counts the words in its
 -- file and keeps the count. The demo kills one node with -9, and later adds a fourth. After each step
--- it calls every child by id and compares the sum with that of `LC_ALL=C wc -w`. On a mismatch or any
--- other failure, it prints a message and exits with code 1. Children that move to the fourth node
--- keep their counts, so no file is read again.
+-- it calls every child by id and compares the sum with that of `LC_ALL=C wc -w`. Children that move
+-- to the fourth node keep their counts, so no file is read again.
+--
+-- On a mismatch or any other failure, the demo prints a message and exits with code 1.
 --
 -- The driver (this program) is a node too, but runs no hub. It sends requests to demo/control.lua.
 package.path = arg[0]:match("^(.-)[^/]*$") .. "?.lua;" .. package.path
 
 local phub = require "phub"
+local crypto = require "phub.crypto"
 local node = require "phub.node"
 local process = require "phub.process"
 local files = require "demo.files"
+local run_deposits = require "demo.deposits"
 local node_process = require "demo.node_process"
 local screen = require "demo.screen"
 
@@ -21,7 +25,7 @@ local LIMIT_MS = 60000
 local QUIET_MS = 500   -- the placement counts as stable after this long without a change
 local MAX_ID = 1024    -- maximum length of a child id, in bytes
 
-local nodes = {} ---@type table[]  every node process started, in order
+local nodes = {} ---@type demo.node[]  the nodes of the second act, in order
 local paths, ids = {}, {}
 local say = screen.say
 
@@ -49,9 +53,9 @@ end
 local function survey(observer)
   local seen = observer:ask("survey")
   for _, n in ipairs(nodes) do
-    if n.state == "up" then n.children = seen.on[n.name] or 0 end
+    if n.state == "up" then n.count = seen.on[n.name] or 0 end
   end
-  screen.update(nodes, #ids)
+  screen.update(nodes, "children", #ids)
   return seen
 end
 
@@ -107,7 +111,7 @@ local function check_sum(asked)
   end
   local expected, err = files.wc(paths)
   if not expected then error(err, 0) end
-  screen.table(nodes, #ids)
+  screen.table(nodes, "children", #ids)
   say("  asked %d children through %s: %d words; wc -w: %d words%s", answers, asked.short, sum,
     expected, sum == expected and "" or "  <-- DIFFER")
   if sum ~= expected then
@@ -118,22 +122,28 @@ end
 
 -- ---- stages --------------------------------------------------------------------------------
 
-local function start_node(suffix)
-  local n = node_process.start("node" .. #nodes + 1, suffix, node.address())
+local function start_node()
+  local n = node_process.start("node" .. #nodes + 1, node.address())
   nodes[#nodes + 1] = n
+  -- The node has connected to the driver. Wait until this side sees the connection too.
+  local deadline = process.now() + LIMIT_MS
+  while not table.concat(node.list(), " "):find(n.name, 1, true) do
+    if process.now() > deadline then error(n.short .. " did not connect", 0) end
+    process.sleep(POLL_MS)
+  end
   return n
 end
 
-local function stage_start(suffix)
+local function stage_start()
   say("Three nodes, %d files", #paths)
   for _ = 1, 3 do
-    start_node(suffix)
+    start_node()
   end
   for _, n in ipairs(nodes) do
     wait_for_nodes(n)
   end
   local began, answer = process.now(), nil
-  process.spawn(function()
+  process.spawn_link(function()
     answer = table.pack(pcall(nodes[1].ask, nodes[1], "start", child_specs()))
   end)
   while not answer do
@@ -149,9 +159,10 @@ end
 
 local function stage_kill()
   local victim, observer = nodes[2], nodes[1]
-  say("\nkill -9 %s, which runs %d children", victim.short, victim.children)
+  say("\nkill -9 %s, which runs %d children", victim.short, victim.count)
   local began = process.now()
   victim:kill()
+  victim.count = nil
   wait_until("recovery", observer, is_whole)
   say("  every child runs again, once, after %.0f ms", process.now() - began)
   check_sum(nodes[3])
@@ -180,10 +191,10 @@ local function show_moves(before, after)
   if #moved > 3 then say("    ...") end
 end
 
-local function stage_join(suffix)
+local function stage_join()
   local before = nodes[1]:ask("homes")
   local began = process.now()
-  local newcomer = start_node(suffix)
+  local newcomer = start_node()
   say("\n%s joins", newcomer.short)
   for _, n in ipairs(live()) do
     wait_for_nodes(n)
@@ -202,27 +213,49 @@ local function stage_end()
   for _, n in ipairs(live()) do
     n:ask("leave")
   end
-  for _, n in ipairs(nodes) do
-    local killed = n.state == "killed"
-    if not n:close() and not killed then error(n.short .. " did not end well", 0) end
-    n.state = "ended"
+  for _, n in ipairs(live()) do
+    n:await_exit()
   end
-  say("Every sum was right.")
 end
 
 -- ---- main ----------------------------------------------------------------------------------
 
-local function fail(err)
-  say("\nDEMO FAILED: %s", tostring(err))
-  for _, n in ipairs(nodes) do
-    if n.state ~= "ended" then
-      if n.state == "up" then n:kill() end
-      local log = n:logged()
-      if log ~= "" then say("--- log of %s\n%s", n.short, log) end
-      n:close()
-    end
+local function play()
+  screen.heading("1. Actors: wallets behind HTTP")
+  run_deposits()
+  say("")
+  screen.heading("2. Supervised processes: counting words")
+  stage_start()
+  stage_kill()
+  stage_join()
+  stage_end()
+end
+
+-- The acts run in a process of their own, so that this one can clean up after a failure or a signal.
+---@return integer exit_code
+local function main()
+  process.trap_exit(true)
+  local name = ("driver-%s@127.0.0.1"):format(crypto.hex(crypto.random(4)))
+  assert(node.start { name = name, shutdown_timeout = LIMIT_MS })
+  node_process.open()
+  local player = process.spawn_link(function()
+    local ok, problem = xpcall(play, function(e) return type(e) == "string" and e or debug.traceback(tostring(e)) end)
+    if not ok then process.exit(problem) end
+  end)
+  local reason = process.receive()[3]
+  process.kill(player, "kill")
+  node.stop()
+  local logs = node_process.close()
+  -- Ctrl-C also ends a command such as wc, whose failure may arrive before the signal.
+  local is_interrupted = reason == "shutdown" or process.receive(function(m) return m[3] == "shutdown" end, 0)
+  if is_interrupted then
+    say("\nInterrupted.")
+  elseif reason == "normal" then
+    say("Every sum was right.")
+  else
+    say("\nDEMO FAILED: %s\n%s", tostring(reason), logs)
   end
-  return 1
+  return reason == "normal" and 0 or 1
 end
 
 local function usage(err)
@@ -240,20 +273,4 @@ end
 if not list then usage(err) end
 paths = list
 
-local code = phub.run(function()
-  -- unlike a pid, a temporary name is unique for as long as its file exists
-  local mark = os.tmpname()
-  local suffix = mark:match("[^/_]*$"):gsub("%W", "")
-  local ok, problem = xpcall(function()
-    assert(node.start { name = ("driver-%s@127.0.0.1"):format(suffix) })
-    stage_start(suffix)
-    stage_kill()
-    stage_join(suffix)
-    stage_end()
-  end, function(e) return type(e) == "string" and e or debug.traceback(tostring(e)) end)
-  os.remove(mark)
-  local result = ok and 0 or fail(problem)
-  node.stop()
-  return result
-end)
-os.exit(code)
+os.exit(phub.run(main))

@@ -65,11 +65,11 @@ end
 ---@return integer|nil words, string|nil err
 function files.wc(paths)
   local list = os.tmpname()
+  local _ <close> = setmetatable({}, { __close = function() os.remove(list) end }) -- also if the process is killed
   local file = assert(io.open(list, "wb"))
   file:write(table.concat(paths, "\0"), "\0")
   file:close()
   local out, err = run("LC_ALL=C wc -w --files0-from=" .. quote(list))
-  os.remove(list)
   if not out then return nil, "wc failed: " .. err end
   -- the last line has the total, or the only count if there is just one file
   local total = #paths == 1 and out:match("^%s*(%d+) ") or out:match("(%d+) total\n$")

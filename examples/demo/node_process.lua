@@ -1,46 +1,106 @@
--- Starts and controls the OS processes of the demo's nodes.
+-- Starts and controls the OS processes of the demo's nodes. They run under phub.os_process, so none outlives the
+-- driver. All of their files are in one temporary directory.
 local gen_server = require "phub.gen_server"
-local node = require "phub.node"
+local os_process = require "phub.os_process"
+local process = require "phub.process"
+local supervisor = require "phub.supervisor"
 
 local node_process = {}
+
+---@class demo.node
+---@field short string  "node1"
+---@field name string  "node1@127.0.0.1"
+---@field state "starting"|"up"|"killed"|"ended"
+---@field pid integer  of the OS process
+---@field address? string  of its gateway
+---@field count? integer  what the table on the screen shows
+---@field monitor any  the monitor of the process that runs the program
 local Node = {}
 Node.__index = Node
 
 local LUA = os.getenv("LUA") or "lua5.4"
 local HERE = arg[0]:match("^(.-)[^/]*$")
-local CALL_MS = 120000
+local POLL_MS, LIMIT_MS = 10, 120000
+
+local directory, programs
+local started = {} ---@type demo.node[]
 
 local function quote(s)
   return "'" .. s:gsub("'", "'\\''") .. "'"
 end
 
---- Starts a node and waits until it is ready. The node logs to its own file, so that its output
---- does not garble the table on the screen.
----@param short string  "node1"
----@param suffix string  makes the node names of this run unique
----@param driver_address string
-function node_process.start(short, suffix, driver_address)
-  local self = setmetatable({ short = short, state = "starting" }, Node)
-  self.name = ("%s-%s@127.0.0.1"):format(short, suffix)
-  self.log = os.tmpname()
-  self.pipe = assert(io.popen(("echo $$; exec %s %s %s %s </dev/null 2>%s"):format(quote(LUA),
-    quote(HERE .. "node.lua"), quote(self.name), quote(driver_address), quote(self.log)), "r"))
-  self.pid = self.pipe:read("n", "l")
-  if self.pipe:read("l") ~= "ready" then
-    local err = self:logged()
-    self:close()
-    error(("%s did not start:\n%s"):format(short, err), 0)
+--- Creates the directory, and a supervisor that is linked to the caller.
+function node_process.open()
+  local mktemp <close> = assert(io.popen("mktemp -d -t phub-demo.XXXXXX"))
+  directory = assert(mktemp:read("l"), "cannot create a temporary directory")
+  programs = assert(supervisor.start_link {})
+end
+
+--- Kills the nodes that still run, and removes the directory.
+---@return string logs  the output of the nodes that have not ended as planned
+function node_process.close()
+  gen_server.stop(programs)
+  local logs = {}
+  for _, n in ipairs(started) do
+    if n.state ~= "ended" then logs[#logs + 1] = ("--- log of %s\n%s"):format(n.short, n:logged()) end
   end
-  -- the node has connected to us; wait until this side sees the connection too
-  assert(node.connect(self.name))
-  self.state = "up"
+  os.execute("rm -rf -- " .. quote(directory))
+  return table.concat(logs)
+end
+
+-- Starts a Lua program, and waits until its output matches a pattern. The output goes to a file, so that it does
+-- not garble the table on the screen.
+---@return demo.node
+---@return string capture
+local function start(short, words, ready)
+  local self = setmetatable({ short = short, name = short .. "@127.0.0.1", state = "starting" }, Node)
+  local spec = assert(os_process.spec {
+    id = short,
+    cmd = { "sh", "-c", 'echo "pid $$"; exec "$@"', "sh", LUA, table.unpack(words) },
+    env = { PHUB_LOG = "warn", XDG_RUNTIME_DIR = directory }, -- nodes find each other by name in that directory
+    output = ("%s/%s.log"):format(directory, short),
+    stop_signal = "KILL",
+  })
+  spec.restart = "temporary"
+  started[#started + 1] = self
+  local server = assert(supervisor.start_child(programs, spec))
+  self.monitor = process.monitor(server)
+  local deadline = process.now() + LIMIT_MS
+  while not self:logged():find(ready) do
+    if not process.alive(server) or process.now() > deadline then error(short .. " did not start", 0) end
+    process.sleep(POLL_MS)
+  end
+  self.pid, self.state = math.tointeger(self:logged():match("pid (%d+)")), "up"
+  return self, self:logged():match(ready)
+end
+
+--- Starts node.lua, and waits until it has connected to the driver.
+---@param short string
+---@param driver_address string
+---@return demo.node
+function node_process.start(short, driver_address)
+  return (start(short, { HERE .. "node.lua", short .. "@127.0.0.1", driver_address }, "\nready\n"))
+end
+
+--- Starts `phub serve` on a free port, and waits until its gateway listens.
+---@param short string
+---@param file string  relative to examples/
+---@param join string  the name of a node
+---@param cluster_size integer
+---@return demo.node
+function node_process.serve(short, file, join, cluster_size)
+  local self, address = start(short, {
+    HERE .. "../lua/bin/phub", "serve", HERE .. file, "--name", short, "--http", "127.0.0.1:0",
+    "--storage", directory .. "/" .. short, "--join", join, "--cluster-size", tostring(cluster_size),
+  }, "\nServing [^\n]* at http://(%S+)\n")
+  self.address = address
   return self
 end
 
---- Sends a request to the node's control process. Raises an error if the request fails or times out.
+--- Sends a request to the control process of node.lua. Raises an error if the request fails or times out.
 ---@param request string
 function Node:ask(request, argument)
-  local answer, err = gen_server.call({ "control", self.name }, { request, argument }, CALL_MS)
+  local answer, err = gen_server.call({ "control", self.name }, { request, argument }, LIMIT_MS)
   if err then error(("%s: %s: %s"):format(self.short, request, tostring(err)), 0) end
   if type(answer) == "table" and answer.error then
     error(("%s: %s"):format(self.short, answer.error), 0)
@@ -49,21 +109,27 @@ function Node:ask(request, argument)
 end
 
 function Node:kill()
-  os.execute("kill -9 " .. self.pid)
-  self.state, self.children = "killed", nil
+  self.state = "killed"
+  assert(os.execute("kill -9 " .. self.pid))
 end
 
---- Returns what the node has logged so far.
+--- Ends the OS process, if it still runs.
+function Node:stop()
+  supervisor.terminate_child(programs, self.short)
+  self.state = "ended"
+end
+
+--- Returns the node's output so far.
 function Node:logged()
-  local file <close> = io.open(self.log, "rb")
+  local file <close> = io.open(("%s/%s.log"):format(directory, self.short), "rb")
   return file and file:read("a") or ""
 end
 
---- Waits for the OS process to exit. Returns true if its exit code is 0.
-function Node:close()
-  local ok = self.pipe:close()
-  os.remove(self.log)
-  return ok == true
+--- Waits for the OS process to exit. Raises an error unless its exit code is 0.
+function Node:await_exit()
+  local down = process.receive(function(m) return type(m) == "table" and m[2] == self.monitor end, LIMIT_MS)
+  if not down or down[4] ~= "normal" then error(self.short .. " did not end well", 0) end
+  self.state = "ended"
 end
 
 return node_process

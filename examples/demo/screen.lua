@@ -13,12 +13,12 @@ local function erase()
   shown = 0
 end
 
-local function lines_of(nodes, children)
-  local lines = { (ROW:format("node", "pid", "state", "children", ""):gsub("%s+$", "")) }
+local function lines_of(nodes, title, total)
+  local lines = { (ROW:format("node", "pid", "state", title, ""):gsub("%s+$", "")) }
   for _, n in ipairs(nodes) do
-    local count = n.children or 0
-    local bar = ("#"):rep(math.ceil(BAR_WIDTH * count / math.max(children, 1)))
-    lines[#lines + 1] = ROW:format(n.short, n.pid, n.state, n.children or "-", bar)
+    local count = n.count or 0
+    local bar = ("#"):rep(math.ceil(BAR_WIDTH * count / math.max(total, 1)))
+    lines[#lines + 1] = ROW:format(n.short, n.pid, n.state, n.count or "-", bar)
         :gsub("%s+$", "")
   end
   return lines
@@ -31,22 +31,28 @@ function screen.say(...)
   io.stdout:flush()
 end
 
+--- Prints the title of an act.
+function screen.heading(text)
+  screen.say(is_terminal and "\27[1m%s\27[0m\n%s" or "%s\n%s", text, ("-"):rep(#text))
+end
+
 --- Redraws the table. Does nothing if the output is not a terminal.
----@param nodes { short: string, pid: integer, state: string, children: integer? }[]
----@param children integer  the total number of children
-function screen.update(nodes, children)
+---@param nodes demo.node[]
+---@param title string  what the nodes' counts are, such as "children"
+---@param total integer  the count that fills a bar
+function screen.update(nodes, title, total)
   if not is_terminal then return end
   erase()
-  local lines = lines_of(nodes, children)
+  local lines = lines_of(nodes, title, total)
   io.stdout:write(table.concat(lines, "\n"), "\n")
   io.stdout:flush()
   shown = #lines
 end
 
 --- Prints the table permanently.
-function screen.table(nodes, children)
+function screen.table(nodes, title, total)
   erase()
-  print(table.concat(lines_of(nodes, children), "\n"))
+  print(table.concat(lines_of(nodes, title, total), "\n"))
   io.stdout:flush()
 end
 

@@ -1,3 +1,7 @@
+-- timeout: 600
+local uv = require "luv"
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 package.path = "examples/?.lua;" .. package.path
@@ -12,23 +16,50 @@ local function sh(command, ms)
   return out
 end
 
+local function descendants(pid, list)
+  local _, out = os_process.sh("pgrep -P " .. pid)
+  for child in out:gmatch "%d+" do
+    list[#list + 1] = child
+    descendants(child, list)
+  end
+  return list
+end
+
+local function is_running(pid)
+  local stat <close> = io.open("/proc/" .. pid .. "/stat")
+  return stat ~= nil and (stat:read "a" or ""):find "%) [^ZX]" ~= nil
+end
+
 describe("the demo", function()
-  local dir
+  local dir, temporary
 
   local function write(name, text)
     local file <close> = assert(io.open(dir .. "/" .. name, "wb"))
     file:write(text)
   end
 
-  local function demo(folder)
-    local p = os_process.script("examples/demo.lua", { args = { folder } })
-    return p, p:wait(DEMO_MS)
+  -- The demo leads a process group, as in a terminal.
+  local function start(folder, script, path)
+    return os_process.script(script or "examples/demo.lua", { args = { folder }, within = { "setsid" },
+      env = { TMPDIR = temporary, XDG_RUNTIME_DIR = temporary, PATH = path, no_proxy = "127.0.0.1" } })
   end
 
-  before_each(function() dir = sh("mktemp -d"):gsub("%s+$", "") end)
+  local function assert_no_files()
+    assert.equal("", sh(("find %s -mindepth 1 ! -path %s/phub"):format(temporary, temporary)))
+  end
+
+  local function demo(folder, script)
+    local p = start(folder, script)
+    local result = p:wait(DEMO_MS)
+    assert_no_files()
+    return p, result
+  end
+
+  before_each(function() dir, temporary = sh("mktemp -d"):gsub("%s+$", ""), folders.new() end)
   after_each(function()
     sh(("chmod -R u+rwx %s; rm -rf %s"):format(dir, dir))
     os_process.finish()
+    folders.remove()
   end)
 
   it("counts words as wc does, whatever the bytes", function()
@@ -59,12 +90,18 @@ describe("the demo", function()
     assert.equal(5, files.wc(list))
   end)
 
-  it("loses a node, gains a node, and the sums stay right", function()
+  it("keeps the balances of actors and the counts of children right while nodes are killed and added", function()
     for i = 1, 60 do
       write(("it's file \"%d\""):format(i), ("word "):rep(i) .. "end")
     end
     local p, result = demo(dir)
     assert.same({ code = 0 }, result, p.out .. p.errors)
+    assert.matches("%-> 100\n[^\n]*%-> 100 %(added once", p.out)
+    local before = tonumber(p.out:match "kill %-9 wallet2, after (%d+) deposits")
+    local deposits, deposited, held = p.out:match "(%d+) deposits add up to (%d+); the wallets hold (%d+)"
+    assert.is_true(0 < before and before < tonumber(deposits), p.out)
+    assert.equal(deposited, held)
+    assert.matches("the last 50 requests that wallet2 answered again", p.out)
     local sum = ("%d words"):format(60 * 61 // 2 + 60)
     local _, checks = p.out:gsub("asked 60 children through %S+: " .. sum .. "; wc %-w: " .. sum, "")
     assert.equal(3, checks, p.out)
@@ -73,6 +110,49 @@ describe("the demo", function()
     assert.matches("%d+ children moved: %d+ from node[13]", p.out)
     assert.matches("took their counts along", p.out)
     assert.is_nil(p.out:find("\27"), "control characters though stdout is no terminal")
+  end)
+
+  it("fails if a wallet loses money", function()
+    local copy = folders.new()
+    sh(("cp -r examples %s && ln -s \"$PWD/lua\" %s"):format(copy, copy))
+    local wallet = copy .. "/examples/demo/wallet.lua"
+    folders.write(wallet, (folders.read(wallet):gsub("= (self.balance %+ amount)", "= math.min(%1, 100)")))
+    write("f", "a")
+    local p, result = demo(dir, copy .. "/examples/demo.lua")
+    assert.same({ code = 1 }, result, p.out .. p.errors)
+    assert.matches("DEMO FAILED: user%d+ has 100 after deposits of %d+", p.out)
+  end)
+
+  -- A wc that never ends keeps the demo from finishing before the signal.
+  local function start_with_endless_wc()
+    local bin = folders.new()
+    folders.write(bin .. "/wc", '#!/bin/sh\necho "wc $2" >&2\nexec sleep 600\n')
+    sh("chmod +x " .. bin .. "/wc")
+    write("f", "a")
+    return start(dir, nil, bin .. ":" .. os.getenv "PATH")
+  end
+
+  local function interrupt(p)
+    local pids = descendants(p.pid, {})
+    assert.is_true(#pids >= 3, p.out)
+    assert(uv.kill(-p.pid, "sigint"))
+    assert.same({ code = 130 }, p:wait(DEMO_MS), p.out .. p.errors)
+    assert.matches("\nInterrupted.\n$", p.out)
+    for _, pid in ipairs(pids) do eventually(function() return not is_running(pid) end, DEMO_MS) end
+    assert_no_files()
+  end
+
+  it("leaves no process or file after Ctrl-C among the deposits", function()
+    local p = start_with_endless_wc()
+    p:expect("clients make random deposits", DEMO_MS)
+    interrupt(p)
+  end)
+
+  it("leaves no process or file after Ctrl-C among the words", function()
+    local p = start_with_endless_wc()
+    local list = p:expect_error("wc %-%-files0%-from=(%S+)\n", DEMO_MS)
+    interrupt(p)
+    assert.is_nil(uv.fs_stat(list))
   end)
 
   it("refuses a folder without files, an unreadable file, and what is no folder", function()
