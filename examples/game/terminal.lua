@@ -51,7 +51,8 @@ local function plain(text) return (text:gsub("%c", " "):gsub("\194[\128-\159]", 
 local function name_of(user) return plain(user:match "^(.*)#" or user) end
 
 local function status_of(state)
-  if screen.is_waiting or not state then return "Waiting for an opponent..." end
+  if screen.is_waiting then return "Waiting for an opponent..." end
+  if not state then return "/play finds an opponent." end
   local seat, result = state.players[1] == guest.user and 1 or 2, state.result
   if result then
     local outcome = not result.winner and "Nobody wins" or result.winner == seat and "You win" or "You lose"

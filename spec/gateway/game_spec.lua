@@ -91,6 +91,29 @@ describe("the game", function()
 end)
 
 describe("the game on three nodes", function()
+  it("counts each move and the win once, although a node crashes after every move and clients repeat it", function()
+    testing.seeds(2, function()
+      local cluster <close> = testing.cluster { actors = GAME, rehearse = true }
+      local players = { "ann", "bob" }
+      for _, user in ipairs(players) do assert.is_true(caller_of(cluster)(user, "lobby/main/play")) end
+      for _, user in ipairs(players) do cluster[1]:watch { actor = "match/1", user = user } end
+      for move = 1, 7 do
+        local seat, victim = 2 - move % 2, cluster[2 + move % 2]
+        local request = { path = "/match/1/drop", user = players[seat], json = { column = seat },
+          headers = { ["Idempotency-Key"] = "move " .. move } }
+        assert.equal(200, victim:request(request).status)
+        victim:kill()
+        cluster:sleep(1000)
+        victim:start()
+        cluster:settle()
+        assert.equal(200, cluster[1]:request(request).status)
+      end
+      local match = view(cluster, "ann", "match/1")
+      assert.same({ 7, "line", 1 }, { match.moves, match.result.reason, match.result.winner })
+      assert.same({ games = 1, leaders = { { user = "ann", wins = 1 } } }, view(cluster, "bob", "ranking/main"))
+    end)
+  end)
+
   it("forgives a player whose gateway has crashed, but not one who stays away", function()
     local cluster <close> = testing.cluster { actors = GAME, rehearse = true }
     local call = caller_of(cluster)
