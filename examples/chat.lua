@@ -1,15 +1,15 @@
--- A chat server for TCP and WebSocket clients. Each room is a child of the hub, shared by all nodes.
+-- A chat server for TCP clients. Each room is a child of the hub, shared by all nodes.
 --
 --   lua5.4 examples/chat.lua one 7001                    the first node, which accepts clients on port 7001
 --   lua5.4 examples/chat.lua two 7002 one@127.0.0.1      a second node
 --   nc 127.0.0.1 7002                                    a client: its first line selects the room to talk in
---   new WebSocket("ws://127.0.0.1:7001/lobby")           a browser client in the room "lobby"
+--
+-- For browsers, use actors and the gateway's WebSockets, as game/game.lua does.
 package.path = arg[0]:match "^(.-)[^/]*$" .. "?.lua;" .. package.path
 
 local phub = require "phub"
 local outbox = require "outbox"
 local read_line = require "read_line"
-local websocket = require "websocket"
 local process, socket = phub.process, phub.socket
 local name, port, other = arg[1], arg[2], arg[3]
 
@@ -32,14 +32,11 @@ end
 
 local function serve(hub, client)
   local id = read_line(client)
-  local path = id and id:match "^GET /(%S*) HTTP/1%.1$"
-  local browser = path and websocket.accept(client)
-  if path then id = browser and path end
   if not id or id == "" then return end
   local room = { id = id, start = { "chat_room", "start" } } -- started on demand by the first call
-  local speaker = browser or outbox.new(client)
+  local speaker = outbox.new(client)
   process.spawn_link(function() listen(hub, room, speaker) end)
-  for line in browser and browser.receive or read_line, browser or client do hub:cast(room, line) end
+  for line in read_line, client do hub:cast(room, line) end
   process.exit "closed"
 end
 

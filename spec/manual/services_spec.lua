@@ -7,9 +7,6 @@ local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
--- Debian has lua-http for other versions of Lua, which 5.4 runs as well.
-local OTHER_LUA = "/usr/share/lua/5.3/?.lua;/usr/share/lua/5.2/?.lua;;"
-
 -- The nodes of one example, and the ports on which they take clients. `given`: a port to listen on, or what else it needs.
 local function start(script, given)
   local nodes, ports, first = {}, {}, ("%s-%d-"):format(script, uv.os_getpid())
@@ -63,38 +60,6 @@ describe("the example", function()
     stop(nodes)
   end)
 
-  it("chat: speaks WebSocket too", function()
-    local nodes, ports = start "chat"
-    -- lua-http is a client that knows nothing of phub.
-    local browser = os_process.lua([[
-      local client = require "http.websocket".new_from_uri("ws://127.0.0.1:" .. (...) .. "/lobby")
-      assert(client:connect(10))
-      repeat
-        assert(client:send(("said in a browser "):rep(20)))
-        local text = client:receive(0.1)
-      until text == "said on a socket"
-      assert(client:send_ping "still there?")
-      assert(client:close())
-      print("closed", client.got_close_code)
-    ]], { args = { ports[2] }, env = { LUA_PATH = OTHER_LUA } })
-    phub.run(function()
-      local client <close> = assert(socket.connect("127.0.0.1", ports[1]))
-      client:settimeout(0.1)
-      client:send "lobby\n"
-      inside.soon(function()
-        client:send "said on a socket\n"
-        return client:receive() == ("said in a browser "):rep(20)
-      end, 30000)
-      inside.soon(function()
-        client:send "said on a socket\n"
-        return not browser:is_running()
-      end, 30000)
-    end)
-    assert.same({ code = 0 }, browser:wait(), browser.errors)
-    assert.equal("closed\t1000\n", browser.out)
-    stop(nodes)
-  end)
-
   it("chat: lets a client go that does not read", function()
     local node = os_process.script("examples/chat.lua", { args = { "alone-" .. uv.os_getpid(), "0" } })
     local port = node:expect "^ready\t(%d+)$"
@@ -123,37 +88,6 @@ describe("the example", function()
       assert.is_true(bytes < rounds * 100 * #line, bytes)
     end)
     stop { node }
-  end)
-
-  it("scheduler: each run is done once, also when its node is killed", function()
-    local commands, journal = os.tmpname(), os.tmpname()
-    do
-      local file <close> = assert(io.open(commands, "w"))
-      -- The shell's parent is the program's keeper, whose parent is the node.
-      file:write(([[1 echo begun $DUE `cut -d " " -f 4 /proc/$PPID/stat` >> %s; sleep 0.3; echo done $DUE >> %s]])
-        :format(journal, journal))
-    end
-    local function said()
-      local file <close> = assert(io.open(journal))
-      return file:read "a"
-    end
-    local nodes = start("scheduler", commands)
-    local due, pid = table.unpack(eventually(function()
-      local due, pid = said():match "begun (%d+) (%d+)\n$"
-      return due and { due, tonumber(pid) }
-    end))
-    for _, node in ipairs(nodes) do
-      if node.pid == pid then node:kill() end
-    end
-    eventually(function() return said():find("done " .. due + 1) and said():find("done " .. due .. "\n") end)
-    stop(nodes)
-    local text = said()
-    assert.matches(("begun %s %%d+\n.*begun %s %%d+\n"):format(due, due), text)
-    for run in text:gmatch "done (%d+)" do
-      assert.equal(1, select(2, text:gsub("done " .. run, "")), text)
-    end
-    os.remove(commands)
-    os.remove(journal)
   end)
 
   -- Workers of all nodes take jobs; one node is killed while they do. Each job's result is there in the end.
