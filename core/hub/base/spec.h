@@ -27,7 +27,7 @@ typedef struct ph_spec {
   uint64_t hash;
   ph_restart restart;
   bool supervisor;               /* type */
-  bool durable;                  /* its state outlives its node: saves/saves.h */
+  bool durable;                  /* its state outlives its node: durable/durable.h */
   bool exactly_once;             /* see hub/once.h */
   bool has_durable;              /* that field was given, true or false */
   uint64_t sleep_after;          /* ms without a callback, see children/sleep.c; 0: never */
