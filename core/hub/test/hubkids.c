@@ -27,7 +27,10 @@ static void take_over(ph_sys *s, hs_kid *k, const ph_msg *m) {
   uint64_t heard;
   if (m->cls == PH_C_MERGE && k->n->s->declines_forks) return;
   ph_reader_init(&r, m->data, m->len);
-  assert_int_equal(ph_r_uint(&r, &heard), 0);
+  if (ph_r_uint(&r, &heard) != 0) {
+    assert_true(k->n->s->has_fuzzed_peer);
+    heard = 0;
+  }
   k->heard += heard;
   if (k->proc->saves) ph_hub_merged(k->proc);
   ph_msg *done = m->ref ? ph_msg_bytes(s, PH_C_REPLY, NULL, 0) : NULL;
@@ -192,10 +195,21 @@ static bool has_function(const hs_node *n, char kind) {
   return kind >= 'a' && kind <= 'z' && !(n->lacks & HS_KIND(kind));
 }
 
+static bool is_known_id(const hs *s, const char *id, size_t len) {
+  enum { LONGEST = 9 };
+  if (len < 2 || len > LONGEST) return false;
+  int i = hs_id_of(id, len);
+  return i >= 0 && i < s->ids;
+}
+
 static void host_start(void *ctx, ph_hub *hub, const char *id, size_t len, const ph_spec *spec,
                        uint64_t token) {
   hs_node *n = ctx;
   const hs_hooks *hooks = &n->s->hooks;
+  if (n->s->has_fuzzed_peer && !is_known_id(n->s, id, len)) {
+    ph_hub_started(hub, token, 0, ph_reason_str(&n->node.sys, "unknown id", 10));
+    return;
+  }
   int i = hs_id_of(id, len);
   char f = spec->function[0];
   const ph_row *r = ph__row_find(hub, id, len);

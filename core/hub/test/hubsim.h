@@ -126,6 +126,8 @@ typedef struct hs {
   uint64_t sent;      /* bytes that nodes have sent so far */
   bool touched;       /* by the condition of hs_until: all get a turn first */
   bool nameless;      /* nodes to come get their name later (before they join), by ph_node_name */
+  /* A peer makes up ids and states. In any other world, an unknown one fails the test. */
+  bool has_fuzzed_peer;
   ph_hub_config config;               /* of hubs to come */
   ph_buf given[PH_KINDS], strategies; /* and their strategies: see hs_strategy */
   bool mirror;

@@ -221,6 +221,7 @@ static void begin(uint8_t with) {
   w.work = 0;
   w.conn = NULL;
   hs_init(&w.s, 1);
+  w.s.has_fuzzed_peer = true;
   hs_add(&w.s);
   town_settle(&w.town, &w.s.n[0]);
   if (with & 1) {
