@@ -17,7 +17,7 @@ local function sh(command, ms)
 end
 
 local function descendants(pid, list)
-  local _, out = os_process.sh("pgrep -P " .. pid)
+  local _, out = os_process.sh("pgrep -P " .. pid, nil, { env = { LD_PRELOAD = false } }) -- pgrep hangs under ASan
   for child in out:gmatch "%d+" do
     list[#list + 1] = child
     descendants(child, list)
@@ -133,8 +133,10 @@ describe("the demo", function()
   end
 
   local function interrupt(p)
-    local pids = descendants(p.pid, {})
-    assert.is_true(#pids >= 3, p.out)
+    local pids = eventually(function() -- no node runs between the acts
+      local found = descendants(p.pid, {})
+      return #found >= 3 and found
+    end, DEMO_MS)
     assert(uv.kill(-p.pid, "sigint"))
     assert.same({ code = 130 }, p:wait(DEMO_MS), p.out .. p.errors)
     assert.matches("\nInterrupted.\n$", p.out)
