@@ -24,6 +24,12 @@ describe("a barrier", function()
     end)
   end
 
+  it("is passed when a node answers with an error", function()
+    local cluster <close> = testing.cluster { actors = "spec/support/served.lua" }
+    cluster[2]:run(function() ask.handle(require "phub.actor.events".PING, FAILURES.raises) end)
+    assert.is_true(cluster[1]:run(function() return barrier.await(5000) == nil end))
+  end)
+
   it("is passed when a node that has not answered is lost", function()
     local cluster <close> = testing.cluster { actors = "spec/support/served.lua" }
     cluster[2]:pause()

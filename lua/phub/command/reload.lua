@@ -12,19 +12,20 @@ local reload = {}
 local POLL_MS = 100
 local IS_TRANSIENT = { [4] = true, [12] = true, [23] = true, [24] = true } -- EINTR, ENOMEM, ENFILE, EMFILE
 
-local texts = {} ---@type table<string, string|false>  by path, from before the file was loaded; false if it was missing
+-- By path, from before the file was loaded: false if the file was missing, and true if its text is not known yet.
+local texts = {} ---@type table<string, string|boolean>
 
 ---@param path string
----@return string|false|nil  nil if the node lacks the descriptors or the memory to find out
+---@return string|boolean  true if the node lacks the descriptors or the memory to find out
 local function read(path)
   local file <close>, _, errno = io.open(path, "rb")
-  if IS_TRANSIENT[errno] then return nil end
+  if IS_TRANSIENT[errno] then return true end
   return file and file:read "a" or false
 end
 
 ---@param path any
 local function note(path)
-  if type(path) == "string" and texts[path] == nil then texts[path] = read(path) or false end
+  if type(path) == "string" and texts[path] == nil then texts[path] = read(path) end
 end
 
 --- Notes the files of `require`, `dofile` and `loadfile` from now on.
@@ -48,7 +49,11 @@ local function await_change()
     core.sleep(POLL_MS)
     for path, text in pairs(texts) do
       local current = read(path)
-      if current ~= nil and current ~= text then return path end
+      if text == true then
+        texts[path] = current
+      elseif current ~= true and current ~= text then
+        return path
+      end
     end
   end
 end

@@ -9,7 +9,9 @@ local barrier = {}
 
 local ASK_MS = 60000 -- the loss of a node ends the wait earlier
 local RETRY_MS = 100
-local ENDS_WAIT = { noconnection = true, node_receive_timeout = true, not_supported = true }
+-- The last three are answers. Any other error means that the question was not sent.
+local ENDS_WAIT = { noconnection = true, node_receive_timeout = true,
+  not_supported = true, exit = true, malformed = true }
 
 ---@class phub.gateway.barrier
 ---@field is_passed boolean
@@ -19,19 +21,25 @@ local ENDS_WAIT = { noconnection = true, node_receive_timeout = true, not_suppor
 local upcoming ---@type phub.gateway.barrier?
 local asker    ---@type phub.pid?
 
+--- Repeats the question until the node has answered, is lost, or has used up its time.
 ---@param name string
----@return boolean  false if the question or its answer was lost although the node is still connected
 local function ping(name)
-  local ok, _, err = pcall(ask.node, name, { events.PING }, ASK_MS)
-  return ok and (not err or ENDS_WAIT[err.code] == true)
+  while true do
+    local ok, _, err = pcall(ask.node, name, { events.PING }, ASK_MS)
+    if ok and (not err or ENDS_WAIT[err.code]) then return end
+    core.sleep(RETRY_MS)
+  end
 end
 
--- Unlike ask.all, this ends even if a lack of memory ends one of its processes. All events of the node depend on it.
+-- Unlike ask.all, this ends even if a lack of memory ends one of its processes: it then raises an error.
 local function ping_all()
-  local deadline, answers = core.now() + ASK_MS + RETRY_MS, {}
+  local deadline, answers, pids = core.now() + 2 * ASK_MS, {}, {}
+  local _ <close> = setmetatable({}, { __close = function()
+    for _, pid in ipairs(pids) do core.kill(pid, "kill") end
+  end })
   for i, name in ipairs(core.node_list()) do
     answers[i] = core.future_new()
-    assert(core.spawn(function() answers[i]:resolve(ping(name)) end))
+    pids[i] = assert(core.spawn(function() answers[i]:resolve(pcall(ping, name)) end))
   end
   for _, answer in ipairs(answers) do assert(answer:await(math.max(deadline - core.now(), 0))) end
 end
