@@ -189,9 +189,12 @@ describe("a real node", function()
       return (without_times(text):gsub("%S*monday", "monday"):gsub("%d+ child.*", "N children"))
     end
 
+    local transcripts = 0
     for command, shown in page:gmatch "    %$ ([^\n]+)\n    ([^\n]+)" do
       assert.equal(form(shown), form(run(old, at_home(command))))
+      transcripts = transcripts + 1
     end
+    assert.is_true(transcripts > 0)
     for command in page:gmatch "\n    (phub [^\n]+)" do run(nil, at_home(command)) end
     for _, node in ipairs { new, serve(WALLETS, { storage = folder }), serve(WALLETS, { storage = url }) } do
       assert.equal(70, (select(2, node:post("/wallet/ann/pay", { to = "bob", amount = 30 }))))
