@@ -1,9 +1,6 @@
--- A support desk with an AI agent. Start it, and open http://localhost:8080. README.md lists the other settings.
---
---   PHUB_GATEWAY_SECRET=$(openssl rand -hex 32) STAFF_CODE=demo \
---     phub serve examples/agent/agent.lua --static examples/agent/public
-local phub, model = require "phub", require "model"
-local actor, crypto, gateway, http, json = phub.actor, phub.crypto, phub.gateway, phub.http, phub.json
+-- A support desk with an AI agent. README.md has the command that starts it, and the settings.
+local phub, bank, model = require "phub", require "bank", require "model"
+local actor, crypto, gateway, json = phub.actor, phub.crypto, phub.gateway, phub.json
 
 local function setting(name) return (os.getenv(name) or ""):match ".+" end
 assert(setting "PHUB_GATEWAY_SECRET", "logins need PHUB_GATEWAY_SECRET")
@@ -12,7 +9,7 @@ local BANK = { url = setting "BANK_URL", key = setting "BANK_KEY", secret = sett
 if not (MODEL.url and next(BANK)) then require "stand_in".fill_in(MODEL, BANK) end
 assert(BANK.url and BANK.key and BANK.secret, "set all of BANK_URL, BANK_KEY and BANK_SECRET, or none")
 
-local QUESTION_CENTS, MAX_ROUNDS, PAGE, CONTEXT, SESSION_SECONDS = 2, 5, 20, 40, 12 * 3600
+local QUESTION_CENTS, MAX_ROUNDS, PAGE, CONTEXT, SESSION_SECONDS, RETRY_MS = 2, 5, 20, 40, 12 * 3600, 60000
 local PROMPT = "You are the support agent of a prepaid service. Be brief. Amounts are in US cents."
 local function is_owner(user, name) return user.sub == name end
 
@@ -81,12 +78,14 @@ end
 function Payment:decide(approve)
   if actor.caller() == self.customer then return nil, "own_refund" end
   if self.status ~= "waiting" then return nil, "not_waiting" end
-  self.status = "declined"
-  if approve then
-    local response = assert(http.request { url = BANK.url, step = "refund", retry_for = math.huge,
-      headers = { Authorization = "Bearer " .. BANK.key }, json = { payment = actor.name(), cents = self.refund } })
-    self.status = response.status // 100 == 2 and "refunded" or "failed"
-  end
+  self.status = approve and "approved" or "declined"
+  self:settle()
+end
+
+-- An approved refund may have been paid, so it is repeated until the bank reports its outcome.
+function Payment:settle()
+  if self.status == "approved" then self.status = bank.refund(BANK, actor.name(), self.refund) or "approved" end
+  if self.status == "approved" then return actor.after(RETRY_MS, "settle") end
   if self.status == "refunded" then Account(self.customer, { cast = true }):book("refund", -self.refund) end
   local text = ("Your request for $%.2f of %s: %s."):format(self.refund / 100, actor.name(), self.status)
   actor "chat"(self.customer, { cast = true }):add { role = "system", content = text }
@@ -179,12 +178,12 @@ gateway.route("POST /login", function(request)
   local form = assert(gateway.form(request)) --[[@as table<string, string>]]
   local name, password, code = form.name or "", form.password or "", setting "STAFF_CODE"
   if #name > 32 or not name:find "^[a-z0-9_]+$" or #password < 8 then return { status = 400 } end
+  local staff = code ~= nil and crypto.equal(code, form.code or "")
+  if not staff and (form.code or "") ~= "" then return { status = 403 } end
   local hash, err = Account(name):password_hash()
   if err and err.reason ~= "no_actor" then error(err) end
   if hash and not crypto.verify_password(password, hash) then return { status = 401 } end
   if not hash then assert(Account(name):register(crypto.hash_password(password))) end
-  local staff = code ~= nil and crypto.equal(code, form.code or "")
-  if not staff and (form.code or "") ~= "" then return { status = 403 } end
   local token = assert(gateway.token { sub = name, staff = staff, exp = os.time() + SESSION_SECONDS })
   return { json = { name = name, staff = staff, token = token } }
 end)

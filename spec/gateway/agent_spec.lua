@@ -177,6 +177,8 @@ describe("the support desk", function()
     assert.same({ 401, 403, 400, 400 }, {
       login("cy", "passwort"), login("cy", "password", "guess"), login("<b>", "password"), login("dan", "short"),
     })
+    assert.equal(403, login("eve", "password", "guess"))
+    assert.equal("eve", login("eve", "another password").name)
   end))
 
   it("takes a signed payment once, however late it is repeated", on_one_node(function(desk)
@@ -255,6 +257,43 @@ describe("the support desk", function()
     assert.equal("Hi", (desk:ask("ann", "Hello")))
   end))
 
+  it("reports a malformed or oversized answer, stores none of it, and goes on", on_one_node(function(desk)
+    local function call(fields)
+      local part = { index = 0, id = "c", ["function"] = { name = "statement", arguments = "{}" } }
+      for name, value in pairs(fields) do part[name] = value or nil end
+      return chunk { tool_calls = { part } }
+    end
+    local function many(n, line)
+      local lines = {}
+      for i = 1, n do lines[i] = line(i) end
+      return lines
+    end
+    for n, lines in ipairs {
+      { call { index = false, id = false } }, { call { id = false } }, { call { id = {} } },
+      { call { ["function"] = false } }, { call { ["function"] = 1 } }, { call { ["function"] = { name = {} } } },
+      { call { id = ("x"):rep(2 << 20) } }, many(10001, function(i) return call { index = i } end),
+      { chunk { tool_calls = 1 } }, { chunk { tool_calls = { json.null } } },
+      { chunk { content = { "a" } } }, { chunk { content = true } }, { chunk { content = 1 } },
+      { chunk { content = ("x"):rep(65 << 10) } }, { chunk { content = ("\1"):rep(11 << 10) } },
+      many(200, function() return chunk { content = ("x"):rep(10 << 10) } end),
+      { 'data: {"choices":1}' }, { 'data: {"choices":[null]}' }, { 'data: {"choices":[{"delta":true}]}' },
+    } do
+      table.insert(lines, chunk({}, "stop"))
+      desk.model = function() return { lines = lines } end
+      assert.equal(FAILED, (desk:ask("ann", "Hello")), n)
+      assert.equal(2 * n, desk:get("ann", "chat/ann").last)
+    end
+    desk.model = nil
+    assert.matches("^Your balance", (desk:ask("ann", "My balance?")))
+  end))
+
+  it("takes a tool's arguments as an object too", on_one_node(function(desk)
+    desk:pay("pay_1", "ann", 900)
+    desk.model = calling { { "refund", { payment = "pay_1", cents = 100 } }, { "refund", true }, refund("a\0/\n", 1) }
+    assert.same({ "Done.", { { status = "waiting for approval" }, { error = "invalid_arguments" },
+      { error = "no_actor" } } }, { desk:ask("ann", "Refund") })
+  end))
+
   it("keeps a customer out of other chats, accounts and private methods", on_one_node(function(desk)
     desk:pay("pay_1", "ann", 900)
     desk:ask("ann", "Refund, please")
@@ -313,6 +352,29 @@ describe("the support desk", function()
     end
     assert.same({ "pay_2 200" }, desk:paid_out())
     assert.same({ payment = { 900, 900 } }, desk:ledger "ann")
+  end))
+
+  it("repeats an approved refund under one key until the bank pays or refuses", on_one_node(function(desk)
+    for n, statuses in ipairs { { 504, 409 }, { 401 }, { 403 }, { 404 }, { 408 }, { 302 } } do
+      local id = "pay_" .. n
+      desk:pay(id, "ann", 900)
+      desk:ask("ann", "Refund $2 of " .. id)
+      desk.bank = function() return { status = #statuses > 1 and table.remove(statuses, 1) or statuses[1] } end
+      assert.is_true(desk:decide(STAFF, id, true))
+      desk.cluster:sleep(5 * MINUTE)
+      assert.equal("approved", desk:get("ann", "_list/payment/mine").rows[1].fields.status)
+      assert.same({ "not_waiting", n - 1 }, { desk:decide(STAFF, id, false), #(desk:ledger "ann".refund or {}) })
+
+      local outcome = n == 6 and "failed" or "refunded"
+      desk.bank = function() return { status = outcome == "failed" and 422 or 200 } end
+      desk.cluster:sleep(2 * MINUTE)
+      assert.equal(("Your request for $2.00 of %s: %s."):format(id, outcome),
+        table.remove((desk:history "ann")).content)
+      desk.bank = function() error "the refund is sent again" end
+      desk.cluster:sleep(5 * MINUTE)
+      assert.equal(n, #desk:paid_out())
+    end
+    assert.same({ -200, -200, -200, -200, -200 }, desk:ledger "ann".refund)
   end))
 
   it("bills each day's questions in the following night, and nothing after an idle day", on_one_node(function(desk)
