@@ -25,7 +25,10 @@ local POLL_MS, LIMIT_MS = 10, 120000
 local directory, programs
 local started = {} ---@type demo.node[]
 
-local function quote(s)
+--- Quotes a word for the shell.
+---@param s string
+---@return string
+function node_process.quote(s)
   return "'" .. s:gsub("'", "'\\''") .. "'"
 end
 
@@ -44,7 +47,7 @@ function node_process.close()
   for _, n in ipairs(started) do
     if n.state ~= "ended" then logs[#logs + 1] = ("--- log of %s\n%s"):format(n.short, n:logged()) end
   end
-  os.execute("rm -rf -- " .. quote(directory))
+  os.execute("rm -rf -- " .. node_process.quote(directory))
   return table.concat(logs)
 end
 

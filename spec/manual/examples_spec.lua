@@ -8,7 +8,7 @@ package.path = "examples/?.lua;" .. package.path
 local wordcount = require "wordcount"
 local files = require "demo.files"
 
-local DEMO_MS = 120000
+local DEMO_MS = 120000 * require "spec.support.slower"
 
 local function sh(command, ms)
   local result, out, errors = os_process.sh(command, ms)
@@ -38,21 +38,33 @@ describe("the demo", function()
     file:write(text)
   end
 
-  -- The demo leads a process group, as in a terminal.
-  local function start(folder, script, path)
+  -- The demo leads a process group, as in a terminal. With `has_proxy`, the environment names a proxy that is down.
+  local function start(folder, script, path, has_proxy)
     return os_process.script(script or "examples/demo.lua", { args = { folder }, within = { "setsid" },
-      env = { TMPDIR = temporary, XDG_RUNTIME_DIR = temporary, PATH = path, no_proxy = "127.0.0.1" } })
+      env = { TMPDIR = temporary, XDG_RUNTIME_DIR = temporary, PATH = path, no_proxy = false, NO_PROXY = false,
+        http_proxy = has_proxy and "http://127.0.0.1:1" or false, all_proxy = false, ALL_PROXY = false } })
   end
 
   local function assert_no_files()
     assert.equal("", sh(("find %s -mindepth 1 ! -path %s/phub"):format(temporary, temporary)))
   end
 
-  local function demo(folder, script)
-    local p = start(folder, script)
+  local function demo(folder, script, has_proxy)
+    local p = start(folder, script, nil, has_proxy)
     local result = p:wait(DEMO_MS)
     assert_no_files()
     return p, result
+  end
+
+  -- Returns the script of a copy of the demo, in whose wallet a pattern is replaced.
+  local function with_wallet(pattern, replacement)
+    local copy = folders.new()
+    sh(("cp -r examples %s && ln -s \"$PWD/lua\" %s"):format(copy, copy))
+    local wallet = copy .. "/examples/demo/wallet.lua"
+    local text, count = folders.read(wallet):gsub(pattern, replacement)
+    assert.equal(1, count)
+    folders.write(wallet, text)
+    return copy .. "/examples/demo.lua"
   end
 
   before_each(function() dir, temporary = sh("mktemp -d"):gsub("%s+$", ""), folders.new() end)
@@ -94,7 +106,7 @@ describe("the demo", function()
     for i = 1, 60 do
       write(("it's file \"%d\""):format(i), ("word "):rep(i) .. "end")
     end
-    local p, result = demo(dir)
+    local p, result = demo(dir, nil, true)
     assert.same({ code = 0 }, result, p.out .. p.errors)
     assert.matches("%-> 100\n[^\n]*%-> 100 %(added once", p.out)
     local before = tonumber(p.out:match "kill %-9 wallet2, after (%d+) deposits")
@@ -113,12 +125,8 @@ describe("the demo", function()
   end)
 
   it("fails if a wallet loses money", function()
-    local copy = folders.new()
-    sh(("cp -r examples %s && ln -s \"$PWD/lua\" %s"):format(copy, copy))
-    local wallet = copy .. "/examples/demo/wallet.lua"
-    folders.write(wallet, (folders.read(wallet):gsub("= (self.balance %+ amount)", "= math.min(%1, 100)")))
     write("f", "a")
-    local p, result = demo(dir, copy .. "/examples/demo.lua")
+    local p, result = demo(dir, with_wallet("= (self.balance %+ amount)", "= math.min(%1, 100)"), true)
     assert.same({ code = 1 }, result, p.out .. p.errors)
     assert.matches("DEMO FAILED: user%d+ has 100 after deposits of %d+", p.out)
   end)
@@ -133,10 +141,8 @@ describe("the demo", function()
   end
 
   local function interrupt(p)
-    local pids = eventually(function() -- no node runs between the acts
-      local found = descendants(p.pid, {})
-      return #found >= 3 and found
-    end, DEMO_MS)
+    local pids = descendants(p.pid, {})
+    assert.is_true(#pids >= 3, p.out)
     assert(uv.kill(-p.pid, "sigint"))
     assert.same({ code = 130 }, p:wait(DEMO_MS), p.out .. p.errors)
     assert.matches("\nInterrupted.\n$", p.out)
@@ -145,9 +151,14 @@ describe("the demo", function()
   end
 
   it("leaves no process or file after Ctrl-C among the deposits", function()
-    local p = start_with_endless_wc()
+    write("f", "a")
+    -- Only the first wallet answers, so the act cannot end before the signal.
+    local script = with_wallet("function Wallet:add%(amount%)",
+      '%0 while actor.name() ~= "ann" do require "phub.process".sleep(60000) end')
+    local p = start(dir, script, nil, true)
     p:expect("clients make random deposits", DEMO_MS)
     interrupt(p)
+    assert.is_nil(p.out:find "kill %-9", p.out)
   end)
 
   it("leaves no process or file after Ctrl-C among the words", function()
