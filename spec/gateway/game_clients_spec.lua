@@ -10,6 +10,22 @@ local function shows(page, selector, text)
   eventually(function() return page:text(selector) == text, page:text "body" end, gateway.MS)
 end
 
+-- A click of the mouse, which is the second of a double click if `count` is 2.
+local function click(page, selector, count)
+  local at = page:run(([[
+    const button = document.querySelector("%s");
+    button.scrollIntoView();
+    const box = button.getBoundingClientRect();
+    return { x: box.x + box.width / 2, y: box.y + box.height / 2 };
+  ]]):format(selector))
+  for _, kind in ipairs { "mousePressed", "mouseReleased" } do
+    page:ask("/goog/cdp/execute", {
+      cmd = "Input.dispatchMouseEvent",
+      params = { type = kind, x = at.x, y = at.y, button = "left", clickCount = count },
+    })
+  end
+end
+
 describe("the game's page and terminal client", function()
   local browser
   before_each(function() browser = require "spec.support.browser".start() end)
@@ -38,6 +54,28 @@ describe("the game's page and terminal client", function()
     shows(first, "#mine", "Your wins: 0. Your rank: 2.")
     shows(first, "#status", "You lose: by resignation.")
     first:type("#play", "\n")
+    shows(second, "#status", "Your turn.")
+  end)
+
+  it("ignore the second click of a double click, which hits the button that has replaced the first", function()
+    local url = gateway.serve(GAME, { args = PAGES }).url
+    local first = browser:open(url)
+    first:type("#name", "ann\n")
+    shows(first, "#status", "Waiting for an opponent…")
+    local second = browser:open(url)
+    second:type("#name", "bob\n")
+    shows(first, "#status", "Your turn.")
+    click(first, "#resign", 1)
+    shows(first, "#status", "You lose: by resignation.")
+    click(first, "#play", 2)
+    shows(second, "#status", "You win: by resignation.")
+    click(second, "#play", 1)
+    shows(second, "#status", "Waiting for an opponent…")
+    click(first, "#play", 1)
+    shows(first, "#status", "Their turn.")
+    click(first, "#resign", 2)
+    first:type("#text", "still here\n") -- calls to one actor keep their order
+    shows(second, "#chat", "ann still here")
     shows(second, "#status", "Your turn.")
   end)
 
