@@ -134,7 +134,7 @@ end
 ---@param text string
 function Chat:say(text)
   if self.task then return nil, "busy" end
-  if #text == 0 or #text > 4000 then return nil, "invalid" end
+  if not text:find "%S" or #text > 4000 then return nil, "invalid" end
   local draft = self:advance { role = "user", content = text }
   self.task = actor.task("answer", actor.rows "messages":list { last = CONTEXT }, draft)
   Account(actor.name(), { cast = true }):count_question()
@@ -192,6 +192,7 @@ gateway.route("POST /hooks/payment", function(request)
   local signature = crypto.hex(crypto.hmac("sha256", BANK.secret, request.body))
   if not crypto.equal(signature, request.headers["x-signature"] or "") then return { status = 401 } end
   local event = assert(json.decode(request.body))
-  if math.type(event.cents) ~= "integer" or event.cents < 1 then return { status = 400 } end
+  local has_names = type(event.id) == "string" and type(event.customer) == "string"
+  if not has_names or math.type(event.cents) ~= "integer" or event.cents < 1 then return { status = 400 } end
   return { json = assert(Payment(event.id):record(event.customer, event.cents)) }
 end)

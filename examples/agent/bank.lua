@@ -12,11 +12,12 @@ local REFUSALS = { [402] = true, [422] = true }
 ---@param cents integer
 ---@return ("refunded"|"failed")? outcome  nil if it is unknown
 function bank.refund(server, payment, cents)
-  local response = http.request { url = server.url, step = "refund", retry_for = math.huge,
+  local response, err = http.request { url = server.url, step = "refund", retry_for = math.huge,
     headers = { Authorization = "Bearer " .. server.key, ["Idempotency-Key"] = "refund-" .. crypto.hex(payment) },
     json = { payment = payment, cents = cents } }
   if response and response.status // 100 == 2 then return "refunded" end
   if response and REFUSALS[response.status] then return "failed" end
+  print("no outcome from the bank: " .. (response and "status " .. response.status or assert(err).code))
   return nil
 end
 

@@ -45,7 +45,7 @@ function model.complete(server, prompt, tools, history, on_text)
   local function read_line(line)
     local choice = ((json.decode(line:match "^data: ?({.*)" or "{}") or {}).choices or {})[1] or {}
     local delta = choice.delta or {}
-    is_complete = is_complete or choice.finish_reason ~= nil
+    is_complete = is_complete or (choice.finish_reason or "") ~= ""
     if delta.content then
       table.insert(pieces, take(delta.content))
       on_text(#pieces, delta.content)
@@ -54,10 +54,13 @@ function model.complete(server, prompt, tools, history, on_text)
   end
   -- An error that left on_line would suspend the task, and each replay would fail at the same line.
   local function on_line(line) is_valid = is_valid and pcall(read_line, line) end
-  http.request { url = server.url, step = "model", json = body, on_line = on_line, timeout = 300000, retry_for = 15000,
-    headers = server.key and { Authorization = "Bearer " .. server.key } }
-  if not (is_complete and is_valid) then return nil end
-  return { role = "assistant", content = table.concat(pieces), tool_calls = calls[1] and calls }
+  local response, err = http.request { url = server.url, step = "model", json = body, on_line = on_line,
+    timeout = 300000, retry_for = 15000, headers = server.key and { Authorization = "Bearer " .. server.key } }
+  if is_complete and is_valid then
+    return { role = "assistant", content = table.concat(pieces), tool_calls = calls[1] and calls }
+  end
+  print("no usable answer from the model: " .. (response and "status " .. response.status or assert(err).code))
+  return nil
 end
 
 return model

@@ -41,7 +41,9 @@ local function ask_refund(question, payments)
   local chosen = payments[1]
   for i = #payments, 1, -1 do chosen = payments[i].fields.status == "paid" and payments[i] or chosen end
   if not chosen then return "I find no payment that I could refund." end
-  local amount = tonumber(question:match "%$(%d+%.?%d*)" or "")
+  local word = question:gsub("pay_[%w_]+", ""):match "%S*%d%S*"
+  local amount = word and tonumber(word:match "^%$?(%d*%.?%d+)[.,!?]?$" or "")
+  if word and not amount then return "Please give the amount in dollars, such as $5.50." end
   return "I will pass that on.", { { "refund", {
     payment = question:match "pay_[%w_]+" or chosen.name,
     cents = amount and math.floor(math.min(amount, 1e9) * 100 + 0.5) or chosen.fields.cents,

@@ -152,6 +152,13 @@ describe("the support desk's page", function()
     model.is_holding = true
     page:type("#text", "Explain the prices\n")
     shows(page, "#draft", "very $")
+    assert.is_false(page:run [[
+      const stop = document.querySelector("#stop");
+      let was_clicked = false;
+      stop.addEventListener("click", () => { was_clicked = true; });
+      stop.dispatchEvent(new MouseEvent("click", { detail: 2, bubbles: true, cancelable: true }));
+      return was_clicked;
+    ]], "the second click of a double click on Send has stopped the answer")
     click(page, "#stop")
     shows(page, "#messages", "prices\nThe answer was stopped%.$")
     eventually(function() return not next(model.held) and #nodes_with "phub_tasks" == 0 end, gateway.MS)

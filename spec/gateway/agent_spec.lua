@@ -1,4 +1,5 @@
 -- The rules of examples/agent, on simulated nodes. agent_page_spec.lua tests its page.
+-- timeout: 400
 local crypto = require "phub.crypto"
 local json = require "phub.json"
 local testing = require "phub.testing"
@@ -184,6 +185,7 @@ describe("the support desk", function()
   it("takes a signed payment once, however late it is repeated", on_one_node(function(desk)
     assert.same({ 401, 400, 400, "no_actor" }, { desk:pay("pay_1", "ann", 900, "guess"), desk:pay("pay_1", "ann", -1),
       desk:pay("pay_1", "ann", "9"), desk:pay("pay_1", "nobody", 900) })
+    assert.same({ 400, 400 }, { desk:pay(nil, "ann", 900), desk:pay("pay_1", nil, 900) })
     assert.equal(401, desk:send { path = "/hooks/payment", json = { id = "pay_1", customer = "ann", cents = 900 } })
     assert.is_true(desk:pay("pay_1", "ann", 900))
     desk.cluster:sleep(25 * HOUR)
@@ -243,12 +245,14 @@ describe("the support desk", function()
     local begun = chunk { content = "Half" }
     for _, response in ipairs {
       { status = 401 }, { status = 500 }, { unsent = true }, { body = "<html>" }, { lines = { begun }, broken = true },
+      { lines = { chunk({ content = "Half" }, "") } },
       { lines = { begun, 'data: {"error": {"message": "overloaded"}}', "data: {" } },
       calling { { "statement", "{}" } } { json = { messages = { {} } } },
     } do
       desk.model = function() return response end
       assert.equal(FAILED, (desk:ask("ann", "Hello")))
     end
+    assert.matches("no usable answer from the model: status 401", desk.cluster:log(), 1, true)
     desk.model = function()
       return { lines = { ": a comment", 'data:{"choices":[{"delta":{"content":"Hi"},"finish_reason":null}]}',
         'data: {"choices":[{"delta":{"content":null},"finish_reason":"stop"}]}', 'data: {"choices":[],"usage":{}}',
@@ -285,6 +289,16 @@ describe("the support desk", function()
     end
     desk.model = nil
     assert.matches("^Your balance", (desk:ask("ann", "My balance?")))
+  end))
+
+  it("refuses a blank question, and has a stand-in that guesses no amount", on_one_node(function(desk)
+    desk:pay("pay_1", "ann", 900)
+    assert.equal("invalid", desk:say("ann", " \n"))
+    for _, amount in ipairs { "€5", "$-5", "$1,000", "$1,50" } do
+      assert.matches("^Please give the amount", (desk:ask("ann", "Refund " .. amount)))
+    end
+    desk:ask("ann", "Refund 5 dollars of pay_1")
+    assert.equal(500, desk:get(STAFF, "_list/payment/waiting").rows[1].fields.refund)
   end))
 
   it("takes a tool's arguments as an object too", on_one_node(function(desk)
