@@ -400,7 +400,10 @@ static void op_timer(ph_timer *t) {
   uint64_t delayed = late || ph_now(h->env) < op->due ? 0 : ph__founding_delay(h, op->began);
   if (delayed) op->due = delayed;
   if (delayed > op->await_due) op->await_due = delayed;
-  if (late ? op->unsettled > 0 : ph_now(h->env) >= op->due) over(op, PH_ENODETIMEOUT);
+  /* A pass over many rows can outlast the interval. Restarted each time, it would never end. */
+  bool is_expiring = op->expire < op->cursor, is_repeating = op->resend < op->cursor;
+  if (late ? op->unsettled > 0 && !is_expiring : ph_now(h->env) >= op->due)
+    over(op, PH_ENODETIMEOUT);
   if (op->over)
     due = ph_due(h->env, ALONE_MS);
   else if (op->due < due)
@@ -408,7 +411,7 @@ static void op_timer(ph_timer *t) {
   (void)!ph_timer_start(&h->sys->timers, t, due); /* it has just fired: there is room */
   if (late && ph__fence_waits(&op->fence) && all_sent(h))
     answer_alone(op);
-  else if (!op->over)
+  else if (!op->over && !is_repeating)
     again(op);
 }
 
@@ -480,7 +483,9 @@ static step op_step(ph_hub *h, ph_op *op) {
     return STEP;
   }
   if (op->resend < op->cursor) {
-    ph__req_repeat(h, &op->rows[op->resend++]);
+    ph_req *q = &op->rows[op->resend++];
+    if (op->resend == op->cursor) op->resend = SIZE_MAX; /* later rows have yet to be sent once */
+    ph__req_repeat(h, q);
     return STEP;
   }
   if (op->cursor == op->count) return IDLE;

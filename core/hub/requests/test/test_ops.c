@@ -299,12 +299,48 @@ static void an_operation_may_be_left_alone(void **state) {
   end(s);
 }
 
+enum { LONG_ROWS = 4000 };
+
+/* One pass over the rows takes longer than the intervals of the operation's timer. Returns the
+ * number of children that have started. */
+static int start_on_a_busy_node(uint64_t timeout) {
+  hs *s = malloc(sizeof *s);
+  hs_op o;
+  assert_non_null(s);
+  hs_init_sized(s, 7, 1, LONG_ROWS);
+  hs_add(s);
+  assert_true(hs_until(s, hs_formed, NULL, 30000));
+  s->n[0].slowness = PH_MS(400);
+  ph_op_options before = hs_options;
+  hs_options.timeout = hs_options.await_timeout = timeout;
+  assert_int_equal(hs_start(s, 0, &o, 0, LONG_ROWS, "ok", "permanent"), 0);
+  hs_options = before;
+  hs_op_wait(s, &o, 120000);
+  int started = o.started;
+  hs_op_end(&o);
+  s->n[0].slowness = 0;
+  end(s);
+  return started;
+}
+
+static void a_long_operation_on_a_busy_node_ends(void **state) {
+  (void)state;
+  assert_int_equal(start_on_a_busy_node(60000), LONG_ROWS);
+}
+
+static void a_long_operation_on_a_busy_node_times_out(void **state) {
+  (void)state;
+  assert_in_range(start_on_a_busy_node(2000), 1, LONG_ROWS - 1);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_requester_becomes_the_arbiter),
       cmocka_unit_test(thousands_of_operations_at_once),
       cmocka_unit_test(two_stops_answer_a_start_once),
       cmocka_unit_test(operations_take_turns),
+      cmocka_unit_test(a_long_operation_on_a_busy_node_ends),
+      cmocka_unit_test(a_long_operation_on_a_busy_node_times_out),
       cmocka_unit_test(a_leaver_ends_its_operations),
       cmocka_unit_test(a_busy_node_holds_up_no_answer),
       cmocka_unit_test(a_leaver_takes_no_longer_than_it_may),
