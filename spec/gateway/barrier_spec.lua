@@ -4,6 +4,7 @@ local barrier = require "phub.gateway.barrier"
 local core = require "phub.core"
 local testing = require "phub.testing"
 
+local PING = require "phub.actor.events".PING
 local FAILURES = {
   raises = function() error "not enough memory" end,
   ["is refused"] = function() return nil, core.error("busy", "the queue is full") end,
@@ -21,12 +22,27 @@ describe("a barrier", function()
         ask.node = ask_node
         return { was_passed, core.receive(nil, 5000), round.is_passed }
       end))
+      assert.equal(1, select(2, cluster:log():gsub("events are delayed", "")))
     end)
   end
 
+  it("is not passed while a node in view does not answer, and is passed when the node answers again", function()
+    local cluster <close> = testing.cluster { actors = "spec/support/served.lua" }
+    cluster[2]:run(function() ask.handle(PING, function() core.receive() end) end)
+    cluster[1]:run(function() _G.round = assert(barrier.await(0)) end)
+    local function is_passed_later()
+      cluster:sleep(200000)
+      return cluster[1]:run(function() return _G.round.is_passed end)
+    end
+    assert.is_false(is_passed_later())
+    assert.matches("events are delayed[^\n]*" .. cluster[2].name .. " has not answered", cluster:log())
+    cluster[2]:run(function() ask.handle(PING, function() return true end) end)
+    assert.is_true(is_passed_later())
+  end)
+
   it("is passed when a node answers with an error", function()
     local cluster <close> = testing.cluster { actors = "spec/support/served.lua" }
-    cluster[2]:run(function() ask.handle(require "phub.actor.events".PING, FAILURES.raises) end)
+    cluster[2]:run(function() ask.handle(PING, FAILURES.raises) end)
     assert.is_true(cluster[1]:run(function() return barrier.await(5000) == nil end))
   end)
 

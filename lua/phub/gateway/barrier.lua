@@ -7,11 +7,10 @@ local events = require "phub.actor.events"
 
 local barrier = {}
 
-local ASK_MS = 60000 -- the loss of a node ends the wait earlier
+local ASK_MS = 60000 -- until the question is repeated, because a node that lacks memory may drop it
 local RETRY_MS = 100
--- The last three are answers. Any other error means that the question was not sent.
-local ENDS_WAIT = { noconnection = true, node_receive_timeout = true,
-  not_supported = true, exit = true, malformed = true }
+-- The last three are answers. After any other error, the node may not know the subscriptions yet.
+local ENDS_WAIT = { noconnection = true, not_supported = true, exit = true, malformed = true }
 
 ---@class phub.gateway.barrier
 ---@field is_passed boolean
@@ -21,34 +20,54 @@ local ENDS_WAIT = { noconnection = true, node_receive_timeout = true,
 local upcoming ---@type phub.gateway.barrier?
 local asker    ---@type phub.pid?
 
---- Repeats the question until the node has answered, is lost, or has used up its time.
 ---@param name string
+---@return any  why the node has to be asked again; false if it has answered or is lost
 local function ping(name)
-  while true do
-    local ok, _, err = pcall(ask.node, name, { events.PING }, ASK_MS)
-    if ok and (not err or ENDS_WAIT[err.code]) then return end
-    core.sleep(RETRY_MS)
-  end
+  local ok, raised, err = pcall(ask.node, name, { events.PING }, ASK_MS)
+  if not ok then return raised end
+  return err and not ENDS_WAIT[err.code] and err or false
 end
 
--- Unlike ask.all, this ends even if a lack of memory ends one of its processes: it then raises an error.
-local function ping_all()
-  local deadline, answers, pids = core.now() + 2 * ASK_MS, {}, {}
+--- Asks the nodes that are not done yet, and raises an error if one has to be asked again. Unlike ask.all, this ends even
+--- if a lack of memory ends one of its processes.
+---@param is_done table<string, true>  by node
+local function ping_all(is_done)
+  local deadline, answers, pids, first_problem = core.now() + 2 * ASK_MS, {}, {}, nil
   local _ <close> = setmetatable({}, { __close = function()
     for _, pid in ipairs(pids) do core.kill(pid, "kill") end
   end })
-  for i, name in ipairs(core.node_list()) do
+  local names = {}
+  for _, name in ipairs(core.node_list()) do names[#names + 1] = not is_done[name] and name or nil end
+  for i, name in ipairs(names) do
     answers[i] = core.future_new()
-    pids[i] = assert(core.spawn(function() answers[i]:resolve(pcall(ping, name)) end))
+    pids[i] = assert(core.spawn(function() answers[i]:resolve(ping(name)) end))
   end
-  for _, answer in ipairs(answers) do assert(answer:await(math.max(deadline - core.now(), 0))) end
+  for i, name in ipairs(names) do
+    local problem, timeout = answers[i]:await(math.max(deadline - core.now(), 0))
+    problem = problem or timeout
+    is_done[name], first_problem = not problem or nil, first_problem or problem
+  end
+  if first_problem then error(first_problem, 0) end
+end
+
+local function warn(problem) core.log("warn", "gateway: events are delayed until all nodes answer: " .. tostring(problem)) end
+
+--- Returns once every node has answered or is lost.
+local function await_all()
+  local is_done, has_warned = {}, false
+  while true do
+    local ok, problem = pcall(ping_all, is_done)
+    if ok then return end
+    has_warned = has_warned or pcall(warn, problem)
+    pcall(core.sleep, RETRY_MS)
+  end
 end
 
 local function ask_all()
   while upcoming do
     local round = upcoming
     upcoming = nil
-    while not pcall(ping_all) do pcall(core.sleep, RETRY_MS) end
+    await_all()
     round.is_passed = true
     round.passed:resolve(true)
     for _, pid in ipairs(round.late) do core.send(pid, "wake") end
