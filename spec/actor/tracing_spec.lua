@@ -301,6 +301,23 @@ describe("the export of spans", function()
     assert.same({ 2, 2 }, { scene:count "exported", #scene.collector.spans })
   end)
 
+  it("counts and logs the spans of a batch whose export raises an error, and goes on", function()
+    local scene <close> = start(1)
+    scene.cluster[1]:run(function()
+      local otlp = require "phub.trace.otlp"
+      local request = otlp.request
+      function otlp.request()
+        otlp.request = request
+        error("not enough memory", 0)
+      end
+    end)
+    scene:post "/order/1/count"
+    assert.matches("spans are dropped: not enough memory", scene.cluster:log())
+    scene:post "/order/1/count"
+    scene.cluster:sleep(1000)
+    assert.same({ 2, 2 }, { scene:count "exported", scene:count "dropped" })
+  end)
+
   it("is completed by a node that stops", function()
     local scene <close> = start(1, { OTEL_BSP_SCHEDULE_DELAY = "3600000" })
     scene:post "/order/1/count"

@@ -18,11 +18,15 @@ local queue = {} ---@type string[]
 local sending, exported, dropped = 0, 0, 0
 local is_flushing, warned_at = false, -math.huge
 
-local function drop(count, reason)
-  dropped = dropped + count
+local function warn(reason)
   if core.now() < warned_at + WARN_MS then return end
   warned_at = core.now()
-  core.log("warn", "tracing: spans are dropped: " .. reason)
+  core.log("warn", "tracing: spans are dropped: " .. tostring(reason))
+end
+
+local function drop(count, reason)
+  dropped = dropped + count
+  warn(reason)
 end
 
 local function wake()
@@ -77,7 +81,7 @@ local function send()
     if #queue < config.max_batch and not is_flushing then wait(config.delay) end
     local batch = table.move(queue, 1, math.min(#queue, config.max_batch), 1, {})
     queue, sending = table.move(queue, #batch + 1, #queue, 1, {}), #batch
-    local problem = post(batch)
+    local _, problem = pcall(post, batch) -- an error counts like a refusal
     if problem then drop(#batch, problem) else exported = exported + #batch end
   end
 end
@@ -86,7 +90,7 @@ end
 local function keep_running(loop)
   return assert(core.spawn_unheld(function()
     while true do
-      pcall(loop)
+      pcall(warn, select(2, pcall(loop)))
       core.sleep(PAUSE_MS)
     end
   end))
