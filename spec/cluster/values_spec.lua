@@ -36,7 +36,7 @@ describe("a reply to another node", function()
     assert.same({ "nil", "not_serialisable", "reply.f: function" },
       { c[1]:eval(CALL, name, "return { f = print }") })
     assert.same({ "nil", "too_large", "reply: larger than max_message" },
-      { c[1]:eval(CALL, name, "return ('x'):rep(65 << 20)") })
+      { c[1]:eval(CALL, name, "return ('x'):rep(1024):rep(65 << 10)") })
     assert.same({ "2" }, { c[1]:eval(CALL, name, "return (...)") })
   end)
 

@@ -299,7 +299,7 @@ describe("phub.socket", function()
     end)
     c:settimeout(0.1)
     assert.equal("timeout", select(2, c:receive()))
-    assert.equal("timeout", select(2, c:send(("x"):rep(50000000))))
+    assert.equal("timeout", select(2, c:send(("x"):rep(1000):rep(50000))))
     over = true
     c:close()
     server:close()

@@ -312,7 +312,7 @@ describe("two nodes", function()
 
   it("refuse a message that is too large", function()
     assert.equal("too_large", c[1]:eval([[
-      return select(2, phub.process.send({ "echo", ... }, ("x"):rep(65 * 1024 * 1024))).code ]], c[2].name))
+      return select(2, phub.process.send({ "echo", ... }, ("x"):rep(1024):rep(65 << 10))).code ]], c[2].name))
   end)
 end)
 

@@ -93,8 +93,8 @@ describe("the end of a process", function()
     assert.matches("code = 5", reason[2])
     assert.matches("{%.%.%.}", reason[2])
     reason = reason_of(function()
-      local big = {}
-      for i = 1, 70 do big[i] = ("x"):rep(1 << 20) end
+      local big, megabyte = {}, ("x"):rep(1024):rep(1024)
+      for i = 1, 70 do big[i] = megabyte end
       error(big)
     end)
     assert.matches('^{"xxx', reason[2])
