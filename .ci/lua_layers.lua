@@ -3,7 +3,9 @@
 --   lua5.4 .ci/lua_layers.lua [DIRECTORY]
 --
 -- A unit is a directory of lua/phub, a file directly in it, or both if they have the same name. A unit may use itself
--- and the units before it. A `require` inside a function counts, and so does a look into package.loaded.
+-- and the units before it. A `require` inside a function counts, and so do a look into package.loaded and a field of the
+-- module `phub`, such as `phub.gateway`.
+local lexer = require "pl.lexer"
 
 local LAYERS = {
   { "core", "internal" },
@@ -29,13 +31,6 @@ for _, layer in ipairs(LAYERS) do
   end
 end
 
-local USES = {
-  "require%s*%(?%s*[\"'](phub[%w_.]*)[\"']",
-  "require%s*,%s*[\"'](phub[%w_.]*)[\"']", -- pcall(require, ...)
-  "package%.loaded%s*%[%s*[\"'](phub[%w_.]*)[\"']",
-  "package%.loaded%.(phub)%f[^%w_]",
-}
-
 local problems = 0
 local function problem(...)
   problems = problems + 1
@@ -43,7 +38,7 @@ local function problem(...)
 end
 
 local function check_use(place, unit, module)
-  local used = module == "phub" and "init" or module:match "^phub%.([%w_]+)"
+  local used = module == "phub" and "init" or module:match "^phub%.([%w_]*)"
   if not used then return end
   if not rank[used] then
     problem("%s: uses %s, which is not in LAYERS", place, module)
@@ -52,18 +47,45 @@ local function check_use(place, unit, module)
   end
 end
 
+-- Without comments. The kind of a punctuation mark is that mark.
+local function tokens_of(path)
+  local file <close> = assert(io.open(path))
+  local tokens = setmetatable({}, { __index = function() return {} end })
+  local stream = lexer.lua(file:read "a" .. "\n")
+  for kind, text in stream do tokens[#tokens + 1] = { kind = kind, text = text, line = lexer.lineno(stream) } end
+  return tokens
+end
+
+-- The module that `require` or `loaded` at position i is about, and the position of its name.
+local function module_at(tokens, i)
+  if tokens[i].kind ~= "iden" or tokens[i].text ~= "require" and tokens[i].text ~= "loaded" then return nil end
+  if tokens[i + 1].kind == "." then return tokens[i + 2].text, i + 2 end
+  local is_xpcall = tokens[i - 2].text == "xpcall"
+  local at = tokens[i + 1].kind == "string" and i + 1 or is_xpcall and i + 4 or i + 2
+  if tokens[at].kind == "string" then return tokens[at].text:gsub("/", "."), at end
+end
+
+-- The module behind a field of `phub`, if that field follows position i.
+local function field_after(tokens, i)
+  if tokens[i + 1].kind == ")" or tokens[i + 1].kind == "]" then i = i + 1 end
+  local name = tokens[i + 1].kind == "." and tokens[i + 2].text
+  return rank[name] and "phub." .. name
+end
+
 local function check_file(path, unit)
   if not rank[unit] then return problem("%s: %s is not in LAYERS", path, unit) end
-  local number = 0
-  for line in io.lines(path) do
-    number = number + 1
-    for _, pattern in ipairs(line:find "^%s*%-%-" and {} or USES) do
-      for module in line:gmatch(pattern) do check_use(path .. ":" .. number, unit, module) end
-    end
+  local tokens = tokens_of(path)
+  for i = 1, #tokens do
+    local token = tokens[i]
+    local module, at = module_at(tokens, i)
+    local is_variable = token.kind == "iden" and token.text == "phub" and tokens[i - 1].kind ~= "."
+    local field = is_variable and field_after(tokens, i) or module == "phub" and field_after(tokens, at)
+    if module then check_use(path .. ":" .. token.line, unit, module) end
+    if field then check_use(path .. ":" .. token.line, unit, field) end
   end
 end
 
-local root, files = arg[1] or "lua/phub", 0
+local root, files = (arg[1] or "lua/phub"):gsub("/+$", ""), 0
 local listing <close> = assert(io.popen(("find '%s' -name '*.lua' | sort"):format(root)))
 for path in listing:lines() do
   files = files + 1

@@ -1,0 +1,77 @@
+-- skip: address valgrind (runs none of phub's code)
+-- The check of the layers of lua/phub (.ci/lua_layers.lua), and their table in the documentation.
+local folders = require "spec.support.folders"
+local os_process = require "spec.support.os_process"
+
+local UPWARDS = {
+  'require "phub.gateway"',
+  "local function later() return require('phub.gateway.feed') end",
+  "require [[phub.gateway]]",
+  'require "phub/gateway"',
+  'require(\n"phub.gateway")',
+  'pcall(require,\n"phub.gateway")',
+  'xpcall(require, print, "phub.gateway")',
+  '--[[ a comment ]] require "phub.gateway"',
+  'return package.loaded["phub.gateway"]',
+  'local phub = require "phub" return phub.gateway',
+  'return require "phub".gateway',
+  'return require("phub").gateway',
+  "return package.loaded.phub.gateway",
+}
+
+describe("the check of the Lua layers", function()
+  after_each(function()
+    os_process.finish()
+    folders.remove()
+  end)
+
+  local function check(name, text)
+    local root = folders.new()
+    folders.write(root .. "/" .. name, text .. "\n")
+    local result, out = os_process.sh(('"${LUA:-lua5.4}" .ci/lua_layers.lua %s/'):format(root), 60000)
+    return result.code, out
+  end
+
+  local function assert_refused(message, name, text)
+    local code, out = check(name, text)
+    assert.equal(1, code, text)
+    assert.matches(message, out, 1, true)
+  end
+
+  it("refuses each way in which actors can use the gateway", function()
+    for _, text in ipairs(UPWARDS) do assert_refused("actor uses phub.gateway", "actor.lua", text) end
+  end)
+
+  it("refuses the module phub below its layer, and names the line", function()
+    assert_refused("once.lua:3: once uses phub,", "once.lua", '--[[\n]]\nrequire "phub"')
+    assert_refused("once.lua:1: once uses phub,", "once.lua", "return package.loaded.phub")
+  end)
+
+  it("refuses what it cannot place", function()
+    assert_refused("new is not in LAYERS", "new.lua", "")
+    assert_refused("phub.new, which is not in LAYERS", "actor.lua", 'require "phub.new"')
+    assert_refused("which is not in LAYERS", "actor.lua", 'require("phub." .. "gateway")')
+  end)
+
+  it("accepts lower layers, comments and other strings", function()
+    assert.same({ 0, "Lua layers: 1 files, 0 problems\n" }, { check("actor.lua", [==[
+      local phub, once = require "phub", require("phub.once." .. "keys") -- require "phub.gateway"
+      --[[
+        require "phub.gateway" ]]
+      return require(once), "phub.gateway", 'require "phub.gateway"', phub.node, once.phub.gateway]==]) })
+  end)
+
+  it("has the order of the table in doc/dev/architecture.md", function()
+    local function names(path, pattern)
+      local file <close> = assert(io.open(path))
+      local rows = {}
+      for row in assert(file:read "a":match(pattern), path):gmatch "\n *[|{]([^|}]*)" do
+        rows[#rows + 1] = row:gsub('[`" ]', "")
+      end
+      return rows
+    end
+    local layers = names(".ci/lua_layers.lua", "\nlocal LAYERS = {(.-)\n}")
+    assert.is_true(#layers > 1)
+    assert.same(layers, names("doc/dev/architecture.md", "\n| layer |.-\n| %-%-%-[^\n]*(.-)\n\n"))
+  end)
+end)
