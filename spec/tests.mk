@@ -108,8 +108,10 @@ SELECTED := $(shell .ci/select $(PART) $(TEST_SRC) $(SPECS))
 
 # ONLY: an area, such as actor, storage or core/net
 ifneq ($(and $(ONLY),$(filter test specs,$(MAKECMDGOALS))),)
-SELECTED := $(strip $(foreach f,$(SELECTED),$(if $(strip $(foreach w,$(ONLY),$(findstring $(w),$(f)))),$(f))))
-$(if $(SELECTED),,$(error ONLY is '$(ONLY)', but the path of no test has that))
+with_words = $(strip $(foreach f,$(2),$(if $(strip $(foreach w,$(1),$(findstring $(w),$(f)))),$(f))))
+$(foreach word,$(ONLY),$(if $(call with_words,$(word),$(SELECTED)),,$(error ONLY has '$(word)', but the path of no test \
+  $(if $(call with_words,$(word),$(TEST_SRC) $(SPECS)),of this run has that; use RUN='$(call with_words,$(word),$(TEST_SRC) $(SPECS))',has that))))
+SELECTED := $(call with_words,$(ONLY),$(SELECTED))
 endif
 
 # RUN: some C tests and specs only
