@@ -107,8 +107,9 @@ describe("phub.socket", function()
       c:close()
       return list
     end
-    for seed = 1, 50 do
-      assert.same(results(seed, function(raw) return raw end), results(seed, socket.wrap))
+    local first = math.tointeger(os.getenv "PHUB_SPEC_SEED" or 1)
+    for seed = first, first + 49 do
+      assert.same(results(seed, function(raw) return raw end), results(seed, socket.wrap), "seed " .. seed)
     end
     server:close()
   end))

@@ -146,8 +146,8 @@ for _, mode in ipairs { "plain", "quorum", "database" } do
 end
 
 it("with a database, a start that has failed does not run after a crash of its requester", function()
-  for seed = 1, 4 do
-    local cluster <close> = testing.cluster { nodes = 3, seed = seed, setup = function() setup "database" end }
+  testing.seeds(4, function()
+    local cluster <close> = testing.cluster { nodes = 3, setup = function() setup "database" end }
     assert.is_false(pcall(cluster[1].run, cluster[1], function()
       local job = { id = "job", start = { "later", "start" } }
       local result = assert(phub.start_child("h", job, { awaitable = true })):await()
@@ -155,7 +155,7 @@ it("with a database, a start that has failed does not run after a crash of its r
     end))
     cluster:sleep(30000)
     assert.equal("no_child", cluster[2]:run(read, "job"))
-  end
+  end)
 end)
 
 for storage, options in pairs(once.storages) do

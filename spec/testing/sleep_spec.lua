@@ -330,8 +330,8 @@ end)
 
 describe("a sleeper whose start was accepted just before another node joined", function()
   it("stays asleep when it moves to the node that accepted the start", function()
-    for seed = 1, 8 do
-      local cluster <close> = testing.cluster { nodes = 5, seed = seed, timeout = HOUR }
+    testing.seeds(8, function()
+      local cluster <close> = testing.cluster { nodes = 5, timeout = HOUR }
       local first, joiner = cluster[1], cluster[2]
       first:run(sleeper.start_hub)
       for i = 3, 5 do cluster[i]:run(sleeper.start_hub, nil, nil, true) end
@@ -349,7 +349,7 @@ describe("a sleeper whose start was accepted just before another node joined", f
       joiner:stop()
       cluster:sleep(3000)
       for i = 1, 30 do assert.is_true(is_asleep(first, "w" .. i)) end
-      assert.equal(before, first:run(function() return sleeper.inits end), "seed " .. seed)
-    end
+      assert.equal(before, first:run(function() return sleeper.inits end))
+    end)
   end)
 end)
