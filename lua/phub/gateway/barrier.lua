@@ -50,7 +50,9 @@ local function ping_all(is_done)
   if first_problem then error(first_problem, 0) end
 end
 
-local function warn(problem) core.log("warn", "gateway: events are delayed until all nodes answer: " .. tostring(problem)) end
+local function warn(problem)
+  core.log("warn", "gateway: events are delayed until all nodes answer: " .. tostring(problem))
+end
 
 --- Returns once every node has answered or is lost.
 local function await_all()
