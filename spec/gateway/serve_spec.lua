@@ -90,7 +90,7 @@ describe("phub serve", function()
     assert.equal(1, add(node))
     local before = descriptors()
     save("step.lua", "return 10")
-    assert.equal(11, add(next_node(node.process)))
+    assert.equal(11, add(next_node(node.process)), node.process.errors)
     save("app.lua", "not Lua")
     node.process:expect_error("app.lua:1:.*waiting for a change", gateway.MS)
     save("app.lua", (COUNTER:gsub('"step"', '"leap"')))
@@ -102,23 +102,28 @@ describe("phub serve", function()
     assert.same({ code = 130 }, node.process:wait(gateway.MS))
   end)
 
-  it("does not take a lack of descriptors for a changed file", function()
-    folders.write(file, COUNTER .. [[
-      require "phub.gateway".route("POST /exhaust", function()
-        local open, refused = io.open, 0
-        function io.open()
-          refused = refused + 1
-          return nil, "Too many open files", 24
-        end
-        repeat require "phub.process".sleep(10) until refused >= 6
-        io.open = open
-        return { json = "survived" }
-      end)
-    ]])
-    local node = gateway.serve(file, { args = { "--reload" } })
-    assert.same({ 200, "survived" }, { table.unpack({ node:post "/exhaust" }, 1, 2) })
-    assert.is_nil(node.process.errors:find "has changed")
-  end)
+  for failure, open in pairs {
+    ["a lack of descriptors"] = [[nil, "Too many open files", 24]],
+    ["an interrupted read"] = [[setmetatable({ read = function() return nil, "EINTR", 4 end }, { __close = type })]],
+  } do
+    it("does not take " .. failure .. " for a changed file", function()
+      folders.write(file, COUNTER .. ([[
+        require "phub.gateway".route("POST /exhaust", function()
+          local open, refused = io.open, 0
+          function io.open()
+            refused = refused + 1
+            return %s
+          end
+          repeat require "phub.process".sleep(10) until refused >= 6
+          io.open = open
+          return { json = "survived" }
+        end)
+      ]]):format(open))
+      local node = gateway.serve(file, { args = { "--reload" } })
+      assert.same({ 200, "survived" }, { table.unpack({ node:post "/exhaust" }, 1, 2) })
+      assert.is_nil(node.process.errors:find "has changed")
+    end)
+  end
 
   it("stops without waiting for a request to a suspended actor, and finishes the other requests", function()
     folders.write(file, [[

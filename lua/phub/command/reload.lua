@@ -12,15 +12,18 @@ local reload = {}
 local POLL_MS = 100
 local IS_TRANSIENT = { [4] = true, [12] = true, [23] = true, [24] = true } -- EINTR, ENOMEM, ENFILE, EMFILE
 
--- By path, from before the file was loaded: false if the file was missing, and true if its text is not known yet.
-local texts = {} ---@type table<string, string|boolean>
+local MISSING = {} -- or unreadable for good
+local UNKNOWN = {} -- the node has lacked the descriptors or the memory to find out
+
+local texts = {} ---@type table<string, string|table>  by path, from before the file was loaded
 
 ---@param path string
----@return string|boolean  true if the node lacks the descriptors or the memory to find out
+---@return string|table  the text, MISSING or UNKNOWN
 local function read(path)
   local file <close>, _, errno = io.open(path, "rb")
-  if IS_TRANSIENT[errno] then return true end
-  return file and file:read "a" or false
+  local text
+  if file then text, _, errno = file:read "a" end
+  return text or IS_TRANSIENT[errno] and UNKNOWN or MISSING
 end
 
 ---@param path any
@@ -49,9 +52,9 @@ local function await_change()
     core.sleep(POLL_MS)
     for path, text in pairs(texts) do
       local current = read(path)
-      if text == true then
+      if text == UNKNOWN then
         texts[path] = current
-      elseif current ~= true and current ~= text then
+      elseif current ~= UNKNOWN and current ~= text then
         return path
       end
     end
