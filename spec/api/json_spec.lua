@@ -1,6 +1,7 @@
 -- The JSON of the commands, read by another implementation.
 local dkjson = require "dkjson"
 local json = require "phub.inspect.json"
+local seed_random = require "spec.support.seed_random"
 local parse = require "phub.command.value".parse
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
@@ -22,6 +23,7 @@ local function random_value(depth)
   if kind == 4 then return random_string() end
   local items = {}
   for i = 1, math.random(0, 4) do items[kind == 5 and i or random_string()] = random_value(depth + 1) end
+  items.n = nil -- dkjson would write an array of that length
   return items
 end
 
@@ -71,7 +73,7 @@ describe("the JSON of the commands", function()
   end)
 
   it("agrees with the other implementation on random values, in both directions", function()
-    math.randomseed(1)
+    seed_random()
     for _ = 1, 2000 do
       local value = random_value(0)
       assert.same(value, (dkjson.decode(json.encode(value))))

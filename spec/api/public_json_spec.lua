@@ -3,6 +3,7 @@ local core = require "phub.core"
 local dkjson = require "dkjson"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
+local seed_random = require "spec.support.seed_random"
 local json = require "phub".json
 
 local function random_string()
@@ -22,6 +23,7 @@ local function random_value(depth)
   if kind == 4 then return random_string() end
   local items = {}
   for i = 1, math.random(0, 4) do items[kind == 5 and i or random_string()] = random_value(depth + 1) end
+  items.n = nil -- dkjson would write an array of that length
   return items
 end
 
@@ -34,7 +36,7 @@ describe("phub.json", function()
   after_each(os_process.finish)
 
   it("agrees with the other implementation on random values, in both directions", function()
-    math.randomseed(1)
+    seed_random()
     for _ = 1, 1000 do
       local value = random_value(0)
       assert.same(value, (dkjson.decode(json.encode(value))))
@@ -55,7 +57,7 @@ describe("phub.json", function()
     local text = '[0.1,0.30000000000000004,19.99,-0.0,1e15,1234567890123456.0,1e-7,5e-324,5.684341886080802e-14,' ..
       '1.7976931348623157e308,1e23,"0.10000000000000001\\"","\\\\",0.7,-12,true]'
     assert.equal(text, json.encode(json.decode(text)))
-    math.randomseed(1)
+    seed_random()
     for i = 1, 5000 do
       local x = i <= 2098 and 2.0 ^ (i - 1075) or string.unpack("d", string.pack("j", math.random(0) >> 2))
       local written = json.encode(x)

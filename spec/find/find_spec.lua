@@ -2,6 +2,7 @@
 local folders = require "spec.support.folders"
 local items = require "spec.support.items"
 local testing = require "phub.testing"
+local seed_random = require "spec.support.seed_random"
 
 local names, numbered = items.names, items.numbered
 
@@ -266,7 +267,7 @@ describe("the input of find", function()
   end)
 
   it("has only field values in its cursor, however that is damaged", function()
-    math.randomseed(1)
+    seed_random()
     for _, value in ipairs { "é'", 1.5, 1e308, math.mininteger, true, false } do
       local text = cursor.write("-a", { name = "\0\xFF", value = value })
       assert.same({ name = "\0\xFF", value = value }, cursor.read("-a", text))

@@ -1,6 +1,7 @@
 -- skip: address thread valgrind (no code of phub's runs)
 -- The checker of spec.support.history, against a search through all orders.
 local history = require "spec.support.history"
+local seed_random = require "spec.support.seed_random"
 
 local function has_order(ops, done, count, writer)
   local first_return = math.huge
@@ -37,7 +38,7 @@ end
 
 describe("the check of a history", function()
   it("agrees with an exhaustive search", function()
-    math.randomseed(1)
+    seed_random()
     local verdicts = { [true] = 0, [false] = 0 }
     for i = 1, 5000 do
       local ops = random_history()
