@@ -4,7 +4,7 @@
 --
 -- A unit is a directory of lua/phub, a file directly in it, or both if they have the same name. A unit may use itself
 -- and the units before it. A `require` inside a function counts, and so do a look into package.loaded and a field of the
--- module `phub`, such as `phub.gateway`.
+-- module `phub`, such as `phub.gateway`. Variables are not followed, so call that module's variable `phub`.
 local lexer = require "pl.lexer"
 
 local LAYERS = {
@@ -60,15 +60,17 @@ end
 local function module_at(tokens, i)
   if tokens[i].kind ~= "iden" or tokens[i].text ~= "require" and tokens[i].text ~= "loaded" then return nil end
   if tokens[i + 1].kind == "." then return tokens[i + 2].text, i + 2 end
-  local is_xpcall = tokens[i - 2].text == "xpcall"
-  local at = tokens[i + 1].kind == "string" and i + 1 or is_xpcall and i + 4 or i + 2
+  local at = tokens[i + 1].kind == "string" and i + 1 or i + 2
+  if tokens[i - 2].text == "xpcall" then -- the name follows the handler
+    repeat at = at + 1 until tokens[at - 1].kind == "," or at > #tokens
+  end
   if tokens[at].kind == "string" then return tokens[at].text:gsub("/", "."), at end
 end
 
 -- The module behind a field of `phub`, if that field follows position i.
 local function field_after(tokens, i)
   if tokens[i + 1].kind == ")" or tokens[i + 1].kind == "]" then i = i + 1 end
-  local name = tokens[i + 1].kind == "." and tokens[i + 2].text
+  local name = (tokens[i + 1].kind == "." or tokens[i + 1].kind == "[") and tokens[i + 2].text
   return rank[name] and "phub." .. name
 end
 
