@@ -63,6 +63,7 @@ local function judge(client, message)
     check(view and view.life == data.life and view.said >= data.n, "has got an event before its view")
     check(client.has_missed or data.n <= client.next, ("has silently lost event %d"):format(client.next))
     check(client.has_missed or data.n > client.last, "has got an event twice, or out of order")
+    check(client.has_missed or client.last == 0 or data.n == client.last + 1, "has silently lost an early event")
     client.next, client.last, client.has_missed = math.max(client.next, data.n + 1), data.n, false
   elseif message.missed then
     client.has_missed = true

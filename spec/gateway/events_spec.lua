@@ -131,6 +131,29 @@ describe("an event of a method", function()
     assert.equal("missed", heard(cluster, ann, 5000))
   end)
 
+  it("is reported as missed between events that wait for a watcher's first view", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = APP }
+    local node = cluster[1]
+    call(node, "add", "ann")
+    local first = watching(node, "ann")
+    call(node, "say", "known")
+    assert.equal("known", heard(cluster, first))
+    node:run(function()
+      local states = require "phub.actor.states"
+      local fetch = states.fetch
+      function states.fetch(...)
+        phub.process.sleep(1000)
+        return fetch(...)
+      end
+    end)
+    assert(node:watch { actor = "room/a", user = "ann" })
+    cluster:sleep(500)
+    local late = assert(node:watch { actor = "room/a", user = "ann" }) -- during the read for the previous watcher
+    call(node, "flood", 20, 60000)
+    call(node, "say", "after")
+    assert.equal("v1 " .. ("x "):rep(8) .. "missed after", (heard(cluster, late, 5000):gsub("x+", "x")))
+  end)
+
   it("does not reach a slow client whom its commit has excluded", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     call(cluster[1], "set", "ann", true, "first")

@@ -83,7 +83,8 @@ function Watch:close() self.watcher:close() end
 ---@param parcel phub.gateway.parcel
 function Watch:post(parcel)
   local watcher, queue = self.watcher, assert(self.queue)
-  local is_excluded = not (self.unsent or self.incarnation or parcel.commit)
+  -- Events can be queued before the first view. Nothing after them may then be dropped without a report.
+  local is_excluded = not (self.unsent or self.incarnation or parcel.commit or queue.last > 0)
   local repeats_gap = parcel.bytes == 0 and queue.last > 0 and queue[queue.last].bytes == 0
   if is_excluded or repeats_gap then return end
   if not watcher:has_room_for(parcel.bytes) then
