@@ -15,6 +15,7 @@
 local uv = require "luv"
 local os_process = require "spec.support.os_process"
 local eventually = require "spec.support.eventually"
+local free_ports = require "spec.support.free_ports"
 local values = require "spec.support.values"
 local certificates = require "spec.support.certificates"
 
@@ -116,6 +117,7 @@ end
 ---@field name? string  nodes are called name1@127.0.0.1, ...
 ---@field env? table<string, string|false>
 ---@field within? string[]  see os_process.options
+---@field own_ports? boolean  on ports that no other spec uses meanwhile, so that no foreign node dials or is dialled
 
 --- Starts one more node and returns it, without waiting for it: see `Node:ready`.
 ---@param options? cluster.options  over the cluster's own
@@ -127,7 +129,8 @@ function Cluster:launch(options)
   for _, other in ipairs(self) do
     if o.join ~= false and not other.dead then join[1] = join[1] or other.address end
   end
-  local config = ("{ name = %q, cookie = %q, join = %s, tls = %s }"):format(name, cluster.cookie,
+  local listen = o.own_ports and "127.0.0.1:" .. free_ports(1)[1] or nil
+  local config = ("{ name = %q, cookie = %q, listen = %q, join = %s, tls = %s }"):format(name, cluster.cookie, listen,
     values.line(join), USE_TLS and certificates.tls(nil, "required = false") or "nil")
   local process = os_process.script("spec/support/node_main.lua", {
     args = { config, o.node or "{}", o.hub or (o.hub == false and "" or '{ hub_id = "h" }') },
