@@ -6,8 +6,8 @@ local actor = require "phub.actor"
 local actors = require "spec.support.actors"
 local calls = require "phub.actor.calls"
 local folders = require "spec.support.folders"
-local registry = require "phub.actor.registry"
-local states = require "phub.actor.states"
+local registry = require "phub.actor.base.registry"
+local states = require "phub.actor.state.states"
 
 local Wallet, Puppet = actor "wallet", actor "puppet"
 local sleep = phub.process.sleep
@@ -210,7 +210,7 @@ describe("a timer", function()
   end)
 
   it("has a name that gives random arguments back", function()
-    local names = require "phub.actor.timer_names"
+    local names = require "phub.actor.timers.timer_names"
     local SCALARS = { true, false, 0, -1, 0.1, -1e300, math.huge, -math.huge, math.mininteger, math.maxinteger,
       "", "nil", '"),{=}%41\0\n\255', "é" }
     local function value(depth)

@@ -31,8 +31,8 @@ local function setup(source, folder)
       return table.unpack(results, 1, results.n)
     end
   end
-  after(require "phub.once.actions", "commit_journal", function(instance) return instance.id:match "%d+" end)
-  after(require "phub.once.outbox", "add_call", function(instance) return instance.id:match "%d+" end)
+  after(require "phub.once.effects.actions", "commit_journal", function(instance) return instance.id:match "%d+" end)
+  after(require "phub.once.delivery.outbox", "add_call", function(instance) return instance.id:match "%d+" end)
   after(require(transport), "send", function(request) return request.url:match "%d+$" end)
   assert(load(source, "=generated"))(node.point)
   actor.start { storage = folder }

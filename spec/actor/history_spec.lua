@@ -115,7 +115,7 @@ describe("the history of an actor", function()
   it("keeps the last entries, follows a change of the option, and ends with the actor", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     local function add(keep, count)
-      cluster[1]:run(function() require "phub.actor.registry".get "account".history = keep end)
+      cluster[1]:run(function() require "phub.actor.base.registry".get "account".history = keep end)
       cluster:sleep(5000) -- as after a deploy, the actor has a new instance
       for _ = 1, count do call(cluster[1], "account:a", "add", 1) end
       return column(cluster:history "account:a", "number")
@@ -154,7 +154,7 @@ describe("the history of an actor", function()
     assert.same({ "refused", "too_many", 68, { old = 1, new = 100 } },
       { entry.outcome, entry.reason, entry.omitted, entry.changes.size })
     cluster[1]:run(function()
-      local def = require "phub.actor.registry".get "map"
+      local def = require "phub.actor.base.registry".get "map"
       def.state_version, def.migrate_state = 2, function(saved) saved.is_migrated = true end
       local module = require "phub.actor.server".module(def)
       require "phub.actor.types".map = function() return phub.gen_server.start_link(module) end

@@ -5,7 +5,7 @@ local function start()
   local cluster = testing.cluster { nodes = 1, actors = "spec/support/observed.lua" }
   cluster[1]:run(function()
     _G.seen = {}
-    require "phub.actor.observers".add {
+    require "phub.actor.observe.observers".add {
       began = function(call) call.has_begun = true end,
       ended = function(call)
         if call.is_hidden or not call.has_begun then return end

@@ -5,7 +5,7 @@ local folders = require "spec.support.folders"
 local gateway = require "phub.gateway"
 local json = require "phub.json"
 local process = require "phub.process"
-local senders = require "phub.actor.senders"
+local senders = require "phub.actor.observe.senders"
 local testing = require "phub.testing"
 
 local function sender()

@@ -125,7 +125,7 @@ describe("find in PostgreSQL", function()
     local first = node:phub(0, "index"):match "item +a +built +(%S+)"
     assert.not_matches("built", node:phub(0, "index"))
     sql(("update pg_index set indisvalid = false where indexrelid = 'phub.%s'::regclass"):format(first))
-    node:eval "table.remove(require 'phub.actor.registry'.get 'item'.index)"
+    node:eval "table.remove(require 'phub.actor.base.registry'.get 'item'.index)"
     assert.matches("a +built.*a,b +present.*undeclared", node:phub(0, "index"))
     assert.matches('"status":"dropped"', node:phub(0, "index", "--drop", "--json"))
     assert.equal("2|t",

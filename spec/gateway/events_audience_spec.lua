@@ -74,10 +74,10 @@ describe("a client that stops reading while it is excluded", function()
           sleep(3000)
           return true
         end
-        local lease = require "phub.gateway.budgets".new(nil, 128):lease "ann"
+        local lease = require "phub.gateway.limits.budgets".new(nil, 128):lease "ann"
         local caller = { user = { sub = "ann" }, lease = lease }
-        local watcher <close> = require "phub.gateway.watcher".new(caller, sink, function(object) return object end)
-        watcher:watch(require "phub.actor.registry".get "room", "a", true)
+        local watcher <close> = require "phub.gateway.live.watcher".new(caller, sink, function(object) return object end)
+        watcher:watch(require "phub.actor.base.registry".get "room", "a", true)
         for _, each in ipairs { { "set", "ann", false }, call, { "set", "ann", true, "back" } } do
           sleep(500)
           _G.assert(room[each[1]](room, table.unpack(each, 2)))
@@ -102,11 +102,11 @@ describe("a client that reads nothing", function()
         if #self == 1 then sleep(10000) end
         return true
       end
-      local budgets = require "phub.gateway.budgets".new(nil, 128)
+      local budgets = require "phub.gateway.limits.budgets".new(nil, 128)
       budgets.transport = { unsent = function() return 0 end }
       local caller = { user = { sub = "ann" }, lease = budgets:lease "ann" }
-      local watcher <close> = require "phub.gateway.watcher".new(caller, sink, function(object) return object end)
-      watcher:watch(require "phub.actor.registry".get "room", "a", true)
+      local watcher <close> = require "phub.gateway.live.watcher".new(caller, sink, function(object) return object end)
+      watcher:watch(require "phub.actor.base.registry".get "room", "a", true)
       for _ = 1, 100 do
         sleep(20)
         _G.assert(room:add "bob" and room:whisper "bob" and room:whisper "ann")

@@ -181,8 +181,8 @@ describe("presence", function()
   it("ignores reports for another incarnation, old batches, and a gateway whose users are being withdrawn", function()
     local cluster <close> = start { nodes = 1 }
     local results = cluster[1]:run(function()
-      local lease, def = require "phub.actor.presence.lease", require "phub.actor.registry".get "table"
-      local incarnation = assert(core.state_incarnation(require "phub.actor.states".fetch(def, "a", 5000)))
+      local lease, def = require "phub.actor.presence.lease", require "phub.actor.base.registry".get "table"
+      local incarnation = assert(core.state_incarnation(require "phub.actor.state.states".fetch(def, "a", 5000)))
       local gateway, results = lease.open(), {}
       local function renew(number, user, change)
         local reports = { ["table:a"] = { incarnation = incarnation + change, users = { [user] = true } } }
@@ -211,7 +211,7 @@ describe("presence", function()
     cluster:settle()
     watch(front, "ann")
     assert.equal("", log_after(cluster, 30000))
-    cluster[1]:run(function() require "phub.actor.registry".get "table".presence = {} end)
+    cluster[1]:run(function() require "phub.actor.base.registry".get "table".presence = {} end)
     assert.equal("+ann", log_after(cluster, 11000))
   end)
 

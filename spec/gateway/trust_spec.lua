@@ -144,7 +144,7 @@ describe("a gateway that trusts a provider", function()
     local issuer = setmetatable({ issuer = "https://login.example/" }, Provider)
     local cluster <close> = testing.cluster { nodes = 1, actors = issuer:program(),
       http = function() return status and { status = status } end }
-    cluster[1]:run(function() require "phub.gateway.oidc".start() end)
+    cluster[1]:run(function() require "phub.gateway.auth.oidc".start() end)
     cluster:sleep(60000)
     status = 404
     cluster:sleep(60000)

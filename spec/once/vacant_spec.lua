@@ -11,7 +11,7 @@ end
 
 local function prepare(c)
   return c[1]:run(function()
-    local envelope = require "phub.once.values".envelope { op = "prepare", id = "message" }
+    local envelope = require "phub.once.base.values".envelope { op = "prepare", id = "message" }
     return assert(core.hub_call("h", once.spec "a", envelope, 50000)).ticket
   end)
 end

@@ -62,7 +62,7 @@ local function trace_messages()
 end
 
 local function trace_keyed_replies()
-  local caller = require "phub.once.caller"
+  local caller = require "phub.once.delivery.caller"
   local call = caller.call
   function caller.call(hub_call, hub, target, message, options)
     local reply, err = call(hub_call, hub, target, message, options)

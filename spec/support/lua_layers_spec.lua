@@ -5,7 +5,7 @@ local os_process = require "spec.support.os_process"
 
 local UPWARDS = {
   'require "phub.gateway"',
-  "local function later() return require('phub.gateway.feed') end",
+  "local function later() return require('phub.gateway.live.feed') end",
   "require [[phub.gateway]]",
   'require "phub/gateway"',
   'require(\n"phub.gateway")',

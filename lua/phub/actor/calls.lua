@@ -1,11 +1,11 @@
 -- Sends calls and casts to actors.
 local core = require "phub.core"
 local fence = require "phub.actor.tasks.fence"
-local messages = require "phub.actor.messages"
-local notes = require "phub.once.notes"
-local origins = require "phub.once.origins"
+local messages = require "phub.actor.base.messages"
+local notes = require "phub.once.replay.notes"
+local origins = require "phub.once.base.origins"
 local readers = require "phub.actor.readers"
-local registry = require "phub.actor.registry"
+local registry = require "phub.actor.base.registry"
 
 local calls = {}
 

@@ -1,9 +1,9 @@
 -- The node's side of `phub call` and `phub cast` for actors.
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
-local mistakes = require "phub.actor.mistakes"
-local origins = require "phub.once.origins"
-local registry = require "phub.actor.registry"
+local mistakes = require "phub.actor.base.mistakes"
+local origins = require "phub.once.base.origins"
+local registry = require "phub.actor.base.registry"
 local signature = require "phub.internal.signature"
 
 local command = {}

@@ -3,20 +3,20 @@
 -- A method's batch follows the notice of its commit, so a subscriber knows when its view is new enough. The batch also
 -- carries the state of that commit, since a subscriber skips states.
 local ask = require "phub.peer.ask"
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
 local json = require "phub.json"
-local mistakes = require "phub.actor.mistakes"
-local notes = require "phub.once.notes"
-local notices = require "phub.actor.notices"
-local records = require "phub.actor.records"
+local mistakes = require "phub.actor.base.mistakes"
+local notes = require "phub.once.replay.notes"
+local notices = require "phub.actor.state.notices"
+local records = require "phub.actor.state.records"
 local schema = require "phub.internal.schema"
-local waits = require "phub.once.waits"
+local waits = require "phub.once.effects.waits"
 
 local events = {}
 
---- The question of phub.gateway.barrier. Any answer will do.
+--- The question of phub.gateway.live.barrier. Any answer will do.
 events.PING = "events_ping"
 ask.handle(events.PING, function() return true end)
 

@@ -1,12 +1,12 @@
 -- Hidden actors: those that phub itself runs, such as tasks. Their methods work like a program's, but their types are
 -- not in the registry and their specs name another module. So `find`, the gateway and `phub call` cannot reach them.
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local hidden_types = require "phub.actor.hidden_types"
-local messages = require "phub.actor.messages"
+local messages = require "phub.actor.base.messages"
 local server = require "phub.actor.server"
-local timer_names = require "phub.actor.timer_names"
+local timer_names = require "phub.actor.timers.timer_names"
 
 local hidden = {}
 
@@ -26,7 +26,7 @@ local function new_module(name, methods, overrides)
   return module
 end
 
---- Declares a type, whose actors begin with an empty state. Messages go to the specs of phub.actor.hidden_specs.
+--- Declares a type, whose actors begin with an empty state. Messages go to the specs of phub.actor.base.hidden_specs.
 ---@param name string  begins with "_", which no program's type does
 ---@param methods table<string, function>
 ---@param overrides? table  fields of the gen_server module

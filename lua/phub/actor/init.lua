@@ -1,24 +1,24 @@
 -- Actors: durable, exactly-once, sleeping children that are declared by their methods (doc/api/actor.md).
 local phub = require "phub"
 local ask = require "phub.peer.ask"
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
 local events = require "phub.actor.events"
-local hub = require "phub.actor.hub"
+local hub = require "phub.actor.base.hub"
 local map = require "phub.actor.tasks.map"
-local messages = require "phub.actor.messages"
-local migration = require "phub.actor.migration"
-local mistakes = require "phub.actor.mistakes"
-local origins = require "phub.once.origins"
+local messages = require "phub.actor.base.messages"
+local migration = require "phub.actor.state.migration"
+local mistakes = require "phub.actor.base.mistakes"
+local origins = require "phub.once.base.origins"
 local owner = require "phub.actor.tasks.owner"
 local readings = require "phub.actor.readings"
-local registry = require "phub.actor.registry"
-local rows = require "phub.actor.rows"
-local schedules = require "phub.actor.schedules"
+local registry = require "phub.actor.base.registry"
+local rows = require "phub.actor.state.rows"
+local schedules = require "phub.actor.timers.schedules"
 local schema = require "phub.internal.schema"
 local starters = require "phub.actor.starters"
-local timer_names = require "phub.actor.timer_names"
+local timer_names = require "phub.actor.timers.timer_names"
 local trace_headers = require "phub.trace.headers"
 local trace_settings = require "phub.trace.settings"
 
@@ -28,8 +28,8 @@ local trace_settings = require "phub.trace.settings"
 local actor = {}
 
 ask.handle("call_actor", function(_, call) return require "phub.actor.command".call(call) end)
-ask.handle("tail", function(...) return require "phub.actor.tail".answer(...) end)
-ask.handle("actor_history", function(...) return require "phub.actor.history".answer(...) end)
+ask.handle("tail", function(...) return require "phub.actor.observe.tail".answer(...) end)
+ask.handle("actor_history", function(...) return require "phub.actor.observe.history".answer(...) end)
 
 local ROUNDING_MS = 2 -- saved timers are rounded, and a method must not see an earlier time than it was set for
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms
@@ -41,7 +41,7 @@ function actor.start(options)
   declare.check_complete()
   local tracing = not hub.is_traced and trace_settings.read()
   if tracing then
-    require "phub.actor.tracing".start(tracing)
+    require "phub.actor.observe.tracing".start(tracing)
     hub.is_traced = true
   end
   local started = hub.start(options == nil and {} or options --[[@as table]])

@@ -8,19 +8,19 @@
 -- wakes nobody and writes nothing. Only if the actor has rows, or a state that this node's code cannot use, is it
 -- woken.
 local ask = require "phub.peer.ask"
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
-local helpers = require "phub.actor.helpers"
-local messages = require "phub.actor.messages"
-local observers = require "phub.actor.observers"
-local origins = require "phub.once.origins"
-local reads = require "phub.once.reads"
-local registry = require "phub.actor.registry"
-local states = require "phub.actor.states"
+local helpers = require "phub.actor.base.helpers"
+local messages = require "phub.actor.base.messages"
+local observers = require "phub.actor.observe.observers"
+local origins = require "phub.once.base.origins"
+local reads = require "phub.once.base.reads"
+local registry = require "phub.actor.base.registry"
+local states = require "phub.actor.state.states"
 local stores = require "phub.rows.store"
 local transactions = require "phub.rows.transaction"
-local values = require "phub.once.values"
+local values = require "phub.once.base.values"
 
 local readers = {}
 

@@ -1,8 +1,8 @@
 -- Time and random numbers that are the same in a replay: what os.time, os.date and math.random do inside methods.
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
-local mistakes = require "phub.actor.mistakes"
-local notes = require "phub.once.notes"
+local mistakes = require "phub.actor.base.mistakes"
+local notes = require "phub.once.replay.notes"
 require "phub.gen_server" -- which wraps Lua's functions
 
 local readings = {}

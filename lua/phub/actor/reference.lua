@@ -1,10 +1,10 @@
 -- References to actors, such as Wallet("ann"). A reference has no string keys, so every name is free for methods.
 local calls = require "phub.actor.calls"
-local context = require "phub.actor.context"
-local hub = require "phub.actor.hub"
-local messages = require "phub.actor.messages"
-local mistakes = require "phub.actor.mistakes"
-local registry = require "phub.actor.registry"
+local context = require "phub.actor.base.context"
+local hub = require "phub.actor.base.hub"
+local messages = require "phub.actor.base.messages"
+local mistakes = require "phub.actor.base.mistakes"
+local registry = require "phub.actor.base.registry"
 local schema = require "phub.internal.schema"
 
 local reference = {}

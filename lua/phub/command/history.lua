@@ -1,4 +1,4 @@
--- `phub history`. The node's side is phub/actor/history.lua.
+-- `phub history`. The node's side is phub/actor/observe/history.lua.
 local command = require "phub.command"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.lines"

@@ -3,7 +3,7 @@ local core = require "phub.core"
 local lines = require "phub.command.lines"
 local out = require "phub.command.print"
 local process = require "phub.process"
-local tail = require "phub.actor.tail"
+local tail = require "phub.actor.observe.tail"
 
 local STDOUT, LOOK_MS = 1, 100
 

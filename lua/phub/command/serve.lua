@@ -15,7 +15,7 @@ local function is_database(storage) return require "phub.hub.storage".is_url(sto
 -- A call that fits the signature of a public method.
 ---@return string  the path, and the further arguments of curl
 local function sample_request()
-  for _, def in ipairs(require "phub.actor.registry".all()) do
+  for _, def in ipairs(require "phub.actor.base.registry".all()) do
     local first
     for method in pairs(def.public or {}) do
       if method:find "^[%w_]+$" and (not first or method < first) then first = method end
@@ -57,14 +57,14 @@ end
 ---@param given table
 ---@return string? problem
 local function start_serving(given)
-  local phub, registry = require "phub", require "phub.actor.registry"
+  local phub, registry = require "phub", require "phub.actor.base.registry"
   if not (registry.all()[1] or require "phub.gateway.route.patterns".exist()) then
     return given[1] .. " declares no actor type and no route"
   end
   if phub.is_alive(registry.HUB) then
     return given[1] .. " calls actor.start, which phub serve does itself; remove the call, or use phub run"
   end
-  if given.dev then require "phub.once.rehearsal".enable() end
+  if given.dev then require "phub.once.replay.rehearsal".enable() end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
   local gateway, err = phub.gateway.start(gateway_options(given))

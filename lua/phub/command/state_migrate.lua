@@ -4,7 +4,7 @@ local core = require "phub.core"
 local out = require "phub.command.print"
 local pages = require "phub.command.pages"
 local query = require "phub.find.query"
-local registry = require "phub.actor.registry"
+local registry = require "phub.actor.base.registry"
 local task = require "phub.find.task"
 
 local AT_ONCE = 32

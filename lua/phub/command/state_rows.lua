@@ -11,7 +11,7 @@ local state_rows = {}
 
 ---@alias phub.command.state_rows.field table<string, { last?: integer, items: phub.command.state_rows.item[] }>
 
--- The records of phub.actor.records lie among the rows, and are neither shown nor replaced.
+-- The records of phub.actor.state.records lie among the rows, and are neither shown nor replaced.
 local function own_rows(saved)
   local rows, hidden = {}, format.prefix ""
   for name, record in pairs(saved.rows or {}) do rows[name] = name:sub(1, #hidden) ~= hidden and record or nil end

@@ -1,4 +1,4 @@
--- `phub tail`. The nodes' side is phub/actor/tail.lua.
+-- `phub tail`. The nodes' side is phub/actor/observe/tail.lua.
 local command = require "phub.command"
 local core = require "phub.core"
 local lines = require "phub.command.lines"

@@ -1,9 +1,9 @@
 -- Digests, signatures of webhooks, random bytes and passwords, from OpenSSL (doc/api/crypto.md).
-local actions = require "phub.once.actions"
+local actions = require "phub.once.effects.actions"
 local core = require "phub.core"
 local encodings = require "phub.crypto.encodings"
 local gen_server = require "phub.gen_server"
-local notes = require "phub.once.notes"
+local notes = require "phub.once.replay.notes"
 local passwords = require "phub.crypto.passwords"
 local schema = require "phub.internal.schema"
 

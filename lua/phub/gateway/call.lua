@@ -1,16 +1,16 @@
 -- A client's call of a public method, whatever the transport: authorisation, arguments, budgets, and the call itself.
-local backlog = require "phub.gateway.backlog"
+local backlog = require "phub.gateway.limits.backlog"
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
-local failure = require "phub.gateway.failure"
-local origins = require "phub.once.origins"
-local permission = require "phub.gateway.permission"
-local read_slots = require "phub.gateway.read_slots"
-local registry = require "phub.actor.registry"
+local failure = require "phub.gateway.base.failure"
+local origins = require "phub.once.base.origins"
+local permission = require "phub.gateway.auth.permission"
+local read_slots = require "phub.gateway.limits.read_slots"
+local registry = require "phub.actor.base.registry"
 local signature = require "phub.internal.signature"
-local stored_keys = require "phub.gateway.stored_keys"
-local turns = require "phub.gateway.turns"
-local waits = require "phub.gateway.waits"
+local stored_keys = require "phub.gateway.limits.stored_keys"
+local turns = require "phub.gateway.limits.turns"
+local waits = require "phub.gateway.limits.waits"
 
 local call = {}
 

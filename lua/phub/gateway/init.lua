@@ -13,16 +13,16 @@
 --   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"
-local notes = require "phub.once.notes"
-local oidc = require "phub.gateway.oidc"
+local notes = require "phub.once.replay.notes"
+local oidc = require "phub.gateway.auth.oidc"
 local patterns = require "phub.gateway.route.patterns"
-local presence = require "phub.gateway.presence"
+local presence = require "phub.gateway.live.presence"
 local router = require "phub.gateway.router"
 local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
 local settings = require "phub.gateway.settings"
-local token = require "phub.gateway.token"
-local waits = require "phub.gateway.waits"
+local token = require "phub.gateway.auth.token"
+local waits = require "phub.gateway.limits.waits"
 
 ---@class phub.gateway
 local gateway = {}

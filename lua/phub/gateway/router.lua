@@ -1,16 +1,16 @@
 -- Finds the handler of a request. Only preflights, the JavaScript client, static files and routes need no token.
 -- A WebSocket sends its token later.
-local access = require "phub.gateway.access"
+local access = require "phub.gateway.http.access"
 local call = require "phub.gateway.call"
-local endpoints = require "phub.gateway.endpoints"
+local endpoints = require "phub.gateway.http.endpoints"
 local handler = require "phub.gateway.route.handler"
-local hub = require "phub.actor.hub"
-local input = require "phub.gateway.input"
-local lists = require "phub.gateway.lists"
+local hub = require "phub.actor.base.hub"
+local input = require "phub.gateway.http.input"
+local lists = require "phub.gateway.http.lists"
 local patterns = require "phub.gateway.route.patterns"
-local registry = require "phub.actor.registry"
-local response = require "phub.gateway.response"
-local static = require "phub.gateway.static"
+local registry = require "phub.actor.base.registry"
+local response = require "phub.gateway.http.response"
+local static = require "phub.gateway.http.static"
 
 ---@class phub.gateway.endpoint
 ---@field method "GET"|"POST"
@@ -22,11 +22,11 @@ local static = require "phub.gateway.static"
 -- By the first segment, which no actor type can have. A handler gets the further segments.
 ---@type table<string, phub.gateway.endpoint>
 local BUILT_IN = {
-  ["_watch"] = { method = "GET", segments = 1, handle = require "phub.gateway.stream", reads_url_token = true },
+  ["_watch"] = { method = "GET", segments = 1, handle = require "phub.gateway.http.stream", reads_url_token = true },
   ["_socket"] = { method = "GET", segments = 1, handle = require "phub.gateway.websocket", is_open = true },
   ["_list"] = { method = "GET", segments = 3, handle = lists.get },
   ["_find"] = { method = "POST", segments = 2, handle = lists.find },
-  ["_openapi"] = { method = "GET", segments = 1, handle = require "phub.gateway.openapi" },
+  ["_openapi"] = { method = "GET", segments = 1, handle = require "phub.gateway.http.openapi" },
   ["_client.js"] = { method = "GET", segments = 1, handle = static.client, is_open = true },
 }
 
@@ -135,6 +135,6 @@ end
 ---@param config phub.gateway.config
 ---@return phub.gateway.response
 return function(request, config)
-  if hub.is_traced then return require "phub.gateway.tracing".answer(answer, request, config) end
+  if hub.is_traced then return require "phub.gateway.http.tracing".answer(answer, request, config) end
   return answer(request, config)
 end

@@ -1,10 +1,10 @@
 -- Drives the HTTP server (core/net/tcp/httpd.h), and runs a handler for each request in a process of its own.
 -- This module knows nothing about actors. phub's own code is not preempted, so its processes share tables freely.
 local core = require "phub.core"
-local metrics = require "phub.gateway.metrics"
-local reclaim = require "phub.gateway.reclaim"
-local response = require "phub.gateway.response"
-local Socket = require "phub.gateway.socket"
+local metrics = require "phub.gateway.base.metrics"
+local reclaim = require "phub.gateway.limits.reclaim"
+local response = require "phub.gateway.http.response"
+local Socket = require "phub.gateway.http.socket"
 
 local ACCEPTS = 32         -- connections in one turn
 local RESERVED_FILES = 256 -- for the cluster, the storage and the program

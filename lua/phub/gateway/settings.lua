@@ -1,6 +1,6 @@
 -- Checks the options of a gateway, and completes them from the environment and the defaults.
-local access = require "phub.gateway.access"
-local Budgets = require "phub.gateway.budgets"
+local access = require "phub.gateway.http.access"
+local Budgets = require "phub.gateway.limits.budgets"
 local core = require "phub.core"
 local patterns = require "phub.gateway.route.patterns"
 local schema = require "phub.internal.schema"

@@ -1,6 +1,6 @@
 -- An HTTP client that blocks only the calling process (doc/api/http.md).
 local options = require "phub.http.options"
-local reads = require "phub.once.reads"
+local reads = require "phub.once.base.reads"
 local schema = require "phub.internal.schema"
 local steps = require "phub.http.steps"
 

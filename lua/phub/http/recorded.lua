@@ -1,5 +1,5 @@
 -- A request in a callback: what its entry in the journal holds, and how a replay passes recorded lines to on_line.
-local outside = require "phub.once.outside"
+local outside = require "phub.once.effects.outside"
 local streams = require "phub.http.stream"
 
 local recorded = {}

@@ -1,11 +1,11 @@
 -- Gives a request the idempotency key, and in a replay the response, that belong to the place where it is made.
 local attempts = require "phub.http.attempts"
 local core = require "phub.core"
-local outside = require "phub.once.outside"
+local outside = require "phub.once.effects.outside"
 local program = require "phub.internal.program"
 local recorded = require "phub.http.recorded"
 local streams = require "phub.http.stream"
-local values = require "phub.once.values"
+local values = require "phub.once.base.values"
 
 local steps = {}
 

@@ -1,20 +1,20 @@
 -- Runs one callback, and commits it together with its receipt, casts and replies.
 --
 -- A callback that fails is rolled back by a restart of its process, which is the path that a crash takes as well.
-local cancels = require "phub.once.cancels"
+local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local ending = require "phub.once.ending"
-local entries = require "phub.once.entries"
+local entries = require "phub.once.replay.entries"
 local errors = require "phub.internal.error"
-local inbox = require "phub.once.inbox"
-local instances = require "phub.once.instance"
-local journal = require "phub.once.journal"
-local keys = require "phub.once.keys"
-local outbox = require "phub.once.outbox"
-local records = require "phub.once.records"
-local rehearsal = require "phub.once.rehearsal"
-local runs = require "phub.once.run"
-local values = require "phub.once.values"
+local inbox = require "phub.once.delivery.inbox"
+local instances = require "phub.once.base.instance"
+local journal = require "phub.once.replay.journal"
+local keys = require "phub.once.delivery.keys"
+local outbox = require "phub.once.delivery.outbox"
+local records = require "phub.once.base.records"
+local rehearsal = require "phub.once.replay.rehearsal"
+local runs = require "phub.once.base.run"
+local values = require "phub.once.base.values"
 
 local callback = {}
 

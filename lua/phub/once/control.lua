@@ -1,15 +1,15 @@
 -- What a node tells about its exactly_once children, and `phub abandon`. A child that is suspended or waits cannot read
 -- its mailbox, so these functions work on its instance from another process.
 local callback = require "phub.once.callback"
-local cancels = require "phub.once.cancels"
+local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
-local deadlock = require "phub.once.deadlock"
-local entries = require "phub.once.entries"
-local instances = require "phub.once.instance"
-local journal = require "phub.once.journal"
-local outbox = require "phub.once.outbox"
-local reminders = require "phub.once.reminders"
-local values = require "phub.once.values"
+local deadlock = require "phub.once.delivery.deadlock"
+local entries = require "phub.once.replay.entries"
+local instances = require "phub.once.base.instance"
+local journal = require "phub.once.replay.journal"
+local outbox = require "phub.once.delivery.outbox"
+local reminders = require "phub.once.delivery.reminders"
+local values = require "phub.once.base.values"
 
 local control = {}
 

@@ -1,12 +1,12 @@
 -- The end of an exactly_once child. Its state ends at once. Its process stays until the outbox is empty and no receipt
 -- is needed, and a message with a spec gives it a new state meanwhile.
-local cancels = require "phub.once.cancels"
+local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
-local inbox = require "phub.once.inbox"
-local instances = require "phub.once.instance"
-local outbox = require "phub.once.outbox"
-local records = require "phub.once.records"
-local values = require "phub.once.values"
+local inbox = require "phub.once.delivery.inbox"
+local instances = require "phub.once.base.instance"
+local outbox = require "phub.once.delivery.outbox"
+local records = require "phub.once.base.records"
+local values = require "phub.once.base.values"
 
 local ending = {}
 

@@ -1,6 +1,6 @@
 -- cluster:history. Asks the running nodes in turn, since some may have no actors, or no quorum.
 local function read(id, timeout)
-  local entries, err = require "phub.actor.history".read(id, timeout)
+  local entries, err = require "phub.actor.observe.history".read(id, timeout)
   return entries, err and err.message
 end
 

@@ -1,9 +1,9 @@
--- Tracing by OpenTelemetry (doc/guide/tracing.md). The spans of methods are made in actor/tracing.lua, and those of the
--- gateway in gateway/tracing.lua. once/origins.lua carries a span's context to its children.
+-- Tracing by OpenTelemetry (doc/guide/tracing.md). The spans of methods are made in actor/observe/tracing.lua, and those of the
+-- gateway in gateway/http/tracing.lua. once/base/origins.lua carries a span's context to its children.
 local attempts = require "phub.http.attempts"
 local core = require "phub.core"
 local exporter = require "phub.trace.exporter"
-local origins = require "phub.once.origins"
+local origins = require "phub.once.base.origins"
 local requests = require "phub.trace.requests"
 local spans = require "phub.trace.spans"
 

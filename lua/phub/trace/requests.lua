@@ -2,7 +2,7 @@
 -- A replay that takes the response from its journal makes no attempt.
 local exporter = require "phub.trace.exporter"
 local headers = require "phub.trace.headers"
-local origins = require "phub.once.origins"
+local origins = require "phub.once.base.origins"
 local otlp = require "phub.trace.otlp"
 local spans = require "phub.trace.spans"
 

@@ -150,7 +150,7 @@ struct lph_proc {
   bool computes : 1;     /* preemption has stopped it, or one of its callbacks (callbacks.c) */
   bool held : 1;         /* ... and its own, which was to go on, goes next */
   bool unsaved : 1;      /* gen_server: a callback has failed, and may have changed its state */
-  bool intercepted : 1;  /* its calls and sends go through lua/phub/once/intercept.lua */
+  bool intercepted : 1;  /* its calls and sends go through once/effects/intercept.lua */
   bool old_rules : 1;    /* gen_server: see lph_has_old_rules */
   bool is_reader : 1;    /* it runs a reader of an actor, and has an lph_rare */
   bool has_records : 1;  /* gen_server: lph_rare.instance is set */

@@ -108,7 +108,7 @@ static void push_records(lph_ctx *ctx, lua_State *L, ph_reader *r) {
   }
 }
 
-/* The names are those of lua/phub/once/instance.lua. */
+/* The names are those of lua/phub/once/base/instance.lua. */
 const char *lph_once_refuses_replacement(const ph_bytes *saved) {
   ph_reader r;
   ph_token key;

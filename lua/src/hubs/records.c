@@ -55,7 +55,8 @@ typedef struct summary {
   bool is_answered;
 } summary;
 
-/* lua/phub/once/keys.lua writes a key as a list that begins with the expiry, or as a map. */
+/* lua/phub/once/delivery/keys.lua writes a key as a list that begins with the expiry, or as a map.
+ */
 static summary summarise(ph_key value) {
   ph_reader r;
   ph_token head, field;

@@ -134,7 +134,7 @@ static int returned(lua_State *L, int status, lua_KContext k) {
 
 int lph_intercept(lua_State *L, const char *name, lua_CFunction f) {
   int nargs = lua_gettop(L);
-  push_function(L, "phub.once.intercept", name);
+  push_function(L, "phub.once.effects.intercept", name);
   f ? lph_pushfunction(lph_get(L), L, f) : lua_pushnil(L);
   lua_rotate(L, 1, 2);
   lua_callk(L, nargs + 1, LUA_MULTRET, 0, returned);

@@ -41,7 +41,8 @@ static inline bool lph_is_ordered(const lph_ctx *ctx) {
   return lph_is_journalled(ctx) ? !ctx->cur->proc->old_rules : lph_is_reader(ctx);
 }
 
-/* Calls the function `name` of phub.once.intercept with f, followed by the arguments. As lph_wait.
+/* Calls the function `name` of phub.once.effects.intercept with f, followed by the arguments. As
+ * lph_wait.
  */
 int lph_intercept(lua_State *L, const char *name, lua_CFunction f);
 /* A child with exactly_once is about to start on this node. */

@@ -2,16 +2,16 @@
 --
 -- All reports of a gateway go through this outbox, so none can arrive after the withdrawal. A target has at most one
 -- report under way. A newer one waits here and can be replaced, so an actor that is stuck costs no more than one report.
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local hidden = require "phub.actor.hidden"
-local hidden_specs = require "phub.actor.hidden_specs"
-local messages = require "phub.actor.messages"
-local outbox = require "phub.once.outbox"
-local records = require "phub.actor.records"
-local registry = require "phub.actor.registry"
+local hidden_specs = require "phub.actor.base.hidden_specs"
+local messages = require "phub.actor.base.messages"
+local outbox = require "phub.once.delivery.outbox"
+local records = require "phub.actor.state.records"
+local registry = require "phub.actor.base.registry"
 local users = require "phub.actor.presence.users"
-local values = require "phub.once.values"
+local values = require "phub.once.base.values"
 
 local lease = { MS = 10000, MAX_REPORTS = 500 }
 

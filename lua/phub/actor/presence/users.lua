@@ -3,9 +3,9 @@
 -- A user is marked in the commit of `joined`, and unmarked in that of `left`, so the two alternate whatever fails.
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
-local messages = require "phub.actor.messages"
-local records = require "phub.actor.records"
-local timer_names = require "phub.actor.timer_names"
+local messages = require "phub.actor.base.messages"
+local records = require "phub.actor.state.records"
+local timer_names = require "phub.actor.timers.timer_names"
 
 local users = {}
 

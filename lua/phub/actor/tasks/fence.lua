@@ -1,11 +1,11 @@
 -- A task's side of the fence. Its messages to the owner carry the task's id, and no spec, so they never create the owner.
-local cancels = require "phub.once.cancels"
-local context = require "phub.actor.context"
+local cancels = require "phub.once.delivery.cancels"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
-local notes = require "phub.once.notes"
-local registry = require "phub.actor.registry"
-local waits = require "phub.once.waits"
+local notes = require "phub.once.replay.notes"
+local registry = require "phub.actor.base.registry"
+local waits = require "phub.once.effects.waits"
 
 local fence = {}
 

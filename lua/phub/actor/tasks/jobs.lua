@@ -1,8 +1,8 @@
 -- A job is what a task or an item of a map has to do. Hidden actors store jobs, so their form must stay readable.
 local core = require "phub.core"
-local hidden_specs = require "phub.actor.hidden_specs"
-local mistakes = require "phub.actor.mistakes"
-local notes = require "phub.once.notes"
+local hidden_specs = require "phub.actor.base.hidden_specs"
+local mistakes = require "phub.actor.base.mistakes"
+local notes = require "phub.once.replay.notes"
 local schema = require "phub.internal.schema"
 local spelling = require "phub.internal.spelling"
 

@@ -1,17 +1,17 @@
 -- actor.map: one call to a hidden actor, which starts the items, keeps their outcomes, and answers when all have ended.
-local cancels = require "phub.once.cancels"
-local context = require "phub.actor.context"
+local cancels = require "phub.once.delivery.cancels"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local hidden = require "phub.actor.hidden"
-local hidden_specs = require "phub.actor.hidden_specs"
+local hidden_specs = require "phub.actor.base.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
-local messages = require "phub.actor.messages"
-local mistakes = require "phub.actor.mistakes"
-local origins = require "phub.once.origins"
-local records = require "phub.actor.records"
-local registry = require "phub.actor.registry"
+local messages = require "phub.actor.base.messages"
+local mistakes = require "phub.actor.base.mistakes"
+local origins = require "phub.once.base.origins"
+local records = require "phub.actor.state.records"
+local registry = require "phub.actor.base.registry"
 local schema = require "phub.internal.schema"
-local waits = require "phub.once.waits"
+local waits = require "phub.once.effects.waits"
 
 local map = {}
 

@@ -1,11 +1,11 @@
 -- The owner's side of tasks: it lists their ids, starts and cancels them with its commits, and checks their messages.
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
-local mistakes = require "phub.actor.mistakes"
-local records = require "phub.actor.records"
+local mistakes = require "phub.actor.base.mistakes"
+local records = require "phub.actor.state.records"
 local schema = require "phub.internal.schema"
-local waits = require "phub.once.waits"
+local waits = require "phub.once.effects.waits"
 
 local owner = {}
 

@@ -1,21 +1,21 @@
 -- The hidden actor that runs one task, or one item of a map. A cast stores the job and a timer runs it, because a cast
 -- stays in its sender's outbox until its method has returned.
-local context = require "phub.actor.context"
+local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 local fence = require "phub.actor.tasks.fence"
 local hidden = require "phub.actor.hidden"
-local hidden_specs = require "phub.actor.hidden_specs"
+local hidden_specs = require "phub.actor.base.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
 local map = require "phub.actor.tasks.map"
-local messages = require "phub.actor.messages"
-local observers = require "phub.actor.observers"
-local origins = require "phub.once.origins"
+local messages = require "phub.actor.base.messages"
+local observers = require "phub.actor.observe.observers"
+local origins = require "phub.once.base.origins"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
-local registry = require "phub.actor.registry"
+local registry = require "phub.actor.base.registry"
 local server = require "phub.actor.server"
-local waits = require "phub.once.waits"
+local waits = require "phub.once.effects.waits"
 
 local runner = {}
 

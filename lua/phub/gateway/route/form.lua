@@ -1,6 +1,6 @@
 -- Reads HTML forms: URL-encoded ones, and multipart/form-data (RFC 7578).
 local core = require "phub.core"
-local input = require "phub.gateway.input"
+local input = require "phub.gateway.http.input"
 
 local form = {}
 

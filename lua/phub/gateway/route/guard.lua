@@ -1,8 +1,8 @@
 -- Applies `max_calls` to the calls of a route's handler, and keeps its keys apart from those of users and backends.
-local backlog = require "phub.gateway.backlog"
+local backlog = require "phub.gateway.limits.backlog"
 local call = require "phub.gateway.call"
 local core = require "phub.core"
-local waits = require "phub.gateway.waits"
+local waits = require "phub.gateway.limits.waits"
 
 local TIMEOUT_MS = 5000 -- of a call without that option
 local MAX_PAUSE_MS = 100

@@ -2,13 +2,13 @@
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
-local failure = require "phub.gateway.failure"
+local failure = require "phub.gateway.base.failure"
 local form = require "phub.gateway.route.form"
 local new_guard = require "phub.gateway.route.guard"
-local origins = require "phub.once.origins"
-local response = require "phub.gateway.response"
+local origins = require "phub.once.base.origins"
+local response = require "phub.gateway.http.response"
 local result = require "phub.gateway.route.result"
-local turns = require "phub.gateway.turns"
+local turns = require "phub.gateway.limits.turns"
 
 local handler = {}
 

@@ -1,6 +1,6 @@
 -- The routes that the program has declared, and the search for the route of a request.
-local mistakes = require "phub.actor.mistakes"
-local registry = require "phub.actor.registry"
+local mistakes = require "phub.actor.base.mistakes"
+local registry = require "phub.actor.base.registry"
 
 local patterns = {}
 

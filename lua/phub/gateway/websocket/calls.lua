@@ -2,16 +2,16 @@
 -- off. Each holds a lease like an HTTP request from its arrival on, and runs even if the socket has closed meanwhile.
 local call = require "phub.gateway.call"
 local core = require "phub.core"
-local failure = require "phub.gateway.failure"
-local hub = require "phub.actor.hub"
+local failure = require "phub.gateway.base.failure"
+local hub = require "phub.actor.base.hub"
 local message = require "phub.gateway.websocket.message"
-local metrics = require "phub.gateway.metrics"
-local origins = require "phub.once.origins"
-local registry = require "phub.actor.registry"
-local response = require "phub.gateway.response"
+local metrics = require "phub.gateway.base.metrics"
+local origins = require "phub.once.base.origins"
+local registry = require "phub.actor.base.registry"
+local response = require "phub.gateway.http.response"
 local trace_headers = require "phub.trace.headers"
-local turns = require "phub.gateway.turns"
-local view = require "phub.gateway.view"
+local turns = require "phub.gateway.limits.turns"
+local view = require "phub.gateway.live.view"
 local codes = require "phub.gateway.websocket.frames".codes
 
 local GROUPS = 64 -- of actors, which bounds the memory for `after`. Actors of one group can cause each other a needless 503

@@ -7,7 +7,7 @@ local core = require "phub.core"
 local frames = require "phub.gateway.websocket.frames"
 local idle = require "phub.gateway.websocket.idle"
 local Output = require "phub.gateway.websocket.output"
-local turns = require "phub.gateway.turns"
+local turns = require "phub.gateway.limits.turns"
 
 local HEARTBEAT_MS = 2000
 local EARLY_MS = 500          -- a heartbeat or a ping that is due so soon shares a write with the other

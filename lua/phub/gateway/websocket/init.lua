@@ -9,7 +9,7 @@
 local Connection = require "phub.gateway.websocket.connection"
 local core = require "phub.core"
 local encodings = require "phub.crypto.encodings"
-local response = require "phub.gateway.response"
+local response = require "phub.gateway.http.response"
 local Session = require "phub.gateway.websocket.session"
 
 local GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"

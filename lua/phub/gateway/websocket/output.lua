@@ -2,7 +2,7 @@
 -- client here: a process of the queue writes the frames, and both exist only while the client lags.
 local core = require "phub.core"
 local future = require "phub.future"
-local reclaim = require "phub.gateway.reclaim"
+local reclaim = require "phub.gateway.limits.reclaim"
 
 local FRAME_BYTES = 64      -- the memory of a queued frame, without its text
 local FULL_BYTES = 64 << 10

@@ -1,18 +1,18 @@
 -- The messages of one WebSocket: its user's token, calls and watches. It is the sink of that user's watcher.
-local access = require "phub.gateway.access"
+local access = require "phub.gateway.http.access"
 local Calls = require "phub.gateway.websocket.calls"
 local core = require "phub.core"
 local encodings = require "phub.crypto.encodings"
-local failure = require "phub.gateway.failure"
+local failure = require "phub.gateway.base.failure"
 local frames = require "phub.gateway.websocket.frames"
 local json = require "phub.json"
 local message = require "phub.gateway.websocket.message"
-local metrics = require "phub.gateway.metrics"
-local registry = require "phub.actor.registry"
-local response = require "phub.gateway.response"
-local turns = require "phub.gateway.turns"
-local view = require "phub.gateway.view"
-local Watcher = require "phub.gateway.watcher"
+local metrics = require "phub.gateway.base.metrics"
+local registry = require "phub.actor.base.registry"
+local response = require "phub.gateway.http.response"
+local turns = require "phub.gateway.limits.turns"
+local view = require "phub.gateway.live.view"
+local Watcher = require "phub.gateway.live.watcher"
 
 local JOIN_MS = 0.2 -- about what a new feed and its first read cost
 local NONCE_BYTES = 16

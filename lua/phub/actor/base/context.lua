@@ -1,0 +1,99 @@
+-- Which actor's method, if any, the calling code belongs to.
+local core = require "phub.core"
+local mistakes = require "phub.actor.base.mistakes"
+local notes = require "phub.once.replay.notes"
+
+local context = {}
+
+---@class phub.actor.instance  the state of an actor's gen_server
+---@field def phub.actor.definition
+---@field data? table  `self`, which is what is saved; nil while the actor does not exist
+---@field fields? table  `self` of the running method, also while the actor does not exist yet
+---@field caller? string  of the running method, as are the next fields
+---@field call? phub.actor.call|false  unless the method is only counted
+---@field counters? phub.inspect.method|false  if it is only counted
+---@field began_at? number
+---@field has_refused? boolean
+---@field refusal? phub.error  the latest that a helper has returned
+---@field is_deleted? boolean
+---@field has_not_run? boolean  the message went to a reader or found no actor, and gets no receipt and no key
+---@field transaction? phub.rows.transaction  once the method has used rows
+---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
+---@field store? phub.rows.store  once any method has used rows
+---@field history? phub.actor.history  once any method has begun, if the type has that option
+---@field generator? integer  the state of math.random
+---@field records? table<string, any>  the method's changes in phub.actor.records
+---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task
+---@field batch? phub.actor.batch  once the method has emitted an event
+---@field owes_notice boolean  see phub.actor.notices
+---@field gap_reporter? phub.pid  once this process has published events
+---@field outdated_timer? table  the event of a replayed timer whose schedule a migration has changed
+---@field ids? integer  how many ids of tasks or maps the method has made
+---@field from? phub.once.from  of a hidden actor's call, unless its reply is deferred
+---@field job? phub.actor.job  while the function of a task or an item runs
+---@field task_function? function  that function
+---@field has_cast_to_owner? boolean  of that function
+local Instance = {}
+
+---@param def phub.actor.definition
+---@return phub.actor.instance
+function context.new(def) return setmetatable({ def = def, owes_notice = false }, Instance) end
+
+---@param state any  of a gen_server
+---@return boolean
+function context.is_instance(state) return getmetatable(state) == Instance end
+
+-- The functions of phub.actor that a task may use. The others would act on its hidden actor.
+local IN_TASKS = { name = true, caller = true, step = true, map = true, emit = true }
+
+--- The instance whose method or task is running; nil outside methods and inside steps.
+---@return phub.actor.instance?
+function context.current()
+  local instance, is_in_step = notes.server()
+  return not is_in_step and getmetatable(instance) == Instance and instance or nil
+end
+
+---@class phub.actor.reader  what stands for the instance while a reader runs
+---@field def phub.actor.definition
+---@field name string
+---@field caller? string
+---@field call? phub.actor.call
+---@field refusal? phub.error
+---@field transaction? phub.rows.transaction
+
+local readers = setmetatable({}, { __mode = "v" }) ---@type table<phub.pid, phub.actor.reader>
+
+local InReader = { __close = function(self) readers[self.pid] = nil end }
+
+--- The calling process runs this reader until the result is closed.
+---@param reader phub.actor.reader
+---@return table
+function context.enter_reader(reader)
+  readers[core.self()] = reader
+  return setmetatable({ pid = core.self() }, InReader)
+end
+
+---@return phub.actor.reader?
+function context.reader() return readers[core.self()] end
+
+--- The instance whose method is running. Raises if there is none. What a step may do, a reader may do too.
+---@param what string  the function of phub.actor that asks
+---@param allows_step? boolean
+---@return phub.actor.instance
+function context.expect(what, allows_step)
+  local instance, is_in_step = notes.server()
+  if getmetatable(instance) ~= Instance then
+    local reader = context.reader() or mistakes.raise("actor.%s works only inside a method of an actor", what)
+    if not allows_step then mistakes.raise("actor.%s does not work in a reader, which changes nothing", what) end
+    return reader --[[@as phub.actor.instance]]
+  end
+  if instance.job and not IN_TASKS[what] then
+    mistakes.raise("actor.%s does not work in a task, which has no state: call a method of the owner", what)
+  end
+  if is_in_step and not allows_step then
+    mistakes.raise("actor.%s does not work inside a step, which a replay skips: call it after the step", what)
+  end
+  return instance
+end
+
+return context

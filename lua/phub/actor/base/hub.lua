@@ -1,0 +1,57 @@
+-- Starts the hub of actors.
+local config = require "phub.hub.config"
+local core = require "phub.core"
+local mistakes = require "phub.actor.base.mistakes"
+local phub = require "phub"
+local registry = require "phub.actor.base.registry"
+local schema = require "phub.internal.schema"
+local storage = require "phub.hub.storage"
+
+local hub = { has_started = false, is_traced = false }
+
+---@class phub.actor.start_options : phub.config
+---@field hub_id? "actors"
+---@field cluster_size? integer  how many nodes run actors; default 1
+
+local RULES = { cluster_size = schema.integer(1, 1000), hub_id = schema.one_of(registry.HUB) }
+for name in next, config.rules do
+  RULES[name] = RULES[name] or function() end -- start_link checks the value
+end
+
+local function is_database(given) return storage.is_url(given) or type(given) == "table" and given.postgresql ~= nil end
+
+local function configure(options)
+  local size, settings = options.cluster_size or 1, { hub_id = registry.HUB }
+  if not is_database(options.storage) then
+    settings.founding_size = size
+    settings.partition_tolerance_strategy = phub.strategy.partition_tolerance.static_quorum {
+      quorum_size = size // 2 + 1, startup_confirm = true, leases = false,
+    }
+  end
+  for name, value in next, options do settings[name] = value end
+  settings.cluster_size = nil
+  return settings
+end
+
+---@param options phub.actor.start_options
+---@return phub.hub
+function hub.start(options)
+  mistakes.check_options("actor.start", options, RULES)
+  local started, err = phub.start_link(configure(options))
+  if not started then
+    if err and err.code == "invalid_config" then mistakes.raise("actor.start: %s", err.message) end
+    error(err)
+  end
+  local encoding = select(3, core.hub_database(started))
+  if encoding and encoding ~= "UTF8" then -- some texts could not be stored as fields, and would fail their saves
+    phub.stop(started)
+    mistakes.raise("actor.start: actors need a database with the encoding UTF8, not %s", encoding)
+  end
+  hub.has_started = true
+  if options.storage == nil and options.runs_children ~= false and core.node_started() then
+    core.log("warn", "actor.start has no storage, so the actors' states are kept only in memory")
+  end
+  return started
+end
+
+return hub

@@ -1,0 +1,152 @@
+-- actor.rows: checks the arguments of a collection's methods, and passes them to the running method's transaction.
+local context = require "phub.actor.base.context"
+local core = require "phub.core"
+local format = require "phub.rows.format"
+local mistakes = require "phub.actor.base.mistakes"
+local notes = require "phub.once.replay.notes"
+local schema = require "phub.internal.schema"
+local stores = require "phub.rows.store"
+local transactions = require "phub.rows.transaction"
+
+local rows = {}
+
+local DEFAULT_LIST, MAX_LIST = 100, 1000
+
+--- An ordered map inside the actor whose method is running.
+---@class phub.actor.collection
+---@field name string
+local Collection = { __name = "phub.actor.collection" }
+Collection.__index = Collection
+
+---@class phub.actor.range
+---@field from? phub.rows.key  the lowest key
+---@field below? phub.rows.key  all keys are lower than this one
+---@field first? integer  how many rows from the beginning of the range; by default 100, at most 1,000
+---@field last? integer  how many from its end instead
+
+local function check_declared(def, name)
+  if def.rows and def.rows[name] then return end
+  mistakes.raise("actor type %s has no collection %s: declare it, as in rows = { %s = {} }", def.name,
+    schema.show(name),
+    format.is_collection(name) and name or "messages")
+end
+
+-- A replay skips a step, so a step may only read.
+---@return phub.rows.transaction, phub.rows.collection
+local function open(self, operation, writes)
+  if getmetatable(self) ~= Collection then
+    mistakes.raise('call %s with a colon, as in actor.rows "messages":%s(...)', operation, operation)
+  end
+  local instance = context.expect("rows(...):" .. operation, not writes)
+  check_declared(instance.def, self.name)
+  local transaction = instance.transaction
+  if not transaction then
+    instance.store = instance.store or stores.new(core.self())
+    transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], notes.may_refuse)
+    instance.transaction = transaction
+  end
+  return transaction, transaction:collection(self.name)
+end
+
+---@return phub.rows.key
+local function check_key(operation, value)
+  local key = format.key(value)
+  if not key then
+    mistakes.raise("%s: a key is an integer or a string of up to %d bytes, got %s", operation, format.MAX_KEY_BYTES,
+      type(value) == "string" and ("one of %d bytes"):format(#value) or schema.show(value))
+  end
+  return key --[[@as phub.rows.key]]
+end
+
+--- The row's value, or nil. Changes to a table that `get` has returned are saved with the method.
+---@param key phub.rows.key
+---@return any
+function Collection:get(key)
+  local transaction, collection = open(self, "get")
+  return transaction:get(collection, check_key("get", key), (context.current() or context.reader()) ~= nil)
+end
+
+--- Saves a copy of the value. nil deletes the row.
+---@param key phub.rows.key
+---@param value any
+function Collection:put(key, value)
+  local transaction, collection = open(self, "put", true)
+  key = check_key("put", key)
+  if collection.keep and value ~= nil and type(key) == "string" then
+    mistakes.raise("put: the collection %s has the option keep, so its keys must be integers", self.name)
+  end
+  transaction:put(collection, key, value)
+end
+
+---@param key phub.rows.key
+function Collection:delete(key)
+  local transaction, collection = open(self, "delete", true)
+  transaction:put(collection, check_key("delete", key), nil)
+end
+
+--- Puts the value under a new integer, above every one that the collection has had.
+---@param value any
+---@return integer key
+function Collection:append(value)
+  local transaction, collection = open(self, "append", true)
+  local last = collection.tally.last
+  if value == nil then mistakes.raise "append: a value expected, got nil" end
+  if last == math.maxinteger then mistakes.raise("append: %s has had the highest integer as a key", self.name) end
+  transaction:put(collection, last + 1, value)
+  return last + 1
+end
+
+local function is_key(value) return not format.key(value) and "an integer or a string of up to 255 bytes" or nil end
+
+local function is_length(value)
+  local length = type(value) == "number" and math.tointeger(value)
+  return not (length and length >= 0 and length <= MAX_LIST) and "an integer from 0 to " .. MAX_LIST or nil
+end
+
+local RANGE = { from = is_key, below = is_key, first = is_length, last = is_length }
+
+--- Copies of the first or the last rows of a range, in ascending order of their keys.
+---@param range? phub.actor.range
+---@return any[] values
+---@return phub.rows.key[] keys
+function Collection:list(range)
+  local transaction, collection = open(self, "list")
+  range = range == nil and {} or range --[[@as table]]
+  mistakes.check_options("list", range, RANGE)
+  if range.first and range.last then mistakes.raise "list: give either first or last" end
+  return transaction:list(collection, { from = format.key(range.from), below = format.key(range.below),
+    first = range.first or DEFAULT_LIST, last = range.last })
+end
+
+---@return integer
+function Collection:count() return select(2, open(self, "count")).tally.count end
+
+--- Deletes all rows. `append` goes on above the keys that the collection has had.
+function Collection:clear()
+  local transaction, collection = open(self, "clear", true)
+  transaction:clear(collection)
+end
+
+---@param name string
+---@return phub.actor.collection
+function rows.collection(name)
+  check_declared(context.expect("rows", true).def, name)
+  return setmetatable({ name = name }, Collection)
+end
+
+local COLLECTION = { keep = schema.integer(1, format.MAX_ROWS) }
+
+--- Raises unless the option `rows` of a type is valid.
+---@param what string  the type
+---@param collections table
+function rows.check_option(what, collections)
+  for name, options in next, collections do
+    if not format.is_collection(name) then
+      mistakes.raise("%s: rows maps names to options, as in rows = { messages = {} }, and a name is an " ..
+        "identifier of up to %d bytes: got %s", what, format.MAX_NAME, schema.show(name))
+    end
+    mistakes.check_options(("%s: rows.%s"):format(what, name), options, COLLECTION)
+  end
+end
+
+return rows

@@ -1,0 +1,83 @@
+-- Reads the committed states of actors.
+local core = require "phub.core"
+local hub_states = require "phub.hub.states"
+local migration = require "phub.actor.state.migration"
+local notices = require "phub.actor.state.notices"
+local registry = require "phub.actor.base.registry"
+
+local states = {}
+
+--- The topic that gets a notice after each change of the actor's state.
+---@param def phub.actor.definition
+---@param name string|integer
+---@return string
+function states.topic(def, name) return notices.topic(registry.id(def, name)) end
+
+--- Makes `self` of a saved state. Raises if the state is no table.
+---@param def phub.actor.definition
+---@param state any
+---@return table
+function states.adopt(def, state)
+  if type(state) ~= "table" then error("the state of an actor must be a table, and is a " .. type(state), 0) end
+  return setmetatable(state, def.metatable)
+end
+
+local function migrate(def, name, state, version)
+  if version == def.state_version then return states.adopt(def, state) end
+  if not def.migrate_state then error("the type has no migrate_state", 0) end
+  local migrated, reason = migration.run(def, tostring(name), state, version, true)
+  if not migrated and reason ~= nil then error(reason, 0) end
+  return states.adopt(def, migrated == nil and state or migrated)
+end
+
+--- The actor's committed state, as it is saved. Neither creates nor wakes the actor.
+---@param def phub.actor.definition
+---@param name string|integer
+---@param timeout number
+---@return string|false|nil packed  false: the actor does not exist
+---@return phub.error? err  why the state cannot be reached
+function states.fetch(def, name, timeout)
+  local entry
+  local _, err = hub_states.read(registry.HUB, { registry.id(def, name) }, timeout,
+    function(entries) entry = entries[1] end)
+  err = err or entry.err
+  if not err then return entry.packed end
+  if err.code ~= "no_child" and err.code ~= "not_found" then return nil, err end
+  if not core.once_is_stopping(registry.HUB) then return false end
+  return nil, core.error("not_alive", "the hub of actors is stopping")
+end
+
+--- Makes `self` of the result of `fetch`, in this node's version.
+---@param def phub.actor.definition
+---@param name string|integer
+---@param packed string|false
+---@return table|false|nil state  false: the actor does not exist
+---@return phub.error? err  `newer_state`, `bad_state`
+---@return string? revision  is equal for equal states
+function states.decode(def, name, packed)
+  if not packed then return false, nil, "" end
+  local saved, err = core.state_unpack(packed)
+  if not saved then return nil, err end
+  if saved.state == nil then return false, nil, "" end
+  if saved.version > def.state_version then
+    return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(saved.version))
+  end
+  local ok, state = pcall(migrate, def, name, saved.state, saved.version)
+  if ok then return state, nil, saved.revision end
+  return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(saved.version, core.text(state)))
+end
+
+--- The actor's committed state: `fetch`, and then `decode`.
+---@param def phub.actor.definition
+---@param name string|integer
+---@param timeout number
+---@return table|false|nil state
+---@return phub.error? err
+function states.read(def, name, timeout)
+  local packed, err = states.fetch(def, name, timeout)
+  if packed == nil then return nil, err end
+  local state, problem = states.decode(def, name, packed)
+  return state, problem
+end
+
+return states

@@ -1,0 +1,103 @@
+-- The repeating timers of actor.every.
+--
+-- An interval is a timer with `every`, which 0.3.0 runs correctly too. A cron schedule is a timer that fires once, and is
+-- set again before its method runs. Its note ends with "@DUE ZONE EXPRESSION", where DUE is in ms since 1970. A node of
+-- 0.3.0 would drop the note, so such a timer is set only once those nodes are shut out.
+local core = require "phub.core"
+local mistakes = require "phub.actor.base.mistakes"
+local registry = require "phub.actor.base.registry"
+local release = require "phub.internal.release"
+local schema = require "phub.internal.schema"
+
+local schedules = {}
+
+---@alias phub.actor.when number|{ cron: string, zone?: string }
+
+local MAX_INTERVAL_MS, POLL_MS, ROUNDING_MS = 1e12, 100, 2
+local MOST_EARLY_MS = 3 * 3600 * 1000 -- a clock that is further behind has been corrected, and runs are repeated
+local EVERY = { every = true }
+
+local function is_string(value) return type(value) ~= "string" and "a string" or nil end
+
+local RULES = { cron = is_string, zone = is_string }
+
+--- Raises unless `when` is a schedule.
+---@param when phub.actor.when
+---@return integer|phub.cron.schedule
+function schedules.parse(when)
+  if type(when) == "number" and when >= 1 and when <= MAX_INTERVAL_MS then return math.ceil(when) end
+  if type(when) ~= "table" then
+    mistakes.raise('actor.every: 1 to 1e12 ms, or a table such as { cron = "0 2 * * *" } expected, got %s',
+      schema.show(when))
+  end
+  mistakes.check_options("actor.every", when, RULES)
+  if not when.cron then mistakes.raise "actor.every: cron: missing" end
+  local schedule, problem = require "phub.cron".new(when.cron, when.zone or "UTC")
+  if not schedule then mistakes.raise("actor.every: %s", problem) end
+  return schedule --[[@as phub.cron.schedule]]
+end
+
+--- Splits a timer's note.
+---@param note? string
+---@return string? letters  for timer_names.decode
+---@return integer? due  of a cron schedule
+---@return string? text  of that schedule
+function schedules.read_note(note)
+  local letters, due, text = (note or ""):match "^([^@]*)@(%d+) (.*)$"
+  if not letters then return note end
+  return letters, math.tointeger(tonumber(due)), text
+end
+
+local function set_cron(name, letters, schedule, due, keeps_due)
+  local note = ("%s@%d %s"):format(letters or "", due, schedule.text)
+  core.server_noted_timer(name, math.max(0, due - core.wall() + ROUNDING_MS), nil, note, keeps_due)
+end
+
+local function await_upgrade()
+  if release.require(registry.HUB, release.V0_4) then return end
+  core.log("info", ("hub %s: child %s waits with a cron schedule until no node runs release 0.3.0")
+    :format(registry.HUB, (select(2, core.once_child()))))
+  repeat core.sleep(POLL_MS) until release.require(registry.HUB, release.V0_4)
+end
+
+--- Sets the timer, which keeps its due time if it has this schedule already.
+---@param name string
+---@param letters? string
+---@param schedule integer|phub.cron.schedule
+function schedules.set(name, letters, schedule)
+  local interval, note = core.server_running_timer(name)
+  if type(schedule) == "number" then
+    core.server_noted_timer(name, schedule, EVERY, letters, interval == schedule)
+    return
+  end
+  ---@cast schedule phub.cron.schedule
+  local _, due, text = schedules.read_note(note)
+  if text == schedule.text then return set_cron(name, letters, schedule, due, true) end
+  await_upgrade()
+  set_cron(name, letters, schedule, require "phub.cron".next(schedule, core.wall()))
+end
+
+--- Before a replay: false if the timer has lost the cron schedule with which it has fired, or has got another one.
+---@param name string
+---@param note? string  with which it has fired
+---@return boolean
+function schedules.is_unchanged(name, note)
+  local _, due, text = schedules.read_note(note)
+  local _, saved_due, saved_text = schedules.read_note((select(2, core.server_running_timer(name))))
+  return due == saved_due and text == saved_text
+end
+
+--- Sets a timer that has fired again, if it has a cron schedule. Raises if this node lacks the zone.
+---@param name string
+---@param note? string
+function schedules.renew(name, note)
+  local letters, due, text = schedules.read_note(note)
+  if not (due and text) then return end
+  local cron, zone, fields = require "phub.cron", text:match "^(%S+) (.*)$"
+  local schedule, problem = cron.new(fields, zone)
+  if not schedule then error(("the schedule of %s: %s"):format(name, problem), 0) end
+  local now = core.wall()
+  set_cron(name, letters, schedule, cron.next(schedule, due - now < MOST_EARLY_MS and math.max(now, due) or now))
+end
+
+return schedules

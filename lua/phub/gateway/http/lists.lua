@@ -1,0 +1,138 @@
+-- GET /_list/TYPE/LIST, and POST /_find/TYPE for backends.
+local core = require "phub.core"
+local find = require "phub.find"
+local input = require "phub.gateway.http.input"
+local json = require "phub.json"
+local query = require "phub.find.query"
+local registry = require "phub.actor.base.registry"
+local response = require "phub.gateway.http.response"
+local signature = require "phub.internal.signature"
+local slots = require "phub.gateway.limits.find_slots"
+local task = require "phub.find.task"
+
+local lists = {}
+
+local PAGING = "after: string?, limit: integer?"
+
+--- The parameters of a list, followed by those for paging.
+---@param list phub.find.list
+---@return phub.gateway.signature
+function lists.params(list)
+  return (assert(signature.parse((list.params or ""):find "%S" and list.params .. ", " .. PAGING or PAGING)))
+end
+
+---@param list phub.find.list
+---@param texts table<string, string[]>  from the URL
+---@return table<string, any>?, string? problem
+local function arguments_of(list, texts)
+  local params = lists.params(list)
+  local named, repeated = input.query_arguments(params, texts)
+  if not named then return nil, repeated end
+  local args, problem = signature.bind(params, named)
+  if not args then return nil, problem end
+  for i, param in ipairs(params) do named[param.name] = args[i] end
+  if (named.limit or 1) < 1 then return nil, "argument limit: at least 1 expected" end
+  return named
+end
+
+--- The plan of a query that may also have the key `count`.
+---@param type_name string
+---@param wanted table
+---@return phub.find.plan?, phub.error?
+local function plan_of(type_name, wanted)
+  if wanted.count ~= nil and type(wanted.count) ~= "boolean" then
+    return core.refuse("invalid_argument", "count", "true or false expected")
+  end
+  local given = {}
+  for key, value in pairs(wanted) do given[key] = value end
+  given.count = nil
+  return query.plan(type_name, given)
+end
+
+--- phub's own messages may name nodes or the database, so they are not passed on.
+---@param sub? string
+---@param config phub.gateway.config
+---@param def phub.actor.definition
+---@param wanted table  a query, and `count`
+---@return phub.gateway.response
+local function respond(sub, config, def, wanted)
+  local plan, invalid = plan_of(def.name, wanted)
+  if not plan then return response.bad_request(assert(invalid).message) end
+  return slots.run(sub, function()
+    local deadline, count = core.now() + math.min(wanted.timeout or math.huge, config.timeout), nil
+    local found, err = find.execute(plan, task.left(deadline))
+    if found and wanted.count then
+      count = #found
+      if plan.after or count == plan.limit then count, err = find.total(plan, task.left(deadline)) end
+    end
+    if err and err.code == "too_large" then return response.error(500, err.code, err.message) end
+    if err then return response.error(503, err.code, "the list cannot be read at the moment") end
+    local page, rows = query.page(wanted, plan, found), {}
+    for i, row in ipairs(page) do
+      local name = utf8.len(row.name) and row.name or row.name:gsub("[\x80-\xFF]", "\u{FFFD}")
+      rows[i] = { name = name, fields = json.object(row.fields) }
+    end
+    return response.json { rows = rows, next = page.next or json.null, count = count }
+  end) or response.busy "too many lists are being read"
+end
+
+--- Calls the list's function, and returns a copy of its query, or nil for a refusal. Raises if the application has made a
+--- mistake. A wrong value in a condition is likely to be the user's, and is refused later.
+---@param list phub.find.list
+---@param user? phub.gateway.user
+---@param args table<string, any>
+---@return phub.find.query?
+local function query_of(list, user, args)
+  local declared, wanted = list.query(user, args), { select = {}, limit = query.DEFAULT_LIMIT }
+  if not declared then return nil end
+  wanted.count = list.count
+  assert(type(declared) == "table", "query must return a table or nil")
+  for key, value in pairs(declared) do wanted[key] = value end
+  local _, err = plan_of("", wanted)
+  local is_users_mistake = err and (err.key:find "^where%." or err.key == "where" and query.is_claim(wanted.where))
+  if err and not is_users_mistake then error(err.message, 0) end
+  local is_shown = not wanted.order
+  for _, name in ipairs(wanted.select) do is_shown = is_shown or wanted.order == name or wanted.order == "-" .. name end
+  assert(is_shown, "select must include the field of order, because cursors reveal its values")
+  return wanted
+end
+
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@param type_name string
+---@param list_name string
+---@return phub.gateway.response
+function lists.get(request, config, type_name, list_name)
+  local def, sub = registry.get(type_name), request.user and request.user.sub
+  local list = def and def.lists and rawget(def.lists, list_name)
+  if not (def and list) then return response.not_found "there is no such list" end
+  request.type_label = def.name
+  local args, problem = arguments_of(list, request.query)
+  if not args then return response.bad_request(assert(problem)) end
+  local after, limit = args.after, args.limit
+  args.after, args.limit = nil, nil
+  local ok, wanted = xpcall(query_of, debug.traceback, list, request.user, args)
+  if not ok then
+    core.log("error", ("gateway: the list %s of %s has failed: %s"):format(list_name, def.name, core.text(wanted)))
+    return response.error(500, "list_failed", "the list has failed; the server's log has the reason", wanted)
+  end
+  if not wanted then return response.forbidden() end
+  wanted.after, wanted.limit = after, math.min(limit or math.huge, wanted.limit)
+  return respond(sub, config, def, wanted)
+end
+
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@param type_name string
+---@return phub.gateway.response
+function lists.find(request, config, type_name)
+  if request.user then return response.forbidden "only backends may send queries; users read lists" end
+  local def = registry.get(type_name)
+  if not def then return response.not_found "there is no such actor type" end
+  request.type_label = def.name
+  local wanted, problem = input.object(request.body)
+  if not wanted then return response.bad_request(assert(problem)) end
+  return respond(nil, config, def, wanted)
+end
+
+return lists

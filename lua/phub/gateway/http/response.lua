@@ -1,0 +1,103 @@
+-- The gateway's HTTP responses.
+local core = require "phub.core"
+local failure = require "phub.gateway.base.failure"
+local json = require "phub.json"
+
+local response = {}
+
+---@class phub.gateway.response
+---@field status integer
+---@field headers table<string, string|string[]>  checked, if they can hold text from a request
+---@field body string
+---@field file? string  a path, instead of the body
+---@field failure? phub.gateway.failure  that the response reports
+---@field stream? fun(socket: phub.gateway.socket)  writes the body; the connection is closed when it returns
+
+--- Every origin is allowed, because the gateway reads no cookies.
+---@param content_type string
+---@param more? table<string, string>
+---@return table<string, string>
+function response.headers(content_type, more)
+  local headers = {
+    ["Content-Type"] = content_type, ["Cache-Control"] = "no-store", ["X-Content-Type-Options"] = "nosniff",
+    ["Access-Control-Allow-Origin"] = "*",
+  }
+  for name, value in pairs(more or {}) do headers[name] = value end
+  return headers
+end
+
+local JSON = response.headers "application/json"
+local ERROR_HEADERS = {
+  [401] = response.headers("application/json", { ["WWW-Authenticate"] = "Bearer" }),
+  [503] = response.headers("application/json", { ["Retry-After"] = "1" }),
+}
+
+---@param text string
+---@param status? integer  default 200
+---@return phub.gateway.response
+function response.json_text(text, status)
+  return { status = status or 200, headers = ERROR_HEADERS[status] or JSON, body = text .. "\n" }
+end
+
+---@param value any
+---@param status? integer  default 200
+---@return phub.gateway.response  with the status 500 if JSON cannot hold the value
+function response.json(value, status)
+  local text, err = json.encode(value)
+  if text then return response.json_text(text, status) end
+  core.log("error", "gateway: a result cannot be written as JSON: " .. tostring(err))
+  return response.error(500, "not_serialisable", "the result cannot be written as JSON", err)
+end
+
+---@param failed phub.gateway.failure
+---@return phub.gateway.response
+function response.failure(failed)
+  local reply = response.json({ error = failed.error }, failed.status)
+  reply.failure = reply.failure or failed
+  return reply
+end
+
+--- Puts the text of the application's error into the body, for development.
+---@param reply phub.gateway.response
+---@return phub.gateway.response
+function response.with_cause(reply)
+  local failed = reply.failure
+  if failed and failed.cause ~= nil then reply.body = response.failure(failure.reveal(failed)).body end
+  return reply
+end
+
+---@param status integer
+---@param code string
+---@param message string
+---@param cause? any
+---@return phub.gateway.response
+function response.error(status, code, message, cause)
+  return response.failure(failure.new(status, code, message, cause))
+end
+
+---@param message string
+---@return phub.gateway.response
+function response.bad_request(message) return response.failure(failure.bad_request(message)) end
+
+---@param message? string
+---@return phub.gateway.response
+function response.forbidden(message) return response.failure(failure.forbidden(message)) end
+
+---@param message string
+---@return phub.gateway.response
+function response.not_found(message) return response.failure(failure.not_found(message)) end
+
+---@param allowed string  the methods of the path, separated by commas
+---@return phub.gateway.response
+function response.wrong_method(allowed)
+  local reply = response.error(405, "method_not_allowed", "this path needs the method " .. allowed:gsub(", ", " or "))
+  reply.headers = response.headers("application/json", { Allow = allowed })
+  return reply
+end
+
+--- For a request that has not run because of a limit.
+---@param message string
+---@return phub.gateway.response
+function response.busy(message) return response.failure(failure.busy(message)) end
+
+return response

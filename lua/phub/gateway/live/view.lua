@@ -1,0 +1,149 @@
+-- Reads actors' states and turns them into views, whatever the transport.
+local core = require "phub.core"
+local failure = require "phub.gateway.base.failure"
+local json = require "phub.json"
+local permission = require "phub.gateway.auth.permission"
+local read_slots = require "phub.gateway.limits.read_slots"
+local states = require "phub.actor.state.states"
+local turns = require "phub.gateway.limits.turns"
+
+local view = {}
+
+local FAILED = failure.new(500, "view_failed", "the view has failed; the server's log has the reason")
+local FAILED_JSON = assert(json.encode(FAILED.error))
+local SHARING_TRIALS = 32 -- results of one state that are compared although none has been equal to another
+local SEED = core.once_random()
+local WEAK = { __mode = "v" }
+
+---@param user phub.gateway.user?
+---@param def phub.actor.definition?
+---@param name string
+---@return phub.gateway.failure? denial
+function view.authorize(user, def, name)
+  if not (def and def.view) then return failure.not_found "there is no such actor type with a view" end
+  return permission.check(user, def, name, "view")
+end
+
+--- Like states.decode, and logs a failed migration, of which the actor's own node may know nothing.
+---@param def phub.actor.definition
+---@param name string
+---@param packed string|false
+---@return table|false|nil state, phub.error? err, string? revision
+function view.decode(def, name, packed)
+  local state, err, revision = states.decode(def, name, packed)
+  if err and err.code == "bad_state" then core.log("error", ("gateway: %s: %s"):format(def.name, err.message)) end
+  return state, err, revision
+end
+
+---@param def phub.actor.definition
+---@param ok boolean  whether the view function has returned
+---@param value any  its result or its error
+---@return string?  JSON; nil if the view has failed, which is logged
+---@return any err
+local function encode(def, ok, value)
+  local text, err = nil, value
+  if ok then text, err = json.encode(value) end
+  if not text then core.log("error", ("gateway: the view of %s has failed: %s"):format(def.name, core.text(err))) end
+  return text, err
+end
+
+-- ---- single views --------------------------------------------------------------------------------
+
+---@param err phub.error
+---@return phub.gateway.failure
+local function unreadable(err) return failure.new(503, err.code, "the actor's state cannot be read at the moment") end
+
+---@param caller phub.gateway.caller
+---@param def phub.actor.definition
+---@param packed string|false
+---@return string?, phub.gateway.failure?
+local function render(caller, def, name, packed)
+  local denial = caller.lease.account:check("unsent_bytes", 0)
+  if denial then return nil, denial end
+  local state, err = view.decode(def, name, packed)
+  if err then return nil, unreadable(err) end
+  if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
+  local text, cause = encode(def, xpcall(def.view, debug.traceback, state, caller.user))
+  return text, not text and failure.new(FAILED.status, FAILED.error.code, FAILED.error.message, cause) or nil
+end
+
+--- Authorises the caller, and returns the actor's current view as JSON.
+---@param caller phub.gateway.caller
+---@param timeout number
+---@param def phub.actor.definition
+---@param name string
+---@return string?, phub.gateway.failure?
+function view.get(caller, timeout, def, name)
+  local denial = view.authorize(caller.user, def, name)
+  if denial then return nil, denial end
+  local account, deadline = caller.lease.account, core.now() + timeout
+  local _ <close> = read_slots.await(account)
+  local packed, err = states.fetch(def, name, math.max(deadline - core.now(), 0))
+  if err then return nil, unreadable(err) end
+  return turns.run(account, render, caller, def, name, packed)
+end
+
+-- ---- live views ----------------------------------------------------------------------------------
+
+--- Frames a JSON object for a transport.
+---@alias phub.gateway.event_format fun(object: string, is_failure: boolean): string
+
+---@class phub.gateway.event
+---@field text string
+---@field fingerprint integer
+---@field is_visible boolean  the view is not null, false or a failure
+
+--- The events of one snapshot in one format. They are weak, so only the watchers that are still writing keep them.
+---@class phub.gateway.shared_events
+---@field by_result table<string|true, phub.gateway.event>  by the packed result of the view; `true`: that of a view without a user
+---@field takes_user boolean  false if the view function has no parameter for the user, so that one call serves all
+---@field credit integer  packing is wasted if each user has another view, so it stops when this reaches 0
+
+---@param source phub.gateway.feed
+---@param text string?  nil if the view has failed
+---@param format phub.gateway.event_format
+---@return phub.gateway.event
+local function new_event(source, text, format)
+  local member, is_visible = text and ',"view":' or ',"error":', text ~= nil and text ~= "null" and text ~= "false"
+  text = format('{"actor":' .. source.quoted_path .. member .. (text or FAILED_JSON) .. "}", not text)
+  return { text = text, fingerprint = core.fingerprint(text, SEED), is_visible = is_visible }
+end
+
+---@param fn function
+---@return boolean
+local function takes_user(fn)
+  local info = type(fn) == "function" and debug.getinfo(fn, "u")
+  return not info or info.isvararg or info.nparams > 1
+end
+
+--- The event that shows a state to a user. Users whose views are equal share one event, which is encoded once.
+---@param source phub.gateway.feed
+---@param snapshot phub.gateway.snapshot
+---@param state table|false  of the snapshot
+---@param user phub.gateway.user?
+---@param format phub.gateway.event_format
+---@return phub.gateway.event
+function view.event(source, snapshot, state, user, format)
+  if not state then return new_event(source, "null", format) end
+  local def, shared = source.def, snapshot.events[format]
+  if not shared then
+    local is_crowd = snapshot.watchers > 1
+    shared = {
+      by_result = setmetatable({}, WEAK), credit = is_crowd and SHARING_TRIALS or 0,
+      takes_user = not is_crowd or takes_user(def.view),
+    }
+    snapshot.events[format] = shared
+  end
+  if not shared.takes_user then user = nil end
+  local event = not user and shared.by_result[true]
+  if event then return event end
+  local ok, value = xpcall(def.view, debug.traceback, state, user)
+  local result = not user or ok and shared.credit > 0 and core.state_pack(value)
+  event = result and shared.by_result[result]
+  shared.credit = shared.credit + (event and SHARING_TRIALS or -1)
+  event = event or new_event(source, encode(def, ok, value), format)
+  if result then shared.by_result[result] = event end
+  return event
+end
+
+return view

@@ -1,0 +1,318 @@
+-- Writes the views and events of some actors to one client, whatever the transport.
+--
+-- A watcher keeps the latest unsent state of each actor, so a slow client skips states instead of building a queue. Of a
+-- view that it has sent, it keeps only a fingerprint. An idle watcher has no process: a shared writer serves the watchers
+-- that have work, and another writer takes over whenever that process waits for a client, a turn or a view function.
+local core = require "phub.core"
+local feed = require "phub.gateway.live.feed"
+local metrics = require "phub.gateway.base.metrics"
+local reclaim = require "phub.gateway.limits.reclaim"
+local registry = require "phub.actor.base.registry"
+local turns = require "phub.gateway.limits.turns"
+local view = require "phub.gateway.live.view"
+local Watch = require "phub.gateway.live.watch"
+
+local JOIN_MS = 0.2      -- about what a new feed and its first read cost
+local BATCH = 64         -- watchers that a writer serves before other processes run
+local SMALL_BYTES = 4096 -- such an event needs no budget, since a watcher writes one at a time
+local ROOM_POLL_MS = 100 -- while the user's unsent bytes are beyond their budget
+local MAX_EVENT_BYTES = 1 << 20 -- in the queues of one watcher
+local BURST = 64         -- writes of events before other processes run
+
+---@class phub.gateway.sink  the transport of a watcher
+---@field write fun(self: phub.gateway.sink, text: string): boolean  may wait; false if the client is gone or too slow
+---@field close fun(self: phub.gateway.sink)  makes the owner of the watcher close it
+---@field is_stream? boolean  one write may hold several messages
+
+---@class phub.gateway.watcher  is ended by <close>
+---@field private sink phub.gateway.sink
+---@field private format phub.gateway.event_format
+---@field private user phub.gateway.user?
+---@field sub? string  of the token; `allow` and `view` can change the claims
+---@field private lease phub.gateway.lease
+---@field private account phub.gateway.account
+---@field private expects_large boolean  the last view was large, so the next is not rendered while there is no room
+---@field expires number  ms since 1970
+---@field private state "idle"|"queued"|"writing"|"closed"
+---@field private watches table<string, phub.gateway.watch>  by the actor's id
+---@field private order phub.gateway.watch[]  those with something to write, oldest first, so that a busy actor starves no other
+---@field private event_bytes integer  of the events that are queued or being written
+---@field private signal? string  is written before the next view
+local Watcher = {}
+Watcher.__index = Watcher
+
+-- ---- writing -------------------------------------------------------------------------------------
+
+--- Returns nothing if the event is large, and the user has no room for it.
+---@private
+---@param source phub.gateway.feed
+---@param snapshot phub.gateway.snapshot
+---@return phub.gateway.event?
+function Watcher:render(source, snapshot)
+  local account, state = self.account, snapshot.state or false -- the snapshot may expire during the wait
+  local began = turns.await(account)
+  if self.expects_large and not account:is_within_budget "unsent_bytes" then return nil end
+  local event = view.event(source, snapshot, state, self.user, self.format)
+  turns.finish(account, began)
+  self.expects_large = #event.text > SMALL_BYTES
+  if not self.expects_large or account:is_within_budget "unsent_bytes" then return event end
+end
+
+---@private
+---@param text string
+---@return boolean
+function Watcher:write_large(text)
+  self.lease:add("unsent_bytes", #text)
+  local is_written = self.sink:write(text)
+  if self.state ~= "closed" then self.lease:add("unsent_bytes", -#text) end
+  reclaim.note(#text)
+  return is_written
+end
+
+---@private
+---@param parcel phub.gateway.parcel
+---@return string[]
+function Watcher:texts_of(parcel)
+  local format, texts = self.format, {}
+  for i, object in ipairs(parcel.objects) do texts[i] = format(object, false) end
+  parcel.texts[format] = self.sink.is_stream and { table.concat(texts) } or texts
+  return parcel.texts[format]
+end
+
+---@private
+---@param watch phub.gateway.watch
+---@param commit? phub.gateway.commit
+---@return boolean?
+function Watcher:could_see(watch, commit)
+  if not commit then return nil end
+  local began = turns.await(self.account)
+  local is_visible = commit:is_visible(watch, self.user, self.format)
+  turns.finish(self.account, began)
+  return is_visible
+end
+
+---@private
+---@param watch phub.gateway.watch
+---@return boolean
+function Watcher:write_events(watch)
+  local writes, has_missed = 0, false
+  while writes < BURST and watch:has_events() do
+    local parcel = watch:take_events()
+    local sent = watch:judge(parcel, self:could_see(watch, parcel.commit))
+    local is_gap = sent ~= nil and sent.bytes == 0
+    if is_gap and has_missed then sent = nil elseif sent then has_missed = is_gap end
+    for _, text in ipairs(sent and (sent.texts[self.format] or self:texts_of(sent)) or {}) do
+      if watch.is_over then break end
+      if core.wall() >= self.expires or not self.sink:write(text) then return false end
+      writes = writes + 1
+      if writes % BURST == 0 then core.sleep(0) end
+    end
+    self:count_events(-parcel.bytes)
+  end
+  return true
+end
+
+---@private
+---@param watch phub.gateway.watch
+---@param event phub.gateway.event
+---@return boolean
+function Watcher:write_view(watch, event)
+  if event.fingerprint == watch.fingerprint then return true end
+  watch.fingerprint = event.fingerprint
+  if core.wall() >= self.expires then return false end
+  if self.expects_large then return self:write_large(event.text) end
+  return self.sink:write(event.text)
+end
+
+--- Writes the view and some events of the first watch in the order.
+---@private
+---@param watch phub.gateway.watch
+---@return boolean
+function Watcher:write_first(watch)
+  local snapshot = watch.unsent
+  local event = snapshot and self:render(watch.source, snapshot)
+  if watch.is_over then return true end
+  if snapshot and not event then
+    core.sleep(ROOM_POLL_MS)
+    return true
+  end
+  table.remove(self.order, 1)
+  watch.is_due = nil
+  if snapshot and event then watch:note_rendered(snapshot, event.is_visible) end
+  if event and not self:write_view(watch, event) or not self:write_events(watch) then return false end
+  if watch.unsent or watch:has_events() then self:note_due(watch) end
+  return true
+end
+
+---@private
+---@return boolean  false if the watcher has to end
+function Watcher:write_all()
+  while self.state == "writing" do
+    local signal, watch = self.signal, self.order[1]
+    if signal then
+      self.signal = nil
+      if not self.sink:write(signal) then return false end
+    elseif not watch then
+      return true
+    elseif not watch.unsent or watch.unsent.state ~= nil then
+      if not self:write_first(watch) then return false end
+    elseif self.account:is_within_budget "unsent_bytes" then
+      feed.refresh(watch.source, watch)
+      return true
+    else
+      core.sleep(ROOM_POLL_MS)
+    end
+  end
+  return false
+end
+
+-- Ends the watcher unless its writer has finished, whatever has stopped that process.
+local Guard = {}
+function Guard:__close()
+  if self.watcher then self.watcher:close() end
+end
+
+---@package
+---@param guard { watcher: phub.gateway.watcher? }
+function Watcher:serve(guard)
+  if self.state == "closed" then return end
+  self.state, guard.watcher = "writing", self
+  if self:write_all() then self.state = "idle" else self:close() end
+  guard.watcher = nil
+end
+
+local queue, first, last = {}, 1, 0 ---@type phub.gateway.watcher[], integer, integer
+local has_spare_writer = false      -- a writer has been spawned, and has not run yet
+
+local function spawn_writer()
+  has_spare_writer = core.spawn(function()
+    has_spare_writer = false
+    local guard <close> = setmetatable({}, Guard)
+    for _ = 1, BATCH do
+      local watcher = queue[first]
+      if not watcher then return end
+      queue[first], first = nil, first + 1
+      if first > last then
+        first, last = 1, 0
+      elseif not has_spare_writer then
+        spawn_writer()
+      end
+      watcher:serve(guard)
+    end
+  end) ~= nil
+end
+
+---@private
+function Watcher:schedule()
+  if self.state == "idle" then
+    queue[last + 1] = self
+    last, self.state = last + 1, "queued"
+  end
+  if self.state == "queued" and not has_spare_writer then spawn_writer() end
+end
+
+-- ---- for watches ---------------------------------------------------------------------------------
+
+---@param watch phub.gateway.watch  that has something to write
+function Watcher:note_due(watch)
+  if not watch.is_due then watch.is_due, self.order[#self.order + 1] = true, watch end
+  self:schedule()
+end
+
+---@param bytes integer  of further events
+---@return boolean
+function Watcher:has_room_for(bytes)
+  local total = self.event_bytes + bytes
+  return total <= SMALL_BYTES or total <= MAX_EVENT_BYTES and self.account:is_within_budget "unsent_bytes"
+end
+
+--- Counts queued events. A negative amount releases them.
+---@param bytes integer
+function Watcher:count_events(bytes)
+  local before, after = self.event_bytes, self.event_bytes + bytes
+  self.event_bytes = after
+  if before <= SMALL_BYTES and after <= SMALL_BYTES or self.state == "closed" then return end
+  self.lease:add("unsent_bytes", math.max(after, SMALL_BYTES) - math.max(before, SMALL_BYTES))
+end
+
+function Watcher:close() self.sink:close() end
+
+-- ---- for transports ------------------------------------------------------------------------------
+
+--- Refuses a stream with so many actors, or returns nil. Call `Watcher.new` and `watch` without a wait after it.
+---@param lease phub.gateway.lease  of the request, which becomes the stream
+---@param count integer
+---@return phub.gateway.failure?
+function Watcher.admit(lease, count)
+  turns.spend(lease.account, count * JOIN_MS)
+  lease:add("calls", -1)
+  return lease.account:check("streams", 1) or lease.account:check("watches", count)
+end
+
+---@param caller phub.gateway.caller
+---@param sink phub.gateway.sink
+---@param format phub.gateway.event_format
+---@return phub.gateway.watcher
+function Watcher.new(caller, sink, format)
+  local user, lease = caller.user, caller.lease:fork()
+  local self = setmetatable({
+    sink = sink, format = format, user = user, expires = (user and user.exp or math.huge) * 1000.0, state = "idle",
+    sub = lease.account:sub(), watches = {}, order = {}, event_bytes = 0, lease = lease, account = lease.account,
+    expects_large = false,
+  }, Watcher)
+  self.lease:add("streams", 1)
+  metrics.streams = metrics.streams + 1
+  return self
+end
+
+--- Does nothing if the actor is watched already.
+---@param def phub.actor.definition
+---@param name string  of an actor that the user may view
+---@param has_events? boolean
+function Watcher:watch(def, name, has_events)
+  local id = registry.id(def, name)
+  if self.watches[id] then return end
+  self.watches[id] = Watch.new(self, def, name, has_events)
+  self.lease:add("watches", 1)
+end
+
+--- No further message of the actor is begun.
+---@param def phub.actor.definition
+---@param name string
+function Watcher:unwatch(def, name)
+  local id, order = registry.id(def, name), self.order
+  local watch = self.watches[id]
+  if not watch then return end
+  self.watches[id] = nil
+  self.lease:add("watches", -1)
+  watch:leave()
+  for i = #order, 1, -1 do
+    if order[i] == watch then table.remove(order, i) end
+  end
+  if order[1] then self:schedule() end -- the others may have waited behind that watch
+end
+
+--- Takes the claims of a renewed token, and renders all views again. Each costs a read, so this waits for turns.
+---@param user phub.gateway.user  with the same `sub`
+function Watcher:set_user(user)
+  self.user, self.expires = user, (user.exp or math.huge) * 1000.0
+  for _, watch in pairs(self.watches) do
+    turns.spend(self.account, JOIN_MS)
+    watch:renew()
+  end
+end
+
+--- Writes a text between two views, instead of an earlier one that is still waiting.
+---@param text string
+function Watcher:send_signal(text)
+  self.signal = text
+  self:schedule()
+end
+
+function Watcher:__close()
+  self.state, metrics.streams = "closed", metrics.streams - 1
+  self.lease:close()
+  for _, watch in pairs(self.watches) do watch:leave() end
+end
+
+return Watcher

@@ -1,0 +1,319 @@
+-- What one instance of a server knows of its keyed records, and how it saves them.
+--
+-- A change of a record is atomic with the next save. A `save` writes a new state. A `flush` or a `checkpoint` repeats
+-- the last state, so both are safe in the middle of a callback, and from other processes. phub's own code is preempted
+-- only where it waits, so changes that have no wait between them are saved together.
+--
+-- A rollback restarts the process, but leaves the records as they are. So the instance is *parked* for the next process,
+-- with its couriers and tickets, and an error costs nothing for the size of the outbox.
+--
+-- The phases of an instance:
+--
+--   starting    a process has attached the instance, and has not looked at the journal yet
+--   idle        between two messages
+--   ended       the same without a state: the instance stays only for its outbox, receipts and keys
+--   running     a callback runs
+--   finishing   the callback is being committed, or its failure is being recorded
+--   suspended   the callback has failed after an effect. The process pauses and exits, and the next one replays
+--   parked      between two processes
+local core = require "phub.core"
+local values = require "phub.once.base.values"
+
+---@alias phub.once.instance_phase "starting"|"idle"|"ended"|"running"|"finishing"|"suspended"|"parked"
+
+---@class phub.once.parking
+---@field deadline number
+---@field over phub.future.object
+---@field changes { name: string, value: any }[]  of records, for the next process
+
+---@class phub.once.instance
+---@field phase phub.once.instance_phase  changed only by `enter`
+---@field run? phub.once.run  exactly while the phase is "running"
+---@field parking? phub.once.parking  exactly while the phase is "parked"
+---@field pid phub.pid
+---@field hub string
+---@field id string
+---@field address { hub: string, id: string }
+---@field exactly_once boolean  false: a durable server that has been called with a key
+---@field sleep_after? integer  of its spec
+---@field key_lifetime? integer  of its spec
+---@field module table
+---@field state any  the server's state, during a dispatch
+---@field journal? phub.once.journal  of the callback that has begun and is not committed
+---@field receipts table<string, phub.once.receipt>  of messages from other children, by message id
+---@field open_keys table<string, phub.once.receipt>  keys in use whose call had no reply when it was last saved
+---@field answered_keys string[]  those of them that have got a reply since
+---@field tickets table<string, { value: integer, tick: integer }>  by message id
+---@field waiters table<phub.once.receipt, phub.ref[]>  callers of calls that have no reply yet
+---@field queues table<string, phub.once.queue>  by target
+---@field outbox { casts: table<string, phub.once.item>, count: integer, bytes: integer, last: integer }
+---@field deferred? table<string, phub.once.message[]>  by target: casts that have left the outbox and wait for its stop
+---@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
+---@field clock? phub.once.clock
+---@field ended? phub.once.ended
+---@field is_cancelled? true  see cancels.lua
+---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state
+---@field dirty_at? number  process.now() at the first change of a record since the last save
+---@field ticks integer
+---@field tick_at? number  process.now() at the next tick
+---@field tick_timer? phub.ref
+---@field reminders integer  questions to senders that are under way
+---@field sweep? phub.once.sweep
+---@field sweeps_at? integer  no sweep begins before this time of `clock`
+local Instance = {}
+Instance.__index = Instance
+
+local instances = {}
+
+--- The first byte of a record's name. lua/src/hubs/once.c and core/hub know some of them.
+instances.JOURNAL, instances.ENTRY, instances.CAST, instances.RECEIPT = "J", "j", "o", "r"
+instances.KEY, instances.CLOCK, instances.ENDED, instances.CANCELLED = "k", "C", "E", "X"
+
+local RETRY_MS, TICK_MS, PARK_MS = 500, 1000, 5000
+
+---@type table<integer, phub.once.instance>  by core.once_opening, which shows that no other node has had the records
+local parked = setmetatable({}, { __mode = "v" })
+
+--- The instances on this node whose phase is "running", including some whose process has been killed.
+---@type table<phub.once.instance, true>
+instances.running = setmetatable({}, { __mode = "k" })
+
+local EMPTY = {}
+local OR_EMPTY = { __index = function() return EMPTY end }
+
+-- ---- Phases
+
+local TRANSITIONS = {
+  starting = { idle = true, ended = true, running = true },
+  idle = { running = true, ended = true },
+  ended = { running = true },
+  running = { finishing = true },
+  finishing = { idle = true, ended = true, suspended = true, parked = true },
+  suspended = {},
+  parked = { starting = true },
+}
+
+-- What holds whenever a phase begins. Only a replay finds a journal: another message would change the state that the
+-- replay needs.
+local INVARIANTS = {
+  starting = function(self) return not self.journal end,
+  idle = function(self) return not self.journal and not self.ended end,
+  ended = function(self) return not self.journal and self.ended end,
+  running = function(self) return not self.journal or self.journal.head.message == self.run.message end,
+  finishing = function(_, run) return run.phase == "returned" or run.phase == "failed" end,
+  suspended = function(self) return self.journal and self.journal.head.error end,
+  parked = function(self) return self.exactly_once and not self.journal and not self.dirty_at end,
+}
+
+--- Performs a transition, and tells the hub whether a shutdown has to wait. Only for the server.
+---@param phase phub.once.instance_phase
+---@param run? phub.once.run  for "running"
+function Instance:enter(phase, run)
+  local from, last_run = self.phase, self.run
+  if not TRANSITIONS[from][phase] then error(("an instance cannot go from %s to %s"):format(from, phase)) end
+  self.phase, self.run, self.parking = phase, run, nil
+  if run or last_run then instances.running[self] = run and true end
+  if phase == "parked" then
+    self.parking = { deadline = core.now() + PARK_MS, over = core.future_new(), changes = {} }
+  end
+  if not INVARIANTS[phase](self, last_run) then error("an instance has broken the invariant of the phase " .. phase) end
+  if not self.exactly_once then return end
+  -- The result of a step is saved by the commit or the suspension that follows at once.
+  if phase == "running" or last_run and last_run.step_at then
+    core.once_set_activity(self.pid, "callback")
+  elseif from == "finishing" and phase ~= "parked" then
+    core.once_set_activity(self.pid, phase == "suspended" and "suspended" or "idle")
+  end
+end
+
+--- The message is handled, and the process stays.
+function Instance:rest()
+  local phase = self.ended and "ended" or "idle"
+  if phase ~= self.phase then self:enter(phase) end
+end
+
+-- ---- From process to process
+
+local function sort_records(records)
+  local kinds = {}
+  for name, value in next, records do
+    local kind = name:sub(1, 1)
+    kinds[kind] = kinds[kind] or {}
+    kinds[kind][name:sub(2)] = value
+  end
+  return setmetatable(kinds, OR_EMPTY)
+end
+
+local function attach(self)
+  local hub, id, kind, sleep_after, key_lifetime = core.once_child()
+  self.pid, self.hub, self.id, self.address = core.self(), hub, id, { hub = hub, id = id }
+  self.exactly_once, self.sleep_after, self.key_lifetime = kind == "exactly_once", sleep_after, key_lifetime
+  self.waiters, self.tick_timer = {}, nil
+  if self.saved_by == "callback" then self.saved_by = "earlier process" end
+  return core.once_attach(self)
+end
+
+--- Reads the records of the calling server, which must be a durable child.
+---@return phub.once.instance?  nil: the child has lost its register, and its process is killed
+---@return table<string, table>?  the records by kind and name, for the modules that own them
+function instances.load()
+  local self = setmetatable({
+    tickets = {}, queues = {}, releases = {}, outbox = { casts = {}, count = 0, bytes = 0, last = 0 },
+    phase = "starting", saved_by = "earlier process", ticks = 0, reminders = 0, open_keys = {}, answered_keys = {},
+  }, Instance)
+  local records = attach(self)
+  if not records then return nil end
+  records = sort_records(core.once_add_messages(self.pid, records))
+  self.receipts = rawget(records, instances.RECEIPT) or {}
+  self.clock, self.ended = records[instances.CLOCK][""], records[instances.ENDED][""]
+  self.is_cancelled = records[instances.CANCELLED][""]
+  return self, records
+end
+
+--- Saves the records, and keeps the instance for the child's next process. Only for the server.
+function Instance:park()
+  if self.dirty_at then self:flush() end
+  local opening = self:is_alive() and core.once_opening()
+  if not opening then return end
+  self:enter "parked"
+  parked[opening] = self
+end
+
+--- Continues with the instance that the child's last process has parked, if there is one.
+---@return phub.once.instance?
+function instances.unpark()
+  local opening = next(parked) and core.once_opening()
+  local self = opening and parked[opening]
+  if not opening or not self then return nil end
+  parked[opening] = nil
+  local parking = self:is_alive() and self.parking
+  if not parking then return nil end
+  self:enter "starting"
+  attach(self)
+  for _, change in ipairs(parking.changes) do self:put(change.name, change.value) end
+  parking.over:resolve(true)
+  return self
+end
+
+-- ---- Records
+
+--- Puts a record, or removes it if the value is nil.
+---@param name string
+---@param value any
+function Instance:put(name, value)
+  self.dirty_at = self.dirty_at or core.now()
+  if self.parking then return table.insert(self.parking.changes, { name = name, value = value }) end
+  core.once_record(self.pid, name, value)
+end
+
+---@return boolean
+function Instance:is_alive()
+  if self.parking then return core.now() < self.parking.deadline end
+  return core.once_instance(self.pid) == self
+end
+
+--- Asks the target of a message to drop its receipt, once the changes so far are committed.
+---@param result phub.once.result
+---@param id string
+function Instance:release(result, id)
+  if result.holder then self.releases[#self.releases + 1] = { pid = result.holder, id = id } end
+end
+
+-- Takes the releases that this save covers. The result is never the live list: while a checkpoint waits, another courier
+-- may add a release whose outcome only a later save commits. If that release left with this checkpoint and the node
+-- crashed, the next instance would send the message again, and the target would have no receipt to stop it.
+local function begin_save(self)
+  local releases = EMPTY
+  if self.releases[1] then releases, self.releases = self.releases, {} end
+  while self.answered_keys[1] do self.open_keys[table.remove(self.answered_keys)] = nil end
+  self.dirty_at = nil
+  return releases
+end
+
+-- A release that is lost is made up for by the target's reminder.
+local function send_releases(releases)
+  for i = 1, #releases do
+    core.server_cast(releases[i].pid, values.envelope { op = "release", id = releases[i].id }, 0)
+  end
+end
+
+--- Saves a state with the timers and the changed records. Only for the server, whose messages wait for the commit.
+---@param packed string
+function Instance:save(packed)
+  local releases = begin_save(self)
+  core.once_save(packed)
+  send_releases(releases)
+end
+
+--- Saves the changed records. Only for the server.
+function Instance:flush()
+  local releases = begin_save(self)
+  core.once_flush()
+  send_releases(releases)
+end
+
+--- Saves the changed records, and waits until they are committed and the fence has held.
+---@return boolean  false: the instance has ended
+function Instance:checkpoint()
+  local releases = begin_save(self)
+  while self.parking or not core.once_checkpoint(self.pid) do
+    if not self:is_alive() then return false end
+    if self.parking then self.parking.over:await(RETRY_MS) else core.sleep(RETRY_MS) end
+  end
+  send_releases(releases)
+  return true
+end
+
+--- Packs the state as a durable server saves it. Raises if that is impossible.
+---@return string
+---@return boolean  whether the state or a timer differs from what was saved last
+function Instance:pack_state()
+  local prepare, state = self.module.prepare_handover_state, self.state
+  if prepare then state = prepare(state) end
+  local packed, changed = core.once_pack_state(state)
+  if not packed then error("a durable child cannot save its state: " .. changed.message, 0) end
+  return packed, changed
+end
+
+-- ---- Background work
+
+--- Has the server do its housekeeping within a second, or by that time.
+---@param at? number
+function Instance:schedule_tick(at)
+  local now = core.now()
+  at = math.min(at or now + TICK_MS, self.tick_at or math.huge)
+  if self.tick_timer and (at == self.tick_at or not core.cancel_timer(self.tick_timer)) then return end
+  self.tick_at, self.tick_timer = at, core.send_after(math.max(at - now, 0), self.pid, values.envelope { op = "tick" })
+end
+
+--- Calls fn(...). An error, such as a lack of memory, may leave records half changed, so it kills the instance.
+---@param fn function
+---@return any
+function Instance:or_crash(fn, ...)
+  local ok, result = pcall(fn, ...)
+  if ok then return result end
+  if self.parking then self.parking.deadline = 0 end
+  core.once_crash(self.pid)
+  error(result, 0)
+end
+
+local function spawn(fn, is_unheld) return assert((is_unheld and core.spawn_unheld or core.spawn)(fn)) end
+
+--- The same in a process of its own.
+---@param fn function
+---@param is_unheld? boolean  the process begins before the saves so far are committed
+---@return phub.pid
+function Instance:spawn(fn, is_unheld)
+  local function body() self:or_crash(fn) end
+  local is_intercepted = core.once_is_intercepted()
+  core.once_intercept(false) -- which the new process would inherit
+  local pid = self:or_crash(spawn, body, is_unheld)
+  core.once_intercept(is_intercepted)
+  return pid
+end
+
+---@param level "error"|"warn"|"info"
+---@param text string
+function Instance:log(level, text) core.log(level, ("hub %s: child %s %s"):format(self.hub, self.id, text)) end
+
+return instances

@@ -1,0 +1,80 @@
+-- Cancels: messages that reach a child while its callback runs. The outbox sends one until the target has saved it.
+--
+-- A busy child cannot read its mailbox, so the target's node accepts the cancel. A cancel has a queue of its own, because
+-- a repeated `prepare` of the message that has started the target may be waiting in that mailbox.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+local instances = require "phub.once.base.instance"
+local journal = require "phub.once.replay.journal"
+local values = require "phub.once.base.values"
+
+local cancels = {}
+
+local ASK_MS = 5000
+local NO_BODY = values.pack(nil, "message")
+
+--- The error that a cancelled callback gets.
+---@return phub.error
+function cancels.error() return core.error("cancelled", "the task was cancelled") end
+
+-- ---- The sender
+
+--- A cancel for the outbox.
+---@param hub string
+---@param id string
+---@return phub.once.message
+function cancels.new(hub, id) return { kind = "cancel", id = values.new_id(), hub = hub, to = id, body = NO_BODY } end
+
+--- One attempt. True if the target has saved the cancel, or has ended.
+---@param self phub.once.instance
+---@param message phub.once.message
+---@return boolean
+function cancels.transmit(self, message)
+  local hub, id = message.hub, values.id_of(message.to)
+  local has_begun = self.queues[values.address(hub, id)] == nil -- otherwise a missing target may still come
+  if not self:checkpoint() then return false end
+  local pid = core.get_pid(hub, id)
+  if not pid then
+    local runs, err = core.child_await(hub, id, ASK_MS)
+    if not runs then return has_begun and err.code == "no_child" and not core.once_is_stopping(hub) end
+    pid = core.get_pid(hub, id)
+  end
+  local answer = pid and ask.some({ pid.node }, { "once", "cancel", hub, id }, ASK_MS)[pid.node]
+  return answer == "saved" or answer == "empty" and has_begun
+end
+
+-- ---- The target
+
+--- True for a suspended callback that nobody needs any more, and that can be discarded without a loss.
+---@param self phub.once.instance
+---@return boolean
+function cancels.ends_suspension(self)
+  local is_suspended = self.journal ~= nil and self.journal.head.error ~= nil
+  return self.is_cancelled == true and is_suspended and not journal.has_effect(self)
+end
+
+local function mark(self)
+  local is_new = not self.is_cancelled
+  self.is_cancelled = true
+  self:put(instances.CANCELLED, true)
+  if is_new and self.run and self.run.interruption then self.run.interruption:trigger(cancels.error()) end
+  if not self:checkpoint() then return false end
+  if self.phase == "suspended" and cancels.ends_suspension(self) then -- the next instance discards the journal
+    core.once_roll_back(self.pid, true)
+    core.once_crash(self.pid)
+  end
+  return true
+end
+
+--- Saves a cancel. A module whose callbacks never wait can ask for its `cancel_message` as a call instead.
+---@param self phub.once.instance
+---@return "saved"|"empty"|false  false: the sender has to try again
+function cancels.accept(self)
+  if self.phase == "starting" then return false end
+  if self.ended or self.module.is_empty(self.state) then return self:checkpoint() and "empty" end
+  local message = self.module.cancel_message
+  if message then return core.server_call(self.pid, message, ASK_MS) ~= nil and "saved" end
+  return mark(self) and "saved"
+end
+
+return cancels

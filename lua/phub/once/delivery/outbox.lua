@@ -1,0 +1,332 @@
+-- The sending side: a queue for each target, and a courier process that delivers its messages one at a time.
+--
+-- Casts are records of their own. A call is saved in the journal, and only takes its place in the queue, behind the
+-- earlier casts. The courier sends a message again until its outcome is known.
+local cancels = require "phub.once.delivery.cancels"
+local core = require "phub.core"
+local instances = require "phub.once.base.instance"
+local shutdown = require "phub.once.base.shutdown"
+local reads = require "phub.once.base.reads"
+local values = require "phub.once.base.values"
+
+local outbox = {}
+
+---@class phub.once.message  what a callback sends
+---@field kind "call"|"cast"|"send"|"cancel"  a send is treated like a cast to a child without exactly_once
+---@field id string
+---@field hub string
+---@field to string|phub.hub_child_spec
+---@field body string  packed
+---@field metadata? phub.metadata
+---@field origin? phub.once.origin
+
+---@class phub.once.item
+---@field message phub.once.message
+---@field record? string  of a cast: its name
+---@field done? phub.future.object  of a call: gets the last phub.once.result
+---@field failure? string  of a cast: why its last attempt has failed
+---@field attempts? integer
+
+--- What a transmission has achieved:
+---
+---   answered   the message has its outcome
+---   plain      the target has no exactly_once, and has not got the message
+---   stopping   the target is being stopped, and the cast's spec starts a child without exactly_once after it
+---   failed     the cast has failed without effect, and has to be sent again
+---   unknown    the message may have run, and has to be sent again
+---@class phub.once.result
+---@field tag "answered"|"plain"|"stopping"|"failed"|"unknown"
+---@field outcome? phub.once.outcome  if answered
+---@field holder? phub.pid  if answered: the process that keeps a receipt
+---@field failure? string  if failed
+
+---@class phub.once.queue
+---@field name string
+---@field first integer
+---@field last integer
+---@field courier? phub.pid
+---@field [integer] phub.once.item
+
+outbox.MOST_CASTS, outbox.MOST_BYTES = 10000, 16 << 20
+
+local ATTEMPT_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS, MOST_FAILURE_PAUSE_MS = 60000, 10, 1000, 30000
+
+-- Errors with which a child is not started. They say nothing about an earlier transmission.
+local NOT_STARTED = {
+  start_failed = true, invalid_child_spec = true, invalid_option = true, incompatible_strategies = true,
+  not_serialisable = true, too_large = true, missing_child_mapping = true, invalid_placement = true,
+}
+
+--- The instances on this node that have had a failing cast.
+---@type table<phub.once.instance, true>
+outbox.failing = setmetatable({}, { __mode = "k" })
+
+-- ---- One transmission
+
+local PLAIN, STOPPING, UNKNOWN = { tag = "plain" }, { tag = "stopping" }, { tag = "unknown" }
+
+--- The result of a message that the target has answered, or that has failed for good.
+---@param outcome phub.once.outcome
+---@param holder? phub.pid
+---@return phub.once.result
+function outbox.answered(outcome, holder) return { tag = "answered", outcome = outcome, holder = holder } end
+
+local function failed(failure) return { tag = "failed", failure = failure } end
+
+-- The target answers false if the ticket is not valid.
+local function result_of(answer)
+  if not answer then return UNKNOWN end
+  if answer.outcome then return outbox.answered(answer.outcome, answer.holder) end
+  return answer.failure and failed(answer.failure) or assert(answer.plain and PLAIN, "an answer of no known kind")
+end
+
+local function request(message, target, envelope)
+  local options = message.metadata ~= nil and { timeout = ATTEMPT_MS, metadata = message.metadata } or ATTEMPT_MS
+  return core.hub_call(message.hub, target, values.envelope(envelope), options)
+end
+
+-- A hub that is stopping says `no_child` of children that exist.
+local function is_absent(message, err)
+  return err ~= nil and err.code == "no_child" and not core.once_is_stopping(message.hub)
+end
+
+-- A target that has executed the message lives until its receipt is released. So without a child there was no effect.
+local function explain(message, err)
+  local refused = outbox.answered { error = err }
+  if type(message.to) == "string" then return is_absent(message, err) and refused or UNKNOWN end
+  -- A stopped child has refused a valid ticket, and this spec starts no successor. The stop may wait for the caller.
+  if err.needs_spec and not message.to.exactly_once then return message.kind == "call" and refused or STOPPING end
+  if not NOT_STARTED[err.code] then return UNKNOWN end
+  local answer, again = request(message, message.to.id, { op = "prepare", id = message.id })
+  if answer and answer.outcome then return result_of(answer) end
+  if not is_absent(message, again) then return UNKNOWN end
+  return message.kind == "call" and refused or failed(tostring(err))
+end
+
+-- The checkpoint lies between the ticket and its use. A later instance of this sender may have delivered the message,
+-- saved the outcome and released the receipt, so that the target issues a ticket again. That instance has also fenced
+-- this one before the ticket was issued, and so the checkpoint fails.
+---@return phub.once.result
+local function transmit(self, message)
+  if message.kind == "cancel" then return cancels.transmit(self, message) and outbox.answered {} or UNKNOWN end
+  local read = message.kind == "call" and reads.transports[message.hub]
+  local outcome = read and read(values.id_of(message.to), message.body, ATTEMPT_MS, self.id, message.origin)
+  if read and outcome ~= false then return outcome and outbox.answered(outcome) or UNKNOWN end
+  local kind, err = values.kind_of(message.hub, message.to, ATTEMPT_MS)
+  if not kind then return explain(message, err) end
+  if kind ~= "exactly_once" or message.kind == "send" then return PLAIN end
+  local answer
+  answer, err = request(message, message.to, { op = "prepare", id = message.id })
+  if answer and answer.ticket then
+    if not self:checkpoint() then return UNKNOWN end
+    answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
+      kind = message.kind, body = message.body, sender = self.address, origin = message.origin })
+  end
+  if err then return explain(message, err) end
+  return result_of(answer)
+end
+
+-- ---- Casts to a child without exactly_once
+
+local DEFER_MS, DEFER_POLL_MS = 60000, 100
+
+local function describe(message) return ("%s of hub %s"):format(values.id_of(message.to), message.hub) end
+
+local function queue_name(message)
+  local address = values.address(message.hub, values.id_of(message.to))
+  return message.kind == "cancel" and "cancel " .. address or address
+end
+
+local function log_drop(self, message, err)
+  self:log("warn", ("drops a %s to %s: %s"):format(message.kind, describe(message), tostring(err)))
+end
+
+local function send_plain(self, message)
+  local send = message.kind == "send" and core.hub_send or core.hub_cast
+  local _, err = send(message.hub, message.to, core.once_unpack(message.body), { metadata = message.metadata })
+  if err then log_drop(self, message, err) end
+end
+
+local function await_plain_target(message, deadline)
+  while true do
+    local kind = values.kind_of(message.hub, message.to, math.max(deadline - core.now(), DEFER_POLL_MS))
+    if kind and kind ~= "exactly_once" then return true end
+    if core.now() >= deadline or not core.is_alive(message.hub) then return false end
+    core.sleep(DEFER_POLL_MS)
+  end
+end
+
+-- Sends a cast once its stopped target is gone, from a process that outlives the sender.
+local function defer(self, message)
+  local name = queue_name(message)
+  if self.deferred and self.deferred[name] then return table.insert(self.deferred[name], message) end
+  self.deferred = self.deferred or {}
+  self.deferred[name] = { message }
+  self:spawn(function()
+    local is_gone = await_plain_target(message, core.now() + DEFER_MS)
+    for _, cast in ipairs(self.deferred[name]) do
+      if is_gone then send_plain(self, cast) else log_drop(self, cast, "the id was not free after a stop") end
+    end
+    self.deferred[name] = nil
+  end)
+end
+
+-- ---- Queues
+
+local function forget_cast(self, item)
+  local box = self.outbox
+  assert(box.casts[item.message.id] == item, "a cast has left the outbox twice")
+  box.casts[item.message.id], box.count, box.bytes = nil, box.count - 1, box.bytes - #item.message.body
+  self:put(item.record, nil)
+end
+
+-- A target without exactly_once gets the cast at most once, so its removal is committed first.
+local function finish_cast(self, item, result)
+  local message = item.message
+  forget_cast(self, item)
+  if result.tag == "answered" then
+    self:release(result, message.id)
+    local err = result.outcome.error
+    if err and not (self.module.outlives_targets and err.code == "no_child") then log_drop(self, message, err) end
+  elseif self:checkpoint() then
+    local is_deferred = result.tag == "stopping" or self.deferred and self.deferred[queue_name(message)]
+    if is_deferred then defer(self, message) else send_plain(self, message) end
+  end
+end
+
+local function finish(self, queue, item, result)
+  assert(queue[queue.first] == item, "a message has overtaken an earlier one to the same target")
+  queue[queue.first], queue.first = nil, queue.first + 1
+  if item.done then item.done:resolve(result) else finish_cast(self, item, result) end
+end
+
+local function note_failure(self, item, failure)
+  if not item.failure then
+    self:log("warn", ("keeps a cast to %s and sends it again: %s"):format(describe(item.message), failure))
+  end
+  item.failure, item.attempts, outbox.failing[self] = failure, (item.attempts or 0) + 1, true
+end
+
+-- A cast waits for its target's stop in the outbox, unless that stop could in turn wait for the sender: the sender is
+-- stopped too, or its callback has a call behind the cast.
+local function may_block_stop(self, queue) return self.ended and self.ended.stopped or queue[queue.last].done end
+
+local function deliver(self, queue, item)
+  local pause = FIRST_PAUSE_MS
+  while self:is_alive() do
+    local result = shutdown.unless_ended(self, transmit, item.message)
+    if not self:is_alive() then return end
+    local tag = result.tag
+    if tag == "answered" or tag == "plain" or tag == "stopping" and may_block_stop(self, queue) then
+      return finish(self, queue, item, result)
+    end
+    if tag == "failed" then note_failure(self, item, result.failure) end
+    core.sleep(pause)
+    pause = tag == "failed" and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or math.min(2 * pause, MOST_PAUSE_MS)
+  end
+end
+
+-- The state from init needs no commit of its own, because no message runs before the courier's checkpoint.
+local function start_courier(self, queue)
+  queue.courier = self:spawn(function()
+    local last
+    while queue[queue.first] and self:is_alive() do
+      last = queue[queue.first]
+      deliver(self, queue, last)
+    end
+    self.queues[queue.name] = nil
+    if not last or last.record then -- the outcome of a call is saved by its callback
+      if self:checkpoint() then self:schedule_tick(self.ended and core.now()) end
+    end
+  end, self.saved_by == "init")
+end
+
+local function push(self, item)
+  local name = queue_name(item.message)
+  local queue = self.queues[name] or { name = name, first = 1, last = 0 }
+  self.queues[name], queue.last = queue, queue.last + 1
+  queue[queue.last] = item
+  if not queue.courier then start_courier(self, queue) end
+end
+
+local function push_cast(self, message, number)
+  local box, item = self.outbox, { message = message, record = instances.CAST .. number }
+  box.casts[message.id], box.count, box.bytes, box.last = item, box.count + 1, box.bytes + #message.body, number
+  push(self, item)
+  return item
+end
+
+--- Resumes the delivery of the saved casts.
+---@param self phub.once.instance
+---@param records table<string, phub.once.message>  by their number
+function outbox.load(self, records)
+  local numbers = {}
+  for number in next, records do numbers[#numbers + 1] = math.tointeger(tonumber(number)) end
+  table.sort(numbers)
+  for _, number in ipairs(numbers) do push_cast(self, records[tostring(number)], number) end
+end
+
+--- Adds a cast, atomically with the next save.
+---@param self phub.once.instance
+---@param message phub.once.message
+function outbox.add_cast(self, message)
+  self:put(push_cast(self, message, self.outbox.last + 1).record, message)
+end
+
+--- Queues a call that is in the journal.
+---@param self phub.once.instance
+---@param message phub.once.message
+---@return phub.once.item
+function outbox.add_call(self, message)
+  local item = { message = message, done = core.future_new() }
+  push(self, item)
+  return item
+end
+
+---@param self phub.once.instance
+---@return boolean
+function outbox.is_full(self)
+  return self.outbox.count >= outbox.MOST_CASTS or self.outbox.bytes >= outbox.MOST_BYTES
+end
+
+--- Takes a message away from its courier. If `decide` returns a result, the delivery ends with it; otherwise it goes on.
+--- The queue keeps the pid of its dead courier while `decide` waits, so a new message starts no second courier.
+---@param self phub.once.instance
+---@param item phub.once.item
+---@param decide fun(): phub.once.result?  may wait. A result has to be "answered"
+function outbox.interrupt(self, item, decide)
+  local queue = self.queues[queue_name(item.message)]
+  if not queue or queue[queue.first] ~= item then return end
+  core.kill(queue.courier, "kill")
+  local result = decide()
+  if not self:is_alive() then return end
+  if result then finish(self, queue, item, result) end
+  start_courier(self, queue)
+end
+
+--- Ends a call that still waits behind casts, and so was never sent. False: it does not.
+---@param self phub.once.instance
+---@param item phub.once.item
+---@param result phub.once.result
+---@return boolean
+function outbox.withdraw(self, item, result)
+  local queue = self.queues[queue_name(item.message)]
+  if not queue or queue[queue.last] ~= item or queue.last == queue.first then return false end
+  queue[queue.last], queue.last = nil, queue.last - 1
+  return item.done:resolve(result)
+end
+
+--- The casts whose last attempt has failed, the oldest first.
+---@param self phub.once.instance
+---@return phub.once.item[]
+function outbox.failures(self)
+  local items = {}
+  for _, queue in next, self.queues do
+    local item = queue[queue.first]
+    if item and item.failure then items[#items + 1] = item end
+  end
+  table.sort(items, function(a, b) return tonumber(a.record:sub(2)) < tonumber(b.record:sub(2)) end)
+  return items
+end
+
+return outbox

@@ -1,0 +1,227 @@
+-- The casts, calls and steps of a callback. Each gets its outcome from the journal, or is recorded and carried out.
+local changes = require "phub.once.replay.changes"
+local core = require "phub.core"
+local deadlock = require "phub.once.delivery.deadlock"
+local journal = require "phub.once.replay.journal"
+local outbox = require "phub.once.delivery.outbox"
+local rehearsal = require "phub.once.replay.rehearsal"
+local shutdown = require "phub.once.base.shutdown"
+local values = require "phub.once.base.values"
+
+local actions = {}
+
+local CHECK_MS = 1000 -- between the checks for a deadlock
+
+--- Commits the run's entries, so that what happens next acts only on results that a replay gets as well.
+---@param self phub.once.instance
+---@param run phub.once.run
+function actions.commit_journal(self, run)
+  if self.journal then journal.write(self, run) end
+  if not self:checkpoint() then error("the instance has ended", 0) end
+end
+
+-- ---- Casts and calls
+
+local function queue(run, message, number)
+  run:add("casts", { number = number, message = message })
+  run.cast_targets = run.cast_targets or {}
+  run.cast_targets[values.address(message.hub, values.id_of(message.to))] = true
+end
+
+-- A refusal is saved only if the callback catches it and goes on.
+local function entry_for(self, run, message, refusal)
+  local entry, number = journal.next_entry(self, run, { kind = message.kind, id = values.new_id(), hub = message.hub,
+    child = values.id_of(message.to), body = message.body, refusal = refusal })
+  if entry.refusal then error(core.copy(entry.refusal), 0) end
+  message.id, message.origin = entry.id, run.origin
+  return entry, number
+end
+
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param message phub.once.message  without an id
+---@param refusal? phub.error  is raised, unless the journal has the cast
+function actions.cast(self, run, message, refusal)
+  local entry, number = entry_for(self, run, message, refusal)
+  if not entry.sent then queue(run, message, number) end
+end
+
+--- True if a message to this child would overtake a cast, unless it went through the outbox.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param address string
+---@return boolean
+function actions.has_casts_to(self, run, address)
+  return self.queues[address] ~= nil or run.cast_targets ~= nil and run.cast_targets[address] == true
+end
+
+--- A send behind casts. It leaves only with the commit, so it needs no entry.
+---@param run phub.once.run
+---@param message phub.once.message  without an id
+function actions.send(run, message)
+  message.id = values.new_id()
+  queue(run, message)
+end
+
+-- Casts to the target of a call cannot wait for the commit, because they come first.
+local function send_casts_before(self, run, call)
+  local others = {}
+  for _, cast in ipairs(run.casts) do
+    local entry = run.entries[cast.number]
+    if entry and entry.hub == call.hub and entry.child == call.child then
+      entry.sent = true
+      journal.update(self, run, cast.number)
+      outbox.add_cast(self, cast.message)
+    else
+      others[#others + 1] = cast
+    end
+  end
+  run.casts = others
+end
+
+local function send(self, run, entry, message)
+  if run.casts[1] then send_casts_before(self, run, entry) end
+  return outbox.add_call(self, message)
+end
+
+local function await(self, run, item)
+  local is_checking = false
+  run:enter("calling", item)
+  local result = item.done:await(CHECK_MS)
+  while not result do
+    if not is_checking then
+      is_checking = true
+      self:spawn(function()
+        deadlock.check(self, item)
+        is_checking = false
+      end)
+    end
+    result = item.done:await(CHECK_MS)
+  end
+  run:resume "executing"
+  return result
+end
+
+--- The error for a call to a child without exactly_once.
+---@param id string
+---@return phub.error
+function actions.wrong_target(id)
+  return core.error("invalid_argument", ("child %s is not exactly_once, so a replay would repeat this call: call it " ..
+    "inside gen_server.step, or give it exactly_once = true"):format(id))
+end
+
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param message phub.once.message  without an id
+---@param refusal? phub.error  is raised, unless the journal has the call
+---@return phub.once.outcome
+function actions.call(self, run, message, refusal)
+  core.check_wait()
+  local entry, number = entry_for(self, run, message, refusal)
+  run.waits = run.waits + 1
+  if entry.outcome then return entry.outcome end
+  journal.write(self, run)
+  local result = await(self, run, self:or_crash(send, self, run, entry, message))
+  if result.tag == "plain" then
+    journal.amend_last(run, "refusal", actions.wrong_target(entry.child))
+    error(actions.wrong_target(entry.child), 0)
+  end
+  entry.outcome = assert(result.outcome)
+  journal.update(self, run, number)
+  self:release(result, entry.id)
+  return entry.outcome
+end
+
+-- ---- Steps
+
+-- A program may have replaced these functions since phub was loaded, and may pass either version.
+local function reading_name(fn)
+  return fn == os.time and "os.time" or fn == os.date and "os.date" or fn == math.random and "math.random" or
+    core.once_readings[fn]
+end
+
+-- The second result is true if fn has raised an error, or has returned nil and an error.
+local function run_step(run, fn, ...)
+  run:resume "stepping"
+  local results = table.pack(pcall(fn, ...))
+  run:resume "executing"
+  if not results[1] then return { error = values.portable(results[2]) }, true end
+  local packed, err = core.once_pack({ n = results.n - 1, table.unpack(results, 2, results.n) }, "the step's results")
+  return { reply = packed, error = err }, not packed or results[2] == nil and results[3] ~= nil
+end
+
+-- Nothing leaves the node, so only the journal's beginning has to be committed. A replay that adds a reading leaves
+-- the journal as it is, in case the replay differs later.
+local function take_reading(self, run, entry, fn)
+  local is_first = not self.journal
+  entry.outcome = run_step(run, fn)
+  if not journal.is_replaying(self, run) then journal.write(self, run) end
+  if is_first then actions.commit_journal(self, run) end
+  return entry.outcome
+end
+
+-- Runs a function of the program, which may change the state, unlike those of readings, queries and requests.
+local function run_own_step(self, run, fn, key)
+  local note_changes = changes.watch(self, fn)
+  local note_variables = rehearsal.is_enabled() and rehearsal.watch_variables(run, fn)
+  local outcome, has_failed = run_step(run, fn, key)
+  note_changes(outcome)
+  local has_changes = outcome.changes or outcome.row_changes
+  if note_variables then note_variables(not has_changes) end
+  local err = has_changes and select(2, core.once_pack(outcome, "the step's results and fields"))
+  if err then return { error = err }, true end
+  return outcome, has_failed
+end
+
+local function take_step(self, run, number, fn, is_reading)
+  local entry = run.entries[number]
+  journal.begin(self, run)
+  run:enter "preparing"
+  actions.commit_journal(self, run)
+  shutdown.begin_step(run, entry)
+  local outcome, has_failed
+  if is_reading then
+    outcome, has_failed = run_step(run, fn)
+  elseif entry.request or entry.is_query then
+    outcome, has_failed = run_step(run, fn, entry.id)
+  else
+    outcome, has_failed = run_own_step(self, run, fn, entry.id)
+  end
+  if has_failed then
+    journal.amend_last(run, "outcome", outcome)
+  else
+    entry.outcome = outcome
+    journal.update(self, run, number)
+  end
+  shutdown.end_step(self, run, entry)
+  return outcome
+end
+
+--- The functions of steps that only read, and so are no effect.
+---@type table<function, true>
+actions.queries = setmetatable({}, { __mode = "k" })
+
+--- A failure of fn is recorded only if the callback goes on to another entry, a spawn or a signal. Otherwise a replay
+--- calls fn again, with the same key.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param name? string
+---@param fn fun(key: string): ...
+---@param request? phub.once.identity  if fn makes a request to an outside service
+---@return any ...
+function actions.step(self, run, name, fn, request)
+  core.check_wait()
+  local reading = reading_name(fn)
+  local new = { kind = "step", id = values.new_id(), name = name or reading or "", is_reading = reading and true }
+  new.is_query, new.request = actions.queries[fn], request
+  local entry, number = journal.next_entry(self, run, new)
+  if not reading then run.waits = run.waits + 1 end
+  if entry.outcome then changes.assign(self, entry.outcome) end
+  local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
+    take_step(self, run, number, fn, reading ~= nil)
+  if outcome.error ~= nil then error(core.copy(outcome.error), 0) end
+  local results = core.once_unpack(outcome.reply)
+  return table.unpack(results, 1, results.n)
+end
+
+return actions

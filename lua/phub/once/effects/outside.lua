@@ -1,0 +1,118 @@
+-- Requests to outside services, as phub.http makes them, and their idempotency keys.
+--
+-- In a callback, a request is a step whose entry identifies the request, so that a replay cannot give its answer or its
+-- key to another one. Inside a step, a request has no entry, and its key is derived from the step's.
+local actions = require "phub.once.effects.actions"
+local core = require "phub.core"
+local journal = require "phub.once.replay.journal"
+local notes = require "phub.once.replay.notes"
+local release = require "phub.internal.release"
+
+local outside = {}
+
+local POLL_MS = 100
+
+---@class phub.once.identity  what a journal holds of a request. None of the fields shows a secret
+---@field summary string  the method and the host
+---@field url string  a digest of the method and the URL
+---@field body string  a digest of the body
+---@field name? string  the program's name for a request that may vary
+---@field place? string  the program's line
+---@field is_unsent? true  every attempt has failed before anything was sent
+
+---@class phub.once.answer  what a journal holds of a request's result
+---@field interrupted? phub.error  taken from the run's interruption, which has ended the request
+
+--- Where the calling code runs. "spawned" is a process that a callback has spawned, as each replay does again.
+---@return "callback"|"step"|"spawned"|"elsewhere"
+function outside.context()
+  if not core.once_is_intercepted() then return "elsewhere" end
+  local self = core.once_instance(core.self())
+  if not self then return "spawned" end
+  local run = self.exactly_once and self.run
+  return not run and "elsewhere" or run.phase == "stepping" and "step" or "callback"
+end
+
+-- An entry that a replay has taken over stands for the new request from now on, and has to lose `is_unsent` before
+-- anything is sent. Entries of 0.3.0 have no identity, and stay as they are.
+local function attempt(self, run, identity, send, interruption)
+  local number = #run.entries
+  local entry = run.entries[number]
+  local recorded = entry.request
+  local was_unsent = recorded == identity or recorded ~= nil and recorded.is_unsent
+  if recorded and recorded ~= identity then
+    entry.name, entry.request = identity.name or identity.summary, identity
+    journal.update(self, run, number)
+    actions.commit_journal(self, run)
+  end
+  local result, err = send(entry.id, interruption)
+  if err and not was_unsent then
+    err.unsent = nil -- an attempt before the crash may have been sent
+  elseif err and err.unsent then
+    identity.is_unsent = true
+    journal.update(self, run, number)
+  end
+  return result, err
+end
+
+--- Makes a request as a step of the running callback.
+---@param identity phub.once.identity
+---@param send fun(key: string, interruption: phub.interruption?): phub.once.answer?, phub.error?  the error has the
+---  field `unsent` if nothing was sent
+---@param is_interruptible? boolean  `send` gets the run's interruption, if it has one
+---@return any
+---@return phub.error?
+function outside.request(identity, send, is_interruptible)
+  local self = core.once_instance(core.self())
+  local run = self.run
+  local function fn() return attempt(self, run, identity, send, is_interruptible and run.interruption or nil) end
+  local answer, err = actions.step(self, run, identity.name or identity.summary, fn, identity)
+  if answer and answer.interrupted then run.interruption = nil end -- a run is interrupted once
+  return answer, err
+end
+
+--- Waits until no node of 0.3.0 can replay the running callback, because that release would skip the lines of a stream.
+--- Then reads the callback's clock, which does not advance during the stream.
+function outside.prepare_stream()
+  local self = core.once_instance(core.self())
+  self.run:check_outside_on_line "a request"
+  if self.run.version ~= 3 and not release.require(self.hub, release.V0_4) then
+    self:log("info", "waits with a streamed request until no node runs release 0.3.0")
+    repeat core.sleep(POLL_MS) until release.require(self.hub, release.V0_4)
+  end
+  notes.time()
+end
+
+--- Calls on_line as pcall does. The function counts as the callback's own code, and not as a part of the step.
+---@param phase "receiving"|"rereading"
+---@param on_line fun(line: string)
+---@param line string
+---@return boolean
+---@return any
+function outside.pass_line(phase, on_line, line)
+  local run = core.once_instance(core.self()).run
+  local former = run.phase
+  run:enter(phase)
+  local ok, err = pcall(on_line, line)
+  run:enter(former)
+  return ok, err
+end
+
+--- The key for a request inside a step. Identical requests share a key until one of them has been answered, so the
+--- step's own retries are recognised as well as a repetition of the whole step. Services remember these keys across a
+--- deploy, so the derivation must not change.
+---@param identity phub.once.identity
+---@return string key
+---@return fun() count_answer
+function outside.key_in_step(identity)
+  local run = core.once_instance(core.self()).run
+  local subject = identity.name and "n" .. identity.name or "d" .. identity.url .. identity.body
+  local step_key = run.entries[#run.entries].id
+  local slot = step_key .. " " .. subject
+  run.answers = run.answers or {}
+  local mac = core.hmac_sha256(step_key, (run.answers[slot] or 0) .. " " .. subject)
+  local function count_answer() run.answers[slot] = (run.answers[slot] or 0) + 1 end
+  return ("%016x%016x"):format((">i8i8"):unpack(mac)), count_answer
+end
+
+return outside

@@ -1,0 +1,135 @@
+-- The entries of a journal: which of them are effects, which match in a replay, and how they read.
+local core = require "phub.core"
+local values = require "phub.once.base.values"
+
+local entries = {}
+
+---@class phub.once.entry
+---@field kind "call"|"cast"|"step"|"start"|"stop"
+---@field id? string  of a message, or the key of a step
+---@field hub? string
+---@field child? string
+---@field body? string  packed: the message, or the ids of a start or stop
+---@field name? string  of a step; "" if it has none. Steps that 0.2.0 has recorded lack the field
+---@field is_reading? true  a step that reads the clock or draws a random number
+---@field is_query? true  a step that waits but only reads, as `find` does
+---@field request? phub.once.identity  of a step that is a request to an outside service, since 0.4.0
+---@field outcome? phub.once.outcome
+---@field refusal? phub.error  was raised instead, for a reason that a replay may not find
+---@field sent? true  a cast that is in the outbox, or has been
+---@field starts? integer[]  of a stop: for each id, the tag of the start that it is bound to
+---@field had_child? true  of a start: some id had a child already
+---@field result? phub.once.outcome  of a start or stop: what its future gives
+---@field timeouts? integer  of a start or stop: how often the callback has found that future not done
+
+-- Failures of a call that no fix of its target would remove, so a suspension would gain nothing.
+local REFUSALS = { circular_call = true, refused = true }
+
+---@param entry phub.once.entry?
+---@return boolean
+function entries.is_unsent_cast(entry)
+  return entry ~= nil and entry.kind == "cast" and not entry.sent and not entry.refusal
+end
+
+--- True for a start or a stop.
+---@param entry phub.once.entry
+---@return boolean
+function entries.is_request(entry) return entry.kind == "start" or entry.kind == "stop" end
+
+--- True if a callback with this entry must not be given up.
+---@param entry phub.once.entry
+---@return boolean
+function entries.is_effect(entry)
+  if entry.refusal or entries.is_request(entry) then return false end
+  if entry.kind == "cast" then return entry.sent == true end
+  if entry.kind == "step" then return not (entry.is_reading or entry.is_query) end
+  local outcome = entry.outcome
+  if not outcome or outcome.had_effect then return true end
+  return not (outcome.unchanged or outcome.error ~= nil and REFUSALS[outcome.error.code])
+end
+
+--- True for a call, start or stop that has failed or timed out, and that may be made again.
+---@param entry phub.once.entry
+---@return boolean
+function entries.has_failed(entry)
+  if entries.is_request(entry) then return (entry.result or entry.outcome or {}).failed or entry.timeouts ~= nil end
+  local outcome = entry.kind == "call" and entry.outcome
+  return outcome and outcome.error ~= nil and not outcome.had_effect or false
+end
+
+local function is_same_request(recorded, new)
+  if recorded.name then
+    if new.name then return recorded.name == new.name end
+  elseif new.name and recorded.is_unsent then
+    return true
+  end
+  return recorded.url == new.url and recorded.body == new.body
+end
+
+-- 0.2.0 has recorded no names of steps, and 0.3.0 only the method and the host of a request.
+local function is_same_step(recorded, new)
+  if recorded.request then return new.request ~= nil and is_same_request(recorded.request, new.request) end
+  return recorded.name == nil or recorded.name == (new.request and new.request.summary or new.name)
+end
+
+--- True if a replay may take the recorded entry for the new one.
+---@param recorded phub.once.entry
+---@param new phub.once.entry
+---@return boolean
+function entries.match(recorded, new)
+  if recorded.kind ~= new.kind or recorded.hub ~= new.hub or recorded.child ~= new.child then return false end
+  if new.kind == "step" then return is_same_step(recorded, new) end
+  return recorded.body == new.body or values.digest(recorded.body) == values.digest(new.body)
+end
+
+--- A packed value as text. A module can give its own text with describe_message and describe_reply.
+---@param packed string
+---@param describe? fun(value: any): string?
+---@return string
+---@return boolean  true if the text is the module's
+function entries.text(packed, describe)
+  local value = core.once_unpack(packed)
+  if not describe then return core.text(value), false end
+  local ok, text = pcall(describe, value)
+  if ok and type(text) == "string" then return text, true end
+  return core.text(value), false
+end
+
+--- An entry in words.
+---@param entry phub.once.entry
+---@param module table  of the server
+---@return string
+function entries.describe(entry, module)
+  if entry.kind == "step" then return (entry.name or "") == "" and "a step" or ("the step %q"):format(entry.name) end
+  if entries.is_request(entry) then
+    return ("a %s of %s"):format(entry.kind, table.concat(core.once_unpack(entry.body), ", "))
+  end
+  return ("a %s to %s with %s"):format(entry.kind, entry.child, (entries.text(entry.body, module.describe_message)))
+end
+
+local function describe_with_place(entry, module)
+  local request = entry.request
+  if not request then return entries.describe(entry, module) end
+  return ("the request %s%s%s"):format(request.summary, request.name and (" named %q"):format(request.name) or "",
+    request.place and " at " .. request.place or "")
+end
+
+-- The URL and the body may hold secrets, so the text only says which of them differs.
+local function differing_part(recorded, new)
+  if not (recorded and new) or recorded.summary ~= new.summary then return "" end
+  return recorded.url ~= new.url and ", with another URL" or recorded.body ~= new.body and ", with another body" or ""
+end
+
+--- Two entries that do not match, in words. Either may be missing.
+---@param recorded phub.once.entry?
+---@param new phub.once.entry?
+---@param module table  of the server
+---@return string
+function entries.contrast(recorded, new, module)
+  local before = recorded and describe_with_place(recorded, module) or "missing"
+  if not new then return ("was %s, and now is left out"):format(before) end
+  return ("was %s, and now is %s%s")
+    :format(before, describe_with_place(new, module), differing_part(recorded and recorded.request, new.request))
+end
+
+return entries
