@@ -19,8 +19,9 @@ enum { PH_PROTOCOL_MIN = 1, PH_PROTOCOL_MAX = 1 };
 enum {
   PH_RELEASE_0_3 = 3,
   PH_RELEASE_0_4 = 4,
+  PH_RELEASE_0_5 = 5,
   PH_RELEASE_OLDEST = PH_RELEASE_0_3, /* that a hub admits */
-  PH_RELEASE = PH_RELEASE_0_4         /* this one */
+  PH_RELEASE = PH_RELEASE_0_5         /* this one */
 };
 
 /* Feature bits: what a node understands. A node sends its bits in HELLO, in its link state and at
