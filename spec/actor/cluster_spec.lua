@@ -6,7 +6,7 @@ local testing = require "phub.testing"
 
 local Wallet = actor "wallet"
 local WALLETS = 12
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local SEED = require "spec.support.seed"
 
 -- Each node starts with what `release` holds at that moment.
 local function start(nodes, release)

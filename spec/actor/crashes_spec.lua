@@ -105,7 +105,7 @@ it("generated methods survive a crash at each commit", function()
     for n, outcome in ipairs(node:run(finish_all, count)) do
       assert.same({ wanted, acted["0"] }, { outcome, acted[tostring(n)] }, ("at point %d of\n%s"):format(n, source))
     end
-  end, tonumber(os.getenv "PHUB_SPEC_SEED"))
+  end, (require "spec.support.seed"))
 end)
 
 it("a simulated node has a new order of keys after a restart, which the seed repeats", function()

@@ -5,7 +5,7 @@ local actor = require "phub.actor"
 local phub = require "phub"
 local testing = require "phub.testing"
 
-local SEEDS, FIRST = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 2, tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local SEEDS, FIRST = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 2, require "spec.support.seed"
 local APP, HOUR = "spec/support/observed.lua", 3600000
 
 local function call(node, id, method, ...)

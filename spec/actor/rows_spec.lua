@@ -205,6 +205,6 @@ describe("an index of rows", function()
         assert.equal(expected, table.concat(index:first(listed[low], listed[high], 9999), " "))
         assert.equal(expected, table.concat(index:last(listed[low], listed[high], 9999), " "))
       end
-    end, tonumber(os.getenv "PHUB_SPEC_SEED"))
+    end, (require "spec.support.seed"))
   end)
 end)

@@ -11,7 +11,7 @@ local testing = require "phub.testing"
 
 assert(loadfile("examples/shop/shop_spec.lua", "t", _ENV))() -- `make test` does not search that folder
 
-local FIRST = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local FIRST = require "spec.support.seed"
 local SEEDS = tonumber(os.getenv "SHOP_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 20 or 2
 local VISITS, HOLD_MS, FRONT = 20, 30000, 4 -- visits in each of two rounds
 

@@ -14,7 +14,7 @@ local LIMIT_MS = 10000
 
 describe("three nodes that join each other", function()
   local c
-  local seed = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+  local seed = require "spec.support.seed"
 
   after_each(function()
     if c then c:stop() end

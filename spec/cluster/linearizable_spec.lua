@@ -16,7 +16,7 @@ local SLOWER = require "spec.support.slower"
 local HOSTS, CLIENTS, COUNTERS, NEW_ID_MS = { 1, 2, 3, 4, 5 }, 4, 20, 500
 local TIMEOUT_MS, RECOVERY_MS = 1000 * SLOWER, 60000 * SLOWER
 local SECONDS = tonumber(os.getenv "PHUB_SPEC_SECONDS") or 6
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 
 local HUB = [[{ hub_id = "h", storage = %q, partition_tolerance_strategy =
   phub.strategy.partition_tolerance.static_quorum { quorum_size = 3, startup_confirm = true } }]]

@@ -21,7 +21,7 @@ local PATIENT = "heartbeat_interval = 500, heartbeat_timeout = 15000,"
 local SETTLE_MS = 20000
 local STEPS = 60
 local FULL = os.getenv "PHUB_SPEC_FULL"
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 
 local WATCH = [[
   downs = {}

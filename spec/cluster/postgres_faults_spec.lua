@@ -20,7 +20,7 @@ local SLOWER = require "spec.support.slower"
 local HOSTS, DATABASE = { 1, 2, 3, 4, 5 }, 6
 local TIMEOUT_MS, RECOVERY_MS, TIMERS_MS = 1000 * SLOWER, 60000 * SLOWER, 60000 * SLOWER
 local FULL = os.getenv "PHUB_SPEC_FULL" ~= nil
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 local QUORUM = os.getenv "PHUB_SPEC_QUORUM" and "phub.strategy.partition_tolerance.static_quorum { quorum_size = 3 }"
 
 local LOAD = [[

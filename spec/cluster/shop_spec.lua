@@ -11,7 +11,7 @@ local servers = require "spec.support.servers"
 local SLOWER = require "spec.support.slower"
 
 local KILLS = tonumber(os.getenv "PHUB_SPEC_KILLS") or 2
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 local CUSTOMERS, PATIENCE_MS = 8, 120000 * SLOWER
 
 local NODE = ("{ name = 'shop%%d@127.0.0.1', heartbeat_interval = %d, heartbeat_timeout = %d }")

@@ -11,7 +11,7 @@ local tally = require "spec.support.tally"
 
 local ROUNDS = os.getenv "PHUB_SPEC_FULL" and 20 or 2
 local STEPS = 60
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 
 describe("a cluster in a storm of failures", function()
   local c

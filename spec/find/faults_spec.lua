@@ -4,7 +4,7 @@ local folders = require "spec.support.folders"
 local items = require "spec.support.items"
 local model = require "spec.support.find_model"
 
-local FIRST = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local FIRST = require "spec.support.seed"
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 100 or 3
 local ACTORS, STEPS, MOST_NODES = 40, 300, 6
 

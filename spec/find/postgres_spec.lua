@@ -6,7 +6,7 @@ local items = require "spec.support.items"
 local model = require "spec.support.find_model"
 local servers = require "spec.support.servers"
 
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local SEED = require "spec.support.seed"
 local QUERIES = os.getenv "PHUB_SPEC_FULL" and 2000 or 80
 
 local NUMBERS = { 0, -0.0, 1, 1.0, -1, 0.1, 0.3, 0.1 + 0.2, -2.5, 1e-7, 5e-324, -5e-324, 2 ^ 52 - 0.5, 2 ^ 53,

@@ -112,7 +112,7 @@ describe("a feed", function()
           end
           assert(open > 0)
         end)
-      end, tonumber(os.getenv "PHUB_SPEC_SEED"))
+      end, (require "spec.support.seed"))
     end)
   end
 end)

@@ -5,7 +5,7 @@ local signature = require "phub.internal.signature"
 local token = require "phub.gateway.auth.token"
 local gateway = require "spec.support.gateway"
 
-local SEED = math.tointeger(os.getenv "PHUB_SPEC_SEED" or math.random(1 << 28))
+local SEED = require "spec.support.seed"
 local ROUNDS = os.getenv "PHUB_SPEC_FULL" and 40000 or 1500
 local PIECES = {
   "%", "%00", "%2F", "/", "/..", "?", "&", "=", ".", ":", ",", ";", " ", "\0", "\r\n", "\n ", "\xFF", '"', "\\",

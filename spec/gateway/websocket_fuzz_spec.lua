@@ -5,7 +5,7 @@ local message = require "phub.gateway.websocket.message"
 local websocket = require "spec.support.websocket"
 local eventually = require "spec.support.eventually"
 
-local SEED = math.tointeger(os.getenv "PHUB_SPEC_SEED" or math.random(1 << 28))
+local SEED = require "spec.support.seed"
 local ROUNDS = os.getenv "PHUB_SPEC_FULL" and 100000 or 3000
 local PIECES = {
   '"', "\\", "{", "}", "[", "]", ",", ":", "/", "null", "-", "9", "1e99", ".5", "\0", "\xFF", "\\u0000", "\\ud800", "é",

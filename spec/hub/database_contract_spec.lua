@@ -14,7 +14,7 @@ local IMPORT, RENEW, KEEP, TOKEN = 14, 16, 17, 27
 local FIND, LOAD, SESSIONS, MARKS, DUE, LIST, STOPS = 20, 21, 22, 23, 24, 25, 26
 local NO, DONE, BUSY, MARKED, ASLEEP, AGAIN = 0, 1, 2, 3, 4, 6
 local NEVER = math.maxinteger
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 
 local function examples(connect)
   local db, a, b

@@ -9,7 +9,7 @@ local CREATE, STOP, CLAIM, PROPOSE, SAVE, RECORD, RELEASE, DELETE, CLOSE, FIELDS
 local ABANDON, RESPEC, UNLIST = 2, 8, 11
 local FIND, LOAD, SESSIONS, MARKS, DUE = 20, 21, 22, 23, 24
 local DONE, BUSY, MARKED, LOCKED = 1, 2, 3, 5
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 
 describe("the schema phub", function()
   local server, db, a

@@ -6,7 +6,7 @@ local phub = require "phub"
 local process = require "phub.process"
 local inside = require "spec.support.inside"
 
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 local ROUNDS, DEEDS, IDS = 30, 40, 12
 local TYPES = { "permanent", "transient", "temporary" }
 

@@ -6,7 +6,7 @@ local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
 
 local DATABASE, LOG = "/hub.db", "/hub.db-wal"
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local SEED = require "spec.support.seed"
 local random = math.random
 
 local function counter(id) return { id = id, start = { "spec.support.counter", "start" }, durable = true } end

@@ -107,7 +107,7 @@ describe("phub.socket", function()
       c:close()
       return list
     end
-    local first = math.tointeger(os.getenv "PHUB_SPEC_SEED" or 1)
+    local first = require "spec.support.seed"
     for seed = first, first + 49 do
       assert.same(results(seed, function(raw) return raw end), results(seed, socket.wrap), "seed " .. seed)
     end

@@ -15,7 +15,7 @@ local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 10 or 2
-local FIRST = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local FIRST = require "spec.support.seed"
 local ACCOUNTS, BOOTHS, CLIENTS, LEAST_PAYMENTS = 6, 2, 4, 50
 local KEY_MS = 150000 -- longer than all faults together
 

@@ -13,7 +13,7 @@ local phub = require "phub"
 local testing = require "phub.testing"
 
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 20 or 2
-local FIRST = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local FIRST = require "spec.support.seed"
 local PAYERS, WALLETS, CRASHES, FRONT = 2, 8, 6, 4
 
 local function declare(actor)

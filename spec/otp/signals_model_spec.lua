@@ -7,7 +7,7 @@ local cluster = require "spec.support.cluster"
 local inside = require "spec.support.inside"
 local puppets = require "spec.support.puppets"
 
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 
 describe("processes that are linked and monitored end, and hear of it, as the model has it", function()
   it("on one node", inside(function()

@@ -7,7 +7,7 @@ local gen_server = require "phub.gen_server"
 local supervisor = require "phub.supervisor"
 local inside = require "spec.support.inside"
 
-local SEED = tonumber(os.getenv "PHUB_SPEC_SEED") or os.time()
+local SEED = require "spec.support.seed"
 local ROUNDS, DEEDS = 40, 40
 local TYPES = { "permanent", "transient", "temporary" }
 local REASONS = { "normal", "shutdown", { "shutdown", 1 }, "odd", "kill" }

@@ -3,7 +3,7 @@
 local wanderer = require "spec.support.wanderer"
 local SLOWER = require "spec.support.slower"
 
-local FIRST = math.tointeger(os.getenv "PHUB_SPEC_SEED" or 1)
+local FIRST = require "spec.support.seed"
 local LAST = FIRST + math.max(5, 60 // SLOWER) - 1
 local SPIN = 20000 -- a program takes several slices then
 

@@ -7,7 +7,7 @@ local testing = require "phub.testing"
 local history = require "spec.support.history"
 local tenants = require "spec.support.tenants"
 
-local FIRST = tonumber(os.getenv "PHUB_SPEC_SEED") or 1
+local FIRST = require "spec.support.seed"
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 2
 local VICTIMS, MEMBER, OBSERVER = { 1, 2, 3 }, 4, 5 -- the last two keep the journals
 
