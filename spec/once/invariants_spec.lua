@@ -120,15 +120,15 @@ local STORAGES = { directories = folders.new, PostgreSQL = function() return "po
 -- only after a crash gets more seeds.
 local BREAKAGES = {
   ["a receipt is released only after its sender's outcome is committed"] =
-    { "instance", "local releases = EMPTY", "local releases = self.releases" },
+    { "base.instance", "local releases = EMPTY", "local releases = self.releases" },
   ["a message leaves only after its journal or outbox is committed"] =
-    { "outbox", "if not self:checkpoint() then", "if false then" },
+    { "delivery.outbox", "if not self:checkpoint() then", "if false then" },
   ["a reply leaves only after its commit"] =
-    { "inbox", "core.server_reply(caller,", "(receipt.sender and core.once_answer or core.server_reply)(caller," },
+    { "delivery.inbox", "core.server_reply(caller,", "(receipt.sender and core.once_answer or core.server_reply)(caller," },
   ["a reply to a key leaves only after its commit"] =
-    { "inbox", "core.server_reply(caller,", "(receipt.sender and core.server_reply or core.once_answer)(caller," },
+    { "delivery.inbox", "core.server_reply(caller,", "(receipt.sender and core.server_reply or core.once_answer)(caller," },
   ["a message id commits once"] =
-    { "inbox", "local receipt = self.receipts[id]", "local receipt; self.receipts[id] = nil", seeds = 20 },
+    { "delivery.inbox", "local receipt = self.receipts[id]", "local receipt; self.receipts[id] = nil", seeds = 20 },
 }
 
 describe("the invariants of exactly_once", function()

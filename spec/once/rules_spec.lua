@@ -48,8 +48,8 @@ end
 
 describe("exactly_once", function()
   rule("2: journals a call before it leaves", {
-    ["no journal"] = { "journal", "self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)", "" },
-    ["no wait for its commit"] = { "outbox", "if not self:checkpoint() then return UNKNOWN end", "" },
+    ["no journal"] = { "replay.journal", "self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)", "" },
+    ["no wait for its commit"] = { "delivery.outbox", "if not self:checkpoint() then return UNKNOWN end", "" },
   }, function()
     local c <close> = start(transfers)
     c:cast("a", "transfer")
@@ -60,7 +60,7 @@ describe("exactly_once", function()
 
   rule("2: journals earlier replies", {
     ["no outcomes"] =
-      { "actions", "entry.outcome = assert(result.outcome)", "do return result.outcome end" },
+      { "effects.actions", "entry.outcome = assert(result.outcome)", "do return result.outcome end" },
   }, function()
     local c <close> = start(function(code)
       function code.copy(state)
@@ -98,7 +98,7 @@ describe("exactly_once", function()
   end)
 
   rule("4: resends a call until its outcome is known", {
-    ["errors as outcomes"] = { "outbox", "if err then return explain(message, err) end",
+    ["errors as outcomes"] = { "delivery.outbox", "if err then return explain(message, err) end",
       "if err then return outbox.answered { error = err } end" },
   }, function()
     local c <close> = start(transfers)
@@ -111,7 +111,7 @@ describe("exactly_once", function()
   end)
 
   rule("4: refuses a timeout", {
-    ["timeouts"] = { "intercept", 'kind == "call" and value ~= math.huge', "false" },
+    ["timeouts"] = { "effects.intercept", 'kind == "call" and value ~= math.huge', "false" },
   }, function()
     local c <close> = start(function(code)
       function code.hurry(_, options) return phub.call("h", "b", { "add", 1 }, options) end
@@ -123,7 +123,7 @@ describe("exactly_once", function()
 
   rule("5: saves the outcome with the target's state", {
     ["no receipts"] = { "callback", "message.sender and is_read(self, run, result)", "message.sender" },
-    ["receipts in memory"] = { "inbox", "  self:put(instances.RECEIPT .. from.call, receipt)", "" },
+    ["receipts in memory"] = { "delivery.inbox", "  self:put(instances.RECEIPT .. from.call, receipt)", "" },
   }, function()
     local c <close> = start(function(code)
       function code.send() once.cast("b", "add", 1, 1000) end
@@ -153,8 +153,8 @@ describe("exactly_once", function()
   end)
 
   rule("6: calls only exactly_once children", {
-    ["calls by pid"] = { "intercept", "(call, ...)\n  if current() then", "(call, ...)\n  if false then" },
-    ["calls to any child"] = { "intercept", "  local self, run = current()\n  if self then return nested_call",
+    ["calls by pid"] = { "effects.intercept", "(call, ...)\n  if current() then", "(call, ...)\n  if false then" },
+    ["calls to any child"] = { "effects.intercept", "  local self, run = current()\n  if self then return nested_call",
       "  local self, run = current()\n  if self and is_exactly_once(hub_id, target) then return nested_call" },
   }, function()
     local c <close> = start(function(code)
@@ -171,10 +171,10 @@ describe("exactly_once", function()
   end)
 
   for change, breakage in pairs {
-    target = { "entries", " or recorded.child ~= new.child then", " then" },
-    message = { "entries", "return recorded.body == new.body or", "return true or" },
-    omission = { "journal", "if self.journal and skip_unsent_casts(self.journal.entries, run) then", "if false then" },
-    caught = { "journal", 'if run.phase == "diverged" then error(run.divergence, 0) end',
+    target = { "replay.entries", " or recorded.child ~= new.child then", " then" },
+    message = { "replay.entries", "return recorded.body == new.body or", "return true or" },
+    omission = { "replay.journal", "if self.journal and skip_unsent_casts(self.journal.entries, run) then", "if false then" },
+    caught = { "replay.journal", 'if run.phase == "diverged" then error(run.divergence, 0) end',
       'if run.phase == "diverged" then run.phase, run.consumed = "executing", #recorded(self) end' },
   } do
     rule("7: suspends a replay that differs from the journal: " .. change, { ["no comparison"] = breakage }, function()
@@ -221,8 +221,8 @@ describe("exactly_once", function()
 
   rule("8: journals the result of a step, and keeps its key", {
     ["no result"] =
-      { "actions", "    entry.outcome = outcome\n    journal.update(self, run, number)", "" },
-    ["no key"] = { "actions", 'if not self:checkpoint() then error("the instance has ended", 0) end', "" },
+      { "effects.actions", "    entry.outcome = outcome\n    journal.update(self, run, number)", "" },
+    ["no key"] = { "effects.actions", 'if not self:checkpoint() then error("the instance has ended", 0) end', "" },
   }, function()
     local c <close> = start(function(code)
       function code.draw(state)
@@ -302,9 +302,9 @@ describe("exactly_once", function()
   end)
 
   rule("10: saves casts with the state, and delivers them in order", {
-    ["an outbox in memory"] = { "outbox", "self:put(push_cast(self, message, self.outbox.last + 1).record, message)",
+    ["an outbox in memory"] = { "delivery.outbox", "self:put(push_cast(self, message, self.outbox.last + 1).record, message)",
       "push_cast(self, message, self.outbox.last + 1)" },
-    ["no order"] = { "outbox", "  table.sort(numbers)\n", "" },
+    ["no order"] = { "delivery.outbox", "  table.sort(numbers)\n", "" },
   }, function()
     local c <close> = start(function(code)
       function code.block() once.gate "commit" end
@@ -319,10 +319,10 @@ describe("exactly_once", function()
   end)
 
   rule("10: lets a call wait for earlier casts to its target, and no other cast leave before the commit", {
-    ["casts after the call"] = { "actions", "if run.casts[1] then", "if false then" },
+    ["casts after the call"] = { "effects.actions", "if run.casts[1] then", "if false then" },
     ["casts to others before it"] =
-      { "actions", "if entry and entry.hub == call.hub and entry.child == call.child then", "if true then" },
-    ["casts again in a replay"] = { "actions", "if not entry.sent then", "if true then" },
+      { "effects.actions", "if entry and entry.hub == call.hub and entry.child == call.child then", "if true then" },
+    ["casts again in a replay"] = { "effects.actions", "if not entry.sent then", "if true then" },
   }, function()
     local c <close> = start(function(code)
       function code.send()
@@ -358,7 +358,7 @@ describe("exactly_once", function()
   end)
 
   rule("11: holds other sends until the commit", {
-    ["sends at once"] = { "intercept", "if not run or arguments[at] == nil", "if true or arguments[at] == nil" },
+    ["sends at once"] = { "effects.intercept", "if not run or arguments[at] == nil", "if true or arguments[at] == nil" },
   }, function()
     local c <close> = start(function(code)
       function code.announce()
@@ -384,7 +384,7 @@ describe("exactly_once", function()
 
   for name, cycle in pairs { ["a call back"] = { "a" }, two = { "a", "b" }, three = { "a", "b", "c" } } do
     rule("12: refuses one call of a deadlock: " .. name, {
-      ["no detection"] = { "actions", "deadlock.check(self, item)", "" },
+      ["no detection"] = { "effects.actions", "deadlock.check(self, item)", "" },
     }, function()
       local c <close> = start(function(code)
         function code.ask(state, next_id, ...)
@@ -408,7 +408,7 @@ describe("exactly_once", function()
 
   rule("13: lets a later callback answer a call, also after a crash", {
     ["no record of the reply"] =
-      { "inbox", "  receipt.outcome = outcome\n  inbox.keep(self, from, receipt)", "  do return end" },
+      { "delivery.inbox", "  receipt.outcome = outcome\n  inbox.keep(self, from, receipt)", "  do return end" },
   }, function()
     local c <close> = start(function(code)
       function code.ask(state) state.n = once.call("a", "later") end
@@ -427,7 +427,7 @@ describe("exactly_once", function()
   end)
 
   rule("13: refuses a reply from a spawned process", {
-    ["such replies"] = { "intercept", "elseif from.exactly_once then", "elseif false then" },
+    ["such replies"] = { "effects.intercept", "elseif from.exactly_once then", "elseif false then" },
   }, function()
     local c <close> = start(function(code)
       function code.ask() once.call("a", "later") end
@@ -442,7 +442,7 @@ describe("exactly_once", function()
   end)
 
   rule("14: wants a key from processes that a callback spawns, and from steps", {
-    ["no key"] = { "intercept", "if not may_be_repeated() then return end", "do return end" },
+    ["no key"] = { "effects.intercept", "if not may_be_repeated() then return end", "do return end" },
   }, function()
     local c <close> = start(function(code)
       local function try(key)
@@ -517,10 +517,10 @@ describe("exactly_once", function()
   end)
 
   rule("16: keeps a receipt until its sender has saved the outcome, however long that takes", {
-    ["a release before the save"] = { "instance", "if result.holder then self.releases[#self.releases + 1] = {",
+    ["a release before the save"] = { "base.instance", "if result.holder then self.releases[#self.releases + 1] = {",
       "if result.holder then core.server_cast(result.holder, values.envelope { op = 'release', id = id }) _ = {" },
-    ["an answer before the save"] = { "reminders", " or not self:checkpoint()", "" },
-    ["expiry by age"] = { "reminders", "if is_unneeded(receipt.sender, id) then", "if true then" },
+    ["an answer before the save"] = { "delivery.reminders", " or not self:checkpoint()", "" },
+    ["expiry by age"] = { "delivery.reminders", "if is_unneeded(receipt.sender, id) then", "if true then" },
   }, function()
     for _, ms in ipairs { 500, 600000 } do
       local c <close> = start(transfers)
@@ -532,7 +532,7 @@ describe("exactly_once", function()
   end)
 
   rule("16: keeps a receipt whose outcome reaches the sender during another courier's checkpoint", {
-    ["a shared list"] = { "instance", "local releases = EMPTY", "local releases = self.releases" },
+    ["a shared list"] = { "base.instance", "local releases = EMPTY", "local releases = self.releases" },
   }, function()
     local c <close> = start(function(code)
       function code.block() once.gate "commit" end
@@ -558,7 +558,7 @@ describe("exactly_once", function()
   end)
 
   rule("16: drops a receipt when its sender says so", {
-    ["no release"] = { "instance", "if result.holder then", "if false then" },
+    ["no release"] = { "base.instance", "if result.holder then", "if false then" },
   }, function()
     local c <close> = start(transfers)
     c:set("commit", true, 2)
@@ -569,7 +569,7 @@ describe("exactly_once", function()
 
   for _, fate in ipairs { "lives", "has ended" } do
     rule("16: asks about a receipt whose release was lost, if its sender " .. fate, {
-      ["no question"] = { "reminders", "then remind(self, id, receipt, schedule) end", "then end" },
+      ["no question"] = { "delivery.reminders", "then remind(self, id, receipt, schedule) end", "then end" },
     }, function()
       local c <close> = start(transfers)
       c:set("commit", true, 2)
@@ -585,7 +585,7 @@ describe("exactly_once", function()
 
   for _, target in ipairs { "the same instance", "a later instance", "a later child" } do
     rule("17: ignores a late duplicate that reaches " .. target, {
-      ["no ticket"] = { "inbox", "if not issued or issued.value ~= ticket then return false end", "" },
+      ["no ticket"] = { "delivery.inbox", "if not issued or issued.value ~= ticket then return false end", "" },
     }, function()
       local c <close> = start(function(code)
         function code.take(state) -- refused at first, which leaves no receipt
@@ -619,8 +619,8 @@ describe("exactly_once", function()
   end
 
   rule("18: resends a call with a key, which takes effect once", {
-    ["no resend"] = { "caller", "if not RESENT[err.code] then return nil, doubt or err end", "do return nil, err end" },
-    ["no record"] = { "inbox", "keys.put(self, from.key, receipt)", "" },
+    ["no resend"] = { "delivery.caller", "if not RESENT[err.code] then return nil, doubt or err end", "do return nil, err end" },
+    ["no record"] = { "delivery.inbox", "keys.put(self, from.key, receipt)", "" },
   }, function()
     local c <close> = start(nil, { a = 2 })
     c:slow(100, 100)
@@ -642,10 +642,10 @@ describe("exactly_once", function()
   end)
 
   rule("18: keeps a key for 24 hours, also if the wall clock jumps", {
-    ["a shorter life"] = { "keys", "24 * HOUR", "22 * HOUR" },
-    ["the wall clock"] = { "keys", "sweep_slice(self, time_of(clock))",
+    ["a shorter life"] = { "delivery.keys", "24 * HOUR", "22 * HOUR" },
+    ["the wall clock"] = { "delivery.keys", "sweep_slice(self, time_of(clock))",
       "(function() clock.now = clock.now + clock.period return sweep_slice(self, time_of(clock)) end)()" },
-    ["no expiry"] = { "keys", "self:put(instances.KEY .. key, nil)", "" },
+    ["no expiry"] = { "delivery.keys", "self:put(instances.KEY .. key, nil)", "" },
   }, function()
     local HOUR = 3600000
     local c <close> = start(function(code) -- as after a restart on a node whose clock is ahead
