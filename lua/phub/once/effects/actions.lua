@@ -2,6 +2,7 @@
 local changes = require "phub.once.replay.changes"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
+local dry = require "phub.once.base.dry"
 local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
 local rehearsal = require "phub.once.replay.rehearsal"
@@ -120,6 +121,7 @@ function actions.call(self, run, message, refusal)
   local entry, number = entry_for(self, run, message, refusal)
   run.waits = run.waits + 1
   if entry.outcome then return entry.outcome end
+  if dry.examiner then dry.stop(self, "action") end
   journal.write(self, run)
   local result = await(self, run, self:or_crash(send, self, run, entry, message))
   if result.tag == "plain" then
@@ -174,6 +176,7 @@ local function run_own_step(self, run, fn, key)
 end
 
 local function take_step(self, run, number, fn, is_reading)
+  if dry.examiner then dry.stop(self, "action") end
   local entry = run.entries[number]
   journal.begin(self, run)
   run:enter "preparing"

@@ -4,6 +4,7 @@
 local actions = require "phub.once.effects.actions"
 local caller = require "phub.once.delivery.caller"
 local core = require "phub.core"
+local dry = require "phub.once.base.dry"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
@@ -215,6 +216,7 @@ function intercept.effect(act, ...)
   local self, run = current()
   if self and run then
     run:check_outside_on_line "a spawn or a signal"
+    if dry.examiner then dry.stop(self, "spawn") end
     if run.rehearses then rehearsal.stop(run, { text = "it spawns or signals a process" }) end
     run.has_acted, run.has_spawned = true, true
     if coroutine.isyieldable() then actions.commit_journal(self, run) end

@@ -4,6 +4,7 @@
 -- can end a later child of the same id.
 local actions = require "phub.once.effects.actions"
 local core = require "phub.core"
+local dry = require "phub.once.base.dry"
 local entries = require "phub.once.replay.entries"
 local future = require "phub.future"
 local journal = require "phub.once.replay.journal"
@@ -172,6 +173,7 @@ function requests.make(self, run, request)
   elseif run.rehearses then
     complete(nil, core.error("timeout", "the first run has not waited for this result"))
   else
+    if dry.examiner then dry.stop(self, "action") end
     journal.write(self, run)
     local pending, err = send(self, run, number, request, entry ~= new)
     if err and entry.outcome then error(err, 0) end -- the first attempt has gone on, so this one cannot take the error

@@ -7,6 +7,7 @@
 -- first attempt and in a replay.
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
+local dry = require "phub.once.base.dry"
 local interruptions = require "phub.internal.interruption"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
@@ -42,6 +43,7 @@ end
 -- ---- Sleeps
 
 local function sleep_live(self, run, ms)
+  if dry.examiner and ms > 0 then dry.stop(self, "sleep", ms) end
   local deadline, interruption = core.now() + ms, run.interruption
   run.unsaved_sleep = (run.unsaved_sleep or 0) + ms
   local commits = run.unsaved_sleep >= COMMIT_MS and run.message.body ~= nil
