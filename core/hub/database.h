@@ -142,10 +142,6 @@ typedef struct ph_database {
   void (*send)(struct ph_database *db, ph_key request);
   /* The hub ends, also during a request. Not called if ph_hub_new fails. */
   void (*close)(struct ph_database *db);
-  /* Nodes of 0.3.0 can use the database, so it must get nothing that they would misread. A reply
-   * may end that, for good. */
-  bool admits_0_3;
-  bool has_old_functions; /* those of 0.3.0, which lack PH_DB_KEEP */
 } ph_database;
 
 struct ph_hub;

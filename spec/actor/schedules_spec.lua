@@ -207,18 +207,6 @@ describe("actor.every", function()
     end
     assert.error_matches(function() actor.every(1000, "run") end, "only inside a method")
   end)
-
-  it("sets no cron schedule while a node of the previous release could drop it", function()
-    local cluster <close> = start(MARCH_29)
-    cluster[1]:run(function()
-      require "phub.internal.release".require = function() return _G.is_upgraded end
-      actor "job"("j", { cast = true }):set(MINUTELY)
-    end)
-    cluster:sleep(1.5 * MINUTE)
-    cluster[1]:run(function() _G.is_upgraded = true end)
-    cluster:sleep(MINUTE)
-    assert.same({ 2 }, runs(cluster, MARCH_29, MINUTE))
-  end)
 end)
 
 describe("actor.on_start", function()

@@ -140,17 +140,6 @@ describe("a stream in a method", function()
     assert.same({ { "a", "b", "first", "paid", "second" }, 2 }, { s:state().log, #keys })
   end)
 
-  it("waits while a node of the previous release could replay it", function()
-    local s <close>, keys = start({ talk = function(self) stream(function(line) self.line = line end) end },
-      { lines = { "a" } })
-    s.node:run(function() require "phub.internal.release".require = function() return _G.is_upgraded end end)
-    s:begin "talk"
-    assert.equal(0, #keys)
-    s.node:run(function() _G.is_upgraded = true end)
-    s.cluster:sleep(1000)
-    assert.equal("a", s:state().line)
-  end)
-
   it("of 20 seconds is sent once during a rolling restart", function()
     local requests = 0
     local cluster <close> = testing.cluster { actors = "spec/support/talker.lua", http = function()

@@ -201,19 +201,6 @@ describe("a task", function()
     assert.same({ { 1 } }, s:call "peek")
   end)
 
-  it("waits with its method while a node of the previous release could read its records", function()
-    local s <close> = start { work = function() write "ran" end }
-    s.node:run(function()
-      require "phub.internal.release".require = function() return _G.is_upgraded end
-      actor "boss"("b", { cast = true }):start "work"
-    end)
-    s.cluster:sleep(10000)
-    assert.same({ {}, {} }, { s:hidden(), s:diary() })
-    s.node:run(function() _G.is_upgraded = true end)
-    s:assert_quiet()
-    assert.same({ "ran" }, s:diary())
-  end)
-
   it("survives with its owner's rows, whose export does not show it", function()
     local s <close> = start { work = function(boss) process.sleep(HOUR) boss:note "done" end,
       methods = { put = function() actor.rows "items":put(1, "one") end } }

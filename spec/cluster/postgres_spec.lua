@@ -345,15 +345,18 @@ describe("PostgreSQL as a storage", function()
     assert.same({ tag = "sample" }, metadata)
   end
 
+  local function refusal_of(url)
+    local _, message = c:add():eval_within(60000, START, { storage = url })
+    c:leave()
+    return message
+  end
+
   it("of format 1 opens, whole, and is converted once no dump is running", function()
     local url, name = new_database()
     server:sql(folders.read(SAMPLE:format(1)) .. "create publication everything for all tables", name)
     do
       local _ <close> = server:hold("select count(*) from phub.record", name)
-      assert.equal(1, boot(url):eval [[
-        assert(hub:call({ id = "new", start = { "spec.support.counter", "start" } }, "add"))
-        return #hub:stop_child("new", { awaitable = true }):await().stopped ]])
-      c:leave()
+      assert.matches("while no dump is running", refusal_of(url))
       assert.equal("1", server:sql("select * from phub.format", name))
     end
     check_sample(url, 5, 4)
@@ -378,9 +381,7 @@ describe("PostgreSQL as a storage", function()
     c[1]:eval_within(60000, [[ for i = 1, 40 do assert(hub:call("wallet", 1, { key = "deposit " .. i }) == i) end ]])
   end)
 
-  local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_4) ]]
-
-  it("of format 2 takes format 3 once no hub has a session of 0.3.0, and then opens none for it", function()
+  it("of format 2 takes format 3 once no node of 0.3.0 runs, and then opens no session for one", function()
     local url, name = new_database()
     local function open_as_0_3(id)
       return pcall(server.sql, server, ([[
@@ -388,38 +389,23 @@ describe("PostgreSQL as a storage", function()
       ]]):format(id), name)
     end
     server:sql(folders.read(SAMPLE:format(2)), name)
+    do
+      local _ <close> = server:repeat_until_closed("update phub.batch set number = number + 1", name)
+      assert.matches("nodes of release 0.3.0 use it", refusal_of(url))
+      assert.matches("nodes of release 0.3.0 use it", command(1, "import", folders.copy "spec/support/storage-3", url))
+      assert.equal("2", server:sql("select * from phub.format", name))
+    end
+    assert.is_true((open_as_0_3(1)))
+
     local node = boot(url)
     node:eval(ADD, "c")
-    assert.is_true((open_as_0_3(1)))
-    eventually(function() return server:sql("select hub from phub.old_sessions", name) == "actors\nactors" end)
-    assert.equal("2", server:sql("select phub.convert()", name))
-    assert.is_false(node:eval(REQUIRE))
-    assert.matches("needs format 3", command(1, "import", folders.copy "spec/support/storage-3-rows", url))
-
-    server:sql("select phub.close(hub, id, -1) from phub.session where outcome = ''", name)
-    eventually(function() return node:eval(REQUIRE) end)
     assert.equal("3", server:sql("select * from phub.format", name))
     assert.matches("has format 3, which this release of phub cannot read", (select(2, open_as_0_3(2))))
     assert.equal("1", server:sql("select count(*) from phub.session", name))
     assert.equal(2, node:eval(ADD, "c"))
   end)
 
-  it("of format 2 imports a hub only if none of its folders refuses 0.3.0", function()
-    local url, name = new_database()
-    local disks = { folders.new(), folders.new() }
-    server:sql(folders.read(SAMPLE:format(2)) .. "update phub.hub set name = 'other' where name = 'h'", name)
-    for _, disk in ipairs(disks) do boot(disk) end
-    tally.hubs(c)
-    c[2]:eval(ADD, "c")
-    c[1]:stop()
-    eventually(function() return c[2]:eval(REQUIRE) end)
-    c[2]:stop()
-    assert.matches("needs format 3", command(1, "import", disks[1], disks[2], url))
-    assert.matches("is imported", command(0, "import", folders.copy "spec/support/storage-2", url))
-    assert.equal("2", server:sql("select * from phub.format", name))
-  end)
-
-  it("of format 2 serves a user who does not own it, and keeps its format until its owner has started", function()
+  it("of format 2 serves a user who does not own it, once its owner has started", function()
     local url, name = new_database()
     local call = [[ return hub:call("once", { "add", (...) }, { key = select(2, ...), timeout = 60000 }) ]]
     local as_tenant = url:gsub("phub@", "tenant@")
@@ -427,15 +413,11 @@ describe("PostgreSQL as a storage", function()
       delete from phub.session where hub = (select id from phub.hub where name = 'actors');
       grant usage on schema phub to tenant;
       grant select, insert, update, delete on all tables in schema phub to tenant ]], name)
-    local node = boot(as_tenant)
-    node.process:expect_error "does not own the functions"
-    assert.same({ 8, 8 }, { node:eval(call, 1, "first"), (node:eval(call, 0, "unchanged")) })
-    assert.is_false(node:eval(REQUIRE))
-    c:leave()
+    assert.matches("does not own the functions", refusal_of(as_tenant))
     assert.equal("2", server:sql("select * from phub.format", name))
     boot(url)
-    node = boot(as_tenant)
-    eventually(function() return node:eval(REQUIRE) end)
+    local node = boot(as_tenant)
+    assert.same({ 8, 8 }, { node:eval(call, 1, "first"), (node:eval(call, 0, "unchanged")) })
     assert.same({ 9, 8 }, { node:eval(call, 1, "second"), (node:eval(call, 0, "unchanged")) })
   end)
 

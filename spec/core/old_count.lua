@@ -1,4 +1,4 @@
--- Type.count and `phub find --count` beside a member of the previous release, which cannot count. `make mixed` runs this.
+-- Type.count and `phub find --count` beside a member of the previous release. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/old_count.lua OTHER_TREE
 local cluster = require "spec.support.cluster"

@@ -35,7 +35,7 @@ local START = [[
     local url = "https://bank.test/" .. amount
     assert(http.request { url = url, body = "" }.body == url)
     local order = { "e", "d", "c", "b", "a", "ff", "g", "h" }
-    table.sort(order, function(a, b) return #a < #b end) -- which each release does in its own way
+    table.sort(order, function(a, b) return #a < #b end)
     Account(to):books(order)
     self.sum = (self.sum or 0) + amount
     assert(Account(to, { cast = true }):notify())
@@ -82,8 +82,6 @@ local CHECK = [[
 local FIRST_TIMERS = [[
   for i in ipairs(counts) do assert(Account("a" .. i):cancel_first_timer() == true, "a timer is lost") end ]]
 
-local PLAN_BACKUP = [[ return select(2, require "phub.peer.ask".answer { "backup", "plan" }).code ]]
-
 local function upgrade(c, storage_of)
   local nodes, addresses = {}, {}
   for i, port in ipairs(free_ports(CLIENT)) do addresses[i] = "127.0.0.1:" .. port end
@@ -129,8 +127,6 @@ local function upgrade(c, storage_of)
   nodes[CLIENT]:eval(LOAD, CALLERS, {})
   await_progress()
   restart(1, "kill")
-  local refusal = nodes[1]:eval_within(WAIT_MS, PLAN_BACKUP)
-  assert(refusal == "old_members", "a backup is not refused")
   restart(1, "kill", OLD)
   restart(1, "stop")
   restart(2, "kill")

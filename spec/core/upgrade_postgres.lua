@@ -68,8 +68,6 @@ local function boot(env, config)
   return node
 end
 
-local function format() return server:sql "select version from phub.format" end
-
 local function upgrade()
   local client = boot(OLD, { runs_children = false })
   local old, neighbour = { boot(OLD), boot(OLD), boot(OLD) }, boot(OLD, { hub_id = "other" })
@@ -97,11 +95,7 @@ local function upgrade()
   client = boot(nil, { runs_children = false })
   client:eval(LOAD, CALLERS, counts)
   await_progress()
-  assert(format() == "2" and neighbour:eval [[ return phub.call("other", spec "a", "count") ]] == 1)
-  neighbour:eval "assert(phub.stop 'other')"
-  eventually(function() return format() == "3" end, WAIT_MS)
-  assert(neighbour:eval(START, { hub_id = "other", storage = server.url }) == "storage_version")
-  await_progress()
+  assert(neighbour:eval [[ return phub.call("other", spec "a", "count") ]] == 1)
   client:eval "stops = true"
   eventually(function() return client:eval(CHECK) end, WAIT_MS)
   c:leave()

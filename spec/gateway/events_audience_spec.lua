@@ -76,7 +76,8 @@ describe("a client that stops reading while it is excluded", function()
         end
         local lease = require "phub.gateway.limits.budgets".new(nil, 128):lease "ann"
         local caller = { user = { sub = "ann" }, lease = lease }
-        local watcher <close> = require "phub.gateway.live.watcher".new(caller, sink, function(object) return object end)
+        local watcher <close> = require "phub.gateway.live.watcher".new(caller,
+          sink, function(object) return object end)
         watcher:watch(require "phub.actor.base.registry".get "room", "a", true)
         for _, each in ipairs { { "set", "ann", false }, call, { "set", "ann", true, "back" } } do
           sleep(500)

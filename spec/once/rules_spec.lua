@@ -173,7 +173,8 @@ describe("exactly_once", function()
   for change, breakage in pairs {
     target = { "replay.entries", " or recorded.child ~= new.child then", " then" },
     message = { "replay.entries", "return recorded.body == new.body or", "return true or" },
-    omission = { "replay.journal", "if self.journal and skip_unsent_casts(self.journal.entries, run) then", "if false then" },
+    omission = { "replay.journal",
+      "if self.journal and skip_unsent_casts(self.journal.entries, run) then", "if false then" },
     caught = { "replay.journal", 'if run.phase == "diverged" then error(run.divergence, 0) end',
       'if run.phase == "diverged" then run.phase, run.consumed = "executing", #recorded(self) end' },
   } do
@@ -302,7 +303,8 @@ describe("exactly_once", function()
   end)
 
   rule("10: saves casts with the state, and delivers them in order", {
-    ["an outbox in memory"] = { "delivery.outbox", "self:put(push_cast(self, message, self.outbox.last + 1).record, message)",
+    ["an outbox in memory"] = { "delivery.outbox",
+      "self:put(push_cast(self, message, self.outbox.last + 1).record, message)",
       "push_cast(self, message, self.outbox.last + 1)" },
     ["no order"] = { "delivery.outbox", "  table.sort(numbers)\n", "" },
   }, function()
@@ -358,7 +360,8 @@ describe("exactly_once", function()
   end)
 
   rule("11: holds other sends until the commit", {
-    ["sends at once"] = { "effects.intercept", "if not run or arguments[at] == nil", "if true or arguments[at] == nil" },
+    ["sends at once"] = { "effects.intercept",
+      "if not run or arguments[at] == nil", "if true or arguments[at] == nil" },
   }, function()
     local c <close> = start(function(code)
       function code.announce()
@@ -619,7 +622,8 @@ describe("exactly_once", function()
   end
 
   rule("18: resends a call with a key, which takes effect once", {
-    ["no resend"] = { "delivery.caller", "if not RESENT[err.code] then return nil, doubt or err end", "do return nil, err end" },
+    ["no resend"] = { "delivery.caller",
+      "if not RESENT[err.code] then return nil, doubt or err end", "do return nil, err end" },
     ["no record"] = { "delivery.inbox", "keys.put(self, from.key, receipt)", "" },
   }, function()
     local c <close> = start(nil, { a = 2 })

@@ -131,6 +131,15 @@ function Postgres:hold(text, database)
   end })
 end
 
+--- Commits the statement five times a second, until the result is closed.
+function Postgres:repeat_until_closed(text, database)
+  local args = { "-XAt", "-d", self.database .. " dbname=" .. database }
+  local psql = os_process.start(self.bin .. "psql", ordinary(args, self.within))
+  psql:write(text .. " \\watch 0.2\n")
+  psql:expect("%S", 60000)
+  return setmetatable({}, { __close = function() psql:kill() end })
+end
+
 --- Moves the data to a new cluster with pg_upgrade, and starts that on the same port.
 function Postgres:upgrade()
   self:halt()

@@ -8,20 +8,9 @@
 enum { SERIAL = 8, CLUSTER_FIELDS = 9 + PH_VOTE_FIELDS };
 enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16 };
 
-/* True if this node has met the whole cluster, and so knows the release of every member. */
-static bool sees_all_members(const ph_hub *h) {
-  if (!h->durable.roster.number || !h->view.agreed) return false;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (!p->member && !p->dead && !p->forgotten) return false;
-  return true;
-}
-
-/* The format alone shuts out no other node, so a node that has started apart from its cluster may
- * take format 3 too early without harm. Data that 0.3.0 would misread needs format 3 at once. */
+/* States of format 1 stay as they are until the cluster is founded: see format_1.h. */
 unsigned ph__storage_format(const ph_hub *h) {
-  if (!h->durable.cluster.id) return 1;
-  if (h->cfg.store->format == 3 || h->members.required_release >= PH_RELEASE_0_4) return 3;
-  return sees_all_members(h) && !ph_hub_has_members_before(h, PH_RELEASE_0_4) ? 3 : 2;
+  return h->durable.cluster.id ? 3 : 1;
 }
 
 /* ---- Names */

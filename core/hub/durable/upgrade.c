@@ -18,7 +18,6 @@ static bool misses_peer_before(const ph_hub *h, uint64_t release) {
 
 bool ph_hub_require_release(ph_hub *h, uint64_t release) {
   PH_ASSERT(release <= PH_RELEASE);
-  if (release >= PH_RELEASE_0_4 && h->cfg.database && h->cfg.database->admits_0_3) return false;
   if (ph_hub_refuses_before(h, release)) return true;
   if (!knows_cluster(h) || ph_hub_has_members_before(h, release)) return false;
   if (misses_peer_before(h, release)) return false;

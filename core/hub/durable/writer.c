@@ -248,7 +248,7 @@ static void send_to_second(ph_hub *h, ph_writer *w, ph_peer *second) {
 
 static bool can_renew(ph_hub *h, const ph_writer *w, const ph_peer *second) {
   if (!w->renews || w->own->version != 1) return false;
-  if (!second->member || ph__runs_before(second->member, PH_RELEASE_0_4)) return false;
+  if (!second->member) return false;
   return !ph__copy_load_state(h, w->own) && ph__fits_one_message(h, w->own->state->len);
 }
 

@@ -2,7 +2,7 @@
 #include "hub/release.h"
 #include "hub/internal.h"
 
-static uint64_t oldest_admitted(const ph_hub *h) {
+uint64_t ph_hub_oldest_admitted(const ph_hub *h) {
   uint64_t required = h->members.required_release;
   return required > PH_RELEASE_OLDEST ? required : PH_RELEASE_OLDEST;
 }
@@ -14,11 +14,11 @@ bool ph_hub_has_members_before(const ph_hub *h, uint64_t release) {
 }
 
 bool ph_hub_refuses_before(const ph_hub *h, uint64_t release) {
-  return release <= oldest_admitted(h);
+  return release <= ph_hub_oldest_admitted(h);
 }
 
 void ph__refuse_before(ph_hub *h, uint64_t release) {
-  if (release <= oldest_admitted(h) || release > h->node->release) return;
+  if (release <= ph_hub_oldest_admitted(h) || release > h->node->release) return;
   h->members.required_release = release;
   h->members.announces_release = true;
   ph__unstored(h, PH_RECORD_CLUSTER, "", 0);
@@ -26,7 +26,7 @@ void ph__refuse_before(ph_hub *h, uint64_t release) {
 }
 
 bool ph__admits_release(ph_hub *h, const ph_member *m) {
-  if (!ph__runs_before(m, oldest_admitted(h))) return true;
+  if (!ph__runs_before(m, ph_hub_oldest_admitted(h))) return true;
   if (m->kept_out) return false;
   if (ph__runs_before(m, PH_RELEASE_OLDEST))
     ph_logf(h->env, PH_LOG_ERROR,

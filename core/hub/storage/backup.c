@@ -248,7 +248,6 @@ int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces)
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) {
   ph_store *store = h->cfg.store;
   ph__cluster_enter(h, identity | 1, ph_wall(h->env));
-  ph__refuse_before(h, PH_RELEASE_0_4);
   store->format = ph__storage_format(h);
   ph_buf *all = &h->storage.changes;
   int err = ph__records_pack(h, NULL, all);

@@ -1,6 +1,7 @@
 /* Members come and go: greeting, other strategies, nodes that go down, links that are made anew. */
 #include "hub/internal.h"
 #include "hub/mail/succession.h"
+#include "hub/release.h"
 
 enum { AHEAD_MS = 1000, NEW_MS = 100 };
 
@@ -35,7 +36,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_uint(&b, ph__database_identity(h));
     ph_w_uint(&b, h->node->release);
     ph_w_bool(&b, h->cfg.waives_leases);
-    ph_w_uint(&b, h->members.required_release);
+    ph_w_uint(&b, ph_hub_oldest_admitted(h));
   }
   if (ph__send(h, m, &b)) ph__oom(h);
 }
@@ -276,7 +277,7 @@ static uint64_t read_additions(ph_member *m, ph_reader r) {
   uint64_t required;
   if (ph_r_skip(&r) || ph_r_skip(&r) || ph_r_uint(&r, &m->release)) m->release = 0;
   if (!m->release || ph_r_bool(&r, &m->waives_leases)) m->waives_leases = false;
-  return ph__runs_before(m, PH_RELEASE_0_4) || ph_r_uint(&r, &required) ? 0 : required;
+  return ph__runs_before(m, PH_RELEASE_OLDEST) || ph_r_uint(&r, &required) ? 0 : required;
 }
 
 int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {

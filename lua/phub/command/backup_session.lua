@@ -55,9 +55,6 @@ end
 ---@return phub.backup.remote?, phub.error?
 function backup_session.open(link, hub)
   local plan, err = link:ask { "backup", "plan", hub }
-  if err and err.code == "not_supported" then
-    return nil, core.error("old_members", link.node .. " runs release 0.3.0; upgrade all nodes first")
-  end
   if not plan then return nil, err end
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
   local ok, problem = remote:ask("all", plan.nodes, "open", remote.id, plan.hub, plan.piece_bytes)

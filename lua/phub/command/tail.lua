@@ -19,7 +19,7 @@ local function report_nodes(nodes, reported)
     if state == true then
       count = count + 1
     elseif state ~= reported[node] then
-      out.complain(node .. (state == "not_supported" and " has no actors, or runs release 0.3.0" or
+      out.complain(node .. (state == "not_supported" and " has no actors" or
         " has not answered") .. ": its methods are not shown")
     end
   end

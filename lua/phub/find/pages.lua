@@ -30,20 +30,10 @@ function pages.read(fetch, plan, most, each)
   return true
 end
 
---- The number of rows on all pages of the plan. A node of 0.3.0 cannot count, so beside one the names are listed. Pages
---- in the order of names judge each actor once, which keeps the promise of a count.
+--- The number of rows on all pages of the plan.
 ---@param fetch phub.find.fetch
 ---@param plan phub.find.plan
 ---@return integer?, phub.error?
-function pages.count(fetch, plan)
-  local total, err = fetch(query.counting(plan))
-  if not err then return total end
-  if err.code ~= "not_supported" then return nil, err end
-  local names = query.counting(plan)
-  total, names.is_count, names.select = 0, nil, {}
-  local is_complete, problem = pages.read(fetch, names, math.huge, function(rows) total = total + #rows end)
-  if not is_complete then return nil, problem end
-  return total
-end
+function pages.count(fetch, plan) return fetch(query.counting(plan)) end
 
 return pages

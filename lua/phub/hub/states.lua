@@ -6,7 +6,6 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
-local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 
 local states = {}
@@ -267,9 +266,6 @@ end
 ---@return boolean? changed  false: the child has that state already
 ---@return phub.error?
 function states.replace(hub_id, id, change, ms)
-  if change.rows and not release.require(hub_id, release.V0_4) then
-    return nil, core.error("old_members", "rows can be stored only when no node runs release 0.3.0")
-  end
   return ask_settled_holder(hub_id, id, { "set_state_here", hub_id, id, change }, ms)
 end
 

@@ -5,10 +5,6 @@ local release = {}
 
 ---@alias phub.release integer
 
---- The first release after commit 260dd726.
----@type phub.release
-release.V0_4 = 4
-
 --- The first release after commit 6c6417bf.
 ---@type phub.release
 release.V0_5 = 5

@@ -75,8 +75,7 @@ static void connect_first(lph_client *c) {
 static void execute(lph_client *c) {
   c->state = EXECUTES;
   pthread_mutex_unlock(&c->mutex);
-  c->err = lph_pg_convert(&c->pg);
-  if (!c->err) c->err = lph_pg_execute(&c->pg, c->request, &c->reply);
+  c->err = lph_pg_execute(&c->pg, c->request, &c->reply);
   pthread_mutex_lock(&c->mutex);
 }
 
@@ -140,8 +139,6 @@ static void close_client(ph_database *db) {
 static void update_database(lph_client *c) {
   c->place = c->pg.place;
   c->database.identity = (c->pg.identity ^ c->place) | 1;
-  c->database.admits_0_3 = c->pg.format < 3;
-  c->database.has_old_functions = c->pg.has_old_functions;
 }
 
 static void report(lph_client *c) {

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 #include "hub/backup.h"
-#include "hub/release.h"
 #include "storage/backup.h"
 #include "storage/client.h"
 #include "storage/files.h"
@@ -36,7 +35,6 @@ typedef struct import {
   char hub[PH_MAX_ID];
   size_t hub_len;
   bool has_begun;
-  bool needs_format_3; /* the hub may have records that 0.3.0 would misread */
 } import;
 
 static int fail(import *x, int err, const char *why) {
@@ -49,11 +47,6 @@ static int begin(import *x) {
   int err = lph_pg_connect(&x->pg);
   x->pg.is_patient = x->has_begun = true;
   if (!err) err = lph_pg_set_up(&x->pg);
-  if (!err && x->needs_format_3) err = lph_pg_convert(&x->pg);
-  if (!err && x->needs_format_3 && x->pg.format < 3)
-    return fail(x, PH_ESTORAGEUSED,
-                "the hub needs format 3 of the schema phub, which waits for the nodes of 0.3.0 in "
-                "the view phub.old_sessions");
   if (!err) err = lph_pg_command(&x->pg, "begin");
   if (!err) err = lph_pg_attach(&x->pg, (ph_key){x->hub, x->hub_len}, &is_new);
   if (err) return fail(x, err, x->pg.why);
@@ -163,7 +156,6 @@ static int export_sources(import *x) {
   ph_hub *h;
   int err = ph_hub_new(lph_node(x->ctx), &config, &h);
   if (err) return fail_to_read(x, err);
-  x->needs_format_3 = ph_hub_refuses_before(h, PH_RELEASE_0_4);
   x->sources->storage = NULL; /* the hub closes it */
   return export_hub(x, h);
 }
@@ -184,7 +176,6 @@ static int export_entries(import *x, ph_key entries) {
   ph_store empty = {0};
   ph_hub *h;
   int err = lph_backup_load(x->ctx, entries, 1, &empty, &h);
-  x->needs_format_3 = true;
   return err ? err : export_hub(x, h);
 }
 

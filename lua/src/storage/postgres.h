@@ -29,9 +29,7 @@ typedef struct lph_pg {
   unsigned timeouts;    /* in a row; each one doubles the patience */
   int abandoned;        /* the backend of a connection that was dropped during a statement, or 0 */
   bool is_unreplicated; /* the server has stopped waiting for its standby */
-  bool has_old_functions; /* this user may not replace those of 0.3.0 */
   int64_t format;
-  uint64_t convert_at; /* the next attempt to raise the format, ns */
   ph_buf columns[LPH_PG_COLUMNS];
 } lph_pg;
 
@@ -44,7 +42,6 @@ void lph_pg_deinit(lph_pg *pg);
  */
 int lph_pg_connect(lph_pg *pg) PH_MUST_CHECK; /* unless it is connected */
 int lph_pg_set_up(lph_pg *pg) PH_MUST_CHECK;  /* creates the schema. Also PH_ESTORAGENEWER */
-int lph_pg_convert(lph_pg *pg) PH_MUST_CHECK; /* tries now and then to raise the format */
 int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new) PH_MUST_CHECK; /* sets `identity` */
 /* Also PH_EREFUSED: see ph_hub_database_replied. Updates `place`. */
 int lph_pg_execute(lph_pg *pg, ph_key request, ph_buf *reply) PH_MUST_CHECK;

@@ -20,7 +20,7 @@ __asm__(".section .rodata\n"
         ".previous\n");
 __attribute__((visibility("hidden"))) extern const char lph_schema[], lph_functions[];
 
-enum { CONVERT_MS = 2000 };
+enum { CONVERT_ATTEMPTS = 10, SILENT_ATTEMPTS = 8 }; /* half a second apart */
 
 #define HAS_TABLE(name)                                                                            \
   "exists (select from pg_tables where schemaname = 'phub' and tablename = '" name "')"
@@ -41,7 +41,7 @@ static const char INSTALL_BEGIN[] =
     "if not exists (select from pg_namespace where nspname = 'phub') then "
     "create schema phub; end if;"
     "if not " HAS_TABLE("batch") " then\n";
-/* A user who does not own the functions of 0.3.0 goes on with them, in format 2. */
+/* lph_pg_set_up reports that a user may not replace the functions. */
 static const char INSTALL_FUNCTIONS[] = "end if; if not " HAS_CURRENT_FUNCTIONS " then begin\n";
 static const char INSTALL_END[] =
     "exception when insufficient_privilege then end; end if; end $install$; commit";
@@ -91,6 +91,32 @@ static int read_format(lph_pg *pg) {
   return lph_pg_fail(pg, pg->format > LPH_PG_FORMAT ? PH_ESTORAGENEWER : PH_EDAMAGED, message);
 }
 
+/* Sessions of 0.3.0 keep the schema at format 2. A running node writes a batch about once a second,
+ * so sessions that all stay silent are those of crashed nodes. Closing a session is always safe. */
+static int convert(lph_pg *pg) {
+  static const char progress[] = "select coalesce(sum(number + 1), 0)::bigint from phub.batch "
+                                 "where session in (select id from phub.old_sessions)";
+  static const char close_old[] = "select phub.close(hub, id, -1) from phub.session "
+                                  "where id in (select id from phub.old_sessions)";
+  int64_t first = 0, latest = 0;
+  int err = select_numbers(pg, progress, NULL, 1, &first);
+  for (int attempt = 1; !err && attempt <= CONVERT_ATTEMPTS; attempt++) {
+    if ((err = lph_pg_command(pg, "select phub.convert()"))) break;
+    if ((err = read_format(pg)) || pg->format == LPH_PG_FORMAT) return err;
+    if ((err = lph_pg_command(pg, "select pg_sleep(0.5)"))) break;
+    if ((err = select_numbers(pg, progress, NULL, 1, &latest))) break;
+    if (latest > first)
+      return lph_pg_fail(pg, PH_ESTORAGEUSED,
+                         "nodes of release 0.3.0 use it (see the view phub.old_sessions); stop "
+                         "them, or upgrade them to 0.4.0 first");
+    if (attempt >= SILENT_ATTEMPTS) err = lph_pg_command(pg, close_old);
+  }
+  if (err) return err;
+  return lph_pg_fail(pg, PH_ESTORAGE,
+                     "the schema phub cannot be converted to format 3; start one node as its "
+                     "owner, while no dump is running");
+}
+
 int lph_pg_set_up(lph_pg *pg) {
   enum { READS_COMMITTED, HAS_SCHEMA, IS_INSTALLED, FACTS };
   static const char survey[] = "select current_setting('default_transaction_isolation') like "
@@ -102,18 +128,15 @@ int lph_pg_set_up(lph_pg *pg) {
     return lph_pg_fail(pg, PH_ESTORAGE,
                        "default_transaction_isolation must be read committed for this user");
   if (facts[HAS_SCHEMA] && (err = read_format(pg))) return err;
-  if (facts[IS_INSTALLED] || (err = install(pg))) return err;
-  if ((err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;
-  pg->has_old_functions = !facts[IS_INSTALLED];
-  return read_format(pg);
-}
-
-/* A command is one message, so the server cannot be left waiting for its end with the locks. */
-int lph_pg_convert(lph_pg *pg) {
-  if (pg->format == LPH_PG_FORMAT || ph_now(&pg->env) < pg->convert_at) return 0;
-  int err = lph_pg_command(pg, "select phub.convert()");
-  pg->convert_at = ph_due(&pg->env, CONVERT_MS);
-  return err ? err : read_format(pg);
+  if (!facts[IS_INSTALLED]) {
+    if ((err = install(pg)) || (err = read_format(pg))) return err;
+    if ((err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;
+  }
+  if (!facts[IS_INSTALLED])
+    return lph_pg_fail(pg, PH_ESTORAGE,
+                       "this user does not own the functions in the schema phub, which are those "
+                       "of an earlier release; start one node as their owner");
+  return pg->format == LPH_PG_FORMAT ? 0 : convert(pg);
 }
 
 int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new) {

@@ -99,8 +99,7 @@ static bool is_save(int64_t kind) {
   return kind == PH_DB_SAVE || kind == PH_DB_KEEP;
 }
 
-static int64_t kind_of_save(const ph_hub *h, const claim *c) {
-  if (h->session->db->has_old_functions) return PH_DB_SAVE;
+static int64_t kind_of_save(const claim *c) {
   return c->state_changed > c->handle->committed ? PH_DB_SAVE : PH_DB_KEEP;
 }
 
@@ -127,7 +126,7 @@ static void advance(ph_hub *h, claim *c) {
   else if (c->respecced > c->spec_stored)
     submit(h, c, PH_DB_RESPEC);
   else if (c->changed > handle->committed)
-    submit(h, c, kind_of_save(h, c));
+    submit(h, c, kind_of_save(c));
   else if (!ph__handle_is_committed(handle))
     submit(h, c, PH_DB_CHECK);
 }
@@ -175,7 +174,7 @@ static void prepare_save(const ph_hub *h, claim *c, ph_db_op *op, ph_buf *record
   const checkpoint *k = c->checkpoints ? c->checkpoints : &latest;
   op->a = (ph_key){k->state->data, k->state->len};
   op->m = c->found.spec->exactly_once;
-  op->kind = kind_of_save(h, c);
+  op->kind = kind_of_save(c);
   c->sent = k->write;
   c->sent_changes = k->changes;
   c->sent_fields = ph__fields_write(h, op, c->found.spec, c->stored_fields, records);

@@ -482,12 +482,6 @@ int ph__session_begin(ph_hub *h) {
   s->write_limit = s->read_limit = PH_SESSION_QUERIES;
   s->delayed_at = PH_NEVER;
   s->has_freed_rows = true;
-  if (s->db->has_old_functions)
-    ph_logf(h->env, PH_LOG_WARN,
-            "hub %s: its database user does not own the functions in the schema phub, so the "
-            "schema keeps format 2, and rows and tasks wait. Start one node as their owner, and "
-            "restart the others",
-            h->id);
   ph__setbacks_begin(h);
   ph__watch_begin(h);
   return 0;

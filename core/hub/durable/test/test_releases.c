@@ -34,25 +34,6 @@ static unsigned format_of(sc *s, int node) {
   return s->w->n[node].disk.store.format;
 }
 
-static void a_storage_takes_format_3_when_all_members_are_seen_to_be_upgraded(void **state) {
-  (void)state;
-  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
-  restart_behind(s, "2", 1);
-  sc_found(s);
-  restart_behind(s, "0", 0); /* it is alone at first */
-  assert_int_equal(format_of(s, 0), 2);
-  sc_crash(s, "2");
-  hs_ms(s->w, SC_SILENCE_MS);
-  assert_int_equal(format_of(s, 0), 2);
-  assert_int_equal(format_of(s, 1), 2);
-  sc_restart(s, "2");
-  hs_ms(s->w, SC_SILENCE_MS);
-  for (int i = 0; i < 3; i++) assert_int_equal(format_of(s, i), 3);
-  restart_behind(s, "2", 1); /* the format alone does not shut it out */
-  sc_await_view(s, "012");
-  sc_free(s);
-}
-
 static void a_required_release_is_stored_in_format_3(void **state) {
   (void)state;
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
@@ -61,15 +42,15 @@ static void a_required_release_is_stored_in_format_3(void **state) {
   sc_crash(s, "2");
   sc_await_view(s, "01");
   hs_ms(s->w, SC_SILENCE_MS);
-  assert_false(ph_hub_require_release(hub(s, 0), PH_RELEASE_0_4)); /* node 2 may return as it is */
+  assert_false(ph_hub_require_release(hub(s, 0), PH_RELEASE)); /* node 2 may return as it is */
   sc_forget(s, 0, "2");
   hs_ms(s->w, SC_SILENCE_MS);
-  assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE_0_4));
+  assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE));
   hs_ms(s->w, SC_SILENCE_MS);
   assert_int_equal(format_of(s, 1), 3);
   sc_crash(s, "01");
   sc_restart(s, "1");
-  assert_int_equal(hub(s, 1)->members.required_release, PH_RELEASE_0_4);
+  assert_int_equal(hub(s, 1)->members.required_release, PH_RELEASE);
   sc_free(s);
 }
 
@@ -142,7 +123,6 @@ static void a_minority_cannot_require_a_release(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_gate_is_closed_only_by_members_before_its_release),
-      cmocka_unit_test(a_storage_takes_format_3_when_all_members_are_seen_to_be_upgraded),
       cmocka_unit_test(a_required_release_is_stored_in_format_3),
       cmocka_unit_test(an_observer_closes_a_gate),
       cmocka_unit_test(a_node_that_is_two_releases_behind_is_refused),

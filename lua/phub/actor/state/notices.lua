@@ -7,8 +7,6 @@
 --   2. The actor copies the numbers that it sees into the notice, together with its newest state.
 --   3. A notice with the current number was therefore made after the read had ended, and its state is at least as new.
 --   4. Notices of one process arrive in order. After one from another instance of the actor, the subscriber reads again.
---
--- Subscribers of 0.3.0 have no number, and take every notice for `true`.
 local core = require "phub.core"
 local records = require "phub.once.base.records"
 

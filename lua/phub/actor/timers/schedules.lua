@@ -1,19 +1,16 @@
 -- The repeating timers of actor.every.
 --
--- An interval is a timer with `every`, which 0.3.0 runs correctly too. A cron schedule is a timer that fires once, and is
--- set again before its method runs. Its note ends with "@DUE ZONE EXPRESSION", where DUE is in ms since 1970. A node of
--- 0.3.0 would drop the note, so such a timer is set only once those nodes are shut out.
+-- An interval is a timer with `every`. A cron schedule is a timer that fires once, and is set again before its method
+-- runs. Its note ends with "@DUE ZONE EXPRESSION", where DUE is in ms since 1970.
 local core = require "phub.core"
 local mistakes = require "phub.actor.base.mistakes"
-local registry = require "phub.actor.base.registry"
-local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
 
 local schedules = {}
 
 ---@alias phub.actor.when number|{ cron: string, zone?: string }
 
-local MAX_INTERVAL_MS, POLL_MS, ROUNDING_MS = 1e12, 100, 2
+local MAX_INTERVAL_MS, ROUNDING_MS = 1e12, 2
 local MOST_EARLY_MS = 3 * 3600 * 1000 -- a clock that is further behind has been corrected, and runs are repeated
 local EVERY = { every = true }
 
@@ -53,13 +50,6 @@ local function set_cron(name, letters, schedule, due, keeps_due)
   core.server_noted_timer(name, math.max(0, due - core.wall() + ROUNDING_MS), nil, note, keeps_due)
 end
 
-local function await_upgrade()
-  if release.require(registry.HUB, release.V0_4) then return end
-  core.log("info", ("hub %s: child %s waits with a cron schedule until no node runs release 0.3.0")
-    :format(registry.HUB, (select(2, core.once_child()))))
-  repeat core.sleep(POLL_MS) until release.require(registry.HUB, release.V0_4)
-end
-
 --- Sets the timer, which keeps its due time if it has this schedule already.
 ---@param name string
 ---@param letters? string
@@ -73,7 +63,6 @@ function schedules.set(name, letters, schedule)
   ---@cast schedule phub.cron.schedule
   local _, due, text = schedules.read_note(note)
   if text == schedule.text then return set_cron(name, letters, schedule, due, true) end
-  await_upgrade()
   set_cron(name, letters, schedule, require "phub.cron".next(schedule, core.wall()))
 end
 

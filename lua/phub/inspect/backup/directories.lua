@@ -1,6 +1,5 @@
 -- Backup and restore of a hub with directories. The node that the command asks coordinates the members.
 local core = require "phub.core"
-local release = require "phub.internal.release"
 local sessions = require "phub.inspect.backup.sessions"
 
 local directories = {}
@@ -64,7 +63,7 @@ function steps.found(session)
   while core.now() < deadline do
     local status, err = core.backup_status(session.hub)
     if not status then return nil, err end
-    if status.is_founded and release.require(session.hub, release.V0_4) then return true end
+    if status.is_founded then return true end
     core.sleep(10 * POLL_MS)
   end
   return nil, core.error("busy", "the cluster is not founded yet; start all of its nodes")

@@ -3,7 +3,6 @@ local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local directories = require "phub.inspect.backup.directories"
 local postgres = require "phub.inspect.backup.postgres"
-local release = require "phub.internal.release"
 local sessions = require "phub.inspect.backup.sessions"
 
 local SURVEY_MS, ANSWER_MS, STEP_MS = 2000, 10000, 610000
@@ -13,7 +12,6 @@ local PIECE_BYTES = 1 << 20
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
----@field has_old_members boolean
 ---@field is_ready boolean
 ---@field is_founded boolean
 ---@field is_empty boolean
@@ -48,9 +46,7 @@ local questions = {}
 function questions.hubs()
   local all = {}
   for _, hub in ipairs(core.hubs()) do
-    local status = core.backup_status(hub)
-    if status then status.has_old_members = release.has_members_before(hub.hub_id, release.V0_4) end
-    all[hub.hub_id] = status
+    all[hub.hub_id] = core.backup_status(hub)
   end
   return all
 end
@@ -121,9 +117,6 @@ function questions.plan(_, wanted)
   local statuses = {}
   for node, hubs in pairs(answers) do
     local status = hubs[hub] or {}
-    if status.has_old_members then
-      return nil, core.error("old_members", ("hub %s has a node of release 0.3.0; upgrade all nodes first"):format(hub))
-    end
     plan.piece_bytes = math.min(plan.piece_bytes, (status.max_message or math.maxinteger) // 2)
     if status.has_database and (not plan.has_database or node == core.node_self()) then
       plan.has_database, plan.nodes = true, { node }

@@ -1,12 +1,11 @@
 -- Backup and restore of a hub in PostgreSQL. Each is one transaction, on a further connection of this node.
 local connection = require "phub.find.connection"
 local core = require "phub.core"
-local release = require "phub.internal.release"
 local sessions = require "phub.inspect.backup.sessions"
 
 local postgres = {}
 
-local STATEMENT_MS, FORMAT_MS, POLL_MS = 600000, 10000, 50
+local STATEMENT_MS = 600000
 local SMALL_BYTES = 8192 -- Larger entries are fetched a few at a time.
 local SIZES = { { test = "<=", rows = 1000 }, { test = ">", rows = 4 } }
 
@@ -105,13 +104,6 @@ function steps.begin_restore(session)
   if (">i4"):unpack(rows[1][1]) == 0 then return nil, core.error("busy", "another restore is under way") end
   rows, problem = transaction:run("select 1 from phub.child where hub = $1 limit 1", transaction.hub)
   if not rows or rows[1] then return nil, problem or core.error("storage_in_use", "the hub has children") end
-  local deadline = core.now() + FORMAT_MS
-  while not release.require(session.hub, release.V0_4) do
-    if core.now() >= deadline then
-      return nil, core.error("old_members", "nodes of release 0.3.0 can still use the database; upgrade them first")
-    end
-    core.sleep(POLL_MS)
-  end
   return true
 end
 

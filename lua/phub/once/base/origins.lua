@@ -1,7 +1,7 @@
 -- The origin of a message: who has sent it, and in which trace.
 --
 -- An origin travels beside the body, in envelopes and outbox records, and is saved with the journal's message. So it is
--- no part of a key's digest or of a replay's comparison. Nodes of 0.3.0 ignore the field.
+-- no part of a key's digest or of a replay's comparison.
 local core = require "phub.core"
 
 local origins = {}

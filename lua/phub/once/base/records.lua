@@ -1,7 +1,6 @@
 -- Records that belong to a module's state, such as the rows of an actor. They are committed with the callback that has
 -- changed them, and end with the state.
 local core = require "phub.core"
-local release = require "phub.internal.release"
 
 local records = { INCARNATION = "I" } -- exists if lua/phub/actor/state/records.lua has any record
 
@@ -9,23 +8,16 @@ local records = { INCARNATION = "I" } -- exists if lua/phub/actor/state/records.
 ---@field values table<string, any>  by the name of the record; false removes the record
 ---@field on_save fun()  called when the records are put, which is just before the save
 
-local POLL_MS = 100
 local ROWS_PER_COMMIT = 1000 -- of an ended state. All children of the node wait for the write that is under way
 local SUMMARY = "W" -- lua/phub/rows/format.lua
 
 local next = core.unordered_next
 
---- The changes of the callback that has just returned. A node of 0.3.0 would take these records for a part of the state,
---- so the callback waits until no such node can read them.
+--- The changes of the callback that has just returned.
 ---@param self phub.once.instance
 ---@return phub.once.records?
 function records.take(self)
-  local changes = self.module.changed_records and self.module.changed_records(self.state)
-  if changes and not release.require(self.hub, release.V0_4) then
-    self:log("info", "waits to save its rows, history, tasks or events until no node runs release 0.3.0")
-    repeat core.sleep(POLL_MS) until release.require(self.hub, release.V0_4)
-  end
-  return changes
+  return self.module.changed_records and self.module.changed_records(self.state)
 end
 
 --- Puts the changes, atomically with the next save.

@@ -6,11 +6,8 @@ local actions = require "phub.once.effects.actions"
 local core = require "phub.core"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
-local release = require "phub.internal.release"
 
 local outside = {}
-
-local POLL_MS = 100
 
 ---@class phub.once.identity  what a journal holds of a request. None of the fields shows a secret
 ---@field summary string  the method and the host
@@ -71,15 +68,10 @@ function outside.request(identity, send, is_interruptible)
   return answer, err
 end
 
---- Waits until no node of 0.3.0 can replay the running callback, because that release would skip the lines of a stream.
---- Then reads the callback's clock, which does not advance during the stream.
+--- Reads the callback's clock, which does not advance during the stream.
 function outside.prepare_stream()
   local self = core.once_instance(core.self())
   self.run:check_outside_on_line "a request"
-  if self.run.version ~= 3 and not release.require(self.hub, release.V0_4) then
-    self:log("info", "waits with a streamed request until no node runs release 0.3.0")
-    repeat core.sleep(POLL_MS) until release.require(self.hub, release.V0_4)
-  end
   notes.time()
 end
 

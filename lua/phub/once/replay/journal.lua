@@ -10,7 +10,6 @@ local core = require "phub.core"
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
 local rehearsal = require "phub.once.replay.rehearsal"
-local release = require "phub.internal.release"
 local values = require "phub.once.base.values"
 
 local journal = {}
@@ -58,13 +57,12 @@ end
 local function recorded(self) return self.journal and self.journal.entries or NONE end
 
 --- The version of the rules for a run that begins now. A callback follows them from its first line, before it has a journal.
---- With 2, starts and stops are entries. With 3, `next`, `table.sort` and JSON behave as in 0.4.0, which a node of 0.3.0
---- could not replay, so that version is used only once such nodes are shut out.
+--- With 2, starts and stops are entries. With 3, `next`, `table.sort` and JSON behave as in 0.4.0.
 ---@param self phub.once.instance
 ---@return integer?
 function journal.version(self)
   if self.journal then return self.journal.head.version end
-  return self.exactly_once and release.require(self.hub, release.V0_4) and 3 or 2
+  return self.exactly_once and 3 or 2
 end
 
 --- True if the journal has, or would have, entries for starts and stops.
