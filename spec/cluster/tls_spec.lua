@@ -39,7 +39,7 @@ describe("a node with TLS", function()
 
   for _, case in ipairs(refused) do
     it("refuses one " .. case[1] .. ", and both say so once", function()
-      c = cluster.start(2, { node = certificates.node(), join = false, own_ports = true })
+      c = cluster.start(2, { node = certificates.node(), join = false })
       local good, friend = c[1], c[2]
       assert.is_true((connect(friend, good)))
       local bad = c:add { node = case[2] }
@@ -153,7 +153,7 @@ describe("a node with TLS", function()
   end)
 
   it("gets into a running cluster node by node, and out again", function()
-    c = cluster.start(2, { hub = '{ hub_id = "h" }', own_ports = true })
+    c = cluster.start(2, { hub = '{ hub_id = "h" }' })
     local lax, strict = certificates.node(nil, "required = false"), certificates.node()
     local first = 1
     for _, options in ipairs { lax, strict, lax, "{}" } do

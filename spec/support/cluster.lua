@@ -117,7 +117,6 @@ end
 ---@field name? string  nodes are called name1@127.0.0.1, ...
 ---@field env? table<string, string|false>
 ---@field within? string[]  see os_process.options
----@field own_ports? boolean  on ports that no other spec uses meanwhile, so that no foreign node dials or is dialled
 
 --- Starts one more node and returns it, without waiting for it: see `Node:ready`.
 ---@param options? cluster.options  over the cluster's own
@@ -129,7 +128,7 @@ function Cluster:launch(options)
   for _, other in ipairs(self) do
     if o.join ~= false and not other.dead then join[1] = join[1] or other.address end
   end
-  local listen = o.own_ports and "127.0.0.1:" .. free_ports(1)[1] or nil
+  local listen = "127.0.0.1:" .. free_ports(1)[1] -- no node of another spec dials this port, or is dialled on it
   local config = ("{ name = %q, cookie = %q, listen = %q, join = %s, tls = %s }"):format(name, cluster.cookie, listen,
     values.line(join), USE_TLS and certificates.tls(nil, "required = false") or "nil")
   local process = os_process.script("spec/support/node_main.lua", {

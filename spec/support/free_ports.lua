@@ -1,4 +1,4 @@
--- Ports for servers that a test starts later, or starts again.
+-- Ports for the nodes and servers of a test.
 --
 -- The system may give a port of its own range to any other socket in between, so these lie below that range. Each test
 -- process has a block of them, which it owns by listening on the block's first port.

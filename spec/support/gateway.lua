@@ -166,11 +166,14 @@ end
 ---@param options { secret?: string, args?: string[], within?: string[] }
 ---@param words fun(http: string): string[]
 local function start(options, words)
-  local ports = free_ports(2)
+  local ports = free_ports(3)
   local self = gateway.at(ports[1], options.secret)
   self.name, self.status_port, self.within = gateway.name() .. "@127.0.0.1", ports[2], options.within
   self.args = words("127.0.0.1:" .. self.port)
   local more = { "--name", self.name, "--status", "127.0.0.1:" .. ports[2], table.unpack(options.args or {}) }
+  if not table.concat(more, " "):find("--listen", 1, true) then
+    table.move({ "--listen", "127.0.0.1:" .. ports[3] }, 1, 2, #more + 1, more)
+  end
   table.move(more, 1, #more, #self.args + 1, self.args)
   return self:start()
 end
