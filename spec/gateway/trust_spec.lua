@@ -73,11 +73,9 @@ describe("a gateway that trusts a provider", function()
     assert.equal(403, (node:get("/wallet/ann", { Authorization = "Bearer " .. old.ec })))
     assert.equal(1, provider:set { keys = { "rsa2", "ec2", "ed2" } }.fetches)
     assert.equal("oidc:ec", who(node, new.ec))
+    for kind in pairs(old) do assert.matches("^401 .*key is not among", who(node, old[kind])) end
     provider.process:kill()
-    for kind in pairs(new) do
-      assert.equal("oidc:" .. kind, who(node, new[kind]))
-      assert.matches("^401 .*key is not among", who(node, old[kind]))
-    end
+    for kind in pairs(new) do assert.equal("oidc:" .. kind, who(node, new[kind])) end
     assert.is_nil(node.process.errors:find "eyJ")
   end)
 
@@ -213,6 +211,61 @@ describe("a gateway that trusts a provider", function()
     assert.equal("invalid_token", verify(1)[1])
     is_down = true
     cluster:sleep(3700000)
-    assert.equal("oidc:ann", verify(2)[1])
+    assert.same({ "oidc:ann", "busy" }, { verify(2)[1], verify(3)[1] })
+    is_down = false
+    cluster:sleep(11000)
+    assert.equal("invalid_token", verify(3)[1])
+  end)
+
+  it("keeps the audiences, keys and users of several providers apart", function()
+    local signer = start_provider { keys = { "ec1", "ec2", "ec3" } }
+    local keys = signer:ask "keys".keys
+    local pages = {
+      ["https://a.test/.well-known/openid-configuration"] = { issuer = "https://a.test", jwks_uri = "https://k.test/a" },
+      ["https://b.test/metadata?p=signin"] = { issuer = "https://b.test/v2/", jwks_uri = "https://k.test/b" },
+      ["https://k.test/a"] = { keys = { keys[1] } },
+      ["https://k.test/b"] = { keys = { keys[2] } },
+      ["https://k.test/c"] = { keys = { keys[3] } },
+    }
+    local cluster <close> = testing.cluster { nodes = 1, actors = gateway.APP, time = os.time() * 1000,
+      http = function(request) return { json = assert(pages[request.url], request.url) } end }
+    local function trust(options)
+      return cluster[1]:run(function() return (select(2, pcall(require "phub.gateway".trust, options))) end)
+    end
+    local function user_of(token)
+      return cluster[1]:run(function(secret)
+        local user, err = require "phub.gateway".verify(token, secret)
+        return user and user.sub or err.message
+      end, gateway.SECRET)
+    end
+    assert.is_nil(trust { issuer = "https://a.test", audience = { "web", "phone" } })
+    assert.is_nil(trust { issuer = "https://a.test", audience = { "phone", "web" }, prefix = "oidc:" })
+    assert.is_nil(trust { issuer = "https://b.test/v2/", audience = "desk", prefix = "b:",
+      discovery_url = "https://b.test/metadata?p=signin" })
+    assert.is_nil(trust { issuer = "c", audience = "app", audience_claim = "azp", prefix = "c:",
+      jwks_url = "https://k.test/c" })
+    for _, case in ipairs {
+      { "only one provider", {} }, { "begins the other", { prefix = "b" } }, { "begins the other", { prefix = "b:x" } },
+      { "prefix: a string", { prefix = "" } }, { "audience: ", { audience = {} } },
+      { "audience: ", { audience = { "a", 1 } } }, { "jwks_url: an https", { jwks_url = "http://k.test/" } },
+      { "not both", { jwks_url = "https://k.test/", discovery_url = "https://k.test/" } },
+      { "one set of options", { issuer = "https://a.test" } },
+    } do
+      local options = { issuer = "https://d.test", audience = "web" }
+      for name, value in pairs(case[2]) do options[name] = value end
+      assert.matches(case[1], trust(options))
+    end
+    for _, case in ipairs {
+      { "^oidc:ann$", "ec1", { iss = "https://a.test", aud = "web" } },
+      { "^oidc:ann$", "ec1", { iss = "https://a.test", aud = { "x", "phone" } } },
+      { "claim aud", "ec1", { iss = "https://a.test", aud = "desk", azp = "web" } },
+      { "^b:ann$", "ec2", { iss = "https://b.test/v2/" } },
+      { "key is not among", "ec1", { iss = "https://b.test/v2/" } },
+      { "^c:ann$", "ec3", { iss = "c", aud = false, azp = "app" } },
+      { "claim azp", "ec3", { iss = "c", aud = "app" } },
+    } do
+      assert.matches(case[1], user_of(signer:sign(case[2], case[3])))
+    end
+    assert.matches("reserved", user_of(gateway.jwt { sub = "c:ann", exp = os.time() + 600 }))
   end)
 end)

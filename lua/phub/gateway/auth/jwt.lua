@@ -65,12 +65,14 @@ function jwt.check(claims, now)
   if claims.nbf and now + LEEWAY_SECONDS < claims.nbf then return "the token is not valid yet" end
 end
 
---- True if the claim `aud`, which is a string or a list, names the audience.
+--- True if the claim, which is a string or a list, names the audience.
 ---@param claims table
 ---@param audience? string
+---@param claim? string  default "aud"
 ---@return boolean
-function jwt.is_for(claims, audience)
-  for _, name in ipairs(type(claims.aud) == "table" and claims.aud or { claims.aud }) do
+function jwt.is_for(claims, audience, claim)
+  local named = claims[claim or "aud"]
+  for _, name in ipairs(type(named) == "table" and named or { named }) do
     if name == audience then return true end
   end
   return false

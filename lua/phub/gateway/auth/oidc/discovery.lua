@@ -32,21 +32,31 @@ local function get_object(url, ca)
   return value
 end
 
----@param options phub.gateway.trust_options
----@return any[]? keys  JSON Web Keys (RFC 7517), unchecked
+---@param options phub.gateway.provider_options
+---@return string?
 ---@return string? problem
-function discovery.fetch_keys(options)
-  local issuer = options.issuer
-  local metadata, problem = get_object(issuer:gsub("/$", "") .. "/.well-known/openid-configuration", options.ca)
+local function find_jwks_url(options)
+  if options.jwks_url then return options.jwks_url end
+  local metadata, problem = get_object(options.discovery_url, options.ca)
   if not metadata then return nil, problem end
-  if metadata.issuer ~= issuer then
+  if metadata.issuer ~= options.issuer then
     return nil, ("the provider calls itself %s, and the option issuer must be exactly that")
       :format(json.encode(metadata.issuer))
   end
   local url = metadata.jwks_uri
-  if not discovery.is_secure_url(url) or issuer:lower():find "^https:" and not url:lower():find "^https:" then
+  local needs_https = options.discovery_url:lower():find "^https:"
+  if not discovery.is_secure_url(url) or needs_https and not url:lower():find "^https:" then
     return nil, "the provider's jwks_uri is missing, or does not use HTTPS"
   end
+  return url
+end
+
+---@param options phub.gateway.provider_options
+---@return any[]? keys  JSON Web Keys (RFC 7517), unchecked
+---@return string? problem
+function discovery.fetch_keys(options)
+  local url, problem = find_jwks_url(options)
+  if not url then return nil, problem end
   local set
   set, problem = get_object(url, options.ca)
   if not set then return nil, problem end

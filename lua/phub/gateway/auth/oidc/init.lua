@@ -1,58 +1,70 @@
--- Accepts the tokens of one OpenID Connect provider (`gateway.trust`).
+-- Accepts the tokens of OpenID Connect providers (`gateway.trust`). A token's claim `iss` chooses the provider, whose keys
+-- alone can verify it, and whose prefix keeps its users apart from all others.
 --
---   provider.lua    keeps the provider's keys up to date
+--   options.lua     checks the options of a provider
+--   provider.lua    keeps a provider's keys up to date
 --   discovery.lua   fetches them
 --   key_set.lua     reads them, and verifies signatures
-local discovery = require "phub.gateway.auth.oidc.discovery"
 local jwt = require "phub.gateway.auth.jwt"
 local KeySet = require "phub.gateway.auth.oidc.key_set"
 local Provider = require "phub.gateway.auth.oidc.provider"
-local schema = require "phub.internal.schema"
+local trust_options = require "phub.gateway.auth.oidc.options"
 
 local oidc = {}
 
----@class phub.gateway.trust_options
----@field issuer string  the provider's URL, exactly as in the claim `iss`
----@field audience string  what the claim `aud` must name: the id of your client or API at the provider
----@field ca? string  a PEM file with the certificates to trust, instead of the system's
+local providers = {} ---@type table<any, phub.gateway.provider>  by issuer
+local prefixes = {} ---@type string[]
 
-local PREFIX = "oidc:"
-local RULES = {
-  issuer = function(url)
-    local is_valid = discovery.is_secure_url(url) and not url:find "?"
-    return not is_valid and "an https:// URL, or an http:// URL on loopback," or nil
-  end,
-  audience = schema.string(2048), ca = schema.string(4096),
-}
+---@param text string
+---@param prefix string
+---@return boolean
+local function has_prefix(text, prefix) return text:sub(1, #prefix) == prefix end
 
-local provider ---@type phub.gateway.provider?
-
----@param options phub.gateway.trust_options
+---@param prefix string
 ---@return string? problem
-function oidc.trust(options)
-  local wrong, message = schema.check(options, RULES)
-  if wrong ~= nil then return ("%s: %s"):format(tostring(wrong), message) end
-  if not (options.issuer and options.audience) then return "both issuer and audience are required" end
-  provider = provider or Provider.new { issuer = options.issuer, audience = options.audience, ca = options.ca }
-  for name in pairs(RULES) do
-    if options[name] ~= provider.options[name] then return "a node trusts only one provider and audience" end
+local function check_new_prefix(prefix)
+  for _, taken in ipairs(prefixes) do
+    if prefix == taken then
+      return ("only one provider can have the prefix %q; give each further one the option prefix"):format(prefix)
+    end
+    if has_prefix(prefix, taken) or has_prefix(taken, prefix) then
+      return ("one of the prefixes %q and %q begins the other, so two users could get one name"):format(taken, prefix)
+    end
   end
 end
 
----@return boolean
-function oidc.is_trusted() return provider ~= nil end
-
---- Begins to fetch the keys of the trusted provider, if there is one.
-function oidc.start()
-  if provider then provider:start() end
+---@param given phub.gateway.trust_options
+---@return string? problem
+function oidc.trust(given)
+  local options, problem = trust_options.complete(given)
+  if not options then return problem end
+  local known = providers[options.issuer]
+  if known then
+    if trust_options.is_same(options, known.options) then return nil end
+    return "an issuer can have only one set of options; audience may be a list"
+  end
+  problem = check_new_prefix(options.prefix)
+  if problem then return problem end
+  table.insert(prefixes, options.prefix)
+  providers[options.issuer] = Provider.new(options)
 end
 
---- A local user must not be able to register the name of one of the provider's users.
+---@return boolean
+function oidc.is_trusted() return prefixes[1] ~= nil end
+
+--- Begins to fetch the keys of the trusted providers.
+function oidc.start()
+  for _, provider in pairs(providers) do provider:start() end
+end
+
+--- A local user must not be able to register the name of a provider's user.
 ---@param sub string  of one of phub's own tokens
 ---@return string? problem
 function oidc.check_own_subject(sub)
-  if provider and sub:sub(1, #PREFIX) == PREFIX then
-    return ("the prefix %s in the claim sub is reserved for the users of the trusted provider"):format(PREFIX)
+  for i = 1, #prefixes do
+    if has_prefix(sub, prefixes[i]) then
+      return ("the prefix %s in the claim sub is reserved for the users of a trusted provider"):format(prefixes[i])
+    end
   end
 end
 
@@ -65,18 +77,31 @@ local function is_login_type(typ)
   return typ == "at+jwt" or typ == "id_token+jwt" or not typ:find "%+jwt$"
 end
 
+---@param claims table
+---@param options phub.gateway.provider_options
+---@return boolean
+local function has_trusted_audience(claims, options)
+  for _, audience in ipairs(options.audiences) do
+    if jwt.is_for(claims, audience, options.audience_claim) then return true end
+  end
+  return false
+end
+
 ---@param header table
 ---@param claims table
----@param options phub.gateway.trust_options
+---@param options? phub.gateway.provider_options  of the token's issuer
 ---@param now number
 ---@return string? problem
 local function check(header, claims, options, now)
   if not KeySet.algorithm_of(header) then return "the token is not signed with HS256, RS256, ES256 or EdDSA" end
   if not is_login_type(header.typ) then return "the token's typ is not that of an ID token or an access token" end
-  if claims.iss ~= options.issuer then return "the token's claim iss differs from the trusted issuer" end
-  if not jwt.is_for(claims, options.audience) then return "the token's claim aud does not name the trusted audience" end
-  if type(claims.sub) == "string" and #PREFIX + #claims.sub > jwt.MAX_SUB then
-    return ("the claim sub of a provider's token may have at most %d bytes"):format(jwt.MAX_SUB - #PREFIX)
+  if not options then return "the token's claim iss differs from every trusted issuer" end
+  if not has_trusted_audience(claims, options) then
+    return ("the token's claim %s does not name a trusted audience"):format(options.audience_claim)
+  end
+  local max_sub = jwt.MAX_SUB - #options.prefix
+  if type(claims.sub) == "string" and #claims.sub > max_sub then
+    return ("the claim sub of a provider's token may have at most %d bytes"):format(max_sub)
   end
   return jwt.check(claims, now)
 end
@@ -89,8 +114,9 @@ end
 ---@return string? problem
 ---@return boolean? is_temporary
 function oidc.verify(parts, header, now)
-  local trusted, claims = assert(provider), jwt.decode(parts.payload)
-  local problem = check(header, claims, trusted.options, now)
+  local claims = jwt.decode(parts.payload)
+  local trusted = providers[claims.iss]
+  local problem = check(header, claims, trusted and trusted.options, now)
   if problem then return nil, problem end
   local verdict = trusted.keys and trusted.keys:verify(parts, header) or "unknown_key"
   if verdict == "unknown_key" then
@@ -99,7 +125,7 @@ function oidc.verify(parts, header, now)
   end
   if verdict == "unknown_key" then return nil, "the token's key is not among the usable keys of its issuer" end
   if verdict ~= "valid" then return nil, "the token's signature is wrong" end
-  claims.sub = PREFIX .. claims.sub
+  claims.sub = trusted.options.prefix .. claims.sub
   return claims
 end
 

@@ -12,7 +12,7 @@ local DEMAND_MS = 10000 -- between the fetches that tokens cause, since anybody 
 local WAIT_MS, MAX_WAITERS = 5000, 100 -- waiting requests have no user yet, so no budget counts them
 
 ---@class phub.gateway.provider
----@field options phub.gateway.trust_options
+---@field options phub.gateway.provider_options
 ---@field keys? phub.gateway.key_set  nil until a fetch has succeeded
 ---@field private state "new"|"fetching"|"idle"
 ---@field private state_end phub.future.object  is resolved when the state changes
@@ -23,7 +23,7 @@ local WAIT_MS, MAX_WAITERS = 5000, 100 -- waiting requests have no user yet, so 
 local Provider = {}
 Provider.__index = Provider
 
----@param options phub.gateway.trust_options
+---@param options phub.gateway.provider_options
 ---@return phub.gateway.provider
 function Provider.new(options)
   return setmetatable({
@@ -80,7 +80,7 @@ end
 local Waiter = { __close = function(waiter) waiter.provider.waiters = waiter.provider.waiters - 1 end }
 
 --- Fetches the keys unless tokens have caused that recently, and waits for a fetch in progress.
----@return boolean  false if the node has no keys, or could not wait for the fetch
+---@return boolean  false if the last fetch has failed, or the node could not wait for it
 function Provider:refresh()
   self:start()
   if self.state == "idle" and core.now() >= self.demanded_at + DEMAND_MS then
@@ -93,7 +93,7 @@ function Provider:refresh()
     local _ <close> = setmetatable({ provider = self }, Waiter)
     if not self.state_end:await(WAIT_MS) then return false end
   end
-  return self.keys ~= nil
+  return self.problem == nil
 end
 
 return Provider
