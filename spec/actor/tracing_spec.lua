@@ -28,6 +28,7 @@ local function start(nodes, variables)
       return scene.answer and scene.answer(#scene.requests) or {}
     end
     table.insert(scene.exports, request)
+    if scene.is_closing then return nil end
     if scene.collector_answer then return scene.collector_answer end
     scene.collector:receive(request.json)
     return {}
@@ -299,6 +300,42 @@ describe("the export of spans", function()
     scene.collector_answer = nil
     scene.cluster:sleep(15000)
     assert.same({ 2, 2 }, { scene:count "exported", #scene.collector.spans })
+  end)
+
+  it("counts and logs what the collector rejects, and does not send that again", function()
+    local scene <close> = start(1)
+    for _, partial in ipairs { { errorMessage = "use gzip" }, { rejectedSpans = "1", errorMessage = "over\nquota" } } do
+      scene.collector_answer = { json = { partialSuccess = partial } }
+      scene:post "/order/1/count"
+    end
+    assert.same({ 3, 1, 2 }, { scene:count "exported", scene:count "dropped", #scene.exports })
+    assert.matches("the collector warns: use gzip.*has rejected 1 of 2: over quota", scene.cluster:log())
+  end)
+
+  it("is repeated if the collector closes the connection", function()
+    local scene <close> = start(1)
+    scene.is_closing = true
+    scene:post "/order/1/count"
+    scene.is_closing = false
+    scene.cluster:sleep(15000)
+    assert.same({ 2, 0 }, { #scene.collector.spans, scene:count "dropped" })
+  end)
+
+  it("holds no parameter of a route, and names lists and finds by their paths", function()
+    local scene <close> = start(1)
+    scene.cluster[1]:run(function()
+      require "phub.gateway".route("GET /reset/{token}", function() return {} end)
+      require "phub.actor.base.registry".get "order".lists = { all = { params = "", query = function() end } }
+    end)
+    for _, path in ipairs { "/reset/confidential", "/reset/confidential/", "/_list/order/all" } do
+      scene.cluster[1]:request { path = path, user = "ann" }
+    end
+    scene.cluster[1]:request { path = "/_find/order", body = "{}", backend = true }
+    assert.equal(405, scene:post "/reset/confidential".status)
+    assert.equal("/reset/{token}", scene:span "GET /reset/{token}".attributes["url.path"])
+    assert.equal("/_list/order/all", scene:span "GET /_list/{type}/{list}".attributes["url.path"])
+    assert.equal("/_find/order", scene:span "POST /_find/{type}".attributes["url.path"])
+    for _, export in ipairs(scene.exports) do assert.is_nil(export.body:find "confidential") end
   end)
 
   it("counts and logs the spans of a batch whose export raises an error, and goes on", function()

@@ -16,13 +16,16 @@ local receiver ---@type phub.pid
 local wakeup ---@type phub.future.object?  of the sender, while it waits
 local queue = {} ---@type string[]
 local sending, exported, dropped = 0, 0, 0
-local is_flushing, warned_at = false, -math.huge
+local is_flushing = false
+local logged_at = {} ---@type table<string, number>  by topic
 
-local function warn(reason)
-  if core.now() < warned_at + WARN_MS then return end
-  warned_at = core.now()
-  core.log("warn", "tracing: spans are dropped: " .. tostring(reason))
+local function log_rarely(topic, text)
+  if core.now() < (logged_at[topic] or -math.huge) + WARN_MS then return end
+  logged_at[topic] = core.now()
+  core.log("warn", ("tracing: %s: %s"):format(topic, tostring(text)))
 end
+
+local function warn(reason) log_rarely("spans are dropped", reason) end
 
 local function drop(count, reason)
   dropped = dropped + count
@@ -54,10 +57,14 @@ local function receive()
   while true do exporter.add((core.receive())) end
 end
 
--- After any other failure the collector may have the spans already.
-local function is_transient(response, _, is_unsent) return is_unsent or response and RETRYABLE[response.status] end
+-- OTLP prefers a duplicate to a loss, so a batch without an answer is sent again.
+local function is_transient(response, code, is_unsent)
+  if response then return RETRYABLE[response.status] end
+  return is_unsent or code == "noconnection" or code == "timeout"
+end
 
 ---@return string? problem
+---@return integer? rejected  if the collector has taken the other spans
 local function post(batch)
   local resource = { ["service.instance.id"] = core.node_started() and core.node_self() or nil }
   for key, value in next, config.resource do resource[key] = value end
@@ -66,7 +73,13 @@ local function post(batch)
   request.is_transient = is_transient
   local response, err = attempts.send(request)
   if not response then return assert(err).message end
-  if response.status // 100 ~= 2 then return "the collector has answered with status " .. response.status end
+  local rejected, message = otlp.read_response(response.body)
+  local reason = message and ": " .. message or ""
+  if response.status // 100 ~= 2 then return "the collector has answered with status " .. response.status .. reason end
+  if rejected > 0 then
+    return ("the collector has rejected %d of %d%s"):format(rejected, #batch, reason), math.min(rejected, #batch)
+  end
+  if message then log_rarely("the collector warns", message) end
 end
 
 local function wait(ms)
@@ -81,8 +94,10 @@ local function send()
     if #queue < config.max_batch and not is_flushing then wait(config.delay) end
     local batch = table.move(queue, 1, math.min(#queue, config.max_batch), 1, {})
     queue, sending = table.move(queue, #batch + 1, #queue, 1, {}), #batch
-    local _, problem = pcall(post, batch) -- an error counts like a refusal
-    if problem then drop(#batch, problem) else exported = exported + #batch end
+    local _, problem, rejected = pcall(post, batch) -- an error counts like a refusal
+    local lost = problem and (rejected or #batch) or 0
+    exported = exported + #batch - lost
+    if problem then drop(lost, problem) end
   end
 end
 

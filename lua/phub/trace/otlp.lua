@@ -1,6 +1,8 @@
 -- Writes spans in the JSON encoding of OTLP. A span becomes text when it ends, which costs less than tables for
 -- json.encode. Fields with default values are left out, as Protobuf's JSON allows.
 local core = require "phub.core"
+local json = require "phub.json"
+local as_utf8 = require "phub.internal.as_utf8"
 
 local otlp = { INTERNAL = "1", SERVER = "2", CLIENT = "3", CONSUMER = "5" }
 
@@ -10,18 +12,7 @@ local OWN_PARENT, REMOTE_PARENT = tostring(FLAGS | 1), tostring(REMOTE_FLAGS | 1
 
 local function escape_byte(byte) return ("\\u%04x"):format(byte:byte()) end
 
--- A collector refuses the whole batch for a string that is not UTF-8.
-local function as_utf8(text)
-  local parts, from = {}, 1
-  while true do
-    local is_valid, at = utf8.len(text, from)
-    parts[#parts + 1] = text:sub(from, is_valid and -1 or at - 1)
-    if is_valid then return table.concat(parts, "\u{FFFD}") end
-    from = at + 1
-  end
-end
-
---- The contents of a JSON string.
+--- The contents of a JSON string. A collector refuses the whole batch for a string that is not UTF-8.
 ---@param text string  any bytes, of which 1,024 are kept
 ---@return string
 local function escape(text)
@@ -94,6 +85,21 @@ function otlp.request(resource, spans)
   return '{"resourceSpans":[{"resource":{"attributes":[' .. table.concat(attributes):sub(2) ..
     ']},"scopeSpans":[{"scope":{"name":"phub","version":"' .. core.version .. '"},"spans":[' ..
     table.concat(spans, ",") .. "]}]}]}"
+end
+
+--- Reads an ExportTraceServiceResponse, or the Status of a failure. Protobuf's JSON allows two spellings of each field.
+---@param body string
+---@return integer rejected  spans
+---@return string? message  on one line
+function otlp.read_response(body)
+  local response = json.decode(body)
+  if type(response) ~= "table" then return 0 end
+  local partial = response.partialSuccess or response.partial_success
+  if type(partial) ~= "table" then partial = {} end
+  local rejected = math.tointeger(tonumber(partial.rejectedSpans or partial.rejected_spans)) or 0
+  local message = partial.errorMessage or partial.error_message or response.code and response.message
+  if type(message) ~= "string" or message == "" then return rejected end
+  return rejected, as_utf8((message:sub(1, MAX_TEXT):gsub("%c", " ")))
 end
 
 return otlp

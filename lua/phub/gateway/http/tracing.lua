@@ -25,9 +25,22 @@ local routes = {} ---@type table<string, { suffix: string, attribute: string }> 
 local function template_of(request, path)
   local type_name, label = request.type_label, request.method_label
   if label == "" or label == "_static" and type_name == "" then return nil end
-  if type_name == "" then return label:match "^%S+%s+(.*)$" or BUILT_IN[label] or "/" .. label end
+  if BUILT_IN[label] and path:find "^/_" then return BUILT_IN[label] end
+  if type_name == "" then return label:match "^%S+%s+(.*)$" or "/" .. label end
   if label == "view" and path:find "^/[^/]*/[^/]*$" then return "/" .. type_name .. "/{name}" end
   return "/" .. type_name .. "/{name}/" .. label
+end
+
+--- A route's parameters may be secrets, as in /reset/{token}. So may a path that has missed its route.
+---@param request phub.gateway.request
+---@param path string
+---@param template? string
+---@param status integer
+---@return string
+local function redact(request, path, template, status)
+  local is_file = request.method_label == "_static" and status < 400
+  if request.type_label ~= "" or is_file then return path end
+  return template or "/REDACTED"
 end
 
 ---@param template? string
@@ -43,7 +56,9 @@ end
 ---@param status integer
 local function finish(span, request, status)
   local path = request.target:find("?", 1, true) and request.target:match "^[^?]*" or request.target
-  local route, name, attributes = route_of(template_of(request, path)), requests.describe_method(request.method)
+  local template = template_of(request, path)
+  local route, name, attributes = route_of(template), requests.describe_method(request.method)
+  path = redact(request, path, template, status)
   attributes = attributes .. route.attribute .. STATUSES[status] .. otlp.text("url.path", path) .. SCHEME ..
     (VERSIONS[request.version] or "") .. otlp.text("client.address", request.address) ..
     otlp.text("user_agent.original", request.headers["user-agent"] or nil)
