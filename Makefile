@@ -161,10 +161,10 @@ TREE_LUA = $(CURDIR)/lua/?.lua;$(CURDIR)/lua/?/init.lua
 TREE_C = $(CURDIR)/$(B)/?.so
 IN_TREE = LUA_PATH='$(TREE_LUA);;' LUA_CPATH='$(TREE_C);;'
 
-# DIR: the folder whose files are counted. no_proxy keeps the demo's HTTP requests on this machine.
+# DIR: the folder whose files are counted.
 # PHUB_LOG keeps the driver's warning about the killed node out of the table on the screen.
 demo: all
-	@$(IN_TREE) no_proxy=127.0.0.1 PHUB_LOG=error LUA='$(LUA)' $(LUA) examples/demo.lua $(if $(DIR),'$(subst ','\'',$(DIR))')
+	@$(IN_TREE) PHUB_LOG=error LUA='$(LUA)' $(LUA) examples/demo.lua $(if $(DIR),'$(subst ','\'',$(DIR))')
 
 # ---- installing ----------------------------------------------------------------------------
 

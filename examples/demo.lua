@@ -263,17 +263,6 @@ local function usage(err)
   os.exit(2)
 end
 
--- phub.http would send the deposits to a proxy that the environment names. Lua cannot change its own environment, so
--- the demo runs itself again with an exception for the nodes' address.
-local has_proxy = os.getenv "http_proxy" or os.getenv "all_proxy" or os.getenv "ALL_PROXY"
-if has_proxy and os.getenv "no_proxy" ~= "127.0.0.1" then
-  local first, words = 0, {}
-  while arg[first - 1] do first = first - 1 end -- the interpreter and its options
-  for i = first, #arg do words[#words + 1] = node_process.quote(arg[i]) end
-  local _, how, code = os.execute("export no_proxy=127.0.0.1; exec " .. table.concat(words, " "))
-  os.exit(how == "signal" and 128 + code or code)
-end
-
 if #arg > 1 then usage("one folder at most") end
 local list, err
 if arg[1] then

@@ -47,6 +47,7 @@ local function send(deposit)
       url = ("http://%s/wallet/%s/add"):format(target.address, deposit.wallet),
       headers = { ["Idempotency-Key"] = deposit.key },
       json = { amount = deposit.amount },
+      proxy = false,
     }
     attempts = attempts + 1
     if response and response.status == 200 then

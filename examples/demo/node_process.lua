@@ -28,7 +28,7 @@ local started = {} ---@type demo.node[]
 --- Quotes a word for the shell.
 ---@param s string
 ---@return string
-function node_process.quote(s)
+local function quote(s)
   return "'" .. s:gsub("'", "'\\''") .. "'"
 end
 
@@ -47,7 +47,7 @@ function node_process.close()
   for _, n in ipairs(started) do
     if n.state ~= "ended" then logs[#logs + 1] = ("--- log of %s\n%s"):format(n.short, n:logged()) end
   end
-  os.execute("rm -rf -- " .. node_process.quote(directory))
+  os.execute("rm -rf -- " .. quote(directory))
   return table.concat(logs)
 end
 

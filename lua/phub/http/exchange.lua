@@ -17,6 +17,8 @@ local exchange = {}
 ---@field max_size integer
 ---@field ca? string
 ---@field deadline number  by core.now()
+---@field idle_timeout? number
+---@field is_direct? boolean  uses no proxy
 ---@field is_fresh? boolean  needs a new connection
 ---@field stream? phub.http.stream  gets the body of a 2xx response
 ---@field interruption? phub.interruption
@@ -29,6 +31,7 @@ local exchange = {}
 ---@field is_unsent? boolean  the server has received nothing
 
 local LEASE_MS = 1000
+local IDLE_CHECKS = 10 -- within one idle_timeout
 local IDEMPOTENT = { GET = true, HEAD = true, PUT = true, DELETE = true, OPTIONS = true, TRACE = true }
 local ENCODINGS = { gzip = true, ["x-gzip"] = true, deflate = true, br = true, zstd = true }
 
@@ -96,14 +99,33 @@ local function escape(url)
   return origin .. rest:gsub("[\128-\255]", escape_byte)
 end
 
+-- Returns a function that tells whether the transfer has stalled. Each call counts at most one interval, because a
+-- blocked node or a slow on_line is not the server's silence.
+local function watch_traffic(handle, interval)
+  local traffic = 0
+  local idle_ms = 0
+  local checked_at = core.now()
+  return function()
+    local now, latest = core.now(), core.curl_traffic(handle)
+    idle_ms = idle_ms + math.min(now - checked_at, interval)
+    if latest ~= traffic then idle_ms = 0 end
+    traffic = latest
+    checked_at = now
+    return idle_ms >= interval * IDLE_CHECKS
+  end
+end
+
 local function await_result(waiter, handle, outgoing)
   local stream, interruption = outgoing.stream, outgoing.interruption
   local _ <close> = interruption and interruption:watch(function()
     if leader == waiter.id then core.curl_wake(client) else wake(waiter.id) end
   end)
   local function has_news() return interruption and interruption.error or core.curl_has_news(handle) end
+  local interval = (outgoing.idle_timeout or math.huge) / IDLE_CHECKS
+  local has_stalled = outgoing.idle_timeout and watch_traffic(handle, interval)
   repeat
-    wait(waiter.id, math.max(0, outgoing.deadline - core.now()), has_news)
+    local left = math.max(0, outgoing.deadline - core.now())
+    wait(waiter.id, math.min(left, interval), has_news)
     if interruption and interruption.error then return { code = "noconnection", message = "interrupted" } end
     local chunk = stream and core.curl_read(handle)
     if stream and chunk then
@@ -112,6 +134,7 @@ local function await_result(waiter, handle, outgoing)
     end
     local result = core.curl_result(handle)
     if result then return result end
+    if has_stalled and has_stalled() then return { code = "timeout", message = "no data within idle_timeout" } end
   until core.now() >= outgoing.deadline
   return { code = "timeout", message = "no complete response in time" }
 end
@@ -125,7 +148,7 @@ local function transfer(outgoing, decompresses)
   local is_repeatable = IDEMPOTENT[outgoing.method] or outgoing.headers["idempotency-key"] ~= nil
   local handle <close> = core.curl_begin(client, waiter.id, escape(outgoing.url), outgoing.method,
     header_lines(outgoing.headers), outgoing.body, outgoing.max_size, outgoing.ca, decompresses, is_repeatable,
-    outgoing.is_fresh, outgoing.stream ~= nil)
+    outgoing.is_fresh, outgoing.stream ~= nil, outgoing.is_direct)
   return await_result(waiter, handle, outgoing), core.curl_is_sent(handle)
 end
 

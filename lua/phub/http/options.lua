@@ -12,6 +12,8 @@ local options = {}
 ---@field body? string
 ---@field json? any  is encoded as the body
 ---@field timeout? number  ms for each attempt, default 30000
+---@field idle_timeout? number  ms for which an attempt may send and receive nothing
+---@field proxy? false  ignores the proxy that the environment names
 ---@field retry_for? number  ms during which failed connections, timeouts, 429 and 5xx are repeated; default 0
 ---@field max_size? integer  bytes of the response's body, default 8 MiB
 ---@field redirects? integer  how many to follow, default 0
@@ -26,6 +28,8 @@ local options = {}
 ---@field headers table<string, string>  with names in lower case
 ---@field body? string
 ---@field timeout number
+---@field idle_timeout? number
+---@field is_direct boolean  uses no proxy
 ---@field retry_for number
 ---@field max_size integer
 ---@field redirects integer
@@ -56,6 +60,8 @@ local RULES = {
   body = function(body) return type(body) ~= "string" and "a string, or else the option json," end,
   json = function() end,
   timeout = schema.ms,
+  idle_timeout = function(ms) return not (type(ms) == "number" and ms > 0) and "milliseconds above 0" end,
+  proxy = function(proxy) return proxy ~= false and "only the environment names a proxy: false" end,
   retry_for = schema.ms,
   max_size = schema.integer(0),
   redirects = schema.integer(0, 50),
@@ -105,6 +111,7 @@ function options.prepare(given)
     body = body or NEEDS_BODY[method] and "" or nil, timeout = given.timeout or TIMEOUT_MS,
     retry_for = given.retry_for or 0, max_size = given.max_size or MAX_SIZE, redirects = given.redirects or 0,
     ca = given.ca, step = given.step, on_line = given.on_line, has_max_size = given.max_size ~= nil,
+    idle_timeout = given.idle_timeout, is_direct = given.proxy == false,
   }
 end
 

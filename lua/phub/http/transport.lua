@@ -66,7 +66,7 @@ function transport.send(request, is_fresh)
   local outgoing = { url = request.url, method = request.method, headers = request.headers, body = request.body,
     max_size = math.max(request.max_size, request.redirects > 0 and MAX_REDIRECT_BODY or 0), ca = request.ca,
     deadline = core.now() + request.timeout, is_fresh = is_fresh, stream = request.stream,
-    interruption = request.interruption }
+    interruption = request.interruption, idle_timeout = request.idle_timeout, is_direct = request.is_direct }
   for hop = 0, request.redirects do
     local outcome = exchange.run(outgoing)
     local response = outcome.response

@@ -35,8 +35,10 @@ local function receive(request, answer)
   for i, part in ipairs(answer.parts) do
     local pause = i == 1 and answer.delay or answer.line_delay
     local left = i == 1 and request.timeout or math.max(0, deadline - core.now())
-    if interruption then interruption:sleep(math.min(pause, left)) else core.sleep(math.min(pause, left)) end
+    local ms = math.min(pause, left, request.idle_timeout or math.huge)
+    if interruption then interruption:sleep(ms) else core.sleep(ms) end
     if interruption and interruption.error then return "noconnection", "interrupted" end
+    if ms < math.min(pause, left) then return "timeout", "no data within idle_timeout" end
     if pause > left then return "timeout", "no complete response in time" end
     if stream and not stream:write(part) then return "too_large", TOO_LARGE end
   end

@@ -393,16 +393,16 @@ static int transfer_close(lua_State *L) {
 }
 
 /* begin(client, id, url, method, header lines, body, max_size, ca, decompresses, is_repeatable,
- * is_fresh, streams) -> transfer */
+ * is_fresh, streams, is_direct) -> transfer */
 static int transfer_begin(lua_State *L) {
   enum { CLIENT = 1, ID, URL, METHOD, HEADERS, BODY, MAX_SIZE, CA, DECODES, REPEATABLE, FRESH };
-  enum { STREAMS = FRESH + 1 };
+  enum { STREAMS = FRESH + 1, DIRECT };
   const ph_env *env = lph_env(lph_get(L));
   client *c = luaL_checkudata(L, CLIENT, client_name);
   size_t n;
   const char *body = luaL_optlstring(L, BODY, NULL, &n), *ca = luaL_optstring(L, CA, NULL);
   luaL_checktype(L, HEADERS, LUA_TTABLE);
-  lua_settop(L, STREAMS);
+  lua_settop(L, DIRECT);
   transfer *t = lua_newuserdatauv(L, sizeof *t, 1);
   *t = (transfer){.client = c,
                   .id = luaL_checkinteger(L, ID),
@@ -421,6 +421,7 @@ static int transfer_begin(lua_State *L) {
                 set_connection(t, ca) && SET(URL, luaL_checkstring(L, URL)) &&
                 SET(ACCEPT_ENCODING, lua_toboolean(L, DECODES) ? "" : NULL) &&
                 set_method(t, luaL_checkstring(L, METHOD), body, n) && set_headers(t, L, HEADERS);
+  if (is_set && lua_toboolean(L, DIRECT)) is_set = SET(PROXY, ""); /* overrides the environment */
   if (!is_set)
     return luaL_error(L, "libcurl lacks memory, or is older than the one that phub was built with");
   if (ph_list_empty(&c->queue)) (void)eventfd_write(c->queue_event, 1);
@@ -529,15 +530,23 @@ static int transfer_is_sent(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {{"curl_open", client_open},
-                                     {"curl_advance", client_advance},
-                                     {"curl_begin", transfer_begin},
-                                     {"curl_result", transfer_result},
-                                     {"curl_is_sent", transfer_is_sent},
-                                     {"curl_read", transfer_read},
-                                     {"curl_has_news", transfer_has_news},
-                                     {"curl_wake", client_wake},
-                                     {NULL, NULL}};
+/* traffic(transfer) -> a number of bytes that changes whenever the transfer makes progress */
+static int transfer_traffic(lua_State *L) {
+  const transfer *t = luaL_checkudata(L, 1, transfer_name);
+  curl_off_t sent = 0, received = 0;
+  if (!t->easy) return 0;
+  curl.easy_getinfo(t->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
+  curl.easy_getinfo(t->easy, CURLINFO_SIZE_DOWNLOAD_T, &received);
+  lua_pushinteger(L, sent + received + (lua_Integer)t->head_bytes);
+  return 1;
+}
+
+static const luaL_Reg functions[] = {
+    {"curl_open", client_open},         {"curl_advance", client_advance},
+    {"curl_begin", transfer_begin},     {"curl_result", transfer_result},
+    {"curl_is_sent", transfer_is_sent}, {"curl_traffic", transfer_traffic},
+    {"curl_read", transfer_read},       {"curl_has_news", transfer_has_news},
+    {"curl_wake", client_wake},         {NULL, NULL}};
 
 void lph_open_curl(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
