@@ -18,6 +18,7 @@ end
 
 -- Nothing is listened on, so these times are for both sides: the node may expect frequent heartbeats.
 local function start()
+  if core.node_started() then return true end
   local secrets, problem = settings.read()
   if not secrets then return nil, problem end
   local o, err = node_options.complete {
@@ -67,7 +68,8 @@ local function connect(name)
   return nil, explain(err)
 end
 
---- Connects to one node: the wanted one, that of PHUB_NODE, or the first one of this user on this host.
+--- Connects to one node: the wanted one, that of PHUB_NODE, or the first one of this user on this host. A later call
+--- connects again only if the connection is lost.
 ---@param wanted? string  its name or address
 ---@return phub.command.link?
 ---@return string? problem
@@ -75,6 +77,8 @@ function link.open(wanted)
   log.to(function(line) logged = line.message end)
   local ok, problem = start()
   if not ok then return nil, problem end
+  local connected = core.node_list()[1]
+  if connected then return setmetatable({ node = connected }, { __index = link }) end
   local names = candidates(wanted)
   if not names[1] then return nil, "no node of this user runs on this host; --at or PHUB_NODE says which one to ask" end
   for _, name in ipairs(names) do

@@ -56,7 +56,7 @@ end
 
 return {
   summary = "shows the reachable nodes, how many children each hub runs on each, and what is wrong",
-  notes = "Exits with 1 if it lists a problem, on any reachable node. Let it succeed before you replace the next node.",
+  notes = "Exits with 1 if it lists a problem, on any reachable node. In a rolling restart, wait for phub ready.",
   asks = true,
   run = function(given, node)
     local status, err = node:ask { "status", OTHERS_MS }

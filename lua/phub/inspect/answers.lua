@@ -17,6 +17,7 @@ local inspect = {}
 ---@field id string
 ---@field nodes string[]  that run the hub, this one too
 ---@field children integer  that should run
+---@field voters? integer  the size of the roster, which includes absent nodes
 ---@field running table<string, integer>  instances by node
 ---@field waiting table<string, integer>  children without an instance, by what they wait for: see phub.child_lookup
 ---@field asleep? integer  children that sleep, if there are any; they do not count as waiting
@@ -61,10 +62,11 @@ local function hub_status(hub)
   local stats, children, asleep = core.hub_stats(hub), sum(waiting) + sum(running), waiting.asleep
   waiting.asleep = nil
   local drained, missing = stats and stats.drained_nodes or {}, existence.missed(hub)
+  local _, voters = core.find_roster(hub)
   return {
     id = hub.hub_id, nodes = core.nodes(hub, { include_local = true }) or {}, running = running, waiting = waiting,
     children = children, asleep = asleep, partitioned = core.is_partitioned(hub) or false,
-    lost_database = select(2, core.hub_database(hub)) or nil,
+    lost_database = select(2, core.hub_database(hub)) or nil, voters = voters ~= 0 and voters or nil,
     storage_error = core.storage_error(hub), drained = drained[1] and drained, missing = missing[1] and missing,
   }
 end

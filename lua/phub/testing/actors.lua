@@ -1,4 +1,6 @@
 -- The option `actors` of a cluster: each node loads a file of actor types and calls actor.start, as `phub serve` does.
+local core = require "phub.core"
+
 local actors = {}
 actors.__index = actors
 
@@ -11,12 +13,23 @@ actors.__index = actors
 function actors.new(given, size)
   local options = { cluster_size = math.max(size, 1) }
   for key, value in pairs(type(given) == "table" and given or { given }) do options[key] = value end
-  local self = setmetatable({ file = table.remove(options, 1), options = options }, actors)
+  local self = setmetatable({ file = table.remove(options, 1), files = {}, options = options }, actors)
   if options.storage == nil then
     local pipe <close> = assert(io.popen "mktemp -d /tmp/phub-testing-XXXXXX")
     self.folder = assert(pipe:read "l")
   end
   return self
+end
+
+--- Fills the directories of the first nodes.
+---@param backup phub.backup.contents
+---@param count integer
+function actors:restore(backup, count)
+  for number = 1, count do
+    local directory = self.folder .. "/" .. number
+    assert(core.make_storage_directory(directory))
+    assert(core.restore_directory(directory, backup.hub, backup.entries, backup.identity))
+  end
 end
 
 local function serve(file, options, folder)
@@ -30,7 +43,8 @@ end
 
 ---@param node phub.testing.node
 function actors:start(node)
-  node:run(serve, self.file, self.options, self.folder and self.folder .. "/" .. node.number)
+  local file = self.files[node.number] or self.file
+  node:run(serve, file, self.options, self.folder and self.folder .. "/" .. node.number)
 end
 
 --- Removes the storages.

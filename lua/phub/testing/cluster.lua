@@ -367,6 +367,15 @@ function Cluster:faults(options)
   faults.run(self, self.seed * 1000 + self.rounds, options or {})
 end
 
+--- Makes a rolling deploy: restarts each running node with this file of actor types, and waits until it is ready.
+---@param file string
+---@param options? phub.testing.deploy_options
+function Cluster:deploy(file, options)
+  if type(file) ~= "string" then schema.argerror(1, "deploy", "string", file) end
+  if options ~= nil and type(options) ~= "table" then schema.argerror(2, "deploy", "table", options) end
+  require "phub.testing.deploy"(self, file, options or {})
+end
+
 --- The history of an actor whose type has that option, the oldest entry first. Raises if it cannot be read.
 ---@param id string  TYPE:NAME
 ---@return phub.actor.history_entry[]
@@ -401,8 +410,9 @@ function Cluster:__close(err)
 end
 
 ---@param options phub.testing.options  complete
+---@param backup? phub.backup.contents
 ---@return phub.testing.cluster
-return function(options)
+return function(options, backup)
   local cluster = setmetatable({
     world = options.real and require "phub.testing.processes"() or core.simulate(options.seed),
     options = options, seed = options.seed,
@@ -411,6 +421,7 @@ return function(options)
     rounds = 0, -- of faults
   }, Cluster)
   cluster.database = database(cluster)
+  if backup then cluster.actors:restore(backup, options.nodes) end
   for _ = 1, options.nodes do cluster:add() end
   cluster:settle()
   return cluster

@@ -39,6 +39,7 @@ local CHECKS = {
   actors = function(v)
     return type(type(v) == "table" and v[1] or v) ~= "string" and "a file, or { file, options of actor.start },"
   end,
+  from = function(v) return type(v) ~= "string" and "a file of phub backup" end,
   time = function(v) return not (type(v) == "number" and v >= 0 and v < 2 ^ 53) and "milliseconds since 1970" end,
   setup = function(v)
     local names = type(v) == "table" and type(v[1]) == "string" and type(v[2]) == "string"
@@ -51,12 +52,27 @@ local CHECKS = {
 ---@field seed? integer  default: that of `testing.seeds`, else PHUB_SEED, else 1
 ---@field setup? function|{ [1]: string, [2]: string, [3]: any[]? }  runs on each node that starts
 ---@field actors? string|phub.testing.actors  a file of actor types, which each node serves after `setup`
+---@field from? string  a file of `phub backup`, with whose actors the cluster begins
 ---@field http? fun(request: phub.testing.request): phub.testing.response?  answers phub.http instead of the network
 ---@field rehearse? boolean  each method with a journal runs again as a replay, and a difference fails the test
 ---@field time? number  what the wall clocks show at first, in ms since 1970
 ---@field node? phub.node.options  more options for node.start
 ---@field timeout? number  ms of the cluster's time that `run`, `settle` and `stop` may take, default 60000
 ---@field real? boolean  the nodes are OS processes, in real time
+
+---@param options phub.testing.options
+---@return phub.backup.contents?
+---@return string? problem
+local function read_backup(options)
+  if options.real then return nil, "real nodes would repeat the requests of production: leave out real" end
+  if not options.actors then return nil, "the option actors is missing" end
+  if type(options.actors) == "table" and options.actors.storage then
+    return nil, "a backup of either storage is restored into directories: leave out storage"
+  end
+  local backup, problem = require "phub.command.backup_file".read(options.from)
+  if backup and backup.hub ~= "actors" then return nil, ("a backup of hub %s has no actors"):format(backup.hub) end
+  return backup, problem
+end
 
 --- Starts a cluster, and waits until all is quiet.
 ---@param options? phub.testing.options
@@ -70,7 +86,11 @@ function testing.cluster(options)
     if expected then fail(key, expected, value) end
     o[key] = value
   end
-  return start(o)
+  if not o.from then return start(o) end
+  local backup, problem = read_backup(o)
+  if not backup then error(("bad argument #1 to 'cluster' (from: %s)"):format(problem), 2) end
+  o.time = o.time or backup.time * 1000
+  return start(o, backup)
 end
 
 -- The error with its seed. Busted's failures are tables with a message.
