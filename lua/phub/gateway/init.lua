@@ -81,21 +81,38 @@ function gateway.route(pattern, handler)
   patterns.add(pattern, handler)
 end
 
+---@param value any
+---@return boolean
+local function is_request(value)
+  return type(value) == "table" and type(value.body) == "string" and type(value.headers) == "table"
+end
+
 --- The fields of the HTML form in a request's body, or in a text such as `request.query_string`. Each is a string.
 ---@param source phub.gateway.route_request|string
 ---@param lists? string[]  the fields that are returned as lists of all their values instead
 ---@return table<string, string|string[]>?
 ---@return phub.error? err  `invalid_form`
 function gateway.form(source, lists)
-  local is_request = type(source) == "table" and type(source.body) == "string" and type(source.headers) == "table"
-  if not is_request and type(source) ~= "string" then schema.argerror(1, "form", "request or string", source) end
+  local is_source = is_request(source) or type(source) == "string"
+  if not is_source then schema.argerror(1, "form", "request or string", source) end
   if lists ~= nil and type(lists) ~= "table" then schema.argerror(2, "form", "list of names", lists) end
   return form.read(source, lists or {})
 end
 
+--- The files of the HTML form in a request's body, by the names of their fields.
+---@param request phub.gateway.route_request
+---@param lists? string[]  the fields that are returned as lists of all their files instead
+---@return table<string, phub.gateway.upload|phub.gateway.upload[]>?
+---@return phub.error? err  `invalid_form`
+function gateway.uploads(request, lists)
+  if not is_request(request) then schema.argerror(1, "uploads", "request", request) end
+  if lists ~= nil and type(lists) ~= "table" then schema.argerror(2, "uploads", "list of names", lists) end
+  return form.read_uploads(request, lists or {})
+end
+
 --- Signs a user's token.
 ---@param claims phub.gateway.user  with `sub` and `exp`
----@param secret? string  default: PHUB_GATEWAY_SECRET
+---@param secret? string|string[]  default: PHUB_GATEWAY_SECRET
 ---@return string?
 ---@return phub.error? err  `invalid_argument`, `invalid_option`, `not_serialisable`
 function gateway.token(claims, secret)
@@ -107,7 +124,7 @@ end
 
 --- Checks a user's token as a gateway does. In a method, the time is that of `actor.now`.
 ---@param text? string  nil, as from a missing cookie, is an invalid token
----@param secret? string  default: PHUB_GATEWAY_SECRET
+---@param secret? string|string[]  default: PHUB_GATEWAY_SECRET
 ---@param audience? string  default: PHUB_GATEWAY_AUDIENCE
 ---@return phub.gateway.user?
 ---@return phub.error? err  `invalid_token`; `busy` without a trusted provider's keys; `invalid_argument`, `invalid_option`

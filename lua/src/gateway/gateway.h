@@ -16,7 +16,7 @@ void lph_detached_adopt(lph_detached *socket, int fd);
 /* crypto.c, fingerprint.c, system.c */
 extern const luaL_Reg lph_crypto_functions[], lph_fingerprint_functions[], lph_system_functions[];
 
-/* frames.c, poll_set.c */
-extern const luaL_Reg lph_frame_functions[], lph_poll_set_functions[];
+/* charset.c, frames.c, poll_set.c */
+extern const luaL_Reg lph_charset_functions[], lph_frame_functions[], lph_poll_set_functions[];
 
 #endif

@@ -1,4 +1,5 @@
 -- Parses the target and the body of a request.
+local as_utf8 = require "phub.internal.as_utf8"
 local core = require "phub.core"
 local json = require "phub.json"
 
@@ -12,32 +13,47 @@ local BRACE = ("{"):byte()
 local function byte_of(hex) return string.char(tonumber(hex, 16)) end
 
 ---@param text string
+---@return string?  nil unless each % begins an escape
+function input.unescape_bytes(text)
+  local _, signs = text:gsub("%%", "")
+  local decoded, escapes = text:gsub("%%(%x%x)", byte_of)
+  return escapes == signs and decoded or nil
+end
+
+---@param text string
 ---@return string?  nil unless the result is UTF-8, and each % begins an escape
 local function unescape(text)
-  if text:find("%", 1, true) then
-    local _, signs = text:gsub("%%", "")
-    local decoded, escapes = text:gsub("%%(%x%x)", byte_of)
-    if escapes ~= signs then return nil end
-    text = decoded
-  end
-  return utf8.len(text) and text
+  local bytes = not text:find("%", 1, true) and text or input.unescape_bytes(text)
+  return bytes and utf8.len(bytes) and bytes
 end
+
+--- As in browsers, a % that begins no escape stands for itself, and a byte that is not UTF-8 becomes U+FFFD.
+---@param text string
+---@return string
+local function unescape_tolerantly(text) return as_utf8((text:gsub("%%(%x%x)", byte_of))) end
 
 --- Parses a query or a URL-encoded form. Returns nil if it is malformed.
 ---@param text string
+---@param decode? fun(escaped: string): string?  of names and values; default: percent-encoded UTF-8
 ---@return table<string, string[]>?
-function input.query(text)
+function input.query(text, decode)
   local query = {}
   if text == "" then return query end
+  decode = decode or unescape
   for pair in text:gsub("%+", " "):gmatch "[^&]+" do
     local escaped_name, escaped_value = pair:match "^([^=]*)=?(.*)$"
-    local name, value = unescape(escaped_name), unescape(escaped_value)
+    local name, value = decode(escaped_name), decode(escaped_value)
     if not (name and value) then return nil end
     query[name] = query[name] or {}
     table.insert(query[name], value)
   end
   return query
 end
+
+--- The query of a page or a route. Mailers and advertisers append parameters to such links, and escape them badly.
+---@param target string
+---@return table<string, string[]>
+function input.tolerant_query(target) return assert(input.query(target:match "%?(.*)$" or "", unescape_tolerantly)) end
 
 --- Splits a target in absolute form (RFC 9112, 3.2.2), which clients send to proxies.
 ---@param target string
