@@ -221,7 +221,8 @@ describe("a gateway that trusts a provider", function()
     local signer = start_provider { keys = { "ec1", "ec2", "ec3" } }
     local keys = signer:ask "keys".keys
     local pages = {
-      ["https://a.test/.well-known/openid-configuration"] = { issuer = "https://a.test", jwks_uri = "https://k.test/a" },
+      ["https://a.test/.well-known/openid-configuration"] =
+        { issuer = "https://a.test", jwks_uri = "https://k.test/a" },
       ["https://b.test/metadata?p=signin"] = { issuer = "https://b.test/v2/", jwks_uri = "https://k.test/b" },
       ["https://k.test/a"] = { keys = { keys[1] } },
       ["https://k.test/b"] = { keys = { keys[2] } },

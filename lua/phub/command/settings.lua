@@ -1,5 +1,6 @@
 -- What nodes prove to each other. It never stands on a command line, which all users of a machine can read.
-local encoding = require "phub.command.encoding"
+local encoding = require "phub.internal.encoding"
+local secret_variables = require "phub.internal.secret_variables"
 
 local settings = {}
 
@@ -18,31 +19,20 @@ end
 -- The cookie without what an editor has added. Earlier releases use it as given, so that form is accepted too.
 local function cookie_forms(given)
   local clean = trim(encoding.decode(given))
-  if clean == given or clean == "" then return given end
-  return #given <= MAX_COOKIE and { clean, given } or clean
-end
-
--- The value may be the cookie itself, put into the wrong variable. So it is shown only if it looks like a path.
-local function unreadable(path, problem)
-  local folder = path:match "^(.*/)"
-  local exists <close> = folder and io.open(folder)
-  if exists and folder ~= "/" then return "PHUB_COOKIE_FILE: " .. problem end
-  return "PHUB_COOKIE_FILE does not name a readable file" .. problem:sub(#path + 1)
+  if clean == given or clean == "" then return { given } end
+  return { clean, #given <= MAX_COOKIE and given or nil }
 end
 
 local function read_cookie()
-  local path = os.getenv "PHUB_COOKIE_FILE"
-  if not path or path == "" then
-    local cookie = os.getenv "PHUB_COOKIE"
-    if cookie == "" then return nil, "PHUB_COOKIE is empty" end
-    return cookie and cookie_forms(cookie)
+  local values, problem = secret_variables.read "PHUB_COOKIE"
+  if not values then return nil, problem end
+  local cookies = {}
+  for _, value in ipairs(values) do
+    local text = value.path and value.text:gsub("\r?\n$", "") or value.text
+    if text == "" then return nil, value.source .. " is empty" end
+    for _, form in ipairs(cookie_forms(text)) do table.insert(cookies, form) end
   end
-  local file <close>, problem = io.open(path)
-  if not file then return nil, unreadable(path, problem) end
-  local text = file:read "a" or "" -- nil: it is a directory
-  text = text:gsub("\r?\n$", "")
-  if text == "" then return nil, ("PHUB_COOKIE_FILE: %s is empty"):format(path) end
-  return cookie_forms(text)
+  return cookies[2] and cookies or cookies[1]
 end
 
 -- Empty variables are refused rather than ignored: a missing secret must not turn encryption off.

@@ -3,7 +3,7 @@
 -- What JSON has no form for becomes an object with a single key, a tag: see TAGS. A table that would look like such an
 -- object is written with "$table".
 local core = require "phub.core"
-local encoding = require "phub.command.encoding"
+local encoding = require "phub.internal.encoding"
 local json = require "phub.inspect.json"
 local state_rows = require "phub.command.state_rows"
 local value = require "phub.command.value"

@@ -2,13 +2,15 @@
 local access = require "phub.gateway.http.access"
 local Budgets = require "phub.gateway.limits.budgets"
 local core = require "phub.core"
+local encoding = require "phub.internal.encoding"
 local patterns = require "phub.gateway.route.patterns"
 local schema = require "phub.internal.schema"
+local secret_variables = require "phub.internal.secret_variables"
 local secrets = require "phub.internal.secrets"
 
 ---@class phub.gateway.options
 ---@field listen? string  default "127.0.0.1:8080"
----@field secret? string  at least 32 bytes; default: PHUB_GATEWAY_SECRET. Without one, only local requests are served
+---@field secret? string|string[]  at least 32 bytes; default: PHUB_GATEWAY_SECRET. Each of a list is accepted
 ---@field audience? string  what the claim `aud` of a token must name, if it has one; default: PHUB_GATEWAY_AUDIENCE
 ---@field static? string  a directory whose files are served without a token
 ---@field dev? boolean  puts the text of an error into its 500, and serves only local requests, even with a secret
@@ -55,20 +57,44 @@ local RULES = {
   dev = schema.boolean,
 }
 
+---@param given any
+---@return phub.secret_value[]?
+---@return string? problem
+local function secret_values(given)
+  if given == nil then
+    local values, problem = secret_variables.read(VARIABLE)
+    local is_unset = values and not values[1]
+    if not (is_unset and settings.default_secret) then return values, problem end
+    given = settings.default_secret
+  end
+  local is_list = type(given) == "table" and given[1] ~= nil
+  local values = {}
+  for i, text in ipairs(is_list and given or { given }) do
+    values[i] = { text = type(text) == "string" and text or "", source = "the secret" }
+  end
+  return values
+end
+
 --- A secret from a file often ends with a line break, which a header cannot hold, but with which a login may sign.
 ---@param given any
----@return string[]?  the secret without surrounding white space, and as it was given if that differs
+---@return string[]?  each secret without surrounding white space, and as it was given if that differs. The first signs
 ---@return phub.error?
 function settings.read_secret(given)
-  local source = given == nil and VARIABLE or "the secret"
-  if given == nil then given = os.getenv(VARIABLE) or settings.default_secret end
-  if given == nil then return nil end
-  local trimmed = type(given) == "string" and given:gsub("^\xEF\xBB\xBF", ""):match "^%s*(.*%S)" or ""
-  if #trimmed < MIN_SECRET then
-    return core.refuse("invalid_option", "secret", ("%s must have at least %d bytes"):format(source, MIN_SECRET))
+  local values, problem = secret_values(given)
+  if not values then return core.refuse("invalid_option", "secret", problem) end
+  local forms = {}
+  for _, value in ipairs(values) do
+    local text = value.path and encoding.decode(value.text) or value.text
+    local trimmed = text:gsub("^\xEF\xBB\xBF", ""):match "^%s*(.*%S)" or ""
+    if #trimmed < MIN_SECRET then
+      problem = ("%s must have at least %d bytes"):format(value.source, MIN_SECRET)
+      return core.refuse("invalid_option", "secret", problem)
+    end
+    table.insert(forms, trimmed)
+    if trimmed ~= text then table.insert(forms, text) end
   end
-  secrets.remember_value(given)
-  return { trimmed, trimmed ~= given and given or nil }
+  for _, form in ipairs(forms) do secrets.remember_value(form) end
+  return forms[1] and forms or nil
 end
 
 ---@param given? string

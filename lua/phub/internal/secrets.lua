@@ -42,7 +42,7 @@ end
 ---@param value string
 ---@return boolean
 local function is_secret(name, value)
-  if ALWAYS[name] or name == "PHUB_TLS_KEY" and value:find "PRIVATE KEY" then return true end
+  if ALWAYS[name:gsub("_%d$", "")] or name == "PHUB_TLS_KEY" and value:find "PRIVATE KEY" then return true end
   return known[value] ~= nil and (#value >= UNIQUE_BYTES or has_secret_name(name))
 end
 
