@@ -1,0 +1,56 @@
+-- What release 0.4.0 has stored opens whole, and its tasks and timers continue. The samples are over a year old.
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
+local json = require "dkjson"
+local servers = require "spec.support.servers"
+
+local SAMPLES = "spec/support/stored-0.4.0/"
+
+local EXPECTED = {
+  members = 300,
+  last = "member 300",
+  counts = {
+    opened = 1, interval = 1, cron = 1, timer = 1, asked = 6, ["1 4 9 16 25 36"] = 1,
+    ["short began"] = 1, ["short ended"] = 1, ["long began"] = 1,
+  },
+}
+
+local function phub(...)
+  local command = gateway.phub { ... }
+  assert.same({ code = 0 }, command:wait(gateway.MS), command.out .. command.errors)
+  return command.out
+end
+
+local function check(storage)
+  local node = gateway.serve(SAMPLES .. "app.lua", { storage = storage }):await_ready()
+  local function call(...) return (json.decode(phub("call", "--json", "--timeout", "60", "--at", node.name, "club:chess", ...))) end
+  eventually(function() return assert.same(EXPECTED, call "report") end, gateway.MS)
+  assert.equal(1, call("open", "--key", "opening"))
+  phub("status", "--at", node.name)
+  assert.is_true(call "end_long_trial")
+  assert.same(EXPECTED, call "report")
+end
+
+describe("rows, keys, schedules and tasks of 0.4.0 continue", function()
+  after_each(gateway.finish)
+
+  it("from a directory", function()
+    local folder = folders.new()
+    folders.write(folder .. "/hub.db", folders.read(SAMPLES .. "hub.db"))
+    check(folder)
+  end)
+
+  it("from a backup", function()
+    local folder = folders.new()
+    phub("restore", SAMPLES .. "backup.phub", "--storage", folder)
+    check(folder)
+  end)
+
+  it("from PostgreSQL", function()
+    local server = servers.postgres()
+    finally(function() server:stop() end)
+    server:sql(folders.read(SAMPLES .. "phub.sql"))
+    check(server.url)
+  end)
+end)
