@@ -263,16 +263,25 @@ static void judge_nodes(const row *a, const row *b) {
   }
 }
 
+/* The two facts about a child, as ph__w_fact packs them. Each has the child's id, whose length
+ * depends on the number of children, and the second has the serial of a process. */
+static int bytes_of_two_facts(const row *r) {
+  enum { STATE_AND_NUMBER = 11, NO_SERIAL = 3 }; /* the latter with its share of the framing */
+  int id = 1 + snprintf(NULL, 0, "c%d", r->children - 1);
+  int serial = r->children / r->nodes > UINT16_MAX ? 5 : 3;
+  return 2 * (id + STATE_AND_NUMBER) + NO_SERIAL + serial;
+}
+
 /* A survivor tells each peer of each child that it takes over one fact, that it runs, and since
  * when; or two: it starts so many in a turn, and those that wait for a later one count as held
  * meanwhile, which is a fact too. What it ran before, and what others take over, costs it no byte.
  */
 static void judge_crash(const row *r) {
-  enum { FACT_BYTES = 20, SINCE_BYTES = 12, PEER_BYTES = 256 };
+  enum { SINCE_BYTES = 12, PEER_BYTES = 256 };
   double survivors = r->nodes, peers = survivors - 1;
   double takes = r->children / (survivors + 1) / survivors;
   limit(r, r, "children that a survivor takes over, and its bytes", takes, r->f[CRASH].bytes,
-        peers * (takes * (2 * FACT_BYTES + SINCE_BYTES) + PEER_BYTES));
+        peers * (takes * (bytes_of_two_facts(r) + SINCE_BYTES) + PEER_BYTES));
 }
 
 /* The newcomer asks a few members for the registry, and not all. Besides, what moves is told to
