@@ -1,8 +1,9 @@
 # The tests and the other checks. The Makefile includes this file; doc/dev/testing.md describes them.
 #
-#   make test [RUN=files]   C tests and specs        make lint     formatting, static analysis, layer rules
+#   make test [RUN=files]   C tests and specs        make lint     formatting, luacheck, types, layer rules
 #   make test ONLY=actor    the files whose paths contain one of these words
 #   make ctest specs        the two halves of test   make format   clang-format, in place
+#   make cppcheck           static analysis of the C sources
 #   make check              test under ASan and UBSan, TSan, valgrind (check-asan, check-tsan, check-valgrind)
 #   make sim [PROFILE=name] SEEDS=n [SEED=s] [NODES=k] [FAULTS=f] [TRACE=1]   random histories of clusters
 #   make sim-profiles [SEEDS=n] [SEED=s]   every profile, with n percent of its share of seeds
@@ -15,11 +16,11 @@
 # VALGRIND=1 runs the tests of a flavour without SAN under memcheck.
 
 VALGRIND ?=
-.PHONY: test ctest specs check check-asan check-tsan check-valgrind bench lint format objects
+.PHONY: test ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
 DEPS += $(call needed_by,deps test test-programs ctest specs check% bench instructions%,run cmocka test) \
   $(call needed_by,objects programs fuzz% sim% shapes,cmocka) $(call needed_by,mixed,run test) \
-  $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint,run lint) \
+  $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
 
 # ---- sources -------------------------------------------------------------------------------
@@ -174,17 +175,23 @@ HEADERS := $(sort $(shell find core lua/src -name '*.h' 2>/dev/null))
 C_FILES := $(CORE_ALL) $(BIND_ALL) $(HEADERS) $(KEEPER_SRC) lua/keeper/keeper.h
 LUA_CHECKED := $(sort $(wildcard lua/bin/phub lua spec examples .ci/*.lua .luacheckrc))
 
-lint: all $(CORE_OBJ) $(BIND_OBJ)
+# The checks that need no build come first.
+lint: deps
 	@echo '  clang-format'; clang-format --dry-run -Werror $(C_FILES)
-	@echo '  cppcheck'; mkdir -p $(B)/cppcheck; cppcheck --quiet --error-exitcode=1 --std=c11 \
+	@echo '  luacheck'; luacheck --quiet --no-color $(LUA_CHECKED)
+	@$(LUA) .ci/lua_layers.lua
+	@$(MAKE) --no-print-directory lint-types lint-layers
+lint-types:
+	@echo '  lua-language-server'; LUA='$(LUA)' .ci/luals
+lint-layers: all $(CORE_OBJ) $(BIND_OBJ)
+	@echo '  layers'; $(LUA) .ci/layers.lua $(B)/obj $(B)/phub/core.so -- $(C_FILES)
+
+cppcheck: deps
+	@mkdir -p $(B)/cppcheck; cppcheck --quiet --error-exitcode=1 --std=c11 \
 	  --cppcheck-build-dir=$(B)/cppcheck \
 	  --enable=warning,performance,portability --inline-suppr --suppress=missingIncludeSystem \
 	  --suppress=legacyUninitvar \
 	  -D_GNU_SOURCE -Icore -Ilua/src -j 2 $(CORE_SRC) $(BIND_SRC)
-	@echo '  luacheck'; luacheck --quiet --no-color $(LUA_CHECKED)
-	@echo '  layers'; $(LUA) .ci/layers.lua $(B)/obj $(B)/phub/core.so -- $(C_FILES)
-	@$(LUA) .ci/lua_layers.lua
-	@echo '  lua-language-server'; LUA='$(LUA)' .ci/luals
 
 format: deps
 	@clang-format -i $(C_FILES)
