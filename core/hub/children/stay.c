@@ -42,6 +42,7 @@ void ph__child_has_left(ph_child *c) {
 void ph__child_belongs(ph_child *c) {
   if (c->state != PH_CH_RUNNING || !c->extra) return;
   c->urged = false;
+  if (c->reads) return; /* the timer limits the wait of the last node instead: see last.c */
   ph_timer_stop(&c->hub->sys->timers, &c->extra->timer);
 }
 

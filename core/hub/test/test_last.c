@@ -120,6 +120,24 @@ static bool sees_one_or_has_stopped(hs *s, void *arg) {
   return has_stopped(s, arg) || !ph_list_empty(&((hs_node *)arg)->hub->members.all);
 }
 
+/* Until the other node has said that it has no hub, this one is not the last. */
+static void a_node_that_passes_by_does_not_end_the_limit_for_a_hung_one(void **state) {
+  (void)state;
+  hs *s = hs_world(125, 1);
+  hs_start_all(s, 0, 0, 1, "hung");
+  hs_cast(s, 0, 0, 0);
+  hs_leave(s, 0);
+  hs_ms(s, 1000);
+  int other = hs_add_bare(s);
+  hs_away(s, other, 300);
+  hs_join(s, other, 0);
+  assert_true(hs_until(s, sees_one_or_has_stopped, &s->n[0], 200));
+  assert_false(ph__is_last(s->n[0].hub));
+  ph__row_dirty(s->n[0].hub, hs_row(s, 0, 0));
+  assert_true(hs_until(s, has_stopped, &s->n[0], 6000));
+  hs_free(s);
+}
+
 /* The leave takes 5 s, for the children ignore `shutdown`. In its last moments another node comes.
  */
 static void a_node_that_comes_into_view_is_waited_for(void **state) {
@@ -233,6 +251,7 @@ int main(void) {
       cmocka_unit_test(all_that_was_accepted_is_read),
       cmocka_unit_test(what_follows_from_that_is_read_too),
       cmocka_unit_test(nobody_waits_twice_for_a_hung_one),
+      cmocka_unit_test(a_node_that_passes_by_does_not_end_the_limit_for_a_hung_one),
       cmocka_unit_test(a_node_that_comes_into_view_is_waited_for),
       cmocka_unit_test(nodes_that_come_do_not_renew_the_wait_for_a_busy_one),
       cmocka_unit_test(the_last_node_says_how_many_it_forgets),
