@@ -190,6 +190,7 @@ ph_respec ph_hub_respec_progress(struct ph_op *op, ph_key stored);
 typedef struct ph_export {
   int (*write)(struct ph_export *e,
                ph_key request); /* executes it at once; an error ends the export */
+  size_t left_out;              /* members that were paused too, and whose snapshots are missing */
   size_t children, states;      /* so far */
   char why[600];
 } ph_export;

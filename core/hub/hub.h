@@ -51,7 +51,8 @@ typedef struct ph_store {
   void (*mark_copy)(struct ph_store *s, const char *original);
   /* Only for ph_hub_export: the storage of another node, which is read too. NULL: there is none. */
   struct ph_store *next;
-  uint64_t id; /* of the storage; set by the hub when it has read the records */
+  bool is_snapshot; /* of a paused node, with all that the node had acknowledged */
+  uint64_t id;      /* of the storage; set by the hub when it has read the records */
 } ph_store;
 
 typedef struct ph_hub_config { /* times in ms */

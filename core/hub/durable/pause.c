@@ -5,10 +5,20 @@
 #include "hub/backup.h"
 #include "hub/internal.h"
 
+/* The strategy's quorum proves nothing here, because emptied nodes count towards it. */
+static bool is_current(const ph_hub *h) {
+  if (ph__roster_size(h)) return ph__views_latest_roster(h);
+  if (h->durable.cluster.id) return h->durable.roster.number != 0;
+  if (ph__lacks_founders(h) || !ph__all_met(h)) return false;
+  bool has_children = h->registry.live_count > 0;
+  return has_children ? ph__join_is_over(h, h->born) : ph__all_joined(h);
+}
+
 ph_pause_status ph_hub_pause_status(const ph_hub *h) {
   const ph_peers *peers = &h->durable.peers;
   bool works = h->life.stage == PH_WORKS && !ph__restores(h);
   ph_pause_status s = {.is_ready = works && h->view.agreed && !ph__partitioned(&h->self),
+                       .is_current = is_current(h),
                        .is_founded = h->durable.roster.number != 0,
                        .id = peers->self->status.id,
                        .members = peers->self->status.id};

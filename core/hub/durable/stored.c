@@ -474,7 +474,7 @@ int ph__durable_loaded(ph_hub *h) {
       if (!c->epoch.owner || (!ph__is_import(c) && !ph__claim_find(reg, c->epoch)))
         return PH_EDAMAGED;
     for (ph_copy *c = reg->copies; c; c = c->next) ph__copy_evict_bulk(h, c);
-    if (!h->durable.was_closed) forget_witness(h, reg);
+    if (!h->durable.was_closed && !h->cfg.store->is_snapshot) forget_witness(h, reg);
   }
   h->durable.roster.promised_at = ph_now(h->env);
   ph__cluster_unstored(h);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "hub/internal.h"
+#include "hub/storage/evidence.h"
 
 enum { PAGE_BYTES = 8 << 20, RECORD_BYTES = 1 << 20 };
 
@@ -52,40 +53,13 @@ static bool is_fork(const ph_hub *h, const ph_copy *c, const ph_copy *latest) {
   return (!ph__roster_size(h) || ph__is_import(c)) && !ph__lineage_includes(&included, c);
 }
 
-static bool is_read(const ph_hub *h, uint64_t storage) {
-  const ph_store *store = h->cfg.store;
-  while (store && store->id != storage) store = store->next;
-  return store != NULL;
-}
-
-static bool is_dead(const ph_hub *h, uint64_t id) {
-  const ph_peer *p = ph__peer(h, id);
-  return p && p->dead;
-}
-
-/* A claim may be committed although no other node has heard of that. */
-static bool may_have_value(const ph_hub *h, const ph_claim *c) {
-  const uint64_t pair[] = {c->epoch.owner, c->epoch.second};
-  if (c->flags & PH_CLAIM_COMMITTED) return !(c->flags & PH_CLAIM_DELETED);
-  bool is_elsewhere = false;
-  for (size_t i = 0; i < 2; i++) {
-    if (is_read(h, pair[i])) return false;
-    is_elsewhere |= ph__id_has_storage(pair[i]) && !is_dead(h, pair[i]);
-  }
-  return is_elsewhere;
-}
-
 static int choose_copy(const exporter *x, const ph_row *r, ph_copy **out) {
   const ph_hub *h = x->h;
   ph_copy *latest = NULL;
   for (ph_copy *c = r->reg->copies; c; c = c->next)
     if (counts(h, c) && (!latest || is_later(c, latest))) latest = c;
-  for (const ph_claim *c = r->reg->claims; c; c = c->next) {
-    bool is_behind =
-        !latest || ph__is_import(latest) || ph__epoch_compare(c->epoch, latest->epoch) > 0;
-    if (is_behind && may_have_value(h, c) && !ph__is_obsolete(h, r->reg, c->num))
-      return refuse(x, r, "has its latest state in another node's folder");
-  }
+  int err = ph__evidence_check_copy(h, r->reg, latest, x->to);
+  if (err) return err;
   for (const ph_copy *c = r->reg->copies; c; c = c->next)
     if (counts(h, c) && is_fork(h, c, latest))
       return refuse(x, r, "has states from both sides of a partition that are not merged yet");
@@ -114,16 +88,9 @@ static int read_child(const exporter *x, const ph_row *r, saved *out) {
   return 0;
 }
 
-/* As after a full outage, every member that one of the storages names is needed. */
 static int check_storages(const exporter *x) {
   const ph_hub *h = x->h;
   const char *problem = NULL;
-  PH_EACH(const ph_fellow, f, &h->company.all, list) {
-    if (is_read(h, f->storage) || is_dead(h, f->storage)) continue;
-    snprintf(x->to->why, sizeof x->to->why,
-             "%s was still a member when this node stopped, and may have newer data", f->name);
-    return PH_ECONFLICT;
-  }
   for (const ph_store *a = h->cfg.store; a; a = a->next)
     for (const ph_store *b = a->next; b; b = b->next)
       if (a->id == b->id) problem = "two of the folders are copies of the same storage";
@@ -136,9 +103,9 @@ static int check_storages(const exporter *x) {
 
 static int check(const exporter *x) {
   ph_hub *h = x->h;
-  int err = check_storages(x);
-  if (err) return err;
   while (ph__ended_sweep(h)) continue;
+  int err = ph__evidence_check_hub(h, x->to);
+  if (err || (err = check_storages(x))) return err;
   err = h->turns.lossy ? PH_ENOMEM : ph__format_1_import(h);
   for (size_t i = 0; i < PH_BUCKETS; i++)
     PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket)

@@ -9,6 +9,7 @@
  * handlers of these. Records of every earlier release have to be read as they are.
  *
  * write.c: when to write, and how that went. records.c: what is written, and how it is read.
+ * export.c: copies stored hubs; evidence.c: whether their storages are enough for that.
  * whole.c: when lost nodes are needed no more. members/company.h says whom a hub waits for. */
 #ifndef PH_HUB_STORAGE_H
 #define PH_HUB_STORAGE_H

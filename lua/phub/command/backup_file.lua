@@ -7,13 +7,15 @@ local MAGIC, VERSION = "phub backup\n", 1
 local BLOCK_BYTES, DIGEST_BYTES = 1 << 20, 32
 local HEADER, TRAILER = ">i8s4", ">i8i8"
 
----@class phub.backup.contents
+---@class phub.backup.description
 ---@field hub string
 ---@field time integer  when the backup was taken, in seconds since 1970
 ---@field children integer
 ---@field states integer
----@field entries string
 ---@field identity integer  the same for each reading of the file
+
+---@class phub.backup.contents: phub.backup.description
+---@field entries string
 
 -- Each checksum covers the one before, so no block can be missing or out of place.
 ---@param previous string
@@ -96,23 +98,63 @@ local function check_start(start)
   return ("the backup has format %d, and this release reads format %d"):format(version, VERSION)
 end
 
+---@class phub.backup.reader
+---@field file file*
+---@field previous string  the last checksum
+
+---@param reader phub.backup.reader
+---@return string? block
+---@return string? problem
+local function read_block(reader)
+  local prefix, failure = reader.file:read(4)
+  if not prefix or #prefix < 4 then return nil, failure or "the file is cut off" end
+  local length = (">I4"):unpack(prefix)
+  if length > BLOCK_BYTES then return nil, "the file is damaged" end
+  local rest, problem = reader.file:read(length + DIGEST_BYTES)
+  if not rest or #rest < length + DIGEST_BYTES then return nil, problem or "the file is cut off or damaged" end
+  local block = rest:sub(1, length)
+  reader.previous = checksum(reader.previous, block)
+  if reader.previous ~= rest:sub(length + 1) then return nil, "the file is damaged: a checksum is wrong" end
+  return block
+end
+
 ---@param file file*
----@param previous string
----@return string[]? blocks  up to the end of the file
----@return string  the last checksum, or the problem
-local function read_blocks(file, previous)
-  local blocks = {}
-  while file:read(0) do
-    local prefix = file:read(4) or ""
-    local length = #prefix == 4 and (">I4"):unpack(prefix) or 0
-    if length > BLOCK_BYTES then return nil, "the file is damaged" end
-    local rest = file:read(length + DIGEST_BYTES) or ""
-    if #rest < length + DIGEST_BYTES then return nil, "the file is cut off or damaged" end
-    blocks[#blocks + 1] = rest:sub(1, length)
-    previous = checksum(previous, blocks[#blocks])
-    if previous ~= rest:sub(length + 1) then return nil, "the file is damaged: a checksum is wrong" end
-  end
-  return blocks, previous
+---@param each fun(entries: string)
+---@return phub.backup.description?
+---@return string? problem
+local function scan(file, each)
+  local start, problem = file:read(#MAGIC + 4)
+  problem = problem or check_start(start or "")
+  if problem then return nil, problem end
+  local reader = { file = file, previous = start }
+  local header, block, trailer
+  header, problem = read_block(reader)
+  if not header then return nil, problem end
+  repeat
+    block, problem = read_block(reader)
+    if not block then return nil, problem end
+    if block ~= "" then each(block) end
+  until block == ""
+  trailer, problem = read_block(reader)
+  if not trailer then return nil, problem end
+  if file:read(0) then return nil, "the file is damaged: bytes follow its end" end
+  local has_header, time, hub = pcall(string.unpack, HEADER, header)
+  local has_trailer, children, states = pcall(string.unpack, TRAILER, trailer)
+  if not has_header or not has_trailer then return nil, "the file is damaged" end
+  return { hub = hub, time = time, children = children, states = states, identity = ((">i8"):unpack(reader.previous)) }
+end
+
+--- Checks the whole file in constant memory.
+---@param path string
+---@param each fun(entries: string)  gets each block after its check. An entry may span blocks
+---@return phub.backup.description?
+---@return string? problem
+function backup_file.scan(path, each)
+  local file <close>, failure = io.open(path, "rb")
+  if not file then return nil, failure end
+  local description, problem = scan(file, each)
+  if not description then return nil, ("%s: %s"):format(path, problem) end
+  return description
 end
 
 --- Reads and checks the whole file.
@@ -120,18 +162,12 @@ end
 ---@return phub.backup.contents?
 ---@return string? problem
 function backup_file.read(path)
-  local file <close>, problem = io.open(path, "rb")
-  if not file then return nil, problem end
-  local start, failure = file:read(#MAGIC + 4)
-  problem = failure or check_start(start or "")
-  if problem then return nil, ("%s: %s"):format(path, problem) end
-  local blocks, last = read_blocks(file, start)
-  if not blocks then return nil, ("%s: %s"):format(path, last) end
-  if blocks[#blocks - 1] ~= "" then return nil, path .. ": the file is cut off" end
-  local time, hub = HEADER:unpack(blocks[1])
-  local children, states = TRAILER:unpack(blocks[#blocks])
-  return { hub = hub, time = time, children = children, states = states,
-    entries = table.concat(blocks, "", 2, #blocks - 1), identity = (">i8"):unpack(last) }
+  local blocks = {}
+  local description, problem = backup_file.scan(path, function(block) table.insert(blocks, block) end)
+  if not description then return nil, problem end
+  local contents = description --[[@as phub.backup.contents]]
+  contents.entries = table.concat(blocks)
+  return contents
 end
 
 return backup_file

@@ -5,15 +5,20 @@ local out = require "phub.command.print"
 local backup_session = {}
 
 local ANSWER_MS, CLOSE_MS, PROGRESS_MS = 620000, 2000, 1000
+local KEEP_ALIVE_MS = 10000
 
 ---@class phub.backup.remote
 ---@field link phub.command.link
 ---@field plan phub.backup.plan
 ---@field id string
+---@field is_closed? boolean
 local Remote = {}
 Remote.__index = Remote
 
-function Remote:__close() self.link:ask({ "backup", "all", self.plan.nodes, "close", self.id }, CLOSE_MS) end
+function Remote:__close()
+  self.is_closed = true
+  self.link:ask({ "backup", "all", self.plan.nodes, "close", self.id }, CLOSE_MS)
+end
 
 --- Asks the node that the command is connected to.
 ---@return any, phub.error?
@@ -22,7 +27,20 @@ function Remote:ask(...) return self.link:ask({ "backup", ... }, ANSWER_MS) end
 --- Runs a step on the node that has the database.
 ---@param name string
 ---@return any, phub.error?
-function Remote:step(name) return self:ask("at", self.plan.nodes[1], "step", self.id, name) end
+function Remote:step(name)
+  local node = self.plan.nodes[1]
+  local result, err = self:ask("at", node, "step", self.id, name)
+  return result, err and backup_session.error_at(node, err)
+end
+
+--- Keeps the sessions open on nodes that wait for their turn. Every release counts an empty upload as a use.
+function Remote:keep_alive()
+  core.sleep(KEEP_ALIVE_MS)
+  while not self.is_closed do
+    self.link:ask({ "backup", "all", self.plan.nodes, "step", self.id, "upload", "" }, CLOSE_MS)
+    core.sleep(KEEP_ALIVE_MS)
+  end
+end
 
 --- The next part of what a node reads. False: there is none.
 ---@param node string
@@ -33,6 +51,22 @@ function Remote:read(node)
     table.move(list, 1, #list, #pieces + 1, pieces)
   end)
   return has_part and table.concat(pieces), err
+end
+
+--- Passes all that a node reads to `sink`.
+---@param node string
+---@param sink fun(part: string): any, phub.error?
+---@return true?, phub.error?
+function Remote:download(node, sink)
+  local progress = backup_session.progress("reading from " .. node)
+  while true do
+    local part, err = self:read(node)
+    if err then return nil, err end
+    if not part then return true end
+    local ok, problem = sink(part)
+    if not ok then return nil, problem end
+    progress(#part)
+  end
 end
 
 --- Sends bytes to all nodes of the plan.
@@ -58,8 +92,15 @@ function backup_session.open(link, hub)
   if not plan then return nil, err end
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
   local ok, problem = remote:ask("all", plan.nodes, "open", remote.id, plan.hub, plan.piece_bytes)
-  return ok and remote, problem
+  if not ok then return nil, problem end
+  core.spawn(function() remote:keep_alive() end)
+  return remote
 end
+
+---@param node string
+---@param err phub.error
+---@return phub.error  with the node's name in its message
+function backup_session.error_at(node, err) return core.error(err.code, ("%s: %s"):format(node, err.message)) end
 
 ---@param bytes integer
 ---@return string

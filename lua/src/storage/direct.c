@@ -179,9 +179,14 @@ static int database_connect(lua_State *L) {
   return results(L, c, err ? err : lph_pg_set_up(&c->pg), 1);
 }
 
-const luaL_Reg lph_client_functions[] = {
-    {"database_read", database_read},       {"hub_database", hub_database},
-    {"row_problem", row_problem},           {"database_connect", database_connect},
-    {"client_open", lph_opening_new},       {"client_connects", lph_opening_connects},
-    {"storage_import", lph_storage_import}, {"storage_export", lph_storage_export},
-    {"backup_import", lph_backup_import},   {NULL, NULL}};
+const luaL_Reg lph_client_functions[] = {{"database_read", database_read},
+                                         {"hub_database", hub_database},
+                                         {"row_problem", row_problem},
+                                         {"database_connect", database_connect},
+                                         {"client_open", lph_opening_new},
+                                         {"client_connects", lph_opening_connects},
+                                         {"storage_import", lph_storage_import},
+                                         {"storage_export", lph_storage_export},
+                                         {"backup_import", lph_backup_import},
+                                         {"snapshots_export", lph_snapshots_export},
+                                         {NULL, NULL}};

@@ -35,6 +35,8 @@ typedef struct import {
   char hub[PH_MAX_ID];
   size_t hub_len;
   bool has_begun;
+  bool has_snapshots;
+  size_t unreadable; /* the number of the source that has failed, from 1; 0: none has */
 } import;
 
 static int fail(import *x, int err, const char *why) {
@@ -130,6 +132,7 @@ static int open_source(import *x, source *s, const char *folder) {
   if (!(s->storage = lph_storage_new(x->ctx, true))) return PH_ENOMEM;
   if ((err = lph_storage_open(s->storage, x->function ? folder : s->copy.text, NULL, 0)))
     return fail_at(x, err, folder, lph_storage_why(s->storage));
+  lph_storage_store(s->storage)->is_snapshot = x->has_snapshots;
   ph_key id = lph_storage_hub(s->storage);
   if (s == x->sources) {
     memcpy(x->hub, id.p, x->hub_len = id.n);
@@ -144,7 +147,9 @@ static int fail_to_read(import *x, int err) {
   if (err == PH_ECONFLICT) return fail(x, PH_ESTORAGEUSED, "the folders are of different clusters");
   for (size_t i = 0; i < x->count; i++) {
     const char *why = lph_storage_why(x->sources[i].storage);
-    if (*why) return fail_at(x, err, folder_name(x, i), why);
+    if (!*why) continue;
+    x->unreadable = i + 1;
+    return fail_at(x, err, folder_name(x, i), why);
   }
   return err;
 }
@@ -201,7 +206,9 @@ static int run(import *x, const char *target, ph_key entries) {
     lua_pushnil(L);
     lph_push_error_code(L, err == PH_ECONFLICT ? "storage_incomplete" : ph_err_code(err),
                         *x->export.why ? x->export.why : ph_err_text(err));
-    return 2;
+    if (!x->has_snapshots || !x->unreadable) return 2;
+    lua_pushinteger(L, (lua_Integer)x->unreadable);
+    return 3;
   }
   lua_pushlstring(L, x->hub, x->hub_len);
   lua_pushinteger(L, (lua_Integer)x->export.children);
@@ -221,6 +228,15 @@ int lph_storage_export(lua_State *L) {
   struct import x = {.export.write = pass_entries, .ctx = lph_get(L), .L = L, .function = 1};
   luaL_checktype(L, 1, LUA_TFUNCTION);
   check_folders(&x, 2, lua_gettop(L));
+  return run(&x, NULL, (ph_key){0});
+}
+
+int lph_snapshots_export(lua_State *L) {
+  struct import x = {.export.write = pass_entries, .ctx = lph_get(L), .L = L, .function = 1};
+  luaL_checktype(L, 1, LUA_TFUNCTION);
+  x.has_snapshots = true;
+  x.export.left_out = (size_t)luaL_checkinteger(L, 2);
+  check_folders(&x, 3, lua_gettop(L));
   return run(&x, NULL, (ph_key){0});
 }
 

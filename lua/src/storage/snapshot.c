@@ -2,10 +2,14 @@
  *
  * A snapshot is a read transaction on a connection of its own. Its dump is a sequence of packed
  * values: a string is an SQL statement, and an array has parameters for the last statement. The
- * dump follows the database's own schema, so it works for every format. */
+ * dump follows the database's own schema, so it works for every format.
+ *
+ * The dump leaves out the rows of the table `parts` that cannot be read. The checksums in the heads
+ * show which children have lost any, and the other children stay usable. */
 
 #include "net/tcp/loop.h"
 #include "storage/backup.h"
+#include "storage/database.h"
 #include "storage/files.h"
 #include "storage/sql.h"
 #include "storage/storage.h"
@@ -20,6 +24,8 @@ typedef struct dump { /* either end */
   sqlite3_stmt *schema; /* of a snapshot: the statements that remain */
   sqlite3_stmt *rows;   /* the SELECT of the current table, or its INSERT */
   bool has_ended;
+  bool reads_parts;
+  int64_t last_part; /* the highest number that was read or skipped */
   ph_buf part;
 } dump;
 
@@ -42,7 +48,10 @@ static dump *check_open(lua_State *L) {
 
 static int fail(lua_State *L, int code) {
   code &= 0xff;
-  int err = code == SQLITE_FULL ? PH_EDISKFULL : code == SQLITE_CORRUPT ? PH_EDAMAGED : PH_ESTORAGE;
+  /* The last three come from a statement or a row that damage has changed. */
+  bool is_damage = code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR ||
+                   code == SQLITE_MISMATCH || code == SQLITE_RANGE;
+  int err = code == SQLITE_FULL ? PH_EDISKFULL : is_damage ? PH_EDAMAGED : PH_ESTORAGE;
   return lph_error(L, err, LPH_DATABASE ": %s", sqlite3_errstr(code));
 }
 
@@ -65,11 +74,13 @@ static void pack_row(sqlite3_stmt *s, ph_buf *out) {
 }
 
 static int begin_table(dump *d, const unsigned char *name) {
-  char *select = sqlite3_mprintf("SELECT * FROM \"%w\"", name);
+  d->reads_parts = strcmp((const char *)name, "parts") == 0;
+  char *select = sqlite3_mprintf("SELECT * FROM \"%w\"%s", name,
+                                 d->reads_parts ? " WHERE rowid > coalesce(?, 0)" : "");
   int code = select ? sqlite3_prepare_v2(d->sql, select, -1, &d->rows, NULL) : SQLITE_NOMEM;
   sqlite3_free(select);
   if (code) return code;
-  char *insert = sqlite3_mprintf("INSERT INTO \"%w\" VALUES (?", name);
+  char *insert = sqlite3_mprintf("INSERT OR IGNORE INTO \"%w\" VALUES (?", name);
   for (int i = 1; insert && i < sqlite3_column_count(d->rows); i++)
     insert = sqlite3_mprintf("%z, ?", insert);
   if (!insert || !(insert = sqlite3_mprintf("%z)", insert))) return SQLITE_NOMEM;
@@ -78,8 +89,31 @@ static int begin_table(dump *d, const unsigned char *name) {
   return SQLITE_OK;
 }
 
+/* Seeks past a damaged page in strides that double. An I/O error may end the transaction, after
+ * which the statement would see later writes. */
+static int step_to_part(dump *d) {
+  int code;
+  int64_t stride = 1;
+  while ((code = sqlite3_step(d->rows)) == SQLITE_CORRUPT || code == SQLITE_IOERR) {
+    sqlite3_reset(d->rows);
+    if (sqlite3_get_autocommit(d->sql)) return code;
+    if (d->last_part > INT64_MAX / 4) return SQLITE_DONE;
+    d->last_part += stride;
+    stride *= 2;
+    sqlite3_bind_int64(d->rows, 1, d->last_part);
+  }
+  if (code == SQLITE_ROW && sqlite3_column_int64(d->rows, 0) > d->last_part)
+    d->last_part = sqlite3_column_int64(d->rows, 0);
+  return code;
+}
+
+static int step(dump *d) {
+  if (!d->rows) return sqlite3_step(d->schema);
+  return d->reads_parts ? step_to_part(d) : sqlite3_step(d->rows);
+}
+
 static int read_next(dump *d) {
-  int code = sqlite3_step(d->rows ? d->rows : d->schema);
+  int code = step(d);
   if (code != SQLITE_ROW && code != SQLITE_DONE) return code;
   if (d->rows && code == SQLITE_ROW) {
     pack_row(d->rows, &d->part);
@@ -211,5 +245,39 @@ static int snapshot_copy(lua_State *L) {
   return code ? fail(L, code) : 1;
 }
 
-const luaL_Reg lph_snapshot_functions[] = {
-    {"snapshot_open", snapshot_open}, {"snapshot_copy", snapshot_copy}, {NULL, NULL}};
+/* ---- Checking */
+
+static bool needs_all_records(ph_hub *h, ph_key id) {
+  (void)h;
+  (void)id;
+  return true;
+}
+
+/* snapshot_check(folder, hub id) -> true if all checksums of the copy are right; false, err if some
+ * records are damaged; nil, err if it cannot be opened */
+static int snapshot_check(lua_State *L) {
+  const char *folder = luaL_checkstring(L, 1);
+  const ph_store all = {.needs_keyed = needs_all_records};
+  ph_key hub, value;
+  hub.p = luaL_checklstring(L, 2, &hub.n);
+  lph_db db;
+  int err = lph_db_open(&db, folder, (ph_key){0}, false);
+  if (!err && !ph_key_is(&hub, db.hub, db.hub_len))
+    err = lph_db_fail(&db, PH_EDAMAGED, LPH_DATABASE " names another hub");
+  bool is_open = !err;
+  while (is_open && (err = lph_db_read(&db, &all, &value)) > 0) continue;
+  lph_db_close(&db);
+  if (is_open)
+    lua_pushboolean(L, !err);
+  else
+    lua_pushnil(L);
+  if (!err) return 1;
+  const char *without_path = strstr(db.why + strlen(db.path), ": ");
+  lph_push_error_code(L, ph_err_code(err), without_path ? without_path + 2 : ph_err_text(err));
+  return 2;
+}
+
+const luaL_Reg lph_snapshot_functions[] = {{"snapshot_open", snapshot_open},
+                                           {"snapshot_copy", snapshot_copy},
+                                           {"snapshot_check", snapshot_check},
+                                           {NULL, NULL}};

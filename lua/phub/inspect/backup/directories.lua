@@ -5,6 +5,7 @@ local sessions = require "phub.inspect.backup.sessions"
 local directories = {}
 
 local BACKUP_PAUSE_MS, RESTORE_PAUSE_MS = 900, 120000
+local FLUSH_MS = 750 -- leaves time to answer within the pause
 local FOUNDING_MS, ANSWER_MS, POLL_MS = 15000, 5000, 2
 
 ---@param hub string
@@ -36,18 +37,29 @@ local function pause(session, members, ms)
   return session.pause and true, err
 end
 
+---@param hub string
+---@return phub.error
+local function lacks_members(hub)
+  local is_running, awaited = core.hub_past(hub)
+  local names = is_running and awaited[1] and table.concat(awaited, ", ") or "see phub status"
+  return core.error("busy", ("the members are changing, or absent nodes may have newer data (%s)"):format(names))
+end
+
 --- The steps of one member.
 ---@type table<string, fun(session: phub.backup.session, ...): any, phub.error?>
 directories.steps = {}
 local steps = directories.steps
 
+--- A node whose disk fails still pauses, because it may own children. Its error is the result of the first read.
 function steps.snapshot(session, members)
   local ok, err = pause(session, members, BACKUP_PAUSE_MS)
-  if ok then ok, err = flush(session.hub, BACKUP_PAUSE_MS) end
   if not ok then return nil, err end
-  session.source, err = core.snapshot_open(session.hub)
+  local status = core.backup_status(session.hub)
+  if not status or not status.is_current then return nil, lacks_members(session.hub) end
+  ok, session.failure = flush(session.hub, FLUSH_MS)
+  if ok then session.source, session.failure = core.snapshot_open(session.hub) end
   session.resource = session.source --[[@as any]]
-  return session.source and true, err
+  return true
 end
 
 function steps.resume(session)

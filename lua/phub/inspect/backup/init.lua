@@ -12,7 +12,9 @@ local PIECE_BYTES = 1 << 20
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
+---@field takes_reports? boolean  nil in 0.4.0
 ---@field is_ready boolean
+---@field is_current? boolean
 ---@field is_founded boolean
 ---@field is_empty boolean
 ---@field id integer  of this member
@@ -25,6 +27,7 @@ local PIECE_BYTES = 1 << 20
 ---@field is_empty boolean  known only with directories
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
+---@field listeners? string[]  the nodes of the hub that take reports; nil in 0.4.0
 
 -- ---- on each node --------------------------------------------------------------------------------
 
@@ -46,7 +49,9 @@ local questions = {}
 function questions.hubs()
   local all = {}
   for _, hub in ipairs(core.hubs()) do
-    all[hub.hub_id] = core.backup_status(hub)
+    local status = core.backup_status(hub)
+    if status then status.takes_reports = true end
+    all[hub.hub_id] = status
   end
   return all
 end
@@ -66,11 +71,20 @@ function questions.step(_, id, name, ...) return sessions.use(id, steps[name], .
 --- Sends the next part in pieces. False: there is none.
 function questions.read(say, id)
   return sessions.use(id, function(session)
-    local part, err = assert(session.source):read()
+    if not session.source then return nil, assert(session.failure) end
+    local part, err = session.source:read()
     if not part then return part, err end
     for at = 1, #part, session.piece_bytes do say { part:sub(at, at + session.piece_bytes - 1) } end
     return true
   end)
+end
+
+--- The report that this node's snapshot was damaged or unreadable.
+---@param hub string
+---@param message string
+function questions.damaged(_, hub, message)
+  core.log("error", ("hub %s: a backup has found its storage damaged or failing: %s"):format(hub, message))
+  return true
 end
 
 -- ---- on the node that the command asks -----------------------------------------------------------
@@ -95,13 +109,16 @@ end
 
 ---@param plan phub.backup.plan
 ---@param statuses table<string, phub.backup.status>
+---@param outsiders string[]  the nodes that do not answer, or run the hub without a storage
 ---@return phub.error?
-local function check_members(plan, statuses)
+local function check_members(plan, statuses, outsiders)
   for _, node in ipairs(plan.nodes) do
     if not statuses[node].is_ready then
       return core.error("busy", ("hub %s is not ready on %s; see phub status"):format(plan.hub, node))
     elseif statuses[node].members ~= plan.members then
-      return core.error("busy", ("a member of hub %s does not answer, or has no storage"):format(plan.hub))
+      local suspects = outsiders[1] and ": " .. table.concat(outsiders, ", ") or ""
+      return core.error("busy", ("%s: a member of hub %s does not answer, or has no storage%s"):format(node, plan.hub,
+        suspects))
     end
   end
 end
@@ -110,23 +127,28 @@ end
 ---@param wanted? string  the hub's id
 ---@return phub.backup.plan?, phub.error?
 function questions.plan(_, wanted)
-  local answers = ask.all({ "backup", "hubs" }, SURVEY_MS)
+  local answers, silent = ask.all({ "backup", "hubs" }, SURVEY_MS)
   local hub, err = choose_hub(answers, wanted)
   if not hub then return nil, err end
   local plan = { hub = hub, nodes = {}, has_database = false, is_empty = true, members = 0, piece_bytes = PIECE_BYTES }
-  local statuses = {}
+  plan.listeners = {}
+  local statuses, outsiders = {}, {}
+  for node in pairs(silent) do table.insert(outsiders, node) end
   for node, hubs in pairs(answers) do
     local status = hubs[hub] or {}
+    if status.takes_reports then table.insert(plan.listeners, node) end
     plan.piece_bytes = math.min(plan.piece_bytes, (status.max_message or math.maxinteger) // 2)
     if status.has_database and (not plan.has_database or node == core.node_self()) then
       plan.has_database, plan.nodes = true, { node }
     elseif status.has_directory and not plan.has_database then
       statuses[node], plan.members, plan.is_empty = status, plan.members + status.id, plan.is_empty and status.is_empty
       table.insert(plan.nodes, node)
+    elseif hubs[hub] then
+      table.insert(outsiders, node)
     end
   end
   table.sort(plan.nodes)
-  err = not plan.has_database and check_members(plan, statuses) or nil
+  err = not plan.has_database and check_members(plan, statuses, outsiders) or nil
   return not err and plan or nil, err
 end
 

@@ -1,5 +1,5 @@
 -- What a node holds for one run of `phub backup` or `phub restore`. A session that is not used for a minute is closed,
--- since its command may have died.
+-- since its command has died.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 
@@ -15,6 +15,7 @@ local IDLE_MS, POLL_MS = 60000, 1000
 ---@field piece_bytes integer  the longest string that a message may carry
 ---@field uploaded string[]
 ---@field source? phub.backup.source
+---@field failure? phub.error  why there is no source
 ---@field resource? { close: fun(self: any) }
 ---@field pause? integer  see core/hub/backup.h
 ---@field users integer  questions that are being answered

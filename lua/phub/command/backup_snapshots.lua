@@ -1,0 +1,119 @@
+-- The backup of a hub with directories: copies the nodes' snapshots, checks them, and merges the usable ones.
+-- Any snapshot may be left out here, because the export refuses a set that may lack an acknowledged write.
+local backup_session = require "phub.command.backup_session"
+local core = require "phub.core"
+
+local IS_DAMAGE = { storage_damaged = true, storage_failed = true, storage_version = true }
+
+---@class phub.backup.snapshot
+---@field node string
+---@field folder string  of its copy
+---@field is_usable boolean
+---@field problem? phub.error  a usable one may have damaged rows
+
+---@param snapshots phub.backup.snapshot[]
+local function remove_copies(snapshots)
+  for _, snapshot in ipairs(snapshots) do core.remove_storage_directory(snapshot.folder) end
+end
+
+---@param remote phub.backup.remote
+---@param snapshot phub.backup.snapshot
+---@return string? problem  of this host
+local function download(remote, snapshot)
+  local made, problem = core.make_storage_directory(snapshot.folder)
+  if not made then return problem end
+  local copy <close>, err = core.snapshot_copy(snapshot.folder)
+  if not copy then return err.message end
+  local is_complete, failure = remote:download(snapshot.node, function(part)
+    local ok, refusal = copy:write(part)
+    if not ok and refusal.code ~= "storage_damaged" then problem = refusal.message end
+    return ok, refusal
+  end)
+  remote:ask("all", { snapshot.node }, "close", remote.id) -- The node's log grows while its snapshot is open.
+  snapshot.is_usable = is_complete == true
+  snapshot.problem = failure
+  return problem
+end
+
+--- The export reads only one copy of each state, and would overlook damage in the other.
+---@param remote phub.backup.remote
+---@param snapshot phub.backup.snapshot
+local function check(remote, snapshot)
+  if snapshot.is_usable then
+    local is_intact, err = core.snapshot_check(snapshot.folder, remote.plan.hub)
+    snapshot.is_usable = is_intact ~= nil
+    snapshot.problem = err
+  end
+  local problem = snapshot.problem
+  if not problem or not IS_DAMAGE[problem.code] then return end
+  for _, node in ipairs(remote.plan.listeners or {}) do
+    if node == snapshot.node then remote:ask("all", { node }, "damaged", remote.plan.hub, problem.message) end
+  end
+end
+
+---@param snapshots phub.backup.snapshot[]
+---@param write fun(entries: string): boolean
+---@return phub.backup.summary?, phub.error?
+local function export(snapshots, write)
+  local usable, folders = {}, {}
+  for _, snapshot in ipairs(snapshots) do
+    if snapshot.is_usable then
+      table.insert(usable, snapshot)
+      table.insert(folders, snapshot.folder)
+    end
+  end
+  if not usable[1] then return nil, core.error(assert(snapshots[1].problem).code, "no node's storage can be read") end
+  local results = { core.snapshots_export(write, #snapshots - #usable, table.unpack(folders)) }
+  if results[1] then return { children = results[2], states = results[3] } end
+  local err = results[2] --[[@as phub.error]]
+  local unreadable = usable[results[3]]
+  if not unreadable then return nil, err end
+  unreadable.is_usable = false
+  unreadable.problem = unreadable.problem or err
+  return export(snapshots, write)
+end
+
+---@param snapshots phub.backup.snapshot[]
+---@return string[]
+local function list_problems(snapshots)
+  local lines = {}
+  for _, snapshot in ipairs(snapshots) do
+    local problem = snapshot.problem
+    if problem then table.insert(lines, ("%s: %s (%s)"):format(snapshot.node, problem.message, problem.code)) end
+  end
+  return lines
+end
+
+---@param err phub.error
+---@param problems string[]
+---@return phub.error
+local function explain(err, problems)
+  local message = table.concat({ err.message, table.unpack(problems) }, "; ")
+  if err.code == "storage_incomplete" then message = "the reachable nodes do not have the whole hub: " .. message end
+  return core.error(err.code, message)
+end
+
+---@param remote phub.backup.remote
+---@param writer phub.backup.writer
+---@param workspace string  a directory for the copies
+---@return phub.backup.summary?, phub.error?
+return function(remote, writer, workspace)
+  local are_open, err = remote:ask("snapshot", remote.id, remote.plan)
+  if not are_open then return nil, err end
+  local snapshots <close> = setmetatable({}, { __close = remove_copies })
+  for i, node in ipairs(remote.plan.nodes) do
+    snapshots[i] = { node = node, folder = ("%s/%d"):format(workspace, i), is_usable = false }
+    local problem = download(remote, snapshots[i])
+    if problem then return nil, core.error("io", ("%s, on this host: %s"):format(workspace, problem)) end
+  end
+  for _, snapshot in ipairs(snapshots) do check(remote, snapshot) end
+  local progress = backup_session.progress "writing the file"
+  local summary, failure = export(snapshots, function(entries)
+    progress(#entries)
+    return writer:write(entries)
+  end)
+  local problems = list_problems(snapshots)
+  if not summary then return nil, explain(assert(failure), problems) end
+  if problems[1] then summary.warnings = problems end
+  return summary
+end

@@ -1,0 +1,93 @@
+-- Writes one hub, as it is at one instant, to a file. The file gets its name only when it is complete.
+local backup_file = require "phub.command.backup_file"
+local backup_session = require "phub.command.backup_session"
+local core = require "phub.core"
+local out = require "phub.command.print"
+local read_directories = require "phub.command.backup_snapshots"
+
+local RETRY_MS, DEFAULT_TIMEOUT_MS = 1000, 30000
+
+-- Errors that may end with a change of members, a faster answer, or the repair of a storage.
+local IS_TEMPORARY = {
+  busy = true, timeout = true, node_receive_timeout = true, noconnection = true, not_alive = true,
+  storage_incomplete = true, storage_damaged = true,
+}
+
+---@class phub.backup.summary
+---@field children integer
+---@field states integer
+---@field warnings? string[]  about nodes whose data had to be taken from the others
+---@field hub? string
+---@field file? string
+---@field bytes? integer
+
+---@param remote phub.backup.remote
+---@param writer phub.backup.writer
+---@return phub.backup.summary?, phub.error?
+local function read_database(remote, writer)
+  local summary, err = remote:step "begin_backup"
+  if not summary then return nil, err end
+  local node = remote.plan.nodes[1]
+  local ok, problem = remote:download(node, function(entries) return writer:write(entries) end)
+  if ok then return summary end
+  return nil, problem and backup_session.error_at(node, problem)
+end
+
+---@param link phub.command.link
+---@param hub? string
+---@param workspace string  the file is `backup` in this directory
+---@return phub.backup.summary?, phub.error?
+local function attempt(link, hub, workspace)
+  local remote <close>, err = backup_session.open(link, hub)
+  if not remote then return nil, err end
+  local writer <close>, problem = backup_file.create(workspace .. "/backup", remote.plan.hub, os.time())
+  if not writer then return nil, core.error("io", problem) end
+  local read = remote.plan.has_database and read_database or read_directories
+  local summary, failure = read(remote, writer, workspace)
+  if summary then writer:finish(summary.children, summary.states) end
+  if writer.problem then return nil, core.error("io", "the file cannot be written: " .. writer.problem) end
+  if not summary then return nil, failure end
+  summary.hub = remote.plan.hub
+  summary.bytes = writer.bytes
+  return summary
+end
+
+---@class phub.backup.options
+---@field hub? string
+---@field timeout_ms? number  for further attempts. It begins at the first failure, since an attempt may take hours
+
+---@param link phub.command.link
+---@param options phub.backup.options
+---@param workspace string
+---@return phub.backup.summary?, phub.error?
+local function attempt_repeatedly(link, options, workspace)
+  local summary, err = attempt(link, options.hub, workspace)
+  local deadline = core.now() + (options.timeout_ms or DEFAULT_TIMEOUT_MS)
+  while err and IS_TEMPORARY[err.code] and core.now() < deadline do
+    local is_connected = core.node_list()[1] ~= nil
+    if not is_connected then break end
+    out.complain(err.message .. "; trying again")
+    core.sleep(RETRY_MS)
+    summary, err = attempt(link, options.hub, workspace)
+  end
+  return summary, err
+end
+
+---@param link phub.command.link
+---@param path string
+---@param options phub.backup.options
+---@return phub.backup.summary?, phub.error?
+return function(link, path, options)
+  local workspace, problem = core.make_private_directory(path .. ".partial-XXXXXX")
+  if not workspace then return nil, core.error("io", ("%s: %s"):format(path, problem)) end
+  local _ <close> = setmetatable({}, { __close = function()
+    os.remove(workspace .. "/backup")
+    os.remove(workspace)
+  end })
+  local summary, err = attempt_repeatedly(link, options, workspace)
+  if not summary then return nil, err end
+  local is_published, why = core.publish_file(workspace .. "/backup", path)
+  if not is_published then return nil, core.error("io", ("%s: %s"):format(path, why)) end
+  summary.file = path
+  return summary
+end

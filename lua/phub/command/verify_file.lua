@@ -1,0 +1,25 @@
+-- `phub verify FILE`: checks a file of `phub backup`. It needs no node, and little memory.
+local backup_file = require "phub.command.backup_file"
+local backup_session = require "phub.command.backup_session"
+local command = require "phub.command"
+local out = require "phub.command.print"
+
+---@param path string
+---@param prints_json? boolean
+---@return integer  the exit code
+return function(path, prints_json)
+  local progress = backup_session.progress("checking " .. path)
+  local found, problem = backup_file.scan(path, function(entries) progress(#entries) end)
+  if not found then
+    out.complain(assert(problem))
+    return command.NO
+  end
+  local time = os.date("!%Y-%m-%dT%H:%M:%SZ", found.time)
+  if prints_json then
+    out.json { file = path, hub = found.hub, time = time, children = found.children, states = found.states }
+  else
+    out.line(out.plain(("%s is intact: hub %s at %s, %d children, %d saved states"):format(path, found.hub, time,
+      found.children, found.states)))
+  end
+  return command.DONE
+end

@@ -1,0 +1,141 @@
+-- skip: thread valgrind (real nodes)
+-- Backups while disks are bad or nodes are away. core/hub/durable/test/test_backup.c has the races.
+local backup_file = require "phub.command.backup_file"
+local phub = require "phub"
+local testing = require "phub.testing"
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local free_ports = require "spec.support.free_ports"
+local gateway = require "spec.support.gateway"
+local os_process = require "spec.support.os_process"
+
+local MS, SHELVES, ROWS, ROW_BYTES = gateway.MS, 6, 40, 100
+
+describe("a backup", function()
+  local nodes, file
+
+  before_each(function() file = folders.new() .. "/backup" end)
+  after_each(gateway.finish)
+
+  local function command(node, ...)
+    local process = gateway.phub({ ... }, { env = { PHUB_NODE = node.name } })
+    return process:wait(MS).code, process.out .. process.errors
+  end
+
+  local function fill(node)
+    for i = 1, SHELVES do
+      assert.equal(200, (node:post(("/shelf/%d/fill"):format(i), { name = "log", count = ROWS, bytes = ROW_BYTES })))
+    end
+  end
+
+  local function serve(count, sleep_after)
+    local addresses = {}
+    nodes = {}
+    for i, port in ipairs(free_ports(count)) do addresses[i] = "127.0.0.1:" .. port end
+    for i, address in ipairs(addresses) do
+      local storage = folders.new()
+      nodes[i] = gateway.serve("spec/support/shelves.lua", {
+        secret = gateway.SECRET, storage = storage, within = { "env", "SHELF_SLEEP_AFTER=" .. sleep_after },
+        args = { "--listen", address, "--join", table.concat(addresses, ","), "--cluster-size", tostring(count) },
+      })
+      nodes[i].storage = storage
+    end
+    for _, node in ipairs(nodes) do node:await_ready() end
+    fill(nodes[1])
+  end
+
+  local function await_sleep()
+    local all_sleep = ('phub_hub_sleeping_children{hub="actors"} %d\n'):format(SHELVES)
+    eventually(function() return nodes[1]:metrics():find(all_sleep, 1, true) end, MS)
+  end
+
+  local function sql(node, statement)
+    local result, out = os_process.sh(("LD_PRELOAD= sqlite3 -cmd '.timeout 20000' %s/hub.db %q"):format(node.storage,
+      statement))
+    assert.equal(0, result.code)
+    return out
+  end
+
+  local function zero_page(node, table_name, order)
+    sql(node, "PRAGMA wal_checkpoint(TRUNCATE)")
+    local offset, size = sql(node, ("SELECT pgoffset, pgsize FROM dbstat WHERE name = '%s' AND pagetype = 'leaf' " ..
+      "ORDER BY path %s LIMIT 1"):format(table_name, order)):match "(%d+)|(%d+)"
+    local database <close> = assert(io.open(node.storage .. "/hub.db", "r+b"))
+    database:seek("set", tonumber(offset))
+    database:write(("\0"):rep(tonumber(size)))
+  end
+
+  local function back_up(node, fills)
+    local code, text = command(node, "backup", file)
+    assert.equal(0, code, text)
+    local _, rows = assert(backup_file.read(file)).entries:gsub(("x"):rep(ROW_BYTES), "")
+    assert.equal(fills * SHELVES * ROWS, rows)
+    return text
+  end
+
+  it("is complete with a bad page among the rows on each of two disks, and reports both", function()
+    serve(2, 1000)
+    await_sleep()
+    zero_page(nodes[1], "parts", "ASC")
+    zero_page(nodes[2], "parts", "DESC")
+    local text = back_up(nodes[1], 1)
+    for _, node in ipairs(nodes) do
+      assert.matches(node.name .. ": hub.db: the record of the child shelf:", text, 1, true)
+      node.process:expect_error("a backup has found its storage damaged", MS)
+    end
+  end)
+
+  for what, table_name in pairs { heads = "children", ["rows of actors that are awake"] = "parts" } do
+    it("is complete with a bad page among the " .. what, function()
+      serve(3, 600000)
+      local has_rows = sql(nodes[1], "SELECT count(*) FROM parts") ~= "0\n"
+      local node = has_rows and nodes[1] or nodes[2]
+      back_up(node, 1) -- Afterwards no write is pending that could replace the page.
+      zero_page(node, table_name, "ASC")
+      back_up(node, 1)
+      node.process:expect_error("damaged", MS)
+    end)
+  end
+
+  it("has the writes that a full disk has missed, and names its node", function()
+    serve(3, 600000)
+    assert.equal(0, os_process.sh(("prlimit --pid %d --fsize=1"):format(nodes[2].process.pid)).code)
+    fill(nodes[1])
+    assert.equal(200, (nodes[1]:post("/shelf/new/put", { key = 1, value = 1 }))) -- Every voter stores the claim.
+    local text = back_up(nodes[2], 2)
+    assert.matches(nodes[2].name:gsub("%p", "%%%0") .. ": [^\n]*storage_full", text)
+  end)
+
+  it("fails while only an emptied and an outdated node are back", function()
+    serve(3, 600000)
+    nodes[2].process:kill()
+    fill(nodes[1])
+    for _, i in ipairs { 1, 3 } do nodes[i].process:kill() end
+    assert.equal(0, os_process.sh("rm -r " .. nodes[1].storage).code)
+    for i = 1, 2 do nodes[i]:start() end
+    local code, text = command(nodes[2], "backup", file, "--timeout", "2")
+    assert.equal(1, code, text)
+    nodes[3]:start():await_ready()
+    back_up(nodes[2], 2)
+  end)
+
+  it("keeps a node's snapshot open for as long as the command lives", function()
+    local storage = folders.new()
+    local cluster <close> = testing.cluster { nodes = 1, timeout = 1000000 }
+    local results = cluster[1]:run(function()
+      local ask, backup_session = require "phub.peer.ask", require "phub.command.backup_session"
+      _G.assert(phub.start_link { hub_id = "h", storage = storage })
+      phub.process.sleep(1000)
+      local link = { ask = function(_, question, _, each) return ask.answer(question, each) end }
+      local remote = _G.assert(backup_session.open(link))
+      _G.assert(remote:ask("snapshot", remote.id, remote.plan))
+      phub.process.sleep(300000)
+      local part = remote:read(phub.node.self())
+      remote.is_closed = true -- as if the command had died
+      phub.process.sleep(100000)
+      local _, err = remote:read(phub.node.self())
+      return { type(part), err.code }
+    end)
+    assert.same({ "string", "timeout" }, results)
+  end)
+end)
