@@ -9,7 +9,7 @@ static ph_msg *msg_new(ph_sys *s, ph_class cls, ph_form form, size_t n) {
   if (n > UINT32_MAX) return NULL;
   ph_msg *m = ph_alloc(s->env, sizeof *m + n);
   if (!m) return NULL;
-  *m = (ph_msg){.cls = (uint8_t)cls, .form = (uint8_t)form, .len = (uint32_t)n};
+  *m = (ph_msg){.cls = (uint8_t)cls, .form = form & 3, .len = (uint32_t)n};
   return m;
 }
 
@@ -90,7 +90,20 @@ void ph_msg_free(ph_sys *s, ph_msg *m) {
     ph_free(s->env, m);
 }
 
+/* A tick is 17 ms. The count wraps after 18 minutes, and a message then seems younger. */
+enum { TICK_SHIFT = 24 };
+
+static uint16_t busy_ticks(const ph_sys *s) {
+  return (uint16_t)(s->busy >> TICK_SHIFT);
+}
+
+uint64_t ph_msg_queued_for(const ph_sys *s, const ph_msg *m) {
+  uint64_t ticks = (uint16_t)(busy_ticks(s) - m->arrival);
+  return ticks ? (ticks - 1) << TICK_SHIFT : 0;
+}
+
 void ph_deliver(ph_proc *p, ph_msg *m) {
+  m->arrival = busy_ticks(p->sys);
   m->next = NULL;
   *p->mailbox.tail = m;
   p->mailbox.tail = &m->next;

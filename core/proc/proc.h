@@ -102,15 +102,17 @@ typedef enum ph_form {
 
 typedef struct ph_msg {
   struct ph_msg *next;
-  uint8_t cls, form;
-  bool by_id; /* It was sent to a child id, and goes with the child when that moves. A cast then has
-                 its sender's node in `from`, with ph_nodeent.losses at that time as the serial;
-                 0: this node. */
+  uint8_t cls;
+  uint8_t form : 2;
+  /* It was sent to a child id, and goes with the child when that moves. A cast then has its
+   * sender's node in `from`, with ph_nodeent.losses at that time as the serial; 0: this node. */
+  bool by_id : 1;
   bool holds : 1; /* while `ref` waits for an answer, whoever takes it is held: see ph_hold */
   /* Sent by id, it needs the child: one that ends by itself before it has read this begins anew. */
   bool needs : 1;
   uint8_t tries : 2; /* so many instances in a row have ended before they read any such message */
   bool spare : 1;    /* its record is kept for another one: see ph_msg_shared */
+  uint16_t arrival;  /* in its mailbox: see ph_msg_queued_for */
   uint32_t len;      /* of a packed value; with PH_F_HOST an estimate of its memory, or 0 */
   ph_pid from;
   ph_ref ref;
@@ -421,7 +423,9 @@ ph_proc *ph_spawn_with(ph_sys *s, const ph_behaviour *bh, size_t size);
 ph_proc *ph_proc_find(ph_sys *s, ph_pid pid); /* a live local process, else NULL */
 size_t ph_proc_memory(const ph_proc *p);      /* bytes of its records and unread messages */
 uint64_t ph_proc_busy(const ph_proc *p);      /* how long it has run, ns, its turn now included */
-void ph_ready(ph_proc *p);                    /* puts it at the end of the run queue, once */
+/* A lower bound of the ns for which processes have run since the message was delivered. */
+uint64_t ph_msg_queued_for(const ph_sys *s, const ph_msg *m);
+void ph_ready(ph_proc *p); /* puts it at the end of the run queue, once */
 /* Ends it now: `ended`, names, owner, links, monitors, mailbox, record. Only from its own run, from
  * the system's, or for a process that never ran. Takes no ownership of reason. */
 void ph_exit(ph_proc *p, ph_bytes *reason);

@@ -16,20 +16,7 @@
 -- handed over.
 local core = require "phub.core"
 require "phub.internal.error"
-
--- The steps that have no effect, and their names.
-core.once_readings = {}
---- What runs in their place inside exactly_once callbacks, by name: see lua/src/process/readings.h.
-core.once_reading_hooks = {}
-
-local function wrap_reading(library, field, name)
-  local former = library[field]
-  rawset(library, field, core.once_wrap_reading(former, core.once_reading_hooks, name))
-  core.once_readings[former], core.once_readings[library[field]] = name, name
-end
-wrap_reading(os, "time", "os.time")
-wrap_reading(os, "date", "os.date")
-wrap_reading(math, "random", "math.random")
+require "phub.internal.wrapped"
 
 ---@alias phub.server phub.dest|{ hub: any, child: string|phub.hub_child_spec }
 

@@ -7,6 +7,7 @@ if _VERSION ~= "Lua 5.4" and _VERSION ~= "Lua 5.5" then
 end
 local core = require "phub.core"
 require "phub.internal.error"
+local leaving = require "phub.internal.leaving"
 local schema = require "phub.internal.schema"
 local future = require "phub.future"
 local config = require "phub.hub.config"
@@ -116,7 +117,7 @@ local function stop_hubs()
     over:await(math.huge)
   end
 end
-core.stop_hubs = stop_hubs
+leaving.register("hubs", stop_hubs)
 
 -- These need libraries that phub can do without.
 local OPTIONAL = {

@@ -2,6 +2,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 require "phub.internal.error"
+local leaving = require "phub.internal.leaving"
 local monitors = require "phub.peer.monitors"
 local node_options = require "phub.internal.node_options"
 local readiness = require "phub.hub.readiness"
@@ -183,9 +184,9 @@ local function leave(ends_program)
   readiness.leave()
   if ends_program then systemd.stopping() end
   if core.stop_gateways then core.stop_gateways() end
-  if core.stop_hubs then core.stop_hubs() end
+  leaving.run "hubs"
   if ends_program then await_run() end
-  if core.flush_spans then core.flush_spans() end
+  leaving.run "spans"
   if not core.node_started() then return true end
   -- Other nodes have done the work by now, or will: their replies must find this node.
   local late = core.now() + in_force.shutdown_timeout

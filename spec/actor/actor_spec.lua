@@ -296,7 +296,7 @@ describe("time and random numbers", function()
   end)
 
   it("come from a generator that never changes", function()
-    local draw, source, seen = require "phub.actor.readings".draw, { generator = 0 }, {}
+    local draw, source, seen = require "phub.actor.time_and_random".draw, { generator = 0 }, {}
     assert.equal(0xe220a8397b1dcdaf, draw(source, 0))
     assert.equal((0x6e789e6aa1b965f4 >> 11) / 2 ^ 53, draw(source))
     assert.equal(1 + 0x4f, draw(source, 100))

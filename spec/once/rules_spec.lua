@@ -122,7 +122,7 @@ describe("exactly_once", function()
   end)
 
   rule("5: saves the outcome with the target's state", {
-    ["no receipts"] = { "callback", "message.sender and is_read(self, run, result)", "message.sender" },
+    ["no receipts"] = { "commit", "message.sender and is_read(self, run, has_changed)", "message.sender" },
     ["receipts in memory"] = { "delivery.inbox", "  self:put(instances.RECEIPT .. from.call, receipt)", "" },
   }, function()
     local c <close> = start(function(code)
@@ -138,7 +138,7 @@ describe("exactly_once", function()
   end)
 
   rule("5: keeps no receipt of a read", {
-    ["a receipt for each"] = { "callback", "message.sender and is_read(self, run, result)", "false" },
+    ["a receipt for each"] = { "commit", "message.sender and is_read(self, run, has_changed)", "false" },
   }, function()
     local c <close> = start(function(code)
       function code.read()
@@ -254,7 +254,7 @@ describe("exactly_once", function()
   end)
 
   rule("9: suspends a callback that fails after a call, and completes it after a fix", {
-    ["no suspension"] = { "callback", "is_abandoned or journal.has_effect(self) or", "" },
+    ["no suspension"] = { "failure", "is_abandoned or journal.has_effect(self) or", "" },
   }, function()
     local c <close> = start(function(code)
       function code.pay(state)
@@ -279,8 +279,8 @@ describe("exactly_once", function()
 
   rule("9: fails only the message if nothing has left its callback", {
     ["no rollback"] =
-      { "callback", "return roll_back(self, reason, self.exactly_once and run.by_id ~= false)", "return" },
-    ["a delayed restart"] = { "callback", "self.exactly_once and run.by_id ~= false)", "false)" },
+      { "failure", "return roll_back(self, reason, self.exactly_once and run.by_id ~= false)", "return" },
+    ["a delayed restart"] = { "failure", "self.exactly_once and run.by_id ~= false)", "false)" },
   }, function()
     local c <close> = start(function(code)
       function code.spoil(state)
@@ -342,7 +342,7 @@ describe("exactly_once", function()
   end)
 
   rule("10: retries a cast whose handler raises, while its target serves others", {
-    ["no retry"] = { "callback", 'message.callback == "handle_cast" and for_cast or', "" },
+    ["no retry"] = { "failure", 'message.callback == "handle_cast" and for_cast or', "" },
   }, function()
     local c <close> = start(function(code)
       function code.picky(state) table.insert(state.log, (assert(once.node.fixed, "a bug"))) end

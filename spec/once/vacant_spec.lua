@@ -5,7 +5,7 @@ local phub = require "phub"
 
 local function start()
   return once.cluster(function()
-    function once.is_empty(state) return state.n == 0 end
+    require "phub.once".set_host(once, { is_empty = function(state) return state.n == 0 end })
   end)
 end
 

@@ -71,6 +71,7 @@ local function trace_keyed_replies()
     end
     return reply, err
   end
+  require "phub.once".call_with_key = caller.call
 end
 
 --- Call this first in the `setup` of each node.

@@ -2,8 +2,7 @@
 local core = require "phub.core"
 local fence = require "phub.actor.tasks.fence"
 local messages = require "phub.actor.base.messages"
-local notes = require "phub.once.replay.notes"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local readers = require "phub.actor.readers"
 local registry = require "phub.actor.base.registry"
 
@@ -16,44 +15,92 @@ local calls = {}
 ---@field caller? string  what actor.caller() returns in the method
 ---@field cast? boolean  do not wait for the method
 
---- Gets a function that sends the call, followed by that function's arguments.
+---@class phub.actor.send_options : phub.actor.call_options  what phub's own callers may add
+---@field origin? phub.once.origin  by default that of the calling code
+---@field ttl? number  ms. A call that waits for longer on a busy node is dropped: `timeout` with waiting = "overload"
+
+--- Gets a function that sends the call or the cast, followed by that function's arguments. A process gets its guard
+--- from once.enter_origin. The gateway applies its limits this way.
 ---@alias phub.actor.guard fun(send: function, def: phub.actor.definition, spec: phub.hub_child_spec, message: phub.actor.message, options: phub.actor.call_options): any, phub.error?
 
+local HUB = registry.HUB
 local hub_call, hub_cast = core.hub_call, core.hub_cast
-local guards = {} ---@type table<phub.pid, phub.actor.guard>
 
+--- The result is shared, and must not be changed.
 ---@param def phub.actor.definition
 ---@param name string|integer
 ---@return phub.hub_child_spec
 function calls.spec(def, name)
-  return { id = registry.id(def, name), start = def.start, restart = "transient", durable = true, exactly_once = true,
+  local spec = def.specs[name]
+  if spec then return spec end
+  spec = { id = registry.id(def, name), start = def.start, restart = "transient", durable = true, exactly_once = true,
     sleep_after = def.sleep_after }
+  def.specs[name] = spec
+  return spec
 end
 
+local function hub_options(options)
+  if not options.key then return options.timeout end
+  return { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
+end
+
+---@return phub.actor.reply?
+---@return phub.error?
+local function transmit(def, spec, message, options)
+  if core.once_is_intercepted() then
+    local job = fence.job_for(def, spec.id)
+    if job then return fence.call(job, message, hub_options(options)) end
+    if once.is_journalled() then return hub_call(HUB, spec, message, hub_options(options)) end
+  end
+  local plan = def.plans[message[1]]
+  if plan and plan.is_reader then
+    message.origin = options.origin or once.origin()
+    return readers.call(def, spec.id, message, options.timeout)
+  end
+  if options.key then return once.call_with_key(hub_call, HUB, spec, message, options) end
+  message.origin = options.origin or once.entered_origin()
+  message.ttl = options.ttl
+  return hub_call(HUB, spec, message, options.timeout)
+end
+
+--- The path of every call. The result may be nil or false, so test the error.
 ---@param def phub.actor.definition
 ---@param spec phub.hub_child_spec
 ---@param message phub.actor.message
----@param options phub.actor.call_options
+---@param options phub.actor.send_options|phub.actor.call_options  that are valid
 ---@return any
 ---@return phub.error?
-local function call(def, spec, message, options)
-  local keyed = options.key and { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
-  local job = fence.job_for(def, spec.id)
-  local reply, err
-  if job then
-    reply, err = fence.call(job, message, keyed or options.timeout)
-  elseif def.readers and def.readers[message[1]] and not notes.is_journalled() then
-    message.origin = origins.current()
-    reply, err = readers.call(def, spec.id, message, options.timeout)
-  else
-    if not keyed then message.origin = origins.entered() end
-    reply, err = hub_call(registry.HUB, spec, message, keyed or options.timeout)
-  end
+function calls.call(def, spec, message, options)
+  local reply, err = transmit(def, spec, message, options)
   if not reply then return nil, err end
   if reply.reason ~= nil then return nil, messages.refusal(def, message[1], reply) end
   return reply[1]
 end
 
+local function cast(def, spec, message)
+  local job = fence.job_for(def, spec.id)
+  if job then return fence.cast(job, message) end
+  message.origin = once.entered_origin()
+  return hub_cast(HUB, spec, message)
+end
+
+local function send(def, spec, message, options)
+  if options.cast then return cast(def, spec, message) end
+  if options.key then
+    local ok, err = once.check_key_options(options)
+    if not ok then return nil, err end
+  end
+  return calls.call(def, spec, message, options)
+end
+
+local guards = {} ---@type table<phub.pid, phub.actor.guard>
+
+--- Sets the guard of another process's calls.
+---@param pid phub.pid
+---@param guard? phub.actor.guard
+function calls.set_guard(pid, guard) guards[pid] = guard end
+
+--- Sends a program's call or cast, through the guard of its process.
 ---@param def phub.actor.definition
 ---@param spec phub.hub_child_spec
 ---@param message phub.actor.message
@@ -61,21 +108,12 @@ end
 ---@return any
 ---@return phub.error?
 function calls.send(def, spec, message, options)
-  if options.cast then
-    local job = fence.job_for(def, spec.id)
-    if job then return fence.cast(job, message) end
-    message.origin = origins.entered()
-    return hub_cast(registry.HUB, spec, message)
-  end
-  local guard = core.unordered_next(guards) and guards[core.self()]
-  if guard then return guard(call, def, spec, message, options) end
-  return call(def, spec, message, options)
+  local guard = not options.cast and guards[core.self()]
+  if guard then return guard(send, def, spec, message, options) end
+  local context = once.context()
+  if context and context.guard then return context.guard(send, def, spec, message, options) end
+  return send(def, spec, message, options)
 end
-
---- Has the calls of a process pass through `guard`, until it is set to nil. The gateway applies its limits this way.
----@param pid phub.pid
----@param guard? phub.actor.guard
-function calls.set_guard(pid, guard) guards[pid] = guard end
 
 --- Calls a method whose name and arguments the caller has checked. The result may be nil or false, so test the error.
 ---@param def phub.actor.definition
@@ -98,7 +136,7 @@ end
 ---@return true?
 ---@return phub.error?
 function calls.ping(def, name, timeout)
-  local reply, err = hub_call(registry.HUB, registry.id(def, name), messages.PING, timeout)
+  local reply, err = hub_call(HUB, registry.id(def, name), messages.PING, timeout)
   return reply and true, err
 end
 

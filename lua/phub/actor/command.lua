@@ -2,7 +2,7 @@
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local mistakes = require "phub.actor.base.mistakes"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local registry = require "phub.actor.base.registry"
 local signature = require "phub.internal.signature"
 
@@ -40,7 +40,7 @@ function command.call(call)
   if not args then
     return nil, core.error("invalid_argument", ("%s(%s): %s"):format(call.method, def.public[call.method], problem))
   end
-  local _ <close> = origins.enter "command"
+  local _ <close> = once.enter_origin "command"
   local result, err = calls.invoke(def, name, call.method, args, call.options)
   if err then return nil, err end
   return { result }

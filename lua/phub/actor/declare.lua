@@ -7,6 +7,7 @@ local helpers = require "phub.actor.base.helpers"
 local history = require "phub.actor.observe.history"
 local hub = require "phub.actor.base.hub"
 local mistakes = require "phub.actor.base.mistakes"
+local plans = require "phub.actor.base.plans"
 local reference = require "phub.actor.reference"
 local registry = require "phub.actor.base.registry"
 local rows = require "phub.actor.state.rows"
@@ -132,7 +133,8 @@ local function define(def, key, value)
   check_declared(def)
   if STATICS[key] then mistakes.raise("every actor type has a function %s: choose another name", key) end
   if is_method then check_method(def, key, value) else check_no_field(def, key) end
-  def.members[key], def.methods[key] = is_method and helpers.wrap(key, value) or value, is_method and value or nil
+  def.members[key] = is_method and helpers.wrap(key, value) or value
+  plans.define(def, key, is_method and value or nil)
 end
 
 -- If the state has a field of the same name, any use but a call is the mistake that check_no_field reports.
@@ -183,7 +185,7 @@ local function mention(name)
   end
   ---@type table
   local def = { name = name, methods = {}, members = {}, tasks = {}, start = { "phub.actor.types", name },
-    place = mistakes.place() }
+    plans = {}, specs = setmetatable({}, { __mode = "v" }), place = mistakes.place() }
   def.class, def.metatable, mentioned[name] = new_class(def), new_state_metatable(def), def
   return def
 end

@@ -8,11 +8,10 @@ local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
 local json = require "phub.json"
 local mistakes = require "phub.actor.base.mistakes"
-local notes = require "phub.once.replay.notes"
 local notices = require "phub.actor.state.notices"
+local once = require "phub.once"
 local records = require "phub.actor.state.records"
 local schema = require "phub.internal.schema"
-local waits = require "phub.once.effects.waits"
 
 local events = {}
 
@@ -96,7 +95,7 @@ end
 ---@param child phub.once.instance
 ---@param event phub.actor.event
 local function emit_in_task(instance, child, event)
-  if waits.is_retracing() then return end
+  if once.is_retracing() then return end
   local job = assert(instance.job)
   core.once_intercept(false)
   local ok, err = pcall(publish, instance, {
@@ -114,10 +113,11 @@ local function emit_in_method(instance, child, event)
   local run = assert(child.run)
   if not run.after_commit then
     local new = { id = child.id, events = {}, bytes = 0, incarnation = records.incarnation(instance) }
-    instance.batch, run.after_commit = new, function()
+    instance.batch = new
+    run:on_commit(function()
       instance.batch, new.packed = nil, core.once_pack_state(instance.data)
       if new.packed then publish(instance, new) else publish_gap(new.id) end
-    end
+    end)
   end
   local batch = assert(instance.batch)
   local bytes = batch.bytes + events.size(event)
@@ -133,11 +133,11 @@ end
 ---@param data any
 ---@param options? phub.actor.emit_options
 function events.emit(name, data, options)
-  local server = notes.server()
+  local server = once.server()
   local is_task = context.is_instance(server) and server.job ~= nil
   local instance, event = context.expect("emit", is_task), new_event(name, data, options)
   local emit = is_task and emit_in_task or emit_in_method
-  emit(instance, core.once_instance(core.self()), event)
+  emit(instance, assert(once.instance_of(core.self())), event)
 end
 
 return events

@@ -5,6 +5,8 @@ local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local hidden_types = require "phub.actor.hidden_types"
 local messages = require "phub.actor.base.messages"
+local once = require "phub.once"
+local plans = require "phub.actor.base.plans"
 local server = require "phub.actor.server"
 local timer_names = require "phub.actor.timers.timer_names"
 
@@ -12,8 +14,9 @@ local hidden = {}
 
 local function new_module(name, methods, overrides)
   ---@type table
-  local def = { name = name, methods = methods, state = {}, state_version = 1, is_hidden = true,
+  local def = { name = name, methods = {}, plans = {}, state = {}, state_version = 1, is_hidden = true,
     metatable = core.transparent { __index = methods } }
+  for method, fn in next, methods do plans.define(def, method, fn) end
   local module = server.module(def)
   local handle_call = module.handle_call
   function module.handle_call(instance, message, from)
@@ -21,15 +24,14 @@ local function new_module(name, methods, overrides)
     local reply = handle_call(instance, message)
     return instance.from and reply or core.noreply
   end
-  module.state_changed = nil -- nobody watches
-  for key, value in next, overrides or {} do module[key] = value end
-  return module
+  once.set_host(module, { state_changed = function() end }) -- nobody watches
+  return once.set_host(module, overrides or {})
 end
 
 --- Declares a type, whose actors begin with an empty state. Messages go to the specs of phub.actor.base.hidden_specs.
 ---@param name string  begins with "_", which no program's type does
 ---@param methods table<string, function>
----@param overrides? table  fields of the gen_server module
+---@param overrides? table  fields of phub.once.host
 function hidden.declare(name, methods, overrides)
   local module
   hidden_types[name] = function()

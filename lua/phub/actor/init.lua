@@ -10,14 +10,14 @@ local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.base.messages"
 local migration = require "phub.actor.state.migration"
 local mistakes = require "phub.actor.base.mistakes"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
-local readings = require "phub.actor.readings"
 local registry = require "phub.actor.base.registry"
 local rows = require "phub.actor.state.rows"
 local schedules = require "phub.actor.timers.schedules"
 local schema = require "phub.internal.schema"
 local starters = require "phub.actor.starters"
+local time_and_random = require "phub.actor.time_and_random"
 local timer_names = require "phub.actor.timers.timer_names"
 local trace_headers = require "phub.trace.headers"
 local trace_settings = require "phub.trace.settings"
@@ -61,7 +61,7 @@ end
 
 --- The time in ms since 1970. In a method, a replay gets the same time.
 ---@type fun(): integer
-actor.now = readings.now
+actor.now = time_and_random.now
 
 --- The name of the actor whose method, task or migrate_state is running.
 ---@return string
@@ -81,9 +81,9 @@ function actor.caller() return context.expect("caller", true).caller end
 --- The id of the trace in which this method, task or route runs, for a program's own log; nil if there is none.
 ---@return string?  32 hexadecimal digits
 function actor.trace_id()
-  local reader, child = context.reader(), core.once_instance(core.self())
+  local reader, child = context.reader(), once.instance_of(core.self())
   local span = reader and reader.call and reader.call.span or child and child.run and child.run.message.span or
-    not child and origins.trace()
+    not child and once.trace()
   return span and span.trace_id or nil
 end
 
@@ -165,7 +165,7 @@ local function set_timer(what, ms, offset, ...)
   end
   local name, note = timer_name(what, ...)
   if not has_timers() then return end
-  local trace = hub.is_traced and origins.trace()
+  local trace = hub.is_traced and once.trace()
   if trace then note = timer_names.add_traceparent(note, trace_headers.traceparent(trace)) end
   core.server_noted_timer(name, math.max(0, math.ceil(ms + 0.0 + offset + ROUNDING_MS)), nil, note)
 end

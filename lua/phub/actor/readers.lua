@@ -8,19 +8,16 @@
 -- wakes nobody and writes nothing. Only if the actor has rows, or a state that this node's code cannot use, is it
 -- woken.
 local ask = require "phub.peer.ask"
-local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 local helpers = require "phub.actor.base.helpers"
 local messages = require "phub.actor.base.messages"
 local observers = require "phub.actor.observe.observers"
-local origins = require "phub.once.base.origins"
-local reads = require "phub.once.base.reads"
+local once = require "phub.once"
 local registry = require "phub.actor.base.registry"
 local states = require "phub.actor.state.states"
 local stores = require "phub.rows.store"
 local transactions = require "phub.rows.transaction"
-local values = require "phub.once.base.values"
 
 local readers = {}
 
@@ -28,19 +25,27 @@ local TIMEOUT_MS, POLL_MS = 5000, 10
 
 -- ---- Running a reader
 
-local function as_reason(err) return { "error", values.portable(err), debug.traceback(nil, 2) } end
+local function as_reason(err) return { "error", once.portable(err), debug.traceback(nil, 2) } end
 
 local function failure_of(reader, message, reason)
   local raised = type(reason) == "table" and reason[2] or reason
   local refusal = helpers.refusal_of(reader, raised) or errors.is(raised) and raised.code == "refused" and raised
   if refusal then return { error = refusal, unchanged = true } end
   local traceback = type(reason) == "table" and "\n" .. reason[3] or ""
-  local _ <close> = origins.enter(nil, nil, reader.call and reader.call.span)
+  local _ <close> = once.enter_origin(nil, nil, reader.call and reader.call.span)
   core.log("error", ("hub %s: child %s has failed in the reader %s: %s%s"):format(registry.HUB,
     registry.id(reader.def, reader.name), messages.describe(message), core.text(raised), traceback))
-  local outcome = values.failure("exit", "the reader has failed", reason)
+  local outcome = once.failure("exit", "the reader has failed", reason)
   outcome.error.rolled_back, outcome.unchanged = true, true
   return outcome
+end
+
+local function call_method(reader, data, message)
+  local def = reader.def
+  local self = data or states.adopt(def, core.copy(def.state))
+  local reply = messages.reply(def.methods[message[1]](self, table.unpack(message, 2, message.n)))
+  if reader.call then reader.call.reply = reply end
+  return once.pack(reply, "reply")
 end
 
 ---@param reader phub.actor.reader
@@ -52,15 +57,9 @@ local function run(reader, data, message)
   local def = reader.def
   if not data and def.creators then
     if reader.call then reader.call.reply = messages.NO_ACTOR end
-    return true, values.pack(messages.NO_ACTOR, "reply")
+    return true, once.pack(messages.NO_ACTOR, "reply")
   end
-  local _ <close> = context.enter_reader(reader)
-  return reads.call_passively(function()
-    local self = data or states.adopt(def, core.copy(def.state))
-    local reply = messages.reply(def.methods[message[1]](self, table.unpack(message, 2, message.n)))
-    if reader.call then reader.call.reply = reply end
-    return values.pack(reply, "reply")
-  end, as_reason)
+  return once.call_passively(reader, call_method, as_reason, reader, data, message)
 end
 
 local function outcome_of(reader, message, ok, result)
@@ -109,7 +108,7 @@ local function read_saved(child, def, name, message, call)
   local data = states.decode(def, name, packed)
   if data == nil then return nil end
   local ok, result = run(reader, data, message)
-  if has_rows and (child.state ~= instance or core.once_instance(pid) ~= child) then return nil end
+  if has_rows and (child.state ~= instance or once.instance_of(pid) ~= child) then return nil end
   return outcome_of(reader, message, ok, result)
 end
 
@@ -117,15 +116,15 @@ end
 local function read_here(id, body, timeout)
   local def, name = registry.parse_id(id)
   local pid, message = core.get_pid(registry.HUB, id), core.once_unpack(body)
-  local child = pid and core.once_instance(pid)
+  local child = pid and once.instance_of(pid)
   if not (child and def and def.readers and def.readers[message[1]]) then return nil end
   local call = begin_read(def, id, message)
-  local result = reads.perform(function()
+  local result = once.perform_read(function()
     local outcome = read_saved(child, def, name, message, call)
     return outcome and child:checkpoint() and outcome or nil
   end, timeout)
   -- A read may fail only because the actor's process has ended, and then it has to be repeated.
-  if result and result.error and core.once_instance(pid) ~= child then return nil end
+  if result and result.error and once.instance_of(pid) ~= child then return nil end
   return end_read(call, result)
 end
 
@@ -136,10 +135,10 @@ ask.handle("read_actor", function(_, id, body, timeout) return read_here(id, bod
 ---@param message phub.actor.message
 ---@return phub.actor.reply
 function readers.handle(def, message)
-  local child = core.once_instance(core.self())
+  local child = assert(once.instance_of(core.self()))
   local _, name = registry.parse_id(child.id)
-  local outcome = reads.perform(function() return read_saved(child, def, name, message) end, math.huge)
-  local reply, err = values.result(outcome or values.failure("exit", "the actor's state cannot be read"))
+  local outcome = once.perform_read(function() return read_saved(child, def, name, message) end, math.huge)
+  local reply, err = once.result(outcome or once.failure("exit", "the actor's state cannot be read"))
   return reply or error(err, 0)
 end
 
@@ -159,7 +158,7 @@ local function read_fetched(def, name, body, timeout)
   if packed and def.rows and (core.state_unpack(packed) or {}).summary then return nil end
   local message = core.once_unpack(body)
   local call = begin_read(def, registry.id(def, name), message)
-  return end_read(call, reads.perform(function()
+  return end_read(call, once.perform_read(function()
     local data, reader = states.decode(def, name, packed), new_reader(def, name, message, nil, call)
     if data ~= nil then return outcome_of(reader, message, run(reader, data, message)) end
   end, timeout))
@@ -198,17 +197,17 @@ function readers.call(def, id, message, timeout)
   local outcome
   if body then outcome, err = read(def, select(2, registry.parse_id(id)), body, timeout or TIMEOUT_MS) end
   if not outcome then return nil, err end
-  return values.result(outcome)
+  return once.result(outcome)
 end
 
-reads.transports[registry.HUB] = function(id, body, timeout, sender, origin)
+once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin)
   local def, name = registry.parse_id(id)
   if not (def and def.readers) then return false end
   local message = core.once_unpack(body)
   if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
   if message.task then return false end -- the fence is in the actor's process
-  message.origin = origins.from_child(sender, origin)
+  message.origin = once.origin_of_child(sender, origin)
   return (read(def, name, core.once_pack(message, "message") or body, timeout))
-end
+end)
 
 return readers

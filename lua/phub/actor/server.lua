@@ -9,15 +9,14 @@ local history = require "phub.actor.observe.history"
 local messages = require "phub.actor.base.messages"
 local migration = require "phub.actor.state.migration"
 local mistakes = require "phub.actor.base.mistakes"
-local notes = require "phub.once.replay.notes"
 local notices = require "phub.actor.state.notices"
 local observers = require "phub.actor.observe.observers"
+local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local readers = require "phub.actor.readers"
 local records = require "phub.actor.state.records"
 local registry = require "phub.actor.base.registry"
-local rehearsal = require "phub.once.replay.rehearsal"
 local schedules = require "phub.actor.timers.schedules"
 local rows = require "phub.actor.state.rows"
 local states = require "phub.actor.state.states"
@@ -35,59 +34,72 @@ local function is_default(def, data) return core.equals_packed(data, (core.once_
 -- A refused request must not create an actor, or anybody could fill the storage with such requests. But after an
 -- effect, the state and the timers may be all that remembers a debt.
 local function survives_refusal(instance, method, data)
-  local def, has_effect, has_timer = instance.def, notes.effects()
+  local def, has_effect, has_timer = instance.def, once.effects()
   local has_rows = instance.records or instance.transaction and instance.transaction:has_writes()
   if not has_timer and not has_rows and is_default(def, data) then return has_effect and def.creators ~= nil end
   if not has_effect then program.warn_once(program.place_of(def.methods[method]), DISCARDED, def.name, method) end
   return has_effect
 end
 
--- A journal with an effect has begun before the type had `created_by`, and has to be completed.
-local function lacks_actor(instance, method)
-  local creators = instance.def.creators
-  return creators ~= nil and not instance.data and not creators[method] and not notes.effects()
+-- Returns the reply to a message that is phub's own or is fenced, and nil if the message's method may run.
+local function intercept(instance, message)
+  local def = instance.def
+  if message == messages.PING then return {} end
+  if not messages.is_valid(message) then
+    error(('this child is an actor: call it as actor("%s")(name):method(...)'):format(def.name), 0)
+  end
+  if message[1] == users.REPORT then return users.report(instance, table.unpack(message, 2, message.n)) end
+  local reply = message.task and owner.intercept(instance, message)
+  if not reply and message.is_presence then reply = users.intercept(instance, message) end
+  if not reply and not def.plans[message[1]] then error(mistakes.no_method(def, message[1]), 0) end
+  return reply
+end
+
+local function call_method(instance, plan, message)
+  local def = instance.def
+  local data = instance.data or states.adopt(def, core.copy(def.state))
+  instance.caller = message.caller
+  instance.fields = data
+  local reply = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
+  instance.fields = false
+  if instance.is_deleted then
+    instance.data = nil
+    return reply
+  end
+  if instance.transaction then instance.transaction:finish() end
+  if not instance.data then
+    if reply.reason ~= nil and not survives_refusal(instance, message[1], data) then return reply end
+    if def.presence then records.incarnation(instance) end
+    instance.data = data
+  end
+  if instance.task_changes then owner.finish(instance) end
+  return reply
 end
 
 ---@param instance phub.actor.instance
 ---@param message phub.actor.message
 ---@return phub.actor.reply
 local function perform(instance, message)
-  local def = instance.def
-  instance.has_not_run = false
-  if not messages.is_valid(message) then
-    if message == messages.PING then return {} end
-    error(('this child is an actor: call it as actor("%s")(name):method(...)'):format(def.name), 0)
+  local plan = type(message) == "table" and instance.def.plans[message[1]]
+  local is_ordinary = plan and message.n and not (message.task or message.is_presence)
+  local reply = not is_ordinary and intercept(instance, message)
+  if reply then return reply end
+  ---@cast plan phub.actor.plan
+  local lacks_actor = plan.needs_actor and not instance.data
+  -- A journal with an effect has begun before the type had `reads` or `created_by`, and has to be completed.
+  if (plan.is_reader or lacks_actor) and not once.effects() then
+    once.run():skip_receipt()
+    return plan.is_reader and readers.handle(instance.def, message) or messages.NO_ACTOR
   end
-  if message[1] == users.REPORT then return users.report(instance, table.unpack(message, 2, message.n)) end
-  local fenced = message.task and owner.intercept(instance, message) or
-    message.is_presence and users.intercept(instance, message)
-  if fenced then return fenced end
-  local method = def.methods[message[1]] or error(mistakes.no_method(def, message[1]), 0)
-  local is_reader = def.readers and def.readers[message[1]] and not notes.effects()
-  if is_reader or lacks_actor(instance, message[1]) then
-    instance.has_not_run = true
-    return is_reader and readers.handle(def, message) or messages.NO_ACTOR
-  end
-  local data = instance.data or states.adopt(def, core.copy(def.state))
-  instance.caller, instance.is_deleted, instance.generator, instance.refusal = message.caller, false, nil, nil
-  instance.fields, instance.transaction = data, nil
-  local reply = messages.reply(method(data, table.unpack(message, 2, message.n)))
-  instance.fields = nil
-  if instance.transaction and not instance.is_deleted then instance.transaction:finish() end
-  if instance.is_deleted then
-    instance.data = nil
-  elseif instance.data or reply.reason == nil or survives_refusal(instance, message[1], data) then
-    if def.presence and not instance.data then records.incarnation(instance) end
-    instance.data = data
-    if instance.task_changes then owner.finish(instance) end
-  end
-  return reply
+  return call_method(instance, plan, message)
 end
 
 local function run(instance, message)
   local reply, call = perform(instance, message), instance.call
   if call and not call.reply then call.reply = reply end
-  instance.has_refused = reply.reason ~= nil or reply.cancelled
+  instance.has_refused = reply.reason ~= nil or reply.cancelled == true
+  local has_records = instance.transaction or instance.records or instance.history
+  if has_records or not instance.data then once.run():mark() end
   return reply
 end
 
@@ -191,9 +203,15 @@ end
 
 server.timer_message, server.describe_message, server.new_call = timer_message, describe_message, new_call
 
-local function set_saved_state(instance, saved)
+-- Forgets what the last method has left in the instance.
+local function reset(instance, saved)
   instance.records, instance.task_changes, instance.ids = nil, nil, nil
+  instance.is_deleted, instance.generator, instance.refusal, instance.transaction = false, nil, nil, nil
   instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
+end
+
+local function ttl_of(message)
+  if type(message) == "table" and type(message.ttl) == "number" then return message.ttl end
 end
 
 -- A migration may have put tables of the module into the state.
@@ -209,14 +227,14 @@ end
 
 -- The previous instance may have crashed between a commit and its notice.
 local function restore(instance, saved)
-  set_saved_state(instance, saved)
+  reset(instance, saved)
   instance.history = nil
   notices.announce(instance)
 end
 
 local function changed_records(instance)
   local transaction = instance.transaction
-  instance.transaction, instance.first_transaction = nil, rehearsal.is_enabled() and transaction or nil
+  instance.transaction, instance.first_transaction = nil, once.has_rehearsals() and transaction or nil
   if instance.history and instance.data and instance.call then history.record(instance, transaction) end
   return instance.data and records.add_changes(instance, transaction and transaction:records())
 end
@@ -239,29 +257,33 @@ end
 ---@param def phub.actor.definition
 ---@return table
 function server.module(def)
-  return {
+  local module = {
     init = function() return context.new(def) end,
     handle_call = run,
     handle_cast = run_unanswered,
     handle_info = handle_info,
+    prepare_handover_state = function(instance) return instance.data end,
+    alter_handover_state = restore,
+    state_version = def.state_version,
+    migrate_state = def.migrate_state and function(saved, version) return migrate(def, saved, version) end,
+  }
+  return once.set_host(module, {
+    ttl_of = ttl_of,
     run_began = run_began,
     run_saved = run_saved,
     run_failed = run_failed,
     check_timer = check_timer,
     timer_discarded = timer_discarded,
-    prepare_handover_state = function(instance) return instance.data end,
-    alter_handover_state = restore,
-    state_version = def.state_version,
-    migrate_state = def.migrate_state and function(saved, version) return migrate(def, saved, version) end,
-    set_saved_state = set_saved_state,
+    may_change_from = false,
+    set_saved_state = function(instance, packed) reset(instance, core.once_unpack(packed)) end,
     fields_of = function(instance) return instance.fields end,
     attached_rows = attached_rows,
     attach_row = attach_row,
     is_default = function(instance) return not def.creators and is_default(def, instance.data) end,
-    has_not_run = (def.readers or def.creators) and function(instance) return instance.has_not_run end,
     changed_records = changed_records,
     dependants = function() return owner.child_ids(def) end,
     has_durable_sleeps = true,
+    is_rehearsed = true,
     rehearsed_difference = rehearsed_difference,
     place_of = place_of,
     is_empty = function(instance) return instance.data == nil end,
@@ -269,7 +291,7 @@ function server.module(def)
     refusal_of = helpers.refusal_of,
     describe_message = describe_message,
     describe_reply = messages.describe_reply,
-  }
+  })
 end
 
 return server

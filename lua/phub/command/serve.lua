@@ -64,7 +64,7 @@ local function start_serving(given)
   if phub.is_alive(registry.HUB) then
     return given[1] .. " calls actor.start, which phub serve does itself; remove the call, or use phub run"
   end
-  if given.dev then require "phub.once.replay.rehearsal".enable() end
+  if given.dev then require "phub.once".enable_rehearsals() end
   local ok, problem = pcall(phub.actor.start, { storage = given.storage, cluster_size = math.tointeger(given[SIZE]) })
   if not ok then return tostring(problem) end
   local gateway, err = phub.gateway.start(gateway_options(given))

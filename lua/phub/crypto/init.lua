@@ -1,9 +1,8 @@
 -- Digests, signatures of webhooks, random bytes and passwords, from OpenSSL (doc/api/crypto.md).
-local actions = require "phub.once.effects.actions"
 local core = require "phub.core"
 local encodings = require "phub.crypto.encodings"
 local gen_server = require "phub.gen_server"
-local notes = require "phub.once.replay.notes"
+local once = require "phub.once"
 local passwords = require "phub.crypto.passwords"
 local schema = require "phub.internal.schema"
 
@@ -44,10 +43,10 @@ end
 ---@param argument any
 ---@return string
 local function record(name, make, argument)
-  local server, is_in_step = notes.server()
+  local server, is_in_step = once.server()
   if server == nil or is_in_step then return make(argument) end
   local function step() return { value = make(argument), __summary = "a secret" } end
-  actions.queries[step] = true
+  once.declare_query(step)
   return gen_server.step(name, step).value
 end
 

@@ -98,7 +98,7 @@ end
 ---@return any, phub.error?
 function find.step(name, type_name, given)
   local function read() return (name == "count" and find.count or find.page)(type_name, given) end
-  require "phub.once.effects.actions".queries[read] = true
+  require "phub.once".declare_query(read)
   return require "phub.gen_server".step(name .. " " .. type_name, read)
 end
 

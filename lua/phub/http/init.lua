@@ -1,6 +1,6 @@
 -- An HTTP client that blocks only the calling process (doc/api/http.md).
+local once = require "phub.once"
 local options = require "phub.http.options"
-local reads = require "phub.once.base.reads"
 local schema = require "phub.internal.schema"
 local steps = require "phub.http.steps"
 
@@ -19,7 +19,7 @@ local http = {}
 ---@return phub.error?  `noconnection`, `timeout`, `bad_certificate`, `bad_response`, `too_large`, `invalid_option`
 function http.request(given)
   if type(given) ~= "table" then schema.argerror(1, "request", "table with a field url", given) end
-  reads.check_may_act()
+  once.check_may_act()
   local request, err = options.prepare(given)
   if not request then return nil, err end
   return steps.send(request)

@@ -1,5 +1,5 @@
 -- A request in a callback: what its entry in the journal holds, and how a replay passes recorded lines to on_line.
-local outside = require "phub.once.effects.outside"
+local once = require "phub.once"
 local streams = require "phub.http.stream"
 
 local recorded = {}
@@ -26,7 +26,7 @@ local function record_whole(request, send, key, interruption)
 end
 
 local function send_whole(request, identity, send)
-  return outside.request(identity, function(key, interruption)
+  return once.request(identity, function(key, interruption)
     return record_whole(request, send, key, interruption)
   end, request.method == "GET")
 end
@@ -36,7 +36,7 @@ end
 -- The first error of on_line is kept, and no further line is passed on.
 local function pass(reader, phase, line)
   if reader.has_failed then return end
-  local ok, err = outside.pass_line(phase, reader.on_line, line)
+  local ok, err = once.pass_line(phase, reader.on_line, line)
   if not ok then reader.has_failed, reader.error = true, err end
 end
 
@@ -64,8 +64,8 @@ end
 
 local function send_streamed(request, identity, send)
   local reader, is_replayed = { on_line = request.on_line }, true
-  outside.prepare_stream()
-  local record, err = outside.request(identity, function(key, interruption)
+  once.prepare_stream()
+  local record, err = once.request(identity, function(key, interruption)
     is_replayed = false
     return record_stream(request, send, key, interruption, reader)
   end, true)

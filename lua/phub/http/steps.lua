@@ -1,11 +1,10 @@
 -- Gives a request the idempotency key, and in a replay the response, that belong to the place where it is made.
 local attempts = require "phub.http.attempts"
 local core = require "phub.core"
-local outside = require "phub.once.effects.outside"
+local once = require "phub.once"
 local program = require "phub.internal.program"
 local recorded = require "phub.http.recorded"
 local streams = require "phub.http.stream"
-local values = require "phub.once.base.values"
 
 local steps = {}
 
@@ -40,14 +39,14 @@ local SENDERS = {}
 function SENDERS.callback(request) return recorded.send(request, identify(request), send) end
 
 function SENDERS.step(request)
-  local key, count_answer = outside.key_in_step(identify(request))
+  local key, count_answer = once.key_in_step(identify(request))
   local response, err = send_unrecorded(request, key)
   if response and response.status < 500 then count_answer() end
   return response, err
 end
 
 function SENDERS.elsewhere(request)
-  return send_unrecorded(request, request.retry_for > 0 and values.new_id() or nil)
+  return send_unrecorded(request, request.retry_for > 0 and once.new_id() or nil)
 end
 
 function SENDERS.spawned(request)
@@ -61,7 +60,7 @@ end
 ---@return phub.http.response?
 ---@return phub.error?
 function steps.send(request)
-  local response, err = SENDERS[outside.context()](request)
+  local response, err = SENDERS[once.request_context()](request)
   if response then return response end
   return nil, err
 end

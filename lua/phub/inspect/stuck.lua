@@ -8,26 +8,26 @@ local stuck = {}
 local ASK_MS, POLL_MS = 5000, 50
 
 -- A node that has never run such a child does not load the modules.
-local function control() return package.loaded["phub.once.server"] and require "phub.once.control" end
+local function once() return package.loaded["phub.once"] end
 
 ---@return { hub: string, id: string, suspended: boolean, failing_casts: integer }[]  of this node, sorted
-function stuck.children() return control() and control().stuck() or {} end
+function stuck.children() return once() and once().stuck() or {} end
 
 ---@param pid phub.pid  of this node
 ---@return phub.once.status?
-function stuck.status(pid) return control() and control().status(pid) or nil end
+function stuck.status(pid) return once() and once().status(pid) or nil end
 
 --- The same for a child that this node is stopping.
 ---@param hub string
 ---@param id string
 ---@return phub.once.status?
 function stuck.status_of_stopping(hub, id)
-  local pid = control() and control().pid_of(hub, id)
+  local pid = once() and once().pid_of(hub, id)
   return pid and stuck.status(pid) or nil
 end
 
 ---@return { hub: string, id: string, ms: number }[]  the callbacks that are running on this node, the oldest first
-function stuck.running() return control() and control().running() or {} end
+function stuck.running() return once() and once().running() or {} end
 
 --- The numbers of suspended children and of failing casts on this node.
 ---@return integer, integer

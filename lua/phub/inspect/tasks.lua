@@ -19,7 +19,7 @@ local ASK_MS, LISTED, NAMED = 300, 100, 10
 
 -- A node that has never run an actor does not load the modules.
 local function of_this_node(owner)
-  return package.loaded["phub.once.server"] and require "phub.once.control".tasks(owner) or {}
+  return package.loaded["phub.once"] and require "phub.once".tasks(owner) or {}
 end
 
 tasks.of_this_node = of_this_node

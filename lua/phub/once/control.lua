@@ -1,10 +1,10 @@
 -- What a node tells about its exactly_once children, and `phub abandon`. A child that is suspended or waits cannot read
 -- its mailbox, so these functions work on its instance from another process.
-local callback = require "phub.once.callback"
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
 local entries = require "phub.once.replay.entries"
+local failure = require "phub.once.failure"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
@@ -41,25 +41,25 @@ local STALLED_MS, POLL_MS = 1000, 20 -- a callback that has run for that long ma
 -- A step whose result must not be shown, as that of phub.http, has a summary in it.
 local function summary_of(results) return results[1].__summary end
 
-local function entry_text(entry, module)
-  local text, outcome = entries.describe(entry, module), entry.result or entry.outcome
+local function entry_text(entry, host)
+  local text, outcome = entries.describe(entry, host), entry.result or entry.outcome
   if entry.refusal then return text .. ": refused" end
   if entry.kind == "cast" then return text .. (entry.sent and ": sent" or ": not sent") end
   if not outcome or outcome.is_pending then return text .. ": outcome unknown" end
   if outcome.error ~= nil then return text .. ": failed with " .. core.text(outcome.error) end
-  return text .. ": " .. entries.text(outcome.reply, entry.kind == "call" and module.describe_reply or summary_of)
+  return text .. ": " .. entries.text(outcome.reply, entry.kind == "call" and host.describe_reply or summary_of)
 end
 
 local function message_text(self, message)
   if not message.body then return message.callback end
-  local text, is_own = entries.text(message.body, self.module.describe_message)
+  local text, is_own = entries.text(message.body, self.host.describe_message)
   return is_own and text or ("%s with %s"):format(message.callback, text)
 end
 
 local function journal_lines(self, message)
   local lines = { message_text(self, message) }
   for number, entry in ipairs(self.journal and self.journal.entries or {}) do
-    lines[number + 1] = ("%d. %s"):format(number, entry_text(entry, self.module))
+    lines[number + 1] = ("%d. %s"):format(number, entry_text(entry, self.host))
   end
   return lines
 end
@@ -73,7 +73,7 @@ end
 local function failing_cast(self, item)
   local message = item.message
   return { hub = message.hub, child = values.id_of(message.to), error = item.failure, attempts = item.attempts,
-    message = (entries.text(message.body, self.module.describe_message)) }
+    message = (entries.text(message.body, self.host.describe_message)) }
 end
 
 local function count(map)
@@ -123,7 +123,7 @@ end
 ---@field is_cancelled? true
 
 local function describe_task(self)
-  local task = self.module.describe_task(self.state)
+  local task = self.host.describe_task(self.state)
   if not task then return nil end
   task.id, task.node, task.is_cancelled = self.id, core.node_self(), self.is_cancelled
   task.state = suspension_of(self) and "suspended" or self.run and self.run.is_idle and "waiting" or "running"
@@ -136,11 +136,11 @@ end
 function control.tasks(owner)
   local list = {}
   local function add(self)
-    local task = self.module.describe_task and self:is_alive() and describe_task(self)
+    local task = self:is_alive() and describe_task(self)
     if task and task.owner == (owner or task.owner) then list[#list + 1] = task end
   end
   for self in next, instances.running do add(self) end
-  for self in next, callback.suspended do
+  for self in next, failure.suspended do
     if self.phase == "suspended" then add(self) end
   end
   return list
@@ -168,7 +168,7 @@ end
 ---@return { hub: string, id: string, suspended: boolean, failing_casts: integer }[]
 function control.stuck()
   local list, seen = {}, {}
-  for _, set in ipairs { callback.suspended, outbox.failing } do
+  for _, set in ipairs { failure.suspended, outbox.failing } do
     for self in next, set do
       local is_suspended, casts = suspension_of(self) ~= nil, #outbox.failures(self)
       if not self:is_alive() or not is_suspended and casts == 0 then

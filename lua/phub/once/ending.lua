@@ -18,13 +18,10 @@ local ending = {}
 
 ending.NO_STATE = values.pack(nil, "state")
 
---- True if the module says that its state holds nothing, so that the child need not exist.
+--- True if the host says that its state holds nothing, so that the child need not exist.
 ---@param self phub.once.instance
 ---@return boolean
-function ending.is_empty(self)
-  local is_empty = self.exactly_once and self.module.is_empty
-  return is_empty and is_empty(self.state) == true or false
-end
+function ending.is_empty(self) return self.host.is_empty(self.state) end
 
 --- True while the process of an ended child has to stay. A queue exists until its last cast has been sent.
 ---@param self phub.once.instance
@@ -40,18 +37,17 @@ function ending.silence(self)
   self.state = {}
 end
 
---- Calls the module's state_changed. For after the save of a callback that has changed the state, or of an end.
+--- Calls the host's state_changed. For after the save of a callback that has changed the state, or of an end.
 ---@param self phub.once.instance
 function ending.report_change(self)
-  if not self.module.state_changed then return end
-  local ok, err = pcall(self.module.state_changed, self.state)
+  local ok, err = pcall(self.host.state_changed, self.state)
   if not ok then self:log("error", "has failed in state_changed: " .. core.text(err)) end
 end
 
--- The module names the children that exist only for this state, such as the tasks of an actor.
+-- The host names the children that exist only for this state, such as the tasks of an actor.
 local function cancel_dependants(self)
-  if not (self.module.dependants and core.once_saved_record(self.pid, records.INCARNATION)) then return end
-  for _, id in ipairs(self.module.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id)) end
+  if not core.once_saved_record(self.pid, records.INCARNATION) then return end
+  for _, id in ipairs(self.host.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id)) end
 end
 
 --- Ends the state, atomically with the next save, which has to write NO_STATE. Returns a function for after that save.

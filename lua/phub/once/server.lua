@@ -1,7 +1,10 @@
 -- Handles every message of an exactly_once server, and the envelopes that other servers get (doc/dev/once_protocol.md).
 local callback = require "phub.once.callback"
 local core = require "phub.core"
+local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
+local expiry = require "phub.once.delivery.expiry"
+local hosts = require "phub.once.base.host"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
@@ -13,6 +16,8 @@ local succession = require "phub.once.delivery.succession"
 local values = require "phub.once.base.values"
 
 local server = {}
+
+local next = core.unordered_next
 
 local FLUSH_MS = 10000 -- for which the removal of a receipt waits for a save
 local VACANT_TICKS = 5 -- for which an empty child without tickets waits for its first message
@@ -71,10 +76,11 @@ function operations.keyed(self, envelope, caller, needs)
   elseif receipt then
     inbox.answer(self, receipt, caller)
     return self:flush()
-  elseif asks_for_spec(self, caller, needs) then
+  elseif envelope.ttl and expiry.drop(caller, envelope.ttl) then
     return nil
-  elseif ending.refuses(self, needs) then
-    return reply_now(self, caller, { outcome = no_child(self) })
+  elseif self.ended then
+    if asks_for_spec(self, caller, needs) then return nil end
+    if ending.refuses(self, needs) then return reply_now(self, caller, { outcome = no_child(self) }) end
   end
   local message = { callback = "handle_call", body = envelope.body, from = new_from(self, nil, envelope.key),
     digest = digest, lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout), origin = envelope.origin }
@@ -118,6 +124,8 @@ end
 local function save(self) self:save(self.ended and ending.NO_STATE or self:pack_state()) end
 
 local function handle_plain(self, name, value, from, needs, by_id)
+  local ttl = from and self.host.ttl_of(value)
+  if ttl and expiry.drop(from, ttl) then return nil end
   if asks_for_spec(self, from, needs) then return nil end
   if ending.refuses(self, needs) then
     if needs and not from then self:log("warn", "is being stopped, and drops a message that came with a spec") end
@@ -146,23 +154,32 @@ local function load(module, state)
   local self, loaded = instances.unpark(), nil
   if not self then self, loaded = instances.load() end
   if not self then return nil end
-  self.module, self.state = module, state
+  self.module = module
+  self.host = hosts.of(module)
+  self.state = state
   keys.resume(self)
   if succession.take_over(self) then save(self) end
   if self.ended then ending.silence(self) end
   if not loaded then return self end
   if self.exactly_once then
     journal.load(self, loaded)
-    outbox.load(self, loaded[instances.CAST])
+    if not dry.examiner then outbox.load(self, loaded[instances.CAST]) end
   else -- as with any call to such a child, the reply may have died with the instance
     inbox.resolve_all(self, values.failure("exit", "the callback has run, and its instance has ended before the reply"))
   end
   return self
 end
 
+local function examine(self, examiner)
+  examiner.loaded(self)
+  if self.journal then callback.replay(self) end
+  dry.stop(self, "idle")
+end
+
 -- The hub puts a save first in the mailbox of an exactly_once child, so a replay comes before any other message.
 local function resume(self, name)
   assert(name == "save", "an exactly_once child has got a message before its journal was read")
+  if dry.examiner then examine(self, dry.examiner) end
   if self.journal then return callback.replay(self) end
   if core.once_has_state() then return end
   self.saved_by = "init"
@@ -210,7 +227,7 @@ function server.dispatch(name, module, state, value, from, needs, by_id)
   else
     exit = handle(self, name, value, from, needs, by_id)
   end
-  if values.is_stopping(exit) then return self.state, exit end
+  if exit and values.is_stopping(exit) then return self.state, exit end
   self:rest()
   return self.state, self.exactly_once and settle(self) or nil
 end

@@ -37,7 +37,7 @@ return function(log, halt)
   function agent.intercept_http() require "phub.testing.http".intercept(agent, halt) end
 
   function agent.rehearse()
-    require "phub.once.replay.rehearsal".enable(function(text)
+    require "phub.once".enable_rehearsals(function(text)
       log(text)
       differences[#differences + 1] = text
       halt()

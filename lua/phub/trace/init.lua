@@ -3,23 +3,17 @@
 local attempts = require "phub.http.attempts"
 local core = require "phub.core"
 local exporter = require "phub.trace.exporter"
-local origins = require "phub.once.base.origins"
+local leaving = require "phub.internal.leaving"
+local once = require "phub.once"
 local requests = require "phub.trace.requests"
 local spans = require "phub.trace.spans"
 
 local trace = {}
 
---- The spans of methods that have failed, by process. The failure is logged after the run has ended.
----@type table<phub.pid, phub.trace.context>
-trace.failed = setmetatable({}, { __mode = "k" })
-
 -- The id comes first, because a long line is cut.
-local function tag_log_lines()
-  local log = core.log
-  function core.log(level, text)
-    local context = origins.trace() or trace.failed[core.self()]
-    return log(level, context and "trace_id=" .. context.trace_id .. " " .. text or text)
-  end
+local function tag_log_line(text)
+  local context = once.trace()
+  return context and "trace_id=" .. context.trace_id .. " " .. text or text
 end
 
 --- Turns tracing on for the rest of the program.
@@ -27,8 +21,8 @@ end
 function trace.start(settings)
   exporter.start(settings)
   spans.sampler, attempts.observe = settings.sampler, requests.begin
-  core.flush_spans = exporter.flush -- for a node that leaves
-  tag_log_lines()
+  leaving.register("spans", exporter.flush)
+  core.log_tag_with(tag_log_line)
 end
 
 return trace

@@ -2,7 +2,7 @@
 -- A replay that takes the response from its journal makes no attempt.
 local exporter = require "phub.trace.exporter"
 local headers = require "phub.trace.headers"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local otlp = require "phub.trace.otlp"
 local spans = require "phub.trace.spans"
 
@@ -50,7 +50,7 @@ end
 ---@param number integer
 ---@return phub.http.attempt?
 function requests.begin(request, number)
-  local parent, given = origins.trace(), request.headers
+  local parent, given = once.trace(), request.headers
   if not parent then return nil end
   local attempt = { request = request, number = number, span = spans.begin(parent), traceparent = given.traceparent,
     tracestate = given.tracestate }

@@ -175,6 +175,13 @@ static int saved_state(lua_State *L) {
   return saved != NULL;
 }
 
+/* queued_for() -> ph_msg_queued_for of the message that the server handles, in ms */
+static int queued_for(lua_State *L) {
+  const lph_proc *lp = own_server(L);
+  lua_pushinteger(L, (lua_Integer)(ph_msg_queued_for(lp->p->sys, lp->task->request) / PH_MS(1)));
+  return 1;
+}
+
 static int args(lua_State *L) {
   lph_unpack_bytes(lph_get(L), L, rare_of(own_server(L))->args);
   return 1;
@@ -547,6 +554,7 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_opening", opening},
                                      {"once_pack", pack},
                                      {"once_pack_state", pack_state},
+                                     {"once_queued_for", queued_for},
                                      {"once_random", random_integer},
                                      {"once_record", record},
                                      {"once_refuse", refuse},

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "node/node.h"
 
-static const char reader_key = 0;
+static const char reader_key = 0, tagger_key = 0;
 
 static const char *const levels[] = {"error", "warn", "info", "debug", NULL};
 
@@ -15,8 +15,21 @@ static int core_log(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   int level = luaL_checkoption(L, 1, NULL, levels);
   char line[1000];
-  lph_one_line(line, sizeof line, luaL_checkstring(L, 2));
+  const char *text = luaL_checkstring(L, 2);
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &tagger_key) == LUA_TFUNCTION) {
+    lua_pushvalue(L, 2);
+    lua_call(L, 1, 1);
+    text = luaL_checkstring(L, -1);
+  }
+  lph_one_line(line, sizeof line, text);
   ph_logf(ctx->env, level, "%s", line);
+  return 0;
+}
+
+/* log_tag_with(fn): `log` writes fn(text) in place of its text. fn must not wait. */
+static int log_tag_with(lua_State *L) {
+  lua_settop(L, 1);
+  lua_rawsetp(L, LUA_REGISTRYINDEX, &tagger_key);
   return 0;
 }
 
@@ -97,13 +110,10 @@ static int log_to(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg functions[] = {{"log", core_log},
-                                     {"log_next", log_next},
-                                     {"log_last", log_last},
-                                     {"log_read", log_read},
-                                     {"log_to", log_to},
-                                     {"log_text", log_text},
-                                     {NULL, NULL}};
+static const luaL_Reg functions[] = {{"log", core_log},      {"log_next", log_next},
+                                     {"log_last", log_last}, {"log_read", log_read},
+                                     {"log_to", log_to},     {"log_tag_with", log_tag_with},
+                                     {"log_text", log_text}, {NULL, NULL}};
 
 void lph_open_log(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);

@@ -87,7 +87,7 @@ static bool push_request(lph_proc *lp, lua_State *L, ph_msg *m, int value) {
 int lph_push_dispatch(lua_State *L, lph_task *t, int module, int state, int value) {
   enum { ARGUMENTS = 7 };
   ph_msg *m = t->request;
-  push_function(L, "phub.once.server", "dispatch");
+  push_function(L, "phub.once", "dispatch");
   lua_pushstring(L, name_of(m));
   lua_pushvalue(L, module);
   lua_pushvalue(L, state);
@@ -158,7 +158,7 @@ static bool interrupt(ph_proc *p, ph_pid from, ph_bytes *reason) {
 
 int lph_push_interruption(lua_State *L, lph_task *t) {
   t->proc->intercepted = false;
-  push_function(L, "phub.once.callback", "interrupted");
+  push_function(L, "phub.once", "interrupted");
   lph_unpack_bytes(t->ctx, L, t->stop);
   ph_bytes_unref(t->ctx->env, t->stop);
   t->stop = NULL;

@@ -1,14 +1,13 @@
 -- Which actor's method, if any, the calling code belongs to.
-local core = require "phub.core"
 local mistakes = require "phub.actor.base.mistakes"
-local notes = require "phub.once.replay.notes"
+local once = require "phub.once"
 
 local context = {}
 
 ---@class phub.actor.instance  the state of an actor's gen_server
 ---@field def phub.actor.definition
 ---@field data? table  `self`, which is what is saved; nil while the actor does not exist
----@field fields? table  `self` of the running method, also while the actor does not exist yet
+---@field fields? table|false  `self` of the running method, also while the actor does not exist yet
 ---@field caller? string  of the running method, as are the next fields
 ---@field call? phub.actor.call|false  unless the method is only counted
 ---@field counters? phub.inspect.method|false  if it is only counted
@@ -16,7 +15,6 @@ local context = {}
 ---@field has_refused? boolean
 ---@field refusal? phub.error  the latest that a helper has returned
 ---@field is_deleted? boolean
----@field has_not_run? boolean  the message went to a reader or found no actor, and gets no receipt and no key
 ---@field transaction? phub.rows.transaction  once the method has used rows
 ---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
 ---@field store? phub.rows.store  once any method has used rows
@@ -49,7 +47,7 @@ local IN_TASKS = { name = true, caller = true, step = true, map = true, emit = t
 --- The instance whose method or task is running; nil outside methods and inside steps.
 ---@return phub.actor.instance?
 function context.current()
-  local instance, is_in_step = notes.server()
+  local instance, is_in_step = once.server()
   return not is_in_step and getmetatable(instance) == Instance and instance or nil
 end
 
@@ -61,27 +59,15 @@ end
 ---@field refusal? phub.error
 ---@field transaction? phub.rows.transaction
 
-local readers = setmetatable({}, { __mode = "v" }) ---@type table<phub.pid, phub.actor.reader>
-
-local InReader = { __close = function(self) readers[self.pid] = nil end }
-
---- The calling process runs this reader until the result is closed.
----@param reader phub.actor.reader
----@return table
-function context.enter_reader(reader)
-  readers[core.self()] = reader
-  return setmetatable({ pid = core.self() }, InReader)
-end
-
 ---@return phub.actor.reader?
-function context.reader() return readers[core.self()] end
+function context.reader() return once.subject "reader" end
 
 --- The instance whose method is running. Raises if there is none. What a step may do, a reader may do too.
 ---@param what string  the function of phub.actor that asks
 ---@param allows_step? boolean
 ---@return phub.actor.instance
 function context.expect(what, allows_step)
-  local instance, is_in_step = notes.server()
+  local instance, is_in_step = once.server()
   if getmetatable(instance) ~= Instance then
     local reader = context.reader() or mistakes.raise("actor.%s works only inside a method of an actor", what)
     if not allows_step then mistakes.raise("actor.%s does not work in a reader, which changes nothing", what) end

@@ -9,6 +9,7 @@ local messages = { PING = "phub.ping", NO_ACTOR = { reason = "no_actor" } }
 ---@field caller? string
 ---@field task? string  the id of the sender, if that is a task of the target
 ---@field origin? phub.once.origin  only where no key or journal sees the message: other origins are in envelopes
+---@field ttl? number  likewise: see phub.actor.send_options
 ---@field is_presence? true  a timer of phub.actor.presence calls the method
 ---@field [integer] any
 
@@ -39,7 +40,8 @@ end
 ---@return phub.actor.reply
 function messages.reply(...)
   local value, reason, details = ...
-  if value ~= nil or reason == nil then return { select("#", ...) == 0 or value } end
+  if value ~= nil then return { value } end
+  if reason == nil then return { select("#", ...) == 0 or nil } end
   if not errors.is(reason) then return { reason = reason, details = details } end
   if reason.code == "refused" then return { reason = reason.reason, details = reason.details } end
   return { reason = reason.code, details = reason.message }

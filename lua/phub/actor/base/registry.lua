@@ -7,6 +7,8 @@ local registry = { HUB = catalog.HUB, MAX_NAME = 255 }
 ---@field name string
 ---@field class table  what `actor(TYPE)` returns
 ---@field methods table<string, function>
+---@field plans table<string, phub.actor.plan>  by method
+---@field specs table<string|integer, phub.hub_child_spec>  weak: of the actors that were called lately, by name
 ---@field members table<string, any>  the methods, and the constants that were assigned to the type
 ---@field tasks table<string, function>  Type.tasks, unless the type has a member of that name
 ---@field metatable table  of `self`

@@ -6,6 +6,7 @@ local core = require "phub.core"
 local exporter = require "phub.trace.exporter"
 local headers = require "phub.trace.headers"
 local observers = require "phub.actor.observe.observers"
+local once = require "phub.once"
 local otlp = require "phub.trace.otlp"
 local senders = require "phub.actor.observe.senders"
 local spans = require "phub.trace.spans"
@@ -40,15 +41,15 @@ end
 -- A journal that has begun without a span stays so, or actor.trace_id would differ in the replay.
 ---@param call phub.actor.call
 local function began(call)
-  local run, pid = call.run, core.self()
+  local run = call.run
   if not run then
     call.span = new_span(call)
     return
   end
-  if not (call.is_hidden or core.once_instance(pid).journal) then run.message.span = new_span(call) end
-  call.span, trace.failed[pid] = run.message.span --[[@as phub.actor.span?]], nil
-  local context = call.span and spans.context(call.span) or parent_of(call)
-  run.origin = context and { trace = context }
+  local is_replay = assert(once.instance_of(core.self())).journal ~= nil
+  if not (call.is_hidden or is_replay) then run:set_span(new_span(call)) end
+  call.span = run.message.span --[[@as phub.actor.span?]]
+  run:set_trace(call.span and spans.context(call.span) or parent_of(call))
 end
 
 ---@param call phub.actor.call
@@ -69,7 +70,7 @@ local function export(call, error_type)
   local run, text = call.run, finish(call, error_type)
   if not run then return exporter.add(text) end
   if run.phase == "returned" then return exporter.add_after_commit(text) end
-  function run.after_failure() exporter.add_after_commit(text) end
+  run:on_failure(function() exporter.add_after_commit(text) end)
 end
 
 -- A suspension may last for days, so the span ends at the first error. All further attempts share one new span.
@@ -78,14 +79,14 @@ local function end_suspended(call)
   if call.span.is_retry then return end
   export(call, "suspended")
   local retry = spans.begin(call.span) --[[@as phub.actor.span]]
-  retry.is_retry, call.run.message.span = true, retry
+  retry.is_retry = true
+  call.run:set_span(retry)
 end
 
 ---@param call phub.actor.call
 local function ended(call)
   local span, outcome = call.span, call.outcome
   if not span then return end
-  if call.run and call.run.phase == "failed" then trace.failed[core.self()] = span end
   if outcome == "suspended" then return end_suspended(call) end
   export(call, outcome == "failed" and "failed" or nil)
 end

@@ -7,11 +7,10 @@ local core = require "phub.core"
 local hidden = require "phub.actor.hidden"
 local hidden_specs = require "phub.actor.base.hidden_specs"
 local messages = require "phub.actor.base.messages"
-local outbox = require "phub.once.delivery.outbox"
+local once = require "phub.once"
 local records = require "phub.actor.state.records"
 local registry = require "phub.actor.base.registry"
 local users = require "phub.actor.presence.users"
-local values = require "phub.once.base.values"
 
 local lease = { MS = 10000, MAX_REPORTS = 500 }
 
@@ -35,11 +34,7 @@ local NOBODY = { incarnation = users.NO_INCARNATION, users = {} }
 ---@field is_over? true
 local Lease = {}
 
-local function child() return core.once_instance(core.self()) end
-
-local function is_free(id)
-  return not outbox.is_full(child()) and not child().queues[values.address(registry.HUB, id)]
-end
+local function is_free(id) return not once.is_outbox_full() and not once.is_sending_to(registry.HUB, id) end
 
 ---@param self phub.actor.lease
 ---@param id string
@@ -98,7 +93,7 @@ end
 
 function Lease:expire()
   self.is_over, self.waiting = true, {}
-  if outbox.is_full(child()) then return hidden.after(MOST_PAUSE_MS, "expire") end
+  if once.is_outbox_full() then return hidden.after(MOST_PAUSE_MS, "expire") end
   local ids = records.saved_keys(ACTORS) --[[@as string[] ]]
   for i = 1, math.min(#ids, lease.MAX_REPORTS) do send(self, ids[i], NOBODY) end
   if #ids > lease.MAX_REPORTS then return hidden.after(FIRST_PAUSE_MS, "expire") end

@@ -1,5 +1,5 @@
 -- Runs a type's migrate_state, so that the functions of phub.actor know which actor they are called for.
-local core = require "phub.core"
+local once = require "phub.once"
 
 local migration = {}
 
@@ -7,16 +7,10 @@ local migration = {}
 ---@field def phub.actor.definition
 ---@field name string
 ---@field is_read? boolean  the result is only read, as for a view. The actor's own migration will change the timers
----@field package pid phub.pid
----@field package outer? phub.actor.migration
-
-local running = {} ---@type table<phub.pid, phub.actor.migration>
-
-local Migration = { __close = function(self) running[self.pid] = self.outer end }
 
 --- The migration that the calling process runs.
 ---@return phub.actor.migration?
-function migration.current() return running[core.self()] end
+function migration.current() return once.subject "migration" end
 
 --- Returns the results of migrate_state.
 ---@param def phub.actor.definition
@@ -27,10 +21,7 @@ function migration.current() return running[core.self()] end
 ---@return table?
 ---@return any
 function migration.run(def, name, saved, version, is_read)
-  local pid = core.self()
-  local self <close> = setmetatable({ def = def, name = name, is_read = is_read, pid = pid, outer = running[pid] },
-    Migration)
-  running[pid] = self
+  local _ <close> = once.enter { kind = "migration", subject = { def = def, name = name, is_read = is_read } }
   return def.migrate_state(saved, version)
 end
 

@@ -8,7 +8,7 @@
 --   3. A notice with the current number was therefore made after the read had ended, and its state is at least as new.
 --   4. Notices of one process arrive in order. After one from another instance of the actor, the subscriber reads again.
 local core = require "phub.core"
-local records = require "phub.once.base.records"
+local once = require "phub.once"
 
 local notices = {}
 
@@ -43,7 +43,7 @@ local function notice_with_state(instance)
   for _, number in next, numbers do
     if number ~= true then
       local packed = core.once_pack_state(instance.data)
-      local incarnation = core.once_saved_record(core.self(), records.INCARNATION)
+      local incarnation = core.once_saved_record(core.self(), once.INCARNATION)
       if not packed or #packed > MAX_STATE_BYTES or incarnation == false then return nil end
       return { id = select(2, core.once_child()), sender = core.self(), packed = packed, incarnation = incarnation,
         numbers = numbers }

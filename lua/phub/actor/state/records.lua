@@ -3,12 +3,11 @@
 -- against no limit, and neither `self` nor `phub state` shows them.
 local core = require "phub.core"
 local format = require "phub.rows.format"
-local notes = require "phub.once.replay.notes"
-local records_of_once = require "phub.once.base.records"
+local once = require "phub.once"
 
 local records = {}
 
-local INCARNATION = records_of_once.INCARNATION
+local INCARNATION = once.INCARNATION
 
 -- These records lie among the rows, in a collection without a name.
 local prefixes = {}
@@ -42,7 +41,7 @@ end
 function records.incarnation(instance)
   local incarnation = read(instance, INCARNATION)
   if incarnation then return incarnation end
-  local seed = notes.server() and notes.seed() or core.once_random() -- a history entry is made after the method
+  local seed = once.server() and once.seed() or core.once_random() -- a history entry is made after the method
   incarnation = ("<i8"):unpack(core.hmac_sha256(("<i8"):pack(seed), "incarnation"))
   write(instance, INCARNATION, incarnation)
   return incarnation

@@ -3,7 +3,7 @@ local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local format = require "phub.rows.format"
 local mistakes = require "phub.actor.base.mistakes"
-local notes = require "phub.once.replay.notes"
+local once = require "phub.once"
 local schema = require "phub.internal.schema"
 local stores = require "phub.rows.store"
 local transactions = require "phub.rows.transaction"
@@ -42,7 +42,7 @@ local function open(self, operation, writes)
   local transaction = instance.transaction
   if not transaction then
     instance.store = instance.store or stores.new(core.self())
-    transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], notes.may_refuse)
+    transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], once.may_refuse)
     instance.transaction = transaction
   end
   return transaction, transaction:collection(self.name)

@@ -1,11 +1,9 @@
 -- A task's side of the fence. Its messages to the owner carry the task's id, and no spec, so they never create the owner.
-local cancels = require "phub.once.delivery.cancels"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
-local notes = require "phub.once.replay.notes"
+local once = require "phub.once"
 local registry = require "phub.actor.base.registry"
-local waits = require "phub.once.effects.waits"
 
 local fence = {}
 
@@ -15,7 +13,7 @@ local fence = {}
 ---@return phub.actor.job?
 function fence.job_for(def, id)
   if not def.members.tasks and not core.unordered_next(def.tasks) then return nil end
-  local instance = notes.server()
+  local instance = once.server()
   local job = context.is_instance(instance) and instance.job
   return job and jobs.owner_id(job) == id and job or nil
 end
@@ -25,7 +23,7 @@ end
 ---@return true?
 ---@return phub.error?
 function fence.cast(job, message)
-  message.task, notes.server().has_cast_to_owner = job.task, true
+  message.task, once.server().has_cast_to_owner = job.task, true
   return core.hub_cast(registry.HUB, jobs.owner_id(job), message)
 end
 
@@ -39,8 +37,8 @@ function fence.call(job, message, options)
   message.task = job.task
   local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, options)
   if not (reply and reply.cancelled or err and err.code == "no_child") then return reply, err end
-  if context.current() then waits.note_cancel() end -- a replay skips a step
-  error(cancels.error(), 0)
+  if context.current() then once.note_cancel() end -- a replay skips a step
+  error(once.cancel_error(), 0)
 end
 
 return fence

@@ -2,7 +2,7 @@
 local core = require "phub.core"
 local hidden_specs = require "phub.actor.base.hidden_specs"
 local mistakes = require "phub.actor.base.mistakes"
-local notes = require "phub.once.replay.notes"
+local once = require "phub.once"
 local schema = require "phub.internal.schema"
 local spelling = require "phub.internal.spelling"
 
@@ -40,7 +40,7 @@ function jobs.owner_id(job) return job.type .. ":" .. job.owner end
 ---@return string
 function jobs.new_id(instance)
   instance.ids = (instance.ids or 0) + 1
-  local mac = core.hmac_sha256(("<i8"):pack(notes.seed()), instance.ids .. " " .. select(2, core.once_child()))
+  local mac = core.hmac_sha256(("<i8"):pack(once.seed()), instance.ids .. " " .. select(2, core.once_child()))
   return ("%016x"):format(((">i8"):unpack(mac)))
 end
 

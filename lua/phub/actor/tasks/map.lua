@@ -1,5 +1,4 @@
 -- actor.map: one call to a hidden actor, which starts the items, keeps their outcomes, and answers when all have ended.
-local cancels = require "phub.once.delivery.cancels"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local hidden = require "phub.actor.hidden"
@@ -7,11 +6,10 @@ local hidden_specs = require "phub.actor.base.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
 local messages = require "phub.actor.base.messages"
 local mistakes = require "phub.actor.base.mistakes"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local records = require "phub.actor.state.records"
 local registry = require "phub.actor.base.registry"
 local schema = require "phub.internal.schema"
-local waits = require "phub.once.effects.waits"
 
 local map = {}
 
@@ -48,7 +46,7 @@ local function answer(self, instance)
 end
 
 local function advance(self, instance)
-  origins.set_trace(self.trace) -- and not that of the item that has ended
+  once.run():set_trace(self.trace) -- and not that of the item that has ended
   while not self.is_cancelled and self.started < self.count and self.started - self.ended < self.limit do
     self.started = self.started + 1
     local job = core.copy(self.job)
@@ -63,7 +61,7 @@ local function cancel_items(self, instance)
   self.is_cancelled = true
   for index = 1, self.started do
     local is_running = records.get(instance, ITEMS, index).arguments
-    if is_running then waits.cancel(jobs.child_id(self.job.type, item_id(self, index))) end
+    if is_running then once.cancel(jobs.child_id(self.job.type, item_id(self, index))) end
   end
 end
 
@@ -74,7 +72,7 @@ end
 function Map:start(id, job, items, limit)
   local instance = context.expect "map"
   self.id, self.job, self.from, self.count, self.limit = id, job, hidden.defer_reply(), #items, limit
-  self.started, self.ended, self.bytes, self.trace = 0, 0, 0, origins.trace()
+  self.started, self.ended, self.bytes, self.trace = 0, 0, 0, once.trace()
   for index, item in ipairs(items) do records.put(instance, ITEMS, index, { arguments = { item, n = 1 } }) end
   advance(self, instance)
 end
@@ -118,13 +116,13 @@ local function check_items(items)
 end
 
 local function cancelled_with(results, errors)
-  local err = cancels.error() --[[@as table]]
+  local err = once.cancel_error() --[[@as table]]
   err.results, err.errors = results, errors
   return err
 end
 
 --- Cancels the map that an abandoned task or item has waited for, since nobody else could.
-function map.cancel_open() waits.cancel_delegate(hidden_specs.id(TYPE, "")) end
+function map.cancel_open() once.cancel_delegate(hidden_specs.id(TYPE, "")) end
 
 --- actor.map
 ---@param name string
@@ -140,17 +138,17 @@ function map.run(name, items, options)
   if options ~= nil then mistakes.check_options("actor.map", options, RULES) end
   check_items(items)
   local id = jobs.new_id(instance)
-  if waits.is_cancelled_here() then error(cancelled_with({}, {}), 0) end
+  if once.is_cancelled_here() then error(cancelled_with({}, {}), 0) end
   if items[1] == nil then return {}, {} end
   local spec, job = hidden_specs.new(TYPE, id), {}
   for key, value in core.unordered_next, task do job[key] = value end
   job.name, job.map, job.index, job.arguments = name, spec.id, nil, nil
   local message = messages.new("start", id, job, items, options and options.limit or DEFAULT_LIMIT)
-  local reply, err = waits.delegate(spec.id, function() return core.hub_call(registry.HUB, spec, message) end)
+  local reply, err = once.delegate(spec.id, function() return core.hub_call(registry.HUB, spec, message) end)
   local ended = reply and reply[1] or error(err, 0)
   if ended.failure then error(ended.failure, 0) end
   if not ended.is_cancelled then return ended.results, ended.errors end
-  waits.note_cancel()
+  once.note_cancel()
   error(cancelled_with(ended.results, ended.errors), 0)
 end
 

@@ -3,9 +3,9 @@ local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
 local mistakes = require "phub.actor.base.mistakes"
+local once = require "phub.once"
 local records = require "phub.actor.state.records"
 local schema = require "phub.internal.schema"
-local waits = require "phub.once.effects.waits"
 
 local owner = {}
 
@@ -64,7 +64,7 @@ function owner.finish(instance)
   for _, job in ipairs(changes.started) do
     if records.get(instance, TASKS, job.task) then jobs.start(job.task, job) end
   end
-  for _, id in ipairs(changes.cancelled) do waits.cancel(jobs.child_id(instance.def.name, id)) end
+  for _, id in ipairs(changes.cancelled) do once.cancel(jobs.child_id(instance.def.name, id)) end
 end
 
 --- The fence. Returns the reply to a task's message, unless its method may run.

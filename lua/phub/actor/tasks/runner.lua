@@ -10,12 +10,11 @@ local jobs = require "phub.actor.tasks.jobs"
 local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.base.messages"
 local observers = require "phub.actor.observe.observers"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.base.registry"
 local server = require "phub.actor.server"
-local waits = require "phub.once.effects.waits"
 
 local runner = {}
 
@@ -38,7 +37,7 @@ end
 
 ---@param job phub.actor.job
 function Runner:start(job)
-  self.job, self.trace = job, origins.trace()
+  self.job, self.trace = job, once.trace()
   hidden.after(0, "run", title(job))
 end
 
@@ -81,9 +80,9 @@ function Runner:run()
   local def = assert(registry.get(job.type))
   local fn, arguments = jobs.function_of("task", def, job.name), core.copy(job.arguments)
   instance.job, instance.task_function, instance.has_cast_to_owner = job, fn, false
-  origins.set_sender("task", job.name .. " of " .. jobs.owner_id(job))
+  once.run():set_sender("task", job.name .. " of " .. jobs.owner_id(job))
   local outcome =
-    end_job(instance, def, waits.run_task(fn, def.class(job.owner), table.unpack(arguments, 1, arguments.n)))
+    end_job(instance, def, once.run_task(fn, def.class(job.owner), table.unpack(arguments, 1, arguments.n)))
   if not (job.map and instance.has_cast_to_owner) then return finish(job, outcome) end
   self.outcome = outcome
   hidden.after(0, "report")

@@ -2,7 +2,7 @@
 -- holds arguments and tokens. The span of a stream ends when the stream begins.
 local exporter = require "phub.trace.exporter"
 local headers = require "phub.trace.headers"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local otlp = require "phub.trace.otlp"
 local requests = require "phub.trace.requests"
 local spans = require "phub.trace.spans"
@@ -76,7 +76,7 @@ function tracing.answer(route, request, config)
   local parent = headers.parse(request.headers.traceparent,
     states and table.concat(states, ",") or request.headers.tracestate)
   local span = spans.begin(parent, true)
-  local _ <close> = origins.enter(nil, nil, spans.context(span))
+  local _ <close> = once.enter_origin(nil, nil, spans.context(span))
   local reply = route(request, config)
   if span.is_sampled then finish(span, request, reply.status) end
   return reply

@@ -38,6 +38,8 @@ local values = require "phub.once.base.values"
 ---@field sleep_after? integer  of its spec
 ---@field key_lifetime? integer  of its spec
 ---@field module table
+---@field host phub.once.host
+---@field failed_origin? phub.once.origin  of the run whose failure is being recorded
 ---@field state any  the server's state, during a dispatch
 ---@field journal? phub.once.journal  of the callback that has begun and is not committed
 ---@field receipts table<string, phub.once.receipt>  of messages from other children, by message id
@@ -315,5 +317,12 @@ end
 ---@param level "error"|"warn"|"info"
 ---@param text string
 function Instance:log(level, text) core.log(level, ("hub %s: child %s %s"):format(self.hub, self.id, text)) end
+
+--- Makes a send that has waited for a save. Its failure is only logged.
+---@param send function
+function Instance:send_held(send)
+  local ok, raised, err = pcall(send)
+  if not ok or err then self:log("warn", "could not send a message after its commit: " .. tostring(err or raised)) end
+end
 
 return instances

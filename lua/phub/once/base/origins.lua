@@ -2,6 +2,7 @@
 --
 -- An origin travels beside the body, in envelopes and outbox records, and is saved with the journal's message. So it is
 -- no part of a key's digest or of a replay's comparison.
+local contexts = require "phub.once.base.context"
 local core = require "phub.core"
 
 local origins = {}
@@ -11,26 +12,24 @@ local origins = {}
 ---@field name? string
 ---@field trace? phub.trace.context
 
-local of_process = {} ---@type table<phub.pid, phub.once.origin>
-
-local Scope = { __close = function(self) of_process[self.pid] = self.former end }
+--- What `enter` has given the calling process.
+---@return phub.once.origin?
+function origins.entered()
+  local context = contexts.current()
+  return context and context.origin
+end
 
 --- Gives the messages of the calling process this sender, until the result is closed. Not for callbacks.
 ---@param kind? string
 ---@param name? string
 ---@param trace? phub.trace.context  by default the process keeps its trace
----@return table
-function origins.enter(kind, name, trace)
-  local pid = core.self()
-  local former = of_process[pid]
-  local scope = setmetatable({ pid = pid, former = former }, Scope)
-  of_process[pid] = { kind = kind, name = name, trace = trace or former and former.trace }
-  return scope
+---@param guard? function  see phub.once.context
+---@return phub.once.context
+function origins.enter(kind, name, trace, guard)
+  local former = origins.entered()
+  local origin = { kind = kind, name = name, trace = trace or former and former.trace }
+  return contexts.enter { kind = "sender", origin = origin, guard = guard }
 end
-
---- What `enter` has given the calling process.
----@return phub.once.origin?
-function origins.entered() return core.unordered_next(of_process) and of_process[core.self()] end
 
 --- The origin of a callback's message where no envelope names the child.
 ---@param id string
@@ -48,24 +47,13 @@ function origins.current()
   return origins.from_child(self.id, self.run.origin)
 end
 
---- The span in which the calling code runs.
+--- The span in which the calling code runs, or in which its callback has just failed.
 ---@return phub.trace.context?
 function origins.trace()
   local self = core.once_instance(core.self())
-  local origin = self and self.run and self.run.origin or origins.entered()
+  local origin = self and (self.run and self.run.origin or self.failed_origin)
+  origin = origin or origins.entered()
   return origin and origin.trace
-end
-
---- Has the further messages of the running callback continue this trace.
----@param trace? phub.trace.context
-function origins.set_trace(trace) core.once_instance(core.self()).run.origin = trace and { trace = trace } end
-
---- Gives the further messages of the running callback this sender.
----@param kind string
----@param name string
-function origins.set_sender(kind, name)
-  local run = core.once_instance(core.self()).run
-  run.origin = { kind = kind, name = name, trace = run.origin and run.origin.trace }
 end
 
 return origins

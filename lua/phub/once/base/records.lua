@@ -4,7 +4,7 @@ local core = require "phub.core"
 
 local records = { INCARNATION = "I" } -- exists if lua/phub/actor/state/records.lua has any record
 
----@class phub.once.records  the result of a module's `changed_records`
+---@class phub.once.records  the result of a host's `changed_records`
 ---@field values table<string, any>  by the name of the record; false removes the record
 ---@field on_save fun()  called when the records are put, which is just before the save
 
@@ -12,13 +12,6 @@ local ROWS_PER_COMMIT = 1000 -- of an ended state. All children of the node wait
 local SUMMARY = "W" -- lua/phub/rows/format.lua
 
 local next = core.unordered_next
-
---- The changes of the callback that has just returned.
----@param self phub.once.instance
----@return phub.once.records?
-function records.take(self)
-  return self.module.changed_records and self.module.changed_records(self.state)
-end
 
 --- Puts the changes, atomically with the next save.
 ---@param self phub.once.instance

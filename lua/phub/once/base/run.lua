@@ -9,6 +9,9 @@
 --   diverged    the replay differs from the journal. The run cannot return, even if the callback catches the error
 --   returned    the callback has returned, and has done all that the journal says
 --   failed      the callback has raised an error or was interrupted, or its result cannot be saved
+--
+-- Most runs only change the state and reply. A feature keeps what it needs in further fields of the run, and setting any
+-- of them *marks* the run. So no feature can forget its mark, and an unmarked run commits without asking any.
 local core = require "phub.core"
 require "phub.future"
 
@@ -27,6 +30,7 @@ local runs = {}
 
 ---@class phub.once.run
 ---@field phase phub.once.run_phase  changed only by `enter`
+---@field is_marked boolean
 ---@field waits_for? phub.once.item  the call, exactly while the phase is "calling"
 ---@field divergence? string  how the replay differs, from the phase "diverged" on
 ---@field message phub.once.input
@@ -40,11 +44,11 @@ local runs = {}
 ---@field written integer  how many of them are known to equal their records
 ---@field consumed integer  how many entries of the journal this attempt has passed
 ---@field waits integer  its calls, and its steps other than readings
----@field outcome? phub.once.outcome  the first reply to the run's own message
+---@field outcome phub.once.outcome|false  the first reply to the run's own message
 ---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]  to earlier calls
 ---@field casts { number?: integer, message: phub.once.message }[]  that are not in the outbox; sends have no number
 ---@field held function[]  other sends, for after the commit
----@field after_commit? function  a send that follows the module's state_changed, unless the state ends
+---@field after_commit? function  a send that follows the host's state_changed, unless the state ends
 ---@field after_failure? function  a send that follows the save of a suspension, or of the removal of the journal
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field answers? table<string, integer>  how often each request inside a step has been answered
@@ -55,7 +59,13 @@ local runs = {}
 ---@field time? integer  what notes.time has returned last
 ---@field timed_at? integer  `waits` plus `sleeps` at that moment
 ---@field has_acted? boolean  it has changed a timer, or made a spawn, signal, start or stop
----@field was_empty? boolean  by the module's is_empty, before the callback
+---@field was_empty? boolean  by the host's is_empty, before the callback
+---@field restored? string  the packed state before the callback, if an earlier process has saved it
+---@field skips_receipt? true  the message has not reached the program's code, and gets no receipt and no key
+---@field is_stopping? true  the callback has returned gen_server.stopping
+---@field ends? boolean  the state ends with the commit
+---@field reason? any  of that stop or end
+---@field records? phub.once.records  the host's changes
 ---@field has_spawned? true  or has signalled a process, which a rehearsal could not mute
 ---@field set_in_step? string  while rehearsals are on: a variable that the function of a step has set
 ---@field interruption? phub.interruption  ends its GET or streamed request
@@ -83,15 +93,24 @@ local TRANSITIONS = {
 
 -- Most runs make no entry, cast or send, so all lists begin as this one.
 local NONE = setmetatable({}, { __newindex = function() error("the lists of a run grow only with Run:add") end })
+Run.entries, Run.replies, Run.casts, Run.held, Run.timers = NONE, NONE, NONE, NONE, NONE
+Run.written, Run.consumed, Run.waits = 0, 0, 0
+
+local Unmarked = { __index = Run }
+
+function Unmarked.__newindex(run, field, value)
+  run:mark()
+  run[field] = value
+end
 
 ---@param message phub.once.input
 ---@param caller? phub.ref
 ---@param by_id? boolean
+---@param version? integer
 ---@return phub.once.run
-function runs.new(message, caller, by_id)
-  return setmetatable({ phase = "executing", message = message, caller = caller, by_id = by_id, began_at = core.now(),
-    entries = NONE, written = 0, consumed = 0, waits = 0, replies = NONE, casts = NONE, held = NONE,
-    timers = NONE }, Run)
+function runs.new(message, caller, by_id, version)
+  return setmetatable({ phase = "executing", is_marked = false, message = message, caller = caller, by_id = by_id,
+    version = version, began_at = core.now(), outcome = false }, Unmarked)
 end
 
 --- Performs a transition.
@@ -99,7 +118,7 @@ end
 ---@param cause? any  for "calling" the item of the call, and for "diverged" the error
 function Run:enter(phase, cause)
   if not TRANSITIONS[self.phase][phase] then error(("a run cannot go from %s to %s"):format(self.phase, phase)) end
-  assert(self.written <= #self.entries, "a run has written an entry that it has not made")
+  if self.is_marked then assert(self.written <= #self.entries, "a run has written an entry that it has not made") end
   if self.phase == "calling" then self.waits_for = nil end
   if self.phase ~= "receiving" and phase == "stepping" then self.step_at = core.now() end
   self.phase = phase
@@ -148,6 +167,40 @@ end
 function Run:reply(from, outcome)
   if not is_same_call(from, self.message.from) then return self:add("replies", { from = from, outcome = outcome }) end
   self.outcome = self.outcome or outcome
+end
+
+-- ---- For the host
+
+--- Has the commit ask the host for `changed_records` and `is_empty`.
+function Run:mark()
+  self.is_marked = true
+  setmetatable(self, Run)
+end
+
+--- The message has changed nothing, and a repetition may run again.
+function Run:skip_receipt() self.skips_receipt = true end
+
+--- Sets the send that follows the commit, unless the state ends.
+---@param send function
+function Run:on_commit(send) self.after_commit = send end
+
+--- Sets the send that follows the save of a failure.
+---@param send function
+function Run:on_failure(send) self.after_failure = send end
+
+--- Sets the span that is saved with the journal, and that a replay continues.
+---@param span phub.trace.span
+function Run:set_span(span) self.message.span = span end
+
+--- Has the run's further messages continue this trace.
+---@param trace? phub.trace.context
+function Run:set_trace(trace) self.origin = trace and { trace = trace } end
+
+--- Gives the run's further messages this sender.
+---@param kind string
+---@param name string
+function Run:set_sender(kind, name)
+  self.origin = { kind = kind, name = name, trace = self.origin and self.origin.trace }
 end
 
 return runs

@@ -49,6 +49,10 @@ function values.pack(value, name)
   return packed or error(err, 0)
 end
 
+--- The outcome of a cast.
+---@type phub.once.outcome
+values.DONE = { reply = values.pack(true, "reply") }
+
 local function strip_metatables(value)
   if type(value) ~= "table" then return value end
   for _, field in core.unordered_next, value do strip_metatables(field) end
@@ -99,7 +103,8 @@ end
 ---@return phub.error?
 function values.reply(value)
   local packed, err = core.once_pack(value, "reply")
-  return { reply = packed, error = err, had_effect = err and true }, err
+  if packed then return { reply = packed } end
+  return { error = err, had_effect = true }, err
 end
 
 --- The outcome of a call whose callback has run, and whose child has ended without a reply.
@@ -143,7 +148,8 @@ function values.address(hub, id) return string.pack("s2", hub) .. id end
 ---@return "exactly_once"|"durable"|"plain"|nil
 ---@return phub.error?
 function values.kind_of(hub, target, timeout)
-  local id, spec = values.id_of(target), type(target) == "table" and target or nil
+  local spec = type(target) == "table" and target or nil
+  local id = spec and spec.id or target
   local kind = core.once_kind(hub, id)
   if kind or spec and spec.exactly_once then return kind or "exactly_once" end
   if spec and spec.durable and core.hub_coverage(hub) == "seeks_cluster" then return "durable" end -- the call may found it

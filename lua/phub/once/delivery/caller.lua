@@ -15,7 +15,18 @@ local RESENT = { noconnection = true, exit = true, noproc = true, busy = true, p
 
 local NOT_DURABLE = "a key needs a durable gen_server: add durable = true to the spec of %s"
 
-local function check_options(options)
+---@class phub.once.keyed_options
+---@field key string
+---@field key_lifetime? number
+---@field timeout? number
+---@field origin? phub.once.origin  by default that of the calling code
+---@field ttl? number  see expiry.lua
+
+--- Checks the options that a program has given.
+---@param options table
+---@return true?
+---@return phub.error?
+function caller.check_options(options)
   local key = options.key
   if type(key) ~= "string" or #key == 0 or #key > MOST_KEY_BYTES then
     return core.refuse("invalid_option", "key", "a string of 1 to 255 bytes expected")
@@ -28,10 +39,62 @@ local function check_options(options)
   return core.refuse("invalid_option", "key_lifetime", "milliseconds (a number >= 1) expected")
 end
 
+local function attempt(call, hub, target, envelope, timeout)
+  local kind, err = values.kind_of(hub, target, timeout)
+  if not kind then return nil, err end
+  if kind == "plain" then return { plain = true } end
+  return call(hub, target, envelope, timeout)
+end
+
+-- Continues after the first attempt has failed with `err`.
+local function resend(call, hub, target, envelope, began, err)
+  local deadline, ttl, pause = began + envelope.timeout, envelope.ttl, FIRST_PAUSE_MS
+  local doubt -- the error of an attempt that may have run
+  while not (doubt and err.code == "timeout") do
+    if not RESENT[err.code] then return nil, doubt or err end
+    if IN_DOUBT[err.code] then doubt = err end
+    -- A child without exactly_once ends with its keys, so a resend must not start it again.
+    if doubt and type(target) == "table" and not target.exactly_once then target = target.id end
+    core.sleep(math.max(0, math.min(pause, deadline - core.now())))
+    pause = math.min(2 * pause, MOST_PAUSE_MS)
+    local now = core.now()
+    if now >= deadline then break end
+    envelope.ttl = ttl and math.min(ttl, deadline - now)
+    local answer, problem = attempt(call, hub, target, envelope, deadline - now)
+    if answer then return answer end
+    err = assert(problem)
+  end
+  local late = core.error("timeout", ("no outcome after %s; call again with the same key"):format((doubt or err).code))
+  if not doubt and err.code == "partitioned" then late.waiting = "partitioned" end -- no attempt was delivered
+  return nil, late
+end
+
+--- Sends the call until it has an outcome or its time is over.
+---@param call function  hub:call itself
+---@param hub string
+---@param target string|phub.hub_child_spec
+---@param message any
+---@param options phub.once.keyed_options  that are valid
+---@return any
+---@return phub.error?
+function caller.call(call, hub, target, message, options)
+  local body, problem = core.once_pack(message, "message")
+  if not body then return nil, problem end
+  local began, timeout = core.now(), options.timeout or TIMEOUT_MS
+  local envelope = values.envelope { op = "keyed", key = options.key, body = body, lifetime = options.key_lifetime,
+    timeout = timeout < math.huge and timeout or RESEND_MS, ttl = options.ttl,
+    origin = options.origin or origins.current() }
+  local answer, err = attempt(call, hub, target, envelope, timeout)
+  if not answer then answer, err = resend(call, hub, target, envelope, began, err) end
+  if not answer then return nil, err end
+  if answer.plain then return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target))) end
+  return values.result(answer.outcome)
+end
+
 local OWN_OPTIONS = { key = true, key_lifetime = true, timeout = true }
 
--- The options that hub:call has to check and use itself; nil if there are none, as is usual.
-local function other_options(options)
+-- hub:call has to check and use all other options itself.
+local function with_other_options(call, options)
   local others
   for name, value in next, options do
     if not OWN_OPTIONS[name] then
@@ -39,55 +102,25 @@ local function other_options(options)
       others[name] = value
     end
   end
-  return others
+  if not others then return call end
+  return function(hub, target, envelope, timeout)
+    others.timeout = timeout
+    return call(hub, target, envelope, others)
+  end
 end
 
-local function attempt(call, hub, target, envelope, timeout, others)
-  local kind, err = values.kind_of(hub, target, timeout)
-  if not kind then return nil, err end
-  if kind == "plain" then return { plain = true } end
-  if others then others.timeout = timeout end
-  return call(hub, target, envelope, others or timeout)
-end
-
---- Sends the call again until it has an outcome or its time is over.
----@param call function  hub:call itself
+--- The same with the options that a program has passed to hub:call.
+---@param call function
 ---@param hub string
 ---@param target string|phub.hub_child_spec
 ---@param message any
----@param options phub.message_options
+---@param options table
 ---@return any
 ---@return phub.error?
-function caller.call(call, hub, target, message, options)
-  local ok, err = check_options(options)
+function caller.check_and_call(call, hub, target, message, options)
+  local ok, err = caller.check_options(options)
   if not ok then return nil, err end
-  local body
-  body, err = core.once_pack(message, "message")
-  if not body then return nil, err end
-  local timeout, others = options.timeout or TIMEOUT_MS, other_options(options)
-  local envelope = values.envelope { op = "keyed", key = options.key, body = body, lifetime = options.key_lifetime,
-    timeout = timeout < math.huge and timeout or RESEND_MS, origin = origins.current() }
-  local deadline, pause = core.now() + envelope.timeout, FIRST_PAUSE_MS
-  local doubt -- the error of an attempt that may have run
-  repeat
-    local answer
-    answer, err = attempt(call, hub, target, envelope, timeout, others)
-    if answer and answer.plain then
-      return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target)))
-    end
-    if answer then return values.result(answer.outcome) end
-    ---@cast err -nil
-    if doubt and err.code == "timeout" then break end
-    if not RESENT[err.code] then return nil, doubt or err end
-    doubt = IN_DOUBT[err.code] and err or doubt
-    -- A child without exactly_once ends with its keys, so a resend must not start it again.
-    if doubt and type(target) == "table" and not target.exactly_once then target = target.id end
-    core.sleep(math.max(0, math.min(pause, deadline - core.now())))
-    pause, timeout = math.min(2 * pause, MOST_PAUSE_MS), deadline - core.now()
-  until timeout <= 0
-  local late = core.error("timeout", ("no outcome after %s; call again with the same key"):format((doubt or err).code))
-  if not doubt and err.code == "partitioned" then late.waiting = "partitioned" end -- no attempt was delivered
-  return nil, late
+  return caller.call(with_other_options(call, options), hub, target, message, options)
 end
 
 --- Passes a reply on to the durable server that has to record it.

@@ -66,13 +66,13 @@ local function mark(self)
   return true
 end
 
---- Saves a cancel. A module whose callbacks never wait can ask for its `cancel_message` as a call instead.
+--- Saves a cancel. A host whose callbacks never wait can ask for its `cancel_message` as a call instead.
 ---@param self phub.once.instance
 ---@return "saved"|"empty"|false  false: the sender has to try again
 function cancels.accept(self)
   if self.phase == "starting" then return false end
-  if self.ended or self.module.is_empty(self.state) then return self:checkpoint() and "empty" end
-  local message = self.module.cancel_message
+  if self.ended or self.host.is_empty(self.state) then return self:checkpoint() and "empty" end
+  local message = self.host.cancel_message
   if message then return core.server_call(self.pid, message, ASK_MS) ~= nil and "saved" end
   return mark(self) and "saved"
 end

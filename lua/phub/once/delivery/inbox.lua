@@ -50,6 +50,23 @@ function inbox.answer(self, receipt, caller)
   end
 end
 
+--- Keeps the receipt of a message that has run, and answers its caller.
+---@param self phub.once.instance
+---@param message phub.once.input
+---@param outcome? phub.once.outcome  nil: the reply comes later
+---@param caller? phub.ref
+function inbox.conclude(self, message, outcome, caller)
+  local from = message.from --[[@as phub.once.from]]
+  local receipt
+  if from.key then
+    receipt = { outcome = outcome, digest = message.digest, expires = keys.expiry(self, message.lifetime) }
+  else
+    receipt = { outcome = outcome, sender = message.sender }
+  end
+  inbox.keep(self, from, receipt)
+  if caller then inbox.answer(self, receipt, caller) end
+end
+
 --- Gives a call that was left with `noreply` its outcome. As with any call, the first reply counts.
 ---@param self phub.once.instance
 ---@param from phub.once.from

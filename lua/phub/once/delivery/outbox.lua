@@ -5,8 +5,8 @@
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
+local passive = require "phub.once.base.passive"
 local shutdown = require "phub.once.base.shutdown"
-local reads = require "phub.once.base.reads"
 local values = require "phub.once.base.values"
 
 local outbox = {}
@@ -109,7 +109,7 @@ end
 ---@return phub.once.result
 local function transmit(self, message)
   if message.kind == "cancel" then return cancels.transmit(self, message) and outbox.answered {} or UNKNOWN end
-  local read = message.kind == "call" and reads.transports[message.hub]
+  local read = message.kind == "call" and passive.transports[message.hub]
   local outcome = read and read(values.id_of(message.to), message.body, ATTEMPT_MS, self.id, message.origin)
   if read and outcome ~= false then return outcome and outbox.answered(outcome) or UNKNOWN end
   local kind, err = values.kind_of(message.hub, message.to, ATTEMPT_MS)
@@ -187,7 +187,7 @@ local function finish_cast(self, item, result)
   if result.tag == "answered" then
     self:release(result, message.id)
     local err = result.outcome.error
-    if err and not (self.module.outlives_targets and err.code == "no_child") then log_drop(self, message, err) end
+    if err and not (self.host.outlives_targets and err.code == "no_child") then log_drop(self, message, err) end
   elseif self:checkpoint() then
     local is_deferred = result.tag == "stopping" or self.deferred and self.deferred[queue_name(message)]
     if is_deferred then defer(self, message) else send_plain(self, message) end

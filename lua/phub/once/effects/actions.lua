@@ -8,6 +8,7 @@ local outbox = require "phub.once.delivery.outbox"
 local rehearsal = require "phub.once.replay.rehearsal"
 local shutdown = require "phub.once.base.shutdown"
 local values = require "phub.once.base.values"
+local wrapped = require "phub.internal.wrapped"
 
 local actions = {}
 
@@ -136,12 +137,6 @@ end
 
 -- ---- Steps
 
--- A program may have replaced these functions since phub was loaded, and may pass either version.
-local function reading_name(fn)
-  return fn == os.time and "os.time" or fn == os.date and "os.date" or fn == math.random and "math.random" or
-    core.once_readings[fn]
-end
-
 -- The second result is true if fn has raised an error, or has returned nil and an error.
 local function run_step(run, fn, ...)
   run:resume "stepping"
@@ -200,9 +195,11 @@ local function take_step(self, run, number, fn, is_reading)
   return outcome
 end
 
---- The functions of steps that only read, and so are no effect.
----@type table<function, true>
-actions.queries = setmetatable({}, { __mode = "k" })
+local queries = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
+
+--- Declares that a step with this function only reads, and so is no effect.
+---@param fn function
+function actions.declare_query(fn) queries[fn] = true end
 
 --- A failure of fn is recorded only if the callback goes on to another entry, a spawn or a signal. Otherwise a replay
 --- calls fn again, with the same key.
@@ -214,9 +211,9 @@ actions.queries = setmetatable({}, { __mode = "k" })
 ---@return any ...
 function actions.step(self, run, name, fn, request)
   core.check_wait()
-  local reading = reading_name(fn)
+  local reading = wrapped.name_of(fn)
   local new = { kind = "step", id = values.new_id(), name = name or reading or "", is_reading = reading and true }
-  new.is_query, new.request = actions.queries[fn], request
+  new.is_query, new.request = queries[fn], request
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
   if entry.outcome then changes.assign(self, entry.outcome) end

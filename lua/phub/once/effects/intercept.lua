@@ -8,7 +8,7 @@ local dry = require "phub.once.base.dry"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
-local reads = require "phub.once.base.reads"
+local passive = require "phub.once.base.passive"
 local rehearsal = require "phub.once.replay.rehearsal"
 local succession = require "phub.once.delivery.succession"
 local values = require "phub.once.base.values"
@@ -23,7 +23,7 @@ local function misuse(text, ...) error(core.error("invalid_argument", text:forma
 -- The instance and its run, if this code is a callback of an exactly_once child, and outside of a step.
 local function current()
   local self = core.once_instance(core.self())
-  if not self then reads.check_may_act() end
+  if not self then passive.check_may_act() end
   local run = self and self.exactly_once and self.run
   if run and run.phase ~= "stepping" then return self, run end
 end
@@ -115,7 +115,8 @@ function intercept.hub_call(call, hub, target, message, options)
   if not hub_id then return call(hub, target, message, options) end
   local self, run = current()
   if self then return nested_call(self, run, hub_id, target, message, options) end
-  if type(options) == "table" and options.key ~= nil then return caller.call(call, hub_id, target, message, options) end
+  local has_key = type(options) == "table" and options.key ~= nil
+  if has_key then return caller.check_and_call(call, hub_id, target, message, options) end
   require_key(hub_id, target)
   return call(hub, target, message, options)
 end
@@ -272,7 +273,7 @@ function intercept.sleep(sleep, ms)
   if not self or not run then return sleep(ms) end
   run:check_outside_on_line "a sleep"
   run.sleeps = (run.sleeps or 0) + 1
-  local is_durable = self.module.has_durable_sleeps and run.phase == "executing" and type(ms) == "number" and ms >= 0
+  local is_durable = self.host.has_durable_sleeps and run.phase == "executing" and type(ms) == "number" and ms >= 0
   if is_durable then return waits.sleep(self, run, ms) end
   return sleep(run.rehearses and 0 or ms)
 end

@@ -91,7 +91,7 @@ local function is_awaited(options) return options.awaitable or options.async_wai
 local function log_failure(self, request, entry, result, err)
   local options = request.options
   if is_awaited(options) or options.disable_logging or not (err or has_failure(result, options)) then return end
-  self:log("warn", ("has made %s that has failed: %s"):format(entries.describe(entry, self.module), err or result))
+  self:log("warn", ("has made %s that has failed: %s"):format(entries.describe(entry, self.host), err or result))
 end
 
 -- The future that the callback gets, and the function that completes it. In a replay the future stays open until the

@@ -13,12 +13,7 @@ local next = core.unordered_next
 local WARNING = "a step has changed %s. A replay skips the step and assigns the field, so a " ..
   "local that points into the field keeps the old contents: return the value, and assign it after the step"
 
--- A module that saves something else than its state has to say which table holds the fields.
-local function fields_of(self)
-  local module = self.module
-  if module.fields_of then return module.fields_of(self.state) end
-  return not module.prepare_handover_state and type(self.state) == "table" and self.state or nil
-end
+local function fields_of(self) return self.host.fields_of(self.state, self.module) end
 
 local function pack(value) return (core.once_pack(value, "field")) end
 
@@ -55,7 +50,7 @@ end
 
 -- A method may hold thousands of rows at each of its steps, so they are first compared as one value.
 local function watch_rows(self)
-  local collections = self.module.attached_rows and self.module.attached_rows(self.state) or {}
+  local collections = self.host.attached_rows(self.state) or {}
   local packed = pack(collections)
   local snapshots = not packed and snapshot_rows(collections)
   return function()
@@ -100,7 +95,7 @@ function changes.assign(self, outcome)
   if fields then assign(fields, outcome.changes) end
   if not outcome.row_changes then return end
   for _, row in ipairs(outcome.row_changes) do
-    local value = self.module.attach_row(self.state, row.collection, row.key)
+    local value = self.host.attach_row(self.state, row.collection, row.key)
     if type(value) == "table" then assign(value, row.fields) end
   end
 end

@@ -82,11 +82,11 @@ function entries.match(recorded, new)
   return recorded.body == new.body or values.digest(recorded.body) == values.digest(new.body)
 end
 
---- A packed value as text. A module can give its own text with describe_message and describe_reply.
+--- A packed value as text. A host can give its own text with describe_message and describe_reply.
 ---@param packed string
 ---@param describe? fun(value: any): string?
 ---@return string
----@return boolean  true if the text is the module's
+---@return boolean  true if the text is the host's
 function entries.text(packed, describe)
   local value = core.once_unpack(packed)
   if not describe then return core.text(value), false end
@@ -97,19 +97,19 @@ end
 
 --- An entry in words.
 ---@param entry phub.once.entry
----@param module table  of the server
+---@param host phub.once.host
 ---@return string
-function entries.describe(entry, module)
+function entries.describe(entry, host)
   if entry.kind == "step" then return (entry.name or "") == "" and "a step" or ("the step %q"):format(entry.name) end
   if entries.is_request(entry) then
     return ("a %s of %s"):format(entry.kind, table.concat(core.once_unpack(entry.body), ", "))
   end
-  return ("a %s to %s with %s"):format(entry.kind, entry.child, (entries.text(entry.body, module.describe_message)))
+  return ("a %s to %s with %s"):format(entry.kind, entry.child, (entries.text(entry.body, host.describe_message)))
 end
 
-local function describe_with_place(entry, module)
+local function describe_with_place(entry, host)
   local request = entry.request
-  if not request then return entries.describe(entry, module) end
+  if not request then return entries.describe(entry, host) end
   return ("the request %s%s%s"):format(request.summary, request.name and (" named %q"):format(request.name) or "",
     request.place and " at " .. request.place or "")
 end
@@ -123,13 +123,13 @@ end
 --- Two entries that do not match, in words. Either may be missing.
 ---@param recorded phub.once.entry?
 ---@param new phub.once.entry?
----@param module table  of the server
+---@param host phub.once.host
 ---@return string
-function entries.contrast(recorded, new, module)
-  local before = recorded and describe_with_place(recorded, module) or "missing"
+function entries.contrast(recorded, new, host)
+  local before = recorded and describe_with_place(recorded, host) or "missing"
   if not new then return ("was %s, and now is left out"):format(before) end
   return ("was %s, and now is %s%s")
-    :format(before, describe_with_place(new, module), differing_part(recorded and recorded.request, new.request))
+    :format(before, describe_with_place(new, host), differing_part(recorded and recorded.request, new.request))
 end
 
 return entries

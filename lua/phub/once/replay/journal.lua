@@ -215,7 +215,7 @@ local function diverge(self, run, new)
   local number = run.consumed + 1
   local old = recorded(self)[number]
   local advice = (old.request or new and new.request) and VARYING or ""
-  run:enter("diverged", DIVERGED:format(number, entries.contrast(old, new, self.module)) .. advice)
+  run:enter("diverged", DIVERGED:format(number, entries.contrast(old, new, self.host)) .. advice)
   error(run.divergence, 0)
 end
 

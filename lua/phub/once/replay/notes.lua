@@ -7,7 +7,7 @@ local core = require "phub.core"
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
-local reads = require "phub.once.base.reads"
+local passive = require "phub.once.base.passive"
 local values = require "phub.once.base.values"
 
 local notes = {}
@@ -29,7 +29,7 @@ end
 ---@return boolean
 function notes.is_journalled()
   local _, run = current()
-  if not run then reads.check_may_act() end
+  if not run then passive.check_may_act() end
   return run ~= nil and run.phase ~= "stepping"
 end
 

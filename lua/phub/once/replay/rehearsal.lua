@@ -105,7 +105,7 @@ end
 local function compare_results(self, first, packed, reply)
   local without_version = core.once_pack(core.once_unpack(packed), "state")
   local difference = compare("self", without_version, self.module.prepare_handover_state(self.state))
-  local row = not difference and self.module.rehearsed_difference(self.state)
+  local row = not difference and self.host.rehearsed_difference(self.state)
   if row then return { text = row .. " differs" } end
   if difference or first.message.callback ~= "handle_call" then return difference end
   difference = compare("result", first.outcome.reply, reply)
@@ -120,7 +120,7 @@ end
 function rehearsal.entry_difference(self, run, new)
   local number = #run.entries + 1
   local old = run.rehearses.entries[number]
-  local text = ("entry %d %s"):format(number, entries.contrast(old, new, self.module))
+  local text = ("entry %d %s"):format(number, entries.contrast(old, new, self.host))
   return { text = text, evidence = old and (old.body or "") .. (old.child or "") .. (old.name or "") }
 end
 
@@ -137,10 +137,11 @@ function rehearsal.stop(run, difference)
 end
 
 local function run_again(self, first, packed, call)
-  local run = runs.new(first.message, first.caller, first.by_id)
+  local run = runs.new(first.message, first.caller, first.by_id, first.version)
   run.origin = first.origin
-  run.rehearses, run.version, self.run = first, first.version, run
-  core.once_begin_order(run.version ~= 3)
+  run.rehearses = first
+  self.run = run
+  core.once_begin_order((run.version or 0) < 3)
   core.once_intercept(true)
   local ok, reply = pcall(call, self, first.message, core.once_unpack(first.message.body))
   core.once_intercept(false)
@@ -162,12 +163,12 @@ end
 ---@param call fun(self: phub.once.instance, message: phub.once.input, value: any): any  calls the module
 function rehearsal.perform(self, first, before, after, call)
   if not (report and self.journal) or first.has_spawned then return end
-  self.module.set_saved_state(self.state, core.once_unpack(before))
+  self.host.set_saved_state(self.state, before)
   local difference = run_again(self, first, after, call)
   if not difference then return end
   local body = first.message.body --[[@as string]]
-  report(DIFFERS:format(difference.place or self.module.place_of(self.state, core.once_unpack(body)), self.id,
-    (entries.text(body, self.module.describe_message)), difference.text, likely_cause(first, difference.evidence)))
+  report(DIFFERS:format(difference.place or self.host.place_of(self.state, core.once_unpack(body)), self.id,
+    (entries.text(body, self.host.describe_message)), difference.text, likely_cause(first, difference.evidence)))
 end
 
 return rehearsal

@@ -2,18 +2,16 @@
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local mistakes = require "phub.actor.base.mistakes"
-local notes = require "phub.once.replay.notes"
-require "phub.gen_server" -- which wraps Lua's functions
+local once = require "phub.once"
+local wrapped = require "phub.internal.wrapped"
 
-local readings = {}
-
-local hooks = core.once_reading_hooks
+local time_and_random = {}
 
 --- The time in ms since 1970.
 ---@return integer
-function readings.now() return context.current() and notes.time() or core.wall() end
+function time_and_random.now() return context.current() and once.time() or core.wall() end
 
--- SplitMix64. A journal holds only the seed, so nothing in `readings.draw` may ever change.
+-- SplitMix64. A journal holds only the seed, so nothing in `time_and_random.draw` may ever change.
 local function next_bits(source)
   local z = source.generator + 0x9e3779b97f4a7c15
   source.generator = z
@@ -27,7 +25,7 @@ end
 ---@param m? integer
 ---@param n? integer
 ---@return number
-function readings.draw(source, m, n)
+function time_and_random.draw(source, m, n)
   if not m then return (next_bits(source) >> 11) * 0x1p-53 end
   local low, high = n and math.tointeger(tonumber(m)) or 1, math.tointeger(tonumber(n or m))
   if not n and high == 0 then return next_bits(source) end
@@ -47,20 +45,20 @@ local function call(fn, name, ...)
   mistakes.raise("%s", tostring(result):gsub(" to '.-'", " to '" .. name .. "'", 1))
 end
 
-hooks["os.time"] = function(time, fields)
-  return fields == nil and context.current() and notes.time() // 1000 or call(time, "time", fields)
-end
+wrapped.set_hook("os.time", function(time, fields)
+  return fields == nil and context.current() and once.time() // 1000 or call(time, "time", fields)
+end)
 
-hooks["os.date"] = function(date, format, at)
-  if at == nil and context.current() then at = notes.time() // 1000 end
+wrapped.set_hook("os.date", function(date, format, at)
+  if at == nil and context.current() then at = once.time() // 1000 end
   return call(date, "date", format, at)
-end
+end)
 
-hooks["math.random"] = function(random, ...)
+wrapped.set_hook("math.random", function(random, ...)
   local number, instance = call(random, "random", ...), context.current()
   if not instance then return number end
-  instance.generator = instance.generator or notes.seed()
-  return readings.draw(instance, ...)
-end
+  instance.generator = instance.generator or once.seed()
+  return time_and_random.draw(instance, ...)
+end)
 
-return readings
+return time_and_random

@@ -1,20 +1,25 @@
--- Reads: calls that a layer above answers from a child's committed state, outside the child's mailbox, as the readers
--- of actors are. A read may be repeated at will, so its code must not act, and it needs neither ticket nor receipt.
+-- Passive code. Reads are calls that a layer above answers from a child's committed state, outside the child's mailbox,
+-- as the readers of actors are. A read may be repeated at will, so its code must not act, and it needs neither
+-- ticket nor receipt.
+local contexts = require "phub.once.base.context"
 local core = require "phub.core"
 local values = require "phub.once.base.values"
 
-local reads = {}
+local passive = {}
 
---- By hub: returns the outcome of a call that is a read, false for any other call, and nil if the read has to be tried
---- again. To a caller's journal a read is an ordinary call, since a replay may run code in which it is no read.
----@type table<string, fun(id: string, body: string, timeout: number, sender: string, origin?: phub.once.origin): phub.once.outcome|false|nil>
-reads.transports = {}
+--- Returns the outcome of a call that is a read, false for any other call, and nil if the read has to be tried again.
+--- To a caller's journal a read is an ordinary call, since a replay may run code in which it is no read.
+---@alias phub.once.read_transport fun(id: string, body: string, timeout: number, sender: string, origin?: phub.once.origin): phub.once.outcome|false|nil
 
-local passive = {} ---@type table<phub.pid, true>
+---@type table<string, phub.once.read_transport>  by hub
+passive.transports = {}
+
+---@param hub string
+---@param transport phub.once.read_transport
+function passive.set_transport(hub, transport) passive.transports[hub] = transport end
 
 local Process = { __close = function(self)
   if core.alive(self.pid) then core.kill(self.pid, "kill") end
-  passive[self.pid] = nil
 end }
 
 --- The outcome of a read in which phub's own code has raised, for example because a record is damaged.
@@ -33,7 +38,7 @@ end
 ---@param fn fun(): phub.once.outcome?
 ---@param timeout number
 ---@return phub.once.outcome?
-function reads.perform(fn, timeout)
+function passive.perform(fn, timeout)
   local done, is_intercepted = core.future_new(), core.once_is_intercepted()
   core.once_intercept(false)
   local ok, pid = pcall(core.spawn_unheld, function() done:resolve { (select(2, xpcall(fn, failure_of))) } end)
@@ -44,30 +49,27 @@ function reads.perform(fn, timeout)
   return result and result[1]
 end
 
-local function end_passive(pid, ...)
-  core.once_intercept(false)
-  passive[pid] = nil
-  return ...
-end
-
---- xpcall for a program's code inside `reads.perform`. A call, a send or a request raises an error. `pairs`, `next` and
+--- xpcall for a program's code inside `passive.perform`. A call, a send or a request raises an error. `pairs`, `next` and
 --- `table.sort` work as in a callback, so that the result does not depend on the node.
----@param fn function
+---@param reader table  the subject of the context
+---@param fn fun(...): any
 ---@param handler function
----@return boolean, any ...
-function reads.call_passively(fn, handler)
-  local pid = core.self()
+---@param ... any
+---@return boolean, any
+function passive.call(reader, fn, handler, ...)
+  local _ <close> = contexts.enter { kind = "reader", subject = reader }
   core.once_begin_reader()
-  passive[pid] = true
   core.once_intercept(true)
-  return end_passive(pid, xpcall(fn, handler))
+  local ok, result = xpcall(fn, handler, ...)
+  core.once_intercept(false)
+  return ok, result
 end
 
 --- Raises if the calling code is that of a read.
-function reads.check_may_act()
-  if not passive[core.self()] then return end
+function passive.check_may_act()
+  if not contexts.subject "reader" then return end
   error(core.error("invalid_argument", "a reader cannot call, send or make a request: take the method out of " ..
     "the option reads"), 0)
 end
 
-return reads
+return passive

@@ -1,0 +1,146 @@
+-- The host: what a layer above, such as phub.actor, may tell phub.once about a server. A program's own module has the
+-- default host, so no name in that module means anything here, except for the callbacks of gen_server.
+local hosts = {}
+
+--- `state` is the state of the gen_server. None of these functions may wait.
+---@class phub.once.host
+local DEFAULT = {}
+
+local function nothing() end
+
+local function never() return false end
+
+-- ---- The state
+
+--- True if the state holds nothing, so that the child ends. A run that empties the state has to be marked.
+---@type fun(state: any): boolean
+DEFAULT.is_empty = never
+
+--- True if the next message would find the same state if the child were empty.
+---@type fun(state: any): boolean
+DEFAULT.is_default = never
+
+--- Replaces the contents of the state by a packed state: before each commit, and before a rehearsal.
+---@type fun(state: any, packed: string)
+DEFAULT.set_saved_state = nothing
+
+--- What a marked run has changed beside the state.
+---@type fun(state: any): phub.once.records?
+DEFAULT.changed_records = nothing
+
+--- Follows the save of a changed or ended state.
+---@type fun(state: any)
+DEFAULT.state_changed = nothing
+
+--- The ids of the children that are cancelled when the state ends.
+---@type fun(): string[]
+DEFAULT.dependants = function() return {} end
+
+-- ---- Runs
+
+--- For how many ms a call without a key may wait before it is dropped. See delivery/expiry.lua.
+---@type fun(message: any): number?
+DEFAULT.ttl_of = nothing
+
+--- Precedes the callback.
+---@type fun(state: any, run: phub.once.run, message: any, id: string)
+DEFAULT.run_began = nothing
+
+--- Follows the save of a run.
+---@type fun(state: any)
+DEFAULT.run_saved = nothing
+
+---@type fun(state: any, reason: any, refusal: phub.error?, suspends: boolean?)
+DEFAULT.run_failed = nothing
+
+--- The refusal that a raised value stands for.
+---@type fun(state: any, raised: any): phub.error?
+DEFAULT.refusal_of = nothing
+
+--- Before the replay of a timer: false if the saved timer is no longer the one that has fired.
+---@type fun(state: any, event: table): boolean
+DEFAULT.check_timer = function() return true end
+
+--- The callback of a timer was abandoned or cancelled, or has raised a refusal.
+---@type fun(state: any, event: table, cause: phub.error?)
+DEFAULT.timer_discarded = nothing
+
+--- handle_call may change its argument `from`, and so gets a copy.
+---@type boolean
+DEFAULT.may_change_from = true
+
+--- A replay sleeps only for the rest of the time.
+---@type boolean
+DEFAULT.has_durable_sleeps = false
+
+--- A cast to a child that has ended is dropped without a warning.
+---@type boolean
+DEFAULT.outlives_targets = false
+
+--- The call that takes the place of a cancel, for a server whose callbacks never wait.
+---@type table|false
+DEFAULT.cancel_message = false
+
+-- ---- Steps
+
+--- The table whose fields a step may change.
+---@type fun(state: any, module: table): table?
+DEFAULT.fields_of = function(state, module)
+  local is_saved_as_it_is = not module.prepare_handover_state
+  if is_saved_as_it_is and type(state) == "table" then return state end
+end
+
+--- The rows that a step may change, by collection and key.
+---@type fun(state: any): table<string, table>?
+DEFAULT.attached_rows = nothing
+
+--- One such row, for the replay of a step.
+---@type fun(state: any, collection: string, key: integer|string): any
+DEFAULT.attach_row = nothing
+
+-- ---- Rehearsals
+
+--- Callbacks can be rehearsed, which needs `set_saved_state`.
+---@type boolean
+DEFAULT.is_rehearsed = false
+
+--- Names a record that the rehearsal has left otherwise than the first run.
+---@type fun(state: any): string?
+DEFAULT.rehearsed_difference = nothing
+
+--- The program's line that handles the message.
+---@type fun(state: any, message: any): string?
+DEFAULT.place_of = nothing
+
+-- ---- For operators
+
+---@type fun(message: any): string?
+DEFAULT.describe_message = nothing
+
+---@type fun(reply: any): string?
+DEFAULT.describe_reply = nothing
+
+---@type fun(state: any): phub.once.task?
+DEFAULT.describe_task = nothing
+
+local KEY = {}
+
+--- Changes the host of a gen_server module. Raises for a field that the interface does not have.
+---@param module table
+---@param fields table<string, any>  of phub.once.host
+---@return table module
+function hosts.set(module, fields)
+  local host = {}
+  for name, value in next, hosts.of(module) do host[name] = value end
+  for name, value in next, fields do
+    if DEFAULT[name] == nil then error("a host has no field " .. name, 2) end
+    host[name] = value
+  end
+  return rawset(module, KEY, host)
+end
+
+---@param module table
+---@return phub.once.host
+function hosts.of(module) return rawget(module, KEY) or DEFAULT end
+
+return hosts

@@ -1,0 +1,129 @@
+-- The entry to `exactly_once` (doc/dev/once_protocol.md). Other units use no other module of this directory, and change
+-- instances and runs only through their methods. In the other direction, phub.once calls only a host (base/host.lua).
+local actions = require "phub.once.effects.actions"
+local callback = require "phub.once.callback"
+local caller = require "phub.once.delivery.caller"
+local cancels = require "phub.once.delivery.cancels"
+local contexts = require "phub.once.base.context"
+local control = require "phub.once.control"
+local core = require "phub.core"
+local hosts = require "phub.once.base.host"
+local notes = require "phub.once.replay.notes"
+local origins = require "phub.once.base.origins"
+local outbox = require "phub.once.delivery.outbox"
+local outside = require "phub.once.effects.outside"
+local passive = require "phub.once.base.passive"
+local records = require "phub.once.base.records"
+local rehearsal = require "phub.once.replay.rehearsal"
+local server = require "phub.once.server"
+local values = require "phub.once.base.values"
+local waits = require "phub.once.effects.waits"
+
+local once = {}
+
+-- ---- Servers
+
+once.set_host = hosts.set
+once.INCARNATION = records.INCARNATION
+once.enable_rehearsals = rehearsal.enable
+once.has_rehearsals = rehearsal.is_enabled
+once.dispatch = server.dispatch
+once.interrupted = callback.interrupted
+
+---@type fun(pid: phub.pid): phub.once.instance?
+once.instance_of = core.once_instance
+
+-- ---- Contexts and origins
+
+once.enter = contexts.enter
+once.context = contexts.current
+once.subject = contexts.subject
+once.enter_origin = origins.enter
+once.entered_origin = origins.entered
+once.origin = origins.current
+once.origin_of_child = origins.from_child
+once.trace = origins.trace
+
+-- ---- Calls and outcomes
+
+once.call_with_key = caller.call
+once.check_key_options = caller.check_options
+once.new_id = values.new_id
+once.pack = values.pack
+once.portable = values.portable
+once.failure = values.failure
+once.result = values.result
+
+-- ---- The running callback
+
+once.server = notes.server
+once.is_journalled = notes.is_journalled
+once.effects = notes.effects
+once.may_refuse = notes.may_refuse
+once.time = notes.time
+once.seed = notes.seed
+once.declare_query = actions.declare_query
+
+--- Only for a callback.
+---@return phub.once.run
+function once.run() return core.once_instance(core.self()).run end
+
+---@return boolean
+function once.is_outbox_full() return outbox.is_full(core.once_instance(core.self())) end
+
+--- True while a message of the calling server to this child is under way.
+---@param hub string
+---@param id string
+---@return boolean
+function once.is_sending_to(hub, id) return core.once_instance(core.self()).queues[values.address(hub, id)] ~= nil end
+
+-- ---- Tasks
+
+once.run_task = waits.run_task
+once.is_retracing = waits.is_retracing
+once.delegate = waits.delegate
+once.cancel = waits.cancel
+once.cancel_delegate = waits.cancel_delegate
+once.cancel_error = cancels.error
+once.note_cancel = waits.note_cancel
+once.is_cancelled_here = waits.is_cancelled_here
+
+-- ---- Requests to outside services
+
+once.request_context = outside.context
+once.request = outside.request
+once.prepare_stream = outside.prepare_stream
+once.pass_line = outside.pass_line
+once.key_in_step = outside.key_in_step
+
+-- ---- Reads
+
+once.set_read_transport = passive.set_transport
+once.perform_read = passive.perform
+once.call_passively = passive.call
+once.check_may_act = passive.check_may_act
+
+-- ---- For operators
+
+once.status = control.status
+once.pid_of = control.pid_of
+once.running = control.running
+once.stuck = control.stuck
+once.tasks = control.tasks
+once.answer = control.answer
+
+-- That module monitors nodes, so it is loaded only when it is needed.
+local function suspensions() return require "phub.once.suspensions" end
+
+--- Why a child is suspended; nil if no node has reported that it is.
+---@param hub string
+---@param id string
+---@return string?
+function once.suspension_of(hub, id) return suspensions().error_of(hub, id) end
+
+--- Takes another node's list of suspended children.
+---@param node string
+---@param list phub.once.suspensions
+function once.receive_suspensions(node, list) suspensions().receive(node, list) end
+
+return once
