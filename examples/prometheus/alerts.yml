@@ -58,6 +58,14 @@ groups:
         annotations:
           summary: "Children of hub {{ $labels.hub }} do not run ({{ $labels.reason }}). `phub why ID` says more."
 
+      # For a daily `phub backup`. Remove this rule if you back up PostgreSQL by other means.
+      - alert: PhubBackupOld
+        expr: time() - max by (job, hub) (phub_hub_last_backup_timestamp_seconds) > 25 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Hub {{ $labels.hub }} has no backup from the last 26 hours."
+
       - alert: PhubChildrenRestarting
         expr: sum by (job, hub) (increase(phub_hub_child_restarts_total[5m])) > 10
         for: 10m

@@ -181,3 +181,17 @@ tests:
           - exp_labels: { job: phub, instance: a, severity: warning }
             exp_annotations:
               summary: "A method on a has run for over 5 minutes. `phub status` names its actor."
+
+  # Node b was down during the backup, which is from the second hour.
+  - interval: 4m
+    input_series:
+      - { series: 'phub_hub_last_backup_timestamp_seconds{job="phub",instance="a",hub="h"}', values: 0x30 7200x420 }
+      - { series: 'phub_hub_last_backup_timestamp_seconds{job="phub",instance="b",hub="h"}', values: 0x450 }
+    alert_rule_test:
+      - { alertname: PhubBackupOld, eval_time: 27h, exp_alerts: [] }
+      - alertname: PhubBackupOld
+        eval_time: 29h
+        exp_alerts:
+          - exp_labels: { job: phub, hub: h, severity: warning }
+            exp_annotations:
+              summary: "Hub h has no backup from the last 26 hours."

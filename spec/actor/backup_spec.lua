@@ -1,5 +1,6 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
 -- `phub backup` and `phub restore`, on real nodes with each storage.
+local backup_file = require "phub.command.backup_file"
 local dkjson = require "dkjson"
 local uv = require "luv"
 local eventually = require "spec.support.eventually"
@@ -216,6 +217,27 @@ describe("phub backup and phub restore", function()
       for _, storage in ipairs(storages) do succeed(nil, "restore", SAMPLE, "--storage", storage) end
       refuse("storage_in_use", nil, "restore", SAMPLE, "--storage", storages[1])
       check_sample(serve(storages))
+    end)
+  end
+
+  for _, kind in ipairs { "directories", "PostgreSQL" } do
+    it(("show the time of the last backup with %s on each node, also after a restart"):format(kind), function()
+      local nodes, file = serve(storages_of(kind, 2)), dir .. "/bank.phub"
+      local function check_time(expected)
+        for _, node in ipairs(nodes) do
+          assert.equal(expected, eventually(function()
+            return tonumber(node:metrics():match '\nphub_hub_last_backup_timestamp_seconds{hub="actors"} (%d+)' or "")
+          end, MS))
+        end
+      end
+      refuse("No such file", nodes[1], "backup", dir .. "/missing/file")
+      check_time(0)
+      assert.not_matches("not recorded", succeed(nodes[1], "backup", file))
+      local time = assert(backup_file.read(file)).time
+      check_time(time)
+      kill(nodes)
+      for _, node in ipairs(nodes) do node:start() end
+      check_time(time)
     end)
   end
 

@@ -117,6 +117,7 @@ describe("operating a cluster", function()
   it("writes what promtool accepts, whatever a hub is called, and all that the alert rules use", function()
     start_watched()
     c[1]:eval [[ assert(phub.start_link { hub_id = 'a "b" \\ \n\r\xff' }) ]]
+    c[1]:eval([[ assert(phub.start_link { hub_id = "stored", storage = ... }) ]], folder .. "/stored")
     local samples, text = scrape()
     promtool({ "check", "metrics" }, text)
     assert.equal(0, samples[ [[phub_hub_children{hub="a \"b\" \\ \n\\x0d\\xff"}]] ])

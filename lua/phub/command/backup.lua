@@ -36,7 +36,7 @@ local function run(given, link)
   if not seconds or seconds < 0 then return command.misused "--timeout: a number of seconds expected" end
   local objection = check_name(path)
   if objection then return command.misused(("%s: %s"):format(path, objection)) end
-  local summary, err = take(link, path, { hub = given.hub, timeout_ms = seconds * 1000 })
+  local summary, err = take(link, path, { hub = given.hub, timeout_ms = seconds * 1000, is_kept = true })
   if not summary then
     local code = command.failed(assert(err))
     out.complain "no backup was written"
@@ -45,7 +45,10 @@ local function run(given, link)
   for _, warning in ipairs(summary.warnings or {}) do
     out.complain(warning .. "; the backup is complete, with the copies of the other nodes")
   end
-  if given.json then return out.json(summary) end
+  if given.json then
+    return out.json { hub = summary.hub, file = path, bytes = summary.bytes, children = summary.children,
+      states = summary.states, warnings = summary.warnings, time = os.date("!%Y-%m-%dT%H:%M:%SZ", summary.time) }
+  end
   out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, path,
     summary.children, summary.states, backup_session.size(summary.bytes))))
 end
@@ -60,7 +63,7 @@ FILE for a copy of each node's storage. FILE gets its name, with mode 600, only 
   asks = true,
   options = {
     hub = { value = "ID", help = "the hub, if several have a storage" },
-    timeout = { value = "SECONDS", help = "how long to try again while the members change (default: 30)" },
+    timeout = { value = "SECONDS", help = "how long to try again after a first failure (default: 30)" },
   },
   run = run,
 }

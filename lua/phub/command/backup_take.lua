@@ -5,7 +5,7 @@ local core = require "phub.core"
 local out = require "phub.command.print"
 local read_directories = require "phub.command.backup_snapshots"
 
-local RETRY_MS, DEFAULT_TIMEOUT_MS = 1000, 30000
+local RETRY_MS, DEFAULT_TIMEOUT_MS, RECORD_MS = 1000, 30000, 20000
 
 -- Errors that may end with a change of members, a faster answer, or the repair of a storage.
 local IS_TEMPORARY = {
@@ -18,6 +18,7 @@ local IS_TEMPORARY = {
 ---@field states integer
 ---@field warnings? string[]  about nodes whose data had to be taken from the others
 ---@field hub? string
+---@field time? integer  in seconds since 1970
 ---@field file? string
 ---@field bytes? integer
 
@@ -36,11 +37,12 @@ end
 ---@param link phub.command.link
 ---@param hub? string
 ---@param workspace string  the file is `backup` in this directory
----@return phub.backup.summary?, phub.error?
+---@return phub.backup.summary?, phub.error?, phub.backup.plan?
 local function attempt(link, hub, workspace)
   local remote <close>, err = backup_session.open(link, hub)
   if not remote then return nil, err end
-  local writer <close>, problem = backup_file.create(workspace .. "/backup", remote.plan.hub, os.time())
+  local time = os.time()
+  local writer <close>, problem = backup_file.create(workspace .. "/backup", remote.plan.hub, time)
   if not writer then return nil, core.error("io", problem) end
   local read = remote.plan.has_database and read_database or read_directories
   local summary, failure = read(remote, writer, workspace)
@@ -48,29 +50,40 @@ local function attempt(link, hub, workspace)
   if writer.problem then return nil, core.error("io", "the file cannot be written: " .. writer.problem) end
   if not summary then return nil, failure end
   summary.hub = remote.plan.hub
+  summary.time = time
   summary.bytes = writer.bytes
-  return summary
+  return summary, nil, remote.plan
 end
 
 ---@class phub.backup.options
 ---@field hub? string
+---@field is_kept? boolean  it counts as the last backup in the metrics
 ---@field timeout_ms? number  for further attempts. It begins at the first failure, since an attempt may take hours
 
 ---@param link phub.command.link
 ---@param options phub.backup.options
 ---@param workspace string
----@return phub.backup.summary?, phub.error?
+---@return phub.backup.summary?, phub.error?, phub.backup.plan?
 local function attempt_repeatedly(link, options, workspace)
-  local summary, err = attempt(link, options.hub, workspace)
+  local summary, err, plan = attempt(link, options.hub, workspace)
   local deadline = core.now() + (options.timeout_ms or DEFAULT_TIMEOUT_MS)
   while err and IS_TEMPORARY[err.code] and core.now() < deadline do
     local is_connected = core.node_list()[1] ~= nil
     if not is_connected then break end
     out.complain(err.message .. "; trying again")
     core.sleep(RETRY_MS)
-    summary, err = attempt(link, options.hub, workspace)
+    summary, err, plan = attempt(link, options.hub, workspace)
   end
-  return summary, err
+  return summary, err, plan
+end
+
+---@param link phub.command.link
+---@param plan phub.backup.plan
+---@param time integer
+local function record(link, plan, time)
+  local nodes = plan.listeners or {}
+  local _, err = link:ask({ "backup", "all", nodes, "finished", plan.hub, time, plan.nodes[1] }, RECORD_MS)
+  if err then out.complain("the backup is complete, but its time is not recorded for the metrics: " .. err.message) end
 end
 
 ---@param link phub.command.link
@@ -84,10 +97,11 @@ return function(link, path, options)
     os.remove(workspace .. "/backup")
     os.remove(workspace)
   end })
-  local summary, err = attempt_repeatedly(link, options, workspace)
+  local summary, err, plan = attempt_repeatedly(link, options, workspace)
   if not summary then return nil, err end
   local is_published, why = core.publish_file(workspace .. "/backup", path)
   if not is_published then return nil, core.error("io", ("%s: %s"):format(path, why)) end
+  if options.is_kept then record(link, assert(plan), summary.time) end
   summary.file = path
   return summary
 end

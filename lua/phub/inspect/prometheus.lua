@@ -4,6 +4,7 @@
 local application = require "phub.inspect.application"
 local core = require "phub.core"
 local census = require "phub.inspect.census"
+local last_backup = require "phub.inspect.backup.last"
 local metrics = require "phub.inspect.metrics"
 local problem_kinds = require "phub.inspect.problem_kinds"
 local problems = require "phub.inspect.problems"
@@ -135,6 +136,11 @@ local function write_hubs(lines)
   for_hubs("sleeping_children", "gauge", "Children that sleep, on any node in view.", function(add, hub, stats)
     if waiting[stats.hub] then add(waiting[stats.hub].asleep or 0, hub) end
   end)
+  for_hubs("last_backup_timestamp_seconds", "gauge", "The instant of the last `phub backup`, or 0 if there was none.",
+    function(add, hub, stats)
+      local time = last_backup.time(stats.hub.hub_id)
+      if time then add(time, hub) end
+    end)
   for i, counter in ipairs(all[1].counters) do
     for_hubs(counter.name .. "_total", "counter", counter.help,
       function(add, hub, stats) add(stats.counters[i].value, hub) end)

@@ -11,6 +11,7 @@
 #include "hub/backup.h"
 #include "storage/database.h"
 #include "storage/libpq.h"
+#include "storage/storage.h"
 
 static ph_key check_bytes(lua_State *L, int arg) {
   ph_key bytes;
@@ -211,6 +212,13 @@ int lph_pg_import(lph_pg *pg, ph_key request, ph_buf *reply) {
 
 /* ---- Files */
 
+/* storage_directory(hub) -> its absolute path, or nil */
+static int storage_directory(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushstring(L, hub && hub->storage ? lph_storage_path(hub->storage) : NULL);
+  return 1;
+}
+
 /* make_private_directory(template) -> the path, in which XXXXXX is replaced; or nil, message */
 static int make_private_directory(lua_State *L) {
   ph_key template = check_bytes(L, 1);
@@ -257,4 +265,5 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"make_storage_directory", make_storage_directory},
                                          {"remove_storage_directory", remove_storage_directory},
                                          {"publish_file", publish_file},
+                                         {"storage_directory", storage_directory},
                                          {NULL, NULL}};

@@ -2,6 +2,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local directories = require "phub.inspect.backup.directories"
+local last = require "phub.inspect.backup.last"
 local postgres = require "phub.inspect.backup.postgres"
 local sessions = require "phub.inspect.backup.sessions"
 
@@ -86,6 +87,12 @@ function questions.damaged(_, hub, message)
   core.log("error", ("hub %s: a backup has found its storage damaged or failing: %s"):format(hub, message))
   return true
 end
+
+--- The report that a backup has its final name.
+---@param hub string
+---@param time integer  of the backup's instant
+---@param source string  a node from which the backup was read
+function questions.finished(_, hub, time, source) return last.record(hub, time, source == core.node_self()) end
 
 -- ---- on the node that the command asks -----------------------------------------------------------
 
