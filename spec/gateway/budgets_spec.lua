@@ -95,6 +95,22 @@ describe("a user's budget", function()
     assert.is_true(admitted >= 10 and admitted <= 12, admitted)
   end)
 
+  it("is not used up by calls that time out after one large reply", function()
+    local cluster <close> = testing.cluster { nodes = 1, actors = gateway.APP }
+    local function post(path, json, key)
+      return cluster[1]:request { method = "POST", path = "/probe/" .. path, json = json, user = "ann",
+        headers = { ["Idempotency-Key"] = key } }.status
+    end
+    assert.equal(200, post("a/who", nil, "first"))
+    assert.equal(200, post("a/text", { bytes = 8 * MIB }))
+    assert.equal(504, post "a/block")
+    for key = 1, 10 do
+      assert.equal(504, post("a/who", nil, "who" .. key))
+      assert.equal(504, post("a/text", { bytes = 1 }, "text" .. key))
+    end
+    assert.equal(200, post("b/who", nil, "last"))
+  end)
+
   it("bounds calls in progress, and their memory", function()
     local node = start "budgets = { calls = 3, call_bytes = 1 << 20 }, timeout = 60000"
     local blocked = block(node, "ann", 5, function() return "slow" end, 2)

@@ -250,6 +250,19 @@ describe("routes", function()
     assert.same({ 200, 200 }, { user:response(), (waiting:response()) })
   end)
 
+  it("never say that an attempt did not run once its handler has begun", function()
+    local node = start "max_calls = 1, timeout = 60000"
+    node:post("/account/full/paid", { amount = 0 })
+    run(node, "Account('full', { timeout = 50 }):wait() return {}")
+    for before, expected in pairs {
+      [""] = 503, ["Account 'a':paid(1)"] = 504, ["Account('a', { cast = true }):paid(1)"] = 504,
+    } do
+      local status, body = run(node, before .. " assert(Account('full', { timeout = 20 }):wait())")
+      assert.same({ expected, "busy" }, { status, body.error.code })
+      assert.not_matches("did not run", body.error.message)
+    end
+  end)
+
   it("finish in an orderly stop", function()
     local node = gateway.serve(APP)
     local running, idle = node:connect():send("GET", "/wait"), node:connect()

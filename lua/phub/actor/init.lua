@@ -20,6 +20,7 @@ local starters = require "phub.actor.starters"
 local time_and_random = require "phub.actor.time_and_random"
 local timer_names = require "phub.actor.timers.timer_names"
 local trace_headers = require "phub.trace.headers"
+require "phub.actor.load" -- answers the gateways of other nodes
 local trace_settings = require "phub.trace.settings"
 
 --- `actor(TYPE, options)` declares an actor type, and `actor(TYPE)` returns it.

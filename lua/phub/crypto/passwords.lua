@@ -23,7 +23,7 @@ local function encode(bytes) return (encodings.base64(bytes):gsub("=", "")) end
 ---@return string
 function passwords.hash(password)
   local salt = core.random_bytes(SALT_BYTES)
-  local key = scrypt(password, salt, COST, KEY_BYTES)
+  local key = scrypt.derive(password, salt, COST, KEY_BYTES)
   return ("$scrypt$ln=%d,r=%d,p=%d$%s$%s"):format(COST.ln, COST.r, COST.p, encode(salt), encode(key))
 end
 
@@ -53,7 +53,7 @@ end
 function passwords.verify(password, hash)
   if not hash then return passwords.hash(password) and false end
   local stored = parse(hash)
-  return stored and core.equals_secret(scrypt(password, stored.salt, stored.cost, #stored.key), stored.key)
+  return stored and core.equals_secret(scrypt.derive(password, stored.salt, stored.cost, #stored.key), stored.key)
 end
 
 return passwords

@@ -6,16 +6,24 @@ local background = require "phub.internal.background"
 local core = require "phub.core"
 require "phub.future"
 
+local scrypt = {}
+
 local MAX_WORKERS = 2
 
 ---@class phub.crypto.job
 ---@field args? any[]  nil once the caller has gone
+---@field caller phub.pid
 ---@field done phub.future.object
 
 local jobs, first, last = {}, 1, 0 ---@type table<integer, phub.crypto.job>, integer, integer
 local workers = 0
+local awaited = {} ---@type table<phub.crypto.job, true>
 
-local Job = { __close = function(job) job.args = nil end }
+local Job = {}
+function Job:__close()
+  self.args = nil
+  awaited[self] = nil
+end
 
 local function work()
   while first <= last do
@@ -36,11 +44,12 @@ end
 ---@param cost phub.crypto.cost
 ---@param size integer  bytes of the result
 ---@return string
-return function(password, salt, cost, size)
+function scrypt.derive(password, salt, cost, size)
   core.check_wait()
   local job <close> = setmetatable({
-    args = { password, salt, 1 << cost.ln, cost.r, cost.p, size }, done = core.future_new(),
+    args = { password, salt, 1 << cost.ln, cost.r, cost.p, size }, done = core.future_new(), caller = core.self(),
   }, Job)
+  awaited[job] = true
   jobs[last + 1], last = job, last + 1
   if workers < MAX_WORKERS then
     background(run_worker)
@@ -50,3 +59,13 @@ return function(password, salt, cost, size)
   if not (ok and key) then error(err or key, 0) end
   return key
 end
+
+--- The processes that wait for a hash. A gateway refuses their routes while they wait for too long.
+---@return phub.pid[]
+function scrypt.callers()
+  local pids = {}
+  for job in next, awaited do pids[#pids + 1] = job.caller end
+  return pids
+end
+
+return scrypt

@@ -1,156 +1,131 @@
--- A client's call of a public method, whatever the transport: authorisation, arguments, budgets, and the call itself.
-local backlog = require "phub.gateway.limits.backlog"
+-- A client's call of a public method, whatever the transport and the sender: authorisation, arguments, and the call itself.
+local admission = require "phub.gateway.limits.admission"
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
-local origins = require "phub.once.base.origins"
+local messages = require "phub.actor.base.messages"
 local permission = require "phub.gateway.auth.permission"
-local read_slots = require "phub.gateway.limits.read_slots"
-local registry = require "phub.actor.base.registry"
 local signature = require "phub.internal.signature"
-local stored_keys = require "phub.gateway.limits.stored_keys"
 local turns = require "phub.gateway.limits.turns"
-local waits = require "phub.gateway.limits.waits"
 
-local call = {}
+local call = {
+  NO_METHOD = failure.not_found "there is no such public method",
+  TTL_SHARE = 0.8, -- of its timeout, in which a call must begin. The rest is for the method, or for the news of the drop
+}
 
 ---@class phub.gateway.caller  an authenticated sender, for the time of one request
 ---@field user? phub.gateway.user  nil for a backend
 ---@field lease phub.gateway.lease
 
----@class phub.gateway.call
----@field def phub.actor.definition
+--- A transport makes this record, with the client's key. `call.run` completes it, and passes it on as the call's options.
+---@class phub.gateway.call : phub.actor.send_options
+---@field plan phub.gateway.plan
 ---@field name string
----@field method string
+---@field timeout number
 ---@field body string  the text that holds the arguments
 ---@field decode fun(body: string, params: phub.gateway.signature): table?, string?  the arguments by name, or a problem
----@field key? string
 ---@field key_seconds? number
+---@field trace? phub.trace.context
+---@field has_tables? boolean  among the arguments
 
 local MAX_KEY = 128
 local KEY_SECONDS = 24 * 3600
-local CALL_BYTES, TEXT_FACTOR, TABLE_FACTOR = 4096, 4, 32 -- memory for a call, and for each byte of its body
-local MAX_CALL_BYTES = 64 << 20                           -- any call must fit into an idle gateway
+local BAD_KEY = failure.bad_request(("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY))
+local BAD_LIFETIME = failure.bad_request "Phub-Key-Lifetime: a whole number of seconds expected, at least 1"
+local FROM_BACKEND = { kind = "backend" }
 
-local signatures = {} ---@type table<string, phub.gateway.signature>  by their text
-
----@param def phub.actor.definition
----@param method string
----@return boolean
-function call.is_public(def, method) return def.public ~= nil and rawget(def.public, method) ~= nil end
-
----@param def phub.actor.definition
----@param method string
----@return boolean
-function call.is_reader(def, method) return def.readers ~= nil and def.readers[method] == true end
-
+--- Replaces the client's key by the form in which actors store it.
 ---@param wanted phub.gateway.call
 ---@param sub? string
----@param timeout number
----@return phub.actor.call_options?
----@return string? problem
-local function options_of(wanted, sub, timeout)
-  local key, seconds = wanted.key, wanted.key_seconds or KEY_SECONDS
-  if seconds < 1 then return nil, "Phub-Key-Lifetime: a whole number of seconds expected, at least 1" end
-  if not key or call.is_reader(wanted.def, wanted.method) then return { caller = sub, timeout = timeout } end
-  if #key == 0 or #key > MAX_KEY then return nil, ("Idempotency-Key: 1 to %d bytes expected"):format(MAX_KEY) end
-  return {
-    caller = sub, timeout = timeout, key_lifetime = seconds < KEY_SECONDS and seconds * 1000 or nil,
-    key = sub and "user:" .. #sub .. ":" .. sub .. ":" .. key or "backend:" .. key, -- actors store keys in this form
-  }
+---@return phub.gateway.failure?
+local function scope_key(wanted, sub)
+  local key, seconds = wanted.key, wanted.key_seconds
+  if seconds then
+    if seconds < 1 then return BAD_LIFETIME end
+    if seconds < KEY_SECONDS then wanted.key_lifetime = seconds * 1000 end
+  end
+  if not key or wanted.plan.is_reader then
+    wanted.key = nil
+  elseif #key == 0 or #key > MAX_KEY then
+    return BAD_KEY
+  elseif sub then
+    wanted.key = "user:" .. #sub .. ":" .. sub .. ":" .. key
+  else
+    wanted.key = "backend:" .. key
+  end
 end
 
 ---@param wanted phub.gateway.call
----@return { n: integer, [integer]: any }?
+---@return phub.actor.message?
 ---@return string? problem
-local function arguments_of(wanted)
-  local declared = wanted.def.public[wanted.method]
-  signatures[declared] = signatures[declared] or assert(signature.parse(declared))
-  local named, problem = wanted.decode(wanted.body, signatures[declared])
+local function message_of(wanted)
+  local plan = wanted.plan
+  local named, problem = wanted.decode(wanted.body, plan.params)
   if not named then return nil, problem end
-  return signature.bind(signatures[declared], named)
-end
-
----@param args { n: integer, [integer]: any }
----@param body string
----@return integer
-local function memory_of(args, body)
+  local args
+  args, problem = signature.bind(plan.params, named)
+  if not args then return nil, problem end
   for i = 1, args.n do
-    if type(args[i]) == "table" then return CALL_BYTES + #body * TABLE_FACTOR end
+    if type(args[i]) == "table" then wanted.has_tables = true end
   end
-  return CALL_BYTES + #body * TEXT_FACTOR
+  return messages.new(plan.method, table.unpack(args, 1, args.n))
 end
 
---- About the size in which an actor stores this result or error.
----@param outcome any
----@return integer
-local function size_of(outcome)
-  if type(outcome) == "table" then outcome = core.state_pack(outcome) end
-  return type(outcome) == "string" and #outcome or 0
+---@param plan phub.gateway.plan
+---@param err phub.error
+---@return phub.gateway.failure
+local function failure_of(plan, err)
+  if err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
+    core.log("error", ("gateway: %s of %s: %s"):format(plan.method, plan.def.name, err.message))
+  end
+  if plan.is_reader then return failure.of_read(err) end
+  return failure.of_call(err)
 end
 
---- Counts the reply of a user's call, and its key unless the call did not run.
----@param lease phub.gateway.lease
----@param key? phub.gateway.key
----@param outcome any  the result or the error
----@param failed? phub.gateway.failure
-local function count_reply(lease, key, outcome, failed)
-  local account, status = lease.account, failed and failed.status
-  local bytes = status == 504 and account.largest_reply or size_of(outcome)
-  if key and status ~= 503 then stored_keys.count(lease, key, bytes, status == 504) end
-  account.largest_reply = math.max(account.largest_reply, bytes)
-end
-
+---@param timeout number
 ---@param lease phub.gateway.lease
 ---@param wanted phub.gateway.call
----@param args { n: integer, [integer]: any }
----@param options phub.actor.call_options
+---@param message phub.actor.message
 ---@return any, phub.gateway.failure?
-local function invoke(lease, wanted, args, options)
-  local def, account, id = wanted.def, lease.account, registry.id(wanted.def, wanted.name)
-  local bytes = math.min(memory_of(args, wanted.body) + account.largest_reply, MAX_CALL_BYTES)
-  local denial, key = lease:take("call_bytes", bytes) or lease:take(id, 1), nil
-  if options.key and not (denial or account.is_backend) then
-    local lifetime = math.max(options.key_lifetime or KEY_SECONDS * 1000, options.timeout)
-    key, denial = stored_keys.reserve(lease, id, options.key, lifetime)
-  end
+local function send(timeout, lease, wanted, message)
+  local def = wanted.plan.def
+  local spec = calls.spec(def, wanted.name)
+  wanted.timeout = timeout
+  local denial, key = admission.begin_call(lease, wanted, spec.id)
   if denial then return nil, denial end
-
-  local _ <close> = waits.begin(lease, id, core.self())
-  local _ <close> = origins.enter(options.caller and "user" or "backend", options.caller)
-  local result, err = calls.invoke(def, wanted.name, wanted.method, args, options)
-  local is_reader = call.is_reader(def, wanted.method)
-  local failed = err and (is_reader and failure.of_read(err) or failure.of_call(err))
-  if not account.is_backend then count_reply(lease, key, err or result, failed) end
-  if not err then return result end
-  if backlog.may_be_queued(err) and not is_reader then
-    backlog.hold(lease, def, wanted.name, bytes, options.timeout)
-  elseif err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
-    core.log("error", ("gateway: %s of %s: %s"):format(wanted.method, def.name, err.message))
+  local result, err = calls.call(def, spec, message, wanted)
+  if not err then
+    admission.end_call(lease, wanted, key, result, 200)
+    return result
   end
+  local failed = failure_of(wanted.plan, err)
+  admission.end_call(lease, wanted, key, err, failed.status)
   return nil, failed
 end
 
 --- Returns the method's result, which may be nil or false. What the call has held stays in the caller's lease.
----@param caller phub.gateway.caller
----@param timeout number
+---@param caller phub.gateway.caller  whose request has been admitted
 ---@param wanted phub.gateway.call
 ---@return any, phub.gateway.failure?
-function call.run(caller, timeout, wanted)
-  if not call.is_public(wanted.def, wanted.method) then
-    return nil, failure.not_found "there is no such public method"
-  end
-  local options, bad_key = options_of(wanted, caller.user and caller.user.sub, timeout) -- `allow` can change the claims
-  local denial = permission.check(caller.user, wanted.def, wanted.name, wanted.method)
+function call.run(caller, wanted)
+  local plan, user, lease = wanted.plan, caller.user, caller.lease
+  local sub = user and user.sub -- `allow` can change the claims
+  local denial = permission.check(user, plan.def, wanted.name, plan.method) or scope_key(wanted, sub)
   if denial then return nil, denial end
-  if not options then return nil, failure.bad_request(assert(bad_key)) end
-  local args, problem = turns.run(caller.lease.account, arguments_of, wanted)
-  if not args then return nil, failure.bad_request(problem) end
-  if not call.is_reader(wanted.def, wanted.method) then return invoke(caller.lease, wanted, args, options) end
-  local deadline = core.now() + timeout
-  local _ <close> = read_slots.await(caller.lease.account)
-  options.timeout = math.max(deadline - core.now(), 0)
-  return invoke(caller.lease, wanted, args, options)
+
+  local message, problem = turns.run_for(wanted.body, lease.account, message_of, wanted)
+  if not message then return nil, failure.bad_request(problem) end
+  if sub then
+    message.caller = sub
+    wanted.origin = { kind = "user", name = sub, trace = wanted.trace }
+  elseif wanted.trace then
+    wanted.origin = { kind = "backend", trace = wanted.trace }
+  else
+    wanted.origin = FROM_BACKEND
+  end
+
+  if plan.is_reader then return admission.run_read(lease, wanted.timeout, send, lease, wanted, message) end
+  return send(wanted.timeout, lease, wanted, message)
 end
 
 return call

@@ -1,16 +1,16 @@
 -- The gateway offers the public methods and the views of actors over HTTP (doc/api/gateway.md).
 --
--- The modules that know HTTP:
 --   server.lua     connections, and a process for each request
---   router.lua     parses the URL (input.lua), authenticates (access.lua, token.lua, oidc/), and chooses one of
---                  endpoints.lua, stream.lua, lists.lua, openapi.lua, static.lua and the program's routes (route/)
+--   router.lua     parses the URL, authenticates, has the request admitted, and chooses its handler
 --   websocket/     calls and views as the messages of a WebSocket
--- The modules that serve any transport, and report failures as the values of failure.lua:
---   call.lua       a call; permission.lua asks `allow`, and backlog.lua counts calls that have timed out
---   waits.lua      the calls in progress, of which a stop ends those to suspended actors
---   view.lua       a view; watcher.lua and feed.lua keep it live, and read_slots.lua limits reads
---   relay.lua      passes an actor's events from its feed to each watch.lua; presence.lua reports who watches
---   budgets.lua    what each user holds, with stored_keys.lua; turns.lua shares the CPU, and reclaim.lua frees memory
+--   route/         the program's own routes
+--   http/          the gateway's endpoints, their input and their responses
+-- The rest serves any transport, and reports failures as the values of base/failure.lua:
+--   call.lua       a call, by the plan of its method (base/plans.lua)
+--   live/          views, events and presence
+--   auth/          tokens, and `allow`
+--   limits/        admission.lua, with budgets and overload; turns.lua shares the CPU, and reclaim.lua frees memory
+local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"
 local notes = require "phub.once.replay.notes"
@@ -22,7 +22,6 @@ local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
 local settings = require "phub.gateway.settings"
 local token = require "phub.gateway.auth.token"
-local waits = require "phub.gateway.limits.waits"
 
 ---@class phub.gateway
 local gateway = {}
@@ -65,7 +64,7 @@ function gateway.start(options)
       server.address, VARIABLE))
   end
   local function stop()
-    waits.stop(server, config.budgets, GRACE_MS)
+    admission.stop(server, config.budgets, GRACE_MS)
     running[server] = nil
     return true
   end
@@ -160,7 +159,7 @@ function core.stop_gateways(grace)
   for server in pairs(running) do server:drain() end
   while next(running) do
     local server = next(running) --[[@as phub.gateway.server]]
-    waits.stop(server, running[server].budgets, grace or GRACE_MS)
+    admission.stop(server, running[server].budgets, grace or GRACE_MS)
     running[server] = nil
   end
   presence.flush()

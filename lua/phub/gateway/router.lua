@@ -1,6 +1,7 @@
 -- Finds the handler of a request. Only preflights, the JavaScript client, static files and routes need no token.
 -- A WebSocket sends its token later.
 local access = require "phub.gateway.http.access"
+local admission = require "phub.gateway.limits.admission"
 local call = require "phub.gateway.call"
 local endpoints = require "phub.gateway.http.endpoints"
 local handler = require "phub.gateway.route.handler"
@@ -8,6 +9,7 @@ local hub = require "phub.actor.base.hub"
 local input = require "phub.gateway.http.input"
 local lists = require "phub.gateway.http.lists"
 local patterns = require "phub.gateway.route.patterns"
+local plans = require "phub.gateway.base.plans"
 local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
 local static = require "phub.gateway.http.static"
@@ -30,16 +32,9 @@ local BUILT_IN = {
   ["_client.js"] = { method = "GET", segments = 1, handle = static.client, is_open = true },
 }
 
--- By the number of segments. A handler gets the actor type and the further segments.
----@type table<integer, phub.gateway.endpoint>
-local OF_ACTORS = {
-  [2] = { method = "GET", segments = 2, handle = endpoints.view },
-  [3] = { method = "POST", segments = 3, handle = endpoints.call },
-}
-
 local STREAMS = { ["_watch"] = true, ["_socket"] = true } -- have no HEAD
 
-local READ = { method = "GET", segments = 3, handle = endpoints.read }
+local NO_PATH = "there is no such path or actor type; see /_openapi"
 
 local PREFLIGHT = { status = 204, body = "", headers = {
   ["Access-Control-Allow-Origin"] = "*", ["Access-Control-Allow-Methods"] = "GET, POST",
@@ -79,38 +74,87 @@ local function serve_other_path(request, config, path)
   return methods and handler.without_cors(response.wrong_method(methods))
 end
 
+--- The handler of a request to an actor, or else the response that refuses it.
+---@param method string  of HTTP
+---@param segments integer
+---@param plan? phub.gateway.plan
+---@return function?, phub.gateway.response?
+local function actor_endpoint(method, segments, plan)
+  if plan and method == "POST" then return endpoints.call end
+  local is_get = method == "GET" or method == "HEAD"
+  if segments == 2 then
+    if is_get then return endpoints.view end
+    return nil, response.wrong_method "GET, HEAD"
+  elseif segments ~= 3 then
+    return nil, response.not_found(NO_PATH)
+  elseif plan and plan.is_reader then
+    if is_get then return endpoints.read end
+    return nil, response.wrong_method "GET, HEAD, POST"
+  elseif method == "POST" then
+    return nil, response.failure(call.NO_METHOD)
+  end
+  return nil, response.wrong_method "POST"
+end
+
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@param path string[]
+---@param def phub.actor.definition
+---@return phub.gateway.response
+local function serve_actor(request, config, path, def)
+  request.type_label = def.name
+  local denial = access.authenticate(request, config)
+  if denial then return denial end
+  local segments, name = #path, path[2]
+  local plan = segments == 3 and plans.get(def, path[3]) or nil
+  local handle, mistake = actor_endpoint(request.method, segments, plan)
+  if not handle then return assert(mistake) end
+
+  request.method_label = plan and plan.method or "view"
+  request.lease = config.budgets:lease(request.user and request.user.sub)
+  local refusal = admission.admit(request.lease, config, request.body, plan or def, def, name)
+  if refusal then return response.failure(refusal) end
+  return handle(request, config, plan or def, name)
+end
+
+---@param request phub.gateway.request
+---@param config phub.gateway.config
+---@param path string[]
+---@param endpoint phub.gateway.endpoint
+---@return phub.gateway.response
+local function serve_built_in(request, config, path, endpoint)
+  request.method_label = path[1]
+  if not endpoint.is_open then
+    local url_tokens = endpoint.reads_url_token and request.query.token or {}
+    local denial = access.authenticate(request, config, url_tokens[1])
+    if denial then return denial end
+  end
+  if endpoint.segments ~= #path then return response.not_found(NO_PATH) end
+  local has_head = endpoint.method == "GET" and not STREAMS[path[1]]
+  local is_allowed = request.method == endpoint.method or has_head and request.method == "HEAD"
+  if not is_allowed then return response.wrong_method(has_head and "GET, HEAD" or endpoint.method) end
+  if not endpoint.is_open then
+    request.lease = config.budgets:lease(request.user and request.user.sub)
+    local refusal = admission.admit(request.lease, config, request.body)
+    if refusal then return response.failure(refusal) end
+  end
+  return endpoint.handle(request, config, table.unpack(path, 2))
+end
+
 ---@param request phub.gateway.request
 ---@param config phub.gateway.config
 ---@param path string[]
 ---@return phub.gateway.response
 local function dispatch(request, config, path)
-  local def = registry.get(path[1])
-  local endpoint = def and OF_ACTORS[#path] or BUILT_IN[path[1]]
-  local method = request.method == "HEAD" and not STREAMS[path[1]] and "GET" or request.method
-  local is_reader = def and #path == 3 and call.is_public(def, path[3]) and call.is_reader(def, path[3])
-  if is_reader and method == "GET" then endpoint = READ end
-  local reply = not (def or endpoint) and serve_other_path(request, config, path)
-  if reply then return reply end
-  if method == "OPTIONS" then return PREFLIGHT end
-  if def then request.type_label = def.name elseif endpoint then request.method_label = path[1] end
-
-  local url_tokens = endpoint and endpoint.reads_url_token and request.query.token or {}
-  local denial = not (endpoint and endpoint.is_open) and access.authenticate(request, config, url_tokens[1])
-  if denial then return denial end
-  if not endpoint or endpoint.segments ~= #path then
-    return response.not_found "there is no such path or actor type; see /_openapi"
+  local def, endpoint = registry.get(path[1]), BUILT_IN[path[1]]
+  if not (def or endpoint) then
+    local reply = serve_other_path(request, config, path)
+    if reply then return reply end
   end
-  if endpoint.method ~= method then
-    if is_reader then return response.wrong_method "GET, HEAD, POST" end
-    return response.wrong_method(endpoint.method == "GET" and not STREAMS[path[1]] and "GET, HEAD" or endpoint.method)
-  end
-  if not endpoint.is_open then
-    request.lease = config.budgets:lease(request.user and request.user.sub)
-    local refusal = request.lease:admit(#request.body)
-    if refusal then return response.failure(refusal) end
-  end
-  if def then return endpoint.handle(request, config, def, path[2], path[3]) end
-  return endpoint.handle(request, config, table.unpack(path, 2))
+  if request.method == "OPTIONS" then return PREFLIGHT end
+  if def then return serve_actor(request, config, path, def) end
+  if endpoint then return serve_built_in(request, config, path, endpoint) end
+  return access.authenticate(request, config) or response.not_found(NO_PATH)
 end
 
 ---@param request phub.gateway.request

@@ -268,6 +268,7 @@ void lph_open_gateway(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, lph_frame_functions);
   lph_setfuncs(ctx, L, lph_poll_set_functions);
   lph_setfuncs(ctx, L, lph_system_functions);
+  lph_setfuncs(ctx, L, lph_target_functions);
   luaL_newmetatable(L, httpd_name);
   lph_setfuncs(ctx, L, methods);
   lua_pushvalue(L, -1);

@@ -1,4 +1,4 @@
-/* System calls that Lua lacks: for static files, the limit of connections, memory and reloading. */
+/* What Lua cannot ask the system itself: for static files, limits, overload and reloading. */
 #include <errno.h>
 #include <limits.h>
 #include <mimalloc.h>
@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "gateway/gateway.h"
@@ -41,6 +42,37 @@ static int trim_memory(lua_State *L) {
   return 0;
 }
 
+/* cpu_time() -> ms that all threads have run; nothing on a simulated node */
+static int cpu_time(lua_State *L) {
+  struct timespec t;
+  if (lph_get(L)->simulated || clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t) < 0) return 0;
+  lua_pushnumber(L, (lua_Number)t.tv_sec * 1e3 + (lua_Number)t.tv_nsec / 1e6);
+  return 1;
+}
+
+/* Only the scheduler frees a queued process, so a finalizer cannot invalidate the walk. [-0, +0] */
+static void add_runnable(lua_State *L, const ph_runq *queue) {
+  for (const ph_proc *p = queue->head; p; p = p->rq_next) {
+    if (!p->bh) continue; /* it has ended */
+    lph_push_pid(L, p->pid);
+    lua_createtable(L, 0, 2);
+    lua_pushinteger(L, (lua_Integer)p->received);
+    lua_setfield(L, -2, "received");
+    lua_pushinteger(L, (lua_Integer)p->mailbox.count);
+    lua_setfield(L, -2, "unread");
+    lua_rawset(L, -3);
+  }
+}
+
+/* runnable() -> by pid, the messages of each process that waits for a turn: { received, unread } */
+static int runnable(lua_State *L) {
+  const ph_sys *sys = lph_sys(lph_get(L));
+  lua_newtable(L);
+  add_runnable(L, &sys->ready);
+  add_runnable(L, &sys->preempted);
+  return 1;
+}
+
 /* exec(program, argument...) replaces this OS process, or returns nil, err */
 static int exec(lua_State *L) {
   const char *program = luaL_checkstring(L, 1);
@@ -56,5 +88,7 @@ static int exec(lua_State *L) {
 const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
                                          {"open_files_limit", open_files_limit},
                                          {"trim_memory", trim_memory},
+                                         {"cpu_time", cpu_time},
+                                         {"runnable", runnable},
                                          {"exec", exec},
                                          {NULL, NULL}};

@@ -40,6 +40,11 @@ function failure.not_found(message) return failure.new(404, "not_found", message
 ---@return phub.gateway.failure
 function failure.busy(message) return failure.new(503, "busy", message) end
 
+--- Only for a refusal that comes before any effect of the request.
+---@param cause string
+---@return phub.gateway.failure
+function failure.did_not_run(cause) return failure.busy(cause .. ", and this attempt did not run") end
+
 local STATUSES = {
   key_reused = 422, abandoned = 500, not_serialisable = 500,
   busy = 503, not_alive = 503, partitioned = 503, strategy_mismatch = 503, old_members = 503, start_failed = 503,

@@ -6,6 +6,7 @@ local prometheus = require "phub.inspect.prometheus"
 local metrics = {
   streams = 0,
   watched_actors = 0,
+  overloaded = 0,
   ---@type phub.gateway.series[]
   series = {},
 }
@@ -49,6 +50,7 @@ prometheus.add_section(function(lines)
   local function labels(series) return label("type", series.type) .. "," .. label("method", series.method) end
   family(lines, "gateway_streams", "gauge", "Open streams of live views.")(metrics.streams)
   family(lines, "gateway_watched_actors", "gauge", "Actors that these streams watch.")(metrics.watched_actors)
+  family(lines, "gateway_overloaded_total", "counter", "Requests refused because of overload.")(metrics.overloaded)
   local add = family(lines, "gateway_requests_total", "counter", "HTTP requests that the gateway has answered.")
   for _, series in ipairs(metrics.series) do
     for _, status in ipairs(sorted_keys(series.statuses)) do

@@ -12,6 +12,8 @@ local NEEDS_SECRET = "without a secret the gateway is for development, and this 
   "start the node with PHUB_GATEWAY_SECRET set to the output of `openssl rand -hex 32`"
 local IN_DEVELOPMENT = "this gateway runs with --dev, and this request %s. To serve others, start the node without it"
 
+local last_valid_host ---@type string?
+
 -- A page of another site can send requests to localhost, or have its own name resolve to 127.0.0.1. A proxy would make
 -- the whole internet local. nginx adds no header by default, but it sends HTTP/1.0 and runs as a user of its own.
 ---@param request phub.gateway.request
@@ -37,13 +39,18 @@ end
 ---@param config phub.gateway.config
 ---@return phub.gateway.response?
 function access.screen(request, config)
-  for i = 1, #SINGLE_HEADERS do
-    local name = SINGLE_HEADERS[i]
-    if request.headers[name] == false then return response.bad_request(("the header %s is repeated"):format(name)) end
+  if request.repeated then
+    for _, name in ipairs(SINGLE_HEADERS) do
+      if request.repeated[name] then return response.bad_request(("the header %s is repeated"):format(name)) end
+    end
   end
   local host = request.headers.host
-  if not host and request.version ~= "HTTP/1.0" then return response.bad_request "the header Host is missing" end
-  if host and host:find "[%c /?#@\\]" then return response.bad_request "Host: HOST or HOST:PORT expected" end
+  if not host then
+    if request.version ~= "HTTP/1.0" then return response.bad_request "the header Host is missing" end
+  elseif host ~= last_valid_host then
+    if host:find "[%c /?#@\\]" then return response.bad_request "Host: HOST or HOST:PORT expected" end
+    last_valid_host = host
+  end
   local sign = config.is_local and sign_of_stranger(request)
   return sign and response.forbidden((config.is_dev and IN_DEVELOPMENT or NEEDS_SECRET):format(sign)) or nil
 end

@@ -69,15 +69,13 @@ end
 ---@return string[]? segments  at least one
 ---@return table<string, string[]>? query
 function input.target(target)
-  local first, second, third = target:match "^/([-0-9_a-z]+)/([-.0-9@-Z_a-z]+)/([0-9A-Z_a-z]+)$" -- most calls
-  if first then return { first, second, third }, {} end
-  local path, query = target:match "^(/[^?]*)%??(.*)$"
-  if not path then return nil end
-  local segments = {}
-  for escaped in path:gmatch "/([^/]*)" do
-    local segment = unescape(escaped)
-    if not segment then return nil end
-    segments[#segments + 1] = segment
+  local segments, query, is_plain = core.split_target(target)
+  if not segments then return nil end
+  if not is_plain then
+    for i = 1, #segments do
+      segments[i] = unescape(segments[i])
+      if not segments[i] then return nil end
+    end
   end
   return segments, input.query(query)
 end
@@ -87,6 +85,7 @@ end
 ---@return table<string, any>?
 ---@return string? problem
 function input.object(body)
+  if body == "{}" then return {} end -- what clients send to a method without parameters
   local first = body:byte() == BRACE and 1 or body:find("[^ \t\r\n]", body:find "^\xEF\xBB\xBF" and 4 or 1)
   if not first then return {} end
   if body:byte(first) ~= BRACE then return nil, "the body must be a JSON object in UTF-8, or empty" end

@@ -1,4 +1,5 @@
 -- GET /_list/TYPE/LIST, and POST /_find/TYPE for backends.
+local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
 local find = require "phub.find"
 local input = require "phub.gateway.http.input"
@@ -7,7 +8,6 @@ local query = require "phub.find.query"
 local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
 local signature = require "phub.internal.signature"
-local slots = require "phub.gateway.limits.find_slots"
 local task = require "phub.find.task"
 
 local lists = {}
@@ -50,15 +50,15 @@ local function plan_of(type_name, wanted)
 end
 
 --- phub's own messages may name nodes or the database, so they are not passed on.
----@param sub? string
+---@param lease phub.gateway.lease
 ---@param config phub.gateway.config
 ---@param def phub.actor.definition
 ---@param wanted table  a query, and `count`
 ---@return phub.gateway.response
-local function respond(sub, config, def, wanted)
+local function respond(lease, config, def, wanted)
   local plan, invalid = plan_of(def.name, wanted)
   if not plan then return response.bad_request(assert(invalid).message) end
-  return slots.run(sub, function()
+  return admission.run_find(lease, function()
     local deadline, count = core.now() + math.min(wanted.timeout or math.huge, config.timeout), nil
     local found, err = find.execute(plan, task.left(deadline))
     if found and wanted.count then
@@ -103,7 +103,7 @@ end
 ---@param list_name string
 ---@return phub.gateway.response
 function lists.get(request, config, type_name, list_name)
-  local def, sub = registry.get(type_name), request.user and request.user.sub
+  local def = registry.get(type_name)
   local list = def and def.lists and rawget(def.lists, list_name)
   if not (def and list) then return response.not_found "there is no such list" end
   request.type_label = def.name
@@ -118,7 +118,7 @@ function lists.get(request, config, type_name, list_name)
   end
   if not wanted then return response.forbidden() end
   wanted.after, wanted.limit = after, math.min(limit or math.huge, wanted.limit)
-  return respond(sub, config, def, wanted)
+  return respond(request.lease, config, def, wanted)
 end
 
 ---@param request phub.gateway.request
@@ -132,7 +132,7 @@ function lists.find(request, config, type_name)
   request.type_label = def.name
   local wanted, problem = input.object(request.body)
   if not wanted then return response.bad_request(assert(problem)) end
-  return respond(nil, config, def, wanted)
+  return respond(request.lease, config, def, wanted)
 end
 
 return lists

@@ -1,7 +1,6 @@
 -- The gateway's HTTP responses.
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
-local json = require "phub.json"
 
 local response = {}
 
@@ -43,7 +42,7 @@ end
 ---@param status? integer  default 200
 ---@return phub.gateway.response  with the status 500 if JSON cannot hold the value
 function response.json(value, status)
-  local text, err = json.encode(value)
+  local text, err = core.json_encode(value)
   if text then return response.json_text(text, status) end
   core.log("error", "gateway: a result cannot be written as JSON: " .. tostring(err))
   return response.error(500, "not_serialisable", "the result cannot be written as JSON", err)

@@ -21,38 +21,54 @@ local schema = require "phub.internal.schema"
 ---@field watches? integer  actors that these streams watch; default 5000
 ---@field unsent_bytes? integer  responses and views that wait for the client; default 32 MiB
 
+---@alias phub.gateway.resource "calls"|"call_bytes"|"key_bytes"|"streams"|"watches"|"unsent_bytes"
+
+---@class phub.gateway.amounts  what a lease, an account or a gateway holds
+---@field calls integer
+---@field call_bytes integer
+---@field key_bytes integer
+---@field streams integer
+---@field watches integer
+---@field unsent_bytes integer
+
 ---@class phub.gateway.transport
 ---@field max_connections integer
 ---@field unsent fun(owner: integer): integer  the bytes that the HTTP server holds for the account with this number
 
----@class phub.gateway.budgets
+---@class phub.gateway.budgets : phub.gateway.amounts
 ---@field transport phub.gateway.transport  set by the server
----@field package budget table<string, integer>  by resource
+---@field budget phub.gateway.amounts  of each user
+---@field unanswered table<string, integer>  calls, by the actor's id
+---@field waiting table<phub.gateway.lease, phub.pid>  the leases of those calls, and the processes of their requests
+---@field flows table<table, phub.gateway.flow>  for admission.lua
+---@field is_stopping? boolean  for admission.lua
 ---@field package max_calls integer
 ---@field package accounts table<any, phub.gateway.account>
----@field package total table<string, integer>  by resource
 local Budgets = { RULES = {} }
 Budgets.__index = Budgets
 
----@class phub.gateway.account : phub.gateway.turn_taker
+---@class phub.gateway.account : phub.gateway.turn_taker, phub.gateway.amounts
 ---@field budgets phub.gateway.budgets
 ---@field number integer  identifies the account to the HTTP server
 ---@field is_backend boolean
----@field largest_reply integer  bytes; the estimate for replies that have not arrived (call.lua)
 ---@field keys? table<integer, number>  for stored_keys.lua: when they expire, by fingerprint
 ---@field replies? table<integer, integer>  for stored_keys.lua: the bytes that were counted for their replies
----@field read_slots? phub.gateway.read_slots  for read_slots.lua
+---@field reply_bytes? table<phub.gateway.plan, integer>  for admission.lua, as are the slots
+---@field read_slots? phub.gateway.slots
+---@field find_slots? phub.gateway.slots
 ---@field package id any
 ---@field package leases integer
----@field package held table<string, integer>  by resource
+---@field package unanswered table<string, integer>  empty for the backends
 local Account = {}
 Account.__index = Account
 
---- A resource is the name of a budget, or an actor's id, which stands for unanswered calls to that actor.
----@class phub.gateway.lease  is released by <close>
+---@class phub.gateway.lease : phub.gateway.amounts  is released by <close>
 ---@field account phub.gateway.account
----@field private amounts table<string, integer>  by resource
-local Lease = {}
+---@field actor string|false  the id of the actor at which the lease counts as an unanswered call
+---@field flow phub.gateway.flow|false  in which it counts as a request in progress
+---@field is_abandoned? boolean  no client waits for its call
+---@field private holds_more? boolean  than `calls` and `call_bytes`
+local Lease = { key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0 }
 Lease.__index = Lease
 
 local DEFAULTS = {
@@ -60,6 +76,7 @@ local DEFAULTS = {
 }
 for name in pairs(DEFAULTS) do Budgets.RULES[name] = schema.integer(1, 1 << 50) end
 
+local FURTHER_RESOURCES = { "key_bytes", "streams", "watches", "unsent_bytes" }
 local MAX_CALL_BYTES, MAX_WATCHED = 256 << 20, 100000
 local WATCH_BYTES = 4096
 local BACKENDS = {}
@@ -67,35 +84,25 @@ local SEED = core.once_random()
 
 -- ---- limits --------------------------------------------------------------------------------------
 
---- The limit that a resource counts against, the use of that limit by all and by this account, and its name.
----@param account phub.gateway.account
----@param resource string
----@return integer? limit, integer used, integer own, string name
-local function limit_of(account, resource)
-  local budgets, held = account.budgets, account.held
-  local total = budgets.total
-  if resource == "calls" or resource == "streams" then
-    local used, own = (total.calls or 0) + (total.streams or 0), (held.calls or 0) + (held.streams or 0)
-    return budgets.transport.max_connections, used, own, "max_connections"
-  end
-  local used, own = total[resource] or 0, held[resource] or 0
-  if resource == "call_bytes" then return MAX_CALL_BYTES, used, own, "on the memory of calls" end
-  if resource == "watches" then return MAX_WATCHED, metrics.watched_actors, own, "on watched actors" end
-  return not budgets.budget[resource] and budgets.max_calls or nil, used, own, "max_calls"
-end
-
 --- A large amount must leave as much as it takes, also a backend's, so that it cannot keep small ones out.
 ---@param account phub.gateway.account
----@param resource string
+---@param name string  of the limit
+---@param limit integer
+---@param used integer  by all accounts
+---@param own integer  by this account
 ---@param amount integer
 ---@return phub.gateway.failure?
-local function check_limit(account, resource, amount)
-  local limit, used, own, name = limit_of(account, resource)
-  if not limit then return nil end
+local function check_limit(account, name, limit, used, own, amount)
   local free = limit - used - amount
-  if free >= amount - 1 + (account.is_backend and 0 or own + (limit + 6) // 8) then return nil end
-  local share = free >= amount - 1 and "this user's share of " or ""
-  return failure.busy(("%sthe gateway's limit %s is used up, and this attempt did not run"):format(share, name))
+  local reserve = amount - 1
+  local whose = "the gateway's"
+  if free >= reserve then
+    if account.is_backend then return nil end
+    local backend_share = (limit + 6) // 8
+    if free >= reserve + own + backend_share then return nil end
+    whose = "this user's share of the gateway's"
+  end
+  return failure.did_not_run(("%s limit %s is used up"):format(whose, name))
 end
 
 -- ---- accounts ------------------------------------------------------------------------------------
@@ -103,80 +110,134 @@ end
 ---@return string?  nil unless this is a user's account
 function Account:sub() return type(self.id) == "string" and self.id or nil end
 
----@param resource string
+---@param resource phub.gateway.resource
 ---@return boolean
 function Account:is_within_budget(resource)
-  local budget = not self.is_backend and self.budgets.budget[resource]
-  if not budget then return true end
-  local in_server = resource == "unsent_bytes" and self.budgets.transport.unsent(self.number) or 0
-  return (self.held[resource] or 0) + in_server < budget
+  if self.is_backend then return true end
+  local held = self[resource]
+  if resource == "unsent_bytes" then held = held + self.budgets.transport.unsent(self.number) end
+  return held < self.budgets.budget[resource]
 end
 
 --- Refuses a request that needs `amount` more of the resource, or returns nil.
----@param resource string
+---@param resource phub.gateway.resource
 ---@param amount integer
 ---@return phub.gateway.failure?
 function Account:check(resource, amount)
-  if self:is_within_budget(resource) then return check_limit(self, resource, amount) end
-  local whose = self:sub() and "this user's" or "this route's"
-  return failure.busy(("%s budget %s (%d) is used up, and this attempt did not run"):format(
-    whose, resource, self.budgets.budget[resource]))
+  local all = self.budgets
+  if not (self.is_backend or self:is_within_budget(resource)) then
+    local whose = self:sub() and "this user's" or "this route's"
+    return failure.did_not_run(("%s budget %s (%d) is used up"):format(whose, resource, all.budget[resource]))
+  end
+  if resource == "call_bytes" then
+    return check_limit(self, "on the memory of calls", MAX_CALL_BYTES, all.call_bytes, self.call_bytes, amount)
+  elseif resource == "calls" or resource == "streams" then
+    local limit = all.transport.max_connections
+    return check_limit(self, "max_connections", limit, all.calls + all.streams, self.calls + self.streams, amount)
+  elseif resource == "watches" then
+    return check_limit(self, "on watched actors", MAX_WATCHED, metrics.watched_actors, self.watches, amount)
+  end
+end
+
+--- Refuses a further call to this actor, or returns nil.
+---@param id string
+---@return phub.gateway.failure?
+function Account:check_actor(id)
+  local all = self.budgets
+  local used = all.unanswered[id]
+  if used then return check_limit(self, "max_calls", all.max_calls, used, self.unanswered[id] or 0, 1) end
 end
 
 -- ---- leases --------------------------------------------------------------------------------------
 
----@param counts table<string, integer>
----@param resource string
----@param change integer
-local function add(counts, resource, change)
-  local count = (counts[resource] or 0) + change
-  counts[resource] = count ~= 0 and count or nil
-end
-
 --- Counts what is in use already, without a check. A negative amount releases.
----@param resource string
+---@param resource phub.gateway.resource
 ---@param amount integer
 function Lease:add(resource, amount)
   local account = self.account
-  add(self.amounts, resource, amount)
-  add(account.held, resource, amount)
-  add(account.budgets.total, resource, amount)
+  local all = account.budgets
+  if resource ~= "call_bytes" then self.holds_more = true end
+  self[resource] = self[resource] + amount
+  account[resource] = account[resource] + amount
+  all[resource] = all[resource] + amount
 end
 
 --- Takes `amount` of the resource instead of what the lease has held of it, or refuses.
----@param resource string
+---@param resource phub.gateway.resource
 ---@param amount integer
 ---@return phub.gateway.failure?
 function Lease:take(resource, amount)
-  local held = self.amounts[resource]
-  if held then self:add(resource, -held) end
+  local held = self[resource]
+  if held ~= 0 then self:add(resource, -held) end
   local denial = self.account:check(resource, amount)
   if not denial then self:add(resource, amount) end
   return denial
 end
 
---- Takes what every request needs before it is handled, or refuses.
----@param bytes integer  of its body
----@return phub.gateway.failure?
-function Lease:admit(bytes)
-  local denial = self.account:check("unsent_bytes", 0) or self:take("calls", 1)
-  return denial or bytes > 0 and self:take("call_bytes", bytes) or nil
+--- Counts an empty lease as a request in progress, without a check.
+---@param bytes integer
+---@param flow? phub.gateway.flow
+function Lease:add_request(bytes, flow)
+  local account = self.account
+  local all = account.budgets
+  self.calls = 1
+  self.call_bytes = bytes
+  account.calls = account.calls + 1
+  account.call_bytes = account.call_bytes + bytes
+  all.calls = all.calls + 1
+  all.call_bytes = all.call_bytes + bytes
+  if not flow then return end
+  self.flow = flow
+  flow.in_progress = flow.in_progress + 1
+end
+
+--- Counts the lease as an unanswered call to this actor, without a check.
+---@param id string
+---@param pid phub.pid  of the request
+function Lease:add_call(id, pid)
+  local account = self.account
+  local all = account.budgets
+  all.waiting[self] = pid
+  all.unanswered[id] = (all.unanswered[id] or 0) + 1
+  self.actor = id
+  if not account.is_backend then account.unanswered[id] = (account.unanswered[id] or 0) + 1 end
 end
 
 --- A new, empty lease on the same account, for what outlives this lease. Works on a closed lease too.
 ---@return phub.gateway.lease
 function Lease:fork() return self.account.budgets:lease(self.account.id) end
 
+---@param counts table<string, integer>
+---@param id string
+local function decrement(counts, id)
+  local count = counts[id] or 0
+  counts[id] = count > 1 and count - 1 or nil
+end
+
 function Lease:close()
-  local account, amounts = self.account, self.amounts
-  local budgets = account.budgets
-  for resource, amount in next, amounts do
-    add(account.held, resource, -amount)
-    add(budgets.total, resource, -amount)
+  local account, flow, id, bytes = self.account, self.flow, self.actor, self.call_bytes
+  local all = account.budgets
+  account.calls = account.calls - self.calls
+  account.call_bytes = account.call_bytes - bytes
+  all.calls = all.calls - self.calls
+  all.call_bytes = all.call_bytes - bytes
+  self.calls = nil -- so that a second close raises
+  if flow then flow.in_progress = flow.in_progress - 1 end
+  if id then
+    all.waiting[self] = nil
+    decrement(all.unanswered, id)
+    if not account.is_backend then decrement(account.unanswered, id) end
   end
-  self.amounts, account.leases = nil, account.leases - 1
-  if account.leases == 0 and not account.is_backend then budgets.accounts[account.id] = nil end
-  reclaim.note((amounts.call_bytes or 0) + (amounts.key_bytes or 0) + (amounts.watches or 0) * WATCH_BYTES)
+  if self.holds_more then
+    bytes = bytes + self.key_bytes + self.watches * WATCH_BYTES
+    for i = 1, #FURTHER_RESOURCES do
+      local resource = FURTHER_RESOURCES[i]
+      if self[resource] ~= 0 then self:add(resource, -self[resource]) end
+    end
+  end
+  account.leases = account.leases - 1
+  if account.leases == 0 and not account.is_backend then all.accounts[account.id] = nil end
+  reclaim.note(bytes)
 end
 Lease.__close = Lease.close
 
@@ -186,9 +247,23 @@ Lease.__close = Lease.close
 ---@param max_calls integer
 ---@return phub.gateway.budgets
 function Budgets.new(given, max_calls)
-  local budget = {}
-  for name, default in pairs(DEFAULTS) do budget[name] = given and given[name] or default end
-  return setmetatable({ budget = budget, max_calls = max_calls, accounts = {}, total = {} }, Budgets)
+  local self = { budget = {}, max_calls = max_calls, accounts = {}, unanswered = {}, waiting = {}, flows = {} }
+  for name, default in pairs(DEFAULTS) do
+    self.budget[name] = given and given[name] or default
+    self[name] = 0
+  end
+  return setmetatable(self, Budgets)
+end
+
+---@param budgets phub.gateway.budgets
+---@param id string|table
+---@return phub.gateway.account
+local function new_account(budgets, id)
+  return setmetatable({
+    budgets = budgets, id = id, is_backend = id == BACKENDS, leases = 0, unanswered = {}, turn = 0, spent = 0,
+    calls = 0, call_bytes = 0, key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0,
+    number = core.fingerprint(tostring(id), type(id) == "string" and SEED or ~SEED),
+  }, Account)
 end
 
 --- An empty lease.
@@ -196,12 +271,10 @@ end
 ---@return phub.gateway.lease
 function Budgets:lease(id)
   id = id or BACKENDS
-  local account = self.accounts[id] or setmetatable({
-    budgets = self, id = id, is_backend = id == BACKENDS, leases = 0, held = {}, largest_reply = 0, turn = 0, spent = 0,
-    number = core.fingerprint(tostring(id), type(id) == "string" and SEED or ~SEED),
-  }, Account)
-  local lease = setmetatable({ account = account, amounts = {} }, Lease)
-  self.accounts[id], account.leases = account, account.leases + 1
+  local account = self.accounts[id] or new_account(self, id)
+  local lease = setmetatable({ account = account, calls = 0, call_bytes = 0, actor = false, flow = false }, Lease)
+  self.accounts[id] = account
+  account.leases = account.leases + 1
   return lease
 end
 

@@ -4,14 +4,15 @@
 -- call stores nothing, and must get its outcome even when the budget is used up.
 local core = require "phub.core"
 
-local stored_keys = {}
-
 local KEY_BYTES = 200    -- of a record and its fingerprint, without the key and the reply
 local ACTOR_BYTES = 4096 -- a key keeps a child in memory, even if the actor does not exist
 local SMALL_REPLY = 512  -- bytes; the sizes of larger replies are remembered
 local STEPS = 8          -- a key is counted for up to an eighth longer than its lifetime
 local RELEASES = 1000    -- of accounts, between two yields
+local LIFETIME_MS = 24 * 3600000
 local SEED = core.once_random()
+
+local stored_keys = { SMALL_REPLY = SMALL_REPLY }
 
 ---@class phub.gateway.key
 ---@field actor integer  a fingerprint
@@ -66,32 +67,33 @@ end
 --- Reserves room for a key and its reply while the call is in progress.
 ---@param lease phub.gateway.lease  of the call
 ---@param id string  of the actor
----@param text string  the key
----@param lifetime number  ms
----@return phub.gateway.key key
+---@param call phub.gateway.call  with a key
+---@param reply_bytes integer  an estimate
 ---@return phub.gateway.failure? denial
-function stored_keys.reserve(lease, id, text, lifetime)
+---@return phub.gateway.key key
+function stored_keys.reserve(lease, id, call, reply_bytes)
+  local text = call.key --[[@as string]]
+  local lifetime = math.max(call.key_lifetime or LIFETIME_MS, call.timeout)
   local account, actor = lease.account, core.fingerprint(id, SEED)
   local key = {
     actor = actor, name = core.fingerprint(text, actor + math.ceil(lifetime)), lifetime = lifetime,
     bytes = KEY_BYTES + #text + (is_counted(account, actor) and 0 or ACTOR_BYTES),
   }
-  if is_counted(account, key.name) then return key end
-  return key, lease:take("key_bytes", key.bytes + account.largest_reply)
+  if is_counted(account, key.name) then return nil, key end
+  return lease:take("key_bytes", key.bytes + reply_bytes), key
 end
 
---- Counts the key of a call that may have run.
+--- Counts the key of a call that has run.
 ---
 --- A repetition with a larger reply may have been new to the actor: an earlier attempt can be refused without storing its
 --- key. So it is counted again, and beyond the budget it ends the exemption of the user's repetitions.
 ---@param lease phub.gateway.lease  of the call
 ---@param key phub.gateway.key
 ---@param reply_bytes integer
----@param is_estimate boolean  the outcome is unknown
-function stored_keys.count(lease, key, reply_bytes, is_estimate)
+function stored_keys.count(lease, key, reply_bytes)
   local account = lease.account
   if is_counted(account, key.name) then
-    if is_estimate or reply_bytes <= (account.replies[key.name] or SMALL_REPLY) then return end
+    if reply_bytes <= (account.replies[key.name] or SMALL_REPLY) then return end
     if not account:is_within_budget "key_bytes" then account.keys, account.replies = nil, nil end
   end
   local batch, expiry = batch_for(lease, key.lifetime), core.now() + key.lifetime
@@ -101,6 +103,18 @@ function stored_keys.count(lease, key, reply_bytes, is_estimate)
   if not is_counted(account, key.actor) then batch[#batch + 1], expiries[key.actor] = key.actor, expiry end
   batch[#batch + 1], expiries[key.name] = key.name, expiry
   replies[key.name] = reply_bytes > SMALL_REPLY and reply_bytes or nil
+end
+
+--- Counts the key of a call whose outcome is unknown. The estimate of its reply may be far too high, and would stay for
+--- the key's lifetime. So estimates fill at most a quarter of the budget, and a repetition counts the real reply.
+---@param lease phub.gateway.lease  of the call
+---@param key phub.gateway.key
+---@param estimate integer  bytes
+function stored_keys.count_in_doubt(lease, key, estimate)
+  local account = lease.account
+  if is_counted(account, key.name) then return end
+  local has_room = account.key_bytes + estimate <= account.budgets.budget.key_bytes // 4
+  stored_keys.count(lease, key, has_room and estimate or 0)
 end
 
 return stored_keys

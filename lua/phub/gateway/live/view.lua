@@ -1,9 +1,9 @@
 -- Reads actors' states and turns them into views, whatever the transport.
+local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
 local json = require "phub.json"
 local permission = require "phub.gateway.auth.permission"
-local read_slots = require "phub.gateway.limits.read_slots"
 local states = require "phub.actor.state.states"
 local turns = require "phub.gateway.limits.turns"
 
@@ -67,6 +67,19 @@ local function render(caller, def, name, packed)
   return text, not text and failure.new(FAILED.status, FAILED.error.code, FAILED.error.message, cause) or nil
 end
 
+---@param timeout number
+---@param caller phub.gateway.caller
+---@param def phub.actor.definition
+---@param name string
+---@return string?, phub.gateway.failure?
+local function read(timeout, caller, def, name)
+  local packed, err = states.fetch(def, name, timeout)
+  if err then return nil, unreadable(err) end
+  local text, failed = turns.run(caller.lease.account, render, caller, def, name, packed)
+  admission.count_served(caller.lease)
+  return text, failed
+end
+
 --- Authorises the caller, and returns the actor's current view as JSON.
 ---@param caller phub.gateway.caller
 ---@param timeout number
@@ -76,11 +89,7 @@ end
 function view.get(caller, timeout, def, name)
   local denial = view.authorize(caller.user, def, name)
   if denial then return nil, denial end
-  local account, deadline = caller.lease.account, core.now() + timeout
-  local _ <close> = read_slots.await(account)
-  local packed, err = states.fetch(def, name, math.max(deadline - core.now(), 0))
-  if err then return nil, unreadable(err) end
-  return turns.run(account, render, caller, def, name, packed)
+  return admission.run_read(caller.lease, timeout, read, caller, def, name)
 end
 
 -- ---- live views ----------------------------------------------------------------------------------

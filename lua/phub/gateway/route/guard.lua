@@ -1,30 +1,19 @@
--- Applies `max_calls` to the calls of a route's handler, and keeps its keys apart from those of users and backends.
-local backlog = require "phub.gateway.limits.backlog"
-local call = require "phub.gateway.call"
+-- Admits the calls of a route's handler, and keeps its keys apart from those of users and backends.
+local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
-local waits = require "phub.gateway.limits.waits"
+local failure = require "phub.gateway.base.failure"
 
 local TIMEOUT_MS = 5000 -- of a call without that option
-local MAX_PAUSE_MS = 100
+
+---@class phub.gateway.attempt  one run of a route's handler
+---@field lease phub.gateway.lease  of the request
+---@field pid phub.pid  of the request
+---@field writes integer  its calls that may have changed an actor
 
 -- Keeps counting a call that has no answer, also if the handler is killed while it waits.
 local Pending = {}
 function Pending:__close()
-  if self.is_queued then backlog.hold(self.lease, self.def, self.name, self.bytes, core.now() - self.began) end
-end
-
---- A handler has begun, so it waits for room rather than failing halfway.
----@param lease phub.gateway.lease
----@param id string
----@param deadline number
----@return phub.gateway.failure?
-local function await_room(lease, id, deadline)
-  local pause, denial = 1, lease:take(id, 1)
-  while denial and core.now() + pause < deadline do
-    core.sleep(pause)
-    pause, denial = math.min(2 * pause, MAX_PAUSE_MS), lease:take(id, 1)
-  end
-  return denial
+  if self.is_queued then admission.hold_abandoned(self.lease, self.def, self.bytes, core.now() - self.began) end
 end
 
 --- A handler may take its key from the request. That key must not equal one that call.lua makes for a user or a backend.
@@ -35,27 +24,33 @@ local function escape(key)
   return is_reserved and "route:" .. key or key
 end
 
---- Runs in the request's process, and the result in the handler's.
----@param request_lease phub.gateway.lease
----@param bytes integer  the estimated memory of a call
+---@param attempt phub.gateway.attempt
 ---@return phub.actor.guard
-return function(request_lease, bytes)
-  local request_pid = core.self()
+return function(attempt)
   return function(send, def, spec, message, options)
-    local lease <close> = request_lease:fork()
-    local _ <close> = waits.begin(lease, spec.id, request_pid)
-    local began, timeout = core.now(), options.timeout or TIMEOUT_MS
-    local denial = await_room(lease, spec.id, began + timeout)
-    if denial then return nil, core.error("busy", denial.error.message) end
-    local pending <close> = setmetatable({
-      lease = lease, def = def, name = spec.id:sub(#def.name + 2), bytes = bytes, began = began,
-      is_queued = not call.is_reader(def, message[1]), -- a reader does not wait in the mailbox
-    }, Pending)
+    if options.cast then
+      attempt.writes = attempt.writes + 1
+      return send(def, spec, message, options)
+    end
+    local lease <close> = attempt.lease:fork()
+    local began = core.now()
+    local deadline = began + (options.timeout or TIMEOUT_MS)
+    local denial = admission.await_call(lease, spec.id, attempt.pid, deadline)
+    if denial then return nil, core.error("busy", (denial.error.message:gsub("this attempt", "this call"))) end
+
     local adjusted = {}
     for name, value in next, options do adjusted[name] = value end
-    adjusted.key, adjusted.timeout = escape(options.key), math.max(began + timeout - core.now(), 0)
+    adjusted.key = escape(options.key)
+    adjusted.timeout = math.max(deadline - core.now(), 0)
+    if def.readers and def.readers[message[1]] then return send(def, spec, message, adjusted) end
+
+    local pending <close> = setmetatable({
+      lease = lease, def = def, bytes = attempt.lease.call_bytes, began = began, is_queued = true,
+    }, Pending)
+    attempt.writes = attempt.writes + 1
     local result, err = send(def, spec, message, adjusted)
-    pending.is_queued = pending.is_queued and err ~= nil and backlog.may_be_queued(err)
+    if err and failure.of_call(err).status == 503 then attempt.writes = attempt.writes - 1 end
+    pending.is_queued = err ~= nil and admission.may_be_queued(err)
     return result, err
   end
 end

@@ -1,11 +1,12 @@
 -- Runs the handler of a route in a process of its own, so that whatever the handler does fails only its request.
-local calls = require "phub.actor.calls"
+local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
 local failure = require "phub.gateway.base.failure"
 local form = require "phub.gateway.route.form"
+local load = require "phub.actor.load"
 local new_guard = require "phub.gateway.route.guard"
-local origins = require "phub.once.base.origins"
+local once = require "phub.once"
 local response = require "phub.gateway.http.response"
 local result = require "phub.gateway.route.result"
 local turns = require "phub.gateway.limits.turns"
@@ -26,8 +27,6 @@ local handler = {}
 
 ---@alias phub.gateway.handler fun(request: phub.gateway.route_request): phub.gateway.route_result
 
-local HANDLER_BYTES, BODY_FACTOR = 4096, 4 -- memory for a handler, and for each byte of its body
-local MAX_BYTES = 64 << 20                 -- any request must fit into an idle gateway
 local LARGE_BODY = 16384
 local LATE = failure.new(504, "timeout", "the route has not answered in time, and its outcome is unknown")
 
@@ -70,28 +69,41 @@ local function log(route, what) core.log("error", ("gateway: the route %s %s"):f
 ---@return { raised: any, traceback: string }
 local function with_traceback(raised) return { raised = raised, traceback = debug.traceback("", 2) } end
 
+--- A call that did not run says nothing about the handler around it.
+---@param err phub.error
+---@param attempt phub.gateway.attempt
+---@return phub.gateway.failure
+local function failure_of_call(err, attempt)
+  local failed = failure.of_call(err)
+  if failed.status ~= 503 then return failed end
+  if attempt.writes == 0 then return failure.new(503, err.code, "something that the route needs is unavailable") end
+  return failure.new(504, err.code, "the route has stopped halfway, and its earlier calls may have taken effect")
+end
+
 ---@param route phub.gateway.route
+---@param attempt phub.gateway.attempt
 ---@param raised any
 ---@param traceback string
 ---@return phub.gateway.failure
-local function failure_of(route, raised, traceback)
+local function failure_of(route, attempt, raised, traceback)
   local code = errors.is(raised) and raised.code
   if BAD_INPUT[code] then return BAD_INPUT[code](raised.message) end
-  local failed = code and not MISTAKES[code] and failure.of_call(raised) or route_failed(raised)
+  local failed = code and not MISTAKES[code] and failure_of_call(raised, attempt) or route_failed(raised)
   if failed.status == 500 or failed.status == 504 then log(route, "has failed: " .. core.text(raised) .. traceback) end
   return failed
 end
 
 ---@param route phub.gateway.route
 ---@param request phub.gateway.route_request
----@param account phub.gateway.account
+---@param attempt phub.gateway.attempt
 ---@return phub.gateway.response
-local function respond(route, request, account)
+local function respond(route, request, attempt)
+  local account = attempt.lease.account
   if #request.body > LARGE_BODY then turns.spend(account) end -- the handler will probably decode the body
   local ok, returned = xpcall(route.handler, with_traceback, request)
   if not ok then
     local caught = returned --[[@as table]]
-    return refuse(failure_of(route, caught.raised, caught.traceback))
+    return refuse(failure_of(route, attempt, caught.raised, caught.traceback))
   end
   local is_valid, reply = turns.run(account, pcall, result.response, returned)
   if is_valid then return reply end
@@ -119,15 +131,11 @@ local function request_for(route, request, path)
   }
 end
 
----@param request phub.gateway.request
----@return integer
-local function memory_of(request) return math.min(HANDLER_BYTES + #request.body * BODY_FACTOR, MAX_BYTES) end
-
 -- Ends the handler's process with its request, whatever has ended that request.
 local Running = {}
 function Running:__close()
   core.kill(self.pid, "kill")
-  calls.set_guard(self.pid, nil)
+  load.groups[self.pid] = nil
 end
 
 ---@param route phub.gateway.route
@@ -137,13 +145,15 @@ end
 ---@return phub.gateway.response
 local function run(route, request, path, timeout)
   local lease, given, reply = request.lease, request_for(route, request, path), nil
-  local origin = origins.entered()
+  local attempt = { lease = lease, pid = core.self(), writes = 0 }
+  local origin = once.entered_origin()
   local pid, ref = assert(core.spawn_monitor(function()
-    local _ <close> = origins.enter("route", route.pattern, origin and origin.trace)
-    reply = respond(route, given, lease.account)
+    local _ <close> = once.enter_origin("route", route.pattern, origin and origin.trace, new_guard(attempt))
+    reply = respond(route, given, attempt)
+    if reply.status < 503 then admission.count_served(lease) end
   end))
   local _ <close> = setmetatable({ pid = pid }, Running)
-  calls.set_guard(pid, new_guard(lease, memory_of(request)))
+  load.groups[pid] = lease.flow
   local ended = core.receive(function(message) return type(message) == "table" and message[2] == ref end, timeout)
   if reply then return reply end
   log(route, ended and "has exited: " .. core.text(ended[4]) or ("has not answered within %d ms"):format(timeout))
@@ -158,7 +168,7 @@ end
 ---@return phub.gateway.response
 function handler.serve(route, request, path, config)
   request.lease = config.budgets:lease(request.user and request.user.sub or not request.is_backend and route or nil)
-  local denial = request.lease:admit(memory_of(request))
+  local denial = admission.admit(request.lease, config, request.body, route)
   return denial and refuse(denial) or run(route, request, path, config.timeout)
 end
 

@@ -1,12 +1,13 @@
 -- The calls of one socket, and its requests for single views. Those to one actor wait in a lane, which one process works
 -- off. Each holds a lease like an HTTP request from its arrival on, and runs even if the socket has closed meanwhile.
+local admission = require "phub.gateway.limits.admission"
 local call = require "phub.gateway.call"
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
 local hub = require "phub.actor.base.hub"
 local message = require "phub.gateway.websocket.message"
 local metrics = require "phub.gateway.base.metrics"
-local origins = require "phub.once.base.origins"
+local plans = require "phub.gateway.base.plans"
 local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
 local trace_headers = require "phub.trace.headers"
@@ -16,11 +17,13 @@ local codes = require "phub.gateway.websocket.frames".codes
 
 local GROUPS = 64 -- of actors, which bounds the memory for `after`. Actors of one group can cause each other a needless 503
 local SMALL_BYTES = 1024
+local MIN_TIME_SHARE = 0.1 -- of the timeout. A call that begins with less would probably run after its client has got 504
 local SEED = core.once_random()
 local STOPPING = failure.busy "the gateway is stopping"
 local OVERTAKES = failure.busy "the call named by `after` has no outcome, and this attempt did not run"
 local BAD_CALL_PATH = failure.not_found "call: TYPE/NAME/METHOD expected"
 local BAD_VIEW_PATH = failure.not_found "view: TYPE/NAME expected"
+local NO_TYPE = failure.not_found "there is no such path or actor type; see /_openapi"
 local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long, and this attempt did not run")
 
 ---@class phub.gateway.socket_call : phub.gateway.caller, phub.gateway.call
@@ -29,13 +32,18 @@ local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long,
 ---@field path string  TYPE/NAME
 ---@field is_view boolean
 ---@field began number
----@field trace? phub.trace.context
+---@field def phub.actor.definition
 ---@field next? phub.gateway.socket_call  in its lane
+
+---@class phub.gateway.lane
+---@field job? phub.gateway.socket_call  the first that has no answer
+---@field last phub.gateway.socket_call
+---@field length integer
 
 ---@class phub.gateway.socket_calls
 ---@field private connection phub.gateway.connection
 ---@field private config phub.gateway.config
----@field private lanes table<string, phub.gateway.socket_call>  the last call of each, by the actor's path
+---@field private lanes table<string, phub.gateway.lane>  by the actor's path
 ---@field private undecided table<integer, integer>  by group: the highest id that has got 503 or 504
 ---@field private malformed? integer  the highest id of such a message
 ---@field private is_draining? boolean
@@ -78,7 +86,7 @@ function Calls:answer(job, result, failed)
     end
     self.connection:send(Calls.message_of('"id":' .. id .. ",", reply))
   end
-  local label = def and (job.is_view and "view" or call.is_public(def, job.method) and job.method)
+  local label = def and (job.is_view and "view" or job.plan and job.plan.method)
   metrics.count(def and def.name or "", label or "", status, core.now() - job.began)
 end
 
@@ -87,12 +95,16 @@ end
 ---@return any, phub.gateway.failure?
 function Calls:run(job)
   if job.after and job.after <= (self.undecided[group_of(job.path)] or -1) then return nil, OVERTAKES end
-  local timeout = job.began + self.config.timeout - core.now()
-  local denial = timeout <= 0 and TOO_LATE or job.lease.account:check("unsent_bytes", 0)
-  if denial then return nil, denial end
-  if job.is_view then return view.get(job, timeout, job.def, job.name) end
-  local _ <close> = job.trace and origins.enter(nil, nil, job.trace)
-  return call.run(job, timeout, job)
+  if job.id then -- nobody would learn that a call without an id was dropped
+    job.timeout = job.began + job.timeout - core.now()
+    if job.timeout <= MIN_TIME_SHARE * self.config.timeout then return nil, TOO_LATE end
+    job.ttl = call.TTL_SHARE * job.timeout
+    local denial = job.lease.account:check("unsent_bytes", 0)
+    if denial then return nil, denial end
+  end
+  if job.is_view then return view.get(job, job.timeout, job.def, job.name) end
+  if not job.plan then return nil, call.NO_METHOD end
+  return call.run(job, job)
 end
 
 ---@private
@@ -119,13 +131,14 @@ function Calls:end_lane(path, job)
 end
 
 ---@private
----@param lane { job: phub.gateway.socket_call? }
+---@param lane phub.gateway.lane
 function Calls:work_off(lane)
   local _ <close> = lane
   while lane.job do
     local job = lane.job --[[@as phub.gateway.socket_call]]
     turns.run(job.lease.account, self.answer, self, job, self:run(job))
     lane.job = job.next
+    lane.length = lane.length - 1
     job.lease:close()
   end
 end
@@ -151,6 +164,20 @@ local function decoder_for(given, text)
   return function() return args end
 end
 
+---@private
+---@param job phub.gateway.socket_call
+---@param lane? phub.gateway.lane
+---@return phub.gateway.failure?
+function Calls:admit(job, lane)
+  if not job.name then return job.is_view and BAD_VIEW_PATH or BAD_CALL_PATH end
+  if not job.def then return NO_TYPE end
+  if self.is_draining then return STOPPING end
+  if job.after and job.after <= (self.malformed or -1) then return OVERTAKES end
+  if not job.id then return admission.admit(job.lease, self.config, job.body) end
+  local kind = job.is_view and job.def or job.plan
+  return admission.admit(job.lease, self.config, job.body, kind, job.def, job.name, lane and lane.length)
+end
+
 --- Does not wait.
 ---@param given phub.gateway.message  with `call` or `view`
 ---@param text string  its source
@@ -160,28 +187,28 @@ function Calls:add(given, text, user, lease)
   local path, method = given.view, nil
   if not path then path, method = given.call:match "^(.*)/(.*)$" end
   local type_name, name = (path or ""):match "^([^/]*)/(.*)$"
-  local last = self.lanes[path]
+  local def, lane = registry.get(type_name), self.lanes[path]
   local job = {
     id = given.id, after = given.after, path = path or "", is_view = given.view ~= nil, began = core.now(),
-    user = Calls.copy_of(user), lease = lease:fork(), def = type_name and registry.get(type_name), name = name,
-    method = method, body = text, decode = decoder_for(given, text), key = given.key,
-    key_seconds = given.key_lifetime,
-    trace = hub.is_traced and trace_headers.parse(given.traceparent, given.tracestate) or nil,
+    user = Calls.copy_of(user), lease = lease:fork(), def = def, name = name,
+    body = text, decode = decoder_for(given, text), key = given.key, key_seconds = given.key_lifetime,
+    timeout = self.config.timeout,
   }
-  local denial = not type_name and (job.is_view and BAD_VIEW_PATH or BAD_CALL_PATH)
-    or not job.def and failure.not_found "there is no such path or actor type; see /_openapi"
-    or self.is_draining and STOPPING or job.after and job.after <= (self.malformed or -1) and OVERTAKES
-    or job.lease:admit(#text)
+  if def and method then job.plan = plans.get(def, method) end
+  if hub.is_traced then job.trace = trace_headers.parse(given.traceparent, given.tracestate) end
+  local denial = self:admit(job, lane)
   if denial then
     job.lease:close()
     return self:answer(job, nil, denial)
   end
-  self.lanes[job.path] = job
-  if last then
-    last.next = job
+  if lane then
+    lane.last.next = job
+    lane.last = job
+    lane.length = lane.length + 1
     return
   end
-  local lane = setmetatable({ calls = self, path = job.path, job = job }, Lane)
+  lane = setmetatable({ calls = self, path = job.path, job = job, last = job, length = 1 }, Lane)
+  self.lanes[job.path] = lane
   if not core.spawn(function() self:work_off(lane) end) then self:end_lane(job.path, job) end
 end
 

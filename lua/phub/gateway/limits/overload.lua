@@ -1,0 +1,73 @@
+-- Decides whether a request would queue for too long for a CPU.
+--
+-- A flow is the requests of one method, one type's view or one route. By Little's law, a request waits for about as long
+-- as its flow needs to answer the requests before it. That wait is overload only as far as a node confirms that so much
+-- work has been queueing for its CPU (phub.actor.load). Calls that wait for a service, a stuck actor or a failover are in
+-- no such queue. Each flow has its own rate, so cheap requests still pass during a rush of costly ones.
+local core = require "phub.core"
+local load = require "phub.actor.load"
+
+--- A flow may always have so many requests waiting for a CPU.
+local overload = { MIN_QUEUE = 8 }
+
+local TARGET_SHARE, MIN_TARGET_MS = 0.15, 500 -- the tolerated delay, as a share of the gateway's timeout
+local MAX_SHARE = 0.5                         -- the same on a machine that gives the node little CPU time
+local FIRST_REQUEST_FACTOR = 1.25             -- so that users with many requests cannot keep the others out
+local MIN_DELAY_MS = 100
+local RATE_MS = 100
+
+---@class phub.gateway.flow
+---@field in_progress integer
+---@field served integer  requests that have run since `measured_at`
+---@field package rate number  of such requests, per ms
+---@field package measured_at number
+---@field package target number  ms of CPU time
+---@field package max_delay number  ms
+
+---@param timeout number  of the gateway
+---@return phub.gateway.flow
+function overload.new_flow(timeout)
+  return {
+    in_progress = 0, served = 0, rate = 0, measured_at = core.now(),
+    target = math.max(TARGET_SHARE * timeout, MIN_TARGET_MS),
+    max_delay = math.max(MAX_SHARE * timeout, MIN_TARGET_MS),
+  }
+end
+
+--- A moving average over about the target delay.
+---@param flow phub.gateway.flow
+---@return number
+local function rate_of(flow)
+  local elapsed = core.now() - flow.measured_at
+  if elapsed >= RATE_MS then
+    local weight = math.min(elapsed / flow.target, 1)
+    flow.rate = (1 - weight) * flow.rate + weight * flow.served / elapsed
+    flow.served = 0
+    flow.measured_at = flow.measured_at + elapsed
+  end
+  return flow.rate
+end
+
+--- False if the flow's requests are answered in time, whatever they wait for.
+---@param flow phub.gateway.flow
+---@return boolean
+function overload.is_slow(flow) return flow.in_progress > rate_of(flow) * flow.target / 2 end
+
+--- For a flow that is slow. Processes take turns, so each call before this one costs a turn of all of them.
+---@param flow phub.gateway.flow
+---@param at_actor integer  unanswered calls to the request's actor
+---@param in_lane integer  calls to that actor that the request's socket will send first
+---@param is_first boolean  the request's user has no other in progress
+---@return boolean
+function overload.is_full(flow, at_actor, in_lane, is_first)
+  local rounds = in_lane + 1
+  local queue = load.queue(flow, math.max(flow.target / 2 / rounds, MIN_DELAY_MS))
+  if not queue then return false end
+  local ahead = math.min(flow.in_progress, queue.messages * rounds, queue.processes * (at_actor + rounds))
+  local tolerated_ms = math.min(flow.target / queue.cpu_share, flow.max_delay)
+  local tolerated = math.max(flow.rate * tolerated_ms, overload.MIN_QUEUE)
+  if is_first then tolerated = tolerated * FIRST_REQUEST_FACTOR end
+  return ahead >= tolerated
+end
+
+return overload
