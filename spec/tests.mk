@@ -12,6 +12,7 @@
 #   make shapes mixed       compatibility with the previous release
 #   make bench [N=1000] [AGAINST=revision]   measurements; doc/dev/bench.md
 #   make instructions       instruction counts against a stored baseline, which instructions-baseline writes
+#   make instructions-http  the same for a real node: the median of five runs
 #
 # VALGRIND=1 runs the tests of a flavour without SAN under memcheck.
 
@@ -163,9 +164,13 @@ build/against/%/Makefile:
 # Counts are comparable only if all of this is the same. ONLY: some of the operations (spec/instructions/operations.lua).
 COUNTED_BUILD = $(strip $(shell uname -m) $(COMPILER_VERSION) $(FLAVOUR) $(LTO) $(filter-out -g%,$(CFLAGS)) \
   $(wordlist 1,2,$(shell $(LUA) -v)))
-.PHONY: instructions instructions-baseline
-instructions instructions-baseline: all
-	@mkdir -p $(B)/instructions
+.PHONY: instructions instructions-http instructions-baseline
+$(B)/instructions/interpreter: spec/instructions/interpreter.c | all
+	@mkdir -p $(@D)
+	$(call say,CC,$<)$(CC) -O2 $(LUA_CFLAGS) -Wl,-E -o $@ $< $(LUA_LIBS)
+
+instructions-http: ONLY = http
+instructions instructions-http instructions-baseline: all $(B)/instructions/interpreter
 	@$(IN_TREE) LUA='$(LUA)' $(LUA) spec/instructions/main.lua $(if $(filter %-baseline,$@),record,check) \
 	  '$(COUNTED_BUILD)' $(B)/instructions $(ONLY)
 

@@ -11,6 +11,8 @@ local plain_postgres = require "spec.bench.plain_postgres"
 local NODES, CALLERS, WATCHERS = 3, 100, 1000
 local PAUSE_MS = 60 -- between two changes of a watched actor, so that the gateway does not merge their views
 local ADD = '{"amount": 1}'
+local STATES = { { type = "text", what = "1 KB" }, { type = "tables", what = "100 tables" } }
+local CONCURRENCIES = { 1, 10, 100 }
 
 local function start_nodes(meter)
   local nodes, pids, addresses = {}, {}, {}
@@ -33,10 +35,24 @@ local function order(caller)
     ('{"stock": "stock%d", "wallet": "wallet%d"}'):format(caller, caller)
 end
 
-local function call_cost(cost_of, nodes, request, count)
-  local callers <close> = new_callers(nodes, CALLERS)
+local function call_cost(cost_of, nodes, request, count, concurrency)
+  local callers <close> = new_callers(nodes, concurrency)
   callers:run(5, request)
-  return cost_of(function() return callers:run(count // CALLERS, request) end)
+  return cost_of(function() return callers:run(count // concurrency, request) end)
+end
+
+-- Keyed writes to larger states. Fewer callers share fewer commits, and make fewer calls.
+local function state_costs(cost_of, nodes, most_calls)
+  local costs = {}
+  for _, state in ipairs(STATES) do
+    local function request(caller) return ("/%s/%d/add"):format(state.type, caller), ADD end
+    for _, concurrency in ipairs(CONCURRENCIES) do
+      local count = math.min(most_calls // 10 * concurrency, most_calls // 2)
+      local cost = call_cost(cost_of, nodes, request, count, concurrency)
+      costs[#costs + 1] = { state = state, concurrency = concurrency, cpu = cost.cpu, rate = 1 / cost.seconds }
+    end
+  end
+  return costs
 end
 
 -- What a view adds to the CPU time of the change that causes it. Each watcher is another user.
@@ -69,8 +85,9 @@ local function phub_costs(meter, sizes)
   local nodes, pids = start_nodes(meter)
   local function cost_of(work) return meter:cost(pids, work) end
   local costs = {}
-  costs.write = call_cost(cost_of, nodes, write, sizes.write)
-  costs.order = call_cost(cost_of, nodes, order, sizes.order)
+  costs.write = call_cost(cost_of, nodes, write, sizes.write, CALLERS)
+  costs.order = call_cost(cost_of, nodes, order, sizes.order, CALLERS)
+  costs.states = state_costs(cost_of, nodes, sizes.write)
   costs.lone_view = view_cpu(cost_of, nodes, CALLERS, CALLERS, sizes.changes)
   costs.shared_view = view_cpu(cost_of, nodes, 1, WATCHERS, sizes.changes)
   return costs
@@ -103,6 +120,12 @@ return function(b)
   end
   b.report:check_ratio(rows("write", "a keyed write over HTTP", 5000), 1)
   rows("order", "an order over HTTP", 30000)
+  for _, cost in ipairs(own.states) do
+    local key = ("served_%s_%d"):format(cost.state.type, cost.concurrency)
+    b:row { key = key .. "_cpu", nodes = NODES, unit = "s", value = cost.cpu,
+      what = ("CPU time of a write to %s, %d at a time"):format(cost.state.what, cost.concurrency) }
+    b:row { key = key .. "_rate", nodes = NODES, unit = "/s", what = "... per second", value = cost.rate }
+  end
   b:row { key = "served_lone_view", nodes = NODES, unit = "s", what = "CPU time of a view, 1 watcher",
     value = own.lone_view }
   b:row { key = "served_shared_view", nodes = NODES, unit = "s", what = "CPU time of a view, 1,000 watchers",

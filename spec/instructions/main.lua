@@ -3,16 +3,13 @@
 --
 --   main.lua check|record BUILD FOLDER [NAME...]
 --
--- BUILD describes the compiler and its flags. FOLDER receives a profile NAME.callgrind of each operation.
-local os_process = require "spec.support.os_process"
+-- BUILD describes the compiler and its flags. FOLDER has the program of interpreter.c, and receives a profile
+-- NAME.callgrind of each operation. `check` counts `http` only if it is named.
+local counters = require "spec.instructions.counters"
 local operations = require "spec.instructions.operations"
 
 local BASELINE = "spec/instructions/baseline.txt"
 local TOLERANCE = 0.02
-local LIMIT_MS = 600000
--- The C library chooses memcpy and its relatives by the CPU's features. These settings leave the SSE2 versions.
-local SAME_ON_EVERY_CPU = "glibc.cpu.hwcaps=-AVX512VL,-AVX512F,-AVX2,-AVX,-AVX_Fast_Unaligned_Load,-SSSE3,-SSE4_1,"
-  .. "-SSE4_2,-ERMS,-FMA,-Fast_Copy_Backward,Fast_Unaligned_Copy"
 
 local mode, build, folder = arg[1], arg[2], arg[3]
 local names = { table.unpack(arg, 4) }
@@ -24,9 +21,11 @@ end
 
 ---@return instructions.operation[]
 local function chosen_operations()
-  if #names == 0 then return operations end
   local by_name, all, chosen = {}, {}, {}
-  for i, operation in ipairs(operations) do by_name[operation.name], all[i] = operation, operation.name end
+  for i, operation in ipairs(operations) do
+    by_name[operation.name], all[i] = operation, operation.name
+    if #names == 0 and operation.counter ~= "http" then chosen[#chosen + 1] = operation end
+  end
   for i, name in ipairs(names) do
     chosen[i] = by_name[name]
       or refuse(("no operation '%s'; ONLY takes some of: %s"):format(name, table.concat(all, " ")))
@@ -36,21 +35,7 @@ end
 
 ---@param operation instructions.operation
 ---@return integer instructions  for doing it once
-local function count(operation)
-  local profile = ("%s/%s.callgrind"):format(folder, operation.name)
-  local program = os_process.script("spec/instructions/perform.lua", {
-    args = { operation.name },
-    env = { GLIBC_TUNABLES = SAME_ON_EVERY_CPU, LC_ALL = "C" },
-    within = { "valgrind", "-q", "--tool=callgrind", "--dump-before=difftime", "--callgrind-out-file=" .. profile },
-  })
-  assert(program:wait(LIMIT_MS).code == 0, program.errors)
-  -- Part 1 ends at the first mark, part 2 at the second, and the file without a number at the end of the program.
-  assert(os.remove(profile .. ".1"))
-  assert(os.rename(profile .. ".2", profile))
-  assert(not os.remove(profile .. ".3"), "difftime was called outside the two marks")
-  local file <close> = assert(io.open(profile))
-  return math.floor(tonumber(file:read "a":match "\ntotals: (%d+)") / operation.count + 0.5)
-end
+local function count(operation) return counters[operation.counter or "function_call"](operation, folder) end
 
 ---@return string build, table<string, integer> counts
 local function read_baseline()
@@ -64,7 +49,7 @@ local function record()
   if #names > 0 then refuse "a baseline has all operations: leave out ONLY" end
   local lines = { "# Instructions per operation. `make instructions-baseline` writes this file.", "build: " .. build }
   for _, operation in ipairs(operations) do
-    lines[#lines + 1] = ("%-18s %6d"):format(operation.name, count(operation))
+    lines[#lines + 1] = ("%-18s %7d"):format(operation.name, count(operation))
     print(lines[#lines])
   end
   local file <close> = assert(io.open(BASELINE, "w"))
@@ -73,11 +58,11 @@ local function record()
 end
 
 -- Returns whether a count passes, and the text to print beside it.
-local function compare(measured, stored)
+local function compare(measured, stored, tolerance)
   if not stored then return false, "not in the baseline" end
   local change = measured / stored - 1
-  local text = ("baseline %6d  %+5.1f %%"):format(stored, 100 * change)
-  return change <= TOLERANCE, change < -TOLERANCE and text .. "  (record the gain: make instructions-baseline)" or text
+  local text = ("baseline %7d  %+5.1f %%"):format(stored, 100 * change)
+  return change <= tolerance, change < -tolerance and text .. "  (record the gain: make instructions-baseline)" or text
 end
 
 local function check()
@@ -85,9 +70,9 @@ local function check()
   local chosen, failed = chosen_operations(), 0
   for _, operation in ipairs(chosen) do
     local measured = count(operation)
-    local ok, text = compare(measured, baseline[operation.name])
+    local ok, text = compare(measured, baseline[operation.name], operation.tolerance or TOLERANCE)
     if build ~= baseline_build then ok, text = false, "not comparable" end
-    print(("%-6s %-18s %6d  %s"):format(ok and "ok" or "FAILED", operation.name, measured, text))
+    print(("%-6s %-18s %7d  %s"):format(ok and "ok" or "FAILED", operation.name, measured, text))
     io.stdout:flush()
     if not ok then failed = failed + 1 end
   end
@@ -95,7 +80,7 @@ local function check()
     print(("The baseline is for '%s', and this build is '%s'."):format(baseline_build, build))
     print "To compare with this build, run `make instructions-baseline` without your change first."
   elseif failed > 0 then
-    print(("A count may grow by %g %%. The profiles are in %s."):format(100 * TOLERANCE, folder))
+    print(("A count has grown by more than its tolerance. The profiles are in %s."):format(folder))
     print "If the cost is intended, run `make instructions-baseline` and give the reason in the commit."
   end
   print(("%d passed, %d failed"):format(#chosen - failed, failed))

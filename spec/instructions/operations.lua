@@ -1,5 +1,5 @@
--- The operations whose instructions are counted. They run on simulated nodes, where nothing depends on real time, on
--- the kernel's scheduler or on a random seed.
+-- The operations whose instructions are counted. All but `http` run on simulated nodes, where nothing depends on real
+-- time, on the kernel's scheduler or on a random seed.
 local phub = require "phub"
 
 local CHILD = "spec.bench.child"
@@ -7,10 +7,12 @@ local CALLERS, SUBSCRIBERS = 200, 1000
 
 ---@class instructions.operation
 ---@field name string
----@field nodes integer
+---@field counter? "request"|"http"  of counters.lua; without one, perform.lua uses `nodes`, `prepare` and `run`
+---@field tolerance? number
+---@field nodes? integer
 ---@field count integer  how often it is done
 ---@field prepare? fun(count: integer): any  runs on the first node, and is not counted
----@field run fun(count: integer, prepared: any)  runs on the first node
+---@field run? fun(count: integer, prepared: any)  runs on the first node
 
 local function await_start(specs)
   assert(assert(phub.start_children("h", specs, { awaitable = true })):await().status == "ok")
@@ -81,4 +83,12 @@ return {
     prepare = function() return start_children(3 * CALLERS, true, true) end },
   { name = "start", nodes = 3, count = 2000, run = function(count) await_start(require(CHILD).specs(1, count)) end },
   { name = "topic_delivery", nodes = 1, count = 30 * SUBSCRIBERS, prepare = subscribe, run = publish },
+  { name = "cluster", counter = "request", count = 600 },
+  { name = "tables", counter = "request", count = 600 },
+  { name = "user", counter = "request", count = 600 },
+  { name = "socket", counter = "request", count = 600 },
+  { name = "order", counter = "request", count = 600 },
+  { name = "reader", counter = "request", count = 600 },
+  { name = "view", counter = "request", count = 600 },
+  { name = "http", counter = "http", count = 600, tolerance = 0.05 },
 }

@@ -13,6 +13,17 @@ function Account:add(amount)
   return self.n
 end
 
+local items = {}
+for i = 1, 100 do items[i] = { id = i, name = "item" .. i, price = i } end
+
+for name, rest in pairs { text = ("x"):rep(1024), tables = items } do
+  local Type = actor(name, { state = { n = 0, rest = rest }, public = { add = "amount: integer" } })
+  function Type:add(amount)
+    self.n = self.n + amount
+    return self.n
+  end
+end
+
 local Order = actor("order", { state = { is_paid = false }, public = { place = "stock: string, wallet: string" } })
 
 function Order:place(stock, wallet)
