@@ -1,6 +1,7 @@
 -- Declares actor types. A type may be mentioned before its declaration, so that modules can need each other.
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
+local defaults = require "phub.actor.state.defaults"
 local find_options = require "phub.find.options"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.base.helpers"
@@ -17,11 +18,13 @@ local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
 local types = require "phub.actor.types"
 require "phub.actor.presence.lease" -- any node may have to run that hidden type
+require "phub.actor.state.backfill" -- answers phub state migrate
 
 local declare = {}
 
 ---@class phub.actor.options
 ---@field state? table  what `self` is a copy of in a new actor
+---@field defaults? table  fields that every actor gets wherever they are nil
 ---@field sleep_after? number  ms, default 60000
 ---@field state_version? integer  default 1
 ---@field migrate_state? fun(saved: table, from_version: integer): table?, any
@@ -58,6 +61,7 @@ end
 
 local RULES = {
   state = schema.table,
+  defaults = schema.table,
   sleep_after = schema.number(1000, 1e12, true),
   state_version = schema.integer(1, 0xffffffff),
   migrate_state = is_function,
@@ -210,6 +214,12 @@ local function check_presence(what, options)
   if readers.joined or readers.left then mistakes.raise("%s: with presence, joined and left are no readers", what) end
 end
 
+local function copy_option(what, option, fields)
+  local copy, err = core.copy(fields, option)
+  if not copy then mistakes.raise("%s: the %s cannot be saved: %s", what, option, err.message) end
+  return copy
+end
+
 ---@param name string
 ---@param options phub.actor.options
 ---@return table class
@@ -224,11 +234,13 @@ function declare.new(name, options)
   if options.presence then check_presence(what, options) end
   local problem = find_options.check(options)
   if problem then mistakes.raise("%s: %s", what, problem) end
-  local state, err = core.copy(options.state or {}, "state")
-  if not state then mistakes.raise("%s: the state cannot be saved: %s", what, err.message) end
+  local state = copy_option(what, "state", options.state or {})
+  local default_values = options.defaults and copy_option(what, "defaults", options.defaults)
+  if default_values then defaults.fill(default_values, state) end
   local def = mention(name)
   for option, value in next, options do def[option] = value end
   def.state, def.place = state, mistakes.place()
+  def.defaults = default_values
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS
   local module = server.module(def)

@@ -3,6 +3,7 @@
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local counters = require "phub.actor.observe.counters"
+local defaults = require "phub.actor.state.defaults"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.base.helpers"
 local history = require "phub.actor.observe.history"
@@ -66,6 +67,7 @@ local function call_method(instance, plan, message)
     instance.data = nil
     return reply
   end
+  if def.defaults then defaults.fill(def.defaults, data) end
   if instance.transaction then instance.transaction:finish() end
   if not instance.data then
     if reply.reason ~= nil and not survives_refusal(instance, message[1], data) then return reply end

@@ -3,6 +3,7 @@
 -- The node leaves gracefully, and a new one replaces it in the same OS process. So signals, the terminal and `-n` work as
 -- they do without the option.
 local core = require "phub.core"
+local loads = require "phub.command.loads"
 local node = require "phub.node"
 local out = require "phub.command.print"
 local readiness = require "phub.hub.readiness"
@@ -33,18 +34,7 @@ end
 
 --- Notes the files of `require`, `dofile` and `loadfile` from now on.
 ---@param directory string  where a missing module is expected to appear
-function reload.track(directory)
-  table.insert(package.searchers, 2, function(name)
-    if name:find "^phub%f[.\0]" then return end
-    note(package.searchpath(name, package.path) or directory .. name:gsub("%.", "/") .. ".lua")
-  end)
-  for name, original in pairs { dofile = dofile, loadfile = loadfile } do
-    _G[name] = function(path, ...)
-      note(path)
-      return original(path, ...)
-    end
-  end
-end
+function reload.track(directory) loads.watch(note, directory) end
 
 ---@return string  the path of a changed file
 local function await_change()

@@ -181,7 +181,8 @@ from standard input, and restarts the child. It keeps the timers, and the rows u
   phub state get ann | jq '.state.balance = 10' | phub state set ann
   phub state set ann '{"state": {"balance": 10}}'
   phub state export --hub bank > bank.jsonl
-migrate restarts each actor of a type whose state is older than the type's state_version, so that it is converted.]],
+migrate restarts each actor of a type whose state is older than the type's state_version, so that it is converted.
+It also stores the type's defaults in each actor that lacks one.]],
   arguments = ARGUMENTS,
   least = 1,
   most = 3,

@@ -93,10 +93,15 @@ local function write(self, c, key, old, new)
   if c.index and rows ~= 0 then index_write(c, key, new) end
 end
 
-local function value_of(self, c, record)
-  local version, value, migrate = record[1], core.once_unpack(record[2]), self.rules.migrate_row
-  if version == self.rules.state_version or not migrate then return value, record[2] end
-  local migrated = migrate(c.name, value, version)
+--- The value of a row in the type's version, and that value packed. Raises if migrate_row fails.
+---@param rules phub.rows.rules
+---@param collection string
+---@param record phub.rows.record
+---@return any, string
+function transactions.decode(rules, collection, record)
+  local version, value, migrate = record[1], core.once_unpack(record[2]), rules.migrate_row
+  if version == rules.state_version or not migrate then return value, record[2] end
+  local migrated = migrate(collection, value, version)
   if migrated == nil then migrated = value end
   local packed, err = core.once_pack(migrated, "the result of migrate_row")
   return core.once_unpack(packed or error(err, 0)), packed
@@ -145,7 +150,7 @@ function Transaction:get(c, key, attaches)
   if attached then return core.once_unpack(pack(self, c, attached)[2]) end
   local record = record_of(self, c, key)
   if not record then return nil end
-  local value, packed = value_of(self, c, record)
+  local value, packed = transactions.decode(self.rules, c.name, record)
   if attaches and type(value) == "table" then c.attached[key], c.originals[key] = value, packed end
   return value
 end

@@ -1,5 +1,6 @@
 -- Reads the committed states of actors.
 local core = require "phub.core"
+local defaults = require "phub.actor.state.defaults"
 local hub_states = require "phub.hub.states"
 local migration = require "phub.actor.state.migration"
 local notices = require "phub.actor.state.notices"
@@ -19,10 +20,17 @@ function states.topic(def, name) return notices.topic(registry.id(def, name)) en
 ---@return table
 function states.adopt(def, state)
   if type(state) ~= "table" then error("the state of an actor must be a table, and is a " .. type(state), 0) end
+  if def.defaults then defaults.fill(def.defaults, state) end
   return setmetatable(state, def.metatable)
 end
 
-local function migrate(def, name, state, version)
+--- Makes `self` of a saved state of this version or a lower one, for reading. Raises if the migration fails.
+---@param def phub.actor.definition
+---@param name string|integer
+---@param state any
+---@param version integer
+---@return table
+function states.migrate(def, name, state, version)
   if version == def.state_version then return states.adopt(def, state) end
   if not def.migrate_state then error("the type has no migrate_state", 0) end
   local migrated, reason = migration.run(def, tostring(name), state, version, true)
@@ -62,7 +70,7 @@ function states.decode(def, name, packed)
   if saved.version > def.state_version then
     return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(saved.version))
   end
-  local ok, state = pcall(migrate, def, name, saved.state, saved.version)
+  local ok, state = pcall(states.migrate, def, name, saved.state, saved.version)
   if ok then return state, nil, saved.revision end
   return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(saved.version, core.text(state)))
 end
