@@ -5,7 +5,7 @@ local response = require "phub.gateway.http.response"
 
 local static = {}
 
-local CLIENT = debug.getinfo(1, "S").source:match "^@?(.-)[^/]*$" .. "client/client.js"
+local CLIENT = debug.getinfo(1, "S").source:match "^@?(.-)[^/]*$" .. "../client/client.js"
 
 local TYPES = {
   html = "text/html", htm = "text/html", css = "text/css", js = "text/javascript", mjs = "text/javascript",
