@@ -12,7 +12,8 @@ local MS, WALLETS = 120000, 12
 local BLOCKS = {}
 do
   local next_block = folders.read "doc/guide/production.md":gmatch "```%w+\n(.-)```"
-  for name in ("secrets environment serve await backup restore forget serve_pg dump restore_pg ready"):gmatch "%S+" do
+  local names = "secrets environment serve await backup nightly restore forget serve_pg dump restore_pg ready"
+  for name in names:gmatch "%S+" do
     BLOCKS[name] = assert(next_block())
   end
   assert(not next_block(), "the page has a command without a test")
@@ -26,8 +27,9 @@ describe("the set-up for production", function()
       :gsub("10%.0%.0%.", "127.0.0.")
       :gsub(":(%d+)", { ["7000"] = ":" .. ports[4], ["8080"] = ":" .. ports[5], ["7070"] = ":" .. ports[host] })
       :gsub("/etc/auction", "."):gsub("/var/lib", "host" .. host):gsub("/backup", "host" .. host)
+      :gsub("sftp:%S+", "vault")
       :gsub("postgresql://%S+", url or "")
-    local env = { PATH = uv.cwd() .. "/lua/bin:" .. os.getenv "PATH", no_proxy = "*" }
+    local env = { PATH = uv.cwd() .. "/lua/bin:" .. os.getenv "PATH", no_proxy = "*", RESTIC_CACHE_DIR = dir }
     if not command:find "phub %l" then env.LD_PRELOAD = false end
     return gateway.own(os_process.start("/bin/bash", { args = { "-ec", script }, cwd = dir, env = env }))
   end
@@ -86,6 +88,8 @@ describe("the set-up for production", function()
     deploy()
     deposit(2)
     run(1, BLOCKS.backup)
+    run(1, "echo secret > restic-password; restic -r vault -p restic-password init")
+    assert.matches("snapshot %x+ saved", run(1, BLOCKS.nightly))
     for host = 2, 3 do run(host, "cp host1/monday.phub /backup") end
     deposit(3)
     stop(1, 2, 3)
