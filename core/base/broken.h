@@ -146,6 +146,15 @@
   X(RENAMED, "a node that was away gives a storage up for its old name", \
     "a renamed node loses its copies") \
   X(REPAIRED, "a new node is ready while states have one copy", "an acknowledged write is lost") \
+  X(NEW_ID, "a storage that lacks synced writes keeps its id", "an acknowledged write is lost") \
+  X(LAST_RESORT, "an import is dropped for a claim whose nodes are gone", \
+    "the only copy of a state is thrown away") \
+  X(LATER_IMPORT, "after a loss, an old copy wins against a later import", \
+    "a child continues from an old state") \
+  X(CLAIM_AGAIN, "a claim goes on after its node has dropped a damaged copy", \
+    "an acknowledged write is lost") \
+  X(COPY_AGAIN, "a second does not ask for a copy that it has lost", "a state keeps one copy") \
+  X(VERIFY, "stored copies are not verified", "a state is lost with its only intact copy") \
   X(REPORT, "losses are not reported", "a state is lost silently") \
   X(UNSURE, "a lazy disk is trusted after a crash", "an acknowledged write is lost silently") \
   X(COVER, "a claim that has been answered for stays unsettled", \

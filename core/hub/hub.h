@@ -22,12 +22,19 @@ typedef struct ph_member ph_member; /* another node, or this one */
 typedef struct ph_store {
   bool always;    /* answers wait for the disk; else it is written within a second */
   bool is_backup; /* a copy of a running node's storage, which no hub has written to since */
+  bool repairs;   /* it belongs to a running hub, which verifies and repairs it */
+  /* These two are known when all is read. */
+  bool is_salvaged;   /* it has what was readable of damaged files, and needs a write with `anew` */
+  bool is_incomplete; /* it lacks records or writes that it had synced */
+  /* These two are set by the hub for the next write. */
+  bool is_damaged; /* the files that a write with `anew` replaces are worth keeping */
+  bool verifies;   /* the store first checks all that belongs to no child: PH_EDAMAGED */
   /* The value of the next record, in any order, good until the next call: 1. 0: there is no other.
    * Or an error, with which ph_hub_new fails. */
   int (*read)(struct ph_store *s, ph_key *value);
   /* All of these changes are to be synced to disk, or none: each a packed bin with the key, and one
-   * with the value or nil. anew: all other records go. The bytes stay until ph_hub_stored is
-   * called, which happens later. */
+   * with the value or nil. anew: all other records go, except those that a key of the kind
+   * PH_RECORD_EVICTED names. The bytes stay until ph_hub_stored is called, which happens later. */
   void (*write)(struct ph_store *s, const uint8_t *changes, size_t n, bool anew);
   /* The value of one record as it was last written, good until the next call: 1. 0: there is none.
    * Or an error. During a write it may be either version. NULL: the hub keeps all in memory. */
@@ -39,6 +46,8 @@ typedef struct ph_store {
   /* Set by the hub for `read`, which may ask once it has returned a child's other records and its
    * marks of loose records. False: the child's remaining keyed records may be left out. */
   bool (*needs_keyed)(struct ph_hub *h, ph_key id);
+  /* Likewise. A salvaged store calls it after a child's last record, if keyed ones are missing. */
+  void (*keyed_lost)(struct ph_hub *h, ph_key id);
   struct ph_hub *hub;
   /* The hub ends, also during a write. Not called if ph_hub_new fails. */
   void (*close)(struct ph_store *s);
@@ -93,6 +102,8 @@ void ph_hub_free(ph_hub *h);
 /* The host answers ph_store.write. err: PH_EDISKFULL, PH_EDAMAGED, PH_ESTORAGE, PH_ENOMEM, and then
  * `why` is a line for the log. */
 void ph_hub_stored(ph_hub *h, int err, const char *why);
+/* The storage is damaged: the hub writes all records again, and verifies its copies. */
+void ph_hub_damaged(ph_hub *h, const char *why);
 int ph_hub_storage_error(const ph_hub *h); /* of the last write or request; 0: none */
 /* When the oldest hub of its cluster began, ms of the wall clock. A storage carries that on. */
 uint64_t ph_hub_founded(const ph_hub *h);

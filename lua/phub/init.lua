@@ -80,10 +80,10 @@ function phub.start_link(given)
   local checked, specs = config.check(given)
   if not checked then return nil, specs end
   local _ <close> = storage.connect(checked)
-  local hub, err = core.hub_start(checked, specs, given.child_metadata)
+  local function start() return core.hub_start(checked, specs, given.child_metadata) end
+  local hub, err = start()
   if hub then return hub end
-  if not storage.set_aside(checked, err) then return nil, err end
-  return core.hub_start(checked, specs, given.child_metadata)
+  return storage.recover(checked, given.partition_tolerance_strategy, err, start)
 end
 
 --- A child spec that makes a hub the child of a `phub.supervisor`.

@@ -213,7 +213,8 @@ static ph_copy *best_import(const choice *x) {
   return best;
 }
 
-/* Each imported state is on two nodes, so one absent node takes none along. */
+/* Each imported state is on two nodes, so one absent node takes none along, unless a pair has
+ * been lost. */
 static void await_importers(choice *x, bool found) {
   size_t absent = 0;
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all) {
@@ -222,8 +223,27 @@ static void await_importers(choice *x, bool found) {
     absent += !ph__is_responsive(p) && (x->strict || ph__id_has_storage(p->status.id));
   }
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all)
-    if (absent > 1 && !found && p->status.flags & PH_HAS_IMPORTS)
+    if ((absent > 1 || x->lost) && !found && p->status.flags & PH_HAS_IMPORTS)
       (void)awaits_node(x, p->status.id);
+}
+
+static bool is_dead(const choice *x, uint64_t id) {
+  const ph_peer *p = ph__peer(x->h, id);
+  return p && p->dead;
+}
+
+/* After a loss, a node that has returned under a new id may have a later value than the members.
+ * If a majority has died, the claim of that value may be unknown. */
+static void prefer_later_import(choice *x) {
+  ph_epoch pair = x->base->epoch;
+  bool has_dead_node = is_dead(x, pair.owner) || is_dead(x, pair.second);
+  bool may_lack_claims = x->h->durable.roster.refounded && has_dead_node;
+  if (!x->lost && !may_lack_claims) return;
+  await_importers(x, true);
+  ph_copy *import = best_import(x);
+  if (!import || import->kind != PH_COPY_IMPORTED) return;
+  bool is_accounted_for = !x->lost && ph__claim_find(x->reg, import->epoch);
+  if (!is_accounted_for && ph__copy_compare(import, x->base) > 0) x->base = import;
 }
 
 /* ---- The outcome */
@@ -370,6 +390,8 @@ void ph__claim_decide(ph_hub *h, ph_writer *w) {
   if (!x.base && !deleted) {
     x.base = best_import(&x);
     await_importers(&x, x.base != NULL);
+  } else if (x.base && x.strict && !PH_BROKEN(LATER_IMPORT)) {
+    prefer_later_import(&x);
   }
   ph__writer_block(h, w, x.blocked);
   if (x.waits) return;

@@ -29,7 +29,7 @@ void ph__copy_changed(ph_hub *h, const ph_copy *c) {
   if (c->reg) ph__unstored(h, PH_RECORD_COPIES, c->reg->row->id, c->reg->row->id_len);
 }
 
-static void records_changed(ph_hub *h, const ph_copy *c) {
+void ph__copy_records_changed(ph_hub *h, const ph_copy *c) {
   ph_index_iter it = {0};
   if (!c->reg || !h->registry.unstored.noted) return;
   for (const ph_keyed_record *x; (x = ph__keyed_next(&c->records, &it));)
@@ -43,7 +43,7 @@ void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
   h->durable.registers.imports += ph__is_import(c);
   ph__copy_changed(h, c);
   if (c->evicted.bytes) return; /* the storage has all of its records already */
-  c->is_loose ? ph__staging_end(h, c) : records_changed(h, c);
+  c->is_loose ? ph__staging_end(h, c) : ph__copy_records_changed(h, c);
 }
 
 void ph__copy_drop(ph_hub *h, ph_copy *c) {
@@ -54,7 +54,7 @@ void ph__copy_drop(ph_hub *h, ph_copy *c) {
   }
   ph__copy_changed(h, c);
   ph__copy_end_eviction(h, c);
-  if (!ph__discard_records(h, c)) records_changed(h, c);
+  if (!ph__discard_records(h, c)) ph__copy_records_changed(h, c);
   ph_copy **at = &reg->copies;
   while (*at != c) at = &(*at)->next;
   *at = c->next;
@@ -157,7 +157,7 @@ void ph__copy_erase(ph_hub *h, ph_copy *c) {
   if (ph__discard_records(h, c))
     c->records.seed = next_seed(h); /* the old one names the loose records */
   else
-    records_changed(h, c);
+    ph__copy_records_changed(h, c);
   ph__release_records(h, &c->records);
   ph__copy_forget_fields(h, c);
   ph_bytes_unref(h->env, c->state);
@@ -254,11 +254,27 @@ bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num) {
   return (last && !ph__is_ended(h, last->num)) || PH_BROKEN(SPEC);
 }
 
+static bool is_present(const ph_hub *h, uint64_t id) {
+  const ph_peer *p = ph__peer(h, id);
+  return p && p->member && !p->dead;
+}
+
+/* An absent node may return without its copy, too. */
+static bool may_be_last_resort(const ph_hub *h, const ph_copy *import) {
+  if (import->kind != PH_COPY_IMPORTED || PH_BROKEN(LAST_RESORT)) return false;
+  for (const ph_claim *c = import->reg->claims; c; c = c->next) {
+    if (!is_present(h, c->epoch.owner)) return true;
+    if (c->epoch.second && !is_present(h, c->epoch.second)) return true;
+    if (c->flags & PH_CLAIM_COMMITTED) break;
+  }
+  return false;
+}
+
 static void tidy_import(ph_hub *h, ph_copy *c) {
   const ph_claim *last = ph__highest_committed(c->reg);
   /* The others may know no later claim than the one under which this node wrote the copy. */
   bool has_lost = last && !(last->flags & PH_CLAIM_DELETED) && !ph__is_ended(h, last->num) &&
-                  ph__epoch_compare(last->epoch, c->epoch) != 0;
+                  ph__epoch_compare(last->epoch, c->epoch) != 0 && !may_be_last_resort(h, c);
   bool is_unwanted = !c->reg->row->live && ph__is_unattended(c->reg->row);
   if (!has_lost && !is_unwanted && !ph__is_obsolete(h, c->reg, c->num)) return;
   if (c->kind != PH_COPY_CONTESTED || ph__report_copy(h, c, "another cluster has the same child"))

@@ -252,7 +252,16 @@ void ph__durable_tick(ph_hub *h) {
   ph__membership_changed(h);
 }
 
+/* An import is kept while a node of the child's pair is absent. */
+static void look_at_imports(ph_hub *h) {
+  if (!h->durable.registers.imports) return;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    for (const ph_copy *c = reg->copies; c; c = c->next)
+      if (ph__is_import(c)) ph__row_dirty(h, reg->row);
+}
+
 void ph__durable_view(ph_hub *h) {
+  if (h->view.agreed) look_at_imports(h);
   if (h->view.agreed) look_at_unattended(h);
   if (h->view.agreed && h->session) h->session->watch.survey_at = 0;
   ph__membership_changed(h);

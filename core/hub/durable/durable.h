@@ -209,9 +209,8 @@ ph_on_message ph__on_status, ph__on_ballot, ph__on_vote, ph__on_pull, ph__on_pul
 /* Appends the messages of a record to `value`; none if the record is to be removed. */
 void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n, ph_buf *value);
 bool ph__needs_keyed(ph_hub *h, ph_key id); /* see ph_store */
-/* PH_ENOMEM, or the error with which evicted records could not be read. */
-int ph__durable_each_record(
-    ph_hub *h, void (*each)(void *ctx, ph_record_kind kind, const char *name, size_t n), void *ctx);
+void ph__durable_each_record(ph_hub *h, void (*each)(void *, ph_record_kind, const char *, size_t),
+                             void *ctx);
 int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) PH_MUST_CHECK; /* one such message */
 int ph__durable_loaded(ph_hub *h) PH_MUST_CHECK;         /* all records have been read */
 void ph__durable_stored(ph_hub *h, uint64_t flush);      /* all up to this flush is on disk */

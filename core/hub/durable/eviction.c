@@ -19,20 +19,11 @@ int ph__copy_load_state(ph_hub *h, ph_copy *c) {
   if (!c->is_evicted) return 0;
   int err = ph__stored_state(h, c, &c->state);
   if (err) ph__report_unreadable(h, c->reg->row, err);
-  if (err && err != PH_EDAMAGED) return err;
-  c->is_evicted = err != 0;
-  c->is_damaged |= err != 0;
+  if (err == PH_EDAMAGED) ph__copy_state_damaged(h, c);
+  if (err) return err;
+  c->is_evicted = false;
   ph__row_dirty(h, c->reg->row);
-  return err;
-}
-
-/* A damaged copy gives way to that of the other node. If there is no other node, the child would
- * restart without its keys, so the copy stays, and the child cannot start. */
-static void note_damaged_bulk(ph_hub *h, ph_copy *c) {
-  c->keeps_summary = true;
-  if (!c->epoch.second || c->is_damaged) return;
-  c->is_damaged = true;
-  ph__row_dirty(h, c->reg->row);
+  return 0;
 }
 
 int ph__copy_load_bulk(ph_hub *h, ph_copy *c) {
@@ -42,10 +33,16 @@ int ph__copy_load_bulk(ph_hub *h, ph_copy *c) {
   if (!err) ph__bulk_move(&bulk, &c->records, c->evicted.bytes);
   ph__release_records(h, &bulk);
   if (err) ph__report_unreadable(h, c->reg->row, err);
-  if (err == PH_EDAMAGED) note_damaged_bulk(h, c);
+  if (err == PH_EDAMAGED) ph__copy_bulk_damaged(h, c);
   if (err) return err;
   c->evicted = (ph_bulk){0};
   c->keeps_summary = false;
+  c->is_irreparable = false;
+  /* The write under way may fail to carry the records over, and no digest would show that now. */
+  if (h->storage.writing && h->storage.anew) {
+    ph__copy_changed(h, c);
+    ph__copy_records_changed(h, c);
+  }
   ph__row_dirty(h, c->reg->row);
   return 0;
 }
@@ -60,32 +57,7 @@ void ph__copy_end_eviction(ph_hub *h, ph_copy *c) {
   if (h->registry.unstored.noted && ph__copy_load_bulk(h, c)) ph__unstored_all(h);
   c->evicted = (ph_bulk){0};
   c->keeps_summary = false;
-}
-
-/* ---- Damage */
-
-/* This node may have acknowledged writes that it has no more, like a lazy node after a crash. So it
- * settles none of its claims, and the other node of each pair has to answer. */
-static void disown_claims(ph_hub *h, ph_reg *reg) {
-  uint64_t self = h->durable.peers.self->status.id;
-  for (ph_claim *c = reg->claims; c; c = c->next) {
-    ph_claim lazy = *c;
-    lazy.flags = (c->epoch.owner == self ? PH_CLAIM_LAZY_OWNER : 0) |
-                 (c->epoch.second == self ? PH_CLAIM_LAZY_SECOND : 0);
-    c->flags &= (uint8_t)~PH_CLAIM_WITNESSED;
-    (void)!ph__claim_insert(h, reg, &lazy); /* it is known, so this takes no memory */
-  }
-  ph__unstored(h, PH_RECORD_CLAIMS, reg->row->id, reg->row->id_len);
-}
-
-void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg) {
-  for (ph_copy *c = reg->copies, *next; c; c = next) {
-    next = c->next;
-    if (!c->is_damaged) continue;
-    if (ph__is_import(c)) ph__report_lost(h, reg->row);
-    disown_claims(h, reg);
-    ph__copy_drop(h, c);
-  }
+  c->is_irreparable = false;
 }
 
 /* ---- Evicting */
@@ -118,19 +90,24 @@ void ph__copy_evict_state(ph_hub *h, ph_copy *c) {
   if (!may_evict(h, c) || !c->state) return;
   ph__note(h, "a sleeper's state leaves memory", c->reg->row);
   keep_small_fields(h, c);
+  c->state_hash = ph__state_hash(c->state);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
   c->is_evicted = true;
 }
 
-static bool is_stored(const ph_hub *h, const ph_reg *reg) {
+bool ph__is_record_stored(const ph_hub *h, ph_key key) {
   const ph_unstored *unstored = &h->registry.unstored;
-  char bytes[1 + PH_RECORD_NAME];
-  ph_key key = ph__record_key(PH_RECORD_COPIES, reg->row->id, reg->row->id_len, bytes);
   if (!unstored->noted || unstored->all || ph__record_keys_have(h, &unstored->keys, key))
     return PH_BROKEN(EVICT);
   return !h->storage.writing ||
          !(h->storage.anew || ph__record_keys_have(h, &h->storage.keys, key));
+}
+
+static bool is_stored(const ph_hub *h, const ph_reg *reg) {
+  char bytes[1 + PH_RECORD_NAME];
+  ph_key key = ph__record_key(PH_RECORD_COPIES, reg->row->id, reg->row->id_len, bytes);
+  return ph__is_record_stored(h, key);
 }
 
 /* An instance that has woken keeps the mark until it changes something. */

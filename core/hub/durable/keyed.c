@@ -235,6 +235,14 @@ ph_bulk ph__bulk_of(const ph_keyed *k) {
   return bulk;
 }
 
+void ph__bulk_add(ph_bulk *bulk, uint64_t seed, ph_key changes) {
+  ph_reader r = reader_of(changes);
+  for (change c; next_change(&r, &c) && c.value.p;) {
+    bulk->bytes += c.key.n + c.value.n;
+    bulk->digest += ph_hash(c.value.p, c.value.n, ph_hash(c.key.p, c.key.n, seed));
+  }
+}
+
 void ph__bulk_move(ph_keyed *from, ph_keyed *to, size_t bytes) {
   PH_ASSERT(from->seed == to->seed);
   for (ph_section s = PH_SECTION_KEYS; s < PH_SECTIONS; s++) {

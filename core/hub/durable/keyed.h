@@ -69,6 +69,8 @@ typedef struct ph_bulk {
   uint64_t digest; /* of the same, whatever their order; depends on the seed */
 } ph_bulk;
 bool ph__is_in_bulk(ph_key key);
+void ph__bulk_add(ph_bulk *bulk, uint64_t seed,
+                  ph_key changes); /* records that are not in memory */
 ph_bulk ph__bulk_of(const ph_keyed *k);
 /* Moves a bulk of this size to records with the same seed that have none. */
 void ph__bulk_move(ph_keyed *from, ph_keyed *to, size_t bytes);

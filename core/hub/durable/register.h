@@ -9,6 +9,7 @@
  *   copy.c      the values that this node keeps; keyed.h: their records
  *   pieces.h    large copies are sent and stored in pieces
  *   eviction.c  the states, keys and rows of sleeping children leave memory
+ *   damage.c    copies, claims and promises that the storage has lost
  *   lineage.c   which writes a copy includes
  *   acceptor.c  this node as a voter on claims, and as a second
  *   claim.c     this node as a claimant; choose.c: which copy a claim continues
@@ -30,6 +31,7 @@
 #ifndef PH_HUB_REGISTER_H
 #define PH_HUB_REGISTER_H
 
+#include "hub/durable/damage.h"
 #include "hub/durable/durable.h"
 #include "hub/durable/keyed.h"
 #include "hub/durable/lag.h"
@@ -88,14 +90,16 @@ typedef struct ph_copy {
   ph_number num;
   uint8_t kind;   /* ph_copy_kind */
   bool is_orphan; /* its start has ended without a tombstone: unless it is merged, that is a loss */
-  bool may_be_fork;   /* without a roster, it was last changed while a peer was lost */
-  bool is_evicted;    /* it has a state, which only the storage keeps: see ph__copy_load */
-  bool is_damaged;    /* the storage has lost an evicted part; the copy is about to be dropped */
-  bool keeps_summary; /* its stored record must describe `evicted`, whose records may be missing */
-  bool is_loose;      /* the storage has records of it, but not the copy: see staging.c */
-  bool has_fields;    /* `fields` is derived from the current state */
-  uint64_t wake_at;   /* see ph_handle */
-  ph_spec *spec;      /* NULL: the start was not known */
+  bool may_be_fork;    /* without a roster, it was last changed while a peer was lost */
+  bool is_evicted;     /* it has a state, which only the storage keeps: see ph__copy_load */
+  bool is_damaged;     /* the storage has lost an evicted part; the copy is about to be dropped */
+  bool keeps_summary;  /* its stored record must describe `evicted`, whose records may be missing */
+  bool is_loose;       /* the storage has records of it, but not the copy: see staging.c */
+  bool has_fields;     /* `fields` is derived from the current state */
+  bool is_irreparable; /* its bulk is damaged, and its pair has no other node */
+  uint32_t state_hash; /* while `is_evicted`: a disk may return an older state */
+  uint64_t wake_at;    /* see ph_handle */
+  ph_spec *spec;       /* NULL: the start was not known */
   ph_bytes *meta, *state, *lineage;
   ph_bytes *fields; /* cached for finds, also while evicted; NULL if the state is no table */
   ph_keyed records; /* its seed also names the copy in the storage */
@@ -444,6 +448,7 @@ typedef struct ph_durable {
   ph_purge purge;
   ph_reports reports;
   ph_repair repair;
+  ph_damage damage;
   ph_fence responses_stored;
   ph_buf scratch;
   ph_batch *stored_rows;
@@ -467,7 +472,7 @@ typedef enum ph_register_row {
   PH_R_PATCH,     /* number of the write, sync, counter, patch */
   PH_R_WROTE,     /* counter, number of the write, disk */
   PH_R_RETIRE,    /* claim, lineage */
-  PH_R_FORKED,    /* counter: the sender keeps a copy that this claim does not include */
+  PH_R_FORKED,    /* counter: claim again, for the sender has a fork or has lost its copy */
   PH_R_TABLE,     /* token, claims */
   PH_R_BARRIER,   /* roster, token; the id is unused, or PH_PROBE_ID */
   PH_R_STORED,    /* roster, token: all before that barrier is on disk */
@@ -532,8 +537,9 @@ void ph__copy_drop(ph_hub *h, ph_copy *c); /* fences the writer whose own copy t
 void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old);
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind);
 void ph__copy_changed(ph_hub *h, const ph_copy *c);
-ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);    /* never an import */
-int ph__copy_compare(const ph_copy *a, const ph_copy *b); /* by epoch and version */
+void ph__copy_records_changed(ph_hub *h, const ph_copy *c); /* all that are in memory */
+ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);      /* never an import */
+int ph__copy_compare(const ph_copy *a, const ph_copy *b);   /* by epoch and version */
 /* Atomic: 1 if something has changed, else 0 or PH_ENOMEM. state.p NULL: the state stays. Changes
  * need the records in memory. */
 int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) PH_MUST_CHECK;
@@ -571,8 +577,11 @@ void ph__copy_end_eviction(ph_hub *h, ph_copy *c);
 /* These two do nothing unless the copy is asleep. The storage must have what leaves memory. */
 void ph__copy_evict_state(ph_hub *h, ph_copy *c);
 void ph__copy_evict_bulk(ph_hub *h, ph_copy *c);
-void ph__copies_evict(ph_hub *h, ph_reg *reg); /* those that nothing needs in memory */
-void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg);
+void ph__copies_evict(ph_hub *h, ph_reg *reg);          /* those that nothing needs in memory */
+bool ph__is_record_stored(const ph_hub *h, ph_key key); /* as it is in memory */
+static inline uint32_t ph__state_hash(const ph_bytes *state) {
+  return (uint32_t)ph_hash(state->data, state->len, 0);
+}
 
 /* ---- pacing.c */
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w);
@@ -669,6 +678,7 @@ void ph__peer_drop(ph_hub *h, ph_peer *p);
 void ph__peers_sweep(ph_hub *h); /* forgets absent peers that nothing names */
 void ph__membership_changed(ph_hub *h);
 int ph__identity_new(ph_hub *h, uint64_t id) PH_MUST_CHECK; /* id 0: a random one */
+int ph__identity_give_up(ph_hub *h) PH_MUST_CHECK; /* its storage is forgotten, and gets a new id */
 ph_status ph__own_status(ph_hub *h, const ph_member *to);
 int ph__r_status(ph_hub *h, ph_reader *r, ph_status *out) PH_MUST_CHECK; /* the absent follow */
 void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored);
@@ -748,6 +758,8 @@ uint64_t ph__named_serial(const char *name);
 int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) PH_MUST_CHECK;
 /* The same for its evicted records, which go into `out`. */
 int ph__stored_bulk(ph_hub *h, const ph_copy *c, ph_keyed *out) PH_MUST_CHECK;
+/* Reads all keyed records of the copy without keeping them, and fails in the same way. */
+int ph__stored_keyed_check(ph_hub *h, const ph_copy *c) PH_MUST_CHECK;
 size_t ph__name_keyed(uint64_t seed, uint64_t hash, ph_key id, char out[PH_RECORD_NAME]);
 void ph__record_unstored(ph_hub *h, const ph_copy *c, uint64_t hash);
 

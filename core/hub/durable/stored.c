@@ -55,33 +55,29 @@ static ph_copy *copy_by_seed(const ph_reg *reg, uint64_t seed) {
 
 typedef void record_fn(void *ctx, ph_record_kind kind, const char *name, size_t n);
 
-/* An evicted bulk does not stay in memory, since all children may be written. A damaged one is left
- * out, and the copy's summary goes on telling of that. */
-static int each_keyed(ph_hub *h, ph_copy *c, record_fn *each, void *ctx) {
+/* The store carries an evicted bulk over, since all bulks may not fit into memory. It leaves out
+ * damaged records, which the copy's summary then shows. */
+static void each_keyed(ph_copy *c, record_fn *each, void *ctx) {
   char name[PH_RECORD_NAME];
   ph_index_iter it = {0};
-  bool was_evicted = c->evicted.bytes != 0;
-  int err = ph__copy_load_bulk(h, c);
+  if (c->evicted.bytes) {
+    c->keeps_summary = true;
+    each(ctx, PH_RECORD_EVICTED, name, name_record(c, 0, name));
+  }
   for (const ph_keyed_record *x; (x = ph__keyed_next(&c->records, &it));)
     each(ctx, PH_RECORD_KEYED, name, name_record(c, x->hash, name));
-  if (was_evicted) ph__copy_evict_bulk(h, c);
-  return err == PH_EDAMAGED ? 0 : err;
 }
 
-int ph__durable_each_record(ph_hub *h, record_fn *each, void *ctx) {
-  if (!h->durable.cluster.id) return 0;
+void ph__durable_each_record(ph_hub *h, record_fn *each, void *ctx) {
+  if (!h->durable.cluster.id) return;
   each(ctx, PH_RECORD_CLUSTER, "", 0);
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
-    for (ph_copy *c = reg->copies; c; c = c->next) {
-      int err = each_keyed(h, c, each, ctx);
-      if (err) return err;
-    }
+    for (ph_copy *c = reg->copies; c; c = c->next) each_keyed(c, each, ctx);
     if (reg->claims) each(ctx, PH_RECORD_CLAIMS, reg->row->id, reg->row->id_len);
     if (reg->copies) each(ctx, PH_RECORD_COPIES, reg->row->id, reg->row->id_len);
   }
   ph__loose_each(h, each, ctx);
   ph__discarded_each(h, each, ctx);
-  return 0;
 }
 
 /* ---- Summaries
@@ -363,14 +359,16 @@ int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) {
 
 /* ---- Read again */
 
-/* 1: the next row is the copy with that seed, and *out is its state. */
-static int read_state(ph_hub *h, ph_rows *in, uint64_t wanted, ph_bytes **out) {
+/* 1: the next row is the wanted copy, and *out is its state. */
+static int read_state(ph_hub *h, ph_rows *in, const ph_copy *wanted, ph_bytes **out) {
   uint64_t seed;
   ph_copy *c;
   if (ph_r_skip(&in->r) || ph_r_uint(&in->r, &seed)) return PH_EMALFORMED;
   int err = ph__r_copy(h, in, &c);
   if (err) return err;
-  *out = seed == wanted ? ph_bytes_ref(c->state) : NULL;
+  bool has_state = seed == wanted->records.seed && c->state;
+  *out =
+      has_state && ph__state_hash(c->state) == wanted->state_hash ? ph_bytes_ref(c->state) : NULL;
   ph__copy_free(h, c);
   return *out != NULL;
 }
@@ -386,7 +384,7 @@ static int state_in(ph_hub *h, ph_store *store, const ph_copy *c, ph_bytes **out
   ph_reader_init(&r, value.p, value.n);
   if (ph_r_array(&r, &fields) || ph_r_skip(&r) || ph_r_skip(&r)) return PH_EDAMAGED;
   found = ph__rows_read(h, &r, &in);
-  while (!found && ph__rows_next(&in) > 0) found = read_state(h, &in, c->records.seed, out);
+  while (!found && ph__rows_next(&in) > 0) found = read_state(h, &in, c, out);
   ph__rows_free(h, &in);
   return found > 0 ? 0 : found == PH_ENOMEM ? found : PH_EDAMAGED;
 }
@@ -400,12 +398,14 @@ int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) {
 
 typedef struct bulk_reader {
   const ph_env *env;
-  ph_keyed *out;
+  uint64_t seed;
+  ph_bulk found;
+  ph_keyed *out; /* NULL: the records are only checked */
 } bulk_reader;
 
 static int read_into_bulk(void *ctx, ph_key value) {
   enum { FIELDS_BEFORE_KEY = 4 }; /* type, hub, child and seed */
-  const bulk_reader *x = ctx;
+  bulk_reader *x = ctx;
   ph_reader r;
   uint32_t fields;
   ph_reader_init(&r, value.p, value.n);
@@ -414,16 +414,21 @@ static int read_into_bulk(void *ctx, ph_key value) {
   ph_key change = {r.p, ph_reader_left(&r)};
   if (err || ph__keyed_check(change)) return PH_EDAMAGED;
   if (!ph__is_in_bulk(change)) return 0;
+  ph__bulk_add(&x->found, x->seed, change);
+  if (!x->out) return 0;
   return ph__keyed_apply(x->env, x->out, change, NULL, NULL) < 0 ? PH_ENOMEM : 0;
 }
 
 static int bulk_in(ph_hub *h, ph_store *store, const ph_copy *c, ph_keyed *out) {
-  ph__release_records(h, out);
-  int err = store->get_keyed(store, c->records.seed, ph__register_id(c->reg), read_into_bulk,
-                             &(bulk_reader){h->env, out});
-  if (err) return err;
-  ph_bulk found = ph__bulk_of(out);
-  return found.bytes == c->evicted.bytes && found.digest == c->evicted.digest ? 0 : PH_EDAMAGED;
+  bulk_reader x = {.env = h->env, .seed = c->records.seed, .out = out};
+  if (out) ph__release_records(h, out);
+  int err = store->get_keyed(store, x.seed, ph__register_id(c->reg), read_into_bulk, &x);
+  if (err || !c->evicted.bytes) return err;
+  return x.found.bytes == c->evicted.bytes && x.found.digest == c->evicted.digest ? 0 : PH_EDAMAGED;
+}
+
+int ph__stored_keyed_check(ph_hub *h, const ph_copy *c) {
+  return bulk_in(h, h->cfg.store, c, NULL);
 }
 
 int ph__stored_bulk(ph_hub *h, const ph_copy *c, ph_keyed *out) {
@@ -461,6 +466,7 @@ int ph__durable_loaded(ph_hub *h) {
     if (ph__identity_new(h, h->self.footing.storage)) return PH_ENOMEM;
     ph__peer_drop(h, fresh);
   }
+  if (ph__damage_recover(h)) return PH_ENOMEM;
   ph__roster_mark_voters(h);
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
     p->named = true;

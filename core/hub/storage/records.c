@@ -72,11 +72,12 @@ static void pack_list(packer *p) {
 
 static void pack_company(packer *p) {
   ph_buf message;
-  ph__head(p->h, &message, COMPANY, PH_COMPANY_FIELDS + 3);
+  ph__head(p->h, &message, COMPANY, PH_COMPANY_FIELDS + 3 + PH_VERIFIER_FIELDS);
   ph__w_company(p->h, &message, true);
   ph_w_cstr(&message, p->h->self.node->name);
   ph_w_bool(&message, p->h->quorum.waiver.grants == PH_GRANTS_NONE);
   ph_w_bool(&message, p->h->company.is_from_backup);
+  ph__w_verifier(p->h, &message);
   append(p, &message);
 }
 
@@ -120,7 +121,7 @@ static void pack_all(packer *p) {
   ph_range x;
   pack(p, PH_RECORD_COMPANY, "", 0);
   pack(p, PH_RECORD_LIST, "", 0);
-  p->out->oom |= ph__durable_each_record(h, pack_one, p) != 0;
+  ph__durable_each_record(h, pack_one, p);
   for (const ph_requester *q = NULL; (q = ph__requester_after(h, q));)
     for (uint64_t from = 0; ph_ranges_next(&q->ended, from, &x); from = x.last + 1)
       pack(p, PH_RECORD_ENDED, name, ph__ended_name(q, x, name));
@@ -150,6 +151,7 @@ static int read_company(ph_hub *h, ph_reader *r) {
   int err = ph__r_company(h, &h->self, r);
   if (!err && ph_reader_left(r) && ph_r_bool(r, &granted_none)) return PH_EMALFORMED;
   if (!err && ph_reader_left(r) && ph_r_bool(r, &is_from_backup)) return PH_EMALFORMED;
+  if (!err && ph_reader_left(r)) err = ph__r_verifier(h, r);
   h->company.is_from_backup |= is_from_backup;
   if (granted_none) h->quorum.waiver.grants = PH_GRANTS_NONE;
   return err;
@@ -195,6 +197,7 @@ static int read_store(ph_hub *h, ph_store *store) {
   ph_key value;
   int err;
   store->needs_keyed = ph__needs_keyed;
+  store->keyed_lost = ph__keyed_lost;
   store->hub = h;
   while ((err = store->read(store, &value)) > 0) {
     ph_reader r;
@@ -211,10 +214,14 @@ static int read_store(ph_hub *h, ph_store *store) {
 }
 
 int ph__records_read(ph_hub *h) {
+  ph_waiver without_record = h->quorum.waiver;
   int err = 0;
   for (ph_store *store = h->cfg.store; store && !err; store = store->next)
     err = read_store(h, store);
   if (err) return err == PH_EMALFORMED ? PH_EDAMAGED : err;
+  /* A lost write may have recorded that this node grants leases. */
+  if (h->cfg.store->is_incomplete) h->quorum.waiver.grants = without_record.grants;
+  ph__verify_loaded(h);
   go_on_counting(h);
   h->registry.unstored.noted = true;
   ph__unstored(h, PH_RECORD_COMPANY, "", 0);

@@ -10,11 +10,32 @@
  *
  * write.c: when to write, and how that went. records.c: what is written, and how it is read.
  * export.c: copies stored hubs; evidence.c: whether their storages are enough for that.
+ * verify.c: the search for damage.
  * whole.c: when lost nodes are needed no more. members/company.h says whom a hub waits for. */
 #ifndef PH_HUB_STORAGE_H
 #define PH_HUB_STORAGE_H
 
+#include "hub/durable/damage.h"
 #include "hub/members/members.h"
+
+typedef enum ph_verify_step {
+  PH_VERIFY_IDLE,
+  PH_VERIFY_WAITS, /* while the files are being replaced */
+  PH_VERIFY_FILES, /* until a write with ph_store.verifies has succeeded */
+  PH_VERIFY_CHILDREN
+} ph_verify_step;
+
+typedef struct ph_verifier {
+  ph_verify_step step;
+  bool is_urgent;
+  uint32_t bucket;        /* the pass has finished all before this one; stored */
+  ph_buf ids;             /* of the children that remain in that bucket */
+  uint64_t copies;        /* that the pass has read */
+  uint64_t findings;      /* ph_damage.findings when the pass began */
+  uint64_t verified_at;   /* when the last pass ended, ms of the wall clock; stored */
+  uint64_t due, store_at; /* of the next step, and of the next write of `bucket`, ns */
+  ph_bad_copies bad;      /* at the last count */
+} ph_verifier;
 
 typedef struct ph_storage {
   ph_buf changes;      /* of the write under way */
@@ -34,6 +55,7 @@ typedef struct ph_storage {
     uint64_t log_at;
     unsigned writes; /* slow ones in a row */
   } slow;
+  ph_verifier verifier;
   /* whole.c */
   uint64_t look_at, pause; /* ns */
   ph_fence whole;
@@ -48,6 +70,14 @@ uint64_t ph__storage_run(ph_hub *h); /* at the end of a turn; when to call again
 int ph__records_read(ph_hub *h) PH_MUST_CHECK; /* PH_EDAMAGED, PH_ENOMEM, or as the store says */
 /* As ph_store.write wants them. keys NULL: all. */
 int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out) PH_MUST_CHECK;
+
+/* ---- verify.c */
+enum { PH_VERIFIER_FIELDS = 3 };
+void ph__w_verifier(const ph_hub *h, ph_buf *b);
+int ph__r_verifier(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
+void ph__verify_loaded(ph_hub *h); /* all records are read */
+void ph__verify_files_checked(ph_hub *h);
+uint64_t ph__verify_run(ph_hub *h); /* needs a store; when to call again, ns */
 
 /* ---- whole.c */
 void ph__whole_again(ph_hub *h);    /* the view has changed */

@@ -12,11 +12,13 @@ enum {
   SLOW_REMEMBERED_MS = 60000,
   REST_MS = 20,
   REST_NS_A_BYTE = 100, /* writes that fail take a small part of the node's time */
+  REWRITE_REST = 4,     /* times the duration of a failed write of all records */
   LOG_MS = 60000
 };
 
 void ph__storage_begin(ph_hub *h) {
   ph_buf_init(&h->storage.changes, h->env);
+  ph_buf_init(&h->storage.verifier.ids, h->env);
   ph_index_init(&h->storage.keys, h->env);
 }
 
@@ -26,6 +28,7 @@ void ph__storage_end(ph_hub *h) {
   h->cfg.store = NULL;
   ph__fence_end(&h->storage.whole);
   ph_buf_deinit(&h->storage.changes);
+  ph_buf_deinit(&h->storage.verifier.ids);
   ph__record_keys_free(&h->storage.keys);
 }
 
@@ -60,12 +63,14 @@ void ph_hub_stored(ph_hub *h, int err, const char *why) {
   ph_storage *s = &h->storage;
   ph_index_iter it = {0};
   say(h, err, why);
-  if (!err) time_write(h);
+  if (!err && !s->anew) time_write(h);
   for (const ph_record_key *k; err && (k = ph_index_next(&s->keys, &it));)
     ph__unstored(h, (ph_record_kind)k->bytes[0], k->bytes + 1, k->len - 1u);
-  /* A change may not fit a damaged row, which it shares with others. Writing all repairs that. */
-  if (err == PH_EDAMAGED || (err && s->anew)) ph__unstored_all(h);
+  if (err == PH_EDAMAGED) ph_hub_damaged(h, why);
+  if (err && s->anew) ph__unstored_all(h);
+  if (!err && h->cfg.store->verifies) ph__verify_files_checked(h);
   s->rest_until = err ? ph_due(h->env, REST_MS) + ph_buf_size(&s->changes) * REST_NS_A_BYTE : 0;
+  if (err && s->anew) s->rest_until += REWRITE_REST * (ph_now(h->env) - s->slow.began);
   s->err = err;
   if (!err) s->written = s->writing;
   if (!err) ph__durable_stored(h, s->writing);
@@ -87,12 +92,16 @@ static void write(ph_hub *h) {
   ph_index_init(&u->keys, h->env);
   u->all = false;
   h->cfg.store->format = ph__storage_format(h);
+  h->cfg.store->is_damaged = h->durable.damage.is_present;
+  h->cfg.store->verifies = s->verifier.step == PH_VERIFY_FILES;
+  uint64_t findings = h->durable.damage.findings;
   int err = ph__records_pack(h, s->anew ? NULL : &s->keys, &s->changes);
+  if (err && h->durable.damage.findings != findings) err = PH_EDAMAGED; /* in an evicted state */
   s->slow.began = ph_now(h->env);
   s->slow.limit = PH_MS(SLOW_MS + ph_buf_size(&s->changes) / 10240);
   s->hangs_at = ph_due(h->env, HANGS_MS + ph_buf_size(&s->changes) / 1024);
   if (err)
-    ph_hub_stored(h, PH_ENOMEM, ph_err_text(PH_ENOMEM));
+    ph_hub_stored(h, err, ph_err_text(err));
   else
     h->cfg.store->write(h->cfg.store, ph_buf_at(&s->changes), ph_buf_size(&s->changes), s->anew);
 }

@@ -82,9 +82,23 @@ static void change(hs_disk *d, ph_reader *in) {
   assert_int_equal(ph_buf_append(&d->records, &r, sizeof r), 0);
 }
 
+static bool is_carried_over(const hs_disk *d, const record *r) {
+  const uint8_t *key;
+  size_t n;
+  for (ph_reader in = d->changes; r->key->data[0] == PH_RECORD_KEYED && ph_reader_left(&in);) {
+    assert_int_equal(ph_r_bin(&in, &key, &n, UINT32_MAX), 0);
+    assert_int_equal(ph_r_skip(&in), 0);
+    if (key[0] == PH_RECORD_EVICTED && memcmp(key + 1, r->key->data + 1, 8) == 0) return true;
+  }
+  return false;
+}
+
 static void land(hs_disk *d) {
-  if (d->anew) hs_disk_wipe(d);
+  size_t n;
+  for (record *all = records(d, &n); d->anew && n > 0; n--)
+    if (!is_carried_over(d, &all[n - 1])) erase(d, &all[n - 1]);
   while (ph_reader_left(&d->changes)) change(d, &d->changes);
+  d->store.is_incomplete = false;
   d->writes++;
 }
 
@@ -166,13 +180,16 @@ static void disk_mark_copy(ph_store *store, const char *original) {
 }
 
 ph_store *hs_disk_open(hs_disk *d, bool always) {
-  d->store = (ph_store){.always = always,
-                        .read = disk_read,
-                        .write = disk_write,
-                        .get = disk_get,
-                        .get_keyed = disk_get_keyed,
-                        .close = disk_close,
-                        .mark_copy = disk_mark_copy};
+  d->store =
+      (ph_store){.always = always,
+                 .repairs = true,
+                 .is_incomplete = d->store.is_incomplete, /* a test sets it, a write ends it */
+                 .read = disk_read,
+                 .write = disk_write,
+                 .get = disk_get,
+                 .get_keyed = disk_get_keyed,
+                 .close = disk_close,
+                 .mark_copy = disk_mark_copy};
   d->read = 0;
   ph_timer_init(&d->timer, written);
   return &d->store;

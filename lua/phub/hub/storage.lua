@@ -1,6 +1,7 @@
 -- The option `storage` of a hub: what it accepts, and what becomes of files that are damaged.
 local core = require "phub.core"
 local ask = require "phub.peer.ask"
+local builtin = require "phub.strategy.builtin"
 local readiness = require "phub.hub.readiness"
 local schema = require "phub.internal.schema"
 local secrets = require "phub.internal.secrets"
@@ -164,6 +165,7 @@ end
 
 -- A node in view that knows of that time, or nil.
 local function knows_better(hub_id, written)
+  if not pcall(core.check_wait) then return nil end
   local deadline = core.now() + PATIENCE_MS
   while core.node_started() and core.now() < deadline and (core.node_joins() or core.node_list()[1]) do
     for name, knows in pairs(ask.all({ "knows_of", hub_id, written }, PATIENCE_MS)) do
@@ -173,21 +175,56 @@ local function knows_better(hub_id, written)
   end
 end
 
---- A hub could not start. If its storage is damaged and a member knows better, the files go into a folder beside them.
----@param checked table  the hub's configuration
 ---@param err any
----@return boolean  the hub can be started again
-function storage.set_aside(checked, err)
-  if checked.database then return false end
-  if type(err) ~= "table" or err.code ~= "storage_damaged" or not pcall(core.check_wait) then return false end
-  local member = knows_better(checked.hub_id, core.storage_written(checked.storage_path))
-  if not member then return false end
-  local folder = checked.storage_path .. os.date "!/damaged-%Y%m%dT%H%M%SZ"
-  local moved, problem = core.storage_set_aside(checked.storage_path, folder)
-  local outcome = moved and ("it is set aside as %s, and made anew from what %s knows"):format(folder, member) or
-    "it cannot be set aside: " .. problem
-  core.log("error", ("hub %s: %s; %s"):format(checked.hub_id, err.message, outcome))
-  return moved == true
+---@return boolean
+local function is_damage(err) return type(err) == "table" and err.code == "storage_damaged" end
+
+---@param strategy? table  of partition tolerance
+---@return boolean
+local function is_quorum(strategy)
+  local definition = strategy and builtin.definition(strategy)
+  if not definition then return false end
+  return definition.name ~= "divergence"
+end
+
+--- Starts a hub whose directory was refused as damaged: with the readable records, or else with none.
+---
+--- With a quorum strategy, the register waits for better copies and reports what is lost. Any other hub would run from
+--- the remains at once, so it needs a member that knows at least as much.
+---@param checked table  the hub's configuration
+---@param strategy? table  of partition tolerance
+---@param err any  of the first attempt
+---@param start fun(): phub.hub?, phub.error?
+---@return phub.hub?
+---@return phub.error?
+function storage.recover(checked, strategy, err, start)
+  if checked.database or not is_damage(err) then return nil, err end
+  local function log(outcome, ...)
+    core.log("error", ("hub %s: %s; %s"):format(checked.hub_id, err.message, outcome:format(...)))
+  end
+  local written, has_served = core.storage_written(checked.storage_path)
+  local has_quorum = is_quorum(strategy)
+  if not has_quorum and not knows_better(checked.hub_id, written) then return nil, err end
+
+  checked.storage_salvages = true
+  local hub, salvage_err = start()
+  checked.storage_salvages = nil
+  if hub then
+    log("it is set aside as %s, and its readable records are kept", core.storage_salvaged(hub))
+    return hub
+  end
+  if not is_damage(salvage_err) then return nil, salvage_err end
+
+  -- Nothing is readable. An empty node is harmless if it cannot found a cluster by itself.
+  local awaits_cluster = has_served and checked.founding_size > 1
+  if has_quorum and not awaits_cluster and not knows_better(checked.hub_id, written) then return nil, err end
+  local folder, problem = core.storage_set_aside(checked.storage_path)
+  if not folder then
+    log("it cannot be set aside: %s", problem)
+    return nil, err
+  end
+  log("it is set aside as %s, and made anew from what the other nodes know", folder)
+  return start()
 end
 
 return storage

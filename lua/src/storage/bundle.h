@@ -28,6 +28,11 @@ static inline bool lph_split_key(ph_key key, ph_key *name, ph_key *id) {
   return true;
 }
 
+/* See PH_RECORD_EVICTED. The rest of such a key is like that of a keyed record. */
+static inline bool lph_is_evicted_mark(ph_key key) {
+  return key.n > LPH_KEYED_NAME && *(const char *)key.p == 'K';
+}
+
 static inline bool lph_is_keyed(ph_key name) {
   return name.n == LPH_KEYED_NAME;
 }

@@ -115,6 +115,11 @@ static int next_bundle(lph_db *db, const ph_store *store) {
     c->reads_parts = c->reading.parts && store->needs_keyed(store->hub, c->reading.id);
   c->is_at_head = false;
   int found = c->reads_parts ? next_part(db, &c->reading, &c->unread) : 0;
+  if (found == PH_EDAMAGED && db->is_salvaged) {
+    store->keyed_lost(store->hub, c->reading.id);
+    c->unread = (ph_key){0};
+    found = 0;
+  }
   if (found) return found;
   found = lph_sql_step(db, heads);
   if (found > 0) found = take_head(db, heads, lph_bytes_at(heads, 4), &c->reading, &c->unread);
@@ -351,11 +356,6 @@ int lph_children_write(lph_db *db, uint64_t *sum) {
   }
   ph_buf_reset(queue);
   return err;
-}
-
-int lph_children_delete_all(lph_db *db) {
-  lph_locator_clear(&db->children.locator);
-  return lph_sql_run(db, "DELETE FROM children; DELETE FROM parts");
 }
 
 void lph_children_rolled_back(lph_children *c) {

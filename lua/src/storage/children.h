@@ -61,7 +61,6 @@ int lph_children_read(struct lph_db *db, const ph_store *store, ph_key *value) P
 void lph_children_change(lph_children *c, ph_key id, lph_entry change);
 /* Applies the queued changes, and updates the XOR of all checksums. */
 int lph_children_write(struct lph_db *db, uint64_t *sum) PH_MUST_CHECK;
-int lph_children_delete_all(struct lph_db *db) PH_MUST_CHECK;
 void lph_children_rolled_back(lph_children *c);
 
 #endif

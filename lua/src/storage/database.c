@@ -11,12 +11,12 @@
 
 #include "net/tcp/loop.h"
 #include "storage/log_buffer.h"
+#include "storage/rebuild.h"
 #include "wire/reader.h"
 
 enum {
   FIRST_VERSION = 1, /* of a new database, until its hub belongs to a cluster */
   VERSION = LPH_BUNDLED_FORMAT,
-  APPLICATION = 0x70687562, /* "phub" */
   NEW_PAGE = 1024,  /* bytes. Most records are small, and the log gets each changed page in full. */
   LOG_HEAD = 32,    /* bytes before the pages of SQLite's log, */
   PAGE_HEAD = 24,   /* and before each of them */
@@ -49,7 +49,7 @@ static int make_tables(lph_db *db, ph_key hub) {
            "PRAGMA application_id = %d; PRAGMA user_version = %d;"
            "CREATE TABLE storage (hub BLOB, sum INTEGER, writes INTEGER);"
            "CREATE TABLE records (key BLOB UNIQUE, sum INTEGER, value BLOB)",
-           NEW_PAGE, APPLICATION, FIRST_VERSION);
+           NEW_PAGE, LPH_APPLICATION, FIRST_VERSION);
   int err = lph_sql_run(db, text);
   if (!err) err = lph_sql_prepare(db, "INSERT INTO storage VALUES (?, 0, 0)", &s);
   if (!err) lph_bind_bytes(s, 1, hub);
@@ -71,7 +71,7 @@ static int check_version(lph_db *db) {
     uint64_t application = lph_number_at(s, 0), version = lph_number_at(s, 1);
     if (!application && !version && !lph_number_at(s, 2))
       err = 1;
-    else if (application != APPLICATION || version == 0)
+    else if (application != LPH_APPLICATION || version == 0)
       err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " is no storage of phub's");
     else if (version > VERSION)
       err = lph_db_fail(db, PH_ESTORAGENEWER,
@@ -82,6 +82,32 @@ static int check_version(lph_db *db) {
   }
   sqlite3_finalize(s);
   return err;
+}
+
+/* The table `storage` has no checksum, but the record `n` names the hub too. */
+static bool has_record_of(lph_db *db, ph_key hub) {
+  sqlite3_stmt *s = NULL;
+  bool is_same = false;
+  if (lph_sql_prepare(db, "SELECT value FROM records WHERE key = x'6e'", &s)) return false;
+  if (lph_sql_step(db, s) > 0) {
+    ph_key value = lph_bytes_at(s, 0);
+    ph_reader r;
+    uint32_t fields;
+    const char *id;
+    size_t n;
+    ph_reader_init(&r, value.p, value.n);
+    if (!ph_r_array(&r, &fields) && !ph_r_skip(&r) && !ph_r_str(&r, &id, &n, PH_MAX_ID))
+      is_same = ph_key_is(&hub, id, n);
+  }
+  sqlite3_finalize(s);
+  return is_same;
+}
+
+static int refuse_hub(lph_db *db, ph_key hub, ph_key owner) {
+  if (hub.p && has_record_of(db, hub))
+    return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": the name of its hub is damaged");
+  return lph_db_fail(db, PH_ESTORAGEUSED, "it belongs to the hub %.*s", (int)owner.n,
+                     (const char *)owner.p);
 }
 
 static int check_hub(lph_db *db, ph_key hub) {
@@ -97,10 +123,7 @@ static int check_hub(lph_db *db, ph_key hub) {
       memcpy(db->hub, owner.p, db->hub_len = owner.n);
       hub = owner;
     }
-    err = hub.p && ph_key_is(&hub, owner.p, owner.n)
-              ? 0
-              : lph_db_fail(db, PH_ESTORAGEUSED, "it belongs to the hub %.*s", (int)owner.n,
-                            (const char *)owner.p);
+    err = hub.p && ph_key_is(&hub, owner.p, owner.n) ? 0 : refuse_hub(db, hub, owner);
   }
   sqlite3_finalize(s);
   return err;
@@ -121,12 +144,16 @@ static int expect(lph_db *db, const char *text, const char *word, int otherwise)
   return err;
 }
 
-/* The locked file names only writes that were synced, and the size of the log that has them. */
+/* The locked file names only writes that were synced, and the size of the log that has them. A hub
+ * also votes before it works, so these writes count too, but not for lph_files_written. */
 static int note_writes(lph_db *db) {
   char text[64];
+  uint64_t ms = db->works ? 0 : lph_files_written(db->path);
   int len =
       snprintf(text, sizeof text, "%020" PRIu64 " %020" PRIu64 "\n", db->writes, db->log_size);
-  return pwrite(db->lock, text, (size_t)len, 0) == len ? 0 : -1;
+  if (pwrite(db->lock, text, (size_t)len, 0) != len) return -1;
+  struct timespec before = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
+  return db->works ? 0 : futimens(db->lock, (struct timespec[]){before, before});
 }
 
 /* If the database lacks some of them, its log was cut short, or is damaged before its end. log: its
@@ -137,7 +164,8 @@ static int check_writes(lph_db *db, off_t log) {
   uint64_t writes = strtoull(text, &rest, 10), needed = strtoull(rest, &rest, 10);
   if (*rest != '\n' || writes <= db->writes) return 0;
   db->cut_off = writes - db->writes;
-  if (log >= 0 && (uint64_t)log < needed) return 0;
+  db->is_incomplete = true;
+  if (db->is_salvaged || (log >= 0 && (uint64_t)log < needed)) return 0;
   return lph_db_fail(db, PH_EDAMAGED,
                      "the last %" PRIu64 " of %" PRIu64 " writes are not in " LPH_DATABASE
                      " or " LPH_LOG,
@@ -175,6 +203,7 @@ static int connect_to(lph_db *db) {
   if (sqlite3_open_v2(lph_file(db->path, LPH_DATABASE).text, &db->sql, flags, vfs))
     return lph_sql_error(db);
   sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL); /* until all is read */
+  if (db->is_salvaged) lph_sql_tolerate_damage(db);
   sqlite3_busy_timeout(db->sql, BUSY_MS);
   sqlite3_wal_hook(db->sql, has_committed, db);
   /* The cache is small, because many commits scan all of its pages. */
@@ -242,24 +271,45 @@ static int check_unfinished(lph_db *db) {
                                   "of a wrong path. Remove it to start without data");
 }
 
-int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
-  struct stat log;
+static int open_folder(lph_db *db, const char *path, ph_key hub, bool syncs) {
   char whole[PATH_MAX], original[256];
   *db = (lph_db){.lock = -1, .syncs = syncs};
   ph_env_real(&db->env);
   lph_children_init(&db->children, &db->env);
   ph_buf_init(&db->converted, &db->env);
   snprintf(db->path, sizeof db->path, "%s", path);
+  if (hub.n > sizeof db->hub) return lph_db_fail(db, PH_ESTORAGE, "the hub's id is too long");
+  if (hub.p) memcpy(db->hub, hub.p, db->hub_len = hub.n);
   int err = take_lock(db);
   if (err) return err;
   /* The program may change its directory, and SQLite may take "file:" for the start of a URI. */
   if (!realpath(path, whole)) return lph_db_system_error(db);
   if (snprintf(db->path, sizeof db->path, "%s", whole) > LPH_DB_PATH)
     return lph_db_fail(db, PH_ESTORAGE, "%s", strerror(ENAMETOOLONG));
+  if (lph_files_install(db->path, &db->aside)) return lph_db_system_error(db);
   if (lph_files_are_copy(db->path, original, sizeof original))
     return lph_db_fail(db, PH_ESTORAGEUSED,
                        "it is a copy of the storage of %s; start this node with an empty directory",
                        *original ? original : "another node");
+  return 0;
+}
+
+int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs) {
+  int err = open_folder(db, path, hub, syncs);
+  if (!err) err = make_file(db);
+  db->is_salvaged = true;
+  if (!err) err = connect_to(db);
+  if (!err) err = check_version(db);
+  if (err) return err < 0 ? err : lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " is empty");
+  err = check_hub(db, hub); /* without its row, the sum of the records will not match */
+  if (!err || err == PH_EDAMAGED) err = lph_db_salvage(db);
+  return err ? err : check_writes(db, -1);
+}
+
+int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) {
+  struct stat log;
+  int err = open_folder(db, path, hub, syncs);
+  if (err) return err;
   if (stat(lph_file(db->path, LPH_LOG).text, &log)) log.st_size = -1;
   db->lacks_log = log.st_size < 0;
   err = make_file(db);
@@ -354,22 +404,25 @@ static int copy_to(lph_db *db, const char *name) {
 static int copy_database(lph_db *db) {
   if (sqlite3_wal_checkpoint_v2(db->sql, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL))
     return lph_sql_error(db);
-  return copy_to(db, COPY);
+  int err = copy_to(db, COPY);
+  if (!err && rename(lph_file(db->path, COPY).text, lph_file(db->path, LPH_REPLACEMENT).text))
+    return lph_db_system_error(db);
+  return err;
 }
 
-/* Can be repeated after a failure. */
-static int switch_to_copy(lph_db *db) {
+int lph_db_install(lph_db *db, bool keeps_old_files) {
+  ph_stdio_hold();
+  if (db->lookup) lph_lookup_pause(db->lookup);
+  if (db->sql) sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
   disconnect(db);
-  unlink(lph_file(db->path, LPH_LOG).text);
-  unlink(lph_file(db->path, LPH_INDEX).text);
-  bool moved = rename(lph_file(db->path, COPY).text, lph_file(db->path, LPH_DATABASE).text) == 0;
-  if ((!moved && errno != ENOENT) || lph_sync_file(db->path)) return lph_db_system_error(db);
+  lph_locator_clear(&db->children.locator);
   db->log_size = 0;
-  int err = connect_to(db);
+  lph_file_name *aside = keeps_old_files ? &db->aside : NULL;
+  int err = lph_files_install(db->path, aside) ? lph_db_system_error(db) : connect_to(db);
   if (!err) err = prepare_all(db);
-  if (!err) err = begin_writing(db);
-  if (!err && db->works) (void)note_writes(db);
-  db->rewrites += !err;
+  if (!err && db->has_read_records) err = begin_writing(db);
+  if (db->lookup) lph_lookup_resume(db->lookup);
+  ph_stdio_release();
   return err;
 }
 
@@ -384,11 +437,9 @@ int lph_db_check_files(lph_db *db) {
   ph_stdio_hold();
   int err = take_lock(db);
   if (!err && !switches) err = copy_database(db);
-  if (!err) {
-    if (db->lookup) lph_lookup_pause(db->lookup);
-    err = switch_to_copy(db);
-    if (db->lookup) lph_lookup_resume(db->lookup);
-  }
+  if (!err) err = lph_db_install(db, false);
+  if (!err && !db->cut_off) (void)note_writes(db);
+  db->rewrites += !err;
   ph_stdio_release();
   return err == PH_ESTORAGEUSED ? PH_ESTORAGE : err;
 }
@@ -430,7 +481,8 @@ int lph_db_read(lph_db *db, const ph_store *store, ph_key *value) {
   int found = db->has_read_records ? 0 : read_record(db, value);
   if (!found && db->version >= LPH_BUNDLED_FORMAT) found = lph_children_read(db, store, value);
   if (found) return found;
-  if (db->read != db->sum)
+  db->is_incomplete |= db->read != db->sum;
+  if (db->read != db->sum && !db->is_salvaged)
     return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": records are missing, or old");
   enable_auto_vacuum(db);
   return begin_writing(db);
@@ -525,6 +577,14 @@ static bool read_bytes(ph_reader *r, ph_key *out) {
   return ok;
 }
 
+bool lph_next_change(ph_key *changes, ph_key *key, ph_key *value) {
+  ph_reader r;
+  ph_reader_init(&r, changes->p, changes->n);
+  if (!ph_reader_left(&r) || !read_bytes(&r, key) || !read_bytes(&r, value)) return false;
+  *changes = (ph_key){r.p, ph_reader_left(&r)};
+  return true;
+}
+
 /* In format 3. A record leaves the table `records` when it enters a bundle, and the reverse. */
 static int route_change(lph_db *db, ph_key key, ph_key value, bool is_converting, uint64_t *sum) {
   lph_entry e = {.value = value};
@@ -548,7 +608,6 @@ static int raise_version(lph_db *db, unsigned format) {
 
 typedef struct transaction {
   ph_key changes;
-  bool anew;
   unsigned format; /* that the database has afterwards, like the next two */
   uint64_t writes, sum;
 } transaction;
@@ -556,12 +615,9 @@ typedef struct transaction {
 static int apply_changes(lph_db *db, transaction *t) {
   bool has_bundles = t->format >= LPH_BUNDLED_FORMAT;
   bool is_converting = db->is_converting || t->format > db->version;
-  ph_reader r;
-  ph_key key, value;
-  int err = t->anew ? lph_sql_run(db, "DELETE FROM records") : 0;
-  if (!err && t->anew && has_bundles) err = lph_children_delete_all(db);
-  ph_reader_init(&r, t->changes.p, t->changes.n);
-  while (!err && ph_reader_left(&r) && read_bytes(&r, &key) && read_bytes(&r, &value))
+  ph_key rest = t->changes, key, value;
+  int err = 0;
+  while (!err && lph_next_change(&rest, &key, &value))
     err = is_discarded(key) ? discard(db, key, value)
           : has_bundles     ? route_change(db, key, value, is_converting, &t->sum)
                             : change(db, key, value, &t->sum);
@@ -601,10 +657,23 @@ static int transact(lph_db *db, transaction *t) {
   return 0;
 }
 
+int lph_db_apply(lph_db *db, ph_key changes, unsigned format, uint64_t writes) {
+  transaction t = {.changes = changes, .format = format, .writes = writes, .sum = db->sum};
+  return transact(db, &t);
+}
+
+static int write_changes(lph_db *db, ph_key changes, bool anew, unsigned format) {
+  uint64_t writes = db->writes + db->cut_off + 1; /* beyond the count in the locked file */
+  bool is_empty = db->writes == 0 && !db->needs_rewrite;
+  if (anew && !is_empty) return lph_db_rewrite(db, changes, format, writes);
+  if (db->needs_rewrite) return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " had damaged pages");
+  return lph_db_apply(db, changes, format, writes);
+}
+
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew, unsigned format) {
   bool leaves_format_1 = db->version == FIRST_VERSION && format > FIRST_VERSION;
   /* A copy needs a folder. */
-  int err = db->files.watched && !leaves_format_1 ? 0 : lph_db_check_files(db);
+  int err = db->files.watched && !leaves_format_1 && !anew ? 0 : lph_db_check_files(db);
   if (err) return err;
   errno = 0;
   int copied = leaves_format_1 ? prepare_conversion(db) : 0;
@@ -612,14 +681,11 @@ int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew, unsign
     roll_back(db);
     return copied;
   }
-  transaction t = {.changes = {changes, n},
-                   .anew = anew,
-                   .format = format > db->version ? format : db->version,
-                   .writes = db->writes + 1,
-                   .sum = anew ? 0 : db->sum};
-  if ((err = transact(db, &t))) return err;
+  err = write_changes(db, (ph_key){changes, n}, anew, format > db->version ? format : db->version);
+  if (err) return err;
+  db->cut_off = 0;
   if (copied) db->kept_format_1 = true;
-  if (db->works) (void)note_writes(db); /* a count that is too low does no harm */
+  (void)note_writes(db);
   shrink(db);
   return lph_db_check_files(db); /* after the commit, or that might have gone into removed files */
 }
@@ -673,5 +739,10 @@ static int convert_step(lph_db *db) {
 
 int lph_db_maintain(lph_db *db) {
   lph_locator_expire(&db->children.locator);
-  return db->is_converting && db->files.watched ? convert_step(db) : 0;
+  if (!db->files.watched) return 0;
+  if (db->lookup && db->lookup->is_corrupt) {
+    int err = lph_db_check_files(db);
+    return err ? err : lph_db_salvage(db);
+  }
+  return db->is_converting && !db->needs_rewrite ? convert_step(db) : 0;
 }

@@ -15,7 +15,7 @@
 #include "storage/files.h"
 #include "storage/lookup.h"
 
-enum { LPH_DB_WHY = LPH_DB_PATH + 400, LPH_BUNDLED_FORMAT = 3 };
+enum { LPH_DB_WHY = LPH_DB_PATH + 400 };
 
 typedef struct lph_db {
   int lock; /* -1: it is not open */
@@ -34,15 +34,21 @@ typedef struct lph_db {
   uint64_t read;          /* the sum of those that were read */
   uint64_t log_size;      /* bytes of SQLite's log that the writes need */
   uint64_t page_size;
-  uint64_t cut_off;   /* so many writes were synced, and the end of the log with them is gone */
-  uint64_t rewrites;  /* how often removed files were written again */
-  unsigned version;   /* of the format */
-  bool kept_format_1; /* the conversion to format 2 is committed, and has left LPH_FORMAT_1 */
+  uint64_t cut_off;    /* so many writes were synced, and the end of the log with them is gone */
+  uint64_t rewrites;   /* how often removed files were written again */
+  unsigned version;    /* of the format */
+  bool kept_format_1;  /* the conversion to format 2 is committed, and has left LPH_FORMAT_1 */
+  bool is_salvaged;    /* at its opening; missing records and writes are then no error */
+  bool is_incomplete;  /* see ph_store */
+  bool is_damaged;     /* likewise; set by the caller */
+  bool needs_rewrite;  /* any other write could make a part of a child look like the whole */
+  uint64_t keep_at;    /* damaged files are not set aside before then, ns */
+  lph_file_name aside; /* where they have gone last; the caller may clear it */
   bool syncs;
   bool works;          /* the hub does, so writes count for lph_files_written; set by the caller */
   bool is_backup;      /* see ph_store */
   bool lacks_log;      /* there was none before it was opened */
-  char hub[PH_MAX_ID]; /* whose it is, if it was opened without a hub */
+  char hub[PH_MAX_ID]; /* whose it is */
   size_t hub_len;
   char path[LPH_DB_PATH + 1];
   char why[LPH_DB_WHY]; /* of the last error */
@@ -53,16 +59,28 @@ typedef struct lph_db {
  * PH_ENOMEM; it is to be closed then, too.
  */
 int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
+/* The same for damaged files, which are first replaced by what is readable: see rebuild.h. */
+int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
 void lph_db_close(lph_db *db);
 /* as those of ph_store; all is read before the first write */
 int lph_db_read(lph_db *db, const ph_store *store, ph_key *value) PH_MUST_CHECK;
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew,
                  unsigned format) PH_MUST_CHECK;
-/* Once all is read, between writes: frees caches, and does a step of the conversion to format 3.
+/* Once all is read, between writes: frees caches, salvages the database if the lookup has met
+ * a damaged page, and does a step of the conversion to format 3.
  * 1: there is more to do. After an error nothing has changed, and the database can be used. */
 int lph_db_maintain(lph_db *db) PH_MUST_CHECK;
 /* Once all is read: writes the files again if they were removed, and counts that in `rewrites`.
  * PH_ESTORAGE if they were moved or replaced. Each write ends with this check. */
 int lph_db_check_files(lph_db *db) PH_MUST_CHECK;
+
+/* ---- For rebuild.c */
+
+/* Takes the first change off those of a write. False: there is none. */
+bool lph_next_change(ph_key *changes, ph_key *key, ph_key *value);
+/* One transaction, after which the database has that format and count of writes. */
+int lph_db_apply(lph_db *db, ph_key changes, unsigned format, uint64_t writes) PH_MUST_CHECK;
+/* Connects to LPH_REPLACEMENT instead. Can be repeated after a failure. */
+int lph_db_install(lph_db *db, bool keeps_old_files) PH_MUST_CHECK;
 
 #endif

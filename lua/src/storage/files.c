@@ -8,6 +8,7 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <time.h>
 #include <unistd.h>
 
 /* The bytes on which each user of a database holds a shared lock. See "WAL-mode File Format" and
@@ -162,11 +163,40 @@ uint64_t lph_files_written(const char *folder) {
   return (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000;
 }
 
-int lph_files_set_aside(const char *folder, const char *to) {
-  if (mkdir(to, 0700)) return -1;
-  for (size_t i = 0; i < LPH_FILE_COUNT; i++)
-    if (rename(lph_file(folder, names[i]).text, lph_file(to, names[i]).text) && errno != ENOENT)
+static int make_aside_folder(const char *folder, lph_file_name *out) {
+  for (time_t now = time(NULL);; now++) {
+    char name[40];
+    struct tm utc;
+    strftime(name, sizeof name, "damaged-%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+    *out = lph_file(folder, name);
+    if (mkdir(out->text, 0700) == 0) return 0;
+    if (errno != EEXIST) return -1;
+  }
+}
+
+static int move_aside(const char *folder, size_t count, lph_file_name *to) {
+  if (make_aside_folder(folder, to)) return -1;
+  for (size_t i = 0; i < count; i++)
+    if (rename(lph_file(folder, names[i]).text, lph_file(to->text, names[i]).text) &&
+        errno != ENOENT)
       return -1;
+  return lph_sync_file(folder);
+}
+
+int lph_files_set_aside(const char *folder, lph_file_name *to) {
+  return move_aside(folder, LPH_FILE_COUNT, to);
+}
+
+/* The syncs keep a power cut from leaving either database with the wrong log. */
+int lph_files_install(const char *folder, lph_file_name *aside) {
+  lph_file_name replacement = lph_file(folder, LPH_REPLACEMENT);
+  if (access(replacement.text, F_OK)) return errno == ENOENT ? 0 : -1;
+  if (lph_sync_file(folder)) return -1;
+  if (aside && move_aside(folder, DATABASE_AT + 1, aside)) return -1;
+  for (size_t i = 0; i < DATABASE_AT; i++)
+    if (unlink(lph_file(folder, names[i]).text) && errno != ENOENT) return -1;
+  if (lph_sync_file(folder)) return -1;
+  if (rename(replacement.text, lph_file(folder, LPH_DATABASE).text)) return -1;
   return lph_sync_file(folder);
 }
 

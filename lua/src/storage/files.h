@@ -8,12 +8,13 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define LPH_DATABASE "hub.db"
-#define LPH_LOG      LPH_DATABASE "-wal"
-#define LPH_INDEX    LPH_DATABASE "-shm"
-#define LPH_FORMAT_1 LPH_DATABASE ".format-1" /* the database as it was before format 2 */
-#define LPH_LOCK     "lock"
-#define LPH_COPY_OF  "copy-of" /* names the node of whose storage this one is a copy */
+#define LPH_DATABASE    "hub.db"
+#define LPH_LOG         LPH_DATABASE "-wal"
+#define LPH_INDEX       LPH_DATABASE "-shm"
+#define LPH_FORMAT_1    LPH_DATABASE ".format-1" /* the database as it was before format 2 */
+#define LPH_REPLACEMENT LPH_DATABASE ".next"     /* complete, and about to replace the database */
+#define LPH_LOCK        "lock"
+#define LPH_COPY_OF     "copy-of" /* names the node of whose storage this one is a copy */
 
 enum { LPH_DB_PATH = PATH_MAX - 64, LPH_FILE_COUNT = 4 };
 
@@ -60,7 +61,10 @@ int lph_files_mark_copy(const char *folder, const char *original);
 /* True if the folder has that mark. `original` then has the node's name, as far as it is legible.
  */
 bool lph_files_are_copy(const char *folder, char *original, size_t size);
-/* Moves the files into the new folder `to`. */
-int lph_files_set_aside(const char *folder, const char *to);
+/* Moves the files into a new subdirectory `damaged-TIME`, whose path goes to `to`. */
+int lph_files_set_aside(const char *folder, lph_file_name *to);
+/* If there is an LPH_REPLACEMENT, it becomes the database. Can be repeated after a failure or a
+ * crash. The old database and its log are set aside, or are removed if `aside` is NULL. */
+int lph_files_install(const char *folder, lph_file_name *aside);
 
 #endif

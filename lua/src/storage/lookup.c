@@ -30,9 +30,10 @@ void lph_lookup_resume(lph_lookup *l) {
   pthread_mutex_unlock(&l->mutex);
 }
 
-static int error_of(int code) {
-  code &= 0xff;
-  return code == SQLITE_NOMEM ? PH_ENOMEM : code == SQLITE_CORRUPT ? PH_EDAMAGED : PH_ESTORAGE;
+static int error_of(lph_lookup *l, int code) {
+  if (!lph_sql_is_corruption(code)) return code == SQLITE_NOMEM ? PH_ENOMEM : PH_ESTORAGE;
+  l->is_corrupt = true;
+  return PH_EDAMAGED;
 }
 
 void lph_lookup_disconnect(lph_lookup *l) {
@@ -52,6 +53,8 @@ int lph_lookup_connect(lph_lookup *l, const char *folder) {
   pthread_mutex_lock(&l->mutex);
   int code = sqlite3_open_v2(lph_file(folder, LPH_DATABASE).text, &l->sql,
                              SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
+  l->is_corrupt = false;
+  if (!code) code = sqlite3_extended_result_codes(l->sql, 1);
   if (!code) code = sqlite3_busy_timeout(l->sql, BUSY_MS);
   if (!code)
     code = sqlite3_prepare_v2(l->sql, "SELECT sum, value FROM records WHERE key = ?", -1,
@@ -62,7 +65,7 @@ int lph_lookup_connect(lph_lookup *l, const char *folder) {
                               &l->select_range, NULL);
   if (code) lph_lookup_disconnect(l);
   pthread_mutex_unlock(&l->mutex);
-  return code ? error_of(code) : 0;
+  return code ? error_of(l, code) : 0;
 }
 
 /* The value is copied, because an open statement would keep the log from being truncated. */
@@ -82,15 +85,15 @@ static int select_record(lph_lookup *l, ph_key key, ph_key *value) {
   int code = sqlite3_step(l->select);
   int found = code == SQLITE_ROW    ? copy_value(l, key, value)
               : code == SQLITE_DONE ? 0
-                                    : error_of(code);
+                                    : error_of(l, code);
   sqlite3_reset(l->select);
   return found;
 }
 
 /* 1: the statement is at a row. */
-static int step(sqlite3_stmt *s) {
+static int step(lph_lookup *l, sqlite3_stmt *s) {
   int code = sqlite3_step(s);
-  return code == SQLITE_ROW ? 1 : code == SQLITE_DONE ? 0 : error_of(code);
+  return code == SQLITE_ROW ? 1 : code == SQLITE_DONE ? 0 : error_of(l, code);
 }
 
 /* Checks the bundle of a head or a part. The columns are sum, parts and bundle. 1: it is intact. */
@@ -105,9 +108,10 @@ static int take_bundle(const lph_lookup *l, sqlite3_stmt *s, ph_key id, ph_key *
 static int step_to_head(lph_lookup *l, ph_key id, ph_key *bundle) {
   static const char text[] = "SELECT sum, parts, bundle, number FROM children WHERE id = ?";
   int code = l->select_head ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_head, NULL);
-  if (code) return code == SQLITE_ERROR ? 0 : error_of(code); /* an older format lacks the table */
+  if (code)
+    return code == SQLITE_ERROR ? 0 : error_of(l, code); /* an older format lacks the table */
   lph_bind_bytes(l->select_head, 1, id);
-  int found = step(l->select_head);
+  int found = step(l, l->select_head);
   return found > 0 ? take_bundle(l, l->select_head, id, bundle) : found;
 }
 
@@ -134,7 +138,7 @@ static int select_from_head(lph_lookup *l, ph_key key, ph_key *value) {
 /* One transaction, because a write may move the record from either table to the other. */
 static int select_anywhere(lph_lookup *l, ph_key key, ph_key *value) {
   int code = sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL);
-  int found = code ? error_of(code) : select_record(l, key, value);
+  int found = code ? error_of(l, code) : select_record(l, key, value);
   if (found == 0) found = select_from_head(l, key, value);
   sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
   return found;
@@ -153,7 +157,7 @@ int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) {
 typedef struct keyed_search {
   uint8_t prefix[9]; /* of their names: the kind and the seed */
   ph_key id;
-  lph_value_fn *each;
+  lph_entry_fn *each;
   void *ctx;
 } keyed_search;
 
@@ -164,24 +168,25 @@ static bool has_prefix(const keyed_search *x, ph_key name) {
 static int search_bundle(const keyed_search *x, ph_key bundle) {
   int err = 0;
   for (lph_entry e; !err && lph_bundle_next(&bundle, &e);)
-    if (has_prefix(x, e.name)) err = x->each(x->ctx, e.value);
+    if (has_prefix(x, e.name)) err = x->each(x->ctx, e);
   return err;
 }
 
 /* Where they are in format 2, and until the conversion has moved them. */
-static int search_records(const lph_lookup *l, const keyed_search *x) {
+static int search_records(lph_lookup *l, const keyed_search *x) {
   sqlite3_stmt *s = l->select_range;
   int found = 0, err = 0;
   lph_bind_bytes(s, 1, (ph_key){x->prefix, sizeof x->prefix});
-  while (!err && (found = step(s)) > 0) {
+  while (!err && (found = step(l, s)) > 0) {
     ph_key value = lph_bytes_at(s, 1), key = lph_bytes_at(s, 2);
     if (sqlite3_errcode(l->sql) == SQLITE_NOMEM)
       err = PH_ENOMEM;
     else if (!has_prefix(x, key))
       break;
     else
-      err = lph_number_at(s, 0) == lph_record_checksum(key, value) ? x->each(x->ctx, value)
-                                                                   : PH_EDAMAGED;
+      err = lph_number_at(s, 0) == lph_record_checksum(key, value)
+                ? x->each(x->ctx, (lph_entry){{key.p, LPH_KEYED_NAME}, value})
+                : PH_EDAMAGED;
   }
   sqlite3_reset(s);
   return found < 0 ? found : err;
@@ -191,12 +196,15 @@ static int search_records(const lph_lookup *l, const keyed_search *x) {
 static int search_parts(lph_lookup *l, const keyed_search *x, uint64_t child, uint64_t unseen) {
   static const char text[] = "SELECT sum, 0, bundle FROM parts WHERE child = ?";
   int code = l->select_parts ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_parts, NULL);
-  if (code) return error_of(code);
+  if (code) return error_of(l, code);
   sqlite3_stmt *s = l->select_parts;
   ph_key bundle;
   int result;
   lph_bind_number(s, 1, child);
-  while ((result = step(s)) > 0 && (result = take_bundle(l, s, x->id, &bundle)) > 0) {
+  while ((result = step(l, s)) > 0) {
+    result = take_bundle(l, s, x->id, &bundle);
+    if (result == PH_EDAMAGED) continue; /* it stays unseen */
+    if (result < 0) break;
     unseen ^= lph_number_at(s, 0);
     if ((result = search_bundle(x, bundle))) break;
   }
@@ -217,17 +225,76 @@ static int search_child(lph_lookup *l, const keyed_search *x) {
 /* One transaction, because a write may move records to other rows. */
 static int search_anywhere(lph_lookup *l, const keyed_search *x) {
   int code = sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL);
-  int err = code ? error_of(code) : search_records(l, x);
+  int err = code ? error_of(l, code) : search_records(l, x);
   if (!err) err = search_child(l, x);
   sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
   return err;
 }
 
-int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each, void *ctx) {
+int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each, void *ctx) {
   keyed_search x = {.prefix = {'k'}, .id = id, .each = each, .ctx = ctx};
   for (int i = 0; i < 8; i++) x.prefix[1 + i] = (uint8_t)(seed >> (56 - 8 * i));
   pthread_mutex_lock(&l->mutex);
   int err = l->sql ? search_anywhere(l, &x) : PH_ESTORAGE;
   pthread_mutex_unlock(&l->mutex);
   return err;
+}
+
+typedef struct value_sink {
+  lph_value_fn *each;
+  void *ctx;
+} value_sink;
+
+static int pass_value(void *ctx, lph_entry e) {
+  const value_sink *sink = ctx;
+  return sink->each(sink->ctx, e.value);
+}
+
+int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each, void *ctx) {
+  return lph_lookup_entries(l, seed, id, pass_value, &(value_sink){each, ctx});
+}
+
+/* ---- What belongs to no child */
+
+static int check_totals(lph_lookup *l, const lph_totals *expected) {
+  static const char text[] =
+      "SELECT 1 FROM storage, pragma_user_version, pragma_application_id WHERE hub = ? "
+      "AND user_version = ? AND sum = ? AND writes = ? AND application_id = ?";
+  sqlite3_stmt *s = NULL;
+  int code = sqlite3_prepare_v2(l->sql, text, -1, &s, NULL);
+  if (code) return error_of(l, code);
+  lph_bind_bytes(s, 1, expected->hub);
+  lph_bind_number(s, 2, expected->version);
+  lph_bind_number(s, 3, expected->sum);
+  lph_bind_number(s, 4, expected->writes);
+  lph_bind_number(s, 5, LPH_APPLICATION);
+  int found = step(l, s);
+  sqlite3_finalize(s);
+  if (found < 0) return found;
+  return found ? 0 : PH_EDAMAGED;
+}
+
+static int check_records(lph_lookup *l, char kind) {
+  sqlite3_stmt *s = l->select_range;
+  int found;
+  lph_bind_bytes(s, 1, (ph_key){&kind, 1});
+  while ((found = step(l, s)) > 0) {
+    ph_key key = lph_bytes_at(s, 2);
+    if (*(const char *)key.p != kind) break;
+    if (lph_number_at(s, 0) == lph_record_checksum(key, lph_bytes_at(s, 1))) continue;
+    found = PH_EDAMAGED;
+    break;
+  }
+  sqlite3_reset(s);
+  return found < 0 ? found : 0;
+}
+
+int lph_lookup_check(lph_lookup *l, const lph_totals *expected) {
+  static const char columns[] = "SELECT number, id, sum, parts, bundle FROM children LIMIT 0;"
+                                "SELECT number, child, sum, bundle FROM parts LIMIT 0";
+  int err = check_totals(l, expected);
+  for (const char *kind = "elmn"; *kind && !err; kind++) err = check_records(l, *kind);
+  if (err || expected->version < LPH_BUNDLED_FORMAT) return err;
+  int code = sqlite3_exec(l->sql, columns, NULL, NULL, NULL);
+  return code ? error_of(l, code) : 0;
 }

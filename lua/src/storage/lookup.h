@@ -8,9 +8,10 @@
 
 #include <pthread.h>
 #include <sqlite3.h>
+#include <stdatomic.h>
 
 #include "base/buf.h"
-#include "base/index.h"
+#include "storage/bundle.h"
 
 typedef struct lph_lookup {
   pthread_mutex_t mutex; /* recursive; for the connection */
@@ -19,6 +20,8 @@ typedef struct lph_lookup {
   sqlite3_stmt *select_head,
       *select_parts; /* NULL until a lookup has found the tables of format 3 */
   ph_buf value;      /* of the last lph_lookup_get */
+  /* The connection has met a damaged page, behind which there may be intact records. */
+  atomic_bool is_corrupt;
 } lph_lookup;
 
 void lph_lookup_init(lph_lookup *l, const ph_env *env);
@@ -30,11 +33,25 @@ typedef int lph_value_fn(void *ctx, ph_key value);
 int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each,
                      void *ctx) PH_MUST_CHECK;
 
+/* The same with the names of the records. Intact parts are passed on even if others are damaged. */
+typedef int lph_entry_fn(void *ctx, lph_entry entry);
+int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each,
+                       void *ctx) PH_MUST_CHECK;
+
+typedef struct lph_totals {
+  ph_key hub;
+  uint64_t version, sum, writes;
+} lph_totals;
+
+/* Checks the header, the schema, the table `storage`, and the records that belong to no child. No
+ * other thread may use the lookup. */
+int lph_lookup_check(lph_lookup *l, const lph_totals *expected) PH_MUST_CHECK;
+
 /* For the thread that writes. */
 int lph_lookup_connect(lph_lookup *l,
                        const char *folder) PH_MUST_CHECK; /* PH_ESTORAGE, PH_ENOMEM */
 void lph_lookup_disconnect(lph_lookup *l);
-/* Between these two, lookups wait: the files are being replaced. */
+/* Between these two, no other thread looks up or replaces the files. */
 void lph_lookup_pause(lph_lookup *l);
 void lph_lookup_resume(lph_lookup *l);
 

@@ -25,12 +25,28 @@ int lph_db_system_error(lph_db *db) {
   return lph_db_fail(db, is_full(errno) ? PH_EDISKFULL : PH_ESTORAGE, "%s", strerror(errno));
 }
 
-/* SQLITE_ERROR: a table or column is not there. */
+bool lph_sql_is_corruption(int code) {
+  if (code == SQLITE_CONSTRAINT_UNIQUE) return true; /* an index disagrees with its table */
+  switch (code & 0xff) {
+  case SQLITE_CORRUPT:
+  case SQLITE_NOTADB:
+  case SQLITE_ERROR: /* a table or column is not there */
+    return true;
+  default:
+    return code == SQLITE_IOERR_SHORT_READ; /* the log was cut short while it was open */
+  }
+}
+
+void lph_sql_tolerate_damage(lph_db *db) {
+  sqlite3_db_config(db->sql, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, NULL);
+}
+
 int lph_sql_error(lph_db *db) {
   int last = errno, code = sqlite3_errcode(db->sql) & 0xff;
   int number = code == SQLITE_IOERR || code == SQLITE_CANTOPEN ? sqlite3_system_errno(db->sql) : 0;
   if (code == SQLITE_IOERR && !number) number = last;
-  bool damaged = code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
+  bool damaged = lph_sql_is_corruption(sqlite3_extended_errcode(db->sql));
+  if (damaged) number = 0;
   int err = code == SQLITE_NOMEM                     ? PH_ENOMEM
             : code == SQLITE_FULL || is_full(number) ? PH_EDISKFULL
             : damaged                                ? PH_EDAMAGED

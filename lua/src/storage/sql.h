@@ -7,6 +7,8 @@
 
 #include "base/index.h"
 
+enum { LPH_APPLICATION = 0x70687562 /* "phub" */, LPH_BUNDLED_FORMAT = 3 };
+
 struct lph_db;
 
 /* These three return the error. */
@@ -16,6 +18,11 @@ int lph_db_system_error(struct lph_db *db); /* from errno */
 int lph_sql_error(struct lph_db *db);       /* from the last call of SQLite */
 /* PH_EDAMAGED, for a wrong checksum in a record of that child */
 int lph_db_wrong_checksum(struct lph_db *db, ph_key id);
+
+/* True if this extended result code means that SQLite's own structures are damaged. */
+bool lph_sql_is_corruption(int code);
+/* Lets the connection read a file that is cut short, or has a damaged schema. */
+void lph_sql_tolerate_damage(struct lph_db *db);
 
 int lph_sql_run(struct lph_db *db, const char *text);
 int lph_sql_prepare(struct lph_db *db, const char *text, sqlite3_stmt **out);

@@ -4,12 +4,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "base/thread.h"
 #include "hub/database.h"
+#include "hub/verify.h"
 #include "process/lsched.h"
-#include "storage/database.h"
+#include "storage/rebuild.h"
 
 enum { STACK = 1 << 20, CHECK_SECONDS = 1, MAINTAIN_AGAIN_MS = 5000 };
 
@@ -23,6 +25,7 @@ struct lph_storage {
   lph_db db;            /* the thread's once it `is_read` or `ends` */
   uint64_t maintain_at; /* not before, ns; the thread's */
   lph_lookup lookup;
+  lph_file_name salvaged; /* where the files have gone that were salvaged at the opening */
   uint64_t logged_rewrites;
   bool logged_format_1;
   bool has_thread;
@@ -34,12 +37,13 @@ struct lph_storage {
   const uint8_t *changes;
   size_t size;
   unsigned format;
-  bool anew, works;
+  bool anew, works, verifies, is_damaged;
   int err; /* of the last write or check, with `why` */
   char why[LPH_DB_WHY];
   bool check_failed; /* the log has yet to say so */
   uint64_t rewrites;
   bool kept_format_1;
+  lph_file_name aside; /* damaged files that the log has yet to name; empty: none */
 };
 
 /* ---- The thread */
@@ -49,6 +53,8 @@ static bool take_findings(lph_storage *s, int err) {
   bool is_news = s->db.rewrites != s->rewrites || (err && !s->err);
   s->rewrites = s->db.rewrites;
   s->kept_format_1 = s->db.kept_format_1;
+  if (*s->db.aside.text) s->aside = s->db.aside;
+  *s->db.aside.text = '\0';
   s->err = err;
   if (err) memcpy(s->why, s->db.why, sizeof s->why);
   return is_news;
@@ -56,7 +62,9 @@ static bool take_findings(lph_storage *s, int err) {
 
 static void write_now(lph_storage *s) {
   s->db.works = s->works;
-  int err = lph_db_write(&s->db, s->changes, s->size, s->anew, s->format);
+  s->db.is_damaged = s->is_damaged;
+  int err = s->verifies && !s->anew ? lph_db_verify(&s->db) : 0;
+  if (!err) err = lph_db_write(&s->db, s->changes, s->size, s->anew, s->format);
   pthread_mutex_lock(&s->mutex);
   (void)take_findings(s, err);
   s->state = WRITTEN;
@@ -124,6 +132,7 @@ static int store_read(ph_store *store, ph_key *value) {
   lph_storage *s = of(store);
   int more = lph_db_read(&s->db, store, value);
   if (more) return more;
+  store->is_incomplete = s->db.is_incomplete;
   pthread_mutex_lock(&s->mutex);
   s->is_read = true;
   pthread_mutex_unlock(&s->mutex);
@@ -136,6 +145,8 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
   s->changes = changes;
   s->size = n;
   s->anew = anew;
+  s->verifies = store->verifies;
+  s->is_damaged = store->is_damaged;
   s->format = store->format;
   s->works = !ph_hub_restores(s->hub->h);
   s->state = WRITES;
@@ -148,13 +159,28 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
   while (lph_db_maintain(&s->db) > 0) continue;
 }
 
+/* A damaged page may hide intact records, for example if it belongs to an index. So the hub is told
+ * to try again, and gives a copy up only if the salvaged database lacks it too. */
+static int finish_lookup(lph_storage *s, int result) {
+  bool needs_salvage = result == PH_EDAMAGED && s->lookup.is_corrupt && s->store.repairs;
+  lph_lookup_resume(&s->lookup);
+  if (!needs_salvage) return result;
+  ph_hub_damaged(s->store.hub, "a page of " LPH_DATABASE " is unreadable");
+  if (!s->has_thread) (void)!lph_db_maintain(&s->db);
+  return PH_ESTORAGE;
+}
+
 static int store_get(ph_store *store, ph_key key, ph_key *value) {
-  return lph_lookup_get(&of(store)->lookup, key, value);
+  lph_storage *s = of(store);
+  lph_lookup_pause(&s->lookup);
+  return finish_lookup(s, lph_lookup_get(&s->lookup, key, value));
 }
 
 static int store_get_keyed(ph_store *store, uint64_t seed, ph_key id, lph_value_fn *each,
                            void *ctx) {
-  return lph_lookup_keyed(&of(store)->lookup, seed, id, each, ctx);
+  lph_storage *s = of(store);
+  lph_lookup_pause(&s->lookup);
+  return finish_lookup(s, lph_lookup_keyed(&s->lookup, seed, id, each, ctx));
 }
 
 static void store_mark_copy(ph_store *store, const char *original) {
@@ -170,7 +196,10 @@ static void store_close(ph_store *store) {
 
 static void report(lph_storage *s, ph_hub *h) {
   char why[LPH_DB_WHY];
+  lph_file_name aside;
   pthread_mutex_lock(&s->mutex);
+  memcpy(aside.text, s->aside.text, strlen(s->aside.text) + 1);
+  *s->aside.text = '\0';
   bool written = s->state == WRITTEN, check_failed = s->check_failed;
   bool rewritten = s->logged_rewrites != s->rewrites;
   bool converted = s->kept_format_1 && !s->logged_format_1;
@@ -184,6 +213,9 @@ static void report(lph_storage *s, ph_hub *h) {
   if (rewritten)
     ph_logf(&s->env, PH_LOG_WARN, "hub %s: %s: its files were removed, and are written again",
             s->hub->id, s->db.path);
+  if (*aside.text)
+    ph_logf(&s->env, PH_LOG_WARN, "hub %s: its storage has new files. The damaged ones are in %s",
+            s->hub->id, aside.text);
   if (converted)
     ph_logf(&s->env, PH_LOG_WARN,
             "hub %s: its storage has a new format. %s/" LPH_FORMAT_1
@@ -228,11 +260,19 @@ lph_storage *lph_storage_new(lph_ctx *ctx, bool always) {
   return s;
 }
 
+void lph_storage_allow_repairs(lph_storage *s, bool salvages) {
+  s->store.repairs = true;
+  s->store.is_salvaged = salvages;
+}
+
 int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n) {
   bool real = !s->ctx->simulated;
   ph_stdio_hold();
-  int err = lph_db_open(&s->db, path, (ph_key){hub, n}, real);
+  int err = s->store.is_salvaged ? lph_db_open_salvaged(&s->db, path, (ph_key){hub, n}, real)
+                                 : lph_db_open(&s->db, path, (ph_key){hub, n}, real);
   ph_stdio_release();
+  s->salvaged = s->db.aside;
+  *s->db.aside.text = '\0';
   s->db.lookup = &s->lookup;
   s->store.is_backup = s->db.is_backup;
   if (!err && real) err = ph_thread_start(&s->thread, STACK, writer, s);
@@ -296,16 +336,62 @@ int lph_storage_refuse(lua_State *L, ph_store *store, int err) {
 
 /* ---- For lua/phub/hub/storage.lua and inspect/answers.lua */
 
-/* storage_written(path) -> when a hub last wrote there, ms of the wall clock, or 0 */
+/* storage_written(path) -> when a hub last wrote there, ms of the wall clock, or 0; and whether the
+ * locked file shows that one has */
 static int storage_written(lua_State *L) {
-  lua_pushinteger(L, (lua_Integer)lph_files_written(luaL_checkstring(L, 1)));
+  const char *path = luaL_checkstring(L, 1);
+  struct stat lock;
+  lua_pushinteger(L, (lua_Integer)lph_files_written(path));
+  lua_pushboolean(L, stat(lph_file(path, LPH_LOCK).text, &lock) == 0 && lock.st_size > 0);
+  return 2;
+}
+
+/* storage_set_aside(path) -> the folder to which the files have gone, or nil and a message */
+static int storage_set_aside(lua_State *L) {
+  lph_file_name to;
+  if (lph_files_set_aside(luaL_checkstring(L, 1), &to)) return luaL_fileresult(L, 0, to.text);
+  lua_pushstring(L, to.text);
   return 1;
 }
 
-/* storage_set_aside(path, folder) -> true, or nil and a message */
-static int storage_set_aside(lua_State *L) {
-  const char *path = luaL_checkstring(L, 1), *to = luaL_checkstring(L, 2);
-  return luaL_fileresult(L, lph_files_set_aside(path, to) == 0, to);
+/* storage_salvaged(hub) -> the same for a hub that has started with `storage_salvages` */
+static int storage_salvaged(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushstring(L, hub && hub->storage ? hub->storage->salvaged.text : NULL);
+  return 1;
+}
+
+static void set_count(lua_State *L, const char *name, uint64_t count) {
+  lua_pushinteger(L, (lua_Integer)count);
+  lua_setfield(L, -2, name);
+}
+
+/* hub_verification(hub) -> ph_verify_status as a table, or nil if it has no directory here */
+static int hub_verification(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  if (!hub || !hub->storage) return 0;
+  ph_verify_status status = ph_hub_verify_status(hub->h);
+  uint64_t now = ph_wall(&hub->storage->env);
+  lua_newtable(L);
+  lua_pushboolean(L, status.is_running);
+  lua_setfield(L, -2, "running");
+  lua_pushboolean(L, status.is_damaged);
+  lua_setfield(L, -2, "damaged");
+  set_count(L, "run", status.run);
+  set_count(L, "percent", status.percent);
+  set_count(L, "copies", status.copies);
+  set_count(L, "findings", status.findings);
+  set_count(L, "age_seconds", now > status.verified_at ? (now - status.verified_at) / 1000 : 0);
+  set_count(L, "missing_copies", status.missing_copies);
+  set_count(L, "irreparable_copies", status.irreparable_copies);
+  return 1;
+}
+
+/* hub_verify(hub): begins to verify its directory, if it has one here */
+static int hub_verify(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  if (hub && hub->storage) ph_hub_verify(hub->h);
+  return 0;
 }
 
 /* storage_error(hub) -> the code of the error with which its last write has failed, or nil; with a
@@ -356,6 +442,9 @@ static int hub_past_resting(lua_State *L) {
 
 const luaL_Reg lph_storage_functions[] = {{"storage_written", storage_written},
                                           {"storage_set_aside", storage_set_aside},
+                                          {"storage_salvaged", storage_salvaged},
+                                          {"hub_verification", hub_verification},
+                                          {"hub_verify", hub_verify},
                                           {"storage_error", storage_error},
                                           {"has_storage", has_storage},
                                           {"storage_original", storage_original},

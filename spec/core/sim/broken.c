@@ -12,6 +12,7 @@
 #define LOSSES   "core/hub/durable/test/test_losses"
 #define FORKS    "core/hub/durable/test/test_forks"
 #define SLEEP    "core/hub/durable/test/test_sleep"
+#define DISKS    "core/hub/durable/test/test_disks"
 #define STORAGE  "core/hub/storage/test/test_storage"
 #define RESTARTS "core/hub/quorum/test/test_restarts"
 #define OPS      "core/hub/requests/test/test_ops"
@@ -69,6 +70,12 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_EQUAL] = HISTORIES(0, 50),
     [PH_BREAK_MARK] = HISTORIES(SIM_DURABLE | SIM_SLEEP | SIM_CRASHES | SIM_LEAVES, 50),
     [PH_BREAK_FORK_WAKES] = TEST(SLEEP, a_fork_wakes_a_sleeper),
+    [PH_BREAK_NEW_ID] = TEST(DISKS, a_node_with_a_short_log_settles_no_claim),
+    [PH_BREAK_LAST_RESORT] = TEST(DISKS, copies_from_before_a_lost_claim_are_kept),
+    [PH_BREAK_LATER_IMPORT] = TEST(DISKS, short_logs_win_against_a_node_that_was_away),
+    [PH_BREAK_CLAIM_AGAIN] = TEST(DISKS, a_claim_begins_again_when_its_copy_is_damaged),
+    [PH_BREAK_COPY_AGAIN] = TEST(DISKS, a_damaged_copy_is_replaced_while_its_child_sleeps),
+    [PH_BREAK_VERIFY] = TEST(DISKS, a_damaged_copy_is_replaced_while_its_child_sleeps),
     [PH_BREAK_EVICT] = TEST(SLEEP, a_state_leaves_memory_once_it_is_stored),
 
     [PH_BREAK_SAVED] = TEST(CLAIMS, a_reply_waits_for_the_second_node),

@@ -1,0 +1,176 @@
+#include "hub/durable/damage.h"
+
+#include "hub/internal.h"
+
+/* ---- Findings */
+
+static bool repairs(const ph_hub *h) {
+  return h->cfg.store && h->cfg.store->repairs;
+}
+
+void ph__damage_note(ph_hub *h, const char *why) {
+  ph_damage *damage = &h->durable.damage;
+  if (!repairs(h)) return;
+  if (!damage->is_present)
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s: its storage is damaged: %s. The node verifies all of its copies, and repairs "
+            "them from the other nodes",
+            h->id, why);
+  damage->is_present = true;
+  damage->findings++;
+  ph__unstored(h, PH_RECORD_COMPANY, "", 0);
+  ph__kick(h);
+}
+
+void ph_hub_damaged(ph_hub *h, const char *why) {
+  ph__damage_note(h, why);
+  ph__unstored_all(h);
+}
+
+/* ---- Damaged copies */
+
+static void condemn(ph_hub *h, ph_copy *c, const char *why) {
+  c->is_damaged = true;
+  ph__row_dirty(h, c->reg->row);
+  ph_hub_damaged(h, why);
+}
+
+void ph__copy_state_damaged(ph_hub *h, ph_copy *c) {
+  condemn(h, c, "a saved state is unreadable");
+}
+
+/* A damaged copy gives way to that of the other node. If there is no other node, the child would
+ * restart without its keys, so the copy stays, and the child cannot start. */
+void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
+  static const char why[] = "rows or idempotency keys are unreadable";
+  c->keeps_summary = true;
+  if (c->epoch.second) {
+    condemn(h, c, why);
+  } else if (!c->is_irreparable) {
+    c->is_irreparable = true;
+    ph__damage_note(h, why);
+  }
+}
+
+/* This node may have acknowledged writes that it has no more, like a lazy node after a crash. So it
+ * settles none of its claims, and the other node of each pair has to answer. */
+static void disown_claims(ph_hub *h, ph_reg *reg) {
+  uint64_t self = h->durable.peers.self->status.id;
+  for (ph_claim *c = reg->claims; c; c = c->next) {
+    ph_claim lazy = *c;
+    lazy.flags = (c->epoch.owner == self ? PH_CLAIM_LAZY_OWNER : 0) |
+                 (c->epoch.second == self ? PH_CLAIM_LAZY_SECOND : 0);
+    c->flags &= (uint8_t)~PH_CLAIM_WITNESSED;
+    (void)!ph__claim_insert(h, reg, &lazy); /* it is known, so this takes no memory */
+  }
+  ph__unstored(h, PH_RECORD_CLAIMS, reg->row->id, reg->row->id_len);
+}
+
+/* If a pair of this cluster has written the copy, the next claim finds out whether it was needed.
+ */
+static bool is_covered_by_claims(const ph_copy *c) {
+  return !ph__is_import(c) || (c->kind == PH_COPY_IMPORTED && c->epoch.second);
+}
+
+static void drop_damaged(ph_hub *h, ph_reg *reg, ph_copy *c) {
+  if (!is_covered_by_claims(c)) ph__report_lost(h, reg->row);
+  if (!ph__is_import(c)) disown_claims(h, reg);
+  ph__copy_drop(h, c);
+  /* A claim under way has named this copy, so the answers leave out equal ones. */
+  bool is_claiming = reg->writer && reg->writer->attempt;
+  if (is_claiming && !PH_BROKEN(CLAIM_AGAIN)) ph__writer_delay(h, reg->writer);
+}
+
+void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg) {
+  for (ph_copy *c = reg->copies, *next; c; c = next) {
+    next = c->next;
+    if (c->is_damaged) drop_damaged(h, reg, c);
+  }
+}
+
+/* ---- Missing copies */
+
+bool ph__lacks_copy(const ph_hub *h, const ph_reg *reg) {
+  uint64_t self = h->durable.peers.self->status.id;
+  const ph_claim *last = ph__highest_committed(reg);
+  if (!last || last->flags & PH_CLAIM_DELETED) return false;
+  if (last->epoch.owner != self && last->epoch.second != self) return false;
+  for (const ph_copy *c = reg->copies; c; c = c->next)
+    if (!ph__is_import(c) && ph__epoch_compare(c->epoch, last->epoch) >= 0) return false;
+  return ph__intent_find(reg->row, last->num) != NULL;
+}
+
+/* An owner that loses its copy is fenced, and claims again. The owner of a sleeper would never
+ * notice that its second has lost one. */
+static void request_copy(ph_hub *h, const ph_reg *reg) {
+  ph_epoch epoch = ph__highest_committed(reg)->epoch;
+  const ph_peer *owner = ph__peer(h, epoch.owner);
+  if (!owner || owner == h->durable.peers.self || !ph__is_ready(h, owner)) return;
+  ph_batch *b = ph__register_row(h, owner, PH_R_FORKED, ph__register_id(reg));
+  if (b) ph_w_uint(&b->body, epoch.counter);
+}
+
+ph_bad_copies ph__request_missing_copies(ph_hub *h) {
+  ph_bad_copies bad = {0};
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    for (const ph_copy *c = reg->copies; c; c = c->next) bad.irreparable += c->is_irreparable;
+    if (!ph__lacks_copy(h, reg)) continue;
+    bad.missing++;
+    if (!PH_BROKEN(COPY_AGAIN)) request_copy(h, reg);
+  }
+  return bad;
+}
+
+/* ---- A storage that is being read */
+
+/* No records have this size, so whatever loads the copy finds the damage. */
+static void mark_records_lost(ph_hub *h, ph_copy *c) {
+  if (c->keeps_summary) return; /* the summary shows whether any is missing */
+  ph__release_records(h, &c->records);
+  c->evicted = (ph_bulk){.bytes = 1};
+  c->keeps_summary = true;
+}
+
+void ph__keyed_lost(ph_hub *h, ph_key id) {
+  const ph_reg *reg = ph__register_find(h, id);
+  for (ph_copy *c = reg ? reg->copies : NULL; c; c = c->next)
+    if (ph__has_state(c)) mark_records_lost(h, c);
+}
+
+/* Keyed records may have lost their copy, and a copy may have lost its claim and its records. */
+static void tidy_fragments(ph_hub *h, ph_reg *reg) {
+  for (ph_copy *c = reg->copies, *next; c; c = next) {
+    next = c->next;
+    if (ph__is_import(c) ? reg->row->live != NULL : ph__claim_find(reg, c->epoch) != NULL) continue;
+    if (ph__has_state(c)) {
+      mark_records_lost(h, c);
+      ph__copy_set_kind(h, c, PH_COPY_IMPORTED);
+    } else {
+      ph__copy_drop(h, c);
+    }
+  }
+}
+
+/* Without a roster, tables are merged and lineages order the copies, so both can stay. */
+static int become_new_member(ph_hub *h) {
+  ph_durable *d = &h->durable;
+  if (ph__identity_give_up(h)) return PH_ENOMEM;
+  /* The record of the cluster is lost. A node without a roster joins any cluster that has one. */
+  if (!d->cluster.id && d->registers.count)
+    ph__cluster_enter(h, ph_random64(h->env) | 1, ph_wall(h->env));
+  d->cluster.used = d->cluster.id != 0;
+  d->was_closed = false;
+  for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) tidy_fragments(h, reg);
+  if (ph__roster_size(h) || !d->roster.number) ph__import_all(h, PH_COPY_IMPORTED);
+  return 0;
+}
+
+int ph__damage_recover(ph_hub *h) {
+  const ph_store *store = h->cfg.store;
+  bool is_incomplete = repairs(h) && store->is_incomplete && !PH_BROKEN(NEW_ID);
+  if (is_incomplete)
+    ph__damage_note(h,
+                    "it lacks writes that it had synced, so this node continues as a new member");
+  if (store->is_salvaged) ph_hub_damaged(h, "some of its pages were unreadable");
+  return is_incomplete ? become_new_member(h) : 0;
+}

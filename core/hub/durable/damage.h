@@ -1,0 +1,48 @@
+/* What the register does about a damaged storage. doc/dev/register.md gives the rules.
+ *
+ * A node never answers for something that its disk may have lost:
+ *
+ *  - If claims or promises may be missing, which only matters at a start, the node's id dies. Its
+ *    readable copies remain as a last resort.
+ *  - If a copy is unreadable, the node settles none of that child's claims, and asks the owner for
+ *    a new copy.
+ *  - Everything else is in memory, and is written again.
+ *
+ * storage/verify.c searches for damage, and decides when it is repaired. */
+#ifndef PH_HUB_DAMAGE_H
+#define PH_HUB_DAMAGE_H
+
+#include "hub/hub.h"
+
+struct ph_copy;
+struct ph_reg;
+
+typedef struct ph_damage {
+  bool is_present;   /* from the first finding until all is repaired; stored */
+  uint64_t findings; /* since the hub has started. The same damage may be found repeatedly */
+} ph_damage;
+
+typedef struct ph_bad_copies {
+  size_t missing;     /* the other node of the pair is to send them again */
+  size_t irreparable; /* there is no other node */
+} ph_bad_copies;
+
+/* Like ph_hub_damaged, for damage that writing all records again would not repair. */
+void ph__damage_note(ph_hub *h, const char *why);
+
+/* ---- Copies */
+
+void ph__copy_state_damaged(ph_hub *h, struct ph_copy *c);
+void ph__copy_bulk_damaged(ph_hub *h, struct ph_copy *c);
+void ph__copies_drop_damaged(ph_hub *h, struct ph_reg *reg);
+/* True if this node belongs to the last pair that has committed, and does not have its value. */
+bool ph__lacks_copy(const ph_hub *h, const struct ph_reg *reg);
+ph_bad_copies ph__request_missing_copies(ph_hub *h); /* looks at every register */
+
+/* ---- A storage that is being read */
+
+void ph__keyed_lost(ph_hub *h, ph_key id); /* see ph_store.keyed_lost */
+/* Once all is read. Does nothing unless the storage is salvaged or incomplete. PH_ENOMEM */
+int ph__damage_recover(ph_hub *h) PH_MUST_CHECK;
+
+#endif

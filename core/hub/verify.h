@@ -1,0 +1,22 @@
+/* For those who host a hub: the verification of its storage directory. See storage/verify.c. */
+#ifndef PH_HUB_VERIFY_H
+#define PH_HUB_VERIFY_H
+
+#include "hub/hub.h"
+
+typedef struct ph_verify_status {
+  bool is_running;      /* a pass is under way, or is about to begin */
+  bool is_damaged;      /* and not fully repaired yet */
+  unsigned percent;     /* of that pass */
+  uint64_t run;         /* differs after a restart of the hub */
+  uint64_t copies;      /* that the current or last pass has read */
+  uint64_t findings;    /* of damage, since the hub has started */
+  uint64_t verified_at; /* when the last pass ended, ms of the wall clock */
+  size_t missing_copies, irreparable_copies;
+} ph_verify_status;
+
+/* Both need a hub with a ph_store. */
+void ph_hub_verify(ph_hub *h); /* begins a pass at full speed */
+ph_verify_status ph_hub_verify_status(const ph_hub *h);
+
+#endif
