@@ -5,10 +5,10 @@ local free_ports = require "spec.support.free_ports"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"
 
-local PREAMBLE = "daemon off; master_process off; pid nginx.pid;\n"
-local LUA_MODULES = [[
+local PREAMBLE = [[
 load_module /usr/lib/nginx/modules/ndk_http_module.so;
 load_module /usr/lib/nginx/modules/ngx_http_lua_module.so;
+daemon off; master_process off; pid nginx.pid;
 ]]
 
 ---@param locations? string  further ones
@@ -19,8 +19,7 @@ return function(nodes, locations, directives)
   for kind in ("client_body proxy fastcgi uwsgi scgi"):gmatch "%S+" do
     settings = ("%s %s_temp_path %s;"):format(settings, kind, kind)
   end
-  local preamble = (settings:find "_by_lua" and LUA_MODULES or "") .. PREAMBLE
-  folders.write(folder .. "/nginx.conf", preamble .. folders.read "doc/guide/clients.md":match "```nginx\n(.-)```"
+  folders.write(folder .. "/nginx.conf", PREAMBLE .. folders.read "doc/guide/clients.md":match "```nginx\n(.-)```"
     :gsub("10%.0%.0%.(%d):8080", function(i) return "127.0.0.1:" .. nodes[tonumber(i)].port end)
     :gsub("listen 80;", ("listen 127.0.0.1:%d; %s"):format(proxy.port, locations or ""))
     :gsub("\nhttp {", "%0" .. settings))
