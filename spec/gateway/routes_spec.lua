@@ -170,6 +170,13 @@ describe("a route", function()
     end
   end)
 
+  it("tolerates bad escapes in the query, as pages do and actors do not", function()
+    local _, query = node:post("/run?id=%37&a=50%off&b=caf%E9&c=20%", "return { json = request.query }")
+    assert.same({ id = "7", a = "50%off", b = "caf\u{FFFD}", c = "20%" }, query)
+    assert.equal(200, (node:get "/auction/public/index.html?a=50%off"))
+    assert.same({ 400, 400 }, { node:get "/account/a?a=%E9", (node:get "/_watch?actor=account/%E9") })
+  end)
+
   it("reads forms", function()
     local function form(body, kind) return select(2, node:post("/form", body, { ["Content-Type"] = kind })) end
     assert.same({ a = "1 é&", b = "", tags = { "x", "y" } },

@@ -251,3 +251,21 @@ describe("phub serve", function()
     assert.matches("\n200\ttrue\n403\ttrue\n2\tport\n$", process.out)
   end)
 end)
+
+describe("the limits of phub serve", function()
+  after_each(gateway.finish)
+
+  it("reach the nodes of -n", function()
+    local node = gateway.serve(gateway.APP, { args = { "-n", "1", "--max-body", "20", "--client-heartbeat=700" } })
+    assert.equal(413, (node:post("/probe/a/echo", { value = ("x"):rep(20) })))
+    assert.equal("700", select(3, node:get "/_watch?actor=probe/a&liveness=1")["phub-heartbeat"])
+    node.process:signal "term"
+    node.process:wait(gateway.MS)
+  end)
+
+  it("are refused by the name of their flag", function()
+    local process = gateway.phub { "serve", gateway.APP, "--max-body", "5M" }
+    assert.same({ code = 2 }, process:wait(gateway.MS))
+    assert.matches("--max-body: an integer from 1 to", process.errors, 1, true)
+  end)
+end)

@@ -16,10 +16,12 @@
 #include "net/tcp/mhd.h"
 #include "net/tcp/peer_user.h"
 #include "net/tcp/tcp_int.h"
+#include "net/tcp/traffic.h"
 
 enum {
   CONNECTION_BYTES = 32 * 1024, /* the library's buffer, of which a request's head may fill half */
   SMALL_BYTES = 4096,           /* a transfer of this size is never aborted to make room */
+  PROGRESS_BYTES = 16 * 1024,   /* a transfer that moves so much gets another timeout */
   SHARES = 1024,                /* of max_buffered. Owners are hashed to them */
   ROUNDS = 8                    /* of the library in one run; each takes one step a connection */
 };
@@ -43,7 +45,8 @@ typedef struct conn {
   int fd;
   ph_list link; /* in ph_httpd.ready or .taken while SUSPENDED, otherwise in .timed */
   uint64_t due;
-  ph_list transfer; /* in ph_httpd.transfers while `buffered` is not 0 */
+  ph__traffic traffic; /* when `due` last passed */
+  ph_list transfer;    /* in ph_httpd.transfers while `buffered` is not 0 */
   size_t buffered;
   uint64_t owner; /* of the transfer; changes only while `buffered` is 0 */
   struct MHD_Response *response;
@@ -121,6 +124,23 @@ static void enter(ph_httpd *h, conn *c, conn_state state) {
 static void abort_conn(ph_httpd *h, conn *c) {
   shutdown(c->fd, SHUT_RDWR);
   enter(h, c, CLOSING);
+}
+
+/* Progress is measured only here, so quick requests pay nothing for it. A stalled transfer may
+ * therefore last for two timeouts. */
+static void expire(ph_httpd *h, conn *c) {
+  ph__traffic before = c->traffic;
+  c->traffic = ph__traffic_of(c->fd);
+  bool is_receiving =
+      c->state == READING_BODY && c->traffic.received >= before.received + PROGRESS_BYTES;
+  bool is_sending =
+      c->state == WRITING && c->traffic.delivered >= before.delivered + PROGRESS_BYTES;
+  if (is_receiving || is_sending) {
+    ph_list_remove(&c->link);
+    start_timeout(h, c);
+  } else {
+    abort_conn(h, c);
+  }
 }
 
 /* With MHD_USE_TURBO the library closes its descriptor without a shutdown, so the copy works on. */
@@ -347,7 +367,7 @@ uint64_t ph_httpd_run(ph_httpd *h) {
     has_work = ph__mhd.get_timeout(h->daemon, &ms) == MHD_YES && ms == 0;
   }
   conn *first;
-  while ((first = PH_FIRST(conn, &h->timed, link)) && first->due <= now) abort_conn(h, first);
+  while ((first = PH_FIRST(conn, &h->timed, link)) && first->due <= now) expire(h, first);
   if (has_work) return 0;
   return first ? first->due - now : h->cfg.timeout;
 }

@@ -23,7 +23,7 @@ typedef struct ph_httpd_config {
    * those of an owner who holds more than a quarter. Bodies with equal Authorization headers have
    * one owner. */
   size_t max_buffered;
-  uint64_t timeout; /* for each of: being idle, reading a request, writing a response; ns */
+  uint64_t timeout; /* for being idle, for a head, and for each 16 KiB of a body or response; ns */
 } ph_httpd_config;
 
 typedef struct ph_httpd_info {

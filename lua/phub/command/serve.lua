@@ -1,10 +1,14 @@
 -- `phub serve` is `phub run`, plus `actor.start` and a gateway.
 local command = require "phub.command"
+local limit_options = require "phub.gateway.base.limit_options"
 local out = require "phub.command.print"
 local run = require "phub.command.run"
 
 local SIZE, HEARTBEAT = "cluster-size", "heartbeat-timeout"
 local SAMPLES = { string = '"text"', integer = "1", number = "1", boolean = "true", any = "{}" }
+
+local LIMIT_FLAGS = {} ---@type table<string, string>  by the name of the gateway's option
+for name in pairs(limit_options) do LIMIT_FLAGS[name] = name:gsub("_", "-") end
 
 ---@param storage string
 ---@return boolean
@@ -34,7 +38,9 @@ end
 ---@param file string
 ---@param address string
 local function greet(file, address)
-  local header = os.getenv "PHUB_GATEWAY_SECRET" and ' -H "Authorization: Bearer $PHUB_GATEWAY_SECRET"' or ""
+  local secret = os.getenv "PHUB_GATEWAY_SECRET" and "$PHUB_GATEWAY_SECRET"
+  if (os.getenv "PHUB_GATEWAY_SECRET_FILE" or "") ~= "" then secret = '$(cat "$PHUB_GATEWAY_SECRET_FILE")' end
+  local header = secret and (' -H "Authorization: Bearer %s"'):format(secret) or ""
   out.line(("Serving %s at http://%s"):format(out.plain(file), address))
   out.line(("  curl http://%s%s%s"):format(address, sample_request(), header))
   out.flush()
@@ -51,7 +57,9 @@ local function gateway_options(given)
     local name, value = word:match "^([^=]*)=?(.*)$"
     budgets[name] = math.tointeger(tonumber(value)) or value
   end
-  return { listen = given.http, static = given.static, budgets = budgets, dev = given.dev }
+  local options = { listen = given.http, static = given.static, budgets = budgets, dev = given.dev }
+  for name, flag in pairs(LIMIT_FLAGS) do options[name] = math.tointeger(tonumber(given[flag] or "")) or given[flag] end
+  return options
 end
 
 ---@param given table
@@ -152,7 +160,8 @@ local function complete(given)
   given[SIZE] = given[SIZE] or given.n or "1"
   local _, err = require "phub".gateway.check(gateway_options(given))
   local FLAGS = { listen = "--http: ", static = "--static: ", secret = "", budgets = "--budget: " }
-  return err and (err.message:gsub("^invalid option: (%a+): ", FLAGS))
+  for name, flag in pairs(LIMIT_FLAGS) do FLAGS[name] = ("--%s: "):format(flag) end
+  return err and (err.message:gsub("^invalid option: ([%a_]+): ", FLAGS))
 end
 
 -- Independent of the node's name, which changes when the program's file is renamed.
@@ -185,8 +194,10 @@ local function serve(given)
     load = function() return load_program(given) end,
     node_options = function(index)
       local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
-      return { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
+      local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
         dev = given.dev, [SIZE] = given[SIZE] }
+      for _, flag in pairs(LIMIT_FLAGS) do flags[flag] = given[flag] end
+      return flags
     end,
   })
 end
@@ -201,6 +212,9 @@ local options = {
   [SIZE] = { value = "COUNT", help = "the number of nodes in the cluster (default: 1, or that of -n)" },
   [HEARTBEAT] = { value = "MS", help = "how long a node may be silent (default: 2000)" },
 }
+for name, limit in pairs(limit_options) do
+  options[LIMIT_FLAGS[name]] = { value = limit.unit, help = ("%s (default: %d)"):format(limit.help, limit.default) }
+end
 for name, option in pairs(run.options) do options[name] = options[name] or option end
 
 return {
@@ -209,6 +223,7 @@ return {
 Starts a node as phub run does, runs FILE, and then starts its actors and a gateway:
   phub serve auction.lua --static public --dev
 Without PHUB_GATEWAY_SECRET (at least 32 bytes), the gateway is for development, and serves only local requests.
+PHUB_GATEWAY_SECRET_FILE may name a file with it. PHUB_GATEWAY_SECRET_2 and PHUB_COOKIE_2 are accepted too.
 With -n, the nodes use consecutive ports, and each has a subdirectory of the storage.]],
   arguments = run.arguments,
   least = run.least,

@@ -1,6 +1,7 @@
--- Finds the handler of a request. Only preflights, the JavaScript client, static files and routes need no token.
--- A WebSocket sends its token later.
+-- Finds the handler of a request. Only preflights, the JavaScript client, acknowledgements, static files and routes
+-- need no token. A WebSocket sends its token later.
 local access = require "phub.gateway.http.access"
+local acks = require "phub.gateway.http.acks"
 local admission = require "phub.gateway.limits.admission"
 local call = require "phub.gateway.call"
 local endpoints = require "phub.gateway.http.endpoints"
@@ -26,6 +27,7 @@ local static = require "phub.gateway.http.static"
 local BUILT_IN = {
   ["_watch"] = { method = "GET", segments = 1, handle = require "phub.gateway.http.stream", reads_url_token = true },
   ["_socket"] = { method = "GET", segments = 1, handle = require "phub.gateway.websocket", is_open = true },
+  ["_ack"] = { method = "POST", segments = 2, handle = acks.answer, is_open = true },
   ["_list"] = { method = "GET", segments = 3, handle = lists.get },
   ["_find"] = { method = "POST", segments = 2, handle = lists.find },
   ["_openapi"] = { method = "GET", segments = 1, handle = require "phub.gateway.http.openapi" },
@@ -166,6 +168,10 @@ local function answer(request, config)
   local denial = access.screen(request, config)
   if denial then return denial end
   local path, query = input.target(request.target)
+  if not query and path then
+    local has_arguments = registry.get(path[1]) or BUILT_IN[path[1]] -- which must not be guessed
+    if not has_arguments then query = input.tolerant_query(request.target) end
+  end
   if path and query then
     request.query = query
     local reply = dispatch(request, config, path)

@@ -3,6 +3,8 @@ local access = require "phub.gateway.http.access"
 local Budgets = require "phub.gateway.limits.budgets"
 local core = require "phub.core"
 local encoding = require "phub.internal.encoding"
+local limit_options = require "phub.gateway.base.limit_options"
+local liveness = require "phub.gateway.base.liveness"
 local patterns = require "phub.gateway.route.patterns"
 local schema = require "phub.internal.schema"
 local secret_variables = require "phub.internal.secret_variables"
@@ -15,7 +17,9 @@ local secrets = require "phub.internal.secrets"
 ---@field static? string  a directory whose files are served without a token
 ---@field dev? boolean  puts the text of an error into its 500, and serves only local requests, even with a secret
 ---@field timeout? integer  ms to wait for a result; default 10000
----@field io_timeout? integer  ms for reading a request, or for a write; default 30000
+---@field io_timeout? integer  ms for which a transfer may make no progress; default 30000
+---@field client_heartbeat? integer  ms between the heartbeats for phub's clients; default 2000
+---@field client_timeout? integer  ms for which such a client may pause; default 25000
 ---@field max_body? integer  bytes; default 1 MiB
 ---@field max_calls? integer  unanswered calls to one actor; default 128
 ---@field max_connections? integer  default 10000
@@ -28,6 +32,7 @@ local secrets = require "phub.internal.secrets"
 ---@field is_local boolean  serves only the developer's own machine
 ---@field timeout integer
 ---@field io_timeout integer
+---@field liveness phub.gateway.liveness
 ---@field max_body integer
 ---@field max_calls integer
 ---@field budgets phub.gateway.budgets
@@ -41,10 +46,7 @@ local settings = {
   default_secret = nil, ---@type string?  set by phub.testing, for an environment without a secret
 }
 
-local DEFAULTS = {
-  listen = "127.0.0.1:8080", timeout = 10000, io_timeout = 30000, max_body = 1 << 20, max_calls = 128,
-  max_connections = 10000,
-}
+local DEFAULTS = { listen = "127.0.0.1:8080" } ---@type table<string, any>
 local RULES = {
   listen = function(value) return not (type(value) == "string" and value:find "^%g+:%d+$") and "HOST:PORT" or nil end,
   secret = function() end, -- read_secret checks it, because a rule's message shows the value
@@ -52,10 +54,13 @@ local RULES = {
   static = function(value)
     if type(value) ~= "string" or select(2, core.real_path(value)) ~= "directory" then return "a directory" end
   end,
-  timeout = schema.integer(1), io_timeout = schema.integer(1), max_body = schema.integer(1, 32 << 20),
-  max_calls = schema.integer(1), max_connections = schema.integer(1), budgets = schema.table,
+  budgets = schema.table,
   dev = schema.boolean,
 }
+for name, option in pairs(limit_options) do
+  DEFAULTS[name] = option.default
+  RULES[name] = schema.integer(option.min or 1, option.max)
+end
 
 ---@param given any
 ---@return phub.secret_value[]?
@@ -118,6 +123,7 @@ function settings.configure(options)
   config.secrets, config.audience, config.static = forms, settings.read_audience(options.audience), options.static
   for name, default in pairs(DEFAULTS) do config[name] = options[name] or default end
   config.budgets = Budgets.new(options.budgets, config.max_calls)
+  config.liveness = liveness.new(config.client_heartbeat, config.client_timeout)
   config.is_dev, config.is_local = options.dev == true, options.dev or not forms
   if not config.is_local or access.is_loopback(config.listen) then return config end
   if config.is_dev then return core.refuse("invalid_option", "listen", "development mode serves only loopback") end

@@ -49,6 +49,14 @@ static int detached_shutdown(lua_State *L) {
   return 0;
 }
 
+/* set_timeout(ms): the connection breaks when sent bytes stay unacknowledged for that long. By
+ * default the kernel repeats them for a quarter of an hour. */
+static int detached_set_timeout(lua_State *L) {
+  unsigned ms = (unsigned)luaL_checkinteger(L, 2);
+  setsockopt(check_fd(L), IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+  return 0;
+}
+
 static int detached_close(lua_State *L) {
   lph_detached *socket = luaL_checkudata(L, 1, detached_name);
   if (socket->fd >= 0) close(socket->fd);
@@ -61,6 +69,7 @@ lph_detached *lph_detached_push(lua_State *L) {
                                      {"send", detached_send},
                                      {"discard", detached_discard},
                                      {"shutdown", detached_shutdown},
+                                     {"set_timeout", detached_set_timeout},
                                      {"close", detached_close},
                                      {"__gc", detached_close},
                                      {NULL, NULL}};

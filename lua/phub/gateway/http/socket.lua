@@ -11,7 +11,7 @@ local REASONS = {
 ---@class phub.gateway.socket : phub.gateway.sink
 ---@field owner? phub.gateway.connection  has taken the socket over from the process of its request, and closes it
 ---@field raw table  the userdata of lua/src/gateway/detached.c
----@field private timeout number  for one write, in ms
+---@field private timeout number  ms for which a write may make no progress
 ---@field private on_close? fun(socket: phub.gateway.socket)  nil once the socket is closed
 local Socket = { is_stream = true }
 Socket.__index = Socket
@@ -21,6 +21,7 @@ Socket.__index = Socket
 ---@param on_close fun(socket: phub.gateway.socket)
 ---@return phub.gateway.socket
 function Socket.new(raw, timeout, on_close)
+  raw:set_timeout(timeout)
   return setmetatable({ raw = raw, timeout = timeout, on_close = on_close }, Socket)
 end
 
@@ -40,21 +41,19 @@ function Socket:__close()
 end
 
 ---@private
----@param mode "r"|"w"
 ---@param deadline number
 ---@return boolean
-function Socket:is_ready_by(mode, deadline)
+function Socket:has_input_by(deadline)
   local left = deadline - core.now()
-  return left > 0 and core.wait_fd(self.raw, mode, left) ~= nil
+  return left > 0 and core.wait_fd(self.raw, "r", left) ~= nil
 end
 
 ---@param text string
----@return boolean  false if the connection is broken or too slow
+---@return boolean  false if the connection is broken or stalled
 function Socket:write(text)
-  local sent, deadline = self.raw:send(text, 0), nil
+  local sent = self.raw:send(text, 0)
   while sent and sent < #text do
-    deadline = deadline or core.now() + self.timeout
-    sent = self:is_ready_by("w", deadline) and self.raw:send(text, sent)
+    sent = core.wait_fd(self.raw, "w", self.timeout) and self.raw:send(text, sent)
   end
   return sent == #text
 end
@@ -81,7 +80,7 @@ end
 function Socket:linger()
   local deadline = core.now() + LINGER_MS
   self.raw:shutdown "w"
-  repeat until not (self:is_ready_by("r", deadline) and self.raw:discard())
+  repeat until not (self:has_input_by(deadline) and self.raw:discard())
 end
 
 return Socket

@@ -12,7 +12,7 @@ local tracing = {}
 local SCHEME = otlp.text("url.scheme", "http")
 local VERSIONS = { ["HTTP/1.0"] = otlp.text("network.protocol.version", "1.0"),
   ["HTTP/1.1"] = otlp.text("network.protocol.version", "1.1") }
-local BUILT_IN = { _list = "/_list/{type}/{list}", _find = "/_find/{type}" }
+local BUILT_IN = { _list = "/_list/{type}/{list}", _find = "/_find/{type}", _ack = "/_ack/{id}" }
 local STATUSES = otlp.cached("http.response.status_code", otlp.integer)
 local NO_ROUTE = { suffix = "", attribute = "" }
 

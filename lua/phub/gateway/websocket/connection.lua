@@ -9,13 +9,14 @@ local idle = require "phub.gateway.websocket.idle"
 local Output = require "phub.gateway.websocket.output"
 local turns = require "phub.gateway.limits.turns"
 
-local HEARTBEAT_MS = 2000
+local HEARTBEAT_MS = 2000     -- and between pings, for a client that has not announced liveness
 local EARLY_MS = 500          -- a heartbeat or a ping that is due so soon shares a write with the other
 local CLOSING_MS = 2000       -- for the last frames, and again for the client's hang-up
 local FULL_POLL_MS = 20
 local STRANGER_BYTES = 16384  -- all input up to and including the token, with PIECE_BYTES for each piece
 local PIECE_BYTES = 16
 local SMALL_BYTES = 4096      -- such an incomplete message needs no budget
+local PROGRESS_BYTES = 16384  -- a message gets the timeout anew for each of these
 local HEARTBEAT, PING = frames.text "{}", frames.new(frames.PING, "")
 local codes = frames.codes
 
@@ -29,7 +30,8 @@ local codes = frames.codes
 ---@field private state "open"|"closing"|"closed"
 ---@field private socket phub.gateway.socket
 ---@field private reader table  the userdata of lua/src/gateway/frames.c
----@field private timeout number  for reading a message or writing a frame, in ms
+---@field private timeout number  ms for which reading a message or writing may make no progress
+---@field liveness? phub.gateway.liveness  once the client has announced it
 ---@field private max_bytes integer  of the next message
 ---@field private lease? phub.gateway.lease  nil until the client is admitted
 ---@field private stranger_bytes? integer  nil once the client is admitted
@@ -66,6 +68,9 @@ end
 ---@return boolean
 function Connection:is_open() return self.state == "open" end
 
+---@return fun(text: string): string  makes the frames of a message for this client
+function Connection:get_format() return self.liveness and frames.text_in_parts or frames.text end
+
 -- ---- sending -------------------------------------------------------------------------------------
 
 --- Closes without a close frame, since the client would not get one.
@@ -101,7 +106,7 @@ end
 function Connection:send(text)
   if self.state ~= "open" then return end
   self.sent_at = core.now()
-  self:send_frame(frames.text(text))
+  self:send_frame(self:get_format()(text))
 end
 
 --- Waits while the client lags.
@@ -165,7 +170,9 @@ function Connection:read()
   end
   self:on_progress()
   local assembly = self.assembly or frames.assembly()
+  local bytes_before = assembly.bytes
   local kind, payload, reason = frames.add(assembly, self.max_bytes, piece, opcode, is_final, missing)
+  if assembly.bytes // PROGRESS_BYTES > bytes_before // PROGRESS_BYTES then self.message_due = nil end
   self.stranger_bytes = self.stranger_bytes and self.stranger_bytes + #piece + PIECE_BYTES
   if kind == false then
     self:close(payload --[[@as integer]], reason)
@@ -187,11 +194,14 @@ end
 ---@return number  ms until this is due again
 function Connection:keep_time()
   local now, ms_left = core.now(), self.handler:check_deadline()
-  local pong_due, message_due = (self.pinged_at or math.huge) + self.pong_ms, self.message_due or math.huge
+  local liveness = self.liveness
+  local pong_due = (self.pinged_at or math.huge) + (liveness and liveness.timeout or self.pong_ms)
+  local message_due = self.message_due or math.huge
   if now >= pong_due then self:close(codes.TOO_SLOW, "the client is silent") end
   if now >= message_due then self:close(codes.TOO_SLOW, "a message has taken too long") end
   if self.state ~= "open" then return 0 end
-  local beat_due, ping_due = self.sent_at + HEARTBEAT_MS, self.pinged_at and math.huge or self.heard_at + HEARTBEAT_MS
+  local beat_due = self.sent_at + (liveness and liveness.heartbeat or HEARTBEAT_MS)
+  local ping_due = self.pinged_at and math.huge or self.heard_at + (liveness and liveness.ack or HEARTBEAT_MS)
   local due = math.min(beat_due, ping_due)
   if now < due then return math.min(math.min(due, pong_due, message_due) - now, ms_left) end
   local beats, pings = beat_due <= now + EARLY_MS, ping_due <= now + EARLY_MS

@@ -4,6 +4,7 @@ local frames = { TEXT = 1, CLOSE = 8, PING = 9, PONG = 10 }
 local CONTINUATION, TEXT, BINARY, CLOSE, PONG = 0, frames.TEXT, 2, frames.CLOSE, frames.PONG
 local FIN = 0x80
 local MAX_REASON = 123
+local PART_BYTES = 4096
 local PIECE_BYTES = 64 -- the memory of a piece, without its text
 
 ---@enum phub.gateway.close_code
@@ -25,6 +26,22 @@ end
 ---@param text string
 ---@return string
 function frames.text(text) return frames.new(TEXT, text) end
+
+--- A WebSocket's client sees nothing of a message before its end. So a long one is sent as several, of which the last
+--- begins with "=", and the others with "+".
+---@param text string  UTF-8
+---@return string
+function frames.text_in_parts(text)
+  if #text <= PART_BYTES then return frames.new(TEXT, text) end
+  local parts, from = {}, 1
+  while from + PART_BYTES <= #text do
+    local following = utf8.offset(text, 0, from + PART_BYTES)
+    parts[#parts + 1] = frames.new(TEXT, "+" .. text:sub(from, following - 1))
+    from = following
+  end
+  parts[#parts + 1] = frames.new(TEXT, "=" .. text:sub(from))
+  return table.concat(parts)
+end
 
 ---@param code? integer
 ---@param reason? string  ASCII

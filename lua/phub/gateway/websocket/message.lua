@@ -6,6 +6,7 @@ local message = {}
 ---@class phub.gateway.message
 ---@field token? string
 ---@field user? string
+---@field liveness? integer
 ---@field watch? string
 ---@field unwatch? string
 ---@field view? string
@@ -54,8 +55,9 @@ local KINDS = {
   watch = { watch = path },
   unwatch = { unwatch = path, id = count },
   token = { token = text, user = text },
+  liveness = { liveness = count },
 }
-local NAMES = { "call", "watch", "unwatch", "view", "token" }
+local NAMES = { "call", "watch", "unwatch", "view", "token", "liveness" }
 
 ---@param given table
 ---@return string? kind  nil for an empty message

@@ -14,7 +14,7 @@ local FULL_BYTES = 64 << 10
 ---@class phub.gateway.output
 ---@field private socket phub.gateway.socket
 ---@field private owner phub.gateway.output_owner
----@field private timeout number  for one frame, in ms
+---@field private timeout number  ms without progress
 ---@field private lease? phub.gateway.lease
 ---@field private frames table<integer, string>
 ---@field private waiters table<integer, phub.future.object>  by the position of the frame
@@ -36,7 +36,10 @@ function Output:write(frame, sent)
     if left <= 0 then return false end
     core.wait_fd(raw, "w", left)
     sent = raw:send(frame, sent)
-    if sent ~= before then self.owner:on_progress() end
+    if sent ~= before then
+      deadline = core.now() + self.timeout
+      self.owner:on_progress()
+    end
   end
   return sent ~= nil
 end

@@ -16,7 +16,7 @@ local Watcher = require "phub.gateway.live.watcher"
 
 local JOIN_MS = 0.2 -- about what a new feed and its first read cost
 local NONCE_BYTES = 16
-local NEEDS_TOKEN = failure.new(401, "unauthorized", 'the first message must be {"token": TOKEN}, within 5 s')
+local NEEDS_TOKEN = failure.new(401, "unauthorized", 'the first message must be {"token": TOKEN}')
 local EXPIRED = failure.new(401, "unauthorized", "the token has expired")
 local OTHER_USER = failure.new(401, "unauthorized", "a renewed token must be of the same user")
 local BAD_PATH = failure.not_found "watch: TYPE/NAME expected"
@@ -88,7 +88,7 @@ function Session:watch(path)
     or account:check("watches", 1)
   if denial then return self:deny(path, denial) end
   if not self.watcher then
-    self.watcher = Watcher.new({ user = self.user, lease = assert(self.lease) }, self, frames.text)
+    self.watcher = Watcher.new({ user = self.user, lease = assert(self.lease) }, self, self.connection:get_format())
     self:count_stream(-1)
   end
   self.watched[path] = true
@@ -119,10 +119,12 @@ end
 ---@return number
 function Session:seconds_left() return (self.user and self.user.exp or math.huge) - core.wall() / 1000 end
 
+--- A token that is late is not refused: its client has only paused, and connects again.
 ---@return number ms
 function Session:check_deadline()
   local ms = self.lease and self:seconds_left() * 1000 or self.began + self.token_ms - core.now()
-  if ms <= 0 then self:refuse(self.lease and EXPIRED or NEEDS_TOKEN) end
+  if ms > 0 then return ms end
+  if self.lease then self:refuse(EXPIRED) else self.connection:close(codes.TOO_SLOW, "the token has not arrived") end
   return ms
 end
 
@@ -156,6 +158,10 @@ function Session:renew(user)
 end
 
 ---@private
+---@return string  the last member of a message, and its brace
+function Session:describe_liveness() return '"liveness":' .. json.encode(self.connection.liveness) .. "}" end
+
+---@private
 ---@param given phub.gateway.message
 function Session:authenticate(given)
   local request = { headers = { authorization = "Bearer " .. given.token, ["phub-user"] = given.user } }
@@ -164,10 +170,11 @@ function Session:authenticate(given)
   local failed = (self.lease and self.renew or self.admit)(self, request.user)
   if failed then return self:refuse(failed) end
   local seconds = self:seconds_left()
-  self.connection:send(assert(json.encode {
+  local ready = assert(json.encode {
     ready = true, max_bytes = self.config.max_body, expires_in = seconds < math.huge and seconds // 0.001 / 1000 or nil,
     nonce = encodings.hex(core.random_bytes(NONCE_BYTES)), -- for the keys of a client without good random numbers
-  }))
+  })
+  self.connection:send(ready:sub(1, -2) .. "," .. self:describe_liveness())
 end
 
 -- ---- for the connection --------------------------------------------------------------------------
@@ -193,6 +200,9 @@ function Session:on_message(text)
   elseif given.unwatch then
     self:unwatch(given.unwatch)
     if given.id then self.connection:send('{"id":' .. given.id .. ',"result":true}') end
+  elseif kind == "liveness" then
+    self.connection.liveness = self.config.liveness
+    self.connection:send("{" .. self:describe_liveness())
   elseif kind then
     self:get_calls():add(given, text, self.user, self.lease)
   end
