@@ -10,12 +10,13 @@
 
 ---@class phub_client.error
 ---@field status integer  as over HTTP, or 0 without an answer
----@field code string  the gateway's, or "unreachable" or "unknown_outcome"
+---@field code string  the gateway's, or "unreachable", "user_changed" or "unknown_outcome"
 ---@field message string
 ---@field reason? any  of a refusal, as is `details`
 ---@field details? any
 ---@field key? string  of a call with an unknown outcome
 
+---@alias phub_client.state "idle"|"connecting"|"online"|"offline"
 ---@alias phub_client.callback fun(result: any, err?: phub_client.error)
 ---@alias phub_client.socket { send: fun(text: string), close: fun(), update?: fun() }
 ---@alias phub_client.socket_events { open: fun(), message: fun(text: string), close: fun(reason?: any) }
@@ -24,11 +25,12 @@
 ---@field url string|string[]  such as "wss://example.com"
 ---@field open fun(url: string, on: phub_client.socket_events): phub_client.socket
 ---@field json { encode: (fun(value: table): string), decode: fun(text: string): any }
----@field token? string|fun(): string?  a function returns the current token, or nil while there is none
+---@field token? string|fun(): string?  a function returns the current token at once, or nil while there is none
 ---@field user? string  for a gateway without a secret
 ---@field now? fun(): number  in seconds. Default: os.time
 ---@field timeout? number  ms for which a call is repeated. Default: five minutes
 ---@field on_error? fun(err: phub_client.error)  for calls and watches without a callback of their own. Default: prints
+---@field on_state? fun(state: phub_client.state, err?: phub_client.error)  Default: prints when offline
 
 ---@class phub_client.handlers
 ---@field on_view? fun(view: any)
@@ -37,6 +39,9 @@
 ---@field on_error? fun(err: phub_client.error)
 
 local TIMEOUT_MS, SILENCE_MS, MAX_SILENCE_MS, HEARTBEAT_MS, MAX_PAUSE_MS = 300000, 5000, 35000, 1500, 2000
+local LATE_MS = 3000                            -- a gateway is silent when its heartbeat is this late
+local REPORT_MS = 30000                         -- a watch that has failed for this long reports that
+local CHECK_MS = 1000                           -- between questions to the function `token`, while nothing happens
 local KEY_SECONDS, OWN_KEY_SECONDS = 600, 86400 -- an application may repeat its own key much later
 local WINDOW = 32                               -- unanswered calls to one actor; each counts against the user's budget
 local MAX_UNAVAILABLE = 3                       -- failures in a row, after which the client turns to another gateway
@@ -94,11 +99,61 @@ local function after_pause(client, failures)
   return client.time + math.min(MAX_PAUSE_MS, 25 * 2 ^ failures) * (0.5 + random(client) / 2)
 end
 
--- Queues a callback. That of a listener is skipped if the listener has stopped by then.
+-- ---- the user --------------------------------------------------------------------------------------
+
+local BASE64URL = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+
+local function decode_base64url(text)
+  local bits, scale = 0, 1
+  return (text:gsub(".", function(digit)
+    bits, scale = bits * 64 + BASE64URL:find(digit, 1, true) - 1, scale * 64
+    if scale < 256 then return "" end
+    scale = scale / 256
+    local byte = math.floor(bits / scale)
+    bits = bits % scale
+    return string.char(byte)
+  end))
+end
+
+-- The issuer and the subject of a JWT. Any other token is a backend's secret, which may be rotated.
+local function user_of(client, token)
+  local payload = token:match "^[^.]*%.([0-9A-Za-z_-]+)=*%."
+  local is_json, claims = pcall(client.options.json.decode, payload and decode_base64url(payload) or "{}")
+  if not (is_json and type(claims) == "table" and type(claims.sub) == "string") then return "backend" end
+  return quote(type(claims.iss) == "string" and claims.iss or "") .. claims.sub
+end
+
+-- Asks for the token. A change of user begins a new session, and so does the loss of the token, which keeps the last user.
+local function identify(client)
+  local token, name = client.options.token or "", client.options.user
+  if type(token) == "function" then token = token() end
+  if token == client.token and name == client.name then return end
+  client.token, client.name = token, name
+  local user = is_text(token) and (name and "named " .. name or user_of(client, token))
+  if user ~= client.user then client.session = client.session + 1 end
+  client.hello = user and '{"token":' .. quote(token) .. (name and ',"user":' .. quote(name) or "") .. "}"
+  client.user = user or client.user
+  client.first_user = client.first_user or client.user -- owns the calls that were made before there was a token
+end
+
+-- ---- callbacks -------------------------------------------------------------------------------------
+
 local function notify(client, listener, callback, ...)
   if not callback then return end
   client.last_due = client.last_due + 1
-  client.due[client.last_due] = { listener = listener, callback = callback, count = select("#", ...), ... }
+  client.due[client.last_due] = {
+    listener = listener, callback = callback, session = client.link and client.link.session,
+    count = select("#", ...), ...
+  }
+end
+
+-- True if the callback's listener has stopped, or would get a view or an event of the previous user.
+local function is_outdated(client, due)
+  if not due.listener then return false end
+  if due.listener.is_stopped then return true end
+  if due.callback == due.listener.on_error then return false end
+  pcall(identify, client) -- `update` passes on the error
+  return due.session ~= client.session
 end
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
@@ -107,8 +162,19 @@ local function run_callbacks(client)
   while client.first_due <= client.last_due do
     local due = client.due[client.first_due]
     client.due[client.first_due], client.first_due = nil, client.first_due + 1
-    if not (due.listener and due.listener.is_stopped) then due.callback(unpack(due, 1, due.count)) end
+    if not is_outdated(client, due) then due.callback(unpack(due, 1, due.count)) end
   end
+end
+
+local function print_if_offline(state, err)
+  if state == "offline" then print("phub_client: offline: " .. tostring(err)) end
+end
+
+local function enter(client, state, err)
+  if state == "idle" or state == "online" then client.lost_links = 0 end
+  if state == client.connection_state then return end
+  client.connection_state = state
+  notify(client, nil, client.options.on_state or print_if_offline, state, err)
 end
 
 -- ---- a link: one socket, from its token to its end -------------------------------------------------
@@ -129,13 +195,6 @@ local function request(client, members, on_answer)
   link.answers[link.last_id] = on_answer
   write(client, text)
   return link.last_id
-end
-
-local function token_message(client)
-  local token, user = client.options.token or "", client.options.user
-  if type(token) == "function" then token = token() end
-  if not is_text(token) then return nil end
-  return '{"token":' .. quote(token) .. (user and ',"user":' .. quote(user) or "") .. "}"
 end
 
 -- ---- calls -----------------------------------------------------------------------------------------
@@ -177,14 +236,19 @@ local function attempt(client, lane, call, after)
     members = ('%s,"key":%s,"key_lifetime":%d'):format(members, quote(call.key), call.lifetime)
   end
   call.id = request(client, members, function(answer) answered(client, lane, call, answer) end)
+  call.is_sent = true
   if not call.id then fail(client, call, new_error(413, { code = "too_large", message = "the call is too large" })) end
 end
 
 -- Drops the calls that have ended, and sends the rest. A broken lane first waits for its answers, and for a pause.
-local function advance(client, lane, may_send)
+local function advance(client, lane)
   local count, has_unanswered, date = 0, false, os.time()
   for i = 1, #lane do
     local call = lane[i]
+    if (call.user or client.first_user) ~= client.user then
+      call.is_in_doubt = call.is_sent
+      fail(client, call, new_error(409, { code = "user_changed", message = "the user has changed" }))
+    end
     -- The clock `now` may not advance while a device is suspended, so the wall clock is checked too. A call that is
     -- repeated after its idempotency key has expired would run twice.
     if client.time >= call.deadline or date >= call.last_date then
@@ -199,6 +263,7 @@ local function advance(client, lane, may_send)
   if lane.is_broken and not has_unanswered then
     lane.is_broken, lane.resume_at, lane.failures = false, after_pause(client, lane.failures), lane.failures + 1
   end
+  local may_send = client.link and client.link.ready and client.link.session == client.session
   if not may_send or lane.is_broken or client.time < lane.resume_at then return end
   local after
   for i = 1, math.min(count, WINDOW) do
@@ -208,6 +273,8 @@ local function advance(client, lane, may_send)
 end
 
 local function enqueue(client, actor, call, timeout)
+  pcall(identify, client) -- `update` passes on the error
+  call.user = client.user
   local lane = client.lanes[actor] or { failures = 0, resume_at = 0 }
   call.deadline = tick(client) + (timeout or client.options.timeout or TIMEOUT_MS)
   call.last_date = os.time() + (call.lifetime or math.huge) / 2
@@ -226,6 +293,21 @@ local function report(client, watch, err)
   for _, listener in ipairs(watch) do notify(client, listener, listener.on_error, err) end
 end
 
+-- The next view is delivered even if it equals the last one.
+local function forget_view(listener) listener.last = listener.last and "" end
+
+-- Notes a failure after which the watch goes on, and reports it once if there has been no view for too long.
+local function note_failure(client, watch, err)
+  for _, listener in ipairs(watch) do
+    listener.report_at = listener.report_at or client.time + math.min(client.options.timeout or REPORT_MS, REPORT_MS)
+    if client.time >= listener.report_at then
+      listener.report_at = math.huge
+      forget_view(listener)
+      notify(client, listener, listener.on_error, err)
+    end
+  end
+end
+
 local function decode(client, text)
   local message = client.options.json.decode(text)
   for name, value in pairs(message) do
@@ -237,6 +319,9 @@ end
 local function show(client, watch, text, message)
   watch.latest = text
   for _, listener in ipairs(watch) do
+    if listener.session ~= client.link.session then forget_view(listener) end
+    listener.session = client.link.session
+    listener.report_at = nil
     if listener.last ~= text and message.error then
       notify(client, listener, listener.on_error, new_error(500, message.error))
     elseif listener.last ~= text then
@@ -250,6 +335,7 @@ end
 local function deliver(client, watch, text, message)
   if message.status == 503 then
     interrupt(watch)
+    note_failure(client, watch, new_error(message.status, message.error))
     watch.resume_at = after_pause(client, math.huge)
   elseif message.status then
     client.watches[message.actor] = nil
@@ -306,15 +392,30 @@ local function disconnect(client, err)
   local may_renew = err.status == 401 and type(client.options.token) == "function"
   for actor, watch in pairs(client.watches) do
     interrupt(watch)
-    if is_final then report(client, watch, err) end
+    if is_final then report(client, watch, err) else note_failure(client, watch, err) end
     if is_final and not may_renew then client.watches[actor] = nil end
   end
 end
 
+local function drop_ended_link(client)
+  local link = client.link
+  if link and link.session ~= client.session then
+    disconnect(client, unreachable "the user has changed")
+    enter(client, "connecting")
+  elseif link and link.error then
+    disconnect(client, link.error)
+    client.lost_links = client.lost_links + 1
+    enter(client, client.lost_links > #client.urls and "offline" or "connecting", link.error)
+  end
+end
+
 local function connect(client)
-  local hello = token_message(client)
-  if not hello then return end
-  local link = { hello = hello, inbox = {}, answers = {}, unwatching = {}, last_id = 0, unavailable = 0 }
+  if client.connection_state == "idle" then enter(client, "connecting") end
+  identify(client)
+  if not client.hello then return end
+  local link = {
+    session = client.session, inbox = {}, parts = {}, answers = {}, unwatching = {}, last_id = 0, unavailable = 0,
+  }
   link.on = {
     open = function() link.is_open = true end,
     message = function(text) link.inbox[#link.inbox + 1] = text end,
@@ -332,14 +433,52 @@ local function receive(client, text)
     link.answers[message.id] = nil
     on_answer(message)
   elseif message.ready then
-    link.ready, client.silences = message, 0
+    link.ready = message
+    enter(client, "online")
+    if text:find '"liveness":%s*null' then write(client, '{"liveness":1}') end
     link.renew_at = message.expires_in and client.time + math.max(message.expires_in * 500, 1000)
     random(client, message.nonce)
+  elseif message.liveness then
+    link.liveness = message.liveness
   elseif message.status and not link.ready then
-    link.error = new_error(message.status, message.error)
+    local is_late = text:find "within 5 s" -- how a gateway of 0.4.0 answers a pause
+    link.error = is_late and unreachable "the token was late" or new_error(message.status, message.error)
   elseif watch and watch.is_sent and not link.unwatching[message.actor] then
     deliver(client, watch, text, message)
   end
+end
+
+-- A long message comes in parts, of which the last begins with "=", and the others with "+".
+local function receive_part(client, link, text)
+  if text == "{}" or link.liveness then client.silences = 0 end
+  local mark = text:sub(1, 1)
+  if mark ~= "+" and mark ~= "=" then return receive(client, text) end
+  table.insert(link.parts, text:sub(2))
+  if mark == "+" then return end
+  local whole = table.concat(link.parts)
+  link.parts = {}
+  receive(client, whole)
+end
+
+-- On a slow network every gateway seems stalled, so each round without an answer doubles the time that they get.
+-- That also serves a gateway without `liveness`, which sends a long message whole.
+local function patience_of(client, link)
+  if link.liveness then return link.liveness.heartbeat + LATE_MS end
+  return math.min(SILENCE_MS * 2 ^ math.floor(client.silences / #client.urls), MAX_SILENCE_MS)
+end
+
+-- After a pause of the program, its engine may still hold the input. So the first pause of a silence does not count.
+local function check_silence(client, link)
+  local patience, pause = patience_of(client, link), client.time - (link.checked_at or link.began_at)
+  link.checked_at = client.time
+  if link.error or client.time - link.heard_at <= patience then return end
+  if pause >= LATE_MS and link.excused_at ~= link.heard_at then
+    link.heard_at = link.heard_at + pause
+    link.excused_at = link.heard_at
+    return
+  end
+  client.silences = client.silences + 1
+  link.on.close "the gateway is silent"
 end
 
 local function read(client, link)
@@ -348,29 +487,22 @@ local function read(client, link)
   local inbox = link.inbox
   if inbox[1] then link.inbox, link.heard_at = {}, client.time end
   for i = 1, #inbox do
-    local is_understood, problem = pcall(receive, client, inbox[i])
+    local is_understood, problem = pcall(receive_part, client, link, inbox[i])
     if not is_understood then return link.on.close(problem) end
   end
   if not ok then link.on.close(reason) end
-  -- On a slow network every gateway seems stalled, so each round without an answer doubles the time that they get.
-  local patience = math.min(SILENCE_MS * 2 ^ math.floor(client.silences / #client.urls), MAX_SILENCE_MS)
-  if link.error or client.time - link.heard_at <= patience then return end
-  client.silences = client.silences + 1
-  link.on.close "the gateway is silent"
+  check_silence(client, link)
 end
 
 local function keep_alive(client, link)
-  if not link.wrote_at then return write(client, link.hello) end
-  if link.renew_at and client.time >= link.renew_at then
-    link.renew_at = client.time + 1000
-    local hello = token_message(client)
-    if hello and hello ~= link.hello then
-      link.hello = hello
-      write(client, hello)
-    end
+  local needs_token = not link.hello or link.renew_at and client.time >= link.renew_at
+  if needs_token and link.hello ~= client.hello then
+    link.hello, link.renew_at = client.hello, nil
+    write(client, link.hello)
   end
-  -- Not every WebSocket library answers pings.
-  if link.ready and client.time - link.wrote_at >= HEARTBEAT_MS then write(client, "{}") end
+  -- Not every WebSocket library answers pings, and a ping may be stuck behind other messages.
+  local interval = link.liveness and link.liveness.ack * 0.75 or HEARTBEAT_MS
+  if link.ready and client.time - link.wrote_at >= interval then write(client, "{}") end
 end
 
 -- The keys of a table. A socket's `send` may yield to code that adds more, which `pairs` does not survive.
@@ -451,15 +583,22 @@ end
 --- Sends, receives, and runs the callbacks. An error in a callback passes through, and the next update continues.
 function Client:update()
   tick(self)
-  if self.link then read(self, self.link) end
-  if self.link and self.link.error then disconnect(self, self.link.error) end
+  if self.link and self.time - self.identified_at >= CHECK_MS then
+    self.identified_at = self.time
+    identify(self)
+  end
+  if self.link and self.link.session == self.session then read(self, self.link) end
+  drop_ended_link(self)
   run_callbacks(self)
-  if not self.link and self.time >= self.resume_at and (next(self.lanes) or next(self.watches)) then connect(self) end
+  drop_ended_link(self) -- a callback may have changed the user
+  local is_needed = next(self.lanes) or next(self.watches)
+  if not self.link and not is_needed then enter(self, "idle") end
+  if not self.link and is_needed and self.time >= self.resume_at then connect(self) end
   local link = self.link
   if link and link.is_open and link.socket then keep_alive(self, link) end
   for _, actor in ipairs(keys_of(self.watches)) do follow(self, actor, self.watches[actor]) end
   for _, actor in ipairs(keys_of(self.lanes)) do
-    advance(self, self.lanes[actor], link and link.ready)
+    advance(self, self.lanes[actor])
     if #self.lanes[actor] == 0 then self.lanes[actor] = nil end
   end
   run_callbacks(self)
@@ -468,6 +607,9 @@ end
 --- True while the gateway has accepted the token, and has not been silent since.
 ---@return boolean
 function Client:is_connected() return self.link ~= nil and self.link.ready ~= nil end
+
+---@return phub_client.state
+function Client:state() return self.connection_state end
 
 --- Closes the socket, stops all watches, and fails the calls that are in progress.
 function Client:close()
@@ -480,10 +622,11 @@ function Client:close()
     for _, call in ipairs(lane) do fail(self, call, err) end
   end
   self.lanes, self.watches = {}, {}
+  enter(self, "idle")
   run_callbacks(self)
 end
 
-local OPTIONS = { url = 1, open = 1, json = 1, token = 1, user = 1, now = 1, timeout = 1, on_error = 1 }
+local OPTIONS = { url = 1, open = 1, json = 1, token = 1, user = 1, now = 1, timeout = 1, on_error = 1, on_state = 1 }
 
 local phub_client = { _VERSION = "phub_client 0.5.0" }
 
@@ -497,6 +640,7 @@ function phub_client.connect(options)
   expect(type(options.token) == "function" or is_text(options.token or ""), "a string or a function as token")
   expect(is_text(options.user or ""), "a string as user")
   expect(type(options.timeout or 0) == "number", "a number as timeout")
+  expect(type(options.on_state or print) == "function", "a function as on_state")
   local urls, given = {}, type(options.url) == "table" and options.url or { options.url }
   for i, url in ipairs(given --[[@as string[] ]]) do
     expect(type(url) == "string" and url:find "^wss?://", "a URL that begins with ws:// or wss://")
@@ -508,6 +652,7 @@ function phub_client.connect(options)
     options = options, urls = urls, now = options.now or os.time, on_error = options.on_error or print,
     null = options.json.decode "[null]"[1], lanes = {}, watches = {}, due = {}, first_due = 1, last_due = 0,
     time = 0, resume_at = 0, failures = 0, silences = 0, seed = 1,
+    session = 0, identified_at = 0, connection_state = "idle", lost_links = 0,
   }, Client)
   client.clock = client.now()
   client.current = math.floor(random(client, client.clock .. tostring(client) .. " ") * #urls) + 1

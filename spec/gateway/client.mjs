@@ -171,3 +171,30 @@ test("asks a stream for events only if a watch takes them, and reports a gap aft
   assert.deepEqual([views, seen], [[1, 2], [1, ["e", 5], "missed", 2, "missed"]]);
   assert.deepEqual(server.requests.map((request) => request.url.endsWith("&events=1")), [false, true, true]);
 });
+
+const jwt = (claims) => `e30.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.c2ln`;
+
+test("repeats a call with a renewed token, but never as another user", async (t) => {
+  for (const other of [jwt({ sub: "bob" }), jwt({ sub: "ann", iss: "other" }), "a secret", undefined]) {
+    const server = await scripted(t, reset), tokens = [jwt({ sub: "ann" }), jwt({ exp: 1, sub: "ann" }), other];
+    await assert.rejects(connect(server.url, { token: () => tokens.shift() }).a("b").c(), { code: "unknown_outcome" });
+    assert.equal(server.requests.length, 2);
+  }
+});
+
+test("waits for a response that keeps arriving", async (t) => {
+  const server = await scripted(t, async (response) => {
+    for (let i = 0; i < 25; i++) await sleep(100, response.write(" "));
+    response.end("5");
+  });
+  assert.equal(await connect(server.url, { attemptTimeout: 2000, timeout: 30_000 }).a("b").c(), 5);
+});
+
+test("reports its state, and a watch that keeps failing", async (t) => {
+  const open = (response) => response.writeHead(200).write('data: {"actor":"a/b","view":1}\n\n');
+  const server = await scripted(t, reply(502), reply(502), reply(502), open), states = [], seen = [];
+  const client = connect(server.url, { timeout: 1, onState: (state) => states.push(state) });
+  client.a("b").watch((view) => seen.push(view) && client.close(), (error) => seen.push(error.code));
+  await until(() => states.includes("idle"));
+  assert.deepEqual([states, seen], [["connecting", "offline", "online", "idle"], ["proxy_error", 1]]);
+});

@@ -255,6 +255,54 @@ tests["passes any UTF-8, and refuses other bytes and wrong arguments"] = functio
   end
 end
 
+tests["ends the previous user's calls and views, and goes on watching as the next"] = function()
+  local token = "e30.eyJzdWIiOiJhbm4ifQ.c2ln" -- ann
+  local world, actor = scripted { token = function() return token end }
+  local seen = world.watch "b"
+  actor:call("m", nil, world.note)
+  world.accept()
+  token = "e30.eyJleHAiOjEsInN1YiI6ImFubiJ9.c2ln" -- ann, renewed
+  world.say '{"actor":"a/b","view":1}'
+  token = nil
+  world.say '{"actor":"a/b","view":2}'
+  same(true, world.socket.is_closed)
+  actor:call("m", nil, world.note)
+  token = "e30.eyJpc3MiOiJ4Iiwic3ViIjoiYW5uIn0.c2ln" -- ann of another issuer
+  actor:call("m", nil, world.note)
+  same({ 2, token }, { #world.accept(), world.hello.token })
+  world.say('{"actor":"a/b","view":1}', '{"id":1,"result":"done"}')
+  same({ { 1, 1, "missed" }, { "unknown_outcome n1-0", "user_changed", "done" } }, { seen, world.seen })
+end
+
+tests["takes the gateway's intervals, joins parts, and does not take its own pause for silence"] = function()
+  local world = scripted()
+  local seen = world.watch "b"
+  same({ { liveness = 1 }, { watch = "a/b" } }, world.accept ',"liveness":null')
+  world.say('{"liveness":{"heartbeat":10000,"ack":10000}}', '+{"actor":"a/b",')
+  for _ = 1, 12 do world.pass(1) end
+  same(1, world.socket.heartbeats)
+  world.pass(20)
+  world.say('+"view"', "=:1}")
+  same({ 1 }, seen)
+  world.pass(20)
+  world.pass(20)
+  same(true, world.sockets[1].is_closed)
+end
+
+tests["reports its state and a watch that keeps failing, also if a gateway of 0.4.0 finds its token late"] = function()
+  local states = {}
+  local world, _, client = scripted { timeout = 3000, on_state = function(state) table.insert(states, state) end }
+  local seen = world.watch "b"
+  for _ = 1, 4 do
+    world.open()
+    world.say '{"status":401,"error":{"code":"unauthorized","message":"the first message must be ..., within 5 s"}}'
+  end
+  world.accept()
+  world.say '{"actor":"a/b","view":1}'
+  client:close()
+  same({ { "connecting", "offline", "online", "idle" }, { "unreachable", 1 } }, { states, seen })
+end
+
 rawset(math, "random", nil)
 local count = 0
 for name, test in pairs(tests) do

@@ -180,3 +180,38 @@ test("refuses wrong options", (t) => {
   assert.throws(() => connect("http://phub.invalid", { transport: "ws" }), TypeError);
   assert.throws(() => scripted(t).client.a("b").watch(() => {}, null, { onEvent: 5 }), TypeError);
 });
+
+const jwt = (claims) => `e30.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.c2ln`;
+
+test("ends the previous user's calls and views, and goes on watching as the next", async (t) => {
+  let token = jwt({ sub: "ann" });
+  const { client, accept } = scripted(t, { token: () => token }), actor = "a/b";
+  const outcome = () => client.a("b").m().catch((error) => error.code);
+  const [seen] = record(client.a("b")), outcomes = Array.from({ length: 33 }, outcome), first = await accept();
+  first.say({ actor, view: 1 });
+  token = jwt({ sub: "ann", iss: "other" });
+  first.say({ actor, view: 2 });
+  outcomes.push(outcome());
+  const second = await accept();
+  second.say({ actor, view: 1 }, { id: 1, result: "done" });
+  assert.deepEqual((await Promise.all(outcomes)).slice(31), ["unknown_outcome", "user_changed", "done"]);
+  assert.deepEqual([seen, second.hello, second.sent.length, first.isClosed], [[1, 1, "missed"], { token }, 2, true]);
+});
+
+test("keeps the order of calls whose tokens arrive in another order", async (t) => {
+  let ms = 60;
+  const { client, accept } = scripted(t, { token: () => sleep((ms /= 2), jwt({ sub: "ann" })) });
+  record(client.a("b"));
+  const socket = await accept(), results = [1, 2].map((n) => client.a("b").m({ n }));
+  socket.say(...(await socket.take(3)).slice(1).map(({ id }) => ({ id, result: id })));
+  assert.deepEqual(await Promise.all(results), [1, 2]);
+});
+
+test("connects again if a gateway of 0.4.0 finds its token late, and warns when it stays offline", async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  const { client, open, accept } = scripted(t), result = client.a("b").m();
+  const error = { code: "unauthorized", message: 'the first message must be {"token": TOKEN}, within 5 s' };
+  for (let i = 0; i < 3; i++) (await open()).say({ status: 401, error });
+  (await accept()).say({ id: 1, result: 5 });
+  assert.deepEqual([await result, mock.callCount()], [5, 1]);
+});

@@ -1,13 +1,20 @@
+export type State = "idle" | "connecting" | "online" | "offline";
+
 export interface Options {
-  /** A user's token, or the secret for a backend. A function is asked before each request and connection, and its wait counts towards `timeout`. */
+  /**
+   * A user's token, or the secret for a backend. A function is asked for each call, request and connection, and as views
+   * arrive, so it should keep the token at hand. Its wait counts towards `timeout`. It returns undefined when nobody is signed in.
+   */
   token?: string | (() => string | undefined | Promise<string | undefined>);
   /** The user's name, for a gateway without a secret. */
   user?: string;
+  /** Gets each change of the connection's state, with the failure that has caused it. Default: warns in the console when offline. */
+  onState?: (state: State, error?: PhubError) => void;
   /** Seconds for which the gateway keeps the key of a call. Default: 600, or a day for a key of your own. */
   keyLifetime?: number;
   /** Milliseconds for which a request is repeated. Default: five minutes. At most half of `keyLifetime`. */
   timeout?: number;
-  /** Milliseconds after which one attempt over HTTP is given up. Default: 15,000. */
+  /** Milliseconds without progress after which one attempt over HTTP is given up. Default: 15,000. */
   attemptTimeout?: number;
   /**
    * With "socket", calls and watches share one WebSocket, and the calls to one actor take effect in their order.
@@ -35,7 +42,7 @@ export class PhubError extends Error {
   private constructor();
   /** The HTTP status, or 0 without a response. */
   status: number;
-  /** The gateway's code, such as "refused", or "unknown_outcome", "unreachable" or "proxy_error". */
+  /** The gateway's code, such as "refused", or "unknown_outcome", "unreachable", "user_changed" or "proxy_error". */
   code: string;
   /** Of a refusal. */
   reason?: any;

@@ -9,8 +9,15 @@ const URL_BYTES = 6000; // proxies refuse request lines of 8 KB
 const KEY_SECONDS = 600;
 const MAX_KEY_SECONDS = 86_400; // the gateway's limit
 const TIMEOUT_MS = 300_000;
-const SILENCE_MS = 5000; // a stream has a heartbeat every 2 s
-const LONG_SILENCE_MS = 35_000; // or every 15 s, if the gateway does not confirm the faster one
+const LATE_MS = 3000; // a gateway is silent when its heartbeat is this late
+const SILENCE_MS = 2000 + LATE_MS; // unless the gateway names another heartbeat
+const LONG_SILENCE_MS = 35_000; // for a stream whose gateway names none
+const CATCH_UP_MS = 250; // for the input that has arrived while the page was paused
+const REPORT_MS = 30_000; // a watch that has failed for this long reports that
+const LARGE_BYTES = 16_384; // sending such a body may take longer than an attempt
+const CHECK_FACTOR = 100; // a function `token` that takes time is not asked for messages during so many times as long
+const MAX_CHECK_MS = 10_000;
+const NO_UPGRADE = "the WebSocket has not opened: the gateway is unreachable, or a proxy does not pass Upgrade";
 const PING_MS = 1500; // an attempt that waits this long pings its gateway, which then has as long again to answer
 const WINDOW = 32; // a socket's unanswered calls to one actor; each counts against the user's budget
 const MAX_UNAVAILABLE = 3; // failures in a row, after which a socket turns to another gateway
@@ -25,6 +32,7 @@ export class PhubError extends Error {
 }
 
 const noResponse = (cause) => new PhubError(0, { code: "unreachable", message: String(cause?.message ?? cause) }, cause);
+const userChanged = () => new PhubError(409, { code: "user_changed", message: "the user has changed" });
 
 // JSON.parse rounds integers beyond 2^53, and JSON.stringify refuses a BigInt. Such numbers pass through both as strings
 // with a random prefix.
@@ -54,7 +62,20 @@ function stringify(whole) {
   return prefix ? text.replace(new RegExp(`"${prefix}([^"]*)"`, "g"), "$1") : text;
 }
 
-const bodyOf = async (response) => parse(await response.text());
+async function* chunksOf(response, onProgress) {
+  const reader = response.body?.getReader?.(), decoder = new TextDecoder();
+  if (!reader) return yield await response.text(); // React Native has no streams
+  for (let chunk; !(chunk = await reader.read()).done; ) {
+    onProgress?.();
+    yield decoder.decode(chunk.value, { stream: true });
+  }
+}
+
+async function bodyOf(response, onProgress) {
+  let text = "";
+  for await (const chunk of chunksOf(response, onProgress)) text += chunk;
+  return parse(text);
+}
 
 async function errorOf(response) {
   const error = (await bodyOf(response).catch(() => null))?.error;
@@ -83,6 +104,11 @@ function watchdog(ms, parent) {
     restart(nextMs) {
       clearTimeout(timer);
       timer = setTimeout(abort, nextMs);
+    },
+    // After a pause of the page, as for a dialog, an overdue timer may run before the input that has arrived meanwhile.
+    expectInput(withinMs) {
+      clearTimeout(timer);
+      timer = setTimeout(() => (timer = setTimeout(abort, CATCH_UP_MS)), withinMs - CATCH_UP_MS);
     },
     cancel() {
       clearTimeout(timer);
@@ -132,6 +158,131 @@ class Ping {
   }
 }
 
+const BACKEND = "backend";
+
+// The issuer and the subject of a JWT. Any other token is a backend's secret, which may be rotated.
+function userOf(token) {
+  if (!token) return "nobody";
+  try {
+    const bytes = atob(token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"));
+    const { iss, sub } = JSON.parse(new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0))));
+    return JSON.stringify([iss, sub]);
+  } catch {
+    return BACKEND;
+  }
+}
+
+// Gets the tokens, and calls `onChange` when their user changes.
+class Login {
+  user; // of the latest token
+  questions = 0;
+  answered = 0; // the latest question that has an answer
+  nextCheck = 0;
+  onChange = () => {};
+
+  constructor(options) {
+    this.options = options;
+  }
+
+  // Returns `{ token, name, user }`, or a promise of it if the function `token` returns one.
+  ask() {
+    const { token, user: name } = this.options, question = ++this.questions;
+    const answer = typeof token === "function" ? token() : token;
+    const note = (text) => this.note(question, text, name);
+    return answer?.then ? Promise.resolve(answer).then(note) : note(answer);
+  }
+
+  note(question, token, name) {
+    if (!this.parsed || this.parsed.token !== token) this.parsed = { token, user: userOf(token) };
+    const user = name == null ? this.parsed.user : `named ${name}`, before = this.user ?? user;
+    if (question > this.answered) {
+      Object.assign(this, { answered: question, user });
+      if (user !== before) this.onChange();
+    }
+    return { token, name, user };
+  }
+
+  // Waits for at most `ms`.
+  async get(ms, signal) {
+    const answer = this.ask();
+    if (!answer.then) return answer;
+    const timer = watchdog(ms, signal);
+    const failure = aborted(timer.signal).then(() => Promise.reject(noResponse("the function `token` has not answered")));
+    return Promise.race([answer, failure]).finally(timer.cancel);
+  }
+
+  // Looks for a change of user before a message is delivered. May return a promise, which waits only for a token that is at
+  // hand. A failure of `token` is left to the next call or connection, which reports it.
+  check() {
+    const began = performance.now();
+    if (this.user === BACKEND || began < this.nextCheck) return;
+    let answer;
+    try {
+      answer = this.ask();
+    } catch {
+      return;
+    }
+    if (!answer.then) return;
+    this.nextCheck = began + MAX_CHECK_MS;
+    return new Promise((resolve) => {
+      let isSlow = false;
+      const timer = setTimeout(() => resolve((isSlow = true)));
+      const finish = () => {
+        clearTimeout(timer);
+        this.nextCheck = isSlow ? began + Math.min((performance.now() - began) * CHECK_FACTOR, MAX_CHECK_MS) : 0;
+        resolve();
+      };
+      answer.then(finish, finish);
+    });
+  }
+}
+
+function headersOf({ token, name }, more) {
+  const headers = new Headers(more);
+  if (token) headers.set("Authorization", `Bearer ${headerText(token)}`);
+  if (name != null) headers.set("Phub-User", headerText(name));
+  return headers;
+}
+
+// Reports the state of the connection. While the client holds a socket or streams, these decide it, and otherwise requests do.
+class Status {
+  state = "idle";
+  failures = 0; // in a row
+  isHeld = false;
+
+  constructor(onState, gateways) {
+    Object.assign(this, { onState, gateways });
+  }
+
+  enter(state, error) {
+    if (state === this.state) return;
+    this.state = state;
+    if (this.onState) queueMicrotask(() => notify(this.onState, state, error));
+    else if (state === "offline" && this.isHeld) console.warn(`phub: the client is offline: ${error?.message}`);
+  }
+
+  hold(isHeld) {
+    if (isHeld === this.isHeld) return;
+    Object.assign(this, { isHeld, failures: 0 });
+    this.enter(isHeld ? "connecting" : "idle");
+  }
+
+  succeed() {
+    this.failures = 0;
+    this.enter("online");
+  }
+
+  fail(error) {
+    this.enter(++this.failures > this.gateways ? "offline" : "connecting", error);
+  }
+
+  noteRequest(error) {
+    if (this.isHeld) return;
+    if (error && (error.status === 0 || isProxyFailure(error))) this.fail(error);
+    else this.succeed();
+  }
+}
+
 // Sends requests to one of the gateways, and turns to the next when that one fails.
 class Transport {
   constructor(urls, options) {
@@ -140,31 +291,15 @@ class Transport {
       throw new TypeError("connect: a URL that begins with http:// or https:// expected");
     }
     this.options = options;
+    this.login = new Login(options);
+    this.status = new Status(options.onState, this.urls.length);
     this.silences = 0; // attempts that have timed out since the last response
     this.pings = []; // the latest for each gateway
     this.current = Math.floor(Math.random() * this.urls.length);
   }
 
-  // Waits for the function `token` for at most `ms`.
-  async bearer(ms, signal) {
-    const { token } = this.options;
-    if (typeof token !== "function") return token;
-    const timer = watchdog(ms, signal);
-    const failure = aborted(timer.signal).then(() => Promise.reject(noResponse("the function `token` has not answered")));
-    try {
-      return await Promise.race([token(), failure]);
-    } finally {
-      timer.cancel();
-    }
-  }
-
-  async headers(ms, signal, more) {
-    const { user } = this.options;
-    const headers = new Headers(more);
-    const bearer = await this.bearer(ms, signal);
-    if (bearer) headers.set("Authorization", `Bearer ${headerText(bearer)}`);
-    if (user != null) headers.set("Phub-User", headerText(user));
-    return headers;
+  get timeout() {
+    return Math.min(this.options.timeout ?? TIMEOUT_MS, TIMEOUT_MS);
   }
 
   // Tells a stalled gateway from a slow method: calls `onStall` if a ping takes longer than `ms`. Returns a function that
@@ -204,7 +339,7 @@ class Transport {
       const response = await fetch(this.urls[index] + path, { ...init, signal: timer.signal }).finally(stopChecks);
       this.silences = 0;
       if (!response.ok) throw await errorOf(response);
-      return await read(response, timer);
+      return await read(response, timer, this.urls[index]);
     } catch (cause) {
       const error = cause instanceof PhubError ? cause : noResponse(cause);
       if (isTransient(error) && !init.signal?.aborted && this.current === index) {
@@ -223,51 +358,114 @@ class Transport {
     return { keyLifetime, deadline: Date.now() + Math.min(timeout, (Math.min(keyLifetime, MAX_KEY_SECONDS) * 1000) / 2) };
   }
 
-  // Repeats a request until it has an outcome. A request without a key must change nothing.
+  // One attempt of a request, which ends after `ms` without progress.
+  async exchange(path, init, ms, deadline) {
+    const limit = () => Math.min(ms, deadline - Date.now());
+    try {
+      const result = await this.attempt(path, init, limit(), (response, timer) => bodyOf(response, () => timer.restart(limit())));
+      this.status.noteRequest();
+      return result;
+    } catch (error) {
+      if (!init.signal?.aborted) this.status.noteRequest(error);
+      throw error;
+    }
+  }
+
+  // Repeats a request, as the user who has made it, until it has an outcome. A request without a key must change nothing.
   async request(path, options = {}) {
-    const { body, key, isReader, signal } = options, { attemptTimeout = 15_000 } = this.options;
-    const { keyLifetime, deadline } = this.limits(options);
+    const { body, needsKey, isReader, signal } = options, { keyLifetime, deadline } = this.limits(options);
+    if (signal?.aborted) throw noResponse(GIVEN_UP);
+    const first = await this.login.get(deadline - Date.now(), signal);
+    const key = needsKey ? (options.key ?? (await randomKey())) : undefined, mayChange = needsKey && !isReader;
     const more = new Headers(body ? { "Content-Type": "application/json" } : {});
-    if (key !== undefined) {
+    if (needsKey) {
       more.set("Idempotency-Key", headerText(key));
       more.set("Phub-Key-Lifetime", keyLifetime);
     }
+    let { attemptTimeout = 15_000 } = this.options;
     let last = noResponse(GIVEN_UP);
     let isInDoubt = false;
-    for (let failures = 0; Date.now() < deadline && !signal?.aborted; failures++) {
-      let headers;
+    const isOver = () => Date.now() >= deadline || signal?.aborted;
+    const noteFailure = (error) => void (last = error); // a failure of `token` may be part of the outage
+    for (let failures = 0; !isOver(); await backOff(failures++, signal)) {
+      const login = failures === 0 ? first : await this.login.get(deadline - Date.now(), signal).catch(noteFailure);
+      if (isOver()) break;
+      if (!login) continue;
+      if (login.user !== first.user) throw mayChange ? unknownOutcome(userChanged(), key) : userChanged();
+      const init = { method: body ? "POST" : "GET", headers: headersOf(login, more), body, signal };
       try {
-        headers = await this.headers(deadline - Date.now(), signal, more);
-        const init = { method: body ? "POST" : "GET", headers, body, signal };
-        const left = deadline - Date.now();
-        if (left <= 0) break;
-        return await this.attempt(path, init, Math.min(left, attemptTimeout), bodyOf);
+        return await this.exchange(path, init, attemptTimeout, deadline);
       } catch (error) {
         last = error;
-        if (headers) {
-          isInDoubt ||= key !== undefined && !isReader && mayHaveRun(error);
-          if (!isTransient(error) && (error.status === 422 || error.status === 500)) throw error;
-          if (!isTransient(error)) break; // this says nothing about earlier attempts
-        } else if (failures === 0) break; // `token` has failed; later, that may be part of the outage
+        isInDoubt ||= mayChange && mayHaveRun(error);
+        if (!isTransient(error) && (error.status === 422 || error.status === 500)) throw error;
+        if (!isTransient(error)) break; // this says nothing about earlier attempts
+        // fetch shows no progress of an upload.
+        if (body?.length > LARGE_BYTES && error.cause?.name === "AbortError") attemptTimeout *= 2;
       }
-      await backOff(failures, signal);
     }
     throw isInDoubt ? unknownOutcome(last, key) : last;
   }
 }
 
-async function* events(response, timer) {
-  const reader = response.body.getReader();
-  const decoder = new TextDecoder();
-  const silence = response.headers.has("Phub-Heartbeat") ? SILENCE_MS : LONG_SILENCE_MS;
+// Acknowledges in the place of a page that a dialog blocks. Each message of the page postpones that.
+const DEPUTY = `let timer;
+  onmessage = ({ data: { url, ms } }) => {
+    clearInterval(timer);
+    timer = setInterval(() => fetch(url, { method: "POST" }).catch(() => {}), ms);
+  };`;
+let deputyUrl;
+
+// Shows the gateway that the client of a stream is still there. Input drives it, since browsers slow a hidden page's timers.
+class Acks {
+  constructor(gateway, header, heartbeat, signal) {
+    const [id, ms] = header.split(" ");
+    Object.assign(this, { url: `${gateway}/_ack/${id}`, ms: Number(ms), heartbeat, signal });
+    try {
+      if (globalThis.document) this.deputy = new Worker((deputyUrl ??= URL.createObjectURL(new Blob([DEPUTY], { type: "text/javascript" }))));
+    } catch {} // the page's policy forbids workers
+    this.postpone();
+  }
+
+  postpone() {
+    this.due = performance.now() + this.ms - this.heartbeat / 2;
+    this.deputy?.postMessage({ url: this.url, ms: this.ms + this.heartbeat });
+  }
+
+  async sendIfDue() {
+    if (performance.now() < this.due) return;
+    this.postpone();
+    const timer = watchdog(LONG_SILENCE_MS, this.signal);
+    const response = await fetch(this.url, { method: "POST", signal: timer.signal }).catch(() => null);
+    await response?.text().catch(() => null);
+    timer.cancel();
+    if (!response?.ok) this.due = Math.min(this.due, performance.now() + this.heartbeat / 2);
+  }
+
+  stop() {
+    this.deputy?.terminate();
+  }
+}
+
+// The messages of a stream. A heartbeat is an empty one, as on a socket.
+async function* messagesOf(response, timer, gateway, signal) {
+  const heartbeat = Number(response.headers.get("Phub-Heartbeat")), ack = response.headers.get("Phub-Ack");
+  const acks = ack ? new Acks(gateway, ack, heartbeat, signal) : undefined;
+  function onProgress() {
+    timer.expectInput(heartbeat ? heartbeat + LATE_MS : LONG_SILENCE_MS);
+    acks?.sendIfDue();
+  }
   let partial = "";
-  timer.restart(silence);
-  for (let chunk; !(chunk = await reader.read()).done; ) {
-    timer.restart(silence);
-    const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
-    lines[0] = partial + lines[0];
-    partial = lines.pop();
-    for (const line of lines) if (line.startsWith("data:")) yield parse(line.slice(5));
+  onProgress();
+  try {
+    for await (const chunk of chunksOf(response, onProgress)) {
+      const lines = chunk.split("\n");
+      lines[0] = partial + lines[0];
+      partial = lines.pop();
+      for (const line of lines) if (line) yield line.startsWith("data:") ? parse(line.slice(5)) : {};
+    }
+  } finally {
+    acks?.stop();
   }
 }
 
@@ -337,6 +535,26 @@ class Watches {
     for (const listener of this.of(actor)) listener.hasGap = listener.last !== undefined;
   }
 
+  // The next view is delivered even if it equals the last one.
+  forget(listener) {
+    if (listener.last !== undefined) listener.last = null;
+  }
+
+  forgetAll() {
+    for (const set of this.listeners.values()) for (const listener of set) this.forget(listener);
+  }
+
+  // Notes a failure after which the watch goes on, and reports it once if there has been no view for too long.
+  noteFailure(actor, error, timeout) {
+    for (const listener of [...this.of(actor)]) {
+      listener.reportAt ??= performance.now() + Math.min(timeout, REPORT_MS);
+      if (performance.now() < listener.reportAt) continue;
+      listener.reportAt = Infinity;
+      this.forget(listener);
+      notify(listener.onError, error);
+    }
+  }
+
   deliver(message) {
     if ("view" in message || message.error) return this.show(message);
     for (const { last, onEvent, onMissed } of this.of(message.actor)) {
@@ -350,7 +568,7 @@ class Watches {
     const text = stringify({ view, error }), set = this.of(actor);
     for (const listener of set) {
       const { last, hasGap } = listener;
-      Object.assign(listener, { last: text, hasGap: false });
+      Object.assign(listener, { last: text, hasGap: false, reportAt: undefined });
       if (last !== text && error) notify(listener.onError, new PhubError(500, error));
       else if (last !== text) notify(listener.onView, view);
       if (hasGap && set.has(listener)) notify(listener.onMissed);
@@ -375,13 +593,20 @@ class Streams {
 
   constructor(transport) {
     this.transport = transport;
+    transport.login.onChange = () => {
+      this.watches.forgetAll();
+      this.reconnect(backOff(0)); // the pause is for a function `token` that names another user each time
+    };
   }
 
-  reconnect() {
+  async reconnect(pause) {
     this.connection?.abort();
     const { signal } = (this.connection = new AbortController());
     const actors = this.watches.listeners;
-    queueMicrotask(() => signal.aborted || groupsOf(actors.keys()).forEach((group) => this.follow(group, signal)));
+    await pause;
+    if (signal.aborted) return;
+    this.transport.status.hold(actors.size > 0);
+    for (const group of groupsOf(actors.keys())) this.follow(group, signal);
   }
 
   // The gateway refuses a stream as a whole. Halving the list finds the actors that are the reason.
@@ -395,16 +620,24 @@ class Streams {
 
   async open(actors, signal, read) {
     if (signal.aborted) return;
+    const { login, status, timeout } = this.transport;
     let headers;
     try {
-      headers = await this.transport.headers(Math.min(this.transport.options.timeout ?? TIMEOUT_MS, TIMEOUT_MS), signal);
+      const current = await login.get(timeout, signal);
+      if (signal.aborted || current.user !== login.user) return;
+      headers = headersOf(current);
       const needsEvents = actors.some((actor) => this.watches.needsEvents(actor));
-      const path = `/_watch?${actors.map(parameter).join("&")}&heartbeat=fast${needsEvents ? "&events=1" : ""}`;
+      const path = `/_watch?${actors.map(parameter).join("&")}&heartbeat=fast&liveness=1${needsEvents ? "&events=1" : ""}`;
       await this.transport.attempt(path, { headers, signal }, this.transport.patience(SILENCE_MS), read);
     } catch (error) {
-      if (signal.aborted || (headers && isTransient(error))) return;
+      if (signal.aborted) return;
+      if (headers && isTransient(error)) {
+        status.fail(error);
+        return actors.forEach((actor) => this.watches.noteFailure(actor, error, timeout));
+      }
       const mayRenew = error.status === 401 && typeof this.transport.options.token === "function";
       if (headers && !mayRenew) return this.refused(actors, error, signal);
+      status.fail(error);
       for (const actor of actors) this.watches.report(actor, error);
     }
   }
@@ -417,8 +650,13 @@ class Streams {
     for (let failures = 0; !signal.aborted; failures++) {
       const began = Date.now();
       for (const actor of actors) this.watches.interrupt(actor);
-      await this.open(actors, signal, async (response, timer) => {
-        for await (const event of events(response, timer)) if (!signal.aborted) this.watches.deliver(event);
+      await this.open(actors, signal, async (response, timer, gateway) => {
+        for await (const message of messagesOf(response, timer, gateway, signal)) {
+          await this.transport.login.check();
+          if (signal.aborted) return;
+          this.transport.status.succeed();
+          this.watches.deliver(message);
+        }
         throw noResponse("the stream has ended");
       });
       if (Date.now() - began > 2000) failures = 0;
@@ -435,22 +673,21 @@ class Link {
   lastId = 0;
   unavailable = 0; // failures in a row
   ready; // the gateway's latest answer to a token
+  liveness; // its intervals, once they apply
+  parts = ""; // of a long message
+  inbox = []; // functions that handle input, while the first waits for a check of the user
 
-  constructor(transport, parent, onMessage) {
+  constructor(transport, login, parent, onMessage) {
     const { WebSocket = globalThis.WebSocket } = transport.options;
-    this.transport = transport;
+    Object.assign(this, { transport, user: login.user, onMessage });
     this.socket = new WebSocket(`${transport.urls[transport.current].replace(/^http/, "ws")}/_socket`);
     this.timer = watchdog(transport.patience(SILENCE_MS), parent);
     this.ended = aborted(this.timer.signal).then(() => this.release());
-    this.socket.onerror = this.socket.onclose = () => this.close();
-    this.socket.onmessage = ({ data }) => {
-      if (this.timer.signal.aborted) return;
-      this.timer.restart(SILENCE_MS);
-      try {
-        this.receive(data, onMessage);
-      } catch (cause) {
-        this.close(noResponse(cause));
-      }
+    this.socket.onopen = () => this.authenticate(login);
+    this.socket.onmessage = ({ data }) => this.read(data);
+    this.socket.onerror = this.socket.onclose = (event) => {
+      const reason = this.sentAt === undefined ? NO_UPGRADE : event?.reason || "the socket has closed";
+      this.enqueue(() => this.close(noResponse(reason)));
     };
   }
 
@@ -458,9 +695,13 @@ class Link {
     return this.ready !== undefined && !this.timer.signal.aborted;
   }
 
-  authenticate(token) {
-    const { user } = this.transport.options;
-    this.socket.send(stringify({ token: token ?? "", user: user?.toString() }));
+  send(text) {
+    this.sentAt = performance.now();
+    this.socket.send(text);
+  }
+
+  authenticate({ token, name }) {
+    this.send(stringify({ token: token ?? "", user: name?.toString() }));
   }
 
   // A token that the function fails to renew expires, and the next link reports that.
@@ -470,24 +711,62 @@ class Link {
     await aborted(timer.signal);
     timer.cancel();
     if (!this.isOpen) return;
-    const token = await this.transport.bearer(TIMEOUT_MS, this.timer.signal).catch(() => null);
-    if (this.isOpen && token) this.authenticate(token);
+    const login = await this.transport.login.get(TIMEOUT_MS, this.timer.signal).catch(() => null);
+    if (this.isOpen && login?.user === this.user) this.authenticate(login);
     else if (this.isOpen) this.renew(ms / 2);
   }
 
-  receive(text, onMessage) {
+  // A gateway without `liveness` sends a long message whole, which looks like silence. It gets more time after each failure.
+  expectInput() {
+    this.timer.expectInput(this.liveness ? this.liveness.heartbeat + LATE_MS : this.transport.patience(SILENCE_MS));
+  }
+
+  read(data) {
+    if (this.timer.signal.aborted) return;
+    const isHeartbeat = data === "{}";
+    if (isHeartbeat || this.liveness) this.transport.silences = 0;
+    this.expectInput();
+    // The WebSocket answers pings by itself, but a ping may be stuck behind other messages.
+    if (!isHeartbeat && performance.now() - this.sentAt >= this.liveness?.ack) this.send("{}");
+    if (data[0] === "+") return void (this.parts += data.slice(1));
+    const text = data[0] === "=" ? this.parts + data.slice(1) : data;
+    this.parts = "";
+    this.enqueue(() => this.receive(text));
+  }
+
+  async enqueue(handle) {
+    if (this.inbox.push(handle) > 1) return;
+    for (const next of this.inbox) {
+      const check = this.isOpen && this.views.size > 0 && this.transport.login.check();
+      if (check) await check;
+      try {
+        if (!this.timer.signal.aborted) next();
+      } catch (cause) {
+        this.close(noResponse(cause));
+      }
+    }
+    this.inbox = [];
+  }
+
+  receive(text) {
     const message = parse(text);
+    if (message.liveness === null) this.send('{"liveness":1}');
+    if (message.liveness) {
+      this.liveness = message.liveness;
+      this.expectInput();
+    }
     if (message.ready) {
       this.ready = message;
-      this.transport.silences = 0;
+      this.transport.status.succeed();
       if (message.expires_in && typeof this.transport.options.token === "function") this.renew(message.expires_in * 1000);
     } else if (message.status && !this.ready) {
-      return this.close(new PhubError(message.status, message.error));
+      const isLate = /within 5 s$/.test(message.error?.message); // how a gateway of 0.4.0 answers a pause
+      return this.close(isLate ? noResponse("the token was late") : new PhubError(message.status, message.error));
     }
     const onAnswer = this.answers.get(message.id);
     this.answers.delete(message.id);
     if (onAnswer) onAnswer(message);
-    else if (!this.unwatching.has(message.actor)) onMessage(message, text);
+    else if (!this.unwatching.has(message.actor)) this.onMessage(message, text);
   }
 
   // `members` is the JSON of an object without its braces. Returns the id, or nothing if the gateway would close the socket.
@@ -495,13 +774,13 @@ class Link {
     const id = ++this.lastId, text = `{"id":${id},${members}}`, limit = this.ready.max_bytes;
     if (text.length * 3 > limit && new TextEncoder().encode(text).length > limit) return;
     this.answers.set(id, onAnswer);
-    this.socket.send(text);
+    this.send(text);
     return id;
   }
 
   watch(actor) {
     this.views.set(actor, null);
-    this.socket.send(stringify({ watch: actor }));
+    this.send(stringify({ watch: actor }));
   }
 
   // Messages that are in transit must not be taken for the beginning of a later watch.
@@ -535,7 +814,10 @@ class Socket {
   lanes = new Map(); // by TYPE/NAME
   watches = new Watches((actor) => {
     this.use();
-    queueMicrotask(() => this.follow(actor));
+    queueMicrotask(async () => {
+      if (this.link?.isOpen) await this.transport.login.check();
+      this.follow(actor);
+    });
   });
 
   constructor(transport) {
@@ -543,6 +825,18 @@ class Socket {
       throw new TypeError("connect: there is no global WebSocket; pass the class in the option WebSocket");
     }
     this.transport = transport;
+    transport.login.onChange = () => this.changeUser();
+  }
+
+  // The watches go on as the new user, over a new link.
+  changeUser() {
+    this.link?.close(userChanged());
+    this.watches.forgetAll();
+    for (const call of this.calls()) {
+      if (call.user === undefined) continue;
+      call.isInDoubt ||= call.isSent;
+      this.fail(call, userChanged());
+    }
   }
 
   get isNeeded() {
@@ -552,6 +846,7 @@ class Socket {
   use() {
     if (!this.isNeeded) return;
     this.isClosing = false;
+    this.transport.status.hold(true);
     if (!this.running) this.run((this.running = new AbortController()).signal);
   }
 
@@ -562,6 +857,7 @@ class Socket {
     this.link?.close();
     this.running?.abort();
     this.running = undefined;
+    this.transport.status.hold(false);
   }
 
   async run(signal) {
@@ -579,23 +875,26 @@ class Socket {
     const { transport } = this, { options, urls } = transport;
     let link;
     try {
-      const token = await transport.bearer(Math.min(options.timeout ?? TIMEOUT_MS, TIMEOUT_MS), signal);
-      if (signal.aborted) return;
-      link = this.link = new Link(transport, signal, (message, text) => this.receive(message, text));
-      link.socket.onopen = () => link.authenticate(token);
+      const login = await transport.login.get(transport.timeout, signal);
+      if (signal.aborted || login.user !== transport.login.user) return;
+      link = this.link = new Link(transport, login, signal, (message, text) => this.receive(message, text));
     } catch (error) {
       if (signal.aborted) return;
+      transport.status.fail(error);
       // For a call that has been tried, the failure of `token` may be part of the outage.
       for (const call of this.calls()) if (!call.last) this.fail(call, error);
       for (const actor of [...this.watches.listeners.keys()]) this.watches.report(actor, error);
       return;
     }
-    const error = await link.ended, isFinal = !isTransient(error);
+    const error = await link.ended, isOfThisUser = link.user === transport.login.user && error.code !== "user_changed";
+    const isFinal = isOfThisUser && !isTransient(error);
     if (signal.aborted) return;
+    if (isOfThisUser) transport.status.fail(error);
     if (!isFinal) transport.current = (transport.current + 1) % urls.length;
     for (const call of this.calls()) {
       call.isInDoubt ||= call.id !== undefined;
-      Object.assign(call, { id: undefined, last: error });
+      call.id = undefined;
+      if (isOfThisUser) call.last = error;
       if (isFinal) this.fail(call, error);
     }
     for (const lane of this.lanes.values()) lane.isBroken = false;
@@ -604,6 +903,7 @@ class Socket {
       this.watches.interrupt(actor);
       if (mayRenew) this.watches.report(actor, error);
       else if (isFinal) this.watches.end(actor, error);
+      else if (isOfThisUser) this.watches.noteFailure(actor, error, transport.timeout);
     }
   }
 
@@ -621,6 +921,7 @@ class Socket {
     link.views.delete(actor);
     if (status !== 503) return watches.end(actor, new PhubError(status, message.error));
     watches.interrupt(actor);
+    watches.noteFailure(actor, new PhubError(status, message.error), this.transport.timeout);
     backOff(Infinity).then(() => this.follow(actor));
   }
 
@@ -652,8 +953,21 @@ class Socket {
       });
       lane.calls.add(call);
       this.use();
-      this.send(lane);
+      this.identify(call);
     });
+  }
+
+  // A call belongs to the user of the token that is asked for when the call is made.
+  async identify(call) {
+    const { login } = this.transport;
+    try {
+      const answer = login.ask();
+      call.user = (answer.then ? await answer : answer).user;
+      if (call.user !== login.user) throw userChanged();
+    } catch (error) {
+      this.fail(call, error);
+    }
+    this.send(call.lane);
   }
 
   // Sends the calls that are not on their way. A broken lane first waits for all of its answers, and then for a pause.
@@ -667,6 +981,7 @@ class Socket {
     }
     let after, count = 0;
     for (const call of lane.calls) {
+      if (call.user !== link.user) break;
       if (call.id === undefined) this.attempt(call, after);
       if (call.id === undefined) continue;
       after = call.id;
@@ -680,7 +995,8 @@ class Socket {
     call.key ??= `${link.ready.nonce}-${link.lastId}`;
     const members = `${call.members},"key":${stringify(call.key)}${after ? `,"after":${after}` : ""}`;
     call.id = link.request(members, (answer) => this.answered(call, answer));
-    if (call.id === undefined) this.fail(call, new PhubError(413, { code: "too_large", message: "the call is too large" }));
+    if (call.id !== undefined) call.isSent = true;
+    else this.fail(call, new PhubError(413, { code: "too_large", message: "the call is too large" }));
   }
 
   answered(call, answer) {
@@ -749,6 +1065,7 @@ function readerQueryOf(body) {
 export function connect(urls = new URL(".", import.meta.url), options = {}) {
   const transport = new Transport(urls, options);
   if (!["http", "socket"].includes(options.transport ?? "http")) throw new TypeError('connect: transport is "http" or "socket"');
+  if (options.onState != null && typeof options.onState !== "function") throw new TypeError("connect: onState is a function");
   const socket = options.transport === "socket" ? new Socket(transport) : undefined;
   const { watches } = socket ?? new Streams(transport);
 
@@ -762,8 +1079,7 @@ export function connect(urls = new URL(".", import.meta.url), options = {}) {
       const target = path + segment(method);
       // A socket would take a slash for a part of the actor's name.
       if (socket && !read && !`${type}${method}`.includes("/")) return socket.call(id, method, body, { key, lifetime, signal, timeout });
-      key ??= await randomKey();
-      return transport.request(target, { body, key, lifetime, isReader: read, signal, timeout });
+      return transport.request(target, { body, key, needsKey: true, lifetime, isReader: read, signal, timeout });
     }
     const view = ({ signal, timeout } = {}) =>
       transport.request(path, { signal, timeout }).catch((error) => (error.code === "no_actor" ? null : Promise.reject(error)));
