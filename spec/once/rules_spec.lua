@@ -174,7 +174,7 @@ describe("exactly_once", function()
     target = { "replay.entries", " or recorded.child ~= new.child then", " then" },
     message = { "replay.entries", "return recorded.body == new.body or", "return true or" },
     omission = { "replay.journal",
-      "if self.journal and skip_unsent_casts(self.journal.entries, run) then", "if false then" },
+      "if skip_optional(self.journal.entries, run) then", "if false then" },
     caught = { "replay.journal", 'if run.phase == "diverged" then error(run.divergence, 0) end',
       'if run.phase == "diverged" then run.phase, run.consumed = "executing", #recorded(self) end' },
   } do
@@ -321,9 +321,9 @@ describe("exactly_once", function()
   end)
 
   rule("10: lets a call wait for earlier casts to its target, and no other cast leave before the commit", {
-    ["casts after the call"] = { "effects.actions", "if run.casts[1] then", "if false then" },
+    ["casts after the call"] = { "effects.actions", "if run.cast_targets then", "if false then" },
     ["casts to others before it"] =
-      { "effects.actions", "if entry and entry.hub == call.hub and entry.child == call.child then", "if true then" },
+      { "effects.actions", "local casts = run.cast_targets[address]", "local casts = run.casts" },
     ["casts again in a replay"] = { "effects.actions", "if not entry.sent then", "if true then" },
   }, function()
     local c <close> = start(function(code)

@@ -109,6 +109,21 @@ function actor.step(name, fn, ...)
   return phub.gen_server.step(name, fn)
 end
 
+--- Marks a change of a method or task. False for a run that older code has taken past this place.
+---@param name string
+---@param stage? "settled"  once no run answers false. The result is then true, and the next deploy may remove the call
+---@return boolean
+function actor.changed(name, stage)
+  context.expect "changed"
+  local expected = schema.string(255)(name)
+  if expected then mistakes.raise("actor.changed: the name must be %s, got %s", expected, schema.show(name)) end
+  if stage ~= nil and stage ~= "settled" then
+    mistakes.raise('actor.changed: "settled" or nothing expected after the name, got %s', schema.show(stage))
+  end
+  local is_settled = stage == "settled"
+  return once.pass_marker(name, is_settled) or is_settled
+end
+
 --- Sends an event to the actor's watchers: from a method with its commit, and from a task at once.
 ---@param name string
 ---@param data any  that can be written as JSON

@@ -11,6 +11,7 @@ local failure = require "phub.once.failure"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
 local rehearsal = require "phub.once.replay.rehearsal"
+local retries = require "phub.once.replay.retries"
 local runs = require "phub.once.base.run"
 local values = require "phub.once.base.values"
 
@@ -182,7 +183,7 @@ function callback.replay(self)
   if cancels.ends_suspension(self) then return discard(self, head.message, cancels.error()) end
   failure.suspended[self] = head.error and true or nil
   if head.error then require "phub.once.suspensions".publish(failure.suspended) end
-  journal.forget_failure(self)
+  retries.forget_failure(self)
   return callback.run(self, head.message, core.once_unpack(head.message.body))
 end
 

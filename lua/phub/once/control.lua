@@ -43,6 +43,7 @@ local function summary_of(results) return results[1].__summary end
 
 local function entry_text(entry, host)
   local text, outcome = entries.describe(entry, host), entry.result or entry.outcome
+  if entry.marker then return text end
   if entry.refusal then return text .. ": refused" end
   if entry.kind == "cast" then return text .. (entry.sent and ": sent" or ": not sent") end
   if not outcome or outcome.is_pending then return text .. ": outcome unknown" end

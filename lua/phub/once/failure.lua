@@ -8,6 +8,7 @@ local errors = require "phub.internal.error"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
+local retries = require "phub.once.replay.retries"
 local values = require "phub.once.base.values"
 
 local failure = {}
@@ -42,8 +43,8 @@ local function suspend(self, run, reason)
   if head.error ~= text then
     self:log("error", ("is suspended, and will run its callback again: %s%s"):format(text, traceback_of(reason)))
   end
-  journal.mark_retry(self, run)
-  journal.mark_failure(self, run)
+  retries.mark_retry(self, run)
+  retries.mark_failure(self, run)
   head.error, head.attempts = text, (head.attempts or 0) + 1
   self:put(instances.JOURNAL, head)
   failure.suspended[self] = true

@@ -7,7 +7,9 @@ local cancels = require "phub.once.delivery.cancels"
 local contexts = require "phub.once.base.context"
 local control = require "phub.once.control"
 local core = require "phub.core"
+local due_times = require "phub.once.replay.due_times"
 local hosts = require "phub.once.base.host"
+local markers = require "phub.once.replay.markers"
 local notes = require "phub.once.replay.notes"
 local origins = require "phub.once.base.origins"
 local outbox = require "phub.once.delivery.outbox"
@@ -77,10 +79,22 @@ function once.is_outbox_full() return outbox.is_full(core.once_instance(core.sel
 ---@return boolean
 function once.is_sending_to(hub, id) return core.once_instance(core.self()).queues[values.address(hub, id)] ~= nil end
 
+--- actor.changed. False if an earlier attempt has passed this place without the marker.
+---@param name string
+---@param is_settled boolean
+---@return boolean
+function once.pass_marker(name, is_settled)
+  local instance = core.once_instance(core.self())
+  return markers.pass(instance, instance.run, name, is_settled)
+end
+
 -- ---- Tasks
 
 once.run_task = waits.run_task
 once.is_retracing = waits.is_retracing
+once.check_complete = waits.check_complete
+once.recorded_call = waits.recorded_call
+once.last_rollback = waits.last_rollback
 once.delegate = waits.delegate
 once.cancel = waits.cancel
 once.cancel_delegate = waits.cancel_delegate
@@ -105,6 +119,8 @@ once.check_may_act = passive.check_may_act
 
 -- ---- For operators
 
+once.due_time = due_times.of
+once.marker_of = markers.of_entry
 once.status = control.status
 once.pid_of = control.pid_of
 once.running = control.running

@@ -440,7 +440,8 @@ static int process_sleep(lua_State *L) {
 /* process.sleep. Unlike phub's own sleeps, it advances the time that a journal records. */
 static int program_sleep(lua_State *L) {
   if (!lph_is_journalled(lph_get(L)) || lua_isnoneornil(L, 1)) return process_sleep(L);
-  (void)lph_check_ms(L, 1, 0);
+  bool is_negative = lua_type(L, 1) == LUA_TNUMBER && lua_tonumber(L, 1) < 0; /* valid in actors */
+  if (!is_negative) (void)lph_check_ms(L, 1, 0);
   return lph_intercept(L, "sleep", process_sleep);
 }
 

@@ -143,7 +143,10 @@ function map.run(name, items, options)
   local spec, job = hidden_specs.new(TYPE, id), {}
   for key, value in core.unordered_next, task do job[key] = value end
   job.name, job.map, job.index, job.arguments = name, spec.id, nil, nil
-  local message = messages.new("start", id, job, items, options and options.limit or DEFAULT_LIMIT)
+  local limit = options and options.limit or DEFAULT_LIMIT
+  local recorded = once.recorded_call(spec.id)
+  if recorded then limit = recorded[recorded.n] end -- a map that has begun keeps its limit through a deploy
+  local message = messages.new("start", id, job, items, limit)
   local reply, err = once.delegate(spec.id, function() return core.hub_call(registry.HUB, spec, message) end)
   local ended = reply and reply[1] or error(err, 0)
   if ended.failure then error(ended.failure, 0) end

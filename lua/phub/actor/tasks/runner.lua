@@ -57,16 +57,26 @@ local function copy_result(job, value)
   error(("%s cannot return its result: %s"):format(title(job), err and err.message or "it exceeds 1 MiB"), 0)
 end
 
+-- The job's result would be lost. The error suspends the job, whose next attempt repeats the call.
+---@param job phub.actor.job
+local function check_result_taken(job)
+  local err = once.last_rollback(jobs.owner_id(job))
+  if not err then return end
+  error(("the last call of %s has failed in the owner: %s"):format(title(job), core.text(err.reason)), 0)
+end
+
 ---@return phub.actor.item_outcome
 local function end_job(instance, def, ok, ...)
   local job = instance.job
   instance.job = nil
+  local err = ...
+  if not ok and not (errors.is(err) and err.code == "cancelled") then error(err, 0) end
+  once.check_complete() -- before `finish`, after which a cancel would take a suspended task for ended
   if not ok then
-    local err = ...
-    if not (errors.is(err) and err.code == "cancelled") then error(err, 0) end
     instance.call.reply = { reason = err.code }
     return { error = core.error(err.code, err.message) }
   end
+  if select("#", ...) == 0 then check_result_taken(job) end
   local reply = messages.reply(...)
   instance.call.reply = reply
   if reply.reason == nil then return { result = job.map and copy_result(job, reply[1]) } end

@@ -53,6 +53,7 @@ local values = require "phub.once.base.values"
 ---@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
 ---@field clock? phub.once.clock
 ---@field ended? phub.once.ended
+---@field is_past_0_4? boolean  the hub refuses nodes of 0.4.0
 ---@field is_cancelled? true  see cancels.lua
 ---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state
 ---@field dirty_at? number  process.now() at the first change of a record since the last save

@@ -28,6 +28,11 @@ local runs = {}
 ---| "returned"
 ---| "failed"
 
+---@class phub.once.queued_cast
+---@field message phub.once.message
+---@field number? integer  of its entry; a send has none
+---@field is_sent? true  a call to its target has moved it to the outbox
+
 ---@class phub.once.run
 ---@field phase phub.once.run_phase  changed only by `enter`
 ---@field is_marked boolean
@@ -43,19 +48,30 @@ local runs = {}
 ---@field entries phub.once.entry[]  those that this attempt has made
 ---@field written integer  how many of them are known to equal their records
 ---@field consumed integer  how many entries of the journal this attempt has passed
+---@field owes_write? true  it has an unwritten entry or outcome that a sleep has to save
+---@field failed_step? phub.once.entry  whose failure is not written
+---@field required_at? integer  where journal.next_required has stopped its search
+---@field last_wait? integer  the result of entries.last_wait
+---@field searched? integer  how many entries that result covers
+---@field actions? integer  its calls, steps, starts and stops
+---@field markers? table<string, boolean>  the answers of actor.changed
 ---@field waits integer  its calls, and its steps other than readings
 ---@field outcome phub.once.outcome|false  the first reply to the run's own message
 ---@field replies { from: phub.ref|phub.once.from, outcome: phub.once.outcome }[]  to earlier calls
----@field casts { number?: integer, message: phub.once.message }[]  that are not in the outbox; sends have no number
+---@field casts phub.once.queued_cast[]
 ---@field held function[]  other sends, for after the commit
 ---@field after_commit? function  a send that follows the host's state_changed, unless the state ends
 ---@field after_failure? function  a send that follows the save of a suspension, or of the removal of the journal
 ---@field timers (number|boolean)[]  the results of its changes of timers
 ---@field answers? table<string, integer>  how often each request inside a step has been answered
 ---@field last_messages? table<string, phub.once.entry>  by target: the last recorded entry that a cast must not pass
----@field cast_targets? table<string, true>  of its casts, by values.address
+---@field cast_targets? table<string, phub.once.queued_cast[]>  by values.address: the casts that a call has to send first
 ---@field starts? table<string, phub.future.object>  its starts, likewise
 ---@field sleeps? integer  its calls of process.sleep
+---@field noted_sleeps? integer  in version 3: how many sleeps the journal has before the run's latest call or step
+---@field sleep_log? phub.once.sleep_log  in version 4
+---@field skipped? integer  sleeps that the journal lacks, since the entry `skipped_after`
+---@field skipped_after? integer
 ---@field time? integer  what notes.time has returned last
 ---@field timed_at? integer  `waits` plus `sleeps` at that moment
 ---@field has_acted? boolean  it has changed a timer, or made a spawn, signal, start or stop

@@ -4,6 +4,7 @@ local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
 local dry = require "phub.once.base.dry"
 local journal = require "phub.once.replay.journal"
+local notes = require "phub.once.replay.notes"
 local outbox = require "phub.once.delivery.outbox"
 local rehearsal = require "phub.once.replay.rehearsal"
 local shutdown = require "phub.once.base.shutdown"
@@ -22,12 +23,19 @@ function actions.commit_journal(self, run)
   if not self:checkpoint() then error("the instance has ended", 0) end
 end
 
+local function note_time(run, entry)
+  if run.version == 4 then entry.at = core.wall() end
+end
+
 -- ---- Casts and calls
 
 local function queue(run, message, number)
-  run:add("casts", { number = number, message = message })
+  local cast = { number = number, message = message }
+  local address = values.address(message.hub, values.id_of(message.to))
+  run:add("casts", cast)
   run.cast_targets = run.cast_targets or {}
-  run.cast_targets[values.address(message.hub, values.id_of(message.to))] = true
+  run.cast_targets[address] = run.cast_targets[address] or {}
+  if number then table.insert(run.cast_targets[address], cast) end
 end
 
 -- A refusal is saved only if the callback catches it and goes on.
@@ -54,7 +62,7 @@ end
 ---@param address string
 ---@return boolean
 function actions.has_casts_to(self, run, address)
-  return self.queues[address] ~= nil or run.cast_targets ~= nil and run.cast_targets[address] == true
+  return self.queues[address] ~= nil or run.cast_targets ~= nil and run.cast_targets[address] ~= nil
 end
 
 --- A send behind casts. It leaves only with the commit, so it needs no entry.
@@ -67,22 +75,20 @@ end
 
 -- Casts to the target of a call cannot wait for the commit, because they come first.
 local function send_casts_before(self, run, call)
-  local others = {}
-  for _, cast in ipairs(run.casts) do
-    local entry = run.entries[cast.number]
-    if entry and entry.hub == call.hub and entry.child == call.child then
-      entry.sent = true
-      journal.update(self, run, cast.number)
-      outbox.add_cast(self, cast.message)
-    else
-      others[#others + 1] = cast
-    end
+  local address = values.address(call.hub, call.child)
+  local casts = run.cast_targets[address]
+  if not casts then return end
+  for _, cast in ipairs(casts) do
+    run.entries[cast.number].sent = true
+    journal.update(self, run, cast.number)
+    outbox.add_cast(self, cast.message)
+    cast.is_sent = true
   end
-  run.casts = others
+  run.cast_targets[address] = {}
 end
 
 local function send(self, run, entry, message)
-  if run.casts[1] then send_casts_before(self, run, entry) end
+  if run.cast_targets then send_casts_before(self, run, entry) end
   return outbox.add_call(self, message)
 end
 
@@ -130,6 +136,7 @@ function actions.call(self, run, message, refusal)
     error(actions.wrong_target(entry.child), 0)
   end
   entry.outcome = assert(result.outcome)
+  note_time(run, entry)
   journal.update(self, run, number)
   self:release(result, entry.id)
   return entry.outcome
@@ -147,12 +154,22 @@ local function run_step(run, fn, ...)
   return { reply = packed, error = err }, not packed or results[2] == nil and results[3] ~= nil
 end
 
+-- A reading of the time that a replay adds gets the time at which the run has passed this place.
+local function read_in_the_past(fn)
+  local name = wrapped.name_of(fn)
+  if name ~= "os.time" and name ~= "os.date" then return fn end
+  local seconds = notes.time() // 1000
+  return function() return name == "os.time" and seconds or fn(nil, seconds) end
+end
+
 -- Nothing leaves the node, so only the journal's beginning has to be committed. A replay that adds a reading leaves
 -- the journal as it is, in case the replay differs later.
 local function take_reading(self, run, entry, fn)
   local is_first = not self.journal
+  local is_added = journal.is_retracing(self, run)
+  if is_added and run.version == 4 then fn = read_in_the_past(fn) end
   entry.outcome = run_step(run, fn)
-  if not journal.is_replaying(self, run) then journal.write(self, run) end
+  if not is_added then journal.write(self, run) end
   if is_first then actions.commit_journal(self, run) end
   return entry.outcome
 end
@@ -185,6 +202,7 @@ local function take_step(self, run, number, fn, is_reading)
   else
     outcome, has_failed = run_own_step(self, run, fn, entry.id)
   end
+  note_time(run, entry)
   if has_failed then
     journal.amend_last(run, "outcome", outcome)
   else
@@ -202,7 +220,7 @@ local queries = setmetatable({}, { __mode = "k" }) ---@type table<function, true
 function actions.declare_query(fn) queries[fn] = true end
 
 --- A failure of fn is recorded only if the callback goes on to another entry, a spawn or a signal. Otherwise a replay
---- calls fn again, with the same key.
+--- calls fn again, with the same key. A sleep records the failure until the callback raises: see retries.lua.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param name? string

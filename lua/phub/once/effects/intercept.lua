@@ -5,6 +5,7 @@ local actions = require "phub.once.effects.actions"
 local caller = require "phub.once.delivery.caller"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
+local due_times = require "phub.once.replay.due_times"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
@@ -17,6 +18,7 @@ local waits = require "phub.once.effects.waits"
 local intercept = {}
 
 local NO_OPTIONS = {}
+local DIVERGED_PAUSE_MS = 100
 
 local function misuse(text, ...) error(core.error("invalid_argument", text:format(...)), 0) end
 
@@ -217,6 +219,7 @@ function intercept.effect(act, ...)
   local self, run = current()
   if self and run then
     run:check_outside_on_line "a spawn or a signal"
+    due_times.check_not_early(self, run)
     if dry.examiner then dry.stop(self, "spawn") end
     if run.rehearses then rehearsal.stop(run, { text = "it spawns or signals a process" }) end
     run.has_acted, run.has_spawned = true, true
@@ -268,13 +271,28 @@ function intercept.timer(change, ...)
   return result
 end
 
+local function has_durable_sleeps()
+  local self = core.once_instance(core.self())
+  return self and self.host.has_durable_sleeps
+end
+
 function intercept.sleep(sleep, ms)
   local self, run = current()
+  if ms < 0 then
+    if not has_durable_sleeps() then return sleep(ms) end -- raises
+    if not run or run.version ~= 4 then return end -- 0.4.0 has given such a sleep no number
+    ms = 0
+  end
   if not self or not run then return sleep(ms) end
   run:check_outside_on_line "a sleep"
   run.sleeps = (run.sleeps or 0) + 1
-  local is_durable = self.host.has_durable_sleeps and run.phase == "executing" and type(ms) == "number" and ms >= 0
-  if is_durable then return waits.sleep(self, run, ms) end
+  if self.host.has_durable_sleeps then
+    if run.phase == "executing" then return waits.sleep(self, run, ms) end
+    if run.phase == "diverged" then
+      sleep(DIVERGED_PAUSE_MS) -- a loop around pcall would spin
+      error(run.divergence, 0)
+    end
+  end
   return sleep(run.rehearses and 0 or ms)
 end
 

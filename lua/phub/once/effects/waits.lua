@@ -1,21 +1,19 @@
 -- Long waits of a callback: sleeps that outlast a restart, and their interruption by a cancel.
 --
--- A sleep is no entry of the journal, since journals of 0.3.0 have none. It leaves notes on the latest call or step, or on
--- the message: the number and the due time of the last sleep, and the number of the one that was interrupted.
---
 -- A run is interrupted at most once. Each way of interrupting it is recorded, and removes `run.interruption` both in the
 -- first attempt and in a replay.
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
-local dry = require "phub.once.base.dry"
+local idle = require "phub.once.effects.idle"
 local interruptions = require "phub.internal.interruption"
 local journal = require "phub.once.replay.journal"
-local notes = require "phub.once.replay.notes"
+local logged_sleeps = require "phub.once.effects.logged_sleeps"
+local noted_sleeps = require "phub.once.effects.noted_sleeps"
 local outbox = require "phub.once.delivery.outbox"
+local rehearsal = require "phub.once.replay.rehearsal"
+local retries = require "phub.once.replay.retries"
 
 local waits = {}
-
-local COMMIT_MS = 100 -- of sleeping, before a note is worth a commit of its own
 
 local function current()
   local self = core.once_instance(core.self())
@@ -26,57 +24,12 @@ local function commit(self)
   if not self:checkpoint() then error("the instance has ended", 0) end
 end
 
--- ---- Waits that delay no stop
-
-local Idle = { __close = function(idle)
-  idle.run.is_idle = nil
-  core.once_set_activity(idle.pid, "callback")
-end }
-
--- Until the result is closed, the hub stops or moves the child at once. The results of its steps must be committed.
-local function become_idle(self, run)
-  run.is_idle = true
-  core.once_set_activity(self.pid, "suspended")
-  return setmetatable({ pid = self.pid, run = run }, Idle)
-end
-
 -- ---- Sleeps
-
-local function sleep_live(self, run, ms)
-  if dry.examiner and ms > 0 then dry.stop(self, "sleep", ms) end
-  local deadline, interruption = core.now() + ms, run.interruption
-  run.unsaved_sleep = (run.unsaved_sleep or 0) + ms
-  local commits = run.unsaved_sleep >= COMMIT_MS and run.message.body ~= nil
-  if commits then
-    run.unsaved_sleep = nil
-    journal.begin(self, run)
-    commit(self)
-  end
-  local _ <close> = commits and run.is_task and become_idle(self, run) or nil
-  local left = math.max(deadline - core.now(), 0)
-  if interruption then interruption:sleep(left) else core.sleep(left) end
-end
-
-local function is_interrupted(run) return run.interruption ~= nil and run.interruption.error ~= nil end
 
 -- Returns true if a cancel has interrupted the sleep, now or in an earlier attempt.
 local function sleep(self, run, ms)
-  local number, last = run.sleeps, notes.get(run, "sleep") or { number = 0 }
-  if notes.get(run, "interrupted") == number then return true end
-  if run.rehearses or last.number > number then return false end
-  if journal.is_replaying(self, run) then
-    if last.number < number then core.sleep(ms) end
-    return false
-  end
-  if last.number == number then
-    ms = math.max(math.min(ms, last.due - core.wall()), 0)
-  else
-    notes.set(self, run, "sleep", { number = number, due = core.wall() + (ms + 0.0) })
-  end
-  if not is_interrupted(run) then sleep_live(self, run, ms) end
-  if not is_interrupted(run) then return false end
-  notes.set(self, run, "interrupted", number)
-  return true
+  if run.version == 4 then return logged_sleeps.sleep(self, run, ms) end
+  return noted_sleeps.sleep(self, run, ms)
 end
 
 --- process.sleep, which the run has counted. A replay waits only for the rest of the time.
@@ -85,7 +38,7 @@ end
 ---@param ms number
 function waits.sleep(self, run, ms)
   core.check_wait()
-  journal.check_recovery(self, run)
+  retries.check_recovery(self, run, false)
   if not sleep(self, run, ms) then return end
   run.interruption = nil
   error(cancels.error(), 0)
@@ -111,11 +64,36 @@ end
 
 --- True while the callback repeats what an earlier attempt has certainly done, because a later entry or sleep is recorded.
 ---@return boolean
-function waits.is_retracing()
+function waits.is_retracing() return journal.is_retracing(current()) end
+
+--- Raises unless the callback has done all that its journal says.
+function waits.check_complete()
   local self, run = current()
-  if run.rehearses or run.phase == "rereading" or journal.is_replaying(self, run) then return true end
-  local last = notes.get(run, "sleep")
-  return last ~= nil and last.number > (run.sleeps or 0)
+  if not run.rehearses then journal.check_complete(self, run) end
+end
+
+--- The message of the call to this child that the journal has next, if there is one.
+---@param id string
+---@return any
+function waits.recorded_call(id)
+  local self, run = current()
+  local entry
+  if run.rehearses then entry = rehearsal.next_entry(run) else entry = journal.next_required(self, run) end
+  local is_wanted = entry and entry.kind == "call" and entry.child == id
+  return entry and is_wanted and core.once_unpack(entry.body) or nil
+end
+
+--- The error of the callback's last entry, if that is a call to this child whose method has raised and was rolled back.
+---@param id string
+---@return phub.error?
+function waits.last_rollback(id)
+  local self, run = current()
+  local number = #run.entries
+  while number > 0 and run.entries[number].marker do number = number - 1 end
+  local entry = run.entries[number]
+  local is_call = entry and entry.kind == "call" and entry.hub == self.hub and entry.child == id
+  local err = is_call and entry.outcome and entry.outcome.error
+  return err and err.rolled_back and err or nil
 end
 
 --- The callback has learnt of its cancel from the outcome of a call, which counts as its interruption.
@@ -127,6 +105,7 @@ function waits.is_cancelled_here()
   local self, run = current()
   core.check_wait()
   run:check_outside_on_line "a map"
+  if run.divergence then error(run.divergence, 0) end
   run.sleeps = (run.sleeps or 0) + 1
   if not sleep(self, run, 0) then return false end
   run.interruption = nil
@@ -143,9 +122,9 @@ function waits.delegate(id, call)
   if run.rehearses then return call() end
   if self.dirty_at then commit(self) end
   local function pass_on() outbox.add_cast(self, cancels.new(self.hub, id)) end
-  local _ <close> = become_idle(self, run)
+  local _ <close> = idle.begin(self, run)
   local _ <close> = run.interruption and run.interruption:watch(pass_on)
-  if is_interrupted(run) then pass_on() end
+  if idle.is_interrupted(run) then pass_on() end
   return call()
 end
 

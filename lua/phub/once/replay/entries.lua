@@ -1,5 +1,6 @@
--- The entries of a journal: which of them are effects, which match in a replay, and how they read.
+-- The entries of a journal: their records, which of them are effects, which match in a replay, and how they read.
 local core = require "phub.core"
+local instances = require "phub.once.base.instance"
 local values = require "phub.once.base.values"
 
 local entries = {}
@@ -15,6 +16,11 @@ local entries = {}
 ---@field is_query? true  a step that waits but only reads, as `find` does
 ---@field request? phub.once.identity  of a step that is a request to an outside service, since 0.4.0
 ---@field outcome? phub.once.outcome
+---@field at? integer  the wall time of the outcome, since version 4
+---@field is_provisional? true  of a failed step: only a sleep has saved the failure, so an error may still repeat the step
+---@field marker? string  of a reading that is a marker: its name
+---@field is_settled? true  of a marker: a replay may leave it out
+---@field notes? table  see notes.lua
 ---@field refusal? phub.error  was raised instead, for a reason that a replay may not find
 ---@field sent? true  a cast that is in the outbox, or has been
 ---@field starts? integer[]  of a stop: for each id, the tag of the start that it is bound to
@@ -25,10 +31,54 @@ local entries = {}
 -- Failures of a call that no fix of its target would remove, so a suspension would gain nothing.
 local REFUSALS = { circular_call = true, refused = true }
 
+--- Puts an entry of the instance's journal, or removes it, atomically with the next save.
+---@param instance phub.once.instance
+---@param number integer
+---@param entry? phub.once.entry
+function entries.put(instance, number, entry)
+  instance:put(instances.ENTRY .. number, entry)
+  instance.journal.entries[number] = entry
+end
+
+---@param instance phub.once.instance
+---@param length integer
+function entries.truncate(instance, length)
+  for number = #instance.journal.entries, length + 1, -1 do entries.put(instance, number, nil) end
+end
+
 ---@param entry phub.once.entry?
 ---@return boolean
 function entries.is_unsent_cast(entry)
   return entry ~= nil and entry.kind == "cast" and not entry.sent and not entry.refusal
+end
+
+--- True if a replay may leave the entry out.
+---@param entry phub.once.entry?
+---@return boolean
+function entries.is_optional(entry) return entry ~= nil and (entry.is_settled or entries.is_unsent_cast(entry)) end
+
+--- True for a call, step, start or stop. A replay can neither add nor drop these.
+---@param entry phub.once.entry
+---@return boolean
+function entries.is_action(entry) return entry.kind ~= "cast" and not entry.is_reading end
+
+--- True for a call or step with which the callback's time advances.
+---@param entry phub.once.entry
+---@return boolean
+function entries.is_wait(entry)
+  if entry.kind == "call" then return not entry.refusal end
+  return entry.kind == "step" and not entry.is_reading
+end
+
+--- The number of the run's latest such entry.
+---@param run phub.once.run
+---@return integer?
+function entries.last_wait(run)
+  for number = (run.searched or 0) + 1, #run.entries do
+    if entries.is_wait(run.entries[number]) then run.last_wait = number end
+    run.searched = number
+  end
+  return run.last_wait
 end
 
 --- True for a start or a stop.
@@ -68,6 +118,7 @@ end
 
 -- 0.2.0 has recorded no names of steps, and 0.3.0 only the method and the host of a request.
 local function is_same_step(recorded, new)
+  if recorded.marker or new.marker then return recorded.marker == new.marker end
   if recorded.request then return new.request ~= nil and is_same_request(recorded.request, new.request) end
   return recorded.name == nil or recorded.name == (new.request and new.request.summary or new.name)
 end
@@ -100,6 +151,7 @@ end
 ---@param host phub.once.host
 ---@return string
 function entries.describe(entry, host)
+  if entry.marker then return ("the marker %q"):format(entry.marker) end
   if entry.kind == "step" then return (entry.name or "") == "" and "a step" or ("the step %q"):format(entry.name) end
   if entries.is_request(entry) then
     return ("a %s of %s"):format(entry.kind, table.concat(core.once_unpack(entry.body), ", "))

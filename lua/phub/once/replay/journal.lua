@@ -7,9 +7,14 @@
 -- was not sent, and it may add a reading of the time or of a random number. So each attempt builds a list of its own,
 -- from recorded and new entries, and `journal.write` puts that list in place of the entries that it has consumed.
 local core = require "phub.core"
+local divergence = require "phub.once.replay.divergence"
+local due_times = require "phub.once.replay.due_times"
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
 local rehearsal = require "phub.once.replay.rehearsal"
+local release = require "phub.internal.release"
+local retries = require "phub.once.replay.retries"
+local sleep_log = require "phub.once.replay.sleep_log"
 local values = require "phub.once.base.values"
 
 local journal = {}
@@ -24,13 +29,15 @@ local journal = {}
 ---@field timer? string
 ---@field origin? phub.once.origin
 ---@field span? phub.trace.span  which a replay continues
+---@field notes? table  see notes.lua
 
 ---@class phub.once.head
 ---@field message phub.once.input
----@field version? 2|3  the rules that the callback runs by: see journal.version. Absent if 0.2.0 has begun the journal
+---@field version? 2|3|4  the rules that the callback runs by: see journal.version. Absent if 0.2.0 has begun the journal
 ---@field error? string  why the callback is suspended
 ---@field attempts? integer
 ---@field failed_after? integer  of a task: how many entries and sleeps it had made at that error
+---@field has_diverged? true  that error is a divergence
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
 ---@field abandoned? true  the next instance discards the journal
 ---@field refusal? phub.error  that the callback of a timer has raised, and for which it is discarded
@@ -38,37 +45,49 @@ local journal = {}
 ---@class phub.once.journal
 ---@field head phub.once.head
 ---@field entries phub.once.entry[]  as in their records
+---@field sleeps? phub.once.sleep[]  since version 4
 
 local NONE = {}
-local DIVERGED = "the replay differs from the journal: entry %d %s. If the code has changed, " ..
-  "restore the code that wrote the journal. If the callback uses time, random numbers or outside services " ..
-  "without gen_server.step, no replay can repeat this entry: give the callback up with phub abandon"
-local VARYING = ". Make a request that depends on a cache inside a step, and give one that may vary the option step"
 
 ---@param self phub.once.instance
 ---@param records table<string, table>
 function journal.load(self, records)
-  local head, list = records[instances.JOURNAL][""], {}
+  local head = records[instances.JOURNAL][""]
   if not head then return end
-  for number, entry in next, records[instances.ENTRY] do list[tonumber(number)] = entry end
-  self.journal = { head = head, entries = list }
+  local list, sleeps = {}, {}
+  for name, record in next, records[instances.ENTRY] do
+    local is_sleep = name:sub(1, 1) == sleep_log.PREFIX
+    if is_sleep then sleeps[tonumber(name:sub(2))] = record else list[tonumber(name)] = record end
+  end
+  self.journal = { head = head, entries = list, sleeps = sleeps[1] and sleeps }
 end
 
 local function recorded(self) return self.journal and self.journal.entries or NONE end
 
 --- The version of the rules for a run that begins now. A callback follows them from its first line, before it has a journal.
---- With 2, starts and stops are entries. With 3, `next`, `table.sort` and JSON behave as in 0.4.0.
+--- With 2, starts and stops are entries. With 3, `next`, `table.sort` and JSON behave as in 0.4.0. With 4, sleeps and
+--- times have records that 0.4.0 cannot read, so that version is used only once such nodes are shut out.
 ---@param self phub.once.instance
 ---@return integer?
 function journal.version(self)
   if self.journal then return self.journal.head.version end
-  return self.exactly_once and 3 or 2
+  if self.is_past_0_4 then return 4 end
+  if not self.exactly_once then return 2 end
+  self.is_past_0_4 = release.require(self.hub, release.V0_5)
+  return self.is_past_0_4 and 4 or 3
 end
 
 --- True if the journal has, or would have, entries for starts and stops.
 ---@param self phub.once.instance
 ---@return boolean
 function journal.records_requests(self) return not self.journal or self.journal.head.version ~= nil end
+
+-- Later code may read the time at which the callback began. See notes.time.
+local function note_beginning(run)
+  local notes = run.message.notes or {}
+  notes[0] = notes[0] or core.wall() - math.floor(core.now() - run.began_at)
+  run.message.notes = notes
+end
 
 --- Creates the journal of a run, unless it has one.
 ---@param self phub.once.instance
@@ -78,22 +97,13 @@ function journal.begin(self, run)
   if not run.message.body then
     error(core.error("too_large", "the message of this callback is too large to be saved"), 0)
   end
+  if run.version == 4 then note_beginning(run) end
   self.journal = { head = { message = run.message, version = run.version }, entries = {} }
   self:or_crash(self.put, self, instances.JOURNAL, self.journal.head)
 end
 
----@param self phub.once.instance
----@param number integer
----@param entry? phub.once.entry
-local function put_entry(self, number, entry)
-  self:put(instances.ENTRY .. number, entry)
-  self.journal.entries[number] = entry
-end
+local put_entry, truncate = entries.put, entries.truncate
 journal.put_entry = put_entry
-
-local function truncate(self, length)
-  for number = #self.journal.entries, length + 1, -1 do put_entry(self, number, nil) end
-end
 
 --- Removes the journal, atomically with the next save.
 ---@param self phub.once.instance
@@ -101,6 +111,7 @@ function journal.remove(self)
   if not self.journal then return end
   self:put(instances.JOURNAL, nil)
   truncate(self, 0)
+  sleep_log.truncate(self, 0)
   self.journal = nil
 end
 
@@ -115,6 +126,10 @@ local function write(self, run)
     truncate(self, length + #rest)
   end
   run.written, run.consumed = length, length
+  run.owes_write = nil
+  run.failed_step = nil
+  if rest then run.required_at = nil end
+  if run.sleep_log then run.sleep_log:attach() end
 end
 
 --- Records the run's entries so far, atomically with the next save.
@@ -131,7 +146,8 @@ end
 ---@param number integer
 function journal.update(self, run, number) self:or_crash(put_entry, self, number, run.entries[number]) end
 
---- Changes the last entry for this attempt only. The change is recorded if the callback goes on to another entry.
+--- Changes the last entry for this attempt only. The change is recorded if the callback goes on to another entry,
+--- or sleeps.
 ---@param run phub.once.run
 ---@param field "outcome"|"refusal"
 ---@param value table
@@ -139,9 +155,9 @@ function journal.amend_last(run, field, value)
   local number = #run.entries
   local amended = core.copy(run.entries[number])
   amended[field], run.entries[number], run.written = value, amended, number - 1
+  run.owes_write = true
+  if amended.kind == "step" then run.failed_step = amended end
 end
-
--- ---- After a failure
 
 local function any(list, is_wanted, first)
   for number = first or 1, #list do
@@ -155,69 +171,7 @@ end
 ---@return boolean
 function journal.has_effect(self) return any(recorded(self), entries.is_effect) end
 
-local function last_waited(list)
-  local number = #list
-  while entries.is_unsent_cast(list[number]) do number = number - 1 end
-  return number
-end
-
-local function progress(run) return #run.entries + (run.sleeps or 0) end
-
---- Notes where a task has failed, for journal.check_recovery.
----@param self phub.once.instance
----@param run phub.once.run
-function journal.mark_failure(self, run) self.journal.head.failed_after = run.is_task and progress(run) or nil end
-
---- Ends the suspension of a task whose replay has passed the place of its error. A method stays suspended until its
---- commit, but a task may go on for days.
----@param self phub.once.instance
----@param run phub.once.run
-function journal.check_recovery(self, run)
-  local head = self.journal and self.journal.head
-  if not (head and head.failed_after and progress(run) > head.failed_after) then return end
-  head.error, head.attempts, head.failed_after = nil, nil, nil
-  self:or_crash(self.put, self, instances.JOURNAL, head)
-  self:log("info", "has passed the error that had suspended it")
-end
-
---- Has the next attempt make the journal's last call, start or stop again, if that has failed without effect. The
---- callback has raised an error after it, and would get the same failure for ever.
----@param self phub.once.instance
----@param run phub.once.run
-function journal.mark_retry(self, run)
-  local list = self.journal.entries
-  local number = last_waited(list)
-  local has_failed = number > 0 and entries.has_failed(list[number])
-  self.journal.head.retries_call = has_failed and not run.divergence and run.consumed >= number or nil
-end
-
---- Removes that failure. A stop stays bound to its start.
----@param self phub.once.instance
-function journal.forget_failure(self)
-  local head, list = self.journal.head, self.journal.entries
-  if not head.retries_call then return end
-  local number = last_waited(list)
-  local entry = list[number]
-  truncate(self, number - 1)
-  if entries.is_request(entry) then
-    if not entry.result or entry.result.failed then entry.outcome, entry.result = nil, nil end
-    entry.timeouts = nil
-    put_entry(self, number, entry)
-  end
-  head.retries_call = nil
-  self:put(instances.JOURNAL, head)
-end
-
 -- ---- Replay
-
--- The error stays, also if the callback catches it.
-local function diverge(self, run, new)
-  local number = run.consumed + 1
-  local old = recorded(self)[number]
-  local advice = (old.request or new and new.request) and VARYING or ""
-  run:enter("diverged", DIVERGED:format(number, entries.contrast(old, new, self.host)) .. advice)
-  error(run.divergence, 0)
-end
 
 local function check_may_go_on(self, run)
   if run.phase == "diverged" then error(run.divergence, 0) end
@@ -229,9 +183,21 @@ local function check_may_go_on(self, run)
   end
 end
 
-local function skip_unsent_casts(list, run)
-  while entries.is_unsent_cast(list[run.consumed + 1]) do run.consumed = run.consumed + 1 end
-  return list[run.consumed + 1]
+-- A settled marker stays in the journal, since the run may come back to code that asks for it.
+local function pass_marker(run, marker)
+  run:add("entries", marker)
+  run.consumed = run.consumed + 1
+  run.markers = run.markers or {}
+  run.markers[marker.marker] = true
+end
+
+-- Passes the entries that a replay may leave out, up to one that matches `new`. Returns the next entry.
+local function skip_optional(list, run, new)
+  while true do
+    local old = list[run.consumed + 1]
+    if not entries.is_optional(old) or new and old.marker and entries.match(old, new) then return old end
+    if old.marker then pass_marker(run, old) else run.consumed = run.consumed + 1 end
+  end
 end
 
 local function target_of(entry) return values.address(entry.hub, entry.child) end
@@ -260,23 +226,50 @@ end
 local function find(self, run, new)
   local list = recorded(self)
   local old = list[run.consumed + 1]
+  while old and old.is_settled and not entries.match(old, new) do
+    pass_marker(run, old)
+    old = list[run.consumed + 1]
+  end
   if not old or entries.match(old, new) then return old end
-  if new.is_reading and may_add_reading(list, run) then return nil end
+  if new.is_reading and not new.marker and may_add_reading(list, run) then return nil end
   if new.kind == "cast" and not is_overtaken(list, run, new) then
     if entries.is_unsent_cast(old) then run.consumed = run.consumed + 1 end
     return nil
   end
-  old = skip_unsent_casts(list, run)
-  if old and not entries.match(old, new) then diverge(self, run, new) end
+  old = skip_optional(list, run, new)
+  if old and not entries.match(old, new) then divergence.at_entry(self, run, new) end
   return old
 end
 
 -- A rehearsal has to repeat every entry of the first run, since the code has not changed.
 local function repeat_entry(self, run, new)
-  local old = run.rehearses.entries[#run.entries + 1]
+  local old = rehearsal.next_entry(run)
   if not (old and entries.match(old, new)) then rehearsal.stop(run, rehearsal.entry_difference(self, run, new)) end
-  run:add("entries", old)
-  return old, #run.entries
+  return old
+end
+
+local function consume(run, old)
+  run.consumed = run.consumed + 1
+  if old.child and run.last_messages and run.last_messages[target_of(old)] == old then
+    run.last_messages[target_of(old)] = nil
+  end
+end
+
+-- In version 3, sleeps are numbered through the whole run. A deploy that adds or removes one must not shift later ones.
+local function correct_sleep_count(run)
+  local notes = (run.entries[entries.last_wait(run)] or run.message).notes
+  run.noted_sleeps = notes and notes.sleep and notes.sleep.number or run.noted_sleeps
+  if run.sleeps == run.noted_sleeps then return end
+  run.sleeps = run.noted_sleeps
+  run.timed_at = nil
+end
+
+local function add(self, run, entry)
+  local has_noted_sleeps = run.version == 3 and self.host.has_durable_sleeps
+  if has_noted_sleeps and entries.is_wait(entry) then correct_sleep_count(run) end
+  if entries.is_action(entry) then run.actions = (run.actions or 0) + 1 end
+  run:add("entries", entry)
+  return entry, #run.entries
 end
 
 --- Adds the journal's next entry to the run, or else the new one. Raises if the replay differs from the journal.
@@ -287,15 +280,17 @@ end
 ---@return integer  its number
 function journal.next_entry(self, run, new)
   check_may_go_on(self, run)
-  if run.rehearses then return repeat_entry(self, run, new) end
-  local old, number = find(self, run, new), #run.entries + 1
-  if old then run.consumed = run.consumed + 1 end
-  if old and old.child and run.last_messages and run.last_messages[target_of(old)] == old then
-    run.last_messages[target_of(old)] = nil
+  if run.rehearses then return add(self, run, repeat_entry(self, run, new)) end
+  local old = find(self, run, new)
+  if old then
+    consume(run, old)
+  elseif not entries.is_unsent_cast(new) then
+    if self.journal and entries.is_action(new) then due_times.keep(self, run) end
+    run.owes_write = true
   end
-  run:add("entries", old or new)
-  if run.is_task then journal.check_recovery(self, run) end
-  return old or new, number
+  local entry, number = add(self, run, old or new)
+  if run.is_task then retries.check_recovery(self, run, entries.is_wait(entry) and not entry.outcome) end
+  return entry, number
 end
 
 --- True while the run has recorded entries ahead of it.
@@ -304,12 +299,51 @@ end
 ---@return boolean
 function journal.is_replaying(self, run) return run.consumed < #recorded(self) end
 
+--- True while the callback repeats what an earlier attempt has certainly done, because a later entry or sleep is recorded.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@return boolean
+function journal.is_retracing(self, run)
+  if run.rehearses or run.phase == "rereading" or journal.is_replaying(self, run) then return true end
+  return self.journal ~= nil and due_times.is_sleep_ahead(self, run)
+end
+
+--- The first entry ahead of a replay that it must not leave out.
+---@param self phub.once.instance
+---@param run phub.once.run  no rehearsal
+---@return phub.once.entry?
+function journal.next_required(self, run)
+  local list = recorded(self)
+  local number = math.max(run.required_at or 0, run.consumed + 1)
+  while entries.is_optional(list[number]) do number = number + 1 end
+  run.required_at = number
+  return list[number]
+end
+
+--- The run has reached the sleep that the journal ends with, so it has left out the optional entries ahead.
+---@param self phub.once.instance
+---@param run phub.once.run
+function journal.catch_up(self, run) skip_optional(recorded(self), run) end
+
+--- Records what a replay needs to come back to a new sleep, such as markers and the failure of a step.
+---@param self phub.once.instance
+---@param run phub.once.run
+function journal.write_before_sleep(self, run)
+  if not self.journal then return end
+  journal.catch_up(self, run)
+  if run.sleep_log then run.sleep_log:attach() end
+  if run.failed_step then run.failed_step.is_provisional = true end
+  if run.owes_write then journal.write(self, run) end
+end
+
 --- Raises unless the callback has done all that the journal says.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 function journal.check_complete(self, run)
   check_may_go_on(self, run)
-  if self.journal and skip_unsent_casts(self.journal.entries, run) then diverge(self, run, nil) end
+  if not self.journal then return end
+  if skip_optional(self.journal.entries, run) then divergence.at_entry(self, run, nil) end
+  due_times.keep(self, run)
 end
 
 return journal

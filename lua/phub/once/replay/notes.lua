@@ -3,6 +3,7 @@
 --
 -- The time and the seed are notes on records that the journal has anyway: on the message, or on the latest call or step.
 -- So they cost no commit and are no effect, and a replay may read them more or less often than the first attempt did.
+-- Since version 4, each call, step and sleep has its time, also if the callback has not read it.
 local core = require "phub.core"
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
@@ -58,13 +59,7 @@ function notes.may_refuse()
   return true
 end
 
-local function last_wait(run)
-  for number = #run.entries, 1, -1 do
-    local entry = run.entries[number]
-    local has_waited = entry.kind == "call" and not entry.refusal or entry.kind == "step" and not entry.is_reading
-    if has_waited then return number end
-  end
-end
+local last_wait = entries.last_wait
 
 -- The note on entry `number`, or on the message. A record that is not in the journal yet takes its notes along.
 local function write(self, run, number, key, value)
@@ -101,12 +96,23 @@ function notes.get(run, key) return read(run, last_wait(run), key) end
 ---@param value any
 function notes.set(self, run, key, value) write(self, run, last_wait(run), key, value) end
 
+-- The time at which the run has passed its latest call, step or sleep, or else at which it began.
+local function recorded_time(self, run)
+  local wait, log = run.entries[last_wait(run)], run.sleep_log
+  if log then log.is_time_read = true end
+  local time = math.max(run.time or 0, wait and wait.at or 0, log and log.time or 0)
+  return time > 0 and time or recall(self, run, nil, 0, core.wall)
+end
+
 --- The wall time in ms. It advances only with the callback's calls, steps and sleeps, and never goes back.
 ---@return integer
 function notes.time()
   local self, run = current()
+  if run:is_in_on_line() then return run.time end
   local sleeps = run.sleeps or 0
-  if run.timed_at ~= run.waits + sleeps and not run:is_in_on_line() then
+  if run.version == 4 then
+    run.time = recorded_time(self, run)
+  elseif run.timed_at ~= run.waits + sleeps then
     run.time = math.max(run.time or 0, recall(self, run, last_wait(run), sleeps, core.wall))
     run.timed_at = run.waits + sleeps
   end

@@ -112,6 +112,17 @@ local function compare_results(self, first, packed, reply)
   return difference and { text = "the result differs", evidence = difference.evidence }
 end
 
+--- The first run's entry that a rehearsal has to make next. It gets the first run's markers without making them.
+---@param run phub.once.run
+---@return phub.once.entry?
+function rehearsal.next_entry(run)
+  while true do
+    local entry = run.rehearses.entries[#run.entries + 1]
+    if not (entry and entry.marker) then return entry end
+    run:add("entries", entry)
+  end
+end
+
 --- The difference of a rehearsal that has made this entry, or none, in place of the first run's next one.
 ---@param self phub.once.instance
 ---@param run phub.once.run
@@ -150,7 +161,7 @@ local function run_again(self, first, packed, call)
   if not ok and lacks_memory then error(reply, 0) end
   if run.difference then return run.difference end
   if not ok then return { text = "it raises the error " .. core.text(reply) } end
-  if #run.entries < #first.entries then return rehearsal.entry_difference(self, run, nil) end
+  if rehearsal.next_entry(run) then return rehearsal.entry_difference(self, run, nil) end
   return compare_results(self, first, packed, reply ~= core.noreply and reply or nil)
 end
 

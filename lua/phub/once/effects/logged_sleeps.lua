@@ -1,0 +1,119 @@
+-- Durable sleeps in journals of version 4. replay/sleep_log.lua has their records.
+--
+-- A run never acts before a recorded due time, and never sleeps less than its code asks for. A replay that cannot do
+-- both without moving a due time diverges. divergence.BRIEF_MS is the tolerance.
+local core = require "phub.core"
+local divergence = require "phub.once.replay.divergence"
+local idle = require "phub.once.effects.idle"
+local journal = require "phub.once.replay.journal"
+local notes = require "phub.once.replay.notes"
+local sleep_log = require "phub.once.replay.sleep_log"
+
+local logged_sleeps = {}
+
+local BRIEF_MS = divergence.BRIEF_MS
+local FOREVER_MS = 1 << 50 -- so that lengths and their sums are integers
+
+-- Code without the marker must not continue a run that has taken the new branch.
+---@param self phub.once.instance
+---@param run phub.once.run
+local function check_no_marker_ahead(self, run)
+  local ahead = journal.next_required(self, run)
+  if ahead and ahead.marker then journal.check_complete(self, run) end
+end
+
+-- Waits in the sleep that the run has taken last, and records its end.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param log phub.once.sleep_log
+---@param ms number
+local function await(self, run, log, ms)
+  local number = log.number
+  local record = log.list[number]
+  record.is_interrupted = idle.sleep(self, run, ms) or nil
+  record.at = core.wall()
+  log:update(number)
+end
+
+-- Continues the sleep in which the last attempt has ended. A longer sleep may also be the next one, after a removal.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param log phub.once.sleep_log
+---@param record phub.once.sleep
+local function resume(self, run, log, record)
+  check_no_marker_ahead(self, run)
+  if log.excess > 0 and not idle.is_interrupted(run) then
+    if log.excess >= BRIEF_MS then
+      divergence.at_sleep(run, "the run was in a sleep, which now is longer, or has other sleeps around it")
+    end
+    divergence.warn_of_shift(self, run, ("its sleep ends %d ms later"):format(log.excess))
+    record.ms = record.ms + log.excess
+    record.due = record.due + log.excess
+    log.excess = 0
+    log:update(log.number)
+  end
+  if not journal.next_required(self, run) then journal.catch_up(self, run) end
+  await(self, run, log, sleep_log.time_left(record))
+end
+
+-- Returns true if the recorded sleep is interrupted. A cancel also reaches a sleep whose length has changed.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param log phub.once.sleep_log
+---@param record phub.once.sleep
+---@param length integer
+---@return boolean
+local function replay(self, run, log, record, length)
+  local is_cancelled = record.is_interrupted or not record.at and idle.is_interrupted(run)
+  local takes_cancel = is_cancelled and length >= BRIEF_MS
+  if log:is_midway() and not takes_cancel then
+    log:set_time(record.due + log.excess)
+    return false
+  end
+  if not record.at and not run.rehearses then resume(self, run, log, record) end
+  log:set_time((record.at or record.due) + log.repeats * record.ms)
+  if record.is_interrupted then log.excess = 0 end
+  return record.is_interrupted == true
+end
+
+-- The sleep may have been moved here from a later place. The run would then make it nowhere.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param log phub.once.sleep_log
+---@param length integer
+local function skip(self, run, log, length)
+  local is_long = log.excess >= BRIEF_MS and log.longest >= BRIEF_MS
+  if is_long and not run.rehearses then
+    check_no_marker_ahead(self, run)
+    divergence.at_sleep(run, "a sleep is new or longer at a place that the run has passed")
+  end
+  if not idle.skip(self, run, length) then log:set_time(notes.time() + math.max(length, 1)) end
+end
+
+--- Makes a sleep.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param ms number
+---@return boolean  a cancel has interrupted the sleep, now or in an earlier attempt
+function logged_sleeps.sleep(self, run, ms)
+  local log = sleep_log.of(self, run)
+  local length = math.floor(math.min(ms, FOREVER_MS))
+  local recorded = log:take(length)
+  if recorded and replay(self, run, log, recorded, length) then return true end
+  if recorded and (log.excess <= 0 or length == 0) then return false end
+  if run.rehearses or log:has_more() or journal.next_required(self, run) then
+    skip(self, run, log, length)
+    return false
+  end
+  if recorded and log.excess < length then
+    length = log.excess
+    ms = length
+  end
+  journal.write_before_sleep(self, run)
+  local record = log:append(length)
+  await(self, run, log, ms)
+  log:set_time(record.at)
+  return record.is_interrupted == true
+end
+
+return logged_sleeps

@@ -1,0 +1,66 @@
+-- What happens when a replay differs from its journal, and what the messages advise.
+local entries = require "phub.once.replay.entries"
+local program = require "phub.internal.program"
+
+local divergence = {}
+
+--- Sleeps that are shorter, and smaller changes of a sleep, never make a replay diverge. Programs pace themselves and
+--- poll with such sleeps, which may vary even though the code has not changed.
+divergence.BRIEF_MS = 60000
+
+local DIFFERS = "the replay differs from the journal: %s. "
+local RESTORE = "If the code has changed, restore the code that wrote the journal"
+local USE_MARKER = ', or keep it for the runs that have begun: if actor.changed "name" then NEW else OLD end'
+local KEEP_MARKER = "The run has taken the new branch of actor.changed, and continues with code that has " ..
+  "this marker. A rollback has to keep the marker and its branch"
+local UNREPEATABLE = ". If the callback uses time, random numbers or outside services " ..
+  "without gen_server.step, no replay can repeat this entry: give the callback up with phub abandon"
+local VARYING = ". Make a request that depends on a cache inside a step, and give one that may vary the option step"
+
+-- The error stays, also if the callback catches it.
+---@param run phub.once.run
+---@param difference string
+---@param advice string
+local function raise(run, difference, advice)
+  run:enter("diverged", DIFFERS:format(difference) .. advice)
+  error(run.divergence, 0)
+end
+
+--- Raises, because the run has made `new`, or nothing, in place of the journal's next entry.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param new phub.once.entry?
+function divergence.at_entry(self, run, new)
+  local number = run.consumed + 1
+  local old = self.journal.entries[number]
+  local difference = ("entry %d %s"):format(number, entries.contrast(old, new, self.host))
+  if old.marker then raise(run, difference, KEEP_MARKER) end
+  local advice = RESTORE
+  if self.host.has_durable_sleeps then advice = advice .. USE_MARKER end -- only actors have markers
+  advice = advice .. UNREPEATABLE
+  if old.request or new and new.request then advice = advice .. VARYING end
+  raise(run, difference, advice)
+end
+
+---@param text string
+---@return string
+local function with_place(text)
+  local place = program.place()
+  return place and ("%s, at %s"):format(text, place) or text
+end
+
+--- Raises, because the run's sleeps differ from the recorded ones.
+---@param run phub.once.run
+---@param difference string
+function divergence.at_sleep(run, difference) raise(run, with_place(difference), RESTORE .. USE_MARKER) end
+
+--- Logs a difference of the sleeps in spite of which the run continues.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param difference string
+function divergence.warn_of_shift(self, run, difference)
+  if run.rehearses then return end
+  self:log("warn", "continues, although its sleeps differ from the journal: " .. with_place(difference))
+end
+
+return divergence

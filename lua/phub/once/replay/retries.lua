@@ -1,0 +1,113 @@
+-- What the next attempt of a suspended callback makes again, and when a task counts as recovered.
+local entries = require "phub.once.replay.entries"
+local instances = require "phub.once.base.instance"
+local sleep_log = require "phub.once.replay.sleep_log"
+
+local retries = {}
+
+-- ---- Recovery
+
+---@param run phub.once.run
+---@return integer
+local function progress(run) return #run.entries + (run.sleeps or 0) end
+
+--- Notes where a task has failed, for check_recovery.
+---@param self phub.once.instance
+---@param run phub.once.run
+function retries.mark_failure(self, run)
+  local head = self.journal.head
+  head.failed_after = run.is_task and progress(run) or nil
+  head.has_diverged = run.divergence ~= nil or nil
+end
+
+--- Ends the suspension of a task whose replay has passed the place of its error. A method stays suspended until its
+--- commit, but a task may go on for days. Other code counts its places differently, so a divergence is passed only at
+--- the journal's end.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param is_at_end boolean  the run is about to act or to wait
+function retries.check_recovery(self, run, is_at_end)
+  local head = self.journal and self.journal.head
+  if not (head and head.failed_after) then return end
+  local has_passed = is_at_end
+  if not head.has_diverged then has_passed = progress(run) > head.failed_after end
+  if not has_passed then return end
+  head.error = nil
+  head.attempts = nil
+  head.failed_after = nil
+  head.has_diverged = nil
+  self:or_crash(self.put, self, instances.JOURNAL, head)
+  self:log("info", "has passed the error that had suspended it")
+end
+
+-- ---- Repeating the last failure
+
+-- The number of the last entry that is neither an unsent cast nor a marker, or 0.
+---@param list phub.once.entry[]
+---@return integer
+local function last_waited(list)
+  local number = #list
+  while number > 0 and (entries.is_unsent_cast(list[number]) or list[number].marker) do number = number - 1 end
+  return number
+end
+
+-- Removes the action with this number, and the entries and sleeps that have followed it.
+---@param self phub.once.instance
+---@param number integer
+local function remove_from(self, number)
+  entries.truncate(self, number - 1)
+  local actions = 0
+  for _, entry in ipairs(self.journal.entries) do
+    if entries.is_action(entry) then actions = actions + 1 end
+  end
+  sleep_log.truncate(self, actions + 1)
+end
+
+-- The step keeps its key. The journal is then as if the failure had never been saved, which 0.4.0 replays as well.
+---@param self phub.once.instance
+---@param number integer
+local function reopen_step(self, number)
+  local entry = self.journal.entries[number]
+  remove_from(self, number)
+  entry.outcome = nil
+  entry.at = nil
+  entry.notes = nil
+  entry.is_provisional = nil
+  entries.put(self, number, entry)
+end
+
+--- Has the next attempt make the journal's last action again, if that has failed. The callback has raised an error
+--- after it, and would get the same failure for ever.
+---@param self phub.once.instance
+---@param run phub.once.run
+function retries.mark_retry(self, run)
+  local head, list = self.journal.head, self.journal.entries
+  local number = last_waited(list)
+  head.retries_call = nil
+  local has_raised_after = number > 0 and not run.divergence and run.consumed >= number
+  if not has_raised_after then return end
+  if list[number].is_provisional then
+    reopen_step(self, number)
+  elseif entries.has_failed(list[number]) then
+    head.retries_call = true
+  end
+end
+
+--- Removes the failure of such a call, start or stop. A stop stays bound to its start.
+---@param self phub.once.instance
+function retries.forget_failure(self)
+  local head, list = self.journal.head, self.journal.entries
+  if not head.retries_call then return end
+  local number = last_waited(list)
+  local entry = list[number]
+  remove_from(self, number)
+  if entries.is_request(entry) then
+    if not entry.result or entry.result.failed then entry.outcome, entry.result = nil, nil end
+    entry.timeouts = nil
+    entries.put(self, number, entry)
+  end
+  head.retries_call = nil
+  self:put(instances.JOURNAL, head)
+end
+
+return retries

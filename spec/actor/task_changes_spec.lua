@@ -1,0 +1,156 @@
+-- Tasks whose code changes: actor.changed, the limit of a map, and a fix of the method that takes the result.
+local actor = require "phub.actor"
+local begin = require "spec.support.deployed_task".begin
+
+local function trial(change)
+  return ('send "a" sleep(2 * MINUTE) %s sleep(4 * MINUTE) send "b"'):format(change)
+end
+
+local OLD = trial ""
+local MARKED = trial 'if actor.changed "crm" then send "crm" end'
+local SETTLED = trial 'assert(actor.changed("crm", "settled")) send "crm"'
+local NEW = trial 'send "crm"'
+
+for _, version in ipairs { 3, 4 } do
+  describe(("actor.changed in a journal of version %d"):format(version), function()
+    local options = { version = version }
+
+    it("is true for a run that has not passed it", function()
+      local task <close> = begin(OLD, options)
+      task:deploy(1, MARKED)
+      task:deploy(3)
+      assert.equal("a@0 crm@2 b@6", task:effects_at(7))
+      assert.is_nil(task:complaint())
+    end)
+
+    it("is false for a run that sleeps behind it, which old code can continue", function()
+      local task <close> = begin(OLD, options)
+      task:deploy(3, MARKED)
+      task:deploy(4, OLD)
+      task:deploy(5, MARKED)
+      assert.equal("a@0 b@6", task:effects_at(7))
+      assert.is_nil(task:complaint())
+    end)
+
+    it("keeps its first answer, so that a step can move", function()
+      local task <close> = begin('sleep(2 * MINUTE) send "moved"', options)
+      task:deploy(1, [[if actor.changed "x" then send "moved" end sleep(2 * MINUTE)
+        if not actor.changed "x" then send "moved" end]])
+      assert.equal("moved@2", task:effects_at(3))
+    end)
+
+    it("is saved with a sleep, and suspends the run while its code lacks the marker", function()
+      local code = 'local is_new = actor.changed "x" sleep(4 * MINUTE) send(is_new)'
+      local task <close> = begin(code, options)
+      task:deploy(1, "sleep(4 * MINUTE) send(false)")
+      assert.matches("entry 1 was the marker .*A rollback has to keep the marker", task:journal().error)
+      task:deploy(2, code)
+      assert.is_nil(task:journal().error)
+      assert.equal("true@4", task:effects_at(5))
+    end)
+
+    it("can be removed in stages, each of which runs beside the next", function()
+      for _, stages in ipairs { { MARKED, SETTLED }, { SETTLED, MARKED }, { SETTLED, NEW }, { NEW, SETTLED } } do
+        local task <close> = begin(stages[1], options)
+        task:deploy(3, stages[2])
+        task:deploy(4, stages[1])
+        task:deploy(5, stages[2])
+        assert.equal("a@0 crm@2 b@6", task:effects_at(7))
+        assert.is_nil(task:complaint())
+      end
+    end)
+
+    it("may be settled and removed directly before a sleep", function()
+      local code = 'sleep(3 * MINUTE) Job(2, { cast = true }):note "b"'
+      local task <close> = begin('actor.changed("x", "settled") ' .. code, options)
+      task:deploy(1, code)
+      assert.equal("b@3", task:effects_at(4))
+      assert.is_nil(task:complaint())
+    end)
+
+    it("changes a loop from its next round on, if the name has the round", function()
+      local task <close> = begin('for _ = 1, 3 do send "old" sleep(2 * MINUTE) end', options)
+      task:deploy(1, 'for i = 1, 3 do send(actor.changed("x" .. i) and "new" or "old") sleep(2 * MINUTE) end')
+      task:deploy(3)
+      assert.equal("old@0 new@2 new@4", task:effects_at(7))
+    end)
+  end)
+
+  it(("the limit of a map may change in a journal of version %d"):format(version), function()
+    local CODE = 'for _ = 1, 2 do actor.map("item", { 1, 2 }, %s) end'
+    local ITEM = "function Job.tasks.item(_, n) send(n > 0) sleep(2 * MINUTE) end"
+    local task <close> = begin(CODE:format "{ limit = 1 }", { version = version, members = ITEM })
+    task:deploy(1, CODE:format "nil", ITEM)
+    task:deploy(5)
+    assert.equal("true@0 true@2 true@4 true@4", task:effects_at(7))
+    assert.is_nil(task:journal())
+    assert.is_nil(task:complaint())
+  end)
+end
+
+describe("actor.changed", function()
+  it("is shown by the error of a replay that differs", function()
+    local task <close> = begin(OLD)
+    task:deploy(1, 'send "new" ' .. OLD)
+    assert.matches("if actor%.changed .* then NEW else OLD end", task:journal().error)
+  end)
+
+  it("works in a method, and is no effect", function()
+    local task <close> = begin("send(select(2, job:fail()).rolled_back)",
+      { members = 'function Job.fail() if actor.changed "x" then sleep(500) error "as planned" end end' })
+    assert.equal("true@0", task:effects_at(1))
+  end)
+
+  it("names the mistakes of a program", function()
+    local task <close> = begin [[
+      send(select(2, pcall(actor.changed)))
+      send(select(2, pcall(actor.changed, "x", true)))
+      send(select(2, pcall(actor.step, "s", function() actor.changed "x" end)))]]
+    assert.matches('the name .* "settled".* inside a step', task:effects_at(1))
+    assert.error_matches(function() actor.changed "x" end, "only inside a method")
+  end)
+end)
+
+describe("a last call to the owner that raises", function()
+  local BROKEN = 'function Job.finish() error "a bug" end '
+  local FIXED = "function Job.finish(_, text) send(text) end "
+  local ITEM = 'function Job.tasks.item(job) job:finish "answer" end'
+
+  for what, code in pairs {
+    task = 'send "paid" job:finish "answer"',
+    item = 'send "paid" actor.map("item", { 1 })',
+    ["task with a marker and a pause"] = 'send "paid" job:finish "answer" actor.changed "x" sleep(200)',
+  } do
+    it(("suspends its %s, and is repeated after a fix"):format(what), function()
+      local task <close> = begin(code, { members = BROKEN .. ITEM })
+      task:deploy(2, code, FIXED .. ITEM)
+      assert.equal("paid@0 answer@2", task:effects_at(4))
+      assert.matches("is suspended[^\n]*last call[^\n]*a bug", task.cluster:log())
+      assert.is_nil(task:journal())
+    end)
+  end
+
+  it("ends at a cancel", function()
+    local task <close> = begin('send "paid" job:finish()', { members = BROKEN })
+    task:effects_at(1)
+    assert.is_true(task:call "cancel")
+    task:effects_at(2)
+    assert.is_nil(task:journal())
+  end)
+
+  for what, code in pairs {
+    ["the task returns a value"] = "job:finish() return false",
+    ["a cast follows"] = "job:finish() Job(2, { cast = true }):cancel()",
+    ["it went to another actor"] = "Job(2):finish()",
+    ["it is a refusal"] = "job:refuse()",
+    ["it is a raised refusal"] = "job:pass_on()",
+  } do
+    it("is not repeated if " .. what, function()
+      local task <close> = begin(code, { members = BROKEN ..
+        'function Job.refuse() return nil, "no" end function Job.pass_on() assert(Job(2):refuse()) end' })
+      task:effects_at(1)
+      assert.is_nil(task:journal())
+      assert.not_matches("suspended", task.cluster:log())
+    end)
+  end
+end)

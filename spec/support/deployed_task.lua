@@ -1,0 +1,91 @@
+-- One task on one simulated node, whose code a spec replaces. `send "x"` in that code is an effect that the spec sees.
+local actor = require "phub.actor"
+local testing = require "phub.testing"
+
+local deployed_task = {}
+
+local MINUTE = 60000
+
+local PROGRAM = [[
+local actor, http, process = require "phub.actor", require "phub.http", require "phub.process"
+local sleep, MINUTE = process.sleep, 60000
+local function send(text) return http.request { url = "https://mail.test/", body = tostring(text), timeout = 500 } end
+local Job = actor("job", {})
+function Job:begin() self.task = actor.task "run" return actor.now() end
+function Job:cancel() return actor.cancel_task(self.task) end
+function Job:note(text) send(text) end
+function Job.tasks.run(job) %s end
+%s
+]]
+
+-- As if a member ran 0.4.0.
+local CLOSED_GATE = 'require "phub.internal.release".require = function() return false end '
+
+local Task = {}
+Task.__index = Task
+
+function Task:__close(err)
+  os.remove(self.file)
+  getmetatable(self.cluster).__close(self.cluster, err)
+end
+
+function Task:write(body, members)
+  local out <close> = assert(io.open(self.file, "w"))
+  out:write(self.version == 3 and CLOSED_GATE or "", PROGRAM:format(body, members or ""))
+end
+
+--- Begins a task with this body. Options: `members` is more code, and `version` is 3 for the journal of 0.4.0.
+--- A request with the text "late" times out, until the spec sets `is_repaired`.
+function deployed_task.begin(body, options)
+  options = options or {}
+  local self = setmetatable({ file = os.tmpname(), version = options.version, sent = {}, keys = {} }, Task)
+  self:write(body, options.members)
+  self.cluster = testing.cluster { nodes = 1, actors = self.file, rehearse = true, http = function(request)
+    table.insert(self.sent, ("%s@%d"):format(request.body, (self.cluster:now() - self.began) // MINUTE))
+    table.insert(self.keys, request.headers["idempotency-key"])
+    return { delay = request.body == "late" and not self.is_repaired and 1000 or nil }
+  end }
+  self.began = self.cluster:now()
+  self.began_wall = self:call "begin"
+  return self
+end
+
+function Task:call(method)
+  return self.cluster[1]:run(function()
+    local job = actor "job"(1)
+    return _G.assert(job[method](job))
+  end)
+end
+
+--- Waits until that minute, and returns the effects so far as "TEXT@MINUTE TEXT@MINUTE".
+function Task:effects_at(minute)
+  self.cluster:sleep(math.max(self.began + minute * MINUTE - self.cluster:now(), 0))
+  return table.concat(self.sent, " ")
+end
+
+--- Restarts the node at that minute, with other code if `body` is given.
+function Task:deploy(minute, body, members)
+  self:effects_at(minute)
+  if body then self:write(body, members) end
+  self.cluster[1]:stop()
+  self.cluster[1]:start()
+  self.cluster:sleep(2000)
+end
+
+--- The version and the error of the task's journal, and the number of its records for sleeps.
+function Task:journal()
+  return self.cluster[1]:run(function()
+    local core = require "phub.core"
+    local id = require "spec.support.hidden_actors".ids()[1]
+    local journal = id and core.once_instance(core.get_pid("actors", id)).journal
+    return journal and { version = journal.head.version, error = journal.head.error, sleeps = #(journal.sleeps or {}) }
+  end)
+end
+
+--- The first warning or error in the log.
+function Task:complaint()
+  local log = self.cluster:log()
+  return log:match " error: [^\n]*" or log:match " warn: [^\n]*"
+end
+
+return deployed_task
