@@ -12,6 +12,8 @@ local values = require "phub.once.base.values"
 
 local commit = {}
 
+local SLOW_READ_MS = 10000 -- well below the time for which a courier waits
+
 --- True if the run has done something that another process can see.
 ---@param self phub.once.instance
 ---@param run phub.once.run
@@ -42,12 +44,23 @@ end
 -- nil if the reply comes later.
 local function outcome_of(run) return run.outcome or run.is_stopping and values.unanswered(run.reason) end
 
+-- A slow read gets a receipt. Its sender may have given up this attempt, and would give up every repetition too.
+local function answer_unchanged(self, run)
+  local outcome = { reply = run.outcome.reply, unchanged = true }
+  local is_slow = not run.skips_receipt and core.now() - run.began_at >= SLOW_READ_MS
+  if is_slow then
+    inbox.conclude(self, run.message, outcome, run.caller)
+  elseif run.caller then
+    core.server_reply(run.caller, { outcome = outcome })
+  end
+end
+
 local function answer(self, run, has_changed)
   local message, caller = run.message, run.caller
   if type(message.from) ~= "table" then
     if message.from and run.outcome then reply_to(self, message.from, run.outcome) end
   elseif run.skips_receipt or message.sender and is_read(self, run, has_changed) then
-    if caller then core.server_reply(caller, { outcome = { reply = run.outcome.reply, unchanged = true } }) end
+    answer_unchanged(self, run)
   else
     inbox.conclude(self, message, outcome_of(run), caller)
   end
