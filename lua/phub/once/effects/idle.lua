@@ -72,7 +72,7 @@ function idle.skip(self, run, ms)
   if run.skipped == MAX_SKIPPED + 1 then
     divergence.warn_of_shift(self, run, "it waits in a loop that it had passed")
   end
-  core.sleep(run.rehearses and 0 or ms)
+  core.sleep(ms)
   return false
 end
 

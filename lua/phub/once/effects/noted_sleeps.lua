@@ -23,8 +23,8 @@ function noted_sleeps.sleep(self, run, ms)
   local number = run.sleeps
   local last = notes.get(run, "sleep") or NO_SLEEP
   if notes.get(run, "interrupted") == number then return true end
-  if run.rehearses or last.number > number then return false end
-  if journal.next_required(self, run) then
+  if last.number > number then return false end
+  if run.rehearses or journal.next_required(self, run) then
     if last.number < number then idle.skip(self, run, ms) end
     return false
   end
