@@ -3,7 +3,6 @@ local admission = require "phub.gateway.limits.admission"
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
-local messages = require "phub.actor.base.messages"
 local permission = require "phub.gateway.auth.permission"
 local signature = require "phub.internal.signature"
 local turns = require "phub.gateway.limits.turns"
@@ -62,13 +61,13 @@ local function message_of(wanted)
   local plan = wanted.plan
   local named, problem = wanted.decode(wanted.body, plan.params)
   if not named then return nil, problem end
-  local args
-  args, problem = signature.bind(plan.params, named)
-  if not args then return nil, problem end
-  for i = 1, args.n do
-    if type(args[i]) == "table" then wanted.has_tables = true end
+  local message = { plan.method, n = 1 }
+  problem = signature.append(plan.params, named, message)
+  if problem then return nil, problem end
+  for i = 2, message.n do
+    if type(message[i]) == "table" then wanted.has_tables = true end
   end
-  return messages.new(plan.method, table.unpack(args, 1, args.n))
+  return message
 end
 
 ---@param plan phub.gateway.plan
@@ -113,8 +112,10 @@ function call.run(caller, wanted)
   local denial = permission.check(user, plan.def, wanted.name, plan.method) or scope_key(wanted, sub)
   if denial then return nil, denial end
 
-  local message, problem = turns.run_for(wanted.body, lease.account, message_of, wanted)
-  if not message then return nil, failure.bad_request(problem) end
+  local turn = #wanted.body > turns.SHORT_BYTES and turns.await(lease.account)
+  local message, problem = message_of(wanted)
+  if turn then turns.finish(lease.account, turn) end
+  if not message then return nil, failure.bad_request(assert(problem)) end
   if sub then
     message.caller = sub
     wanted.origin = { kind = "user", name = sub, trace = wanted.trace }

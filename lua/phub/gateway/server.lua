@@ -37,6 +37,7 @@ local POLL_MS = 10
 ---@field private socket_count integer
 ---@field private max_descriptors integer
 ---@field private has_turn_scheduled boolean
+---@field package scheduled_turn fun()
 local Server = {}
 Server.__index = Server
 
@@ -85,7 +86,7 @@ end
 ---@return phub.gateway.socket?, phub.gateway.response?
 function Server:answer(handle)
   if self.state == "closed" then return end
-  local pending <close> = setmetatable({ server = self, handle = handle }, Pending)
+  local pending <close> = setmetatable({ server = self, handle = handle, request = false }, Pending)
   local began, method, target, body, version, address, headers, repeated = core.now(), self.httpd:read(handle)
   local request = {
     method = method, target = target, body = body, headers = headers, type_label = "", method_label = "",
@@ -131,10 +132,7 @@ end
 --- The responses of all processes that are runnable now are written in one turn.
 ---@private
 function Server:schedule_turn()
-  self.has_turn_scheduled = self.has_turn_scheduled or core.spawn(function()
-    self.has_turn_scheduled = false
-    if self.state ~= "closed" then self:turn() end
-  end) ~= nil
+  self.has_turn_scheduled = self.has_turn_scheduled or core.spawn(self.scheduled_turn) ~= nil
 end
 
 ---@private
@@ -188,6 +186,10 @@ function Server.start(config, handler)
     max_descriptors = math.min(config.max_connections, math.max(files - RESERVED_FILES, files // 2)),
     has_turn_scheduled = false,
   }, Server)
+  function self.scheduled_turn()
+    self.has_turn_scheduled = false
+    if self.state ~= "closed" then self:turn() end
+  end
   config.budgets.transport = {
     max_connections = self.max_descriptors, unsent = function(owner) return httpd:unsent(owner) end,
   }

@@ -48,27 +48,42 @@ function signature.parse(text)
   return params
 end
 
+--- Appends named arguments to a list, in the order of the parameters. `list.n` becomes the index of the last that is given.
+---@param params phub.gateway.signature
+---@param named table<string, any>
+---@param list { n: integer, [integer]: any }
+---@return string? problem
+function signature.append(params, named, list)
+  for name in next, named do
+    if not params.names[name] then
+      return #name <= SHOWN_BYTES and "unknown argument " .. name or "an argument is unknown"
+    end
+  end
+  local offset = list.n
+  for i = 1, #params do
+    local param = params[i]
+    local given = named[param.name]
+    if given ~= nil then
+      local argument = TYPES[param.type](given)
+      if argument == nil then return ("argument %s: %s expected"):format(param.name, param.type) end
+      list.n = offset + i
+      list[offset + i] = argument
+    elseif not param.is_optional then
+      return ("argument %s is missing"):format(param.name)
+    end
+  end
+end
+
 --- Turns named arguments into a list, in the order of the parameters.
 ---@param params phub.gateway.signature
 ---@param named table<string, any>
 ---@return { n: integer, [integer]: any }?
 ---@return string? problem
 function signature.bind(params, named)
-  for name in next, named do
-    if not params.names[name] then
-      return nil, #name <= SHOWN_BYTES and "unknown argument " .. name or "an argument is unknown"
-    end
-  end
-  local args = { n = #params }
-  for i, param in ipairs(params) do
-    local given = named[param.name]
-    if given ~= nil then
-      args[i] = TYPES[param.type](given)
-      if args[i] == nil then return nil, ("argument %s: %s expected"):format(param.name, param.type) end
-    elseif not param.is_optional then
-      return nil, ("argument %s is missing"):format(param.name)
-    end
-  end
+  local args = { n = 0 }
+  local problem = signature.append(params, named, args)
+  if problem then return nil, problem end
+  args.n = #params
   return args
 end
 

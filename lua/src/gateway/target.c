@@ -1,6 +1,6 @@
-/* Splits the target of a request. Lua's patterns would take a hundred instructions for each byte.
- */
+/* Parses the head of a request, where Lua's patterns would take a hundred instructions a byte. */
 #include <string.h>
+#include <strings.h>
 
 #include "gateway/gateway.h"
 
@@ -28,4 +28,16 @@ static int split_target(lua_State *L) {
   return 3;
 }
 
-const luaL_Reg lph_target_functions[] = {{"split_target", split_target}, {NULL, NULL}};
+/* bearer_token(authorization) -> what follows the scheme Bearer; nothing for another scheme */
+static int bearer_token(lua_State *L) {
+  static const char scheme[] = "bearer ";
+  size_t size, at = sizeof scheme - 1;
+  const char *value = luaL_checklstring(L, 1, &size);
+  if (strncasecmp(value, scheme, at) != 0) return 0;
+  while (value[at] == ' ') at++;
+  lua_pushlstring(L, value + at, size - at);
+  return 1;
+}
+
+const luaL_Reg lph_target_functions[] = {
+    {"split_target", split_target}, {"bearer_token", bearer_token}, {NULL, NULL}};

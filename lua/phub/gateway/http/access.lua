@@ -67,9 +67,7 @@ function access.authenticate(request, config, url_token)
     request.user = named and { sub = named } or nil
     return nil
   end
-  local authorization = request.headers.authorization or ""
-  local _, scheme_end = authorization:find "^[Bb][Ee][Aa][Rr][Ee][Rr] +"
-  local bearer = scheme_end and authorization:sub(scheme_end + 1)
+  local bearer = core.bearer_token(request.headers.authorization or "")
   local text, is_backend, problem, is_temporary = bearer or url_token, false, nil, nil
   if not text then return response.error(401, "unauthorized", "the header Authorization: Bearer TOKEN is required") end
   for i = 1, #config.secrets do is_backend = is_backend or core.equals_secret(bearer or "", config.secrets[i]) end

@@ -19,7 +19,10 @@ local function respond(request, wanted)
   end
   local result, failed = call.run(request, wanted)
   if failed then return turns.run(request.lease.account, response.failure, failed) end
-  return turns.run_for(result, request.lease.account, response.json, result)
+  local kind = type(result)
+  local may_be_long = kind == "table" or kind == "string" and #result > turns.SHORT_BYTES
+  if may_be_long then return turns.run(request.lease.account, response.json, result) end
+  return response.json(result)
 end
 
 ---@param request phub.gateway.request

@@ -6,6 +6,7 @@ local json = require "phub.json"
 local input = {}
 
 local MAX_DEPTH = 32
+local NO_QUERY = {} -- never changed
 local BRACE = ("{"):byte()
 
 ---@param hex string
@@ -77,7 +78,7 @@ function input.target(target)
       if not segments[i] then return nil end
     end
   end
-  return segments, input.query(query)
+  return segments, query == "" and NO_QUERY or input.query(query)
 end
 
 --- A body that is a JSON object, or empty.

@@ -27,6 +27,7 @@ local MAX_PAUSE_MS, STOP_POLL_MS = 100, 50
 local MIN_QUEUE = overload.MIN_QUEUE
 local OVERLOADED = failure.did_not_run "the service is overloaded"
 
+local now = core.now
 local find_slots = Slots.new(FIND_SLOTS, MAX_FINDS) -- of all gateways of this node
 
 -- ---- requests ------------------------------------------------------------------------------------
@@ -38,7 +39,6 @@ local find_slots = Slots.new(FIND_SLOTS, MAX_FINDS) -- of all gateways of this n
 ---@param in_lane? integer
 ---@return boolean
 local function is_overloaded(account, flow, def, name, in_lane)
-  if not overload.is_slow(flow) then return false end
   local at_actor = flow.in_progress -- the requests of a route may all call the same actors
   if def and name then at_actor = account.budgets.unanswered[registry.id(def, name)] or 0 end
   return overload.is_full(flow, at_actor, in_lane or 0, account.calls == 0)
@@ -54,23 +54,23 @@ end
 ---@param in_lane? integer  calls to that actor that the request's socket will send first
 ---@return phub.gateway.failure?
 function admission.admit(lease, config, body, kind, def, name, in_lane)
-  local account = lease.account
   local bytes = REQUEST_BYTES + #body * TEXT_FACTOR
   if bytes > MAX_REQUEST_BYTES then bytes = MAX_REQUEST_BYTES end
-  local denial = account:check("unsent_bytes", 0) or account:check("calls", 1) or account:check("call_bytes", bytes)
-  if denial then return denial end
-  if not kind then return lease:add_request(bytes) end
+  if not kind then return lease:take_request(bytes) end
 
   local flow = config.budgets.flows[kind]
   if not flow then
     flow = overload.new_flow(config.timeout)
     config.budgets.flows[kind] = flow
   end
-  if flow.in_progress >= MIN_QUEUE and is_overloaded(account, flow, def, name, in_lane) then
-    metrics.overloaded = metrics.overloaded + 1
-    return OVERLOADED
+  if flow.in_progress >= MIN_QUEUE then
+    if now() >= flow.assess_at then overload.assess(flow) end
+    if flow.queue and is_overloaded(lease.account, flow, def, name, in_lane) then
+      metrics.overloaded = metrics.overloaded + 1
+      return OVERLOADED
+    end
   end
-  return lease:add_request(bytes, flow)
+  return lease:take_request(bytes, flow)
 end
 
 --- Counts a request that has run towards the rate of its flow.
@@ -92,11 +92,11 @@ end
 function admission.run_read(lease, timeout, read, ...)
   local account = lease.account
   if account.is_backend then return read(timeout, ...) end
-  local deadline = core.now() + timeout
+  local deadline = now() + timeout
   account.read_slots = account.read_slots or Slots.new(READ_SLOTS, math.huge)
   local ticket <close> = assert(account.read_slots:join())
   ticket:await(math.huge)
-  return read(math.max(deadline - core.now(), 0), ...)
+  return read(math.max(deadline - now(), 0), ...)
 end
 
 --- Returns `find()`, or nil if its turn does not come soon. Lists must not starve calls, nor one user the others.
@@ -106,14 +106,14 @@ end
 ---@return T?
 function admission.run_find(lease, find)
   local account = lease.account
-  local deadline = core.now() + FIND_WAIT_MS
+  local deadline = now() + FIND_WAIT_MS
   if not account.find_slots then
     account.find_slots = account.is_backend and Slots.new(MAX_FINDS, MAX_FINDS) or Slots.new(1, MAX_FINDS_OF_USER)
   end
   local own <close> = account.find_slots:join()
   if not (own and own:await(FIND_WAIT_MS)) then return nil end
   local shared <close> = find_slots:join()
-  if shared and shared:await(deadline - core.now()) then return find() end
+  if shared and shared:await(deadline - now()) then return find() end
 end
 
 -- ---- calls ---------------------------------------------------------------------------------------
@@ -140,7 +140,7 @@ function admission.hold_abandoned(lease, def, bytes, waited)
     calls.ping(def, id:sub(#def.name + 2), MAX_HOLD_MS - waited)
   end)
   if not pid then return held:close() end
-  held:add_call(id, pid)
+  held:take_call(id, pid, true)
   held:add("call_bytes", bytes)
 end
 
@@ -164,15 +164,14 @@ end
 ---@return phub.gateway.failure?
 ---@return phub.gateway.key?  for `end_call`
 function admission.begin_call(lease, call, id)
-  local account = lease.account
-  local denial = account:check_actor(id)
+  local denial = lease:take_call(id, core.self())
   if denial then return denial end
-  local reply_bytes = expected_reply(account, call.plan)
+  local account = lease.account
+  local reply_bytes = account.reply_bytes and expected_reply(account, call.plan) or 0
   if call.has_tables or reply_bytes > 0 then
     denial = lease:take("call_bytes", math.min(memory_of(call) + reply_bytes, MAX_REQUEST_BYTES))
     if denial then return denial end
   end
-  lease:add_call(id, core.self())
   if account.is_backend or not call.key then return nil end
   return stored_keys.reserve(lease, id, call, reply_bytes)
 end
@@ -222,15 +221,14 @@ end
 ---@return phub.gateway.failure?
 function admission.await_call(lease, id, pid, deadline)
   local account, pause = lease.account, 1
-  local denial = account:check_actor(id)
+  local denial = lease:take_call(id, pid)
   while denial do
-    if core.now() + pause >= deadline then return denial end
+    if now() + pause >= deadline then return denial end
     if account.budgets.is_stopping and once.suspension_of(registry.HUB, id) then core.kill(pid, "kill") end
     core.sleep(pause)
     pause = math.min(2 * pause, MAX_PAUSE_MS)
-    denial = account:check_actor(id)
+    denial = lease:take_call(id, pid)
   end
-  lease:add_call(id, pid)
 end
 
 -- ---- stopping ------------------------------------------------------------------------------------

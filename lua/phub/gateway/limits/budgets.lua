@@ -67,7 +67,7 @@ Account.__index = Account
 ---@field actor string|false  the id of the actor at which the lease counts as an unanswered call
 ---@field flow phub.gateway.flow|false  in which it counts as a request in progress
 ---@field is_abandoned? boolean  no client waits for its call
----@field private holds_more? boolean  than `calls` and `call_bytes`
+---@field private holds_more boolean  than `calls` and `call_bytes`
 local Lease = { key_bytes = 0, streams = 0, watches = 0, unsent_bytes = 0 }
 Lease.__index = Lease
 
@@ -139,15 +139,6 @@ function Account:check(resource, amount)
   end
 end
 
---- Refuses a further call to this actor, or returns nil.
----@param id string
----@return phub.gateway.failure?
-function Account:check_actor(id)
-  local all = self.budgets
-  local used = all.unanswered[id]
-  if used then return check_limit(self, "max_calls", all.max_calls, used, self.unanswered[id] or 0, 1) end
-end
-
 -- ---- leases --------------------------------------------------------------------------------------
 
 --- Counts what is in use already, without a check. A negative amount releases.
@@ -174,31 +165,46 @@ function Lease:take(resource, amount)
   return denial
 end
 
---- Counts an empty lease as a request in progress, without a check.
+--- Counts an empty lease as a request in progress, or refuses.
 ---@param bytes integer
 ---@param flow? phub.gateway.flow
-function Lease:add_request(bytes, flow)
+---@return phub.gateway.failure?
+function Lease:take_request(bytes, flow)
   local account = self.account
   local all = account.budgets
+  local calls, call_bytes = all.calls + 1, all.call_bytes + bytes
+  -- A backend has no budgets, and always fits into the first half of a limit.
+  local is_half_empty = calls + all.streams <= all.transport.max_connections // 2 and call_bytes <= MAX_CALL_BYTES // 2
+  if not (account.is_backend and is_half_empty) then
+    local denial = account:check("unsent_bytes", 0) or account:check("calls", 1) or account:check("call_bytes", bytes)
+    if denial then return denial end
+  end
   self.calls = 1
   self.call_bytes = bytes
   account.calls = account.calls + 1
   account.call_bytes = account.call_bytes + bytes
-  all.calls = all.calls + 1
-  all.call_bytes = all.call_bytes + bytes
+  all.calls = calls
+  all.call_bytes = call_bytes
   if not flow then return end
   self.flow = flow
   flow.in_progress = flow.in_progress + 1
 end
 
---- Counts the lease as an unanswered call to this actor, without a check.
+--- Counts the lease as an unanswered call to this actor, or refuses.
 ---@param id string
 ---@param pid phub.pid  of the request
-function Lease:add_call(id, pid)
+---@param is_sent? boolean  the call can no longer be refused
+---@return phub.gateway.failure?
+function Lease:take_call(id, pid, is_sent)
   local account = self.account
   local all = account.budgets
+  local used = all.unanswered[id] or 0
+  if used > 0 and not is_sent then
+    local denial = check_limit(account, "max_calls", all.max_calls, used, account.unanswered[id] or 0, 1)
+    if denial then return denial end
+  end
   all.waiting[self] = pid
-  all.unanswered[id] = (all.unanswered[id] or 0) + 1
+  all.unanswered[id] = used + 1
   self.actor = id
   if not account.is_backend then account.unanswered[id] = (account.unanswered[id] or 0) + 1 end
 end
@@ -237,7 +243,7 @@ function Lease:close()
   end
   account.leases = account.leases - 1
   if account.leases == 0 and not account.is_backend then all.accounts[account.id] = nil end
-  reclaim.note(bytes)
+  if bytes >= reclaim.MIN_ITEM then reclaim.note(bytes) end
 end
 Lease.__close = Lease.close
 
@@ -272,7 +278,9 @@ end
 function Budgets:lease(id)
   id = id or BACKENDS
   local account = self.accounts[id] or new_account(self, id)
-  local lease = setmetatable({ account = account, calls = 0, call_bytes = 0, actor = false, flow = false }, Lease)
+  local lease = setmetatable({
+    account = account, calls = 0, call_bytes = 0, actor = false, flow = false, holds_more = false,
+  }, Lease)
   self.accounts[id] = account
   account.leases = account.leases + 1
   return lease

@@ -14,13 +14,14 @@ local TARGET_SHARE, MIN_TARGET_MS = 0.15, 500 -- the tolerated delay, as a share
 local MAX_SHARE = 0.5                         -- the same on a machine that gives the node little CPU time
 local FIRST_REQUEST_FACTOR = 1.25             -- so that users with many requests cannot keep the others out
 local MIN_DELAY_MS = 100
-local RATE_MS = 100
+local ASSESS_MS = 50
 
 ---@class phub.gateway.flow
 ---@field in_progress integer
----@field served integer  requests that have run since `measured_at`
+---@field served integer  requests that have run since the last assessment
+---@field queue phub.actor.queue|false  for the CPU, if the flow is slow
+---@field assess_at number
 ---@field package rate number  of such requests, per ms
----@field package measured_at number
 ---@field package target number  ms of CPU time
 ---@field package max_delay number  ms
 
@@ -28,32 +29,26 @@ local RATE_MS = 100
 ---@return phub.gateway.flow
 function overload.new_flow(timeout)
   return {
-    in_progress = 0, served = 0, rate = 0, measured_at = core.now(),
+    in_progress = 0, served = 0, rate = 0, queue = false, assess_at = core.now() + ASSESS_MS,
     target = math.max(TARGET_SHARE * timeout, MIN_TARGET_MS),
     max_delay = math.max(MAX_SHARE * timeout, MIN_TARGET_MS),
   }
 end
 
---- A moving average over about the target delay.
+--- Is due at `flow.assess_at`. The nodes are asked only while the flow is slow, whatever its requests wait for.
 ---@param flow phub.gateway.flow
----@return number
-local function rate_of(flow)
-  local elapsed = core.now() - flow.measured_at
-  if elapsed >= RATE_MS then
-    local weight = math.min(elapsed / flow.target, 1)
-    flow.rate = (1 - weight) * flow.rate + weight * flow.served / elapsed
-    flow.served = 0
-    flow.measured_at = flow.measured_at + elapsed
-  end
-  return flow.rate
+function overload.assess(flow)
+  local now = core.now()
+  local elapsed = now - flow.assess_at + ASSESS_MS
+  local weight = math.min(elapsed / flow.target, 1) -- for a moving average over about the target delay
+  flow.rate = (1 - weight) * flow.rate + weight * flow.served / elapsed
+  flow.served = 0
+  flow.assess_at = now + ASSESS_MS
+  local is_slow = flow.in_progress > flow.rate * flow.target / 4
+  flow.queue = is_slow and load.queue(flow, MIN_DELAY_MS) or false
 end
 
---- False if the flow's requests are answered in time, whatever they wait for.
----@param flow phub.gateway.flow
----@return boolean
-function overload.is_slow(flow) return flow.in_progress > rate_of(flow) * flow.target / 2 end
-
---- For a flow that is slow. Processes take turns, so each call before this one costs a turn of all of them.
+--- Processes take turns, so each call before this one costs a turn of all of them.
 ---@param flow phub.gateway.flow
 ---@param at_actor integer  unanswered calls to the request's actor
 ---@param in_lane integer  calls to that actor that the request's socket will send first
@@ -61,8 +56,8 @@ function overload.is_slow(flow) return flow.in_progress > rate_of(flow) * flow.t
 ---@return boolean
 function overload.is_full(flow, at_actor, in_lane, is_first)
   local rounds = in_lane + 1
-  local queue = load.queue(flow, math.max(flow.target / 2 / rounds, MIN_DELAY_MS))
-  if not queue then return false end
+  local queue = flow.queue
+  if not queue or queue.delay * rounds < flow.target / 2 then return false end
   local ahead = math.min(flow.in_progress, queue.messages * rounds, queue.processes * (at_actor + rounds))
   local tolerated_ms = math.min(flow.target / queue.cpu_share, flow.max_delay)
   local tolerated = math.max(flow.rate * tolerated_ms, overload.MIN_QUEUE)

@@ -2,12 +2,12 @@
 -- and the allocators keep what has been freed.
 local core = require "phub.core"
 
-local reclaim = {}
-
 local MIN_ITEM, MIN_BURST = 64 << 10, 8 << 20 -- bytes
 local QUIET_MS, QUIET_BYTES = 2000, 4 << 20
 local SECOND_PASS_MS = 10000 -- actors remove expired keys some time after the gateway has stopped counting them
 local SMALL_HEAP = 64 << 20
+
+local reclaim = { MIN_ITEM = MIN_ITEM }
 
 local released = 0    -- bytes, in this burst
 local heap_before = 0 -- at the beginning of the burst

@@ -3,10 +3,10 @@
 -- A user whose work has filled a turn pauses. Meanwhile the node polls its sockets and runs everybody else's requests.
 local core = require "phub.core"
 
-local turns = {}
+--- Work on a text up to this size costs less than the rest of its request, and needs no turn.
+local turns = { SHORT_BYTES = 256 }
 
 local TURN_MS, PAUSE_MS = 5, 1
-local SHORT_BYTES = 256
 
 ---@class phub.gateway.turn_taker
 ---@field turn integer  the number of the current turn
@@ -39,19 +39,6 @@ end
 ---@param ... any
 ---@return any ...
 function turns.run(taker, fn, ...) return turns.finish(taker, turns.await(taker), fn(...)) end
-
---- Like `run`, for work that grows with `input`. A number or a short text costs less than its request, and needs no turn.
----@param input any
----@param taker phub.gateway.turn_taker
----@param fn function
----@param argument any
----@return any ...
-function turns.run_for(input, taker, fn, argument)
-  local kind = type(input)
-  local may_be_long = kind == "table" or kind == "string" and #input > SHORT_BYTES
-  if may_be_long then return turns.run(taker, fn, argument) end
-  return fn(argument)
-end
 
 --- Waits for a turn, and counts an estimate for work whose end the caller cannot see.
 ---@param taker phub.gateway.turn_taker
