@@ -1,6 +1,6 @@
 -- Measures the queue for the CPU on each node of actors, so that a gateway can tell overload from other waits.
 --
--- A node samples its runnable processes, but only for as long as a gateway keeps asking. It counts the work that requests
+-- A node samples its runnable processes, from a gateway's question until the queue is gone. It counts the work that requests
 -- cause: methods, readers, the handlers of routes, and their password hashes. Tasks and other processes are left out.
 -- Delays are in the node's own CPU time, so a machine that stalls, or that runs other programs, adds nothing to them.
 local ask = require "phub.peer.ask"
@@ -113,7 +113,7 @@ end
 local function sample_while_wanted()
   local time, cpu = core.now(), core.cpu_time()
   local period_end, last_lateness, cpu_share = time + PERIOD_MS, 0, 1
-  while time < wanted_until do
+  while time < wanted_until or next(current) do
     core.sleep(SAMPLE_MS)
     local elapsed, spent = core.now() - time, core.cpu_time() - cpu
     time = time + elapsed

@@ -29,7 +29,7 @@ local ASSESS_MS = 50
 ---@return phub.gateway.flow
 function overload.new_flow(timeout)
   return {
-    in_progress = 0, served = 0, rate = 0, queue = false, assess_at = core.now() + ASSESS_MS,
+    in_progress = 0, served = 0, rate = 0, queue = false, assess_at = core.now(),
     target = math.max(TARGET_SHARE * timeout, MIN_TARGET_MS),
     max_delay = math.max(MAX_SHARE * timeout, MIN_TARGET_MS),
   }
@@ -57,9 +57,11 @@ end
 function overload.is_full(flow, at_actor, in_lane, is_first)
   local rounds = in_lane + 1
   local queue = flow.queue
-  if not queue or queue.delay * rounds < flow.target / 2 then return false end
-  local ahead = math.min(flow.in_progress, queue.messages * rounds, queue.processes * (at_actor + rounds))
+  if not queue then return false end
   local tolerated_ms = math.min(flow.target / queue.cpu_share, flow.max_delay)
+  local measured_ms = rounds * queue.delay / queue.cpu_share
+  if measured_ms < tolerated_ms / 2 then return false end
+  local ahead = math.min(flow.in_progress, queue.messages * rounds, queue.processes * (at_actor + rounds))
   local tolerated = math.max(flow.rate * tolerated_ms, overload.MIN_QUEUE)
   if is_first then tolerated = tolerated * FIRST_REQUEST_FACTOR end
   return ahead >= tolerated
