@@ -239,6 +239,7 @@ function declare.new(name, options)
   if default_values then defaults.fill(default_values, state) end
   local def = mention(name)
   for option, value in next, options do def[option] = value end
+  if def.migrate_row and not def.migrate_state then def.migrate_state = function(saved) return saved end end
   def.state, def.place = state, mistakes.place()
   def.defaults = default_values
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)

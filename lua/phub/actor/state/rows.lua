@@ -4,6 +4,7 @@ local core = require "phub.core"
 local format = require "phub.rows.format"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
+local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local stores = require "phub.rows.store"
 local transactions = require "phub.rows.transaction"
@@ -11,12 +12,27 @@ local transactions = require "phub.rows.transaction"
 local rows = {}
 
 local DEFAULT_LIST, MAX_LIST = 100, 1000
+local NAME = {} -- the key of a collection's name, which no program can use by accident
+local CUT = "list has returned only the first %d rows of %s. Give the option first or last, and read on with from"
 
 --- An ordered map inside the actor whose method is running.
 ---@class phub.actor.collection
----@field name string
-local Collection = { __name = "phub.actor.collection" }
-Collection.__index = Collection
+local Collection = {}
+
+local function refuse_table_use(self, advice)
+  mistakes.raise("the collection %s is no table: %s", self[NAME], advice)
+end
+
+-- Table syntax would lose a write, or see no rows.
+local Guarded = { __name = "phub.actor.collection" }
+
+function Guarded:__index(key) return Collection[key] or refuse_table_use(self, "read it with :get(key) or :list()") end
+
+function Guarded:__newindex() refuse_table_use(self, "write it with :put(key, value) or :append(value)") end
+
+function Guarded:__len() refuse_table_use(self, "use :count(), :append(value) or :list()") end
+
+function Guarded:__pairs() refuse_table_use(self, "loop over the results of :list()") end
 
 ---@class phub.actor.range
 ---@field from? phub.rows.key  the lowest key
@@ -34,18 +50,18 @@ end
 -- A replay skips a step, so a step may only read.
 ---@return phub.rows.transaction, phub.rows.collection
 local function open(self, operation, writes)
-  if getmetatable(self) ~= Collection then
+  if getmetatable(self) ~= Guarded then
     mistakes.raise('call %s with a colon, as in actor.rows "messages":%s(...)', operation, operation)
   end
   local instance = context.expect("rows(...):" .. operation, not writes)
-  check_declared(instance.def, self.name)
+  check_declared(instance.def, self[NAME])
   local transaction = instance.transaction
   if not transaction then
     instance.store = instance.store or stores.new(core.self())
     transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], once.may_refuse)
     instance.transaction = transaction
   end
-  return transaction, transaction:collection(self.name)
+  return transaction, transaction:collection(self[NAME])
 end
 
 ---@return phub.rows.key
@@ -73,7 +89,7 @@ function Collection:put(key, value)
   local transaction, collection = open(self, "put", true)
   key = check_key("put", key)
   if collection.keep and value ~= nil and type(key) == "string" then
-    mistakes.raise("put: the collection %s has the option keep, so its keys must be integers", self.name)
+    mistakes.raise("put: the collection %s has the option keep, so its keys must be integers", self[NAME])
   end
   transaction:put(collection, key, value)
 end
@@ -91,7 +107,7 @@ function Collection:append(value)
   local transaction, collection = open(self, "append", true)
   local last = collection.tally.last
   if value == nil then mistakes.raise "append: a value expected, got nil" end
-  if last == math.maxinteger then mistakes.raise("append: %s has had the highest integer as a key", self.name) end
+  if last == math.maxinteger then mistakes.raise("append: %s has had the highest integer as a key", self[NAME]) end
   transaction:put(collection, last + 1, value)
   return last + 1
 end
@@ -114,8 +130,14 @@ function Collection:list(range)
   range = range == nil and {} or range --[[@as table]]
   mistakes.check_options("list", range, RANGE)
   if range.first and range.last then mistakes.raise "list: give either first or last" end
-  return transaction:list(collection, { from = format.key(range.from), below = format.key(range.below),
+  local below = format.key(range.below)
+  local values, keys = transaction:list(collection, { from = format.key(range.from), below = below,
     first = range.first or DEFAULT_LIST, last = range.last })
+  local fills_default = #keys == DEFAULT_LIST and not (range.first or range.last)
+  if fills_default and transaction:last_key(collection, below) ~= keys[#keys] then
+    program.warn_once(program.place(), CUT:format(DEFAULT_LIST, self[NAME]))
+  end
+  return values, keys
 end
 
 ---@return integer
@@ -131,7 +153,7 @@ end
 ---@return phub.actor.collection
 function rows.collection(name)
   check_declared(context.expect("rows", true).def, name)
-  return setmetatable({ name = name }, Collection)
+  return setmetatable({ [NAME] = name }, Guarded)
 end
 
 local COLLECTION = { keep = schema.integer(1, format.MAX_ROWS) }

@@ -101,6 +101,15 @@ hidden.declare(TYPE, Map, { cancel_message = messages.new "cancel" })
 
 -- ---- In the task
 
+-- A page of `find` is a list with a cursor in its field `next`.
+local function without_cursor(items)
+  if type(items) ~= "table" or type(rawget(items, "next")) ~= "string" then return items end
+  local list = {}
+  for key, item in core.unordered_next, items do list[key] = item end
+  list.next = nil
+  return list
+end
+
 local function check_items(items)
   if type(items) ~= "table" then mistakes.raise("actor.map: a list of items expected, got %s", schema.show(items)) end
   local count = 0
@@ -136,6 +145,7 @@ function map.run(name, items, options)
   local task = instance.job --[[@as phub.actor.job]]
   jobs.function_of("map", assert(registry.get(task.type)), name)
   if options ~= nil then mistakes.check_options("actor.map", options, RULES) end
+  items = without_cursor(items)
   check_items(items)
   local id = jobs.new_id(instance)
   if once.is_cancelled_here() then error(cancelled_with({}, {}), 0) end
