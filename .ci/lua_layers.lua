@@ -13,6 +13,7 @@ local LAYERS = {
   { "socket", "luv", "cqueues", "copas" },
   { "peer" },
   { "strategy", "hub", "start_result", "stop_result", "distributor", "hook_manager", "os_process" },
+  { "limits" },
   { "once" },
   { "http", "find", "crypto", "rows", "cron" },
   { "inspect" },

@@ -6,12 +6,14 @@ local core = require "phub.core"
 local declare = require "phub.actor.declare"
 local events = require "phub.actor.events"
 local hub = require "phub.actor.base.hub"
+local limits = require "phub.limits"
 local map = require "phub.actor.tasks.map"
 local messages = require "phub.actor.base.messages"
 local migration = require "phub.actor.state.migration"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
+local program = require "phub.internal.program"
 local registry = require "phub.actor.base.registry"
 local rows = require "phub.actor.state.rows"
 local schedules = require "phub.actor.timers.schedules"
@@ -34,6 +36,9 @@ ask.handle("actor_history", function(...) return require "phub.actor.observe.his
 
 local ROUNDING_MS = 2 -- saved timers are rounded, and a method must not see an earlier time than it was set for
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms
+local STEP_RULES = { limit = limits.rule, cancellable = schema.boolean }
+local ENDS_SCHEDULE = "actor.%s ends the schedule of %s:%s, which has the same arguments. To keep both, give the " ..
+  "timer another argument or method. To end the schedule, call actor.cancel first"
 
 --- Starts the hub `actors` on this node, without waiting for other nodes. Raises if that fails.
 ---@param options? phub.actor.start_options
@@ -99,15 +104,25 @@ function actor.rows(name) return rows.collection(name) end
 --- Calls fn(key) and records its results, which a replay gets instead. fn runs at least once, always with the same key.
 ---@param name string
 ---@param fn fun(key: string): ...
+---@param options? phub.once.step_options
 ---@param ... nil
 ---@return any ...
-function actor.step(name, fn, ...)
+function actor.step(name, fn, options, ...)
   context.expect "step"
-  if schema.string(255)(name) or type(fn) ~= "function" or select("#", ...) > 0 then
+  local has_arguments = select("#", ...) > 0 or options ~= nil and type(options) ~= "table"
+  if schema.string(255)(name) or type(fn) ~= "function" or has_arguments then
     mistakes.raise 'a step takes a name and a function: write actor.step("name", function(key) ... end)'
   end
-  return phub.gen_server.step(name, fn)
+  if not options then return phub.gen_server.step(name, fn) end
+  mistakes.check_options("actor.step", options, STEP_RULES)
+  return once.step(name, fn, options)
 end
+
+--- Declares a rate and a concurrency for the whole cluster. The result is the option `limit` of requests and steps.
+---@param name string
+---@param options phub.actor.limit_options
+---@return phub.limit
+function actor.limit(name, options) return require "phub.actor.limits".declare(name, options) end
 
 --- Marks a change of a method or task. False for a run that older code has taken past this place.
 ---@param name string
@@ -175,12 +190,29 @@ local function has_timers()
   return not (migrating and migrating.is_read)
 end
 
+local function note_for_rehearsal(name, what, when)
+  if not once.has_rehearsals() or migration.current() then return end
+  if type(when) == "number" then when = ("%a"):format(when) end
+  once.note_timer(name, what .. " " .. when)
+end
+
+-- A rehearsal sees the timers that its first run has left.
+local function warn_of_ended_schedule(what, method)
+  local migrating = migration.current()
+  if not migrating and once.run().rehearses then return end
+  local def = (migrating or context.expect(what)).def
+  local place = program.place() or program.place_of(def.methods[method])
+  program.warn_once(place, ENDS_SCHEDULE, what, def.name, method)
+end
+
 local function set_timer(what, ms, offset, ...)
   if type(ms) ~= "number" or ms ~= ms then
     mistakes.raise('actor.%s: milliseconds expected, got %s: write actor.%s(ms, "method")', what, schema.show(ms), what)
   end
   local name, note = timer_name(what, ...)
   if not has_timers() then return end
+  note_for_rehearsal(name, what, ms)
+  if schedules.is_set(name) then warn_of_ended_schedule(what, (...)) end
   local trace = hub.is_traced and once.trace()
   if trace then note = timer_names.add_traceparent(note, trace_headers.traceparent(trace)) end
   core.server_noted_timer(name, math.max(0, math.ceil(ms + 0.0 + offset + ROUNDING_MS)), nil, note)
@@ -211,6 +243,7 @@ end
 function actor.every(when, method, ...)
   local schedule = schedules.parse(when)
   local name, note = timer_name("every", method, ...)
+  note_for_rehearsal(name, "every", type(schedule) == "table" and schedule.text or schedule)
   if has_timers() then schedules.set(name, note, schedule) end
 end
 
@@ -220,6 +253,7 @@ end
 ---@return boolean
 function actor.cancel(method, ...)
   local name = timer_name("cancel", method, ...)
+  note_for_rehearsal(name, "cancel", "")
   return has_timers() and phub.gen_server.cancel_timer(name) ~= false
 end
 

@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local retry_after = require "phub.http.retry_after"
 local transport = require "phub.http.transport"
+local unrecorded = require "phub.http.unrecorded"
 
 local attempts = {}
 
@@ -44,26 +45,54 @@ local function send_once(request, number, is_fresh)
   return response, code, message, is_unsent
 end
 
+local function is_triggered(interruption) return interruption ~= nil and interruption.error ~= nil end
+
+-- One attempt with its permit. Returns the time at which it began, and then the results of the transport.
+local function send_admitted(request, admission, number, is_fresh)
+  local _ <close> = admission
+  admission:admit(number > 1)
+  local began_at = core.now()
+  request.interruption = admission:interruption()
+  if is_triggered(request.interruption) then return began_at, nil, "noconnection", "interrupted", true end
+  local response, code, message, is_unsent = send_once(request, number, is_fresh)
+  if not is_unsent then admission.is_unsent = false end
+  if admission.permit and response and response.status == 429 then
+    admission.permit.pause = math.min(retry_after.ms(response.headers, core.wall()), MAX_ASKED_MS)
+  end
+  return began_at, response, code, message, is_unsent
+end
+
+local function may_repeat(request, response, code, is_unsent)
+  if request.stream and request.stream.count > 0 then return false end
+  return (request.is_transient or is_transient)(response, code, is_unsent)
+end
+
 --- An error has the field `unsent` if no attempt has sent any part of the request. An interruption makes it fail.
 ---@param request phub.http.prepared
 ---@return phub.http.response?
 ---@return phub.error?
 function attempts.send(request)
-  local deadline = core.now() + request.retry_for
-  local is_sent, has_timed_out = false, false -- after a timeout, the other kept connections may be dead as well
-  local stream, interruption = request.stream, request.interruption
-  for attempt = 1, math.maxinteger do
-    if interruption and interruption.error then return nil, interruption.error end
+  local admission, stream = request.admission or unrecorded.admission(request), request.stream
+  local earlier, earlier_ms = admission:resume()
+  local is_sent = earlier > 0 and not admission.is_unsent
+  local has_timed_out = false -- after a timeout, the other kept connections may be dead as well
+  local first_at
+  for number = earlier + 1, math.maxinteger do
     if stream then stream:restart() end
-    local response, code, message, is_unsent = send_once(request, attempt, has_timed_out)
-    is_sent, has_timed_out = is_sent or not is_unsent, has_timed_out or code == "timeout"
+    local began_at, response, code, message, is_unsent = send_admitted(request, admission, number, has_timed_out)
+    first_at = first_at or began_at - earlier_ms
+    is_sent = is_sent or not is_unsent
+    has_timed_out = has_timed_out or code == "timeout"
     if response and stream then stream:finish() end
-    local may_repeat = (request.is_transient or is_transient)(response, code, is_unsent) and
-      not (stream and stream.count > 0)
-    local pause = may_repeat and next_pause(response, attempt, deadline - core.now())
+    local elapsed = core.now() - first_at
+    local pause = may_repeat(request, response, code, is_unsent) and
+      next_pause(response, number, request.retry_for - elapsed)
     if not pause and response then return response end
     if not pause then return nil, failure(request, code, message, is_sent) end
-    if interruption then interruption:sleep(pause) else core.sleep(pause) end
+    if is_triggered(admission:interruption()) then
+      return nil, failure(request, "noconnection", "interrupted", is_sent)
+    end
+    admission:pause(pause, number, elapsed)
   end
 end
 

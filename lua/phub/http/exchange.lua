@@ -22,6 +22,7 @@ local exchange = {}
 ---@field is_fresh? boolean  needs a new connection
 ---@field stream? phub.http.stream  gets the body of a 2xx response
 ---@field interruption? phub.interruption
+---@field completes_if_sent? boolean  despite the interruption
 
 ---@class phub.http.outcome  either a response, or a code and a message
 ---@field response? phub.http.response
@@ -120,13 +121,17 @@ local function await_result(waiter, handle, outgoing)
   local _ <close> = interruption and interruption:watch(function()
     if leader == waiter.id then core.curl_wake(client) else wake(waiter.id) end
   end)
-  local function has_news() return interruption and interruption.error or core.curl_has_news(handle) end
+  local function is_interrupted()
+    if not (interruption and interruption.error) then return false end
+    return not (outgoing.completes_if_sent and core.curl_is_sent(handle))
+  end
+  local function has_news() return is_interrupted() or core.curl_has_news(handle) end
   local interval = (outgoing.idle_timeout or math.huge) / IDLE_CHECKS
   local has_stalled = outgoing.idle_timeout and watch_traffic(handle, interval)
   repeat
     local left = math.max(0, outgoing.deadline - core.now())
     wait(waiter.id, math.min(left, interval), has_news)
-    if interruption and interruption.error then return { code = "noconnection", message = "interrupted" } end
+    if is_interrupted() then return { code = "noconnection", message = "interrupted" } end
     local chunk = stream and core.curl_read(handle)
     if stream and chunk then
       resign(waiter)

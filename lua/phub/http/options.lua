@@ -1,6 +1,7 @@
 -- Checks and completes the options of a request. No message quotes a value, which may be a secret.
 local core = require "phub.core"
 local json = require "phub.json"
+local limits = require "phub.limits"
 local schema = require "phub.internal.schema"
 
 local options = {}
@@ -20,6 +21,8 @@ local options = {}
 ---@field ca? string  a PEM file with the certificates to trust, instead of the system's
 ---@field step? string  a replay recognises the request by this name alone, so its URL and body may vary
 ---@field on_line? fun(line: string)  gets each line of the body of a 2xx response as it arrives
+---@field limit? phub.limit  each attempt waits for a permit of it
+---@field cancellable? boolean  the cancel of its task interrupts the request while it has sent nothing
 
 ---@class phub.http.prepared
 ---@field name string  the method and the host, which is all that messages and journals show
@@ -39,7 +42,11 @@ local options = {}
 ---@field has_max_size boolean  the program has given that option
 ---@field stream? phub.http.stream  the sender makes one for on_line
 ---@field is_transient? fun(response?: phub.http.response, code?: string, is_unsent?: boolean): boolean?  what is repeated
----@field interruption? phub.interruption
+---@field limit? phub.limit
+---@field cancellable? boolean
+---@field admission? phub.once.admission  if the request has an entry in a journal
+---@field interruption? phub.interruption  of the current attempt
+---@field completes_if_sent? boolean  the interruption ends only an attempt that has sent nothing
 
 local TIMEOUT_MS, MAX_SIZE, MAX_URL, MAX_METHOD, MAX_NAME = 30000, 8 << 20, 64 << 10, 32, 255
 local TOKEN = "^[A-Za-z0-9!#$%%&'*+.^_`|~-]+$"
@@ -66,6 +73,8 @@ local RULES = {
   max_size = schema.integer(0),
   redirects = schema.integer(0, 50),
   ca = function(path) return (type(path) ~= "string" or path:find "\0") and "the path of a PEM file" end,
+  limit = limits.rule,
+  cancellable = schema.boolean,
   step = schema.string(MAX_NAME),
   on_line = function(fn) return type(fn) ~= "function" and "a function" end,
 }
@@ -112,6 +121,7 @@ function options.prepare(given)
     retry_for = given.retry_for or 0, max_size = given.max_size or MAX_SIZE, redirects = given.redirects or 0,
     ca = given.ca, step = given.step, on_line = given.on_line, has_max_size = given.max_size ~= nil,
     idle_timeout = given.idle_timeout, is_direct = given.proxy == false,
+    limit = given.limit, cancellable = given.cancellable,
   }
 end
 

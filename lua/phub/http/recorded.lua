@@ -16,19 +16,28 @@ local MAX_STREAM = 32 << 20 -- the lines have to fit into one entry
 
 local function is_success(response) return response and response.status // 100 == 2 end
 
-local function record_whole(request, send, key, interruption)
-  request.interruption = interruption
+local function may_be_cut(request) return request.method == "GET" or request.on_line ~= nil end
+
+---@return phub.once.request_options
+local function options_of(request)
+  return { limit = request.limit, cancellable = request.cancellable, timeout = request.timeout,
+    may_be_cut = may_be_cut(request) }
+end
+
+local function record_whole(request, send, key, admission)
+  request.admission = admission
+  request.completes_if_sent = not may_be_cut(request)
   local response, err = send(request, key)
   if response then return { response = response, __summary = "status " .. response.status } end
-  local cause = interruption and interruption:take()
+  local cause = admission:take_interruption()
   if cause then return { interrupted = cause, __summary = "interrupted" } end
   return nil, err
 end
 
 local function send_whole(request, identity, send)
-  return once.request(identity, function(key, interruption)
-    return record_whole(request, send, key, interruption)
-  end, request.method == "GET")
+  return once.request(identity, function(key, admission)
+    return record_whole(request, send, key, admission)
+  end, options_of(request))
 end
 
 -- ---- Streams
@@ -41,13 +50,13 @@ local function pass(reader, phase, line)
 end
 
 -- The stream is read to its end even if on_line has failed, so that the corrected code gets the whole answer.
-local function record_stream(request, send, key, interruption, reader)
+local function record_stream(request, send, key, admission, reader)
   local lines, max_size = {}, math.min(request.max_size, MAX_STREAM)
   request.stream = streams.new(function(line, raw)
     lines[#lines + 1] = raw
     pass(reader, "receiving", line)
   end, max_size, max_size)
-  local record, err = record_whole(request, send, key, interruption)
+  local record, err = record_whole(request, send, key, admission)
   if not lines[1] then return record, err end
   local text = table.concat(lines, "\n") .. "\n"
   record = record or { error = err, __summary = "a stream that has broken" }
@@ -65,10 +74,10 @@ end
 local function send_streamed(request, identity, send)
   local reader, is_replayed = { on_line = request.on_line }, true
   once.prepare_stream()
-  local record, err = once.request(identity, function(key, interruption)
+  local record, err = once.request(identity, function(key, admission)
     is_replayed = false
-    return record_stream(request, send, key, interruption, reader)
-  end, true)
+    return record_stream(request, send, key, admission, reader)
+  end, options_of(request))
   if record and is_replayed then reread(record, reader) end
   if reader.has_failed then error(reader.error, 0) end
   if record and is_success(record.response) then record.response.body = "" end

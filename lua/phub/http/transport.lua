@@ -66,7 +66,8 @@ function transport.send(request, is_fresh)
   local outgoing = { url = request.url, method = request.method, headers = request.headers, body = request.body,
     max_size = math.max(request.max_size, request.redirects > 0 and MAX_REDIRECT_BODY or 0), ca = request.ca,
     deadline = core.now() + request.timeout, is_fresh = is_fresh, stream = request.stream,
-    interruption = request.interruption, idle_timeout = request.idle_timeout, is_direct = request.is_direct }
+    interruption = request.interruption, completes_if_sent = request.completes_if_sent,
+    idle_timeout = request.idle_timeout, is_direct = request.is_direct }
   for hop = 0, request.redirects do
     local outcome = exchange.run(outgoing)
     local response = outcome.response
@@ -76,6 +77,7 @@ function transport.send(request, is_fresh)
       if #response.body > request.max_size then return nil, "too_large", "the response is too large" end
       return response
     end
+    if request.completes_if_sent then outgoing.interruption = nil end
     if not redirect(outgoing, request, response.status, absolute(outgoing.url, outcome.location)) then
       return nil, "bad_response", "the location of a redirect is no HTTP URL"
     end

@@ -6,6 +6,7 @@ local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
 local readiness = require "phub.hub.readiness"
 local stuck = require "phub.inspect.stuck"
+local tasks = require "phub.inspect.tasks"
 
 local problems = {}
 
@@ -40,6 +41,7 @@ local function gather_facts(waiting)
       if child.hub == id and child.suspended then table.insert(facts.suspended, child.id) end
       if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child.id) end
     end
+    facts.ignoring_cancel = tasks.ignoring_cancel(id)
     facts.hanging = {}
     for _, child in ipairs(running) do
       if child.hub == id and child.ms > HANGING_MS then table.insert(facts.hanging, child.id) end

@@ -31,6 +31,19 @@ function tasks.count_here()
   return counts
 end
 
+--- The ids of this node's cancelled tasks that keep calling their owners, sorted.
+---@param hub string
+---@return string[]
+function tasks.ignoring_cancel(hub)
+  local ids = {}
+  if hub ~= catalog.HUB then return ids end
+  for _, task in ipairs(of_this_node()) do
+    if task.ignores_cancel then table.insert(ids, task.id) end
+  end
+  table.sort(ids)
+  return ids
+end
+
 --- The counts of all nodes that answer; nil if there is no task.
 ---@return phub.inspect.task_counts?
 function tasks.count()

@@ -235,6 +235,17 @@ local function step_text(step)
   return ("has been in %s for %s"):format(step.name and "the step " .. step.name or "a step", duration_text(step.ms))
 end
 
+---@param status phub.once.status
+---@return string?
+local function delay_text(status)
+  if status.retries_in then return "waits, and repeats its request in " .. duration_text(status.retries_in) end
+  local limit = status.limit
+  if not limit then return nil end
+  local text = ("has waited %s for the limit %s"):format(duration_text(limit.ms), limit.name)
+  if not limit.error then return text end
+  return ("%s, whose child _limit:%s does not answer (%s)"):format(text, limit.name, limit.error)
+end
+
 ---@param call phub.why.call
 ---@return string
 local function call_text(call)
@@ -266,6 +277,7 @@ local function child_text(answer)
     parts[#parts + 1] = holder_text(holder) .. load_text(holder)
     parts[#parts + 1] = holder.once and holder.once.running and running_text(holder.once.running)
     parts[#parts + 1] = holder.once and holder.once.step and step_text(holder.once.step)
+    parts[#parts + 1] = holder.once and delay_text(holder.once)
     for _, text in ipairs(holder.once and stuck.texts(holder.once) or {}) do parts[#parts + 1] = text end
   end
   if answer.reason == NO_DATABASE and not parts[1] then return "waits, as " .. NO_DATABASE end

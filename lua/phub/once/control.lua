@@ -31,6 +31,8 @@ local control = {}
 ---@field running? { message: string, ms: integer }  the callback that is running, and for how long
 ---@field waits_for? { hub: string, child: string }
 ---@field step? { name?: string, ms: integer }  that is running, and for how long
+---@field limit? { name: string, ms: integer, error?: string }  whose permit is awaited; the error of finding its limiter
+---@field retries_in? integer  ms until the next attempt at a request
 ---@field outbox? integer  casts that are not delivered
 ---@field receipts? integer  messages of other children whose outcome is remembered
 ---@field keys? integer
@@ -84,9 +86,21 @@ local function count(map)
 end
 
 local function running_step(run)
-  if not run or run.phase ~= "stepping" then return nil end
+  if not run or run.phase ~= "stepping" or run.delay then return nil end
   local name = run.entries[#run.entries].name
   return { name = name ~= "" and name or nil, ms = math.floor(core.now() - run.step_at) }
+end
+
+local function awaited_limit(run)
+  local limit = run and run.delay and run.delay.limit
+  if not limit then return nil end
+  local problem = limit.def.problem
+  return { name = limit.def.name, ms = math.floor(core.now() - run.delay.since), error = problem and problem.code }
+end
+
+local function time_until_retry(run)
+  local due = run and run.delay and run.delay.due
+  return due and math.max(math.floor(due - core.now()), 0)
 end
 
 --- A child that is being stopped has no pid in the registry, but may still finish its callback.
@@ -120,14 +134,16 @@ end
 ---@field index? integer  of an item
 ---@field id? string  the task's own child id
 ---@field node? string
----@field state? "running"|"waiting"|"suspended"  "waiting": in a sleep or a map
+---@field state? "running"|"waiting"|"suspended"  "waiting": in a sleep or a map, or for a permit or a retry
 ---@field is_cancelled? true
+---@field ignores_cancel? true
 
 local function describe_task(self)
   local task = self.host.describe_task(self.state)
   if not task then return nil end
   task.id, task.node, task.is_cancelled = self.id, core.node_self(), self.is_cancelled
   task.state = suspension_of(self) and "suspended" or self.run and self.run.is_idle and "waiting" or "running"
+  task.ignores_cancel = self.run and cancels.is_ignored(self.run) or nil
   return task
 end
 
@@ -161,7 +177,7 @@ function control.status(pid)
     outbox = self.outbox.count > 0 and self.outbox.count or nil,
     receipts = count(self.receipts), keys = keys > 0 and keys or nil,
     running = run and { message = message_text(self, run.message), ms = math.floor(core.now() - run.began_at) },
-    step = running_step(run),
+    step = running_step(run), limit = awaited_limit(run), retries_in = time_until_retry(run),
   }
 end
 

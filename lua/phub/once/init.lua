@@ -64,6 +64,7 @@ once.effects = notes.effects
 once.may_refuse = notes.may_refuse
 once.time = notes.time
 once.seed = notes.seed
+once.note_timer = rehearsal.note_timer
 once.declare_query = actions.declare_query
 
 --- Only for a callback.
@@ -99,6 +100,7 @@ once.delegate = waits.delegate
 once.cancel = waits.cancel
 once.cancel_delegate = waits.cancel_delegate
 once.cancel_error = cancels.error
+once.count_fenced_call = cancels.count_fenced_call
 once.note_cancel = waits.note_cancel
 once.is_cancelled_here = waits.is_cancelled_here
 
@@ -106,6 +108,7 @@ once.is_cancelled_here = waits.is_cancelled_here
 
 once.request_context = outside.context
 once.request = outside.request
+once.step = outside.step
 once.prepare_stream = outside.prepare_stream
 once.pass_line = outside.pass_line
 once.key_in_step = outside.key_in_step

@@ -31,6 +31,7 @@ local TOO_LARGE = "the response is too large"
 -- Lets the parts of the body arrive. Returns the code and the message of a failure.
 local function receive(request, answer)
   local deadline, interruption = core.now() + request.timeout, request.interruption
+  if request.completes_if_sent and not answer.is_unsent then interruption = nil end
   local stream = answer.response and answer.response.status // 100 == 2 and request.stream
   for i, part in ipairs(answer.parts) do
     local pause = i == 1 and answer.delay or answer.line_delay

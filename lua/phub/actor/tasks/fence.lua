@@ -38,6 +38,7 @@ function fence.call(job, message, options)
   local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, options)
   if not (reply and reply.cancelled or err and err.code == "no_child") then return reply, err end
   if context.current() then once.note_cancel() end -- a replay skips a step
+  once.count_fenced_call()
   error(once.cancel_error(), 0)
 end
 

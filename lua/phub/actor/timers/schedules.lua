@@ -66,6 +66,15 @@ function schedules.set(name, letters, schedule)
   set_cron(name, letters, schedule, require "phub.cron".next(schedule, core.wall()))
 end
 
+--- True if the timer with this name repeats.
+---@param name string
+---@return boolean
+function schedules.is_set(name)
+  local interval, note = core.server_running_timer(name)
+  local _, due = schedules.read_note(note)
+  return due ~= nil or (interval or 0) > 0
+end
+
 --- Before a replay: false if the timer has lost the cron schedule with which it has fired, or has got another one.
 ---@param name string
 ---@param note? string  with which it has fired

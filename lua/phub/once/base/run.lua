@@ -84,7 +84,10 @@ local runs = {}
 ---@field records? phub.once.records  the host's changes
 ---@field has_spawned? true  or has signalled a process, which a rehearsal could not mute
 ---@field set_in_step? string  while rehearsals are on: a variable that the function of a step has set
----@field interruption? phub.interruption  ends its GET or streamed request
+---@field interruption? phub.interruption  by a cancel, until it has happened
+---@field fenced_calls? integer  of a cancelled task to its owner
+---@field delay? phub.once.delay  before an attempt at its request or step
+---@field timer_changes? table<string, string>  while rehearsals are on: the last change of each timer
 ---@field is_task? true  a cancel may interrupt it, and its sleeps delay no stop
 ---@field is_idle? true  it is in a wait that delays no stop
 ---@field unsaved_sleep? number  ms for which it has slept since a sleep was last committed
@@ -98,7 +101,7 @@ local TRANSITIONS = {
   executing = { calling = true, preparing = true, stepping = true, rereading = true, diverged = true, returned = true,
     failed = true },
   calling = { executing = true, failed = true },
-  preparing = { stepping = true, failed = true },
+  preparing = { stepping = true, executing = true, failed = true },
   stepping = { executing = true, receiving = true, failed = true },
   receiving = { stepping = true, failed = true },
   rereading = { executing = true, failed = true },

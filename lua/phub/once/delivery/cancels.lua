@@ -4,13 +4,14 @@
 -- a repeated `prepare` of the message that has started the target may be waiting in that mailbox.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
-local journal = require "phub.once.replay.journal"
 local values = require "phub.once.base.values"
 
 local cancels = {}
 
 local ASK_MS = 5000
+local FENCED_CALLS = 3 -- a task that cleans up may well meet the fence twice
 local NO_BODY = values.pack(nil, "message")
 
 --- The error that a cancelled callback gets.
@@ -50,8 +51,27 @@ end
 ---@return boolean
 function cancels.ends_suspension(self)
   local is_suspended = self.journal ~= nil and self.journal.head.error ~= nil
-  return self.is_cancelled == true and is_suspended and not journal.has_effect(self)
+  if not (self.is_cancelled and is_suspended) then return false end
+  for _, entry in ipairs(self.journal.entries) do
+    if entries.is_effect_for_cancel(entry) then return false end
+  end
+  return true
 end
+
+--- The owner has refused a call of the running task, because that task is cancelled.
+function cancels.count_fenced_call()
+  local self = core.once_instance(core.self())
+  local run = self.run
+  run.fenced_calls = (run.fenced_calls or 0) + 1
+  if run.fenced_calls ~= FENCED_CALLS or run.rehearses then return end
+  self:log("warn", "was cancelled, but keeps calling its owner: let the error `cancelled` end the task, " ..
+    "or end it with phub abandon")
+end
+
+--- True for a task that keeps running into the fence.
+---@param run phub.once.run
+---@return boolean
+function cancels.is_ignored(run) return (run.fenced_calls or 0) >= FENCED_CALLS end
 
 local function mark(self)
   local is_new = not self.is_cancelled

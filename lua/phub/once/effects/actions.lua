@@ -1,4 +1,5 @@
 -- The casts, calls and steps of a callback. Each gets its outcome from the journal, or is recorded and carried out.
+local admissions = require "phub.once.effects.admission"
 local changes = require "phub.once.replay.changes"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
@@ -187,7 +188,18 @@ local function run_own_step(self, run, fn, key)
   return outcome, has_failed
 end
 
-local function take_step(self, run, number, fn, is_reading)
+-- An interruption is an outcome and no failure, so a replay does not run the function either.
+local function run_admitted_step(self, run, fn, key, admission)
+  local _ <close> = admission
+  admission:admit(false)
+  local cause = admission:take_interruption()
+  if not cause then return run_own_step(self, run, fn, key) end
+  run:resume "executing"
+  return { error = cause, is_interrupted = true }, false
+end
+
+-- `new` is the entry that this attempt has offered to the journal.
+local function take_step(self, run, number, fn, new, options)
   if dry.examiner then dry.stop(self, "action") end
   local entry = run.entries[number]
   journal.begin(self, run)
@@ -195,10 +207,13 @@ local function take_step(self, run, number, fn, is_reading)
   actions.commit_journal(self, run)
   shutdown.begin_step(run, entry)
   local outcome, has_failed
-  if is_reading then
+  if new.is_reading then
     outcome, has_failed = run_step(run, fn)
   elseif entry.request or entry.is_query then
     outcome, has_failed = run_step(run, fn, entry.id)
+  elseif options or entry.is_unsent then
+    local admission = admissions.new(self, run, options or {}, entry == new)
+    outcome, has_failed = run_admitted_step(self, run, fn, entry.id, admission)
   else
     outcome, has_failed = run_own_step(self, run, fn, entry.id)
   end
@@ -226,17 +241,20 @@ function actions.declare_query(fn) queries[fn] = true end
 ---@param name? string
 ---@param fn fun(key: string): ...
 ---@param request? phub.once.identity  if fn makes a request to an outside service
+---@param options? phub.once.step_options
 ---@return any ...
-function actions.step(self, run, name, fn, request)
+function actions.step(self, run, name, fn, request, options)
   core.check_wait()
   local reading = wrapped.name_of(fn)
   local new = { kind = "step", id = values.new_id(), name = name or reading or "", is_reading = reading and true }
   new.is_query, new.request = queries[fn], request
+  if options then admissions.prepare(self, run, new, options) end
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
   if entry.outcome then changes.assign(self, entry.outcome) end
   local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
-    take_step(self, run, number, fn, reading ~= nil)
+    take_step(self, run, number, fn, new, options)
+  if outcome.is_interrupted then run.interruption = nil end -- a run is interrupted once
   if outcome.error ~= nil then error(core.copy(outcome.error), 0) end
   local results = core.once_unpack(outcome.reply)
   return table.unpack(results, 1, results.n)

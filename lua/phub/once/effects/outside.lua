@@ -3,6 +3,7 @@
 -- In a callback, a request is a step whose entry identifies the request, so that a replay cannot give its answer or its
 -- key to another one. Inside a step, a request has no entry, and its key is derived from the step's.
 local actions = require "phub.once.effects.actions"
+local admissions = require "phub.once.effects.admission"
 local core = require "phub.core"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
@@ -15,7 +16,8 @@ local outside = {}
 ---@field body string  a digest of the body
 ---@field name? string  the program's name for a request that may vary
 ---@field place? string  the program's line
----@field is_unsent? true  every attempt has failed before anything was sent
+---@field is_unsent? true  no attempt has sent anything, and none is under way
+---@field retry? phub.once.retry
 
 ---@class phub.once.answer  what a journal holds of a request's result
 ---@field interrupted? phub.error  taken from the run's interruption, which has ended the request
@@ -30,42 +32,50 @@ function outside.context()
   return not run and "elsewhere" or run.phase == "stepping" and "step" or "callback"
 end
 
--- An entry that a replay has taken over stands for the new request from now on, and has to lose `is_unsent` before
--- anything is sent. Entries of 0.3.0 have no identity, and stay as they are.
-local function attempt(self, run, identity, send, interruption)
+-- An entry that a replay has taken over stands for the new request from now on, and keeps its marks. Entries of 0.3.0
+-- have no identity, and get none.
+local function attempt(self, run, identity, send, options)
   local number = #run.entries
   local entry = run.entries[number]
   local recorded = entry.request
-  local was_unsent = recorded == identity or recorded ~= nil and recorded.is_unsent
   if recorded and recorded ~= identity then
+    identity.is_unsent = recorded.is_unsent
+    identity.retry = recorded.retry
     entry.name, entry.request = identity.name or identity.summary, identity
     journal.update(self, run, number)
     actions.commit_journal(self, run)
   end
-  local result, err = send(entry.id, interruption)
-  if err and not was_unsent then
-    err.unsent = nil -- an attempt before the crash may have been sent
-  elseif err and err.unsent then
-    identity.is_unsent = true
-    journal.update(self, run, number)
-  end
+  local admission = admissions.new(self, run, options, recorded == identity)
+  local result, err = send(entry.id, admission)
+  admission:finish()
+  if err and not admission.is_unsent then err.unsent = nil end -- an attempt before the crash may have been sent
   return result, err
 end
 
 --- Makes a request as a step of the running callback.
 ---@param identity phub.once.identity
----@param send fun(key: string, interruption: phub.interruption?): phub.once.answer?, phub.error?  the error has the
+---@param send fun(key: string, admission: phub.once.admission): phub.once.answer?, phub.error?  the error has the
 ---  field `unsent` if nothing was sent
----@param is_interruptible? boolean  `send` gets the run's interruption, if it has one
+---@param options phub.once.request_options
 ---@return any
 ---@return phub.error?
-function outside.request(identity, send, is_interruptible)
+function outside.request(identity, send, options)
   local self = core.once_instance(core.self())
   local run = self.run
-  local function fn() return attempt(self, run, identity, send, is_interruptible and run.interruption or nil) end
-  local answer, err = actions.step(self, run, identity.name or identity.summary, fn, identity)
+  local function fn() return attempt(self, run, identity, send, options) end
+  local answer, err = actions.step(self, run, identity.name or identity.summary, fn, identity, options)
   if answer and answer.interrupted then run.interruption = nil end -- a run is interrupted once
   return answer, err
+end
+
+--- A step of the running callback that has options.
+---@param name string
+---@param fn fun(key: string): ...
+---@param options phub.once.step_options
+---@return any ...
+function outside.step(name, fn, options)
+  local self = core.once_instance(core.self())
+  return actions.step(self, self.run, name, fn, nil, options)
 end
 
 --- Reads the callback's clock, which does not advance during the stream.

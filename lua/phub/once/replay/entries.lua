@@ -15,6 +15,7 @@ local entries = {}
 ---@field is_reading? true  a step that reads the clock or draws a random number
 ---@field is_query? true  a step that waits but only reads, as `find` does
 ---@field request? phub.once.identity  of a step that is a request to an outside service, since 0.4.0
+---@field is_unsent? true  a step whose function has not begun: see effects/admission.lua
 ---@field outcome? phub.once.outcome
 ---@field at? integer  the wall time of the outcome, since version 4
 ---@field is_provisional? true  of a failed step: only a sleep has saved the failure, so an error may still repeat the step
@@ -96,6 +97,16 @@ function entries.is_effect(entry)
   local outcome = entry.outcome
   if not outcome or outcome.had_effect then return true end
   return not (outcome.unchanged or outcome.error ~= nil and REFUSALS[outcome.error.code])
+end
+
+--- The same for a cancel, which may cut a GET anyway, and which stops what has not begun.
+---@param entry phub.once.entry
+---@return boolean
+function entries.is_effect_for_cancel(entry)
+  local request = entry.request
+  if request then return not (request.is_unsent or request.summary:find "^GET ") end
+  local has_not_begun = entry.is_unsent or entry.outcome and entry.outcome.is_interrupted
+  return not has_not_begun and entries.is_effect(entry)
 end
 
 --- True for a call, start or stop that has failed or timed out, and that may be made again.

@@ -34,6 +34,15 @@ end
 ---@return boolean
 function rehearsal.is_enabled() return report ~= nil end
 
+--- Notes a change of a timer as the program has stated it, since the delay until a fixed time differs in each run.
+---@param name string  "METHOD(ARGUMENTS)"
+---@param change string  is equal for equal changes
+function rehearsal.note_timer(name, change)
+  local run = core.once_instance(core.self()).run
+  run.timer_changes = run.timer_changes or {}
+  run.timer_changes[name] = change
+end
+
 -- ---- Causes
 
 --- Notes which of the variables that a step's function shares with other code it sets.
@@ -102,6 +111,17 @@ local function compare(name, packed, value)
   return { text = ("%s %s"):format(path, how), evidence = was == nil and path or was }
 end
 
+local function compare_timers(first, second)
+  local a, b = first.timer_changes or {}, second.timer_changes or {}
+  for _, side in ipairs { a, b } do
+    for name in next, side do
+      if a[name] ~= b[name] then
+        return { text = ("a timer of %s differs"):format(name:match "^[^(]*"), evidence = name }
+      end
+    end
+  end
+end
+
 local function compare_results(self, first, packed, reply)
   local without_version = core.once_pack(core.once_unpack(packed), "state")
   local difference = compare("self", without_version, self.module.prepare_handover_state(self.state))
@@ -162,7 +182,7 @@ local function run_again(self, first, packed, call)
   if run.difference then return run.difference end
   if not ok then return { text = "it raises the error " .. core.text(reply) } end
   if rehearsal.next_entry(run) then return rehearsal.entry_difference(self, run, nil) end
-  return compare_results(self, first, packed, reply ~= core.noreply and reply or nil)
+  return compare_results(self, first, packed, reply ~= core.noreply and reply or nil) or compare_timers(first, run)
 end
 
 --- Rehearses a run that has returned, unless it has no journal, or has spawned or signalled a process. Leaves the state

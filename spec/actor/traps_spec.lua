@@ -1,0 +1,135 @@
+-- Natural code that must either work or be reported: pages in maps, collections, schedules, and timers in rehearsals.
+local actor = require "phub.actor"
+local folders = require "spec.support.folders"
+local testing = require "phub.testing"
+
+-- `code` has the type's `options`, its `tasks`, and its methods.
+local function start(code)
+  local folder = folders.new()
+  local cluster = testing.cluster { nodes = 1, rehearse = true, setup = function()
+    local Club = actor("club", code.options or { rows = { members = {} } })
+    function Club.tick() end
+    for name, fn in pairs(code) do
+      if type(fn) == "function" then Club[name] = fn end
+    end
+    for name, fn in pairs(code.tasks or {}) do Club.tasks[name] = fn end
+    actor.start { storage = folder }
+  end }
+  local function call(method, ...)
+    return cluster[1]:run(function(...)
+      local club = actor "club" "c"
+      return club[method](club, ...)
+    end, ...)
+  end
+  return cluster, call
+end
+
+local function count_warnings(cluster) return select(2, cluster:log():gsub(" warn: ", "")) end
+
+after_each(folders.remove)
+
+describe("actor.map", function()
+  it("takes a page of find that has a cursor", function()
+    local cluster <close>, call = start {
+      begin = function()
+        for n = 1, 3 do actor "club"(n):tick() end
+        actor.task "all"
+      end,
+      keep = function(self, names) self.names = names end,
+      get = function(self) return self.names end,
+      tasks = {
+        all = function(club) club:keep((actor.map("one", actor "club".find { limit = 2 }))) end,
+        one = function(_, row) return row.name end,
+      },
+    }
+    call "begin"
+    cluster:sleep(5000)
+    assert.same({ "1", "2" }, call "get")
+  end)
+end)
+
+describe("a collection", function()
+  it("is migrated by migrate_row alone, for readers and methods", function()
+    local function get(self) return { self.title, actor.rows "members":get(1) } end
+    local code = { get = get, peek = get, fill = function(self) self.title = actor.rows "members":append(5) end }
+    local cluster <close>, call = start(code)
+    call "fill"
+    cluster:sleep(120000)
+    cluster[1]:stop()
+    code.options = { rows = { members = {} }, reads = { "peek" }, state_version = 2,
+      migrate_row = function(_, euros) return euros * 100 end }
+    cluster[1]:start()
+    assert.same({ { 1, 500 }, { 1, 500 } }, { call "peek", call "get" })
+  end)
+
+  it("raises if it is used like a table", function()
+    local USES = { "c.bob = 1", "c.name = 1", "return c.name", "return c[1]", "return #c", "table.insert(c, 1)",
+      "for _ in pairs(c) do end", "for _ in ipairs(c) do end", "table.sort(c)", "table.concat(c)", "table.unpack(c)",
+      "assert(require 'phub.json'.encode(c))" }
+    local _ <close>, call = start { try = function(_, use)
+      local ok, err = pcall(load("local c = ... " .. use), actor.rows "members")
+      return not ok and tostring(err)
+    end }
+    for _, use in ipairs(USES) do assert.is_string(call("try", use), use) end
+    assert.matches(":1: the collection members is no table: .*put", call("try", USES[1]))
+  end)
+
+  it("warns once if the default count cuts a list", function()
+    local cluster <close>, call = start { grow = function(_, count, range)
+      for n = 1, count do actor.rows "members":append(n) end
+      return #actor.rows "members":list(range)
+    end }
+    assert.equal(100, call("grow", 100))
+    for _, range in ipairs { { first = 100 }, { last = 100 }, { from = 4 }, { below = 101 } } do
+      assert.equal(100, call("grow", 1, range))
+    end
+    assert.equal(0, count_warnings(cluster))
+    assert.same({ 100, 100, 1 }, { call("grow", 0), call("grow", 0, { from = 2 }), count_warnings(cluster) })
+    assert.matches("traps_spec.lua:%d+: list has returned only the first 100 rows of members", cluster:log())
+  end)
+end)
+
+describe("a timer", function()
+  for kind, when in pairs { interval = 60000, cron = { cron = "* * * * *" } } do
+    it("warns once if it replaces a schedule by " .. kind, function()
+      local cluster <close>, call = start {
+        plan = function()
+          actor.step("rehearsed", function() end)
+          actor.cancel "retry"
+          actor.after(5, "retry")
+          actor.every(when, "retry")
+        end,
+        retry = function() return actor.after(3600000, "retry") end,
+      }
+      call "plan"
+      call "plan"
+      assert.equal(0, count_warnings(cluster))
+      for _ = 1, 2 do
+        cluster:sleep(70000)
+        call "plan"
+      end
+      assert.equal(1, count_warnings(cluster))
+      assert.matches("traps_spec.lua:%d+: actor.after ends the schedule of club:retry", cluster:log())
+    end)
+  end
+
+  for difference, use in pairs {
+    ["is lost"] = function(n) return n == 2 and actor.after(5000, "tick") end,
+    ["is added"] = function(n) return n == 1 and actor.after(5000, "tick") end,
+    ["has other arguments"] = function(n) actor.after(5000, "tick", n) end,
+    ["has another time"] = function(n) actor.at(actor.now() + n * 5000, "tick") end,
+    ["has another schedule"] = function(n) actor.every({ cron = n .. " * * * *" }, "tick") end,
+    ["is not cancelled"] = function(n) return n == 2 and actor.cancel "tick" end,
+  } do
+    it(("that %s in a rehearsal is reported"):format(difference), function()
+      local _ <close>, call = start { plan = function(_, result)
+        local n = 1
+        actor.step("reserve", function() n = result end)
+        use(n)
+        require "phub.process".sleep(500)
+      end }
+      assert.is_true(call("plan", 1))
+      assert.error_matches(function() call("plan", 2) end, "a timer of tick differs.*sets the variable n")
+    end)
+  end
+end)
