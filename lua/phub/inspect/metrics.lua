@@ -50,7 +50,7 @@ metrics.TOTALS = {
   { "oldest_callback_seconds", "gauge",
     "Age of the oldest running method of an actor, or callback with exactly_once or a key, on this node." },
   { "tasks", "gauge", "Tasks of actors, and items of their maps, that are under way on this node." },
-  { "waiting_tasks", "gauge", "Those of them that sleep or wait for a map." },
+  { "waiting_tasks", "gauge", "Those of them that sleep, or wait for a map, a permit or a retry." },
   { "child_restarts_total", "counter", "Children of this node that have ended and were to start again." },
   { "child_moves_total", "counter", "Children that have come to this node after they had run on another one." },
   { "processes", "gauge", "Processes of this node." },
