@@ -163,11 +163,17 @@ end
 ---@param config phub.gateway.config
 ---@return phub.gateway.response
 local function answer(request, config)
-  local host, target = input.absolute_target(request.target)
-  if host and target then request.target, request.headers.host = target, request.headers.host and host end
+  local path, query = input.target(request.target)
+  if not path then
+    local host, target = input.absolute_target(request.target)
+    if host and target then
+      request.target = target
+      request.headers.host = request.headers.host and host
+      path, query = input.target(target)
+    end
+  end
   local denial = access.screen(request, config)
   if denial then return denial end
-  local path, query = input.target(request.target)
   if not query and path then
     local has_arguments = registry.get(path[1]) or BUILT_IN[path[1]] -- which must not be guessed
     if not has_arguments then query = input.tolerant_query(request.target) end
