@@ -43,6 +43,20 @@ groups:
         annotations:
           summary: "Hub {{ $labels.hub }} dropped saved states in a conflict. The log of {{ $labels.instance }} has details."
 
+      # A repair may be over before the next scrape, but the disk needs attention all the same.
+      - alert: PhubStorageDamaged
+        expr: phub_hub_storage_damage_total > 0 unless phub_hub_storage_damage_total == phub_hub_storage_damage_total offset 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found damage in the storage of hub {{ $labels.hub }}. Check its disk."
+
+      - alert: PhubVerificationOld
+        expr: phub_hub_verification_age_seconds > 10 * 24 * 3600
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has not verified the storage of hub {{ $labels.hub }} for 10 days. Run `phub verify`."
+
       # Every node reports these two problems for the whole hub, so the largest value counts, not the sum.
       - alert: PhubSingleCopies
         expr: max by (job, hub) (phub_hub_single_copy_states) > 0

@@ -195,3 +195,24 @@ tests:
           - exp_labels: { job: phub, hub: h, severity: warning }
             exp_annotations:
               summary: "Hub h has no backup from the last 26 hours."
+
+  - interval: 1m
+    input_series:
+      - { series: 'phub_hub_verification_age_seconds{job="phub",instance="a",hub="h"}', values: 864000+60x420 }
+      - { series: 'phub_hub_verification_age_seconds{job="phub",instance="b",hub="h"}', values: 604800+60x420 }
+      - { series: 'phub_hub_storage_damage_total{job="phub",instance="a",hub="h"}', values: 0x10 3x100 }
+    alert_rule_test:
+      - { alertname: PhubVerificationOld, eval_time: 5h, exp_alerts: [] }
+      - alertname: PhubVerificationOld
+        eval_time: 7h
+        exp_alerts:
+          - exp_labels: { job: phub, instance: a, hub: h, severity: warning }
+            exp_annotations:
+              summary: "a has not verified the storage of hub h for 10 days. Run `phub verify`."
+      - { alertname: PhubStorageDamaged, eval_time: 100m, exp_alerts: [] }
+      - alertname: PhubStorageDamaged
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { job: phub, instance: a, hub: h, severity: warning }
+            exp_annotations:
+              summary: "a has found damage in the storage of hub h. Check its disk."

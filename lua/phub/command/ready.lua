@@ -8,6 +8,7 @@ local OTHERS_MS, POLL_MS = 3000, 250
 
 -- The problems that a stop of another node cannot make worse. Most are faults of the program, whose fix needs a deploy.
 local IS_HARMLESS = {
+  damaged_children = true,
   failing_casts = true,
   hanging = true,
   slow_disk = true,

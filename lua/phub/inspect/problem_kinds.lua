@@ -111,6 +111,26 @@ return {
     end,
   },
   {
+    name = "storage_damaged", severity = "warning",
+    advice = "Do not replace or forget another node yet. If this lasts, start absent nodes. Check the disk.",
+    find = function(facts, report)
+      local status = core.hub_verification(facts.hub)
+      if not status or not status.damaged then return end
+      local is_final = status.irreparable_copies > 0 and status.missing_copies == 0 and not status.running
+      if not is_final then report { text = "its storage is damaged, and is being repaired" } end
+    end,
+  },
+  {
+    name = "damaged_children", severity = "critical",
+    advice = "The node's log names the children. Restore a backup, or give each one up with `phub stop ID`.",
+    find = function(facts, report)
+      local status = core.hub_verification(facts.hub)
+      local n = status and status.irreparable_copies or 0
+      if n == 0 then return end
+      report { text = counted(n, "child has", "children have") .. " damaged records, and no replica", count = n }
+    end,
+  },
+  {
     name = "slow_disk", severity = "warning",
     advice = "Run `phub drain NODE`, and then check or replace the disk.",
     find = function(facts, report)

@@ -136,6 +136,16 @@ local function write_hubs(lines)
   for_hubs("sleeping_children", "gauge", "Children that sleep, on any node in view.", function(add, hub, stats)
     if waiting[stats.hub] then add(waiting[stats.hub].asleep or 0, hub) end
   end)
+  for_hubs("verification_age_seconds", "gauge", "Time since this node has last verified its whole storage directory.",
+    function(add, hub, stats)
+      local status = core.hub_verification(stats.hub)
+      if status then add(status.age_seconds, hub) end
+    end)
+  for_hubs("storage_damage_total", "counter", "How often this node has met damage in its storage directory.",
+    function(add, hub, stats)
+      local status = core.hub_verification(stats.hub)
+      if status then add(status.findings, hub) end
+    end)
   for_hubs("last_backup_timestamp_seconds", "gauge", "The instant of the last `phub backup`, or 0 if there was none.",
     function(add, hub, stats)
       local time = last_backup.time(stats.hub.hub_id)

@@ -85,6 +85,8 @@ end
 ---@param message string
 function questions.damaged(_, hub, message)
   core.log("error", ("hub %s: a backup has found its storage damaged or failing: %s"):format(hub, message))
+  local status = core.hub_verification(hub)
+  if status and not (status.damaged and status.running) then core.hub_verify(hub) end
   return true
 end
 
