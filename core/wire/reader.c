@@ -97,7 +97,7 @@ static int take_float(ph_reader *r, ph_token *t, unsigned size) {
 }
 
 /* 0xc0 to 0xdf: the types with a code byte of their own */
-static int take_coded(ph_reader *r, ph_token *t, uint8_t code) {
+static __attribute__((noinline)) int take_coded(ph_reader *r, ph_token *t, uint8_t code) {
   uint64_t v = 0;
   switch (code) {
   case 0xc0:
@@ -154,7 +154,7 @@ static int take_coded(ph_reader *r, ph_token *t, uint8_t code) {
   }
 }
 
-int ph_r_next(ph_reader *r, ph_token *t) {
+static inline __attribute__((always_inline)) int next(ph_reader *r, ph_token *t) {
   if (r->err) return r->err;
   if (r->p == r->end) return fail(r);
   uint8_t code = *r->p++;
@@ -173,24 +173,34 @@ int ph_r_next(ph_reader *r, ph_token *t) {
   if (code < 0x90) return take_items(r, t, PH_T_MAP, code & 0x0f);
   if (code < 0xa0) return take_items(r, t, PH_T_ARRAY, code & 0x0f);
   if (code < 0xc0) return take_bytes(r, t, PH_T_STR, code & 0x1f);
+  if (code == 0xc4 && r->p < r->end) { /* the names and most values of records */
+    uint8_t len = *r->p++;
+    return take_bytes(r, t, PH_T_BIN, len);
+  }
   return take_coded(r, t, code);
 }
 
+int ph_r_next(ph_reader *r, ph_token *t) {
+  return next(r, t);
+}
+
 int ph_r_skip(ph_reader *r) {
-  uint64_t left[PH_MAX_DEPTH + 1]; /* values still to come, by level */
+  uint64_t left = 1,
+           outer[PH_MAX_DEPTH]; /* values still to come, on this level and on those above */
   int level = 0;
-  left[0] = 1;
   for (;;) {
-    while (left[level] == 0) {
-      if (level == 0) return 0;
-      level--;
-    }
-    left[level]--;
     ph_token t;
-    if (ph_r_next(r, &t)) return r->err;
-    if (t.type != PH_T_ARRAY && t.type != PH_T_MAP) continue;
-    if (level == PH_MAX_DEPTH) return fail(r);
-    left[++level] = t.type == PH_T_MAP ? 2 * (uint64_t)t.len : t.len;
+    if (next(r, &t)) return r->err;
+    left--;
+    if (t.type == PH_T_ARRAY || t.type == PH_T_MAP) {
+      if (level == PH_MAX_DEPTH) return fail(r);
+      outer[level++] = left;
+      left = t.type == PH_T_MAP ? 2 * (uint64_t)t.len : t.len;
+    }
+    while (left == 0) {
+      if (level == 0) return 0;
+      left = outer[--level];
+    }
   }
 }
 
@@ -202,8 +212,8 @@ int ph_r_value(ph_reader *r, const uint8_t **p, size_t *n) {
   return 0;
 }
 
-static int expect(ph_reader *r, ph_token *t, ph_type type) {
-  if (ph_r_next(r, t)) return r->err;
+static inline __attribute__((always_inline)) int expect(ph_reader *r, ph_token *t, ph_type type) {
+  if (next(r, t)) return r->err;
   return t->type == type ? 0 : fail(r);
 }
 

@@ -3,8 +3,14 @@
 #include <msgpack.h>
 #include <string.h>
 
-static int sink(void *data, const char *p, size_t n) {
-  return ph_buf_append(data, p, n);
+/* Inlined, so that a header, whose size is a constant, costs a comparison and a store. */
+static inline int sink(void *data, const char *p, size_t n) {
+  ph_buf *b = data;
+  if (n == 0 || n > b->cap - b->len) return ph_buf_append(b, p, n);
+  uint8_t *end = b->data + b->len;
+  b->len += n;
+  memcpy(end, p, n);
+  return 0;
 }
 
 static msgpack_packer packer(ph_buf *b) {
@@ -84,5 +90,5 @@ void ph_w_ext(ph_buf *b, int type, const void *p, size_t n) {
 }
 
 void ph_w_raw(ph_buf *b, const void *p, size_t n) {
-  if (ph_buf_append(b, p, n) != 0) return; /* b->oom is set */
+  (void)sink(b, p, n); /* a failure sets b->oom */
 }

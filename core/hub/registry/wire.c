@@ -91,7 +91,9 @@ uint32_t ph__batch_spec(ph_hub *h, ph_batch *b, ph_spec *spec) {
 int ph__batch_pack(ph_hub *h, ph_batch *b, ph_buf *out) {
   const uint32_t *ids = (const uint32_t *)(const void *)ph_buf_at(&b->node_ids);
   bool durable = b->durable_count > 0, more = durable || ph_buf_size(&b->more) > 0;
+  enum { USUAL_REST = 128 }; /* node names and headers */
   ph__head(h, out, b->type, 4 + more + durable);
+  (void)ph_buf_reserve(out, ph__batch_size(b) + USUAL_REST); /* a failure sets out->oom */
   ph_w_array(out, b->node_count * 2);
   for (uint32_t i = 0; i < b->node_count; i++) {
     const ph_nodeent *n = h->sys->nodes[ids[i]];

@@ -40,6 +40,7 @@ static bool equals_table(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
   ph_reader object;
   uint64_t kind = LPH_KIND_PLAIN;
   const uint8_t *tag = r->p;
+  luaL_checkstack(L, 8, NULL);
   if (depth > PH_MAX_DEPTH || ph_r_next(r, &header)) return false;
   if (header.type == PH_T_EXT && header.ext == PH_EXT_OBJECT) {
     ph_reader_init(&object, header.ptr, header.len);
@@ -59,6 +60,14 @@ static bool equals_string(lua_State *L, ph_reader *r) {
   return ph_r_next(r, &t) == 0 && t.type == PH_T_STR && ph_same(text, n, t.ptr, t.len);
 }
 
+static bool equals_integer(lua_State *L, ph_reader *r) {
+  ph_token t;
+  lua_Integer number = lua_tointeger(L, -1);
+  if (ph_r_next(r, &t)) return false;
+  return number < 0 ? t.type == PH_T_INT && t.i == number
+                    : t.type == PH_T_UINT && t.u == (uint64_t)number;
+}
+
 /* By its bits, so that 1.0 differs from 1, -0.0 differs from 0.0, and a NaN equals itself. */
 static bool equals_float(lua_State *L, ph_reader *r) {
   ph_token t;
@@ -70,13 +79,12 @@ static bool equals_float(lua_State *L, ph_reader *r) {
 
 /* Compares the value on the top with the next one of the reader [-0, +0]. */
 static bool equals(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
-  luaL_checkstack(L, 8, NULL);
   int type = lua_type(L, -1);
   if (type == LUA_TTABLE) return equals_table(ctx, L, r, depth);
   if (type == LUA_TSTRING) return equals_string(L, r);
-  if (type == LUA_TNUMBER && !lua_isinteger(L, -1)) return equals_float(L, r);
+  if (type == LUA_TNUMBER) return lua_isinteger(L, -1) ? equals_integer(L, r) : equals_float(L, r);
   if (lph_unpack(ctx, L, r)) return false;
-  bool is_equal = lua_rawequal(L, -1, -2) && lua_isinteger(L, -1) == lua_isinteger(L, -2);
+  bool is_equal = lua_rawequal(L, -1, -2);
   lua_pop(L, 1);
   return is_equal;
 }

@@ -1,7 +1,8 @@
-/* Values between Lua and the core: copied from Lua to Lua, packed (msgpack) and unpacked. */
+/* Values between Lua and the core: copied from Lua to Lua, and packed (msgpack). */
 #include <stdio.h>
 #include <string.h>
 
+#include "values/keys.h"
 #include "values/values.h"
 #include "values/versioned.h"
 
@@ -69,18 +70,6 @@ void lph_path_error(lph_ctx *ctx, int err, char *path, size_t path_size) {
  * mean something to their makers alone. */
 static bool is_null(lua_State *L, int idx) {
   return lua_touserdata(L, idx) == NULL;
-}
-
-static bool is_id(lua_State *L, int idx) {
-  return (uint64_t)(uintptr_t)lua_touserdata(L, idx) >> 63;
-}
-
-static bool is_key(lua_State *L, int idx, int type) {
-  return type == LUA_TSTRING || type == LUA_TNUMBER || type == LUA_TBOOLEAN || is_id(L, idx);
-}
-
-static bool key_travels(lua_State *L, int idx) {
-  return is_key(L, idx, lua_type(L, idx));
 }
 
 static const char transparent_key = 0;
@@ -169,7 +158,7 @@ static inline int copy_top(lph_ctx *ctx, lua_State *L, int top, int depth) {
   case LUA_TNUMBER:
     break;
   case LUA_TLIGHTUSERDATA:
-    if (is_id(L, top) || is_null(L, top)) break; /* fall through */
+    if (lph_is_id(L, top) || is_null(L, top)) break; /* fall through */
   default:
     return refuse_value(ctx, L, top);
   }
@@ -180,7 +169,7 @@ static inline int copy_top(lph_ctx *ctx, lua_State *L, int top, int depth) {
 static inline int copy_pair(lph_ctx *ctx, lua_State *L, int key, int type, int depth) {
   int rc;
   if (type == LUA_TSTRING) ctx->copied -= (int64_t)lua_rawlen(L, key);
-  if (is_key(L, key, type))
+  if (lph_is_key(L, key, type))
     rc = copy_top(ctx, L, key + 1, depth);
   else
     rc = refuse(ctx, PH_ENOTSERIAL, "a key of this type");
@@ -291,7 +280,7 @@ typedef struct packer {
   table_set *seen; /* NULL: a table may appear in several places */
 } packer;
 
-static int pack_value(packer *pk, int idx, int depth);
+static inline int pack_value(packer *pk, int idx, int type, int depth);
 
 static int check_room(packer *pk, size_t more) {
   if (pk->out->oom) return PH_ENOMEM;
@@ -300,26 +289,22 @@ static int check_room(packer *pk, size_t more) {
   return 0;
 }
 
-/* Counts the pairs of the table at idx; *array when its keys are exactly 1..n (none: 1..0). */
-static int shape(lua_State *L, int idx, uint32_t *pairs, bool *array) {
-  lua_Unsigned len = lua_rawlen(L, idx);
-  lua_Unsigned n = 0, inside = 0;
-  for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1)) {
-    n++;
-    if (lua_isinteger(L, -2) && (lua_Unsigned)lua_tointeger(L, -2) - 1 < len) inside++;
+/* True if the keys of the table at idx are exactly 1..len. */
+static bool is_array(lua_State *L, int idx, lua_Unsigned len) {
+  lua_Unsigned n = 0;
+  for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1), n++) {
+    if (lua_isinteger(L, -2) && (lua_Unsigned)lua_tointeger(L, -2) - 1 < len) continue;
+    lua_pop(L, 2);
+    return false;
   }
-  if (n > UINT32_MAX) return PH_ETOOLARGE;
-  *pairs = (uint32_t)n;
-  *array = n == len && inside == n;
-  return 0;
+  return n == len;
 }
 
 static int pack_array(packer *pk, int idx, uint32_t n, int depth) {
   ph_w_array(pk->out, n);
   int top = lua_gettop(pk->L);
   for (uint32_t i = 1; i <= n; i++) {
-    lua_rawgeti(pk->L, idx, i);
-    int rc = pack_value(pk, top + 1, depth);
+    int rc = pack_value(pk, top + 1, lua_rawgeti(pk->L, idx, i), depth);
     if (rc < 0) {
       lua_pushinteger(pk->L, i);
       trail_key(pk->ctx, pk->L, -1);
@@ -330,38 +315,60 @@ static int pack_array(packer *pk, int idx, uint32_t n, int depth) {
   return 0;
 }
 
-static int pack_map(packer *pk, int idx, uint32_t n, bool is_decoded, int depth) {
-  lua_State *L = pk->L;
+/* Writes the header of a map of n pairs over the one byte that was kept for it at offset `at`. */
+static int put_map_header(packer *pk, size_t at, uint32_t n, bool is_decoded) {
+  enum { FIXMAP = 0x80, MOST_FIXED = 15, EMPTY_ARRAY = 0x90, LONGEST = 5 };
+  ph_buf *out = pk->out;
+  if (out->oom) return PH_ENOMEM;
+  if (n == 0 && lph_has_old_rules(pk->ctx)) is_decoded = false; /* a replay compares messages */
+  if (!is_decoded && n <= MOST_FIXED) {
+    ph_buf_at(out)[at] = n ? (uint8_t)(FIXMAP | n) : EMPTY_ARRAY;
+    return 0;
+  }
+  size_t end = ph_buf_size(out);
   if (is_decoded && n <= LPH_MAX_DECODED_PAIRS)
-    ph_w_raw(pk->out, (const uint8_t[]){LPH_MAP32, 0, 0, (uint8_t)(n >> 8), (uint8_t)n}, 5);
+    ph_w_raw(out, (const uint8_t[]){LPH_MAP32, 0, 0, (uint8_t)(n >> 8), (uint8_t)n}, LONGEST);
   else
-    ph_w_map(pk->out, n);
-  lua_pushnil(L);
-  while (lua_next(L, idx)) {
-    int key = lua_gettop(L) - 1, rc;
-    if (!key_travels(L, key))
-      rc = refuse(pk->ctx, PH_ENOTSERIAL, "a key of this type");
+    ph_w_map(out, n);
+  if (out->oom) return PH_ENOMEM;
+  uint8_t header[LONGEST], *bytes = ph_buf_at(out);
+  size_t size = ph_buf_size(out) - end;
+  memcpy(header, bytes + end, size);
+  memmove(bytes + at + size, bytes + at + 1, end - at - 1);
+  memcpy(bytes + at, header, size);
+  out->len--;
+  return check_room(pk, 0);
+}
+
+/* Lua does not tell the number of pairs. The header is written last, which saves a traversal. */
+static int pack_map(packer *pk, int idx, bool is_decoded, int depth) {
+  lua_State *L = pk->L;
+  int key = lua_gettop(L) + 1, rc = check_room(pk, 1);
+  if (rc < 0) return rc;
+  size_t at = ph_buf_size(pk->out);
+  uint32_t n = 0;
+  ph_w_nil(pk->out);
+  for (lua_pushnil(L); lua_next(L, idx); lua_pop(L, 1), n++) {
+    int type = lua_type(L, key);
+    if (lph_is_key(L, key, type))
+      rc = pack_value(pk, key, type, depth);
     else
-      rc = pack_value(pk, key, depth);
-    if (rc == 0) rc = pack_value(pk, key + 1, depth);
+      rc = refuse(pk->ctx, PH_ENOTSERIAL, "a key of this type");
+    if (rc == 0) rc = pack_value(pk, key + 1, lua_type(L, key + 1), depth);
     if (rc < 0) {
       trail_key(pk->ctx, L, key);
       lua_settop(L, key - 1);
       return rc;
     }
-    lua_settop(L, key);
   }
-  return 0;
+  return put_map_header(pk, at, n, is_decoded);
 }
 
 static int pack_plain(packer *pk, int idx, bool is_decoded, int depth) {
-  uint32_t n;
-  bool array;
-  int rc = shape(pk->L, idx, &n, &array);
-  if (rc < 0) return refuse(pk->ctx, rc, "larger than max_message");
-  if ((rc = check_room(pk, n)) < 0) return rc;
-  if (is_decoded && n == 0) array = lph_has_old_rules(pk->ctx); /* a replay compares messages */
-  return array ? pack_array(pk, idx, n, depth) : pack_map(pk, idx, n, is_decoded, depth);
+  lua_Unsigned len = lua_rawlen(pk->L, idx);
+  if (len == 0 || !is_array(pk->L, idx, len)) return pack_map(pk, idx, is_decoded, depth);
+  int rc = check_room(pk, len);
+  return rc < 0 ? rc : pack_array(pk, idx, (uint32_t)len, depth);
 }
 
 /* An object: its length comes first, so it is packed apart. */
@@ -381,7 +388,7 @@ static int pack_object(packer *pk, int idx, int kind, int depth) {
   return rc;
 }
 
-static int pack_table(packer *pk, int idx, int depth) {
+static __attribute__((noinline)) int pack_table(packer *pk, int idx, int depth) {
   if (depth > PH_MAX_DEPTH) return refuse(pk->ctx, PH_ENOTSERIAL, too_deep);
   if (!lua_checkstack(pk->L, 8)) return PH_ENOMEM;
   int kind = lph_table_kind(pk->ctx, pk->L, idx);
@@ -399,11 +406,12 @@ static int pack_null(packer *pk) {
   return check_room(pk, 0);
 }
 
-static int pack_value(packer *pk, int idx, int depth) {
+static inline __attribute__((always_inline)) int pack_value(packer *pk, int idx, int type,
+                                                            int depth) {
   lua_State *L = pk->L;
   size_t n = 0;
   const char *s;
-  switch (lua_type(L, idx)) {
+  switch (type) {
   case LUA_TTABLE:
     return pack_table(pk, idx, depth);
   case LUA_TSTRING:
@@ -425,7 +433,7 @@ static int pack_value(packer *pk, int idx, int depth) {
     break;
   case LUA_TLIGHTUSERDATA:
     if (is_null(L, idx)) return pack_null(pk);
-    if (!is_id(L, idx)) return refuse_value(pk->ctx, L, idx);
+    if (!lph_is_id(L, idx)) return refuse_value(pk->ctx, L, idx);
     ph_w_id(pk->ctx->sys, pk->out, (uint64_t)(uintptr_t)lua_touserdata(L, idx));
     break;
   default:
@@ -437,7 +445,8 @@ static int pack_value(packer *pk, int idx, int depth) {
 static int pack(lph_ctx *ctx, lua_State *L, int idx, ph_buf *out, size_t max_size, table_set *seen,
                 char *path, size_t path_size) {
   packer pk = {ctx, L, out, out->len + max_size, seen};
-  int rc = lua_checkstack(L, 8) ? pack_value(&pk, lua_absindex(L, idx), 1) : PH_ENOMEM;
+  int rc =
+      lua_checkstack(L, 8) ? pack_value(&pk, lua_absindex(L, idx), lua_type(L, idx), 1) : PH_ENOMEM;
   if (rc == 0 && out->oom) rc = PH_ENOMEM;
   if (rc < 0) lph_path_error(ctx, rc, path, path_size);
   return rc;
@@ -475,170 +484,4 @@ ph_bytes *lph_pack_reason(lph_ctx *ctx, lua_State *L, int idx, char *path, size_
   }
   ph_buf_deinit(&b);
   return reason;
-}
-
-/* ---- Unpacking --------------------------------------------------------------------------------
- */
-
-/* levels that phub puts around values of the user's at most, as in the data of hooks */
-enum { WRAPPED = 8 };
-
-static int unpack_value(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth);
-
-static int unpack_array(lph_ctx *ctx, lua_State *L, ph_reader *r, uint32_t n, int depth) {
-  luaL_checkstack(L, 6, NULL);
-  lua_createtable(L, (int)n, 0);
-  int at = lua_gettop(L);
-  for (uint32_t i = 1; i <= n; i++) {
-    int rc = unpack_value(ctx, L, r, depth + 1);
-    if (rc < 0) {
-      lua_settop(L, at - 1);
-      return rc;
-    }
-    lua_rawseti(L, at, i);
-  }
-  return 0;
-}
-
-static bool good_key(lua_State *L, int idx) {
-  if (lua_type(L, idx) != LUA_TNUMBER) return key_travels(L, idx);
-  lua_Number v = lua_tonumber(L, idx);
-  return v == v; /* a NaN is no key */
-}
-
-static bool is_index(lua_State *L, int idx, lua_Integer size) {
-  return lua_isinteger(L, idx) && (lua_Unsigned)lua_tointeger(L, idx) - 1 < (lua_Unsigned)size;
-}
-
-/* Lua 5.5 searches the hash part for a table's length in random steps, so a list with holes would
- * have different lengths on different nodes, and in a replay. Such a list, which is on the top, is
- * replaced by one with an array part of this size. Lua 5.4 needs none of this, and stored journals
- * depend on the lengths that it finds in the hash part. */
-static void move_to_array(lua_State *L, lua_Integer size) {
-  int source = lua_gettop(L), others = 0;
-  for (lua_pushnil(L); lua_next(L, source); lua_pop(L, 1)) others += !is_index(L, -2, size);
-  lua_createtable(L, (int)size, others);
-  for (lua_pushnil(L); lua_next(L, source); lua_rawset(L, source + 1)) {
-    lua_pushvalue(L, -2);
-    lua_insert(L, -2);
-  }
-  lua_replace(L, source);
-}
-
-static int unpack_map(lph_ctx *ctx, lua_State *L, ph_reader *r, uint32_t n, int depth) {
-  luaL_checkstack(L, 6, NULL);
-  lua_createtable(L, 0, (int)n);
-  int at = lua_gettop(L);
-  lua_Integer reach = 2 * (lua_Integer)n + 2; /* of a list that is at most half holes */
-  bool has_index = false;
-  for (; n; n--) {
-    int rc = unpack_value(ctx, L, r, depth + 1);
-    if (rc == 0 && !good_key(L, at + 1)) rc = PH_EMALFORMED;
-    if (rc == 0) rc = unpack_value(ctx, L, r, depth + 1);
-    if (rc < 0) {
-      lua_settop(L, at - 1);
-      return rc;
-    }
-    if (LUA_VERSION_NUM >= 505 && is_index(L, at + 1, reach)) has_index = true;
-    lua_rawset(L, at);
-  }
-  if (has_index) move_to_array(L, reach);
-  return 0;
-}
-
-/* Its content was bytes to all who have looked at the message so far. It must be a table, for only
- * these count as levels. */
-static int unpack_object(lph_ctx *ctx, lua_State *L, const ph_token *t, int depth) {
-  ph_reader r;
-  ph_token inner;
-  uint64_t kind, version;
-  ph_reader_init(&r, t->ptr, t->len);
-  if (ph_r_uint(&r, &kind) || (kind == LPH_KIND_VERSIONED && ph_r_uint(&r, &version)) ||
-      ph_value_check(r.p, ph_reader_left(&r)))
-    return PH_EMALFORMED;
-  if (kind == LPH_KIND_VERSIONED) return unpack_value(ctx, L, &r, depth + 1);
-  if (kind == 0) {
-    lua_pushlightuserdata(L, NULL);
-    return 0;
-  }
-  ph_reader look = r;
-  if (ph_r_next(&look, &inner) || (inner.type != PH_T_ARRAY && inner.type != PH_T_MAP))
-    return PH_EMALFORMED;
-  int rc = unpack_value(ctx, L, &r, depth);
-  if (rc < 0) return rc;
-  /* one of a kind that this version does not know stays a plain table */
-  if (kind < LPH_KIND_COUNT) {
-    lph_kind_push(ctx, L, (int)kind);
-    lua_setmetatable(L, -2);
-  }
-  return 0;
-}
-
-static int unpack_ext(lph_ctx *ctx, lua_State *L, const ph_token *t, int depth) {
-  if (t->ext == PH_EXT_OBJECT) return unpack_object(ctx, L, t, depth);
-  uint64_t id;
-  int rc = ph_id_from_ext(ctx->sys, t->ext, t->ptr, t->len, &id);
-  if (rc == 0) lph_push_pid(L, id);
-  return rc;
-}
-
-static int unpack_value(lph_ctx *ctx, lua_State *L, ph_reader *r, int depth) {
-  ph_token t;
-  const uint8_t *tag = r->p;
-  int rc = ph_r_next(r, &t);
-  if (rc < 0) return rc;
-  if (depth > PH_MAX_DEPTH + WRAPPED) return PH_EMALFORMED;
-  switch (t.type) {
-  case PH_T_NIL:
-    lua_pushnil(L);
-    return 0;
-  case PH_T_BOOL:
-    lua_pushboolean(L, t.b);
-    return 0;
-  case PH_T_UINT:
-    if (t.u > INT64_MAX) return PH_EMALFORMED;
-    lua_pushinteger(L, (lua_Integer)t.u);
-    return 0;
-  case PH_T_INT:
-    lua_pushinteger(L, t.i);
-    return 0;
-  case PH_T_DOUBLE:
-    lua_pushnumber(L, t.d);
-    return 0;
-  case PH_T_STR:
-  case PH_T_BIN:
-    lua_pushlstring(L, (const char *)t.ptr, t.len);
-    return 0;
-  case PH_T_ARRAY:
-    return unpack_array(ctx, L, r, t.len, depth);
-  case PH_T_MAP:
-    rc = unpack_map(ctx, L, r, t.len, depth);
-    if (rc == 0 && *tag == LPH_MAP32 && t.len <= LPH_MAX_DECODED_PAIRS) {
-      lph_kind_push(ctx, L, LPH_KIND_JSON_DECODED);
-      lua_setmetatable(L, -2);
-    }
-    return rc;
-  case PH_T_EXT:
-    return unpack_ext(ctx, L, &t, depth);
-  }
-  return PH_EMALFORMED;
-}
-
-int lph_unpack(lph_ctx *ctx, lua_State *L, ph_reader *r) {
-  luaL_checkstack(L, 6, NULL);
-  return unpack_value(ctx, L, r, 1);
-}
-
-void lph_unpack_bytes(lph_ctx *ctx, lua_State *L, const ph_bytes *b) {
-  ph_reader r;
-  if (b) ph_reader_init(&r, b->data, b->len);
-  if (!b || lph_unpack(ctx, L, &r) < 0) lua_pushnil(L);
-}
-
-void lph_take_reason(lph_ctx *ctx, lua_State *L, ph_bytes *reason) {
-  ph_bytes_unref(ctx->env, ctx->taken); /* of one that raised */
-  ctx->taken = reason;
-  lph_unpack_bytes(ctx, L, reason);
-  ctx->taken = NULL;
-  ph_bytes_unref(ctx->env, reason);
 }
