@@ -183,7 +183,7 @@ end
 local function leave(ends_program)
   readiness.leave()
   if ends_program then systemd.stopping() end
-  if core.stop_gateways then core.stop_gateways() end
+  leaving.run "gateways"
   leaving.run "hubs"
   if ends_program then await_run() end
   leaving.run "spans"

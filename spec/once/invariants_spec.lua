@@ -124,11 +124,10 @@ local BREAKAGES = {
   ["a message leaves only after its journal or outbox is committed"] =
     { "delivery.outbox", "if not self:checkpoint() then", "if false then" },
   ["a reply leaves only after its commit"] =
-    { "delivery.inbox", "core.server_reply(caller,",
-      "(receipt.sender and core.once_answer or core.server_reply)(caller," },
+    { "delivery.inbox", "core.server_reply(caller, { outcome = receipt",
+      "(receipt.sender and core.once_answer or core.server_reply)(caller, { outcome = receipt" },
   ["a reply to a key leaves only after its commit"] =
-    { "delivery.inbox", "core.server_reply(caller,",
-      "(receipt.sender and core.server_reply or core.once_answer)(caller," },
+    { "delivery.inbox", "if caller then core.server_reply(", "if caller then core.once_answer(" },
   ["a message id commits once"] =
     { "delivery.inbox", "local receipt = self.receipts[id]", "local receipt; self.receipts[id] = nil", seeds = 20 },
 }

@@ -624,7 +624,7 @@ describe("exactly_once", function()
   rule("18: resends a call with a key, which takes effect once", {
     ["no resend"] = { "delivery.caller",
       "if not RESENT[err.code] then return nil, doubt or err end", "do return nil, err end" },
-    ["no record"] = { "delivery.inbox", "keys.put(self, from.key, receipt)", "" },
+    ["no record"] = { "delivery.inbox", "keys.put_reply(self, key, expires, message.digest, outcome.reply)", "" },
   }, function()
     local c <close> = start(nil, { a = 2 })
     c:slow(100, 100)
@@ -637,7 +637,7 @@ describe("exactly_once", function()
   end)
 
   rule("18: refuses a key with another message", {
-    ["no comparison"] = { "server", "receipt and receipt.digest ~= digest", "false" },
+    ["no comparison"] = { "server", "if not is_same then", "if false then" },
   }, function()
     local c <close> = start(nil, { a = 2 })
     local function add(n) return c[1]:run(phub.call, "h", "a", { "add", n }, { key = "k" }) end

@@ -93,13 +93,6 @@ local function send(def, spec, message, options)
   return calls.call(def, spec, message, options)
 end
 
-local guards = {} ---@type table<phub.pid, phub.actor.guard>
-
---- Sets the guard of another process's calls.
----@param pid phub.pid
----@param guard? phub.actor.guard
-function calls.set_guard(pid, guard) guards[pid] = guard end
-
 --- Sends a program's call or cast, through the guard of its process.
 ---@param def phub.actor.definition
 ---@param spec phub.hub_child_spec
@@ -108,8 +101,6 @@ function calls.set_guard(pid, guard) guards[pid] = guard end
 ---@return any
 ---@return phub.error?
 function calls.send(def, spec, message, options)
-  local guard = not options.cast and guards[core.self()]
-  if guard then return guard(send, def, spec, message, options) end
   local context = once.context()
   if context and context.guard then return context.guard(send, def, spec, message, options) end
   return send(def, spec, message, options)

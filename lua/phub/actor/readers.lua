@@ -113,9 +113,8 @@ local function read_saved(child, def, name, message, call)
 end
 
 ---@return phub.once.outcome?  nil: the actor does not run here, or this node's code has no such reader
-local function read_here(id, body, timeout)
-  local def, name = registry.parse_id(id)
-  local pid, message = core.get_pid(registry.HUB, id), core.once_unpack(body)
+local function read_here(def, name, id, pid, body, timeout)
+  local message = core.once_unpack(body)
   local child = pid and once.instance_of(pid)
   if not (child and def and def.readers and def.readers[message[1]]) then return nil end
   local call = begin_read(def, id, message)
@@ -128,7 +127,10 @@ local function read_here(id, body, timeout)
   return end_read(call, result)
 end
 
-ask.handle("read_actor", function(_, id, body, timeout) return read_here(id, body, timeout) end)
+ask.handle("read_actor", function(_, id, body, timeout)
+  local def, name = registry.parse_id(id)
+  return read_here(def, name, id, core.get_pid(registry.HUB, id), body, timeout)
+end)
 
 --- For a message that has come through the actor's mailbox, as a cast or a timer does. Its reply waits for the commit.
 ---@param def phub.actor.definition
@@ -144,12 +146,15 @@ end
 
 -- ---- On the caller's node
 
-local function read_awake(id, body, timeout)
+local function read_awake(def, name, id, body, timeout)
   local pid = core.get_pid(registry.HUB, id)
   if not pid then return nil end
-  if pid.node == core.node_self() then return read_here(id, body, timeout) end
-  return (ask.node(pid.node, { "read_actor", id, body, timeout }, timeout))
+  local node = pid.node
+  if node == core.node_self() then return read_here(def, name, id, pid, body, timeout) end
+  return (ask.node(node, { "read_actor", id, body, timeout }, timeout))
 end
+
+local function left(deadline) return math.max(deadline - core.now(), 0) end
 
 -- Returns nothing if the actor has to be woken.
 local function read_fetched(def, name, body, timeout)
@@ -166,22 +171,21 @@ end
 
 ---@return phub.once.outcome?
 ---@return phub.error?
-local function read(def, name, body, timeout)
-  local id, deadline, cause = registry.id(def, name), core.now() + timeout, nil
-  local function left() return math.max(deadline - core.now(), 0) end
+local function read(def, id, body, timeout)
+  local name, deadline, cause = id:sub(#def.name + 2), core.now() + timeout, nil
   repeat
     if not core.is_alive(registry.HUB) then return nil, core.error("not_alive", "the hub of actors does not run") end
-    local outcome, err = read_awake(id, body, left()), nil
-    if not outcome and left() > 0 then outcome, err = read_fetched(def, name, body, left()) end
+    local outcome, err = read_awake(def, name, id, body, left(deadline)), nil
+    if not outcome and left(deadline) > 0 then outcome, err = read_fetched(def, name, body, left(deadline)) end
     if outcome then return outcome end
     if err and err.code == "partitioned" then return nil, err end
     local is_woken = false
     if not err and not core.get_pid(registry.HUB, id) then
-      is_woken, err = core.child_await(registry.HUB, id, left())
+      is_woken, err = core.child_await(registry.HUB, id, left(deadline))
     end
     if not is_woken then core.sleep(POLL_MS) end
     cause = err or cause
-  until left() == 0
+  until left(deadline) == 0
   return nil, core.error("timeout", "the reader has not answered in time" .. (cause and ": " .. cause.message or ""))
 end
 
@@ -195,19 +199,19 @@ end
 function readers.call(def, id, message, timeout)
   local body, err = core.once_pack(message, "message")
   local outcome
-  if body then outcome, err = read(def, select(2, registry.parse_id(id)), body, timeout or TIMEOUT_MS) end
+  if body then outcome, err = read(def, id, body, timeout or TIMEOUT_MS) end
   if not outcome then return nil, err end
   return once.result(outcome)
 end
 
 once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin)
-  local def, name = registry.parse_id(id)
+  local def = registry.parse_id(id)
   if not (def and def.readers) then return false end
   local message = core.once_unpack(body)
   if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
   if message.task then return false end -- the fence is in the actor's process
   message.origin = once.origin_of_child(sender, origin)
-  return (read(def, name, core.once_pack(message, "message") or body, timeout))
+  return (read(def, id, core.once_pack(message, "message") or body, timeout))
 end)
 
 return readers

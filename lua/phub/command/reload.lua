@@ -3,6 +3,7 @@
 -- The node leaves gracefully, and a new one replaces it in the same OS process. So signals, the terminal and `-n` work as
 -- they do without the option.
 local core = require "phub.core"
+local leaving = require "phub.internal.leaving"
 local loads = require "phub.command.loads"
 local node = require "phub.node"
 local out = require "phub.command.print"
@@ -57,7 +58,7 @@ function reload.on_change(words)
     local path = await_change()
     if readiness.is_leaving() then return end
     out.complain(path .. " has changed; restarting")
-    core.stop_gateways(0)
+    leaving.run("gateways", 0)
     node.stop()
     out.complain(select(2, core.exec(table.unpack(words))).message)
     core.halt(1)

@@ -13,8 +13,9 @@
 local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"
-local notes = require "phub.once.replay.notes"
+local leaving = require "phub.internal.leaving"
 local oidc = require "phub.gateway.auth.oidc"
+local once = require "phub.once"
 local patterns = require "phub.gateway.route.patterns"
 local presence = require "phub.gateway.live.presence"
 local router = require "phub.gateway.router"
@@ -132,8 +133,8 @@ function gateway.verify(text, secret, audience)
   if audience ~= nil and type(audience) ~= "string" then schema.argerror(3, "verify", "string", audience) end
   local forms, err = settings.read_secret(secret)
   if not forms then return nil, err or core.error("invalid_argument", VARIABLE .. " is not set") end
-  local server, is_in_step = notes.server()
-  local now = server ~= nil and not is_in_step and notes.time() or core.wall()
+  local server, is_in_step = once.server()
+  local now = server ~= nil and not is_in_step and once.time() or core.wall()
   local verifier = { secrets = forms, audience = settings.read_audience(audience) }
   local user, problem, is_temporary = token.verify(text or "", verifier, now / 1000)
   if user then return user end
@@ -155,7 +156,7 @@ end
 
 --- A node that leaves calls this before its hubs stop.
 ---@param grace? number  ms for which idle connections may still begin a request
-function core.stop_gateways(grace)
+local function stop_all(grace)
   for server in pairs(running) do server:drain() end
   while next(running) do
     local server = next(running) --[[@as phub.gateway.server]]
@@ -164,5 +165,6 @@ function core.stop_gateways(grace)
   end
   presence.flush()
 end
+leaving.register("gateways", stop_all)
 
 return gateway

@@ -6,6 +6,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
+local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 
 local states = {}
@@ -193,6 +194,36 @@ function states.read(hub_id, ids, ms, say)
   for i, id in ipairs(ids) do late[i] = { id = id, err = timed_out(hub_id, id) } end
   say(late)
   return true
+end
+
+ask.handle("state_here", function(_, hub_id, id, ms) return core.state_read(hub_id, id, ms) end)
+
+-- Returns nothing unless a holder is known that understands the question.
+local function read_from_holder(hub_id, id, ms)
+  if rows.exist(hub_id) or core.is_partitioned(hub_id) then return nil end
+  local holder = core.child_holder(hub_id, id, 1)
+  if not holder then return nil end
+  if holder == core.node_self() then return core.state_read(hub_id, id, ms) end
+  if release.has_members_before(hub_id, release.V0_5) then return nil end
+  return ask.node(holder, { "state_here", hub_id, id, ms }, ms + ANSWER_MS)
+end
+
+--- One child's state, which usually takes one question.
+---@param hub_id string
+---@param id string
+---@param ms number
+---@return string? packed
+---@return phub.error?  as in a phub.states.entry
+function states.read_one(hub_id, id, ms)
+  local deadline = core.now() + ms
+  local packed, err = read_from_holder(hub_id, id, ms)
+  if packed then return packed end
+  if err and err.code == "not_found" then return nil, err end
+  if err and left(deadline) == 0 then return nil, timed_out(hub_id, id) end
+  local entry
+  local ok, problem = states.read(hub_id, { id }, left(deadline), function(entries) entry = entries[1] end)
+  if not ok then return nil, problem end
+  return entry.packed, entry.err
 end
 
 --- Asks the child's holder a question, whose last argument is the time that is left, until the holder is not busy.

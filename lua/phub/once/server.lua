@@ -40,10 +40,6 @@ local function asks_for_spec(self, caller, needs)
   return true
 end
 
-local function new_from(self, call, key)
-  return { hub = self.hub, child = self.id, call = call, key = key, exactly_once = self.exactly_once or nil }
-end
-
 -- ---- Envelopes. `needs`: the message was sent with a spec.
 
 local operations = {}
@@ -57,8 +53,9 @@ function operations.execute(self, envelope, caller, needs)
     local retry = needs and envelope.kind == "cast" and { failure = "the child is being stopped" }
     return reply_now(self, caller, retry or { outcome = no_child(self) })
   end
+  local from = { hub = self.hub, child = self.id, call = envelope.id, exactly_once = true }
   local message = { callback = envelope.kind == "call" and "handle_call" or "handle_cast", body = envelope.body,
-    from = new_from(self, envelope.id), sender = envelope.sender, origin = envelope.origin }
+    from = from, sender = envelope.sender, origin = envelope.origin }
   return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
 end
 
@@ -67,24 +64,30 @@ function operations.release(self, envelope) inbox.release(self, envelope.id) end
 -- No callback runs at this moment, so only the outbox can need a receipt.
 function operations.needs(self, envelope, caller) reply_now(self, caller, self.outbox.casts[envelope.id] ~= nil) end
 
-function operations.keyed(self, envelope, caller, needs)
-  local digest, result, receipt = values.digest(envelope.body), keys.find(self, envelope.key)
-  if result == "unreadable" then return nil end -- the instance is about to be stopped, and the caller then resends
-  if receipt and receipt.digest ~= digest and receipt.digest ~= values.old_digest(envelope.body) then
+local function answer_again(self, envelope, caller, receipt)
+  local is_same = receipt.digest == values.digest(envelope.body) or receipt.digest == values.old_digest(envelope.body)
+  if not is_same then
     local outcome = values.failure("key_reused", "this key was used for another message: give each request its own key")
     return reply_now(self, caller, { outcome = outcome })
-  elseif receipt then
-    inbox.answer(self, receipt, caller)
-    return self:flush()
-  elseif envelope.ttl and expiry.drop(caller, envelope.ttl) then
-    return nil
-  elseif self.ended then
+  end
+  inbox.answer(self, receipt, caller)
+  self:flush()
+end
+
+function operations.keyed(self, envelope, caller, needs)
+  local key, body, ttl = envelope.key, envelope.body, envelope.ttl
+  local result, receipt = keys.find(self, key)
+  if result == "unreadable" then return nil end -- the instance is about to be stopped, and the caller then resends
+  if receipt then return answer_again(self, envelope, caller, receipt) end
+  if ttl and expiry.drop(caller, ttl) then return nil end
+  if self.ended then
     if asks_for_spec(self, caller, needs) then return nil end
     if ending.refuses(self, needs) then return reply_now(self, caller, { outcome = no_child(self) }) end
   end
-  local message = { callback = "handle_call", body = envelope.body, from = new_from(self, nil, envelope.key),
-    digest = digest, lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout), origin = envelope.origin }
-  return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
+  local from = { hub = self.hub, child = self.id, key = key, exactly_once = self.exactly_once or nil }
+  local message = { callback = "handle_call", body = body, from = from, digest = values.digest(body),
+    lifetime = keys.lifetime(self, envelope.lifetime, envelope.timeout), origin = envelope.origin }
+  return callback.run(self, message, core.once_unpack(body), caller, true)
 end
 
 function operations.reply(self, envelope, caller)
@@ -140,7 +143,6 @@ local function handle_plain(self, name, value, from, needs, by_id)
 end
 
 local function handle(self, name, value, from, needs, by_id)
-  if values.is_envelope(value) then return operations[value.op](self, value, from, needs) end
   if name == "save" then return save(self) end
   if name == "stop" then return ending.stop(self, value, from) end
   if name ~= "timer" or value[2] ~= core.once_timer then return handle_plain(self, name, value, from, needs, by_id) end
@@ -187,11 +189,18 @@ local function resume(self, name)
 end
 
 local function settle(self)
-  if self.ended and ending.is_needed(self) then records.remove_leftovers(self) end -- or they end with the register
-  local has_work = next(self.receipts) ~= nil or next(self.tickets) ~= nil or is_vacant(self)
-  if has_work then self:schedule_tick() elseif self.dirty_at then self:schedule_tick(flush_time(self)) end
-  core.once_set_idle(not has_work and not self.dirty_at and self.outbox.count == 0)
-  return ending.exit_if_done(self)
+  local ended = self.ended
+  if ended and ending.is_needed(self) then records.remove_leftovers(self) end -- or they end with the register
+  if next(self.receipts) or next(self.tickets) or is_vacant(self) then
+    self:schedule_tick()
+    core.once_set_idle(false)
+  elseif self.dirty_at then
+    self:schedule_tick(flush_time(self))
+    core.once_set_idle(false)
+  else
+    core.once_set_idle(self.outbox.count == 0)
+  end
+  if ended then return ending.exit_if_done(self) end
 end
 
 -- What a server answers that has no records, or none of that kind.
@@ -213,10 +222,11 @@ end
 ---@param from any  of a call; the cause of a stop
 ---@param needs boolean
 ---@param by_id boolean
+---@param is_envelope boolean
+---@param self? phub.once.instance  of the server, once it has one
 ---@return any state
 ---@return table? stopping
-function server.dispatch(name, module, state, value, from, needs, by_id)
-  local self = core.once_instance(core.self())
+function server.dispatch(name, module, state, value, from, needs, by_id, is_envelope, self)
   if not (self and self.exactly_once) and not may_handle(value) then return nil, refuse(value, from) end
   self = self or load(module, state)
   if not self then return nil end
@@ -224,6 +234,8 @@ function server.dispatch(name, module, state, value, from, needs, by_id)
   local exit
   if self.phase == "starting" and self.exactly_once then
     exit = resume(self, name)
+  elseif is_envelope then
+    exit = operations[value.op](self, value, from, needs)
   else
     exit = handle(self, name, value, from, needs, by_id)
   end

@@ -6,7 +6,7 @@ local ask = {}
 
 local ANSWER, DOWN = "phub.answer", "phub.down" -- the first item of what an asking process gets
 local LATE = " has not answered in time; if a call of Lua blocks it, its log says which"
-local waiting = {}                              -- by number: { pid =, node =, parts =, received = }
+local waiting = {}                              -- by number: { number =, pid =, node =, parts =, received = }
 local last = 0
 local watches = false
 
@@ -74,6 +74,8 @@ end)
 
 -- ---- asking ------------------------------------------------------------------------------------
 
+local Entry = { __close = function(self) waiting[self.number] = nil end }
+
 local function on_node(event, name)
   if event ~= "nodedown" then return end
   for number, entry in pairs(waiting) do
@@ -108,8 +110,9 @@ function ask.node(name, question, timeout, each)
   watches = true
   last = last + 1
   local number = last
-  local _ <close> = setmetatable({}, { __close = function() waiting[number] = nil end })
-  waiting[number] = { pid = core.self(), node = name, parts = {}, received = 0 }
+  local entry <close> =
+    setmetatable({ number = number, pid = core.self(), node = name, parts = {}, received = 0 }, Entry)
+  waiting[number] = entry
   local ok, err = core.ask(name, number, question)
   if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
   return wait_for(name, number, timeout, each)

@@ -226,19 +226,20 @@ static int unpack(lua_State *L) {
   return err ? lph_raise(L, err, NULL) : 1;
 }
 
+/* False if no byte is the first one of a MessagePack extension. */
+static bool may_have_extension(ph_key packed) {
+  const uint8_t *p = packed.p, *end = p + packed.n;
+  while (p < end && !(*p >= 0xc7 && *p <= 0xc9) && !(*p >= 0xd4 && *p <= 0xd8)) p++;
+  return p < end;
+}
+
+/* hash(packed, only without extensions) -> the hash; nothing if there may be an extension */
 static int hash(lua_State *L) {
   ph_key packed = check_packed(L, 1);
+  if (lua_toboolean(L, 2) && may_have_extension(packed)) return 0;
   if (ph_value_check(packed.p, packed.n)) return lph_raise(L, PH_EMALFORMED, NULL);
   lua_pushinteger(L, (lua_Integer)ph_value_hash(packed.p, packed.n));
   return 1;
-}
-
-/* may_have_extension(packed) -> false if no byte is the first one of a MessagePack extension */
-static int may_have_extension(lua_State *L) {
-  ph_key packed = check_packed(L, 1);
-  const uint8_t *p = packed.p, *end = p + packed.n;
-  while (p < end && !(*p >= 0xc7 && *p <= 0xc9) && !(*p >= 0xd4 && *p <= 0xd8)) p++;
-  return push_boolean(L, p < end);
 }
 
 static int random_integer(lua_State *L) {
@@ -550,7 +551,6 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_is_intercepted", is_intercepted},
                                      {"once_is_stopping", is_stopping},
                                      {"once_kind", kind},
-                                     {"once_may_have_extension", may_have_extension},
                                      {"once_opening", opening},
                                      {"once_pack", pack},
                                      {"once_pack_state", pack_state},

@@ -281,6 +281,27 @@ static int state_unpack(lua_State *L) {
   return 1;
 }
 
+/* state_value(packed) -> the version and the state; or nil, err */
+static int state_value(lua_State *L) {
+  ph_reader r;
+  size_t n;
+  const char *packed = luaL_checklstring(L, 1, &n);
+  int err = unpack(L, &r, 1);
+  if (err) return lph_error(L, err, NULL);
+  lua_pushinteger(L, lph_versioned_read(packed, n).version);
+  lua_insert(L, -2);
+  return 2;
+}
+
+/* state_revision(packed) -> the revision of a state that can be unpacked */
+static int state_revision(lua_State *L) {
+  ph_key saved;
+  saved.p = luaL_checklstring(L, 1, &saved.n);
+  lph_versioned state = lph_versioned_read(saved.p, saved.n);
+  lua_pushstring(L, revision_of(state, lph_rows_summary(saved)).text);
+  return 1;
+}
+
 /* state_pack(value) -> the packed value */
 static int state_pack(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
@@ -294,8 +315,10 @@ static int state_pack(lua_State *L) {
 }
 
 static const luaL_Reg functions[] = {
-    {"child_wakes", child_wakes},   {"state_read", state_read}, {"state_replace", state_replace},
-    {"state_unpack", state_unpack}, {"state_pack", state_pack}, {NULL, NULL}};
+    {"child_wakes", child_wakes},       {"state_read", state_read},
+    {"state_replace", state_replace},   {"state_unpack", state_unpack},
+    {"state_pack", state_pack},         {"state_value", state_value},
+    {"state_revision", state_revision}, {NULL, NULL}};
 
 void lph_open_state(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);

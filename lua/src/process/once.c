@@ -5,7 +5,7 @@
 #include "hub/hub.h"
 
 static void push_function(lua_State *L, const char *module, const char *name) {
-  luaL_checkstack(L, 12, NULL);
+  luaL_checkstack(L, 14, NULL);
   lua_getfield(L, LUA_REGISTRYINDEX, LUA_LOADED_TABLE);
   if (lua_getfield(L, -1, module) != LUA_TTABLE) {
     lua_pop(L, 1);
@@ -85,7 +85,7 @@ static bool push_request(lph_proc *lp, lua_State *L, ph_msg *m, int value) {
 }
 
 int lph_push_dispatch(lua_State *L, lph_task *t, int module, int state, int value) {
-  enum { ARGUMENTS = 7 };
+  enum { ARGUMENTS = 9 };
   ph_msg *m = t->request;
   push_function(L, "phub.once", "dispatch");
   lua_pushstring(L, name_of(m));
@@ -96,8 +96,14 @@ int lph_push_dispatch(lua_State *L, lph_task *t, int module, int state, int valu
     lua_settop(L, state);
     return -1;
   }
+  bool is_envelope = lph_is_envelope(t->ctx, L, -2);
   lua_pushboolean(L, m->needs);
   lua_pushboolean(L, m->by_id);
+  lua_pushboolean(L, is_envelope);
+  if (t->proc->has_records)
+    lph_slot_push(t->ctx, L, rare_of(t->proc)->instance);
+  else
+    lua_pushnil(L);
   lua_rotate(L, state + 1, 1 + ARGUMENTS);
   lua_settop(L, state + 1 + ARGUMENTS);
   t->dispatched = true;

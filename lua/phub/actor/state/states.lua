@@ -45,11 +45,8 @@ end
 ---@return string|false|nil packed  false: the actor does not exist
 ---@return phub.error? err  why the state cannot be reached
 function states.fetch(def, name, timeout)
-  local entry
-  local _, err = hub_states.read(registry.HUB, { registry.id(def, name) }, timeout,
-    function(entries) entry = entries[1] end)
-  err = err or entry.err
-  if not err then return entry.packed end
+  local packed, err = hub_states.read_one(registry.HUB, registry.id(def, name), timeout)
+  if not err then return packed end
   if err.code ~= "no_child" and err.code ~= "not_found" then return nil, err end
   if not core.once_is_stopping(registry.HUB) then return false end
   return nil, core.error("not_alive", "the hub of actors is stopping")
@@ -61,18 +58,17 @@ end
 ---@param packed string|false
 ---@return table|false|nil state  false: the actor does not exist
 ---@return phub.error? err  `newer_state`, `bad_state`
----@return string? revision  is equal for equal states
 function states.decode(def, name, packed)
-  if not packed then return false, nil, "" end
-  local saved, err = core.state_unpack(packed)
-  if not saved then return nil, err end
-  if saved.state == nil then return false, nil, "" end
-  if saved.version > def.state_version then
-    return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(saved.version))
+  if not packed then return false end
+  local version, saved = core.state_value(packed)
+  if not version then return nil, saved end
+  if saved == nil then return false end
+  if version > def.state_version then
+    return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(version))
   end
-  local ok, state = pcall(states.migrate, def, name, saved.state, saved.version)
-  if ok then return state, nil, saved.revision end
-  return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(saved.version, core.text(state)))
+  local ok, state = pcall(states.migrate, def, name, saved, version)
+  if ok then return state end
+  return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(version, core.text(state)))
 end
 
 --- The actor's committed state: `fetch`, and then `decode`.

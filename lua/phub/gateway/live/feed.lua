@@ -89,13 +89,14 @@ end
 ---@return phub.error?
 local function deliver(self, packed, incarnation, began)
   local is_large = packed and #packed > LARGE_BYTES
-  local state, err, revision
+  local state, err
   if is_large then
-    state, err, revision = turns.run(large_states, view.decode, self.def, self.name, packed)
+    state, err = turns.run(large_states, view.decode, self.def, self.name, packed)
   else
-    state, err, revision = view.decode(self.def, self.name, packed)
+    state, err = view.decode(self.def, self.name, packed)
   end
   if err then return err end
+  local revision = state and core.state_revision(packed) or ""
   local is_same = revision == self.revision and incarnation == self.incarnation
   local oldest, updates = is_same and self.delivered or 0, 0
   self.serial = self.serial + (is_same and 0 or 1)

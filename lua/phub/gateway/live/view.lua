@@ -28,11 +28,11 @@ end
 ---@param def phub.actor.definition
 ---@param name string
 ---@param packed string|false
----@return table|false|nil state, phub.error? err, string? revision
+---@return table|false|nil state, phub.error? err
 function view.decode(def, name, packed)
-  local state, err, revision = states.decode(def, name, packed)
+  local state, err = states.decode(def, name, packed)
   if err and err.code == "bad_state" then core.log("error", ("gateway: %s: %s"):format(def.name, err.message)) end
-  return state, err, revision
+  return state, err
 end
 
 ---@param def phub.actor.definition

@@ -96,37 +96,61 @@ local TRANSITIONS = {
   parked = { starting = true },
 }
 
--- What holds whenever a phase begins. Only a replay finds a journal: another message would change the state that the
--- replay needs.
-local INVARIANTS = {
-  starting = function(self) return not self.journal end,
-  idle = function(self) return not self.journal and not self.ended end,
-  ended = function(self) return not self.journal and self.ended end,
-  running = function(self) return not self.journal or self.journal.head.message == self.run.message end,
-  finishing = function(_, run) return run.phase == "returned" or run.phase == "failed" end,
-  suspended = function(self) return self.journal and self.journal.head.error end,
-  parked = function(self) return self.exactly_once and not self.journal and not self.dirty_at end,
-}
+local function broken(phase) error("an instance has broken the invariant of the phase " .. phase) end
 
---- Performs a transition, and tells the hub whether a shutdown has to wait. Only for the server.
+-- The beginning of each phase checks its invariant, and tells the hub whether a shutdown has to wait.
+local BEGIN = {}
+
+function BEGIN.starting(self)
+  self.parking = nil
+  if self.journal then broken "starting" end
+end
+
+function BEGIN.idle(self, from)
+  if self.journal or self.ended then broken "idle" end
+  if from == "finishing" and self.exactly_once then core.once_set_activity(self.pid, "idle") end
+end
+
+function BEGIN.ended(self, from)
+  if self.journal or not self.ended then broken "ended" end
+  if from == "finishing" and self.exactly_once then core.once_set_activity(self.pid, "idle") end
+end
+
+-- Only a replay finds a journal: another message would change the state that the replay needs.
+function BEGIN.running(self, _, run)
+  if self.journal and self.journal.head.message ~= run.message then broken "running" end
+  self.run = run
+  instances.running[self] = true
+  if self.exactly_once then core.once_set_activity(self.pid, "callback") end
+end
+
+function BEGIN.finishing(self)
+  local run = self.run
+  self.run = nil
+  instances.running[self] = nil
+  if run.phase ~= "returned" and run.phase ~= "failed" then broken "finishing" end
+  -- The result of a step is saved by the commit or the suspension that follows at once.
+  if run.is_marked and run.step_at then core.once_set_activity(self.pid, "callback") end
+end
+
+function BEGIN.suspended(self)
+  if not (self.journal and self.journal.head.error) then broken "suspended" end
+  core.once_set_activity(self.pid, "suspended")
+end
+
+function BEGIN.parked(self)
+  if self.journal or self.dirty_at or not self.exactly_once then broken "parked" end
+  self.parking = { deadline = core.now() + PARK_MS, over = core.future_new(), changes = {} }
+end
+
+--- Performs a transition. Only for the server.
 ---@param phase phub.once.instance_phase
 ---@param run? phub.once.run  for "running"
 function Instance:enter(phase, run)
-  local from, last_run = self.phase, self.run
+  local from = self.phase
   if not TRANSITIONS[from][phase] then error(("an instance cannot go from %s to %s"):format(from, phase)) end
-  self.phase, self.run, self.parking = phase, run, nil
-  if run or last_run then instances.running[self] = run and true end
-  if phase == "parked" then
-    self.parking = { deadline = core.now() + PARK_MS, over = core.future_new(), changes = {} }
-  end
-  if not INVARIANTS[phase](self, last_run) then error("an instance has broken the invariant of the phase " .. phase) end
-  if not self.exactly_once then return end
-  -- The result of a step is saved by the commit or the suspension that follows at once.
-  if phase == "running" or last_run and last_run.step_at then
-    core.once_set_activity(self.pid, "callback")
-  elseif from == "finishing" and phase ~= "parked" then
-    core.once_set_activity(self.pid, phase == "suspended" and "suspended" or "idle")
-  end
+  self.phase = phase
+  BEGIN[phase](self, from, run)
 end
 
 --- The message is handled, and the process stays.
@@ -245,7 +269,7 @@ end
 function Instance:save(packed)
   local releases = begin_save(self)
   core.once_save(packed)
-  send_releases(releases)
+  if releases ~= EMPTY then send_releases(releases) end
 end
 
 --- Saves the changed records. Only for the server.

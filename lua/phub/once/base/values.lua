@@ -38,7 +38,7 @@ local Stopping = getmetatable(core.stopping())
 
 ---@param value any
 ---@return boolean  true for a result of gen_server.stopping
-function values.is_stopping(value) return value ~= nil and getmetatable(value) == Stopping end
+function values.is_stopping(value) return getmetatable(value) == Stopping end
 
 --- Raises `not_serialisable` or `too_large`.
 ---@param value any
@@ -64,10 +64,9 @@ end
 ---@param packed string
 ---@return integer
 function values.digest(packed)
-  if core.once_may_have_extension(packed) then
-    packed = values.pack(strip_metatables(core.once_unpack(packed)), "message")
-  end
-  return core.once_hash(packed)
+  local digest = core.once_hash(packed, true)
+  if digest then return digest end
+  return core.once_hash(values.pack(strip_metatables(core.once_unpack(packed)), "message"))
 end
 
 local function with_old_floats(value)

@@ -57,12 +57,16 @@ end
 ---@param caller? phub.ref
 function inbox.conclude(self, message, outcome, caller)
   local from = message.from --[[@as phub.once.from]]
-  local receipt
-  if from.key then
-    receipt = { outcome = outcome, digest = message.digest, expires = keys.expiry(self, message.lifetime) }
-  else
-    receipt = { outcome = outcome, sender = message.sender }
+  local key = from.key
+  local expires = key and keys.expiry(self, message.lifetime)
+  local needs_only_record = key and outcome and outcome.reply and not self.open_keys[key]
+  if needs_only_record then
+    ---@cast outcome -nil
+    keys.put_reply(self, key, expires, message.digest, outcome.reply)
+    if caller then core.server_reply(caller, { outcome = outcome }) end
+    return
   end
+  local receipt = { outcome = outcome, sender = message.sender, digest = message.digest, expires = expires }
   inbox.keep(self, from, receipt)
   if caller then inbox.answer(self, receipt, caller) end
 end

@@ -29,14 +29,19 @@ local PROCESS = core.once_random()
 
 -- ---- The clock
 
-local function monotonic() return math.floor(core.now()) end
+local function monotonic() return core.now() // 1 | 0 end
 
 -- The clock is paused while its timer is overdue, because a repetition that came in time may still be in the mailbox.
-local function time_of(clock) return clock.now + math.min(monotonic() - clock.at, clock.period) end
+local function time_of(clock)
+  local passed, period = monotonic() - clock.at, clock.period
+  return clock.now + (passed < period and passed or period)
+end
 
 -- The longest period that a key with this lifetime allows.
 local function period_for(self, lifetime)
-  return math.max(math.min(lifetime, LIFETIME) // (self.sleep_after and SLEEPER_PERIODS or PERIODS), LEAST_PERIOD)
+  local periods = self.sleep_after and SLEEPER_PERIODS or PERIODS
+  if lifetime >= LIFETIME then return LIFETIME // periods end
+  return math.max(lifetime // periods, LEAST_PERIOD)
 end
 
 local function set_timer(ms) assert(core.server_timer(core.once_timer, ms)) end
@@ -73,7 +78,10 @@ end
 ---@param timeout? number
 ---@return integer
 function keys.lifetime(self, asked, timeout)
-  return math.ceil(math.min(math.max(asked or self.key_lifetime or LIFETIME, timeout or 0), MOST_LIFETIME))
+  local lifetime = asked or self.key_lifetime or LIFETIME
+  if timeout and timeout > lifetime then lifetime = timeout end
+  if lifetime == LIFETIME then return LIFETIME end
+  return math.ceil(math.min(lifetime, MOST_LIFETIME))
 end
 
 --- When a key that is recorded now expires. The caller has to save the timers.
@@ -82,11 +90,14 @@ end
 ---@return integer
 function keys.expiry(self, lifetime)
   lifetime = lifetime or LIFETIME
-  self.clock = self.clock or { now = 0, period = math.maxinteger, process = PROCESS, at = monotonic(),
-    wall = 0, all_answered = true }
+  local clock = self.clock
+  if not clock then
+    clock = { now = 0, period = math.maxinteger, process = PROCESS, at = monotonic(), wall = 0, all_answered = true }
+    self.clock = clock
+  end
   local period = period_for(self, lifetime)
-  if period < self.clock.period then start_period(self, period) end
-  return time_of(self.clock) + lifetime + period
+  if period < clock.period then start_period(self, period) end
+  return time_of(clock) + lifetime + period
 end
 
 -- ---- Records
@@ -106,7 +117,17 @@ function keys.find(self, key)
   return "found", receipt
 end
 
---- Keeps a receipt, atomically with the next save. The usual one, with a reply, is stored as a list.
+--- Keeps the usual receipt, which has a reply, atomically with the next save.
+---@param self phub.once.instance
+---@param key string
+---@param expires integer
+---@param digest integer
+---@param reply string
+function keys.put_reply(self, key, expires, digest, reply)
+  self:put(instances.KEY .. key, { expires, digest, reply })
+end
+
+--- The same for any receipt.
 ---@param self phub.once.instance
 ---@param key string
 ---@param receipt phub.once.receipt
@@ -118,8 +139,8 @@ function keys.put(self, key, receipt)
     self.clock.all_answered = false
     self:put(instances.CLOCK, self.clock)
   end
-  local reply = outcome and outcome.reply
-  self:put(instances.KEY .. key, reply and { receipt.expires, receipt.digest, reply } or receipt)
+  if outcome and outcome.reply then return keys.put_reply(self, key, receipt.expires, receipt.digest, outcome.reply) end
+  self:put(instances.KEY .. key, receipt)
 end
 
 --- The keys that may have no outcome. The caller has to give each one an outcome before the next save.
