@@ -137,7 +137,7 @@ function callback.run(self, message, value, caller, by_id)
   local run = runs.new(message, caller, by_id, journal.version(self))
   self:enter("running", run)
   local ok, result, has_changed = xpcall(attempt, as_reason, self, run, value)
-  if dry.examiner then dry.stop(self, ok and "commit" or "failure", result) end
+  if dry.examiner and ok then dry.stop(self, "commit") end
   if ok then return commit.perform(self, run, result, has_changed) end
   core.once_intercept(false)
   if lacks_memory(result) then error(type(result) == "table" and result[2] or result, 0) end

@@ -2,6 +2,7 @@
 --
 -- The callback is rolled back by a restart of its process, which is the path that a crash takes as well.
 local core = require "phub.core"
+local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
 local entries = require "phub.once.replay.entries"
 local errors = require "phub.internal.error"
@@ -130,6 +131,7 @@ function failure.handle(self, run, reason)
   local refusal = refusal_of(self, reason)
   local is_abandoned = self.journal and self.journal.head.abandoned
   local suspends = is_abandoned or journal.has_effect(self) or run.message.timer and not refusal
+  if dry.examiner then dry.stop(self, "failure", { reason = reason, refusal = refusal, suspends = suspends }) end
   self.host.run_failed(self.state, reason, refusal, suspends)
   if suspends then return suspend(self, run, reason) end
   local exit = fail(self, run, reason, refusal)

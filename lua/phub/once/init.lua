@@ -7,9 +7,11 @@ local cancels = require "phub.once.delivery.cancels"
 local contexts = require "phub.once.base.context"
 local control = require "phub.once.control"
 local core = require "phub.core"
+local dry = require "phub.once.base.dry"
 local due_times = require "phub.once.replay.due_times"
 local hosts = require "phub.once.base.host"
 local markers = require "phub.once.replay.markers"
+local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
 local origins = require "phub.once.base.origins"
 local outbox = require "phub.once.delivery.outbox"
@@ -119,6 +121,12 @@ once.set_read_transport = passive.set_transport
 once.perform_read = passive.perform
 once.call_passively = passive.call
 once.check_may_act = passive.check_may_act
+
+-- ---- Dry replays
+
+once.run_dry = dry.begin
+once.stop_dry = dry.stop
+once.has_effect = journal.has_effect
 
 -- ---- For operators
 

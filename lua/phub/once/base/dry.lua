@@ -5,12 +5,18 @@
 local core = require "phub.core"
 
 ---@alias phub.once.dry_stop
----| "idle"     there is nothing to replay
----| "action"   the callback would make a call, a step, a start or a stop whose result is not recorded
----| "spawn"    it would spawn or signal a process
----| "sleep"    it would sleep. The detail is the time in ms
----| "commit"   it has returned
----| "failure"  it has raised an error, or has diverged. The detail is the reason
+---| "idle"        there is nothing to replay
+---| "action"      the callback would make a call or a step whose result is not recorded
+---| "spawn"       it would spawn or signal a process, or start or stop a child
+---| "sleep"       it would sleep. The detail is the time in ms
+---| "commit"      it has returned
+---| "divergence"  it differs from the journal. The detail has the entries `recorded` and `current`, unless sleeps differ
+---| "failure"     it has raised an error. The detail is a phub.once.dry_failure
+
+---@class phub.once.dry_failure
+---@field reason any
+---@field refusal? phub.error
+---@field suspends? boolean
 
 ---@class phub.once.examiner
 ---@field loaded fun(instance: phub.once.instance)  before the replay
@@ -19,6 +25,10 @@ local core = require "phub.core"
 ---@class phub.once.dry
 ---@field examiner phub.once.examiner|false
 local dry = { examiner = false }
+
+--- Makes all instances dry, for the rest of this OS process.
+---@param examiner phub.once.examiner
+function dry.begin(examiner) dry.examiner = examiner end
 
 --- Reports to the examiner, and waits until the hub stops. An error would not end a loop around `pcall`.
 ---@param instance phub.once.instance

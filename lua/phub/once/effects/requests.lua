@@ -173,7 +173,7 @@ function requests.make(self, run, request)
   elseif run.rehearses then
     complete(nil, core.error("timeout", "the first run has not waited for this result"))
   else
-    if dry.examiner then dry.stop(self, "action") end
+    if dry.examiner then dry.stop(self, "spawn") end
     journal.write(self, run)
     local pending, err = send(self, run, number, request, entry ~= new)
     if err and entry.outcome then error(err, 0) end -- the first attempt has gone on, so this one cannot take the error

@@ -1,4 +1,6 @@
 -- What happens when a replay differs from its journal, and what the messages advise.
+local core = require "phub.core"
+local dry = require "phub.once.base.dry"
 local entries = require "phub.once.replay.entries"
 local program = require "phub.internal.program"
 
@@ -21,8 +23,11 @@ local VARYING = ". Make a request that depends on a cache inside a step, and giv
 ---@param run phub.once.run
 ---@param difference string
 ---@param advice string
-local function raise(run, difference, advice)
+---@param old? phub.once.entry
+---@param new? phub.once.entry
+local function raise(run, difference, advice, old, new)
   run:enter("diverged", DIFFERS:format(difference) .. advice)
+  if dry.examiner then dry.stop(core.once_instance(core.self()), "divergence", { recorded = old, current = new }) end
   error(run.divergence, 0)
 end
 
@@ -34,12 +39,12 @@ function divergence.at_entry(self, run, new)
   local number = run.consumed + 1
   local old = self.journal.entries[number]
   local difference = ("entry %d %s"):format(number, entries.contrast(old, new, self.host))
-  if old.marker then raise(run, difference, KEEP_MARKER) end
+  if old.marker then raise(run, difference, KEEP_MARKER, old, new) end
   local advice = RESTORE
   if self.host.has_durable_sleeps then advice = advice .. USE_MARKER end -- only actors have markers
   advice = advice .. UNREPEATABLE
   if old.request or new and new.request then advice = advice .. VARYING end
-  raise(run, difference, advice)
+  raise(run, difference, advice, old, new)
 end
 
 ---@param text string
