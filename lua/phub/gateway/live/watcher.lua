@@ -10,7 +10,7 @@ local reclaim = require "phub.gateway.limits.reclaim"
 local registry = require "phub.actor.base.registry"
 local turns = require "phub.gateway.limits.turns"
 local view = require "phub.gateway.live.view"
-local Watch = require "phub.gateway.live.watch"
+local Watch = require "phub.gateway.live.watched_actor"
 
 local JOIN_MS = 0.2      -- about what a new feed and its first read cost
 local BATCH = 64         -- watchers that a writer serves before other processes run
