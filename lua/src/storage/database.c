@@ -373,11 +373,11 @@ static void enable_auto_vacuum(lph_db *db) {
 /* A commit gives up its free pages, but only a checkpoint truncates the file. */
 static void shrink(lph_db *db) {
   struct stat st;
+  if (fstat(db->files.database, &st) < 0 || st.st_size <= SLACK) return;
   uint64_t used =
       sqlite3_step(db->pages) == SQLITE_ROW ? lph_number_at(db->pages, 0) * db->page_size : 0;
   sqlite3_reset(db->pages);
-  if (fstat(db->files.database, &st) == 0 && (uint64_t)st.st_size > used + used / 2 + SLACK)
-    sqlite3_wal_checkpoint(db->sql, NULL);
+  if ((uint64_t)st.st_size > used + used / 2 + SLACK) sqlite3_wal_checkpoint(db->sql, NULL);
 }
 
 /* ---- Copies */

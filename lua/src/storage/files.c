@@ -19,9 +19,14 @@ enum { DATABASE_AT = 2 };
 static const char *const names[LPH_FILE_COUNT] = {LPH_LOG, LPH_INDEX, [DATABASE_AT] = LPH_DATABASE,
                                                   LPH_LOCK};
 
+/* Each commit checks its files, and snprintf would take 2,000 instructions for each name. */
 lph_file_name lph_file(const char *folder, const char *name) {
   lph_file_name f;
-  snprintf(f.text, sizeof f.text, "%.*s/%s", LPH_DB_PATH, folder, name);
+  size_t at = strnlen(folder, LPH_DB_PATH), size = strnlen(name, sizeof f.text - at - 2);
+  memcpy(f.text, folder, at);
+  f.text[at++] = '/';
+  memcpy(f.text + at, name, size);
+  f.text[at + size] = '\0';
   return f;
 }
 
