@@ -246,6 +246,7 @@ mixed: all previous
 	@$(IN_TREE) $(LUA) spec/core/mixed.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_actors.lua build/released/$(RELEASED)
+	@$(IN_TREE) $(LUA) spec/core/upgrade_tasks.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_members.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_count.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_postgres.lua build/released/$(RELEASED)
