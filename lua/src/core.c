@@ -209,6 +209,18 @@ static int core_transparent(lua_State *L) {
   return 1;
 }
 
+/* opaque(metatable, value) -> a userdata with that user value. Unlike a table, it cannot be read
+ * by `next` or `rawget`. */
+static int core_opaque(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TTABLE);
+  lua_settop(L, 2);
+  lua_newuserdatauv(L, 0, 1);
+  lua_insert(L, 1);
+  lua_setiuservalue(L, 1, 1);
+  lua_setmetatable(L, 1);
+  return 1;
+}
+
 static int core_error(lua_State *L) {
   lph_get(L);
   lph_push_error_code(L, luaL_checkstring(L, 1), luaL_checkstring(L, 2));
@@ -232,9 +244,13 @@ static int core_copy(lua_State *L) {
   return rc < 0 ? lph_error(L, rc, "%s", path) : 1;
 }
 
-static const luaL_Reg functions[] = {
-    {"object", core_object}, {"transparent", core_transparent},     {"error", core_error},
-    {"copy", core_copy},     {"equals_packed", core_equals_packed}, {NULL, NULL}};
+static const luaL_Reg functions[] = {{"object", core_object},
+                                     {"transparent", core_transparent},
+                                     {"error", core_error},
+                                     {"copy", core_copy},
+                                     {"opaque", core_opaque},
+                                     {"equals_packed", core_equals_packed},
+                                     {NULL, NULL}};
 
 /* The module's parts; another open (package.loaded cleared by the user) makes them again. */
 static void open_parts(lph_ctx *ctx, lua_State *L) {

@@ -65,7 +65,7 @@ describe("a collection", function()
   it("raises if it is used like a table", function()
     local USES = { "c.bob = 1", "c.name = 1", "return c.name", "return c[1]", "return #c", "table.insert(c, 1)",
       "for _ in pairs(c) do end", "for _ in ipairs(c) do end", "table.sort(c)", "table.concat(c)", "table.unpack(c)",
-      "assert(require 'phub.json'.encode(c))" }
+      "next(c)", "assert(require 'phub.core'.copy(c))", "assert(require 'phub.json'.encode(c))" }
     local _ <close>, call = start { try = function(_, use)
       local ok, err = pcall(load("local c = ... " .. use), actor.rows "members")
       return not ok and tostring(err)

@@ -12,15 +12,16 @@ local transactions = require "phub.rows.transaction"
 local rows = {}
 
 local DEFAULT_LIST, MAX_LIST = 100, 1000
-local NAME = {} -- the key of a collection's name, which no program can use by accident
 local CUT = "list has returned only the first %d rows of %s. Give the option first or last, and read on with from"
 
 --- An ordered map inside the actor whose method is running.
 ---@class phub.actor.collection
 local Collection = {}
 
+local function name_of(self) return (debug.getuservalue(self, 1)) end
+
 local function refuse_table_use(self, advice)
-  mistakes.raise("the collection %s is no table: %s", self[NAME], advice)
+  mistakes.raise("the collection %s is no table: %s", name_of(self), advice)
 end
 
 -- Table syntax would lose a write, or see no rows.
@@ -54,14 +55,14 @@ local function open(self, operation, writes)
     mistakes.raise('call %s with a colon, as in actor.rows "messages":%s(...)', operation, operation)
   end
   local instance = context.expect("rows(...):" .. operation, not writes)
-  check_declared(instance.def, self[NAME])
+  check_declared(instance.def, name_of(self))
   local transaction = instance.transaction
   if not transaction then
     instance.store = instance.store or stores.new(core.self())
     transaction = transactions.new(instance.store, instance.def --[[@as phub.rows.rules]], once.may_refuse)
     instance.transaction = transaction
   end
-  return transaction, transaction:collection(self[NAME])
+  return transaction, transaction:collection(name_of(self))
 end
 
 ---@return phub.rows.key
@@ -89,7 +90,7 @@ function Collection:put(key, value)
   local transaction, collection = open(self, "put", true)
   key = check_key("put", key)
   if collection.keep and value ~= nil and type(key) == "string" then
-    mistakes.raise("put: the collection %s has the option keep, so its keys must be integers", self[NAME])
+    mistakes.raise("put: the collection %s has the option keep, so its keys must be integers", name_of(self))
   end
   transaction:put(collection, key, value)
 end
@@ -107,7 +108,7 @@ function Collection:append(value)
   local transaction, collection = open(self, "append", true)
   local last = collection.tally.last
   if value == nil then mistakes.raise "append: a value expected, got nil" end
-  if last == math.maxinteger then mistakes.raise("append: %s has had the highest integer as a key", self[NAME]) end
+  if last == math.maxinteger then mistakes.raise("append: %s has had the highest integer as a key", name_of(self)) end
   transaction:put(collection, last + 1, value)
   return last + 1
 end
@@ -135,7 +136,7 @@ function Collection:list(range)
     first = range.first or DEFAULT_LIST, last = range.last })
   local fills_default = #keys == DEFAULT_LIST and not (range.first or range.last)
   if fills_default and transaction:last_key(collection, below) ~= keys[#keys] then
-    program.warn_once(program.place(), CUT:format(DEFAULT_LIST, self[NAME]))
+    program.warn_once(program.place(), CUT:format(DEFAULT_LIST, name_of(self)))
   end
   return values, keys
 end
@@ -153,7 +154,7 @@ end
 ---@return phub.actor.collection
 function rows.collection(name)
   check_declared(context.expect("rows", true).def, name)
-  return setmetatable({ [NAME] = name }, Guarded)
+  return core.opaque(Guarded, name)
 end
 
 local COLLECTION = { keep = schema.integer(1, format.MAX_ROWS) }
