@@ -58,6 +58,33 @@ describe("a limit", function()
     assert.is_nil(w.cluster:log():match "[^\n]* warn: [^\n]*")
   end)
 
+  it("sends no burst after a stall of any node", function()
+    local w <close> = workshop.new(CODE, nil, { nodes = 3 })
+    w:start("a", "batch", { rate = 10 }, 100)
+    for _, node in ipairs(w.cluster) do node:run(spawn_posts, { rate = 10 }, 20, "plain") end
+    for _, node in ipairs(w.cluster) do
+      w:sleep(3000)
+      node:pause()
+      w:sleep(3000)
+      node:resume()
+    end
+    w:sleep(20000)
+    assert.equal(160, #w.requests)
+    assert.near(10, workshop.highest_rate(w.requests), 3)
+  end)
+
+  it("keeps the permit of a crashed node until the request's timeout", function()
+    local w <close> = workshop.new(CODE, function() return { delay = 20000 } end, { nodes = 3 })
+    w.node:run(post, { concurrent = 1 }, "first")
+    local home = tonumber(w.node:run(function() return phub.get_pid("actors", "_limit:mail").node:match "%d+" end))
+    local other = w.cluster[home % 3 + 1]
+    other:run(spawn_posts, { concurrent = 1 }, 1, "lost")
+    w:sleep(1000)
+    other:kill()
+    w.cluster[home]:run(post, { concurrent = 1 }, "next")
+    assert.near(30000, w.requests[3].at - w.requests[2].at, 500)
+  end)
+
   it("lets keys take turns, and retries go first within their key", function()
     local w <close> = workshop.new(CODE, function(_, n) return { status = n == 1 and 503 or 200 } end)
     w.node:run(spawn_posts, { rate = 1 }, 4, "a")

@@ -13,10 +13,17 @@ function unrecorded.admission(request) return setmetatable({ request = request }
 
 function Admission:interruption() return self.request.interruption end
 
+local function take_permit(self, is_urgent)
+  self.permit = permits.new(self.request.limit, self.request.timeout, is_urgent)
+  self.permit:await(self:interruption())
+end
+
 function Admission:admit(is_retry)
   if not self.request.limit then return end
-  self.permit = permits.new(self.request.limit, self.request.timeout, is_retry)
-  self.permit:await(self:interruption())
+  take_permit(self, is_retry)
+  if not self.permit:is_stale() then return end
+  self.permit:close()
+  take_permit(self, true)
 end
 
 function Admission:__close()

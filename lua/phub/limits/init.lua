@@ -10,7 +10,7 @@ local limits = {}
 ---@field hub string
 ---@field spec phub.hub_child_spec  of the limiter
 ---@field permits table<thread, phub.limits.permit>  that are awaited or held
----@field limiter? phub.pid
+---@field limiter? phub.limits.contact
 ---@field lookup? { agent: phub.pid, done: phub.future.object }  while the limiter is being located
 ---@field problem? phub.error  of the last lookup
 

@@ -10,6 +10,7 @@ local limiter = {}
 
 local GRACE_MS = 1000 -- for the holders of an earlier limiter's permits to report
 local UNBOUNDED_LEASE_MS = 60000 -- for a lost permit whose work has no timeout
+local START_MS = 300 -- from a grant until its work has begun
 local UNUSED_MS = 24 * 3600 * 1000 -- after which the child ends
 local SHORT_INTERVAL_MS, TIMER_LAG_MS = 10, 2
 local IS_RETURNED = { normal = true, noproc = true } -- by the exit reason of a permit
@@ -75,7 +76,7 @@ local function grant_due(self)
     self.granted_at = math.max(due, now - lag)
     local claim = self.queue:pop()
     take_slot(self, claim)
-    local _, err = core.send(claim.report.pid, { "grant", claim.report.number })
+    local _, err = core.send(claim.report.pid, { "grant", claim.report.number, now })
     if err and err.code ~= "noconnection" then error(err) end -- the monitor reports a lost connection
   end
 end
@@ -104,7 +105,7 @@ function HANDLERS.DOWN(self, monitor, pid, reason)
   local claim = self.claims[pid]
   if not claim or claim.monitor ~= monitor then return end
   if claim.link or IS_RETURNED[reason] then return drop(self, claim) end
-  local ends_at = claim.ends_at
+  local ends_at = claim.ends_at + START_MS
   if ends_at == math.huge then ends_at = core.now() + UNBOUNDED_LEASE_MS end
   send_at(ends_at, { "DOWN", monitor, pid, "normal" })
 end
@@ -116,7 +117,7 @@ function server.init()
     paused_until = core.now() + GRACE_MS }
 end
 
-function server.handle_call() return core.self() end
+function server.handle_call() return { pid = core.self(), now = core.now() } end
 
 local function check_use(self)
   local is_used = next(self.claims) or core.now() < self.granted_at + UNUSED_MS

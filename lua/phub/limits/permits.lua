@@ -8,6 +8,13 @@ local permits = {}
 
 local LOCATE_MS, RETRY_MS = 2000, 100
 local POLL_MS = 15000 -- finds an agent or a message that a lack of memory has lost
+local STALE_MS = 250 -- of a permit that has not been used yet
+local DRIFT = 0.01 -- how fast a limiter's offset follows a network that has become slower
+
+---@class phub.limits.contact  a limiter, as this node knows it
+---@field pid phub.pid
+---@field offset number  this node's core.now() minus the limiter's, by its fastest message
+---@field measured_at number
 
 ---@class phub.limits.permit  for a <close> variable, which returns it
 ---@field limit phub.limit
@@ -36,20 +43,28 @@ local function report_of(permit, number)
     is_held = permit.granted_at ~= nil }
 end
 
+-- The local time at which a grant would have arrived without a delay.
+local function time_of_grant(limiter, sent_at)
+  local now = core.now()
+  limiter.offset = math.min(now - sent_at, limiter.offset + (now - limiter.measured_at) * DRIFT)
+  limiter.measured_at = now
+  return sent_at + limiter.offset
+end
+
 -- Returns when the permit is not wanted any more, or the limiter is lost. The monitor precedes the report, so the agent
 -- notices every broken connection that makes the limiter drop that report.
 local function attend(permit, limiter, number)
-  local monitor = assert(core.monitor(limiter))
-  if not core.send(limiter, { "report", report_of(permit, number) }) then return end
+  local monitor = assert(core.monitor(limiter.pid))
+  if not core.send(limiter.pid, { "report", report_of(permit, number) }) then return end
   while is_wanted(permit) do
     local message = core.receive(POLL_MS) or {}
     if message[1] == "DOWN" and message[2] == monitor then return end
     if message[1] == "grant" and message[2] == number then
-      permit.granted_at = core.now()
+      permit.granted_at = time_of_grant(limiter, message[3])
       permit.wake:resolve(true)
     end
   end
-  if permit.pause then core.send(limiter, { "pause", permit.pause }) end
+  if permit.pause then core.send(limiter.pid, { "pause", permit.pause }) end
 end
 
 -- One agent asks the hub, and the others wait for its answer, which keeps them in their order.
@@ -62,8 +77,13 @@ local function locate(def)
   end
   lookup = { agent = core.self(), done = core.future_new() }
   def.lookup = lookup
-  def.limiter, def.problem = core.hub_call(def.hub, def.spec, "locate", LOCATE_MS)
-  if not def.limiter then core.sleep(RETRY_MS) end
+  local found, err = core.hub_call(def.hub, def.spec, "locate", LOCATE_MS)
+  def.problem = err
+  if found then
+    def.limiter = { pid = found.pid, offset = core.now() - found.now, measured_at = core.now() }
+  else
+    core.sleep(RETRY_MS)
+  end
   def.lookup = nil
   lookup.done:resolve(true)
   return def.limiter
@@ -109,6 +129,11 @@ function Permit:await(interruption)
     self.wake:await(POLL_MS)
   end
 end
+
+--- True if the permit should be exchanged before its use. When a network, a node or its commits have stalled, all
+--- permits of that time would otherwise be used at once. Exchange it only once, so that a slow cluster makes progress.
+---@return boolean
+function Permit:is_stale() return self.granted_at ~= nil and core.now() - self.granted_at > STALE_MS end
 
 --- A permit that has not been asked for yet.
 ---@param limit phub.limit

@@ -6,6 +6,7 @@ local values = {}
 ---@class phub.once.outcome  the result of a call or a step
 ---@field reply? string  packed
 ---@field error? any
+---@field is_interrupted? true  a cancel has ended the step before its function began
 ---@field had_effect? true  in spite of the error
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field changes? phub.once.changes  of a step: the fields of the state that its function has changed

@@ -16,8 +16,6 @@ local shutdown = require "phub.once.base.shutdown"
 
 local admissions = {}
 
-local STALE_MS = 250 -- of a permit that has not been used yet
-
 ---@class phub.once.step_options
 ---@field limit? phub.limit
 ---@field cancellable? boolean  a cancel interrupts the step while it has sent nothing
@@ -138,11 +136,12 @@ end
 ---@param is_retry boolean
 function Admission:admit(is_retry)
   if self.options.limit then take_permit(self, is_retry) end
-  if not self.marks.is_unsent or is_triggered(self:interruption()) then return end
-  self.marks.is_unsent = nil
-  commit_marks(self)
-  -- Commits stall during a failover, and all permits of that time would then be used at once.
-  if self.permit and core.now() - self.permit.granted_at > STALE_MS then
+  if is_triggered(self:interruption()) then return end
+  if self.marks.is_unsent then
+    self.marks.is_unsent = nil
+    commit_marks(self)
+  end
+  if self.permit and self.permit:is_stale() then
     self.permit:close()
     take_permit(self, true)
   end
