@@ -141,6 +141,20 @@
   X(CHOICE, "a new node enters the first of two clusters that greets it", \
     "a rolling restart loses all states") \
   X(CLONE, "a copy of a member's storage is admitted", "two nodes vote as one") \
+  X(BACKUP_ROSTER, "a backup trusts the strategy's quorum", \
+    "a backup lacks acknowledged writes") \
+  X(BACKUP_VOTERS, "a backup may leave out any number of snapshots", \
+    "a backup lacks a child") \
+  X(BACKUP_SETTLED, "a backup trusts a lazy disk after a crash", \
+    "a backup lacks acknowledged writes") \
+  X(RESTORE_APART, "a restored storage joins any cluster", \
+    "states fall back or begin empty") \
+  X(RESTORE_FOUNDERS, "a restored storage joins a used cluster of its file", \
+    "old states replace lost ones") \
+  X(RESTORE_EMPTY, "empty nodes found a cluster with a restored one", \
+    "a state begins empty") \
+  X(RESTORE_ORIGINAL, "a restored cluster merges with the original", \
+    "two histories are mixed") \
   X(REMINDER, "a reminder of a forgotten node applies to its name", \
     "the node's replacement is given up") \
   X(RENAMED, "a node that was away gives a storage up for its old name", \

@@ -41,4 +41,16 @@ int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces)
  * that has lost its founder. The nodes that open such stores found the real cluster. PH_ENOMEM */
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) PH_MUST_CHECK;
 
+/* ---- The start from such stores: durable/restored.c */
+
+typedef enum ph_restore_wait {
+  PH_RESTORE_NO_WAIT,
+  PH_RESTORE_IS_REFUSED,      /* this node is restored, and reaches a cluster with other data */
+  PH_RESTORE_AWAITS_FOUNDERS, /* more nodes with the same backup */
+  PH_RESTORE_AWAITS_PAIRS,    /* the cluster works, and admits no empty node yet */
+  PH_RESTORE_EXCLUDES_NODE    /* this node is empty, and waits for that */
+} ph_restore_wait;
+
+ph_restore_wait ph_hub_restore_wait(const ph_hub *h);
+
 #endif

@@ -241,6 +241,19 @@ describe("phub backup and phub restore", function()
     end)
   end
 
+  it("admit an empty node, and tell a node that is restored too late what to do", function()
+    local storages = storages_of("directories", 3)
+    for i = 2, 3 do succeed(nil, "restore", SAMPLE, "--storage", storages[i]) end
+    local nodes = serve(storages)
+    check_sample(nodes)
+    nodes[1].process:kill()
+    assert(os.rename(storages[1], dir .. "/old"))
+    succeed(nil, "restore", SAMPLE, "--storage", storages[1])
+    nodes[1]:start().process:expect_error("restored from a backup, and is refused.*with an empty directory", MS)
+    refuse("its directory was restored from a backup", nodes[1], "status")
+    check_sample { nodes[2], nodes[3] }
+  end)
+
   it("keep restored data through a crash of all nodes", function()
     local nodes = serve(storages_of("directories", 3))
     succeed(nodes[1], "restore", SAMPLE)

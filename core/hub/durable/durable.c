@@ -187,7 +187,7 @@ static bool is_under_way(const ph_hub *h) {
   return d->writers.claiming || d->transfer.source || d->roster.promised.counter ||
          d->roster.dead_since || d->cluster.wanted_at || d->cluster.grows_at ||
          d->cluster.choose_at || (d->cluster.id && !d->roster.number) ||
-         h->members.observed.greet_at;
+         h->members.observed.greet_at || d->cluster.restore.step == PH_RESTORE_PENDING;
 }
 
 /* Claims ask again by themselves when their time has come. */

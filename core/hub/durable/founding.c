@@ -174,8 +174,9 @@ static void found_again(ph_hub *h) {
   bool can_merge = !h->cfg.store && !ph__quorum_size(h);
   if (c->used && !can_merge) ph__report_lost(h, NULL);
   c->used = c->previous_lost = false;
-  c->previous = 0;
+  c->previous = ph__restore_leave_cluster(h);
   found(h, 0);
+  c->grown |= c->restore.step == PH_RESTORE_PENDING; /* restored states never give way */
   c->is_fork = can_merge;
 }
 
@@ -186,7 +187,8 @@ void ph__founding_look(ph_hub *h) {
     if (!c->greets) c->greets = PH_GREET_OUTSIDERS;
   }
   if (c->id && ph__format_1_import(h)) ph__oom(h);
-  if (c->id && has_lost_founder(h)) found_again(h);
+  if (c->id && has_lost_founder(h) && !ph__restore_awaits_founders(h)) found_again(h);
+  ph__restore_look(h);
   if (c->id && !c->grown) look_at_growth(h);
   if (c->grown) c->grows_at = 0;
   if (c->id) return;

@@ -26,7 +26,8 @@ static ph_admission move_to(ph_hub *h, const ph_member *m, const ph_status *thei
             h->id, m->node->name);
   uint64_t left = h->durable.roster.number ? c->id : 0; /* else nobody there depends on this node */
   loses ? ph__import_all(h, PH_COPY_CONTESTED) : ph__roster_forget(h);
-  c->previous = left;
+  uint64_t origin = ph__restore_leave_cluster(h);
+  c->previous = origin ? origin : left;
   c->previous_lost = loses;
   c->greets = PH_GREET_ALL;
   ph__cluster_enter(h, theirs->cluster, theirs->founded);
@@ -188,6 +189,8 @@ static ph_admission stay_out(ph_hub *h, ph_member *m, const ph_status *theirs, u
 
 static ph_admission choose(ph_hub *h, ph_member *m, const ph_status *theirs) {
   ph_founding *c = &h->durable.cluster;
+  c->restore.is_awaited = ph__restore_excludes_empty(theirs->flags);
+  if (c->restore.is_awaited) return stay_out(h, m, theirs, 0);
   m->foreign.cluster = 0;
   int alternative = best_alternative(h, theirs->cluster);
   bool has_choice = (theirs->flags & PH_HAS_RIVAL || alternative >= 0) && !PH_BROKEN(CHOICE);
@@ -199,6 +202,7 @@ static ph_admission choose(ph_hub *h, ph_member *m, const ph_status *theirs) {
   }
   if (c->choose_at) c->greets = PH_GREET_OUTSIDERS;
   ph__cluster_enter(h, theirs->cluster, theirs->founded);
+  ph__restore_learn(h, theirs);
   c->was_chosen = has_choice;
   if (theirs->flags & PH_IS_USED && m->phase != PH_INCLUDED) ph__catch_up_again(h);
   return theirs->flags & PH_HAS_RIVAL ? PH_ADMIT_ANEW : PH_ADMIT;
@@ -214,7 +218,8 @@ static void check_choice(ph_hub *h) {
     if (now - m->foreign.at >= PH_MS(SILENCE_MS)) m->foreign.cluster = 0;
     has_candidate |= m->foreign.cluster != 0;
   }
-  if (has_candidate && !c->is_undecided && c->greet_at > c->choose_at) {
+  bool has_rivals = has_candidate && !c->restore.is_awaited;
+  if (has_rivals && !c->is_undecided && c->greet_at > c->choose_at) {
     ph_logf(
         h->env, PH_LOG_ERROR,
         "hub %s: this node reaches clusters that refuse each other, and cannot tell which is its "
@@ -298,6 +303,7 @@ static ph_admission meet_with_rosters(ph_hub *h, ph_member *m, const ph_status *
 /* Beside a rival, a node becomes a peer only after its choice. Otherwise both clusters would
  * remember its name, and would send it their children. */
 static ph_admission meet_newcomer(const ph_hub *h, const ph_member *m) {
+  if (ph__restore_excludes_empty(ph__restore_flags(h))) return PH_IGNORE;
   bool waits = h->durable.cluster.id && has_rival(h) && !m->peer;
   return waits && !PH_BROKEN(CHOICE) ? PH_IGNORE : PH_ADMIT;
 }
@@ -309,9 +315,13 @@ ph_admission ph__clusters_meet(ph_hub *h, ph_member *m, const ph_status *theirs)
   m->foreign.cluster = 0;
   if (!theirs->cluster) return meet_newcomer(h, m);
   bool may_have_ignored_us = theirs->flags & PH_HAS_RIVAL && !m->peer;
-  if (theirs->cluster == c->id) return may_have_ignored_us ? PH_ADMIT_ANEW : PH_ADMIT;
+  if (theirs->cluster == c->id) {
+    ph__restore_learn(h, theirs);
+    return may_have_ignored_us ? PH_ADMIT_ANEW : PH_ADMIT;
+  }
   if (PH_BROKEN(CLUSTER)) return PH_ADMIT;
   ph_status mine = ph__own_status(h, m);
+  if (ph__restore_conflicts(h, &mine, theirs)) return ph__restore_refuse(h, m, theirs);
   if (!mine.roster || !theirs->roster) return meet_without_roster(h, m, &mine, theirs);
   return meet_with_rosters(h, m, &mine, theirs);
 }
@@ -328,7 +338,7 @@ int ph__durable_admits(ph_hub *h, ph_member *m, const ph_reader *r, ph_admission
 }
 
 bool ph__is_refused(const ph_hub *h) {
-  if (h->durable.cluster.choose_at || ph__awaits_twin(h)) return true;
+  if (h->durable.cluster.choose_at || ph__awaits_twin(h) || ph__restore_is_refused(h)) return true;
   if (h->members.others > 0) return false;
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->refuses_for_good) return true;

@@ -18,7 +18,7 @@ ph_pause_status ph_hub_pause_status(const ph_hub *h) {
   const ph_peers *peers = &h->durable.peers;
   bool works = h->life.stage == PH_WORKS && !ph__restores(h);
   ph_pause_status s = {.is_ready = works && h->view.agreed && !ph__partitioned(&h->self),
-                       .is_current = is_current(h),
+                       .is_current = is_current(h) || PH_BROKEN(BACKUP_ROSTER),
                        .is_founded = h->durable.roster.number != 0,
                        .id = peers->self->status.id,
                        .members = peers->self->status.id};

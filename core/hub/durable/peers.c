@@ -268,7 +268,7 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
                  .roster = d->roster.number,
                  .counter = d->registers.counter,
                  .digest = d->registers.top,
-                 .flags = d->cluster.flags};
+                 .flags = d->cluster.flags | ph__restore_flags(h)};
   if (ph__roster_size(h)) s.flags |= PH_IS_STRICT;
   if (d->cluster.used) s.flags |= PH_IS_USED;
   if (d->cluster.id && !d->cluster.grown) s.flags |= PH_IS_SOLO;

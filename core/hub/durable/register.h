@@ -20,6 +20,7 @@
  *   peers.c     the identities of members, their status, and their deaths
  *   clones.c    two nodes with copies of one storage
  *   founding.c  the cluster's id; meeting.c: what happens when two clusters meet
+ *   restored.c  storages from `phub restore`, and the cluster that they found
  *   repair.c    states with only one copy, and the readiness of a new member
  *   roster.c    one round of Paxos for each change of the roster
  *   transfer.c  copies the table from another node
@@ -265,6 +266,11 @@ enum {                          /* flags of a status */
        PH_IS_RENAMED = 1 << 18       /* its storage was last written under another name */
 };
 
+enum { /* further flags of a status, which 0.4.0 ignores: see ph_restore_step */
+       PH_IS_FROM_BACKUP = 1 << 24,
+       PH_RESTORE_IS_PENDING = 1 << 25
+};
+
 typedef struct ph_status {
   uint64_t id;
   uint64_t cluster, founded; /* 0: none yet; when, by the wall clock */
@@ -324,7 +330,22 @@ typedef struct ph_peers {
 
 /* ---- The cluster and its roster */
 
+typedef enum ph_restore_step {
+  PH_RESTORE_NONE,
+  PH_RESTORE_PENDING, /* the storage is from `phub restore`, and its states have no pairs yet */
+  PH_RESTORE_DONE     /* the cluster's data began with a backup */
+} ph_restore_step;
+
+typedef struct ph_restore {
+  ph_restore_step step;       /* stored */
+  bool was_refused;           /* see ph__restore_is_refused */
+  bool is_awaited;            /* by this empty node */
+  size_t imports;             /* at the last check */
+  uint64_t stalls_at, log_at; /* ns */
+} ph_restore;
+
 typedef struct ph_founding {
+  ph_restore restore;
   uint64_t id, at, previous;       /* see ph_status */
   uint64_t grows_at;               /* see look_at_growth, ns; 0: it is not about to */
   uint64_t entered_at, greeted_at; /* ns */
@@ -695,6 +716,21 @@ bool ph__awaits_twin(const ph_hub *h); /* Its storage is a copy, unless the othe
 ph_admission ph__clusters_meet(ph_hub *h, ph_member *m, const ph_status *theirs);
 uint64_t ph__flags_for(const ph_hub *h, const ph_member *to); /* those of HELLO only */
 void ph__meeting_look(ph_hub *h);                             /* while this node has no cluster */
+
+/* ---- restored.c */
+void ph__restore_enter(ph_hub *h, ph_restore_step step);
+void ph__restore_recognise(ph_hub *h);       /* once the storage is read */
+uint64_t ph__restore_flags(const ph_hub *h); /* for the status */
+/* Before the cluster's id changes. Returns the origin of a pending restore, which stays; else 0. */
+uint64_t ph__restore_leave_cluster(ph_hub *h);
+void ph__restore_learn(ph_hub *h, const ph_status *member); /* from a node of the same cluster */
+/* True if a restore keeps the nodes of these two clusters apart. */
+bool ph__restore_conflicts(const ph_hub *h, const ph_status *mine, const ph_status *theirs);
+ph_admission ph__restore_refuse(ph_hub *h, ph_member *m, const ph_status *theirs);
+bool ph__restore_is_refused(const ph_hub *h);    /* It founds no cluster, and runs no child. */
+bool ph__restore_excludes_empty(uint64_t flags); /* A node with this status admits no empty one. */
+bool ph__restore_awaits_founders(const ph_hub *h);
+void ph__restore_look(ph_hub *h);
 
 /* ---- repair.c */
 size_t ph__single_copies(ph_hub *h);       /* see ph_hub_single_copies */

@@ -6,6 +6,7 @@
 #include "hub/release.h"
 
 enum { SERIAL = 8, CLUSTER_FIELDS = 9 + PH_VOTE_FIELDS };
+enum { RESTORE_SHIFT = 8, RESTORE_MASK = 3 }; /* the ph_restore_step among these flags: */
 enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16 };
 
 /* States of format 1 stay as they are until the cluster is founded: see format_1.h. */
@@ -161,7 +162,8 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   ph_w_uint(b, c->at);
   ph_w_uint(b, c->previous);
   ph_w_uint(b, (c->previous_lost ? PREVIOUS_LOST : 0) | (c->used ? USED : 0) |
-                   (c->grown ? GROWN : 0) | (c->hasty ? HASTY : 0) | (d->closed ? CLOSED : 0));
+                   (c->grown ? GROWN : 0) | (c->hasty ? HASTY : 0) | (d->closed ? CLOSED : 0) |
+                   (unsigned)c->restore.step << RESTORE_SHIFT);
   ph_w_uint(b, d->registers.counter);
   ph_w_uint(b, d->roster.number);
   ph_w_uint(b, d->roster.refounded);
@@ -272,6 +274,7 @@ static int read_cluster(ph_hub *h, ph_reader *r) {
   c->used |= (flags & USED) != 0;
   c->grown = flags & GROWN;
   c->hasty = flags & HASTY;
+  c->restore.step = (ph_restore_step)(flags >> RESTORE_SHIFT & RESTORE_MASK);
   d->was_closed = flags & CLOSED;
   int err = ph__r_ids(r, &d->roster.members);
   if (!err) err = ph__r_vote(h, r, &d->roster.promised, &d->roster.accepted, &d->roster.value);
@@ -482,6 +485,7 @@ int ph__durable_loaded(ph_hub *h) {
     for (ph_copy *c = reg->copies; c; c = c->next) ph__copy_evict_bulk(h, c);
     if (!h->durable.was_closed && !h->cfg.store->is_snapshot) forget_witness(h, reg);
   }
+  ph__restore_recognise(h);
   h->durable.roster.promised_at = ph_now(h->env);
   ph__cluster_unstored(h);
   return 0;

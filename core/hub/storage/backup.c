@@ -240,6 +240,7 @@ int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces)
   int err = each_entry(&x, entries, check_entry);
   if (!err) err = each_entry(&x, entries, add_entry);
   ph_buf_deinit(&x.change);
+  if (!err && h->durable.roster.number) ph__restore_enter(h, PH_RESTORE_DONE);
   ph__membership_changed(h); /* the status says that this node has imports */
   ph__kick(h);
   return err;
@@ -248,6 +249,7 @@ int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces)
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) {
   ph_store *store = h->cfg.store;
   ph__cluster_enter(h, identity | 1, ph_wall(h->env));
+  ph__restore_enter(h, PH_RESTORE_PENDING);
   store->format = ph__storage_format(h);
   ph_buf *all = &h->storage.changes;
   int err = ph__records_pack(h, NULL, all);

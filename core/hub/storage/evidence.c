@@ -37,7 +37,7 @@ static int check_voters(const ph_hub *h, ph_export *to) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     read += p->voter && !p->dead && is_read(h, p->status.id);
   size_t needed = to->left_out ? (voters + 1) / 2 : voters / 2 + 1;
-  if (read >= needed) return 0;
+  if (read >= needed || PH_BROKEN(BACKUP_VOTERS)) return 0;
   snprintf(to->why, sizeof to->why, "only %zu of %zu voters were read", read, voters);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     if (p->voter && (p->dead || !is_read(h, p->status.id))) append_name(to, p);
@@ -93,7 +93,7 @@ int ph__evidence_check_hub(const ph_hub *h, ph_export *to) {
 /* A lazy node that has crashed, or has dropped a damaged copy, may lack acknowledged writes. */
 static bool is_settled(const ph_hub *h, const ph_claim *c) {
   if (c->flags & PH_CLAIM_WITNESSED) return true;
-  unsigned lazy = h->cfg.store->is_snapshot ? c->flags : 0;
+  unsigned lazy = h->cfg.store->is_snapshot && !PH_BROKEN(BACKUP_SETTLED) ? c->flags : 0;
   if (is_read(h, c->epoch.owner) && !(lazy & PH_CLAIM_LAZY_OWNER)) return true;
   return is_read(h, c->epoch.second) && !(lazy & PH_CLAIM_LAZY_SECOND);
 }
@@ -107,6 +107,16 @@ static bool may_have_fork(const ph_hub *h, const ph_claim *c, const ph_copy *lat
   return !ph__lineage_has_claim(&included, c->epoch);
 }
 
+/* A node that has returned under a new id keeps its copies as imports. The next claim decides
+ * whether such a copy counts. */
+static bool has_later_import(const ph_copy *latest) {
+  for (const ph_copy *c = latest->reg->copies; c; c = c->next)
+    if (c->kind == PH_COPY_IMPORTED && ph_number_eq(c->num, latest->num) &&
+        ph__copy_compare(c, latest) > 0)
+      return true;
+  return false;
+}
+
 /* A claim may be committed although no other node has heard of that. */
 static bool may_hide_write(const ph_hub *h, const ph_claim *c, const ph_copy *latest) {
   bool has_copy = latest && !ph__is_import(latest);
@@ -114,6 +124,8 @@ static bool may_hide_write(const ph_hub *h, const ph_claim *c, const ph_copy *la
   if (c->flags & PH_CLAIM_DELETED) return false;
   if (order > 0 && c->flags & PH_CLAIM_COMMITTED) return true;
   if (order < 0 && !may_have_fork(h, c, latest)) return false;
+  bool has_dead_node = is_dead(h, c->epoch.owner) || is_dead(h, c->epoch.second);
+  if (has_dead_node && has_copy && has_later_import(latest)) return true;
   if (is_settled(h, c)) return false;
   return is_missing(h, c->epoch.owner) || is_missing(h, c->epoch.second);
 }

@@ -168,6 +168,13 @@ static void disk_write(ph_store *store, const uint8_t *changes, size_t size, boo
     assert_true(n->mem.failed > 0);
 }
 
+void hs_disk_write_now(ph_store *store, const uint8_t *changes, size_t size, bool anew) {
+  hs_disk *d = of(store);
+  ph_reader_init(&d->changes, changes, size);
+  d->anew = anew;
+  land(d);
+}
+
 static void disk_close(ph_store *store) {
   hs_node *n = PH_CONTAINER(store, hs_node, disk.store);
   if (ph_timer_armed(&n->disk.timer) && !n->disk.fails && te_below(&n->s->te, 2)) land(&n->disk);

@@ -253,6 +253,8 @@ ph_database *hs_database_connect(hs_node *n); /* also while the database is out 
 
 /* ---- hubdisk.c */
 ph_store *hs_disk_open(hs_disk *d, bool always);
+/* A ph_store.write for a hub that gets no turn. */
+void hs_disk_write_now(ph_store *store, const uint8_t *changes, size_t size, bool anew);
 void hs_disk_wipe(hs_disk *d);
 void hs_disk_copy(hs_disk *to, const hs_disk *from);
 const ph_bytes *hs_disk_discarded(const hs_disk *d, size_t i); /* NULL: past the last such state */

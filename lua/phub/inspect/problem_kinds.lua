@@ -26,6 +26,23 @@ local readiness = require "phub.hub.readiness"
 
 local NAMED_CHILDREN = 10
 
+local RESTORE_ALL = "Restore the same file into a new directory on each node, and start all of them."
+
+---@type table<string, phub.problem.finding>  by core.restore_wait
+local RESTORE_WAITS = {
+  refused = {
+    text = "runs no children: its directory was restored from a backup, and other nodes have different data",
+    advice = "To join those nodes, restart this one with an empty directory. To return to the backup, stop all " ..
+      "nodes. " .. RESTORE_ALL,
+  },
+  founders = { text = "was restored from a backup, and waits for more nodes with that backup" },
+  pairs = { text = "is still distributing the restored states", advice = "Wait before you stop a node." },
+  excluded = {
+    text = "has an empty directory, and joins when the restored nodes have two copies of each state",
+    advice = "Wait. If the restored nodes wait for more nodes, restore the same file here too.",
+  },
+}
+
 ---@param n integer
 ---@param one string
 ---@param several string
@@ -57,10 +74,18 @@ local function has_lost_database(facts) return select(2, core.hub_database(facts
 ---@type phub.problem.kind[]
 return {
   {
+    name = "restore", severity = "critical",
+    advice = RESTORE_ALL,
+    find = function(facts, report)
+      local wait = core.restore_wait(facts.hub)
+      if wait then report(RESTORE_WAITS[wait]) end
+    end,
+  },
+  {
     name = "refused", severity = "critical",
     advice = "Correct `join`, or restart this node with an empty storage directory.",
     find = function(facts, report)
-      if not facts.refused then return end
+      if not facts.refused or core.restore_wait(facts.hub) == "excluded" then return end
       if not facts.foreign_nodes[1] then return report { text = "is refused by its cluster, and runs no children" } end
       report_nodes(report, "runs no children, because it does not belong to the cluster of %s", facts.foreign_nodes)
     end,

@@ -118,6 +118,17 @@ static int restore_hub(lua_State *L) {
   return result(L, ph_hub_restore(h, entries, identity, is_first));
 }
 
+/* restore_wait(hub) -> the name of its ph_restore_wait, or nil */
+static int restore_wait(lua_State *L) {
+  static const char *const names[] = {[PH_RESTORE_IS_REFUSED] = "refused",
+                                      [PH_RESTORE_AWAITS_FOUNDERS] = "founders",
+                                      [PH_RESTORE_AWAITS_PAIRS] = "pairs",
+                                      [PH_RESTORE_EXCLUDES_NODE] = "excluded"};
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushstring(L, hub ? names[ph_hub_restore_wait(hub->h)] : NULL);
+  return 1;
+}
+
 /* ---- Hubs without turns */
 
 static int read_nothing(ph_store *store, ph_key *value) {
@@ -260,6 +271,7 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"backup_flush", backup_flush},
                                          {"backup_flushed", backup_flushed},
                                          {"restore_hub", restore_hub},
+                                         {"restore_wait", restore_wait},
                                          {"restore_directory", restore_directory},
                                          {"make_private_directory", make_private_directory},
                                          {"make_storage_directory", make_storage_directory},

@@ -9,6 +9,7 @@
 #define ROSTER   "core/hub/durable/test/test_roster"
 #define FOUNDING "core/hub/durable/test/test_founding"
 #define OPERATOR "core/hub/durable/test/test_operator"
+#define BACKUP   "core/hub/durable/test/test_backup"
 #define LOSSES   "core/hub/durable/test/test_losses"
 #define FORKS    "core/hub/durable/test/test_forks"
 #define SLEEP    "core/hub/durable/test/test_sleep"
@@ -104,6 +105,13 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_CLUSTER] = TEST(FOUNDING, two_established_clusters_refuse_each_other),
     [PH_BREAK_CHOICE] = TEST(FOUNDING, a_restarted_node_returns_to_its_own_of_two_clusters),
     [PH_BREAK_CLONE] = TEST(OPERATOR, a_copy_of_a_running_members_storage_is_marked),
+    [PH_BREAK_BACKUP_ROSTER] = TEST(BACKUP, an_emptied_and_an_outdated_node_are_not_current),
+    [PH_BREAK_BACKUP_VOTERS] = TEST(BACKUP, the_snapshots_overlap_every_majority),
+    [PH_BREAK_BACKUP_SETTLED] = TEST(BACKUP, a_lazy_node_settles_only_what_it_has_witnessed),
+    [PH_BREAK_RESTORE_APART] = TEST(BACKUP, restored_nodes_refuse_a_survivor),
+    [PH_BREAK_RESTORE_FOUNDERS] = TEST(BACKUP, nodes_that_are_restored_again_refuse_their_cluster),
+    [PH_BREAK_RESTORE_EMPTY] = TEST(BACKUP, empty_nodes_wait_for_the_founders),
+    [PH_BREAK_RESTORE_ORIGINAL] = TEST(BACKUP, a_restored_cluster_refuses_the_original),
     [PH_BREAK_REMINDER] = TEST(OPERATOR, an_old_forget_does_not_hit_the_replacement),
     [PH_BREAK_RENAMED] = TEST(OPERATOR, a_node_that_was_away_does_not_give_up_a_renamed_storage),
     [PH_BREAK_REPAIRED] = TEST(OPERATOR, disks_are_replaced_as_fast_as_readiness_allows),

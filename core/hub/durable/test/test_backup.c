@@ -1,0 +1,344 @@
+/* The evidence that a backup needs, and the cluster that restored storages found. */
+#include "hub/backup.h"
+#include "scenario.h"
+
+enum { IDENTITY = 0x76543210, OTHER_IDENTITY = 0x12345670, SAVED = 3, SEEDS = 40 };
+
+static struct {
+  ph_export export;
+  ph_buf entries;
+} file;
+
+/* ---- The two commands. A disk is read or written while its node is down. */
+
+static int append_entries(ph_export *export, ph_key request) {
+  (void)export;
+  return ph_backup_translate(request, &file.entries);
+}
+
+static void keep_open(ph_store *store) {
+  (void)store;
+}
+
+static ph_hub *open_offline(hs *command, ph_store *store) {
+  ph_hub_config config = {.hub_id = "offline", .hub_id_len = 7, .store = store};
+  ph_hub *h;
+  store->close = keep_open;
+  assert_int_equal(ph_hub_new(&command->n[hs_add_bare(command)].node, &config, &h), 0);
+  return h;
+}
+
+/* The nodes crash once their disks are up to date, which leaves the same as a snapshot. */
+static int back_up(sc *s, const char *nodes, size_t left_out) {
+  ph_store *first = NULL;
+  sc_ms(s, 1500);
+  sc_crash(s, nodes);
+  for (; *nodes; nodes++) {
+    ph_store *store = hs_disk_open(&s->w->n[*nodes - '0'].disk, true);
+    store->is_snapshot = true;
+    store->next = first;
+    first = store;
+  }
+  hs *command = hs_new(1 + te_below(&s->w->te, UINT32_MAX));
+  ph_hub *h = open_offline(command, first);
+  file.export = (ph_export){.write = append_entries, .left_out = left_out};
+  ph_buf_reset(&file.entries);
+  int err = ph_hub_export(h, &file.export);
+  ph_hub_free(h);
+  hs_free(command);
+  return err;
+}
+
+static void restore(sc *s, const char *nodes, uint64_t identity) {
+  ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
+  for (; *nodes; nodes++) {
+    hs_disk *disk = &s->w->n[*nodes - '0'].disk;
+    hs *command = hs_new(1 + te_below(&s->w->te, UINT32_MAX));
+    hs_disk_wipe(disk);
+    hs_disk_open(disk, true)->write = hs_disk_write_now;
+    ph_hub *h = open_offline(command, &disk->store);
+    assert_int_equal(ph_hub_restore(h, entries, identity, false), 0);
+    assert_int_equal(ph_hub_store_restored(h, identity), 0);
+    ph_hub_free(h);
+    hs_free(command);
+  }
+}
+
+static sc *counting(int nodes, const char *strategy, sc_storage storage) {
+  sc *s = sc_new(nodes, strategy, storage);
+  sc_found(s);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, SAVED);
+  return s;
+}
+
+/* Three nodes that are down. Their disks have one count more than the file. */
+static sc *backed_up(const char *strategy) {
+  sc *s = counting(3, strategy, SC_ALWAYS);
+  assert_int_equal(back_up(s, "012", 0), 0);
+  sc_restart(s, "012");
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  sc_crash(s, "012");
+  s->w->config.founding_timeout = 10000;
+  return s;
+}
+
+static ph_restore_wait wait_of(sc *s, int node) {
+  return ph_hub_restore_wait(s->w->n[node].hub);
+}
+
+static void assert_all_read(sc *s, int count) {
+  sc_await_view(s, "012");
+  for (int i = 0; i < 3; i++) assert_int_equal(sc_read(s, i, SC_PATIENCE_MS), count);
+  assert_int_equal(s->replicas_lost + s->majority_lost + s->conflicts, 0);
+}
+
+static void restart_empty(sc *s, const char *node) {
+  sc_crash(s, node);
+  hs_disk_wipe(&s->w->n[*node - '0'].disk);
+  sc_restart(s, node);
+}
+
+/* ---- Backups */
+
+static void assert_names(sc *s, int node) {
+  if (!strstr(file.export.why, s->w->n[node].name)) fail_msg("%s", file.export.why);
+}
+
+static void an_emptied_and_an_outdated_node_are_not_current(void **state) {
+  (void)state;
+  sc *s = counting(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_partition(s, "02|1");
+  sc_await_view(s, "02");
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  sc_crash(s, "2");
+  restart_empty(s, "0");
+  sc_heal(s);
+  sc_await_view(s, "01");
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 2; i++) assert_false(ph_hub_pause_status(s->w->n[i].hub).is_current);
+  sc_restart(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 3; i++) assert_true(ph_hub_pause_status(s->w->n[i].hub).is_current);
+  sc_free(s);
+}
+
+/* Node 1 has a copy under each claim that it knows, and has missed later claims. */
+static void the_snapshots_overlap_every_majority(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, SAVED);
+  hs_ms(s->w, 2000);
+  sc_partition(s, "02|1");
+  sc_await_view(s, "02");
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  assert_int_equal(back_up(s, "1", 2), PH_ECONFLICT);
+  assert_names(s, 2);
+  sc_free(s);
+}
+
+static void any_one_snapshot_may_be_left_out(void **state) {
+  (void)state;
+  const char *strategies[] = {SC_TWO_OF_THREE, SC_NO_QUORUM}, *read[] = {"12", "02", "01"};
+  for (int i = 0; i < 12; i++) {
+    sc *s = counting(3, strategies[i % 2], i < 6 ? SC_ALWAYS : SC_INTERVAL);
+    int failing = i % 3;
+    s->w->n[failing].disk.fails = PH_EDISKFULL;
+    sc_count_to(s, 0, SAVED, SAVED + 2);
+    assert_int_equal(back_up(s, read[failing], 1), 0);
+    hs_crash(s->w, failing);
+    s->w->n[failing].disk.fails = 0;
+    restore(s, "012", IDENTITY);
+    sc_restart(s, "012");
+    assert_all_read(s, SAVED + 2);
+    sc_free(s);
+  }
+}
+
+static void a_lazy_node_settles_only_what_it_has_witnessed(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_INTERVAL);
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, SAVED);
+  hs_ms(s->w, 2000);
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  sc_crash(s, "1");
+  sc_partition(s, "0|12");
+  sc_restart(s, "1");
+  sc_await_view(s, "12");
+  assert_int_equal(back_up(s, "12", 0), PH_ECONFLICT);
+  assert_names(s, 0);
+  sc_free(s);
+}
+
+/* ---- Restores */
+
+static void restored_nodes_refuse_a_survivor(void **state) {
+  (void)state;
+  for (int i = 0; i < 2; i++) {
+    sc *s = backed_up(i ? SC_NO_QUORUM : SC_TWO_OF_THREE);
+    restore(s, "01", IDENTITY);
+    sc_restart(s, "201");
+    assert_true(sc_call(s, 0, SC_READ, SC_SILENCE_MS) < 0);
+    assert_int_equal(wait_of(s, 0), PH_RESTORE_IS_REFUSED);
+    restart_empty(s, "2");
+    assert_all_read(s, SAVED);
+    sc_free(s);
+  }
+}
+
+static void a_restored_node_changes_nothing_in_a_working_cluster(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_TWO_OF_THREE);
+  sc_restart(s, "012");
+  assert_all_read(s, SAVED + 1);
+  sc_crash(s, "0");
+  restore(s, "0", IDENTITY);
+  sc_restart(s, "0");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(wait_of(s, 0), PH_RESTORE_IS_REFUSED);
+  sc_count_to(s, 1, SAVED + 1, SAVED + 2);
+  restart_empty(s, "0");
+  assert_all_read(s, SAVED + 2);
+  sc_free(s);
+}
+
+static void directories_of_different_files_refuse_each_other(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_TWO_OF_THREE);
+  restore(s, "01", IDENTITY);
+  restore(s, "2", OTHER_IDENTITY);
+  sc_restart(s, "012");
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 3; i++) assert_int_equal(wait_of(s, i), PH_RESTORE_IS_REFUSED);
+  sc_free(s);
+}
+
+static void nodes_that_are_restored_again_refuse_their_cluster(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_TWO_OF_THREE);
+  restore(s, "012", IDENTITY);
+  sc_restart(s, "012");
+  assert_all_read(s, SAVED);
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  hs_ms(s->w, 1000);
+  sc_crash(s, "01");
+  restore(s, "01", IDENTITY);
+  sc_restart(s, "01");
+  assert_true(sc_call(s, 0, SC_READ, SC_PATIENCE_MS) < 0);
+  assert_int_equal(wait_of(s, 0), PH_RESTORE_IS_REFUSED);
+  sc_free(s);
+}
+
+static void empty_nodes_wait_for_the_founders(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_TWO_OF_THREE);
+  restore(s, "2", IDENTITY);
+  for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
+  sc_restart(s, "012");
+  assert_true(sc_call(s, 0, SC_READ, SC_SILENCE_MS) < 0);
+  assert_int_equal(wait_of(s, 0), PH_RESTORE_EXCLUDES_NODE);
+  assert_int_equal(wait_of(s, 2), PH_RESTORE_AWAITS_FOUNDERS);
+  sc_crash(s, "1");
+  restore(s, "1", IDENTITY);
+  sc_restart(s, "1");
+  assert_all_read(s, SAVED);
+  sc_free(s);
+}
+
+static void a_single_founder_admits_empty_nodes(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_NO_QUORUM);
+  restore(s, "2", IDENTITY);
+  for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
+  sc_restart(s, "012");
+  assert_all_read(s, SAVED);
+  sc_free(s);
+}
+
+static void a_restored_cluster_refuses_the_original(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_NO_QUORUM);
+  sc_restart(s, "012");
+  assert_all_read(s, SAVED + 1);
+  sc_crash(s, "2");
+  sc_partition(s, "01|2");
+  restore(s, "2", IDENTITY);
+  sc_restart(s, "2");
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+  hs_ms(s->w, 2000);
+  sc_heal(s);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED + 1);
+  sc_free(s);
+}
+
+static void a_restore_into_running_nodes_refuses_a_survivor_too(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_NO_QUORUM);
+  ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
+  for (int i = 0; i < 2; i++) hs_disk_wipe(&s->w->n[i].disk);
+  sc_restart(s, "01");
+  ph_hub_want_cluster(s->w->n[0].hub);
+  hs_ms(s->w, SC_SILENCE_MS);
+  for (int i = 0; i < 2; i++)
+    assert_int_equal(ph_hub_restore(s->w->n[i].hub, entries, IDENTITY, i == 0), 0);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+  sc_restart(s, "2");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(ph_hub_readiness(s->w->n[2].hub), PH_REFUSED);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+  sc_free(s);
+}
+
+static bool has_founded(hs *w, void *arg) {
+  (void)arg;
+  return w->n[0].hub->durable.roster.number != 0;
+}
+
+static void founders_may_start_late_and_crash_at_the_founding(void **state) {
+  (void)state;
+  const char *crashes[] = {"0", "1", "2", "01", "12", "02", "012"};
+  for (uint64_t i = 0; i < SEEDS; i += te_stride()) {
+    sc *s = backed_up(SC_TWO_OF_THREE);
+    restore(s, "012", IDENTITY);
+    sc_restart(s, "01");
+    hs_ms(s->w, i % 2 * 6000);
+    sc_restart(s, "2");
+    assert_true(hs_until(s->w, has_founded, NULL, SC_PATIENCE_MS));
+    hs_ms(s->w, i / 7 * (i / 7));
+    sc_crash(s, crashes[i % 7]);
+    hs_ms(s->w, SC_PATIENCE_MS);
+    sc_restart(s, crashes[i % 7]);
+    sc_await_view(s, "012");
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+    sc_free(s);
+  }
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(an_emptied_and_an_outdated_node_are_not_current),
+      cmocka_unit_test(the_snapshots_overlap_every_majority),
+      cmocka_unit_test(any_one_snapshot_may_be_left_out),
+      cmocka_unit_test(a_lazy_node_settles_only_what_it_has_witnessed),
+      cmocka_unit_test(restored_nodes_refuse_a_survivor),
+      cmocka_unit_test(a_restored_node_changes_nothing_in_a_working_cluster),
+      cmocka_unit_test(directories_of_different_files_refuse_each_other),
+      cmocka_unit_test(nodes_that_are_restored_again_refuse_their_cluster),
+      cmocka_unit_test(empty_nodes_wait_for_the_founders),
+      cmocka_unit_test(a_single_founder_admits_empty_nodes),
+      cmocka_unit_test(a_restored_cluster_refuses_the_original),
+      cmocka_unit_test(a_restore_into_running_nodes_refuses_a_survivor_too),
+      cmocka_unit_test(founders_may_start_late_and_crash_at_the_founding),
+  };
+  ph_env env;
+  ph_env_real(&env);
+  ph_buf_init(&file.entries, &env);
+  int failed = cmocka_run_group_tests(tests, NULL, NULL);
+  ph_buf_deinit(&file.entries);
+  return failed;
+}
