@@ -197,9 +197,18 @@ static uint64_t idle(ph_hub *h) {
   return h->durable.damage.is_present ? await_repair(h) : ph_due(h->env, CLOCK_CHECK_MS);
 }
 
+/* The hub is leaving, and its last write is to have the position. */
+static uint64_t suspend(ph_hub *h) {
+  ph_verifier *v = &h->storage.verifier;
+  if (v->step == PH_VERIFY_CHILDREN && v->store_at) store_progress(h);
+  v->store_at = 0;
+  return PH_NEVER;
+}
+
 uint64_t ph__verify_run(ph_hub *h) {
   ph_verifier *v = &h->storage.verifier;
-  if (!h->cfg.store->repairs || h->life.stage != PH_WORKS) return PH_NEVER;
+  if (!h->cfg.store->repairs) return PH_NEVER;
+  if (h->life.stage != PH_WORKS) return suspend(h);
   if (has_new_findings(h) && !v->is_urgent) ph_hub_verify(h);
   if (ph_now(h->env) < v->due) return v->due;
   switch (v->step) {

@@ -1,0 +1,122 @@
+-- One node's files are damaged at random, among writes, restarts and backups. DAMAGE_SEEDS=n runs more histories.
+local uv = require "luv"
+local damaged = require "spec.support.damaged"
+local folders = require "spec.support.folders"
+local os_process = require "spec.support.os_process"
+
+local FIRST_SEED = require "spec.support.seed"
+local SEEDS = tonumber(os.getenv "DAMAGE_SEEDS") or 6
+local NODES, ROUNDS, PAGE = 3, 3, damaged.PAGE
+local random = math.random
+
+local function pick(list) return list[random(#list)] end
+
+local function shuffled(list)
+  for i = #list, 2, -1 do
+    local j = random(i)
+    list[i], list[j] = list[j], list[i]
+  end
+  return list
+end
+
+-- A higher version in the header of hub.db looks like a later release: see doc/guarantees.md.
+local function is_version(offset) return offset == 18 or (offset >= 60 and offset < 64) end
+
+local DAMAGE = {
+  truncates = function(path, size) damaged.truncate(path, random(0, size - 1)) end,
+  shortens = function(path, size) damaged.truncate(path, math.max(0, size - random(8 * PAGE))) end,
+  zeroes = function(path, size)
+    for _ = 1, random(4) do
+      local offset = random(0, math.min(size, pick { size, 12 * PAGE }) - 1) // PAGE * PAGE
+      damaged.overwrite(path, offset, ("\0"):rep(math.min(PAGE, size - offset)))
+    end
+  end,
+  flips = function(path, size)
+    local bytes = folders.read(path)
+    for _ = 1, random(8) do
+      local offset = random(0, math.min(size, #bytes) - 1)
+      local flipped = string.char(bytes:byte(offset + 1) ~ 1 << random(0, 7))
+      if not is_version(offset) then damaged.overwrite(path, offset, flipped) end
+    end
+  end,
+}
+
+local function damage_files(world, node)
+  local name = pick { "hub.db", "hub.db", "hub.db", "hub.db-wal", "hub.db-wal", "hub.db-wal", "lock" }
+  local stat = uv.fs_stat(world:path(node, name))
+  if not stat or stat.size == 0 then return damage_files(world, node) end
+  local kind = pick { "truncates", "shortens", "zeroes", "flips" }
+  world.cluster:note(("the test %s %s"):format(kind, name), node)
+  DAMAGE[kind](world:path(node, name), stat.size)
+end
+
+local function work(world, node)
+  if random(3) > 1 then
+    world:add(node, { table.unpack(shuffled(damaged.all_books()), 1, random(6)) }, random(3))
+  end
+  if random(3) == 1 then world:back_up(node) end
+  world.cluster:sleep(pick { 0, 3, 20, 1500 })
+end
+
+local function run_round(world)
+  local cluster = world.cluster
+  local victim, second, third = table.unpack(shuffled { 1, 2, 3 })
+  local is_down = {}
+  local function crash(node)
+    if not is_down[node] then world:crash(node) end
+    is_down[node] = true
+  end
+
+  work(world, third)
+  if random(3) == 1 then -- the victim's last writes are claims
+    crash(second)
+    cluster:sleep(random(30))
+    work(world, third)
+  end
+  local moment = pick { "running", "running", "crashed", "outage", "outage", "stopped" }
+  if moment == "stopped" then
+    cluster[victim]:stop()
+    is_down[victim] = true
+  elseif moment == "outage" then
+    for node = 1, NODES do crash(node) end
+  elseif moment == "crashed" then
+    crash(victim)
+  end
+  damage_files(world, victim)
+  if not is_down[third] then work(world, third) end
+  for node = 1, NODES do
+    if random(4) == 1 then crash(node) end
+  end
+
+  for _, node in ipairs(shuffled { 1, 2, 3 }) do
+    if is_down[node] then cluster[node]:start() end
+    work(world, node)
+    if random(6) == 1 then -- in the middle of a repair
+      world:crash(node)
+      cluster[node]:start()
+    end
+  end
+  world:verify(victim) -- as it would by itself within a week
+  world:await_repair()
+end
+
+describe("a cluster with one damaged directory at a time", function()
+  after_each(function()
+    os_process.finish()
+    folders.remove()
+  end)
+
+  for seed = FIRST_SEED, FIRST_SEED + SEEDS - 1 do
+    it("loses nothing, and repairs itself, with seed " .. seed, function()
+      math.randomseed(seed)
+      local world <close> = damaged.cluster(NODES, seed)
+      for node = 1, NODES do world:verify(node) end -- moves the data from the log to hub.db
+      for _ = 1, ROUNDS do run_round(world) end
+      world:add_to_all(random(NODES), 0)
+      world.cluster:sleep(2000)
+      for book, copies in pairs(world:count_copies()) do assert.is_true(copies >= 2, "book " .. book) end
+      assert.is_true(world:back_up(random(NODES)))
+      assert.is_false(world:has_reported_loss())
+    end)
+  end
+end)

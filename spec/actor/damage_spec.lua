@@ -1,0 +1,149 @@
+-- Chosen kinds of damage in the files of actors. damage_histories_spec.lua has random ones.
+local uv = require "luv"
+local damaged = require "spec.support.damaged"
+local folders = require "spec.support.folders"
+local operated = require "spec.support.operated"
+local os_process = require "spec.support.os_process"
+
+local SEED = require "spec.support.seed"
+local DAY_MS = 24 * 3600 * 1000
+
+local function rot_rows(world, node, books)
+  world:sql(node, ("UPDATE parts SET bundle = zeroblob(length(bundle)) WHERE number IN (SELECT min(p.number) " ..
+    "FROM parts p JOIN children c ON c.number = child WHERE CAST(id AS TEXT) GLOB '%s' GROUP BY child)"):format(books))
+end
+
+local function zero_page(world, node, name, kind)
+  world:sql(node, "PRAGMA wal_checkpoint(TRUNCATE)")
+  local offset = world:sql(node, ("SELECT pgoffset FROM dbstat WHERE name = '%s' AND pagetype = '%s' " ..
+    "ORDER BY path LIMIT 1"):format(name, kind or "leaf"))
+  damaged.overwrite(world:path(node), assert(tonumber(offset)), ("\0"):rep(damaged.PAGE))
+end
+
+local function restart(world, while_down)
+  for node = 1, world.size do world:crash(node) end
+  while_down()
+  for node = 1, world.size do world.cluster[node]:start() end
+end
+
+local function assert_whole(world)
+  world:await_repair()
+  world.cluster:sleep(1000)
+  for book, copies in pairs(world:count_copies()) do assert.equal(math.min(world.size, 2), copies, book) end
+  world:add_to_all(1, 1)
+  assert.is_false(world:has_reported_loss())
+end
+
+describe("damaged files", function()
+  after_each(function()
+    os_process.finish()
+    folders.remove()
+  end)
+
+  it("cost only the unreadable copies when both nodes of a pair have bad rows", function()
+    local world <close> = damaged.cluster(2, SEED)
+    restart(world, function()
+      rot_rows(world, 1, "*:[1-4]")
+      rot_rows(world, 2, "*:[5-9]")
+    end)
+    assert.is_table(operated.problems(world.cluster[2]).storage_damaged)
+    assert_whole(world)
+    assert.is_nil((world.cluster:log():find "new member"))
+  end)
+
+  it("are repaired when only a backup has read them", function()
+    local world <close> = damaged.cluster(3, SEED)
+    rot_rows(world, 1, "even:*")
+    assert.is_true(world:back_up(2))
+    world:await_pass(1)
+    assert_whole(world)
+  end)
+
+  it("are found by the weekly pass, which continues after a restart", function()
+    local world <close> = damaged.cluster(2, SEED)
+    local cluster, node = world.cluster, world.cluster[1]
+    for _ = 1, 10 do world:add_to_all(1, 50) end
+    cluster:sleep(2000)
+    node:set_time(node:run(function() return os.time() end) * 1000 + 8 * DAY_MS)
+    while world:status(1).percent < 40 do
+      assert.is_true(cluster:now() < 120000)
+      cluster:sleep(30)
+    end
+    node:stop()
+    rot_rows(world, 1, "even:*")
+    node:start()
+    assert.is_true(world:status(1).percent >= 40)
+    assert.is_true(world:status(1).age_seconds > 7 * DAY_MS // 1000)
+    cluster:sleep(70000)
+    assert.is_true(world:status(1).age_seconds < 100)
+    assert_whole(world)
+  end)
+
+  for _, index in ipairs { "sqlite_autoindex_children_1", "parts_of_child" } do
+    it("cost a single node nothing if the page belongs to the index " .. index, function()
+      local world <close> = damaged.cluster(1, SEED)
+      zero_page(world, 1, index)
+      world:verify(1)
+      assert.is_true(world:status(1).findings > 0)
+      assert_whole(world)
+      restart(world, function() zero_page(world, 1, index) end)
+      assert_whole(world)
+    end)
+  end
+
+  it("cost a single node only the actors on a bad page, and it reports that", function()
+    local world <close> = damaged.cluster(1, SEED)
+    restart(world, function() zero_page(world, 1, "children") end)
+    local whole = 0
+    for _, total in pairs(world:call(1, damaged.all_books(), 0)) do
+      assert.is_true(total == 0 or total == 20)
+      whole = whole + total // 20
+    end
+    assert.is_true(whole >= damaged.BOOKS - 3 and whole < damaged.BOOKS)
+    assert.is_true(world:has_reported_loss())
+    assert.matches("^damaged%-", folders.names(world:path(1, ""))[1])
+  end)
+
+  it("keep a single node's actors if the records of the cluster are lost", function()
+    local world <close> = damaged.cluster(1, SEED)
+    restart(world, function() world:sql(1, "DELETE FROM records WHERE length(key) = 1") end)
+    world:add_to_all(1, 1)
+    assert.is_true(world:has_reported_loss())
+  end)
+
+  it("keep the readable rows of an actor without a replica, which does not start", function()
+    local world <close> = damaged.cluster(1, SEED)
+    restart(world, function() rot_rows(world, 1, "*:[12]") end)
+    for _ = 1, 2 do
+      assert.same({ 1, 2 }, world:add(1, damaged.all_books(), 0))
+      world:await_pass(1)
+      assert.equal(2, operated.problems(world.cluster[1]).damaged_children.count)
+      restart(world, function() end)
+    end
+    assert.is_true(tonumber(world:sql(1, "SELECT count(*) FROM parts WHERE instr(bundle, CAST('<2:' AS BLOB))")) > 0)
+  end)
+
+  for _, size in ipairs { 1, 3 } do
+    it(("let %d nodes whose logs are all short start from what is there, and report it"):format(size), function()
+      local world <close> = damaged.cluster(size, SEED)
+      local sizes = {}
+      for node = 1, size do sizes[node] = uv.fs_stat(world:path(node, "hub.db-wal")).size end
+      world:call(1, damaged.all_books(), 1)
+      restart(world, function()
+        for node = 1, size do damaged.truncate(world:path(node, "hub.db-wal"), sizes[node]) end
+      end)
+      world:add_to_all(1, 1)
+      assert.is_true(world:has_reported_loss())
+      world:await_repair()
+    end)
+  end
+
+  it("are replaced at the next start if a crash has interrupted that", function()
+    local world <close> = damaged.cluster(1, SEED)
+    world.cluster[1]:stop()
+    folders.write(world:path(1, "hub.db.next"), folders.read(world:path(1)))
+    damaged.truncate(world:path(1), 3000)
+    world.cluster[1]:start()
+    assert_whole(world)
+  end)
+end)

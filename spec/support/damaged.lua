@@ -1,0 +1,180 @@
+-- A cluster of actors with rows, on directories that a test damages. PHUB_REAL=1 makes its nodes OS processes.
+local actor = require "phub.actor"
+local phub = require "phub"
+local testing = require "phub.testing"
+local uv = require "luv"
+local folders = require "spec.support.folders"
+local operated = require "spec.support.operated"
+local os_process = require "spec.support.os_process"
+
+local IS_REAL = os.getenv "PHUB_REAL" ~= nil
+local FILES = { "hub.db", "hub.db-wal", "lock" }
+
+local damaged = { BOOKS = 12, PAGE = 1024 }
+damaged.__index = damaged
+
+local function serve(root, size)
+  local number = tonumber(phub.node.self():match "%d+")
+  if number > size then return end
+  -- Odd books never sleep, and every third one has a state that is too large for its head.
+  for name, sleep_after in pairs { even = 1000, odd = 1000000000 } do
+    local Book = actor(name, { state = { n = 0, notes = "" }, rows = { lines = {} }, sleep_after = sleep_after })
+    function Book:add(book, count)
+      for line = self.n + 1, self.n + count do
+        actor.rows "lines":append(("<%d:%d>"):format(book, line) .. ("x"):rep(100))
+      end
+      self.n = self.n + count
+      self.notes = ("n"):rep(book % 3 == 0 and 1500 or 0)
+      return #actor.rows "lines":list { first = 1000 } == self.n and self.n or -1
+    end
+  end
+  actor.start { cluster_size = size, storage = root .. "/" .. number }
+end
+
+--- The node after the last member runs no hub, and takes the backups.
+function damaged.cluster(size, seed)
+  local root = folders.new()
+  local cluster = testing.cluster { nodes = size, seed = seed, real = IS_REAL, timeout = 200000,
+    setup = function() serve(root, size) end }
+  local self = setmetatable({ cluster = cluster, root = root, size = size, least = {}, most = {} }, damaged)
+  self:add_to_all(1, 20)
+  cluster:sleep(2000)
+  return self
+end
+
+function damaged:__close(err) getmetatable(self.cluster).__close(self.cluster, err) end
+
+function damaged:path(node, name) return ("%s/%d/%s"):format(self.root, node, name or "hub.db") end
+
+--- Adds lines to the books, all at once. Returns the totals of those that have answered.
+function damaged:call(node, books, count)
+  return self.cluster[node]:run(function()
+    local totals, left = {}, #books
+    for _, book in ipairs(books) do
+      phub.process.spawn(function()
+        totals[book] = actor(book % 2 == 0 and "even" or "odd")(tostring(book)):add(book, count)
+        left = left - 1
+      end)
+    end
+    while left > 0 do phub.process.sleep(5) end
+    return totals
+  end)
+end
+
+--- The same, and asserts that each answer includes all acknowledged lines. Returns the books that have not answered.
+function damaged:add(node, books, count)
+  local totals, silent = self:call(node, books, count), {}
+  for _, book in ipairs(books) do
+    local total, least = totals[book], (self.least[book] or 0) + count
+    self.most[book] = (self.most[book] or 0) + count
+    if total then
+      assert(least <= total and total <= self.most[book], ("book %d has %d lines, not %d"):format(book, total, least))
+      self.least[book] = total
+    else
+      table.insert(silent, book)
+    end
+  end
+  return silent
+end
+
+function damaged.all_books()
+  local books = {}
+  for book = 1, damaged.BOOKS do books[book] = book end
+  return books
+end
+
+function damaged:add_to_all(node, count)
+  local books = damaged.all_books()
+  for _ = 1, 5 do books = self:add(node, books, count) end
+  assert(not books[1], "no answer from the books " .. table.concat(books, ", "))
+end
+
+--- A simulated node closes its database even when it is killed, so its files are put back as they were.
+function damaged:crash(node)
+  local contents = {}
+  for _, name in ipairs(IS_REAL and {} or FILES) do contents[name] = folders.read(self:path(node, name)) end
+  self.cluster[node]:kill()
+  for name, bytes in pairs(contents) do folders.write(self:path(node, name), bytes) end
+end
+
+function damaged.overwrite(path, offset, bytes)
+  local file <close> = assert(io.open(path, "r+b"))
+  assert(file:seek("set", offset))
+  assert(file:write(bytes))
+end
+
+function damaged.truncate(path, size)
+  local fd = assert(uv.fs_open(path, "r+", 0))
+  assert(uv.fs_ftruncate(fd, size))
+  assert(uv.fs_close(fd))
+end
+
+function damaged:sql(node, statement)
+  local result, out = os_process.sh(("LD_PRELOAD= sqlite3 -cmd '.timeout 20000' %s %q"):format(self:path(node),
+    statement))
+  assert(result.code == 0, statement)
+  return out
+end
+
+function damaged:status(node)
+  return self.cluster[node]:run(function() return require "phub.core".hub_verification "actors" end)
+end
+
+function damaged:verify(node)
+  self.cluster[node]:run(function() require "phub.core".hub_verify "actors" end)
+  self:await_pass(node)
+end
+
+function damaged:await_pass(node)
+  local deadline = self.cluster:now() + 60000
+  while self:status(node).running do
+    assert(self.cluster:now() < deadline, "the verification does not end")
+    self.cluster:sleep(100)
+  end
+end
+
+function damaged:await_repair() return operated.await_success(self.cluster[1]) end
+
+--- Takes a backup through a node, and asserts that it has all acknowledged lines. False: the backup has failed.
+function damaged:back_up(node)
+  self.operator = self.operator or self.cluster:add()
+  local name, workspace = self.cluster[node].name, folders.new()
+  local entries = self.operator:run(function()
+    local link, writer = {}, {}
+    function link.ask(_, question, _, each) return require "phub.peer.ask".node(name, question, 10000, each) end
+    function writer.write(_, part) return rawset(writer, #writer + 1, part) and true end
+    require "phub.command.backup_session".progress = function() return function() end end
+    phub.node.connect(name)
+    local remote <close> = require "phub.command.backup_session".open(link, "actors")
+    return remote and require "phub.command.backup_snapshots"(remote, writer, workspace) and table.concat(writer)
+  end)
+  if not entries then return false end
+  local has = {}
+  for line in entries:gmatch "<(%d+:%d+)>" do has[line] = true end
+  for book, least in pairs(self.least) do
+    for line = 1, least do assert(has[book .. ":" .. line], ("the backup lacks line %d:%d"):format(book, line)) end
+  end
+  return true
+end
+
+--- How many directories have all lines of each book, as far as SQLite's own tool can read them.
+function damaged:count_copies()
+  local copies = {}
+  for node = 1, self.size do
+    local hex = self:sql(node, "SELECT hex(bundle) FROM children UNION ALL SELECT hex(bundle) FROM parts")
+    local lines = {}
+    for digits in hex:gmatch "3C([%d]+)3A%d+3E7878" do
+      local book = tonumber((digits:gsub("3(%d)", "%1")))
+      lines[book] = (lines[book] or 0) + 1
+    end
+    for book, least in pairs(self.least) do copies[book] = (copies[book] or 0) + (lines[book] == least and 1 or 0) end
+  end
+  return copies
+end
+
+function damaged:has_reported_loss()
+  local log = self.cluster:log()
+  return (log:find "may have lost acknowledged" or log:find "writes of any child may be lost") ~= nil
+end
+
+return damaged
