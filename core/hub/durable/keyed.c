@@ -32,9 +32,7 @@ static ph_reader reader_of(ph_key bytes) {
 int ph__keyed_check(ph_key changes) {
   ph_reader r = reader_of(changes);
   for (change c; ph_reader_left(&r);)
-    if (!next_change(&r, &c) || ph_value_check(c.key.p, c.key.n) ||
-        (c.value.p && ph_value_check(c.value.p, c.value.n)))
-      return PH_EMALFORMED;
+    if (!next_change(&r, &c)) return PH_EMALFORMED; /* which checks both values */
   return 0;
 }
 
@@ -143,7 +141,9 @@ int ph__keyed_apply(const ph_env *env, ph_keyed *k, ph_key changes, ph_keyed_tou
   ph_buf_init(&values, env);
   int result = prepare(env, k, changes, &values);
   ph_reader r = reader_of(changes);
+  bool has_removal = false;
   for (change c; result >= 0 && next_change(&r, &c);) {
+    has_removal |= !c.value.p;
     ph_keyed_record *x = find(k, c.key);
     if (!x || !assign(env, k, x, c.value, c.value.n > x->room ? take_value(&values) : NULL))
       continue;
@@ -152,7 +152,7 @@ int ph__keyed_apply(const ph_env *env, ph_keyed *k, ph_key changes, ph_keyed_tou
   }
   while (ph_buf_size(&values)) ph_bytes_unref(env, take_value(&values));
   ph_buf_deinit(&values);
-  drop_valueless(env, k, changes);
+  if (has_removal || result < 0) drop_valueless(env, k, changes);
   return result;
 }
 

@@ -39,13 +39,6 @@ function caller.check_options(options)
   return core.refuse("invalid_option", "key_lifetime", "milliseconds (a number >= 1) expected")
 end
 
-local function attempt(call, hub, target, envelope, timeout)
-  local kind, err = values.kind_of(hub, target, timeout)
-  if not kind then return nil, err end
-  if kind == "plain" then return { plain = true } end
-  return call(hub, target, envelope, timeout)
-end
-
 -- Continues after the first attempt has failed with `err`.
 local function resend(call, hub, target, envelope, began, err)
   local deadline, ttl, pause = began + envelope.timeout, envelope.ttl, FIRST_PAUSE_MS
@@ -60,7 +53,7 @@ local function resend(call, hub, target, envelope, began, err)
     local now = core.now()
     if now >= deadline then break end
     envelope.ttl = ttl and math.min(ttl, deadline - now)
-    local answer, problem = attempt(call, hub, target, envelope, deadline - now)
+    local answer, problem = call(hub, target, envelope, deadline - now)
     if answer then return answer end
     err = assert(problem)
   end
@@ -69,7 +62,7 @@ local function resend(call, hub, target, envelope, began, err)
   return nil, late
 end
 
---- Sends the call until it has an outcome or its time is over.
+--- Sends the call to a gen_server until it has an outcome or its time is over.
 ---@param call function  hub:call itself
 ---@param hub string
 ---@param target string|phub.hub_child_spec
@@ -84,7 +77,7 @@ function caller.call(call, hub, target, message, options)
   local envelope = values.envelope { op = "keyed", key = options.key, body = body, lifetime = options.key_lifetime,
     timeout = timeout < math.huge and timeout or RESEND_MS, ttl = options.ttl,
     origin = options.origin or origins.current() }
-  local answer, err = attempt(call, hub, target, envelope, timeout)
+  local answer, err = call(hub, target, envelope, timeout)
   if not answer then answer, err = resend(call, hub, target, envelope, began, err) end
   if not answer then return nil, err end
   if answer.plain then return core.refuse("invalid_option", "key", NOT_DURABLE:format(values.id_of(target))) end
@@ -93,8 +86,8 @@ end
 
 local OWN_OPTIONS = { key = true, key_lifetime = true, timeout = true }
 
--- hub:call has to check and use all other options itself.
-local function with_other_options(call, options)
+-- A program may name any child, and only a server understands an envelope. hub:call checks and uses the other options.
+local function checking(call, options)
   local others
   for name, value in next, options do
     if not OWN_OPTIONS[name] then
@@ -102,10 +95,12 @@ local function with_other_options(call, options)
       others[name] = value
     end
   end
-  if not others then return call end
   return function(hub, target, envelope, timeout)
-    others.timeout = timeout
-    return call(hub, target, envelope, others)
+    local kind, err = values.kind_of(hub, target, timeout)
+    if not kind then return nil, err end
+    if kind == "plain" then return { plain = true } end
+    if others then others.timeout = timeout end
+    return call(hub, target, envelope, others or timeout)
   end
 end
 
@@ -120,7 +115,7 @@ end
 function caller.check_and_call(call, hub, target, message, options)
   local ok, err = caller.check_options(options)
   if not ok then return nil, err end
-  return caller.call(with_other_options(call, options), hub, target, message, options)
+  return caller.call(checking(call, options), hub, target, message, options)
 end
 
 --- Passes a reply on to the durable server that has to record it.
