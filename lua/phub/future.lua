@@ -104,7 +104,7 @@ function Future:reject(err)
   return done(self, "rejected")
 end
 
--- Somebody has found the future not done, and goes on without it. A journal records that (once/effects/requests.lua).
+-- Somebody has found the future not done, and goes on without it. A journal records that (once/effects/starts_and_stops.lua).
 local function missed(fut)
   local on_miss = rawget(fut, "on_miss")
   if on_miss then on_miss() end

@@ -12,12 +12,12 @@ local plans = require "phub.actor.base.plans"
 local reference = require "phub.actor.reference"
 local registry = require "phub.actor.base.registry"
 local rows = require "phub.actor.state.rows"
-local runner = require "phub.actor.tasks.runner"
+local runner = require "phub.actor.hidden.runner"
 local schema = require "phub.internal.schema"
 local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
 local types = require "phub.actor.types"
-require "phub.actor.presence.lease" -- any node may have to run that hidden type
+require "phub.actor.hidden.lease" -- any node may have to run that hidden type
 require "phub.actor.state.backfill" -- answers phub state migrate
 
 local declare = {}

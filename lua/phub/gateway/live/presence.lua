@@ -1,10 +1,10 @@
 -- Knows which users on this node have a view of which actors with `presence`, and reports that under a lease.
 --
 -- One process sends the reports in batches and renews the lease, for as long as there are such users. Giving a lease up is
--- always safe, because its end withdraws all that it has reported (phub/actor/presence/lease.lua).
+-- always safe, because its end withdraws all that it has reported (phub/actor/hidden/lease.lua).
 local core = require "phub.core"
 local feed = require "phub.gateway.live.feed"
-local lease = require "phub.actor.presence.lease"
+local lease = require "phub.actor.hidden.lease"
 local users = require "phub.actor.presence.users"
 
 local presence = {}

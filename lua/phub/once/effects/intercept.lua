@@ -229,7 +229,7 @@ function intercept.effect(act, ...)
 end
 
 local function request(kind, is_single, act, hub, children, options)
-  local requests = require "phub.once.effects.requests"
+  local requests = require "phub.once.effects.starts_and_stops"
   local self, run = current()
   local hub_id, ids = name_of(hub), requests.ids_of(kind, is_single and { children } or children)
   local is_valid = hub_id and (options == nil or type(options) == "table")
