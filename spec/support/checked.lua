@@ -7,6 +7,8 @@ local gateway = require "spec.support.gateway"
 
 local checked = {}
 
+core.expect_run() -- an export leaves a runnable process
+
 local PRELUDE = 'local actor, http, process = require "phub.actor", require "phub.http", require "phub.process" '
 
 --- Writes a program, whose lines keep their numbers.

@@ -19,7 +19,7 @@ local command = {
 
 --- In the order of the help.
 local NAMES = {
-  "serve", "run", "ready",
+  "serve", "run", "check", "ready",
   "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
   "drain", "forget", "reset-cluster-size", "backup", "restore", "import", "find", "index", "completion",
 }

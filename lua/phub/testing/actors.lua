@@ -25,6 +25,7 @@ end
 ---@param backup phub.backup.contents
 ---@param count integer
 function actors:restore(backup, count)
+  core.expect_run() -- a restore leaves a runnable process, and a test need not call phub.run
   for number = 1, count do
     local directory = self.folder .. "/" .. number
     assert(core.make_storage_directory(directory))

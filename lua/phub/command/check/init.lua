@@ -1,0 +1,89 @@
+-- `phub check`: what a deploy of a program would do to the actors that exist.
+local command = require "phub.command"
+local core = require "phub.core"
+local out = require "phub.command.print"
+
+local HUB = "actors"
+
+---@param at? string
+---@param path string
+---@return integer? code  of a failure
+local function take_backup(at, path)
+  local link, problem = require "phub.command.link".open(at)
+  if not link then
+    out.complain(assert(problem))
+    return command.UNREACHABLE
+  end
+  local _, err = require "phub.command.backup_take"(link, path, { hub = HUB })
+  if err then return command.failed(err) end
+  assert(require "phub.node".stop())
+end
+
+---@param given table
+---@param program function
+---@param workspace string
+---@return integer
+local function check(given, program, workspace)
+  local backup = given.from or workspace .. "/backup"
+  local failure = not given.from and take_backup(given.at, backup)
+  if failure then return failure end
+  local input = { given = given, program = program, backup = backup, workspace = workspace }
+  local result, problem = require "phub.command.check.passes".run(input)
+  if not result then
+    out.complain(assert(problem))
+    out.complain "the check is incomplete"
+    return command.NO
+  end
+  if given.json then out.json(result) else require "phub.command.check.report".show(result) end
+  local is_written, why = out.flush()
+  if not is_written then out.complain("the report cannot be written: " .. why) end
+  return is_written and result.ok and command.DONE or command.NO
+end
+
+-- The directory holds the data of production, so it is removed after a signal too.
+---@param given table
+---@param program function
+---@return integer
+local function check_in_workspace(given, program)
+  local parent = (os.getenv "TMPDIR" or ""):match ".+" or "/tmp"
+  local workspace, problem = core.make_private_directory(parent .. "/phub-check-XXXXXX")
+  if not workspace then return command.failed(core.error("io", ("%s: %s"):format(parent, problem))) end
+  local _ <close> = setmetatable({}, { __close = function()
+    core.remove_storage_directory(workspace .. "/hub")
+    os.remove(workspace .. "/backup")
+    os.remove(workspace)
+  end })
+  return (check(given, program, workspace))
+end
+
+---@param given table
+---@return integer
+local function run(given)
+  if given.from and given.at then return command.misused "check: --at does not go with --from" end
+  local program, problem = loadfile(given[1])
+  if not program then
+    out.complain(assert(problem))
+    return core.real_path(given[1]) and command.NO or command.WRONG_USE
+  end
+  return require "phub".run(function() return (check_in_workspace(given, program)) end) or command.NO
+end
+
+return {
+  summary = "reports what a deploy of a file of actors would break in the stored data",
+  notes = [[
+Checks states, rows, views, timers, schedules, casts, tasks and open journals, before a deploy or a rollback. Without
+--from, it takes a temporary backup of the running cluster in TMPDIR. phub sends no request, runs no step, and changes
+nothing. The top level of FILE does run, and needs the environment of production. Exits with 1 if there is an error.]],
+  arguments = "FILE [ARG...]",
+  least = 1,
+  most = math.huge,
+  asks = false,
+  options = {
+    at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
+    from = { value = "BACKUP", help = "check against this file of phub backup instead" },
+    strict = { help = "exit with 1 for warnings too" },
+    values = { help = "show whole errors and the program's output, which may hold stored values" },
+    json = { help = "print JSON" },
+  },
+  run = run,
+}

@@ -1,0 +1,102 @@
+-- Loads the program that is being checked, in such a way that phub reaches nothing outside this OS process.
+--
+-- This is no protection against the program: what it does with files, sockets or C libraries really happens.
+local actor = require "phub.actor"
+local core = require "phub.core"
+local declare = require "phub.actor.declare"
+local gateway = require "phub.gateway"
+local phub = require "phub"
+local sources = require "phub.command.check.sources"
+local transport = require "phub.http.transport"
+
+local sandbox = {}
+
+--- What a request raises outside a method. Inside one, the dry replay stops before it.
+sandbox.NO_REQUESTS = "phub check sends no requests"
+
+--- The variables of the environment that the program has read: true for one that is set.
+---@type table<string, boolean>
+sandbox.variables = {}
+
+--- The real function, for the check's own hub.
+sandbox.start_hub = phub.start_link
+
+local function do_nothing() return true end
+
+local function cut_off()
+  rawset(phub.node, "start", do_nothing)
+  rawset(phub, "start_link", function(config) return sandbox.start_hub { hub_id = config.hub_id } end)
+  rawset(transport, "send", function() error(sandbox.NO_REQUESTS, 0) end)
+  phub.log_to(do_nothing)
+  rawset(phub, "log_to", do_nothing)
+end
+
+local function watch_environment()
+  local getenv = os.getenv
+  rawset(os, "getenv", function(name)
+    local value = getenv(name)
+    local is_phubs = tostring(name):find "^PHUB_" or name == "TZDIR" or name == "NOTIFY_SOCKET"
+    if not is_phubs then sandbox.variables[tostring(name)] = value ~= nil end
+    return value
+  end)
+end
+
+--- Until the result is closed, the program cannot exit, and its output stays out of the report.
+---@param shows_output boolean  on standard error. It may hold stored values
+---@return table
+function sandbox.enter(shows_output)
+  local stdout, stderr, exit = io.stdout, io.stderr, os.exit
+  local sink = shows_output and stderr or assert(io.open("/dev/null", "w"))
+  rawset(io, "stdout", sink)
+  rawset(io, "stderr", sink)
+  io.output(sink)
+  rawset(_G, "print", function(...)
+    local texts = table.pack(...)
+    for i = 1, texts.n do texts[i] = tostring(texts[i]) end
+    sink:write(table.concat(texts, "\t"), "\n")
+  end)
+  rawset(os, "exit", function() error("the program calls os.exit", 2) end)
+  return setmetatable({}, { __close = function()
+    rawset(io, "stdout", stdout)
+    rawset(io, "stderr", stderr)
+    rawset(os, "exit", exit)
+  end })
+end
+
+--- Stops the wall clock that methods, tasks and migrations read.
+---@param time integer  ms since 1970
+function sandbox.set_clock(time) rawset(core, "wall", function() return time end) end
+
+--- Runs the program until it returns, or would start its actors or a gateway. Raises the program's error.
+---@param program function
+---@param file string
+---@param arguments string[]
+function sandbox.load(program, file, arguments)
+  local directory = file:match "^.*/" or "./"
+  package.path = ("%s?.lua;%s?/init.lua;%s"):format(directory, directory, package.path)
+  _G.arg = table.move(arguments, 1, #arguments, 1, { [0] = file })
+  sources.track(file)
+  cut_off()
+  watch_environment()
+  local loaded = core.future_new()
+  local function finish()
+    loaded:resolve(true)
+    core.sleep(math.huge)
+  end
+  rawset(actor, "start", finish)
+  rawset(gateway, "start", finish)
+  rawset(phub, "run", function(fn, ...)
+    local declares_types = fn and not require "phub.actor.base.registry".all()[1]
+    if declares_types then fn(...) end
+    finish()
+  end)
+  core.spawn(function()
+    local ok, err = pcall(program, table.unpack(arguments))
+    if ok then finish() else loaded:reject(core.text(err)) end
+  end)
+  local ok, problem = loaded:await(math.huge)
+  if not ok then error(problem, 0) end
+  declare.check_complete()
+end
+
+return sandbox
