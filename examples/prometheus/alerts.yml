@@ -63,7 +63,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "States of hub {{ $labels.hub }} have only one copy. Replace no node until `phub status` succeeds."
+          summary: "States of hub {{ $labels.hub }} have only one copy. Replace no node until `phub ready` succeeds."
 
       - alert: PhubChildrenWaiting
         expr: max by (job, hub, reason) (phub_hub_waiting_children) > 0

@@ -66,7 +66,7 @@ tests:
         exp_alerts:
           - exp_labels: { job: phub, hub: h, severity: warning }
             exp_annotations:
-              summary: "States of hub h have only one copy. Replace no node until `phub status` succeeds."
+              summary: "States of hub h have only one copy. Replace no node until `phub ready` succeeds."
 
   - interval: 1m
     input_series:

@@ -4,7 +4,7 @@ local out = require "phub.command.print"
 
 local HINTS = {
   storage_incomplete = "give the folders of all nodes: phub import FOLDER... URL. If that is not enough, start all " ..
-    "nodes, wait until `phub status` succeeds, and stop them again",
+    "nodes, wait until `phub ready` succeeds, and stop them again",
 }
 
 return {
