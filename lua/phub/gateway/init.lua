@@ -141,8 +141,8 @@ function gateway.verify(text, secret, audience)
   return nil, core.error(is_temporary and "busy" or "invalid_token", problem)
 end
 
---- Has all gateways of this node accept the tokens of an OpenID Connect provider. Raises for wrong options, for a second
---- provider, and if a gateway runs without a secret.
+--- Has all gateways of this node accept the tokens of an OpenID Connect provider. Raises for wrong options, for a prefix
+--- that is taken, and if a gateway runs without a secret.
 ---@param options phub.gateway.trust_options
 function gateway.trust(options)
   if type(options) ~= "table" then schema.argerror(1, "trust", "table", options) end
