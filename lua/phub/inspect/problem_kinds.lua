@@ -8,6 +8,7 @@ local readiness = require "phub.hub.readiness"
 ---@field waiting table<string, integer>  children without an instance, by reason
 ---@field suspended string[]  ids of children on this node
 ---@field failing_senders string[]  likewise, of those with a failing cast
+---@field ignoring_cancel string[]  likewise, of cancelled tasks that keep running into the fence
 ---@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
 
 ---@class phub.problem.finding
@@ -224,6 +225,14 @@ return {
     advice = "`phub why ID` shows the error. Remove its cause, or give the cast up with `phub abandon ID`.",
     find = function(facts, report)
       report_children(report, facts.failing_senders, "has a failing cast", "have a failing cast")
+    end,
+  },
+  {
+    name = "ignored_cancel", severity = "warning",
+    advice = "End the task with `phub abandon ID`. Its code should not retry after the error `cancelled`.",
+    find = function(facts, report)
+      report_children(report, facts.ignoring_cancel, "was cancelled, but keeps calling its owner",
+        "were cancelled, but keep calling their owners")
     end,
   },
   {
