@@ -111,6 +111,20 @@ describe("damaged files", function()
     assert.is_true(world:has_reported_loss())
   end)
 
+  it("found no second cluster on nodes that have lost their lists of members", function()
+    local world <close> = damaged.cluster(3, SEED)
+    for node = 1, 3 do world:crash(node) end
+    for node = 1, 2 do
+      world:sql(node, "DELETE FROM records WHERE length(key) = 1")
+      world.cluster[node]:start()
+    end
+    world.cluster:sleep(30000)
+    assert.same({}, world:call(1, { 1, 2 }, 0))
+    world.cluster[3]:start()
+    world:await_repair()
+    world:add_to_all(1, 1)
+  end)
+
   it("keep the readable rows of an actor without a replica, which does not start", function()
     local world <close> = damaged.cluster(1, SEED)
     restart(world, function() rot_rows(world, 1, "*:[12]") end)

@@ -150,6 +150,12 @@ static void found(ph_hub *h, uint64_t flags) {
   ph_buf_deinit(&members);
 }
 
+/* A damaged storage may have lost its list of members, so the node waits as an empty one would. */
+static bool awaits_unknown_members(const ph_hub *h) {
+  if (!h->durable.damage.is_present || PH_BROKEN(FOUND)) return false;
+  return h->members.others + 1 < h->cfg.founding_size || !ph__join_is_over(h, h->born);
+}
+
 /* True if this node is to replace a cluster whose roster no member in view has copied. While absent
  * members may have states of that cluster, it waits for them, unless the clusters could merge. */
 static bool has_lost_founder(const ph_hub *h) {
@@ -158,6 +164,7 @@ static bool has_lost_founder(const ph_hub *h) {
       h->rules.mismatch)
     return false;
   if (ph_now(h->env) < d->cluster.entered_at + PH_MS(2 * ROSTER_MS)) return false;
+  if (awaits_unknown_members(h)) return false;
   bool waits = d->cluster.used && (h->cfg.store || ph__quorum_size(h));
   PH_EACH(const ph_peer, p, &d->peers.all, all) {
     if (p == d->peers.self || p->dead) continue;

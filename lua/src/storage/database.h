@@ -42,7 +42,7 @@ typedef struct lph_db {
   bool is_incomplete;  /* see ph_store */
   bool is_damaged;     /* likewise; set by the caller */
   bool needs_rewrite;  /* any other write could make a part of a child look like the whole */
-  uint64_t keep_at;    /* damaged files are not set aside before then, ns */
+  bool has_kept_files; /* of this repair, which may replace the files several times */
   lph_file_name aside; /* where they have gone last; the caller may clear it */
   bool syncs;
   bool works;          /* the hub does, so writes count for lph_files_written; set by the caller */

@@ -10,7 +10,6 @@
 #define WORKSPACE "rebuilding"
 
 enum {
-  KEEP_EVERY_MS = 3600000, /* one repair may replace the files several times */
   PROBES_PER_STRIDE = 128, /* more than the rows of a page */
   BATCH_BYTES = 1 << 20
 };
@@ -49,8 +48,8 @@ static int commit(rebuild *x) {
   db->writes = x->target.writes;
   db->has_large_records |= x->target.has_large_records;
   db->needs_rewrite = true;
-  bool keeps = db->is_damaged && ph_now(&db->env) >= db->keep_at;
-  if (keeps) db->keep_at = ph_due(&db->env, KEEP_EVERY_MS);
+  bool keeps = db->is_damaged && !db->has_kept_files;
+  db->has_kept_files |= keeps;
   return lph_db_install(db, keeps);
 }
 

@@ -2,7 +2,7 @@
  *
  * The new database is built in a subdirectory, and replaces the old one only when it is complete
  * and synced. After a crash or an error, such as a full disk, one of the two is there as a whole.
- * Damaged files are moved to a subdirectory `damaged-TIME`, at most once an hour. */
+ * Damaged files are moved to a subdirectory `damaged-TIME`, once for each repair. */
 #ifndef LPH_REBUILD_H
 #define LPH_REBUILD_H
 

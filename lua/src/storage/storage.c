@@ -63,6 +63,7 @@ static bool take_findings(lph_storage *s, int err) {
 static void write_now(lph_storage *s) {
   s->db.works = s->works;
   s->db.is_damaged = s->is_damaged;
+  if (!s->is_damaged) s->db.has_kept_files = false;
   int err = s->verifies && !s->anew ? lph_db_verify(&s->db) : 0;
   if (!err) err = lph_db_write(&s->db, s->changes, s->size, s->anew, s->format);
   pthread_mutex_lock(&s->mutex);
