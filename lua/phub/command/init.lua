@@ -21,7 +21,7 @@ local command = {
 local NAMES = {
   "serve", "run", "check", "ready",
   "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
-  "drain", "forget", "reset-cluster-size", "backup", "restore", "import", "find", "index", "completion",
+  "drain", "forget", "reset-cluster-size", "backup", "restore", "verify", "import", "find", "index", "completion",
 }
 command.names = NAMES
 

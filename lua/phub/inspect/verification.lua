@@ -1,0 +1,62 @@
+-- The nodes' side of `phub verify`. The hub does the work: see core/hub/storage/verify.c.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+
+local verification = {}
+
+local ANSWER_MS = 5000
+
+---@class phub.verification  of one hub's directory on one node
+---@field node string
+---@field hub string
+---@field run integer  differs after a restart of the hub
+---@field running boolean
+---@field percent integer
+---@field copies integer  read by the current or last pass
+---@field findings integer  of damage, since the hub has started
+---@field damaged boolean  and not fully repaired yet
+---@field missing_copies integer  that other nodes have yet to send
+---@field irreparable_copies integer
+---@field age_seconds integer  of the last complete pass
+---@field storage_error? string
+
+---@class phub.verification.survey
+---@field storages phub.verification[]
+---@field errors table<string, string>  by node
+
+---@param hub_id? string
+---@param begins? boolean
+---@return phub.verification[]
+function verification.here(hub_id, begins)
+  local storages = {}
+  for _, hub in ipairs(core.hubs()) do
+    local is_wanted = not hub_id or hub.hub_id == hub_id
+    local status = is_wanted and core.hub_verification(hub)
+    if status then
+      status.node = core.node_self()
+      status.hub = hub.hub_id
+      status.storage_error = core.storage_error(hub)
+      table.insert(storages, status)
+      if begins then core.hub_verify(hub) end
+    end
+  end
+  return storages
+end
+
+--- The directories of all reachable nodes.
+---@param hub_id? string
+---@param begins? boolean  each node begins a pass after it has noted its answer
+---@return phub.verification.survey
+function verification.all(hub_id, begins)
+  local survey = { storages = {}, errors = {} }
+  local answers, errors = ask.all({ "verify_here", hub_id or false, begins }, ANSWER_MS)
+  for _, storages in pairs(answers) do table.move(storages, 1, #storages, #survey.storages + 1, survey.storages) end
+  for node, err in pairs(errors) do survey.errors[node] = tostring(err) end
+  table.sort(survey.storages, function(a, b)
+    if a.hub ~= b.hub then return a.hub < b.hub end
+    return a.node < b.node
+  end)
+  return survey
+end
+
+return verification
