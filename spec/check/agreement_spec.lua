@@ -8,7 +8,7 @@ local folders = require "spec.support.folders"
 local seed = require "spec.support.seed"
 local testing = require "phub.testing"
 
-local ROUNDS, TASKS = tonumber(os.getenv "CHECK_ROUNDS") or 2, 100
+local ROUNDS, TASKS = tonumber(os.getenv "CHECK_ROUNDS") or 3, 100
 local LAG_MS = 10000 -- between the time in an old backup and the clock of its check
 
 -- On a node: notes when the first wait of each task ends, and whether the task is suspended before it waits or acts.
@@ -20,9 +20,10 @@ local function observe()
   local function watch(module, name, event_of)
     local original = module[name]
     module[name] = function(...)
-      local job, event = core.once_instance(core.self()).state.data, event_of(...)
-      job = job and job.job
-      if job and event then
+      local event = event_of(...)
+      local data = event and core.once_instance(core.self()).state.data
+      local job = data and data.job
+      if job then
         _G.first[job.name] = _G.first[job.name] or event
         _G.last[job.name] = event
       end
@@ -31,21 +32,29 @@ local function observe()
   end
   local function acts() return { at = core.wall() } end
   watch(idle, "sleep", function(_, _, ms) return ms > 0 and { at = core.wall() + ms } end)
+  watch(core, "sleep", function(ms)
+    return debug.getinfo(3, "S").source:find "due_times" and { at = core.wall() + ms }
+  end)
   watch(failure, "handle", function() return { is_suspended = true } end)
   watch(shutdown, "begin_step", acts)
   watch(outbox, "add_call", acts)
   watch(commit, "perform", acts)
 end
 
+local function write_journals_of_0_4()
+  require "phub.once.replay.journal".version = function() return 3 end
+end
+
 local function start_cluster(options)
-  options.nodes, options.setup = 1, observe
+  options.nodes = 1
   options.http = edited_tasks.service(function() return 0 end)
   return testing.cluster(options)
 end
 
 -- Each task is between no time and ten minutes old. Returns the backup, its time, and what each task did last.
-local function run_production(file)
-  local cluster <close> = start_cluster { actors = file }
+local function run_production(file, has_old_journals)
+  local cluster <close> = start_cluster { actors = file, setup = observe }
+  if has_old_journals then cluster[1]:run(write_journals_of_0_4) end
   for number = 1, TASKS do
     cluster[1]:run(function() assert(actor "job"(number):begin("t" .. number)) end)
     cluster:sleep(number <= 0.8 * TASKS and 7300 or 70)
@@ -53,8 +62,13 @@ local function run_production(file)
   return checked.backup(cluster), cluster[1]:run(function() return os.time() * 1000, _G.last end)
 end
 
+-- For a journal of 0.4.0 the outcome depends on the time, so the clock must not advance while the node starts.
 local function broken_by_deploy(file, backup, time, before)
-  local cluster <close> = start_cluster { actors = file, from = backup, time = time }
+  local function setup()
+    require "phub.core".wall = function() return time end
+    observe()
+  end
+  local cluster <close> = start_cluster { actors = file, from = backup, time = time, setup = setup }
   cluster:sleep(3000)
   local after, broken = cluster[1]:run(function() return _G.first end), {}
   for name, old in pairs(before) do
@@ -79,8 +93,8 @@ describe("phub check", function()
         for version, tasks in pairs(versions) do tasks["t" .. number] = edit[version] end
       end
       local function file_of(version) return checked.program(edited_tasks.program(versions[version])) end
-      local deployed = round % 2 == 1 and "old" or "marked"
-      local backup, time, before = run_production(file_of(deployed))
+      local deployed = round % 3 == 2 and "marked" or "old"
+      local backup, time, before = run_production(file_of(deployed), round % 3 == 0)
 
       for version in pairs(versions) do
         local report, predicted = checked.report(file_of(version), backup), {}

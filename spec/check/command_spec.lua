@@ -33,8 +33,8 @@ local function edited(...)
   return checked.program(source)
 end
 
-local function backup_of(file, users, http)
-  local cluster <close> = testing.cluster { actors = file, nodes = 1, http = http }
+local function backup_of(file, users)
+  local cluster <close> = testing.cluster { actors = file, nodes = 1 }
   cluster[1]:run(function()
     for number = 1, users do assert(actor "user"(number):join(SECRET .. number)) end
   end)
@@ -71,6 +71,14 @@ describe("phub check", function()
     end
   end)
 
+  it("names a step that the code has lost, unless that name may be a stored value", function()
+    local function with_step(name) return edited("assert(user", ("actor.step(%s, type) assert(user"):format(name)) end
+    assert.matches('has the step "mail"', checked.report(edited(), backup_of(with_step '"mail"', 1)).errors[1].text)
+    local report = checked.report(with_step "secret:sub(1, 5)", backup_of(with_step "secret:sub(1, 6)", 1))
+    assert.same({ "suspended 7 1" }, summary(report.errors))
+    assert.not_matches(SECRET:sub(1, 5), report.text)
+  end)
+
   it("fails for a warning only with --strict, and names the variables that the program reads", function()
     local backup = backup_of(edited(), 2)
     local file = edited("--options", 'state = { plan = os.getenv "APP_PLAN" or "free" }, defaults = { tags = {} }')
@@ -79,6 +87,9 @@ describe("phub check", function()
     assert.same({ "missing_field 1 2" }, summary(report.warnings))
     assert.same({ "default_not_stored 1 2" }, summary(report.notes))
     assert.equal(1, checked.report(file, backup, "--strict").code)
+    file = edited("--options", "migrate_state = function() end", "function User:note",
+      "function User:secret() end function User:note")
+    assert.same({ "idle_migration 2 nil", "hidden_method 5 2" }, summary(checked.report(file, backup).warnings))
   end)
 
   it("finds failing migrations, and undelivered casts without a method", function()

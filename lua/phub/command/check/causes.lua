@@ -76,10 +76,29 @@ function causes.of_error(raised)
   return causes.literal_part(message)
 end
 
---- The name of a step or a marker. The new code may have lost it, so a plain word is taken for a name in the old code.
+local has_computed_names ---@type boolean?
+
+---@return boolean
+local function find_computed_names()
+  local is_found = false
+  sources.each_line(function(line)
+    for name, arguments in line:gmatch "%.(%a+)%s*%(()" do
+      local takes_name = name == "step" or name == "changed"
+      if takes_name and not line:find("^%s*([\"'])[^\"']*%1%s*[,)]", arguments) then is_found = true end
+    end
+  end)
+  return is_found
+end
+
+--- The name of a step or a marker, which the new code may have lost. A plain word is taken for a literal of the old
+--- code, unless the program computes such names.
 ---@param name string
 ---@return string
-function causes.of_name(name) return name:match "^[%a_-]+$" or causes.literal_part(name) end
+function causes.of_name(name)
+  if has_computed_names == nil then has_computed_names = find_computed_names() end
+  if not has_computed_names and name:find "^[%a_-]+$" then return name end
+  return causes.literal_part(name)
+end
 
 --- "FILE:LINE" of the program at which an error was raised.
 ---@param raised any
