@@ -46,9 +46,11 @@ end
 function Commit:is_visible(watch, user, format)
   local source, snapshot = watch.source, self.snapshot
   if not snapshot then
-    if not self.packed then return nil end
-    local state, err, revision = view.decode(source.def, source.name, self.packed)
+    local packed = self.packed
+    if not packed then return nil end
+    local state, err = view.decode(source.def, source.name, packed)
     if err then return nil end
+    local revision = state and core.state_revision(packed) or ""
     snapshot = { state = state, serial = 0, revision = revision, watchers = math.maxinteger, events = {} }
     self.snapshot = self.packed and snapshot
   end
