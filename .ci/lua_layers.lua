@@ -5,6 +5,8 @@
 -- A unit is a directory of lua/phub, a file directly in it, or both if they have the same name. A unit may use itself
 -- and the units before it. A `require` inside a function counts, and so do a look into package.loaded and a field of the
 -- module `phub`, such as `phub.gateway`. Variables are not followed, so call that module's variable `phub`.
+--
+-- The parts of a unit in PARTS are ordered in the same way. Its other files lie on top, and may use each other.
 local lexer = require "pl.lexer"
 
 local LAYERS = {
@@ -24,6 +26,15 @@ local LAYERS = {
   { "command", "testing" },
 }
 
+local PARTS = {
+  once = { "base", "replay", "delivery", "effects" },
+  actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "server", "hidden_types", "hidden" },
+  gateway = { "base", "limits", "auth", "live", "call", "http", "route", "websocket" },
+}
+
+-- Other units may use only the init.lua of these.
+local HAS_ENTRY = { once = true }
+
 local rank, count = {}, 0
 for _, layer in ipairs(LAYERS) do
   for _, unit in ipairs(layer) do
@@ -38,13 +49,27 @@ local function problem(...)
   print(string.format(...))
 end
 
-local function check_use(place, unit, module)
+local TOP = math.huge
+
+local function rank_in(unit, part)
+  for i, name in ipairs(PARTS[unit]) do
+    if name == part then return i end
+  end
+  return TOP
+end
+
+local function check_use(place, unit, part, module)
   local used = module == "phub" and "init" or module:match "^phub%.([%w_]*)"
   if not used then return end
+  local used_part = module:match "^phub%.[%w_]+%.([%w_]+)"
   if not rank[used] then
     problem("%s: uses %s, which is not in LAYERS", place, module)
   elseif rank[used] > rank[unit] then
     problem("%s: %s uses %s, which lies above it", place, unit, module)
+  elseif used ~= unit and HAS_ENTRY[used] and module ~= "phub." .. used then
+    problem("%s: %s uses %s instead of the entry module phub.%s", place, unit, module, used)
+  elseif used == unit and PARTS[unit] and rank_in(unit, used_part) > rank_in(unit, part) then
+    problem("%s: %s/%s uses %s, which lies above it", place, unit, part, module)
   end
 end
 
@@ -75,16 +100,20 @@ local function field_after(tokens, i)
   return rank[name] and "phub." .. name
 end
 
-local function check_file(path, unit)
+local function check_file(path, name)
+  local unit, part, is_folder = name:match "^[^/.]+", name:match "/([^/.]+)", name:find "/.*/" ~= nil
   if not rank[unit] then return problem("%s: %s is not in LAYERS", path, unit) end
+  if is_folder and PARTS[unit] and rank_in(unit, part) == TOP then
+    return problem("%s: %s/%s is not in PARTS", path, unit, part)
+  end
   local tokens = tokens_of(path)
   for i = 1, #tokens do
     local token = tokens[i]
     local module, at = module_at(tokens, i)
     local is_variable = token.kind == "iden" and token.text == "phub" and tokens[i - 1].kind ~= "."
     local field = is_variable and field_after(tokens, i) or module == "phub" and field_after(tokens, at)
-    if module then check_use(path .. ":" .. token.line, unit, module) end
-    if field then check_use(path .. ":" .. token.line, unit, field) end
+    if module then check_use(path .. ":" .. token.line, unit, part, module) end
+    if field then check_use(path .. ":" .. token.line, unit, part, field) end
   end
 end
 
@@ -92,7 +121,7 @@ local root, files = (arg[1] or "lua/phub"):gsub("/+$", ""), 0
 local listing <close> = assert(io.popen(("find '%s' -name '*.lua' | sort"):format(root)))
 for path in listing:lines() do
   files = files + 1
-  check_file(path, path:sub(#root + 2):match "^[^/.]+")
+  check_file(path, path:sub(#root + 2))
 end
 print(("Lua layers: %d files, %d problems"):format(files, problems))
 os.exit(problems == 0 and files > 0)

@@ -28,6 +28,7 @@ describe("the check of the Lua layers", function()
 
   local function check(name, text)
     local root = folders.new()
+    os_process.sh(("mkdir -p %s/%s"):format(root, name:match "^.*/" or ""), 60000)
     folders.write(root .. "/" .. name, text .. "\n")
     local result, out = os_process.sh(('"${LUA:-lua5.4}" .ci/lua_layers.lua %s/'):format(root), 60000)
     return result.code, out
@@ -48,6 +49,19 @@ describe("the check of the Lua layers", function()
     assert_refused("once.lua:1: once uses phub,", "once.lua", "return package.loaded.phub")
   end)
 
+  it("refuses every module of once but its entry", function()
+    assert_refused("instead of the entry module phub.once", "actor.lua", 'require "phub.once.base.run"')
+    assert.equal(0, (check("actor.lua", 'require "phub.once"')))
+  end)
+
+  it("keeps the order of the folders inside a unit", function()
+    assert_refused("once/base uses phub.once.replay.notes", "once/base/a.lua", 'require "phub.once.replay.notes"')
+    assert_refused("actor/state uses phub.actor,", "actor/state/a.lua", 'require "phub.actor"')
+    assert_refused("gateway/live uses phub.gateway.call", "gateway/live/a.lua", 'require "phub.gateway.call"')
+    assert_refused("once/new is not in PARTS", "once/new/a.lua", "")
+    assert.equal(0, (check("once/replay/a.lua", 'require "phub.once.base.run"')))
+  end)
+
   it("refuses what it cannot place", function()
     assert_refused("new is not in LAYERS", "new.lua", "")
     assert_refused("phub.new, which is not in LAYERS", "actor.lua", 'require "phub.new"')
@@ -56,7 +70,7 @@ describe("the check of the Lua layers", function()
 
   it("accepts lower layers, comments and other strings", function()
     assert.same({ 0, "Lua layers: 1 files, 0 problems\n" }, { check("actor.lua", [==[
-      local phub, once = require "phub", require("phub.once." .. "keys") -- require "phub.gateway"
+      local phub, once = require "phub", require("phub.hub." .. "rows") -- require "phub.gateway"
       --[[
         require "phub.gateway" ]]
       return require(once), "phub.gateway", 'require "phub.gateway"', phub.node, once.phub.gateway]==]) })
