@@ -58,7 +58,10 @@ local function assert_no_leak(w)
 end
 
 local function limiter_of(w)
-  return w.node:run(function() return tostring(phub.call("actors", "_limit:mail", "locate", 60000).pid) end)
+  return w.node:run(function()
+    local pid = phub.call("actors", "_limit:mail", "locate", 60000).pid
+    return tostring(pid), tonumber(pid.node:match "%d+")
+  end)
 end
 
 local REPAIRS = { kill = "start", stop = "start", pause = "resume" }
@@ -79,10 +82,11 @@ local function counted(requests)
   return rest
 end
 
-local function run_round(w)
+local function run_round(w, hits_limiter)
   local kind = ({ "kill", "stop", "pause", "cut" })[math.random(4)]
-  local node = w.cluster[math.random(3)]
-  local limiter, began = limiter_of(w), w.cluster:now()
+  local limiter, home = limiter_of(w)
+  local node = w.cluster[hits_limiter and home or math.random(3)]
+  local began = w.cluster:now()
   w.cluster:slow(1, math.random(2, 30))
   disturb(w, kind, node)
   local has_failed_over = kind ~= "stop" and limiter_of(w) ~= limiter
@@ -104,7 +108,7 @@ describe("a limit under random faults", function()
     it(("is exceeded only as the manual says, with a %s service"):format(service), function()
       testing.seeds(SEEDS, function(seed)
         local w <close> = start(seed, longest_ms)
-        for _ = 1, ROUNDS do run_round(w) end
+        for round = 1, ROUNDS do run_round(w, round % 2 == 0) end
         assert.is_true(#w.requests > WORKERS)
         assert_no_leak(w)
       end, first_seed)
