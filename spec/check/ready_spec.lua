@@ -32,6 +32,17 @@ describe("phub ready", function()
     assert.equal(0, waiting:wait(gateway.MS).code, waiting.errors)
   end)
 
+  it("ignores every kind of problem that concerns single children", function()
+    local count = 0
+    for _, kind in ipairs(require "phub.inspect.problem_kinds") do
+      if kind.advice:find "phub why ID" then
+        assert.is_true(kind.allows_stop, kind.name)
+        count = count + 1
+      end
+    end
+    assert.is_true(count > 0)
+  end)
+
   it("fails after its time while the cluster is not founded", function()
     local node = gateway.serve(gateway.APP, { args = { "--cluster-size", "3" } })
     local code, text = phub("ready", "--at", node.name, "--wait", "0.3")

@@ -6,15 +6,14 @@ local out = require "phub.command.print"
 
 local OTHERS_MS, POLL_MS = 3000, 250
 
--- The problems that a stop of another node cannot make worse. Most are faults of the program, whose fix needs a deploy.
-local IS_HARMLESS = {
-  damaged_children = true,
-  failing_casts = true,
-  hanging = true,
-  slow_disk = true,
-  suspended = true,
-  waiting_children = true,
-}
+---@param problem phub.problem
+---@return boolean
+local function allows_stop(problem)
+  for _, kind in ipairs(require "phub.inspect.problem_kinds") do
+    if kind.name == problem.kind then return kind.allows_stop == true end
+  end
+  return false
+end
 
 -- After a repair, an absent node is no problem of `phub status`. But its cluster may have no second node to spare.
 ---@param hub phub.inspect.hub
@@ -30,7 +29,7 @@ end
 local function obstacles_in(status)
   local obstacles = {}
   for _, problem in ipairs(status.problems) do
-    if not IS_HARMLESS[problem.kind] then
+    if not allows_stop(problem) then
       local hub = problem.hub and ("hub %s: "):format(problem.hub) or ""
       local nodes = problem.nodes and (" [%s]"):format(table.concat(problem.nodes, ", ")) or ""
       table.insert(obstacles, ("%s%s%s. %s"):format(hub, problem.text, nodes, problem.advice))

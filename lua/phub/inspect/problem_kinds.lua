@@ -23,6 +23,7 @@ local readiness = require "phub.hub.readiness"
 ---@field severity "critical"|"warning"
 ---@field advice string
 ---@field is_shared? true  each node finds it for the whole hub
+---@field allows_stop? true  `phub ready` ignores it: stopping a node cannot make it worse, and its fix may need a deploy
 ---@field find fun(facts: phub.problem.facts, report: fun(finding: phub.problem.finding))
 
 local NAMED_CHILDREN = 10
@@ -147,7 +148,7 @@ return {
     end,
   },
   {
-    name = "damaged_children", severity = "critical",
+    name = "damaged_children", severity = "critical", allows_stop = true,
     advice = "The node's log names the children. Restore a backup, or give each one up with `phub stop ID`.",
     find = function(facts, report)
       local status = core.hub_verification(facts.hub)
@@ -157,7 +158,7 @@ return {
     end,
   },
   {
-    name = "slow_disk", severity = "warning",
+    name = "slow_disk", severity = "warning", allows_stop = true,
     advice = "Run `phub drain NODE`, and then check or replace the disk.",
     find = function(facts, report)
       if facts.slow_write_ms == 0 or facts.storage_failing then return end
@@ -203,7 +204,7 @@ return {
     end,
   },
   {
-    name = "waiting_children", severity = "warning", is_shared = true,
+    name = "waiting_children", severity = "warning", is_shared = true, allows_stop = true,
     advice = "`phub ps` lists the children, and `phub why ID` gives the reason.",
     find = function(facts, report)
       for _, reason in ipairs { "backoff", "node_down", "partitioned", "state" } do
@@ -216,19 +217,19 @@ return {
     end,
   },
   {
-    name = "suspended", severity = "critical",
+    name = "suspended", severity = "critical", allows_stop = true,
     advice = "`phub why ID` shows the error. Remove its cause, or give the callback up with `phub abandon ID`.",
     find = function(facts, report) report_children(report, facts.suspended, "is suspended", "are suspended") end,
   },
   {
-    name = "failing_casts", severity = "critical",
+    name = "failing_casts", severity = "critical", allows_stop = true,
     advice = "`phub why ID` shows the error. Remove its cause, or give the cast up with `phub abandon ID`.",
     find = function(facts, report)
       report_children(report, facts.failing_senders, "has a failing cast", "have a failing cast")
     end,
   },
   {
-    name = "ignored_cancel", severity = "warning",
+    name = "ignored_cancel", severity = "warning", allows_stop = true,
     advice = "End the task with `phub abandon ID`. Its code should not retry after the error `cancelled`.",
     find = function(facts, report)
       report_children(report, facts.ignoring_cancel, "was cancelled, but keeps calling its owner",
@@ -236,7 +237,7 @@ return {
     end,
   },
   {
-    name = "hanging", severity = "warning",
+    name = "hanging", severity = "warning", allows_stop = true,
     advice = "`phub why ID` shows the method and what it waits for. `phub abandon ID` ends the method.",
     find = function(facts, report)
       report_children(report, facts.hanging, "has been in one method for over 5 minutes",
