@@ -278,7 +278,10 @@ describe("phub backup and phub restore", function()
     } do
       folders.write(file, case[1])
       refuse(case[2], nodes[1], "restore", file)
+      refuse(case[2], nil, "verify", file)
     end
+    assert.matches("is intact: hub actors at 2.*, %d+ children", succeed(nil, "verify", SAMPLE))
+    assert.equal("actors", dkjson.decode(succeed(nil, "verify", SAMPLE, "--json")).hub)
     refuse("no file of phub backup", nil, "restore", file, "--storage", dir .. "/storage")
     refuse("No such file", nodes[1], "restore", dir .. "/missing")
     assert.same({ "file" }, folders.names(dir))

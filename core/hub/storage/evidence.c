@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hub/internal.h"
+
 enum { SHOWN_ID_BYTES = 200 };
 
 /* ---- Nodes */

@@ -24,6 +24,12 @@ end
 ---@return any, phub.error?
 function Remote:ask(...) return self.link:ask({ "backup", ... }, ANSWER_MS) end
 
+--- Opens the session on all nodes of the plan. It can be repeated until the first step.
+---@return true?, phub.error?
+function Remote:open()
+  return self:ask("all", self.plan.nodes, "open", self.id, self.plan.hub, self.plan.piece_bytes)
+end
+
 --- Runs a step on the node that has the database.
 ---@param name string
 ---@return any, phub.error?
@@ -91,7 +97,7 @@ function backup_session.open(link, hub)
   local plan, err = link:ask { "backup", "plan", hub }
   if not plan then return nil, err end
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
-  local ok, problem = remote:ask("all", plan.nodes, "open", remote.id, plan.hub, plan.piece_bytes)
+  local ok, problem = remote:open()
   if not ok then return nil, problem end
   core.spawn(function() remote:keep_alive() end)
   return remote

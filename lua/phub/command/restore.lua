@@ -36,7 +36,8 @@ local function fill_database(remote, contents)
     return true
   end)
   if not ok then return nil, err end
-  ok, err = remote:step "begin_restore"
+  ok, err = remote:open() -- The conversion blocks, so the session may have expired.
+  if ok then ok, err = remote:step "begin_restore" end
   if not ok then return nil, err end
   local progress = backup_session.progress "writing to the database"
   for _, request in ipairs(requests) do
