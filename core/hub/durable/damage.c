@@ -49,6 +49,9 @@ void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
   } else if (!c->is_irreparable) {
     c->is_irreparable = true;
     ph__damage_note(h, why);
+    if (repairs(h))
+      ph_logf(h->env, PH_LOG_ERROR, "hub %s: child %.*s has damaged records, and no replica", h->id,
+              (int)c->reg->row->id_len, c->reg->row->id);
   }
 }
 

@@ -24,6 +24,7 @@ local POLL_MS, PROGRESS_MS = 100, 1000
 ---@return string
 local function describe(status)
   if not status then return "does not answer" end
+  if status.storage_error == "storage_damaged" then return "writes new files" end
   if status.storage_error then return ("cannot write its storage (%s)"):format(status.storage_error) end
   if status.running then return ("has read %d copies (%d%%)"):format(status.copies, status.percent) end
   if status.missing_copies > 0 then return ("waits for %d copies from other nodes"):format(status.missing_copies) end
