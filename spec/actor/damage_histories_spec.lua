@@ -6,7 +6,7 @@ local os_process = require "spec.support.os_process"
 
 local FIRST_SEED = require "spec.support.seed"
 local SEEDS = tonumber(os.getenv "DAMAGE_SEEDS") or 6
-local NODES, ROUNDS, PAGE = 3, 3, damaged.PAGE
+local NODES, PAGE = 3, damaged.PAGE
 local random = math.random
 
 local function pick(list) return list[random(#list)] end
@@ -58,7 +58,7 @@ local function work(world, node)
   world.cluster:sleep(pick { 0, 3, 20, 1500 })
 end
 
-local function run_round(world)
+local function damage_anything(world)
   local cluster = world.cluster
   local victim, second, third = table.unpack(shuffled { 1, 2, 3 })
   local is_down = {}
@@ -100,6 +100,26 @@ local function run_round(world)
   world:await_repair()
 end
 
+-- The files stay consistent, and the victim forms a majority with either of the others. Chance alone rarely does that.
+local function lose_last_writes(world)
+  local victim, second, third = table.unpack(shuffled { 1, 2, 3 })
+  local log = world:path(victim, "hub.db-wal")
+  local is_after_claims = random(2) == 1
+  world:sql(victim, "PRAGMA wal_checkpoint(TRUNCATE)")
+  if is_after_claims then world:crash(second) end
+  world:add_to_all(third, 1)
+  if not is_after_claims then world:crash(second) end
+  world:crash(victim)
+  world:crash(third)
+  damaged.truncate(log, random(0, uv.fs_stat(log).size // 2))
+  for _, node in ipairs(shuffled { victim, second }) do world.cluster[node]:start() end
+  world.cluster:sleep(random(8000))
+  world:back_up(second)
+  world:add(second, damaged.all_books(), 1)
+  world.cluster[third]:start()
+  world:await_repair()
+end
+
 describe("a cluster with one damaged directory at a time", function()
   after_each(function()
     os_process.finish()
@@ -111,7 +131,9 @@ describe("a cluster with one damaged directory at a time", function()
       math.randomseed(seed)
       local world <close> = damaged.cluster(NODES, seed)
       for node = 1, NODES do world:verify(node) end -- moves the data from the log to hub.db
-      for _ = 1, ROUNDS do run_round(world) end
+      for _, round in ipairs(shuffled { damage_anything, damage_anything, damage_anything, lose_last_writes }) do
+        round(world)
+      end
       world:add_to_all(random(NODES), 0)
       world.cluster:sleep(2000)
       for book, copies in pairs(world:count_copies()) do assert.is_true(copies >= 2, "book " .. book) end
