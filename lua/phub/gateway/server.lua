@@ -6,7 +6,7 @@ local reclaim = require "phub.gateway.limits.reclaim"
 local response = require "phub.gateway.http.response"
 local Socket = require "phub.gateway.http.socket"
 
-local ACCEPTS = 32         -- connections in one turn
+local MIN_ACCEPTS, MAX_ACCEPTS = 32, 1024 -- connections in one turn
 local RESERVED_FILES = 256 -- for the cluster, the storage and the program
 local MAX_BUFFERED = 64 << 20
 local POLL_MS = 10
@@ -150,10 +150,16 @@ function Server:accept(most)
   return self.httpd:accept(math.min(room, most))
 end
 
+--- A busy node has few turns, so the batch grows while it is full. Nobody can refuse what waits in the listener's backlog.
 ---@private
 function Server:listen()
+  local batch = MIN_ACCEPTS
   while self.state == "serving" do
-    if self:accept(ACCEPTS) then core.wait_fd(self.listener, "r") else core.sleep(POLL_MS) end
+    local before = self.httpd:load()
+    local has_room = self:accept(batch)
+    local is_full = self.httpd:load() - before >= batch
+    batch = is_full and math.min(2 * batch, MAX_ACCEPTS) or MIN_ACCEPTS
+    if has_room then core.wait_fd(self.listener, "r") else core.sleep(POLL_MS) end
   end
 end
 
