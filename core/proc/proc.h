@@ -319,6 +319,7 @@ typedef struct ph_sys {
   ph_runq ready, preempted; /* see turn.c */
   size_t runnable;          /* in both queues */
   uint64_t preempted_due;   /* from then on, ns, `preempted` is served even though others wait */
+  uint64_t overrun;         /* the part of `busy` by which turns were longer than two slices */
   bool preempted_skipped;   /* `ready` has used up the last run: the next one is for `preempted` */
   bool yielded;             /* the current process has called ph_yield */
   ph_proc *current;         /* runs now; NULL also once it has ended itself */

@@ -102,6 +102,7 @@ static uint64_t turn_over(ph_sys *s, ph_proc *ran) {
   uint64_t now = ph_now(s->env), took = now - s->began;
   s->began = now;
   s->busy += took;
+  if (took > 2 * SHARE_NS) s->overrun += took - 2 * SHARE_NS;
   if (ran) ran->busy += took;
   return took;
 }

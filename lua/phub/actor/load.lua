@@ -19,7 +19,7 @@ local ACTORS = "actors"
 
 ---@class phub.actor.queue
 ---@field delay number  ms that work spends in the queue
----@field processes number  that wait for the CPU
+---@field processes number  that wait for the CPU; math.huge if every turn of every process is late
 ---@field messages number  that these are handling, or have in their mailboxes
 ---@field cpu_share number  of the time, for which the machine has run the node
 
@@ -111,8 +111,8 @@ local function sample_rounds(lateness, cpu_share)
 end
 
 local function sample_while_wanted()
-  local time, cpu = core.now(), core.cpu_time()
-  local period_end, last_lateness, cpu_share = time + PERIOD_MS, 0, 1
+  local time, cpu, turns = core.now(), core.cpu_time(), core.turn_time()
+  local period_end, cpu_share = time + PERIOD_MS, 1
   while time < wanted_until or next(current) do
     core.sleep(SAMPLE_MS)
     local elapsed, spent = core.now() - time, core.cpu_time() - cpu
@@ -126,9 +126,9 @@ local function sample_while_wanted()
       period_end = time + PERIOD_MS
     end
     sample_processes(cpu_share)
-    local lateness = spent - SAMPLE_MS
-    sample_rounds(math.min(lateness, last_lateness), cpu_share) -- one long pause is no queue
-    last_lateness = lateness
+    local in_turns = core.turn_time() - turns -- one long pause is no queue
+    turns = turns + in_turns
+    sample_rounds(math.min(spent, in_turns) - SAMPLE_MS, cpu_share)
   end
 end
 

@@ -50,6 +50,13 @@ static int cpu_time(lua_State *L) {
   return 1;
 }
 
+/* turn_time() -> ms that the turns of processes have taken, without the pauses in overlong ones */
+static int turn_time(lua_State *L) {
+  const ph_sys *sys = lph_sys(lph_get(L));
+  lua_pushnumber(L, (lua_Number)(sys->busy - sys->overrun) / 1e6);
+  return 1;
+}
+
 /* Only the scheduler frees a queued process, so a finalizer cannot invalidate the walk. [-0, +0] */
 static void add_runnable(lua_State *L, const ph_runq *queue) {
   for (const ph_proc *p = queue->head; p; p = p->rq_next) {
@@ -89,6 +96,7 @@ const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
                                          {"open_files_limit", open_files_limit},
                                          {"trim_memory", trim_memory},
                                          {"cpu_time", cpu_time},
+                                         {"turn_time", turn_time},
                                          {"runnable", runnable},
                                          {"exec", exec},
                                          {NULL, NULL}};

@@ -19,7 +19,9 @@ local ASSESS_MS = 50
 ---@class phub.gateway.flow
 ---@field in_progress integer
 ---@field served integer  requests that have run since the last assessment
----@field queue phub.actor.queue|false  for the CPU, if the flow is slow
+---@field queue phub.actor.queue|false  for the CPU, if the flow is slow and the queue has lasted
+---@field package queued_since number
+---@field package queued_until number
 ---@field assess_at number
 ---@field package rate number  of such requests, per ms
 ---@field package target number  ms of CPU time
@@ -30,6 +32,7 @@ local ASSESS_MS = 50
 function overload.new_flow(timeout)
   return {
     in_progress = 0, served = 0, rate = 0, queue = false, assess_at = core.now(),
+    queued_since = 0, queued_until = 0,
     target = math.max(TARGET_SHARE * timeout, MIN_TARGET_MS),
     max_delay = math.max(MAX_SHARE * timeout, MIN_TARGET_MS),
   }
@@ -40,12 +43,18 @@ end
 function overload.assess(flow)
   local now = core.now()
   local elapsed = now - flow.assess_at + ASSESS_MS
-  local weight = math.min(elapsed / flow.target, 1) -- for a moving average over about the target delay
+  local weight = elapsed / (elapsed + flow.target) -- for a moving average over about the target delay
   flow.rate = (1 - weight) * flow.rate + weight * flow.served / elapsed
   flow.served = 0
   flow.assess_at = now + ASSESS_MS
-  local is_slow = flow.in_progress > flow.rate * flow.target / 4
-  flow.queue = is_slow and load.queue(flow, MIN_DELAY_MS) or false
+  local is_slow = flow.in_progress > flow.rate * flow.target / 8
+  local queue = (is_slow or flow.queue) and load.queue(flow, MIN_DELAY_MS)
+  flow.queue = false
+  if not queue then return end
+  if now > flow.queued_until then flow.queued_since = now end
+  flow.queued_until = now + 2 * flow.max_delay
+  local is_burst = now - flow.queued_since < flow.target / 2
+  if not is_burst then flow.queue = queue end
 end
 
 --- Processes take turns, so each call before this one costs a turn of all of them.
@@ -62,6 +71,8 @@ function overload.is_full(flow, at_actor, in_lane, is_first)
   local measured_ms = rounds * queue.delay / queue.cpu_share
   if measured_ms < tolerated_ms / 2 then return false end
   local ahead = math.min(flow.in_progress, queue.messages * rounds, queue.processes * (at_actor + rounds))
+  -- If every turn is late, a request also waits that long to be read, and again for its response to be written.
+  if queue.processes == math.huge then tolerated_ms = tolerated_ms / 3 end
   local tolerated = math.max(flow.rate * tolerated_ms, overload.MIN_QUEUE)
   if is_first then tolerated = tolerated * FIRST_REQUEST_FACTOR end
   return ahead >= tolerated
