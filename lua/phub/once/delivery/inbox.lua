@@ -62,7 +62,10 @@ function inbox.conclude(self, message, outcome, caller)
   local needs_only_record = key and outcome and outcome.reply and not self.open_keys[key]
   if needs_only_record then
     ---@cast outcome -nil
-    keys.put_reply(self, key, expires, message.digest, outcome.reply)
+    local digest, reply = message.digest, outcome.reply
+    ---@cast digest -nil
+    ---@cast reply -nil
+    keys.put_reply(self, key, expires, digest, reply)
     if caller then core.server_reply(caller, { outcome = outcome }) end
     return
   end
