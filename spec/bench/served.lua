@@ -123,7 +123,7 @@ return function(b)
   for _, cost in ipairs(own.states) do
     local key = ("served_%s_%d"):format(cost.state.type, cost.concurrency)
     b:row { key = key .. "_cpu", nodes = NODES, unit = "s", value = cost.cpu,
-      what = ("CPU time of a write to %s, %d at a time"):format(cost.state.what, cost.concurrency) }
+      what = ("CPU time, state of %s, %d at a time"):format(cost.state.what, cost.concurrency) }
     b:row { key = key .. "_rate", nodes = NODES, unit = "/s", what = "... per second", value = cost.rate }
   end
   b:row { key = "served_lone_view", nodes = NODES, unit = "s", what = "CPU time of a view, 1 watcher",
