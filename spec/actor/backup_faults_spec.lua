@@ -109,6 +109,7 @@ describe("a backup", function()
   it("fails while only an emptied and an outdated node are back", function()
     serve(3, 600000)
     nodes[2].process:kill()
+    nodes[1].process:expect_error("is down", MS) -- or a call may still go there, and fail with `noconnection`
     fill(nodes[1])
     for _, i in ipairs { 1, 3 } do nodes[i].process:kill() end
     assert.equal(0, os_process.sh("rm -r " .. nodes[1].storage).code)
