@@ -20,8 +20,9 @@ local ASSESS_MS = 50
 ---@field in_progress integer
 ---@field served integer  requests that have run since the last assessment
 ---@field queue phub.actor.queue|false  for the CPU, if the flow is slow and the queue has lasted
----@field package queued_since number
----@field package queued_until number
+---@field package queued_since number  when the queue was first seen
+---@field package queued_until number  a queue that is seen later is a new one
+---@field package refusing_until number
 ---@field assess_at number
 ---@field package rate number  of such requests, per ms
 ---@field package target number  ms of CPU time
@@ -32,7 +33,7 @@ local ASSESS_MS = 50
 function overload.new_flow(timeout)
   return {
     in_progress = 0, served = 0, rate = 0, queue = false, assess_at = core.now(),
-    queued_since = 0, queued_until = 0,
+    queued_since = 0, queued_until = 0, refusing_until = 0,
     target = math.max(TARGET_SHARE * timeout, MIN_TARGET_MS),
     max_delay = math.max(MAX_SHARE * timeout, MIN_TARGET_MS),
   }
@@ -69,13 +70,17 @@ function overload.is_full(flow, at_actor, in_lane, is_first)
   if not queue then return false end
   local tolerated_ms = math.min(flow.target / queue.cpu_share, flow.max_delay)
   local measured_ms = rounds * queue.delay / queue.cpu_share
-  if measured_ms < tolerated_ms / 2 then return false end
+  local is_long = measured_ms >= math.min(tolerated_ms / 2, flow.target)
+  local is_kept_short = flow.assess_at < flow.refusing_until -- by refusals, without which it would grow again
+  if not (is_long or is_kept_short) then return false end
   local ahead = math.min(flow.in_progress, queue.messages * rounds, queue.processes * (at_actor + rounds))
   -- If every turn is late, a request also waits that long to be read, and again for its response to be written.
   if queue.processes == math.huge then tolerated_ms = tolerated_ms / 3 end
   local tolerated = math.max(flow.rate * tolerated_ms, overload.MIN_QUEUE)
   if is_first then tolerated = tolerated * FIRST_REQUEST_FACTOR end
-  return ahead >= tolerated
+  if ahead < tolerated then return false end
+  flow.refusing_until = flow.assess_at + flow.target
+  return true
 end
 
 return overload
