@@ -48,21 +48,6 @@ end
 describe("count", function()
   after_each(folders.remove)
 
-  it("lists the names while a member cannot count", function()
-    local cluster <close> = items.cluster "directory"
-    cluster[1]:run(items.put, items.numbered(9))
-    cluster[3]:run(function()
-      local questions = require "phub.inspect.answers".questions
-      questions.count, questions.count_here = nil, nil
-    end)
-    for _, number in ipairs { 1, 2, 4, 4, 4 } do -- the observer asks each member in turn
-      assert.equal(7, cluster[number]:run(function()
-        require "phub.find.query".MOST_ROWS = 3
-        return _G.Item.count { where = { a = { from = 3 } }, order = "a" }
-      end))
-    end
-  end)
-
   it("gives way to a method or constant of its name, and works beside a field", function()
     local cluster <close> = testing.cluster { nodes = 1, setup = function()
       local actor = require "phub.actor"

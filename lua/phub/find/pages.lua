@@ -34,6 +34,10 @@ end
 ---@param fetch phub.find.fetch
 ---@param plan phub.find.plan
 ---@return integer?, phub.error?
-function pages.count(fetch, plan) return fetch(query.counting(plan)) end
+function pages.count(fetch, plan)
+  local total, err = fetch(query.counting(plan))
+  if err then return nil, err end
+  return total
+end
 
 return pages
