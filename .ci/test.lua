@@ -9,7 +9,7 @@
 -- Skipped tests are named and counted above that line; with CI=true each is a failure.
 --
 -- Each file runs exactly once. A file that measures wall-clock time has a comment line `alone: the reason`, and runs
--- after the others with nothing beside it. Runs that share PHUB_SLOTS also share these limits (.ci/slots).
+-- after the others with nothing beside it.
 --
 -- Each gets SPEC_TIMEOUT seconds (180); a file may ask for more with a line `-- timeout: 400`.
 -- SAN=address or SAN=thread: core.so of that flavour is loaded into the stock interpreter, with the
@@ -21,7 +21,7 @@ local BUSTED = os.getenv("BUSTED") or '"$(command -v busted)"'
 local SAN = os.getenv("SAN") or ""
 local CC = os.getenv("CC") or "gcc"
 local IN_CI = os.getenv("CI") == "true"
-local SEED = os.getenv("PHUB_SPEC_SEED")
+local SEED = dofile("spec/support/seed.lua")
 local PRELOAD = os.getenv("PRELOAD") ~= "" and os.getenv("PRELOAD") or nil
 local VALGRIND = (os.getenv("VALGRIND") or "") ~= ""
 local TIMEOUT = tonumber(os.getenv("SPEC_TIMEOUT")) or 180
@@ -52,7 +52,7 @@ local function environment(logdir, is_spec, mark)
   local function add(name, value)
     vars[#vars + 1] = name .. "=" .. value
   end
-  if SEED then add("PHUB_FIRST_SEED", SEED) end -- for every testing.seeds
+  add("PHUB_FIRST_SEED", SEED) -- for every testing.seeds
   -- Nodes find each other by name in this folder, and the command phub dials all that it finds there.
   local runtime_dir = ("%s/run.%s"):format(logdir, mark)
   assert(os.execute("mkdir -m 700 " .. quote(runtime_dir)))
@@ -219,10 +219,10 @@ local function run_all(jobs, most, logdir, fn)
   for i, job in ipairs(jobs) do
     local script = ("%s/job.%d"):format(logdir, i)
     write(script, TIMED:format(job.command, i))
-    arguments[i] = table.concat({ job.alone and "all" or VALGRIND and 2 or 1, job.name, "bash", script, "" }, "\0")
+    arguments[i] = script .. "\0"
   end
   write(logdir .. "/jobs", table.concat(arguments))
-  local pipe <close> = assert(io.popen(("xargs -0 -r -n 4 -P %d .ci/slots <%s"):format(most, quote(logdir .. "/jobs"))))
+  local pipe <close> = assert(io.popen(("xargs -0 -r -n 1 -P %d bash <%s"):format(most, quote(logdir .. "/jobs"))))
   local told = 0
   for line in pipe:lines() do
     local i, code, seconds, user, system = line:match("^(%d+) (%d+) (%d+) (%d+) (%d+)$")

@@ -1,5 +1,5 @@
 -- skip: address thread valgrind (hundreds of megabytes)
--- turn: moves 64 MiB between real nodes several times
+-- slow: moves 64 MiB between real nodes several times
 -- timeout: 600
 -- An actor at the limits of rows survives a crash, a rolling restart and its deletion while its neighbours keep answering.
 local gateway = require "spec.support.gateway"

@@ -1,4 +1,4 @@
--- turn: needs Chromium and nginx
+-- slow: needs Chromium and nginx
 -- timeout: 400
 local dkjson = require "dkjson"
 local uv = require "luv"

@@ -1,4 +1,4 @@
--- turn: needs Caddy, Chromium and nginx
+-- slow: needs Caddy, Chromium and nginx
 -- The guide's recipes for HTTPS, with a certificate of the tests. Two of the three nodes are down.
 local certificates = require "spec.support.certificates"
 local eventually = require "spec.support.eventually"

@@ -1,4 +1,4 @@
--- turn: needs Chromium and nginx
+-- slow: needs Chromium and nginx
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

@@ -1,4 +1,4 @@
--- turn: needs Chromium and nginx
+-- slow: needs Chromium and nginx
 local eventually = require "spec.support.eventually"
 local gateway = require "spec.support.gateway"
 local nginx = require "spec.support.nginx"

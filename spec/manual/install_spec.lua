@@ -1,4 +1,4 @@
--- turn: builds phub afresh several times
+-- slow: builds phub afresh several times
 -- timeout: 900
 -- Each way to install phub, done by an ordinary user of a fresh machine: each ends in a program of three nodes that
 -- runs in a folder of its own.

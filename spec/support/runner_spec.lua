@@ -76,23 +76,6 @@ describe("the test runner", function()
     assert.equal(0, run_with({ PHUB_SPEC_SEED = "77" }, file))
   end)
 
-  it("starts commands only as slots are free, and never two of one name", function()
-    write("total", "3\n")
-    write("job", 'echo "+$1" >>DIR/order; sleep 0.2; echo "-$1" >>DIR/order; exit 3')
-    local result, out = os_process.sh(([[
-      export PHUB_SLOTS=DIR; mkfifo DIR/free; exec 7<>DIR/free; printf xxx >&7
-      for job in "1 a" "1 a" "1 b" "2 c" "2 d" "all e"; do .ci/slots $job sh DIR/job "$job" & done; wait
-      .ci/slots all f sh DIR/job "all f"]]):gsub("DIR", dir), 60000)
-    assert.equal(3, result.code, out)
-    local used, running, count = 0, {}, 0
-    for sign, slots, name in read(dir .. "/order"):gmatch "([+-])(%w+) (%a)" do
-      assert.equal(sign == "-", running[name] or false)
-      used, running[name], count = used + (tonumber(slots) or 3) * (sign == "+" and 1 or -1), sign == "+", count + 1
-      assert.is_true(used <= 3)
-    end
-    assert.equal(14, count)
-  end)
-
   it("runs nothing beside a file that asks to be alone", function()
     local function noting(name)
       return ([[it("notes", function()
@@ -110,7 +93,7 @@ describe("the test runner", function()
     write("plain", "-- Text.\n-- skip: address (only the first line counts)\n")
     write("skips", "-- skip: address valgrind (a thread is no reason)\n")
     write("both", "/* skip: valgrind (slow); also: thread */\n")
-    write("slow", "-- Text.\n-- turn: takes minutes\n")
+    write("slow", "-- Text.\n-- slow: takes minutes\n")
     local function selected(tool)
       local command = ('select=$PWD/.ci/select; cd %s && "$select" %s plain skips both slow | xargs'):format(dir, tool)
       return (select(2, os_process.sh(command)))
@@ -118,31 +101,34 @@ describe("the test runner", function()
     assert.equal("plain both\n", selected "address")
     assert.equal("both\n", selected "thread")
     assert.equal("plain\n", selected "valgrind")
-    assert.equal("skips\n", selected "optimised")
-    assert.equal("plain both\n", selected "rest")
     assert.equal("plain skips both\n", selected "usual")
-    assert.equal("slow\n", selected "turn")
+    assert.equal("slow\n", selected "slow")
   end)
 
-  it("runs the specs of actors, the gateway, once and both storages in the optimised build for every change", function()
-    local files = "spec/actor/actor_spec.lua spec/gateway/calls_spec.lua spec/once/keys_spec.lua " ..
-      "spec/hub/storage_spec.lua spec/cluster/postgres_spec.lua"
-    assert.equal(files .. "\n", (select(2, os_process.sh(".ci/select optimised " .. files .. " | xargs"))))
+  it("divides the files of ASan into those that exercise C on real nodes, and the rest", function()
+    local native = "core/base/test/test_buf.c spec/gateway/calls_spec.lua spec/cluster/postgres_spec.lua"
+    local rest = "spec/once/keys_spec.lua spec/manual/doc_spec.lua"
+    for part, files in pairs { native = native, rest = rest } do
+      local _, out = os_process.sh((".ci/select %s %s %s | xargs"):format(part, native, rest))
+      assert.equal(files .. "\n", out)
+    end
   end)
 
-  it("runs each step of CI once, after its build, and prints its time", function()
-    os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run $OLDPWD/.ci/slots .ci/"):format(dir))
-    local fake = '#!/bin/sh\necho "$0 $*" >>DIR/begun\ncase $* in *programs | *previous) sleep 0.3 ;; esac\n' ..
-      'echo "$0 $*" >>DIR/ended\ncase $* in *check-tsan) grep -q "SAN=thread programs" DIR/ended ;; esac'
-    for name in ("make .ci/deps .ci/lua55 .ci/musl .ci/postgres-versions"):gmatch "%S+" do write(name, fake) end
-    local result, out = os_process.sh(("chmod -R +x %s; PATH=%s:$PATH %s/.ci/run all"):format(dir, dir, dir), 120000)
+  it("runs each step of CI, prints its time, and draws a seed only for `all`", function()
+    os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/"):format(dir))
+    local fake = '#!/bin/sh\necho "ran $* with seed <$PHUB_SPEC_SEED>"'
+    for name in ("make chrt lua5.4 .ci/deps .ci/lua55 .ci/musl .ci/postgres-versions"):gmatch "%S+" do write(name, fake) end
+    local command = ("chmod -R +x %s; unset PHUB_SPEC_SEED; PATH=%s:$PATH %s/.ci/run"):format(dir, dir, dir)
+    assert.matches("\nran test with seed <>\n", (select(2, os_process.sh(command, 120000))))
+    local result, out = os_process.sh(command .. " all", 120000)
+    assert.matches("\nran test with seed <" .. out:match "PHUB_SPEC_SEED=(%d+)" .. ">\n", out)
     assert.equal(0, result.code, out)
     local count = 0
     for name in select(2, os_process.sh ".ci/run -n all"):gmatch "%S+" do
       count = count + 1
-      assert.matches("\n" .. name:gsub("%-", "%%-") .. " +%d+ +%d+ +%d+\n", out)
+      assert.matches("\n" .. name:gsub("%-", "%%-") .. " +%d+ +%d+\n", out)
+      assert.matches("output of " .. name .. "\nran ", out, 1, true)
     end
-    assert.equal(count, select(2, read(dir .. "/begun"):gsub("\n", "")))
     assert.matches("\n" .. count .. " passed, 0 failed\n$", out)
   end)
 
@@ -150,7 +136,7 @@ describe("the test runner", function()
     write("make", [[#!/bin/sh
       case $* in
         *test*) echo "5 passed, 2 failed"; exit 2 ;;
-        *check-asan) echo "7 passed, 0 failed" ;;
+        *check-asan*) echo "7 passed, 0 failed" ;;
         *lint) echo "skipped: no tool" ;;
         *mixed) exit 2 ;;
       esac]])
@@ -158,7 +144,7 @@ describe("the test runner", function()
       local result, out = os_process.sh(("chmod +x %s/make; PATH=%s:$PATH .ci/run %s"):format(dir, dir, steps))
       return { result.code, out:match "([^\n]*)\n$" }
     end
-    assert.same({ 0, "8 passed, 0 failed" }, ci "asan shapes")
+    assert.same({ 0, "8 passed, 0 failed" }, ci "asan bench")
     assert.same({ 1, "12 passed, 2 failed" }, ci "test asan")
     assert.same({ 1, "7 passed, 1 failed" }, ci "mixed asan")
     assert.same({ 1, "7 passed, 1 failed" }, ci "lint asan")
