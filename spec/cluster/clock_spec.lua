@@ -4,6 +4,7 @@
 local cluster = require "spec.support.cluster"
 local compile = require "spec.support.compile"
 local eventually = require "spec.support.eventually"
+local free_ports = require "spec.support.free_ports"
 local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
 
@@ -43,7 +44,8 @@ describe("a node that is started again with its clock set back", function()
 
   -- The next process of that name.
   local function again(old, options)
-    local config = ("{ name = %q, listen = %q, join = { %s }, %s }"):format(old.name, options.listen or "127.0.0.1:0",
+    local config = ("{ name = %q, listen = %q, join = { %s }, %s }"):format(old.name,
+      options.listen or "127.0.0.1:" .. free_ports(1)[1],
       options.join and ("%q"):format(options.join.address) or "", FAST)
     local node = c:add { node = config, env = options.back and set_back() or nil }
     node.name = old.name

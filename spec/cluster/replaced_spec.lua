@@ -2,6 +2,7 @@
 -- timeout: 120
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local free_ports = require "spec.support.free_ports"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
@@ -76,7 +77,8 @@ describe("a node whose name another process has taken", function()
       local name = ("replaced-%d@127.0.0.1"):format(require "luv".os_getpid())
       local file = folders.new() .. "/app.lua"
       assert(io.open(file, "w")):write [[ require "phub.actor"("counter", {}) ]]:close()
-      local args = { command, file, "--name", name, "--listen", "127.0.0.1:0", "--join", c[1].address }
+      local args = { command, file, "--name", name,
+        "--listen", "127.0.0.1:" .. free_ports(1)[1], "--join", c[1].address }
       local serving = command == "serve" and { "--http", "127.0.0.1:0", "--cluster-size", "2" } or {}
       table.move(serving, 1, #serving, #args + 1, args)
       local old = os_process.script("lua/bin/phub", { args = args, env = { PHUB_COOKIE = cluster.cookie } })
