@@ -117,3 +117,32 @@ describe("it is no overload", function()
     eventually(function() return client:ask { call = "worker/a/runs" }.result == before + 1 end, gateway.MS)
   end)
 end)
+
+describe("a socket's call behind calls without an id", function()
+  after_each(gateway.finish)
+
+  it("is answered after its own timeout, and not after all of theirs", function()
+    local UNANSWERED = 50
+    local node = start { gateway = "timeout = 200" }
+    local client = websocket.open(node)
+    eventually(function() return client:ask { call = "worker/a/compute", args = { ms = 0 } }.result end, gateway.MS)
+    local before = eventually(function() return client:ask { call = "worker/a/runs" }.result end, gateway.MS)
+    local function compute(id) client:send { id = id, call = "worker/a/compute", args = { ms = 0 } } end
+    client:send { call = "worker/a/wait" }
+    for _ = 1, UNANSWERED do compute() end
+    compute(1001)
+    compute()
+    compute(1002)
+    for id = 1001, 1002 do
+      local answer = client:next()
+      assert.same({ id, 503 }, { answer.id, answer.status })
+    end
+    local timeouts = tonumber(node:metrics():match 'method="compute",status="504"} (%d+)') or 0
+    assert.is_true(timeouts < UNANSWERED, timeouts)
+
+    compute()
+    client:send { call = "worker/control/open" }
+    local runs = eventually(function() return client:ask { call = "worker/a/runs" }.result end, gateway.MS)
+    assert.equal(before + UNANSWERED + 2, runs)
+  end)
+end)

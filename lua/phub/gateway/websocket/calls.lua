@@ -39,6 +39,7 @@ local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long,
 ---@field job? phub.gateway.socket_call  the first that has no answer
 ---@field last phub.gateway.socket_call
 ---@field length integer
+---@field is_watched? boolean  by `watch_deadlines`
 
 ---@class phub.gateway.socket_calls
 ---@field private connection phub.gateway.connection
@@ -143,6 +144,51 @@ function Calls:work_off(lane)
   end
 end
 
+--- Answers and removes the waiting calls that have an id, and too little time left to begin.
+---@private
+---@param lane phub.gateway.lane
+function Calls:refuse_overdue(lane)
+  local latest_overdue = core.now() - (1 - MIN_TIME_SHARE) * self.config.timeout
+  local previous = assert(lane.job)
+  local job = previous.next
+  while job and job.began <= latest_overdue do
+    if job.id then
+      previous.next = job.next
+      if job == lane.last then lane.last = previous end
+      lane.length = lane.length - 1
+      job.lease:close()
+      self:answer(job, nil, TOO_LATE)
+    else
+      previous = job
+    end
+    job = job.next
+  end
+end
+
+--- Each call without an id may take a whole timeout, so the turn of a call behind them may come long after its deadline.
+---@private
+---@param path string
+---@param lane phub.gateway.lane
+function Calls:watch_deadlines(path, lane)
+  while self.lanes[path] == lane and lane.job do
+    if not lane.job.id then self:refuse_overdue(lane) end -- answers keep their order
+    core.sleep(MIN_TIME_SHARE * self.config.timeout)
+  end
+end
+
+---@private
+---@param lane phub.gateway.lane
+---@param job phub.gateway.socket_call
+function Calls:append(lane, job)
+  local may_become_overdue = job.id and not lane.last.id
+  lane.last.next = job
+  lane.last = job
+  lane.length = lane.length + 1
+  if lane.is_watched or not may_become_overdue then return end
+  local path = job.path
+  lane.is_watched = core.spawn(function() self:watch_deadlines(path, lane) end) ~= nil
+end
+
 --- `allow` may change the claims, and over HTTP each request has its own.
 ---@param user? phub.gateway.user
 ---@return phub.gateway.user?
@@ -201,12 +247,7 @@ function Calls:add(given, text, user, lease)
     job.lease:close()
     return self:answer(job, nil, denial)
   end
-  if lane then
-    lane.last.next = job
-    lane.last = job
-    lane.length = lane.length + 1
-    return
-  end
+  if lane then return self:append(lane, job) end
   lane = setmetatable({ calls = self, path = job.path, job = job, last = job, length = 1 }, Lane)
   self.lanes[job.path] = lane
   if not core.spawn(function() self:work_off(lane) end) then self:end_lane(job.path, job) end
