@@ -123,10 +123,9 @@ local function user_of(client, token)
   return quote(type(claims.iss) == "string" and claims.iss or "") .. claims.sub
 end
 
--- Asks for the token. A change of user begins a new session, and so does the loss of the token, which keeps the last user.
-local function identify(client)
-  local token, name = client.options.token or "", client.options.user
-  if type(token) == "function" then token = token() end
+-- A change of user begins a new session, and so does the loss of the token, which keeps the last user.
+local function note_token(client, token)
+  local name = client.options.user
   if token == client.token and name == client.name then return end
   client.token, client.name = token, name
   local user = is_text(token) and (name and "named " .. name or user_of(client, token))
@@ -134,6 +133,15 @@ local function identify(client)
   client.hello = user and '{"token":' .. quote(token) .. (name and ',"user":' .. quote(name) or "") .. "}"
   client.user = user or client.user
   client.first_user = client.first_user or client.user -- owns the calls that were made before there was a token
+end
+
+-- Asks for the token. A function that fails, as it may after a sign-out, has given none.
+local function identify(client)
+  local token = client.options.token or ""
+  if type(token) ~= "function" then return note_token(client, token) end
+  local ok, answer = pcall(token)
+  note_token(client, ok and answer or nil)
+  if not ok then error(answer, 0) end
 end
 
 -- ---- callbacks -------------------------------------------------------------------------------------

@@ -274,6 +274,20 @@ tests["ends the previous user's calls and views, and goes on watching as the nex
   same({ { 1, 1, "missed" }, { "unknown_outcome n1-0", "user_changed", "done" } }, { seen, world.seen })
 end
 
+tests["neither calls nor watches as the previous user while the function token fails"] = function()
+  local login = { token = "e30.eyJzdWIiOiJhbm4ifQ.c2ln" } -- ann
+  local world, actor = scripted { token = function() return login.token end }
+  local seen = world.watch "b"
+  world.accept()
+  login = nil
+  actor:call("m", nil, world.note)
+  pcall(world.say, '{"actor":"a/b","view":1}')
+  same({ {}, {}, true }, { world.take(), seen, world.socket.is_closed })
+  same(false, (pcall(world.pass, 2)))
+  login = { token = "e30.eyJzdWIiOiJib2IifQ.c2ln" } -- bob
+  same({ { { watch = "a/b" } }, { "user_changed" } }, { world.accept(), world.seen })
+end
+
 tests["takes the gateway's intervals, joins parts, and does not take its own pause for silence"] = function()
   local world = scripted()
   local seen = world.watch "b"

@@ -198,6 +198,33 @@ test("ends the previous user's calls and views, and goes on watching as the next
   assert.deepEqual([seen, second.hello, second.sent.length, first.isClosed], [[1, 1, "missed"], { token }, 2, true]);
 });
 
+test("notices a change of user at once after a single slow renewal of the token", async (t) => {
+  let token = jwt({ sub: "ann" });
+  const { client, accept } = scripted(t, { token: async () => token }), actor = "a/b";
+  const [seen] = record(client.a("b")), socket = await accept();
+  token = until(() => seen.length > 0).then(() => sleep(50, jwt({ sub: "ann" })));
+  socket.say({ actor, view: 1 });
+  await token;
+  await sleep(1);
+  token = jwt({ sub: "bob" });
+  socket.say({ actor, view: 2 });
+  await until(() => socket.isClosed || seen.length > 1);
+  assert.deepEqual(seen, [1]);
+});
+
+test("does not fail the next user's call when the previous token is refused", async (t) => {
+  let token, signIn;
+  const { client, open, accept } = scripted(t, { token: () => token });
+  const [seen] = record(client.a("b")), signedOut = await open();
+  token = new Promise((resolve) => (signIn = resolve));
+  const outcome = client.a("b").m().catch((error) => error.code);
+  signedOut.say(failure(undefined, 401, "unauthorized"));
+  await until(() => seen.length > 0);
+  signIn(jwt({ sub: "bob" }));
+  (await accept()).say({ id: 1, result: "done" });
+  assert.equal(await outcome, "done");
+});
+
 test("keeps the order of calls whose tokens arrive in another order", async (t) => {
   let ms = 60;
   const { client, accept } = scripted(t, { token: () => sleep((ms /= 2), jwt({ sub: "ann" })) });

@@ -178,6 +178,7 @@ class Login {
   questions = 0;
   answered = 0; // the latest question that has an answer
   nextCheck = 0;
+  slowChecks = 0; // in a row. A single one is a renewal, after which the token is at hand again
   onChange = () => {};
 
   constructor(options) {
@@ -229,7 +230,8 @@ class Login {
       const timer = setTimeout(() => resolve((isSlow = true)));
       const finish = () => {
         clearTimeout(timer);
-        this.nextCheck = isSlow ? began + Math.min((performance.now() - began) * CHECK_FACTOR, MAX_CHECK_MS) : 0;
+        this.slowChecks = isSlow ? this.slowChecks + 1 : 0;
+        this.nextCheck = this.slowChecks > 1 ? began + Math.min((performance.now() - began) * CHECK_FACTOR, MAX_CHECK_MS) : 0;
         resolve();
       };
       answer.then(finish, finish);
@@ -892,6 +894,7 @@ class Socket {
     if (isOfThisUser) transport.status.fail(error);
     if (!isFinal) transport.current = (transport.current + 1) % urls.length;
     for (const call of this.calls()) {
+      if (call.user === undefined) continue; // it waits for its token, which may be another user's
       call.isInDoubt ||= call.id !== undefined;
       call.id = undefined;
       if (isOfThisUser) call.last = error;
