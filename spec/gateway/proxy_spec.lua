@@ -9,6 +9,9 @@ describe("the recipe for nginx", function()
   after_each(gateway.finish)
 
   it("calls actors from Lua with a new key each time, also after a kill, and lends the secret to nobody", function()
+    if not require "luv".fs_stat "/usr/lib/nginx/modules/ngx_http_lua_module.so" then
+      return pending "needs libnginx-mod-http-lua, which conflicts with Debian's luajit"
+    end
     local nodes = gateway.cluster(gateway.APP)
     local proxy = nginx(nodes)
     for i = 1, 8 do
