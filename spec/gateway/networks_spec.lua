@@ -1,14 +1,11 @@
 -- timeout: 600
 -- Both clients, on both transports, behind spec/support/faulty_proxy.mjs. PHUB_SPEC_FULL=1 makes the seeded run longer.
---
--- A client watches meeting/a, and obeys these lines: `user NAME TOKEN`, `say ID`, `echo BYTES`, `pause MS` and `report`.
-local dkjson = require "dkjson"
 local eventually = require "spec.support.eventually"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"
 local seed = require "spec.support.seed"
 local socket = require "socket"
-local uv = require "luv"
+local start_clients = require "spec.support.meeting_clients"
 local websocket = require "spec.support.websocket"
 
 local APP = "spec/support/meeting.lua"
@@ -31,42 +28,7 @@ local function start_proxy(node)
   end
 end
 
-local Client = {}
-Client.__index = Client
-
-function Client:send(...) self.process:write(table.concat({ ... }, " ") .. "\n") end
-
-function Client:await(condition)
-  return eventually(function()
-    socket.sleep(0.1)
-    self:send "report"
-    local text = self.process:expect("^{.*", gateway.MS)
-    local report = dkjson.decode(text)
-    return condition(report) and report, self.kind .. ": " .. text
-  end, gateway.MS)
-end
-
 local function has_view(report) return report.view end
-
--- Each begins as the user who is named after its kind.
-local function start_clients(port)
-  local clients, tree = {}, uv.cwd()
-  for i, kind in ipairs { "http", "socket", "lua" } do
-    local process
-    if kind == "lua" then
-      process = gateway.own(os_process.start("luajit", {
-        args = { "spec/gateway/meeting_client.lua", tree .. "/lua/phub_client.lua", "ws://127.0.0.1:" .. port, kind,
-          websocket.token(kind) },
-        env = { LD_PRELOAD = false, LUA_PATH = false, LUA_CPATH = false },
-      }))
-    else
-      process = gateway.javascript("--experimental-websocket", "spec/gateway/meeting_client.mjs",
-        tree .. "/lua/phub/gateway/client/client.js", kind, "http://127.0.0.1:" .. port, kind, websocket.token(kind))
-    end
-    clients[i] = setmetatable({ kind = kind, user = kind, process = process, makers = {} }, Client)
-  end
-  return clients
-end
 
 local function await_presence(node, clients)
   local expected = {}
