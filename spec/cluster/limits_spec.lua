@@ -1,106 +1,186 @@
--- skip: thread valgrind (mostly waits for real nodes)
--- Limits and cancellable requests on real nodes, with a server on the loopback interface.
-local actor = require "phub.actor"
+-- Nodes at the limits of their machine: of open files, and of the disk that takes their log.
+local uv = require "luv"
+local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
-local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
-local phub = require "phub"
-local testing = require "phub.testing"
 
-local MS = 60000
+local ASK = [[ return phub.gen_server.call({ "answerer", (...) }, 41, 5000) ]]
+local ANSWERER = [[
+  local server = phub.gen_server
+  local pid = assert(server.start { init = function() return 1 end,
+    handle_call = function(state, by) return state + by end })
+  assert(phub.process.register("answerer", pid))
+]]
+-- Opens files until there is room for no more, but for `...` of them.
+local EXHAUST = [[
+  held = {}
+  while true do
+    local file = io.open "/dev/null"
+    if not file then break end
+    held[#held + 1] = file
+  end
+  for _ = 1, ... do table.remove(held):close() end
+  return #held
+]]
+local RELEASE = [[ for _, file in ipairs(held) do file:close() end held = {} ]]
 
--- Prints its port, and for each request the path and how many requests are open. /held is answered after /release. A
--- TLS handshake gets no answer.
-local SERVER = [[
-  local phub, open, is_released = require "phub", 0, false
-  io.stdout:setvbuf "line"
-  local server = assert(phub.socket.serve("127.0.0.1", 0, function(client)
-    if client:receive(1) == "\22" then
-      print "handshake"
-      return client:receive "*a"
-    end
-    local path = (client:receive() or ""):match " (%S+)"
-    if not path then return end
-    repeat until (client:receive() or "") == ""
-    open = open + 1
-    print(path .. " " .. open)
-    is_released = is_released or path == "/release"
-    repeat phub.process.sleep(100) until path ~= "/held" or is_released
-    open = open - 1
-    client:send "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
-  end))
-  print((select(2, server:getsockname())))
-  phub.process.sleep(math.huge) ]]
+describe("a node at its limit of open files", function()
+  local c
+  after_each(function() c:stop() end)
 
-local APP = [[
-  local phub = require "phub"
-  local actor = phub.actor
-  local Mail = actor.limit("mail", { concurrent = 2 })
-  local Sender = actor("sender", { state = { outcomes = {} } })
-  function Sender:send(url, timeout) self.task = actor.task("post", url, timeout) end
-  function Sender:cancel() return actor.cancel_task(self.task) end
-  function Sender:note(outcome) table.insert(self.outcomes, outcome) end
-  function Sender:read() return table.concat(self.outcomes, " ") end
-  function Sender.tasks.post(_, url, timeout)
-    local _, result = pcall(phub.http.request, { method = "POST", url = url, limit = Mail, cancellable = true,
-      timeout = timeout, retry_for = math.huge, proxy = false })
-    assert(Sender("log"):note(result.status or result.code))
-  end ]]
-
-local function call(name, method, ...)
-  local sender = actor "sender"(name, { timeout = 50000 })
-  return sender[method](sender, ...)
-end
-
-describe("a limit on real nodes", function()
-  local server, address
-
-  local function start(nodes)
-    server = os_process.lua(SERVER)
-    address = "://127.0.0.1:" .. eventually(function() return server.out:match "^(%d+)\n" end, MS)
-    local path = folders.new() .. "/app.lua"
-    assert(io.open(path, "w")):write(APP):close()
-    return testing.cluster { nodes = nodes, real = true, actors = path }
+  -- Two nodes that know each other, the first of them at its limit.
+  local function at_the_limit(spare)
+    c = cluster.start(2, { hub = false })
+    c:settle()
+    for i = 1, 2 do c[i]:eval(ANSWERER) end
+    local prlimit = os_process.start("prlimit", {
+      args = { "--pid", tostring(c[1].process.pid), "--nofile=200:200" },
+      env = { LD_PRELOAD = false }, -- it is no part of what is tested
+    })
+    assert.same({ code = 0 }, prlimit:wait())
+    assert.is_true(c[1]:eval(EXHAUST, spare) > 50)
   end
 
-  local function await_output(text) eventually(function() return server.out:find(text, 1, true) end, MS) end
-
-  local function await_outcomes(node, text)
-    eventually(function() return node:run(call, "log", "read") == text end, MS)
+  local function links_live()
+    assert.equal(42, c[1]:eval(ASK, c[2].name))
+    assert.equal(42, c[2]:eval(ASK, c[1].name))
   end
 
-  after_each(function()
-    server:kill()
-    os_process.finish()
-    folders.remove()
-  end)
-
-  it("holds its concurrency, and goes on after a kill -9 of the limiter's node", function()
-    local cluster <close> = start(3)
-    for n = 1, 30 do assert(cluster[1]:run(call, n, "send", "http" .. address .. "/" .. n, 20000)) end
-    await_output "/8 "
-    assert.is_nil(server.out:match " [3-9]\n")
-    local home = cluster[1]:run(function() return phub.get_pid("actors", "_limit:mail").node end)
-    local survivor
-    for _, node in ipairs(cluster) do
-      if node.name == home then node:kill() else survivor = node end
+  it("keeps its links, says why it cannot connect, and connects when files are closed", function()
+    at_the_limit(0)
+    links_live()
+    local other = c:add { join = false }
+    for _ = 1, 3 do
+      local ok, code = c[1]:eval([[
+        local ok, err = phub.node.connect(..., 1000)
+        return ok ~= nil, err and err.code ]], other.address)
+      assert.is_false(ok)
+      assert.equal("string", type(code))
     end
-    await_outcomes(survivor, ("200"):rep(30, " "))
-    assert.is_nil(server.out:match " [5-9]\n")
+    links_live()
+    c[1]:eval(RELEASE)
+    assert.is_true(c[1]:eval([[ return (phub.node.connect(..., 5000)) ~= nil ]], other.address))
+    c:settle()
+    links_live()
   end)
 
-  it("lets a cancel end a request that is still connecting, but not one that was sent", function()
-    local cluster <close> = start(1)
-    local node = cluster[1]
-    assert(node:run(call, "sent", "send", "http" .. address .. "/held", math.huge))
-    assert(node:run(call, "unsent", "send", "https" .. address, math.huge))
-    await_output "/held"
-    await_output "handshake"
-    assert(node:run(call, "sent", "cancel"))
-    assert(node:run(call, "unsent", "cancel"))
-    await_outcomes(node, "cancelled")
-    assert(node:run(call, "other", "send", "http" .. address .. "/release", math.huge))
-    await_outcomes(node, "cancelled 200 200")
-    assert.equal(1, select(2, server.out:gsub("/held", "")))
+  it("takes newcomers when files are closed, and keeps its links until then", function()
+    at_the_limit(0)
+    local newcomer = c:add { join = true }
+    for _ = 1, 5 do
+      links_live()
+      assert.same({ c[2].name }, c[1]:sees())
+      assert.same({}, newcomer:sees())
+    end
+    c[1]:eval(RELEASE)
+    c:settle(30000)
+    links_live()
+  end)
+
+  it("sleeps where it can accept nobody", function()
+    at_the_limit(0)
+    c:add { join = true }
+    local cpu = [[ return os.clock() ]]
+    links_live()
+    local from, began = c[1]:eval(cpu), os.time()
+    eventually(function() return os.time() - began >= 3 end)
+    local used, took = c[1]:eval(cpu) - from, os.time() - began
+    assert.is_true(used < took / 2, ("%.2f s of CPU in %d s"):format(used, took))
+    c[1]:eval(RELEASE)
+    c:settle(30000)
+  end)
+end)
+
+describe("a node whose log cannot be written", function()
+  it("lives on with its links and its hub", function()
+    local c = cluster.start(2, { env = { PHUB_LOG = "debug" } })
+    for i = 1, 2 do
+      c[i]:eval [[
+        local uv = require "luv"
+        assert(uv.fs_close(2))
+          assert(uv.fs_open("/dev/full", "w", 0) == 2)
+      ]]
+      c[i]:eval(ANSWERER)
+    end
+    c:settle()
+    local newcomer = c:add()
+    c:settle()
+    newcomer:kill()
+    c:settle()
+    for i = 1, 2 do
+      c[i]:eval [[
+        assert(io.stderr:write(("x"):rep(10000)) == nil, "the log can be written")
+        for i = 1, 20 do phub.process.spawn(function() error(("logged %d"):format(i)) end) end
+        phub.process.sleep(1)
+      ]]
+      assert.equal(42, c[i]:eval(ASK, c[3 - i].name))
+    end
+    c:stop()
+  end)
+end)
+
+describe("a node that comes and goes", function()
+  local c
+  after_each(function() c:stop() end)
+
+  -- Lines that are the same are counted, and written when the next one comes: the last word would be "down".
+  it("is up in the log of the others each time that it is up", function()
+    c = cluster.start(2, { hub = false, env = { PHUB_LOG = "info" } })
+    c:settle()
+    for _ = 1, 3 do
+      c[1]:eval([[
+        assert(phub.node.disconnect(...))
+        while phub.node.list()[1] do phub.process.sleep(1) end ]], c[2].name)
+      assert.is_true(c[1]:eval([[ return (phub.node.connect(...)) ]], c[2].address))
+    end
+    eventually(function()
+      c[1]:sees()
+      local _, ups = c[1].process.errors:gsub(" is up", "")
+      local _, downs = c[1].process.errors:gsub(" is down", "")
+      return ups == 4 and downs == 3, c[1].process.errors
+    end)
+  end)
+
+  it("leaves no file, socket or thread behind, ten times", function()
+    c = cluster.start(2, { hub = false })
+    c[2]:eval [[ assert(phub.node.stop()) ]]
+    local round = [[
+      local name, peer, join, threads = ...
+      local uv, node = require "luv", phub.node
+      assert(node.start { name = name, cookie = os.getenv "SPEC_COOKIE" })
+      assert(node.connect(join, 5000))
+      assert(phub.start_link { hub_id = "h" })
+      assert(#node.list() == 1)
+      assert(phub.stop "h")
+      assert(node.stop())
+      local function entries(path)
+        local n, dir = 0, assert(uv.fs_scandir(path))
+        while uv.fs_scandir_next(dir) do n = n + 1 end
+        return n
+      end
+      collectgarbage()
+      local tries = 0 -- a thread that was joined is seen a little longer
+      while threads and entries "/proc/self/task" > threads and tries < 5000 do
+        uv.sleep(1)
+        tries = tries + 1
+      end
+      return entries "/proc/self/fd", entries "/proc/self/task"
+    ]]
+    local fds, threads = c[2]:eval(round, c[2].name, c[1].name, c[1].address)
+    local function files(pid)
+      local n, dir = 0, assert(uv.fs_scandir(("/proc/%d/fd"):format(pid)))
+      while uv.fs_scandir_next(dir) do n = n + 1 end
+      return n
+    end
+    eventually(function() return #c[1]:sees() == 0 end)
+    local before = files(c[1].process.pid)
+    for _ = 1, 10 do
+      local now, left = c[2]:eval(round, c[2].name, c[1].name, c[1].address, threads)
+      assert.equal(fds, now)
+      assert.is_true(left <= threads)
+    end
+    eventually(function() return #c[1]:sees() == 0 and files(c[1].process.pid) == before end)
+    c[2].process:kill()
+    c[2].dead = true
   end)
 end)
