@@ -24,7 +24,9 @@ end
 
 local function check(storage)
   local node = gateway.serve(SAMPLES .. "app.lua", { storage = storage }):await_ready()
-  local function call(...) return (json.decode(phub("call", "--json", "--timeout", "60", "--at", node.name, "club:chess", ...))) end
+  local function call(...)
+    return (json.decode(phub("call", "--json", "--timeout", "60", "--at", node.name, "club:chess", ...)))
+  end
   eventually(function() return assert.same(EXPECTED, call "report") end, gateway.MS)
   assert.equal(1, call("open", "--key", "opening"))
   phub("status", "--at", node.name)

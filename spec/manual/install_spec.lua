@@ -1,3 +1,4 @@
+-- skip: address (runs only the builds that it makes)
 -- slow: builds phub afresh several times
 -- timeout: 900
 -- Each way to install phub, done by an ordinary user of a fresh machine: each ends in a program of three nodes that
