@@ -16,6 +16,7 @@ local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
 local program = require "phub.internal.program"
 local readers = require "phub.actor.readers"
+local recent_errors = require "phub.inspect.recent_errors"
 local records = require "phub.actor.state.records"
 local registry = require "phub.actor.base.registry"
 local schedules = require "phub.actor.timers.schedules"
@@ -158,6 +159,11 @@ local function describe_message(value)
   return message and "the timer " .. messages.describe(message)
 end
 
+local function method_of(value)
+  local message = messages.is_valid(value) and value or timer_message(value)
+  return message and message[1]
+end
+
 local function place_of(instance, value)
   local message = messages.is_valid(value) and value or assert(timer_message(value))
   return program.place_of(instance.def.methods[message[1]])
@@ -199,7 +205,9 @@ end
 local function run_failed(instance, reason, ...)
   local call, method = instance.call, instance.counters
   instance.call, instance.counters = false, false
-  if method then counters.add(method, observers.outcome_of_failure(...), core.now() - instance.began_at) end
+  local outcome = observers.outcome_of_failure(...)
+  if method then counters.add(method, outcome, core.now() - instance.began_at) end
+  if method and outcome == "failed" then recent_errors.add(select(2, core.once_child()), method, reason) end
   if call then observers.fail(call, reason, ...) end
 end
 
@@ -292,6 +300,7 @@ function server.module(def)
     state_changed = notices.announce,
     refusal_of = helpers.refusal_of,
     describe_message = describe_message,
+    method_of = method_of,
     describe_reply = messages.describe_reply,
   })
 end

@@ -1,27 +1,85 @@
+local bulk = require "phub.command.bulk"
+local causes = require "phub.internal.causes"
 local command = require "phub.command"
 local out = require "phub.command.print"
 local stuck = require "phub.inspect.stuck"
+local suspended = require "phub.command.suspended"
 
 local WAIT_MS = 15000
 
+local function show(id, discarded)
+  local callback = discarded.suspended
+  local what = callback and "callback, which failed with: " .. callback.error or
+    stuck.cast_text(discarded.failing_casts[1])
+  out.line(out.plain(("%s has discarded its %s"):format(id, what)))
+  for _, line in ipairs(callback and callback.journal or {}) do out.line(out.plain("  " .. line)) end
+end
+
+-- A request whose answer is lost is not repeated, since it could discard the child's next callback as well.
+local function abandon(given, child)
+  local node, err = bulk.persist(given, WAIT_MS, function(connected) return connected end)
+  if not node then return nil, err, true end
+  return node:ask({ given.cause and "abandon_cause" or "abandon", child.id, child.hub, given.cause }, WAIT_MS)
+end
+
+local function abandon_all(given, children)
+  local code, done = nil, 0
+  bulk.each("abandoning", children, bulk.CONCURRENCY, function(child)
+    local discarded, err, is_cut_off = abandon(given, child)
+    if not discarded then
+      assert(err)
+      if children[2] then err.message = child.id .. ": " .. err.message end
+      code = command.failed(err)
+      return is_cut_off
+    end
+    done = done + 1
+    discarded.id = child.id
+    if given.json then out.json(discarded) else show(child.id, discarded) end
+    return not out.flush()
+  end)
+  if children[2] then bulk.note(("%d of %d are abandoned"):format(done, #children)) end
+  return code
+end
+
+local function abandon_cause(given, node)
+  local children, code = suspended.list(given, node)
+  if not children[1] then
+    if not code then out.complain(("nothing is suspended with the cause %s"):format(given.cause)) end
+    return code or command.NO
+  end
+  local cause = children[1].cause
+  bulk.note(("%s `%s`%s"):format(bulk.counted(#children, "suspended " .. cause.what), cause.name, causes.text(cause)))
+  if not bulk.confirm(given, "Abandon them?") then return command.NO end
+  return abandon_all(given, children) or code
+end
+
+local function run(given, node)
+  if given.cause then return abandon_cause(given, node) end
+  local children, seen = {}, {}
+  for _, id in ipairs(given) do
+    if not seen[id] then table.insert(children, { id = id, hub = given.hub }) end
+    seen[id] = true
+  end
+  return abandon_all(given, children)
+end
+
 return {
-  summary = "discards a suspended or hanging callback, or a failing cast, of an exactly_once child",
+  summary = "discards a suspended or hanging callback, or a failing cast, of exactly_once children",
   notes = [[
 The calls that the callback has made are not undone: the command prints them, so that you can repair their effects.
 A child without a suspended callback loses its oldest failing cast instead, or else a callback that has run
-for a second and is not waiting for a call.]],
-  arguments = "ID",
-  least = 1,
-  asks = true,
-  options = { hub = { value = "ID", help = "the child's hub, if several hubs have a child with this id" } },
-  run = function(given, node)
-    local discarded, err = node:ask({ "abandon", given[1], given.hub }, WAIT_MS)
-    if not discarded then return command.failed(err) end
-    if given.json then return out.json(discarded) end
-    local callback = discarded.suspended
-    local what = callback and "callback, which failed with: " .. callback.error or
-      stuck.cast_text(discarded.failing_casts[1])
-    out.line(out.plain(("%s has discarded its %s"):format(given[1], what)))
-    for _, line in ipairs(callback and callback.journal or {}) do out.line(out.plain("  " .. line)) end
+for a second and is not waiting for a call. --cause discards only callbacks that are still suspended with that cause.]],
+  arguments = "ID...",
+  most = math.maxinteger,
+  check = function(given)
+    if given.cause and given[1] then return "either ID or --cause expected" end
+    if not given.cause and not given[1] then return "too few arguments: ID expected, or --cause" end
   end,
+  asks = true,
+  options = {
+    hub = { value = "ID", help = "the child's hub, if several hubs have a child with this id" },
+    cause = { value = "CAUSE", help = "instead of ids: all that phub ps --suspended lists with this cause" },
+    yes = bulk.YES,
+  },
+  run = run,
 }

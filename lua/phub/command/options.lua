@@ -11,6 +11,7 @@ local options = {}
 ---@field arguments? string  as the help shows them
 ---@field least? integer  how many arguments there must be, default 0
 ---@field most? integer  default `least`
+---@field check? fun(given: table): string?  finds other mistakes, before the command connects to a node
 
 --- As it is written: options of one letter have one dash.
 ---@param name string
@@ -72,6 +73,8 @@ function options.parse(words, command)
   if found.help then return found end
   if #found < least then return nil, ("too few arguments: %s expected"):format(command.arguments) end
   if #found > (command.most or least) then return nil, ("too many arguments: %q"):format(found[#found]) end
+  local problem = command.check and command.check(found)
+  if problem then return nil, problem end
   return found
 end
 

@@ -1,6 +1,9 @@
 local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
+local suspended = require "phub.command.suspended"
+
+local MARKS_MS = 1000
 
 -- There may be a million children. So a line is made of three strings, of which its part of the answer has two in
 -- common, and lines are sorted as text, which needs no function of Lua's. A part is { ids, place }.
@@ -15,6 +18,7 @@ local function show_json(parts)
   for _, part in ipairs(parts) do
     local ids, place = table.unpack(part)
     local after = (',"%s":%s}'):format(place.node and "node" or "waiting", json.string(place.node or place.waiting))
+    if place.is_suspended then after = ',"suspended":true' .. after end
     add_lines(lines, ids, ('{"hub":%s,"id":'):format(json.string(place.hub)), json.string, after)
   end
   table.sort(lines)
@@ -35,11 +39,33 @@ local function show_text(parts)
   for _, part in ipairs(parts) do
     local ids, place = table.unpack(part)
     local where = out.plain(place.node or ("(%s)"):format(place.waiting))
+    if place.is_suspended then where = where .. " (suspended)" end
     add_lines(lines, ids, out.padded(out.plain(place.hub), hub_width), padded, where)
   end
   table.sort(lines)
   table.insert(lines, 1, out.padded("HUB", hub_width) .. padded "ID" .. "NODE")
   out.line(table.concat(lines, "\n"))
+end
+
+-- Moves the suspended children into parts of their own. Those of a node that does not answer at once stay unmarked.
+local function mark_suspended(parts, filter, node)
+  local by_hub = {}
+  node:ask({ "suspended", filter }, MARKS_MS, function(children)
+    for _, child in ipairs(children) do
+      by_hub[child.hub] = by_hub[child.hub] or {}
+      by_hub[child.hub][child.id] = true
+    end
+  end)
+  for i = 1, #parts do
+    local ids, place = table.unpack(parts[i])
+    local is_suspended = place.node and by_hub[place.hub]
+    if is_suspended then
+      local marked, others = {}, {}
+      for _, id in ipairs(ids) do table.insert(is_suspended[id] and marked or others, id) end
+      parts[i] = { others, place }
+      table.insert(parts, { marked, { hub = place.hub, node = place.node, is_suspended = true } })
+    end
+  end
 end
 
 -- What takes most: { title, value as text }
@@ -73,16 +99,20 @@ return {
     hub = { value = "ID", help = "list only the children of this hub" },
     node = { value = "NAME", help = "list only the children on this node" },
     tag = { value = "TAG", help = "list only the children with this tag in their metadata" },
+    suspended = { help = "list the suspended children, with their errors" },
+    cause = { value = "CAUSE", help = "list only those with this cause" },
     busy = { help = "list the 20 children in the cluster that currently use the most CPU time" },
     large = { help = "list the 20 children in the cluster that use the most memory" },
   },
   run = function(given, node)
     local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
     if command.refuse_node(given.node) then return command.WRONG_USE end
+    if given.suspended or given.cause then return suspended.show(given, node) end
     if given.busy and given.large then return command.misused "--busy or --large expected, not both" end
     if given.busy or given.large then return run_measured(given.busy and "busy" or "memory", filter, given, node) end
     local ok, err = node:ask({ "children", filter }, nil, function(...) parts[#parts + 1] = { ... } end)
     if not ok then return command.failed(err) end
+    mark_suspended(parts, filter, node)
     if given.json then show_json(parts) else show_text(parts) end
   end,
 }

@@ -28,6 +28,12 @@ local function show_problems(problems)
   end
 end
 
+---@param errors phub.inspect.recent_error[]
+local function show_errors(errors)
+  if errors[1] then out.line "\nERRORS IN THE LAST 15 MINUTES" end
+  for _, group in ipairs(errors) do out.line(out.plain(os.date("%H:%M:%S  ", group.time // 1000) .. group.text)) end
+end
+
 local function show(status)
   out.line(("%s at %s, phub %s"):format(out.plain(status.node), status.address, status.version))
   local nodes = status.nodes[2] and #status.nodes .. " nodes" or "1 node"
@@ -74,6 +80,7 @@ return {
     else
       show(status)
       show_problems(status.problems)
+      show_errors(status.errors or {})
     end
     return status.problems[1] and command.NO
   end,

@@ -1,5 +1,6 @@
 local command = require "phub.command"
 local out = require "phub.command.print"
+local stuck = require "phub.inspect.stuck"
 local why = require "phub.inspect.why"
 
 -- An error in a log says most about a child that is gone.
@@ -10,6 +11,17 @@ local function show_traces(id, hub, node)
   for i = #lines, 1, -1 do
     local line = lines[i]
     out.line(out.plain(("%s %s %s: %s"):format(line.time, line.node, line.level, line.message)))
+  end
+end
+
+-- The text of a suspension has the journal already.
+---@param status? phub.once.status
+local function show_journal(status)
+  local run = status and not status.suspended and status.run
+  if not run or not run.journal[1] then return end
+  out.line(run.omitted and ("its journal, after %d earlier entries:"):format(run.omitted) or "its journal:")
+  for _, item in ipairs(run.journal) do
+    out.line(out.plain(("  %-19s  %s"):format(item.at and stuck.time_text(item.at) or item.state, item.text)))
   end
 end
 
@@ -31,6 +43,7 @@ return {
     else
       for _, found in ipairs(list) do
         out.line(out.plain(("hub %s: %s %s"):format(found.hub, found.id, why.text(found))))
+        for _, holder in ipairs(found.nodes) do show_journal(holder.once) end
       end
       if not list[1] then
         out.line(out.plain(GONE:format(given[1], node.node)))

@@ -34,6 +34,7 @@ local inspect = {}
 ---@field nodes string[]  all in view, this one too
 ---@field hubs phub.inspect.hub[]  of this node
 ---@field problems? phub.problem[]  of all nodes in view, if they were asked
+---@field errors? phub.inspect.recent_error[]  likewise, if methods have failed
 ---@field tasks? phub.inspect.task_counts  likewise, if actors have any
 
 ---@class phub.inspect.place  where instances run, or what children without one wait for
@@ -91,8 +92,10 @@ function inspect.status(timeout)
   nodes[#nodes + 1] = core.node_self()
   table.sort(nodes)
   for i, hub in ipairs(hubs_of()) do hubs[i] = hub_status(hub) end
+  local found, errors
+  if timeout then found, errors = problems.all(hubs, timeout) end
   return { node = core.node_self(), address = core.node_address(), version = core.version, nodes = nodes, hubs = hubs,
-    problems = timeout and problems.all(hubs, timeout), tasks = timeout and tasks.count() }
+    problems = found, errors = errors and errors[1] and errors, tasks = timeout and tasks.count() }
 end
 
 --- Calls each(ids, place) for some children at a time, in no order. They have no table each, as there may be a million.
@@ -204,6 +207,8 @@ local questions = {
   status = function(_, timeout) return inspect.status(timeout) end,
   problems_here = function() return problems.report() end,
   suspensions = function(_, node, list) return require "phub.once".receive_suspensions(node, list) end,
+  suspended = function(say, filter) return require "phub.inspect.suspended".all(say, filter or {}) end,
+  suspended_here = function(...) return require "phub.inspect.suspended".here(...) end,
   children = function(say, filter) return inspect.children(filter, say) end,
   why = function(_, id, hub_id) return inspect.why(id, hub_id) end,
   traces = function(_, id, hub_id) return inspect.traces(id, hub_id) end,

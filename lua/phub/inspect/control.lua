@@ -106,12 +106,16 @@ function control.call_actor() return false end
 --- Discards a suspended callback or a failing cast.
 ---@param id string
 ---@param hub_id? string
+---@param cause? string  see stuck.abandon
 ---@return phub.once.status?, phub.error?
-function control.abandon(id, hub_id)
+function control.abandon(id, hub_id, cause)
   local hub, err = hub_of(id, hub_id)
   if not hub then return nil, err end
-  return require "phub.inspect.stuck".abandon(hub.hub_id, id)
+  return require "phub.inspect.stuck".abandon(hub.hub_id, id, cause)
 end
+
+--- The same under a name that 0.4.0 refuses, because that release would ignore the cause.
+control.abandon_cause = control.abandon
 
 --- Starts a child, and waits until it runs: where.
 ---@param spec phub.hub_child_spec

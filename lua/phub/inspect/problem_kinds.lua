@@ -2,20 +2,23 @@
 -- A new entry here appears in `phub status`, on the status page and in the alerts, and needs a row in the manual.
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
+local groups = require "phub.inspect.groups"
 local readiness = require "phub.hub.readiness"
 
 ---@class phub.problem.facts : phub.hub_stats
 ---@field waiting table<string, integer>  children without an instance, by reason
----@field suspended string[]  ids of children on this node
----@field failing_senders string[]  likewise, of those with a failing cast
----@field ignoring_cancel string[]  likewise, of cancelled tasks that keep running into the fence
+---@field suspended phub.once.stuck[]  children on this node
+---@field failing_senders phub.once.stuck[]  likewise, those with a failing cast
+---@field ignoring_cancel string[]  ids of cancelled tasks that keep running into the fence
 ---@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
 
 ---@class phub.problem.finding
 ---@field text string  follows "hub ID: "
 ---@field advice? string  instead of that of its kind
 ---@field count? integer  of nodes, states or children; default 1
----@field child? string  the id with which the text begins
+---@field child? string  an id in the text
+---@field cause? phub.cause  of a group of actors
+---@field example? string  the id of one of them
 ---@field waiting? string  what the children wait for
 
 ---@class phub.problem.kind
@@ -26,7 +29,7 @@ local readiness = require "phub.hub.readiness"
 ---@field allows_stop? true  `phub ready` ignores it: stopping a node cannot make it worse, and its fix may need a deploy
 ---@field find fun(facts: phub.problem.facts, report: fun(finding: phub.problem.finding))
 
-local NAMED_CHILDREN = 10
+local NAMED_CHILDREN, NAMED_CAUSES = 10, 20
 
 local RESTORE_ALL = "Restore the same file into a new directory on each node, and start all of them."
 
@@ -67,6 +70,29 @@ local function report_children(report, ids, one, several)
   for i = 1, math.min(#ids, NAMED_CHILDREN) do report { text = ids[i] .. " " .. one, child = ids[i] } end
   local rest = #ids - NAMED_CHILDREN
   if rest > 0 then report { text = counted(rest, "more child " .. one, "more children " .. several), count = rest } end
+end
+
+-- Reports actors by cause, and returns the ids of the other children, whose callbacks have no names.
+---@param report fun(finding: phub.problem.finding)
+---@param kind string
+---@param children phub.once.stuck[]
+---@param field "cause"|"cast_cause"
+---@return string[]
+local function report_groups(report, kind, children, field)
+  local by_key, is_reported, others = {}, {}, {}
+  for _, child in ipairs(children) do
+    local cause = child[field]
+    if cause and cause.what ~= "callback" then groups.add(by_key, child.id, cause) end
+  end
+  for rank, group in ipairs(groups.sorted(by_key)) do
+    if rank > NAMED_CAUSES then break end
+    is_reported[group.cause.key] = true
+    report { text = groups.text(kind, group), count = group.count, cause = group.cause, example = group.example }
+  end
+  for _, child in ipairs(children) do
+    if not (child[field] and is_reported[child[field].key]) then table.insert(others, child.id) end
+  end
+  return others
 end
 
 ---@param facts phub.problem.facts
@@ -218,14 +244,19 @@ return {
   },
   {
     name = "suspended", severity = "critical", allows_stop = true,
-    advice = "`phub why ID` shows the error. Remove its cause, or give the callback up with `phub abandon ID`.",
-    find = function(facts, report) report_children(report, facts.suspended, "is suspended", "are suspended") end,
+    advice = "`phub ps --suspended` lists all, and `phub why ID` explains one. Remove the cause, or give the " ..
+      "callback up with `phub abandon ID`.",
+    find = function(facts, report)
+      local others = report_groups(report, "suspended", facts.suspended, "cause")
+      report_children(report, others, "is suspended", "are suspended")
+    end,
   },
   {
     name = "failing_casts", severity = "critical", allows_stop = true,
     advice = "`phub why ID` shows the error. Remove its cause, or give the cast up with `phub abandon ID`.",
     find = function(facts, report)
-      report_children(report, facts.failing_senders, "has a failing cast", "have a failing cast")
+      local others = report_groups(report, "failing_casts", facts.failing_senders, "cast_cause")
+      report_children(report, others, "has a failing cast", "have a failing cast")
     end,
   },
   {

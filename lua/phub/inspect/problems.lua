@@ -2,9 +2,11 @@
 -- rules use. Each node finds its own problems (problem_kinds.lua), and the node that is asked merges those of all nodes.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local groups = require "phub.inspect.groups"
 local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
 local readiness = require "phub.hub.readiness"
+local recent_errors = require "phub.inspect.recent_errors"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
 
@@ -20,6 +22,7 @@ local problems = {}
 
 ---@class phub.problems.report  of one node
 ---@field problems phub.problem[]
+---@field errors? phub.inspect.recent_error[]  since 0.5.0
 ---@field has_hub boolean
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
@@ -38,8 +41,8 @@ local function gather_facts(waiting)
     local id = facts.hub.hub_id
     facts.waiting, facts.suspended, facts.failing_senders = waiting[id] or {}, {}, {}
     for _, child in ipairs(children) do
-      if child.hub == id and child.suspended then table.insert(facts.suspended, child.id) end
-      if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child.id) end
+      if child.hub == id and child.suspended then table.insert(facts.suspended, child) end
+      if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child) end
     end
     facts.ignoring_cancel = tasks.ignoring_cancel(id)
     facts.hanging = {}
@@ -61,6 +64,7 @@ function problems.here(waiting)
         list[#list + 1] = {
           kind = kind.name, severity = kind.severity, hub = facts.hub.hub_id, text = found.text,
           advice = found.advice or kind.advice, count = found.count or 1, child = found.child, waiting = found.waiting,
+          cause = found.cause, example = found.example,
           nodes = not kind.is_shared and { core.node_self() } or nil,
         }
       end)
@@ -73,15 +77,20 @@ end
 ---@return phub.problems.report
 function problems.report(waiting)
   return { problems = problems.here(waiting or {}), has_hub = core.hubs()[1] ~= nil, obstacle = readiness.of_node(),
-    refused_copy = readiness.refused_copy() }
+    errors = recent_errors.here(), refused_copy = readiness.refused_copy() }
 end
 
 -- Equal problems of several nodes become one. Of a problem of the whole hub, the highest count stays.
 ---@param merged table<string, phub.problem>
 ---@param problem phub.problem
 local function merge(merged, problem)
-  local key = table.concat({ problem.hub, problem.kind, problem.nodes and problem.text or problem.waiting }, "\0")
+  local identity = problem.cause and problem.cause.key or problem.nodes and problem.text or problem.waiting
+  local key = table.concat({ problem.hub, problem.kind, identity }, "\0")
   local known = merged[key]
+  if known and known.cause then
+    groups.merge(known, problem)
+    known.text = groups.text(known.kind, known)
+  end
   if known and known.nodes then
     table.insert(known.nodes, problem.nodes[1])
     table.sort(known.nodes)
@@ -103,7 +112,10 @@ local function of_hubs(reports)
       if not foreign[name .. "\0" .. problem.hub] then merge(merged, problem) end
     end
   end
-  for _, problem in pairs(merged) do list[#list + 1] = problem end
+  for _, problem in pairs(merged) do
+    problem.child = problem.child or problem.example -- not earlier: 0.4.0 expects a text that begins with `child`
+    list[#list + 1] = problem
+  end
   return list
 end
 
@@ -144,6 +156,7 @@ local function precedes(a, b)
   local rank_a, rank_b = RANKS[a.kind] or 0, RANKS[b.kind] or 0
   if rank_a ~= rank_b then return rank_a < rank_b end
   if (a.child == nil) ~= (b.child == nil) then return a.child ~= nil end
+  if a.child and a.count ~= b.count then return a.count > b.count end
   return a.text < b.text
 end
 
@@ -151,6 +164,7 @@ end
 ---@param hubs phub.inspect.hub[]  of this node
 ---@param timeout number  ms for the answers of the other nodes
 ---@return phub.problem[]
+---@return phub.inspect.recent_error[]
 function problems.all(hubs, timeout)
   local waiting = {}
   for _, hub in ipairs(hubs) do waiting[hub.id] = hub.waiting end
@@ -160,7 +174,7 @@ function problems.all(hubs, timeout)
   local list = of_hubs(reports)
   add_nodes(list, reports, errors)
   table.sort(list, precedes)
-  return list
+  return list, recent_errors.merge(reports)
 end
 
 return problems

@@ -143,7 +143,8 @@ async function showWaiting(hub, why) {
 function problemItem(problem) {
   const link = (text, action) => make("a", { href: "#search", onclick: () => { action() } }, text)
   const { hub, child, waiting, text, nodes } = problem
-  const parts = child ? [link(child, () => show({ hub, id: child })), text.slice(child.length)]
+  const at = problem.count > 1 ? text.lastIndexOf(child) : 0
+  const parts = child ? [text.slice(0, at), link(child, () => show({ hub, id: child })), text.slice(at + child.length)]
     : [waiting ? link(text, () => showWaiting(hub, waiting)) : text]
   return make("p", {}, hub ? `hub ${hub}: ` : "", ...parts, nodes ? ` [${nodes.join(", ")}]` : "",
     make("span", { className: "faint" }, problem.advice))

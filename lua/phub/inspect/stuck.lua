@@ -6,11 +6,12 @@ local rows = require "phub.hub.rows"
 local stuck = {}
 
 local ASK_MS, POLL_MS = 5000, 50
+local YEAR_10000_MS = 253402300800000
 
 -- A node that has never run such a child does not load the modules.
 local function once() return package.loaded["phub.once"] end
 
----@return { hub: string, id: string, suspended: boolean, failing_casts: integer }[]  of this node, sorted
+---@return phub.once.stuck[]  of this node, sorted
 function stuck.children() return once() and once().stuck() or {} end
 
 ---@param pid phub.pid  of this node
@@ -51,9 +52,11 @@ end
 --- if the child is between two instances.
 ---@param hub string
 ---@param id string
+---@param cause? string  the key of a cause: only a callback that is suspended with it is discarded
 ---@return phub.once.status?  what was discarded
 ---@return phub.error?  `not_found`: the child is not stuck
-function stuck.abandon(hub, id)
+function stuck.abandon(hub, id, cause)
+  local question = { "once", cause and "abandon_cause" or "abandon", hub, id, cause }
   local deadline = core.now() + ASK_MS
   repeat
     local spec, _, _, waiting = core.child_lookup(hub, id, { with_metadata = true })
@@ -65,7 +68,7 @@ function stuck.abandon(hub, id)
     end
     local node = node_of(hub, id)
     if node then
-      local answers, errors = ask.some({ node }, { "once", "abandon", hub, id }, ASK_MS)
+      local answers, errors = ask.some({ node }, question, ASK_MS)
       local err = errors[node]
       if not err or err.code ~= "again" then return answers[node], err end
     end
@@ -81,12 +84,22 @@ function stuck.cast_text(cast)
     :format(cast.child, cast.hub, cast.message, cast.attempts, cast.error)
 end
 
+---@param ms number  since 1970
+---@return string
+function stuck.time_text(ms)
+  if ms >= YEAR_10000_MS then return "further notice" end
+  return os.date("%Y-%m-%d %H:%M:%S", math.floor(ms / 1000)) --[[@as string]]
+end
+
 --- What `phub why` adds about an instance.
 ---@param status phub.once.status
 ---@return string[]
 function stuck.texts(status)
   local texts, suspended, call = {}, status.suspended, status.waits_for
   if status.ended then texts[1] = "has ended, and stays only for its outbox, receipts and keys" end
+  local run = status.run
+  if run and run.task then texts[#texts + 1] = "belongs to " .. run.task.owner end
+  if run and run.due and not suspended then texts[#texts + 1] = "sleeps until " .. stuck.time_text(run.due) end
   if suspended then
     texts[#texts + 1] = ("is suspended after %d attempts: %s; its journal is: %s")
       :format(suspended.attempts, suspended.error, table.concat(suspended.journal, "; "))

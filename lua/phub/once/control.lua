@@ -1,6 +1,7 @@
 -- What a node tells about its exactly_once children, and `phub abandon`. A child that is suspended or waits cannot read
 -- its mailbox, so these functions work on its instance from another process.
 local cancels = require "phub.once.delivery.cancels"
+local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local deadlock = require "phub.once.delivery.deadlock"
 local entries = require "phub.once.replay.entries"
@@ -9,6 +10,7 @@ local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
 local reminders = require "phub.once.delivery.reminders"
+local timeline = require "phub.once.timeline"
 local values = require "phub.once.base.values"
 
 local control = {}
@@ -29,6 +31,7 @@ local control = {}
 ---@field suspended? phub.once.suspension
 ---@field failing_casts? phub.once.failing_cast[]
 ---@field running? { message: string, ms: integer }  the callback that is running, and for how long
+---@field run? phub.once.timeline
 ---@field waits_for? { hub: string, child: string }
 ---@field step? { name?: string, ms: integer }  that is running, and for how long
 ---@field limit? { name: string, ms: integer, error?: string }  whose permit is awaited; the error of finding its limiter
@@ -40,24 +43,7 @@ local control = {}
 
 local STALLED_MS, POLL_MS = 1000, 20 -- a callback that has run for that long may be abandoned
 
--- A step whose result must not be shown, as that of phub.http, has a summary in it.
-local function summary_of(results) return results[1].__summary end
-
-local function entry_text(entry, host)
-  local text, outcome = entries.describe(entry, host), entry.result or entry.outcome
-  if entry.marker then return text end
-  if entry.refusal then return text .. ": refused" end
-  if entry.kind == "cast" then return text .. (entry.sent and ": sent" or ": not sent") end
-  if not outcome or outcome.is_pending then return text .. ": outcome unknown" end
-  if outcome.error ~= nil then return text .. ": failed with " .. core.text(outcome.error) end
-  return text .. ": " .. entries.text(outcome.reply, entry.kind == "call" and host.describe_reply or summary_of)
-end
-
-local function message_text(self, message)
-  if not message.body then return message.callback end
-  local text, is_own = entries.text(message.body, self.host.describe_message)
-  return is_own and text or ("%s with %s"):format(message.callback, text)
-end
+local entry_text, message_text = timeline.entry_text, timeline.message_text
 
 local function journal_lines(self, message)
   local lines = { message_text(self, message) }
@@ -178,21 +164,49 @@ function control.status(pid)
     receipts = count(self.receipts), keys = keys > 0 and keys or nil,
     running = run and { message = message_text(self, run.message), ms = math.floor(core.now() - run.began_at) },
     step = running_step(run), limit = awaited_limit(run), retries_in = time_until_retry(run),
+    run = timeline.of(self),
+  }
+end
+
+---@class phub.once.stuck
+---@field hub string
+---@field id string
+---@field suspended boolean
+---@field cause? phub.cause  of the suspension
+---@field attempts? integer
+---@field owner? string  of a task
+---@field failing_casts integer
+---@field cast_cause? phub.cause  of the oldest of them, if that is for a method
+
+local function cause_of_cast(self, item)
+  local name = timeline.method_name(self, values.id_of(item.message.to), item.message.body)
+  return name and causes.new("cast", name, item.failure)
+end
+
+---@return phub.once.stuck?
+local function describe_stuck(self)
+  local cause, casts = timeline.cause(self), outbox.failures(self)
+  if not cause and not casts[1] then return nil end
+  local task = self.host.describe_task(self.state)
+  return {
+    hub = self.hub, id = self.id, owner = task and task.owner,
+    suspended = cause ~= nil, cause = cause, attempts = cause and self.journal.head.attempts,
+    failing_casts = #casts, cast_cause = casts[1] and cause_of_cast(self, casts[1]),
   }
 end
 
 --- The children on this node that need an operator, sorted.
----@return { hub: string, id: string, suspended: boolean, failing_casts: integer }[]
+---@return phub.once.stuck[]
 function control.stuck()
   local list, seen = {}, {}
   for _, set in ipairs { failure.suspended, outbox.failing } do
     for self in next, set do
-      local is_suspended, casts = suspension_of(self) ~= nil, #outbox.failures(self)
-      if not self:is_alive() or not is_suspended and casts == 0 then
+      local child = self:is_alive() and describe_stuck(self)
+      if not child then
         set[self] = nil
       elseif not seen[self] then
         seen[self] = true
-        list[#list + 1] = { hub = self.hub, id = self.id, suspended = is_suspended, failing_casts = casts }
+        list[#list + 1] = child
       end
     end
   end
@@ -259,14 +273,20 @@ local function abandon(self)
   return nil, core.error("exit", "the instance has ended meanwhile: see with phub why whether the child is still stuck")
 end
 
+local function abandon_cause(self, key)
+  local cause = timeline.cause(self)
+  if cause and cause.key == key then return abandon(self) end
+  return nil, core.error("not_found", ("child %s is no longer suspended with that cause"):format(self.id))
+end
+
 local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = reminders.needs, abandon = abandon,
-  cancel = cancels.accept }
+  abandon_cause = abandon_cause, cancel = cancels.accept }
 
 --- Answers a question about a child on this node.
----@param question "probe"|"revoke"|"needs"|"abandon"|"cancel"|"is_unneeded"  the last one is about a child on any node
+---@param question "probe"|"revoke"|"needs"|"abandon"|"abandon_cause"|"cancel"|"is_unneeded"  the last one is about a child on any node
 ---@param hub string
 ---@param id string
----@param call string  a message id; nil for abandon and cancel
+---@param call string  a message id, or the key of a cause; nil for abandon and cancel
 ---@return any
 ---@return phub.error?  `again`: the child does not run here at this moment
 function control.answer(question, hub, id, call)

@@ -1,6 +1,7 @@
 -- Handles a run that has failed. Without an effect only its message fails, and otherwise the child is suspended.
 --
 -- The callback is rolled back by a restart of its process, which is the path that a crash takes as well.
+local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
@@ -47,6 +48,7 @@ local function suspend(self, run, reason)
   retries.mark_retry(self, run)
   retries.mark_failure(self, run)
   head.error, head.attempts = text, (head.attempts or 0) + 1
+  head.place = causes.place_of(reason)
   self:put(instances.JOURNAL, head)
   failure.suspended[self] = true
   require "phub.once.suspensions".publish(failure.suspended)

@@ -3,6 +3,7 @@
 -- A replay is observed like a first run, a rehearsal is not, and a method whose node crashes has no end.
 local core = require "phub.core"
 local counters = require "phub.actor.observe.counters"
+local recent_errors = require "phub.inspect.recent_errors"
 
 local observers = {}
 
@@ -97,6 +98,9 @@ end
 ---@param is_suspended? boolean
 function observers.fail(call, reason, refusal, is_suspended)
   local outcome = observers.outcome_of_failure(refusal, is_suspended)
+  if outcome == "failed" and not call.is_hidden then
+    recent_errors.add(call.id, counters.of(call, observers.method_name(call)), reason)
+  end
   if refusal and outcome == "refused" then return observers.finish(call, outcome, refusal.reason) end
   observers.finish(call, outcome, type(reason) == "table" and reason[1] == "error" and reason[2] or reason)
 end

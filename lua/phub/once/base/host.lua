@@ -117,6 +117,9 @@ DEFAULT.place_of = nothing
 ---@type fun(message: any): string?
 DEFAULT.describe_message = nothing
 
+---@type fun(message: any): string?
+DEFAULT.method_of = nothing
+
 ---@type fun(reply: any): string?
 DEFAULT.describe_reply = nothing
 

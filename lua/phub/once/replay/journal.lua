@@ -35,6 +35,7 @@ local journal = {}
 ---@field message phub.once.input
 ---@field version? 2|3|4  the rules that the callback runs by: see journal.version. Absent if 0.2.0 has begun the journal
 ---@field error? string  why the callback is suspended
+---@field place? string  the program's line of the last error, since 0.5.0
 ---@field attempts? integer
 ---@field failed_after? integer  of a task: how many entries and sleeps it had made at that error
 ---@field has_diverged? true  that error is a divergence

@@ -1,0 +1,89 @@
+-- What the commands share that act on many children: a confirmation, bounded concurrency with progress, and questions
+-- that outlast the crash of a node.
+local core = require "phub.core"
+local future = require "phub.future"
+local link = require "phub.command.link"
+local out = require "phub.command.print"
+
+local bulk = { CONCURRENCY = 16, YES = { help = "do not ask for a confirmation" } }
+
+local PROGRESS_MS, RETRY_MS = 1000, 200
+local TRANSIENT = { noconnection = true, node_receive_timeout = true, timeout = true, partitioned = true, busy = true,
+  noproc = true, not_alive = true, storage_failed = true, again = true, exit = true }
+
+--- Writes to standard error, which leaves standard output to the results.
+---@param text string
+function bulk.note(text) io.stderr:write(out.plain(text), "\n") end
+
+---@param count integer
+---@param noun string
+---@return string
+function bulk.counted(count, noun) return ("%d %s%s"):format(count, noun, count == 1 and "" or "s") end
+
+---@param given table  the command line
+---@param question string
+---@return boolean
+function bulk.confirm(given, question)
+  if given.yes then return true end
+  io.stderr:write(out.plain(question), " [y/N] ")
+  core.wait_fd(0, "r", math.huge) -- a blocking read would keep signals from ending the command
+  local answer = io.stdin:read "l"
+  local word = (answer or ""):lower():match "^%s*(%a*)%s*$"
+  if word == "y" or word == "yes" then return true end
+  if not answer then bulk.note "" end
+  out.complain(answer and "nothing was changed" or "nothing was changed: there was no answer, and no --yes")
+  return false
+end
+
+--- Calls fn for each item, until one call returns true.
+---@param activity string  for the progress
+---@param items any[]
+---@param concurrency integer
+---@param fn fun(item: any): boolean?
+function bulk.each(activity, items, concurrency, fn)
+  local taken, done, is_stopped = 0, 0, false
+  local reports_at = core.now() + PROGRESS_MS
+  local function work()
+    while taken < #items and not is_stopped do
+      taken = taken + 1
+      if fn(items[taken]) then is_stopped = true end
+      done = done + 1
+      if core.now() >= reports_at then
+        reports_at = core.now() + PROGRESS_MS
+        bulk.note(("%s: %d of %d"):format(activity, done, #items))
+      end
+    end
+  end
+  local workers = {}
+  for i = 1, math.min(concurrency, #items) do
+    workers[i] = future.new()
+    core.spawn(function() workers[i]:resolve { xpcall(work, debug.traceback) } end)
+  end
+  for _, worker in ipairs(workers) do assert(table.unpack((assert(worker:await(math.huge))))) end
+end
+
+--- True while the command has no connection to a node.
+---@return boolean
+function bulk.is_disconnected() return core.node_list()[1] == nil end
+
+--- Repeats an attempt that is safe to repeat, for as long as it fails because of the cluster. If the command's own node
+--- is gone, the next one of --at, of PHUB_NODE or of this host takes its place.
+---@param given table
+---@param ms number
+---@param attempt fun(node: phub.command.link): any, phub.error?
+---@return any
+---@return phub.error?
+function bulk.persist(given, ms, attempt)
+  local deadline = core.now() + ms
+  while true do
+    local node, problem = link.open(given.at)
+    local result, err
+    if node then result, err = attempt(node) else err = core.error("noconnection", problem) end
+    if not err then return result end
+    local is_final = not TRANSIENT[err.code] or err.rolled_back or err.suspended
+    if is_final or core.now() >= deadline then return nil, err end
+    core.sleep(RETRY_MS)
+  end
+end
+
+return bulk
