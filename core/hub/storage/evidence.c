@@ -76,17 +76,23 @@ static int check_importers(const ph_hub *h, ph_export *to) {
   return 0;
 }
 
-static bool has_durable_child_without_register(const ph_hub *h) {
+/* A claim that has not committed may be waiting for the import. */
+static bool may_be_imported_elsewhere(const ph_row *r) {
+  if (!r->live || !r->live->spec->durable) return false;
+  return !r->reg || (!r->reg->copies && !ph__highest_committed(r->reg));
+}
+
+static bool may_lack_imports(const ph_hub *h) {
   for (size_t i = 0; i < PH_BUCKETS; i++)
     PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket)
-      if (r->live && r->live->spec->durable && !r->reg) return true;
+      if (may_be_imported_elsewhere(r)) return true;
   return false;
 }
 
 int ph__evidence_check_hub(const ph_hub *h, ph_export *to) {
   if (!h->cfg.store->is_snapshot) return check_members(h, to);
   int err = ph__roster_size(h) ? check_voters(h, to) : check_members(h, to);
-  if (err || !has_durable_child_without_register(h)) return err;
+  if (err || !may_lack_imports(h)) return err;
   return check_importers(h, to);
 }
 
@@ -134,8 +140,11 @@ static bool may_hide_write(const ph_hub *h, const ph_claim *c, const ph_copy *la
 
 static int refuse_claim(const ph_hub *h, const ph_row *r, const ph_claim *c, ph_export *to) {
   const uint64_t pair[] = {c->epoch.owner, c->epoch.second};
-  snprintf(to->why, sizeof to->why, "child %.*s has its latest state in another node's folder",
-           r->id_len < SHOWN_ID_BYTES ? r->id_len : SHOWN_ID_BYTES, r->id);
+  bool is_pair_read = is_read(h, pair[0]) && is_read(h, pair[1]);
+  snprintf(to->why, sizeof to->why, "child %.*s has %s",
+           r->id_len < SHOWN_ID_BYTES ? r->id_len : SHOWN_ID_BYTES, r->id,
+           is_pair_read ? "no intact copy of its latest state"
+                        : "its latest state in another node's folder");
   for (size_t i = 0; i < 2; i++) {
     const ph_peer *p = ph__peer(h, pair[i]);
     if (p && !is_read(h, pair[i])) append_name(to, p);

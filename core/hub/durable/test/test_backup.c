@@ -28,10 +28,8 @@ static ph_hub *open_offline(hs *command, ph_store *store) {
   return h;
 }
 
-/* The nodes crash once their disks are up to date, which leaves the same as a snapshot. */
-static int back_up(sc *s, const char *nodes, size_t left_out) {
+static int back_up_at_once(sc *s, const char *nodes, size_t left_out) {
   ph_store *first = NULL;
-  sc_ms(s, 1500);
   sc_crash(s, nodes);
   for (; *nodes; nodes++) {
     ph_store *store = hs_disk_open(&s->w->n[*nodes - '0'].disk, true);
@@ -47,6 +45,12 @@ static int back_up(sc *s, const char *nodes, size_t left_out) {
   ph_hub_free(h);
   hs_free(command);
   return err;
+}
+
+/* The nodes crash once their disks are up to date, which leaves the same as a snapshot. */
+static int back_up(sc *s, const char *nodes, size_t left_out) {
+  sc_ms(s, 1500);
+  return back_up_at_once(s, nodes, left_out);
 }
 
 static void restore(sc *s, const char *nodes, uint64_t identity) {
@@ -170,6 +174,57 @@ static void a_lazy_node_settles_only_what_it_has_witnessed(void **state) {
   sc_await_view(s, "12");
   assert_int_equal(back_up(s, "12", 0), PH_ECONFLICT);
   assert_names(s, 0);
+  sc_free(s);
+}
+
+static bool knows_restored_child(hs *w, void *scenario) {
+  return hs_row(w, 2, ((const sc *)scenario)->id) != NULL;
+}
+
+/* The others have claimed the child, and wait for its state. */
+static void restored_states_need_one_of_their_two_nodes(void **state) {
+  (void)state;
+  sc *s = backed_up(SC_TWO_OF_THREE);
+  int id = s->id;
+  sc_free(s);
+  s = sc_new(5, SC_THREE_OF_FIVE, SC_ALWAYS);
+  s->id = id;
+  ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
+  ph_hub_want_cluster(s->w->n[0].hub);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(ph_hub_restore(s->w->n[3].hub, entries, IDENTITY, false), 0);
+  assert_int_equal(ph_hub_restore(s->w->n[4].hub, entries, IDENTITY, true), 0);
+  assert_true(hs_until(s->w, knows_restored_child, s, SC_PATIENCE_MS));
+  sc_crash(s, "34");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(back_up(s, "012", 0), PH_ECONFLICT);
+  if (!strstr(file.export.why, "some states may be only on")) fail_msg("%s", file.export.why);
+  sc_free(s);
+}
+
+static bool has_stored_new_roster(hs *w, void *arg) {
+  (void)arg;
+  for (int i = 0; i < 3; i++) {
+    const ph_hub *h = w->n[i].hub;
+    if (!h->durable.roster.refounded || !ph__is_record_stored(h, (ph_key){"m", 1})) return false;
+  }
+  return true;
+}
+
+/* Node 1 was away, and the only nodes that knew the later claim have returned under new ids. */
+static void an_old_copy_does_not_count_beside_a_later_import(void **state) {
+  (void)state;
+  sc *s = counting(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+  hs_ms(s->w, 2000);
+  sc_crash(s, "1");
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  sc_crash(s, "02");
+  s->w->n[0].disk.store.is_incomplete = s->w->n[2].disk.store.is_incomplete = true;
+  sc_restart(s, "012");
+  assert_true(hs_until(s->w, has_stored_new_roster, NULL, SC_PATIENCE_MS));
+  assert_int_equal(back_up_at_once(s, "012", 0), PH_ECONFLICT);
+  assert_non_null(strstr(file.export.why, "its latest state"));
   sc_free(s);
 }
 
@@ -325,6 +380,8 @@ int main(void) {
       cmocka_unit_test(the_snapshots_overlap_every_majority),
       cmocka_unit_test(any_one_snapshot_may_be_left_out),
       cmocka_unit_test(a_lazy_node_settles_only_what_it_has_witnessed),
+      cmocka_unit_test(restored_states_need_one_of_their_two_nodes),
+      cmocka_unit_test(an_old_copy_does_not_count_beside_a_later_import),
       cmocka_unit_test(restored_nodes_refuse_a_survivor),
       cmocka_unit_test(a_restored_node_changes_nothing_in_a_working_cluster),
       cmocka_unit_test(directories_of_different_files_refuse_each_other),
