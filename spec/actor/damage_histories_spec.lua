@@ -19,9 +19,6 @@ local function shuffled(list)
   return list
 end
 
--- A higher version in the header of hub.db looks like a later release: see doc/guarantees.md.
-local function is_version(offset) return offset == 18 or (offset >= 60 and offset < 64) end
-
 local DAMAGE = {
   truncates = function(path, size) damaged.truncate(path, random(0, size - 1)) end,
   shortens = function(path, size) damaged.truncate(path, math.max(0, size - random(8 * PAGE))) end,
@@ -36,7 +33,7 @@ local DAMAGE = {
     for _ = 1, random(8) do
       local offset = random(0, math.min(size, #bytes) - 1)
       local flipped = string.char(bytes:byte(offset + 1) ~ 1 << random(0, 7))
-      if not is_version(offset) then damaged.overwrite(path, offset, flipped) end
+      damaged.overwrite(path, offset, flipped)
     end
   end,
 }

@@ -13,6 +13,15 @@ local function rot_rows(world, node, books)
     "FROM parts p JOIN children c ON c.number = child WHERE CAST(id AS TEXT) GLOB '%s' GROUP BY child)"):format(books))
 end
 
+local function holders_of(world, id)
+  local count = ("SELECT count(*) FROM parts JOIN children c ON c.number = child WHERE CAST(id AS TEXT) = '%s'"):format(id)
+  local nodes = {}
+  for node = 1, world.size do
+    if tonumber(world:sql(node, count)) > 0 then table.insert(nodes, node) end
+  end
+  return table.unpack(nodes)
+end
+
 local function zero_page(world, node, name, kind)
   world:sql(node, "PRAGMA wal_checkpoint(TRUNCATE)")
   local offset = world:sql(node, ("SELECT pgoffset FROM dbstat WHERE name = '%s' AND pagetype = '%s' " ..
@@ -136,6 +145,37 @@ describe("damaged files", function()
     end
     assert.is_true(tonumber(world:sql(1, "SELECT count(*) FROM parts WHERE instr(bundle, CAST('<2:' AS BLOB))")) > 0)
   end)
+
+  it("cost nothing if the node with the other copy is only down", function()
+    local world <close> = damaged.cluster(3, SEED)
+    local first, second = holders_of(world, "even:2")
+    rot_rows(world, first, "even:2")
+    world:crash(second)
+    world:verify(first)
+    assert.same({ 2 }, world:add(first, { 2 }, 0))
+    world.cluster[second]:start()
+    assert_whole(world)
+  end)
+
+  -- SQLite's version for writing, phub's format, and the application's id.
+  for _, flip in ipairs { { 18, 1 }, { 60, 128 }, { 63, 1 }, { 63, 2 }, { 63, 4 }, { 70, 8 } } do
+    local offset, bit = flip[1], flip[2]
+    it(("cost a single node nothing if byte %d of the header changes by %d"):format(offset, bit), function()
+      local world <close> = damaged.cluster(1, SEED)
+      local function damage()
+        local byte = folders.read(world:path(1)):byte(offset + 1)
+        damaged.overwrite(world:path(1), offset, string.char(byte ~ bit))
+      end
+      world.cluster[1]:stop()
+      damage()
+      world.cluster[1]:start()
+      assert_whole(world)
+      world:sql(1, "PRAGMA wal_checkpoint(TRUNCATE)")
+      damage()
+      world:verify(1)
+      assert_whole(world)
+    end)
+  end
 
   for _, size in ipairs { 1, 3 } do
     it(("let %d nodes whose logs are all short start from what is there, and report it"):format(size), function()

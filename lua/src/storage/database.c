@@ -59,6 +59,14 @@ static int make_tables(lph_db *db, ph_key hub) {
   return err ? err : lph_sync_file(db->path) ? lph_db_system_error(db) : 0;
 }
 
+/* The header has no checksum, so no later format gets a number that damage is likely to produce. */
+static bool is_possible_version(uint64_t version) {
+  if (version <= VERSION) return true;
+  uint64_t flipped = version ^ VERSION;
+  bool is_one_bit_off = (flipped & (flipped - 1)) == 0;
+  return version <= UINT16_MAX && !is_one_bit_off;
+}
+
 /* 1: it is empty */
 static int check_version(lph_db *db) {
   sqlite3_stmt *s = NULL;
@@ -73,12 +81,14 @@ static int check_version(lph_db *db) {
       err = 1;
     else if (application != LPH_APPLICATION || version == 0)
       err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " is no storage of phub's");
+    else if (!is_possible_version(version))
+      err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": the version in its header is damaged");
     else if (version > VERSION)
       err = lph_db_fail(db, PH_ESTORAGENEWER,
                         "version %" PRIu64 ", and this release reads up to %d", version, VERSION);
     else
       err = 0;
-    db->version = version ? (unsigned)version : FIRST_VERSION;
+    db->version = version && version <= VERSION ? (unsigned)version : FIRST_VERSION;
   }
   sqlite3_finalize(s);
   return err;
@@ -300,6 +310,7 @@ int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs) {
   db->is_salvaged = true;
   if (!err) err = connect_to(db);
   if (!err) err = check_version(db);
+  if (err == PH_EDAMAGED && db->version) err = 0; /* the records' checksums show whose file it is */
   if (err) return err < 0 ? err : lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " is empty");
   err = check_hub(db, hub); /* without its row, the sum of the records will not match */
   if (!err || err == PH_EDAMAGED) err = lph_db_salvage(db);
@@ -662,12 +673,21 @@ int lph_db_apply(lph_db *db, ph_key changes, unsigned format, uint64_t writes) {
   return transact(db, &t);
 }
 
+/* SQLite only reads a file whose header asks for a later version of SQLite's own format. */
+static bool has_damaged_write_version(const lph_db *db) {
+  enum { OFFSET = 18, WAL = 2 };
+  uint8_t version;
+  return pread(db->files.database, &version, 1, OFFSET) == 1 && version > WAL;
+}
+
 static int write_changes(lph_db *db, ph_key changes, bool anew, unsigned format) {
   uint64_t writes = db->writes + db->cut_off + 1; /* beyond the count in the locked file */
   bool is_empty = db->writes == 0 && !db->needs_rewrite;
   if (anew && !is_empty) return lph_db_rewrite(db, changes, format, writes);
   if (db->needs_rewrite) return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " had damaged pages");
-  return lph_db_apply(db, changes, format, writes);
+  int err = lph_db_apply(db, changes, format, writes);
+  if (err != PH_ESTORAGE || !has_damaged_write_version(db)) return err;
+  return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": its header is damaged");
 }
 
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew, unsigned format) {
