@@ -147,6 +147,55 @@ describe("a deploy during a sleep", function()
   end)
 end)
 
+describe("a sleep of unchanged code whose length comes from outside the journal", function()
+  local CODE = 'send "a"\n sleep(SETTING * MINUTE)\n send "b"\n sleep(3 * MINUTE)\n send "c"'
+
+  for what, case in pairs {
+    ["keeps its due time if it becomes shorter"] = { minute = 1, setting = 2, "a@0 b@4 c@7" },
+    ["keeps its due time if it becomes none"] = { minute = 1, setting = 0, "a@0 b@4 c@7" },
+    ["ends at the later time if it becomes longer"] = { minute = 1, setting = 6, "a@0 b@6 c@9" },
+    ["may become longer once it is over"] = { minute = 5, setting = 60, "a@0 b@4 c@7" },
+  } do
+    it(what, function()
+      local task <close> = begin(CODE, { members = "SETTING = 4" })
+      task:deploy(case.minute, CODE, "SETTING = " .. case.setting)
+      task:deploy(case.minute + 1)
+      assert.equal(case[1], task:effects_at(10))
+      assert.matches("its sleeps differ from the journal", task.cluster:log())
+      assert.not_matches(" error: ", task.cluster:log())
+    end)
+  end
+
+  it("may be jitter that no replay repeats", function()
+    local task <close> = begin [[for _ = 1, 8 do
+        sleep(require "phub.core".once_random() % (3 * MINUTE))
+      end
+      send "b"]]
+    for minute = 1, 5 do task:deploy(minute) end
+    assert.matches("^b@%d+$", task:effects_at(25))
+    assert.not_matches(" error: ", task.cluster:log())
+  end)
+
+  it("is not mistaken for another sleep in the same helper", function()
+    local HELPER = "\nfunction wait(minutes) sleep(minutes * MINUTE) end"
+    local task <close> = begin('wait(2) wait(4) send "b"', { members = HELPER })
+    task:deploy(1, 'wait(4) send "b"', HELPER)
+    assert.matches("the run was in a sleep", task:journal().error)
+  end)
+end)
+
+for _, version in ipairs { 3, 4 } do
+  describe(("pauses that a deploy adds at a passed place of a journal of version %d"):format(version), function()
+    it("are skipped with one line in the log", function()
+      local task <close> = begin(TRIAL, { version = version })
+      task:deploy(1)
+      assert.not_matches("its sleeps differ", task.cluster:log())
+      task:deploy(2, "sleep(500) sleep(500) " .. TRIAL)
+      assert.equal(1, select(2, task.cluster:log():gsub("it skips time at a place that it has passed", "")))
+    end)
+  end)
+end
+
 describe("a reading of the time that a deploy adds", function()
   local CODE = [[local minutes = {} local function read() %s end
     read() sleep(MINUTE) read() sleep(MINUTE) read() job:slow() read()

@@ -7,13 +7,18 @@ local PHUB = debug.getinfo(1, "S").source:match "^(.*)internal/program%.lua$" or
 
 local warned = {} ---@type table<string, true>
 
+--- True if a frame of the stack is Lua code outside phub.
+---@param info debuginfo  with the fields of "Sl"
+---@return boolean
+function program.owns(info) return info.currentline > 0 and info.source:sub(1, #PHUB) ~= PHUB end
+
 --- "FILE:LINE" of the nearest caller outside phub; nil if tail calls have removed all of them.
 ---@return string?
 function program.place()
   for level = 2, math.huge do
     local info = debug.getinfo(level, "Sl")
     if not info then return nil end
-    if info.currentline > 0 and info.source:sub(1, #PHUB) ~= PHUB then
+    if program.owns(info) then
       return ("%s:%d"):format(info.short_src, info.currentline)
     end
   end

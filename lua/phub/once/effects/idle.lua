@@ -63,6 +63,7 @@ end
 ---@param ms number
 ---@return boolean  false for such a loop
 function idle.skip(self, run, ms)
+  if ms > 0 then divergence.log_skip(self, run) end
   if run.skipped_after ~= #run.entries then
     run.skipped_after = #run.entries
     run.skipped = 0

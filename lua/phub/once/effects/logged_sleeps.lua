@@ -1,7 +1,9 @@
 -- Durable sleeps in journals of version 4. replay/sleep_log.lua has their records.
 --
 -- A run never acts before a recorded due time, and never sleeps less than its code asks for. A replay that cannot do
--- both without moving a due time diverges. divergence.BRIEF_MS is the tolerance.
+-- both without moving a due time diverges. divergence.BRIEF_MS is the tolerance. Unchanged code never diverges
+-- over a length, which may come from a setting or from a clock outside the journal.
+local call_sites = require "phub.once.replay.call_sites"
 local core = require "phub.core"
 local divergence = require "phub.once.replay.divergence"
 local idle = require "phub.once.effects.idle"
@@ -12,6 +14,7 @@ local sleep_log = require "phub.once.replay.sleep_log"
 local logged_sleeps = {}
 
 local BRIEF_MS = divergence.BRIEF_MS
+local ENDS_LATER = "its sleep ends %d ms later"
 local FOREVER_MS = 1 << 50 -- so that lengths and their sums are integers
 
 -- Code without the marker must not continue a run that has taken the new branch.
@@ -46,11 +49,9 @@ local function resume(self, run, log, record)
     if log.excess >= BRIEF_MS then
       divergence.at_sleep(run, "the run was in a sleep, which now is longer, or has other sleeps around it")
     end
-    divergence.warn_of_shift(self, run, ("its sleep ends %d ms later"):format(log.excess))
-    record.ms = record.ms + log.excess
-    record.due = record.due + log.excess
+    divergence.warn_of_shift(self, run, ENDS_LATER:format(log.excess))
+    log:extend(log.number, log.excess)
     log.excess = 0
-    log:update(log.number)
   end
   if not journal.next_required(self, run) then journal.catch_up(self, run) end
   await(self, run, log, sleep_log.time_left(record))
@@ -90,6 +91,30 @@ local function skip(self, run, log, length)
   if not idle.skip(self, run, length) then log:set_time(notes.time() + math.max(length, 1)) end
 end
 
+-- Returns the length that counts. If the same code has recorded the sleep and that is not over, it is the longer one:
+-- in a loop over a list of delays that has changed, the record may be that of another round.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param log phub.once.sleep_log
+---@param length integer
+---@param site? integer
+---@return integer
+local function reconcile(self, run, log, length, site)
+  local record, number = log:peek_at(site)
+  if not record then return length end
+  local added = length - record.ms
+  if record.at or run.rehearses then
+    if added > 0 then divergence.log_skip(self, run) end
+  elseif added > 0 then
+    check_no_marker_ahead(self, run)
+    divergence.warn_of_shift(self, run, ENDS_LATER:format(added))
+    log:extend(number, added)
+  elseif added < 0 then
+    divergence.warn_of_shift(self, run, "its sleep has become shorter, and keeps its due time")
+  end
+  return record.ms
+end
+
 --- Makes a sleep.
 ---@param self phub.once.instance
 ---@param run phub.once.run
@@ -97,7 +122,8 @@ end
 ---@return boolean  a cancel has interrupted the sleep, now or in an earlier attempt
 function logged_sleeps.sleep(self, run, ms)
   local log = sleep_log.of(self, run)
-  local length = math.floor(math.min(ms, FOREVER_MS))
+  local site = call_sites.current()
+  local length = reconcile(self, run, log, math.floor(math.min(ms, FOREVER_MS)), site)
   local recorded = log:take(length)
   if recorded and replay(self, run, log, recorded, length) then return true end
   if recorded and (log.excess <= 0 or length == 0) then return false end
@@ -108,9 +134,10 @@ function logged_sleeps.sleep(self, run, ms)
   if recorded and log.excess < length then
     length = log.excess
     ms = length
+    site = nil
   end
   journal.write_before_sleep(self, run)
-  local record = log:append(length)
+  local record = log:append(length, site)
   await(self, run, log, ms)
   log:set_time(record.at)
   return record.is_interrupted == true

@@ -11,6 +11,7 @@ local divergence = {}
 divergence.BRIEF_MS = 60000
 
 local DIFFERS = "the replay differs from the journal: %s. "
+local CONTINUES = "continues, although its sleeps differ from the journal: "
 local RESTORE = "If the code has changed, restore the code that wrote the journal"
 local USE_MARKER = ', or keep it for the runs that have begun: if actor.changed "name" then NEW else OLD end'
 local KEEP_MARKER = "The run has taken the new branch of actor.changed, and continues with code that has " ..
@@ -65,7 +66,16 @@ function divergence.at_sleep(run, difference) raise(run, with_place(difference),
 ---@param difference string
 function divergence.warn_of_shift(self, run, difference)
   if run.rehearses then return end
-  self:log("warn", "continues, although its sleeps differ from the journal: " .. with_place(difference))
+  self:log("warn", CONTINUES .. with_place(difference))
+end
+
+--- Logs once for each replay that the code asks for more sleep than the run has made. No due time moves.
+---@param self phub.once.instance
+---@param run phub.once.run
+function divergence.log_skip(self, run)
+  if run.rehearses or run.has_logged_skip then return end
+  run.has_logged_skip = true
+  self:log("info", CONTINUES .. with_place "it skips time at a place that it has passed")
 end
 
 return divergence

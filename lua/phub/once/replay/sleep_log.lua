@@ -2,7 +2,7 @@
 --
 -- Sleeps are recorded beside the entries. Each belongs to a *gap* between two actions, which are the calls, steps,
 -- starts and stops. A replay cannot add or drop an action, so the number of a gap holds across deploys. Within a gap,
--- sleeps have no identity, so a replay is matched by the sum of their lengths.
+-- sleeps have no identity that outlasts an edit, so a replay is matched by the sum of their lengths.
 local core = require "phub.core"
 local divergence = require "phub.once.replay.divergence"
 local instances = require "phub.once.base.instance"
@@ -13,6 +13,7 @@ local sleep_log = {}
 ---@field gap integer  how many actions the run had made before
 ---@field ms integer
 ---@field due integer  wall time
+---@field site? integer  see call_sites.lua. Absent if the record is only the rest of a sleep
 ---@field at? integer  the wall time at which the sleep has ended
 ---@field is_interrupted? true  by a cancel
 ---@field repeats? integer  further sleeps of this length that have followed at once, and have ended
@@ -89,7 +90,18 @@ function Log:peek()
   return record and record.gap == self.gap and record or nil
 end
 
---- Takes that sleep.
+--- That sleep and its number, if the same code has made it at the same place.
+---@param site? integer
+---@return phub.once.sleep?
+---@return integer
+function Log:peek_at(site)
+  local record = self:peek()
+  local number = record == self.list[self.number] and self.number or self.number + 1
+  local is_same = site and record and record.site == site and self.excess == 0
+  return is_same and record or nil, number
+end
+
+--- Takes the next recorded sleep.
 ---@return phub.once.sleep
 function Log:advance()
   local record = assert(self:peek())
@@ -148,6 +160,16 @@ function Log:update(number)
   if is_attached then instance:or_crash(put, instance, number, self.list[number]) end
 end
 
+--- Makes a sleep that is not over end later.
+---@param number integer
+---@param ms integer
+function Log:extend(number, ms)
+  local record = self.list[number]
+  record.ms = record.ms + ms
+  record.due = record.due + ms
+  self:update(number)
+end
+
 --- Adds the sleeps that the run has made before it had a journal.
 function Log:attach()
   local journal = assert(self.instance.journal)
@@ -178,11 +200,12 @@ end
 
 --- Records the run's excess as a new sleep, and takes it.
 ---@param wait integer  ms until it is due
+---@param site? integer
 ---@return phub.once.sleep
-function Log:append(wait)
+function Log:append(wait, site)
   assert(self.number == #self.list, "a run adds a sleep in front of a recorded one")
   self:merge_last()
-  local record = { gap = self.gap, ms = math.max(self.excess, 0), due = core.wall() + wait }
+  local record = { gap = self.gap, ms = math.max(self.excess, 0), due = core.wall() + wait, site = site }
   self.number = #self.list + 1
   self.repeats = 0
   self.excess = 0
