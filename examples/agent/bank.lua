@@ -7,12 +7,12 @@ local REFUSALS = { [402] = true, [422] = true }
 
 --- Requests a payment's refund. The idempotency key is that of the payment, so a repeated call never pays twice.
 --- The outcome is unknown after any status but a success or a refusal: a 409 or a 401 may follow an attempt that paid.
----@param server { url: string, key: string, proxy?: false }
+---@param server { url: string, key: string }
 ---@param payment string  the bank's id
 ---@param cents integer
 ---@return ("refunded"|"failed")? outcome  nil if it is unknown
 function bank.refund(server, payment, cents)
-  local response, err = http.request { url = server.url, proxy = server.proxy, step = "refund", retry_for = math.huge,
+  local response, err = http.request { url = server.url, step = "refund", retry_for = math.huge,
     headers = { Authorization = "Bearer " .. server.key, ["Idempotency-Key"] = "refund-" .. crypto.hex(payment) },
     json = { payment = payment, cents = cents } }
   if response and response.status // 100 == 2 then return "refunded" end

@@ -7,7 +7,7 @@ local MAX_BYTES, MAX_CALLS = 256 * 1024, 32 -- so that a reply and the results o
 
 --- Returns the model's next message, or nil if the stream has failed, is malformed or is too long. `on_text` gets each
 --- piece and its number.
----@param server { url: string, key?: string, name?: string, proxy?: false }
+---@param server { url: string, key?: string, name?: string }
 ---@param prompt string
 ---@param tools table<string, { description: string, properties?: table }>
 ---@param history table[]  messages; one with `tool_calls` also has their `results`
@@ -55,8 +55,7 @@ function model.complete(server, prompt, tools, history, on_text)
   -- An error that left on_line would suspend the task, and each replay would fail at the same line.
   local function on_line(line) is_valid = is_valid and pcall(read_line, line) end
   local response, err = http.request { url = server.url, step = "model", json = body, on_line = on_line,
-    proxy = server.proxy, timeout = 300000, retry_for = 15000,
-    headers = server.key and { Authorization = "Bearer " .. server.key } }
+    timeout = 300000, retry_for = 15000, headers = server.key and { Authorization = "Bearer " .. server.key } }
   if is_complete and is_valid then
     return { role = "assistant", content = table.concat(pieces), tool_calls = calls[1] and calls }
   end

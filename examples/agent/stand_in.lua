@@ -121,20 +121,26 @@ local function offer_play_money(secret)
   end)
 end
 
+--- True if the environment makes phub.http send requests for the loopback address to a proxy.
+---@return boolean
+local function is_proxied()
+  local function variable(name) return (os.getenv(name) or ""):match ".+" end
+  local exceptions = variable "no_proxy" or variable "NO_PROXY" or ""
+  if exceptions == "*" or exceptions:find "%f[%d]127%.0%.0%." then return false end
+  return (variable "http_proxy" or variable "all_proxy" or variable "ALL_PROXY") ~= nil
+end
+
 --- Completes the settings of the services that are not configured, and tells the page which those are.
----@param model { url?: string, key?: string, proxy?: false }
----@param bank { url?: string, key?: string, secret?: string, proxy?: false }
+---@param model { url?: string, key?: string }
+---@param bank { url?: string, key?: string, secret?: string }
 function stand_in.fill_in(model, bank)
+  assert(not is_proxied(), "a proxy cannot reach the stand-ins: add 127.0.0.1 to no_proxy")
   local server = assert(require "phub.socket".serve("127.0.0.1", 0, serve)) --[[@as table]]
   local url = "http://127.0.0.1:" .. select(2, server:getsockname())
   local used = { model = not model.url, bank = not next(bank) }
-  if used.model then
-    model.url, model.key = url .. "/v1/chat/completions", nil
-    model.proxy = false
-  end
+  if used.model then model.url, model.key = url .. "/v1/chat/completions", nil end
   if used.bank then
     bank.url, bank.key = url .. "/refunds", "none"
-    bank.proxy = false
     bank.secret = crypto.hmac("sha256", assert(os.getenv "PHUB_GATEWAY_SECRET"), "the stand-in bank")
     offer_play_money(bank.secret)
   end

@@ -3,16 +3,18 @@
 local dkjson = require "dkjson"
 local uv = require "luv"
 local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local nginx = require "spec.support.nginx"
+local os_process = require "spec.support.os_process"
 local stand_in = require "examples.agent.stand_in"
 
 local AGENT, PAGES = "examples/agent/agent.lua", { "--static", "examples/agent/public" }
 local MARKUP = "<img src=x onerror=alert(1)><b>é"
 
--- The environment has a proxy that is down. Only a configured model needs an exception.
-local function environment(model_url)
-  local no_proxy = model_url == "" and "" or "127.0.0.1"
+-- The environment has a proxy that is down, and no exception but the one in the README's command.
+local function environment(model_url, no_proxy)
+  no_proxy = no_proxy or folders.read "examples/agent/README.md":match "```sh\n[^`]-no_proxy=(%S+)" or ""
   return { "env", "STAFF_CODE=code", "MODEL_URL=" .. model_url, "MODEL_KEY=key", "BANK_URL=", "BANK_KEY=",
     "BANK_SECRET=", "http_proxy=http://127.0.0.1:1", "NO_PROXY=", "no_proxy=" .. no_proxy }
 end
@@ -75,6 +77,18 @@ local function ask(page, text, pattern)
   page:type("#text", text .. "\n")
   shows(page, "#messages", pattern)
 end
+
+describe("the support desk's stand-ins", function()
+  after_each(gateway.finish)
+
+  it("do not start if their requests would go to a proxy", function()
+    local p = os_process.script("lua/bin/phub", { within = environment("", "example.test"),
+      args = { "serve", AGENT, "--http", "127.0.0.1:0", "--storage", folders.new() },
+      env = { PHUB_GATEWAY_SECRET = gateway.SECRET } })
+    assert.same({ code = 1 }, p:wait(gateway.MS))
+    assert.matches("add 127.0.0.1 to no_proxy", p.errors, 1, true)
+  end)
+end)
 
 describe("the support desk's page", function()
   local browser
