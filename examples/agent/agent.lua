@@ -158,7 +158,10 @@ function Chat.tasks.answer(chat, history, draft)
   for _ = 1, MAX_ROUNDS do
     local reply = model.complete(MODEL, PROMPT, TOOLS, history, show)
     if not reply then break end
-    if not reply.tool_calls then return assert(chat:finish(reply)) end
+    if not reply.tool_calls then
+      assert(chat:finish(reply))
+      return
+    end
     reply.results = actor.map("use_tool", reply.tool_calls)
     history[#history + 1], draft = reply, assert(chat:advance(reply))
   end

@@ -64,7 +64,8 @@ end
 
 local function may_repeat(request, response, code, is_unsent)
   if request.stream and request.stream.count > 0 then return false end
-  return (request.is_transient or is_transient)(response, code, is_unsent)
+  if request.is_transient then return request.is_transient(response, code, is_unsent) end
+  return is_transient(response, code)
 end
 
 --- An error has the field `unsent` if no attempt has sent any part of the request. An interruption makes it fail.

@@ -28,8 +28,9 @@ function report.new(found, time, variables, given)
   local result = { time = os.date("!%Y-%m-%dT%H:%M:%SZ", time), checked = found.checked, environment = variables }
   json.object(variables)
   for severity, name in pairs(LISTS) do
-    result[name] = found:list(severity)
-    for _, finding in ipairs(result[name]) do
+    local list = found:list(severity)
+    result[name] = list
+    for _, finding in ipairs(list) do
       if not given.values then finding.detail = nil end
     end
   end

@@ -83,7 +83,7 @@ function sandbox.load(program, file, arguments)
     loaded:resolve(true)
     core.sleep(math.huge)
   end
-  rawset(actor, "start", finish)
+  rawset(actor --[[@as table]], "start", finish)
   rawset(gateway, "start", finish)
   rawset(phub, "run", function(fn, ...)
     local declares_types = fn and not require "phub.actor.base.registry".all()[1]

@@ -138,6 +138,8 @@ local function check_view(found, def, id, name, state)
   if ok then return end
   local works_for_user, user_failure = xpcall(render, capture, def, state, { sub = name })
   if works_for_user then return end
+  ---@cast failure any
+  ---@cast user_failure any
   local finding = failing(def, "view", user_failure, "Handle such states in the view, or add the field to defaults.")
   if core.text(failure.raised) ~= core.text(user_failure.raised) then
     finding.severity = "unchecked"

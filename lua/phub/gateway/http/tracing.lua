@@ -26,7 +26,7 @@ local function template_of(request, path)
   local type_name, label = request.type_label, request.method_label
   if label == "" or label == "_static" and type_name == "" then return nil end
   if BUILT_IN[label] and path:find "^/_" then return BUILT_IN[label] end
-  if type_name == "" then return label:match "^%S+%s+(.*)$" or "/" .. label end
+  if type_name == "" then return label:match "^%S+%s+(.*)$" or ("/" .. label) end
   if label == "view" and path:find "^/[^/]*/[^/]*$" then return "/" .. type_name .. "/{name}" end
   return "/" .. type_name .. "/{name}/" .. label
 end

@@ -133,7 +133,8 @@ end
 ---@param waited number  ms
 function admission.hold_abandoned(lease, def, bytes, waited)
   if waited >= MAX_HOLD_MS then return end
-  local id, held = assert(lease.actor), lease:fork()
+  local id = lease.actor --[[@as string]]
+  local held = lease:fork()
   local pid = core.spawn(function()
     local _ <close> = held
     held.is_abandoned = true -- only now does a kill release the lease

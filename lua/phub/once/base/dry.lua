@@ -35,7 +35,7 @@ function dry.begin(examiner) dry.examiner = examiner end
 ---@param stop phub.once.dry_stop
 ---@param detail? any
 function dry.stop(instance, stop, detail)
-  local examiner = assert(dry.examiner)
+  local examiner = dry.examiner --[[@as phub.once.examiner]]
   examiner.stopped(instance, stop, detail)
   core.once_set_activity(instance.pid, "suspended")
   core.sleep(math.huge)

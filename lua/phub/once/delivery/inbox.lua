@@ -63,6 +63,8 @@ function inbox.conclude(self, message, outcome, caller)
   if needs_only_record then
     ---@cast outcome -nil
     local digest, reply = message.digest, outcome.reply
+    ---@cast key -nil
+    ---@cast expires -nil
     ---@cast digest -nil
     ---@cast reply -nil
     keys.put_reply(self, key, expires, digest, reply)
