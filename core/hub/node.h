@@ -73,6 +73,7 @@ typedef struct ph_node {
   ph_ring_pool own_rings, *rings; /* of its hubs; rings: where they are looked for */
   uint64_t last_hub;              /* when the last one started, wall ms; no two are the same */
   uint64_t release;               /* what its hubs announce: PH_RELEASE, unless a test lowers it */
+  uint32_t zone;                  /* see durable/zones.h */
   size_t max_message;             /* the largest value that other nodes take */
   size_t piece_bytes;             /* see durable/pieces.h; only tests change it */
   uint64_t unknown_frames;
@@ -100,6 +101,8 @@ typedef struct ph_node {
   void (*on_save)(void *ctx, const ph_save_event *event); /* only tests set it */
   void *on_save_ctx;
 } ph_node;
+
+void ph_node_set_zone(ph_node *n, const char *name, size_t len); /* name NULL: it has none */
 
 int ph_node_init(ph_node *n, const ph_env *env, const ph_sys_host *sys_host,
                  const ph_hub_host *hub_host, const ph_port *port) PH_MUST_CHECK;

@@ -54,6 +54,14 @@ bool ph_hub_is_isolated(const ph_hub *h);
 /* How many saved states have fewer than two copies on members in view with a working disk, although
  * the hub has other members. Observers do not know. With many children, it may be seconds old. */
 size_t ph_hub_single_copies(ph_hub *h);
+typedef struct ph_zone_stats {
+  bool is_strict;          /* no new pair is within one zone */
+  size_t same_zone_states; /* with both copies in one zone. Unless 0, it may be seconds old. */
+  size_t voters, majority, quorum; /* all 0 without a roster */
+  size_t own_voters;               /* in this node's zone */
+  size_t present_elsewhere;        /* voters in view, in other zones */
+} ph_zone_stats;
+bool ph_hub_zone_stats(ph_hub *h, ph_zone_stats *out); /* false: there are not several zones */
 /* While the disk counts as slow, how long its latest slow write has taken, in ms; else 0. */
 uint64_t ph_hub_slow_write(const ph_hub *h);
 /* The next node in view that runs the hub in another cluster; prev NULL: the first. */

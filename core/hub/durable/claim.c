@@ -10,7 +10,7 @@ static bool is_strict(const ph_hub *h) {
 /* ---- The pair */
 
 /* How well a peer would serve in a pair. */
-enum { UNFIT, LEAVING, FAILING, SLOW, DRAINED, FIT };
+enum { UNFIT, LEAVING, FAILING, SLOW, DRAINED, SAME_ZONE, FIT };
 
 /* By what the peer says of itself, so all nodes agree. */
 static int announced_fitness(const ph_hub *h, const ph_peer *p) {
@@ -21,14 +21,33 @@ static int announced_fitness(const ph_hub *h, const ph_peer *p) {
   return ph__drained(p->member) ? DRAINED : FIT;
 }
 
+/* As this node's second, if it answers in time. */
+static int prompt_fitness(const ph_hub *h, const ph_peer *p) {
+  int announced = announced_fitness(h, p);
+  if (!p->status.zone || !ph__is_same_zone(h, p, h->durable.peers.self)) return announced;
+  if (h->durable.zones.rule == PH_ZONES_REQUIRED) return UNFIT;
+  return announced == FIT ? SAME_ZONE : announced;
+}
+
 /* As this node's second. */
 static int fitness(const ph_hub *h, const ph_peer *p) {
   if (!p || p == h->durable.peers.self) return UNFIT;
-  int announced = announced_fitness(h, p);
-  return p->lag.is_slow && announced > SLOW && is_strict(h) ? SLOW : announced;
+  int prompt = prompt_fitness(h, p);
+  return p->lag.is_slow && prompt > SLOW && is_strict(h) ? SLOW : prompt;
+}
+
+bool ph__has_two_fit_zones(const ph_hub *h) {
+  const ph_peer *first = NULL;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (announced_fitness(h, p) != FIT) continue;
+    if (first && !ph__is_same_zone(h, first, p)) return true;
+    first = p;
+  }
+  return false;
 }
 
 bool ph__has_undrained_pair(const ph_hub *h) {
+  if (h->durable.zones.rule == PH_ZONES_REQUIRED) return ph__has_two_fit_zones(h);
   size_t fit = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) fit += announced_fitness(h, p) == FIT;
   return fit >= 2;
@@ -79,7 +98,7 @@ bool ph__has_better_pair(ph_hub *h, const ph_writer *w) {
   if (!best) return may_be_alone(h);
   /* Slowness counts only for a writer that waits. */
   if (ph__is_held_up(h, w)) return fitness(h, best) > fitness(h, second);
-  return fitness(h, best) > announced_fitness(h, second);
+  return fitness(h, best) > prompt_fitness(h, second);
 }
 
 /* ---- Answers */

@@ -120,6 +120,7 @@ static bool stays(const ph_hub *h, uint64_t id) {
 bool ph__is_replicated(const ph_hub *h, const ph_row *r) {
   const ph_claim *c = r->reg->claims;
   if (!c || !(c->flags & PH_CLAIM_COMMITTED) || !stays(h, c->epoch.owner)) return false;
+  if (ph__is_pair_in_one_zone(h, &c->epoch) && ph__has_two_fit_zones(h)) return false;
   return c->epoch.second ? stays(h, c->epoch.second) : !ph__others_stay(h);
 }
 

@@ -19,6 +19,15 @@ enum {
 
 enum { LISTED_DEAD = 1, LISTED_FORGOTTEN = 2, LISTED_IMPORTS = 4 };
 
+/* A zone is sent and stored as the upper half of a peer's flags, which 0.4.0 ignores. */
+static uint64_t with_zone(uint64_t flags, uint32_t zone) {
+  return flags | (uint64_t)zone << 32;
+}
+
+static uint32_t zone_in(uint64_t flags) {
+  return (uint32_t)(flags >> 32);
+}
+
 /* ---- The directory */
 
 static bool has_id(const void *item, const void *id) {
@@ -45,6 +54,7 @@ static bool has_non_voter(const ph_hub *h) {
 
 void ph__membership_changed(ph_hub *h) {
   h->durable.peers.has_non_voter = has_non_voter(h);
+  ph__zones_update(h);
   h->durable.changed = h->durable.writers.recheck = true;
   ph__kick(h);
 }
@@ -148,6 +158,7 @@ int ph__identity_new(ph_hub *h, uint64_t id) {
   if (old) old->member = NULL;
   all->self = h->self.peer = p;
   p->member = &h->self;
+  p->status.zone = h->node->zone;
   p->named = all->announces = true;
   return 0;
 }
@@ -223,8 +234,9 @@ void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
     if (!is_listed(h, p, stored)) continue;
     ph_w_uint(b, p->status.id);
     ph_w_cstr(b, p->name);
-    ph_w_uint(b, (p->dead ? LISTED_DEAD : 0) | (p->forgotten ? LISTED_FORGOTTEN : 0) |
-                     (p->status.flags & PH_HAS_IMPORTS ? LISTED_IMPORTS : 0));
+    uint64_t flags = (p->dead ? LISTED_DEAD : 0) | (p->forgotten ? LISTED_FORGOTTEN : 0) |
+                     (p->status.flags & PH_HAS_IMPORTS ? LISTED_IMPORTS : 0);
+    ph_w_uint(b, with_zone(flags, p->status.zone));
   }
 }
 
@@ -239,6 +251,11 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
   if (!p) return PH_ENOMEM;
   if (is_new && flags & LISTED_IMPORTS) p->status.flags = PH_HAS_IMPORTS;
   if (is_new) p->named |= !h->durable.roster.number; /* until the table is here, and is swept */
+  if (zone_in(flags) && !p->member && !p->status.zone) {
+    p->status.zone = zone_in(flags);
+    ph__cluster_unstored(h);
+    ph__membership_changed(h);
+  }
   if (flags & LISTED_DEAD && !PH_BROKEN(FORGET)) die(h, p, flags & LISTED_FORGOTTEN);
   return 0;
 }
@@ -268,7 +285,8 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
                  .roster = d->roster.number,
                  .counter = d->registers.counter,
                  .digest = d->registers.top,
-                 .flags = d->cluster.flags | ph__restore_flags(h)};
+                 .flags = d->cluster.flags | ph__restore_flags(h),
+                 .zone = h->node->zone};
   if (ph__roster_size(h)) s.flags |= PH_IS_STRICT;
   if (d->cluster.used) s.flags |= PH_IS_USED;
   if (d->cluster.id && !d->cluster.grown) s.flags |= PH_IS_SOLO;
@@ -282,8 +300,9 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
 
 void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b) {
   ph_status s = ph__own_status(h, to);
+  uint64_t flags = with_zone(s.flags, s.zone);
   const uint64_t fields[STATUS_FIELDS - 1] = {s.id,     s.cluster, s.founded, s.previous,
-                                              s.roster, s.counter, s.digest,  s.flags};
+                                              s.roster, s.counter, s.digest,  flags};
   ph_w_array(b, STATUS_FIELDS);
   for (size_t i = 0; i < STATUS_FIELDS - 1; i++) ph_w_uint(b, fields[i]);
   ph__w_peers(h, b, false);
@@ -297,6 +316,8 @@ int ph__r_status(ph_hub *h, ph_reader *r, ph_status *s) {
       ph_r_uint(r, &s->roster) || ph__r_counter(h, r, &s->counter) || ph_r_uint(r, &s->digest) ||
       ph_r_uint(r, &s->flags))
     return PH_EMALFORMED;
+  s->zone = zone_in(s->flags);
+  s->flags &= UINT32_MAX;
   return 0;
 }
 
@@ -311,11 +332,11 @@ static void send_status(ph_hub *h, ph_member *to) {
 void ph__status_announce(ph_hub *h) {
   ph_peers *all = &h->durable.peers;
   ph_status now = ph__own_status(h, NULL), *last = &all->self->status;
-  bool changed =
-      now.cluster != last->cluster || now.roster != last->roster || now.flags != last->flags;
+  bool changed = now.cluster != last->cluster || now.roster != last->roster ||
+                 now.flags != last->flags || now.zone != last->zone;
   if ((!changed && !all->announces) || ph__observes(h)) return;
-  if (changed) ph__membership_changed(h);
   *last = now;
+  if (changed) ph__membership_changed(h);
   all->announces = false;
   all->serial++;
   PH_EACH(ph_member, m, &h->members.all, all)
@@ -405,6 +426,7 @@ static int take_status(ph_hub *h, ph_member *m, const ph_status *s, bool greets)
   if (greets || is_other || s->roster != p->status.roster) p->generation = ++d->peers.generation;
   if (greets || is_other) p->pull_due = true;
   if ((s->flags ^ p->status.flags) & PH_HAS_IMPORTS) ph__cluster_unstored(h);
+  if (s->zone != p->status.zone) ph__cluster_unstored(h);
   p->status = *s;
   bool is_used = d->cluster.used || s->flags & PH_IS_USED;
   bool has_grown = d->cluster.grown || !(s->flags & PH_IS_SOLO);

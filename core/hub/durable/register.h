@@ -17,6 +17,7 @@
  *   pacing.c    limits the claims that nobody waits for
  *   pause.c     holds commits and claims back for a backup or a restore
  *   lag.c       finds seconds that are slow or silent
+ *   zones.c     which nodes fail together
  *   peers.c     the identities of members, their status, and their deaths
  *   clones.c    two nodes with copies of one storage
  *   founding.c  the cluster's id; meeting.c: what happens when two clusters meet
@@ -36,6 +37,7 @@
 #include "hub/durable/durable.h"
 #include "hub/durable/keyed.h"
 #include "hub/durable/lag.h"
+#include "hub/durable/zones.h"
 
 /* ---- Claims */
 
@@ -278,6 +280,7 @@ typedef struct ph_status {
   uint64_t roster;           /* the number of the roster that it has installed; 0: none */
   uint64_t counter, digest;  /* of its epochs, and of its table */
   uint64_t flags;
+  uint32_t zone; /* see zones.h */
 } ph_status;
 
 typedef enum ph_ballot_answer {
@@ -462,6 +465,7 @@ typedef struct ph_durable {
   ph_registers registers;
   ph_writers writers;
   ph_lags lags;
+  ph_zones zones;
   ph_peers peers;
   ph_founding cluster;
   ph_roster roster;
@@ -664,6 +668,7 @@ bool ph__has_answered(const ph_candidacy *a, const ph_peer *p);
 bool ph__pair_is_broken(const ph_hub *h, const ph_writer *w); /* It takes no more writes. */
 bool ph__has_better_pair(ph_hub *h, const ph_writer *w);
 bool ph__has_undrained_pair(const ph_hub *h); /* Two healthy nodes can keep all copies. */
+bool ph__has_two_fit_zones(const ph_hub *h);  /* The same, and they are in different zones. */
 
 /* ---- choose.c */
 void ph__claim_decide(ph_hub *h, ph_writer *w); /* enough peers have answered */
@@ -734,6 +739,7 @@ void ph__restore_look(ph_hub *h);
 
 /* ---- repair.c */
 size_t ph__single_copies(ph_hub *h);       /* see ph_hub_single_copies */
+size_t ph__same_zone_states(ph_hub *h);    /* see ph_zone_stats */
 bool ph__is_synchronised(const ph_hub *h); /* with the view, the claims and the roster */
 uint64_t ph__catch_up_run(ph_hub *h);      /* when to call again, ns */
 void ph__catch_up_again(ph_hub *h);        /* it has entered a cluster that has states */

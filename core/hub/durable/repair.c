@@ -1,4 +1,4 @@
-/* States that have only one copy, and the readiness of a hub that has just started.
+/* States that have only one copy, or both in one zone, and the readiness of a new hub.
  *
  * Every member has the table of claims, so it can tell by itself where the copies of each state
  * are. An operator goes on to the next node as soon as this one is ready. Until then the roster has
@@ -133,6 +133,37 @@ static bool has_repairable_state(ph_hub *h) {
   return false;
 }
 
+/* ---- Pairs within one zone. Their owners repair them: see ph__has_better_pair. */
+
+static const ph_claim *claim_in_one_zone(const ph_hub *h, const ph_reg *reg) {
+  if (!holds_state(h, reg)) return NULL;
+  for (const ph_claim *c = reg->claims; c; c = c->flags & PH_CLAIM_COMMITTED ? NULL : c->next)
+    if (ph__is_pair_in_one_zone(h, &c->epoch)) return c;
+  return NULL;
+}
+
+size_t ph__same_zone_states(ph_hub *h) {
+  ph_zones *z = &h->durable.zones;
+  if (!z->needs_count || !can_have_replicas(h)) return 0;
+  if (z->same_zone_states && ph_now(h->env) < z->count_at) return z->same_zone_states;
+  z->same_zone_states = 0;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    z->same_zone_states += claim_in_one_zone(h, reg) != NULL;
+  z->needs_count = z->same_zone_states > 0;
+  z->count_at = after_count(h);
+  return z->same_zone_states;
+}
+
+static bool awaits_zone_repair(ph_hub *h) {
+  if (h->durable.zones.rule != PH_ZONES_REQUIRED || ph__same_zone_states(h) == 0) return false;
+  if (!can_vote(h) || !ph__has_two_fit_zones(h)) return false;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    const ph_claim *c = claim_in_one_zone(h, reg);
+    if (c && pair_of(h, c).present == 2 && !waits_for_state(h, reg, c)) return true;
+  }
+  return false;
+}
+
 /* ---- Readiness */
 
 /* With a dead voter in the roster, the next replacement could leave a dead majority. */
@@ -181,7 +212,7 @@ uint64_t ph__catch_up_run(ph_hub *h) {
     return PH_NEVER;
   if (ph_now(h->env) < r->check_at) return r->check_at;
   if (!ph__is_synchronised(h)) return r->check_at = ph_due(h->env, CHECK_MS);
-  if (has_repairable_state(h) && !PH_BROKEN(REPAIRED))
+  if ((has_repairable_state(h) || awaits_zone_repair(h)) && !PH_BROKEN(REPAIRED))
     return r->check_at = after_count(h) + PH_MS(CHECK_MS);
   bool stores_roster = h->cfg.store && ph__roster_size(h) > 1;
   r->step = stores_roster ? PH_CATCH_UP_STORES : PH_CATCH_UP_DONE;

@@ -107,20 +107,46 @@ static bool may_return(const ph_peer *p) {
   return p->voter && !p->dead && (!p->member || ph__id_has_storage(p->status.id));
 }
 
-/* Absent members stay as long as the strategy's quorum is a majority of the roster with them. */
-int ph__roster_propose(ph_hub *h, ph_buf *members) {
-  size_t quorum = ph__quorum_size(h);
-  if (quorum == 0) return 0;
+/* All candidates, and absent voters until the roster has `size` members. */
+static int choose_members(const ph_hub *h, size_t size, ph_buf *members) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     if (is_candidate(h, p)) ph_w_raw(members, &p->status.id, sizeof p->status.id);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (!is_candidate(h, p) && may_return(p) && count_of(members) < 2 * quorum - 1)
+    if (!is_candidate(h, p) && may_return(p) && count_of(members) < size)
       ph_w_raw(members, &p->status.id, sizeof p->status.id);
   uint64_t self = h->durable.peers.self->status.id;
   if (count_of(members) == 0) ph_w_raw(members, &self, sizeof self);
   if (members->oom) return PH_ENOMEM;
   qsort(ph_buf_at(members), count_of(members), sizeof self, by_value);
   return 0;
+}
+
+static bool are_candidates_a_majority(const ph_hub *h, const ph_buf *members) {
+  size_t candidates = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) candidates += is_candidate(h, p);
+  return 2 * candidates > count_of(members);
+}
+
+/* Absent voters stay if a zone would get half of the votes, or a majority, by their removal. */
+static int keep_zones_balanced(const ph_hub *h, ph_buf *members) {
+  ph_zone_share share = ph__largest_zone_share(h, members);
+  if (share == PH_MINORITY) return 0;
+  ph_buf all;
+  ph_buf_init(&all, h->env);
+  int err = choose_members(h, SIZE_MAX, &all);
+  if (!err && ph__largest_zone_share(h, &all) < share && are_candidates_a_majority(h, &all))
+    ph_buf_swap(members, &all);
+  ph_buf_deinit(&all);
+  return err;
+}
+
+/* Absent members stay as long as the strategy's quorum is a majority of the roster with them. */
+int ph__roster_propose(ph_hub *h, ph_buf *members) {
+  size_t quorum = ph__quorum_size(h);
+  if (quorum == 0) return 0;
+  int err = choose_members(h, 2 * quorum - 1, members);
+  if (err || h->durable.zones.rule == PH_ZONES_IGNORED) return err;
+  return keep_zones_balanced(h, members);
 }
 
 static size_t dead_voters(const ph_hub *h) {

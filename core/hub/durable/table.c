@@ -181,6 +181,7 @@ static void claims_changed(ph_hub *h, ph_reg *reg) {
 }
 
 int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c) {
+  if (ph__is_pair_in_one_zone(h, &c->epoch)) h->durable.zones.needs_count = true;
   ph_claim **at = &reg->claims;
   while (*at && ph__epoch_compare((*at)->epoch, c->epoch) > 0) at = &(*at)->next;
   ph_claim *known = *at && ph__epoch_compare((*at)->epoch, c->epoch) == 0 ? *at : NULL;

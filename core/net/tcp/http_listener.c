@@ -101,7 +101,7 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 int ph__http_listen(ph__http_listener *l, const char *address) {
-  int err = ph__tcp_listener(l->loop->tcp, address, &l->fd);
+  int err = ph__tcp_listener(l->loop->tcp, address, false, &l->fd);
   if (err < 0) return err;
   if (uv_poll_init(&l->loop->uv, &l->poll, l->fd) != 0) {
     close(l->fd);

@@ -441,7 +441,7 @@ static int start_listener(ph_httpd *h, ph_loop *l, const char *address) {
   struct sockaddr_storage bound;
   socklen_t n = sizeof bound;
   ph_loop_lock(l);
-  int rc = ph__tcp_listener(l->tcp, address, &h->info.listener);
+  int rc = ph__tcp_listener(l->tcp, address, h->cfg.reuses_port, &h->info.listener);
   ph_loop_unlock(l);
   if (rc < 0) return rc;
   if (listen(h->info.listener, INT_MAX) < 0) return PH_EIO; /* the largest backlog of the system */

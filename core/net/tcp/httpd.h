@@ -18,6 +18,7 @@ typedef struct ph_httpd ph_httpd;
 
 typedef struct ph_httpd_config {
   const char *listen;
+  bool reuses_port; /* SO_REUSEPORT: other processes of this user may listen there too */
   size_t max_body;
   /* For all large bodies and responses in transit. Beyond it, the oldest transfer is aborted; first
    * those of an owner who holds more than a quarter. Bodies with equal Authorization headers have

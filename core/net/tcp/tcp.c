@@ -380,13 +380,14 @@ static void on_listener(uv_poll_t *h, int status, int events) {
   }
 }
 
-static int bind_one(ph__tcp *t, const struct addrinfo *ai, int *out) {
+static int bind_one(ph__tcp *t, const struct addrinfo *ai, bool reuses_port, int *out) {
   int fd = ph__tcp_socket(ai->ai_family), one = 1;
   if (fd < 0) {
     if (errno == EMFILE || errno == ENFILE) ph__tcp_limit(t);
     return errno;
   }
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
+  if (reuses_port) setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &one, sizeof one);
   if (bind(fd, ai->ai_addr, ai->ai_addrlen) < 0 || listen(fd, BACKLOG) < 0) {
     int err = errno;
     close(fd);
@@ -396,7 +397,7 @@ static int bind_one(ph__tcp *t, const struct addrinfo *ai, int *out) {
   return 0;
 }
 
-int ph__tcp_listener(ph__tcp *t, const char *address, int *out) {
+int ph__tcp_listener(ph__tcp *t, const char *address, bool reuses_port, int *out) {
   char host[PH__HOST_SIZE], port[PH__PORT_SIZE];
   struct addrinfo *list;
   int err = ph__addr_split(address, host, port);
@@ -405,7 +406,7 @@ int ph__tcp_listener(ph__tcp *t, const char *address, int *out) {
   int failure = 0;
   *out = -1;
   for (const struct addrinfo *ai = list; ai && *out < 0; ai = ai->ai_next)
-    failure = bind_one(t, ai, out);
+    failure = bind_one(t, ai, reuses_port, out);
   freeaddrinfo(list);
   if (*out >= 0) return 0;
   ph_logf(t->env, PH_LOG_WARN, "cannot listen on %s: %s", address, strerror(failure));
@@ -416,7 +417,7 @@ static int op_listen(ph_transport *tr, const char *address, char *bound, size_t 
   ph__tcp *t = PH_CONTAINER(tr, ph__tcp, t);
   int fd;
   if (t->listener) return PH_EINVAL;
-  int err = ph__tcp_listener(t, address, &fd);
+  int err = ph__tcp_listener(t, address, false, &fd);
   if (err < 0) return err;
   struct sockaddr_storage ss;
   socklen_t n = sizeof ss;

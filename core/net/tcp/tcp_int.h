@@ -253,7 +253,7 @@ int ph__conn_attach(ph_conn *c, int fd, int events) PH_MUST_CHECK;
 void ph__conn_detach(ph_conn *c); /* closes its socket */
 void ph__conn_poll(ph_conn *c, int events);
 void ph__conn_park(ph_conn *c, uint64_t due);
-int ph__tcp_listener(ph__tcp *t, const char *address, int *out) PH_MUST_CHECK; /* a socket */
+int ph__tcp_listener(ph__tcp *t, const char *address, bool reuses_port, int *out) PH_MUST_CHECK;
 int ph__tcp_socket(int family); /* never 0, 1 or 2; negative: see errno */
 void ph__tcp_limit(ph__tcp *t); /* logs, once, that the limit of open files is reached */
 

@@ -226,10 +226,11 @@ static int httpd_close(lua_State *L) {
   return 0;
 }
 
-/* httpd_start(address, max_body, max_buffered, timeout) -> server, or nil, err */
+/* httpd_start(address, max_body, max_buffered, timeout, reuse_port) -> server, or nil, err */
 static int httpd_start(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   ph_httpd_config cfg = {.listen = luaL_checkstring(L, 1),
+                         .reuses_port = lua_toboolean(L, 5),
                          .max_body = (size_t)luaL_checkinteger(L, 2),
                          .max_buffered = (size_t)luaL_checkinteger(L, 3),
                          .timeout = PH_MS(luaL_checkinteger(L, 4))};

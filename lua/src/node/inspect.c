@@ -164,6 +164,20 @@ static void set_cluster(lua_State *L, ph_hub *h) {
   lua_setfield(L, -2, "founding");
 }
 
+static void set_zones(lua_State *L, ph_hub *h) {
+  ph_zone_stats z;
+  if (!ph_hub_zone_stats(h, &z)) return;
+  lua_createtable(L, 0, 7);
+  set_flag(L, "is_strict", z.is_strict);
+  set(L, "same_zone_states", z.same_zone_states);
+  set(L, "voters", z.voters);
+  set(L, "majority", z.majority);
+  set(L, "quorum", z.quorum);
+  set(L, "own_voters", z.own_voters);
+  set(L, "present_elsewhere", z.present_elsewhere);
+  lua_setfield(L, -2, "zones");
+}
+
 static int push_hub_stats(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   lph_hub *hub = lph_hub_to(L, ctx, 1);
@@ -180,6 +194,7 @@ static int push_hub_stats(lua_State *L) {
   set_flag(L, "mismatched", ph_hub_state(h, NULL) != 0);
   set_members(L, h, ctx->sys->nodes[PH_SELF]);
   set_cluster(L, h);
+  set_zones(L, h);
   set_stats(L, ph_hub_stats_of(h));
   return 1;
 }

@@ -102,6 +102,8 @@ static int node_start(lua_State *L) {
   if (!c.name) return luaL_error(L, "name must be a string");
   int failed = field_tls(L, ctx);
   if (failed) return failed;
+  const char *zone = field_text(L, "zone", &n);
+  ph_node_set_zone(ctx->node, zone, n);
   int rc = ph_rt_start(ctx->rt, &c);
   if (rc == PH_EIO || rc == PH_EINUSE || rc == PH_EUNREACHABLE || rc == PH_ENOTFOUND)
     return lph_error(L, rc, "cannot listen on %s: %s", c.listen, ph_err_text(rc));
