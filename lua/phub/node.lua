@@ -9,6 +9,7 @@ local readiness = require "phub.hub.readiness"
 local secrets = require "phub.internal.secrets"
 local status = require "phub.inspect.status"
 local systemd = require "phub.inspect.systemd"
+local zone = require "phub.peer.zone"
 
 local node_name, target = node_options.node_name, node_options.target
 
@@ -30,6 +31,8 @@ function node.start(options)
   end
   local o, err = node_options.complete(options)
   if not o then return nil, err end
+  o.zone, err = node_options.read_zone(o.zone)
+  if err then return nil, err end
   if core.node_started() then return nil, core.error("already_started", "already started") end
   secrets.remember(o)
   local ok = true
@@ -43,6 +46,7 @@ function node.start(options)
   end
   in_force = o
   readiness.begin()
+  zone.enter(o.zone or nil)
   for _, where in ipairs(o.join) do
     ok, err = core.node_join(where, o.join_wait)
     if not ok then return nil, err end
@@ -182,8 +186,10 @@ end
 
 local function leave(ends_program)
   readiness.leave()
+  zone.leave()
   if ends_program then systemd.stopping() end
   leaving.run "gateways"
+  zone.await_leavers()
   leaving.run "hubs"
   if ends_program then await_run() end
   leaving.run "spans"

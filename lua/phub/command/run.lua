@@ -1,8 +1,7 @@
 local command = require "phub.command"
 local settings = require "phub.command.settings"
 
-local STOP_MS = 60000     -- for a node to leave: longer than most hubs need
-local RESTARTS, SECONDS = 5, 30
+local STOP_MS = 85000     -- for a node to leave: longer than a graceful shutdown takes by default
 local MOST_PORTS = 65535
 local ADDRESSES = { "listen", "advertise", "status", "http" }
 local TIMEOUT = "heartbeat-timeout"
@@ -53,7 +52,7 @@ local function run_one(given, program)
   local ok, err = require "phub".node.start {
     name = name_of(given), listen = given.listen, advertise = given.advertise, join = given.join,
     cookie = secrets.cookie, tls = secrets.tls, heartbeat_timeout = tonumber(given[TIMEOUT]),
-    exit_when_replaced = true,
+    exit_when_replaced = true, zone = given.zone,
     status = given.status and { listen = given.status, token = secrets.status_token },
   }
   if not ok then return command.misused(tostring(err)) end
@@ -78,6 +77,11 @@ local function port_after(address, i)
   return ("%s:%d"):format(host, tonumber(port) + i - 1)
 end
 
+local function address_of(given, name, i)
+  local is_shared = name == "http" and given["reuse-port"]
+  return port_after(given[name], is_shared and 1 or i)
+end
+
 local function add_option(words, name, value)
   if value then table.move({ "--" .. name, value }, 1, value == true and 1 or 2, #words + 1, words) end
 end
@@ -87,7 +91,8 @@ local function spec_of(given, i, names, env, launcher)
   local words = this_program()
   words[#words + 1] = launcher.name
   add_option(words, "name", names[i])
-  for _, name in ipairs(ADDRESSES) do add_option(words, name, port_after(given[name], i)) end
+  for _, name in ipairs(ADDRESSES) do add_option(words, name, address_of(given, name, i)) end
+  add_option(words, "zone", given.zone)
   for name, value in pairs(launcher.node_options(i)) do
     for _, each in ipairs(type(value) == "table" and value or { value }) do add_option(words, name, each) end
   end
@@ -107,7 +112,7 @@ end
 -- The option whose ports would not do for so many nodes, and what is wrong.
 local function lacks_ports(given, count)
   for _, name in ipairs(ADDRESSES) do
-    local last = tonumber((port_after(given[name], count) or ""):match ":(%d+)$")
+    local last = tonumber((address_of(given, name, count) or ""):match ":(%d+)$")
     if last and last > MOST_PORTS then
       return ("--%s: %s and the ports after it expected to do for %d nodes"):format(name, given[name], count)
     end
@@ -130,14 +135,7 @@ local function run_several(given, count, launcher)
     specs[i].restart = "transient"
   end
   require "phub.internal.node_options".defaults.shutdown_timeout = math.huge -- each program has a limit of its own
-  return phub.run(function()
-    phub.process.trap_exit(true)
-    local nodes, err = phub.supervisor.start_link { children = specs, max_restarts = RESTARTS, max_seconds = SECONDS }
-    if not nodes then return command.failed(err) end
-    local ended = phub.process.receive()
-    if ended[2] == nodes then return command.NO end -- they fail again and again; the log has said so
-    phub.gen_server.stop(nodes, "shutdown", math.huge)
-  end)
+  return phub.run(function() return require "phub.command.nodes"(specs, given.zone ~= nil) end)
 end
 
 return {
@@ -159,6 +157,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     status = { value = "ADDRESS", help = "serve a status page, health checks and metrics at this address" },
     join = { value = "ADDRESS", several = true, help = "the name or address of a node to join; may be repeated" },
     [TIMEOUT] = { value = "MS", help = "how long a node may be silent (default: 8000; 2000 suits one data centre)" },
+    zone = { value = "NAME", help = "what fails together with this node, such as its host (default: PHUB_ZONE)" },
     n = { value = "COUNT", help = "the number of nodes to run, typically one per core" },
   },
   this_program = this_program,
@@ -169,6 +168,9 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     if given[TIMEOUT] and (tonumber(given[TIMEOUT]) or 0) < 4 then
       return command.misused "--heartbeat-timeout: a number of milliseconds expected, at least 4"
     end
+    local zone, err = require "phub.internal.node_options".read_zone(given.zone)
+    if err then return command.misused(err.message) end
+    given.zone = zone
     local program, problem = launcher.load(given[1])
     if not program then return command.misused(problem) end
     if not given.n then return run_one(given, program) end

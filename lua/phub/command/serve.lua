@@ -4,7 +4,7 @@ local limit_options = require "phub.gateway.base.limit_options"
 local out = require "phub.command.print"
 local run = require "phub.command.run"
 
-local SIZE, HEARTBEAT = "cluster-size", "heartbeat-timeout"
+local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"
 local SAMPLES = { string = '"text"', integer = "1", number = "1", boolean = "true", any = "{}" }
 
 local LIMIT_FLAGS = {} ---@type table<string, string>  by the name of the gateway's option
@@ -57,7 +57,9 @@ local function gateway_options(given)
     local name, value = word:match "^([^=]*)=?(.*)$"
     budgets[name] = math.tointeger(tonumber(value)) or value
   end
+  ---@type table
   local options = { listen = given.http, static = given.static, budgets = budgets, dev = given.dev }
+  options.reuse_port = given[REUSE]
   for name, flag in pairs(LIMIT_FLAGS) do options[name] = math.tointeger(tonumber(given[flag] or "")) or given[flag] end
   return options
 end
@@ -151,6 +153,7 @@ local function complete(given)
   given.reload = given.reload or given.dev
   given.storage = given.storage or given[1] .. ".data"
   given[HEARTBEAT] = given[HEARTBEAT] or "2000"
+  if given[REUSE] and given.http:find ":0+$" then return "--reuse-port needs a port other than 0 in --http" end
   if given.storage == "" then return "--storage: a directory or a PostgreSQL URL expected" end
   if given[SIZE] and not given[SIZE]:find "^[1-9]%d?%d?$" then return "--cluster-size: 1 to 999 expected" end
   if given.join and not given[SIZE] and not is_database(given.storage) then
@@ -185,17 +188,29 @@ local function check_storage(given)
 end
 
 ---@param given table
+---@return boolean
+local function lacks_zone(given)
+  local shares_host = (tonumber(given.n) or 1) > 1
+  if not shares_host or not given.join or is_database(given.storage) then return false end
+  local zone, err = require "phub.internal.node_options".read_zone(given.zone)
+  return not zone and not err
+end
+
+---@param given table
 ---@return integer?
 local function serve(given)
   local problem = complete(given) or check_storage(given)
   if problem then return command.misused(problem) end
+  if lacks_zone(given) then
+    out.complain "warning: without --zone, both copies of a state may be on this host, and would be lost with it"
+  end
   return run.run(given, {
     name = "serve",
     load = function() return load_program(given) end,
     node_options = function(index)
       local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
       local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
-        dev = given.dev, [SIZE] = given[SIZE] }
+        dev = given.dev, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
       for _, flag in pairs(LIMIT_FLAGS) do flags[flag] = given[flag] end
       return flags
     end,
@@ -209,6 +224,7 @@ local options = {
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
   dev = { help = "--reload, rehearse and print each method, show errors in responses, and serve only this machine" },
   reload = { help = "restart when a loaded file changes" },
+  [REUSE] = { help = "all nodes of this host share the port of --http" },
   [SIZE] = { value = "COUNT", help = "the number of nodes in the cluster (default: 1, or that of -n)" },
   [HEARTBEAT] = { value = "MS", help = "how long a node may be silent (default: 2000)" },
 }
@@ -224,7 +240,7 @@ Starts a node as phub run does, runs FILE, and then starts its actors and a gate
   phub serve auction.lua --static public --dev
 Without PHUB_GATEWAY_SECRET (at least 32 bytes), the gateway is for development, and serves only local requests.
 PHUB_GATEWAY_SECRET_FILE may name a file with it. PHUB_GATEWAY_SECRET_2 and PHUB_COOKIE_2 are accepted too.
-With -n, the nodes use consecutive ports, and each has a subdirectory of the storage.]],
+With -n, the nodes use consecutive ports, and each has a subdirectory of the storage. With --join, add --zone.]],
   arguments = run.arguments,
   least = run.least,
   most = run.most,

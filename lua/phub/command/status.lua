@@ -34,10 +34,26 @@ local function show_errors(errors)
   for _, group in ipairs(errors) do out.line(out.plain(os.date("%H:%M:%S  ", group.time // 1000) .. group.text)) end
 end
 
+---@param status phub.inspect.status
+local function show_zones(status)
+  if not status.zones then return end
+  local groups = {}
+  for _, node in ipairs(status.nodes) do
+    local zone = status.zones[node]
+    local title = zone and "zone " .. zone or "no known zone"
+    groups[title] = groups[title] or {}
+    table.insert(groups[title], node)
+  end
+  for _, title in ipairs(keys(groups)) do
+    out.line(out.plain(("%s: %s"):format(title, table.concat(groups[title], " "))))
+  end
+end
+
 local function show(status)
   out.line(("%s at %s, phub %s"):format(out.plain(status.node), status.address, status.version))
   local nodes = status.nodes[2] and #status.nodes .. " nodes" or "1 node"
   out.line(("%s in view: %s"):format(nodes, out.plain(table.concat(status.nodes, " "))))
+  show_zones(status)
   local rows = { { "HUB", "NODE", "CHILDREN", "WAITING" } }
   for _, hub in ipairs(status.hubs) do
     rows[#rows + 1] = { hub.id, "all", tostring(hub.children), describe(hub) }

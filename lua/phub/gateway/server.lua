@@ -27,7 +27,7 @@ local POLL_MS = 10
 
 ---@class phub.gateway.server
 ---@field address string
----@field private state "serving"|"draining"|"closed"
+---@field package state "serving"|"draining"|"closed"
 ---@field private httpd table  the userdata of lua/src/gateway/httpd.c
 ---@field private listener integer
 ---@field private events integer
@@ -36,7 +36,7 @@ local POLL_MS = 10
 ---@field private sockets table<phub.gateway.socket, true>
 ---@field private socket_count integer
 ---@field private max_descriptors integer
----@field private has_turn_scheduled boolean
+---@field package has_turn_scheduled boolean
 ---@field package scheduled_turn fun()
 local Server = {}
 Server.__index = Server
@@ -112,7 +112,7 @@ end
 
 -- ---- the server's processes ----------------------------------------------------------------------
 
----@private
+---@package
 ---@return integer  ms until the next turn is due
 function Server:turn()
   local httpd = self.httpd
@@ -184,7 +184,8 @@ end
 ---@param handler fun(request: phub.gateway.request, config: phub.gateway.config): phub.gateway.response
 ---@return phub.gateway.server?, phub.error?
 function Server.start(config, handler)
-  local httpd, err = core.httpd_start(config.listen, config.max_body, MAX_BUFFERED, config.io_timeout)
+  local httpd, err = core.httpd_start(config.listen, config.max_body, MAX_BUFFERED, config.io_timeout,
+    config.reuse_port)
   if not httpd then return nil, err end
   local files = core.open_files_limit()
   local self = setmetatable({

@@ -12,6 +12,7 @@ local secrets = require "phub.internal.secrets"
 
 ---@class phub.gateway.options
 ---@field listen? string  default "127.0.0.1:8080"
+---@field reuse_port? boolean  several nodes of one host and user may listen on this port
 ---@field secret? string|string[]  at least 32 bytes; default: PHUB_GATEWAY_SECRET. Each of a list is accepted
 ---@field audience? string  what the claim `aud` of a token must name, if it has one; default: PHUB_GATEWAY_AUDIENCE
 ---@field static? string  a directory whose files are served without a token
@@ -27,6 +28,7 @@ local secrets = require "phub.internal.secrets"
 
 ---@class phub.gateway.config : phub.gateway.verifier
 ---@field listen string
+---@field reuse_port? boolean
 ---@field static? string
 ---@field is_dev boolean
 ---@field is_local boolean  serves only the developer's own machine
@@ -56,6 +58,7 @@ local RULES = {
   end,
   budgets = schema.table,
   dev = schema.boolean,
+  reuse_port = schema.boolean,
 }
 for name, option in pairs(limit_options) do
   DEFAULTS[name] = option.default
@@ -122,6 +125,7 @@ function settings.configure(options)
   local config = {} ---@type table<string, any>
   config.secrets, config.audience, config.static = forms, settings.read_audience(options.audience), options.static
   for name, default in pairs(DEFAULTS) do config[name] = options[name] or default end
+  config.reuse_port = options.reuse_port
   config.budgets = Budgets.new(options.budgets, config.max_calls)
   config.liveness = liveness.new(config.client_heartbeat, config.client_timeout)
   config.is_dev, config.is_local = options.dev == true, options.dev or not forms

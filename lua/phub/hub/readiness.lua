@@ -1,5 +1,6 @@
 -- Whether this node should get requests, and whether a rolling update may go on to the next node.
 local core = require "phub.core"
+local zone = require "phub.peer.zone"
 
 local readiness = {}
 
@@ -43,6 +44,13 @@ local OBSTACLES = {
   refused = "does not belong to the cluster of the nodes that it reaches",
 }
 
+---@param hub phub.hub
+---@return boolean
+local function has_same_zone_states(hub)
+  local zones = zone.name and core.hub_stats(hub).zones
+  return zones ~= nil and zones.same_zone_states > 0
+end
+
 --- Why this hub keeps the node from being ready, as what follows "hub ID ". The wait for replicas has no time limit,
 --- because data would be lost after it. A hub that waits for the storage of other nodes is ready: an orchestrator may
 --- start these only after this node.
@@ -52,6 +60,7 @@ function readiness.of_hub(hub)
   local state = core.hub_readiness(hub)
   if select(2, core.hub_database(hub)) then return "has lost its database" end
   if core.is_partitioned(hub) and state ~= "refused" then return "is partitioned" end
+  if state == "repairs" and has_same_zone_states(hub) then return "is moving replicas to other zones" end
   return OBSTACLES[state] or is_starting() and core.hub_is_joining(hub) and OBSTACLES.joins or nil
 end
 

@@ -35,6 +35,7 @@ local inspect = {}
 ---@field hubs phub.inspect.hub[]  of this node
 ---@field problems? phub.problem[]  of all nodes in view, if they were asked
 ---@field errors? phub.inspect.recent_error[]  likewise, if methods have failed
+---@field zones? table<string, string>  likewise, by node, if any has one
 ---@field tasks? phub.inspect.task_counts  likewise, if actors have any
 
 ---@class phub.inspect.place  where instances run, or what children without one wait for
@@ -92,10 +93,10 @@ function inspect.status(timeout)
   nodes[#nodes + 1] = core.node_self()
   table.sort(nodes)
   for i, hub in ipairs(hubs_of()) do hubs[i] = hub_status(hub) end
-  local found, errors
-  if timeout then found, errors = problems.all(hubs, timeout) end
+  local found, errors, zones
+  if timeout then found, errors, zones = problems.all(hubs, timeout) end
   return { node = core.node_self(), address = core.node_address(), version = core.version, nodes = nodes, hubs = hubs,
-    problems = found, errors = errors and errors[1] and errors, tasks = timeout and tasks.count() }
+    problems = found, zones = zones, errors = errors and errors[1] and errors, tasks = timeout and tasks.count() }
 end
 
 --- Calls each(ids, place) for some children at a time, in no order. They have no table each, as there may be a million.

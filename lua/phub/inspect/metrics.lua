@@ -11,7 +11,17 @@ local metrics = {}
 ---@field count integer
 ---@field sum number  seconds
 
+---@class phub.zone_stats  see ph_zone_stats in core/hub/stats.h
+---@field is_strict boolean
+---@field same_zone_states integer
+---@field voters integer
+---@field majority integer
+---@field quorum integer
+---@field own_voters integer
+---@field present_elsewhere integer
+
 ---@class phub.hub_stats
+---@field zones? phub.zone_stats  if there are several
 ---@field hub phub.hub
 ---@field children integer
 ---@field local_children integer

@@ -9,6 +9,7 @@ local readiness = require "phub.hub.readiness"
 local recent_errors = require "phub.inspect.recent_errors"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
+local zone = require "phub.peer.zone"
 
 local problems = {}
 
@@ -24,6 +25,7 @@ local problems = {}
 ---@field problems phub.problem[]
 ---@field errors? phub.inspect.recent_error[]  since 0.5.0
 ---@field has_hub boolean
+---@field zone? string
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
 
@@ -77,7 +79,7 @@ end
 ---@return phub.problems.report
 function problems.report(waiting)
   return { problems = problems.here(waiting or {}), has_hub = core.hubs()[1] ~= nil, obstacle = readiness.of_node(),
-    errors = recent_errors.here(), refused_copy = readiness.refused_copy() }
+    errors = recent_errors.here(), refused_copy = readiness.refused_copy(), zone = zone.name }
 end
 
 -- Equal problems of several nodes become one. Of a problem of the whole hub, the highest count stays.
@@ -165,6 +167,7 @@ end
 ---@param timeout number  ms for the answers of the other nodes
 ---@return phub.problem[]
 ---@return phub.inspect.recent_error[]
+---@return table<string, string>? zones  by node, if any has one
 function problems.all(hubs, timeout)
   local waiting = {}
   for _, hub in ipairs(hubs) do waiting[hub.id] = hub.waiting end
@@ -174,7 +177,9 @@ function problems.all(hubs, timeout)
   local list = of_hubs(reports)
   add_nodes(list, reports, errors)
   table.sort(list, precedes)
-  return list, recent_errors.merge(reports)
+  local zones = {}
+  for name, report in pairs(reports) do zones[name] = report.zone end
+  return list, recent_errors.merge(reports), next(zones) and zones
 end
 
 return problems

@@ -2,6 +2,7 @@
 local application = require "phub.inspect.application"
 local core = require "phub.core"
 local metrics = require "phub.inspect.metrics"
+local zone = require "phub.peer.zone"
 
 local watch = {}
 
@@ -9,6 +10,7 @@ local LINES = 100
 local SHOWN_ID = 100 -- bytes of an id that the log shows
 
 ---@class phub.watch.node
+---@field zone? string
 ---@field metrics table<string, number>
 ---@field moves integer[]     children that came here from other nodes, in each of the last 60 minutes, the newest first
 ---@field restarts integer[]  children that were started again here
@@ -36,7 +38,7 @@ end
 function watch.node()
   local moves, restarts = core.tallies()
   return { metrics = metrics.read(), moves = moves, restarts = restarts, calls = calls(),
-    application = application.read() }
+    zone = zone.name, application = application.read() }
 end
 
 -- Does a line of the log name this child? "child ID of hub HUB", or "hub HUB: ... child ID: ..."

@@ -5,6 +5,7 @@ local core = require "phub.core"
 ---@field name string  "short@host"
 ---@field listen? string  "host:port", default "127.0.0.1:0" (port 0: chosen by the system)
 ---@field advertise? string  the address told to peers
+---@field zone? string|false  what fails together with this node; default: PHUB_ZONE; false: none
 ---@field cookie? string|string[]  required unless listen is loopback; a list: each is accepted, the newest first
 ---@field join? string[]  addresses or names of nodes, dialled until they answer
 ---@field join_wait? number  ms that hubs wait at first for somebody of join, default 2000
@@ -61,6 +62,11 @@ local function node_name(value)
   if type(value) ~= "string" or #value > MAX_NAME or not value:find("^[!-?A-~]+@[!-?A-~]+$") then
     return 'a name like "short@host" expected'
   end
+end
+
+local function zone(value)
+  local is_name = type(value) == "string" and #value <= MAX_NAME and value:find "^[!-~]+$"
+  if value and not is_name then return ("1 to %d ASCII characters without spaces expected"):format(MAX_NAME) end
 end
 
 local function address(value)
@@ -225,7 +231,7 @@ local CHECKS = {
   max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = ms,
   join_wait = wait, shutdown_timeout = ms, exit_when_replaced = boolean,
   offload_threads = integer(1, MAX_THREADS),
-  tls = tls, status = status,
+  tls = tls, status = status, zone = zone,
 }
 
 -- What only shows once all options are known.
@@ -269,6 +275,19 @@ function node_options.complete(options)
   if o.tls then o.tls = complete_tls(o.tls) end
   if type(o.status) == "string" then o.status = { listen = o.status } end
   return check_together(o)
+end
+
+--- The zone that the option names, or else PHUB_ZONE. Case does not count.
+---@param given? string|false
+---@return string?
+---@return phub.error?
+function node_options.read_zone(given)
+  local name = given
+  if given == nil then name = (os.getenv "PHUB_ZONE" or ""):match "^%s*(.*%S)" end
+  if not name then return nil end
+  local expected = zone(name)
+  if expected then return wrong("zone", given and expected or expected .. " in PHUB_ZONE") end
+  return name:lower()
 end
 
 node_options.defaults = DEFAULTS

@@ -9,6 +9,7 @@ local values = require "phub.testing.values"
 ---@class phub.testing.node
 ---@field name string
 ---@field number integer
+---@field zone? string  a change takes effect at the next start
 ---@field cluster phub.testing.cluster
 local Node = {}
 Node.__index = Node
@@ -137,6 +138,15 @@ function Node:start()
   self.cluster:launch(self)
 end
 
+--- Empties the directory that the option `actors` has given to the node, which must not run.
+function Node:erase()
+  local actors = self.cluster.actors
+  if self.cluster.world:is_up(self.number) then error(("'erase': %s still runs"):format(self.name), 2) end
+  if not actors or not actors.folder then error("'erase': the cluster needs the option actors, without storage", 2) end
+  self.cluster:note("loses its disk", self.number)
+  assert(os.execute(("rm -rf %s/%d"):format(actors.folder, self.number)))
+end
+
 --- As SIGSTOP: the node does nothing, and nobody is told.
 function Node:pause()
   check_up(self, "pause")
@@ -190,6 +200,7 @@ function Cluster:launch(node)
     if other ~= node then join[#join + 1] = other.name end
   end
   options.join = options.join or join
+  options.zone = node.zone or options.zone or false
   self:note("starts", node.number)
   if self.options.http then self.world:call(node.number, "intercept_http") end
   if self.options.rehearse then self.world:call(node.number, "rehearse") end
@@ -206,15 +217,30 @@ function Cluster:launch(node)
 end
 
 --- Starts one more node and returns it.
+---@param zone? string  default: the next one of the option `zones`
 ---@return phub.testing.node
-function Cluster:add()
+function Cluster:add(zone)
   local number = self.world:begin()
   local host = self.options.real and "127.0.0.1" or "seed" .. self.seed -- names decide where children run
   local node = setmetatable({ number = number, name = ("n%d@%s"):format(number, host), cluster = self }, Node)
+  local zones = self.options.zones
+  node.zone = zone or zones and zones[(number - 1) % #zones + 1]
   self[number] = node
   if self.options.time then node:set_time(self.options.time + self:now()) end
   self:launch(node)
   return node
+end
+
+--- The nodes of a zone, whether they run or not.
+---@param name string
+---@return phub.testing.node[]
+function Cluster:zone(name)
+  local nodes = {}
+  for _, node in ipairs(self) do
+    if node.zone == name then table.insert(nodes, node) end
+  end
+  if not nodes[1] then error(("bad argument #1 to 'zone' (no node is in zone %s)"):format(tostring(name)), 2) end
+  return nodes
 end
 
 local function check_network(cluster, method)

@@ -28,10 +28,21 @@ local function fail(field, expected, value)
     type(value) == "string" and ("%q"):format(value) or tostring(value)), 3)
 end
 
+---@param value any
+---@return boolean
+local function is_list_of_names(value)
+  if type(value) ~= "table" then return false end
+  for key, name in pairs(value) do
+    if math.type(key) ~= "integer" or type(name) ~= "string" then return false end
+  end
+  return value[1] ~= nil
+end
+
 local CHECKS = {
   nodes = function(v) return not (math.type(v) == "integer" and v >= 0 and v <= 64) and "an integer from 0 to 64" end,
   seed = function(v) return math.type(v) ~= "integer" and "an integer" end,
   node = function(v) return type(v) ~= "table" and "a table of options for node.start" end,
+  zones = function(v) return not is_list_of_names(v) and "a list of names" end,
   real = function(v) return type(v) ~= "boolean" and "true or false" end,
   rehearse = function(v) return type(v) ~= "boolean" and "true or false" end,
   timeout = function(v) return not (type(v) == "number" and v > 0) and "a number of milliseconds above 0" end,
@@ -49,6 +60,7 @@ local CHECKS = {
 
 ---@class phub.testing.options
 ---@field nodes? integer  how many, default 3
+---@field zones? string[]  the nodes get these zones in turn
 ---@field seed? integer  default: that of `testing.seeds`, else PHUB_SEED, else 1
 ---@field setup? function|{ [1]: string, [2]: string, [3]: any[]? }  runs on each node that starts
 ---@field actors? string|phub.testing.actors  a file of actor types, which each node serves after `setup`

@@ -1,0 +1,48 @@
+-- Supervises the OS processes of `phub run -n`. Each has a supervisor of its own, so many may die at once.
+local command = require "phub.command"
+local phub = require "phub"
+
+local RESTARTS, SECONDS = 5, 30
+
+---@param supervisor phub.pid
+local function stop(supervisor) phub.gen_server.stop(supervisor, "shutdown", math.huge) end
+
+---@param supervisors phub.pid[]
+local function stop_in_turn(supervisors)
+  for i = #supervisors, 1, -1 do stop(supervisors[i]) end
+end
+
+---@param supervisors phub.pid[]
+local function stop_together(supervisors)
+  local monitors = {}
+  for i, supervisor in ipairs(supervisors) do
+    monitors[i] = phub.process.monitor(supervisor)
+    phub.process.spawn(function() stop(supervisor) end)
+  end
+  for _, ref in ipairs(monitors) do
+    phub.process.receive(function(message) return message[2] == ref end)
+  end
+end
+
+--- Runs the nodes until the command is stopped, or one of them fails again and again.
+---@param specs phub.child_spec[]
+---@param is_zone boolean  nodes of a zone leave together: see phub.peer.zone
+---@return integer? code
+return function(specs, is_zone)
+  local stop_all = is_zone and stop_together or stop_in_turn
+  local supervisors = {}
+  phub.process.trap_exit(true)
+  for i, spec in ipairs(specs) do
+    local pid, err = phub.supervisor.start_link { children = { spec }, max_restarts = RESTARTS, max_seconds = SECONDS }
+    if not pid then
+      stop_all(supervisors)
+      return command.failed(err)
+    end
+    supervisors[i] = pid
+  end
+  local ended = phub.process.receive()
+  stop_all(supervisors)
+  for _, supervisor in ipairs(supervisors) do
+    if ended[2] == supervisor then return command.NO end -- the log has the reason
+  end
+end
