@@ -41,7 +41,7 @@ spec:
       # Longer than a graceful shutdown: the gateway (11 s), dsup_shutdown_timeout (60 s) and shutdown_timeout (5 s).
       terminationGracePeriodSeconds: 90
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
-      # Spread the pods over machines, so that one machine does not hold both copies of a state.
+      # Spread the pods over machines, so that the loss of one machine leaves a majority.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -73,6 +73,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            # The two copies of a state are on different machines, also with several pods on each.
+            - name: PHUB_ZONE
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
             - name: PHUB_COOKIE
               valueFrom: { secretKeyRef: { name: house, key: cookie } }
             - name: PHUB_STATUS_TOKEN

@@ -69,7 +69,7 @@ describe("examples/house.service", function()
     assert(file:write "a secret of this spec\n"):flush()
     for i = 1, 3 do
       local words = {}
-      for word in unit.ExecStart:gsub("(%-%-[nlh]%l+ %S-10%.0%.0%.)1", "%1" .. i):gmatch "%S+" do
+      for word in unit.ExecStart:gsub("(%-%-[nlhz]%l+ %S-10%.0%.0%.)1", "%1" .. i):gmatch "%S+" do
         words[#words + 1] = word:gsub("127%.0%.0%.1:7070", "127.0.0.1:" .. ports[i + 1])
           :gsub("10%.0%.0%.", "127.0.0."):gsub(":7000$", ":" .. ports[1]):gsub(":8080$", ":" .. ports[5])
           :gsub("%${STATE_DIRECTORY}", folders.new)
@@ -119,6 +119,7 @@ describe("examples/kubernetes.yaml", function()
     local function start_pod(i)
       local env, words = {}, {}
       local fields = { ["metadata.name"] = "house-" .. i - 1, ["status.podIP"] = "127.0.0." .. i }
+      fields["spec.nodeName"] = "machine-" .. i
       local function expand(text)
         return (text:gsub("%$%(([%u_]+)%)", function(name) return (assert(env[name], name)) end):gsub("%d+$", ports))
       end
