@@ -3,7 +3,7 @@ local phub, bank, model = require "phub", require "bank", require "model"
 local actor, crypto, gateway, json = phub.actor, phub.crypto, phub.gateway, phub.json
 
 local function setting(name) return (os.getenv(name) or ""):match ".+" end
-assert(setting "PHUB_GATEWAY_SECRET", "logins need PHUB_GATEWAY_SECRET")
+assert(setting "PHUB_GATEWAY_SECRET" or setting "PHUB_GATEWAY_SECRET_FILE", "logins need PHUB_GATEWAY_SECRET")
 local MODEL = { url = setting "MODEL_URL", key = setting "MODEL_KEY", name = setting "MODEL_NAME" }
 local BANK = { url = setting "BANK_URL", key = setting "BANK_KEY", secret = setting "BANK_SECRET" }
 if not (MODEL.url and next(BANK)) then require "stand_in".fill_in(MODEL, BANK) end

@@ -141,7 +141,8 @@ function stand_in.fill_in(model, bank)
   if used.model then model.url, model.key = url .. "/v1/chat/completions", nil end
   if used.bank then
     bank.url, bank.key = url .. "/refunds", "none"
-    bank.secret = crypto.hmac("sha256", assert(os.getenv "PHUB_GATEWAY_SECRET"), "the stand-in bank")
+    -- An expired token is the same on all nodes, and nobody can make it without the gateway's secret.
+    bank.secret = assert(gateway.token { sub = "the stand-in bank", exp = 1 })
     offer_play_money(bank.secret)
   end
   gateway.route("GET /stand-in", function() return { json = used } end)

@@ -1,6 +1,8 @@
 -- The rules of examples/agent, on simulated nodes. agent_page_spec.lua tests its page.
 -- timeout: 400
 local crypto = require "phub.crypto"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
 local json = require "phub.json"
 local testing = require "phub.testing"
 local stand_in = require "examples.agent.stand_in"
@@ -477,5 +479,22 @@ describe("the support desk on three nodes", function()
         }, texts)
       end
     end)
+  end)
+end)
+
+describe("the support desk on a real node", function()
+  teardown(gateway.finish)
+
+  it("starts with its secret in a file, and accepts the stand-in's payment", function()
+    local file = folders.new() .. "/secret"
+    folders.write(file, gateway.SECRET .. "\n")
+    local node = gateway.serve("examples/agent/agent.lua", { within = { "env", "PHUB_GATEWAY_SECRET_FILE=" .. file,
+      "no_proxy=127.0.0.1", "MODEL_URL=", "BANK_URL=", "BANK_KEY=", "BANK_SECRET=" } })
+    node:await_ready()
+    local form = { ["Content-Type"] = "application/x-www-form-urlencoded" }
+    assert.equal(200, (node:post("/login", "name=ann&password=password", form)))
+    local _, payment = node:post("/stand-in/pay", "", gateway.as "ann")
+    local status = node:post("/hooks/payment", payment.body, { ["X-Signature"] = payment.signature })
+    assert.equal(2, status // 100)
   end)
 end)
