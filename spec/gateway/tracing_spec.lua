@@ -43,4 +43,23 @@ describe("phub serve with OTEL_EXPORTER_OTLP_ENDPOINT", function()
     eventually(function() return node.process.errors:find("trace_id=" .. TRACE .. " hub actors: child probe:a") end,
       gateway.MS)
   end)
+
+  it("continues the trace of a socket's call in the calls of `allow`", function()
+    local file = folders.new() .. "/doors.lua"
+    folders.write(file, [[
+      local actor = require "phub.actor"
+      local Guard = actor("guard", {})
+      function Guard.check() error "no entry" end
+      local Door = actor("door", { public = { open = "" }, allow = function() return Guard "a":check() end })
+      function Door.open() end
+    ]])
+    local receiver = gateway.serve(gateway.APP)
+    local node = gateway.serve(file,
+      { secret = gateway.SECRET, within = { "env", "OTEL_EXPORTER_OTLP_ENDPOINT=" .. receiver.url } })
+    node:await_ready()
+    local traceparent = ("00-%s-%s-01"):format(TRACE, PARENT)
+    assert.equal(403, websocket.open(node, "ann"):ask { call = "door/a/open", traceparent = traceparent }.status)
+    local line = eventually(function() return node.process.errors:match "[^\n]*child guard:a" end, gateway.MS)
+    assert.matches("trace_id=" .. TRACE, line)
+  end)
 end)

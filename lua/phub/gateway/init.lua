@@ -65,7 +65,7 @@ function gateway.start(options)
       server.address, VARIABLE))
   end
   local function stop()
-    admission.stop(server, config.budgets, GRACE_MS)
+    admission.stop(server, config, GRACE_MS)
     running[server] = nil
     return true
   end
@@ -160,7 +160,7 @@ local function stop_all(grace)
   for server in pairs(running) do server:drain() end
   while next(running) do
     local server = next(running) --[[@as phub.gateway.server]]
-    admission.stop(server, running[server].budgets, grace or GRACE_MS)
+    admission.stop(server, running[server], grace or GRACE_MS)
     running[server] = nil
   end
   presence.flush()

@@ -10,6 +10,7 @@ local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
 local metrics = require "phub.gateway.base.metrics"
 local once = require "phub.once"
+local one_way = require "phub.gateway.limits.one_way"
 local overload = require "phub.gateway.limits.overload"
 local registry = require "phub.actor.base.registry"
 local Slots = require "phub.gateway.limits.slots"
@@ -247,9 +248,11 @@ end
 
 --- Stops a server. The requests in progress are finished, except for those to a suspended actor.
 ---@param server phub.gateway.server
----@param budgets phub.gateway.budgets  of the server
+---@param config phub.gateway.config  of the server
 ---@param grace number  ms for which idle connections may still begin a request
-function admission.stop(server, budgets, grace)
+function admission.stop(server, config, grace)
+  local budgets = config.budgets
+  local deadline = now() + grace + config.timeout
   budgets.is_stopping = true
   core.spawn(function()
     while budgets.is_stopping do
@@ -258,6 +261,7 @@ function admission.stop(server, budgets, grace)
     end
   end)
   server:stop(grace)
+  one_way.await(config, deadline)
   budgets.is_stopping = false
   end_needless_waits(budgets)
 end

@@ -7,6 +7,8 @@ local failure = require "phub.gateway.base.failure"
 local hub = require "phub.actor.base.hub"
 local message = require "phub.gateway.websocket.message"
 local metrics = require "phub.gateway.base.metrics"
+local once = require "phub.once"
+local one_way = require "phub.gateway.limits.one_way"
 local plans = require "phub.gateway.base.plans"
 local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
@@ -24,6 +26,8 @@ local OVERTAKES = failure.busy "the call named by `after` has no outcome, and th
 local BAD_CALL_PATH = failure.not_found "call: TYPE/NAME/METHOD expected"
 local BAD_VIEW_PATH = failure.not_found "view: TYPE/NAME expected"
 local NO_TYPE = failure.not_found "there is no such path or actor type; see /_openapi"
+local INTERRUPTED = failure.new(504, "interrupted", "the outcome of a call is unknown")
+local ABANDONED = failure.did_not_run "an earlier call was interrupted"
 local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long, and this attempt did not run")
 
 ---@class phub.gateway.socket_call : phub.gateway.caller, phub.gateway.call
@@ -33,6 +37,7 @@ local TOO_LATE = failure.new(503, "timeout", "earlier calls have taken too long,
 ---@field is_view boolean
 ---@field began number
 ---@field def phub.actor.definition
+---@field is_awaited? boolean  by one_way.lua
 ---@field next? phub.gateway.socket_call  in its lane
 
 ---@class phub.gateway.lane
@@ -86,6 +91,10 @@ function Calls:answer(job, result, failed)
       self.undecided[group] = math.max(self.undecided[group] or 0, id)
     end
     self.connection:send(Calls.message_of('"id":' .. id .. ",", reply))
+  else
+    if job.is_awaited then one_way.finish(self.config) end
+    job.is_awaited = nil
+    if failed and job.plan then one_way.report(job.plan, failed) end
   end
   local label = def and (job.is_view and "view" or job.plan and job.plan.method)
   metrics.count(def and def.name or "", label or "", status, core.now() - job.began)
@@ -108,6 +117,15 @@ function Calls:run(job)
   return call.run(job, job)
 end
 
+--- Replaces `run` while tracing is on, so that the calls of `allow` continue the client's trace.
+---@private
+---@param job phub.gateway.socket_call
+---@return any, phub.gateway.failure?
+function Calls:run_in_trace(job)
+  local _ <close> = job.trace and once.enter_origin(nil, nil, job.trace)
+  return Calls.run(self, job)
+end
+
 ---@private
 function Calls:close_if_drained()
   if self.is_draining and not next(self.lanes) then self.connection:close(codes.GOING_AWAY, STOPPING.error.message) end
@@ -122,13 +140,14 @@ function Lane:__close() self.calls:end_lane(self.path, self.job) end
 ---@param job? phub.gateway.socket_call  the first that has no answer
 function Calls:end_lane(path, job)
   self.lanes[path] = nil
-  local code = self.is_draining and codes.GOING_AWAY or codes.INTERNAL_ERROR
-  if job then self.connection:close(code, "the outcome of a call is unknown") end
+  if not job then return self:close_if_drained() end
+  self.connection:close(self.is_draining and codes.GOING_AWAY or codes.INTERNAL_ERROR, INTERRUPTED.error.message)
+  local first = job
   while job do
     job.lease:close()
+    if job.is_awaited then self:answer(job, nil, job == first and INTERRUPTED or ABANDONED) end
     job = job.next
   end
-  self:close_if_drained()
 end
 
 ---@private
@@ -219,7 +238,11 @@ function Calls:admit(job, lane)
   if not job.def then return NO_TYPE end
   if self.is_draining then return STOPPING end
   if job.after and job.after <= (self.malformed or -1) then return OVERTAKES end
-  if not job.id then return admission.admit(job.lease, self.config, job.body) end
+  if not job.id then
+    job.is_awaited = true
+    one_way.begin(self.config)
+    return admission.admit(job.lease, self.config, job.body)
+  end
   local kind = job.is_view and job.def or job.plan
   return admission.admit(job.lease, self.config, job.body, kind, job.def, job.name, lane and lane.length)
 end
@@ -241,7 +264,10 @@ function Calls:add(given, text, user, lease)
     timeout = self.config.timeout,
   }
   if def and method then job.plan = plans.get(def, method) end
-  if hub.is_traced then job.trace = trace_headers.parse(given.traceparent, given.tracestate) end
+  if hub.is_traced then
+    job.trace = trace_headers.parse(given.traceparent, given.tracestate)
+    self.run = self.run_in_trace
+  end
   local denial = self:admit(job, lane)
   if denial then
     job.lease:close()
