@@ -55,6 +55,7 @@ CORE_SRC := $(foreach f,$(CORE_ALL),$(if $(findstring /test/,$(f)),,$(f)))
 BIND_ALL := $(call find_c,lua/src)
 BIND_SRC := $(filter-out lua/src/test/%,$(BIND_ALL))
 LUA_FILES := $(sort $(shell find lua/phub -name '*.lua' 2>/dev/null))
+PAGE_FILES := $(wildcard lua/phub/command/console/page/*)
 CLIENT_FILES := $(addprefix lua/phub/gateway/client/,client.js client.d.ts package.json)
 
 obj = $(patsubst %.c,$(B)/obj/%.o,$(1))
@@ -173,7 +174,7 @@ LIBDIR ?= $(PREFIX)/lib/lua/$(LUA_VERSION)
 BINDIR ?= $(PREFIX)/bin
 
 install: all
-	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%); do \
+	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%) $(PAGE_FILES:lua/%=%); do \
 	  install -D -m 644 "lua/$$f" '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@install -D -m 755 $(B)/phub/core.so '$(DESTDIR)$(LIBDIR)/phub/core.so'
 	@install -d '$(DESTDIR)$(BINDIR)'

@@ -82,6 +82,13 @@ function Page:type(selector, text)
   self:ask(self:element(selector) .. "/value", { text = text:gsub("\n", ENTER) })
 end
 
+--- Clicks the first link or button that contains this text: in the open dialog, if there is one.
+function Page:click(text)
+  local path = ('(//dialog | //body[not(dialog)])//*[self::a or self::button][contains(., "%s")]'):format(text)
+  local element = self:ask("/element", { using = "xpath", value = path })[ELEMENT]
+  self:ask("/element/" .. element .. "/click", setmetatable({}, { __jsontype = "object" }))
+end
+
 --- What a script in the page returns.
 function Page:run(script) return self:ask("/execute/sync", { script = script, args = {} }) end
 

@@ -37,6 +37,18 @@ function actor_limits.declare(name, options)
   return limit
 end
 
+--- The declared limits, with the requests of this node that wait for them.
+---@return { name: string, interval: number, concurrent: number, waiting: integer, longest_ms: number }[]
+function actor_limits.list()
+  local list = {}
+  for i, name in ipairs(prometheus.sorted_keys(declared)) do
+    local def = declared[name].def
+    local count, ms = permits.count_waiting(def)
+    list[i] = { name = name, interval = def.interval, concurrent = def.concurrent, waiting = count, longest_ms = ms }
+  end
+  return list
+end
+
 prometheus.add_section(function(lines)
   local names, longest = prometheus.sorted_keys(declared), {}
   local add = prometheus.family(lines, "limit_waiting_requests", "gauge",

@@ -1,39 +1,19 @@
 local command = require "phub.command"
+local conditions = require "phub.command.conditions"
 local csv = require "phub.command.csv"
 local fields = require "phub.find.fields"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
 local pages = require "phub.command.pages"
 
-local BOUNDS = { [">="] = "from", ["<"] = "below" }
 local MOST_COLUMNS = 1000
-
---- JSON's numbers, booleans and quoted strings stand for themselves, and any other word is text.
----@param word string
----@return phub.find.value
-local function value_of(word)
-  local value = require "phub.json".decode(word)
-  if type(value) == "number" or type(value) == "boolean" or type(value) == "string" then return value end
-  return word
-end
 
 ---@param given table
 ---@return phub.find.query?, string? problem
 local function query_of(given)
-  local where, select = {}, given.select and {}
-  for i = 2, #given do
-    local field, operator, word = given[i]:match "^([^=<>!]+)([<>!]?=?)(.*)$"
-    local bound = BOUNDS[operator]
-    if not bound and operator ~= "=" then
-      return nil, given[i] .. ": FIELD=VALUE, FIELD>=VALUE or FIELD<VALUE expected"
-    end
-    local known = where[field]
-    if known ~= nil and not (bound and type(known) == "table" and known[bound] == nil) then
-      return nil, field .. " has two conditions"
-    end
-    where[field] = bound and (known or {}) or value_of(word)
-    if bound then where[field][bound] = value_of(word) end
-  end
+  local where, problem = conditions.parse { table.unpack(given, 2) }
+  if not where then return nil, problem end
+  local select = given.select and {}
   for name in (given.select or ""):gmatch "[^,%s]+" do select[#select + 1] = name end
   return { where = where, order = given.order, select = select }
 end

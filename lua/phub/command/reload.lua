@@ -52,6 +52,13 @@ local function await_change()
   end
 end
 
+local variables = {} ---@type table<string, string>
+
+--- Gives the next node an environment variable.
+---@param name string
+---@param value string
+function reload.pass_on(name, value) variables[name] = value end
+
 ---@param words string[]  the command line
 function reload.on_change(words)
   core.spawn(function()
@@ -60,6 +67,7 @@ function reload.on_change(words)
     out.complain(path .. " has changed; restarting")
     leaving.run("gateways", 0)
     node.stop()
+    for name, value in pairs(variables) do core.set_variable(name, value) end
     out.complain(select(2, core.exec(table.unpack(words))).message)
     core.halt(1)
   end)

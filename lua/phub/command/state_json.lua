@@ -195,6 +195,9 @@ local function encode(x)
   return table.concat(pieces)
 end
 
+--- Any value, as it appears in a state.
+state_json.text = encode
+
 --- The line that `phub state get` prints.
 ---@param hub_id string
 ---@param id string
@@ -244,6 +247,18 @@ function state_json.decode(text, id)
   local line, problem = value.parse(decoded, "the input", JSON_RULES)
   if problem then return nil, "invalid JSON: " .. problem end
   local ok, result = pcall(change_of, line, id)
+  if ok then return result end
+  return nil, type(result) == "table" and rawget(result, "problem") or error(result, 0)
+end
+
+--- The value for a result of state_json.text.
+---@param text string
+---@return any
+---@return string? problem
+function state_json.parse(text)
+  local parsed, problem = value.parse(text, "the state", JSON_RULES)
+  if problem then return nil, "invalid JSON: " .. problem end
+  local ok, result = pcall(untag, parsed)
   if ok then return result end
   return nil, type(result) == "table" and rawget(result, "problem") or error(result, 0)
 end

@@ -80,6 +80,13 @@ static int runnable(lua_State *L) {
   return 1;
 }
 
+/* set_variable(name, value) changes the environment, for `exec`. That is not thread-safe, so the
+ * node must have stopped. */
+static int set_variable(lua_State *L) {
+  lua_pushboolean(L, setenv(luaL_checkstring(L, 1), luaL_checkstring(L, 2), 1) == 0);
+  return 1;
+}
+
 /* exec(program, argument...) replaces this OS process, or returns nil, err */
 static int exec(lua_State *L) {
   const char *program = luaL_checkstring(L, 1);
@@ -98,5 +105,6 @@ const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
                                          {"cpu_time", cpu_time},
                                          {"turn_time", turn_time},
                                          {"runnable", runnable},
+                                         {"set_variable", set_variable},
                                          {"exec", exec},
                                          {NULL, NULL}};

@@ -135,15 +135,17 @@ local function has_true(answers)
   return false
 end
 
+local function refuse_target(filter)
+  return nil, core.error("invalid_argument", filter.target .. " is neither an actor type nor TYPE:NAME")
+end
+
 -- Each round sends the nodes that have a tap, and the error code of the others. That fails once the command has gone.
 local function keep_open(say, reader, filter)
   local _ <close> = setmetatable({}, { __close = function() ask.all({ "tail", "close", reader }, ASK_MS) end })
   local is_first = true
   while true do
     local answers, failed = ask.all({ "tail", "renew", reader, filter }, ASK_MS)
-    if is_first and not has_true(answers) then
-      return nil, core.error("invalid_argument", filter.target .. " is neither an actor type nor TYPE:NAME")
-    end
+    if is_first and not has_true(answers) then return refuse_target(filter) end
     for node in pairs(answers) do answers[node] = true end
     for node, err in pairs(failed) do answers[node] = err.code end
     if not pcall(say, {}, answers) then return true end
@@ -161,7 +163,18 @@ local function take_all(say, reader, cursors)
   return batches
 end
 
+-- For a reader without a lasting connection, whose taps expire when it stops asking.
+local function poll(say, reader, filter, cursors)
+  local answers, failed = ask.all({ "tail", "renew", reader, filter }, ASK_MS)
+  if not has_true(answers) then return refuse_target(filter) end
+  local silent = {}
+  for node in pairs(failed) do table.insert(silent, node) end
+  table.sort(silent)
+  return { batches = take_all(say, reader, cursors), silent = silent }
+end
+
 local QUESTIONS = {
+  poll = poll,
   keep_open = keep_open,
   take_all = take_all,
   renew = function(_, reader, filter) return renew(reader, filter) end,

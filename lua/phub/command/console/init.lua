@@ -1,0 +1,45 @@
+-- `phub console`: a web application over the questions that the other commands ask.
+--
+-- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua or writes.lua. These ask a
+-- node: through connection.lua, or directly under `phub serve --dev` (dev.lua). Nothing is asked unless the page asks.
+local command = require "phub.command"
+local out = require "phub.command.print"
+
+local MAX_PORT = 65535
+
+---@param given table
+---@param node phub.command.link
+---@return integer?
+local function run(given, node)
+  local port = math.tointeger(tonumber(given.port or 0))
+  if not port or port < 0 or port > MAX_PORT then return command.misused "--port: 0 to 65535 expected" end
+  local _, err = node:ask { "overview", "types" }
+  if err and err.code == "not_supported" then
+    out.complain(node.node .. " runs no actors, or a release of phub without a console; choose a node with --at")
+    return command.NO
+  end
+  if err then return command.failed(err) end
+  local connection, problem = require "phub.command.console.connection".new(node, given.at)
+  if not connection then return command.failed(assert(problem)) end
+  local console, failure = require "phub.command.console.server".start {
+    port = port, node = connection, can_write = given.write == true,
+  }
+  if not console then return command.failed(assert(failure)) end
+  if given.json then
+    out.json { url = console.url }
+  else
+    out.line(("Console%s: %s"):format(given.write and "" or " (read-only)", console.url))
+  end
+  if out.flush() then require "phub.core".sleep(math.huge) end
+end
+
+return {
+  summary = "serves a web application on this machine that shows the cluster and its actors, until interrupted",
+  notes = "Open the printed address. It contains a token that gives access to every state, so keep it secret.",
+  asks = true,
+  options = {
+    port = { value = "PORT", help = "the port on 127.0.0.1 (default: a free one)" },
+    write = { help = "allow calling methods, editing states and abandoning runs" },
+  },
+  run = run,
+}

@@ -1,0 +1,123 @@
+// Elements and the parts that views share. Strings always become text nodes: nothing here parses HTML.
+
+const present = children => children.flat(Infinity).filter(child => child != null && child !== false);
+
+// h('a.button', { href }, 'text'). Attributes that begin with "on" are handlers.
+export function h(selector, attributes = {}, ...children) {
+  const [tag, ...classes] = selector.split('.');
+  const element = document.createElement(tag);
+  if (classes.length) element.className = classes.join(' ');
+  for (const [name, value] of Object.entries(attributes)) {
+    if (name.startsWith('on')) element[name] = value;
+    else if (value != null && value !== false) element.setAttribute(name, value);
+  }
+  for (const child of present(children)) element.append(child);
+  return element;
+}
+
+function patch(old, fresh) {
+  const olds = [...old.childNodes];
+  const freshes = [...fresh.childNodes];
+  freshes.forEach((node, i) => {
+    if (!olds[i]) return old.append(node);
+    if (!olds[i].cloneNode().isEqualNode(node.cloneNode())) return olds[i].replaceWith(node);
+    olds[i].onclick = node.onclick;
+    patch(olds[i], node);
+  });
+  for (const node of olds.slice(freshes.length)) node.remove();
+}
+
+// Replaces only what differs, so that a refresh keeps the focus and the selection.
+export const update = (element, ...children) => patch(element, h('div', {}, children));
+
+export function url(view, params = {}) {
+  const query = String(new URLSearchParams(Object.entries(params).filter(([, value]) => value)));
+  return `#/${view}${query && '?'}${query}`;
+}
+
+export const link = (view, params, ...text) => h('a', { href: url(view, params) }, text);
+export const runLink = (id, hub, text = id) => link('run', { id, hub: hub !== 'actors' && hub }, text);
+
+// Tasks and the children of other hubs are no actors, and have only a run to show.
+export function childLink(id, hub = 'actors') {
+  return hub === 'actors' && !id.startsWith('_') ? link('actor', { id }, id) : runLink(id, hub);
+}
+
+export const notice = (text, tone = 'bad') => h(`p.notice.${tone}`, {}, text);
+export const empty = text => h('p.empty', {}, text);
+export const muted = (...text) => h('span.muted', {}, text);
+export const code = text => h('code', {}, text);
+export const heading = (title, ...more) => h('header', {}, h('h1', {}, title), more);
+export const card = (title, ...content) => h('section.card', {}, title && h('h2', {}, title), content);
+
+const TONES = { ok: 'good', done: 'good', up: 'good', awake: 'good', running: 'good', refused: 'warn', warning: 'warn',
+  pending: 'warn', drained: 'warn', failed: 'bad', suspended: 'bad', critical: 'bad', silent: 'bad', down: 'bad' };
+export const badge = (kind, text = kind) => h(`span.badge.${TONES[kind] ?? 'plain'}`, {}, text);
+
+export function table(headings, rows, emptyText) {
+  if (!rows.length) return empty(emptyText);
+  return h('div.scroll', {}, h('table', {},
+    h('thead', {}, h('tr', {}, headings.map(text => h('th', { scope: 'col' }, text)))),
+    h('tbody', {}, rows.map(cells => h('tr', {}, cells.map(cell => h('td', {}, cell)))))));
+}
+
+export const offsetOf = params => Math.max(0, parseInt(params.offset) || 0);
+
+export function pager(view, params, { total, size }) {
+  const offset = offsetOf(params);
+  if (total <= size && !offset) return null;
+  const button = (text, to) => h('a.button', { href: url(view, { ...params, offset: to }) }, text);
+  const end = Math.min(offset + size, total);
+  return h('footer', {}, muted(`${number(Math.min(offset + 1, total))} to ${number(end)} of ${number(total)}`),
+    offset > 0 && [button('First', 0), button('Previous', Math.max(0, offset - size))],
+    end < total && [button('Next', end), button('Last', Math.floor((total - 1) / size) * size)]);
+}
+
+// A form with one field, which becomes a parameter of the view's URL.
+export function filter(view, params, name, placeholder) {
+  const input = h('input', { name, value: params[name], placeholder, 'aria-label': 'Filter', spellcheck: 'false' });
+  const onsubmit = () => { location.hash = url(view, { ...params, [name]: input.value.trim() }); };
+  return h('form.filter', { onsubmit }, input, h('button', {}, 'Filter'));
+}
+
+// ---- values
+
+export const number = n => n.toLocaleString('en', { maximumFractionDigits: n < 10 ? 2 : 0 });
+export const counted = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
+export const sum = numbers => numbers.reduce((a, b) => a + b, 0);
+export const sorted = object => Object.entries(object ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
+export const time = ms => h('time', {}, new Date(ms).toLocaleString('sv')); // local time, in the order of ISO 8601
+
+export function duration(ms) {
+  const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];
+  return `${number(ms / size)} ${unit}`;
+}
+
+export function due(ms) {
+  if (ms == null) return 'never';
+  const left = ms - Date.now();
+  return [time(ms), ' ', muted(left < 0 ? `${duration(-left)} ago` : `in ${duration(left)}`)];
+}
+
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*":?|\{\}|\[\]|[{}[\],]|[^"{}[\],\s]+|\s+/g;
+const MAX_COLOURED = 50000; // characters
+
+// Indents compact JSON without parsing it, which would round large integers and turn 1.0 into 1.
+export function indent(text) {
+  let depth = 0;
+  const newline = change => `\n${'  '.repeat(depth += change)}`;
+  return text.replace(TOKEN, token => {
+    if (token === '{' || token === '[') return token + newline(1);
+    if (token === '}' || token === ']') return newline(-1) + token;
+    if (token === ',') return token + newline(0);
+    return token.endsWith(':') ? `${token} ` : token;
+  });
+}
+
+export function json(text) {
+  if (text.length > MAX_COLOURED) return code(text);
+  return code(text.match(TOKEN).map(token => {
+    if (token.endsWith('"')) return h('span.string', {}, token);
+    return /^[\w-]/.test(token) ? h('span.literal', {}, token) : token;
+  }));
+}

@@ -1,0 +1,55 @@
+// Shows the view that the address names. A view is a function of the URL's parameters and of a signal that ends it.
+import { actor } from './actor.js';
+import { actors } from './actors.js';
+import { adoptToken, ask, live, session } from './api.js';
+import { empty, h, update, url } from './dom.js';
+import { overview } from './overview.js';
+import { run, suspended } from './runs.js';
+import { tail } from './tail.js';
+
+const VIEWS = new Map(Object.entries({ '': overview, suspended, tail, actors, actor, run }));
+const main = document.querySelector('main');
+const jump = document.querySelector('#jump');
+let shown = new AbortController();
+
+function showNavigation(name, params) {
+  const item = (href, text, isCurrent) => h('a', { href, 'aria-current': isCurrent && 'page' }, text);
+  const current = params.type ?? params.id?.split(':')[0];
+  update(document.querySelector('nav'),
+    [['', 'Overview'], ['suspended', 'Suspended'], ['tail', 'Live tail']]
+      .map(([view, text]) => item(url(view), text, view === name)),
+    h('h2', {}, 'Actors'),
+    session.types.map(type => item(url('actors', { type: type.name }), type.name, type.name === current)));
+  update(document.querySelector('#mode'), session.canWrite ? 'Changes are allowed' : 'Read-only');
+}
+
+function show() {
+  adoptToken();
+  shown.abort();
+  shown = new AbortController();
+  const { signal } = shown;
+  const [, name, query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/);
+  const params = Object.fromEntries(new URLSearchParams(query));
+  document.querySelector('dialog')?.close();
+  document.title = `${params.id ?? params.type ?? (name || 'overview')} · phub console`;
+  main.replaceChildren(live(signal, async () => {
+    session.types = await ask('types', {}, signal);
+    showNavigation(name, params);
+    return VIEWS.get(name)?.(params, signal) ?? empty('There is no such view.');
+  }));
+  main.focus();
+}
+
+jump.onsubmit = () => {
+  const id = jump.elements.actor.value.trim();
+  location.hash = id.includes(':') ? url(id.startsWith('_') ? 'run' : 'actor', { id }) : url('actors', { type: id });
+  jump.reset();
+};
+addEventListener('keydown', event => {
+  if (event.key !== '/' || event.target.closest('input, textarea, dialog')) return;
+  event.preventDefault();
+  jump.elements.actor.focus();
+});
+addEventListener('submit', event => event.preventDefault(), { capture: true });
+addEventListener('hashchange', show);
+show();

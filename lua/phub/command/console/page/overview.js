@@ -1,0 +1,95 @@
+// The cluster at a glance.
+import { ask, live } from './api.js';
+import { badge, card, childLink, code, counted, duration, empty, h, heading, link, muted, number, sorted, sum, table,
+  update } from './dom.js';
+import { failures, plots } from './plots.js';
+
+const withCode = text => text.split('`').map((part, i) => (i % 2 ? code(part) : part));
+
+function suspension({ cause, count, nodes }) {
+  return [
+    link('suspended', { cause: cause.key }, h('b', {}, counted(count, cause.what), ` ${cause.name}`),
+      count === 1 ? ' is suspended' : ' are suspended', cause.place && ` at ${cause.place}`),
+    h('pre', {}, cause.error), nodes && muted(`On ${nodes.join(', ')}`),
+  ];
+}
+
+function otherProblem({ text, child, hub, advice, nodes }) {
+  return [text, ' ', child && childLink(child, hub),
+    h('p.muted', {}, withCode(advice), nodes && ` On ${nodes.join(', ')}.`)];
+}
+
+function problems(status) {
+  const items = status.problems.map(problem => h('li', {}, badge(problem.severity), h('div', {},
+    problem.cause ? suspension(problem) : otherProblem(problem))));
+  const errors = (status.errors ?? []).map(error => h('li', {}, badge('recent'), h('div', {}, error.text,
+    h('p', {}, childLink(error.child)))));
+  return card('Problems', items.length + errors.length ? h('ul.problems', {}, items, errors) : empty('Nothing is wrong.'));
+}
+
+function totals({ hubs, nodes, tasks }) {
+  const tile = (count, text) => h('div.card.tile', {}, h('b', {}, number(count ?? 0)), muted(text));
+  return h('div.tiles', {}, tile(nodes.length, nodes[1] ? 'nodes' : 'node'),
+    tile(sum(hubs.flatMap(hub => Object.values(hub.running))), 'children awake'),
+    tile(tasks?.running, 'tasks running'), tile(tasks?.waiting, 'tasks waiting'), tile(tasks?.suspended, 'tasks suspended'));
+}
+
+function nodes(status, counters) {
+  const listed = field => status.hubs.flatMap(hub => hub[field] ?? []);
+  function stateOf(name) {
+    const error = counters[name]?.error;
+    if (!status.nodes.includes(name)) return badge('down');
+    if (error === 'not_supported') return badge('up', 'up, without figures');
+    if (error) return badge('silent');
+    return badge(listed('drained').includes(name) ? 'drained' : 'up');
+  }
+  const rows = [...new Set([...status.nodes, ...listed('missing')])].map(name => {
+    const { metrics, version } = counters[name] ?? {};
+    return [name, stateOf(name), status.zones?.[name] ?? muted('none'),
+      number(sum(status.hubs.map(hub => hub.running[name] ?? 0))),
+      metrics && `${number(metrics.memory_bytes / 2 ** 20)} MiB`, version];
+  });
+  return card('Nodes', table(['Node', 'State', 'Zone', 'Awake', 'Memory', 'Release'], rows));
+}
+
+// The entries of all nodes' lists, grouped by name.
+function grouped(counters, list, nameOf) {
+  const groups = Object.create(null);
+  for (const entry of Object.values(counters).flatMap(node => node[list] ?? [])) (groups[nameOf(entry)] ??= []).push(entry);
+  return sorted(groups);
+}
+
+function limits(counters) {
+  const rows = grouped(counters, 'limits', limit => limit.name).map(([name, parts]) => {
+    const { interval, concurrent } = parts[0];
+    const rate = interval > 1000 ? `1 in ${duration(interval)}` : `${number(1000 / interval)} per second`;
+    return [name, interval ? rate : muted('any'), concurrent ?? muted('any'),
+      number(sum(parts.map(part => part.waiting))), duration(Math.max(...parts.map(part => part.longest_ms)))];
+  });
+  return card('Limits', table(['Limit', 'Rate', 'Concurrent', 'Waiting', 'Longest wait'], rows, 'No limit is declared.'));
+}
+
+function methods(counters) {
+  const rows = grouped(counters, 'methods', entry => `${entry.type}.${entry.method}`).map(([name, parts]) => {
+    const total = read => sum(parts.map(read));
+    const mean = 1000 * total(part => part.durations.sum) / total(part => part.durations.count);
+    return [code(name), number(total(part => part.outcomes.ok)), number(total(part => part.outcomes.refused)),
+      number(total(failures)), duration(mean || 0)];
+  });
+  return card('Methods since each node started',
+    table(['Method', 'Succeeded', 'Refused', 'Failed', 'Mean time'], rows, 'No method has run yet.'));
+}
+
+export function overview(_, signal) {
+  const graphs = plots(signal);
+  const source = muted();
+  const details = h('div');
+  const summary = live(signal, async () => {
+    const { status, counters } = await ask('overview', {}, signal);
+    graphs.add(counters);
+    update(source, `${counted(status.problems.length, 'problem')}, as seen by ${status.node}`);
+    update(details, nodes(status, counters), limits(counters), methods(counters));
+    return [totals(status), problems(status)];
+  }, { every: 2000 });
+  return [heading('Overview', source), summary, graphs.element, details];
+}

@@ -1,0 +1,95 @@
+// Running and suspended methods and tasks: the list of suspended ones, and the journal of one as a timeline.
+import { ask, live, session } from './api.js';
+import { abandon } from './changes.js';
+import { badge, card, childLink, code, counted, due, duration, empty, h, heading, link, muted, notice, number, offsetOf,
+  pager, runLink, table, time } from './dom.js';
+
+function failure(cause, error) {
+  return h('div.notice.bad', {}, cause && h('b', {}, cause.name, cause.place && [' at ', code(cause.place)]),
+    h('pre', {}, error.replace(`${cause?.place}: `, '')));
+}
+
+export function whereabouts({ holder, waiting, text }) {
+  if (waiting === 'asleep') return h('p.bar', {}, badge('asleep'), muted(holder ? `on ${holder.node}` : 'in the database'));
+  if (waiting || holder.silent) return notice(`It ${text}`, 'warn');
+  return h('p.bar', {}, badge(holder.once?.suspended ? 'suspended' : 'awake'),
+    muted(`on ${holder.node}`, holder.mailbox && !holder.once?.run?.task && `, with ${counted(holder.mailbox, 'queued message')}`));
+}
+
+function activity({ step, limit, retries_in: retry, waits_for: call, run }) {
+  if (limit) return `Has waited ${duration(limit.ms)} for the limit ${limit.name}`;
+  if (retry != null) return `Repeats its request in ${duration(retry)}`;
+  if (call) return ['Waits for the reply of ', childLink(call.child, call.hub)];
+  if (step) return `Has been in this step for ${duration(step.ms)}`;
+  return run?.due ? ['Sleeps until ', due(run.due)] : 'Running';
+}
+
+// A node of the previous release has only the lines of a suspended journal.
+function plainRun({ suspended, running }) {
+  const [message, ...lines] = suspended?.journal ?? [running.message];
+  return { message, journal: lines.map(text => ({ kind: 'entry', state: 'done', text })) };
+}
+
+// The text, in which the child's id is a link.
+function linked(text, child, hub) {
+  if (!child) return code(text);
+  const at = text.indexOf(child);
+  if (at < 0) return code([text, ' ', childLink(child, hub)]);
+  return code([text.slice(0, at), childLink(child, hub), text.slice(at + child.length)]);
+}
+
+function timeline(once) {
+  const { suspended } = once;
+  const run = once.run ?? plainRun(once);
+  const item = (state, kind, at, ...content) =>
+    h(`li.${state}`, {}, muted(kind), h('div', {}, content), at && muted(time(at)));
+  return h('ol.timeline', {},
+    item('done', 'began', run.began, linked(run.message, run.task?.owner)),
+    run.omitted && item('done', '…', null, muted(`${number(run.omitted)} entries are not shown`)),
+    run.journal.map(entry => item(entry.state, entry.kind, entry.at, linked(entry.text, entry.child, entry.hub))),
+    suspended
+      ? item('failed', 'error', null, failure(run.cause, suspended.error),
+        muted(`${counted(suspended.attempts, 'attempt')} so far. Deploy a fix, or abandon the run.`))
+      : item('pending', 'now', null, activity(once)));
+}
+
+// Null if the child is idle. The button is on what `phub abandon` would discard.
+export function runCard(hub, id, why) {
+  const once = why.holder?.once ?? {};
+  const { suspended, running, failing_casts: casts } = once;
+  if (!suspended && !running && !casts) return null;
+  const button = what => session.canWrite &&
+    h('button.danger', { onclick: () => abandon(hub, id, what, once.run?.cause?.key) }, 'Abandon');
+  return [
+    suspended && card(['Suspended run', button('suspended run')], timeline(once)),
+    !suspended && running && card(['Run in progress', !casts && button('current run')], timeline(once)),
+    casts && card(['Failing casts', !suspended && button('oldest failing cast')], table(['To', 'Message', 'Attempts', 'Error'],
+      casts.map(cast => [childLink(cast.child, cast.hub), code(cast.message), cast.attempts, cast.error]))),
+  ];
+}
+
+export function run({ id = '', hub = 'actors' }, signal) {
+  return live(signal, async () => {
+    const why = await ask('why', { hub, id }, signal);
+    const task = why.holder?.once?.run?.task;
+    return [heading(task ? `Task ${task.name}` : 'Run', muted(task ? id : childLink(id, hub))), why && whereabouts(why),
+      runCard(hub, id, why) ?? card(null, empty('Nothing is running here. A journal is kept only until its run ends.'))];
+  }, { every: 1000 });
+}
+
+export function suspended(params, signal) {
+  const { cause = '' } = params;
+  return live(signal, async () => {
+    const page = await ask('suspended', { cause, offset: offsetOf(params) }, signal);
+    const first = cause ? page.items[0] : null;
+    const rows = page.items.map(run => [runLink(run.id, run.hub, run.cause?.name), childLink(run.owner ?? run.id, run.hub),
+      run.node, run.attempts, run.error === first?.error ? muted('as above') : code(run.error.split('\n')[0])]);
+    return [
+      heading('Suspended', muted(counted(page.total, 'run'), cause && [' with this cause. ', link('suspended', {}, 'Show all')])),
+      page.silent?.length > 0 && notice(`The runs of these nodes are missing: ${page.silent.join(', ')}`, 'warn'),
+      first && failure(first.cause, first.error),
+      card(null, table(['Run', 'Actor', 'Node', 'Attempts', 'Error'], rows, 'No run is suspended.')),
+      pager('suspended', params, page),
+    ];
+  }, { every: 3000 });
+}

@@ -1,0 +1,127 @@
+-- The console's HTTP server. It serves the page's files to everyone on this machine, and POST /api/NAME only with the token.
+local core = require "phub.core"
+local crypto = require "phub.crypto"
+local json = require "phub.inspect.json"
+local reads = require "phub.command.console.reads"
+local schema = require "phub.internal.schema"
+local Server = require "phub.gateway.server"
+local value = require "phub.command.value"
+local writes = require "phub.command.console.writes"
+
+local server = {}
+
+---@class phub.console.options
+---@field port integer  0: a free one
+---@field token? string  default: a random one
+---@field node phub.console.node
+---@field can_write boolean
+
+---@class phub.console.request
+---@field fields table<string, phub.schema.rule>  of the body; all are required
+---@field run fun(node: phub.console.node, given: table): any, phub.error?
+
+local PAGE = debug.getinfo(1, "S").source:match "^@?(.-)[^/]*$" .. "page/"
+local PATHS = { ["/"] = PAGE .. "index.html", ["/dygraph.js"] = "/usr/share/javascript/dygraphs/dygraph.min.js" }
+local CONTENT_TYPES = { html = "text/html; charset=utf-8", js = "text/javascript; charset=utf-8",
+  css = "text/css; charset=utf-8", svg = "image/svg+xml" }
+local POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " ..
+  "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; " ..
+  "trusted-types default"
+local IS_LOOPBACK = { ["127.0.0.1"] = true, localhost = true, ["[::1]"] = true }
+local TOKEN_BYTES, MAX_BODY, MAX_CONNECTIONS, IO_TIMEOUT_MS = 24, 16 << 20, 128, 30000
+
+---@return phub.gateway.response
+local function respond(status, content_type, body)
+  return { status = status, body = body, headers = {
+    ["Content-Type"] = content_type, ["Content-Security-Policy"] = POLICY, ["Cache-Control"] = "no-store",
+    ["X-Content-Type-Options"] = "nosniff", ["Referrer-Policy"] = "same-origin",
+    ["Cross-Origin-Resource-Policy"] = "same-origin", ["Cross-Origin-Opener-Policy"] = "same-origin",
+  } }
+end
+
+---@return phub.gateway.response
+local function refuse(status, code, message)
+  return respond(status, "application/json", json.encode { error = { code = code, message = message } })
+end
+
+-- Any port is accepted, because an SSH tunnel may have another one. A repeated header is false, and so is refused.
+---@param headers table<string, string|false>
+---@return boolean
+local function is_own_origin(headers)
+  local host = (headers.host or ""):lower()
+  if not IS_LOOPBACK[host:gsub(":%d+$", "")] then return false end
+  return headers.origin == nil or headers.origin == "http://" .. host
+end
+
+---@param target string
+---@return phub.gateway.response
+local function serve_file(target)
+  local name = target:match "^/([a-z_]+%.[a-z]+)$"
+  local path = PATHS[target] or PAGE .. (name or "")
+  local content_type = CONTENT_TYPES[path:match "%.(%a+)$"]
+  local file <close> = content_type and io.open(path, "rb")
+  if not file then return refuse(404, "not_found", "there is no such file") end
+  return respond(200, content_type, file:read "a")
+end
+
+---@param body string
+---@param fields table<string, phub.schema.rule>
+---@return table?, string? problem
+local function parse(body, fields)
+  local given, problem = value.parse(body, "the request")
+  if type(given) ~= "table" then return nil, problem or "an object expected" end
+  for name in pairs(fields) do
+    if given[name] == nil then return nil, name .. ": missing" end
+  end
+  local key, message = schema.check(given, fields)
+  if key ~= nil then return nil, ("%s: %s"):format(key, message) end
+  return given
+end
+
+---@param options phub.console.options
+---@param name string
+---@param body string
+---@return phub.gateway.response
+local function serve_api(options, name, body)
+  local request = reads[name] or writes[name]
+  if not request then return refuse(404, "not_found", "there is no such request") end
+  if writes[name] and not options.can_write then
+    return refuse(403, "read_only", "this console is read-only: start it with --write")
+  end
+  local given, problem = parse(body, request.fields)
+  if not given then return refuse(400, "invalid_argument", problem) end
+  local ok, result, err = pcall(request.run, options.node, given)
+  if not ok then return refuse(500, "exit", tostring(result)) end
+  if err then return refuse(422, err.code, tostring(err)) end
+  return respond(200, "application/json", json.encode { result = result, can_write = options.can_write })
+end
+
+---@param options phub.console.options
+---@return { port: integer, token: string, url: string }?, phub.error?
+function server.start(options)
+  local token = options.token or crypto.hex(core.random_bytes(TOKEN_BYTES))
+
+  ---@param request phub.gateway.request
+  local function handle(request)
+    if not is_own_origin(request.headers) then return refuse(403, "forbidden", "the Host or the Origin is foreign") end
+    local name = request.target:match "^/api/(.*)$"
+    local method = name and "POST" or "GET"
+    if request.method ~= method then return refuse(405, "method_not_allowed", method .. " expected") end
+    if not name then return serve_file(request.target:match "^[^?]*") end
+    if not core.equals_secret(request.headers.authorization or "", "Bearer " .. token) then
+      return refuse(401, "unauthorized", "The token is missing or outdated. Open the address that phub has printed.")
+    end
+    return serve_api(options, name, request.body)
+  end
+
+  local config = { ---@type any  the part of a gateway's configuration that its server reads
+    listen = "127.0.0.1:" .. options.port, max_body = MAX_BODY, max_connections = MAX_CONNECTIONS,
+    io_timeout = IO_TIMEOUT_MS, budgets = {},
+  }
+  local started, err = Server.start(config, handle, function() end)
+  if not started then return nil, err end
+  local url = ("http://%s/#token=%s"):format(started.address, token)
+  return { port = math.tointeger(started.address:match "%d+$"), token = token, url = url }
+end
+
+return server

@@ -1,0 +1,65 @@
+-- The console's requests that need --write.
+local catalog = require "phub.find.catalog"
+local core = require "phub.core"
+local json = require "phub.inspect.json"
+local schema = require "phub.internal.schema"
+local state_json = require "phub.command.state_json"
+local value = require "phub.command.value"
+
+local writes = {} ---@type table<string, phub.console.request>
+
+local WRITE_MS, ANSWER_MS = 10000, 5000
+local NAME, TEXT = schema.string(1024), schema.string(16 << 20)
+
+---@param problem? string
+---@return nil, phub.error
+local function refuse(problem) return nil, core.error("invalid_argument", problem) end
+
+-- `args` is the text of a JSON list, or a list with the JSON text of each argument, in which "" stands for nil.
+---@param args string|table
+---@return any[]?, string? problem
+local function parse_arguments(args)
+  if type(args) == "string" then return value.parse("[" .. args .. "]", "the arguments") end
+  local values = {}
+  for i, text in ipairs(args) do
+    if text ~= "" then
+      local parsed, problem = value.parse(tostring(text), "argument " .. i)
+      if problem then return nil, problem end
+      values[i] = parsed
+    end
+  end
+  return values
+end
+
+local function is_arguments(args) return type(args) ~= "string" and schema.table(args) or nil end
+
+writes.call = { fields = { id = NAME, method = NAME, args = is_arguments, key = NAME }, run = function(node, given)
+  local values, problem = parse_arguments(given.args)
+  if not values then return refuse(problem) end
+  local options = { timeout = WRITE_MS, key = given.key }
+  local call = { id = given.id, method = given.method, values = values, options = options }
+  local answer, err = node:ask({ "call_actor", call }, WRITE_MS + ANSWER_MS)
+  if err then return nil, err end
+  if not answer then return refuse(given.id .. " is not TYPE:NAME for an actor type") end
+  return json.encode(answer[1])
+end }
+
+writes.set_state = { fields = { id = NAME, text = TEXT, revision = NAME }, run = function(node, given)
+  local state, problem = state_json.parse(given.text)
+  if problem then return refuse(problem) end
+  if type(state) ~= "table" then return refuse "the state of an actor must be an object" end
+  local packed, err = core.state_pack(state)
+  if not packed then return nil, err end
+  local change = { packed = packed, revision = given.revision }
+  return node:ask({ "set_state", catalog.HUB, given.id, change, WRITE_MS }, WRITE_MS + ANSWER_MS)
+end }
+
+local function is_cause(key) return key ~= false and NAME(key) or nil end
+
+-- With the key of the cause that the user has seen, a run that has recovered meanwhile is left alone.
+writes.abandon = { fields = { hub = NAME, id = NAME, cause = is_cause }, run = function(node, given)
+  local question = { given.cause and "abandon_cause" or "abandon", given.id, given.hub, given.cause or nil }
+  return node:ask(question, WRITE_MS + ANSWER_MS)
+end }
+
+return writes
