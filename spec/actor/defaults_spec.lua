@@ -74,6 +74,7 @@ describe("the defaults of a type", function()
   it("must be values that can be saved, under names that are no methods", function()
     for options, message in pairs {
       ["defaults = 5,"] = "option defaults",
+      ["defaults = { 'tags' },"] = "option defaults: values by the names of their fields expected",
       ["defaults = { f = print },"] = "the defaults cannot be saved",
       ["defaults = { tag = 1 },"] = "tag is both a field and a method",
     } do

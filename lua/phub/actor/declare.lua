@@ -220,6 +220,17 @@ local function copy_option(what, option, fields)
   return copy
 end
 
+-- The elements of a list would be stored in every actor.
+---@param what string
+---@param values table
+local function check_defaults(what, values)
+  for field in next, values do
+    if type(field) ~= "string" then
+      mistakes.raise("%s: option defaults: values by the names of their fields expected, as in { tags = {} }", what)
+    end
+  end
+end
+
 ---@param name string
 ---@param options phub.actor.options
 ---@return table class
@@ -231,6 +242,7 @@ function declare.new(name, options)
   mistakes.check_options(what, options, RULES)
   check_public(what, options.public or {})
   if options.rows then rows.check_option(what, options.rows) end
+  if options.defaults then check_defaults(what, options.defaults) end
   if options.presence then check_presence(what, options) end
   local problem = find_options.check(options)
   if problem then mistakes.raise("%s: %s", what, problem) end
