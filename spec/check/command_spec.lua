@@ -92,6 +92,27 @@ describe("phub check", function()
     assert.same({ "idle_migration 2 nil", "hidden_method 5 2" }, summary(checked.report(file, backup).warnings))
   end)
 
+  it("warns of a field that is added inside a stored table, but not of one that some actors have removed", function()
+    local backup = backup_of(edited("--options", "state = { prefs = { mail = {}, hint = true } }",
+      "self.secret = secret", 'if actor.name() == "1" then self.prefs.hint = nil end'), 2)
+    local fields = ' = { prefs = { mail = { "first", topics = { all = true } }, hint = true } }'
+    for _, option in ipairs { "state", "defaults" } do
+      local warnings = checked.report(edited("--options", option .. fields), backup).warnings
+      assert.same({ "missing_field 1 2" }, summary(warnings))
+      assert.matches("the field prefs.mail.topics,", warnings[1].text, 1, true)
+    end
+    local migration = ", state_version = 2, migrate_state = function(saved) saved.prefs.mail.topics = false end"
+    assert.same({}, checked.report(edited("--options", "state" .. fields .. migration), backup).warnings)
+  end)
+
+  it("counts the runs that a marker sends into its new branch if it is settled too early", function()
+    local file = edited("assert(user", 'actor.changed("price", "settled") assert(user')
+    local report = checked.report(file, backup_of(edited(), 2))
+    assert.same({ "marker_settled_early 7 2" }, summary(report.notes))
+    assert.same({ {}, {} }, { report.errors, report.warnings })
+    assert.same({ "unused_marker 7 nil" }, summary(checked.report(file, backup_of(file, 2)).notes))
+  end)
+
   it("finds failing migrations, and undelivered casts without a method", function()
     local CAST = { "assert(user:note(secret))", 'User("x", { cast = true }):note() do return end' }
     local backup = backup_of(edited(CAST[1], CAST[2], "self.is_noted = true", 'error "not yet"'), 2)

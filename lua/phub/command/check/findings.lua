@@ -42,7 +42,8 @@ function Findings:tally(things) self.checked[things] = self.checked[things] + 1 
 --- Counts the finding for one actor. One without an id concerns only the code, and has no count.
 ---@param id string?
 ---@param finding phub.check.finding
-function Findings:add(id, finding)
+---@param count? integer  of the actors, if `id` is only the first
+function Findings:add(id, finding, count)
   local key = ("%s\n%s\n%s"):format(finding.type, finding.place, finding.text)
   local group = self.groups[key]
   if not group then
@@ -52,7 +53,7 @@ function Findings:add(id, finding)
     if finding.detail ~= nil then group.detail = core.text(finding.detail) end
     self.groups[key] = group
   end
-  if id then group.count = (group.count or 0) + 1 end
+  if id then group.count = (group.count or 0) + (count or 1) end
 end
 
 ---@param severity phub.check.severity

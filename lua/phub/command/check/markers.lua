@@ -67,8 +67,16 @@ end
 ---@param asked_name string
 function Census:count_false(id, asked_name)
   local name, marker = look_up(self, asked_name)
-  if marker and marker.is_settled then return end -- the run takes the new branch, and its replay has the verdict
   if marker then marker.is_needed = true end
+  if marker and marker.is_settled then
+    -- No warning, because a correct rollback of the call's removal has the same journals.
+    return self.found:add(id, {
+      severity = "note", kind = "marker_settled_early", place = marker.place,
+      text = ('runs have passed the settled marker "%s" without it, and would take the new branch'):format(name),
+      advice = "Keep the first form and the old branch until these runs have ended, unless you are rolling back the " ..
+        "removal of the call.",
+    })
+  end
   self.found:add(id, {
     severity = "note", kind = "marker_false", place = marker and marker.place,
     text = ('runs answer false for the marker "%s"'):format(name),

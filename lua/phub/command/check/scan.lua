@@ -5,6 +5,7 @@ local entries = require "phub.command.check.entries"
 local format = require "phub.rows.format"
 local jobs = require "phub.actor.tasks.jobs"
 local names = require "phub.command.check.names"
+local nested_fields = require "phub.command.check.nested_fields"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.base.registry"
 local schedules = require "phub.actor.timers.schedules"
@@ -21,6 +22,7 @@ local EVERY, NOTE = 2, 5       -- the fields of a timer's record, in lua/src/pro
 ---@field to_load table<string, true>  the children with a journal, or with a timer that a migration may cancel
 ---@field others table<string, true>  the children that are no actors
 ---@field oldest table<string, table<phub.actor.definition, integer>>  the lowest stored version, by kind of migration
+---@field nested phub.check.nested_fields
 ---@field last_state? string  the id of the latest state, which a backup may repeat
 local Scan = {}
 Scan.__index = Scan
@@ -29,7 +31,7 @@ Scan.__index = Scan
 ---@return phub.check.scan
 function scan.new(found)
   local oldest = { migrate_state = {}, migrate_row = {} }
-  return setmetatable({ found = found, to_load = {}, others = {}, oldest = oldest }, Scan)
+  return setmetatable({ found = found, to_load = {}, others = {}, oldest = oldest, nested = nested_fields.new() }, Scan)
 end
 
 local function add(self, id, finding)
@@ -63,7 +65,8 @@ local function visit_state(self, id, packed)
   local def, name = registry.parse_id(id)
   if not def then return add(self, id, names.missing_type(names.type_of(id), "states")) end
   note_version(self.oldest.migrate_state, def, saved.version)
-  states.check(self.found, def, id, name, saved)
+  local state = states.check(self.found, def, id, name, saved)
+  if state then self.nested:visit(def, id, state) end
 end
 
 local function visit_timer(self, id, key, value)
@@ -141,8 +144,9 @@ local function unused_steps(def, option, oldest)
   }
 end
 
---- Names the steps of migrations that no data needs.
+--- Names the nested fields that no data has, and the steps of migrations that no data needs.
 function Scan:finish()
+  self.nested:report(self.found)
   for _, def in ipairs(registry.all()) do
     for option, versions in pairs(self.oldest) do
       add(self, nil, unused_steps(def, option, versions[def] or def.state_version))

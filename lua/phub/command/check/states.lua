@@ -154,12 +154,14 @@ end
 ---@param id string
 ---@param name string
 ---@param saved { state: any, version: integer }
+---@return table? state  as a method would get it
 function states.check(found, def, id, name, saved)
   if type(saved.state) == "table" then check_defaults(found, def, id, saved.state) end
   local state, finding = states.load(def, name, saved)
   if finding then return found:add(id, finding) end
   check_fields(found, def, id, state)
   if def.view then check_view(found, def, id, name, state) end
+  return state
 end
 
 -- ---- Rows
