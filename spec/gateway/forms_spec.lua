@@ -52,4 +52,16 @@ describe("a form", function()
       },
     }, gateway.uploads(request, { "more" }))
   end)
+
+  it("has the file names that HTTP libraries send", function()
+    for parameters, filename in pairs {
+      [ [[filename="27\" screen \"b\""; name=a]] ] = '27" screen "b"',
+      [ [[filename="folder\"; name=a]] ] = "", -- browsers escape no backslash
+      ["name=a; filename*=utf-8''Zo%C3%AB+1.txt"] = "Zoë+1.txt",
+      ["name=a; filename=other; filename*=ISO-8859-1'en'..%2F%E9"] = "é",
+      ["name=a; filename=plain; filename*=broken"] = "plain",
+    } do
+      assert.equal(filename, gateway.uploads(multipart { parameters, "content" }).a.filename)
+    end
+  end)
 end)

@@ -15,6 +15,7 @@ local form = {}
 ---@field name string
 ---@field value string
 ---@field filename? string
+---@field filename_charset? string
 ---@field content_type? string
 
 ---@class phub.gateway.form_content
@@ -42,6 +43,20 @@ local function parse_encoded(text)
   return parts
 end
 
+--- Some libraries escape a quote with a backslash, but browsers escape no backslash. So \" may also end the value.
+---@param header string
+---@param start integer
+---@return string?, integer? after
+local function quoted_value(header, start)
+  if header:sub(start, start) ~= '"' then return nil end
+  for at, following in header:gmatch('()"[ \t]*()', start + 1) do
+    local ends_parameter = following > #header or header:sub(following, following) == ";"
+    if ends_parameter or header:sub(at - 1, at - 1) ~= "\\" then
+      return header:sub(start + 1, at - 1):gsub('\\"', '"'), at + 1
+    end
+  end
+end
+
 --- A parameter of a header's value, such as the boundary of a Content-Type.
 ---@param header string
 ---@param wanted string  in lower case
@@ -51,7 +66,7 @@ local function parameter(header, wanted)
   while at do
     local name, start = header:match("^;[ \t]*([^=; \t]+)=()", at)
     if not name then return nil end
-    local value, after = header:match('^"([^"]*)"()', start)
+    local value, after = quoted_value(header, start)
     if not value then value, after = header:match("^([^; \t]*)()", start) end
     if name:lower() == wanted then return value end
     at = header:find(";", after, true)
@@ -66,6 +81,18 @@ local function header_of(head, name)
   return at and head:match("^[ \t]*([^\r]*)", at + 1)
 end
 
+--- Prefers filename* (RFC 8187), in which some libraries send a name that is not ASCII.
+---@param disposition string
+---@return string? filename
+---@return string? charset
+local function filename_of(disposition)
+  local charset, escaped = (parameter(disposition, "filename*") or ""):match "^([^']+)'[^']*'(.*)$"
+  local extended = escaped and input.unescape_bytes(escaped)
+  if extended then return extended, charset end
+  local filename = parameter(disposition, "filename")
+  return filename and filename:gsub("%%%x%x", ESCAPES)
+end
+
 ---@param text string  from the line break after a boundary
 ---@return phub.gateway.form_part?
 local function parse_part(text)
@@ -73,11 +100,12 @@ local function parse_part(text)
   local head = head_end and text:sub(1, head_end + 1) or ""
   local disposition = header_of(head, "content-disposition") or ""
   local name = parameter(disposition, "name")
-  local filename = parameter(disposition, "filename")
+  local filename, filename_charset = filename_of(disposition)
   return name and {
     name = name:gsub("%%%x%x", ESCAPES),
     value = text:sub(head_end + 4),
-    filename = filename and filename:gsub("%%%x%x", ESCAPES),
+    filename = filename,
+    filename_charset = filename_charset,
     content_type = header_of(head, "content-type"),
   }
 end
@@ -128,7 +156,7 @@ end
 local function upload_of(part, charset)
   local sent_name = part.filename
   if not sent_name or sent_name == "" and part.value == "" then return nil end
-  local path = charsets.decode(sent_name, charset) or as_utf8(sent_name)
+  local path = charsets.decode(sent_name, part.filename_charset or charset) or as_utf8(sent_name)
   return {
     filename = path:match "^.*[/\\](.*)$" or path,
     content_type = as_utf8(part.content_type or "text/plain"),
