@@ -57,10 +57,13 @@ int ph__send_id(ph_hub *h, const ph_member *to, uint64_t type, const char *id, s
 
 /* ---- Rows */
 
+static inline bool has_rows(const ph_batch *b) {
+  return b && (ph_buf_size(&b->body) > 0 || b->body.oom);
+}
+
 int ph__batch_send(ph_hub *h, ph_batch **slot, ph_member *to) {
   ph_batch *b = *slot;
-  if (!b) return 0;
-  if (ph_buf_size(&b->body) == 0 && !b->body.oom) return 0;
+  if (!has_rows(b)) return 0;
   ph_buf out;
   int err = ph__batch_pack(h, b, &out);
   if (err)
@@ -224,7 +227,8 @@ void ph__flush(ph_hub *h) {
     /* A used permit rests on the fact that its child has begun. It comes again with the links. */
     if ((!ok || h->turns.lossy) && m->out[PH_OUT_PERMIT_BACK])
       ph__batch_reset(h, m->out[PH_OUT_PERMIT_BACK]);
-    for (int i = 0; i < PH_OUT_COUNT; i++) ok &= !ph__batch_send(h, &m->out[i], m);
+    for (int i = 0; i < PH_OUT_COUNT; i++)
+      if (has_rows(m->out[i])) ok &= !ph__batch_send(h, &m->out[i], m);
   }
   if (!ok) ph__oom(h);
 }

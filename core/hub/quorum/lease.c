@@ -217,6 +217,13 @@ static uint64_t own_over(ph_hub *h, ph_leases *l, uint64_t now, bool before) {
   return at;
 }
 
+/* Usually all times are 0, and each turn would sort them. */
+static bool is_sorted(const ph_leases *l, size_t n) {
+  for (size_t i = 1; i < n; i++)
+    if (l->room[i - 1].until > l->room[i].until) return false;
+  return true;
+}
+
 /* Each member has said this about itself together with its view. Any so many nodes from which one
  * that has gone could have leases have a node in common with any so many here.
  *
@@ -236,6 +243,6 @@ uint64_t ph__leases_over(ph_hub *h, ph_leases *l, size_t needed) {
         l->room[n++].until = m->leases_over;
   }
   if (n < needed) return PH_NEVER;
-  qsort(l->room, n, sizeof *l->room, by_end);
+  if (!is_sorted(l, n)) qsort(l->room, n, sizeof *l->room, by_end);
   return later(l->room[needed - 1].until, h->quorum.strays_end);
 }
