@@ -247,6 +247,7 @@ mixed: all previous
 	@$(IN_TREE) $(LUA) spec/core/upgrade.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_actors.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_tasks.lua build/released/$(RELEASED)
+	@$(IN_TREE) $(LUA) spec/core/upgrade_zones.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_members.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_count.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_clients.lua build/released/$(RELEASED)
