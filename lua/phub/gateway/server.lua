@@ -33,6 +33,7 @@ local POLL_MS = 10
 ---@field private events integer
 ---@field private config phub.gateway.config
 ---@field private handler fun(request: phub.gateway.request, config: phub.gateway.config): phub.gateway.response
+---@field private count function  as metrics.count
 ---@field private sockets table<phub.gateway.socket, true>
 ---@field private socket_count integer
 ---@field private max_descriptors integer
@@ -63,7 +64,7 @@ function Server:reject(raw, status)
     or status == 400 and response.bad_request "the headers are malformed, or give more than one length"
     or response.busy "too many large requests are being received"
   local socket = self:adopt(raw)
-  metrics.count("", "", status, 0)
+  self.count("", "", status, 0)
   core.spawn(function()
     local _ <close> = socket
     if socket:respond(reply) then socket:linger() end
@@ -106,7 +107,7 @@ function Server:answer(handle)
   pending.handle = nil
   self:schedule_turn()
   reclaim.note(#reply.body)
-  metrics.count(request.type_label, request.method_label, reply.status, core.now() - began)
+  self.count(request.type_label, request.method_label, reply.status, core.now() - began)
   if raw then return self:adopt(raw), reply end
 end
 
@@ -182,8 +183,9 @@ end
 --- No connection is accepted before the caller waits.
 ---@param config phub.gateway.config
 ---@param handler fun(request: phub.gateway.request, config: phub.gateway.config): phub.gateway.response
+---@param count? function  instead of metrics.count, for a server that is no gateway
 ---@return phub.gateway.server?, phub.error?
-function Server.start(config, handler)
+function Server.start(config, handler, count)
   local httpd, err = core.httpd_start(config.listen, config.max_body, MAX_BUFFERED, config.io_timeout,
     config.reuse_port)
   if not httpd then return nil, err end
@@ -191,7 +193,7 @@ function Server.start(config, handler)
   local self = setmetatable({
     state = "serving", httpd = httpd, config = config, handler = handler, sockets = {}, socket_count = 0,
     max_descriptors = math.min(config.max_connections, math.max(files - RESERVED_FILES, files // 2)),
-    has_turn_scheduled = false,
+    has_turn_scheduled = false, count = count or metrics.count,
   }, Server)
   function self.scheduled_turn()
     self.has_turn_scheduled = false

@@ -24,9 +24,10 @@ end
 ---@param what "find"|"load"|"list"|"token"
 ---@param id string
 ---@param ms number
+---@param all_records? boolean
 ---@return any[][]?, phub.error?
-local function read(hub, what, id, ms)
-  local future, err = core.database_read(hub, what, id)
+local function read(hub, what, id, ms, all_records)
+  local future, err = core.database_read(hub, what, id, all_records)
   return await(future, err, ms)
 end
 
@@ -106,6 +107,23 @@ function rows.states(hub, ids, ms)
     end
   end
   return entries, specs
+end
+
+--- A sleeper's state with all of its records, without waking it. nil if the child is awake or cannot be read.
+--- Many records take several snapshots, so the state and the revision of its rows must be the same before and after.
+---@param hub phub.hub_or_id
+---@param id string
+---@param deadline number
+---@return string?
+function rows.whole_sleeper(hub, id, deadline)
+  local function load(all_records)
+    local found = read(hub, "load", id, math.max(deadline - core.now(), 0), all_records)
+    local has_no_owner = found and found[1] and found[1][Z] == 0
+    if found and has_no_owner then return (join(found)) end
+  end
+  local before = rows.exist(hub) and load(false)
+  local whole = before and load(true)
+  if whole and load(false) == before then return whole end
 end
 
 --- Waits until the spec of a restart is in the child's row. False: a failure has undone the restart.

@@ -46,8 +46,8 @@ static void has_read(ph_hub *h, ph_query *q, int err) {
   ph_free(lph_env(x->ctx), x);
 }
 
-/* database_read(hub, "find"|"load"|"list"|"token", id) -> a future of the rows, as in
- * hub/database.h; or nil, err.
+/* database_read(hub, "find"|"load"|"list"|"token", id[, all_records]) -> a future of the rows, as
+ * in hub/database.h; or nil, err.
  */
 static int database_read(lua_State *L) {
   static const char *const names[] = {"find", "load", "list", "token", NULL};
@@ -56,6 +56,7 @@ static int database_read(lua_State *L) {
   size_t n;
   int64_t kind = kinds[luaL_checkoption(L, 2, NULL, names)];
   const char *id = luaL_checklstring(L, 3, &n);
+  bool all_records = lua_toboolean(L, 4);
   uint32_t future = lph_future_new(ctx, L);
   const lph_hub *hub = lph_hub_to(L, ctx, 1);
   int err = !hub                           ? PH_ENOTALIVE
@@ -73,7 +74,8 @@ static int database_read(lua_State *L) {
   x->ctx = ctx;
   x->future = future;
   ph_buf_init(&x->rows, lph_env(ctx));
-  x->query = (ph_query){.op = {.kind = kind, .id = {x->id, n}}, .row = take_row, .done = has_read};
+  x->query = (ph_query){
+      .op = {.kind = kind, .id = {x->id, n}, .m = all_records}, .row = take_row, .done = has_read};
   ph_hub_query(hub->h, &x->query);
   return 1;
 }
