@@ -1,10 +1,12 @@
 -- `phub serve` is `phub run`, plus `actor.start` and a gateway.
+local allowed_hosts = require "phub.http.allowed_hosts"
 local command = require "phub.command"
 local limit_options = require "phub.gateway.base.limit_options"
 local out = require "phub.command.print"
 local run = require "phub.command.run"
 
 local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"
+local HOSTS = "allow-host"
 local SAMPLES = { string = '"text"', integer = "1", number = "1", boolean = "true", any = "{}" }
 
 local LIMIT_FLAGS = {} ---@type table<string, string>  by the name of the gateway's option
@@ -136,6 +138,7 @@ end
 ---@return function?
 ---@return string? problem
 local function load_program(given)
+  if given[HOSTS] then allowed_hosts.restrict(given[HOSTS]) end
   local directory = given[1]:match "^.*/" or "./"
   package.path = ("%s?.lua;%s?/init.lua;%s"):format(directory, directory, package.path)
   if given.reload and require "phub.core".real_path(given[1]) then return reloading(given, directory) end
@@ -154,6 +157,11 @@ local function complete(given)
   given.storage = given.storage or given[1] .. ".data"
   given[HEARTBEAT] = given[HEARTBEAT] or "2000"
   if given[REUSE] and given.http:find ":0+$" then return "--reuse-port needs a port other than 0 in --http" end
+  for _, host in ipairs(given[HOSTS] or {}) do
+    if not allowed_hosts.normalize(host) then
+      return ("--allow-host %s: one name or address expected, without a scheme, port or wildcard"):format(host)
+    end
+  end
   if given.storage == "" then return "--storage: a directory or a PostgreSQL URL expected" end
   if given[SIZE] and not given[SIZE]:find "^[1-9]%d?%d?$" then return "--cluster-size: 1 to 999 expected" end
   if given.join and not given[SIZE] and not is_database(given.storage) then
@@ -211,6 +219,7 @@ local function serve(given)
       local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
       local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
         dev = given.dev, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
+      flags[HOSTS] = given[HOSTS]
       for _, flag in pairs(LIMIT_FLAGS) do flags[flag] = given[flag] end
       return flags
     end,
@@ -223,6 +232,7 @@ local options = {
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
   dev = { help = "--reload, rehearse and print each method, show errors in responses, and serve only this machine" },
+  [HOSTS] = { value = "HOST", several = true, help = "let phub.http reach only this host; may be repeated" },
   reload = { help = "restart when a loaded file changes" },
   [REUSE] = { help = "all nodes of this host share the port of --http" },
   [SIZE] = { value = "COUNT", help = "the number of nodes in the cluster (default: 1, or that of -n)" },

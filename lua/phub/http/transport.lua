@@ -1,6 +1,7 @@
 -- Makes one attempt at a request, and follows its redirects. phub.testing replaces this module.
 --
 -- libcurl could follow them, but before 8.13 it would repeat a DELETE or a PUT at the address of a 303.
+local allowed_hosts = require "phub.http.allowed_hosts"
 local core = require "phub.core"
 local exchange = require "phub.http.exchange"
 
@@ -56,6 +57,13 @@ local function redirect(outgoing, request, status, location)
   return true
 end
 
+---@return phub.http.outcome
+local function run(outgoing)
+  local refusal = allowed_hosts.refusal(outgoing.url)
+  if refusal then return { code = "noconnection", message = refusal, is_unsent = true } end
+  return exchange.run(outgoing)
+end
+
 ---@param request phub.http.prepared
 ---@param is_fresh? boolean  avoids the connections that are kept
 ---@return phub.http.response?
@@ -69,7 +77,7 @@ function transport.send(request, is_fresh)
     interruption = request.interruption, completes_if_sent = request.completes_if_sent,
     idle_timeout = request.idle_timeout, is_direct = request.is_direct }
   for hop = 0, request.redirects do
-    local outcome = exchange.run(outgoing)
+    local outcome = run(outgoing)
     local response = outcome.response
     if not response and hop > 0 then return nil, outcome.code, "after a redirect: " .. outcome.message end
     if not response then return nil, outcome.code, outcome.message, outcome.is_unsent end
