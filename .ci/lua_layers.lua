@@ -28,7 +28,8 @@ local LAYERS = {
 
 local PARTS = {
   once = { "base", "replay", "delivery", "effects" },
-  actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "server", "hidden_types", "hidden" },
+  actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "image", "server",
+    "hidden_types", "hidden" },
   gateway = { "base", "limits", "auth", "live", "call", "http", "route", "websocket" },
 }
 

@@ -26,13 +26,12 @@ local function arguments_of(def, call)
   return signature.bind(params, named)
 end
 
---- The method's result at index 1, or false if the id is not that of an actor.
+--- Checks the method, and returns its arguments.
+---@param def phub.actor.definition
 ---@param call phub.actor.command.call
----@return table|false|nil
+---@return table?
 ---@return phub.error?
-function command.call(call)
-  local def, name = registry.parse_id(call.id)
-  if not def or call.hub and call.hub ~= registry.HUB then return false end
+function command.arguments(def, call)
   if not def.methods[call.method] then
     return nil, core.error("invalid_argument", mistakes.no_method(def, call.method))
   end
@@ -40,6 +39,18 @@ function command.call(call)
   if not args then
     return nil, core.error("invalid_argument", ("%s(%s): %s"):format(call.method, def.public[call.method], problem))
   end
+  return args
+end
+
+--- The method's result at index 1, or false if the id is not that of an actor.
+---@param call phub.actor.command.call
+---@return table|false|nil
+---@return phub.error?
+function command.call(call)
+  local def, name = registry.parse_id(call.id)
+  if not def or call.hub and call.hub ~= registry.HUB then return false end
+  local args, problem = command.arguments(def, call)
+  if not args then return nil, problem end
   local _ <close> = once.enter_origin "command"
   local result, err = calls.invoke(def, name, call.method, args, call.options)
   if err then return nil, err end

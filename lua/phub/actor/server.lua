@@ -59,7 +59,11 @@ end
 
 local function call_method(instance, plan, message)
   local def = instance.def
-  local data = instance.data or states.adopt(def, core.copy(def.state))
+  local data = instance.data
+  if not data then
+    if message.needs_actor then return messages.NO_ACTOR end
+    data = states.adopt(def, core.copy(def.state))
+  end
   instance.caller = message.caller
   instance.fields = data
   local reply = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
@@ -301,6 +305,7 @@ function server.module(def)
     refusal_of = helpers.refusal_of,
     describe_message = describe_message,
     method_of = method_of,
+    read_image = function(bytes) return require "phub.actor.image".read(def, bytes) end,
     describe_reply = messages.describe_reply,
   })
 end

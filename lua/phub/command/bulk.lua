@@ -5,11 +5,24 @@ local future = require "phub.future"
 local link = require "phub.command.link"
 local out = require "phub.command.print"
 
-local bulk = { CONCURRENCY = 16, YES = { help = "do not ask for a confirmation" } }
+local bulk = {
+  CONCURRENCY = 16,
+  YES = { help = "do not ask for a confirmation" },
+  TIMEOUT = { value = "SECONDS", help = "how long to try for each actor (default: 30)" },
+  BAD_TIMEOUT = "--timeout: more than 0 and at most 1000 seconds expected",
+}
 
 local PROGRESS_MS, RETRY_MS = 1000, 200
+local OF_CLUSTER = { partitioned = true, not_alive = true, not_supported = true, storage_failed = true }
 local TRANSIENT = { noconnection = true, node_receive_timeout = true, timeout = true, partitioned = true, busy = true,
   noproc = true, not_alive = true, storage_failed = true, again = true, exit = true }
+
+---@param given table  the command line
+---@return number?  ms; nil if --timeout is invalid
+function bulk.timeout_of(given)
+  local seconds = tonumber(given.timeout or 30)
+  return seconds and seconds > 0 and seconds <= 1000 and seconds * 1000 or nil
+end
 
 --- Writes to standard error, which leaves standard output to the results.
 ---@param text string
@@ -65,6 +78,13 @@ end
 --- True while the command has no connection to a node.
 ---@return boolean
 function bulk.is_disconnected() return core.node_list()[1] == nil end
+
+--- True if every further request would fail as well, and as slowly.
+---@param err phub.error
+---@return boolean
+function bulk.is_cluster_down(err)
+  return bulk.is_disconnected() or OF_CLUSTER[err.code] or OF_CLUSTER[err.waiting] or false
+end
 
 --- Repeats an attempt that is safe to repeat, for as long as it fails because of the cluster. If the command's own node
 --- is gone, the next one of --at, of PHUB_NODE or of this host takes its place.

@@ -21,7 +21,8 @@ local command = {
 local NAMES = {
   "serve", "run", "check", "ready", "console",
   "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
-  "drain", "forget", "reset-cluster-size", "backup", "restore", "verify", "import", "find", "index", "completion",
+  "drain", "forget", "reset-cluster-size", "backup", "restore", "verify", "import", "find", "each", "index",
+  "completion",
 }
 command.names = NAMES
 

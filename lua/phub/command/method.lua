@@ -5,13 +5,25 @@ local method = {}
 
 local LATE_MS = 10000
 
-local function ask(given, node, options)
-  local words, values = { table.unpack(given, 3) }, {}
+--- The arguments of a method: JSON where a word is JSON, and otherwise text.
+---@param words string[]
+---@param needs_json? boolean
+---@return any[]?
+---@return string? problem
+function method.values(words, needs_json)
+  local values = {}
   for i, word in ipairs(words) do
     local parsed, problem = value.parse(word)
-    if problem and (given.value or word:find "^[[{]") then return nil, problem end
+    if problem and (needs_json or word:find "^[[{]") then return nil, problem end
     values[i] = problem and word or parsed
   end
+  return values
+end
+
+local function ask(given, node, options)
+  local words = { table.unpack(given, 3) }
+  local values, problem = method.values(words, given.value)
+  if not values then return nil, problem end
   local answer, err = node:ask({ "call_actor", { id = given[1], hub = given.hub, method = given[2], values = values,
     words = not given.value and words or nil, options = options } }, (options.timeout or 0) + LATE_MS)
   if err and err.code == "not_supported" then return false end

@@ -5,6 +5,7 @@ local options = {}
 ---@field value? string  what its value is called in the help; nil: it has none
 ---@field help string
 ---@field several? boolean  it may stand there more than once: its values are a list
+---@field takes_rest? boolean  its value is a list, to which all later arguments belong
 
 ---@class phub.command.declared
 ---@field options? table<string, phub.command.option>
@@ -39,7 +40,7 @@ local function take_option(word, declared, next_word)
 end
 
 local function keep(found, name, value, option)
-  if not option.several then
+  if not option.several and not option.takes_rest then
     found[name] = value
   else
     found[name] = found[name] or {}
@@ -54,6 +55,7 @@ end
 ---@return string? problem
 function options.parse(words, command)
   local found, at, over = {}, 0, false
+  local arguments = found
   local function next_word()
     at = at + 1
     return words[at]
@@ -64,9 +66,14 @@ function options.parse(words, command)
     elseif word:find "^%-%D" and not over then -- a negative number is an argument
       local name, value = take_option(word, command.options or {}, next_word)
       if not name then return nil, value end
-      keep(found, name, value, command.options[name])
+      local option = command.options[name]
+      if option.takes_rest and found[name] and not option.several then
+        return nil, options.written(name) .. " is given twice"
+      end
+      keep(found, name, value, option)
+      if option.takes_rest then arguments = found[name] end
     else
-      found[#found + 1] = word
+      arguments[#arguments + 1] = word
     end
   end
   local least = command.least or 0

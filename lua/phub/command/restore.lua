@@ -1,6 +1,7 @@
 -- `phub restore`: fills an empty cluster, or the storage of one that is yet to start, from a backup.
 local backup_file = require "phub.command.backup_file"
 local backup_session = require "phub.command.backup_session"
+local bulk = require "phub.command.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"
@@ -115,6 +116,7 @@ end
 ---@return integer
 local function run(given)
   local phub = require "phub"
+  if given.only then return phub.run(function() return require "phub.command.restore_actors"(given) end) end
   if given.storage == "" then return command.misused "--storage: a directory or a PostgreSQL URL expected" end
   if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
   local contents, problem = backup_file.read(given[1])
@@ -144,18 +146,34 @@ local function run(given)
   return command.DONE
 end
 
+local function check(given)
+  if given.only and given.storage then return "--only needs a running cluster, and does not go with --storage" end
+  for _, name in ipairs { "replace", "overdue", "timeout" } do
+    if given[name] and not given.only then return ("--%s needs --only"):format(name) end
+  end
+  return not bulk.timeout_of(given) and bulk.BAD_TIMEOUT or nil
+end
+
 return {
-  summary = "fills an empty cluster from a file of phub backup",
+  summary = "fills an empty cluster from a file of phub backup, or brings single actors back",
   notes = [[
 The cluster may have any size and either storage. Start its nodes, keep clients away, and restore. If the program starts
 children by itself, use --storage before the nodes start: once for a database, or once for each node's directory.
-Never run the restored cluster beside the original: both would run the same steps and timers.]],
+Never run the restored cluster beside the original: both would run the same steps and timers.
+--only restores actors into a cluster in use, without their journals, unsent casts and tasks:
+  phub restore monday.phub --only customer:ann customer:bob]],
   arguments = "FILE",
   least = 1,
+  check = check,
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
     storage = { value = "PLACE", help = "fill this directory or PostgreSQL URL, which no node uses yet" },
+    only = { value = "ID", several = true, takes_rest = true, help = "restore only this actor, and those that follow" },
+    replace = { help = "with --only: overwrite actors that exist, and cancel their tasks" },
+    overdue = { help = "with --only: restore overdue timers too, which fire at once" },
+    timeout = bulk.TIMEOUT,
+    yes = bulk.YES,
     json = { help = "print JSON" },
   },
   run = run,

@@ -144,6 +144,39 @@ local function replace_with_rows(session, id, change)
   end
 end
 
+-- An interval moves on by itself, and an infinite time is a tag in the input.
+local function is_same_timer(given, saved)
+  if type(given) ~= "table" or not saved then return false end
+  local field = (saved.every or given.every) and "every" or "due"
+  if saved[field] == math.huge then return type(given[field]) == "table" end
+  return given[field] == saved[field]
+end
+
+-- The names of the timers that the input adds, changes or lacks; nil if the saved ones cannot be read.
+local function differing_timers(session, id, timers)
+  local saved
+  session.node:ask({ "states", session.hub, { id }, session.ms }, session.ms + ANSWER_MS, function(entries)
+    saved = entries[1].packed and core.state_unpack(entries[1].packed)
+  end)
+  if not saved or type(timers) ~= "table" then return nil end
+  local names = {}
+  for name, timer in pairs(timers) do
+    if not is_same_timer(timer, saved.timers[name]) then table.insert(names, tostring(name)) end
+  end
+  for name in pairs(saved.timers) do
+    if timers[name] == nil then table.insert(names, name) end
+  end
+  table.sort(names)
+  return names
+end
+
+local function warn_of_timers(id, names)
+  if names and not names[1] then return end
+  local detail = names and ", and these differ: " .. table.concat(names, ", ") or ""
+  out.complain(("the timers of the input are not applied. %s keeps its own%s"):format(id, detail))
+  out.complain "set timers in a method, or bring an actor back with its timers by phub restore FILE --only ID"
+end
+
 ---@param session phub.command.state.session
 ---@return integer?
 local function set(session)
@@ -151,6 +184,8 @@ local function set(session)
   local change, problem = require "phub.command.state_json".decode(given[3] or io.stdin:read "a" or "", id)
   if not change then return command.misused(problem --[[@as string]]) end
   if given.force then change.revision = nil end
+  local ignored = change.timers == nil and {} or differing_timers(session, id, change.timers)
+  change.timers = nil
   local changed, err = (change.rows ~= nil and replace_with_rows or replace)(session, id, change)
   if err and err.code == "not_found" then
     complain(id, err)
@@ -160,6 +195,7 @@ local function set(session)
     if HINTS[err.code] then out.complain(HINTS[err.code]) end
     return code
   end
+  warn_of_timers(id, ignored)
   if given.json then return out.json { id = id, changed = changed } end
   out.line(out.plain((changed and "the state of %s is replaced" or "%s has that state already"):format(id)))
 end

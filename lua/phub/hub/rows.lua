@@ -88,6 +88,17 @@ local function join(found)
   return records[1] and state .. string.pack(">BI4", 0xdf, #records) .. table.concat(records) or state
 end
 
+--- A child's state with all of its records, which may be read in several snapshots. Wakes nobody.
+---@param hub phub.hub_or_id
+---@param id string
+---@param ms number
+---@return string?, phub.error?
+function rows.state_with_records(hub, id, ms)
+  local found, err = read(hub, "load", id, ms, true)
+  if not found then return nil, err end
+  return join(found)
+end
+
 --- The last committed states of these children, read together. Wakes nobody.
 ---@param hub phub.hub_or_id
 ---@param ids string[]

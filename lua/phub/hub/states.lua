@@ -27,6 +27,7 @@ local ANSWER_BYTES = 1 << 20  -- a holder begins no further window after this mu
 ---@field packed string  from core.state_pack
 ---@field version? integer  default: that of the saved state
 ---@field revision? string  the change is refused unless the saved state has this revision
+---@field timers? any  of the command's input, which it compares and does not send
 ---@field rows? string  packed changes of the records of an actor's rows
 
 ---@param deadline number

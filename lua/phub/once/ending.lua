@@ -4,6 +4,7 @@ local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
+local lives = require "phub.once.base.lives"
 local outbox = require "phub.once.delivery.outbox"
 local records = require "phub.once.base.records"
 local values = require "phub.once.base.values"
@@ -50,6 +51,8 @@ local function cancel_dependants(self)
   for _, id in ipairs(self.host.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id)) end
 end
 
+ending.cancel_dependants = cancel_dependants
+
 --- Ends the state, atomically with the next save, which has to write NO_STATE. Returns a function for after that save.
 ---@param self phub.once.instance
 ---@param ended phub.once.ended
@@ -88,6 +91,7 @@ function ending.revive(self)
   local packed = self:pack_state()
   self.ended = nil
   self:put(instances.ENDED, nil)
+  lives.begin(self)
   self:save(packed)
 end
 

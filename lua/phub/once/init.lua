@@ -10,6 +10,8 @@ local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local due_times = require "phub.once.replay.due_times"
 local hosts = require "phub.once.base.host"
+local instances = require "phub.once.base.instance"
+local lives = require "phub.once.base.lives"
 local markers = require "phub.once.replay.markers"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
@@ -138,6 +140,11 @@ once.running = control.running
 once.stuck = control.stuck
 once.tasks = control.tasks
 once.answer = control.answer
+once.envelope = values.envelope
+once.find_start = lives.find_start
+once.life_of = lives.of_state
+once.JOURNAL = instances.JOURNAL
+once.CAST = instances.CAST
 
 -- That module monitors nodes, so it is loaded only when it is needed.
 local function suspensions() return require "phub.once.suspensions" end

@@ -12,6 +12,7 @@ local keys = require "phub.once.delivery.keys"
 local outbox = require "phub.once.delivery.outbox"
 local records = require "phub.once.base.records"
 local reminders = require "phub.once.delivery.reminders"
+local repairs = require "phub.once.repairs"
 local succession = require "phub.once.delivery.succession"
 local values = require "phub.once.base.values"
 
@@ -102,6 +103,14 @@ function operations.succeed(self, envelope, caller)
   end
   if caller and not exit then core.once_answer(caller, { error = err }) end
   return exit
+end
+
+operations.delete = repairs.delete
+operations.stage = repairs.stage
+
+function operations.restore(self, envelope, caller, needs)
+  if asks_for_spec(self, caller, needs) then return nil end
+  return repairs.restore(self, envelope, caller)
 end
 
 -- A callback ends a child whose state is empty, but no callback may come: the sender of a `prepare` that has started the

@@ -164,13 +164,22 @@ int lph_rows_unpack(lua_State *L, ph_key saved) {
   return err;
 }
 
-/* state_incarnation(packed) -> the actor's incarnation; nothing if it has none */
-static int state_incarnation(lua_State *L) {
+static int push_record(lua_State *L, int kind) {
   ph_key saved;
   saved.p = luaL_checklstring(L, 1, &saved.n);
-  ph_key value = find_record(saved, INCARNATION);
+  ph_key value = find_record(saved, kind);
   int err = value.n ? push_value(L, value) : 0;
   return err ? lph_raise(L, err, NULL) : value.n != 0;
+}
+
+/* state_incarnation(packed) -> the actor's incarnation; nothing if it has none */
+static int state_incarnation(lua_State *L) {
+  return push_record(L, INCARNATION);
+}
+
+/* state_record(packed, letter) -> the only record of that kind; nothing if there is none */
+static int state_record(lua_State *L) {
+  return push_record(L, *luaL_checkstring(L, 2));
 }
 
 /* row_names(pid) -> the names of the records of all saved rows */
@@ -186,6 +195,7 @@ static int row_names(lua_State *L) {
 }
 
 static const luaL_Reg functions[] = {{"state_incarnation", state_incarnation},
+                                     {"state_record", state_record},
                                      {"once_row_keys", row_keys},
                                      {"once_row_names", row_names},
                                      {"row_key_is_less", row_key_is_less},

@@ -588,12 +588,14 @@ static bool check_options(lua_State *L, int arg) {
   return every;
 }
 
-/* (name, ms, options, note, keeps_due): with keeps_due, a running timer gets only the new note */
+/* (name, ms, options, note, keeps_due, first): with keeps_due, a running timer gets only the new
+ * note. `first` is the time until the timer first fires, by default `ms`. */
 static int set_noted_timer(lua_State *L) {
-  enum { NOTE = 4, KEEPS_DUE };
+  enum { NOTE = 4, KEEPS_DUE, FIRST };
   check_name(L);
   if (lua_isnoneornil(L, 2)) luaL_typeerror(L, 2, "number of milliseconds");
   uint64_t ms = lph_check_ms(L, 2, 0);
+  uint64_t first = lph_check_ms(L, FIRST, ms);
   bool every = check_options(L, 3);
   if (every && !ms) luaL_argerror(L, 2, "a timer with every = true needs at least 1 ms");
   (void)luaL_optstring(L, NOTE, NULL);
@@ -607,7 +609,7 @@ static int set_noted_timer(lua_State *L) {
   if (r->ref && lua_toboolean(L, KEEPS_DUE)) {
     mark_changed(L, lp, 1);
   } else {
-    int err = begin(L, lp, 1, r, lph_due(lph_proc_ctx(lp), ms), every ? ns_of(ms) : 0);
+    int err = begin(L, lp, 1, r, lph_due(lph_proc_ctx(lp), first), every ? ns_of(ms) : 0);
     if (err) return lph_error(L, err, NULL);
     r->length = ms;
   }

@@ -10,6 +10,7 @@ local messages = { PING = "phub.ping", NO_ACTOR = { reason = "no_actor" } }
 ---@field task? string  the id of the sender, if that is a task of the target
 ---@field origin? phub.once.origin  only where no key or journal sees the message: other origins are in envelopes
 ---@field ttl? number  likewise: see phub.actor.send_options
+---@field needs_actor? true  the message must not create the actor
 ---@field is_presence? true  a timer of phub.actor.presence calls the method
 ---@field [integer] any
 

@@ -75,6 +75,22 @@ function users.report(instance, gateway, incarnation, reported)
   return DONE
 end
 
+---@param name string  of a timer
+---@return boolean
+function users.is_timer(name) return METHODS[name:match "^[^(]*"] ~= nil end
+
+--- The record and the timer for a user in a backup, who leaves unless a gateway reports the user again.
+---@param def phub.actor.definition
+---@param user string
+---@param known phub.actor.present_user
+---@return phub.actor.present_user?
+---@return { name: string, due: number }?
+function users.restored(def, user, known)
+  if not known.has_joined then return nil end
+  local grace = math.ceil((def.presence or DONE).grace or GRACE_MS)
+  return { gateways = 0, has_joined = true }, { name = timer_name("left", user), due = core.wall() + grace }
+end
+
 --- Makes the message of a timer of presence that of the program's method. Leaves other messages as they are.
 ---@param message phub.actor.message
 ---@return phub.actor.message

@@ -76,6 +76,16 @@ function records.saved_keys(group) return check_readable(core.once_row_keys(core
 ---@return any
 function records.find(saved, group, key) return saved.rows and saved.rows[format.name(prefix_of(group), key)] end
 
+--- The group and the key in the name of a record among the rows; nil for a row of the program.
+---@param name string
+---@return string?
+---@return phub.rows.key?
+function records.parse(name)
+  local prefix = format.prefix ""
+  if name:sub(1, #prefix) ~= prefix then return nil end
+  return format.parse(format.ROW .. name:sub(#prefix + 1))
+end
+
 local function do_nothing() end
 
 --- Adds the method's changes to those of its rows.

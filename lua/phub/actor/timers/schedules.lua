@@ -45,8 +45,10 @@ function schedules.read_note(note)
   return letters, math.tointeger(tonumber(due)), text
 end
 
+local function cron_note(letters, schedule, due) return ("%s@%d %s"):format(letters or "", due, schedule.text) end
+
 local function set_cron(name, letters, schedule, due, keeps_due)
-  local note = ("%s@%d %s"):format(letters or "", due, schedule.text)
+  local note = cron_note(letters, schedule, due)
   core.server_noted_timer(name, math.max(0, due - core.wall() + ROUNDING_MS), nil, note, keeps_due)
 end
 
@@ -83,6 +85,20 @@ function schedules.is_unchanged(name, note)
   local _, due, text = schedules.read_note(note)
   local _, saved_due, saved_text = schedules.read_note((select(2, core.server_running_timer(name))))
   return due == saved_due and text == saved_text
+end
+
+--- The due time and the note of a cron schedule's first run after `time`. Raises if this node lacks the zone.
+---@param note string
+---@param time integer
+---@return integer
+---@return string
+function schedules.next_after(note, time)
+  local letters, _, text = schedules.read_note(note)
+  local cron, zone, fields = require "phub.cron", assert(text):match "^(%S+) (.*)$"
+  local schedule, problem = cron.new(fields, zone)
+  if not schedule then error(problem, 0) end
+  local due = cron.next(schedule, time)
+  return due + ROUNDING_MS, cron_note(letters, schedule, due)
 end
 
 --- Sets a timer that has fired again, if it has a cron schedule. Raises if this node lacks the zone.

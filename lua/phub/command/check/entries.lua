@@ -40,6 +40,7 @@ end
 ---@param path string
 ---@param visit phub.check.visitor
 ---@param count_bytes fun(bytes: integer)
+---@return phub.backup.description
 function entries.each(path, visit, count_bytes)
   local parts, missing = {}, 0 -- a large entry is joined once, when all of its blocks are there
   local contents, problem = backup_file.scan(path, function(block)
@@ -55,6 +56,7 @@ function entries.each(path, visit, count_bytes)
   end)
   if not contents then error(problem, 0) end
   if table.concat(parts) ~= "" then error(path .. ": the last entry is cut off", 0) end
+  return contents
 end
 
 --- An entry of a child that is not static.

@@ -126,6 +126,10 @@ DEFAULT.describe_reply = nothing
 ---@type fun(state: any): phub.once.task?
 DEFAULT.describe_task = nothing
 
+--- Decodes what a restore has sent. Raises if the state could not be used.
+---@type fun(bytes: string): phub.once.image
+DEFAULT.read_image = function() error("only actors can be restored", 0) end
+
 local KEY = {}
 
 --- Changes the host of a gen_server module. Raises for a field that the interface does not have.

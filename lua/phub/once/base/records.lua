@@ -36,6 +36,14 @@ function records.begin_removal(self)
   remove_page(self, core.once_row_names(self.pid), 1)
 end
 
+--- Removes all such records, atomically with the next save.
+---@param self phub.once.instance
+function records.remove_all(self)
+  self:put(SUMMARY, nil)
+  self:put(records.INCARNATION, nil)
+  for _, name in ipairs(core.once_row_names(self.pid)) do self:put(name, nil) end
+end
+
 --- Removes the rows that an ended state has left, over several commits. The register may outlive the state and hold
 --- another one, so a server that stays has to call this before its next message, also after a restart.
 ---@param self phub.once.instance

@@ -6,6 +6,7 @@
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
 local keys = require "phub.once.delivery.keys"
+local lives = require "phub.once.base.lives"
 local values = require "phub.once.base.values"
 
 local succession = {}
@@ -69,6 +70,7 @@ function succession.take_over(self)
   if successor.spec ~= spec or successor.after == start then return false end
   self.ended = nil
   self:put(instances.ENDED, nil)
+  lives.begin(self)
   keys.expire_all(self)
   return true
 end

@@ -8,7 +8,7 @@ local dry = require "phub.once.base.dry"
 local entries = require "phub.once.replay.entries"
 local future = require "phub.future"
 local journal = require "phub.once.replay.journal"
-local rows = require "phub.hub.rows"
+local lives = require "phub.once.base.lives"
 local values = require "phub.once.base.values"
 
 local requests = {}
@@ -21,7 +21,6 @@ local requests = {}
 ---@field submit fun(options: table): any, phub.error?
 
 local TIMEOUT_MS, AWAIT_TIMEOUT_MS = 10000, 60000 -- as in lua/src/arguments/options.c
-local NO_START = 2                                -- the tag of no start, since those are odd
 
 --- The ids of a request; nil if the function itself refuses its argument.
 ---@param kind "start"|"stop"
@@ -39,16 +38,6 @@ end
 
 -- ---- Binding a stop
 
-local function find_start(hub, id, ms)
-  if rows.exist(hub) then
-    local token, err = rows.token(hub, id, ms)
-    return token or not err and NO_START or nil, err
-  end
-  local _, err = core.child_exists(hub, id, ms)
-  if err and err.code ~= "no_child" then return nil, err end
-  return core.once_start_of(hub, id) or NO_START
-end
-
 -- The live start of each id. An earlier start by the same callback has its result first.
 local function find_starts(self, run, request)
   local options, lookups = request.options, {}
@@ -60,7 +49,7 @@ local function find_starts(self, run, request)
     lookups[i] = lookup
     self:spawn(function()
       if start then start:await(left()) end
-      local tag, err = find_start(request.hub, id, left())
+      local tag, err = lives.find_start(request.hub, id, left())
       if tag then lookup:resolve(tag) else lookup:reject(err) end
     end)
   end

@@ -1,0 +1,126 @@
+-- `phub each`: calls a method of the actors that a query finds, or deletes them.
+local bulk = require "phub.command.bulk"
+local command = require "phub.command"
+local conditions = require "phub.command.conditions"
+local core = require "phub.core"
+local jobs = require "phub.command.each.job"
+local method = require "phub.command.method"
+local out = require "phub.command.print"
+local work = require "phub.command.each.work"
+
+local MAX_CONCURRENCY, NAMED = 1000, 3
+local SUMMARY = { { "gone", "no longer there" }, { "new", "created again and kept" }, { "refused", "refused" },
+  { "open", "failed or not tried" } }
+
+local function concurrency_of(given)
+  local count = math.tointeger(given.concurrency or bulk.CONCURRENCY)
+  return count and count >= 1 and count <= MAX_CONCURRENCY and count or nil
+end
+
+local function check(given)
+  if not concurrency_of(given) then return ("--concurrency: 1 to %d expected"):format(MAX_CONCURRENCY) end
+  if not bulk.timeout_of(given) then return bulk.BAD_TIMEOUT end
+  if given.resume then
+    local has_plan = given[1] or given.call or given.delete or given.file
+    return has_plan and "--resume takes the actors and the action from its file" or nil
+  end
+  if not given[1] then return "too few arguments: TYPE expected, before --call" end
+  if (given.call ~= nil) == (given.delete ~= nil) then return "either --call METHOD or --delete expected" end
+  if given.file and core.real_path(given.file) then return given.file .. " exists: continue it with --resume" end
+  return given.call and select(2, method.values { table.unpack(given.call, 2) })
+end
+
+local function confirm(given, call, items)
+  local ids = {}
+  for i = 1, math.min(#items, NAMED) do ids[i] = items[i].id end
+  if #items > NAMED then table.insert(ids, "...") end
+  bulk.note(("%s: %s"):format(bulk.counted(#items, "actor"), table.concat(ids, ", ")))
+  if not call then return bulk.confirm(given, "Delete each, with its rows, timers and tasks?") end
+  return bulk.confirm(given, ("Call %s(%s) on each?"):format(call[1], table.concat(call, ", ", 2)))
+end
+
+local function fail(problem)
+  out.complain(problem)
+  return command.NO
+end
+
+local function report(given, job, failures)
+  local counts = { total = #job.items, done = 0, gone = 0, new = 0, refused = 0, open = 0 }
+  for _, item in ipairs(job.items) do counts[item.outcome or "open"] = counts[item.outcome or "open"] + 1 end
+  local parts = { ("%d of %s %s"):format(counts.done, bulk.counted(counts.total, "actor"),
+    job.call and "called" or "deleted") }
+  for _, part in ipairs(SUMMARY) do
+    if counts[part[1]] > 0 then table.insert(parts, ("%d %s"):format(counts[part[1]], part[2])) end
+  end
+  if given.json then out.json { counts = counts, failures = failures } else out.line(table.concat(parts, ", ")) end
+  if counts.open > 0 then out.complain("continue with: phub each --resume " .. job.path) end
+  return counts.open + counts.refused > 0 and command.NO or command.DONE
+end
+
+local function perform(session, job, items)
+  local problem = jobs.open(job)
+  if problem then return fail(problem) end
+  local _ <close> = job.file
+  return report(session.given, job, work.perform(session, job, items))
+end
+
+local function resume(session)
+  local job, problem = jobs.read(session.given.resume)
+  if job then problem = work.expiry(job) end
+  if not job or problem then return fail(problem) end
+  local open = {}
+  for _, item in ipairs(job.items) do
+    if not item.outcome then table.insert(open, item) end
+  end
+  if open[1] and not confirm(session.given, job.call, open) then return command.NO end
+  return perform(session, job, open)
+end
+
+local function begin(session)
+  local given = session.given
+  local where, problem = conditions.parse { table.unpack(given, 2) }
+  if not where then return command.misused(problem --[[@as string]]) end
+  local plan, err = require "phub.find.query".plan(given[1], { where = where, select = {} })
+  if not plan then return command.misused(assert(err).message) end
+  local items, failure = work.select(session, plan, given.call)
+  if not items then return command.failed(assert(failure)) end
+  local job = { key = ("%016x"):format(((">i8"):unpack(core.random_bytes(8)))), call = given.call, items = items }
+  if not items[1] then return report(given, job, {}) end
+  if not confirm(given, job.call, items) then return command.NO end
+  job.time = os.time()
+  job.path = given.file or ("phub-each-%s.txt"):format(job.key)
+  problem = jobs.create(job)
+  if problem then return fail(problem .. "; nothing was changed. Choose another place with --file") end
+  bulk.note("if this is interrupted, continue with: phub each --resume " .. job.path)
+  local code = perform(session, job, items)
+  if code == command.DONE and not given.file then os.remove(job.path) end
+  return code
+end
+
+return {
+  summary = "calls a method of each actor that phub find lists, or deletes these actors",
+  notes = [[
+Shows how many actors match, and asks. It creates no actor, and deletes none that was created after the listing.
+  phub each customer plan=trial --call extend 14
+  phub each customer tenant=acme --delete
+The ids and the progress are saved in a file. For 24 hours, --resume continues from it without a second effect, and
+repeats the calls that have raised an error.]],
+  arguments = "TYPE [FIELD=VALUE ...] (--call METHOD [ARG...] | --delete)",
+  most = math.maxinteger,
+  check = check,
+  asks = true,
+  options = {
+    call = { value = "METHOD", takes_rest = true, help = "call this method, with the arguments that follow" },
+    delete = { help = "delete the actors, also of a type that the code no longer has" },
+    yes = bulk.YES,
+    file = { value = "FILE", help = "keep the progress here (default: phub-each-KEY.txt, removed after a success)" },
+    resume = { value = "FILE", help = "continue from this file" },
+    concurrency = { value = "N", help = ("act on so many actors at a time (default: %d)"):format(bulk.CONCURRENCY) },
+    timeout = bulk.TIMEOUT,
+  },
+  run = function(given)
+    local session = { given = given, ms = bulk.timeout_of(given), concurrency = concurrency_of(given) }
+    if given.resume then return resume(session) end
+    return begin(session)
+  end,
+}
