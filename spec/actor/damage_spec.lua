@@ -14,10 +14,10 @@ local function rot_rows(world, node, books)
 end
 
 local function holders_of(world, id)
-  local count = ("SELECT count(*) FROM parts JOIN children c ON c.number = child WHERE CAST(id AS TEXT) = '%s'"):format(id)
+  local count = "SELECT count(*) FROM parts JOIN children c ON c.number = child WHERE CAST(id AS TEXT) = '%s'"
   local nodes = {}
   for node = 1, world.size do
-    if tonumber(world:sql(node, count)) > 0 then table.insert(nodes, node) end
+    if tonumber(world:sql(node, count:format(id))) > 0 then table.insert(nodes, node) end
   end
   return table.unpack(nodes)
 end
@@ -145,6 +145,45 @@ describe("damaged files", function()
     end
     assert.is_true(tonumber(world:sql(1, "SELECT count(*) FROM parts WHERE instr(bundle, CAST('<2:' AS BLOB))")) > 0)
   end)
+
+  local LAST_COPIES = {
+    ["both copies have bad rows"] = function(world)
+      for node = 1, 3 do rot_rows(world, node, "even:2") end
+      for node = 1, 3 do world:verify(node) end
+    end,
+    ["its other disk is lost later"] = function(world)
+      local first, second = holders_of(world, "even:2")
+      rot_rows(world, first, "even:2")
+      world:crash(second)
+      world:verify(first)
+      for _, name in ipairs(folders.names(world:path(second, ""))) do assert(os.remove(world:path(second, name))) end
+      world.cluster[second]:start()
+    end,
+  }
+  for cause, damage in pairs(LAST_COPIES) do
+    it("keep an actor from starting afresh, until it is given up, if " .. cause, function()
+      local world <close> = damaged.cluster(3, SEED)
+      local cluster = world.cluster
+      damage(world)
+      for _ = 1, 2 do
+        cluster:sleep(10000)
+        assert.same({ 2 }, world:add(1, damaged.all_books(), 0))
+        local reported = 0
+        for node = 1, 3 do reported = reported + world:status(node).irreparable_copies end
+        assert.equal(1, reported)
+        assert.is_number((holders_of(world, "even:2")))
+        assert.is_false(world:back_up(1))
+        restart(world, function() end)
+      end
+      cluster:sleep(10000)
+      assert.matches("child even:2 cannot start", cluster:log())
+      cluster[1]:run(function() assert(require "phub".stop_child("actors", "even:2")) end)
+      cluster:sleep(2000)
+      world.least[2], world.most[2] = 0, 0
+      world:add_to_all(1, 20)
+      assert_whole(world)
+    end)
+  end
 
   it("cost nothing if the node with the other copy is only down", function()
     local world <close> = damaged.cluster(3, SEED)

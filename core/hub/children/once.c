@@ -259,7 +259,7 @@ uint64_t ph__once_end_cause(const ph_child *c) {
 
 bool ph__once_must_ask(const ph_child *c) {
   const ph_saver *s = ph__saver_of(c);
-  if (!c->spec->exactly_once || ph__is_ending(c)) return false;
+  if (!c->spec->exactly_once || ph__is_ending(c) || ph__is_ruined(c->row->reg)) return false;
   if (c->proc || !s || !ph_child_has_register(c)) return true;
   if (!s->handle.has_state) return false;
   bool cannot_start = c->state == PH_CH_BACKOFF && !s->waits;

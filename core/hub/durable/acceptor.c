@@ -26,6 +26,7 @@ bool ph__must_sync(const ph_hub *h, ph_sync sync) {
 /* Without a roster an older copy may be a fork, so only the same epoch makes a copy redundant.
  * The counter alone does not identify an epoch: two owners may choose the same one. */
 static bool is_wanted(const ph_hub *h, const response *x, const ph_copy *c) {
+  if (ph__is_remains(h, c)) return false;
   int order = ph__epoch_compare(c->epoch, x->have);
   if (ph__is_import(c) || order > 0) return true;
   return order == 0 ? c->version > x->have_version : ph__roster_size(h) == 0;
@@ -53,6 +54,22 @@ static void send_cause(ph_hub *h, const ph_peer *to, const ph_copy *c) {
   if (b) ph__w_ended(b, c->reg->row, c->num, true);
 }
 
+/* The granted claim is among them only to carry PH_CLAIM_REMAINS, which 0.4.0 ignores. */
+static void write_claims(const ph_hub *h, ph_batch *b, const ph_reg *reg, const ph_claim *granted) {
+  const unsigned flags = PH_CLAIM_SHARED | PH_CLAIM_WITNESSED | PH_CLAIM_REMAINS;
+  if (!ph__has_remains(h, reg, granted->num)) {
+    ph__w_claims(b, reg, granted, flags);
+    return;
+  }
+  ph_claim marked = *granted;
+  marked.flags |= PH_CLAIM_REMAINS;
+  uint32_t count = 0;
+  for (const ph_claim *c = reg->claims; c; c = c->next) count++;
+  ph_w_uint(&b->body, count);
+  for (const ph_claim *c = reg->claims; c; c = c->next)
+    ph__w_claim(b, c == granted ? &marked : c, flags);
+}
+
 static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
   const ph_reg *reg = ph__register_find(h, id);
   const ph_claim *granted = reg ? ph__claim_find(reg, x->epoch) : NULL;
@@ -77,7 +94,7 @@ static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
   ph_w_uint(&b->body, x->roster);
   ph_w_uint(&b->body, x->epoch.counter);
   ph_w_bool(&b->body, ph__disk(h) >= 0);
-  ph__w_claims(b, reg, granted, PH_CLAIM_SHARED | PH_CLAIM_WITNESSED);
+  write_claims(h, b, reg, granted);
   ph_w_uint(&b->body, count);
   for (const ph_copy *c = reg->copies; c; c = c->next)
     if (is_wanted(h, x, c)) ph__cargo_add(h, &cargo, c);
@@ -98,6 +115,7 @@ static void send_response(ph_hub *h, ph_peer *to, const response *x, ph_key id) 
 }
 
 static int respond(ph_hub *h, ph_peer *to, const response *x, ph_key id, ph_sync sync) {
+  if (to->misses_pause) h->durable.writers.pause.is_bypassed = true; /* see ph_hub_resume */
   bool syncs = ph__must_sync(h, sync);
   if (!syncs && (x->kind != PH_R_GRANT || ph__has_room(h, to))) {
     send_response(h, to, x, id);

@@ -203,11 +203,18 @@ static bool is_continued(const choice *x, const ph_copy *import) {
   return false;
 }
 
+/* After a restart, only reading an import shows that it is the remains of a damaged copy. */
+static bool is_unusable(const choice *x, ph_copy *import) {
+  if (x->strict && import->reg && !import->is_irreparable) (void)!ph__copy_load_bulk(x->h, import);
+  return ph__is_remains(x->h, import);
+}
+
 static ph_copy *best_import(const choice *x) {
   ph_copy *best = NULL;
   EACH_CANDIDATE(c, x) {
     if (!ph__is_import(c) || ph__is_obsolete(x->h, x->reg, c->num)) continue;
     if (c == x->w->own && c->kind == PH_COPY_IMPORTED) return c; /* its instance is running */
+    if (is_unusable(x, c)) continue;
     if ((!best || ph__copy_compare(c, best) > 0) && !is_continued(x, c)) best = c;
   }
   return best;
@@ -244,6 +251,18 @@ static void prefer_later_import(choice *x) {
   if (!import || import->kind != PH_COPY_IMPORTED) return;
   bool is_accounted_for = !x->lost && ph__claim_find(x->reg, import->epoch);
   if (!is_accounted_for && ph__copy_compare(import, x->base) > 0) x->base = import;
+}
+
+/* A fresh state would replace the last copy, so that takes the operator's stop of the child. */
+static void protect_remains(choice *x, bool is_deleted) {
+  ph_candidacy *a = x->w->attempt;
+  const ph_handle *handle = x->w->handle;
+  bool starts_afresh = !x->base && !x->waits && !is_deleted && !handle->removes;
+  bool waits = starts_afresh && (a->has_remains || ph__has_remains(x->h, x->reg, handle->num));
+  if (waits && !a->has_only_remains) ph__report_remains(x->h, x->reg->row);
+  if (waits != a->has_only_remains) ph__row_dirty(x->h, x->reg->row); /* a stop may be waiting */
+  a->has_only_remains = waits;
+  if (waits) await(x, NULL);
 }
 
 /* ---- The outcome */
@@ -393,6 +412,7 @@ void ph__claim_decide(ph_hub *h, ph_writer *w) {
   } else if (x.base && x.strict && !PH_BROKEN(LATER_IMPORT)) {
     prefer_later_import(&x);
   }
+  protect_remains(&x, deleted);
   ph__writer_block(h, w, x.blocked);
   if (x.waits) return;
   /* The tombstone that was found may be uncommitted, so it is written again. */

@@ -2,6 +2,8 @@
 
 #include "hub/internal.h"
 
+enum { AWAIT_ORIGINAL_MS = 10000 };
+
 /* ---- Findings */
 
 static bool repairs(const ph_hub *h) {
@@ -36,7 +38,29 @@ static void condemn(ph_hub *h, ph_copy *c, const char *why) {
 }
 
 void ph__copy_state_damaged(ph_hub *h, ph_copy *c) {
+  c->is_irreparable = false; /* nothing remains */
   condemn(h, c, "a saved state is unreadable");
+}
+
+bool ph__is_remains(const ph_hub *h, const ph_copy *c) {
+  return c->is_irreparable && c->kind == PH_COPY_IMPORTED && ph__quorum_size(h);
+}
+
+bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start) {
+  for (const ph_copy *c = reg->copies; c; c = c->next)
+    if (ph__is_remains(h, c) && ph_number_eq(c->num, start)) return true;
+  return false;
+}
+
+bool ph__is_ruined(const ph_reg *reg) {
+  const ph_candidacy *attempt = reg && reg->writer ? reg->writer->attempt : NULL;
+  return attempt && attempt->has_only_remains;
+}
+
+size_t ph__count_ruined(const ph_hub *h) {
+  size_t count = 0;
+  PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list) count += a->has_only_remains;
+  return count;
 }
 
 /* A damaged copy gives way to that of the other node. If there is no other node, the child would
@@ -44,7 +68,11 @@ void ph__copy_state_damaged(ph_hub *h, ph_copy *c) {
 void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
   static const char why[] = "rows or idempotency keys are unreadable";
   c->keeps_summary = true;
-  if (c->epoch.second) {
+  if (ph__is_remains(h, c)) return;
+  bool leaves_remains =
+      ph__quorum_size(h) && (c->kind == PH_COPY_VALUE || c->kind == PH_COPY_IMPORTED);
+  if (c->epoch.second || (leaves_remains && ph__is_import(c))) {
+    if (!c->is_damaged) c->is_irreparable = leaves_remains;
     condemn(h, c, why);
   } else if (!c->is_irreparable) {
     c->is_irreparable = true;
@@ -75,10 +103,26 @@ static bool is_covered_by_claims(const ph_copy *c) {
   return !ph__is_import(c) || (c->kind == PH_COPY_IMPORTED && c->epoch.second);
 }
 
+/* An import lasts until another claim than its own is the last committed one. */
+static void keep_remains(ph_hub *h, ph_reg *reg, ph_copy *c) {
+  const ph_claim *last = ph__highest_committed(reg);
+  if (reg->writer && reg->writer->own == c) {
+    reg->writer->own = NULL;
+    ph__writer_end(h, reg->writer, PH_HANDLE_FENCED);
+  }
+  if (last && ph__epoch_compare(last->epoch, c->epoch) < 0) c->epoch = last->epoch;
+  c->is_damaged = false;
+  ph__copy_set_kind(h, c, PH_COPY_IMPORTED);
+  ph__row_dirty(h, reg->row);
+}
+
 static void drop_damaged(ph_hub *h, ph_reg *reg, ph_copy *c) {
-  if (!is_covered_by_claims(c)) ph__report_lost(h, reg->row);
+  if (!c->is_irreparable && !is_covered_by_claims(c)) ph__report_lost(h, reg->row);
   if (!ph__is_import(c)) disown_claims(h, reg);
-  ph__copy_drop(h, c);
+  if (c->is_irreparable)
+    keep_remains(h, reg, c);
+  else
+    ph__copy_drop(h, c);
   /* A claim under way has named this copy, so the answers leave out equal ones. */
   bool is_claiming = reg->writer && reg->writer->attempt;
   if (is_claiming && !PH_BROKEN(CLAIM_AGAIN)) ph__writer_delay(h, reg->writer);
@@ -116,7 +160,8 @@ static void request_copy(ph_hub *h, const ph_reg *reg) {
 ph_bad_copies ph__request_missing_copies(ph_hub *h) {
   ph_bad_copies bad = {0};
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
-    for (const ph_copy *c = reg->copies; c; c = c->next) bad.irreparable += c->is_irreparable;
+    for (const ph_copy *c = reg->copies; c; c = c->next)
+      bad.irreparable += c->is_irreparable && !c->is_damaged && !ph__is_remains(h, c);
     if (!ph__lacks_copy(h, reg)) continue;
     bad.missing++;
     if (!PH_BROKEN(COPY_AGAIN)) request_copy(h, reg);
@@ -154,10 +199,30 @@ static void tidy_fragments(ph_hub *h, ph_reg *reg) {
   }
 }
 
+/* A storage under another name may be a torn copy of that of a running node, which keeps its id. */
+static int change_id(ph_hub *h) {
+  ph_peer *former = h->durable.peers.self;
+  if (ph__identity_new(h, 0)) return PH_ENOMEM;
+  ph__company_renew(h, h->durable.peers.self->status.id);
+  if (ph__is_renamed(h))
+    h->durable.damage.former_id = former->status.id;
+  else
+    ph__peer_forget(h, former);
+  return 0;
+}
+
+void ph__former_id_look(ph_hub *h) {
+  ph_peer *former = ph__peer(h, h->durable.damage.former_id);
+  bool is_absent = former && !former->member;
+  if (is_absent && ph_now(h->env) - h->born < PH_MS(AWAIT_ORIGINAL_MS)) return;
+  h->durable.damage.former_id = 0;
+  if (is_absent) ph__peer_forget(h, former);
+}
+
 /* Without a roster, tables are merged and lineages order the copies, so both can stay. */
 static int become_new_member(ph_hub *h) {
   ph_durable *d = &h->durable;
-  if (ph__identity_give_up(h)) return PH_ENOMEM;
+  if (change_id(h)) return PH_ENOMEM;
   /* The record of the cluster is lost. A node without a roster joins any cluster that has one. */
   if (!d->cluster.id && d->registers.count)
     ph__cluster_enter(h, ph_random64(h->env) | 1, ph_wall(h->env));

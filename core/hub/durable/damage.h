@@ -5,7 +5,8 @@
  *  - If claims or promises may be missing, which only matters at a start, the node's id dies. Its
  *    readable copies remain as a last resort.
  *  - If a copy is unreadable, the node settles none of that child's claims, and asks the owner for
- *    a new copy.
+ *    a new copy. With a quorum strategy, it keeps the remains of a copy with a damaged bulk until
+ *    then. They are an import that is never used, but keeps the child from starting afresh.
  *  - Everything else is in memory, and is written again.
  *
  * storage/verify.c searches for damage, and decides when it is repaired. */
@@ -18,8 +19,9 @@ struct ph_copy;
 struct ph_reg;
 
 typedef struct ph_damage {
-  bool is_present;   /* from the first finding until all is repaired; stored */
-  uint64_t findings; /* since the hub has started. The same damage may be found repeatedly */
+  bool is_present;    /* from the first finding until all is repaired; stored */
+  uint64_t findings;  /* since the hub has started. The same damage may be found repeatedly */
+  uint64_t former_id; /* of a renamed storage, while the original may yet appear; 0: none */
 } ph_damage;
 
 typedef struct ph_bad_copies {
@@ -35,6 +37,10 @@ void ph__damage_note(ph_hub *h, const char *why);
 void ph__copy_state_damaged(ph_hub *h, struct ph_copy *c);
 void ph__copy_bulk_damaged(ph_hub *h, struct ph_copy *c);
 void ph__copies_drop_damaged(ph_hub *h, struct ph_reg *reg);
+bool ph__is_remains(const ph_hub *h, const struct ph_copy *c);
+/* True if this node's claim has found only remains. `reg` may be NULL. */
+bool ph__is_ruined(const struct ph_reg *reg);
+size_t ph__count_ruined(const ph_hub *h);
 /* True if this node belongs to the last pair that has committed, and does not have its value. */
 bool ph__lacks_copy(const ph_hub *h, const struct ph_reg *reg);
 ph_bad_copies ph__request_missing_copies(ph_hub *h); /* looks at every register */
@@ -44,5 +50,6 @@ ph_bad_copies ph__request_missing_copies(ph_hub *h); /* looks at every register 
 void ph__keyed_lost(ph_hub *h, ph_key id); /* see ph_store.keyed_lost */
 /* Once all is read. Does nothing unless the storage is salvaged or incomplete. PH_ENOMEM */
 int ph__damage_recover(ph_hub *h) PH_MUST_CHECK;
+void ph__former_id_look(ph_hub *h); /* while there is a ph_damage.former_id */
 
 #endif

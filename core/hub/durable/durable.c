@@ -188,7 +188,8 @@ static bool is_under_way(const ph_hub *h) {
   return d->writers.claiming || d->transfer.source || d->roster.promised.counter ||
          d->roster.dead_since || d->cluster.wanted_at || d->cluster.grows_at ||
          d->cluster.choose_at || (d->cluster.id && !d->roster.number) ||
-         h->members.observed.greet_at || d->cluster.restore.step == PH_RESTORE_PENDING;
+         h->members.observed.greet_at || d->cluster.restore.step == PH_RESTORE_PENDING ||
+         d->damage.former_id;
 }
 
 /* Claims ask again by themselves when their time has come. */
@@ -212,6 +213,7 @@ uint64_t ph__durable_run(ph_hub *h) {
   next = earlier(next, ph__purge_look(h));
   if (d->changed) {
     d->changed = false;
+    if (d->damage.former_id) ph__former_id_look(h);
     ph__founding_look(h);
     ph__status_announce(h); /* peers answer only a member of their cluster */
     ph__roster_look(h);

@@ -190,12 +190,8 @@ static int be_reborn(ph_hub *h, bool forgotten) {
   return 0;
 }
 
-int ph__identity_give_up(ph_hub *h) {
-  ph_peer *old = h->durable.peers.self;
-  if (ph__identity_new(h, 0)) return PH_ENOMEM;
-  ph__company_renew(h, h->durable.peers.self->status.id);
-  die(h, old, true);
-  return 0;
+void ph__peer_forget(ph_hub *h, ph_peer *p) {
+  die(h, p, true);
 }
 
 void ph__durable_forget(ph_hub *h, const char *name, size_t n) {

@@ -58,10 +58,11 @@ enum {
   /* That node acknowledges writes that its disk does not have yet. */
   PH_CLAIM_LAZY_OWNER = 1,
   PH_CLAIM_LAZY_SECOND = 2,
-  PH_CLAIM_COMMITTED = 4, /* its first write is; with a roster, lower claims are retired */
-  PH_CLAIM_DELETED = 8,   /* its last write is a committed tombstone */
-  PH_CLAIM_SHARED = 15,   /* the flags above are the same on all nodes */
-  PH_CLAIM_WITNESSED = 16 /* this node is of the pair, and has not crashed since the claim */
+  PH_CLAIM_COMMITTED = 4,  /* its first write is; with a roster, lower claims are retired */
+  PH_CLAIM_DELETED = 8,    /* its last write is a committed tombstone */
+  PH_CLAIM_SHARED = 15,    /* the flags above are the same on all nodes */
+  PH_CLAIM_WITNESSED = 16, /* this node is of the pair, and has not crashed since the claim */
+  PH_CLAIM_REMAINS = 32    /* only in a grant: the voter has the remains of a damaged copy */
 };
 
 typedef struct ph_claim {
@@ -99,7 +100,7 @@ typedef struct ph_copy {
   bool keeps_summary;  /* its stored record must describe `evicted`, whose records may be missing */
   bool is_loose;       /* the storage has records of it, but not the copy: see staging.c */
   bool has_fields;     /* `fields` is derived from the current state */
-  bool is_irreparable; /* its bulk is damaged, and its pair has no other node */
+  bool is_irreparable; /* its bulk is damaged, but it is kept: see ph__copy_bulk_damaged */
   uint32_t state_hash; /* while `is_evicted`: a disk may return an older state */
   uint64_t wake_at;    /* see ph_handle */
   ph_spec *spec;       /* NULL: the start was not known */
@@ -155,6 +156,8 @@ typedef struct ph_candidacy { /* a claim under way */
   ph_buf witnessed;            /* ph_epoch: a node of that pair has answered with all its writes */
   ph_buf answers;              /* a ph_answered for each ph_peer.slot */
   ph_fence stored;             /* until this node's own vote counts */
+  bool has_remains;            /* an answer had PH_CLAIM_REMAINS */
+  bool has_only_remains;       /* so the claim waits until the child is stopped */
 } ph_candidacy;
 
 typedef enum ph_answered { PH_SILENT, PH_HEARD, PH_VOTED } ph_answered;
@@ -227,6 +230,7 @@ typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
   uint64_t number;
   uint64_t generation; /* of the peers when it began */
   ph_fence flushed;
+  bool is_bypassed; /* by a member that was stalled then */
 } ph_pause;
 
 typedef struct ph_writers {
@@ -316,6 +320,7 @@ typedef struct ph_peer { /* a member of the hub, present or past; or this node *
   uint64_t dose_turn;
   size_t dose;
   ph_peer_lag lag;
+  bool misses_pause; /* it was stalled when the last pause began, and was not needed */
 } ph_peer;
 
 typedef struct ph_peers {
@@ -571,6 +576,7 @@ int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) PH_MUST
 void ph__copy_erase(ph_hub *h, ph_copy *c);                  /* its state and records */
 bool ph__copy_mark(ph_hub *h, ph_copy *c, uint64_t wake_at); /* false: it had that mark */
 int ph__copy_patch(ph_hub *h, ph_copy *c, const ph_patch *p) PH_MUST_CHECK; /* a loaded one */
+bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start);  /* see damage.h */
 ph_bytes *ph__copy_read(ph_hub *h, ph_copy *c); /* see ph_backend.read */
 static inline size_t ph__records_size(const ph_copy *c) {
   return c->records.bytes + c->evicted.bytes;
@@ -704,7 +710,7 @@ void ph__peer_drop(ph_hub *h, ph_peer *p);
 void ph__peers_sweep(ph_hub *h); /* forgets absent peers that nothing names */
 void ph__membership_changed(ph_hub *h);
 int ph__identity_new(ph_hub *h, uint64_t id) PH_MUST_CHECK; /* id 0: a random one */
-int ph__identity_give_up(ph_hub *h) PH_MUST_CHECK; /* its storage is forgotten, and gets a new id */
+void ph__peer_forget(ph_hub *h, ph_peer *p);                /* as by the operator */
 ph_status ph__own_status(ph_hub *h, const ph_member *to);
 int ph__r_status(ph_hub *h, ph_reader *r, ph_status *out) PH_MUST_CHECK; /* the absent follow */
 void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored);
@@ -782,6 +788,7 @@ bool ph__purge_needs_round(const ph_hub *h);
 /* ---- report.c */
 void ph__report_lost(ph_hub *h, const ph_row *r); /* r NULL: states of any child may be */
 void ph__report_dropped(ph_hub *h, const ph_row *r, const ph_bytes *state, const char *why);
+void ph__report_remains(ph_hub *h, const ph_row *r);
 void ph__report_unreadable(ph_hub *h, const ph_row *r, int err); /* an evicted state is */
 /* False: the state cannot be read at the moment, so the copy has to stay. */
 bool ph__report_copy(ph_hub *h, ph_copy *c, const char *why) PH_MUST_CHECK;

@@ -43,13 +43,21 @@ void ph__report_lost(ph_hub *h, const ph_row *r) {
             h->id, (int)r->id_len, r->id);
 }
 
+void ph__report_remains(ph_hub *h, const ph_row *r) {
+  ph_logf(h->env, PH_LOG_ERROR,
+          "hub %s: child %.*s cannot start, because all of its copies have damaged records. "
+          "Restore a backup, or stop the child to give up its state",
+          h->id, (int)r->id_len, r->id);
+}
+
 void ph__report_unreadable(ph_hub *h, const ph_row *r, int err) {
   uint64_t *log_at = &h->durable.reports.unreadable_log_at;
   if (ph_now(h->env) < *log_at) return;
   *log_at = ph_due(h->env, WINDOW_MS);
   ph_logf(h->env, PH_LOG_ERROR,
           "hub %s: the state of child %.*s cannot be read from the storage: %s", h->id,
-          (int)r->id_len, r->id, ph_err_text(err));
+          (int)r->id_len, r->id,
+          err == PH_ESTORAGE ? "the read will be repeated" : ph_err_text(err));
 }
 
 /* ---- Dropped states, which wait here until the storage has them */
@@ -165,7 +173,7 @@ uint64_t ph__reports_run(ph_hub *h) {
   else if (!r->blocked_log_at)
     r->blocked_log_at = ph_due(h->env, LOG_FIRST_MS);
   if (r->blocked_log_at && ph_now(h->env) >= r->blocked_log_at) {
-    log_blocked(h);
+    if (h->durable.writers.blocked > ph__count_ruined(h)) log_blocked(h);
     r->blocked_log_at = ph_due(h->env, LOG_AGAIN_MS);
   }
   if (r->window_end && ph_now(h->env) >= r->window_end) {

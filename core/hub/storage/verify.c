@@ -233,7 +233,7 @@ ph_verify_status ph_hub_verify_status(const ph_hub *h) {
                             .findings = h->durable.damage.findings,
                             .verified_at = v->verified_at,
                             .missing_copies = v->bad.missing,
-                            .irreparable_copies = v->bad.irreparable};
+                            .irreparable_copies = v->bad.irreparable + ph__count_ruined(h)};
 }
 
 /* ---- In the storage */

@@ -47,11 +47,11 @@ local function advance(job, status, patience_ms)
   if status and status.run ~= job.first.run then return finish(job, "unknown", "the node has restarted") end
   if status and not status.running then
     local had_damage = job.first.damaged or status.findings > job.first.findings
-    if not status.damaged then return finish(job, had_damage and "repaired" or "intact") end
     if status.irreparable_copies > 0 then
       return finish(job, "damaged", ("copies without a replica: %d. The node's log names the children"):format(
         status.irreparable_copies))
     end
+    if not status.damaged then return finish(job, had_damage and "repaired" or "intact") end
   end
   local activity = describe(status)
   if activity ~= job.activity then

@@ -284,6 +284,35 @@ static void a_copy_of_a_running_members_storage_is_marked(void **state) {
   }
 }
 
+static void a_torn_copy_leaves_the_original_its_id(void **state) {
+  (void)state;
+  for (int has_quorum = 0; has_quorum < 2; has_quorum++) {
+    sc *s = with_a_clone(has_quorum ? SC_TWO_OF_THREE : SC_NO_QUORUM);
+    const ph_peers *original = &hub_of(s, 0)->durable.peers;
+    uint64_t id = original->self->status.id;
+    s->w->n[3].disk.store.is_incomplete = true;
+    sc_restart(s, "3");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_int_equal(original->self->status.id, id);
+    await_ready(s, "0123");
+    assert_nothing_is_lost(s, 1);
+    sc_free(s);
+  }
+}
+
+static void a_moved_storage_with_a_short_log_gives_up_its_id(void **state) {
+  (void)state;
+  sc *s = with_a_clone(SC_TWO_OF_THREE);
+  uint64_t id = hub_of(s, 0)->durable.peers.self->status.id;
+  sc_crash(s, "0");
+  s->w->n[3].disk.store.is_incomplete = true;
+  sc_restart(s, "3");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_true(ph__peer(hub_of(s, 1), id)->dead);
+  assert_nothing_is_lost(s, 1);
+  sc_free(s);
+}
+
 static void a_copy_waits_for_a_member_that_is_stalled(void **state) {
   (void)state;
   sc *s = with_a_clone(SC_TWO_OF_THREE);
@@ -335,6 +364,8 @@ int main(void) {
       cmocka_unit_test(a_forgotten_node_loses_its_vote_once_there_is_a_quorum),
       cmocka_unit_test(a_replacement_under_a_forgotten_name_keeps_its_vote),
       cmocka_unit_test(a_copy_of_a_running_members_storage_is_marked),
+      cmocka_unit_test(a_torn_copy_leaves_the_original_its_id),
+      cmocka_unit_test(a_moved_storage_with_a_short_log_gives_up_its_id),
       cmocka_unit_test(a_copy_waits_for_a_member_that_is_stalled),
       cmocka_unit_test(the_original_name_keeps_the_storage_when_all_start_together),
       cmocka_unit_test(a_storage_that_was_moved_joins_when_its_old_node_is_down),
