@@ -257,6 +257,10 @@ static void lose_a_zone(uint64_t seed) {
   for (int n = pick(w, 4); n > 0; n--) disturb(w);
 
   char zone = layout[pick(w, nodes)];
+  if (pick(w, 2)) { /* the only fast replicas are in the zone that will be lost */
+    for (int i = 0; i < nodes; i++) w->s->n[i].disk.least_ms = layout[i] == zone ? 0 : 700;
+    load(w, 4000);
+  }
   int deployed = pick(w, 2) ? pick(w, nodes) : -1;
   if (deployed >= 0) {
     cancel_calls(w, deployed);
