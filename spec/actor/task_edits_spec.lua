@@ -122,15 +122,10 @@ local function has_followed(job, operations)
   return true
 end
 
--- The earliest time of each effect in either version. A replay skips a new pause at a place that its run has passed.
+-- The earliest time of each effect in either version.
 local function earliest_times(edit)
-  local new_pauses = 0
-  for _, operation in ipairs(edit.marked) do
-    local is_pause = operation.ms and operation.ms < MINUTE
-    if is_pause and operation.only == "new" then new_pauses = new_pauses + operation.ms end
-  end
   local earliest = {}
-  for _, effect in ipairs(edited_tasks.schedule(edit.new)) do earliest[effect.name] = effect.at - new_pauses end
+  for _, effect in ipairs(edited_tasks.schedule(edit.new)) do earliest[effect.name] = effect.at end
   for _, effect in ipairs(edited_tasks.schedule(edit.old)) do
     earliest[effect.name] = math.min(earliest[effect.name] or math.huge, effect.at)
   end

@@ -152,6 +152,19 @@ local function shifted(run, wait)
   return finding
 end
 
+-- No error, because the debt may be from an earlier deploy.
+---@param run phub.check.run
+---@param instance phub.once.instance
+---@return phub.check.finding?
+local function delayed(run, instance)
+  local owed = instance.run and once.sleep_debt(instance, instance.run) or 0
+  if owed < MIN_SHIFT_MS then return nil end
+  local finding = finding_for(run, "warning", "delayed",
+    "would wait longer, to make up for new or longer sleeps at places that it has passed", USE_MARKER)
+  finding.detail = ("by %.0f s"):format(owed / 1000)
+  return finding
+end
+
 ---@param run phub.check.run
 ---@param instance phub.once.instance
 ---@param stop phub.once.dry_stop
@@ -183,7 +196,8 @@ function verdicts.judge(run, instance, stop, detail)
     return finding_for(run, "unchecked", "spawns", "spawns, signals, starts or stops a process before its journal ends",
       "Try the deploy in testing.cluster, with the option from."), false
   end
-  return shifted(run, stop == "sleep" and detail or 0) or recovery(run, instance, stop), true
+  local wait = stop == "sleep" and detail or 0
+  return shifted(run, wait) or delayed(run, instance) or recovery(run, instance, stop), true
 end
 
 ---@param run phub.check.run

@@ -69,6 +69,7 @@ local runs = {}
 ---@field starts? table<string, phub.future.object>  its starts, likewise
 ---@field sleeps? integer  its calls of process.sleep
 ---@field noted_sleeps? integer  in version 3: how many sleeps the journal has before the run's latest call or step
+---@field debt_due? integer  the wall time until which it makes up for skipped sleeps
 ---@field sleep_log? phub.once.sleep_log  in version 4
 ---@field skipped? integer  sleeps that the journal lacks, since the entry `skipped_after`
 ---@field skipped_after? integer
@@ -199,6 +200,20 @@ end
 
 --- The message has changed nothing, and a repetition may run again.
 function Run:skip_receipt() self.skips_receipt = true end
+
+local Idle = { __close = function(state)
+  state.run.is_idle = nil
+  core.once_set_activity(state.pid, "callback")
+end }
+
+--- Until the result is closed, the hub stops or moves the child at once. The results of its steps must be committed.
+---@param pid phub.pid  of the child
+---@return table
+function Run:begin_idle(pid)
+  self.is_idle = true
+  core.once_set_activity(pid, "suspended")
+  return setmetatable({ pid = pid, run = self }, Idle)
+end
 
 --- Sets the send that follows the commit, unless the state ends.
 ---@param send function

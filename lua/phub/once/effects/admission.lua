@@ -8,7 +8,6 @@
 -- the mark of a step in place, so steps are marked only once that release is shut out.
 local core = require "phub.core"
 local entries = require "phub.once.replay.entries"
-local idle = require "phub.once.effects.idle"
 local journal = require "phub.once.replay.journal"
 local permits = require "phub.limits.permits"
 local release = require "phub.internal.release"
@@ -114,7 +113,7 @@ local function wait_outside_step(self, delay, wait)
   run.delay = delay
   core.once_set_activity(self.instance.pid, "callback")
   do
-    local _ <close> = run.is_task and idle.begin(self.instance, run)
+    local _ <close> = run.is_task and run:begin_idle(self.instance.pid)
     self.instance:or_crash(wait)
   end
   run.delay = nil

@@ -10,21 +10,6 @@ local idle = {}
 local COMMIT_MS = 100 -- of sleeping, before a sleep is worth a commit of its own
 local MAX_SKIPPED = 1000
 
-local Idle = { __close = function(state)
-  state.run.is_idle = nil
-  core.once_set_activity(state.pid, "callback")
-end }
-
---- Until the result is closed, the hub stops or moves the child at once. The results of its steps must be committed.
----@param self phub.once.instance
----@param run phub.once.run
----@return table
-function idle.begin(self, run)
-  run.is_idle = true
-  core.once_set_activity(self.pid, "suspended")
-  return setmetatable({ pid = self.pid, run = run }, Idle)
-end
-
 --- True if a cancel will interrupt the run's next sleep.
 ---@param run phub.once.run
 ---@return boolean
@@ -50,7 +35,7 @@ function idle.sleep(self, run, ms)
     end
     if not self:checkpoint() then error("the instance has ended", 0) end
   end
-  local _ <close> = commits and run.is_task and idle.begin(self, run) or nil
+  local _ <close> = commits and run.is_task and run:begin_idle(self.pid) or nil
   local left = math.max(deadline - core.now(), 0)
   if run.interruption then run.interruption:sleep(left) else core.sleep(left) end
   return idle.is_interrupted(run)

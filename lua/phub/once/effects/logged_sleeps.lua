@@ -9,6 +9,7 @@ local divergence = require "phub.once.replay.divergence"
 local idle = require "phub.once.effects.idle"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
+local sleep_debt = require "phub.once.replay.sleep_debt"
 local sleep_log = require "phub.once.replay.sleep_log"
 
 local logged_sleeps = {}
@@ -25,7 +26,7 @@ local function check_no_marker_ahead(self, run)
   if ahead and ahead.marker then journal.check_complete(self, run) end
 end
 
--- Waits in the sleep that the run has taken last, and records its end.
+-- Waits in the sleep that the run has taken last, then for the run's debt, and records the end.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param log phub.once.sleep_log
@@ -33,7 +34,18 @@ end
 local function await(self, run, log, ms)
   local number = log.number
   local record = log.list[number]
-  record.is_interrupted = idle.sleep(self, run, ms) or nil
+  local owed = idle.is_interrupted(run) and 0 or sleep_debt.owed(self, run)
+  if owed > 0 then sleep_debt.announce(self, owed, record.due) end
+  local is_interrupted = idle.sleep(self, run, ms)
+  if owed > 0 then
+    is_interrupted = idle.sleep(self, run, sleep_debt.time_left(owed, record.due))
+    run.debt_due = nil
+    if not is_interrupted then sleep_debt.settle(self, owed) end
+  end
+  if is_interrupted then
+    record.is_interrupted = true
+    record.debt_paid = self.journal and self.journal.head.debt_paid
+  end
   record.at = core.wall()
   log:update(number)
 end
@@ -73,7 +85,7 @@ local function replay(self, run, log, record, length)
   end
   if not record.at and not run.rehearses then resume(self, run, log, record) end
   log:set_time((record.at or record.due) + log.repeats * record.ms)
-  if record.is_interrupted then log.excess = 0 end
+  if record.is_interrupted then sleep_debt.forgive(log) end
   return record.is_interrupted == true
 end
 
@@ -88,7 +100,9 @@ local function skip(self, run, log, length)
     check_no_marker_ahead(self, run)
     divergence.at_sleep(run, "a sleep is new or longer at a place that the run has passed")
   end
-  if not idle.skip(self, run, length) then log:set_time(notes.time() + math.max(length, 1)) end
+  if idle.skip(self, run, length) then return end
+  log:set_time(notes.time() + math.max(length, 1))
+  log.excess = math.min(log.excess, 0) -- the loop waits for a condition, so its rounds are no debt
 end
 
 -- Returns the length that counts. If the same code has recorded the sleep and that is not over, it is the longer one:
@@ -112,6 +126,7 @@ local function reconcile(self, run, log, length, site)
   elseif added < 0 then
     divergence.warn_of_shift(self, run, "its sleep has become shorter, and keeps its due time")
   end
+  log.balance = log.balance + length - record.ms
   return record.ms
 end
 
@@ -131,7 +146,9 @@ function logged_sleeps.sleep(self, run, ms)
     skip(self, run, log, length)
     return false
   end
-  if recorded and log.excess < length then
+  local is_rest = recorded and log.excess < length
+  local has_skipped_in_gap = log.excess > length
+  if is_rest or has_skipped_in_gap then
     length = log.excess
     ms = length
     site = nil
@@ -140,6 +157,7 @@ function logged_sleeps.sleep(self, run, ms)
   local record = log:append(length, site)
   await(self, run, log, ms)
   log:set_time(record.at)
+  if record.is_interrupted then sleep_debt.forgive(log) end
   return record.is_interrupted == true
 end
 

@@ -122,7 +122,7 @@ function waits.delegate(id, call)
   if run.rehearses then return call() end
   if self.dirty_at then commit(self) end
   local function pass_on() outbox.add_cast(self, cancels.new(self.hub, id)) end
-  local _ <close> = idle.begin(self, run)
+  local _ <close> = run:begin_idle(self.pid)
   local _ <close> = run.interruption and run.interruption:watch(pass_on)
   if idle.is_interrupted(run) then pass_on() end
   return call()

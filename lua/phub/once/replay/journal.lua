@@ -14,6 +14,7 @@ local instances = require "phub.once.base.instance"
 local rehearsal = require "phub.once.replay.rehearsal"
 local release = require "phub.internal.release"
 local retries = require "phub.once.replay.retries"
+local sleep_debt = require "phub.once.replay.sleep_debt"
 local sleep_log = require "phub.once.replay.sleep_log"
 local values = require "phub.once.base.values"
 
@@ -40,6 +41,8 @@ local journal = {}
 ---@field failed_after? integer  of a task: how many entries and sleeps it had made at that error
 ---@field has_diverged? true  that error is a divergence
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
+---@field debt_paid? integer  the ms of skipped sleeps that the run has made up
+---@field debt_wait? { gap: integer, since: integer }  it has begun to do so outside of a sleep
 ---@field abandoned? true  the next instance discards the journal
 ---@field refusal? phub.error  that the callback of a timer has raised, and for which it is discarded
 
@@ -286,7 +289,7 @@ function journal.next_entry(self, run, new)
   if old then
     consume(run, old)
   elseif not entries.is_unsent_cast(new) then
-    if self.journal and entries.is_action(new) then due_times.keep(self, run) end
+    if self.journal and entries.is_action(new) then journal.wait_until_due(self, run) end
     run.owes_write = true
   end
   local entry, number = add(self, run, old or new)
@@ -337,6 +340,18 @@ function journal.write_before_sleep(self, run)
   if run.owes_write then journal.write(self, run) end
 end
 
+--- For a run at the end of its journal that is about to act or to return.
+---@param self phub.once.instance
+---@param run phub.once.run
+function journal.wait_until_due(self, run)
+  due_times.keep(self, run)
+  local owed = sleep_debt.owed(self, run)
+  if owed == 0 then return end
+  journal.write_before_sleep(self, run)
+  retries.check_recovery(self, run, true)
+  sleep_debt.wait(self, run, owed)
+end
+
 --- Raises unless the callback has done all that the journal says.
 ---@param self phub.once.instance
 ---@param run phub.once.run
@@ -344,7 +359,7 @@ function journal.check_complete(self, run)
   check_may_go_on(self, run)
   if not self.journal then return end
   if skip_optional(self.journal.entries, run) then divergence.at_entry(self, run, nil) end
-  due_times.keep(self, run)
+  journal.wait_until_due(self, run)
 end
 
 return journal
