@@ -151,10 +151,15 @@ local function transfer(outgoing, decompresses)
   last_id = last_id + 1
   local waiter <close> = setmetatable({ id = last_id }, Waiter)
   local is_repeatable = IDEMPOTENT[outgoing.method] or outgoing.headers["idempotency-key"] ~= nil
-  local handle <close> = core.curl_begin(client, waiter.id, escape(outgoing.url), outgoing.method,
+  local handle = core.curl_begin(client, waiter.id, escape(outgoing.url), outgoing.method,
     header_lines(outgoing.headers), outgoing.body, outgoing.max_size, outgoing.ca, decompresses, is_repeatable,
     outgoing.is_fresh, outgoing.stream ~= nil, outgoing.is_direct)
-  return await_result(waiter, handle, outgoing), core.curl_is_sent(handle)
+  local result
+  do
+    local _ <close> = handle
+    result = await_result(waiter, handle, outgoing)
+  end
+  return result, core.curl_is_sent(handle) -- until the close, another process may still advance the transfer
 end
 
 -- Some servers put a charset or the like into Content-Encoding, which makes libcurl fail.
