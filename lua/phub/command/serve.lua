@@ -82,6 +82,7 @@ local function start_serving(given)
   local gateway, err = phub.gateway.start(gateway_options(given))
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
   greet(given[1], gateway.address)
+  if given.dev then require "phub.command.console.dev"() end
   if given.dev then require "phub.command.own_tail"() end
 end
 
@@ -231,7 +232,7 @@ local options = {
   storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
-  dev = { help = "--reload, rehearse and print each method, show errors in responses, and serve only this machine" },
+  dev = { help = "--reload, a console, rehearse and print each method, show errors, and serve only this machine" },
   [HOSTS] = { value = "HOST", several = true, help = "let phub.http reach only this host; may be repeated" },
   reload = { help = "restart when a loaded file changes" },
   [REUSE] = { help = "all nodes of this host share the port of --http" },

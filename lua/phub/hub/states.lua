@@ -249,15 +249,10 @@ local function ask_settled_holder(hub_id, id, question, ms, say)
   return nil, timed_out(hub_id, id)
 end
 
---- Passes the state of a child that this node holds, with its rows, to `say`, in pieces.
----@param hub_id string
----@param id string
----@param ms number
+---@param packed string
 ---@param say fun(pieces: string[])
----@return true?, phub.error?
-function states.read_whole_here(hub_id, id, ms, say)
-  local packed, err = core.state_read(hub_id, id, ms, true)
-  if not packed then return nil, err end
+---@return true
+local function say_in_pieces(packed, say)
   for first = 1, #packed, PIECES * PIECE_BYTES do
     local pieces = {}
     for at = first, math.min(first + PIECES * PIECE_BYTES - 1, #packed), PIECE_BYTES do
@@ -269,6 +264,18 @@ function states.read_whole_here(hub_id, id, ms, say)
   return true
 end
 
+--- Passes the state of a child that this node holds, with its rows, to `say`, in pieces.
+---@param hub_id string
+---@param id string
+---@param ms number
+---@param say fun(pieces: string[])
+---@return true?, phub.error?
+function states.read_whole_here(hub_id, id, ms, say)
+  local packed, err = core.state_read(hub_id, id, ms, true)
+  if not packed then return nil, err end
+  return say_in_pieces(packed, say)
+end
+
 --- The same for a child on any node. Together the pieces are one committed state, for core.state_unpack.
 ---@param hub_id string
 ---@param id string
@@ -276,7 +283,10 @@ end
 ---@param say fun(pieces: string[])
 ---@return true?, phub.error?
 function states.read_whole(hub_id, id, ms, say)
-  return ask_settled_holder(hub_id, id, { "whole_state_here", hub_id, id }, ms, say)
+  local deadline = core.now() + ms
+  local packed = rows.whole_sleeper(hub_id, id, deadline)
+  if packed then return say_in_pieces(packed, say) end
+  return ask_settled_holder(hub_id, id, { "whole_state_here", hub_id, id }, left(deadline), say)
 end
 
 -- ---- replacements --------------------------------------------------------------------------------

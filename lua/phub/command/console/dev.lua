@@ -24,4 +24,5 @@ return function()
   if not console then return out.complain("the console cannot start: " .. tostring(err)) end
   reload.pass_on(VARIABLE, ("%d %s"):format(console.port, console.token))
   out.line("Console: " .. console.url)
+  out.flush()
 end
