@@ -11,6 +11,15 @@ local os_process = require "spec.support.os_process"
 
 local MS, SHELVES, ROWS, ROW_BYTES = gateway.MS, 6, 40, 100
 
+local APP = [[
+  local process = require "phub".process
+  dofile "spec/support/shelves.lua"
+  process.spawn(function()
+    while not loadfile(os.getenv "SCRIPT") do process.sleep(100) end
+    dofile(os.getenv "SCRIPT")
+  end)
+]]
+
 describe("a backup", function()
   local nodes, file
 
@@ -30,18 +39,27 @@ describe("a backup", function()
 
   local function serve(count, sleep_after)
     local addresses = {}
+    local app = folders.new() .. "/app.lua"
+    folders.write(app, APP)
     nodes = {}
     for i, port in ipairs(free_ports(count)) do addresses[i] = "127.0.0.1:" .. port end
     for i, address in ipairs(addresses) do
-      local storage = folders.new()
-      nodes[i] = gateway.serve("spec/support/shelves.lua", {
-        secret = gateway.SECRET, storage = storage, within = { "env", "SHELF_SLEEP_AFTER=" .. sleep_after },
+      local storage, script = folders.new(), ("%s.%d"):format(app, i)
+      nodes[i] = gateway.serve(app, {
+        secret = gateway.SECRET, storage = storage,
+        within = { "env", "SHELF_SLEEP_AFTER=" .. sleep_after, "SCRIPT=" .. script },
         args = { "--listen", address, "--join", table.concat(addresses, ","), "--cluster-size", tostring(count) },
       })
       nodes[i].storage = storage
+      nodes[i].script = script
     end
     for _, node in ipairs(nodes) do node:await_ready() end
     fill(nodes[1])
+  end
+
+  local function run_on(node, code)
+    folders.write(node.script .. ".new", code)
+    assert(os.rename(node.script .. ".new", node.script))
   end
 
   local function await_sleep()
@@ -118,6 +136,44 @@ describe("a backup", function()
     assert.equal(1, code, text)
     nodes[3]:start():await_ready()
     back_up(nodes[2], 2)
+  end)
+
+  it("leaves out a restored node that the cluster refuses, and names it", function()
+    serve(3, 600000)
+    back_up(nodes[1], 1)
+    fill(nodes[1])
+    nodes[3].process:kill()
+    assert.equal(0, os_process.sh("rm -r " .. nodes[3].storage).code)
+    assert.equal(0, (command(nodes[3], "restore", file, "--storage", nodes[3].storage)))
+    nodes[3]:start()
+    nodes[1].process:expect_error("is refused", MS)
+    assert.matches(nodes[3].name .. ": is no member", back_up(nodes[1], 2), 1, true)
+    assert.equal(1, (command(nodes[3], "backup", file, "--timeout", "0")))
+  end)
+
+  describe("with slow disks", function()
+    local function slow_down(node)
+      run_on(node, [[
+        local core = require "phub.core"
+        local flush, is_flushed, due = core.backup_flush, core.backup_flushed, nil
+        function core.backup_flush(hub)
+          due = core.now() + 1000
+          flush(hub)
+        end
+        function core.backup_flushed(hub) return core.now() >= due and is_flushed(hub) end
+        io.stderr:write "slowed down\n"
+      ]])
+      node.process:expect_error("slowed down", MS)
+    end
+
+    it("waits for them only if it needs them", function()
+      serve(3, 600000)
+      slow_down(nodes[1])
+      assert.matches(nodes[1].name .. ": the disk is too slow", back_up(nodes[1], 1), 1, true)
+      slow_down(nodes[2])
+      slow_down(nodes[3])
+      assert.matches("with a longer pause", back_up(nodes[1], 1))
+    end)
   end)
 
   it("keeps a node's snapshot open for as long as the command lives", function()

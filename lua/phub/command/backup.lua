@@ -56,8 +56,9 @@ end
 return {
   summary = "writes a running hub, as it is at one instant, to a file",
   notes = [[
-The cluster keeps serving. With directories, commits pause for less than a second, and the command needs room beside
-FILE for a copy of each node's storage. FILE gets its name, with mode 600, only when it is complete.]],
+The cluster keeps serving. With directories, commits pause for less than a second, unless a slower disk is needed.
+The command needs room beside FILE for a copy of each node's storage. FILE gets its name, with mode 600, only when it
+is complete.]],
   arguments = "FILE",
   least = 1,
   asks = true,

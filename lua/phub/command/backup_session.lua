@@ -11,6 +11,7 @@ local KEEP_ALIVE_MS = 10000
 ---@field link phub.command.link
 ---@field plan phub.backup.plan
 ---@field id string
+---@field has_slow_disk? boolean  a node has not flushed within the pause
 ---@field is_closed? boolean
 local Remote = {}
 Remote.__index = Remote
@@ -92,9 +93,10 @@ end
 --- Opens a session on the nodes that have the hub's data.
 ---@param link phub.command.link
 ---@param hub? string
+---@param is_backup? boolean  stalled and refused nodes may be left out
 ---@return phub.backup.remote?, phub.error?
-function backup_session.open(link, hub)
-  local plan, err = link:ask { "backup", "plan", hub }
+function backup_session.open(link, hub, is_backup)
+  local plan, err = link:ask { "backup", "plan", hub or false, is_backup }
   if not plan then return nil, err end
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
   local ok, problem = remote:open()

@@ -32,6 +32,7 @@ local function download(remote, snapshot)
   remote:ask("all", { snapshot.node }, "close", remote.id) -- The node's log grows while its snapshot is open.
   snapshot.is_usable = is_complete == true
   snapshot.problem = failure
+  if failure and failure.code == "timeout" then remote.has_slow_disk = true end
   return problem
 end
 
@@ -96,9 +97,10 @@ end
 ---@param remote phub.backup.remote
 ---@param writer phub.backup.writer
 ---@param workspace string  a directory for the copies
+---@param pause_ms integer
 ---@return phub.backup.summary?, phub.error?
-return function(remote, writer, workspace)
-  local are_open, err = remote:ask("snapshot", remote.id, remote.plan)
+return function(remote, writer, workspace, pause_ms)
+  local are_open, err = remote:ask("snapshot", remote.id, remote.plan, pause_ms)
   if not are_open then return nil, err end
   local snapshots <close> = setmetatable({}, { __close = remove_copies })
   for i, node in ipairs(remote.plan.nodes) do
@@ -113,6 +115,7 @@ return function(remote, writer, workspace)
     return writer:write(entries)
   end)
   local problems = list_problems(snapshots)
+  for _, line in ipairs(remote.plan.left_out or {}) do table.insert(problems, line) end
   if not summary then return nil, explain(assert(failure), problems) end
   if problems[1] then summary.warnings = problems end
   return summary

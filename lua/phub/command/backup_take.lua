@@ -7,6 +7,9 @@ local read_directories = require "phub.command.backup_snapshots"
 
 local RETRY_MS, DEFAULT_TIMEOUT_MS, RECORD_MS = 1000, 30000, 20000
 
+-- The limits of the pause. The last one allows for two writes of 10 s, after which a disk counts as failing.
+local PAUSES_MS = { 900, 5000, 25000 }
+
 -- Errors that may end with a change of members, a faster answer, or the repair of a storage.
 local IS_TEMPORARY = {
   busy = true, timeout = true, node_receive_timeout = true, noconnection = true, not_alive = true,
@@ -34,25 +37,42 @@ local function read_database(remote, writer)
   return nil, problem and backup_session.error_at(node, problem)
 end
 
----@param link phub.command.link
----@param hub? string
+---@param remote phub.backup.remote
 ---@param workspace string  the file is `backup` in this directory
----@return phub.backup.summary?, phub.error?, phub.backup.plan?
-local function attempt(link, hub, workspace)
-  local remote <close>, err = backup_session.open(link, hub)
-  if not remote then return nil, err end
+---@param pause_ms integer
+---@return phub.backup.summary?, phub.error?
+local function write_file(remote, workspace, pause_ms)
   local time = os.time()
   local writer <close>, problem = backup_file.create(workspace .. "/backup", remote.plan.hub, time)
   if not writer then return nil, core.error("io", problem) end
   local read = remote.plan.has_database and read_database or read_directories
-  local summary, failure = read(remote, writer, workspace)
+  local summary, failure = read(remote, writer, workspace, pause_ms)
   if summary then writer:finish(summary.children, summary.states) end
   if writer.problem then return nil, core.error("io", "the file cannot be written: " .. writer.problem) end
   if not summary then return nil, failure end
   summary.hub = remote.plan.hub
   summary.time = time
   summary.bytes = writer.bytes
-  return summary, nil, remote.plan
+  return summary
+end
+
+--- The hub pauses for a slow disk only if the backup has failed without that disk.
+---@param link phub.command.link
+---@param hub? string
+---@param workspace string
+---@return phub.backup.summary?, phub.error?, phub.backup.plan?
+local function attempt(link, hub, workspace)
+  local summary, failure
+  for _, pause_ms in ipairs(PAUSES_MS) do
+    if failure then out.complain(failure.message .. "; trying again with a longer pause") end
+    local remote <close>, err = backup_session.open(link, hub, true)
+    if not remote then return nil, err end
+    summary, failure = write_file(remote, workspace, pause_ms)
+    if summary then return summary, nil, remote.plan end
+    local may_need_slow_disk = remote.has_slow_disk and IS_TEMPORARY[assert(failure).code]
+    if not may_need_slow_disk then break end
+  end
+  return nil, failure
 end
 
 ---@class phub.backup.options

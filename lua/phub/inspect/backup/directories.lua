@@ -5,7 +5,7 @@ local sessions = require "phub.inspect.backup.sessions"
 local directories = {}
 
 local BACKUP_PAUSE_MS, RESTORE_PAUSE_MS = 900, 120000
-local FLUSH_MS = 750 -- leaves time to answer within the pause
+local FLUSH_SHARE = 5 / 6 -- of a pause. The rest is for the answer
 local FOUNDING_MS, ANSWER_MS, POLL_MS = 15000, 5000, 2
 
 ---@param hub string
@@ -23,14 +23,19 @@ local function flush(hub, ms)
 end
 
 --- A member that does not take part could commit during the pause, so each node checks whom it reaches.
+---@param status phub.backup.status
+---@param members integer  the sum of the participants' ids
+---@return boolean
+local function has_participants(status, members) return members == status.members or members == status.needed end
+
 ---@param session phub.backup.session
----@param members integer  see phub.backup.status
+---@param members integer
 ---@param ms integer
 ---@return true?, phub.error?
 local function pause(session, members, ms)
   local status, err = core.backup_status(session.hub)
   if not status then return nil, err end
-  if not status.is_ready or status.members ~= members then
+  if not status.is_ready or not has_participants(status, members) then
     return nil, core.error("busy", "the members of the hub have changed")
   end
   session.pause, err = core.backup_pause(session.hub, ms)
@@ -51,12 +56,15 @@ directories.steps = {}
 local steps = directories.steps
 
 --- A node whose disk fails still pauses, because it may own children. Its error is the result of the first read.
-function steps.snapshot(session, members)
-  local ok, err = pause(session, members, BACKUP_PAUSE_MS)
+function steps.snapshot(session, members, pause_ms)
+  pause_ms = pause_ms or BACKUP_PAUSE_MS
+  local ok, err = pause(session, members, pause_ms)
   if not ok then return nil, err end
   local status = core.backup_status(session.hub)
-  if not status or not status.is_current then return nil, lacks_members(session.hub) end
-  ok, session.failure = flush(session.hub, FLUSH_MS)
+  local has_evidence = status and status.is_current and has_participants(status, members)
+  if not has_evidence then return nil, lacks_members(session.hub) end
+  ok, session.failure = flush(session.hub, pause_ms * FLUSH_SHARE)
+  if not session.pause then return nil, core.error("timeout", "the backup has stopped waiting for this node") end
   if ok then session.source, session.failure = core.snapshot_open(session.hub) end
   session.resource = session.source --[[@as any]]
   return true
@@ -101,9 +109,11 @@ end
 --- Opens a snapshot on each member. They are valid only if all members were paused at the same time.
 ---@param id string
 ---@param plan phub.backup.plan
+---@param pause_ms? integer  the longest pause
 ---@return true?, phub.error?
-function directories.snapshot(id, plan)
-  local are_open, err = on_all(plan.nodes, BACKUP_PAUSE_MS, id, "snapshot", plan.members)
+function directories.snapshot(id, plan, pause_ms)
+  pause_ms = pause_ms or BACKUP_PAUSE_MS
+  local are_open, err = on_all(plan.nodes, pause_ms, id, "snapshot", plan.members, pause_ms)
   local have_paused, problem = on_all(plan.nodes, ANSWER_MS, id, "resume")
   return are_open and have_paused, err or problem
 end

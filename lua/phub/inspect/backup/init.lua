@@ -3,32 +3,11 @@ local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local directories = require "phub.inspect.backup.directories"
 local last = require "phub.inspect.backup.last"
+local make_plan = require "phub.inspect.backup.plan"
 local postgres = require "phub.inspect.backup.postgres"
 local sessions = require "phub.inspect.backup.sessions"
 
-local SURVEY_MS, ANSWER_MS, STEP_MS = 2000, 10000, 610000
-local PIECE_BYTES = 1 << 20
-
----@class phub.backup.status  of a hub on one node. The fields after the first four need a directory
----@field max_message integer
----@field has_database boolean
----@field has_directory boolean
----@field takes_reports? boolean  nil in 0.4.0
----@field is_ready boolean
----@field is_current? boolean
----@field is_founded boolean
----@field is_empty boolean
----@field id integer  of this member
----@field members integer  the sum of the ids of all members that it reaches
-
----@class phub.backup.plan
----@field hub string
----@field nodes string[]  that take part: the members, or one node that has the database
----@field has_database boolean
----@field is_empty boolean  known only with directories
----@field members integer  the sum of their ids
----@field piece_bytes integer
----@field listeners? string[]  the nodes of the hub that take reports; nil in 0.4.0
+local ANSWER_MS, STEP_MS = 10000, 610000
 
 -- ---- on each node --------------------------------------------------------------------------------
 
@@ -98,68 +77,7 @@ function questions.finished(_, hub, time, source) return last.record(hub, time, 
 
 -- ---- on the node that the command asks -----------------------------------------------------------
 
----@param answers table<string, table<string, phub.backup.status>>
----@param wanted? string
----@return string?, phub.error?
-local function choose_hub(answers, wanted)
-  local is_stored, ids = {}, {}
-  for _, hubs in pairs(answers) do
-    for id, status in pairs(hubs) do is_stored[id] = is_stored[id] or status.has_database or status.has_directory end
-  end
-  for id, has_storage in pairs(is_stored) do
-    if has_storage and id == (wanted or id) then ids[#ids + 1] = id end
-  end
-  if #ids == 1 then return ids[1] end
-  table.sort(ids)
-  if ids[1] then return nil, core.error("invalid_argument", "choose a hub with --hub: " .. table.concat(ids, ", ")) end
-  local which = wanted and "the hub " .. wanted or "a hub"
-  return nil, core.error("not_found", ("no node runs %s with a storage"):format(which))
-end
-
----@param plan phub.backup.plan
----@param statuses table<string, phub.backup.status>
----@param outsiders string[]  the nodes that do not answer, or run the hub without a storage
----@return phub.error?
-local function check_members(plan, statuses, outsiders)
-  for _, node in ipairs(plan.nodes) do
-    if not statuses[node].is_ready then
-      return core.error("busy", ("hub %s is not ready on %s; see phub status"):format(plan.hub, node))
-    elseif statuses[node].members ~= plan.members then
-      local suspects = outsiders[1] and ": " .. table.concat(outsiders, ", ") or ""
-      return core.error("busy", ("%s: a member of hub %s does not answer, or has no storage%s"):format(node, plan.hub,
-        suspects))
-    end
-  end
-end
-
---- Finds the nodes that take part.
----@param wanted? string  the hub's id
----@return phub.backup.plan?, phub.error?
-function questions.plan(_, wanted)
-  local answers, silent = ask.all({ "backup", "hubs" }, SURVEY_MS)
-  local hub, err = choose_hub(answers, wanted)
-  if not hub then return nil, err end
-  local plan = { hub = hub, nodes = {}, has_database = false, is_empty = true, members = 0, piece_bytes = PIECE_BYTES }
-  plan.listeners = {}
-  local statuses, outsiders = {}, {}
-  for node in pairs(silent) do table.insert(outsiders, node) end
-  for node, hubs in pairs(answers) do
-    local status = hubs[hub] or {}
-    if status.takes_reports then table.insert(plan.listeners, node) end
-    plan.piece_bytes = math.min(plan.piece_bytes, (status.max_message or math.maxinteger) // 2)
-    if status.has_database and (not plan.has_database or node == core.node_self()) then
-      plan.has_database, plan.nodes = true, { node }
-    elseif status.has_directory and not plan.has_database then
-      statuses[node], plan.members, plan.is_empty = status, plan.members + status.id, plan.is_empty and status.is_empty
-      table.insert(plan.nodes, node)
-    elseif hubs[hub] then
-      table.insert(outsiders, node)
-    end
-  end
-  table.sort(plan.nodes)
-  err = not plan.has_database and check_members(plan, statuses, outsiders) or nil
-  return not err and plan or nil, err
-end
+function questions.plan(_, hub, is_backup) return make_plan(hub or nil, is_backup) end
 
 --- Puts a question to all nodes of the plan.
 ---@param nodes string[]
@@ -173,7 +91,7 @@ function questions.at(say, node, ...)
   return ask.node(node, { "backup", ... }, STEP_MS, say)
 end
 
-function questions.snapshot(_, id, plan) return directories.snapshot(id, plan) end
+function questions.snapshot(_, id, plan, pause_ms) return directories.snapshot(id, plan, pause_ms) end
 
 function questions.restore(_, id, plan, identity) return directories.restore(id, plan, identity) end
 

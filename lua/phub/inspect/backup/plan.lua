@@ -1,0 +1,148 @@
+-- Finds the nodes that take part in a backup or a restore.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+
+local SURVEY_MS = 2000
+local PIECE_BYTES = 1 << 20
+
+---@class phub.backup.status  of a hub on one node. The fields after the first four need a directory
+---@field max_message integer
+---@field has_database boolean
+---@field has_directory boolean
+---@field takes_reports? boolean  nil in 0.4.0
+---@field is_ready boolean
+---@field is_current? boolean
+---@field is_founded boolean
+---@field is_empty boolean
+---@field id integer  of this member
+---@field members integer  the sum of the ids of all members that it reaches
+---@field needed? integer  the same without the stalled members that a backup may leave out; nil in 0.4.0
+
+---@class phub.backup.plan
+---@field hub string
+---@field nodes string[]  that take part: the members, or one node that has the database
+---@field has_database boolean
+---@field is_empty boolean  known only with directories
+---@field members integer  the sum of their ids
+---@field piece_bytes integer
+---@field listeners? string[]  the nodes of the hub that take reports; nil in 0.4.0
+---@field left_out? string[]  a line for each node that does not take part, with the reason; nil in 0.4.0
+
+---@param answers table<string, table<string, phub.backup.status>>
+---@param wanted? string
+---@return string?, phub.error?
+local function choose_hub(answers, wanted)
+  local is_stored, ids = {}, {}
+  for _, hubs in pairs(answers) do
+    for id, status in pairs(hubs) do is_stored[id] = is_stored[id] or status.has_database or status.has_directory end
+  end
+  for id, has_storage in pairs(is_stored) do
+    if has_storage and id == (wanted or id) then ids[#ids + 1] = id end
+  end
+  if #ids == 1 then return ids[1] end
+  table.sort(ids)
+  if ids[1] then return nil, core.error("invalid_argument", "choose a hub with --hub: " .. table.concat(ids, ", ")) end
+  local which = wanted and "the hub " .. wanted or "a hub"
+  return nil, core.error("not_found", ("no node runs %s with a storage"):format(which))
+end
+
+--- The first question makes the members go on without a stalled one, and the second shows the result.
+---@return table<string, table<string, phub.backup.status>>  by node and hub
+---@return table<string, phub.error>  by node
+local function survey()
+  local answers, silent = ask.all({ "backup", "hubs" }, SURVEY_MS)
+  if not next(silent) then return answers, silent end
+  local nodes = {}
+  for node in pairs(answers) do table.insert(nodes, node) end
+  for node, hubs in pairs((ask.some(nodes, { "backup", "hubs" }, SURVEY_MS))) do answers[node] = hubs end
+  return answers, silent
+end
+
+--- True for a node that waits outside the working cluster, such as a refused one. The asked node never counts as
+--- one, because the operator may mean its data.
+---@param node string
+---@param statuses table<string, phub.backup.status>
+---@return boolean
+local function is_outsider(node, statuses)
+  local own = statuses[node]
+  if own.is_ready or node == core.node_self() then return false end
+  local has_cluster = false
+  for _, other in pairs(statuses) do
+    if other.is_ready and other.members == own.members then return false end
+    if other.is_ready and other.is_founded then has_cluster = true end
+  end
+  return has_cluster
+end
+
+---@param plan phub.backup.plan
+---@param statuses table<string, phub.backup.status>
+---@return string
+local function explain_mismatch(plan, statuses)
+  local suspects = { table.unpack(plan.left_out or {}) }
+  for node, status in pairs(statuses) do
+    if not status.has_directory then table.insert(suspects, node .. ": has no storage") end
+  end
+  if not suspects[1] then return ("the nodes disagree on the members of hub %s; see phub status"):format(plan.hub) end
+  return ("a member of hub %s cannot take part (%s)"):format(plan.hub, table.concat(suspects, "; "))
+end
+
+---@param plan phub.backup.plan
+---@param statuses table<string, phub.backup.status>
+---@param is_backup? boolean
+---@return phub.error?
+local function check_members(plan, statuses, is_backup)
+  for _, node in ipairs(plan.nodes) do
+    if not statuses[node].is_ready then
+      return core.error("busy", ("hub %s is not ready on %s; see phub status"):format(plan.hub, node))
+    end
+  end
+  for _, node in ipairs(plan.nodes) do
+    local lacks_only_stalled = is_backup and statuses[node].needed == plan.members
+    if statuses[node].members ~= plan.members and not lacks_only_stalled then
+      return core.error("busy", ("%s: %s"):format(node, explain_mismatch(plan, statuses)))
+    end
+  end
+end
+
+---@param plan phub.backup.plan
+---@param node string
+---@param status phub.backup.status
+local function add_node(plan, node, status)
+  if status.takes_reports then table.insert(plan.listeners, node) end
+  plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
+  if status.has_database and (not plan.has_database or node == core.node_self()) then
+    plan.has_database = true
+    plan.nodes = { node }
+  elseif status.has_directory and not plan.has_database then
+    plan.members = plan.members + status.id
+    plan.is_empty = plan.is_empty and status.is_empty
+    table.insert(plan.nodes, node)
+  end
+end
+
+---@param wanted? string  the hub's id
+---@param is_backup? boolean  a restore needs all nodes
+---@return phub.backup.plan?, phub.error?
+return function(wanted, is_backup)
+  local answers, silent = survey()
+  local hub, err = choose_hub(answers, wanted)
+  if not hub then return nil, err end
+  local plan = { hub = hub, nodes = {}, has_database = false, is_empty = true, members = 0, piece_bytes = PIECE_BYTES,
+    listeners = {}, left_out = {} }
+  local statuses = {}
+  for node, hubs in pairs(answers) do statuses[node] = hubs[hub] end
+  for node in pairs(silent) do table.insert(plan.left_out, node .. ": does not answer") end
+  for node, status in pairs(statuses) do
+    if is_backup and status.has_directory and is_outsider(node, statuses) then
+      table.insert(plan.left_out, node .. ": is no member of the working cluster")
+    else
+      add_node(plan, node, status)
+    end
+  end
+  table.sort(plan.nodes)
+  table.sort(plan.left_out)
+  if plan.has_database then return plan end
+  err = check_members(plan, statuses, is_backup)
+  if err then return nil, err end
+  return plan
+end
