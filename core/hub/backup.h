@@ -13,15 +13,19 @@ typedef struct ph_pause_status {
   bool is_founded;  /* this node has the roster of a cluster */
   uint64_t id;      /* of this member */
   uint64_t members; /* the sum of the ids of all reachable members, this one included */
+  uint64_t needed;  /* the same without the stalled members that a backup may leave out */
 } ph_pause_status;
 
 ph_pause_status ph_hub_pause_status(const ph_hub *h);
 /* Makes the hub found a cluster even though no child needs one. */
 void ph_hub_want_cluster(ph_hub *h);
+/* Makes the hub go on without stalled members even though no request waits for them. */
+void ph_hub_seal_stalled(ph_hub *h);
 /* This node commits no write and begins no claim for at most `ms`. Returns the number of the pause,
  * or 0 if another one is under way. */
 uint64_t ph_hub_pause(ph_hub *h, uint64_t ms);
-/* Ends that pause. False: it had ended already, or a member has arrived during it. */
+/* Ends that pause. False: it had ended already, a member has arrived during it, or a member that
+ * was not needed may have committed a write. */
 bool ph_hub_resume(ph_hub *h, uint64_t pause);
 /* Begins to write all that the store lacks, whatever its `always` says. */
 void ph_hub_flush(ph_hub *h);

@@ -151,6 +151,14 @@ describe("a backup", function()
     assert.equal(1, (command(nodes[3], "backup", file, "--timeout", "0")))
   end)
 
+  it("leaves out a stalled member, and names it", function()
+    serve(3, 600000)
+    run_on(nodes[2], ("assert(os.execute 'mkfifo %s.fifo'); io.open '%s.fifo'"):format(file, file))
+    nodes[2].process:expect_error("has been blocked", MS)
+    assert.matches(nodes[2].name .. ": does not answer", back_up(nodes[1], 1), 1, true)
+    nodes[2].process:kill()
+  end)
+
   describe("with slow disks", function()
     local function slow_down(node)
       run_on(node, [[

@@ -14,6 +14,11 @@ static bool is_current(const ph_hub *h) {
   return has_children ? ph__join_is_over(h, h->born) : ph__all_joined(h);
 }
 
+/* Without a roster, a stalled member could resume and commit alone, unnoticed by the others. */
+static bool may_miss_pause(const ph_hub *h, const ph_peer *p) {
+  return ph__roster_size(h) && p->member && ph__left_out(p->member);
+}
+
 ph_pause_status ph_hub_pause_status(const ph_hub *h) {
   const ph_peers *peers = &h->durable.peers;
   bool works = h->life.stage == PH_WORKS && !ph__restores(h);
@@ -21,9 +26,13 @@ ph_pause_status ph_hub_pause_status(const ph_hub *h) {
                        .is_current = is_current(h) || PH_BROKEN(BACKUP_ROSTER),
                        .is_founded = h->durable.roster.number != 0,
                        .id = peers->self->status.id,
-                       .members = peers->self->status.id};
-  PH_EACH(const ph_peer, p, &peers->all, all)
-    if (p != peers->self && p->member) s.members += p->status.id; /* 0 for an observer */
+                       .members = peers->self->status.id,
+                       .needed = peers->self->status.id};
+  PH_EACH(const ph_peer, p, &peers->all, all) {
+    if (p == peers->self || !p->member) continue;
+    s.members += p->status.id; /* 0 for an observer */
+    if (!may_miss_pause(h, p)) s.needed += p->status.id;
+  }
   return s;
 }
 
@@ -32,11 +41,17 @@ void ph_hub_want_cluster(ph_hub *h) {
   ph__kick(h);
 }
 
+void ph_hub_seal_stalled(ph_hub *h) {
+  ph__seals_wanted(h);
+}
+
 uint64_t ph_hub_pause(ph_hub *h, uint64_t ms) {
   ph_pause *pause = &h->durable.writers.pause;
   if (pause->until) return 0;
   pause->until = ph_due(h->env, ms);
   pause->generation = h->durable.peers.generation;
+  pause->is_bypassed = false;
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->misses_pause = may_miss_pause(h, p);
   ph__kick(h);
   return pause->number = ph_random64(h->env) | 1;
 }
@@ -55,7 +70,7 @@ bool ph_hub_resume(ph_hub *h, uint64_t number) {
   const ph_pause *pause = &h->durable.writers.pause;
   if (!pause->until || pause->number != number) return false;
   resume(h);
-  return pause->generation == h->durable.peers.generation;
+  return !pause->is_bypassed && pause->generation == h->durable.peers.generation;
 }
 
 uint64_t ph__pause_run(ph_hub *h) {

@@ -60,6 +60,7 @@ static int backup_status(lua_State *L) {
   set_boolean(L, "is_empty", ph_hub_is_empty(hub->h));
   set_integer(L, "id", s.id);
   set_integer(L, "members", s.members);
+  set_integer(L, "needed", s.needed);
   return 1;
 }
 
@@ -67,6 +68,13 @@ static int backup_status(lua_State *L) {
 static int backup_want_cluster(lua_State *L) {
   ph_hub *h = hub_with_directory(L);
   if (h) ph_hub_want_cluster(h);
+  return 0;
+}
+
+/* backup_seal_stalled(hub) */
+static int backup_seal_stalled(lua_State *L) {
+  ph_hub *h = hub_with_directory(L);
+  if (h) ph_hub_seal_stalled(h);
   return 0;
 }
 
@@ -266,6 +274,7 @@ static int publish_file(lua_State *L) {
 
 const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"backup_want_cluster", backup_want_cluster},
+                                         {"backup_seal_stalled", backup_seal_stalled},
                                          {"backup_pause", backup_pause},
                                          {"backup_resume", backup_resume},
                                          {"backup_flush", backup_flush},

@@ -29,6 +29,7 @@ local questions = {}
 function questions.hubs()
   local all = {}
   for _, hub in ipairs(core.hubs()) do
+    core.backup_seal_stalled(hub)
     local status = core.backup_status(hub)
     if status then status.takes_reports = true end
     all[hub.hub_id] = status

@@ -108,7 +108,7 @@ end
 ---@param node string
 ---@param status phub.backup.status
 local function add_node(plan, node, status)
-  if status.takes_reports then table.insert(plan.listeners, node) end
+  if status.takes_reports then table.insert(assert(plan.listeners), node) end
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
   if status.has_database and (not plan.has_database or node == core.node_self()) then
     plan.has_database = true
