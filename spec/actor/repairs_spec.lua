@@ -226,9 +226,8 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert.matches("^customer:", list[1].owner)
       assert.matches("2 of 2 are abandoned", phub(("abandon %s %s"):format(list[1].id, list[2].id)))
       local abandoning = asking("abandon --cause " .. list[1].cause.key)
-      nodes[1].process:kill()
-      nodes[1]:start():await_ready()
-      finish(abandoning, 0, "y\n")
+      abandoning:write "y\n"
+      crash_during(abandoning, function() return abandoning.out:find "has discarded" end)
       assert.same({}, dkjson.decode(phub "ps --suspended --json"))
     end)
   end)

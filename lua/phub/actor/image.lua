@@ -11,6 +11,7 @@ local users = require "phub.actor.presence.users"
 local image = { STATE = "S", RECORD = "R", TIMER = "T" }
 
 local PART = "c1s4s4"
+local PARTS_PER_TURN = 500
 local EVERY, DUE, NOTE = 2, 3, 5 -- the fields of a saved timer (lua/src/process/timer.c)
 
 --- An image is a sequence of parts.
@@ -69,8 +70,10 @@ end
 ---@return phub.once.image
 function image.read(def, bytes)
   local result = { state = "", records = { [once.INCARNATION] = core.once_random() }, timers = {} }
-  local at = 1
+  local at, count = 1, 0
   while at <= #bytes do
+    count = count + 1
+    if count % PARTS_PER_TURN == 0 then core.yield() end
     local kind, name, packed
     kind, name, packed, at = PART:unpack(bytes, at)
     if kind == image.STATE then result.state = packed end

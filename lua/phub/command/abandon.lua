@@ -16,10 +16,16 @@ local function show(id, discarded)
 end
 
 -- A request whose answer is lost is not repeated, since it could discard the child's next callback as well.
+-- A task has no next callback.
 local function abandon(given, child)
+  local question = { given.cause and "abandon_cause" or "abandon", child.id, child.hub, given.cause }
+  if child.owner then
+    local discarded, err = bulk.persist(given, WAIT_MS, function(node) return node:ask(question, WAIT_MS) end)
+    return discarded, err, err and bulk.is_cluster_down(err)
+  end
   local node, err = bulk.persist(given, WAIT_MS, function(connected) return connected end)
   if not node then return nil, err, true end
-  return node:ask({ given.cause and "abandon_cause" or "abandon", child.id, child.hub, given.cause }, WAIT_MS)
+  return node:ask(question, WAIT_MS)
 end
 
 local function abandon_all(given, children)
@@ -28,6 +34,8 @@ local function abandon_all(given, children)
     local discarded, err, is_cut_off = abandon(given, child)
     if not discarded then
       assert(err)
+      local has_recovered = given.cause and (err.code == "not_found" or err.code == "no_child")
+      if has_recovered then return bulk.note(child.id .. " is no longer suspended with that cause") end
       if children[2] then err.message = child.id .. ": " .. err.message end
       code = command.failed(err)
       return is_cut_off

@@ -178,6 +178,7 @@ end
 ---@return table?
 function callback.replay(self)
   local head = self.journal.head
+  failure.restarting[values.address(self.hub, self.id)] = nil
   if head.message.timer then skip_timer(self, head.message) end
   if head.abandoned then return discard(self, head.message, head.refusal) end
   if cancels.ends_suspension(self) then return discard(self, head.message, cancels.error()) end

@@ -114,6 +114,25 @@ function control.running()
   return list
 end
 
+local function awaits_next_instance(self)
+  local node, state, pid = core.child_holder(self.hub, self.id, 1)
+  if node ~= core.node_self() or state == "asleep" then return false end
+  return state ~= "running" or core.once_instance(pid) == nil
+end
+
+-- The last instances of the suspended children that are between two processes.
+local function restarting()
+  local list = {}
+  for address, self in next, failure.restarting do
+    if awaits_next_instance(self) then
+      table.insert(list, self)
+    elseif not self:is_alive() then
+      failure.restarting[address] = nil
+    end
+  end
+  return list
+end
+
 ---@class phub.once.task  a task of an actor, or an item of its map
 ---@field owner string  the actor's child id
 ---@field name string  of the function
@@ -139,12 +158,15 @@ end
 function control.tasks(owner)
   local list = {}
   local function add(self)
-    local task = self:is_alive() and describe_task(self)
+    local task = describe_task(self)
     if task and task.owner == (owner or task.owner) then list[#list + 1] = task end
   end
-  for self in next, instances.running do add(self) end
+  for self in next, instances.running do
+    if self:is_alive() then add(self) end
+  end
+  for _, self in ipairs(restarting()) do add(self) end
   for self in next, failure.suspended do
-    if self.phase == "suspended" then add(self) end
+    if self.phase == "suspended" and self:is_alive() then add(self) end
   end
   return list
 end
@@ -199,6 +221,7 @@ end
 ---@return phub.once.stuck[]
 function control.stuck()
   local list, seen = {}, {}
+  for _, self in ipairs(restarting()) do list[#list + 1] = describe_stuck(self) end
   for _, set in ipairs { failure.suspended, outbox.failing } do
     for self in next, set do
       local child = self:is_alive() and describe_stuck(self)

@@ -19,6 +19,10 @@ local failure = {}
 ---@type table<phub.once.instance, true>
 failure.suspended = setmetatable({}, { __mode = "k" })
 
+--- Suspended instances whose process has exited for the next attempt, by address, until that attempt begins.
+---@type table<string, phub.once.instance>
+failure.restarting = {}
+
 local FIRST_PAUSE_MS, MOST_PAUSE_MS = 1000, 30000
 local ROLLED_BACK = "the callback has failed, and has had no effect"
 local SUSPENDED = "the callback has failed after an effect: it is suspended, and may complete later"
@@ -59,6 +63,8 @@ local function suspend(self, run, reason)
   end
   self:enter "suspended"
   core.sleep(math.min(FIRST_PAUSE_MS << math.min(head.attempts - 1, 10), MOST_PAUSE_MS))
+  if head.abandoned then self:checkpoint() end -- an earlier exit would leave `phub abandon` in doubt
+  failure.restarting[values.address(self.hub, self.id)] = self
   return roll_back(self, reason, true)
 end
 

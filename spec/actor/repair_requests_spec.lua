@@ -1,0 +1,130 @@
+-- The requests behind `phub restore --only`, `phub each` and `phub status`, in simulated time.
+local testing = require "phub.testing"
+
+local function program()
+  local actor = require "phub.actor"
+  local Box = actor("box", { state = { n = 0 }, presence = {}, view = function(self) return self end })
+  function Box:add()
+    assert(not self.is_broken, "broken")
+    self.n = self.n + 1
+  end
+  function Box:set(field, value) self[field] = value end
+  function Box:get(field) return self[field] end
+  function Box:joined(user) self.guest = user end
+  function Box:left(user) self.has_left = user end
+  function Box.tell(_, name) Box(name, { cast = true }):add() end
+  function Box.add_later() actor.after(0, "add") end
+  function Box.linger() require "phub.process".sleep(60000) end
+end
+
+-- The next functions run on a node.
+
+local function call(name, method, ...)
+  local box = require "phub.actor" "box"(name)
+  return box[method](box, ...)
+end
+
+local function ask(...) return require "phub.peer.ask".answer { ... } end
+
+local function image_of(state, user)
+  local core, image = require "phub.core", require "phub.actor.image"
+  local bytes = image.part(image.STATE, "", core.state_pack(state))
+  if not user then return bytes end
+  return bytes .. image.part(image.RECORD, "w\0\5userss" .. user, core.state_pack { gateways = 1, has_joined = true })
+end
+
+describe("a repair", function()
+  local cluster, node
+
+  before_each(function()
+    cluster = testing.cluster { nodes = 1, timeout = 4000000, setup = program }
+    node = cluster[1]
+    node:run(function() require "phub.actor".start() end)
+    cluster:settle()
+    assert(node:run(call, "a", "add"))
+  end)
+  after_each(function() local _ <close> = cluster end)
+
+  local function send(fields) return node:run(ask, "repair_actor", "restore", "box:a", fields, 5000) end
+
+  local function stage(...) assert(send { op = "stage", upload = 1, piece = node:run(image_of, ...) }) end
+
+  local function commit() return send { op = "restore", upload = 1, pieces = 1, mark = 7, replaces = true } end
+
+  local function status() return node:run(ask, "status", 1000) end
+
+  it("is not applied again when its request is repeated", function()
+    for _ = 1, 2 do
+      stage { n = 10 }
+      assert.equal("done", commit())
+      assert(node:run(call, "a", "add"))
+    end
+    assert.equal(12, node:run(call, "a", "get", "n"))
+  end)
+
+  it("changes nothing if the state is unusable, or after it has waited behind a long method", function()
+    stage "no table"
+    assert.equal("bad_state", select(2, commit()).code)
+    stage { n = 10 }
+    node:run(call, "a", "linger")
+    assert.equal("timeout", select(2, commit()).code)
+    cluster:sleep(60000)
+    assert.equal(1, node:run(call, "a", "get", "n"))
+  end)
+
+  it("keeps the outbox, whose failing casts are grouped", function()
+    node:run(call, "sink", "set", "is_broken", true)
+    for _, name in ipairs { "a", "b" } do node:run(call, name, "tell", "sink") end
+    stage { n = 10 }
+    assert.equal("done", commit())
+    cluster:sleep(5000)
+    assert.matches("^2 casts `box.add` keep failing.*broken %(for example from box:a%)", status().problems[1].text)
+    node:run(call, "sink", "set", "is_broken", false)
+    cluster:sleep(60000)
+    assert.equal(2, node:run(call, "sink", "get", "n"))
+  end)
+
+  it("lets the users of the backup leave", function()
+    stage({ guest = "ann" }, "ann")
+    assert.equal("done", commit())
+    cluster:sleep(10000)
+    assert.equal("ann", node:run(call, "a", "get", "has_left"))
+  end)
+
+  it("does not create an actor whose process runs without a state", function()
+    assert(node:run(ask, "repair_actor", "restore", "box:new", { op = "stage", upload = 2, piece = "" }, 5000))
+    local request = { id = "box:new", method = "add", values = {}, options = { key = "k" } }
+    assert.equal("gone", node:run(ask, "repair_actor", "call", request))
+    assert.is_falsy(node:run(ask, "repair_actor", "inspect", "box:new", 5000).exists)
+  end)
+
+  it("lists a suspended actor also between two attempts", function()
+    node:run(call, "a", "set", "is_broken", true)
+    node:run(call, "a", "add_later")
+    cluster:sleep(100)
+    local counts = node:run(function()
+      local phub, seen = require "phub", {}
+      phub.process.monitor(phub.get_pid("actors", "box:a"))
+      assert(phub.process.receive(5000))
+      for _ = 1, 20 do
+        seen[#require "phub.inspect.stuck".children()] = true
+        phub.process.sleep(0)
+      end
+      return seen
+    end)
+    assert.same({ [1] = true }, counts)
+    assert(node:run(ask, "abandon", "box:a"))
+    assert.same({}, status().problems)
+  end)
+
+  it("sees the errors of the last 15 minutes, which are no problem", function()
+    node:run(call, "a", "set", "is_broken", true)
+    for _, expected in ipairs { 1, 2, 2 } do
+      node:run(call, "a", "add")
+      assert.same({ expected, {} }, { status().errors[1].count, status().problems })
+      cluster:sleep(600000)
+    end
+    cluster:sleep(600000)
+    assert.is_nil(status().errors)
+  end)
+end)
