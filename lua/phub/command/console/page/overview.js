@@ -29,8 +29,11 @@ function problems(status) {
 
 function totals({ hubs, nodes, tasks }) {
   const tile = (count, text) => h('div.card.tile', {}, h('b', {}, number(count ?? 0)), muted(text));
+  const asleep = sum(hubs.map(hub => hub.asleep ?? 0)); // sleepers in PostgreSQL are not counted
+  const waiting = sum(hubs.flatMap(hub => Object.values(hub.waiting)));
   return h('div.tiles', {}, tile(nodes.length, nodes[1] ? 'nodes' : 'node'),
     tile(sum(hubs.flatMap(hub => Object.values(hub.running))), 'children awake'),
+    asleep > 0 && tile(asleep, 'asleep'), waiting > 0 && tile(waiting, 'waiting to start'),
     tile(tasks?.running, 'tasks running'), tile(tasks?.waiting, 'tasks waiting'), tile(tasks?.suspended, 'tasks suspended'));
 }
 

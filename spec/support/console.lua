@@ -1,0 +1,26 @@
+-- Consoles for specs. `gateway.finish` ends them.
+local gateway = require "spec.support.gateway"
+
+local console = { APP = "spec/support/newsletter.lua" }
+
+--- An HTTP client of the console whose address the process prints next. `address` has the token.
+function console.of(process)
+  local address = process:expect("^Console.-: (http://%S+)$", gateway.MS):match "http://%S+"
+  local port, token = address:match ":(%d+)/#token=(%x+)$"
+  local client = gateway.at(tonumber(port), token)
+  client.address = address
+  client.process = process
+
+  --- The result of a request that must succeed.
+  function client:ask(name, body)
+    local status, answer = self:post("/api/" .. name, body or {})
+    assert(status == 200, answer.error and answer.error.message)
+    return answer.result
+  end
+  return client
+end
+
+--- Runs `phub console --at AT ...`.
+function console.start(at, ...) return console.of(gateway.phub { "console", "--at", at, ... }) end
+
+return console
