@@ -86,11 +86,12 @@ describe("phub is installed", function()
   end
 
   local function serves(setting)
-    local server = start(setting .. "; exec phub serve ~/clone/examples/house.lua --http 0 --storage $(mktemp -d)",
-      "program")
+    local server = start(setting .. "; exec phub serve ~/clone/examples/house.lua --dev --http 0 " ..
+      "--storage $(mktemp -d)", "program")
     local gateway = require "spec.support.gateway".at(server:expect "^Serving .*:(%d+)$")
     assert.equal(1, (select(2, gateway:post "/counter/visits/next")))
     assert.matches("export function connect", (select(2, gateway:get "/_client.js")))
+    assert.matches("phub console", (select(2, require "spec.support.console".of(server):get "/")))
     server:kill()
   end
 
