@@ -5,7 +5,7 @@ local phub = require "phub"
 local RESTARTS, SECONDS = 5, 30
 
 ---@param supervisor phub.pid
-local function stop(supervisor) phub.gen_server.stop(supervisor, "shutdown", math.huge) end
+local function stop(supervisor) phub.gen_server.stop(supervisor, "shutdown") end
 
 ---@param supervisors phub.pid[]
 local function stop_in_turn(supervisors)
@@ -36,7 +36,7 @@ return function(specs, is_zone)
     local pid, err = phub.supervisor.start_link { children = { spec }, max_restarts = RESTARTS, max_seconds = SECONDS }
     if not pid then
       stop_all(supervisors)
-      return command.failed(err)
+      return command.failed(assert(err))
     end
     supervisors[i] = pid
   end

@@ -59,8 +59,11 @@ local function gateway_options(given)
     local name, value = word:match "^([^=]*)=?(.*)$"
     budgets[name] = math.tointeger(tonumber(value)) or value
   end
-  ---@type table
-  local options = { listen = given.http, static = given.static, budgets = budgets, dev = given.dev }
+  local options = {} ---@type table<string, any>
+  options.listen = given.http
+  options.static = given.static
+  options.budgets = budgets
+  options.dev = given.dev
   options.reuse_port = given[REUSE]
   for name, flag in pairs(LIMIT_FLAGS) do options[name] = math.tointeger(tonumber(given[flag] or "")) or given[flag] end
   return options
