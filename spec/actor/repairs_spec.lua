@@ -232,3 +232,31 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
     end)
   end)
 end
+
+describe("repairs without --at", function()
+  after_each(gateway.finish)
+
+  it("never continue in another cluster of this host", function()
+    dir = folders.new()
+    local within = { "env", "-u", "PHUB_NODE", "XDG_RUNTIME_DIR=" .. dir }
+    local function on_host(...) return gateway.phub({ ... }, { within = within }) end
+    local function serve()
+      local node = gateway.serve(APP, { within = within }):await_ready()
+      finish(on_host("call", "--at", node.name, "customer:1", "sign_up", node.name), 0)
+      return node
+    end
+
+    local first = serve()
+    finish(on_host("backup", dir .. "/file"), 0)
+    local calling = on_host("each", "customer", "--timeout", "2", "--file", dir .. "/calls", "--call", "grant", "5")
+    local restoring = on_host("restore", dir .. "/file", "--timeout", "2", "--replace", "--only", "customer:1")
+    for _, process in ipairs { calling, restoring } do process:expect_error("%[y/N%]", MS) end
+    first.process:kill()
+    local other = serve()
+    restoring:write "y\n"
+    assert.matches("/calls --at " .. first.name, finish(calling, 1, "y\n"), 1, true)
+    finish(restoring, 1)
+    local saved = dkjson.decode(finish(on_host("state", "get", "customer:1"), 0))
+    assert.same({ credit = 0, tenant = other.name }, saved.state)
+  end)
+end)

@@ -1,4 +1,5 @@
--- Type.count and `phub find --count` beside a member of the previous release. `make mixed` runs this.
+-- Type.count and `phub find --count` beside a member of the previous release, where repairs refuse to begin.
+-- `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/old_count.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -27,6 +28,14 @@ for _, node in ipairs { member, old } do
   assert(node:phub(0, "find", "item", "a>=" .. FROM, "--count") == expected .. "\n")
 end
 assert(items.names(old:find { order = "-a", limit = 2 }) == "i1100 i1099")
+
+local backup = folders.new() .. "/backup"
+member:phub(0, "backup", backup)
+for node, refusal in pairs { [member] = "still runs phub 0.4.0", [old] = "not_supported" } do
+  assert(node:phub(1, "each", "item", "a=1", "--yes", "--delete"):find(refusal))
+  assert(node:phub(1, "each", "item", "a=1", "--yes", "--call", "remove"):find(refusal))
+  assert(node:phub(1, "restore", backup, "--yes", "--replace", "--only", "item:i1"):find(refusal))
+end
 assert(old:logged "error" == 0, old.process.errors)
 c:stop()
 folders.remove()

@@ -8,7 +8,7 @@ local schedules = require "phub.actor.timers.schedules"
 local states = require "phub.actor.state.states"
 local users = require "phub.actor.presence.users"
 
-local image = { STATE = "S", RECORD = "R", TIMER = "T" }
+local image = { STATE = "S", RECORD = "R", TIMER = "T", TIMER_EVEN_IF_OVERDUE = "O" }
 
 local PART = "c1s4s4"
 local PARTS_PER_TURN = 500
@@ -55,6 +55,15 @@ local function resumed(name, record)
   return timer
 end
 
+-- The actor that is being replaced may have fired the same timer while the command was waiting for its confirmation.
+local function add_timer(result, name, record, may_be_overdue)
+  local due = image.single_due(record)
+  if due and due <= core.wall() and not may_be_overdue then
+    error(("the timer %s has become overdue meanwhile, so run the command again"):format(name), 0)
+  end
+  table.insert(result.timers, resumed(name, record))
+end
+
 local function add_record(result, def, name, value)
   if image.role_of(name) == "users" then
     local timer
@@ -78,7 +87,8 @@ function image.read(def, bytes)
     kind, name, packed, at = PART:unpack(bytes, at)
     if kind == image.STATE then result.state = packed end
     if kind == image.RECORD then add_record(result, def, name, core.once_unpack(packed)) end
-    if kind == image.TIMER then table.insert(result.timers, resumed(name, core.once_unpack(packed))) end
+    if kind == image.TIMER then add_timer(result, name, core.once_unpack(packed), false) end
+    if kind == image.TIMER_EVEN_IF_OVERDUE then add_timer(result, name, core.once_unpack(packed), true) end
   end
   table.sort(result.timers, function(a, b) return a.due < b.due end)
   local _, name = registry.parse_id((select(2, core.once_child())))

@@ -62,6 +62,8 @@ local function abandon_cause(given, node)
 end
 
 local function run(given, node)
+  local err = bulk.keep_to_cluster(given, node)
+  if err then return command.failed(err) end
   if given.cause then return abandon_cause(given, node) end
   local children, seen = {}, {}
   for _, id in ipairs(given) do

@@ -86,8 +86,18 @@ function bulk.is_cluster_down(err)
   return bulk.is_disconnected() or OF_CLUSTER[err.code] or OF_CLUSTER[err.waiting] or false
 end
 
+--- Sets --at, so that `persist` never continues in another cluster than that of this node.
+---@param given table
+---@param node phub.command.link
+---@return phub.error?
+function bulk.keep_to_cluster(given, node)
+  local targets, err = link.fallbacks(node, given.at)
+  given.at = targets
+  return err
+end
+
 --- Repeats an attempt that is safe to repeat, for as long as it fails because of the cluster. If the command's own node
---- is gone, the next one of --at, of PHUB_NODE or of this host takes its place.
+--- is gone, the next one of --at takes its place.
 ---@param given table
 ---@param ms number
 ---@param attempt fun(node: phub.command.link): any, phub.error?
@@ -96,7 +106,7 @@ end
 function bulk.persist(given, ms, attempt)
   local deadline = core.now() + ms
   while true do
-    local node, problem = link.open(given.at)
+    local node, problem = link.open((assert(given.at, "bulk.keep_to_cluster comes first")))
     local result, err
     if node then result, err = attempt(node) else err = core.error("noconnection", problem) end
     if not err then return result end

@@ -102,4 +102,22 @@ function link:ask(question, timeout, each)
   return ask.node(self.node, question, timeout or 10000, each)
 end
 
+--- The nodes to try if this one is lost, as for --at. Without --at or PHUB_NODE these are the members of its cluster,
+--- because the host may run other clusters too.
+---@param node phub.command.link
+---@param wanted? string
+---@return string?
+---@return phub.error?
+function link.fallbacks(node, wanted)
+  wanted = wanted or settings.variable "PHUB_NODE"
+  if wanted then return wanted end
+  local status, err = node:ask { "status" }
+  if not status then return nil, err end
+  local names = { node.node }
+  for _, name in ipairs(status.nodes) do
+    if name ~= node.node then table.insert(names, name) end
+  end
+  return table.concat(names, ",")
+end
+
 return link

@@ -39,7 +39,7 @@ local function add_timer(given, actor, key, value)
     if not given.overdue then return end
   end
   count(actor, due and "timers" or "schedules")
-  table.insert(actor.parts, image.part(image.TIMER, name, value))
+  table.insert(actor.parts, image.part(given.overdue and image.TIMER_EVEN_IF_OVERDUE or image.TIMER, name, value))
 end
 
 local function add_record(given, actor, key, value)
@@ -181,6 +181,8 @@ return function(given)
   local ms = assert(bulk.timeout_of(given))
   local node, problem = require "phub.command.link".open(given.at)
   if not node then return command.failed(core.error("noconnection", problem)) end
+  local err = bulk.keep_to_cluster(given, node)
+  if err then return command.failed(err) end
   local ok, actors, backup = pcall(read, given)
   if not ok then out.complain(tostring(actors)) end
   if not ok or find_obstacles(given, actors, ms) then

@@ -2,7 +2,6 @@
 -- so that a forgotten console does not even send heartbeats. A question is never repeated, since it may be a write.
 local core = require "phub.core"
 local link = require "phub.command.link"
-local settings = require "phub.command.settings"
 
 local IDLE_MS = 5000
 
@@ -44,17 +43,12 @@ local function close_when_idle(self)
   end
 end
 
---- Without --at or PHUB_NODE, only the members of this cluster are tried later, as the host may run other clusters too.
 ---@param node phub.command.link
 ---@param at? string
 ---@return phub.console.connection?, phub.error?
 function Connection.new(node, at)
-  local targets = at or settings.variable "PHUB_NODE"
-  if not targets then
-    local status, err = node:ask { "status" }
-    if not status then return nil, err end
-    targets = node.node .. "," .. table.concat(status.nodes, ",")
-  end
+  local targets, err = link.fallbacks(node, at)
+  if not targets then return nil, err end
   local self = setmetatable({ targets = targets, pending = 0, used_at = core.now() }, Connection)
   core.spawn(function() close_when_idle(self) end)
   return self

@@ -44,6 +44,10 @@ local function fail(problem)
   return command.NO
 end
 
+local function resume_hint(given, job)
+  return ("continue with: phub each --resume %s --at %s"):format(job.path, (given.at:gsub("[%s,]+", ",")))
+end
+
 local function report(given, job, failures)
   local counts = { total = #job.items, done = 0, gone = 0, new = 0, refused = 0, open = 0 }
   for _, item in ipairs(job.items) do counts[item.outcome or "open"] = counts[item.outcome or "open"] + 1 end
@@ -53,7 +57,7 @@ local function report(given, job, failures)
     if counts[part[1]] > 0 then table.insert(parts, ("%d %s"):format(counts[part[1]], part[2])) end
   end
   if given.json then out.json { counts = counts, failures = failures } else out.line(table.concat(parts, ", ")) end
-  if counts.open > 0 then out.complain("continue with: phub each --resume " .. job.path) end
+  if counts.open > 0 then out.complain(resume_hint(given, job)) end
   return counts.open + counts.refused > 0 and command.NO or command.DONE
 end
 
@@ -91,7 +95,7 @@ local function begin(session)
   job.path = given.file or ("phub-each-%s.txt"):format(job.key)
   problem = jobs.create(job)
   if problem then return fail(problem .. "; nothing was changed. Choose another place with --file") end
-  bulk.note("if this is interrupted, continue with: phub each --resume " .. job.path)
+  bulk.note("if this is interrupted, " .. resume_hint(given, job))
   local code = perform(session, job, items)
   if code == command.DONE and not given.file then os.remove(job.path) end
   return code
@@ -118,7 +122,9 @@ repeats the calls that have raised an error.]],
     concurrency = { value = "N", help = ("act on so many actors at a time (default: %d)"):format(bulk.CONCURRENCY) },
     timeout = bulk.TIMEOUT,
   },
-  run = function(given)
+  run = function(given, node)
+    local err = bulk.keep_to_cluster(given, node)
+    if err then return command.failed(err) end
     local session = { given = given, ms = bulk.timeout_of(given), concurrency = concurrency_of(given) }
     if given.resume then return resume(session) end
     return begin(session)
