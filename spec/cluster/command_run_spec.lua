@@ -136,6 +136,8 @@ describe("phub run", function()
     p:signal "term"
     assert.same({ code = 143 }, p:wait(), p.errors)
     assert.is_nil(p.errors:find "no node goes on with it: [1-9]")
+    assert.matches(("node %s2@127.0.0.1 was killed by signal KILL"):format(prefix), p.errors, 1, true)
+    assert.not_matches("exited with", p.errors)
   end)
 
   it("leaves no node behind when it is killed", function()
@@ -151,6 +153,7 @@ describe("phub run", function()
     local p = run("os.exit(7)", { "-n", "2" })
     assert.same({ code = 1 }, p:wait())
     assert.matches("too many restarts", p.errors)
+    assert.matches("node %S+ exited with code 7", p.errors)
   end)
 
   it("starts no node for a program that is none", function()

@@ -1,8 +1,37 @@
 -- Supervises the OS processes of `phub run -n`. Each has a supervisor of its own, so many may die at once.
 local command = require "phub.command"
+local core = require "phub.core"
 local phub = require "phub"
 
 local RESTARTS, SECONDS = 5, 30
+local DEATHS = { exited = "node %s exited with code %s", killed = "node %s was killed by signal %s" }
+
+-- A node that crashes, or that the kernel kills for lack of memory, cannot log that itself.
+---@param name string
+---@param pid phub.pid
+local function log_death(name, pid)
+  phub.process.monitor(pid)
+  local reason = phub.process.receive()[4]
+  local format = type(reason) == "table" and DEATHS[reason[1]]
+  if format then core.log("warn", format:format(name, reason[2])) end
+end
+
+---@param options phub.os_process.options
+---@return phub.pid?, any
+local function start_node(options)
+  local pid, err = phub.os_process.start_link(options)
+  if not pid then return nil, err end
+  phub.process.spawn(function() log_death(options.id, pid) end)
+  return pid
+end
+
+---@param spec table  from os_process.spec
+---@return phub.pid?, any
+local function supervise(spec)
+  local options = spec.start[3][1]
+  local child = { id = spec.id, start = { start_node, options }, restart = spec.restart, shutdown = spec.shutdown }
+  return phub.supervisor.start_link { children = { child }, max_restarts = RESTARTS, max_seconds = SECONDS }
+end
 
 ---@param supervisor phub.pid
 local function stop(supervisor) phub.gen_server.stop(supervisor, "shutdown") end
@@ -33,7 +62,7 @@ return function(specs, is_zone)
   local supervisors = {}
   phub.process.trap_exit(true)
   for i, spec in ipairs(specs) do
-    local pid, err = phub.supervisor.start_link { children = { spec }, max_restarts = RESTARTS, max_seconds = SECONDS }
+    local pid, err = supervise(spec)
     if not pid then
       stop_all(supervisors)
       return command.failed(assert(err))
