@@ -48,6 +48,7 @@ describe("zones", function()
 
   it("cause no warning if there is only one", function()
     local cluster <close> = start(3, { "a", "A" })
+    assert.equal(3, #cluster:zone "A")
     assert.same({}, (operated.problems(cluster[1])))
   end)
 

@@ -235,9 +235,9 @@ end
 ---@param name string
 ---@return phub.testing.node[]
 function Cluster:zone(name)
-  local nodes = {}
+  local nodes, wanted = {}, tostring(name):lower()
   for _, node in ipairs(self) do
-    if node.zone == name then table.insert(nodes, node) end
+    if node.zone and node.zone:lower() == wanted then table.insert(nodes, node) end
   end
   if not nodes[1] then error(("bad argument #1 to 'zone' (no node is in zone %s)"):format(tostring(name)), 2) end
   return nodes
