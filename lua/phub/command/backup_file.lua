@@ -157,6 +157,15 @@ function backup_file.scan(path, each)
   return description
 end
 
+--- True if the file begins like a backup. It reads nothing from a pipe.
+---@param path string
+---@return boolean
+function backup_file.is_backup(path)
+  local file <close> = io.open(path, "rb")
+  if not file or not file:seek "set" then return false end
+  return file:read(#MAGIC) == MAGIC
+end
+
 --- Reads and checks the whole file.
 ---@param path string
 ---@return phub.backup.contents?

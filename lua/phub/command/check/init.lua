@@ -57,9 +57,21 @@ local function check_in_workspace(given, program)
 end
 
 ---@param given table
+---@return string?  an argument for the program that looks like a backup
+local function find_stray_backup(given)
+  for i = 2, #given do
+    local word = given[i]
+    if word:find "%.phub$" or require "phub.command.backup_file".is_backup(word) then return word end
+  end
+  return nil
+end
+
+---@param given table
 ---@return integer
 local function run(given)
   if given.from and given.at then return command.misused "check: --at does not go with --from" end
+  local stray = not given.from and find_stray_backup(given)
+  if stray then return command.misused("check: to check against a backup, write --from " .. stray) end
   local program, problem = loadfile(given[1])
   if not program then
     out.complain(assert(problem))
