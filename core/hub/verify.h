@@ -11,6 +11,7 @@ typedef struct ph_verify_status {
   uint64_t run;         /* differs after a restart of the hub */
   uint64_t copies;      /* that the current or last pass has read */
   uint64_t findings;    /* of damage, since the hub has started */
+  uint64_t losses;      /* reported since then */
   uint64_t verified_at; /* when the last pass ended, ms of the wall clock */
   size_t missing_copies, irreparable_copies;
 } ph_verify_status;
@@ -18,5 +19,8 @@ typedef struct ph_verify_status {
 /* Both need a hub with a ph_store. */
 void ph_hub_verify(ph_hub *h); /* begins a pass at full speed */
 ph_verify_status ph_hub_verify_status(const ph_hub *h);
+
+/* The next absent member that has a storage and is not forgotten; prev NULL: the first. */
+const char *ph_hub_next_absent(const ph_hub *h, const char *prev);
 
 #endif

@@ -35,6 +35,10 @@ local function restart(world, while_down)
   for node = 1, world.size do world.cluster[node]:start() end
 end
 
+local function accept_losses(world)
+  world.cluster[1]:run(function() require "phub.inspect.verification".all(nil, false, true) end)
+end
+
 local function assert_whole(world)
   world:await_repair()
   world.cluster:sleep(1000)
@@ -130,8 +134,9 @@ describe("damaged files", function()
     world.cluster:sleep(30000)
     assert.same({}, world:call(1, { 1, 2 }, 0))
     world.cluster[3]:start()
-    world:await_repair()
     world:add_to_all(1, 1)
+    accept_losses(world) -- a majority has lost its votes
+    world:await_repair()
   end)
 
   it("keep the readable rows of an actor without a replica, which does not start", function()
@@ -144,6 +149,31 @@ describe("damaged files", function()
       restart(world, function() end)
     end
     assert.is_true(tonumber(world:sql(1, "SELECT count(*) FROM parts WHERE instr(bundle, CAST('<2:' AS BLOB))")) > 0)
+  end)
+
+  for _, is_called in ipairs { false, true } do
+    it("are no problem once the actor is given up" .. (is_called and " after a failed call" or ""), function()
+      local world <close> = damaged.cluster(1, SEED)
+      local node = world.cluster[1]
+      rot_rows(world, 1, "even:2")
+      if is_called then assert.same({ 2 }, world:add(1, { 2 }, 0)) end
+      world:verify(1)
+      assert.equal(1, operated.problems(node).damaged_children.count)
+      node:run(function() assert(require "phub".stop_child("actors", "even:2")) end)
+      assert.is_nil(operated.problems(node).damaged_children)
+      world:await_repair()
+    end)
+  end
+
+  it("are searched by a pass whose progress begins at zero", function()
+    local world <close> = damaged.cluster(1, SEED)
+    world:verify(1)
+    assert.equal(damaged.BOOKS, world:status(1).copies)
+    local status = world.cluster[1]:run(function()
+      require "phub.core".hub_verify "actors"
+      return require "phub.core".hub_verification "actors"
+    end)
+    assert.same({ true, 0, 0 }, { status.running, status.copies, status.percent })
   end)
 
   local LAST_COPIES = {
@@ -227,6 +257,8 @@ describe("damaged files", function()
       end)
       world:add_to_all(1, 1)
       assert.is_true(world:has_reported_loss())
+      assert.is_table(operated.problems(world.cluster[1]).lost_states)
+      accept_losses(world)
       world:await_repair()
     end)
   end

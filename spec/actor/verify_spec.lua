@@ -78,6 +78,32 @@ describe("phub verify", function()
     end
   end)
 
+  it("fails for a lost state until the loss is accepted, and for an absent member unless it is named", function()
+    local nodes = serve(3)
+    local node = nodes[1]
+    for _, each in ipairs(nodes) do
+      shell("sqlite3 -cmd '.timeout 20000' %s %q", each.database,
+        "UPDATE children SET bundle = zeroblob(length(bundle)) WHERE CAST(id AS TEXT) = 'shelf:2'")
+    end
+    for _, name in ipairs { "verify", "status" } do
+      local code, out = run(node, name)
+      assert.equal(1, code, out)
+      assert.matches("may have lost acknowledged writes", out)
+    end
+    assert.equal(0, (run(node, "ready", "--wait", "30")))
+    assert.equal(0, (run(node, "verify", "--accept-loss")))
+    eventually(function() return run(node, "status") == 0 end, MS)
+
+    shell("kill -9 %d", nodes[3].process.pid)
+    eventually(function() return node:metrics():find('phub_hub_nodes{hub="actors"} 2', 1, true) end, MS)
+    local code, out = run(node, "verify")
+    assert.equal(1, code, out)
+    assert.equal(nodes[3].name, out:match "(%S+) +%- +absent")
+    assert.equal(0, (run(node, "verify", "--without", nodes[3].name)))
+    assert.equal(0, (run(node, "forget", nodes[3].name)))
+    eventually(function() return run(node, "verify") == 0 end, MS)
+  end)
+
   it("fails for damage without a replica until the actor is given up, and checks a backup", function()
     local node, file = serve(1)[1], folders.new() .. "/backup"
     assert.equal(0, (run(node, "backup", file)))
@@ -90,6 +116,7 @@ describe("phub verify", function()
     assert.equal(1, code)
     assert.matches("damaged: copies without a replica: 1", out)
     assert.equal(0, (run(node, "stop", "shelf:2")))
+    assert.not_matches("damaged records", (select(2, run(node, "status"))))
     assert.equal(0, (run(node, "verify")))
   end)
 end)

@@ -26,6 +26,13 @@ int ph__copy_load_state(ph_hub *h, ph_copy *c) {
   return 0;
 }
 
+static void clear_irreparable(ph_hub *h, ph_copy *c) {
+  if (!c->is_irreparable) return;
+  c->is_irreparable = false;
+  h->storage.verifier.due = 0; /* it counts such copies for the operator */
+  ph__kick(h);
+}
+
 int ph__copy_load_bulk(ph_hub *h, ph_copy *c) {
   if (!c->evicted.bytes) return 0;
   ph_keyed bulk = {.seed = c->records.seed};
@@ -37,7 +44,7 @@ int ph__copy_load_bulk(ph_hub *h, ph_copy *c) {
   if (err) return err;
   c->evicted = (ph_bulk){0};
   c->keeps_summary = false;
-  c->is_irreparable = false;
+  clear_irreparable(h, c);
   /* The write under way may fail to carry the records over, and no digest would show that now. */
   if (h->storage.writing && h->storage.anew) {
     ph__copy_changed(h, c);
@@ -57,7 +64,7 @@ void ph__copy_end_eviction(ph_hub *h, ph_copy *c) {
   if (h->registry.unstored.noted && ph__copy_load_bulk(h, c)) ph__unstored_all(h);
   c->evicted = (ph_bulk){0};
   c->keeps_summary = false;
-  c->is_irreparable = false;
+  clear_irreparable(h, c);
 }
 
 /* ---- Evicting */

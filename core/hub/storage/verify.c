@@ -8,6 +8,8 @@
  * whole pass over these has found nothing, and the node has all of its copies again. */
 #include "hub/verify.h"
 
+#include <string.h>
+
 #include "hub/internal.h"
 
 #define WEEK_MS (UINT64_C(7) * 24 * 3600 * 1000)
@@ -34,6 +36,7 @@ static void enter(ph_hub *h, ph_verify_step step) {
   PH_ASSERT(permitted[v->step] >> step & 1);
   v->step = step;
   v->due = 0;
+  if (step == PH_VERIFY_WAITS) v->copies = 0;
   ph_buf_deinit(&v->ids);
   ph__kick(h);
 }
@@ -102,7 +105,6 @@ static uint64_t begin_pass(ph_hub *h) {
   ph_verifier *v = &h->storage.verifier;
   if (is_being_rewritten(h)) return ph_due(h->env, RETRY_MS);
   v->findings = h->durable.damage.findings;
-  v->copies = 0;
   store_progress(h);
   h->storage.due = ph_now(h->env);
   enter(h, PH_VERIFY_FILES);
@@ -231,9 +233,24 @@ ph_verify_status ph_hub_verify_status(const ph_hub *h) {
                             .run = h->started,
                             .copies = v->copies,
                             .findings = h->durable.damage.findings,
+                            .losses = h->stats.lost_states,
                             .verified_at = v->verified_at,
                             .missing_copies = v->bad.missing,
                             .irreparable_copies = v->bad.irreparable + ph__count_ruined(h)};
+}
+
+static bool is_absent(const ph_hub *h, const ph_peer *p) {
+  if (p == h->durable.peers.self || p->member || p->dead) return false;
+  return ph__id_has_storage(p->status.id);
+}
+
+const char *ph_hub_next_absent(const ph_hub *h, const char *prev) {
+  const char *next = NULL;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!is_absent(h, p) || strcmp(p->name, prev ? prev : "") <= 0) continue;
+    if (!next || strcmp(p->name, next) < 0) next = p->name;
+  }
+  return next;
 }
 
 /* ---- In the storage */

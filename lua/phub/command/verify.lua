@@ -6,11 +6,18 @@ local out = require "phub.command.print"
 
 local POLL_MS, PROGRESS_MS = 100, 1000
 
+local LOSS = "children may have lost acknowledged writes. See the node's log. Restore a backup or use --accept-loss"
+local ABSENCE = "not verified. Start the node, or name it with --without if you are replacing or removing it"
+
+---@alias phub.verify.outcome "intact"|"repaired"|"skipped"|"damaged"|"loss"|"absent"|"unknown"
+
+local IS_SUCCESS = { intact = true, repaired = true, skipped = true }
+
 ---@class phub.verify.result
 ---@field node string
 ---@field hub? string
 ---@field copies? integer
----@field outcome "intact"|"repaired"|"damaged"|"unknown"
+---@field outcome phub.verify.outcome
 ---@field detail? string
 
 ---@class phub.verify.job  one directory
@@ -32,7 +39,7 @@ local function describe(status)
 end
 
 ---@param job phub.verify.job
----@param outcome "intact"|"repaired"|"damaged"|"unknown"
+---@param outcome phub.verify.outcome
 ---@param detail? string
 local function finish(job, outcome, detail)
   local last = job.last
@@ -75,22 +82,70 @@ end
 ---@param link phub.command.link
 ---@param jobs phub.verify.job[]
 ---@param patience_ms number
+---@return phub.verification.survey?  the last one
 ---@return phub.error?
 local function await_jobs(link, jobs, patience_ms)
   local shown_at = core.now()
   while true do
     core.sleep(POLL_MS)
     local survey, err = link:ask { "verify" }
-    if not survey then return err end
+    if not survey then return nil, err end
     local activities = {}
     for _, job in ipairs(jobs) do
       if not job.result then advance(job, status_of(survey, job), patience_ms) end
       if not job.result then table.insert(activities, job.first.node .. " " .. job.activity) end
     end
-    if not activities[1] then return nil end
+    if not activities[1] then return survey end
     if core.now() - shown_at >= PROGRESS_MS then
       out.complain(table.concat(activities, "; "))
       shown_at = core.now()
+    end
+  end
+end
+
+-- A node may report a loss after its own pass, when another node's pass finds the last copy unreadable.
+---@param job phub.verify.job
+---@param status phub.verification
+local function note_loss(job, status)
+  if status.unaccepted_losses == 0 then return end
+  local result = assert(job.result)
+  if IS_SUCCESS[result.outcome] then return finish(job, "loss", LOSS) end
+  result.detail = ("%s; %s"):format(result.detail, LOSS)
+end
+
+---@param results phub.verify.result[]
+---@param hub string
+---@param node string
+---@return boolean
+local function has_result(results, hub, node)
+  for _, result in ipairs(results) do
+    if result.node == node and (result.hub or hub) == hub then return true end
+  end
+  return false
+end
+
+---@param results phub.verify.result[]
+---@param survey phub.verification.survey
+local function add_unverified(results, survey)
+  for node, message in pairs(survey.errors) do
+    table.insert(results, { node = node, outcome = "unknown", detail = message })
+  end
+  for _, status in ipairs(survey.storages) do
+    for _, node in ipairs(status.absent_members) do
+      if not has_result(results, status.hub, node) then
+        table.insert(results, { node = node, hub = status.hub, outcome = "absent", detail = ABSENCE })
+      end
+    end
+  end
+end
+
+---@param results phub.verify.result[]
+---@param node? string
+local function excuse_absence(results, node)
+  for _, result in ipairs(results) do
+    if result.node == node and result.outcome == "absent" then
+      result.outcome = "skipped"
+      result.detail = "the node is absent"
     end
   end
 end
@@ -114,24 +169,26 @@ local function verify_cluster(given, patience_ms)
     out.complain(assert(problem))
     return command.UNREACHABLE
   end
-  local survey, err = link:ask { "verify", given.hub or false, true }
+  local survey, err = link:ask { "verify", given.hub or false, true, given["accept-loss"] }
   if not survey then return command.failed(assert(err)) end
   local jobs, results = {}, {}
   for i, status in ipairs(survey.storages) do jobs[i] = { first = status, last = status, active_at = core.now() } end
-  err = await_jobs(link, jobs, patience_ms)
-  if err then return command.failed(err) end
+  local last, failure = await_jobs(link, jobs, patience_ms)
+  if not last then return command.failed(assert(failure)) end
 
-  for i, job in ipairs(jobs) do results[i] = job.result end
-  for node, message in pairs(survey.errors) do
-    table.insert(results, { node = node, outcome = "unknown", detail = message })
+  for i, job in ipairs(jobs) do
+    note_loss(job, status_of(last, job) or job.last)
+    results[i] = job.result
   end
+  add_unverified(results, survey)
+  excuse_absence(results, given.without)
   if not results[1] then
     out.complain("no reachable node has a storage directory" .. (given.hub and " for the hub " .. given.hub or ""))
     return command.NO
   end
   if given.json then out.json(results) else show(results) end
   for _, result in ipairs(results) do
-    if result.outcome == "damaged" or result.outcome == "unknown" then return command.NO end
+    if not IS_SUCCESS[result.outcome] then return command.NO end
   end
   return command.DONE
 end
@@ -152,13 +209,15 @@ return {
   notes = [[
 Without FILE, each reachable node reads its whole storage directory, and replaces damaged copies with those of the other
 nodes. The cluster keeps serving. Run this command before you replace a disk or remove a node.
-Exits with 1 if damage remains, or if a reachable node could not be verified.]],
+Exits with 1 if damage remains, if writes may have been lost, or if a member is absent or could not be verified.]],
   arguments = "[FILE]",
   most = 1,
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
     hub = { value = "HUB", help = "only this hub" },
+    without = { value = "NODE", help = "succeed although the member of this name is absent" },
+    ["accept-loss"] = { help = "clear the losses reported so far, here and in phub status" },
     timeout = { value = "SECONDS", help = "how long to wait for a node that makes no progress (default: 60)" },
     json = { help = "print JSON" },
   },

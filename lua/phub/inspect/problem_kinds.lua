@@ -3,6 +3,7 @@
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
 local groups = require "phub.inspect.groups"
+local losses = require "phub.inspect.losses"
 local readiness = require "phub.hub.readiness"
 local zone = require "phub.peer.zone"
 
@@ -194,6 +195,14 @@ return {
       local n = status and status.irreparable_copies or 0
       if n == 0 then return end
       report { text = counted(n, "child has", "children have") .. " damaged records, and no replica", count = n }
+    end,
+  },
+  {
+    name = "lost_states", severity = "critical", allows_stop = true,
+    advice = "The node's log has the details. Restore a backup, or keep what is left with `phub verify --accept-loss`.",
+    find = function(facts, report)
+      local n = losses.unaccepted(facts.hub)
+      if n > 0 then report { text = "children may have lost acknowledged writes", count = n } end
     end,
   },
   {

@@ -1,6 +1,7 @@
 -- The nodes' side of `phub verify`. The hub does the work: see core/hub/storage/verify.c.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local losses = require "phub.inspect.losses"
 
 local verification = {}
 
@@ -17,6 +18,9 @@ local ANSWER_MS = 5000
 ---@field damaged boolean  and not fully repaired yet
 ---@field missing_copies integer  that other nodes have yet to send
 ---@field irreparable_copies integer
+---@field losses integer  reported since the hub has started
+---@field unaccepted_losses integer
+---@field absent_members string[]  that have a storage
 ---@field age_seconds integer  of the last complete pass
 ---@field storage_error? string
 
@@ -26,13 +30,16 @@ local ANSWER_MS = 5000
 
 ---@param hub_id? string
 ---@param begins? boolean
+---@param accepts_losses? boolean
 ---@return phub.verification[]
-function verification.here(hub_id, begins)
+function verification.here(hub_id, begins, accepts_losses)
   local storages = {}
   for _, hub in ipairs(core.hubs()) do
     local is_wanted = not hub_id or hub.hub_id == hub_id
     local status = is_wanted and core.hub_verification(hub)
     if status then
+      if accepts_losses then losses.accept(hub) end
+      status.unaccepted_losses = losses.unaccepted(hub)
       status.node = core.node_self()
       status.hub = hub.hub_id
       status.storage_error = core.storage_error(hub)
@@ -46,10 +53,11 @@ end
 --- The directories of all reachable nodes.
 ---@param hub_id? string
 ---@param begins? boolean  each node begins a pass after it has noted its answer
+---@param accepts_losses? boolean  those reported so far
 ---@return phub.verification.survey
-function verification.all(hub_id, begins)
+function verification.all(hub_id, begins, accepts_losses)
   local survey = { storages = {}, errors = {} }
-  local answers, errors = ask.all({ "verify_here", hub_id or false, begins }, ANSWER_MS)
+  local answers, errors = ask.all({ "verify_here", hub_id or false, begins or false, accepts_losses }, ANSWER_MS)
   for _, storages in pairs(answers) do table.move(storages, 1, #storages, #survey.storages + 1, survey.storages) end
   for node, err in pairs(errors) do survey.errors[node] = tostring(err) end
   table.sort(survey.storages, function(a, b)

@@ -385,6 +385,14 @@ static int hub_verification(lua_State *L) {
   set_count(L, "age_seconds", now > status.verified_at ? (now - status.verified_at) / 1000 : 0);
   set_count(L, "missing_copies", status.missing_copies);
   set_count(L, "irreparable_copies", status.irreparable_copies);
+  set_count(L, "losses", status.losses);
+  lua_newtable(L); /* status, names */
+  lua_Integer count = 0;
+  for (const char *name = NULL; (name = ph_hub_next_absent(hub->h, name));) {
+    lua_pushstring(L, name);
+    lua_rawseti(L, -2, ++count);
+  }
+  lua_setfield(L, -2, "absent_members");
   return 1;
 }
 
