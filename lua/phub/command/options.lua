@@ -6,6 +6,7 @@ local options = {}
 ---@field help string
 ---@field several? boolean  it may stand there more than once: its values are a list
 ---@field takes_rest? boolean  its value is a list, to which all later arguments belong
+---@field check_rest? fun(word: string): string?  finds a mistake in one of those, unless it follows `--`
 
 ---@class phub.command.declared
 ---@field options? table<string, phub.command.option>
@@ -56,6 +57,7 @@ end
 function options.parse(words, command)
   local found, at, over = {}, 0, false
   local arguments = found
+  local check_rest
   local function next_word()
     at = at + 1
     return words[at]
@@ -71,8 +73,13 @@ function options.parse(words, command)
         return nil, options.written(name) .. " is given twice"
       end
       keep(found, name, value, option)
-      if option.takes_rest then arguments = found[name] end
+      if option.takes_rest then
+        arguments = found[name]
+        check_rest = option.check_rest
+      end
     else
+      local mistake = check_rest and not over and check_rest(word)
+      if mistake then return nil, mistake end
       arguments[#arguments + 1] = word
     end
   end

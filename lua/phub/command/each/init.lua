@@ -30,6 +30,13 @@ local function check(given)
   return given.call and select(2, method.values { table.unpack(given.call, 2) })
 end
 
+-- Lua ignores a surplus argument, so a misplaced condition would call more actors than were meant.
+local function check_argument(word)
+  local is_condition = word:find "^[%a_][%w_]*[=<][^=]" or word:find "^[%a_][%w_]*>=."
+  if not is_condition then return nil end
+  return word .. " looks like a condition: put it before --call, or after -- if it is an argument"
+end
+
 local function confirm(given, call, items)
   local ids = {}
   for i = 1, math.min(#items, NAMED) do ids[i] = items[i].id end
@@ -44,8 +51,14 @@ local function fail(problem)
   return command.NO
 end
 
+local function shell_word(text)
+  if text:find "^[%w_./:@,-]+$" then return text end
+  return "'" .. text:gsub("'", [['\'']]) .. "'"
+end
+
 local function resume_hint(given, job)
-  return ("continue with: phub each --resume %s --at %s"):format(job.path, (given.at:gsub("[%s,]+", ",")))
+  local nodes = given.at:gsub("[%s,]+", ",")
+  return ("continue with: phub each --resume %s --at %s"):format(shell_word(job.path), shell_word(nodes))
 end
 
 local function report(given, job, failures)
@@ -114,7 +127,8 @@ repeats the calls that have raised an error.]],
   check = check,
   asks = true,
   options = {
-    call = { value = "METHOD", takes_rest = true, help = "call this method, with the arguments that follow" },
+    call = { value = "METHOD", takes_rest = true, check_rest = check_argument,
+      help = "call this method, with the arguments that follow" },
     delete = { help = "delete the actors, also of a type that the code no longer has" },
     yes = bulk.YES,
     file = { value = "FILE", help = "keep the progress here (default: phub-each-KEY.txt, removed after a success)" },

@@ -36,15 +36,15 @@ local function find(session, plan)
 end
 
 -- A query waits for a node to hold each actor, and no node holds one whose type is gone.
-local function list_type(session, type_name)
-  local prefix = type_name .. ":"
+local function list_type(session, type_name, with_tasks)
+  local is_wanted = { [type_name] = true, ["_task." .. type_name] = with_tasks }
   return bulk.persist(session.given, session.ms, function(node)
     local items, part = {}, 0
     while part do
       local page, err = node:ask { "state_ids", catalog.HUB, part }
       if not page then return nil, err end
       for _, id in ipairs(page.ids) do
-        if id:sub(1, #prefix) == prefix then table.insert(items, { id = id, failures = 0 }) end
+        if is_wanted[id:match "^([^:]*):"] then table.insert(items, { id = id, failures = 0 }) end
       end
       part = page.next
     end
@@ -70,9 +70,9 @@ local function with_lives(session, candidates, plan)
   return items
 end
 
--- Without conditions, this includes deleted actors that have stayed for their keys, which no code would ever end.
+-- Without conditions, this includes what no code would ever end: tasks, and deleted actors that stay for their keys.
 local function select_undeclared(session, plan, no_type)
-  local items, err = list_type(session, plan.type)
+  local items, err = list_type(session, plan.type, next(plan.conditions) == nil)
   if not items or not items[1] then return nil, err or no_type end
   return with_lives(session, items, next(plan.conditions) and plan)
 end

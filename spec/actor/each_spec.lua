@@ -1,0 +1,81 @@
+-- skip: thread valgrind (a real node)
+-- What `phub each` makes of its command line, and what it leaves behind.
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
+
+local APP = [[
+local actor = require "phub.actor"
+for _, name in ipairs { "users", not os.getenv "REMOVED" and "user" or nil } do
+  local User = actor(name, {})
+  function User:set(plan) self.plan = plan end
+  function User:begin() actor.task "drip" end
+  function User.tasks.drip()
+    actor.step("mail", function() return "sent" end)
+    require "phub.process".sleep(86400000)
+  end
+end
+]]
+
+describe("phub each", function()
+  local dir, node
+
+  local function phub(code, ...)
+    local process = gateway.phub({ ... }, { env = { PHUB_NODE = node.name } })
+    process:close_stdin()
+    local result = process:wait(2 * gateway.MS)
+    local text = process.out .. process.errors
+    if code then assert.equal(code, result.code, text) end
+    return text
+  end
+
+  local function await(pattern, ...)
+    local words = { ... }
+    return eventually(function()
+      local text = phub(nil, table.unpack(words))
+      return text:match(pattern), text
+    end, gateway.MS)
+  end
+
+  before_each(function()
+    dir = folders.new()
+    folders.write(dir .. "/app.lua", APP)
+    node = gateway.serve(dir .. "/app.lua")
+    node:await_ready()
+    phub(0, "call", "user:ann", "set", "paid")
+  end)
+
+  after_each(function() gateway.finish() end)
+
+  it("refuses a condition after --call, which would select everybody", function()
+    for _, condition in ipairs { "plan=trial", "age>=3", "age<3" } do
+      local said = phub(2, "each", "user", "--yes", "--file", dir .. "/job", "--call", "set", "free", condition)
+      assert.matches("before --call", said, 1, true)
+    end
+    assert.equal("1\n", phub(0, "find", "user", "plan=paid", "--count"))
+    phub(0, "each", "user", "--yes", "--file", dir .. "/job", "--call", "set", "--", "a=b")
+    assert.equal("1\n", phub(0, "find", "user", "plan=a=b", "--count"))
+    phub(0, "each", "user", "--yes", "--file", dir .. "/texts", "--call", "set", "/page?a=b", "YQ==", "<b>")
+  end)
+
+  it("quotes the file in the command that resumes", function()
+    local said = phub(0, "each", "user", "--yes", "--file", dir .. "/ann's job", "--delete")
+    assert.matches(([[--resume '%s/ann'\''s job']]):format(dir), said, 1, true)
+  end)
+
+  it("deletes the tasks of a removed type with all of its actors", function()
+    phub(0, "call", "user:bob", "begin")
+    phub(0, "call", "users:bob", "begin")
+    local task = await("(_task[^,]*), waiting", "why", "user:bob")
+    local other_task = await("(_task[^,]*), waiting", "why", "users:bob")
+    node.process:kill()
+    node.within = { "env", "REMOVED=1" }
+    node:start():await_ready()
+    phub(0, "each", "user", "plan=paid", "--yes", "--file", dir .. "/some", "--delete")
+    assert.matches(task, phub(0, "ps"), 1, true)
+    phub(0, "each", "user", "--yes", "--file", dir .. "/all", "--delete")
+    local children = phub(0, "ps")
+    assert.not_matches("user:", children)
+    assert.matches(other_task, children, 1, true)
+  end)
+end)
