@@ -215,6 +215,18 @@ describe("damaged files", function()
     end)
   end
 
+  it("are a reported problem if two of three disks are emptied", function()
+    local world <close> = damaged.cluster(3, SEED)
+    restart(world, function()
+      for node = 1, 2 do
+        for _, name in ipairs(folders.names(world:path(node, ""))) do assert(os.remove(world:path(node, name))) end
+      end
+    end)
+    world.cluster:sleep(10000)
+    assert.equal(damaged.BOOKS, #world:call(1, damaged.all_books(), 0))
+    assert.is_table(operated.problems(world.cluster[1]).lost_states)
+  end)
+
   it("cost nothing if the node with the other copy is only down", function()
     local world <close> = damaged.cluster(3, SEED)
     local first, second = holders_of(world, "even:2")

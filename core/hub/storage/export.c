@@ -208,7 +208,10 @@ static int load_copy(const exporter *x, const ph_row *r, saved *s) {
   int err = ph__copy_load(x->h, s->copy);
   for (ph_copy *c = r->reg->copies; c && err == PH_EDAMAGED; c = c->next)
     if (is_replica_of(c, chosen)) err = ph__copy_load(x->h, s->copy = c);
-  if (err == PH_EDAMAGED) (void)refuse(x, r, "has damaged records, and no intact replica");
+  if (err == PH_EDAMAGED)
+    (void)refuse(x, r,
+                 "has damaged records, and no intact replica. If `phub status` reports that too, "
+                 "restore a backup, or give the child up with `phub stop ID`");
   return err;
 }
 
