@@ -166,12 +166,24 @@ static bool awaits_zone_repair(ph_hub *h) {
 
 /* ---- Readiness */
 
+/* For the balance of zones, a dead voter may stay in the roster until its successor is back. */
+static bool has_absent_successor(const ph_hub *h, const ph_peer *p) {
+  bool is_replaced = !p->forgotten && ph__id_has_storage(p->status.id);
+  if (h->durable.zones.rule == PH_ZONES_IGNORED || !is_replaced) return false;
+  PH_EACH(const ph_peer, next, &h->durable.peers.all, all)
+    if (ph__is_responsive(next) && strcmp(next->name, p->name) == 0) return false;
+  return true;
+}
+
 /* With a dead voter in the roster, the next replacement could leave a dead majority. */
 static bool is_roster_current(const ph_hub *h) {
   const ph_peer *self = h->durable.peers.self;
   if (ph__roster_size(h) == 0 || !can_vote(h)) return true;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->voter && (p->dead || (ph__is_responsive(p) && !ph__is_ready(h, p)))) return false;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!p->voter) continue;
+    if (p->dead && !has_absent_successor(h, p)) return false;
+    if (ph__is_responsive(p) && !ph__is_ready(h, p)) return false;
+  }
   return self->voter;
 }
 

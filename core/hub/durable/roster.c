@@ -8,6 +8,7 @@
  * A roster without members, or whose majority is dead, can only be followed by a unanimous round
  * of all members in view. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "hub/internal.h"
 
@@ -107,7 +108,18 @@ static bool may_return(const ph_peer *p) {
   return p->voter && !p->dead && (!p->member || ph__id_has_storage(p->status.id));
 }
 
-/* All candidates, and absent voters until the roster has `size` members. */
+/* A voter counts as absent while the empty storage that has taken its name cannot vote yet. */
+static bool awaits_successor(const ph_hub *h, const ph_peer *p) {
+  bool is_replaced = p->dead && !p->forgotten && ph__id_has_storage(p->status.id);
+  if (!p->voter || !is_replaced) return false;
+  PH_EACH(const ph_peer, next, &h->durable.peers.all, all) {
+    bool votes = is_candidate(h, next) || may_return(next);
+    if (votes && strcmp(next->name, p->name) == 0) return false;
+  }
+  return true;
+}
+
+/* Adds all candidates, and absent voters until the roster has `size` members. */
 static int choose_members(const ph_hub *h, size_t size, ph_buf *members) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
     if (is_candidate(h, p)) ph_w_raw(members, &p->status.id, sizeof p->status.id);
@@ -133,6 +145,8 @@ static int keep_zones_balanced(const ph_hub *h, ph_buf *members) {
   if (share == PH_MINORITY) return 0;
   ph_buf all;
   ph_buf_init(&all, h->env);
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (awaits_successor(h, p)) ph_w_raw(&all, &p->status.id, sizeof p->status.id);
   int err = choose_members(h, SIZE_MAX, &all);
   if (!err && ph__largest_zone_share(h, &all) < share && are_candidates_a_majority(h, &all))
     ph_buf_swap(members, &all);

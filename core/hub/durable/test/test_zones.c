@@ -239,6 +239,48 @@ static void absent_voters_stay_only_if_a_zone_would_gain_too_much(void **state) 
   }
 }
 
+static void no_zone_gets_a_majority_while_another_is_replaced(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 4; seed++) {
+    world *w = begin("aaabbcc", 4, seed);
+    for (int i = 5; i < 7; i++) {
+      crash(w, i);
+      hs_disk_wipe(&w->s->n[i].disk);
+    }
+    write_all(w);
+    for (int i = 5; i < 7; i++) start(w, i);
+    for (int ms = 0; !is_ready(w, 5) || !is_ready(w, 6); ms++) {
+      assert_true(ms < PATIENCE_MS);
+      hs_ms(w->s, 1);
+      assert_int_equal(ph__roster_size(w->s->n[0].hub), 7);
+      assert_int_equal(w->s->n[0].hub->durable.zones.rule, PH_ZONES_REQUIRED);
+    }
+    end(w);
+  }
+}
+
+static void no_node_waits_for_a_replacement_that_has_crashed(void **state) {
+  (void)state;
+  world *w = begin("aaabbcc", 4, 1);
+  ph_hub *h = w->s->n[0].hub;
+  const ph_peer *old = ph__peer(h, w->s->n[6].hub->durable.peers.self->status.id);
+  crash(w, 6);
+  hs_disk_wipe(&w->s->n[6].disk);
+  write_all(w);
+  start(w, 6);
+  for (int ms = 0; !old->dead; ms++, hs_ms(w->s, 1)) assert_true(ms < PATIENCE_MS);
+  crash(w, 6);
+  stop(w, 3);
+  start(w, 3);
+  LOAD_UNTIL(w, is_ready(w, 3));
+  write_all(w);
+  assert_true(old->voter);
+  start(w, 6);
+  LOAD_UNTIL(w, is_ready(w, 6));
+  assert_int_equal(ph__roster_size(h), 7);
+  end(w);
+}
+
 static void disturb(world *w) {
   int node = pick(w, w->s->count);
   w->s->n[pick(w, w->s->count)].disk.least_ms = (uint64_t)pick(w, 900);
@@ -306,6 +348,8 @@ int main(void) {
       cmocka_unit_test(a_required_zone_is_used_although_it_is_slow_or_drained),
       cmocka_unit_test(states_of_sleeping_and_homeless_children_are_repaired),
       cmocka_unit_test(absent_voters_stay_only_if_a_zone_would_gain_too_much),
+      cmocka_unit_test(no_zone_gets_a_majority_while_another_is_replaced),
+      cmocka_unit_test(no_node_waits_for_a_replacement_that_has_crashed),
       cmocka_unit_test(no_write_is_lost_with_a_zone_despite_slow_disks_and_deploys),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
