@@ -41,10 +41,6 @@ void ph_hub_want_cluster(ph_hub *h) {
   ph__kick(h);
 }
 
-void ph_hub_seal_stalled(ph_hub *h) {
-  ph__seals_wanted(h);
-}
-
 uint64_t ph_hub_pause(ph_hub *h, uint64_t ms) {
   ph_pause *pause = &h->durable.writers.pause;
   if (pause->until) return 0;

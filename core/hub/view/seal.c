@@ -10,6 +10,7 @@
  * them it starts nothing and decides about no id.
  *
  * Nodes that are not in the view yet are asked, too: others may know what they run (hearsay.c). */
+#include "hub/backup.h"
 #include "hub/internal.h"
 
 enum { PATIENCE_MS = 300, AGAIN_MS = 250, AT_ONCE = 32 };
@@ -37,6 +38,10 @@ void ph__seals_wanted(ph_hub *h) {
   h->view.ask_at = ph_now(h->env);
   h->view.asked_until = ph_due(h->env, AGAIN_MS);
   ph__kick(h);
+}
+
+void ph_hub_seal_stalled(ph_hub *h) {
+  ph__seals_wanted(h);
 }
 
 int ph__on_waits(ph_hub *h, ph_member *m, ph_reader *r) {
