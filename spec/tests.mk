@@ -168,9 +168,12 @@ COUNTED_BUILD = $(strip $(shell uname -m) $(COMPILER_VERSION) $(FLAVOUR) $(LTO) 
 $(B)/instructions/interpreter: spec/instructions/interpreter.c | all
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) -O2 $(LUA_CFLAGS) -Wl,-E -o $@ $< $(LUA_LIBS)
+$(B)/instructions/strcmp.so: spec/instructions/strcmp.c | all
+	@mkdir -p $(@D)
+	$(call say,CC,$<)$(CC) -O2 -fPIC -shared -o $@ $<
 
 instructions-http: ONLY = http
-instructions instructions-http instructions-baseline: all $(B)/instructions/interpreter
+instructions instructions-http instructions-baseline: all $(B)/instructions/interpreter $(B)/instructions/strcmp.so
 	@$(IN_TREE) LUA='$(LUA)' $(LUA) spec/instructions/main.lua $(if $(filter %-baseline,$@),record,check) \
 	  '$(COUNTED_BUILD)' $(B)/instructions $(ONLY)
 

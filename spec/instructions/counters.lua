@@ -26,7 +26,7 @@ function counters.function_call(operation, folder)
   local profile = profile_of(operation, folder)
   local program = os_process.script("spec/instructions/perform.lua", {
     args = { operation.name },
-    env = { GLIBC_TUNABLES = SAME_ON_EVERY_CPU, LC_ALL = "C" },
+    env = { GLIBC_TUNABLES = SAME_ON_EVERY_CPU, LC_ALL = "C", LD_PRELOAD = folder .. "/strcmp.so" },
     within = callgrind(profile, "--dump-before=difftime"),
   })
   assert(program:wait(LIMIT_MS).code == 0, program.errors)

@@ -18,7 +18,7 @@ function checked.program(text)
   return path
 end
 
---- Simulated nodes stand still between the test's calls, so copies of their directories are of one instant.
+--- Simulated nodes do not run between the test's calls, so copies of their directories are of one instant.
 function checked.backup(cluster)
   local path, copies = folders.new() .. "/backup.phub", {}
   local time = cluster[1]:run(function() return os.time() end)
