@@ -186,17 +186,22 @@ static bool is_claiming(hs *w, void *scenario) {
   return writer && writer->attempt;
 }
 
+/* Damaged rows leave remains, which also prevent a fresh state. A damaged state leaves none. */
 static void a_claim_begins_again_when_its_copy_is_damaged(void **state) {
   (void)state;
-  sc *s = with_sleeping_rows(SC_TWO_OF_THREE);
-  sc_crash(s, "012");
-  lose_a_row(s, 0);
-  sc_restart(s, "012");
-  assert_true(hs_until(s->w, is_claiming, s, SC_PATIENCE_MS));
-  assert_int_equal(ph__copy_load(s->w->n[0].hub, hs_row(s->w, 0, s->id)->reg->copies), PH_EDAMAGED);
-  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 4);
-  assert_repaired(s);
-  sc_free(s);
+  for (int loses_state = 0; loses_state < 2; loses_state++) {
+    sc *s = with_sleeping_rows(SC_TWO_OF_THREE);
+    sc_crash(s, "012");
+    lose_a_row(s, 0);
+    sc_restart(s, "012");
+    assert_true(hs_until(s->w, is_claiming, s, SC_PATIENCE_MS));
+    ph_copy *copy = hs_row(s->w, 0, s->id)->reg->copies;
+    assert_int_equal(ph__copy_load(s->w->n[0].hub, copy), PH_EDAMAGED);
+    if (loses_state) ph__copy_state_damaged(s->w->n[0].hub, copy);
+    assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 4);
+    assert_repaired(s);
+    sc_free(s);
+  }
 }
 
 int main(void) {
