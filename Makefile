@@ -165,7 +165,7 @@ IN_TREE = LUA_PATH='$(TREE_LUA);;' LUA_CPATH='$(TREE_C);;'
 # DIR: the folder whose files are counted.
 # PHUB_LOG keeps the driver's warning about the killed node out of the table on the screen.
 demo: all
-	@$(IN_TREE) PHUB_LOG=error LUA='$(LUA)' $(LUA) examples/demo.lua $(if $(DIR),'$(subst ','\'',$(DIR))')
+	@$(IN_TREE) PHUB_LOG=error LUA='$(LUA)' $(LUA) examples/demo/demo.lua $(if $(DIR),'$(subst ','\'',$(DIR))')
 
 # ---- installing ----------------------------------------------------------------------------
 

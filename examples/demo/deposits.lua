@@ -106,7 +106,7 @@ end
 local function start_nodes()
   say "Three nodes run `phub serve wallet.lua`"
   for i = 1, 3 do
-    nodes[i] = node_process.serve("wallet" .. i, "demo/wallet.lua", "wallet1@127.0.0.1", 3)
+    nodes[i] = node_process.serve("wallet" .. i, "wallet.lua", "wallet1@127.0.0.1", 3)
     nodes[i].count = 0
   end
   local first = { wallet = "ann", amount = 100, key = "gift" } ---@type demo.deposit

@@ -56,7 +56,7 @@ local gen_server = {
   cancel_timer = core.server_cancel_timer,
   --- For callbacks of a child with `exactly_once`: calls fn(key) and records its results, which a replay gets instead.
   --- fn runs at least once, always with the same key. A replay gives a step only the results of a step with the same
-  --- name (doc/exactly_once.md).
+  --- name (doc/hubs/exactly_once.md).
   ---@type fun(name: string|(fun(key: string): ...), fn?: (fun(key: string): ...)): ...
   step = core.server_step,
   --- As the reply of handle_call: it comes later, by `reply`.

@@ -48,7 +48,7 @@ local phub = {
   ---@type fun(fn?: fun(line: phub.log_line)): true
   log_to = require "phub.internal.log".to,
 
-  --- What this node does, in numbers (doc/api/watching.md).
+  --- What this node does, in numbers (doc/operations/monitoring.md).
   ---@type fun(): table<string, number>
   metrics = require "phub.inspect.metrics".read,
 

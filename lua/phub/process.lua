@@ -128,7 +128,7 @@ local process = {
   ---@type fun(on: boolean): true
   stay = core.stay,
   --- For a hub's child, the caller: keeps a value for its next instance, on whichever node. Returns when this node and
-  --- another one have it (doc/durable.md). `nil, err`: `no_child`, `not_serialisable`, `too_large`, `storage_full`,
+  --- another one have it (doc/hubs/durable.md). `nil, err`: `no_child`, `not_serialisable`, `too_large`, `storage_full`,
   --- `storage_failed`, `incompatible_strategies` (replication), `invalid_argument` (a durable gen_server).
   ---@type fun(value: any): true?, phub.error?
   save = core.save,

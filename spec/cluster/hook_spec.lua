@@ -191,7 +191,7 @@ describe("hooks", function()
 
   it("name a lost state in the logbook of the examples", function()
     local lines = {}
-    local hooks = require "examples.logbook" (function(line) lines[#lines + 1] = line end)
+    local hooks = require "examples.hooks.logbook" (function(line) lines[#lines + 1] = line end)
     local log = hooks[require "phub".hook.state_lost][1].fn
     log { reason = "conflict", child_id = "purse" }
     log { reason = "majority_lost" }
@@ -206,7 +206,7 @@ describe("hooks", function()
         while not begin do phub.process.sleep(5) end
         return require "spec.support.census".start(id)
       end }
-      local hooks = require "examples.logbook" (function(line) logged[line:match "^([%w_]+): ."] = true end)
+      local hooks = require "examples.hooks.logbook" (function(line) logged[line:match "^([%w_]+): ."] = true end)
       local strategy = phub.strategy
       assert(phub.start_link { hub_id = "plain", hooks = hooks, max_concurrent_starts = 1 })
       assert(phub.start_link { hub_id = "copies", hooks = hooks,

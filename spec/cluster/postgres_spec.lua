@@ -303,7 +303,7 @@ describe("PostgreSQL as a storage", function()
 
   it("is backed up, restored, counted and deleted as the manual says", function()
     local url, name = new_database()
-    local manual, folder = folders.read "doc/postgresql.md", folders.new()
+    local manual, folder = folders.read "doc/operations/postgresql.md", folders.new()
     local function shell(tool, target)
       local line = manual:match("\n    (" .. tool .. " [^\n]*) shop\n")
       line = ("%s%s %s"):format(server.bin, line, target or url)

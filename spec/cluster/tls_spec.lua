@@ -205,7 +205,7 @@ describe("the manual's certificates", function()
   it("connect two nodes", function() expect_link("IP:$host", "one@127.0.0.1", "two@127.0.0.1") end)
 
   it("may have a wildcard", function()
-    local page = read "doc/deploys.md"
+    local page = read "doc/operations/deploys.md"
     local name = assert(page:match "`(jobs@a7[^`]*)`")
     expect_link(assert(page:match "`(DNS:%*[^`]*)`"), name, (name:gsub("a7", "b3")))
   end)

@@ -1,6 +1,6 @@
 -- skip: thread (adds no work for threads)
 -- timeout: 400
--- doc/hub_tutorial.md, step by step: its commands run the server of examples/, and its players, two windows of a
+-- doc/hubs/hub_tutorial.md, step by step: its commands run the server of examples/lobby, and its players, two windows of a
 -- browser, see what it shows.
 local phub = require "phub"
 local browser = require "spec.support.browser"
@@ -10,7 +10,7 @@ local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
 local gen_server, process, topic = phub.gen_server, phub.process, phub.topic
 
-package.path = "examples/?.lua;" .. package.path
+package.path = "examples/lobby/?.lua;" .. package.path
 
 local MS = 60000 -- for what a browser shows: it may get little of the machine
 
@@ -80,12 +80,12 @@ local function read(path)
   return file:read "a"
 end
 
-local tutorial = read "doc/hub_tutorial.md"
+local tutorial = read "doc/hubs/hub_tutorial.md"
 
 it("the tutorial has the code of the example", function()
   local pieces = {}
   for code in tutorial:gmatch "```lua\n(.-)```" do pieces[#pieces + 1] = code end
-  assert.equal(read "examples/guess.lua" .. "\n" .. read "examples/lobby.lua", table.concat(pieces, "\n"))
+  assert.equal(read "examples/lobby/guess.lua" .. "\n" .. read "examples/lobby/lobby.lua", table.concat(pieces, "\n"))
 end)
 
 describe("a lobby", function()
@@ -114,7 +114,7 @@ describe("a lobby", function()
   end))
 end)
 
-describe("doc/hub_tutorial.md", function()
+describe("doc/hubs/hub_tutorial.md", function()
   local dir, env, ports, chromium
   local servers, players, points, home -- by port; pages by name; by name; the node that runs the lobby
 
@@ -141,7 +141,8 @@ describe("doc/hub_tutorial.md", function()
   local function run(command)
     local script, name, port = command:match "^lua5%.4 (%S+) (%l+) (%d+)"
     if script then
-      servers[port] = os_process.script(script, { args = { name, tostring(ports[port]) }, env = env, cwd = "examples" })
+      servers[port] = os_process.script(script,
+        { args = { name, tostring(ports[port]) }, env = env, cwd = "examples/lobby" })
       servers[port]:expect "^http"
     elseif command == "kill $!\n" then
       end_server("8002", "term")

@@ -1,4 +1,4 @@
--- The procedure of doc/zones.md: three nodes of the previous release get zones, grow to four nodes on each host, and then
+-- The procedure of doc/operations/zones.md: three nodes of the previous release get zones, grow to four nodes on each host, and then
 -- lose a host with its disks. No zone ever has a majority. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/upgrade_zones.lua OTHER_TREE
@@ -11,7 +11,7 @@ local OLD = {
   LUA_PATH = ("%s/lua/?.lua;%s/lua/?/init.lua;./?.lua;;"):format(other, other),
   LUA_CPATH = other .. "/build/release/?.so;;",
 }
-local MOVE = assert(folders.read "doc/zones.md":match "d=/var/lib/auction; ([^\n]+)")
+local MOVE = assert(folders.read "doc/operations/zones.md":match "d=/var/lib/auction; ([^\n]+)")
 
 local hosts <close> = Hosts.new()
 

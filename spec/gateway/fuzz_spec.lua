@@ -67,7 +67,7 @@ describe("with the seed " .. SEED, function()
   end)
 
   it("a gateway answers or closes each connection, and logs no error", function()
-    local node = gateway.run { secret = gateway.SECRET, gateway = 'static = "examples", io_timeout = 500' }
+    local node = gateway.run { secret = gateway.SECRET, gateway = 'static = "examples/lobby", io_timeout = 500' }
     local HEAD = " HTTP/1.1\r\nHost: a\r\nCookie: a=b; c=d\r\nAuthorization: Bearer " .. gateway.SECRET .. "\r\n"
     local REQUESTS = {
       "POST /probe/a/echo" .. HEAD .. 'Phub-Key-Lifetime: 9\r\nContent-Length: 15\r\n\r\n{"value":[1,2]}',

@@ -19,7 +19,7 @@ end
 
 describe("a route", function()
   local node
-  setup(function() node = gateway.serve(APP, { secret = gateway.SECRET, args = { "--static", "examples" } }) end)
+  setup(function() node = gateway.serve(APP, { secret = gateway.SECRET, args = { "--static", "examples/lobby" } }) end)
   teardown(gateway.finish)
 
   it("gets the request", function()
@@ -173,7 +173,7 @@ describe("a route", function()
   it("tolerates bad escapes in the query, as pages do and actors do not", function()
     local _, query = node:post("/run?id=%37&a=50%off&b=caf%E9&c=20%", "return { json = request.query }")
     assert.same({ id = "7", a = "50%off", b = "caf\u{FFFD}", c = "20%" }, query)
-    assert.equal(200, (node:get "/auction/public/index.html?a=50%off"))
+    assert.equal(200, (node:get "/lobby.html?a=50%off"))
     assert.same({ 400, 400 }, { node:get "/account/a?a=%E9", (node:get "/_watch?actor=account/%E9") })
   end)
 

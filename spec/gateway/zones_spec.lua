@@ -10,7 +10,7 @@ local OPTIONS = "-n 2 --cluster-size 6 --reuse-port"
 
 -- Prints how many actors have come to the node while it was leaving.
 local REPORTING_APP = [[
-dofile "examples/house.lua"
+dofile "examples/deploy/house.lua"
 local leaving, metrics = require "phub.internal.leaving", require "phub.inspect.metrics"
 local run, before = leaving.run, nil
 function leaving.run(stage)

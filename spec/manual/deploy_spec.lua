@@ -15,7 +15,7 @@ local nodes = {}
 -- Runs the tree's command in place of the installed one. `words` is the command line of a deployment file.
 local function start(words, env)
   assert.same({ "/usr/local/bin/phub", "serve", "/srv/house/house.lua" }, { table.unpack(words, 1, 3) })
-  local args = { "serve", "examples/house.lua", table.unpack(words, 4) }
+  local args = { "serve", "examples/deploy/house.lua", table.unpack(words, 4) }
   nodes[#nodes + 1] = os_process.script("lua/bin/phub", { args = args, env = env })
 end
 
@@ -38,8 +38,8 @@ after_each(function()
   folders.remove()
 end)
 
-describe("examples/house.service", function()
-  local text = folders.read "examples/house.service"
+describe("examples/deploy/house.service", function()
+  local text = folders.read "examples/deploy/house.service"
   local unit = {}
   for key, value in text:gsub("\\\n", " "):gmatch "\n(%w+)=([^\n]*)" do unit[key] = value end
 
@@ -54,7 +54,7 @@ describe("examples/house.service", function()
 
   it("has the settings that the manual recommends", function()
     local n = 0
-    for key, value in folders.read "doc/deploys.md":gmatch "\n| `(%u%w+)=?(%w*)" do
+    for key, value in folders.read "doc/operations/deploys.md":gmatch "\n| `(%u%w+)=?(%w*)" do
       n = n + 1
       assert.equal(value ~= "" and value or assert(unit[key], key), unit[key])
     end
@@ -84,9 +84,9 @@ describe("examples/house.service", function()
   end)
 end)
 
-describe("examples/kubernetes.yaml", function()
+describe("examples/deploy/kubernetes.yaml", function()
   local objects = {}
-  for _, object in ipairs(yaml.load(folders.read "examples/kubernetes.yaml", { all = true })) do
+  for _, object in ipairs(yaml.load(folders.read "examples/deploy/kubernetes.yaml", { all = true })) do
     objects[object.metadata.name == "house" and object.kind or object.metadata.name] = object
   end
   local service, set = objects.Service, objects.StatefulSet.spec

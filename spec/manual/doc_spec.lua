@@ -4,11 +4,11 @@ local os_process = require "spec.support.os_process"
 
 -- Pages whose Lua is run elsewhere.
 local NOT_RUN = {
-  ["doc/hub_tutorial.md"] = true, -- tutorial_spec
+  ["doc/hubs/hub_tutorial.md"] = true, -- tutorial_spec
   ["doc/guide/tutorial.md"] = true, ["doc/guide/testing_actors.md"] = true, ["doc/guide/stuck.md"] = true, -- guide_spec
   ["doc/api/supervisor.md"] = true, -- supervisor_spec
   ["doc/api/lua_client.md"] = true, -- lua_client_spec
-  ["doc/test_clusters.md"] = true, -- testing_spec
+  ["doc/api/test_clusters.md"] = true, -- testing_spec
 }
 
 local function read(path)
@@ -81,7 +81,7 @@ describe("links", function()
     return names
   end
 
-  -- Where a relative link leads to: "doc/api/../hub.md" is "doc/hub.md".
+  -- Where a relative link leads to: "doc/api/../hub.md" is "doc/hubs/hub.md".
   local function resolve(from, target)
     local path = (from:match "^(.*/)" or "") .. target
     repeat

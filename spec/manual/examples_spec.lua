@@ -5,7 +5,7 @@ local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 package.path = "examples/?.lua;" .. package.path
-local wordcount = require "wordcount"
+local wordcount = require "demo.wordcount"
 local files = require "demo.files"
 
 local DEMO_MS = 120000 * require "spec.support.slower"
@@ -40,7 +40,7 @@ describe("the demo", function()
 
   -- The demo leads a process group, as in a terminal. With `has_proxy`, the environment names a proxy that is down.
   local function start(folder, script, path, has_proxy)
-    return os_process.script(script or "examples/demo.lua", { args = { folder }, within = { "setsid" },
+    return os_process.script(script or "examples/demo/demo.lua", { args = { folder }, within = { "setsid" },
       env = { TMPDIR = temporary, XDG_RUNTIME_DIR = temporary, PATH = path, no_proxy = false, NO_PROXY = false,
         http_proxy = has_proxy and "http://127.0.0.1:1" or false, all_proxy = false, ALL_PROXY = false } })
   end
@@ -64,7 +64,7 @@ describe("the demo", function()
     local text, count = folders.read(wallet):gsub(pattern, replacement)
     assert.equal(1, count)
     folders.write(wallet, text)
-    return copy .. "/examples/demo.lua"
+    return copy .. "/examples/demo/demo.lua"
   end
 
   before_each(function() dir, temporary = sh("mktemp -d"):gsub("%s+$", ""), folders.new() end)

@@ -86,7 +86,7 @@ describe("phub is installed", function()
   end
 
   local function serves(setting)
-    local server = start(setting .. "; exec phub serve ~/clone/examples/house.lua --dev --http 0 " ..
+    local server = start(setting .. "; exec phub serve ~/clone/examples/deploy/house.lua --dev --http 0 " ..
       "--storage $(mktemp -d)", "program")
     local gateway = require "spec.support.gateway".at(server:expect "^Serving .*:(%d+)$")
     assert.equal(1, (select(2, gateway:post "/counter/visits/next")))

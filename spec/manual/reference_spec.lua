@@ -174,7 +174,8 @@ describe("a real node", function()
   end)
 
   it("is backed up and restored by the commands of backup.md", function()
-    local page, file, folder = folders.read "doc/backup.md", folders.new() .. "/monday.phub", folders.new() .. "/new"
+    local page = folders.read "doc/operations/backup.md"
+    local file, folder = folders.new() .. "/monday.phub", folders.new() .. "/new"
     local old, new = serve(WALLETS), serve(WALLETS)
     run(old, "phub call wallet:ann deposit 100")
     postgres = servers.postgres()
@@ -250,7 +251,7 @@ describe("a real node", function()
       "MAIL_URL=" .. receiver.url .. "/mail" } })
 
     local shown, ancestors = {}, {}
-    for indent, line in block("doc/guide/tracing.md", "text", "order.place"):gmatch "( *)([^\n]+)" do
+    for indent, line in block("doc/api/tracing.md", "text", "order.place"):gmatch "( *)([^\n]+)" do
       local depth = #indent // 2 + 1
       ancestors[depth] = line:gsub("  .*", "")
       shown[#shown + 1] = table.concat(ancestors, " > ", 1, depth)

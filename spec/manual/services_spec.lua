@@ -9,7 +9,7 @@ local servers = require "spec.support.servers"
 
 -- The nodes of one example, and the ports on which they take clients. `given`: a port to listen on, or what else it needs.
 local function start(script, given)
-  local nodes, ports, first = {}, {}, ("%s-%d-"):format(script, uv.os_getpid())
+  local nodes, ports, first = {}, {}, ("%s-%d-"):format(script:match "[^/]+$", uv.os_getpid())
   for i = 1, 3 do
     nodes[i] = os_process.script(("examples/%s.lua"):format(script),
       { args = { first .. i, given or "0", i > 1 and first .. "1@127.0.0.1" or nil } })
@@ -29,7 +29,7 @@ describe("the example", function()
   after_each(os_process.finish)
 
   it("chat: clients of all nodes meet in a room, also after its node has failed", function()
-    local nodes, ports = start "chat"
+    local nodes, ports = start "chat/chat"
     phub.run(function()
       local clients = {}
       for i = 1, 3 do
@@ -61,7 +61,7 @@ describe("the example", function()
   end)
 
   it("chat: lets a client go that does not read", function()
-    local node = os_process.script("examples/chat.lua", { args = { "alone-" .. uv.os_getpid(), "0" } })
+    local node = os_process.script("examples/chat/chat.lua", { args = { "alone-" .. uv.os_getpid(), "0" } })
     local port = node:expect "^ready\t(%d+)$"
     local line, rounds = ("x"):rep(4000) .. "\n", 80
     phub.run(function()
@@ -109,7 +109,7 @@ describe("the example", function()
       assert.same({ code = 0 }, p:wait())
       return p.out
     end
-    work("redis_worker", tostring(server.port), function(first, last)
+    work("workers/redis_worker", tostring(server.port), function(first, last)
       local tasks = {}
       for i = first, last do tasks[#tasks + 1] = tostring(i) end
       redis("lpush", "jobs", table.unpack(tasks))
@@ -131,7 +131,7 @@ describe("the example", function()
       return tonumber(n)
     end
     assert(connection:execute "create table jobs (id serial, task int, worker int, result int)")
-    work("postgres_worker", server.database, function(first, last)
+    work("workers/postgres_worker", server.database, function(first, last)
       assert(connection:execute(("insert into jobs (task) select generate_series(%d, %d)"):format(first, last)))
     end, function() return count "result is not null" end)
     assert.equal(300, count "result = task * task")

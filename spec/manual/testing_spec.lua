@@ -4,12 +4,12 @@ local function read(path)
   return file:read "a"
 end
 
-assert(loadfile("examples/guess_spec.lua", "t", _ENV))()
+assert(loadfile("examples/lobby/guess_spec.lua", "t", _ENV))()
 
-describe("doc/test_clusters.md", function()
+describe("doc/api/test_clusters.md", function()
   it("shows examples/shop/shop_spec.lua", function()
     local n = 0
-    for code in read "doc/test_clusters.md":gmatch "```lua\n(.-)```" do
+    for code in read "doc/api/test_clusters.md":gmatch "```lua\n(.-)```" do
       n = n + 1
       assert.is_truthy(read "examples/shop/shop_spec.lua":find(code, 1, true), code)
     end

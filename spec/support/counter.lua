@@ -48,7 +48,7 @@ function counter.start_sum(args) return gen_server.start_link(sum, args or {}) e
 
 local function is_due(msg) return msg ~= "later" end
 
--- A process that is no gen_server: the messages of doc/moving.md. It leaves "later" in its mailbox.
+-- A process that is no gen_server: the messages of doc/hubs/moving.md. It leaves "later" in its mailbox.
 local function plain_loop()
   local n = 0
   while true do

@@ -1,4 +1,4 @@
--- Three hosts on loopback addresses, each with one `phub serve` of examples/house.lua, and a load on their counters.
+-- Three hosts on loopback addresses, each with one `phub serve` of examples/deploy/house.lua, and a load on their counters.
 local dkjson = require "dkjson"
 local socket = require "socket"
 local uv = require "luv"
@@ -21,7 +21,7 @@ local function consecutive_ports()
 end
 
 function Hosts.new()
-  local self = setmetatable({ app = "examples/house.lua", rounds = 0, join = {} }, Hosts)
+  local self = setmetatable({ app = "examples/deploy/house.lua", rounds = 0, join = {} }, Hosts)
   for i = 1, 3 do
     self[i] = { port = consecutive_ports(), status = consecutive_ports(), http = free_ports(1)[1] }
     self[i].storage = folders.new()

@@ -85,7 +85,7 @@ describe("the list of problems", function()
   end)
 
   it("is described in the manual", function()
-    local page = folders.read "doc/api/watching.md"
+    local page = folders.read "doc/operations/monitoring.md"
     for _, kind in ipairs((require "phub.inspect.problem_kinds")) do
       assert.is_truthy(page:find(("\n| `%s` | %s |"):format(kind.name, kind.severity), 1, true), kind.name)
     end

@@ -1,4 +1,4 @@
--- The procedures of doc/storage.md, and the mistakes that operators make in them.
+-- The procedures of doc/operations/storage.md, and the mistakes that operators make in them.
 local phub = require "phub"
 local testing = require "phub.testing"
 local folders = require "spec.support.folders"

@@ -4,7 +4,7 @@ local testing = require "phub.testing"
 local operated = require "spec.support.operated"
 local seed = require "spec.support.seed"
 
-local APP, COUNTERS = "examples/house.lua", 40
+local APP, COUNTERS = "examples/deploy/house.lua", 40
 
 local function increment(node, expected)
   node:run(function()

@@ -1,5 +1,5 @@
 /* The records that storage format 2 adds. Each value is one message, of a type that only storages
- * have. Later releases must go on reading them: see doc/storage.md. */
+ * have. Later releases must go on reading them: see doc/operations/storage.md. */
 #include <string.h>
 
 #include "hub/internal.h"

@@ -19,7 +19,7 @@ local MOST_BYTES = 60000 -- of all options, packed
 ---@field child_specs? phub.hub_child_spec[]  children that the hub starts by itself
 ---@field child_specs_version? integer  default 0; a higher number than the cluster's changes its static children
 ---@field child_metadata? table<string, table>  of the children in `child_specs`, by id
----@field storage? string|phub.storage  a folder, or the URL of a PostgreSQL database, where the hub outlives the end of all nodes (doc/storage.md)
+---@field storage? string|phub.storage  a folder, or the URL of a PostgreSQL database, where the hub outlives the end of all nodes (doc/operations/storage.md)
 ---@field hooks? table<string, phub.hook_handler[]>  by key: called from the beginning
 ---@field redundancy_strategy? phub.redundancy  default `singularity`
 ---@field migration_strategy? phub.migration  default `cold_swap`

@@ -20,10 +20,10 @@ local restart = require "phub.hub.restart"
 --- It travels between nodes, so it holds no function.
 ---@class phub.hub_child_spec : phub.child_spec
 ---@field start { [1]: string, [2]: string, [3]?: any[] }  a module that every node can require, a function of it, its arguments
----@field durable? boolean  its state outlives its node (doc/durable.md), default false
+---@field durable? boolean  its state outlives its node (doc/hubs/durable.md), default false
 ---@field key_lifetime? number  ms for which a durable child keeps an idempotency key, default 24 hours
----@field exactly_once? boolean  its messages to other such children take effect once (doc/exactly_once.md), default false
----@field sleep_after? integer  ms without a message until a durable gen_server sleeps (doc/sleep.md), default never
+---@field exactly_once? boolean  its messages to other such children take effect once (doc/hubs/exactly_once.md), default false
+---@field sleep_after? integer  ms without a message until a durable gen_server sleeps (doc/hubs/sleep.md), default never
 
 ---@class phub.stop_options
 ---@field awaitable? boolean  a future instead of "stop_initiated", default false
@@ -49,7 +49,7 @@ local restart = require "phub.hub.restart"
 ---@field timeout? number  ms until the reply of a call, or until the child runs; default 5000
 ---@field metadata? phub.metadata  kept with the child if the message starts it
 ---@field key_lifetime? number  ms for which the key is kept, at least the timeout; default: that of the spec
----@field key? string  of a call to a durable child: it takes effect once, however often it is sent (doc/exactly_once.md)
+---@field key? string  of a call to a durable child: it takes effect once, however often it is sent (doc/hubs/exactly_once.md)
 
 ---@class phub.refused : phub.error
 ---@field id? string  the child that is wrong

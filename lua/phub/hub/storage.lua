@@ -14,7 +14,7 @@ local LOOK_MS, PATIENCE_MS = 50, 5000 -- for others that start at the same time
 local TOGETHER_MS = 2000              -- between the last writes of nodes that went down together
 
 ---@class phub.storage
----@field postgresql? string  instead of the other fields: any connection string of libpq (doc/postgresql.md)
+---@field postgresql? string  instead of the other fields: any connection string of libpq (doc/operations/postgresql.md)
 ---@field path? string  a folder of this hub on this node alone; it is made if need be
 ---@field sync? "always"|"interval"  default "always": answers wait for the disk; "interval": it is written within a second
 

@@ -1,4 +1,4 @@
--- Tracing by OpenTelemetry (doc/guide/tracing.md). The spans of methods are made in actor/observe/tracing.lua, and those of the
+-- Tracing by OpenTelemetry (doc/api/tracing.md). The spans of methods are made in actor/observe/tracing.lua, and those of the
 -- gateway in gateway/http/tracing.lua. once/base/origins.lua carries a span's context to its children.
 local attempts = require "phub.http.attempts"
 local core = require "phub.core"

@@ -1,5 +1,5 @@
 /* The files of a storage: an SQLite database with the records of a hub, and a file that is locked.
- * doc/storage.md has the format, and doc/dev/architecture.md says why it is SQLite.
+ * doc/operations/storage.md has the format, and doc/dev/architecture.md says why it is SQLite.
  *
  * SQLite makes each write whole or undoes it. It does not notice all damage, and takes a damaged
  * log for one that ends there. So each record has a checksum, the database has the sum of these and

@@ -1,5 +1,5 @@
--- Tests the lobbies of guess.lua in simulated clusters. Run with: busted --lua=lua5.4 examples/guess_spec.lua
-package.path = "examples/?.lua;" .. package.path
+-- Tests the lobbies of guess.lua in simulated clusters. Run with: busted --lua=lua5.4 examples/lobby/guess_spec.lua
+package.path = "examples/lobby/?.lua;" .. package.path
 local testing = require "phub.testing"
 local phub = require "phub"
 

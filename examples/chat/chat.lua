@@ -1,7 +1,7 @@
 -- A chat server for TCP clients. Each room is a child of the hub, shared by all nodes.
 --
---   lua5.4 examples/chat.lua one 7001                    the first node, which accepts clients on port 7001
---   lua5.4 examples/chat.lua two 7002 one@127.0.0.1      a second node
+--   lua5.4 examples/chat/chat.lua one 7001                    the first node, which accepts clients on port 7001
+--   lua5.4 examples/chat/chat.lua two 7002 one@127.0.0.1      a second node
 --   nc 127.0.0.1 7002                                    a client: its first line selects the room to talk in
 --
 -- For browsers, use actors and the gateway's WebSockets, as game/game.lua does.

@@ -1,7 +1,7 @@
 -- Workers, spread over the cluster, that take jobs from Redis.
 --
---   lua5.4 examples/redis_worker.lua one 6379                     the first node; 6379 is the port of Redis
---   lua5.4 examples/redis_worker.lua two 6379 one@127.0.0.1       a second node
+--   lua5.4 examples/workers/redis_worker.lua one 6379                     the first node; 6379 is the port of Redis
+--   lua5.4 examples/workers/redis_worker.lua two 6379 one@127.0.0.1       a second node
 --   redis-cli lpush jobs 3 4 5                                    three jobs: the workers square numbers
 --   redis-cli hgetall results
 --

@@ -1,6 +1,6 @@
--- The demo: lua5.4 examples/demo.lua [FOLDER]
+-- The demo: lua5.4 examples/demo/demo.lua [FOLDER]
 --
--- The first act, demo/deposits.lua, shows actors behind HTTP. The second act shows supervised processes:
+-- The first act, deposits.lua, shows actors behind HTTP. The second act shows supervised processes:
 -- three nodes, each an OS process, run one child per text file. Each child counts the words in its
 -- file and keeps the count. The demo kills one node with -9, and later adds a fourth. After each step
 -- it calls every child by id and compares the sum with that of `LC_ALL=C wc -w`. Children that move
@@ -9,7 +9,7 @@
 -- On a mismatch or any other failure, the demo prints a message and exits with code 1.
 --
 -- The driver (this program) is a node too, but runs no hub. It sends requests to demo/control.lua.
-package.path = arg[0]:match("^(.-)[^/]*$") .. "?.lua;" .. package.path
+package.path = arg[0]:match("^(.-)[^/]*$") .. "../?.lua;" .. package.path
 
 local phub = require "phub"
 local crypto = require "phub.crypto"
@@ -44,7 +44,7 @@ local function child_specs()
   for i, path in ipairs(paths) do
     local id = #path <= MAX_ID and path or ("%d:%s"):format(i, path:sub(-MAX_ID // 2))
     ids[i] = id
-    specs[i] = { id = id, start = { "wordcount", "start", { path } } }
+    specs[i] = { id = id, start = { "demo.wordcount", "start", { path } } }
   end
   return specs
 end

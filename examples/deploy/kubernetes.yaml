@@ -1,4 +1,4 @@
-# Runs house.lua on three nodes. doc/deploys.md explains how to build the image and create the Secret "house".
+# Runs house.lua on three nodes. doc/operations/deploys.md explains how to build the image and create the Secret "house".
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,8 +1,8 @@
 -- A game lobby server. Players open its web page, enter a lobby, chat and play. The players in one lobby may be
 -- connected to different nodes.
 --
---   lua5.4 examples/lobby.lua one 8001      the first node: open http://127.0.0.1:8001 in a browser
---   lua5.4 examples/lobby.lua two 8002      a second node, which shares the lobbies
+--   lua5.4 examples/lobby/lobby.lua one 8001      the first node: open http://127.0.0.1:8001 in a browser
+--   lua5.4 examples/lobby/lobby.lua two 8002      a second node, which shares the lobbies
 local folder = arg[0]:match "^(.-)[^/]*$"
 package.path = folder .. "?.lua;" .. package.path
   .. ";/usr/share/lua/5.3/?.lua;/usr/share/lua/5.1/?.lua" -- where Debian installs lua-http

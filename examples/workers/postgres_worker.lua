@@ -1,8 +1,8 @@
 -- Workers, spread over the cluster, that take jobs from a PostgreSQL table.
 --
 --   psql work -c "create table jobs (id serial, task int, worker int, result int)"           create the table
---   lua5.4 examples/postgres_worker.lua one "host=127.0.0.1 dbname=work"                     the first node
---   lua5.4 examples/postgres_worker.lua two "host=127.0.0.1 dbname=work" one@127.0.0.1       a second node
+--   lua5.4 examples/workers/postgres_worker.lua one "host=127.0.0.1 dbname=work"                     the first node
+--   lua5.4 examples/workers/postgres_worker.lua two "host=127.0.0.1 dbname=work" one@127.0.0.1       a second node
 --   psql work -c "insert into jobs (task) values (3), (4), (5)"                              the workers square numbers
 --   psql work -c "select task, result from jobs"
 --

@@ -1,8 +1,8 @@
--- One node of the demo: lua5.4 examples/node.lua NAME ADDRESS_OF_THE_DRIVER
+-- One node of the demo: lua5.4 examples/demo/node.lua NAME ADDRESS_OF_THE_DRIVER
 --
 -- Connects to the driver, learns about the other nodes from it, runs the hub "demo" and accepts requests
 -- under the registered name "control". Leaves when the driver tells it to, or when the driver is gone.
-package.path = arg[0]:match("^(.-)[^/]*$") .. "?.lua;" .. package.path
+package.path = arg[0]:match("^(.-)[^/]*$") .. "../?.lua;" .. package.path
 
 local phub = require "phub"
 local node = require "phub.node"
