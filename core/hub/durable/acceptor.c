@@ -250,17 +250,21 @@ static bool may_write(const ph_hub *h, const ph_reg *reg, ph_epoch e) {
   return ph__epoch_compare(reg->claims->epoch, e) == 0 || PH_BROKEN(CLAIM_FENCE);
 }
 
+static void retire_ancestors(ph_hub *h, const ph_copy *c) {
+  ph_lineage lineage;
+  ph__lineage_of(c->lineage, &lineage);
+  (void)ph__retire_below(h, c->reg, c->epoch, &lineage);
+}
+
 static void keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
   ph_copy *old = ph__copy_find(reg, c->epoch);
   if (old && old->version > c->version) {
     ph__copy_free(h, c);
     return;
   }
-  ph_lineage lineage;
-  ph__lineage_of(c->lineage, &lineage);
   if (old) ph__copy_drop(h, old);
   ph__copy_keep(h, reg, c);
-  (void)ph__retire_below(h, reg, c->epoch, &lineage);
+  retire_ancestors(h, c);
 }
 
 static bool is_own_pair(const ph_hub *h, const ph_peer *from, const ph_copy *c) {
@@ -310,9 +314,10 @@ int ph__on_renew(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
     ph__copy_free(h, c);
     return from ? refuse(h, from, id, x.epoch) : 0;
   }
-  ph__note(h, "a second keeps a sleeper's records under a new claim", reg->row);
+  if (c->wake_at) ph__note(h, "a second keeps a sleeper's records under a new claim", reg->row);
+  ph__copy_keep(h, reg, c); /* before it has the records, which would be stored again */
   ph__copy_succeed(h, c, old);
-  keep(h, reg, c);
+  retire_ancestors(h, c);
   return respond(h, from, &x, id, sync);
 }
 

@@ -338,16 +338,32 @@ static void relabel(const choice *x, ph_copy *own, ph_bytes *lineage) {
   ph__copy_changed(h, own);
 }
 
-/* A sleeper's records need not be read and sent if the second was of its last pair too. The second
- * checks that it has the same version. */
+/* A few records cost less than the claim that follows a refused renewal. 0.4.0 stores all records
+ * of a renewed copy again in one write, unless they are evicted. */
+static bool is_worth_renewing(const ph_hub *h, const ph_copy *c, const ph_peer *second) {
+  enum { PIECE_FRACTION = 16 };
+  if (c->evicted.bytes) return true;
+  if (!second->member || ph__runs_before(second->member, PH_RELEASE_0_5)) return false;
+  return c->records.bytes > h->node->piece_bytes / PIECE_FRACTION;
+}
+
+static bool should_second_have(const choice *x, const ph_copy *c) {
+  const ph_writer *w = x->w;
+  const ph_claim *last = ph__claim_find(x->reg, c->epoch);
+  if (!last || !(last->flags & PH_CLAIM_COMMITTED)) return false;
+  if (c == w->own && c->version != w->sent_version) return false;
+  return w->epoch.second == c->epoch.second || w->epoch.second == c->epoch.owner;
+}
+
+/* The records need not be read and sent if the second was of the last pair too. The second checks
+ * that it has the same version. */
 static void note_base(const choice *x) {
   ph_writer *w = x->w;
   const ph_copy *c = x->base;
-  bool is_sleeper_here = c && c->reg && c->kind == PH_COPY_VALUE && c->wake_at && ph__has_state(c);
-  const ph_claim *last = is_sleeper_here ? ph__claim_find(x->reg, c->epoch) : NULL;
-  w->base = last ? (ph_version){c->epoch, c->version} : (ph_version){0};
-  w->renews = last && last->flags & PH_CLAIM_COMMITTED && c->evicted.bytes && w->epoch.second &&
-              (w->epoch.second == c->epoch.second || w->epoch.second == c->epoch.owner);
+  const ph_peer *second = w->epoch.second ? ph__peer(x->h, w->epoch.second) : NULL;
+  bool has_value = c && c->kind == PH_COPY_VALUE && ph__has_state(c);
+  w->renews = has_value && second && should_second_have(x, c) && is_worth_renewing(x->h, c, second);
+  w->base = w->renews ? (ph_version){c->epoch, c->version} : (ph_version){0};
 }
 
 /* The base becomes the writer's own copy, under the new epoch. */

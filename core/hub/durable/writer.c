@@ -263,9 +263,14 @@ static bool prepare_for_second(ph_hub *h, ph_writer *w, const ph_peer *second) {
   return false;
 }
 
+/* The next change of an instance would turn the renewal into a whole copy. */
+static bool must_renew_now(const ph_writer *w) {
+  return w->renews && !w->handle->dormant;
+}
+
 static void send_write(ph_hub *h, ph_writer *w) {
   ph_peer *second = w->epoch.second ? ph__peer(h, w->epoch.second) : NULL;
-  if (second && !ph__has_room(h, second)) {
+  if (second && !ph__has_room(h, second) && !must_renew_now(w)) {
     enqueue(h, w, &second->backlog);
     ph__peer_busy(h, second);
     ph__lag_watch(h, w, second);
@@ -484,6 +489,14 @@ static void make_tombstone(ph_hub *h, ph_writer *w) {
   ph__writer_wake(h, w);
 }
 
+static void renew_now(ph_hub *h, ph_writer *w) {
+  if (!must_renew_now(w)) return;
+  w->renews = can_renew(h, w, ph__peer(h, w->epoch.second));
+  if (!w->renews) return;
+  ph__note(h, "an awake child's copy is renewed", w->reg->row);
+  send_write(h, w);
+}
+
 void ph__writer_won(ph_hub *h, ph_writer *w) {
   ph_writers *all = &h->durable.writers;
   ph_handle *handle = w->handle;
@@ -495,6 +508,7 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
     make_tombstone(h, w);
   } else if (handle->state == PH_HANDLE_OPEN) {
     ph__writer_wake(h, w);
+    renew_now(h, w);
     if (w->forks) ph__row_dirty(h, handle->row);
   } else {
     enqueue(h, w, &all->unhurried);
@@ -503,6 +517,7 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
     handle->since = w->own->since;
     handle->has_state = ph__has_state(w->own);
     handle->wake_at = w->own->wake_at;
+    renew_now(h, w);
     ph__handle_enter(handle, PH_HANDLE_OPEN);
   }
 }
