@@ -4,6 +4,7 @@
 #   make demo [DIR=...]   the demo cluster
 #   make env              PATH, LUA_PATH and LUA_CPATH for this tree
 #   make install [PREFIX=...] [DESTDIR=...]
+#   make deb              the Debian package, in build/
 #   make test             all tests; spec/tests.mk has this target and the other checks
 #   make deps             installs what all of these need, as root
 #
@@ -56,6 +57,7 @@ BIND_ALL := $(call find_c,lua/src)
 BIND_SRC := $(filter-out lua/src/test/%,$(BIND_ALL))
 LUA_FILES := $(sort $(shell find lua/phub -name '*.lua' 2>/dev/null))
 PAGE_FILES := $(wildcard lua/phub/command/console/page/*)
+TEMPLATE_FILES := $(wildcard lua/phub/command/new/*.in)
 CLIENT_FILES := $(addprefix lua/phub/gateway/client/,client.js client.d.ts package.json)
 
 obj = $(patsubst %.c,$(B)/obj/%.o,$(1))
@@ -106,7 +108,7 @@ SHELL := /bin/bash
 # V=1 shows whole commands.
 say = @$(if $(V),,echo '  $(1)  $(2)';)$(if $(V),set -x;)
 
-.PHONY: all demo install env clean deps FORCE
+.PHONY: all demo install deb env clean deps FORCE
 
 all: $(B)/phub/core.so
 
@@ -114,7 +116,8 @@ all: $(B)/phub/core.so
 
 GOALS := $(or $(MAKECMDGOALS),all)
 needed_by = $(if $(filter $(1),$(GOALS)),$(2))
-DEPS := $(if $(filter-out clean env format,$(GOALS)),build) $(call needed_by,demo install,run)
+DEPS := $(if $(filter-out clean env format,$(GOALS)),build) $(call needed_by,demo install deb,run) \
+  $(call needed_by,deb,deb)
 deps:
 	@PHUB_DEPS='$(PHUB_DEPS)' CC='$(CC)' LUA='$(LUA)' LUA_INCDIR='$(LUA_INCDIR)' PKG_CONFIG='$(PKG_CONFIG)' .ci/deps $(sort $(DEPS))
 
@@ -174,12 +177,15 @@ LIBDIR ?= $(PREFIX)/lib/lua/$(LUA_VERSION)
 BINDIR ?= $(PREFIX)/bin
 
 install: all
-	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%) $(PAGE_FILES:lua/%=%); do \
+	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%) $(PAGE_FILES:lua/%=%) $(TEMPLATE_FILES:lua/%=%); do \
 	  install -D -m 644 "lua/$$f" '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@install -D -m 755 $(B)/phub/core.so '$(DESTDIR)$(LIBDIR)/phub/core.so'
 	@install -d '$(DESTDIR)$(BINDIR)'
 	@sed '1s|.*|#!$(LUA)|' lua/bin/phub > '$(DESTDIR)$(BINDIR)/phub' && chmod 755 '$(DESTDIR)$(BINDIR)/phub'
 	@echo 'installed in $(DESTDIR)$(LUADIR)/phub, $(DESTDIR)$(LIBDIR)/phub and $(DESTDIR)$(BINDIR)'
+
+deb: deps
+	@rockspec/debian/build
 
 # For eval in a shell: what is set already stays, the defaults too (a path that ends with ;;).
 path_with = $(subst ','\'',$(if $(findstring $(1),$(2)),$(2),$(1);$(patsubst %;;,%;,$(2:=;));))
