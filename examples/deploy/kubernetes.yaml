@@ -52,7 +52,7 @@ spec:
         - name: house
           image: house:1 # replace with your image
           command:
-            - /usr/local/bin/phub
+            - phub
             - serve
             - /srv/house/house.lua
             - --name

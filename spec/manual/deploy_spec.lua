@@ -14,7 +14,8 @@ local nodes = {}
 
 -- Runs the tree's command in place of the installed one. `words` is the command line of a deployment file.
 local function start(words, env)
-  assert.same({ "/usr/local/bin/phub", "serve", "/srv/house/house.lua" }, { table.unpack(words, 1, 3) })
+  local program = words[1]:gsub("^/usr/local/bin/", "")
+  assert.same({ "phub", "serve", "/srv/house/house.lua" }, { program, words[2], words[3] })
   local args = { "serve", "examples/deploy/house.lua", table.unpack(words, 4) }
   nodes[#nodes + 1] = os_process.script("lua/bin/phub", { args = args, env = env })
 end
