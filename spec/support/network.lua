@@ -41,8 +41,9 @@ local function sh(command)
 end
 
 local function run(holder, commands)
-  local result, _, errors = sh(table.concat(inside(holder), " ") .. " sh -ec '" .. commands .. "'")
+  local result, output, errors = sh(table.concat(inside(holder), " ") .. " sh -ec '" .. commands .. "'")
   if result.code ~= 0 then error(commands .. "\n" .. errors, 3) end
+  return output
 end
 
 --- Why there can be no network here, or nil.
@@ -140,12 +141,29 @@ function Network:down(i) run(self.hosts[i], "ip link set eth0 down") end
 
 function Network:up(i) run(self.hosts[i], "ip link set eth0 up") end
 
+--- Connections that are made from now on have a window of a few KB, so that those of a host fit in the queue of `slow`.
+--- A queue that overflows is an outage: TCP then waits 5 to 10 s before it sends a lost packet again.
+function Network:limit_windows()
+  for _, host in ipairs(self.hosts) do
+    run(host, [[
+      echo 4096 4096 4096 >/proc/sys/net/ipv4/tcp_rmem
+      ip route replace 10.77.0.0/24 dev eth0 rto_min 2s]])
+  end
+end
+
 --- A modem's link: so many bits a second both ways, and a queue that is two seconds long at 64kbit.
 ---@param rate string  as tc has it
 function Network:slow(i, rate)
   local tbf = "root tbf rate " .. rate .. " burst 2k limit 16k"
   run(self.hosts[i], "tc qdisc replace dev eth0 " .. tbf)
   run(self.bridge, ("tc qdisc replace dev v%d %s"):format(i, tbf))
+end
+
+--- How many bytes host i has sent over its slow link, and how many packets that link has dropped in either direction.
+function Network:slow_traffic(i)
+  local sent = run(self.hosts[i], "tc -s qdisc show dev eth0")
+  local received = run(self.bridge, ("tc -s qdisc show dev v%d"):format(i))
+  return tonumber(sent:match "Sent (%d+)"), sent:match "dropped (%d+)" + received:match "dropped (%d+)"
 end
 
 function Network:fast(i)
