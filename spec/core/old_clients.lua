@@ -3,9 +3,7 @@
 --   eval "$(make env)"; lua5.4 spec/core/old_clients.lua OTHER_TREE
 local assert = require "luassert"
 local folders = require "spec.support.folders"
-local free_ports = require "spec.support.free_ports"
 local gateway = require "spec.support.gateway"
-local os_process = require "spec.support.os_process"
 local socket = require "socket"
 local start_clients = require "spec.support.meeting_clients"
 
@@ -13,20 +11,6 @@ local other = arg[1] or error "which other tree?"
 local APP = "spec/support/meeting.lua"
 local LETTERS, ECHO_BYTES = 5000, 20000 -- long enough to be sent in parts
 local IDLE_SECONDS = 6.5                -- longer than the silence after which either side of 0.4.0 gives up
-
-local function serve_previous()
-  local ports = free_ports(2)
-  gateway.own(os_process.script(other .. "/lua/bin/phub", {
-    args = { "serve", APP, "--http", "127.0.0.1:" .. ports[1], "--listen", "127.0.0.1:" .. ports[2],
-      "--name", gateway.name() .. "@127.0.0.1", "--storage", folders.new() },
-    env = {
-      PHUB_GATEWAY_SECRET = gateway.SECRET,
-      LUA_PATH = ("%s/lua/?.lua;%s/lua/?/init.lua;;"):format(other, other),
-      LUA_CPATH = other .. "/build/release/?.so;;",
-    },
-  })):expect("^Serving", gateway.MS)
-  return gateway.at(ports[1], gateway.SECRET)
-end
 
 local function connect(node, tree)
   assert.equal(200, (node:post("/meeting/a/open", { letters = LETTERS })))
@@ -52,7 +36,7 @@ end
 local _ <close> = setmetatable({}, { __close = gateway.finish })
 -- A client that has not announced support would take this heartbeat for silence.
 local current = gateway.serve(APP, { secret = gateway.SECRET, args = { "--client-heartbeat", "20000" } })
-local previous = serve_previous()
+local previous = gateway.serve(APP, { secret = gateway.SECRET, tree = other })
 assert.equal(folders.read(other .. "/lua/phub/gateway/client/client.js"), (select(2, previous:get "/_client.js")))
 
 local previous_clients, current_clients = connect(current, other), connect(previous)

@@ -140,7 +140,8 @@ end
 
 --- Starts the node, also after it has ended.
 function Node:start()
-  self.process = gateway.phub(self.args, { env = { PHUB_GATEWAY_SECRET = self.secret or false }, within = self.within })
+  local env = { PHUB_GATEWAY_SECRET = self.secret or false }
+  self.process = gateway.phub(self.args, { env = env, within = self.within }, self.tree)
   self.process:expect("^Serving", gateway.MS)
   return self
 end
@@ -151,10 +152,15 @@ function gateway.own(process)
   return process
 end
 
-function gateway.phub(args, options)
+--- Runs the command of this tree, or that of the built `tree` of another release.
+function gateway.phub(args, options, tree)
   options = options or {}
   options.args = args
-  return gateway.own(os_process.script(uv.cwd() .. "/lua/bin/phub", options))
+  if tree then
+    options.env.LUA_PATH = ("%s/lua/?.lua;%s/lua/?/init.lua;;"):format(tree, tree)
+    options.env.LUA_CPATH = tree .. "/build/release/?.so;;"
+  end
+  return gateway.own(os_process.script((tree or uv.cwd()) .. "/lua/bin/phub", options))
 end
 
 --- A name that no other node of this host has.
@@ -163,12 +169,13 @@ function gateway.name()
   return ("gateway%d_%d_"):format(uv.os_getpid(), count)
 end
 
----@param options { secret?: string, args?: string[], within?: string[] }
+---@param options { secret?: string, args?: string[], within?: string[], tree?: string }
 ---@param words fun(http: string): string[]
 local function start(options, words)
   local ports = free_ports(3)
   local self = gateway.at(ports[1], options.secret)
   self.name, self.status_port, self.within = gateway.name() .. "@127.0.0.1", ports[2], options.within
+  self.tree = options.tree
   self.args = words("127.0.0.1:" .. self.port)
   local more = { "--name", self.name, "--status", "127.0.0.1:" .. ports[2], table.unpack(options.args or {}) }
   if not table.concat(more, " "):find("--listen", 1, true) then
@@ -198,11 +205,11 @@ function gateway.run(options)
 end
 
 --- Three nodes of `phub serve` with a secret.
-function gateway.cluster(file, args, storage, within)
+function gateway.cluster(file, args, storage, within, tree)
   local nodes, addresses = {}, {}
   for i, port in ipairs(free_ports(3)) do addresses[i] = "127.0.0.1:" .. port end
   for i, address in ipairs(addresses) do
-    nodes[i] = gateway.serve(file, { secret = gateway.SECRET, storage = storage, within = within, args = {
+    nodes[i] = gateway.serve(file, { secret = gateway.SECRET, storage = storage, within = within, tree = tree, args = {
       "--listen", address, "--join", table.concat(addresses, ","), "--cluster-size", "3", table.unpack(args or {}),
     } })
   end
