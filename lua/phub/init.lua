@@ -14,7 +14,7 @@ local config = require "phub.hub.config"
 local storage = require "phub.hub.storage"
 
 ---@class phub : phub.hub_functions
----@field actor phub.actor  loaded when it is used first
+---@field actor phub.actor|phub.actor.declare  loaded when it is used first
 ---@field cqueues table  cqueues, whose loops let other processes run; loaded when it is used first
 ---@field copas table  copas, whose loop lets other processes run; loaded when it is used first
 ---@field crypto phub.crypto  loaded when it is used first

@@ -37,7 +37,8 @@ function command.arguments(def, call)
   end
   local args, problem = arguments_of(def, call)
   if not args then
-    return nil, core.error("invalid_argument", ("%s(%s): %s"):format(call.method, def.public[call.method], problem))
+    local method = signature.describe(call.method, def.public[call.method])
+    return nil, core.error("invalid_argument", ("%s: %s"):format(method, problem))
   end
   return args
 end

@@ -30,6 +30,7 @@ local declare = {}
 ---@field migrate_state? fun(saved: table, from_version: integer): table?, any
 ---@field public public? table<string, string>  the signatures of the methods that the gateway offers
 ---@field view? fun(self: table, user: table?): any
+---@field view_type? string  the type of the view, written as in a signature
 ---@field allow? fun(user: table, name: string, action: string): boolean?
 ---@field reads? string[]  the methods that only read, and run beside the others
 ---@field created_by? string[]  the only methods that create an actor
@@ -44,6 +45,8 @@ local MAX_TYPE, SLEEP_AFTER_MS = 64, 60000
 local UNDECLARED = 'actor type %s is not declared: write actor("%s", { ... }), or load the file that does'
 
 local function is_function(value) return type(value) ~= "function" and "a function" or nil end
+
+local function is_type(value) return type(value) ~= "string" and 'a string such as "{ balance: integer }"' or nil end
 
 local function is_names(list)
   local count = 0
@@ -67,6 +70,7 @@ local RULES = {
   migrate_state = is_function,
   public = schema.table,
   view = is_function,
+  view_type = is_type,
   allow = is_function,
   reads = is_names,
   created_by = is_names,
@@ -207,6 +211,12 @@ local function check_public(what, public)
   end
 end
 
+local function check_view_type(what, options)
+  if not options.view then mistakes.raise("%s: view_type needs a view", what) end
+  local _, problem = signature.parse_view(options.view_type)
+  if problem then mistakes.raise("%s: view_type: %s", what, problem) end
+end
+
 local function check_presence(what, options)
   mistakes.check_options(what .. ": presence", options.presence, { grace = schema.number(0, 1e12, true) })
   if not options.view then mistakes.raise("%s: presence needs a view, which users can watch", what) end
@@ -243,6 +253,7 @@ function declare.new(name, options)
   check_public(what, options.public or {})
   if options.rows then rows.check_option(what, options.rows) end
   if options.defaults then check_defaults(what, options.defaults) end
+  if options.view_type then check_view_type(what, options) end
   if options.presence then check_presence(what, options) end
   local problem = find_options.check(options)
   if problem then mistakes.raise("%s: %s", what, problem) end

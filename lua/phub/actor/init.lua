@@ -25,9 +25,11 @@ local trace_headers = require "phub.trace.headers"
 require "phub.actor.load" -- answers the gateways of other nodes
 local trace_settings = require "phub.trace.settings"
 
---- `actor(TYPE, options)` declares an actor type, and `actor(TYPE)` returns it.
+--- `actor(TYPE, options)` declares an actor type, and `actor(TYPE)` returns it. `phub types --lua` adds an alternative for
+--- each type. LuaLS chooses among these by the name, which it does not do among the overloads of a class.
+---@alias (partial) phub.actor.declare fun(name: string, options?: phub.actor.options): table
+
 ---@class phub.actor
----@overload fun(name: string, options?: phub.actor.options): table
 local actor = {}
 
 ask.handle("call_actor", function(_, call) return require "phub.actor.command".call(call) end)
@@ -47,6 +49,7 @@ local ENDS_SCHEDULE = "actor.%s ends the schedule of %s:%s, which has the same a
 ---@return phub.hub
 function actor.start(options)
   declare.check_complete()
+  if once.has_rehearsals() then require "phub.actor.result_checks".install() end
   local tracing = not hub.is_traced and trace_settings.read()
   if tracing then
     require "phub.actor.observe.tracing".start(tracing)
@@ -264,4 +267,4 @@ setmetatable(actor --[[@as table]], { __call = function(_, name, options)
   return declare.new(name, options)
 end })
 
-return actor
+return actor --[[@as phub.actor|phub.actor.declare]]

@@ -14,7 +14,17 @@ local INCARNATION = tostring(core.once_random()) -- the counters begin at 0 agai
 
 ---@class phub.actor.overview.method
 ---@field name string
----@field params? phub.gateway.param[]  of a public method
+---@field params? { name: string, type: string, is_optional: boolean }[]  of a public method
+
+---@param params phub.gateway.signature
+---@return table[]
+local function describe(params)
+  local list = {}
+  for i, param in ipairs(params) do
+    list[i] = { name = param.name, type = param.type, is_optional = param.is_optional }
+  end
+  return list
+end
 
 ---@param def phub.actor.definition
 ---@return phub.actor.overview.method[]
@@ -22,7 +32,7 @@ local function methods_of(def)
   local methods = {}
   for name in pairs(def.methods) do
     local params = def.public and signature.parse(def.public[name])
-    table.insert(methods, { name = name, params = params and { table.unpack(params) } })
+    table.insert(methods, { name = name, params = params and describe(params) })
   end
   table.sort(methods, function(a, b) return a.name < b.name end)
   return methods

@@ -43,7 +43,7 @@ end
 local function call_method(reader, data, message)
   local def = reader.def
   local self = data or states.adopt(def, core.copy(def.state))
-  local reply = messages.reply(def.methods[message[1]](self, table.unpack(message, 2, message.n)))
+  local reply = messages.reply(def.plans[message[1]].method(self, table.unpack(message, 2, message.n)))
   if reader.call then reader.call.reply = reply end
   return once.pack(reply, "reply")
 end

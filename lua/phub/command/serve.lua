@@ -7,7 +7,6 @@ local run = require "phub.command.run"
 
 local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"
 local HOSTS = "allow-host"
-local SAMPLES = { string = '"text"', integer = "1", number = "1", boolean = "true", any = "{}" }
 
 local LIMIT_FLAGS = {} ---@type table<string, string>  by the name of the gateway's option
 for name in pairs(limit_options) do LIMIT_FLAGS[name] = name:gsub("_", "-") end
@@ -27,11 +26,9 @@ local function sample_request()
       if method:find "^[%w_]+$" and (not first or method < first) then first = method end
     end
     if first then
-      local fields = {}
-      for i, param in ipairs(assert(require "phub.internal.signature".parse(def.public[first]))) do
-        fields[i] = ('"%s": %s'):format(param.name, SAMPLES[param.type])
-      end
-      return ("/%s/demo/%s -d '{%s}'"):format(def.name, first, table.concat(fields, ", "))
+      local params = assert(require "phub.internal.signature".parse(def.public[first]))
+      local body = require "phub.internal.shapes".sample { kind = "record", fields = params }
+      return ("/%s/demo/%s -d '%s'"):format(def.name, first, body)
     end
   end
   return "/_openapi"

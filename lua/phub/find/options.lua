@@ -1,6 +1,7 @@
 -- Checks the options `index` and `lists` of an actor type.
 local fields = require "phub.find.fields"
 local schema = require "phub.internal.schema"
+local shapes = require "phub.internal.shapes"
 local signature = require "phub.internal.signature"
 
 local options = {}
@@ -24,9 +25,11 @@ local function check_list(list)
   end
   if list.count ~= nil and type(list.count) ~= "boolean" then return "count: true or false expected" end
   local params, problem = signature.parse(list.params == nil and "" or list.params)
+  if params and params.result then return "params cannot have a result" end
   for _, param in ipairs(params or {}) do
     if param.name == "after" or param.name == "limit" then return "every list has the parameter " .. param.name end
-    if param.type == "any" then return param.name .. " must be a string, integer, number or boolean" end
+    local is_scalar = param.type ~= "any" and shapes.SCALARS[param.type]
+    if not is_scalar then return param.name .. " must be a string, integer, number or boolean" end
   end
   return problem
 end

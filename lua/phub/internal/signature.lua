@@ -1,51 +1,54 @@
--- The parameters of a public method, such as "amount: integer, note: string?", and the check of a request's arguments.
+-- The signature of a public method, such as "amount: integer, note: string? -> integer", and the check of a request's
+-- arguments.
+local shapes = require "phub.internal.shapes"
+
 local signature = {}
 
----@class phub.gateway.param
----@field name string
----@field type "string"|"integer"|"number"|"boolean"|"any"
----@field is_optional boolean
+---@class phub.gateway.signature : phub.shape.fields  the parameters
+---@field result? phub.shape.slot
 
----@class phub.gateway.signature
----@field [integer] phub.gateway.param
----@field names table<string, true>
-
-local EXACT = 2 ^ 53 -- a larger float may be the rounded form of another integer
 local SHOWN_BYTES = 40
 
--- Each returns the argument as the method gets it, or nil.
----@type table<string, fun(value: any): any>
-local TYPES = {
-  string = function(value) return type(value) == "string" and value or nil end,
-  integer = function(value)
-    if math.type(value) == "integer" then return value end
-    return math.type(value) == "float" and math.abs(value) < EXACT and math.tointeger(value) or nil
-  end,
-  number = function(value) return type(value) == "number" and value or nil end,
-  boolean = function(value)
-    if type(value) == "boolean" then return value end
-  end,
-  any = function(value) return value end,
-}
+local function decline() end
+
+-- A valid scalar takes one call. Lists, records and wrong values are left to shapes.convert.
+local CONVERTERS = setmetatable({}, { __index = function() return decline end })
+for kind, convert in pairs(shapes.SCALARS) do CONVERTERS[kind] = convert end
+
+---@param parser phub.shape.parser
+---@return phub.gateway.signature
+local function read_signature(parser)
+  local params = { names = {} }
+  local is_empty = not parser.text:find "%S" or parser.text:find "^%s*%->"
+  if not is_empty then
+    repeat parser:read_field(params, "parameter") until not parser:accept ","
+  end
+  if parser:accept "%->" then params.result = parser:read_slot "the result" end
+  return params
+end
 
 ---@param text any
 ---@return phub.gateway.signature?
 ---@return string? problem
 function signature.parse(text)
   if type(text) ~= "string" then return nil, 'a signature expected, such as "amount: integer", or "" for none' end
-  local params = { names = {} }
-  if not text:find "%S" then return params end
-  for part in (text .. ","):gmatch "([^,]*)," do
-    local name, early, kind, late = part:match "^%s*([A-Za-z_][A-Za-z0-9_]*)%s*(%??)%s*:%s*(%w+)%s*(%??)%s*$"
-    if not name then return nil, ('"NAME: TYPE" expected, got %q'):format(part) end
-    if not TYPES[kind] then
-      return nil, ("%s has the type %s: string, integer, number, boolean or any expected"):format(name, kind)
-    end
-    if params.names[name] then return nil, ("the parameter %s is listed twice"):format(name) end
-    params.names[name] = true
-    params[#params + 1] = { name = name, type = kind, is_optional = early == "?" or late == "?" }
-  end
-  return params
+  return shapes.parse(text, read_signature)
+end
+
+--- A method with its parameters, such as "deposit(amount: integer)".
+---@param method string
+---@param text string  a valid signature
+---@return string
+function signature.describe(method, text) return ("%s(%s)"):format(method, (text:gsub("%s*%->.*", ""))) end
+
+--- Parses the option `view_type`. Every view may be nil.
+---@param text string
+---@return phub.shape.slot?
+---@return string? problem
+function signature.parse_view(text)
+  local slot, problem = shapes.parse(text, function(parser) return parser:read_slot "the view" end)
+  if slot then slot.is_optional = true end
+  return slot, problem
 end
 
 --- Appends named arguments to a list, in the order of the parameters. `list.n` becomes the index of the last that is given.
@@ -64,8 +67,12 @@ function signature.append(params, named, list)
     local param = params[i]
     local given = named[param.name]
     if given ~= nil then
-      local argument = TYPES[param.type](given)
-      if argument == nil then return ("argument %s: %s expected"):format(param.name, param.type) end
+      local argument = CONVERTERS[param.type](given)
+      if argument == nil then
+        local problem
+        argument, problem = shapes.convert(param.shape, given)
+        if problem then return "argument " .. param.name .. problem end
+      end
       list.n = offset + i
       list[offset + i] = argument
     elseif not param.is_optional then

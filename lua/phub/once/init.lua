@@ -33,6 +33,7 @@ local once = {}
 once.set_host = hosts.set
 once.INCARNATION = records.INCARNATION
 once.enable_rehearsals = rehearsal.enable
+once.report_mistake = rehearsal.report
 once.has_rehearsals = rehearsal.is_enabled
 once.dispatch = server.dispatch
 once.interrupted = callback.interrupted

@@ -1,3 +1,9 @@
+/** The public methods and the view of each actor type. `phub types` fills them in. */
+export type Actors = Record<string, Untyped>;
+
+/** The parameters of each list, by actor type. */
+export type Lists = Record<string, Record<string, Record<string, Field | null | undefined>>>;
+
 export type State = "idle" | "connecting" | "online" | "offline";
 
 export interface Options {
@@ -67,6 +73,9 @@ export interface Reference<View = any> {
   watch(onView: (view: View | null) => void, onError?: ((error: PhubError) => void) | null, handlers?: EventHandlers): () => void;
 }
 
+/** `await` and JSON.stringify look for these names. */
+type Reserved = "then" | "toJSON";
+
 type Method<F> = F extends (args: infer Args) => infer Result
   ? {} extends Args
     ? (args?: Args, options?: CallOptions) => Promise<Result>
@@ -74,7 +83,7 @@ type Method<F> = F extends (args: infer Args) => infer Result
   : never;
 
 export type Actor<Type> = Reference<Type extends { view: infer View } ? View : any> & {
-  [Name in Exclude<keyof Type, keyof Reference>]: Method<Type[Name]>;
+  [Name in Exclude<keyof Type, keyof Reference | Reserved>]: Method<Type[Name]>;
 };
 
 export type Field = string | number | bigint | boolean;
@@ -100,22 +109,30 @@ export interface Query {
 
 type Untyped = Record<string, (args: any) => any>;
 
-export type Client<Types = Record<string, Untyped>> = {
+export type Client<Types = Actors, Params = Lists> = {
   /** Refers to an actor, even if its type is named like a member of the client. */
   actor(type: string, name: string | number | bigint): Actor<Untyped>;
   /** Reads a page of a declared list. `params` may include `after` and `limit`. */
-  list(type: string, list: string, params?: Record<string, Field | null | undefined>, options?: RequestOptions): Promise<Page>;
+  list<Type extends keyof Params, Name extends keyof Params[Type]>(
+    type: Type,
+    list: Name,
+    ...rest: {} extends Params[Type][Name]
+      ? [params?: Params[Type][Name], options?: RequestOptions]
+      : [params: Params[Type][Name], options?: RequestOptions]
+  ): Promise<Page>;
   /** Runs any query. Only backends may. */
   find(type: string, query?: Query, options?: RequestOptions): Promise<Page>;
   /** Stops all watches, and closes the socket once the calls in progress have ended. */
   close(): void;
-} & { [Type in keyof Types]: (name: string | number | bigint) => Actor<Types[Type]> };
+} & {
+  [Type in Exclude<keyof Types, "actor" | "list" | "find" | "close" | Reserved>]: (name: string | number | bigint) => Actor<Types[Type]>;
+};
 
 /**
  * @param urls One gateway or several. Default: the one that has served this module.
  * @example connect<{ wallet: { deposit(args: { amount: number }): true; view: { balance: number } } }>(url)
  */
-export function connect<Types = Record<string, Untyped>>(
+export function connect<Types = Actors, Params = Lists>(
   urls?: string | URL | (string | URL)[],
   options?: Options,
-): Client<Types>;
+): Client<Types, Params>;

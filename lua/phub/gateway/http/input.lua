@@ -2,6 +2,7 @@
 local as_utf8 = require "phub.internal.as_utf8"
 local core = require "phub.core"
 local json = require "phub.json"
+local shapes = require "phub.internal.shapes"
 
 local input = {}
 
@@ -95,7 +96,7 @@ function input.object(body)
   return value
 end
 
---- A value of the type `any` follows the rules of a body. A text that does not begin like JSON stands for itself.
+--- A value that may be a table follows the rules of a body. A text that does not begin like JSON stands for itself.
 ---@param text string
 ---@return any, string? problem
 local function any_value(text)
@@ -118,7 +119,8 @@ function input.query_arguments(params, query)
   end
   for _, param in ipairs(params) do
     local text = named[param.name]
-    if text and param.type == "any" then
+    local takes_tables = param.type == "any" or not shapes.SCALARS[param.type]
+    if text and takes_tables then
       local value, problem = any_value(text)
       if problem then return nil, ("argument %s: %s"):format(param.name, problem) end
       named[param.name] = value

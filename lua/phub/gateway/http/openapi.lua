@@ -59,6 +59,29 @@ local ACTORS = { name = "actor", ["in"] = "query", required = true, description 
 ---@return table
 local function json_content(schema) return { ["application/json"] = { schema = schema } } end
 
+---@param shape phub.shape
+---@return table
+local function schema_of(shape)
+  if shape.kind == "list" then return { type = "array", items = schema_of(shape.element) } end
+  if shape.kind == "map" then return { type = "object", additionalProperties = schema_of(shape.element) } end
+  if shape.kind ~= "record" then return SCHEMAS[shape.kind] end
+  local properties, required = json.object(), {}
+  for _, field in ipairs(shape.fields) do
+    properties[field.name] = schema_of(field.shape)
+    if not field.is_optional then required[#required + 1] = field.name end
+  end
+  return { type = "object", properties = properties, required = required[1] and required, additionalProperties = false }
+end
+
+---@param slot? phub.shape.slot  of a result or a view
+---@return table
+local function result_content(slot)
+  if not slot or slot.type == "any" then return json_content(ANY) end
+  local schema = { nullable = slot.is_optional or nil }
+  for key, value in pairs(schema_of(slot.shape)) do schema[key] = value end
+  return json_content(schema)
+end
+
 ---@param description string
 ---@param content table
 ---@param statuses integer[]  of the errors, beside those of every operation
@@ -75,20 +98,15 @@ end
 ---@param method string
 ---@return table
 local function call_operation(def, method)
-  local properties, required = json.object(), {}
-  for _, param in ipairs(assert(signature.parse(def.public[method]))) do
-    properties[param.name] = SCHEMAS[param.type]
-    if not param.is_optional then required[#required + 1] = param.name end
-  end
+  local params = assert(signature.parse(def.public[method]))
+  local body = schema_of { kind = "record", fields = params }
   return {
     operationId = def.name .. "." .. method, tags = { def.name },
     description = def.creators and (def.creators[method] and "Creates the actor if it does not exist." or
       'Refuses with the reason "no_actor" if the actor does not exist, and then stores no key.'),
-    summary = ("%s(%s)"):format(method, def.public[method]), parameters = { NAME, KEY, LIFETIME },
-    requestBody = { required = #required > 0, content = json_content {
-      type = "object", properties = properties, required = required[1] and required, additionalProperties = false,
-    } },
-    responses = responses("The method's result.", json_content(ANY), { 413, 422, 500, 504 }),
+    summary = signature.describe(method, def.public[method]), parameters = { NAME, KEY, LIFETIME },
+    requestBody = { required = body.required ~= nil, content = json_content(body) },
+    responses = responses("The method's result.", result_content(params.result), { 413, 422, 500, 504 }),
   }
 end
 
@@ -97,8 +115,10 @@ end
 ---@return table[]
 local function add_query_parameters(params, parameters)
   for _, param in ipairs(params) do
-    parameters[#parameters + 1] =
-      { name = param.name, ["in"] = "query", required = not param.is_optional, schema = SCHEMAS[param.type] }
+    local parameter = { name = param.name, ["in"] = "query", required = not param.is_optional }
+    parameter.schema = SCHEMAS[param.type]
+    if not parameter.schema then parameter.content = json_content(schema_of(param.shape)) end
+    parameters[#parameters + 1] = parameter
   end
   return parameters
 end
@@ -107,11 +127,12 @@ end
 ---@param method string
 ---@return table
 local function read_operation(def, method)
+  local params = assert(signature.parse(def.public[method]))
   return {
     operationId = def.name .. ".read." .. method, tags = { def.name },
-    summary = ("%s(%s), which changes nothing"):format(method, def.public[method]),
-    parameters = add_query_parameters(assert(signature.parse(def.public[method])), { NAME }),
-    responses = responses("The reader's result.", json_content(ANY), { 422, 500, 504 }),
+    summary = signature.describe(method, def.public[method]) .. ", which changes nothing",
+    parameters = add_query_parameters(params, { NAME }),
+    responses = responses("The reader's result.", result_content(params.result), { 422, 500, 504 }),
   }
 end
 
@@ -143,9 +164,10 @@ local function paths()
       all[base .. "/" .. method] = { post = call_operation(def, method),
         get = def.readers and def.readers[method] and read_operation(def, method) }
     end
+    local view_type = def.view_type and signature.parse_view(def.view_type)
     all[base] = def.view and { get = {
       operationId = def.name .. ".view", tags = { def.name }, summary = "Read the view", parameters = { NAME },
-      responses = responses("The view.", json_content(ANY), { 500 }),
+      responses = responses("The view.", result_content(view_type), { 500 }),
     } }
     add_lists(all, def)
   end

@@ -34,6 +34,10 @@ end
 ---@return boolean
 function rehearsal.is_enabled() return report ~= nil end
 
+--- Reports another mistake of the program in the same way as a difference. Rehearsals must be on.
+---@param text string
+function rehearsal.report(text) assert(report)(text) end
+
 --- Notes a change of a timer as the program has stated it, since the delay until a fixed time differs in each run.
 ---@param name string  "METHOD(ARGUMENTS)"
 ---@param change string  is equal for equal changes
