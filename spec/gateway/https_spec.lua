@@ -1,5 +1,5 @@
 -- slow: needs Caddy, Chromium and nginx
--- The guide's recipes for HTTPS, with a certificate of the tests. Two of the three nodes are down.
+-- The manual's recipes for HTTPS, with a certificate of the tests. Two of the three nodes are down.
 local certificates = require "spec.support.certificates"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
@@ -10,7 +10,7 @@ local os_process = require "spec.support.os_process"
 local socket = require "socket"
 local websocket = require "spec.support.websocket"
 
-local PAGE = folders.read "doc/guide/clients.md"
+local PAGE = folders.read "doc/operations/proxies.md"
 
 -- Caddy asks no authority for a certificate, has no admin endpoint, and leaves the trust store alone.
 local CADDY_OPTIONS = [[

@@ -25,7 +25,8 @@ describe("the recipe for nginx", function()
 
   it("passes names and queries unchanged under a prefix", function()
     local node = gateway.serve(gateway.APP, { secret = gateway.SECRET })
-    local location = require "spec.support.folders".read "doc/guide/clients.md":match "```nginx\n(location /api/.-)```"
+    local page = require "spec.support.folders".read "doc/operations/proxies.md"
+    local location = page:match "```nginx\n(location /api/.-)```"
     local proxy, ann = nginx({ node, node, node }, (location:gsub("%%", "%%%%"))), gateway.as "ann"
     assert.equal("a/b//c?d%41 é", select(2, proxy:post("/api/probe/a%2Fb%2F%2Fc%3Fd%2541%20%C3%A9/who", nil, ann)).name)
     local stream = proxy:connect():send("GET", "/api/_watch?actor=probe%2Fa%26b", nil, ann)

@@ -1,4 +1,4 @@
--- The recipes of doc/guide/clients.md print what the page says. proxy_spec.lua runs the one for nginx.
+-- The recipes of doc/guide/clients.md print what the page says.
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"

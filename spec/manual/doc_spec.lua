@@ -24,7 +24,7 @@ local function lines(command)
 end
 
 local pages, paths = {}, {} -- texts by path
-for path in lines "find README.md CHANGELOG.md CONTRIBUTING.md doc -name '*.md' | sort" do
+for path in lines "find README.md CHANGELOG.md CONTRIBUTING.md doc examples -name '*.md' | sort" do
   pages[path], paths[#paths + 1] = read(path), path
 end
 
@@ -64,8 +64,24 @@ describe("the pages", function()
     for _, path in ipairs(paths) do
       local name = path:match "[^/]+$"
       assert.is_nil(path_of[name], path)
-      path_of[name] = path
+      if name ~= "README.md" then path_of[name] = path end
     end
+  end)
+
+  local function assert_indexed(folder, entries)
+    local index = folder .. "/README.md"
+    for path in entries do
+      local link = ("](%s)"):format(path:sub(#folder + 2))
+      if path ~= index then assert(pages[index]:find(link, 1, true), index .. " lacks a line for " .. path) end
+    end
+  end
+
+  it("are all in the index", function()
+    assert_indexed("doc", lines "find doc -name '*.md'")
+  end)
+
+  it("have an index of all examples", function()
+    assert_indexed("examples", lines "find examples -mindepth 1 -maxdepth 1")
   end)
 end)
 
@@ -81,7 +97,7 @@ describe("links", function()
     return names
   end
 
-  -- Where a relative link leads to: "doc/api/../hub.md" is "doc/hubs/hub.md".
+  -- Where a relative link leads to: "doc/api/../glossary.md" is "doc/glossary.md".
   local function resolve(from, target)
     local path = (from:match "^(.*/)" or "") .. target
     repeat
@@ -93,7 +109,8 @@ describe("links", function()
 
   for _, path in ipairs(paths) do
     it("of " .. path .. " lead to files and headings that exist", function()
-      for link in pages[path]:gsub("```.-```", ""):gmatch "%]%(([^)]+)%)" do
+      local text = pages[path]:gsub("```.-```", ""):gsub('<img src="(.-)"', "](%1)")
+      for link in text:gmatch "%]%(([^)]+)%)" do
         if not link:find "^%a+:" then
           local target, anchor = link:match "^([^#]*)#?(.*)$"
           target = target == "" and path or resolve(path, target)
@@ -119,10 +136,19 @@ describe("links", function()
     end
   end)
 
-  it("in the code name pages that exist", function()
-    for line in lines "grep -rnoE 'doc/[a-z_/]+\\.md' Makefile .ci core lua spec examples" do
-      local page = line:match "[^:]+$"
+  it("in the code name pages and headings that exist", function()
+    local sources = " Makefile .ci core lua rockspec spec examples"
+    for line in lines([[grep -rnoIP '(?<!share/)\bdoc/[\w/]+\.md(#[\w-]+)?']] .. sources) do
+      local page, anchor = line:match "([^:#]+)#?([^:#]*)$"
       assert.is_truthy(pages[page], line)
+      assert.is_true(anchor == "" or anchors(pages[page])[anchor], line)
+    end
+  end)
+
+  it("in commands and comments name examples that exist", function()
+    local sources = " README.md Makefile core lua doc examples"
+    for line in lines([[grep -rnoIP '(?<![\w/])examples/[\w/]+\.(lua|html|service|ya?ml)\b']] .. sources) do
+      assert.is_truthy(io.open(line:match "[^:]+$"), line)
     end
   end)
 end)

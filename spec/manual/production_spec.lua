@@ -12,11 +12,15 @@ local MS, WALLETS = 120000, 12
 local BLOCKS = {}
 do
   local next_block = folders.read "doc/guide/production.md":gmatch "```%w+\n(.-)```"
-  local names = "secrets environment serve await backup nightly restore forget serve_pg dump restore_pg ready"
+  local names = "secrets environment serve await backup nightly restore forget serve_pg ready"
   for name in names:gmatch "%S+" do
     BLOCKS[name] = assert(next_block())
   end
   assert(not next_block(), "the page has a command without a test")
+
+  local linked = folders.read "doc/operations/postgresql.md":gsub(" shop\n", " postgresql://database\n")
+  BLOCKS.dump = assert(linked:match "\n    (pg_dump [^\n]+)")
+  BLOCKS.restore_pg = assert(linked:match "\n    (psql [^\n]+)")
 end
 
 describe("the set-up for production", function()

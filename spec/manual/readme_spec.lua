@@ -32,7 +32,7 @@ local function commands()
   local list = {}
   for _, block in ipairs(blocks(readme)) do
     if block.language == "sh" then
-      for line in block.text:gmatch "[^\n]+" do list[#list + 1] = line end
+      for line in block.text:gmatch "[^\n]+" do list[#list + 1] = line:gsub("%s+#.*", "") end
     end
   end
   return list
@@ -65,8 +65,8 @@ describe("README.md", function()
 
   it("tells these commands and no others: each has its test here", function()
     assert.same({
-      "apt-get update && apt-get install -y make", "make demo", "make test",
-      "make", 'eval "$(make env)"', "lua5.4 one.lua",
+      "apt-get update && apt-get install -y make", "make demo", "make install", "make test",
+      "lua5.4 one.lua", "make", 'eval "$(make env)"',
       "luarocks --lua-version 5.4 --local make", 'eval "$(luarocks --lua-version 5.4 path)"', -- install_spec
     }, commands())
   end)

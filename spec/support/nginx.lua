@@ -1,4 +1,4 @@
--- nginx with the configuration of doc/guide/clients.md, in front of three nodes of spec.support.gateway.
+-- nginx with the configuration of doc/operations/proxies.md, in front of three nodes of spec.support.gateway.
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
@@ -13,7 +13,7 @@ load_module /usr/lib/nginx/modules/ngx_http_lua_module.so;
 
 -- The Lua module may be missing. The guide's locations that need it are then left out.
 local function read_recipe()
-  local recipe = folders.read "doc/guide/clients.md":match "```nginx\n(.-)```"
+  local recipe = folders.read "doc/operations/proxies.md":match "```nginx\n(.-)```"
   local module <close> = io.open(LUA_MODULES:match "%S+lua_module.so")
   if module then return LUA_MODULES .. recipe end
   return (recipe:gsub("location [^{]*%b{}", function(location) return location:find "_by_lua" and "" end))
