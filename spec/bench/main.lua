@@ -16,7 +16,7 @@ local SECTIONS = {
   "gateway", "events",
   "find", "websockets",
   "actor", "order", "served", "rows", "tasks", "failover",
-  "observing", "tracing",
+  "observing", "tracing", "aged",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 

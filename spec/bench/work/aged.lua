@@ -1,0 +1,111 @@
+-- The actors of spec/bench/aged, and a route that fills and checks them in batches.
+local actor = require "phub.actor"
+local gateway = require "phub.gateway"
+local phub = require "phub"
+
+local MONTH_MS = 30 * 86400 * 1000
+local TIMEOUT_MS = 60000
+local ROWS, ROW_BYTES = 1000, 1000
+local TIMER_STEP = 10 -- every tenth user has a timer
+local KEY_STEP = 10 -- the check repeats every tenth key
+local PATIENT = { timeout = TIMEOUT_MS }
+
+local Counter = actor("counter", { state = { n = 0 }, sleep_after = MONTH_MS, public = { add = "", close = "" } })
+
+function Counter:add()
+  self.n = self.n + 1
+  return { n = self.n, node = phub.node.self() }
+end
+
+function Counter:sell(number)
+  if self.is_closed then return nil, "a key is lost" end
+  return number
+end
+
+-- From now on, only repetitions of `sell` succeed.
+function Counter:close() self.is_closed = true end
+
+local User = actor("user", { sleep_after = 1000, reads = { "get_email" } })
+
+local function email_of(number) return ("user%d@example.com"):format(number) end
+
+function User:register(number)
+  self.email = email_of(number)
+  self.since = actor.now()
+  if number % TIMER_STEP == 0 then actor.after(MONTH_MS, "renew") end
+end
+
+function User:get_email() return self.email end
+
+function User:renew() self.since = actor.now() end
+
+function User.cancel_renewal() return actor.cancel "renew" end
+
+local Room = actor("room", { rows = { messages = {} }, sleep_after = 1000 })
+
+-- Rows are cut from these bytes, which are the same on all nodes, and which a database cannot compress.
+local NOISE
+do
+  local bytes, state = {}, 1
+  for i = 1, ROWS + ROW_BYTES do
+    state = state * 48271 % 0x7fffffff
+    bytes[i] = state & 255
+  end
+  NOISE = string.char(table.unpack(bytes))
+end
+
+local function message_of(row) return (actor.name() .. NOISE:sub(row)):sub(1, ROW_BYTES) end
+
+function Room.fill()
+  for row = 1, ROWS do actor.rows "messages":append(message_of(row)) end
+end
+
+function Room.check()
+  local messages = actor.rows "messages"
+  assert(messages:count() == ROWS, "a room has lost or gained rows")
+  for row, message in ipairs((messages:list { first = ROWS })) do
+    assert(message == message_of(row), "a row has changed")
+  end
+end
+
+local function sell(number)
+  local key = ("%036x"):format(number * 0x9e3779b97f4a7c15) -- as long and as unordered as a UUID
+  return assert(Counter("shop", { key = key, timeout = TIMEOUT_MS }):sell(number))
+end
+
+local jobs = { fill_keys = sell }
+
+function jobs.fill_awake(number) assert(Counter(number, PATIENT):add()) end
+
+function jobs.fill_sleepers(number) assert(User(number, PATIENT):register(number)) end
+
+function jobs.fill_rooms(number) assert(Room(number, PATIENT):fill()) end
+
+function jobs.check_keys(number)
+  if number % KEY_STEP ~= 0 then return end
+  assert(sell(number) == number, "a key has another reply")
+end
+
+function jobs.check_sleepers(number)
+  local user = User(number, PATIENT)
+  assert(assert(user:get_email()) == email_of(number), "a state has changed")
+  if number % TIMER_STEP == 0 then assert(user:cancel_renewal(), "a timer is lost") end
+end
+
+function jobs.check_rooms(number) assert(Room(number, PATIENT):check()) end
+
+-- Runs the job for each of the numbers, all at once.
+gateway.route("POST /jobs/{job}/{first}/{last}", function(request)
+  local params = request.params
+  local running, failure = 0, nil
+  for number = tonumber(params.first), tonumber(params.last) do
+    running = running + 1
+    phub.process.spawn(function()
+      local ok, err = pcall(jobs[params.job], number)
+      if not ok then failure = ("%s %d: %s"):format(params.job, number, err) end
+      running = running - 1
+    end)
+  end
+  while running > 0 do phub.process.sleep(2) end
+  return { status = failure and 500 or 200, body = failure }
+end)
