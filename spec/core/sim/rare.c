@@ -77,6 +77,7 @@ static const char *const known[] = {
     "a full queue refuses a message",
     "a start comes from the database",
     "a session is closed",
+    "an awake child's copy is renewed",
     "a copy arrives in pieces",
     "a copy in pieces is declined",
     "a storage has loose records",
