@@ -135,7 +135,7 @@ describe("validation:", function()
       child_lookup = { "a" }, get_pid = { "a" }, get_pids = { "a" }, process_list = {}, registry_dump = {},
       process_registry = {}, which_children = {}, nodes = {}, is_locked = {}, is_partitioned = {}, stop = {},
       call = { "a", 1 }, cast = { "a", 1 }, send = { "a", 1 }, tag_query = { "t" }, promote_to_node = {},
-      register_hook_handlers = { "k", {} }, cancel_hook_handlers = { "k", {} },
+      register_hook_handlers = { "k", {} }, cancel_hook_handlers = { "k", {} }, metadata_query = { "k" },
     }
     for name, args in pairs(takes_hub) do
       it(("that is unknown is not_alive for %s"):format(name), function()

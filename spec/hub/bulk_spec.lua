@@ -132,6 +132,9 @@ describe("a call about many children", function()
       for i = 1, RUNNING do assert(next(list["c" .. i]), "no instance") end
     end)
     assert.same({}, phub.tag_query(hub, "none"))
+    gives_way("metadata_query", function() return phub.metadata_query(hub, "tag") end, function(list)
+      for i = 1, RUNNING do assert(list["c" .. i].value == "some", "not its value") end
+    end)
     local running = { phub.start_children(hub, specs(RUNNING)) }
     assert.equal("already_started", running[2].code)
     assert.same(ids(RUNNING), running[2].children)

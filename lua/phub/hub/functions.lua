@@ -122,6 +122,9 @@ local functions = {
   --- The instances, by child id, of the children whose `metadata.tag` is `tag`.
   ---@type fun(hub: phub.hub_or_id, tag: string): table<string, phub.instances>, phub.error?
   tag_query = core.tag_query,
+  --- The children, by id, whose metadata has `key`, each with the value of that key.
+  ---@type fun(hub: phub.hub_or_id, key: string|number|boolean): table<string, { instances: phub.instances, value: any }>, phub.error?
+  metadata_query = core.metadata_query,
   --- All children, by id.
   ---@type fun(hub: phub.hub_or_id): table<string, phub.registered>, phub.error?
   registry_dump = core.registry_dump,

@@ -282,6 +282,37 @@ static int tag_query(lua_State *L) {
   return make_list(L, l);
 }
 
+/* t[id] = { instances=, value= }, if the child's metadata has the key at L_ARG */
+static void add_metadata_value(lua_State *L, listing *l, const ph_row *r, const lph_instances *in) {
+  int id = lua_gettop(L);
+  lph_metadata_push(l->ctx, L, ph_row_metadata(r));
+  lua_pushvalue(L, L_ARG); /* id metadata key */
+  if (!lua_istable(L, -2) || lua_rawget(L, -2) == LUA_TNIL) {
+    lua_settop(L, id - 1);
+    return;
+  }
+  lua_createtable(L, 0, 2);
+  lua_replace(L, id + 1); /* id entry value */
+  lua_setfield(L, -2, "value");
+  lph_instances_push(L, in, &l->names);
+  lua_setfield(L, -2, "instances");
+  lua_rawset(L, L_TABLE);
+}
+
+static bool has_metadata(const listing *l, const ph_row *r, lph_instances *in) {
+  (void)l, (void)in;
+  return ph_row_metadata(r) != NULL;
+}
+
+static int metadata_query(lua_State *L) {
+  lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  luaL_argexpected(L, lua_isstring(L, 2) || lua_isboolean(L, 2), 2, "string, number or boolean");
+  if (!hub) return lph_no_hub(L);
+  listing *l = listing_new(L, hub, add_part, add_metadata_value);
+  l->wants = has_metadata;
+  return make_list(L, l);
+}
+
 /* ---- The whole registry ---------------------------------------------------------------------- */
 
 /* t[id] = { spec=, instances=[, metadata=] } */
@@ -433,6 +464,7 @@ static int survey(lua_State *L) {
 
 const luaL_Reg lph_list_functions[] = {{"process_list", process_list},
                                        {"tag_query", tag_query},
+                                       {"metadata_query", metadata_query},
                                        {"registry_dump", registry_dump},
                                        {"process_registry", process_registry},
                                        {"children_on", children_on},
