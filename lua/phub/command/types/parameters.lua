@@ -45,6 +45,7 @@ local function read_annotations(info)
     if comment:find "^@generic" then return {} end -- its names mean nothing elsewhere
     local name, mark, rest = comment:match "^@param%s+([%w_.]+)(%??)%s+(.*)"
     local declared = leading_type(rest or "")
+    if declared:find "fun%(" then declared = "(" .. declared .. ")" end -- or the next parameter would be a result
     if declared ~= "" then annotated[name] = { name = name, type = declared, is_optional = mark == "?" } end
   end
   return annotated
