@@ -66,7 +66,7 @@ require "phub".actor "cart" "a":gro(1) -- wrong
 print(assert(Cart("a"):first()).name) -- wrong
 actor.map("refil", {}) -- wrong
 actor.task("refil", 1) -- wrong
-actor.task("refill", "x") -- wrong
+Cart.tasks.refill(Cart "a", "x") -- wrong
 function Cart.tasks.refill(cart) cart:gro(1) end -- wrong
 function Cart:more() self:grow "x" end -- wrong
 ]]
