@@ -84,7 +84,7 @@ describe("every function:", function()
     sync_apply = { R("#2 to 'sync_apply' %(string expected, got nil", HUB, nil), E("malformed", HUB, "x") },
     tag_query = { R("#2 to '.*string expected, got nil", HUB, nil), R("#2 to '.*string expected, got number", HUB, 1),
       G({}, HUB, "nobody has it"), G({}, HUB, LONG), G({}, HUB, "") },
-    metadata_query = { R("#2 to '.*string, number or boolean expected, got nil", HUB, nil),
+    metadata_query = { R("#2 to '.*string, number, boolean or pid expected, got nil", HUB, nil),
       R("#2 to '.*expected, got table", HUB, { shard = 1 }), G({}, HUB, "nobody has it"), G({}, HUB, LONG) },
     which_children = { R("#2 to 'which_children' %(invalid option 'all'%)", HUB, "all"),
       R("#2 to 'which_children' %(string expected, got table%)", HUB, {}) },

@@ -123,7 +123,7 @@ local functions = {
   ---@type fun(hub: phub.hub_or_id, tag: string): table<string, phub.instances>, phub.error?
   tag_query = core.tag_query,
   --- The children, by id, whose metadata has `key`, each with the value of that key.
-  ---@type fun(hub: phub.hub_or_id, key: string|number|boolean): table<string, { instances: phub.instances, value: any }>, phub.error?
+  ---@type fun(hub: phub.hub_or_id, key: string|number|boolean|phub.pid): table<string, { instances: phub.instances, value: any }>, phub.error?
   metadata_query = core.metadata_query,
   --- All children, by id.
   ---@type fun(hub: phub.hub_or_id): table<string, phub.registered>, phub.error?

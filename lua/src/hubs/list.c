@@ -7,6 +7,7 @@
 
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
+#include "values/keys.h"
 
 enum { PIECE = 512, NOTED = 10000 /* children */ };
 
@@ -306,7 +307,7 @@ static bool has_metadata(const listing *l, const ph_row *r, lph_instances *in) {
 
 static int metadata_query(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
-  luaL_argexpected(L, lua_isstring(L, 2) || lua_isboolean(L, 2), 2, "string, number or boolean");
+  luaL_argexpected(L, lph_is_key(L, 2, lua_type(L, 2)), 2, "string, number, boolean or pid");
   if (!hub) return lph_no_hub(L);
   listing *l = listing_new(L, hub, add_part, add_metadata_value);
   l->wants = has_metadata;
