@@ -63,6 +63,18 @@ describe("phub each", function()
     assert.matches(([[--resume '%s/ann'\''s job']]):format(dir), said, 1, true)
   end)
 
+  -- The sample plans to delete three users, and records cy as done. ann was restored, so she has a record `L`.
+  it("resumes a file of format 1 with the directory of 0.5.0 for which it was written", function()
+    assert(os.execute(("install -Dm600 spec/support/each-1/hub.db %q/sample/hub.db"):format(dir)))
+    node = gateway.serve(dir .. "/app.lua", { storage = dir .. "/sample" }):await_ready()
+    local unexpired = folders.read "spec/support/each-1/job.txt":gsub("(\nkey %x+) %d+", "%1 " .. os.time())
+    folders.write(dir .. "/job", unexpired)
+    assert.equal("3\n", phub(0, "find", "user", "--count"))
+    phub(0, "each", "--resume", dir .. "/job", "--yes")
+    assert.equal("1\n", phub(0, "find", "user", "--count"))
+    assert.matches("cy", phub(0, "find", "user"), 1, true)
+  end)
+
   it("deletes the tasks of a removed type with all of its actors", function()
     phub(0, "call", "user:bob", "begin")
     phub(0, "call", "users:bob", "begin")
