@@ -16,6 +16,13 @@
   X(MARK, "a change leaves the sleep mark", "a timer of a sleeper never fires") \
   X(FORK_WAKES, "a sleeper ignores forks", "writes of the other side are not merged") \
   X(EVICT, "a state leaves memory before the storage has it", "a sleeper wakes with an old state") \
+  X(BUDGET, "background copies wait for no room", "repair reads all sleepers into memory") \
+  X(SIZE_FIRST, "a dormant claim fetches copies of any size", \
+    "a new node has all of its sleepers in memory") \
+  X(ERASURE_MARK, "records that wait for their erasure have no mark", \
+    "a storage does not open after a crash") \
+  X(STALE_STATES, "a transfer drops any amount of states at once", \
+    "one write deletes most of a storage") \
   X(FENCE, "a move waits for no acknowledgement", "an accepted message is lost") \
   X(RELAY, "nothing is passed on for others", "nodes that are connected have different views") \
   X(MERGE, "each of two holders takes the other one for the one that stays", \

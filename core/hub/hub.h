@@ -36,6 +36,11 @@ typedef struct ph_store {
    * with the value or nil. anew: all other records go, except those that a key of the kind
    * PH_RECORD_EVICTED names. The bytes stay until ph_hub_stored is called, which happens later. */
   void (*write)(struct ph_store *s, const uint8_t *changes, size_t n, bool anew);
+  /* The last changes of a write may be erasures: keys of the kind PH_RECORD_ERASURE, each named
+   * like a mark of loose records. In their order, the store deletes the records with that seed and
+   * id, and then the mark. It stops after about `erase_bytes`, which the hub sets, and sets
+   * `erased` to the number of erasures that are complete. */
+  size_t erase_bytes, erased;
   /* The value of one record as it was last written, good until the next call: 1. 0: there is none.
    * Or an error. During a write it may be either version. NULL: the hub keeps all in memory. */
   int (*get)(struct ph_store *s, ph_key key, ph_key *value);

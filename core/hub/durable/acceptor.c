@@ -12,6 +12,7 @@ typedef struct response {
   uint64_t roster, number; /* number: of the write, or the barrier's token */
   ph_epoch have;           /* GRANT: the epoch of the claimant's best copy, */
   uint64_t have_version;   /* and its version */
+  bool wants_size;         /* GRANT: see PH_R_SIZE */
   size_t id_len;
   char id[];
 } response;
@@ -70,6 +71,18 @@ static void write_claims(const ph_hub *h, ph_batch *b, const ph_reg *reg, const 
     ph__w_claim(b, c == granted ? &marked : c, flags);
 }
 
+/* False: the copies are small, and go with the grant at once. */
+static bool announce_size(ph_hub *h, const ph_peer *to, const response *x, const ph_reg *reg) {
+  size_t size = 0;
+  for (const ph_copy *c = reg->copies; c; c = c->next)
+    if (is_wanted(h, x, c)) size += ph__copy_size(c);
+  if (ph__budget_is_negligible(h, size)) return false;
+  ph_batch *b = ph__register_row(h, to, PH_R_SIZE, ph__register_id(reg));
+  if (b) ph_w_uint(&b->body, x->epoch.counter);
+  if (b) ph_w_uint(&b->body, size);
+  return true;
+}
+
 static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
   const ph_reg *reg = ph__register_find(h, id);
   const ph_claim *granted = reg ? ph__claim_find(reg, x->epoch) : NULL;
@@ -79,6 +92,7 @@ static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
     ph__refuse_claim(h, to, id, x->epoch.counter);
     return;
   }
+  if (x->wants_size && announce_size(h, to, x, reg)) return;
   ph_cargo cargo = {.to = to, .kind = PH_R_GRANT, .id = id, .counter = x->epoch.counter};
   if (ph__is_being_shipped(h, &cargo) || !load_wanted(h, x, reg)) return;
   uint32_t count = 0;
@@ -173,6 +187,7 @@ int ph__on_claim(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (!reg) return PH_ENOMEM;
   if (reg->claims && ph__epoch_compare(claim.epoch, reg->claims->epoch) < 0)
     return refuse(h, from, id, claim.epoch);
+  x.wants_size = claim.flags & PH_CLAIM_SIZE_FIRST;
   claim.flags &= PH_CLAIM_LAZY_OWNER | PH_CLAIM_LAZY_SECOND;
   /* A second that has restarted is asked under a new epoch, so this one has had no writes yet. */
   if (claim.epoch.second == h->durable.peers.self->status.id) claim.flags |= PH_CLAIM_WITNESSED;

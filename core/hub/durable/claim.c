@@ -174,6 +174,9 @@ static bool introduces_start(const ph_hub *h, const ph_writer *w, const ph_membe
 static void ask(ph_hub *h, ph_writer *w, bool all) {
   ph_candidacy *a = w->attempt;
   const ph_copy *have = best_copy(w->reg);
+  ph_claim claim = *w->reg->claims;
+  if (w->handle->dormant && !a->wants_copies && !PH_BROKEN(SIZE_FIRST))
+    claim.flags |= PH_CLAIM_SIZE_FIRST;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
     if (p == h->durable.peers.self || !ph__is_ready(h, p) || answer_of(a, p) == PH_VOTED) continue;
     if (!all && p->generation <= a->generation) continue;
@@ -182,7 +185,7 @@ static void ask(ph_hub *h, ph_writer *w, bool all) {
     if (b) ph__w_row(h, b, w->reg->row, true, true);
     if (!(b = ph__register_row(h, p, PH_R_CLAIM, ph__register_id(w->reg)))) continue;
     ph_w_uint(&b->body, a->roster);
-    ph__w_claim(b, w->reg->claims, PH_CLAIM_SHARED);
+    ph__w_claim(b, &claim, PH_CLAIM_SHARED | PH_CLAIM_SIZE_FIRST);
     ph__w_epoch(&b->body, have ? have->epoch : (ph_epoch){0});
     ph_w_uint(&b->body, have ? have->version : 0);
   }

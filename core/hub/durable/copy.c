@@ -53,8 +53,7 @@ void ph__copy_drop(ph_hub *h, ph_copy *c) {
     ph__writer_end(h, reg->writer, PH_HANDLE_FENCED);
   }
   ph__copy_changed(h, c);
-  ph__copy_end_eviction(h, c);
-  if (!ph__discard_records(h, c)) ph__copy_records_changed(h, c);
+  (void)ph__copy_discard_records(h, c);
   ph_copy **at = &reg->copies;
   while (*at != c) at = &(*at)->next;
   *at = c->next;
@@ -153,12 +152,7 @@ int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) {
 }
 
 void ph__copy_erase(ph_hub *h, ph_copy *c) {
-  ph__copy_end_eviction(h, c);
-  if (ph__discard_records(h, c))
-    c->records.seed = next_seed(h); /* the old one names the loose records */
-  else
-    ph__copy_records_changed(h, c);
-  ph__release_records(h, &c->records);
+  if (ph__copy_discard_records(h, c)) c->records.seed = next_seed(h);
   ph__copy_forget_fields(h, c);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
@@ -214,7 +208,15 @@ ph_bytes *ph__copy_read(ph_hub *h, ph_copy *c) {
 }
 
 size_t ph__copy_size(const ph_copy *c) {
+  if (c->is_evicted) return c->state_len + ph__records_size(c);
   return (c->state ? c->state->len : 0) + ph__records_size(c);
+}
+
+size_t ph__size_of_states(const ph_reg *reg) {
+  size_t size = 0;
+  for (const ph_copy *c = reg->copies; c; c = c->next)
+    size += ph__copy_size(c) - ph__records_size(c);
+  return size;
 }
 
 /* ---- How long they are kept */

@@ -155,11 +155,11 @@ int ph__on_register(ph_hub *h, ph_member *m, ph_rows *in) {
       [PH_R_TABLE] = ph__on_table_row, [PH_R_BARRIER] = ph__on_barrier,
       [PH_R_STORED] = ph__on_stored,   [PH_R_PURGE] = ph__on_purge,
       [PH_R_PIECE] = ph__on_piece,     [PH_R_TAKEN] = ph__on_taken,
-      [PH_R_RENEW] = ph__on_renew};
+      [PH_R_RENEW] = ph__on_renew,     [PH_R_SIZE] = ph__on_size};
   uint64_t kind;
   const char *id;
   size_t n;
-  if (ph_r_uint(&in->r, &kind) || kind < PH_R_CLAIM || kind > PH_R_RENEW || ph__r_id(in, &id, &n))
+  if (ph_r_uint(&in->r, &kind) || kind < PH_R_CLAIM || kind > PH_R_SIZE || ph__r_id(in, &id, &n))
     return PH_EMALFORMED;
   return handlers[kind](h, ph__peer_of(h, m), (ph_key){id, n}, in);
 }
@@ -225,12 +225,14 @@ uint64_t ph__durable_run(ph_hub *h) {
   ph__shipments_run(h);
   ph__sweeps_run(h);
   ph__deliveries_run(h);
+  ph__erasures_run(h);
   next = earlier(next, ph__lag_run(h));
   if (!d->poll_at && is_under_way(h)) d->poll_at = ph_due(h->env, POLL_MS);
   next = earlier(next, d->poll_at ? d->poll_at : PH_NEVER);
   next = earlier(next, age_unattended(h));
   next = earlier(next, ph__catch_up_run(h));
   next = earlier(next, ph__session_run(h));
+  next = earlier(next, ph__budget_end_turn(h));
   return earlier(next, ph__reports_run(h));
 }
 
@@ -421,6 +423,7 @@ void ph__durable_init(ph_hub *h) {
                       &d->writers.unhurried,
                       &d->writers.delayed,
                       &d->writers.deferred,
+                      &d->writers.awaiting_room,
                       &d->lags.watched,
                       &d->pieces.shipments,
                       &d->pieces.deliveries,
@@ -433,6 +436,7 @@ void ph__durable_init(ph_hub *h) {
                       &d->registers.lists[PH_TOMBSTONES],
                       &d->registers.lists[PH_PURGING]};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
+  ph__erasures_init(h);
   ph_index_init(&d->peers.by_id, h->env);
   ph_index_init(&d->registers.tallies, h->env);
   ph_index_init(&d->reports.by_serial, h->env);
@@ -477,9 +481,11 @@ void ph__durable_end(ph_hub *h) {
     ph__peer_drop(h, p);
   }
   ph__sweeps_end(h);
+  ph__erasures_end(h);
   ph__fence_end(&d->roster.stored);
   ph__fence_end(&d->repair.stored);
   ph__fence_end(&d->responses_stored);
+  ph__fence_end(&d->transfer_stored);
   ph__batch_free(h, d->stored_rows);
   ph_index_deinit(&d->peers.by_id);
   ph_index_deinit(&d->registers.tallies);

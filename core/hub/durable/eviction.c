@@ -59,12 +59,22 @@ int ph__copy_load(ph_hub *h, ph_copy *c) {
   return err ? err : ph__copy_load_bulk(h, c);
 }
 
-/* Records are deleted by name. Those that cannot be read go when all others are written anew. */
-void ph__copy_end_eviction(ph_hub *h, ph_copy *c) {
-  if (h->registry.unstored.noted && ph__copy_load_bulk(h, c)) ph__unstored_all(h);
+/* ---- Deleting */
+
+bool ph__copy_discard_records(ph_hub *h, ph_copy *c) {
+  bool knows_names = !c->evicted.bytes && !c->is_loose;
+  bool needs_erasure = !knows_names || !ph__budget_is_negligible(h, c->records.bytes);
+  if (needs_erasure)
+    ph__erase_records(h, ph__register_id(c->reg), c->records.seed);
+  else
+    ph__copy_records_changed(h, c);
+  if (c->is_irreparable) ph__unstored_all(h); /* the store cannot erase what it cannot read */
+  ph__release_records(h, &c->records);
   c->evicted = (ph_bulk){0};
   c->keeps_summary = false;
+  c->is_loose = false;
   clear_irreparable(h, c);
+  return needs_erasure;
 }
 
 /* ---- Evicting */
@@ -97,6 +107,7 @@ void ph__copy_evict_state(ph_hub *h, ph_copy *c) {
   if (!may_evict(h, c) || !c->state) return;
   ph__note(h, "a sleeper's state leaves memory", c->reg->row);
   keep_small_fields(h, c);
+  c->state_len = (uint32_t)c->state->len;
   c->state_hash = ph__state_hash(c->state);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;

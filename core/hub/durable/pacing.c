@@ -3,26 +3,43 @@
  * When a node comes or goes, every sleeping child on it needs a new claim and a new replica. All at
  * once, these would queue ahead of the children that are being called, and bring all their states
  * into memory. So only WINDOW of them are under way at a time. A claim that waits for absent nodes
- * does not count. Should the others make no progress for STALLED_MS, a new round begins without
- * them; that is longer than a slow disk takes, which more claims would only slow down further.
+ * does not count. Should the others stall, a new round begins without them.
+ *
+ * A claim also holds bytes of the budget: for the state that it stores again under its epoch, for
+ * the copy that it fetches, and for the copy that it sends. It learns the size of a fetch from the
+ * voters, which send a large copy only when they are asked again.
  *
  * A find reads most sleepers without these claims, which only disturb its checksums. So they pause
  * while finds go on, for at most half of the time. */
 #include "hub/internal.h"
+#include "hub/release.h"
 
-enum { WINDOW = 256, STALLED_MS = 10000, PAUSE_MS = 10000, MOST_PAUSE_MS = 30000 };
+enum { WINDOW = 256, LEAST_WINDOW = 4, PAUSE_MS = 10000, MOST_PAUSE_MS = 30000 };
 
 static uint64_t stalls_at(const ph_pacing *p) {
-  return p->progress_at + PH_MS(STALLED_MS);
+  return p->progress_at + PH_MS(PH_STALLED_MS);
 }
 
 static bool is_paused(const ph_hub *h, const ph_writer *w) {
   return !w->is_sought && !h->self.leaving && ph_now(h->env) < h->durable.writers.pacing.resumes_at;
 }
 
+static bool lacks_bytes(const ph_hub *h) {
+  return !ph__budget_has_room(h) || !ph_list_empty(&h->durable.writers.awaiting_room);
+}
+
+/* Voters of 0.4.0 announce no sizes, so the window opens only as far as copies have been small. */
+static bool is_window_full(const ph_hub *h) {
+  const ph_pacing *p = &h->durable.writers.pacing;
+  if (p->under_way >= WINDOW) return true;
+  if (p->under_way < LEAST_WINDOW + p->small_run) return false;
+  return ph_hub_has_members_before(h, PH_RELEASE_0_5);
+}
+
 uint64_t ph__pacing_due(const ph_hub *h, const ph_writer *w) {
   const ph_pacing *p = &h->durable.writers.pacing;
-  return is_paused(h, w) ? p->resumes_at : stalls_at(p);
+  if (is_paused(h, w)) return p->resumes_at;
+  return lacks_bytes(h) ? PH_NEVER : stalls_at(p);
 }
 
 void ph__pacing_pause(ph_hub *h) {
@@ -44,8 +61,8 @@ void ph__pacing_prefer(ph_hub *h, ph_writer *w) {
 
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w) {
   ph_pacing *p = &h->durable.writers.pacing;
-  if (is_paused(h, w)) return false;
-  if (p->under_way < WINDOW) return true;
+  if (is_paused(h, w) || lacks_bytes(h)) return false;
+  if (!is_window_full(h)) return true;
   if (ph_now(h->env) < stalls_at(p)) return false;
   p->round++;
   p->under_way = 0;
@@ -60,6 +77,8 @@ void ph__pacing_begin(ph_hub *h, ph_writer *w) {
   w->is_sought = false;
   p->under_way++;
   p->progress_at = ph_now(h->env);
+  size_t states = ph__size_of_states(w->reg);
+  if (!ph__budget_is_negligible(h, states)) ph__budget_hold(h, &w->hold, states);
 }
 
 void ph__pacing_end(ph_hub *h, ph_writer *w) {
@@ -70,4 +89,42 @@ void ph__pacing_end(ph_hub *h, ph_writer *w) {
     ph__kick(h);
   }
   w->paced = 0;
+  if (w->hold.bytes) ph__budget_release(h, &w->hold);
+}
+
+/* ---- Bytes */
+
+bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes) {
+  if (!w->handle->dormant || ph__budget_is_negligible(h, bytes)) return true;
+  /* Once most of a copy is in memory, waiting would only keep it there. */
+  bool is_mostly_held = w->hold.bytes > bytes / 2;
+  ph__budget_release(h, &w->hold);
+  if (!is_mostly_held && !ph__budget_has_room(h)) return false;
+  ph__budget_hold(h, &w->hold, bytes);
+  return true;
+}
+
+bool ph__pacing_fetch(ph_hub *h, ph_writer *w) {
+  ph_candidacy *a = w->attempt;
+  if (!a->announced || a->wants_copies) return true;
+  if (!ph__pacing_admit(h, w, a->announced)) return false;
+  a->wants_copies = true;
+  a->ask_at = 0;
+  return true;
+}
+
+void ph__pacing_won(ph_hub *h, ph_writer *w) {
+  ph_pacing *p = &h->durable.writers.pacing;
+  p->small_run = ph__budget_is_negligible(h, ph__copy_size(w->own)) ? p->small_run + 1 : 0;
+}
+
+int ph__on_size(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
+  uint64_t counter, size;
+  if (ph_r_uint(&in->r, &counter) || ph_r_uint(&in->r, &size)) return PH_EMALFORMED;
+  const ph_reg *reg = from ? ph__register_find(h, id) : NULL;
+  ph_writer *w = reg ? reg->writer : NULL;
+  if (!w || !w->attempt || w->epoch.counter != counter) return 0;
+  if (size > w->attempt->announced) w->attempt->announced = size;
+  ph__writer_wake(h, w);
+  return 0;
 }

@@ -55,10 +55,6 @@ enum { PH_LOOSE_MARK = 0 }; /* in place of the hash in the name of a keyed recor
 void ph__stage(ph_hub *h, ph_key id, ph_copy *c);
 bool ph__is_staging(const ph_hub *h, const ph_copy *c);
 void ph__staging_end(ph_hub *h, ph_copy *c); /* The loose copy is kept now, or about to be freed. */
-/* Takes the records from a kept copy, and begins to delete them. False: they are few, and the
- * caller does it.
- */
-bool ph__discard_records(ph_hub *h, ph_copy *c);
 /* False: the seed has no loose records. *records is NULL if they are being deleted. */
 bool ph__loose_records(const ph_hub *h, uint64_t seed, const ph_keyed **records);
 void ph__loose_each(ph_hub *h, void (*each)(void *, ph_record_kind, const char *, size_t),

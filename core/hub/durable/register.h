@@ -14,7 +14,8 @@
  *   acceptor.c  this node as a voter on claims, and as a second
  *   claim.c     this node as a claimant; choose.c: which copy a claim continues
  *   writer.c    this node as an owner: the implementation of handles
- *   pacing.c    limits the claims that nobody waits for
+ *   budget.h    the bytes and time of background work; pacing.c: the claims that use them
+ *   erasure.h   deletes stored records in small writes
  *   pause.c     holds commits and claims back for a backup or a restore
  *   lag.c       finds seconds that are slow or silent
  *   zones.c     which nodes fail together
@@ -33,8 +34,10 @@
 #ifndef PH_HUB_REGISTER_H
 #define PH_HUB_REGISTER_H
 
+#include "hub/durable/budget.h"
 #include "hub/durable/damage.h"
 #include "hub/durable/durable.h"
+#include "hub/durable/erasure.h"
 #include "hub/durable/keyed.h"
 #include "hub/durable/lag.h"
 #include "hub/durable/zones.h"
@@ -62,7 +65,8 @@ enum {
   PH_CLAIM_DELETED = 8,    /* its last write is a committed tombstone */
   PH_CLAIM_SHARED = 15,    /* the flags above are the same on all nodes */
   PH_CLAIM_WITNESSED = 16, /* this node is of the pair, and has not crashed since the claim */
-  PH_CLAIM_REMAINS = 32    /* only in a grant: the voter has the remains of a damaged copy */
+  PH_CLAIM_REMAINS = 32,   /* only in a grant: the voter has the remains of a damaged copy */
+  PH_CLAIM_SIZE_FIRST = 64 /* only in PH_R_CLAIM: see PH_R_SIZE */
 };
 
 typedef struct ph_claim {
@@ -102,6 +106,7 @@ typedef struct ph_copy {
   bool has_fields;     /* `fields` is derived from the current state */
   bool is_irreparable; /* its bulk is damaged, but it is kept: see ph__copy_bulk_damaged */
   uint32_t state_hash; /* while `is_evicted`: a disk may return an older state */
+  uint32_t state_len;  /* while `is_evicted` */
   uint64_t wake_at;    /* see ph_handle */
   ph_spec *spec;       /* NULL: the start was not known */
   ph_bytes *meta, *state, *lineage;
@@ -156,6 +161,8 @@ typedef struct ph_candidacy { /* a claim under way */
   ph_buf witnessed;            /* ph_epoch: a node of that pair has answered with all its writes */
   ph_buf answers;              /* a ph_answered for each ph_peer.slot */
   ph_fence stored;             /* until this node's own vote counts */
+  uint64_t announced;          /* the largest size in a PH_R_SIZE */
+  bool wants_copies;           /* the budget has room for them */
   bool has_remains;            /* an answer had PH_CLAIM_REMAINS */
   bool has_only_remains;       /* so the claim waits until the child is stopped */
 } ph_candidacy;
@@ -214,8 +221,10 @@ typedef struct ph_writer { /* ph_handle.impl */
   bool is_sought : 1;     /* a find waits for its claim */
   bool refreshes : 1;     /* a new claim is wanted */
   bool unhurried : 1, delayed : 1, deferred : 1; /* it is in that queue */
-  uint32_t paced; /* its claim counts in this ph_pacing.round; 0: in none */
-  uint32_t round; /* the last ph_writers.round that has queued it */
+  bool awaits_room : 1;                          /* likewise */
+  ph_budget_hold hold; /* for the copy that a dormant handle fetches or sends */
+  uint32_t paced;      /* its claim counts in this ph_pacing.round; 0: in none */
+  uint32_t round;      /* the last ph_writers.round that has queued it */
 } ph_writer;
 
 typedef struct ph_pacing { /* of the claims of dormant handles */
@@ -223,6 +232,7 @@ typedef struct ph_pacing { /* of the claims of dormant handles */
   size_t under_way;               /* of this round */
   uint64_t progress_at;           /* when one last began or ended, ns */
   uint64_t paused_at, resumes_at; /* of the last pause for a find, ns */
+  size_t small_run;               /* how many copies in a row have needed no hold */
 } ph_pacing;
 
 typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
@@ -235,11 +245,12 @@ typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
 
 typedef struct ph_writers {
   ph_list all;
-  ph_list attempts;  /* ph_candidacy.list */
-  ph_list due;       /* to be looked at in this turn */
-  ph_list unhurried; /* nobody waits for their first write */
-  ph_list delayed;   /* they were outbid, or lacked memory, and wait for `retry_at` */
-  ph_list deferred;  /* their handles are dormant, and they wait for their turn to claim */
+  ph_list attempts;      /* ph_candidacy.list */
+  ph_list due;           /* to be looked at in this turn */
+  ph_list unhurried;     /* nobody waits for their first write */
+  ph_list delayed;       /* they were outbid, or lacked memory, and wait for `retry_at` */
+  ph_list deferred;      /* their handles are dormant, and they wait for their turn to claim */
+  ph_list awaiting_room; /* dormant ones that have claimed, and need bytes from the budget */
   ph_pacing pacing;
   ph_pause pause;
   uint64_t retry_at, unhurried_at;
@@ -409,6 +420,8 @@ typedef struct ph_transfer {
   uint64_t roster; /* the source's */
   uint64_t generation, asked_at;
   uint32_t token, bucket;
+  size_t dropped; /* bytes of the stored states that the current slice has retired */
+  bool is_cut;    /* so its other rows are ignored, and asked for again after a write */
   bool replaces, for_vote;
   bool behind; /* some of the table may be of a later roster: claims are frozen */
 } ph_transfer;
@@ -466,6 +479,8 @@ typedef struct ph_pieces { /* see pieces.h */
 } ph_pieces;
 
 typedef struct ph_durable {
+  ph_budget budget;
+  ph_erasures erasures;
   ph_pieces pieces;
   ph_registers registers;
   ph_writers writers;
@@ -479,7 +494,7 @@ typedef struct ph_durable {
   ph_reports reports;
   ph_repair repair;
   ph_damage damage;
-  ph_fence responses_stored;
+  ph_fence responses_stored, transfer_stored;
   ph_buf scratch;
   ph_batch *stored_rows;
   bool changed;             /* membership is to be looked at in this turn */
@@ -509,7 +524,8 @@ typedef enum ph_register_row {
   PH_R_PURGE,     /* roster, counter */
   PH_R_PIECE,     /* see ph_piece_part */
   PH_R_TAKEN,     /* token, the number of pieces received; 0: the shipment is declined */
-  PH_R_RENEW /* as WRITE, but before the copy the epoch and version of the one with its records */
+  PH_R_RENEW, /* as WRITE, but before the copy the epoch and version of the one with its records */
+  PH_R_SIZE /* counter, bytes: replaces a GRANT with large copies if the claim has asked for that */
 } ph_register_row;
 
 typedef enum ph_sync {
@@ -582,6 +598,7 @@ static inline size_t ph__records_size(const ph_copy *c) {
   return c->records.bytes + c->evicted.bytes;
 }
 size_t ph__copy_size(const ph_copy *c);
+size_t ph__size_of_states(const ph_reg *reg); /* of all its copies, without their records */
 bool ph__is_actor(const ph_spec *spec);
 /* Sets `fields`, which lasts until the state changes. Fails like ph__copy_load. */
 int ph__copy_cache_fields(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
@@ -603,8 +620,8 @@ int ph__r_bytes(ph_reader *r, ph_key *out) PH_MUST_CHECK; /* a bin, or nil: p NU
 int ph__copy_load(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
 int ph__copy_load_state(ph_hub *h, ph_copy *c) PH_MUST_CHECK; /* The same without the bulk, */
 int ph__copy_load_bulk(ph_hub *h, ph_copy *c) PH_MUST_CHECK;  /* and only the bulk. */
-/* Before the records of a kept copy are deleted: none is evicted afterwards. */
-void ph__copy_end_eviction(ph_hub *h, ph_copy *c);
+/* Deletes the records of a kept copy, here and in the storage. True: its seed is used up. */
+bool ph__copy_discard_records(ph_hub *h, ph_copy *c);
 /* These two do nothing unless the copy is asleep. The storage must have what leaves memory. */
 void ph__copy_evict_state(ph_hub *h, ph_copy *c);
 void ph__copy_evict_bulk(ph_hub *h, ph_copy *c);
@@ -615,6 +632,11 @@ static inline uint32_t ph__state_hash(const ph_bytes *state) {
 }
 
 /* ---- pacing.c */
+ph_on_register_row ph__on_size;
+/* Holds bytes for a copy of this size, if the handle is dormant. False: there is no room. */
+bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes);
+bool ph__pacing_fetch(ph_hub *h, ph_writer *w); /* the same for the copies that voters announce */
+void ph__pacing_won(ph_hub *h, ph_writer *w);
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w);
 void ph__pacing_pause(ph_hub *h); /* a find has read a sleeper that waits for its turn */
 void ph__pacing_prefer(ph_hub *h, ph_writer *w); /* a find cannot, and needs its claim */

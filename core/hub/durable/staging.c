@@ -1,20 +1,14 @@
-/* Stores and deletes the records of a large copy over many writes, because all children of the node
+/* Stores the records of a large copy over many writes, because all children of the node
  * wait for the write that is under way.
  *
  * Meanwhile the records are loose: the storage has no copy for them, but a mark. One atomic write
- * replaces the mark with the copy, or the copy with the mark. Loose records that a crash has left
- * are deleted when the storage is read.
+ * replaces the mark with the copy. Loose records that a crash has left are erased (erasure.h).
  *
  * Records are also listed and freed over many turns. A second that stalls as it replaces its copy
  * would be given up, and the next copy would stall it again. */
 #include "hub/internal.h"
 
-enum {
-  MOST_DELETIONS = 3 /* that wait for other sweeps */,
-  RECORD_COST = 16 /* bytes of a piece for each record in a write */,
-  WRITE_PIECES = 16,
-  ORDER_BITS = 12
-};
+enum { RECORD_COST = 16 /* bytes of a piece for each record in a write */, ORDER_BITS = 12 };
 
 typedef struct garbage {
   ph_list list; /* in ph_pieces.garbage */
@@ -27,12 +21,11 @@ typedef struct garbage {
 typedef enum sweep_step { COUNTS, PLACES, WRITES } sweep_step;
 
 typedef struct sweep {
-  ph_list list;  /* in ph_pieces.sweeps */
-  ph_copy *copy; /* NULL: the records are deleted */
+  ph_list list; /* in ph_pieces.sweeps */
+  ph_copy *copy;
   uint64_t seed, *hashes;
   size_t count, done;
   sweep_step step;
-  ph_keyed discarded; /* the records to delete, until they are listed */
   ph_index_iter at;
   uint32_t starts[(1 << ORDER_BITS) + 1];
   size_t id_len;
@@ -43,12 +36,8 @@ static size_t records_per_write(const ph_hub *h) {
   return h->node->piece_bytes / RECORD_COST + 1;
 }
 
-static size_t bytes_per_write(const ph_hub *h) {
-  return h->node->piece_bytes * WRITE_PIECES;
-}
-
 static bool needs_sweep(const ph_hub *h, const ph_keyed *k) {
-  bool is_large = ph__keyed_count(k) > records_per_write(h) || k->bytes > bytes_per_write(h);
+  bool is_large = ph__keyed_count(k) > records_per_write(h) || k->bytes > ph__budget_bytes(h);
   return is_large && h->registry.unstored.noted;
 }
 
@@ -86,7 +75,7 @@ static bool free_some(ph_hub *h) { /* false: there was no garbage */
 }
 
 static void list_some(ph_hub *h, sweep *s) {
-  const ph_keyed *k = s->copy ? &s->copy->records : &s->discarded;
+  const ph_keyed *k = &s->copy->records;
   size_t left = records_per_write(h);
   for (const ph_keyed_record *x; (x = ph__keyed_next(k, &s->at));) {
     size_t bucket = x->hash >> (64 - ORDER_BITS);
@@ -99,7 +88,7 @@ static void list_some(ph_hub *h, sweep *s) {
   for (size_t i = 0; s->step == COUNTS && i < 1 << ORDER_BITS; i++)
     s->starts[i + 1] += s->starts[i];
   s->at = (ph_index_iter){0};
-  if (++s->step == WRITES) ph__release_records(h, &s->discarded);
+  s->step++;
 }
 
 static sweep *sweep_new(ph_hub *h, ph_key id, const ph_keyed *k) { /* NULL: no memory */
@@ -120,7 +109,6 @@ static sweep *sweep_new(ph_hub *h, ph_key id, const ph_keyed *k) { /* NULL: no m
 
 static void sweep_free(ph_hub *h, sweep *s) {
   ph_list_remove(&s->list);
-  ph__keyed_clear(h->env, &s->discarded);
   ph_free(h->env, s->hashes);
   ph_free(h->env, s);
 }
@@ -158,28 +146,16 @@ void ph__staging_end(ph_hub *h, ph_copy *c) {
     finish(h, s);
     return;
   }
-  s->copy = NULL;
-  s->step = WRITES;
-  s->count = s->done;
-  s->done = 0;
-  ph__kick(h);
-}
-
-bool ph__discard_records(ph_hub *h, ph_copy *c) {
-  bool has_mark = c->is_loose;
-  c->is_loose = false;
-  if (!has_mark && !needs_sweep(h, &c->records)) return false;
-  sweep *s = sweep_new(h, ph__register_id(c->reg), &c->records);
-  if (s) s->discarded = take(&c->records);
-  return s != NULL;
+  ph__erase_records(h, (ph_key){s->id, s->id_len}, s->seed);
+  sweep_free(h, s);
 }
 
 /* ---- The storage */
 
 bool ph__loose_records(const ph_hub *h, uint64_t seed, const ph_keyed **records) {
   const sweep *s = find(h, seed);
-  *records = s && s->copy ? &s->copy->records : NULL;
-  return s != NULL;
+  *records = s ? &s->copy->records : NULL;
+  return s || ph__is_being_erased(h, seed);
 }
 
 void ph__loose_each(ph_hub *h, void (*each)(void *, ph_record_kind, const char *, size_t),
@@ -188,22 +164,20 @@ void ph__loose_each(ph_hub *h, void (*each)(void *, ph_record_kind, const char *
   PH_EACH(const sweep, s, &h->durable.pieces.sweeps, list) {
     ph_key id = {s->id, s->id_len};
     each(ctx, PH_RECORD_KEYED, name, ph__name_keyed(s->seed, PH_LOOSE_MARK, id, name));
-    for (size_t i = 0; s->copy && i < s->done; i++)
+    for (size_t i = 0; i < s->done; i++)
       each(ctx, PH_RECORD_KEYED, name, ph__name_keyed(s->seed, s->hashes[i], id, name));
   }
+  ph__erasures_each_mark(h, each, ctx);
 }
 
-/* A child waits for the records that are being stored, so they go first, unless the disk fills up.
- */
+/* The shortest goes first, so that a very large sleeper holds up no child that is being called. */
 static sweep *most_urgent(const ph_hub *h) {
-  sweep *staging = NULL, *deletion = NULL;
-  size_t deletions = 0;
+  sweep *best = NULL;
   PH_EACH(sweep, s, &h->durable.pieces.sweeps, list) {
-    if (s->step != WRITES) continue;
-    if (s->copy && s->done < s->count && !staging) staging = s;
-    if (!s->copy && deletions++ == 0) deletion = s;
+    if (s->step != WRITES || s->done == s->count) continue;
+    if (!best || s->copy->records.bytes < best->copy->records.bytes) best = s;
   }
-  return staging && deletions <= MOST_DELETIONS ? staging : deletion;
+  return best;
 }
 
 static void slice_is_stored(ph_hub *h, ph_fence *f) {
@@ -216,12 +190,11 @@ static void write_some(ph_hub *h) {
   sweep *s = ph__fence_waits(stored) || h->durable.closed ? NULL : most_urgent(h);
   if (!s) return;
   size_t end = s->done + records_per_write(h), bytes = 0;
-  for (; s->done < s->count && s->done < end && bytes < bytes_per_write(h); s->done++) {
+  for (; s->done < s->count && s->done < end && bytes < ph__budget_bytes(h); s->done++) {
     uint64_t hash = s->hashes[s->done];
     touch(h, s, hash);
-    if (s->copy) bytes += ph__record_value(ph__keyed_by_hash(&s->copy->records, hash)).n;
+    bytes += ph__record_value(ph__keyed_by_hash(&s->copy->records, hash)).n;
   }
-  if (!s->copy && s->done == s->count) finish(h, s);
   if (ph__disk(h) < 0)
     ph__kick(h); /* a failing disk holds no copy up */
   else

@@ -139,7 +139,7 @@ static int take_summary(ph_hub *h, ph_copy *c, uint64_t seed) {
 bool ph__needs_keyed(ph_hub *h, ph_key id) {
   const ph_reg *reg = ph__register_find(h, id);
   for (const ph_copy *c = reg ? reg->copies : NULL; c; c = c->next)
-    if (!c->keeps_summary) return true;
+    if (!c->keeps_summary && !c->is_loose) return true;
   if (!reg || !reg->copies) return true;
   ph__note(h, "a start leaves out a sleeper's records", reg->row);
   return false;
@@ -340,6 +340,7 @@ static int read_keyed(ph_hub *h, ph_reader *r, bool is_mark) {
   }
   if (is_mark && c->epoch.owner) return PH_EMALFORMED;
   c->is_loose |= is_mark;
+  if (c->is_loose) return 0;      /* an erasure needs only the seed */
   if (c->evicted.bytes) return 0; /* its summary stands for the record */
   return ph__copy_update(h, c, (ph_key){0}, change) < 0 ? PH_ENOMEM : 0;
 }

@@ -239,7 +239,8 @@ int ph__r_claim(ph_hub *h, ph_rows *in, ph_claim *out) {
   if (ph__r_epoch(h, &in->r, &out->epoch) || ph__r_number(in, &out->num) ||
       ph_r_uint(&in->r, &flags))
     return PH_EMALFORMED;
-  out->flags = flags & (PH_CLAIM_SHARED | PH_CLAIM_WITNESSED | PH_CLAIM_REMAINS);
+  out->flags =
+      flags & (PH_CLAIM_SHARED | PH_CLAIM_WITNESSED | PH_CLAIM_REMAINS | PH_CLAIM_SIZE_FIRST);
   return 0;
 }
 

@@ -10,6 +10,7 @@
 #include "hub/internal.h"
 
 enum { SLICE_ROWS = 1024, ASK_AGAIN_MS = 2000, DIGEST = 8 };
+enum { DROP_BUDGETS = 4 }; /* in one write: a slice that is cut has to be sent again */
 
 /* ---- The source */
 
@@ -71,6 +72,8 @@ static void ask(ph_hub *h, const ph_peer *source) {
   for (size_t i = 0; i < sizeof raw; i++)
     raw[i] = (uint8_t)(h->durable.registers.digest[i / DIGEST] >> 8 * (i % DIGEST));
   t->token++;
+  t->dropped = 0;
+  t->is_cut = false;
   t->generation = source->generation;
   t->asked_at = ph_now(h->env);
   ph_buf b;
@@ -162,18 +165,35 @@ static void drop_others(ph_hub *h, ph_reg *reg, ph_rows in, uint32_t count) {
   }
 }
 
+/* A state leaves the storage in the write that retires its claim, and calls wait for that write.
+ * All claims wait for the table of a proposer, which therefore is never held up. */
+static void count_dropped(ph_hub *h, size_t bytes) {
+  ph_transfer *t = &h->durable.transfer;
+  if (!h->cfg.store || t->for_vote || PH_BROKEN(STALE_STATES)) return;
+  t->dropped += bytes;
+  t->is_cut = t->dropped >= DROP_BUDGETS * ph__budget_bytes(h);
+}
+
+static void resume(ph_hub *h, ph_fence *f) {
+  const ph_transfer *t = &h->durable.transfer;
+  const ph_peer *source = t->is_cut ? ph__peer(h, t->source) : NULL;
+  (void)f;
+  if (can_serve(h, source)) ask(h, source);
+}
+
 int ph__on_table_row(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   const ph_transfer *t = &h->durable.transfer;
   uint64_t token;
   uint32_t count;
   if (ph_r_uint(&in->r, &token) || ph_r_u32(&in->r, &count)) return PH_EMALFORMED;
-  bool is_current = from && from->status.id == t->source && token == t->token;
+  bool is_current = from && from->status.id == t->source && token == t->token && !t->is_cut;
   /* Without a roster, nodes drop the claims of unknown starts, and must not copy them back. */
   if (!t->behind && !ph__roster_size(h) && h->view.agreed && !ph_hub_find(h, id.p, id.n))
     is_current = false;
   ph_reg *reg = is_current ? ph__register_get(h, id) : NULL;
   if (is_current && !reg) return PH_ENOMEM;
   const ph_rows first = *in;
+  size_t states = reg ? ph__size_of_states(reg) : 0;
   for (uint32_t i = 0; i < count; i++) {
     ph_claim c;
     if (ph__r_claim(h, in, &c)) return PH_EMALFORMED;
@@ -183,6 +203,7 @@ int ph__on_table_row(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   }
   if (reg) reg->pulled = t->token;
   if (reg && t->replaces) drop_others(h, reg, first, count);
+  if (states) count_dropped(h, states - ph__size_of_states(reg));
   return 0;
 }
 
@@ -222,7 +243,10 @@ int ph__on_pulled(ph_hub *h, ph_member *m, ph_reader *r) {
   ph_buf_init(&members, h->env);
   int err = ph__r_ids(r, &members);
   if (!err && ph_r_bool(r, &hasty)) err = PH_EMALFORMED;
-  if (!err && source && source->status.id == t->source && token == t->token && next > t->bucket) {
+  bool is_current = !err && source && source->status.id == t->source && token == t->token;
+  if (is_current && t->is_cut) {
+    ph__fence(h, &h->durable.transfer_stored, PH_DISK, resume);
+  } else if (is_current && next > t->bucket) {
     if (t->replaces) drop_unnamed(h, sent);
     if (t->for_vote) h->durable.roster.progress = ph_now(h->env);
     t->bucket = (uint32_t)next;

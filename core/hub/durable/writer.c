@@ -42,6 +42,7 @@ static void enqueue(ph_hub *h, ph_writer *w, ph_list *queue) {
   w->unhurried = queue == &all->unhurried;
   w->delayed = queue == &all->delayed;
   w->deferred = queue == &all->deferred;
+  w->awaits_room = queue == &all->awaiting_room;
   ph_list_remove(&w->due);
   ph_list_push(queue, &w->due);
   ph__kick(h);
@@ -72,7 +73,7 @@ static void stop(ph_hub *h, ph_writer *w) {
   ph__writer_block(h, w, false);
   ph_list_remove(&w->due);
   ph_list_remove(&w->lag.list);
-  w->deferred = false;
+  w->deferred = w->awaits_room = false;
   w->own = NULL;
 }
 
@@ -258,7 +259,12 @@ static bool prepare_for_second(ph_hub *h, ph_writer *w, const ph_peer *second) {
   size_t changes = ph_buf_size(&w->changes);
   if (!w->sends_whole && changes && !ph__fits_one_message(h, changes + patch_of(w).middle.n))
     w->sends_whole = true;
-  if (!w->sends_whole || !ph__copy_load(h, w->own)) return true;
+  if (!w->sends_whole) return true;
+  if (!ph__pacing_admit(h, w, ph__copy_size(w->own))) {
+    enqueue(h, w, &h->durable.writers.awaiting_room);
+    return false;
+  }
+  if (!ph__copy_load(h, w->own)) return true;
   ph__writer_delay(h, w);
   return false;
 }
@@ -363,8 +369,15 @@ static bool is_claim_outdated(ph_hub *h, const ph_writer *w) {
   return ph__is_held_up(h, w) && ph__has_better_pair(h, w);
 }
 
+static void keep_claiming(ph_hub *h, ph_writer *w) {
+  if (ph__pacing_fetch(h, w))
+    ph__claim_advance(h, w);
+  else
+    enqueue(h, w, &h->durable.writers.awaiting_room);
+}
+
 static void advance(ph_hub *h, ph_writer *w) {
-  w->unhurried = w->delayed = w->deferred = false;
+  w->unhurried = w->delayed = w->deferred = w->awaits_room = false;
   if (w->step == PH_WRITER_WAITS)
     (void)claim(h, w);
   else if (is_outbid(w))
@@ -376,7 +389,7 @@ static void advance(ph_hub *h, ph_writer *w) {
   else if (is_claim_outdated(h, w))
     claim_anew(h, w);
   else if (!h->durable.transfer.behind)
-    ph__claim_advance(h, w);
+    keep_claiming(h, w);
 }
 
 static void begin_recheck(ph_hub *h) {
@@ -406,6 +419,14 @@ static void recheck_some(ph_hub *h) {
   if (!ph__writers_are_rechecked(h)) ph__kick(h);
 }
 
+static void advance_awaiting_room(ph_hub *h) {
+  ph_list *queue = &h->durable.writers.awaiting_room;
+  while (!ph_list_empty(queue) && ph__budget_has_room(h)) {
+    advance(h, PH_POP(ph_writer, queue, due));
+    if (!ph__budget_has_time(h)) return;
+  }
+}
+
 /* Returns when to call again, ns. */
 static uint64_t advance_deferred(ph_hub *h) {
   ph_list *deferred = &h->durable.writers.deferred;
@@ -413,6 +434,7 @@ static uint64_t advance_deferred(ph_hub *h) {
     const ph_writer *next = PH_FIRST(ph_writer, deferred, due);
     if (!ph__pacing_has_room(h, next)) return ph__pacing_due(h, next);
     advance(h, PH_POP(ph_writer, deferred, due));
+    if (!ph__budget_has_time(h)) break;
   }
   if (!ph_list_empty(deferred)) ph__kick(h);
   return PH_NEVER;
@@ -457,6 +479,7 @@ uint64_t ph__writers_run(ph_hub *h) {
   serve_busy_peers(h);
   ph_writer *w;
   for (int i = 0; i < SLICE && (w = PH_POP(ph_writer, &all->due, due)); i++) advance(h, w);
+  advance_awaiting_room(h);
   uint64_t next = advance_deferred(h);
   if (!ph_list_empty(&all->due)) ph__kick(h);
   if (all->retry_at && all->retry_at < next) next = all->retry_at;
@@ -503,6 +526,7 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_WRITES);
   w->sends_whole = w->retires = true;
   w->acked_version = 0;
+  if (handle->dormant) ph__pacing_won(h, w);
   if (PH_BROKEN(RETIRE)) (void)retire(h, w, PH_CLAIM_COMMITTED);
   if (handle->removes) {
     make_tombstone(h, w);
@@ -511,7 +535,7 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
     renew_now(h, w);
     if (w->forks) ph__row_dirty(h, handle->row);
   } else {
-    enqueue(h, w, &all->unhurried);
+    enqueue(h, w, w->hold.bytes ? &all->due : &all->unhurried); /* others wait for these bytes */
     if (!all->unhurried_at) all->unhurried_at = ph_due(h->env, UNHURRIED_MS);
     handle->written++;
     handle->since = w->own->since;
@@ -656,7 +680,7 @@ static const ph_keyed *records_of(ph_handle *handle) {
 static void hurry(ph_handle *handle) {
   ph_writer *w = handle->impl;
   bool may_stop_waiting = handle->blocked && w->step == PH_WRITER_CLAIMS && !w->own;
-  if (w->unhurried || w->deferred || may_stop_waiting ||
+  if (w->unhurried || w->deferred || w->awaits_room || may_stop_waiting ||
       (!w->sent && ph_list_empty(&w->due) && w->step == PH_WRITER_WRITES))
     ph__writer_wake(handle->hub, w);
 }

@@ -241,6 +241,7 @@ typedef enum ph_record_kind {
   PH_RECORD_COPIES = 'v',   /* by id */
   PH_RECORD_KEYED = 'k',    /* one keyed record of a copy */
   PH_RECORD_EVICTED = 'K',  /* no record: the stored keyed records of this copy are to stay */
+  PH_RECORD_ERASURE = 'E',  /* no record: see ph_store.erase_bytes */
   PH_RECORD_DISCARDED = 'x' /* a state that has lost a conflict; it is never read */
 } ph_record_kind;
 

@@ -139,6 +139,7 @@ int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out) {
   if (!keys) pack_all(&p);
   for (const ph_record_key *k; keys && (k = ph_index_next(keys, &it));)
     pack(&p, (ph_record_kind)k->bytes[0], k->bytes + 1, k->len - 1u);
+  if (keys) ph__erasures_pack(h, out);
   ph__batch_free(h, p.rows);
   ph_buf_deinit(&p.value);
   return out->oom ? PH_ENOMEM : 0;

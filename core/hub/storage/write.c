@@ -76,6 +76,7 @@ void ph_hub_stored(ph_hub *h, int err, const char *why) {
   if (!err) ph__durable_stored(h, s->writing);
   if (s->writing > s->tried) s->tried = s->writing;
   s->writing = 0;
+  ph__erasures_stored(h, err);
   if (!err) ph__durable_evict(h, s->anew ? NULL : &s->keys);
   ph__record_keys_free(&s->keys);
   ph_buf_reset(&s->changes);

@@ -68,13 +68,30 @@ void hs_disk_lose(hs_disk *d, const char *key) {
   fail();
 }
 
-static void change(hs_disk *d, ph_reader *in) {
+/* Deletes records of the seed in `key` while there is room, and their mark last. */
+static void erase_some(hs_disk *d, const uint8_t *key, size_t *room) {
+  size_t n;
+  if (*room == 0) return;
+  for (int marks = 0; marks < 2; marks++)
+    for (record *all = records(d, &n); n > 0; n--) {
+      record *r = &all[n - 1];
+      if (r->key->data[0] != PH_RECORD_KEYED || memcmp(r->key->data + 1, key + 1, 8) != 0) continue;
+      if (!marks && memcmp(r->key->data + 9, key + 9, 8) == 0) continue;
+      if (!marks && *room == 0) return;
+      *room -= r->value->len < *room ? r->value->len : *room;
+      erase(d, r);
+    }
+  d->store.erased++;
+}
+
+static void change(hs_disk *d, ph_reader *in, size_t *room) {
   const uint8_t *key, *value;
   size_t key_len, len, n;
   record *all = records(d, &n);
   assert_int_equal(ph_r_bin(in, &key, &key_len, UINT32_MAX), 0);
   while (n > 0 && !ph_same(all[n - 1].key->data, all[n - 1].key->len, key, key_len)) n--;
   if (n > 0) erase(d, &all[n - 1]);
+  if (key[0] == PH_RECORD_ERASURE) erase_some(d, key, room);
   if (ph_r_is_nil(in)) return;
   assert_int_equal(ph_r_bin(in, &value, &len, UINT32_MAX), 0);
   record r = {ph_bytes_new(env_of(d), key, key_len), ph_bytes_new(env_of(d), value, len)};
@@ -97,7 +114,9 @@ static void land(hs_disk *d) {
   size_t n;
   for (record *all = records(d, &n); d->anew && n > 0; n--)
     if (!is_carried_over(d, &all[n - 1])) erase(d, &all[n - 1]);
-  while (ph_reader_left(&d->changes)) change(d, &d->changes);
+  size_t room = d->store.erase_bytes;
+  d->store.erased = 0;
+  while (ph_reader_left(&d->changes)) change(d, &d->changes, &room);
   d->store.is_incomplete = false;
   d->writes++;
 }

@@ -10,6 +10,7 @@
 #include "wire/writer.h"
 
 enum {
+  LPH_SEED = 8,          /* bytes */
   LPH_KEYED_NAME = 17,   /* bytes: 'k', the seed of the copy, and the hash of the key */
   LPH_SMALL_VALUE = 512, /* bytes; a larger value does not share a row with others */
 };
@@ -31,6 +32,18 @@ static inline bool lph_split_key(ph_key key, ph_key *name, ph_key *id) {
 /* See PH_RECORD_EVICTED. The rest of such a key is like that of a keyed record. */
 static inline bool lph_is_evicted_mark(ph_key key) {
   return key.n > LPH_KEYED_NAME && *(const char *)key.p == 'K';
+}
+
+/* See PH_RECORD_ERASURE. */
+static inline bool lph_is_erasure(ph_key key) {
+  return key.n > LPH_KEYED_NAME && *(const char *)key.p == 'E';
+}
+
+/* True if `name` is that of a keyed record, or of a mark, with the seed of this erasure. */
+static inline bool lph_is_erased_by(ph_key name, ph_key erasure) {
+  const char *p = name.p;
+  if (name.n < LPH_KEYED_NAME || *p != 'k') return false;
+  return memcmp(p + 1, (const char *)erasure.p + 1, LPH_SEED) == 0;
 }
 
 static inline bool lph_is_keyed(ph_key name) {

@@ -17,6 +17,8 @@ typedef struct update { /* of one child */
   lph_head head;
   change *changes; /* sorted by name */
   size_t count;
+  ph_key erasure;    /* instead of changes; p NULL: none */
+  size_t bytes_read; /* of parts */
   lph_part_map *map; /* NULL: the locator has none */
   bool has_changed;  /* the head has to be written */
 } update;
@@ -29,6 +31,7 @@ static const char *const STATEMENTS[LPH_CHILDREN_STATEMENTS] = {
     [LPH_DELETE_HEAD] = "DELETE FROM children WHERE number = ?",
     [LPH_SCAN_PARTS] = "SELECT number, sum, bundle FROM parts WHERE child = ?",
     [LPH_SELECT_PART] = "SELECT number, sum, bundle FROM parts WHERE number = ?",
+    [LPH_NEXT_PART] = "SELECT number FROM parts WHERE child = ? AND number > ? ORDER BY number",
     [LPH_INSERT_PART] = "INSERT INTO parts (child, sum, bundle) VALUES (?1, ?2, ?3)",
     [LPH_UPDATE_PART] = "UPDATE parts SET sum = ?2, bundle = ?3 WHERE number = ?1",
     [LPH_DELETE_PART] = "DELETE FROM parts WHERE number = ?"};
@@ -157,6 +160,7 @@ static int compare_name(const void *name, const void *item) {
 }
 
 static change *change_of(const update *u, ph_key name) { /* NULL: the record stays as it is */
+  if (u->count == 0) return NULL;
   return bsearch(&name, u->changes, u->count, sizeof *u->changes, compare_name);
 }
 
@@ -199,18 +203,33 @@ static int add_part(update *u, ph_key bundle) {
   return lph_part_map_add(u->map, number, bundle) ? no_memory(u->db) : 0;
 }
 
-/* Takes all records that change out of a part. */
+static bool is_removed(const update *u, ph_key name) {
+  return u->erasure.p ? lph_is_erased_by(name, u->erasure) : change_of(u, name) != NULL;
+}
+
+/* Takes all records that change, or are erased, out of a part. */
 static int remove_from_part(update *u, uint64_t part) {
   ph_buf *rest = &u->db->children.other;
   sqlite3_stmt *s = statement(u->db, LPH_SELECT_PART, part);
   ph_key bundle = {0};
+  uint64_t parts_before = u->head.parts;
   int found = step_to_part(u->db, s, &u->head, &bundle);
+  size_t size = bundle.n;
+  u->bytes_read += size;
   ph_buf_reset(rest);
-  for (lph_entry e; found > 0 && lph_bundle_next(&bundle, &e);)
-    change_of(u, e.name) ? lph_part_map_remove(u->map, e.name) : lph_bundle_add(rest, e);
+  for (lph_entry e; found > 0 && lph_bundle_next(&bundle, &e);) {
+    if (!is_removed(u, e.name))
+      lph_bundle_add(rest, e);
+    else if (u->map)
+      lph_part_map_remove(u->map, e.name);
+  }
   sqlite3_reset(s);
   if (found <= 0) return found ? found : lph_db_wrong_checksum(u->db, u->head.id);
   if (rest->oom) return no_memory(u->db);
+  if (ph_buf_size(rest) == size) {
+    u->head.parts = parts_before;
+    return 0;
+  }
   u->has_changed = true;
   return ph_buf_size(rest) ? write_part(u, LPH_UPDATE_PART, part, bytes_of(rest))
                            : lph_sql_finish(u->db, statement(u->db, LPH_DELETE_PART, part));
@@ -219,7 +238,7 @@ static int remove_from_part(update *u, uint64_t part) {
 static int remove_from_parts(update *u) {
   int err = 0;
   for (const change *x = u->changes; x < u->changes + u->count && u->head.parts && !err; x++) {
-    if (x->is_in_head || !lph_is_keyed(x->entry.name)) continue;
+    if (x->is_in_head || !lph_may_be_in_part(x->entry.name)) continue;
     if (!u->map && (err = build_map(u))) break;
     uint64_t part = lph_part_map_find(u->map, x->entry.name);
     if (part) err = remove_from_part(u, part);
@@ -358,7 +377,71 @@ int lph_children_write(lph_db *db, uint64_t *sum) {
   return err;
 }
 
+/* ---- Erasures */
+
+/* 1: *part is now the number of the child's next part. */
+static int find_next_part(const update *u, uint64_t *part) {
+  sqlite3_stmt *s = statement(u->db, LPH_NEXT_PART, u->head.number);
+  lph_bind_number(s, 2, *part);
+  int found = lph_sql_step(u->db, s);
+  if (found > 0) *part = lph_number_at(s, 0);
+  sqlite3_reset(s);
+  return found;
+}
+
+/* 1: no part has such records any more. */
+static int erase_from_parts(update *u, size_t room) {
+  lph_children *c = &u->db->children;
+  uint64_t seed, first = 0;
+  int found;
+  memcpy(&seed, (const char *)u->erasure.p + 1, LPH_SEED);
+  if (seed != c->erased_seed) c->erased_part = 0;
+  c->erased_seed = seed;
+  while ((found = find_next_part(u, &c->erased_part)) > 0) {
+    int err = remove_from_part(u, c->erased_part);
+    if (err || u->bytes_read >= room) return err;
+  }
+  c->erased_part = 0;
+  if (found < 0) return found;
+  if (!u->head.parts) return 1;
+  found = find_next_part(u, &first); /* if the last part is missing, no later read would notice */
+  return found ? found : lph_db_wrong_checksum(u->db, u->head.id);
+}
+
+static void append_unerased(const update *u, const ph_buf *from, ph_buf *to) {
+  ph_key bundle = bytes_of(from);
+  to->oom |= from->oom;
+  for (lph_entry e; lph_bundle_next(&bundle, &e);)
+    if (!is_removed(u, e.name)) lph_bundle_add(to, e);
+}
+
+/* The head's records go in the first step, so that none of them moves to a part that was passed. */
+int lph_children_erase(lph_db *db, ph_key erasure, int64_t *room, uint64_t *sum) {
+  lph_children *c = &db->children;
+  ph_key id = {(const char *)erasure.p + LPH_KEYED_NAME, erasure.n - LPH_KEYED_NAME};
+  update u = {db, .head.id = id, .erasure = erasure};
+  ph_buf_reset(&c->head);
+  ph_buf_reset(&c->older);
+  int err = read_head(&u);
+  if (err) return err;
+  if (!u.head.number) return 1;
+  u.map = lph_locator_find(&c->locator, u.head.number);
+  int complete = erase_from_parts(&u, (size_t)*room);
+  if (complete < 0) return complete;
+  *room -= (int64_t)(u.bytes_read + db->page_size);
+  if (complete) { /* the mark goes too */
+    ph_buf_swap(&c->head, &c->other);
+    ph_buf_reset(&c->head);
+    append_unerased(&u, &c->other, &c->head);
+  }
+  append_unerased(&u, &c->older, &c->head);
+  if (u.map && !u.head.parts) lph_locator_drop(&c->locator, u.map);
+  err = c->head.oom ? no_memory(db) : write_head(&u, sum);
+  return err ? err : complete;
+}
+
 void lph_children_rolled_back(lph_children *c) {
+  c->erased_part = 0;
   ph_buf_reset(&c->changes);
   lph_locator_clear(&c->locator);
 }

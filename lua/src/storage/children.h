@@ -24,6 +24,7 @@ typedef enum lph_children_statement {
   LPH_DELETE_HEAD,
   LPH_SCAN_PARTS,
   LPH_SELECT_PART,
+  LPH_NEXT_PART,
   LPH_INSERT_PART,
   LPH_UPDATE_PART,
   LPH_DELETE_PART,
@@ -42,6 +43,8 @@ typedef struct lph_children {
   lph_locator locator;
   ph_buf changes;                   /* of the write under way */
   ph_buf head, older, newer, other; /* bundles that are being put together */
+  /* An unfinished erasure: no part up to this number has records with that seed. */
+  uint64_t erased_part, erased_seed;
   /* The reading of all records */
   lph_head reading; /* `parts` has the checksums that are yet to be seen */
   bool is_at_head, reads_parts;
@@ -61,6 +64,9 @@ int lph_children_read(struct lph_db *db, const ph_store *store, ph_key *value) P
 void lph_children_change(lph_children *c, ph_key id, lph_entry change);
 /* Applies the queued changes, and updates the XOR of all checksums. */
 int lph_children_write(struct lph_db *db, uint64_t *sum) PH_MUST_CHECK;
-void lph_children_rolled_back(lph_children *c);
+/* Continues an erasure, and takes the bytes that it has read off *room. 1: it is complete. */
+int lph_children_erase(struct lph_db *db, ph_key erasure, int64_t *room,
+                       uint64_t *sum) PH_MUST_CHECK;
+void lph_children_rolled_back(lph_children *c); /* or the files were replaced */
 
 #endif

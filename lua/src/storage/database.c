@@ -426,7 +426,7 @@ int lph_db_install(lph_db *db, bool keeps_old_files) {
   if (db->lookup) lph_lookup_pause(db->lookup);
   if (db->sql) sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
   disconnect(db);
-  lph_locator_clear(&db->children.locator);
+  lph_children_rolled_back(&db->children);
   db->log_size = 0;
   lph_file_name *aside = keeps_old_files ? &db->aside : NULL;
   int err = lph_files_install(db->path, aside) ? lph_db_system_error(db) : connect_to(db);
@@ -623,16 +623,57 @@ typedef struct transaction {
   uint64_t writes, sum;
 } transaction;
 
+/* Deletes one record of an erasure that the conversion has yet to move. The mark is none of them,
+ * because the hub writes it when the erasure begins. 0: there is none. */
+static int erase_unconverted(lph_db *db, ph_key erasure, int64_t *room, uint64_t *sum) {
+  static const char text[] =
+      "SELECT key, length(value) FROM records WHERE key <= ? ORDER BY key DESC LIMIT 1";
+  char bytes[LPH_KEYED_NAME + PH_MAX_ID];
+  ph_key key = {memcpy(bytes, erasure.p, erasure.n), erasure.n};
+  sqlite3_stmt *s = NULL;
+  bytes[0] = 'k';
+  memset(bytes + 1 + LPH_SEED, 0xff, LPH_KEYED_NAME - 1 - LPH_SEED);
+  int found = lph_sql_prepare(db, text, &s);
+  if (found) return found;
+  lph_bind_bytes(s, 1, key);
+  found = lph_sql_step(db, s);
+  if (found > 0) found = lph_is_erased_by(lph_bytes_at(s, 0), erasure);
+  if (found > 0) {
+    *room -= (int64_t)(lph_number_at(s, 1) + db->page_size);
+    memcpy(bytes, lph_bytes_at(s, 0).p, LPH_KEYED_NAME);
+  }
+  sqlite3_finalize(s);
+  int err = found > 0 ? change(db, key, (ph_key){0}, sum) : 0;
+  return err ? err : found;
+}
+
+static int apply_erasures(lph_db *db, ph_key erasures, bool is_converting, uint64_t *sum) {
+  int64_t room = (int64_t)db->erase_bytes;
+  db->erased = 0;
+  for (ph_key key, none; room > 0 && lph_next_change(&erasures, &key, &none); db->erased++) {
+    for (int found = is_converting; found;) {
+      found = erase_unconverted(db, key, &room, sum);
+      if (found < 0) return found;
+      if (room <= 0) return 0;
+    }
+    int complete = lph_children_erase(db, key, &room, sum);
+    if (complete <= 0) return complete;
+  }
+  return 0;
+}
+
 static int apply_changes(lph_db *db, transaction *t) {
   bool has_bundles = t->format >= LPH_BUNDLED_FORMAT;
   bool is_converting = db->is_converting || t->format > db->version;
-  ph_key rest = t->changes, key, value;
+  ph_key rest = t->changes, erasures = rest, key, value;
   int err = 0;
-  while (!err && lph_next_change(&rest, &key, &value))
+  for (; !err && lph_next_change(&rest, &key, &value) && !lph_is_erasure(key); erasures = rest)
     err = is_discarded(key) ? discard(db, key, value)
           : has_bundles     ? route_change(db, key, value, is_converting, &t->sum)
                             : change(db, key, value, &t->sum);
-  return err || !has_bundles ? err : lph_children_write(db, &t->sum);
+  if (err || !has_bundles) return err;
+  err = lph_children_write(db, &t->sum);
+  return err || !erasures.n ? err : apply_erasures(db, erasures, is_converting, &t->sum);
 }
 
 /* Also empties the log, which may take the room that the next write needs. */

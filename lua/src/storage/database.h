@@ -1,5 +1,5 @@
 /* The files of a storage: an SQLite database with the records of a hub, and a file that is locked.
- * doc/operations/storage.md has the format, and doc/dev/architecture.md says why it is SQLite.
+ * doc/dev/storage_format.md has the format, and doc/dev/architecture.md says why it is SQLite.
  *
  * SQLite makes each write whole or undoes it. It does not notice all damage, and takes a damaged
  * log for one that ends there. So each record has a checksum, the database has the sum of these and
@@ -34,6 +34,7 @@ typedef struct lph_db {
   uint64_t read;          /* the sum of those that were read */
   uint64_t log_size;      /* bytes of SQLite's log that the writes need */
   uint64_t page_size;
+  size_t erase_bytes, erased; /* see ph_store; the caller sets the first */
   uint64_t cut_off;    /* so many writes were synced, and the end of the log with them is gone */
   uint64_t rewrites;   /* how often removed files were written again */
   unsigned version;    /* of the format */

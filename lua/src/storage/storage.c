@@ -35,7 +35,7 @@ struct lph_storage {
   state state;
   bool is_read, ends;
   const uint8_t *changes;
-  size_t size;
+  size_t size, erase_bytes, erased;
   unsigned format;
   bool anew, works, verifies, is_damaged;
   int err; /* of the last write or check, with `why` */
@@ -62,12 +62,14 @@ static bool take_findings(lph_storage *s, int err) {
 
 static void write_now(lph_storage *s) {
   s->db.works = s->works;
+  s->db.erase_bytes = s->erase_bytes;
   s->db.is_damaged = s->is_damaged;
   if (!s->is_damaged) s->db.has_kept_files = false;
   int err = s->verifies && !s->anew ? lph_db_verify(&s->db) : 0;
   if (!err) err = lph_db_write(&s->db, s->changes, s->size, s->anew, s->format);
   pthread_mutex_lock(&s->mutex);
   (void)take_findings(s, err);
+  s->erased = s->db.erased;
   s->state = WRITTEN;
   pthread_mutex_unlock(&s->mutex);
   ph_rt_ready(s->ctx->rt);
@@ -146,6 +148,7 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
   s->changes = changes;
   s->size = n;
   s->anew = anew;
+  s->erase_bytes = store->erase_bytes;
   s->verifies = store->verifies;
   s->is_damaged = store->is_damaged;
   s->format = store->format;
@@ -207,6 +210,7 @@ static void report(lph_storage *s, ph_hub *h) {
   int err = s->err;
   snprintf(why, sizeof why, "%s", s->why);
   if (written) s->state = IDLE;
+  s->store.erased = s->erased;
   s->check_failed = false;
   s->logged_rewrites = s->rewrites;
   s->logged_format_1 = s->kept_format_1;

@@ -13,6 +13,7 @@
 #define LOSSES   "core/hub/durable/test/test_losses"
 #define FORKS    "core/hub/durable/test/test_forks"
 #define SLEEP    "core/hub/durable/test/test_sleep"
+#define BUDGET   "core/hub/durable/test/test_budget"
 #define DISKS    "core/hub/durable/test/test_disks"
 #define STORAGE  "core/hub/storage/test/test_storage"
 #define RESTARTS "core/hub/quorum/test/test_restarts"
@@ -77,6 +78,10 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_CLAIM_AGAIN] = TEST(DISKS, a_claim_begins_again_when_its_copy_is_damaged),
     [PH_BREAK_COPY_AGAIN] = TEST(DISKS, a_damaged_copy_is_replaced_while_its_child_sleeps),
     [PH_BREAK_VERIFY] = TEST(DISKS, a_damaged_copy_is_replaced_while_its_child_sleeps),
+    [PH_BREAK_BUDGET] = TEST(BUDGET, repair_keeps_few_sleepers_in_memory),
+    [PH_BREAK_SIZE_FIRST] = TEST(BUDGET, a_returning_node_fetches_few_sleepers_at_a_time),
+    [PH_BREAK_ERASURE_MARK] = TEST(BUDGET, an_erasure_continues_after_a_crash),
+    [PH_BREAK_STALE_STATES] = TEST(BUDGET, stale_states_are_deleted_in_small_writes),
     [PH_BREAK_EVICT] = TEST(SLEEP, a_state_leaves_memory_once_it_is_stored),
 
     [PH_BREAK_SAVED] = TEST(CLAIMS, a_reply_waits_for_the_second_node),

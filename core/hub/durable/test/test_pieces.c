@@ -57,8 +57,8 @@ static void records_reach_a_new_second_and_a_new_owner_and_their_disks(void **st
   sc_free(s);
 }
 
-static bool is_sweeping(hs *w, void *node) {
-  return !ph_list_empty(&w->n[*(int *)node].hub->durable.pieces.sweeps);
+static bool is_erasing(hs *w, void *node) {
+  return !ph_list_empty(&w->n[*(int *)node].hub->durable.erasures.all);
 }
 
 static bool has_stored_more(hs *w, void *before) {
@@ -74,10 +74,10 @@ static void a_crash_in_the_middle_leaves_the_old_copy_and_no_garbage(void **stat
   assert_true(hs_until(s->w, has_stored_more, &before, SC_PATIENCE_MS));
   sc_crash(s, "01");
   sc_restart(s, "1");
-  assert_true(is_sweeping(s->w, &(int){1}));
+  assert_true(is_erasing(s->w, &(int){1}));
   assert_int_equal(sc_read(s, 2, 2 * SC_PATIENCE_MS), 1);
   assert_int_equal(records_on(s, 1), 0);
-  assert_false(is_sweeping(s->w, &(int){1}) || has_stored_more(s->w, &before));
+  assert_false(is_erasing(s->w, &(int){1}) || has_stored_more(s->w, &before));
   sc_free(s);
 }
 

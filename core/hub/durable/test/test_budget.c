@@ -1,0 +1,166 @@
+/* Repair beside many sleepers stays within the budget for background work. */
+#include "scenario.h"
+
+enum {
+  SLEEP_AFTER_MS = 1000,
+  SLEEPERS = 100,
+  ROWS = 10,
+  VALUE = 100,
+  PIECE_BYTES = 64, /* so one sleeper uses up the budget */
+  FEW = 6           /* copies: each of the three nodes begins one, which both holders may send */
+};
+
+static void put_rows(sc *s, uint8_t rows) {
+  uint8_t value[2 + VALUE] = {0xc4, VALUE};
+  for (int node = 0; node < s->w->count; node++)
+    PH_EACH(const hs_kid, k, &s->w->n[node].kids, list)
+      for (uint8_t i = 0; k->id == s->id && i < rows; i++) {
+        uint8_t key[] = {0xc4, 2, 'w', i};
+        assert_int_equal(
+            ph_hub_record(k->proc, (ph_key){key, sizeof key}, (ph_key){value, sizeof value}), 0);
+      }
+}
+
+static sc *with_sleepers(int count, uint8_t rows, size_t piece_bytes) {
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+  s->w->sleep_after = SLEEP_AFTER_MS;
+  for (s->id = 1; s->id <= count; s->id++) {
+    sc_start(s, 0);
+    put_rows(s, rows);
+    sc_count_to(s, 0, 0, 1);
+  }
+  hs_ms(s->w, 3 * SLEEP_AFTER_MS);
+  s->w->piece_bytes = piece_bytes;
+  for (int node = 0; node < 3; node++) {
+    s->w->n[node].node.piece_bytes = piece_bytes;
+    s->w->n[node].disk.least_ms = 20;
+  }
+  return s;
+}
+
+static size_t stored_rows(const sc *s, const char *nodes) {
+  size_t count = 0;
+  for (; *nodes; nodes++) count += hs_disk_count(&s->w->n[*nodes - '0'].disk, PH_RECORD_KEYED);
+  return count;
+}
+
+static size_t copies_in_memory(const ph_hub *h) {
+  const ph_list *deliveries = &h->durable.pieces.deliveries;
+  size_t count = 0;
+  for (const ph_list *x = deliveries->next; x != deliveries; x = x->next) count++;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    for (const ph_copy *c = reg->copies; c; c = c->next) count += c->records.bytes > 0;
+  return count;
+}
+
+static bool has_many_in_memory(hs *w, void *node) {
+  return copies_in_memory(w->n[*(int *)node].hub) > FEW;
+}
+
+static void lose_node_2(sc *s) {
+  sc_crash(s, "2");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  assert_int_equal(ph__single_copies(s->w->n[0].hub), 0);
+}
+
+static void repair_keeps_few_sleepers_in_memory(void **state) {
+  (void)state;
+  sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
+  sc_crash(s, "2");
+  assert_false(hs_until(s->w, has_many_in_memory, &(int){0}, SC_PATIENCE_MS));
+  assert_int_equal(stored_rows(s, "01"), 2 * SLEEPERS * ROWS);
+  sc_free(s);
+}
+
+static void a_returning_node_fetches_few_sleepers_at_a_time(void **state) {
+  (void)state;
+  sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
+  lose_node_2(s);
+  hs_disk_wipe(&s->w->n[2].disk);
+  sc_restart(s, "2");
+  assert_false(hs_until(s->w, has_many_in_memory, &(int){2}, SC_PATIENCE_MS));
+  assert_true(stored_rows(s, "2") > FEW * ROWS);
+  assert_int_equal(s->w->n[2].hub->durable.budget.held, 0);
+  sc_free(s);
+}
+
+static int count_awaiting_room(const hs *w, int node) {
+  int count = 0;
+  PH_EACH(const ph_writer, x, &w->n[node].hub->durable.writers.awaiting_room, due) count++;
+  return count;
+}
+
+static bool has_long_queue(hs *w, void *node) {
+  return count_awaiting_room(w, *(int *)node) > 2 * FEW;
+}
+
+static void a_call_overtakes_the_copies_that_wait(void **state) {
+  (void)state;
+  for (int node = 0; node <= 2; node += 2) { /* node 0 sends, and node 2 fetches */
+    sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
+    sc_crash(s, "2");
+    if (node == 2) {
+      hs_ms(s->w, SC_PATIENCE_MS);
+      hs_disk_wipe(&s->w->n[2].disk);
+      sc_restart(s, "2");
+    }
+    assert_true(hs_until(s->w, has_long_queue, &node, SC_PATIENCE_MS));
+    ph_list *queue = &s->w->n[node].hub->durable.writers.awaiting_room;
+    const ph_row *last = PH_CONTAINER(queue->prev, ph_writer, due)->reg->row;
+    for (s->id = 1; hs_row(s->w, node, s->id) != last;) s->id++;
+    sc_count_to(s, node, 1, 2);
+    assert_true(count_awaiting_room(s->w, node) >= FEW);
+    sc_free(s);
+  }
+}
+
+static int get_no_keyed(ph_store *store, uint64_t seed, ph_key id, int (*each)(void *, ph_key),
+                        void *ctx) {
+  (void)store, (void)seed, (void)id, (void)each, (void)ctx;
+  fail();
+  return PH_ESTORAGE;
+}
+
+static void an_erasure_continues_after_a_crash(void **state) {
+  (void)state;
+  sc *s = with_sleepers(SLEEPERS, ROWS, PIECE_BYTES);
+  s->w->n[2].disk.store.get_keyed = get_no_keyed;
+  hs_stop_all(s->w, 0, 1, SLEEPERS);
+  sc_crash(s, "2");
+  assert_true(stored_rows(s, "2") > FEW * ROWS);
+  sc_restart(s, "2");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  assert_int_equal(stored_rows(s, "012"), 0);
+  sc_free(s);
+}
+
+static bool has_fewer_states(hs *w, void *before) {
+  return hs_disk_count(&w->n[2].disk, PH_RECORD_COPIES) < *(size_t *)before;
+}
+
+static void stale_states_are_deleted_in_small_writes(void **state) {
+  (void)state;
+  enum { MANY = 300 };
+  sc *s = with_sleepers(MANY, 0, 1);
+  lose_node_2(s);
+  size_t before = hs_disk_count(&s->w->n[2].disk, PH_RECORD_COPIES);
+  sc_restart(s, "2");
+  assert_true(hs_until(s->w, has_fewer_states, &before, SC_PATIENCE_MS));
+  assert_true(hs_disk_count(&s->w->n[2].disk, PH_RECORD_COPIES) > before / 3);
+  hs_ms(s->w, SC_PATIENCE_MS);
+  assert_int_equal(s->w->n[2].hub->durable.registers.top, s->w->n[0].hub->durable.registers.top);
+  sc_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(repair_keeps_few_sleepers_in_memory),
+      cmocka_unit_test(a_returning_node_fetches_few_sleepers_at_a_time),
+      cmocka_unit_test(a_call_overtakes_the_copies_that_wait),
+      cmocka_unit_test(an_erasure_continues_after_a_crash),
+      cmocka_unit_test(stale_states_are_deleted_in_small_writes),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
