@@ -1,6 +1,7 @@
 /* Timers with a ref: a message that is sent later. */
 #include <string.h>
 
+#include "proc/pacer.h"
 #include "proc/proc_int.h"
 
 enum { AGAIN_MS = 10 }; /* when there was no memory to send it */
@@ -38,6 +39,25 @@ static void fire(ph_timer *t) {
   }
   if (rc == PH_ENOMEM) ph_logf(s->env, PH_LOG_WARN, "out of memory: a timer's message is lost");
   ph__after_free(s, &a->obj);
+}
+
+static void fire_paced(ph_timer *t) {
+  after *a = PH_CONTAINER(t, after, timer);
+  ph_proc *p = ph_proc_find(a->sys, a->obj.target_pid);
+  if (!p || p->queued) {
+    fire(t);
+    return;
+  }
+  ph__enqueue(p, a->msg);
+  a->msg = NULL;
+  ph__ref_remove(a->sys, &a->obj);
+  ph__after_free(a->sys, &a->obj);
+  if (ph_pacer_enter(p, 0)) ph_ready(p);
+}
+
+void ph_pace_timer(ph_sys *s, ph_ref timer) {
+  ph_refobj *o = ph__ref_find(s, timer);
+  if (o && o->kind == PH_R_TIMER) PH_CONTAINER(o, after, obj)->timer.fire = fire_paced;
 }
 
 static int arm(ph_sys *s, uint64_t due, ph_pid to, const char *name, size_t n, ph_nodeent *node,

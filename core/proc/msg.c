@@ -102,7 +102,7 @@ uint64_t ph_msg_queued_for(const ph_sys *s, const ph_msg *m) {
   return ticks ? (ticks - 1) << TICK_SHIFT : 0;
 }
 
-void ph_deliver(ph_proc *p, ph_msg *m) {
+void ph__enqueue(ph_proc *p, ph_msg *m) {
   m->arrival = busy_ticks(p->sys);
   m->next = NULL;
   *p->mailbox.tail = m;
@@ -111,6 +111,10 @@ void ph_deliver(ph_proc *p, ph_msg *m) {
   p->mailbox.bytes += m->len;
   p->received++;
   p->sys->received++;
+}
+
+void ph_deliver(ph_proc *p, ph_msg *m) {
+  ph__enqueue(p, m);
   ph_ready(p);
 }
 

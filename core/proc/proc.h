@@ -165,6 +165,9 @@ typedef struct ph_behaviour {
   void (*ended)(struct ph_sys *sys, struct ph_proc *p, ph_bytes *reason);
 } ph_behaviour;
 
+/* What keeps a process that is not runnable from completing its work: see pacer.h. */
+typedef enum ph_progress { PH_PROGRESS_DONE, PH_PROGRESS_WAITS, PH_PROGRESS_COMMITS } ph_progress;
+
 /* Whoever has a process as its child. */
 typedef struct ph_parent {
   /* the child has ended: told once, before its links and monitors */
@@ -177,6 +180,7 @@ typedef struct ph_parent {
   /* Another node has sent a message by id to a child that is `replaced`. The message is in the
    * child's mailbox. NULL: the parent never sets that flag. */
   void (*late_mail)(void *owner);
+  ph_progress (*progress)(const struct ph_proc *p); /* NULL: always PH_PROGRESS_DONE */
 } ph_parent;
 
 typedef struct ph_ties {          /* what most processes have none of */
@@ -332,6 +336,7 @@ typedef struct ph_sys {
   ph_buf frame;             /* kept for the next frame */
   ph_buf id;                /* scratch of ph_w_id and ph_reason_str */
   ph_spares spares;
+  struct ph_pacer *pacer; /* NULL: no paced timer has fired */
   bool closing;
   ph_bytes *reasons[8];    /* by ph_reason */
   uint64_t unknown_frames; /* skipped: unknown, malformed, or speaking for another node */

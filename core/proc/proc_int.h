@@ -81,6 +81,7 @@ void ph__run_turn(ph_sys *s);         /* one of those that wait for it: see ph_w
 void ph__waiter_forget(ph_waiter *w); /* the system ends; the index of refs is left alone */
 
 /* after.c */
+void ph__enqueue(ph_proc *p, ph_msg *m); /* like ph_deliver, but p does not become runnable */
 void ph__after_free(ph_sys *s, ph_refobj *o);
 
 typedef struct ph__dest { /* a process there: by serial, or by name when name != NULL */

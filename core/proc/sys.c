@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proc/pacer.h"
 #include "proc/proc_int.h"
 
 enum { FIRST_SERIAL = (1 << 30) - 1 };
@@ -26,6 +27,7 @@ static void free_all(ph_sys *s) {
   ph_index_deinit(&s->names);
   ph__flow_deinit(s);
   ph__spares_end(&s->spares.end);
+  ph__pacer_free(s);
   ph_timers_deinit(&s->timers);
   ph_buf_deinit(&s->frame);
   ph_buf_deinit(&s->id);

@@ -635,8 +635,16 @@ static void return_late_mail(void *owner) {
   if (ph__mail_back(c->hub, c, false)) ph__flush(c->hub); /* before the next acknowledgement */
 }
 
-static const ph_parent supervisor = {child_exit, pid_of_parent, show_child, child_marked,
-                                     return_late_mail};
+static ph_progress progress_of(const ph_proc *p) {
+  const ph_child *c = p->owner;
+  const ph_saver *s = ph__saver_of(c);
+  if (!s || s->handle.state != PH_HANDLE_OPEN) return PH_PROGRESS_DONE;
+  if (!ph__handle_is_committed(&s->handle)) return PH_PROGRESS_COMMITS;
+  return ph__once_is_busy(c) ? PH_PROGRESS_WAITS : PH_PROGRESS_DONE;
+}
+
+static const ph_parent supervisor = {child_exit,   pid_of_parent,    show_child,
+                                     child_marked, return_late_mail, progress_of};
 
 bool ph_is_child(const ph_proc *p) {
   return p->parent == &supervisor;

@@ -123,6 +123,7 @@ typedef struct ph_children {
   uint64_t more_until; /* and when the last one may begin, ns */
   ph_index unattended; /* of the jobs of unattended.c */
   ph_timers alarms;    /* of sleepers; due in ms of the wall clock */
+  uint64_t pacer_mark; /* of the alarms: see ph_pacer_take_batch */
   /* pin.c */
   ph_list pins, pinnings; /* ph_pin.list; what other nodes have asked this one for */
 } ph_children;

@@ -12,13 +12,14 @@
  * In a hub with a directory, that lasts only a moment: then the sleeper is just a row, which
  * durable/database/lookup.c wakes.
  *
- * Alarms are ordered by the wall clock, like the saved timers that they stand for. */
+ * Alarms are ordered by the wall clock, like the saved timers that they stand for. They wake
+ * only as many children as the pacer admits, also if they are overdue after an outage. */
 #include "hub/internal.h"
+#include "proc/pacer.h"
 
 enum {
-  SOON_MS = 1000,      /* a timer that is due so soon keeps the child awake */
-  WALL_POLL_MS = 1000, /* the wall clock may be stepped */
-  SLICE = 512
+  SOON_MS = 1000,     /* a timer that is due so soon keeps the child awake */
+  WALL_POLL_MS = 1000 /* the wall clock may be stepped */
 };
 
 static ph_child *child_of(ph_timer *t) {
@@ -98,7 +99,8 @@ void ph__sleep_runs(ph_child *c) {
 static bool may_sleep(ph_child *c) {
   ph_saver *s = ph__saver_of(c);
   ph_timer *alarm = &c->extra->sleep;
-  if (c->wanted || s->handle.wake_at <= ph_wall(c->hub->env) || needs_process(c, s)) return false;
+  if (c->wanted || !s->handle.wake_at || needs_process(c, s)) return false;
+  if (s->handle.backend->unload && s->handle.wake_at <= ph_wall(c->hub->env)) return false;
   if (alarm->fire != alarm_fires) ph__sleep_disarm(c);
   alarm->fire = alarm_fires;
   return ph_timer_start(&c->hub->children.alarms, alarm, s->handle.wake_at) == 0;
@@ -144,11 +146,13 @@ void ph__sleep_look(ph_child *c) {
 
 bool ph__alarms_run(ph_hub *h) {
   ph_timers *alarms = &h->children.alarms;
-  return alarms->count && ph_timers_run(alarms, ph_wall(h->env), SLICE) == SLICE;
+  if (!alarms->count || !ph_pacer_take_batch(h->sys, &h->children.pacer_mark)) return false;
+  return ph_timers_run(alarms, ph_wall(h->env), PH_PACER_BATCH) == PH_PACER_BATCH;
 }
 
 uint64_t ph__alarms_look_at(const ph_hub *h) {
   if (!h->children.alarms.count) return PH_NEVER;
   uint64_t next = ph_timers_next(&h->children.alarms), now = ph_wall(h->env);
-  return ph_due(h->env, next <= now ? 0 : next - now < WALL_POLL_MS ? next - now : WALL_POLL_MS);
+  if (next <= now) return ph_due(h->env, PH_PACER_POLL_MS);
+  return ph_due(h->env, next - now < WALL_POLL_MS ? next - now : WALL_POLL_MS);
 }

@@ -6,6 +6,7 @@
 
 #include "hub/once.h"
 #include "hubs/hubs.h"
+#include "proc/pacer.h"
 #include "process/once.h"
 #include "process/pairs.h"
 #include "process/readings.h"
@@ -335,6 +336,22 @@ static int checkpoint(lua_State *L) {
   return err == PH_ENOMEM ? lph_raise(L, err, NULL) : push_boolean(L, false);
 }
 
+static int paced(lua_State *L, int status, lua_KContext k) {
+  (void)L, (void)status, (void)k;
+  return 0;
+}
+
+/* pace(): waits until the pacer admits the calling server */
+static int pace(lua_State *L) {
+  const lph_proc *lp = lph_get(L)->cur->proc;
+  if (!is_durable_server(lp)) return 0;
+  lph_task *t = lph_wait_begin(L, lph_get(L));
+  bool waits = ph_wait(lph_waiter(t), PH_NEVER) == 0 && !ph_pacer_enter(lp->p, t->w.obj.ref);
+  if (waits) return lph_wait(L, t, paced);
+  lph_wait_drop(t);
+  return 0;
+}
+
 /* ---- Answers that wait for no commit */
 
 static ph_ref check_caller(lua_State *L) {
@@ -552,6 +569,7 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
                                      {"once_is_stopping", is_stopping},
                                      {"once_kind", kind},
                                      {"once_opening", opening},
+                                     {"once_pace", pace},
                                      {"once_pack", pack},
                                      {"once_pack_state", pack_state},
                                      {"once_queued_for", queued_for},

@@ -21,11 +21,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proc/pacer.h"
 #include "process/once.h"
 #include "process/outbox.h"
 
 /* A server remembers what init has set, and at least so many of the others that ended last. */
 enum { REMEMBERED = 1000 };
+/* A durable server's timers are paced, except such short ones: those are ticks, or continue the
+ * work of a call. */
+enum { UNPACED_MS = 1000 };
 
 typedef struct record {
   ph_ref ref;       /* 0: the timer is over */
@@ -164,6 +168,7 @@ static int begin(lua_State *L, lph_proc *lp, int name, record *r, uint64_t due, 
     return err;
   }
   m->ref = ref;
+  if (lp->p->saves && due > ph_due(ctx->env, UNPACED_MS)) ph_pace_timer(ctx->sys, ref);
   if (r->ref) (void)ph_cancel_timer(ctx->sys, r->ref, NULL);
   lph_rare *rare = rare_of(lp);
   if (r->over == rare->age) rare->over--;
@@ -422,6 +427,20 @@ bool lph_timers_are_saved(const lph_proc *lp) {
   return !rare || !rare->timers || (rare->all_saved && !rare->changed);
 }
 
+/* When the timer has to wake a sleeper. Its name and its record are on the top. The note of the
+ * keys' timer is the number of ms by which that may be late (lua/phub/once/delivery/keys.lua).
+ */
+static uint64_t wake_time(lua_State *L, const lph_proc *lp, const record *r) {
+  size_t n;
+  const char *name = lua_tolstring(L, -2, &n);
+  uint64_t wall = wall_of(lp, r);
+  if (!ph_same(name, n, LPH_KEYS_TIMER, sizeof LPH_KEYS_TIMER - 1)) return wall;
+  lua_getiuservalue(L, -1, 1);
+  uint64_t slack = (uint64_t)lua_tointeger(L, -1);
+  lua_pop(L, 1);
+  return slack < UINT64_MAX - wall ? wall + slack : wall;
+}
+
 int lph_timers_earliest(lph_proc *lp, uint64_t *wall) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   const lph_rare *rare = rare_of(lp);
@@ -432,7 +451,8 @@ int lph_timers_earliest(lph_proc *lp, uint64_t *wall) {
   lph_slot_push(ctx, L, rare->timers);
   for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
     const record *r = lua_touserdata(L, -1);
-    if (r->ref && wall_of(lp, r) < *wall) *wall = wall_of(lp, r);
+    uint64_t wake_at = r->ref ? wake_time(L, lp, r) : UINT64_MAX;
+    if (wake_at < *wall) *wall = wake_at;
   }
   lua_pop(L, 1);
   return 0;
@@ -513,8 +533,10 @@ static int take(lua_State *L, lph_proc *lp, ph_reader *in, bool merges) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   r->commits = rare->commits;
   r->length = every ? every : wall ? length : left;
-  if (wall) return begin_by_wall(L, lp, name, r, wall, lph_due(ctx, r->length), ns_of(every));
-  return begin(L, lp, name, r, lph_due(ctx, left), ns_of(every));
+  if (!wall) return begin(L, lp, name, r, lph_due(ctx, left), ns_of(every));
+  int err = begin_by_wall(L, lp, name, r, wall, lph_due(ctx, r->length), ns_of(every));
+  if (!err) ph_pace_timer(ctx->sys, r->ref); /* it may be overdue, together with many others */
+  return err;
 }
 
 /* The wall time of a saved timer, or the ms that are left of one that moves. */

@@ -71,17 +71,24 @@ static int take_due(ph_hub *h, ph_query *q, const ph_db_row *row) {
   p->rows++;
   memcpy(p->last_id, row->a.p, q->op.id.n = row->a.n);
   q->op.n = row->x;
-  p->woken += !ph_hub_find(h, row->a.p, row->a.n);
+  if (ph_hub_find(h, row->a.p, row->a.n)) return 0;
+  if (row->x > PH_DB_RUNS) {
+    p->timers++;
+    return ph__wakeups_add(h, row->a);
+  }
+  p->woken++;
   h->directory_calls->wake(h, row->a.p, row->a.n);
   return 0;
 }
 
 static void polled(ph_hub *h, ph_query *q, int err) {
   ph_poll *p = &h->session->poll;
-  p->is_under_way = !err && p->rows == PH_DB_PAGE && p->woken < MOST_WOKEN && is_arbiter(h, 0);
+  bool has_room = p->woken + p->timers < MOST_WOKEN;
+  p->is_under_way = !err && p->rows == PH_DB_PAGE && has_room && is_arbiter(h, 0);
   p->rows = 0;
   p->next_at = ph_due(h->env, POLL_MS);
   if (p->is_under_way) ph_hub_query(h, q);
+  if (p->timers) ph__kick(h);
 }
 
 /* A child is woken up to a second early, so that its timer fires on time. While rows are being
@@ -94,16 +101,20 @@ uint64_t ph__poll_run(ph_hub *h) {
   h->session->has_freed_rows = false;
   if (!is_arbiter(h, 0)) {
     p->woken = 0;
+    ph__wakeups_clear(h);
     return PH_NEVER;
   }
+  uint64_t next_wakeup = ph__wakeups_run(h);
+  if (!is_urgent && next_wakeup != PH_NEVER) return next_wakeup;
   if (!is_urgent && ph_now(h->env) < p->next_at) return p->next_at;
+  ph__wakeups_clear(h); /* the poll finds them again */
   ph_db_op op = {.kind = PH_DB_DUE,
                  .id = {p->last_id, 0},
                  .n = ph__watch_frees_rows(h) ? PH_DB_RUNS + 1 : PH_DB_STOPPED,
                  .m = (int64_t)ph_wall(h->env) + POLL_MS};
   p->query = (ph_query){.op = op, .row = take_due, .done = polled};
   p->is_under_way = true;
-  p->woken = 0;
+  p->woken = p->timers = 0;
   ph_hub_query(h, &p->query);
   return PH_NEVER;
 }

@@ -484,6 +484,7 @@ int ph__session_begin(ph_hub *h) {
   s->has_freed_rows = true;
   ph__setbacks_begin(h);
   ph__watch_begin(h);
+  ph__wakeups_begin(h);
   return 0;
 }
 
@@ -492,6 +493,7 @@ void ph__session_end(ph_hub *h) {
   if (!s) return;
   if (h->cfg.database) s->db->close(s->db);
   ph__watch_end(h);
+  ph__wakeups_clear(h);
   ph__setbacks_end(h);
   s->step = PH_SESSION_AWAITS; /* no more turns */
   for (uint32_t i = 0; i < s->sent_count; i++) {

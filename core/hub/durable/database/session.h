@@ -37,11 +37,17 @@ typedef struct ph_poll { /* see lookup.c */
   ph_query query;
   uint64_t next_at; /* ns */
   size_t rows;      /* of the page under way */
-  size_t woken;     /* by the last poll */
+  size_t woken;     /* by the last poll: children that must run */
+  size_t timers;    /* likewise, sleepers */
   size_t lookups;   /* that wait for the database */
   bool is_under_way;
   char last_id[PH_MAX_ID];
 } ph_poll;
+
+typedef struct ph_wakeups { /* see wakeups.c */
+  ph_list waiting, window;
+  uint64_t pacer_mark;
+} ph_wakeups;
 
 enum { PH_SETBACK_LEVELS = 11 };
 typedef struct ph_setbacks { /* see setback.c */
@@ -93,6 +99,7 @@ typedef struct ph_session {
   ph_list claims;
   ph_watch watch;
   ph_poll poll;
+  ph_wakeups wakeups;
   bool has_freed_rows; /* a session has ended since the last poll began: see lookup.c */
   ph_query close;      /* of this session, by a hub that leaves */
   bool closes, is_closed;
@@ -159,6 +166,12 @@ ph_on_message ph__on_session;
 int ph__look_up(ph_hub *h, ph_member *asker, const char *id, size_t n, uint64_t question);
 uint64_t ph__poll_run(ph_hub *h);        /* in each turn; when to call again, ns */
 bool ph__poll_recovers(const ph_hub *h); /* Are children about to come back? */
+
+/* ---- wakeups.c */
+void ph__wakeups_begin(ph_hub *h);
+void ph__wakeups_clear(ph_hub *h);
+int ph__wakeups_add(ph_hub *h, ph_key id) PH_MUST_CHECK; /* PH_ENOMEM */
+uint64_t ph__wakeups_run(ph_hub *h); /* when to call again, ns; PH_NEVER: none waits */
 
 /* ---- filing.c */
 bool ph__filing_submit(ph_hub *h, const ph_change *change, ph_filing **filing);

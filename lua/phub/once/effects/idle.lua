@@ -8,6 +8,7 @@ local retries = require "phub.once.replay.retries"
 local idle = {}
 
 local COMMIT_MS = 100 -- of sleeping, before a sleep is worth a commit of its own
+local UNPACED_MS = 1000 -- as for timers
 local MAX_SKIPPED = 1000
 
 --- True if a cancel will interrupt the run's next sleep.
@@ -19,8 +20,9 @@ function idle.is_interrupted(run) return run.interruption ~= nil and run.interru
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param ms number
+---@param is_resumed? boolean  an earlier attempt has begun the sleep
 ---@return boolean  a cancel has interrupted the sleep
-function idle.sleep(self, run, ms)
+function idle.sleep(self, run, ms, is_resumed)
   if idle.is_interrupted(run) then return true end
   if dry.examiner and ms > 0 then dry.stop(self, "sleep", ms) end
   if ms > 0 then retries.check_recovery(self, run, true) end
@@ -38,6 +40,8 @@ function idle.sleep(self, run, ms)
   local _ <close> = commits and run.is_task and run:begin_idle(self.pid) or nil
   local left = math.max(deadline - core.now(), 0)
   if run.interruption then run.interruption:sleep(left) else core.sleep(left) end
+  local is_paced = run.is_task and (is_resumed or ms > UNPACED_MS) -- nobody waits behind a task
+  if is_paced and not idle.is_interrupted(run) then core.once_pace() end
   return idle.is_interrupted(run)
 end
 

@@ -31,12 +31,13 @@ end
 ---@param run phub.once.run
 ---@param log phub.once.sleep_log
 ---@param ms number
-local function await(self, run, log, ms)
+---@param is_resumed? boolean
+local function await(self, run, log, ms, is_resumed)
   local number = log.number
   local record = log.list[number]
   local owed = idle.is_interrupted(run) and 0 or sleep_debt.owed(self, run)
   if owed > 0 then sleep_debt.announce(self, owed, record.due) end
-  local is_interrupted = idle.sleep(self, run, ms)
+  local is_interrupted = idle.sleep(self, run, ms, is_resumed)
   if owed > 0 then
     is_interrupted = idle.sleep(self, run, sleep_debt.time_left(owed, record.due))
     run.debt_due = nil
@@ -66,7 +67,7 @@ local function resume(self, run, log, record)
     log.excess = 0
   end
   if not journal.next_required(self, run) then journal.catch_up(self, run) end
-  await(self, run, log, sleep_log.time_left(record))
+  await(self, run, log, sleep_log.time_left(record), true)
 end
 
 -- Returns true if the recorded sleep is interrupted. A cancel also reaches a sleep whose length has changed.

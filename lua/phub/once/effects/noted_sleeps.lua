@@ -39,7 +39,7 @@ function noted_sleeps.sleep(self, run, ms)
     journal.write_before_sleep(self, run)
     notes.set(self, run, "sleep", { number = number, due = core.wall() + (ms + 0.0) })
   end
-  if not idle.sleep(self, run, ms) then return false end
+  if not idle.sleep(self, run, ms, last.number == number) then return false end
   notes.set(self, run, "interrupted", number)
   return true
 end

@@ -1,0 +1,150 @@
+#include "proc/pacer.h"
+
+#include "base/invariant.h"
+
+enum {
+  WINDOW = 48,
+  DOUBLING_MS = 10000, /* of an uninterrupted backlog */
+  MOST_DOUBLINGS = 3,
+  MOST_WINDOW = WINDOW << MOST_DOUBLINGS,
+  WORK_MS = 200, /* for which a process keeps its place while it computes or commits */
+  WAIT_MS = 20,  /* the same while it waits for others, which may be working for it */
+  SHORT_QUEUE = 2 * PH_PACER_BATCH
+};
+
+typedef struct entry {
+  ph_pid pid;
+  ph_ref waiter;
+} entry;
+
+typedef struct place {
+  ph_pid pid;
+  uint64_t since; /* ns */
+} place;
+
+typedef struct ph_pacer {
+  ph_sys *sys;
+  ph_buf queue;           /* of entries */
+  ph_timer timer;         /* armed while the queue has any */
+  uint64_t backlog_since; /* when the queue was last empty, ns */
+  uint64_t admitted;      /* from the queue */
+  size_t count;
+  place places[MOST_WINDOW];
+} ph_pacer;
+
+static size_t queue_length(const ph_pacer *x) {
+  return ph_buf_size(&x->queue) / sizeof(entry);
+}
+
+/* ---- The window */
+
+static size_t window_of(const ph_pacer *x, uint64_t now) {
+  uint64_t doublings = queue_length(x) ? (now - x->backlog_since) / PH_MS(DOUBLING_MS) : 0;
+  return doublings < MOST_DOUBLINGS ? (size_t)WINDOW << doublings : MOST_WINDOW;
+}
+
+static bool keeps_place(const ph_proc *p, uint64_t age) {
+  if (!p || age >= PH_MS(WORK_MS)) return false;
+  if (p->queued || p->running) return true;
+  if (!p->parent || !p->parent->progress) return false;
+  ph_progress progress = p->parent->progress(p);
+  return progress == PH_PROGRESS_COMMITS || (progress == PH_PROGRESS_WAITS && age < PH_MS(WAIT_MS));
+}
+
+/* Returns how many of the processes that stay in the window wait for the CPU. */
+static size_t free_places(ph_pacer *x, uint64_t now) {
+  size_t kept = 0, runnable = 0;
+  for (size_t i = 0; i < x->count; i++) {
+    const ph_proc *p = ph_proc_find(x->sys, x->places[i].pid);
+    if (!keeps_place(p, now - x->places[i].since)) continue;
+    runnable += p->queued;
+    x->places[kept++] = x->places[i];
+  }
+  x->count = kept;
+  return runnable;
+}
+
+/* On a busy node, timers get a third of the run queue, so that calls cannot starve them. */
+static size_t make_room(ph_pacer *x, uint64_t now) {
+  size_t runnable = free_places(x, now), window = window_of(x, now);
+  size_t most_runnable = PH_PACER_BATCH + x->sys->ready.count / 3;
+  if (runnable >= most_runnable || x->count >= window) return 0;
+  size_t for_cpu = most_runnable - runnable, in_window = window - x->count;
+  return for_cpu < in_window ? for_cpu : in_window;
+}
+
+static void take_place(ph_pacer *x, ph_pid pid, uint64_t now) {
+  PH_ASSERT(x->count < MOST_WINDOW);
+  x->places[x->count++] = (place){pid, now};
+}
+
+/* ---- The queue */
+
+static ph_pid resume_next(ph_pacer *x) {
+  entry e;
+  memcpy(&e, ph_buf_at(&x->queue), sizeof e);
+  ph_buf_consume(&x->queue, sizeof e);
+  x->admitted++;
+  if (e.waiter) {
+    ph_waiter *w = ph_waiter_find(x->sys, e.waiter);
+    if (w) ph_wake(w, 0, NULL);
+  } else {
+    ph_proc *p = ph_proc_find(x->sys, e.pid);
+    if (p && p->mailbox.count) ph_ready(p);
+  }
+  return e.pid;
+}
+
+static void admit(ph_timer *t) {
+  ph_pacer *x = PH_CONTAINER(t, ph_pacer, timer);
+  uint64_t now = ph_now(x->sys->env);
+  size_t room = make_room(x, now);
+  for (size_t i = 0; i < room && queue_length(x); i++) take_place(x, resume_next(x), now);
+  uint64_t next = room ? now : now + PH_MS(PH_PACER_POLL_MS);
+  if (queue_length(x) && ph_timer_start(&x->sys->timers, t, next) == 0) return;
+  while (queue_length(x)) (void)resume_next(x);
+  ph_buf_reset(&x->queue);
+}
+
+/* NULL: no memory */
+static ph_pacer *pacer_of(ph_sys *s) {
+  if (s->pacer) return s->pacer;
+  ph_pacer *x = ph_zalloc(s->env, sizeof *x);
+  if (!x) return NULL;
+  x->sys = s;
+  ph_buf_init(&x->queue, s->env);
+  ph_timer_init(&x->timer, admit);
+  return s->pacer = x;
+}
+
+bool ph_pacer_enter(ph_proc *p, ph_ref waiter) {
+  ph_pacer *x = pacer_of(p->sys);
+  if (!x) return true;
+  if (!queue_length(x)) {
+    uint64_t now = ph_now(p->sys->env);
+    /* A waiter is running already, so its work would escape the limit on the run queue. */
+    if (!waiter && make_room(x, now)) {
+      take_place(x, p->pid, now);
+      return true;
+    }
+    if (ph_timer_start(&p->sys->timers, &x->timer, now)) return true;
+    x->backlog_since = now;
+  }
+  return ph_buf_append(&x->queue, &(entry){p->pid, waiter}, sizeof(entry)) != 0;
+}
+
+bool ph_pacer_take_batch(const ph_sys *s, uint64_t *mark) {
+  const ph_pacer *x = s->pacer;
+  if (!x) return true;
+  if (queue_length(x) >= SHORT_QUEUE && x->admitted - *mark < SHORT_QUEUE) return false;
+  *mark = x->admitted;
+  return true;
+}
+
+void ph__pacer_free(ph_sys *s) {
+  if (!s->pacer) return;
+  ph_timer_stop(&s->timers, &s->pacer->timer);
+  ph_buf_deinit(&s->pacer->queue);
+  ph_free(s->env, s->pacer);
+  s->pacer = NULL;
+}
