@@ -55,6 +55,7 @@ typedef struct kept_event { /* an event other than a frame that the inbox had no
 
 struct ph_rt {
   ph_env env, loop_env; /* one for each machine */
+  ph_key_totals keys;
   ph_node node;
   ph_loop *loop;
   ph_handoff inbox, outbox, early;
@@ -601,6 +602,7 @@ static int rt_new(ph_env env, ph_transport *simulated, const ph_sys_host *sys_ho
   ph_rt *rt = ph_zalloc(&env, sizeof *rt);
   if (!rt) return PH_ENOMEM;
   rt->env = rt->loop_env = env;
+  rt->env.keys = &rt->keys;
   rt->thread = pthread_self();
   int rc = init_queues(rt);
   if (rc) goto no_queues;

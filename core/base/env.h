@@ -18,6 +18,10 @@ typedef struct ph_usage { /* of the OS process */
   double memory;          /* what part of the machine's it has, 0 to 1 */
 } ph_usage;
 
+typedef struct ph_key_totals {
+  size_t count, bytes;
+} ph_key_totals;
+
 typedef struct ph_env {
   void *ctx;
   uint64_t (*now)(void *ctx);                     /* monotonic clock, ns; goes on while suspended */
@@ -29,6 +33,7 @@ typedef struct ph_env {
   /* what happens rarely (a short text) and to whom: for simulations to count; NULL: nobody asks */
   void (*note)(void *ctx, const char *what, const char *about, size_t n);
   void (*usage)(void *ctx, ph_usage *out); /* NULL: nothing is used */
+  ph_key_totals *keys; /* the idempotency keys in this allocator's memory; NULL: nobody asks */
 } ph_env;
 
 #define PH_MS(n) ((uint64_t)(n)*1000000u) /* milliseconds to ns */

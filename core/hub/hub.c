@@ -87,6 +87,10 @@ static void end_clone(ph_hub *h) {
   host->end ? host->end(host->ctx, h) : ph_hub_free(h);
 }
 
+static bool has_outage(const ph_hub *h) {
+  return ph__partitioned(&h->self) || h->durable.writers.blocked || ph__durable_error(h);
+}
+
 static void turn(ph_timer *t) {
   ph_hub *h = PH_CONTAINER(t, ph_hub, turns.next);
   ph_node *n = h->node;
@@ -127,6 +131,7 @@ static void turn(ph_timer *t) {
   next = earlier(next, earlier(ph__relays_run(h), ph__whole_look(h)));
   next = earlier(next, ph__storage_run(h));
   next = earlier(next, ph__company_log(h));
+  ph__uptime_switch(h, !has_outage(h));
   ph__acks_ask(h);
   ph__unused_nodes_forget(h->node);
   if (ph__event_moves(h, ph_hub_locked(h))) more = true;
@@ -153,7 +158,8 @@ static void turn(ph_timer *t) {
 
 static void tick(ph_timer *t) {
   ph_hub *h = PH_CONTAINER(t, ph_hub, turns.interval);
-  uint64_t next = ph_due(h->env, ph__sync_interval(h));
+  uint64_t interval = ph__sync_interval(h), next = ph_due(h->env, interval);
+  ph__uptime_tick(h, interval);
   ph__arm(h, t, h->self.leaving && h->life.stop_deadline < next ? h->life.stop_deadline : next);
   if (PH_CHECKED) ph__check_hub(h);
   ph__greet_again(h);
@@ -235,6 +241,7 @@ int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out) {
   uint64_t wall = ph_wall(h->env);
   h->started = n->last_hub = wall > n->last_hub ? wall : n->last_hub + 1;
   h->born = ph_now(h->env);
+  h->uptime = (ph_uptime){.era = h->started, .tick_ms = UINT64_MAX};
   ph_specs_init(&h->specs, h->env, h->seed);
   ph__events_begin(h);
   ph__registry_begin(h);

@@ -62,6 +62,7 @@
 #include "hub/storage/storage.h"
 #include "hub/strategies/strategies.h"
 #include "hub/sync/sync.h"
+#include "hub/uptime.h"
 #include "hub/view/view.h"
 #include "wire/proto.h"
 
@@ -105,6 +106,7 @@ struct ph_hub {
   uint64_t born;    /* the same by the monotonic clock, ns */
   ph_member self;   /* this node */
   ph_life life;
+  ph_uptime uptime;
 
   ph_turns turns;
   ph_specs specs;

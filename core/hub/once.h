@@ -37,6 +37,7 @@ bool ph_child_next_message(const ph_child *c, ph_index_iter *it, ph_named *out);
 /* An iteration may go on after a save, but may then miss or repeat keys. */
 bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out);
 size_t ph_child_count_keys(const ph_child *c);
+size_t ph_row_count_keys(const ph_row *r); /* in this node's memory, also as a replica */
 ph_key ph_child_record(const ph_child *c, ph_key key); /* by its packed key; empty: there is none */
 
 /* The process is about to exit, and the child ends for good. As with ph_hub_ending, replies from

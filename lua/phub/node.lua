@@ -4,6 +4,7 @@ local core = require "phub.core"
 require "phub.internal.error"
 local leaving = require "phub.internal.leaving"
 local monitors = require "phub.peer.monitors"
+local key_memory = require "phub.internal.key_memory"
 local node_options = require "phub.internal.node_options"
 local readiness = require "phub.hub.readiness"
 local secrets = require "phub.internal.secrets"
@@ -45,6 +46,7 @@ function node.start(options)
     return nil, err
   end
   in_force = o
+  key_memory.limit = o.max_key_memory
   readiness.begin()
   zone.enter(o.zone or nil)
   for _, where in ipairs(o.join) do

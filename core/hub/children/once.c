@@ -56,6 +56,15 @@ size_t ph_child_count_keys(const ph_child *c) {
   return ph__section_count(records_of(c), PH_SECTION_KEYS);
 }
 
+size_t ph_row_count_keys(const ph_row *r) {
+  if (r->child && r->child->hub->session)
+    return ph__saver_of(r->child) ? ph_child_count_keys(r->child) : 0;
+  size_t count = 0;
+  for (const ph_copy *c = r->reg ? r->reg->copies : NULL; c; c = c->next)
+    count += ph__section_count(&c->records, PH_SECTION_KEYS);
+  return count;
+}
+
 ph_key ph_child_record(const ph_child *c, ph_key key) {
   const ph_keyed_record *x = ph__keyed_get(records_of(c), key);
   return x ? ph__record_value(x) : (ph_key){0};

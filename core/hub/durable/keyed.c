@@ -5,6 +5,8 @@
 #include "wire/writer.h"
 
 enum { MOST_ROOM = 160, INDEX_TABLES = 2 };
+/* Average bytes that the allocator adds to a block, and that the index takes for a record. */
+enum { BLOCK_OVERHEAD = 16, INDEX_OVERHEAD = 28, HEADER = offsetof(ph_keyed_record, key) };
 
 typedef struct change {
   ph_key key, value; /* value.p NULL: remove */
@@ -68,17 +70,20 @@ const ph_keyed_record *ph__keyed_get(const ph_keyed *k, ph_key key) {
 static ph_keyed_record *reserve(const ph_env *env, ph_keyed *k, const change *c) {
   ph_keyed_record *x = find(k, c->key);
   if (x) return x;
-  ph_index **index = &k->sections[section_of(c->key)];
+  ph_section section = section_of(c->key);
+  ph_index **index = &k->sections[section];
   if (!*index) {
     if (!(*index = ph_alloc(env, sizeof **index))) return NULL;
     ph_index_init(*index, env);
   }
   uint64_t hash = ph_hash(c->key.p, c->key.n, k->seed);
   size_t room = c->value.n <= MOST_ROOM ? c->value.n : 0;
-  if (!(x = ph_index_new(*index, hash, sizeof *x + c->key.n + room))) return NULL;
+  if (room < sizeof(ph_bytes *)) room = sizeof(ph_bytes *);
+  if (!(x = ph_index_new(*index, hash, HEADER + c->key.n + room))) return NULL;
   x->hash = hash;
   x->key_len = (uint32_t)c->key.n;
   x->room = (uint8_t)room;
+  x->section = (uint8_t)section;
   memcpy(x->key, c->key.p, c->key.n);
   return x;
 }
@@ -88,16 +93,45 @@ static size_t size_of(const ph_keyed_record *x) {
   return n ? x->key_len + n : 0;
 }
 
+static size_t memory_of(const ph_keyed_record *x) {
+  const ph_bytes *large = ph__record_large(x);
+  size_t bytes = INDEX_OVERHEAD + BLOCK_OVERHEAD + HEADER + (size_t)x->key_len + x->room;
+  return large ? bytes + BLOCK_OVERHEAD + sizeof *large + large->len : bytes;
+}
+
+static bool is_counted(const ph_env *env, const ph_keyed_record *x) {
+  return x->section == PH_SECTION_KEYS && x->used && env->keys;
+}
+
+static void drop_value(const ph_env *env, ph_keyed_record *x) {
+  if (is_counted(env, x)) {
+    PH_ASSERT(env->keys->bytes >= memory_of(x));
+    env->keys->count--;
+    env->keys->bytes -= memory_of(x);
+  }
+  ph_bytes_unref(env, ph__record_large(x));
+  x->used = 0;
+}
+
+static void set_value(const ph_env *env, ph_keyed_record *x, ph_key value, ph_bytes *large) {
+  x->used = large ? PH_RECORD_IS_LARGE : (uint8_t)value.n;
+  if (large)
+    memcpy(x->key + x->key_len, &large, sizeof(ph_bytes *));
+  else if (value.n)
+    memcpy(x->key + x->key_len, value.p, value.n);
+  if (!is_counted(env, x)) return;
+  env->keys->count++;
+  env->keys->bytes += memory_of(x);
+}
+
 /* Takes over `large`, a copy of a value that does not fit. False: the record had that value. */
 static bool assign(const ph_env *env, ph_keyed *k, ph_keyed_record *x, ph_key value,
                    ph_bytes *large) {
   ph_key old = ph__record_value(x);
   bool same = value.n ? ph_same(old.p, old.n, value.p, value.n) : old.n == 0;
   k->bytes -= size_of(x);
-  ph_bytes_unref(env, x->large);
-  x->large = large;
-  x->used = large ? 0 : (uint8_t)value.n;
-  if (x->used) memcpy(x->key + x->key_len, value.p, value.n);
+  drop_value(env, x);
+  set_value(env, x, value, large);
   k->bytes += size_of(x);
   return !same;
 }
@@ -160,7 +194,7 @@ bool ph__keyed_clear_some(const ph_env *env, ph_keyed *k, ph_index_iter *it, siz
   for (ph_section s = 0; s < PH_SECTIONS; s++) {
     if (!k->sections[s]) continue;
     for (ph_keyed_record *x; (x = ph_index_next(k->sections[s], it));) {
-      ph_bytes_unref(env, x->large);
+      drop_value(env, x);
       ph_free(env, x);
       if (--n == 0) return false;
     }

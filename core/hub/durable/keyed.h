@@ -9,11 +9,13 @@
 #include "base/buf.h"
 #include "base/index.h"
 
+enum { PH_RECORD_IS_LARGE = 255 }; /* as `used`: the room holds a pointer to the value */
+
 typedef struct ph_keyed_record {
-  ph_bytes *large; /* the value, if it does not fit into the room */
-  uint64_t hash;   /* of the key, seeded with ph_keyed.seed */
+  uint64_t hash; /* of the key, seeded with ph_keyed.seed */
   uint32_t key_len;
   uint8_t room, used; /* bytes behind the key, for a small value */
+  uint8_t section;    /* ph_section */
   uint8_t key[];
 } ph_keyed_record;
 
@@ -35,9 +37,14 @@ typedef struct ph_keyed {
 
 typedef void ph_keyed_touched(void *ctx, uint64_t hash);
 
+static inline ph_bytes *ph__record_large(const ph_keyed_record *x) {
+  ph_bytes *large = NULL;
+  if (x->used == PH_RECORD_IS_LARGE) memcpy(&large, x->key + x->key_len, sizeof(ph_bytes *));
+  return large;
+}
 static inline ph_key ph__record_value(const ph_keyed_record *x) {
-  return x->large ? (ph_key){x->large->data, x->large->len}
-                  : (ph_key){x->key + x->key_len, x->used};
+  const ph_bytes *large = ph__record_large(x);
+  return large ? (ph_key){large->data, large->len} : (ph_key){x->key + x->key_len, x->used};
 }
 ph_key ph__record_name(ph_key key); /* the bytes of a binary key; empty for any other key */
 

@@ -21,7 +21,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
   if (h->life.stage == PH_APART) {
     ph__head(h, &b, PH_H_NOHUB, 0);
   } else {
-    ph__head(h, &b, PH_H_HELLO, 15);
+    ph__head(h, &b, PH_H_HELLO, 17);
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
     ph_w_cstr(&b, "");
     ph_w_uint(&b, h->started);
@@ -37,6 +37,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_uint(&b, h->node->release);
     ph_w_bool(&b, h->cfg.waives_leases);
     ph_w_uint(&b, ph_hub_oldest_admitted(h));
+    ph__uptime_write(h, &b);
   }
   if (ph__send(h, m, &b)) ph__oom(h);
 }
@@ -273,11 +274,11 @@ void ph__greet_releases(ph_hub *h) {
 
 /* `r` is at the status of a greeting. Earlier releases end their greetings before some of these
  * fields. Returns the release that the member requires, or 0. */
-static uint64_t read_additions(ph_member *m, ph_reader r) {
+static uint64_t read_additions(ph_member *m, ph_reader *r) {
   uint64_t required;
-  if (ph_r_skip(&r) || ph_r_skip(&r) || ph_r_uint(&r, &m->release)) m->release = 0;
-  if (!m->release || ph_r_bool(&r, &m->waives_leases)) m->waives_leases = false;
-  return ph__runs_before(m, PH_RELEASE_OLDEST) || ph_r_uint(&r, &required) ? 0 : required;
+  if (ph_r_skip(r) || ph_r_skip(r) || ph_r_uint(r, &m->release)) m->release = 0;
+  if (!m->release || ph_r_bool(r, &m->waives_leases)) m->waives_leases = false;
+  return ph__runs_before(m, PH_RELEASE_OLDEST) || ph_r_uint(r, &required) ? 0 : required;
 }
 
 int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
@@ -297,7 +298,8 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
     hub_gone(h, m, false);
   }
   m->started = started;
-  uint64_t required_release = read_additions(m, *r);
+  ph_reader additions = *r;
+  uint64_t required_release = read_additions(m, &additions);
   m->promised = 0;
   bool is_compatible = ph__admits_release(h, m) && ph__shares_database(h, m, r);
   ph_admission verdict = is_compatible ? PH_ADMIT : PH_REFUSE;
@@ -311,6 +313,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   if (m->kept_out) ph__link_reset(h, m); /* what it has sent meanwhile was dropped */
   m->kept_out = false;
   ph__refuse_before(h, required_release);
+  if (!observes) ph__uptime_merge(h, &additions);
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;
   bool other_rank = m->phase == PH_INCLUDED && m->since != since;

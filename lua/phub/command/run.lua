@@ -5,6 +5,7 @@ local STOP_MS = 85000     -- for a node to leave: longer than a graceful shutdow
 local MOST_PORTS = 65535
 local ADDRESSES = { "listen", "advertise", "status", "http" }
 local TIMEOUT = "heartbeat-timeout"
+local KEY_MEMORY, MIB = "max-key-memory", 1024 * 1024
 
 ---@class phub.command.launcher  the part in which `phub serve` differs from `phub run`
 ---@field name string  of the command
@@ -53,6 +54,7 @@ local function run_one(given, program)
     name = name_of(given), listen = given.listen, advertise = given.advertise, join = given.join,
     cookie = secrets.cookie, tls = secrets.tls, heartbeat_timeout = tonumber(given[TIMEOUT]),
     exit_when_replaced = true, zone = given.zone,
+    max_key_memory = given[KEY_MEMORY] and math.tointeger(given[KEY_MEMORY] * MIB),
     status = given.status and { listen = given.status, token = secrets.status_token },
   }
   if not ok then return command.misused(tostring(err)) end
@@ -97,6 +99,7 @@ local function spec_of(given, i, names, env, launcher)
     for _, each in ipairs(type(value) == "table" and value or { value }) do add_option(words, name, each) end
   end
   add_option(words, TIMEOUT, given[TIMEOUT])
+  add_option(words, KEY_MEMORY, given[KEY_MEMORY])
   for _, where in ipairs(given.join or {}) do add_option(words, "join", where) end
   for other, name in ipairs(names) do
     local address = port_after(given.advertise or given.listen, other)
@@ -158,6 +161,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     join = { value = "ADDRESS", several = true, help = "the name or address of a node to join; may be repeated" },
     [TIMEOUT] = { value = "MS", help = "how long a node may be silent (default: 8000; 2000 suits one data centre)" },
     zone = { value = "NAME", help = "what fails together with this node, such as its host (default: PHUB_ZONE)" },
+    [KEY_MEMORY] = { value = "MIB", help = "refuse new idempotency keys while a node has this many MiB of them" },
     n = { value = "COUNT", help = "the number of nodes to run, typically one per core" },
   },
   this_program = this_program,
@@ -167,6 +171,10 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     if not count or count < 1 or count > 1000 then return command.misused "-n: a number from 1 to 1000 expected" end
     if given[TIMEOUT] and (tonumber(given[TIMEOUT]) or 0) < 4 then
       return command.misused "--heartbeat-timeout: a number of milliseconds expected, at least 4"
+    end
+    local key_memory = math.tointeger(tonumber(given[KEY_MEMORY] or 1))
+    if not key_memory or key_memory < 1 or key_memory > MIB then
+      return command.misused "--max-key-memory: a number of MiB from 1 to 1048576 expected, without a unit"
     end
     local zone, err = require "phub.internal.node_options".read_zone(given.zone)
     if err then return command.misused(err.message) end

@@ -70,6 +70,8 @@ metrics.TOTALS = {
   { "cpu_seconds_total", "counter", "CPU time of the program, in all threads." },
   { "memory_bytes", "gauge", "Resident memory of the program." },
   { "lua_memory_bytes", "gauge", "Memory that Lua uses." },
+  { "keys", "gauge", "Idempotency keys in this node's memory, those of replicas included." },
+  { "key_memory_bytes", "gauge", "Memory that these keys and their replies take." },
   { "log_errors_total", "counter", "Errors in the log." },
   { "log_warnings_total", "counter", "Warnings in the log." },
 }
@@ -106,6 +108,7 @@ function metrics.read()
   local counts = tasks.count_here()
   values.tasks, values.waiting_tasks = counts.running + counts.waiting + counts.suspended, counts.waiting
   values.cpu_seconds_total = os.clock()
+  values.key_memory_bytes, values.keys = core.key_memory()
   values.memory_bytes = resident()
   values.lua_memory_bytes = math.floor(collectgarbage "count" * 1024)
   return values

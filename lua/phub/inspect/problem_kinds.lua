@@ -3,6 +3,8 @@
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
 local groups = require "phub.inspect.groups"
+local key_holders = require "phub.inspect.key_holders"
+local key_memory = require "phub.internal.key_memory"
 local losses = require "phub.inspect.losses"
 local readiness = require "phub.hub.readiness"
 local zone = require "phub.peer.zone"
@@ -33,6 +35,8 @@ local zone = require "phub.peer.zone"
 
 local NAMED_CHILDREN, NAMED_CAUSES = 10, 20
 
+local SHORTEN_KEYS = "Have callers send a shorter `Phub-Key-Lifetime` (in Lua: `key_lifetime`). If the node has the " ..
+  "memory, restart it with a higher --max-key-memory."
 local RESTORE_ALL = "Restore the same file into a new directory on each node, and start all of them."
 
 ---@type table<string, phub.problem.finding>  by core.restore_wait
@@ -285,6 +289,23 @@ return {
       if zones.present_elsewhere >= needed then return end
       report { text = ("would lose its majority with zone %s: it needs %d nodes, and other zones run %d"):format(
         zone.name, needed, zones.present_elsewhere) }
+    end,
+  },
+  {
+    name = "keys_refused", severity = "critical", allows_stop = true,
+    advice = SHORTEN_KEYS,
+    find = function(facts, report)
+      local text = key_memory.is_full() and key_holders.describe(facts.hub)
+      if text then report { text = "refuses new keys, because " .. text } end
+    end,
+  },
+  {
+    name = "many_keys", severity = "warning", allows_stop = true,
+    advice = SHORTEN_KEYS,
+    find = function(facts, report)
+      if key_memory.is_full() or not key_memory.is_high() then return end
+      local text = key_holders.describe(facts.hub)
+      if text then report { text = text } end
     end,
   },
   {

@@ -16,6 +16,7 @@ local core = require "phub.core"
 ---@field unyieldable_timeout? number  ms of CPU time that a process may run where it cannot give way, default 4000
 ---@field max_message? integer  bytes, default 64 MiB
 ---@field max_queue? integer  bytes that may wait to be sent to one node, default 256 MiB, at least 2 * max_message
+---@field max_key_memory? integer  bytes of idempotency keys, beyond which new ones get `busy`; default: no limit
 ---@field max_unproven? integer  connections that have not proven the cookie yet, default 64
 ---@field handshake_timeout? number  ms that such a one has, default 5000
 ---@field shutdown_timeout? number  ms that the function of phub.run has to end after SIGTERM or SIGINT, default 5000
@@ -48,6 +49,7 @@ local DEFAULTS = {
 local MAX_NAME, MAX_COOKIE, MAX_COOKIES, MAX_ADDRESS = 255, 1024, 8, 280
 local MAX_MESSAGE, MAX_QUEUE, MAX_UNPROVEN = 1 << 30, 1 << 40, 1 << 16
 local MAX_THREADS = 1024
+local MAX_KEY_MEMORY = 1 << 50
 local BEATS_A_TIMEOUT = 8 -- with four, one late heartbeat can cost a lease
 local FOREVER = 10 * 365 * 24 * 3600 * 1000 -- ms: the core adds times, and multiplies them
 
@@ -230,7 +232,7 @@ local CHECKS = {
   max_message = integer(1024, MAX_MESSAGE), max_queue = integer(1024 * 1024, MAX_QUEUE),
   max_unproven = integer(1, MAX_UNPROVEN), handshake_timeout = ms,
   join_wait = wait, shutdown_timeout = ms, exit_when_replaced = boolean,
-  offload_threads = integer(1, MAX_THREADS),
+  offload_threads = integer(1, MAX_THREADS), max_key_memory = integer(1024, MAX_KEY_MEMORY),
   tls = tls, status = status, zone = zone,
 }
 

@@ -8,6 +8,7 @@ local hosts = require "phub.once.base.host"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
+local key_memory = require "phub.internal.key_memory"
 local keys = require "phub.once.delivery.keys"
 local outbox = require "phub.once.delivery.outbox"
 local records = require "phub.once.base.records"
@@ -24,6 +25,8 @@ local FLUSH_MS = 10000 -- for which the removal of a receipt waits for a save
 local VACANT_TICKS = 5 -- for which an empty child without tickets waits for its first message
 
 local function no_child(self) return values.failure("no_child", ("child %s has ended"):format(self.id)) end
+
+local function save(self) self:save(self.ended and ending.NO_STATE or self:pack_state()) end
 
 local function reply_now(self, caller, answer)
   core.server_reply(caller, answer)
@@ -75,12 +78,26 @@ local function answer_again(self, envelope, caller, receipt)
   self:flush()
 end
 
+-- A step of an actor or a task calls with a key too, and belongs to work that was accepted earlier.
+local function lacks_room_for_key(envelope)
+  local sender = envelope.origin and envelope.origin.kind
+  return sender ~= "actor" and sender ~= "task" and key_memory.is_full()
+end
+
+-- The reply waits for a commit, which shows that no other instance has stored the key.
+local function refuse_key(self, caller)
+  local outcome = values.failure("busy", "the node has reached max_key_memory, and takes no new idempotency keys")
+  core.server_reply(caller, { outcome = outcome })
+  save(self)
+end
+
 function operations.keyed(self, envelope, caller, needs)
   local key, body, ttl = envelope.key, envelope.body, envelope.ttl
   local result, receipt = keys.find(self, key)
   if result == "unreadable" then return nil end -- the instance is about to be stopped, and the caller then resends
   if receipt then return answer_again(self, envelope, caller, receipt) end
   if ttl and expiry.drop(caller, ttl) then return nil end
+  if key_memory.limit and lacks_room_for_key(envelope) then return refuse_key(self, caller) end
   if self.ended then
     if asks_for_spec(self, caller, needs) then return nil end
     if ending.refuses(self, needs) then return reply_now(self, caller, { outcome = no_child(self) }) end
@@ -133,8 +150,6 @@ end
 
 -- ---- Other messages
 
-local function save(self) self:save(self.ended and ending.NO_STATE or self:pack_state()) end
-
 local function handle_plain(self, name, value, from, needs, by_id)
   local ttl = from and self.host.ttl_of(value)
   if ttl and expiry.drop(from, ttl) then return nil end
@@ -168,7 +183,7 @@ local function load(module, state)
   self.module = module
   self.host = hosts.of(module)
   self.state = state
-  keys.resume(self)
+  keys.resume(self, loaded ~= nil and not loaded[instances.JOURNAL][""])
   if succession.take_over(self) then save(self) end
   if self.ended then ending.silence(self) end
   if not loaded then return self end

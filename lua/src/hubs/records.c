@@ -1,6 +1,7 @@
 /* Reads the records of a server that are not loaded with its state. Idempotency keys exist only in
  * the register, so they cost Lua no memory and a restart no time. */
 #include "hub/once.h"
+#include "hub/uptime.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
 #include "process/lsched.h"
@@ -89,10 +90,11 @@ static int unanswered_keys(lua_State *L) {
   return 1;
 }
 
-/* expired_keys(pid, now, cursor) -> the expired keys of one slice, the earliest expiry of its other
- * keys, and the next cursor unless the slice was the last one. The first cursor is 0. */
+/* expired_keys(pid, now, cursor) -> the expired keys of one slice, the earliest and the latest
+ * expiry of its other keys, and the next cursor unless the slice was the last one. The first cursor
+ * is 0. */
 static int expired_keys(lua_State *L) {
-  uint64_t now = (uint64_t)luaL_checkinteger(L, 2), earliest = LUA_MAXINTEGER;
+  uint64_t now = (uint64_t)luaL_checkinteger(L, 2), earliest = LUA_MAXINTEGER, latest = 0;
   size_t cursor = (size_t)luaL_checkinteger(L, 3), bytes = 0;
   const ph_child *c = lph_once_child(L);
   ph_index_iter it = {.table = (int)(cursor & 1), .slot = cursor >> 1};
@@ -106,16 +108,61 @@ static int expired_keys(lua_State *L) {
     if (expires <= now) {
       append_key(L, &x);
       bytes += x.name.n;
-    } else if (expires < earliest) {
-      earliest = expires;
+    } else {
+      if (expires < earliest) earliest = expires;
+      if (expires > latest) latest = expires;
     }
   }
   lua_pushinteger(L, (lua_Integer)earliest);
+  lua_pushinteger(L, (lua_Integer)latest);
   if (has_more) lua_pushinteger(L, (lua_Integer)(it.slot << 1 | (size_t)it.table));
-  return has_more ? 3 : 2;
+  return has_more ? 4 : 3;
 }
 
-const luaL_Reg lph_record_functions[] = {
-    {"once_add_messages", add_messages},       {"once_count_keys", count_keys},
-    {"once_expired_keys", expired_keys},       {"once_saved_record", saved_record},
-    {"once_unanswered_keys", unanswered_keys}, {NULL, NULL}};
+/* key_memory() -> the bytes and the number of the keys in this node's memory */
+static int key_memory(lua_State *L) {
+  const ph_key_totals *keys = lph_get(L)->sys->env->keys;
+  lua_pushinteger(L, (lua_Integer)keys->bytes);
+  lua_pushinteger(L, (lua_Integer)keys->count);
+  return 2;
+}
+
+/* key_holders(hub, part) -> the numbers of those keys by child id, for a page of the registry; and
+ * the next part, unless that page was the last one */
+static int key_holders(lua_State *L) {
+  enum { PAGE_ROWS = 1000 };
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  unsigned part = (unsigned)luaL_checkinteger(L, 2);
+  lua_newtable(L);
+  for (size_t rows = 0; hub && part < PH_HUB_PARTS && rows < PAGE_ROWS; part++)
+    for (ph_row *r = NULL; (r = ph_hub_next_in(hub->h, part, r)); rows++) {
+      size_t count = ph_row_count_keys(r), n;
+      if (!count) continue;
+      const char *id = ph_row_id(r, &n);
+      lua_pushlstring(L, id, n);
+      lua_pushinteger(L, (lua_Integer)count);
+      lua_rawset(L, -3);
+    }
+  if (!hub || part >= PH_HUB_PARTS) return 1;
+  lua_pushinteger(L, part);
+  return 2;
+}
+
+/* hub_uptime(hub) -> the era and the ms of hub/uptime.h; zeros if the hub has ended */
+static int hub_uptime(lua_State *L) {
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  ph_uptime uptime = hub ? *ph_hub_uptime(hub->h) : (ph_uptime){0};
+  lua_pushinteger(L, (lua_Integer)uptime.era);
+  lua_pushinteger(L, (lua_Integer)uptime.ms);
+  return 2;
+}
+
+const luaL_Reg lph_record_functions[] = {{"hub_uptime", hub_uptime},
+                                         {"key_holders", key_holders},
+                                         {"key_memory", key_memory},
+                                         {"once_add_messages", add_messages},
+                                         {"once_count_keys", count_keys},
+                                         {"once_expired_keys", expired_keys},
+                                         {"once_saved_record", saved_record},
+                                         {"once_unanswered_keys", unanswered_keys},
+                                         {NULL, NULL}};

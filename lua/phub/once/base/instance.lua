@@ -52,6 +52,7 @@ local values = require "phub.once.base.values"
 ---@field deferred? table<string, phub.once.message[]>  by target: casts that have left the outbox and wait for its stop
 ---@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
 ---@field clock? phub.once.clock
+---@field covered_expiry integer  a key that expires later has to save the clock
 ---@field ended? phub.once.ended
 ---@field is_past_0_4? boolean  the hub refuses nodes of 0.4.0
 ---@field is_cancelled? true  see cancels.lua

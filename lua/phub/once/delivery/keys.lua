@@ -3,6 +3,9 @@
 -- A child with keys has a clock of its own. Within one OS process that clock follows the monotonic clock, through
 -- restarts and sleep. Only the gap between two OS processes is taken from the wall clock, and counts for at most one
 -- period of the timer that saves the clock. Each key gets one more period for that.
+--
+-- That timer wakes a sleeper only when its last key has expired. The next instance adds the sleep to the clock, as far
+-- as the hub's uptime confirms it (core/hub/uptime.h).
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
 
@@ -15,16 +18,23 @@ local keys = {}
 ---@field at? integer  process.now() at `now`
 ---@field wall? integer  the wall clock at `now`; it never goes back
 ---@field all_answered? boolean  no key waits for a reply
+---@field era? integer  of the hub's uptime; only with sleep_after, like the next two fields
+---@field uptime? integer  at `now`
+---@field last? integer  no key expires later, unless 0.4.0 has stored it
 
 ---@class phub.once.sweep  a pass over the keys that is under way
 ---@field cursor? integer
 ---@field earliest integer  the first expiry among the keys that stay
+---@field latest integer
 ---@field removed integer
 
 local HOUR = 3600000
 local LIFETIME, MOST_LIFETIME = 24 * HOUR, 1000000000000
 local PERIODS, SLEEPER_PERIODS, LEAST_PERIOD = 24, 3, 1000
 local SWEPT_PER_MS = 10 -- on average, which keeps sweeps near a thousandth of the CPU time
+local STEPS_PER_PERIOD = 8 -- in which `last` advances, so that few calls have to save the clock
+local EARLY_WAKE_MS = 2000 -- a database wakes a sleeper up to a second before its time
+local LATE_WAKE_MS = 600000
 local PROCESS = core.once_random()
 
 -- ---- The clock
@@ -44,14 +54,29 @@ local function period_for(self, lifetime)
   return math.max(lifetime // periods, LEAST_PERIOD)
 end
 
-local function set_timer(ms) assert(core.server_timer(core.once_timer, ms)) end
+local function wake_time(clock) return clock.last + clock.period // STEPS_PER_PERIOD + EARLY_WAKE_MS end
+
+-- Sets the timer to the end of the period. Its note says how much longer the child may sleep.
+local function set_timer(clock, keeps_due)
+  local due = clock.now + clock.period
+  local slack = clock.last and tostring(math.max(wake_time(clock) - due, 0))
+  assert(core.server_noted_timer(core.once_timer, due - time_of(clock), nil, slack, keeps_due))
+end
+
+local function note_uptime(self)
+  local clock = self.clock
+  local era, uptime = core.hub_uptime(self.hub)
+  clock.era = era
+  clock.uptime = uptime - (time_of(clock) - clock.now)
+end
 
 local function start_period(self, period)
   local clock, at = self.clock, monotonic()
   clock.now, clock.at, clock.wall = time_of(clock), at, math.max(clock.wall + at - clock.at, core.wall())
   clock.period = period
+  if self.sleep_after then note_uptime(self) end
   self:put(instances.CLOCK, clock)
-  set_timer(period)
+  set_timer(clock)
 end
 
 -- The timer would have fired during a longer gap. So that was an outage or a step of the wall clock, and does not count.
@@ -60,16 +85,56 @@ local function gap_of(clock)
   return gap > 0 and gap <= 2 * clock.period and math.min(gap, clock.period) or 0
 end
 
+-- The time since the period began, without outages. One period needs no proof, as in gap_of.
+local function time_asleep(self)
+  local clock = self.clock
+  local elapsed = core.wall() - clock.wall
+  if clock.process == PROCESS then elapsed = monotonic() - clock.at end
+  local era, uptime = core.hub_uptime(self.hub)
+  if era == clock.era then uptime = math.max(uptime - clock.uptime, 0) end
+  local slept = math.min(elapsed, uptime + clock.period)
+  local could_not_wake = clock.now + slept > wake_time(clock) + clock.period + LATE_WAKE_MS
+  return could_not_wake and clock.period or slept
+end
+
+-- Leaves the clock at the end of a period, where it is paused until its overdue timer is handled.
+local function add_sleep(clock, slept)
+  clock.now = clock.now + slept - clock.period
+  clock.wall = clock.wall + slept - clock.period
+  clock.at = monotonic() - clock.period
+end
+
 --- Continues the clock in a new instance, and sets the timer if the last instance could not save it.
 ---@param self phub.once.instance
-function keys.resume(self)
+---@param was_idle boolean  false if the last instance has ended in a callback, and so cannot have slept
+function keys.resume(self, was_idle)
   local clock = self.clock
+  self.covered_expiry = 0
   if not clock then return end
+  local slept = was_idle and clock.last and time_asleep(self) or 0
   if clock.process ~= PROCESS then
     clock.wall = clock.wall or core.wall()
     clock.process, clock.at = PROCESS, monotonic() - gap_of(clock)
   end
-  if not core.once_has_timer() then set_timer(math.max(clock.now + clock.period - time_of(clock), 0)) end
+  if slept >= clock.period then add_sleep(clock, slept) end
+  if self.sleep_after then note_uptime(self) end
+  if not core.once_has_timer() then set_timer(clock) end
+end
+
+-- Lets the child sleep beyond this expiry. An instance's first key always saves the clock: a later instance could
+-- otherwise add more of the last sleep than this one has, which would shorten the key's life.
+local function cover(self, expires)
+  local clock = self.clock
+  if self.sleep_after then
+    clock.last = math.max(clock.last or 0, expires + clock.period // STEPS_PER_PERIOD)
+    self.covered_expiry = clock.last
+  else
+    self.covered_expiry = math.maxinteger
+    if not clock.last then return end
+    clock.last = nil -- its spec has changed
+  end
+  self:put(instances.CLOCK, clock)
+  set_timer(clock, true)
 end
 
 --- The lifetime of a call's key.
@@ -94,10 +159,13 @@ function keys.expiry(self, lifetime)
   if not clock then
     clock = { now = 0, period = math.maxinteger, process = PROCESS, at = monotonic(), wall = 0, all_answered = true }
     self.clock = clock
+    self.covered_expiry = 0
   end
   local period = period_for(self, lifetime)
   if period < clock.period then start_period(self, period) end
-  return time_of(clock) + lifetime + period
+  local expires = time_of(clock) + lifetime + period
+  if expires > self.covered_expiry then cover(self, expires) end
+  return expires
 end
 
 -- ---- Records
@@ -160,15 +228,18 @@ end
 -- Returns how many keys are left.
 local function sweep_slice(self, now)
   local sweep = self.sweep
-  local expired, earliest, cursor = core.once_expired_keys(self.pid, now, sweep.cursor)
+  local expired, earliest, latest, cursor = core.once_expired_keys(self.pid, now, sweep.cursor)
   for _, key in ipairs(expired) do
     local open = self.open_keys[key]
     if open then self.open_keys[key], self.waiters[open] = nil, nil end
     self:put(instances.KEY .. key, nil)
   end
   sweep.cursor, sweep.earliest, sweep.removed = cursor, math.min(sweep.earliest, earliest), sweep.removed + #expired
+  sweep.latest = math.max(sweep.latest, latest)
   return core.once_count_keys(self.pid) - #expired
 end
+
+local function schedule_slice() assert(core.server_timer(core.once_timer, 0)) end
 
 local function remove_clock(self)
   self.clock, self.sweep, self.sweeps_at = nil, nil, nil
@@ -183,12 +254,13 @@ function keys.expire(self)
   local clock = self.clock
   if not clock then return end
   if time_of(clock) < (self.sweeps_at or 0) then return start_period(self, clock.period) end
-  local sweep = self.sweep or { cursor = 0, earliest = math.maxinteger, removed = 0 }
+  local sweep = self.sweep or { cursor = 0, earliest = math.maxinteger, latest = 0, removed = 0 }
   self.sweep = sweep
   local left = sweep_slice(self, time_of(clock))
   if left == 0 then return remove_clock(self) end
   if not sweep.cursor then self.sweep = nil end
-  if sweep.cursor or sweep.removed > left then return set_timer(0) end
+  if sweep.cursor or sweep.removed > left then return schedule_slice() end
+  if self.sleep_after then clock.last = math.max(clock.last or 0, sweep.latest) end
   self.sweeps_at = time_of(clock) + left // SWEPT_PER_MS
   local shortest_life = (sweep.earliest - time_of(clock)) // (SLEEPER_PERIODS + 1) * SLEEPER_PERIODS
   start_period(self, math.max(clock.period, period_for(self, shortest_life)))

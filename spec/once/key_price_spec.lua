@@ -1,0 +1,144 @@
+-- What idempotency keys cost: memory, which has a metric and a limit, and the wake-ups of sleepers.
+local folders = require "spec.support.folders"
+local once = require "spec.support.once"
+local phub = require "phub"
+
+local LIFETIME, LIMIT = 120000, 16384
+
+local function add(c, key, lifetime)
+  return c[1]:run(phub.call, "h", "a", { "add", 1 }, { key = key, key_lifetime = lifetime, timeout = 30000 })
+end
+
+local function declare(code)
+  function code.init() require "phub.core".log("warn", "an instance begins") end
+  function code.relay()
+    return phub.gen_server.step(function(key) return (phub.call("h", "a", { "add", 1 }, { key = key })) end)
+  end
+  function code.ask() return once.call("a", "add", 1) end
+end
+
+local function total(c, metric)
+  local sum = 0
+  for _, node in ipairs(c) do sum = sum + node:run(phub.metrics)[metric] end
+  return sum
+end
+
+local function problems_of(node) return node:run(function() return require "phub.inspect.problems".here {} end) end
+
+for _, storage in ipairs { "directories", "PostgreSQL" } do
+  local has_database = storage == "PostgreSQL"
+
+  local function start(sleep_after)
+    local folder = folders.new()
+    local c = once.cluster(declare, { node = { max_key_memory = LIMIT }, hub = function(config)
+      config.storage = has_database and "postgresql:///keys" or folder .. "/" .. phub.node.self()
+      if has_database then config.partition_tolerance_strategy = nil end
+    end })
+    c:place({ a = 2 }, { sleep_after = sleep_after, key_lifetime = LIFETIME })
+    return c
+  end
+
+  describe("with " .. storage .. ", the keys of a sleeper", function()
+    for _, deploys in ipairs { false, true } do
+      it("wake it once" .. (deploys and ", also after a rolling restart" or ""), function()
+        local c <close> = start(1000)
+        add(c, "short")
+        add(c, "long", 3 * LIFETIME)
+        local before = c:logged "an instance begins"
+        c:sleep(2 * LIFETIME)
+        for _, node in ipairs(deploys and c or {}) do
+          node:stop()
+          node:start()
+          c:settle()
+        end
+        c:sleep(8 * LIFETIME)
+        assert.equal(before + 1, c:logged "an instance begins")
+        c:state "a"
+        assert.equal(0, total(c, "keys"))
+      end)
+    end
+
+    local function restart_all(c, pause)
+      for _, node in ipairs(c) do node:kill() end
+      c:sleep(pause)
+      for _, node in ipairs(c) do node:start() end
+    end
+
+    for name, disturb in pairs {
+      ["an outage of all nodes"] = function(c) restart_all(c, 2 * LIFETIME) end,
+      ["an outage of the network"] = function(c)
+        if has_database then c.database:stop() else c:cut({ 1 }, { 2 }, { 3 }) end
+        c:sleep(2 * LIFETIME)
+        if has_database then c.database:start() else c:heal() end
+      end,
+      ["a step of the wall clock"] = function(c)
+        local later = c[1]:run(function() return require "phub.core".wall() end) + 2 * LIFETIME
+        c[2]:stop()
+        c[2]:start()
+        for _, node in ipairs(c) do node:set_time(later) end
+      end,
+    } do
+      it("outlast " .. name .. ", and expire later", function()
+        local c <close> = start(1000)
+        add(c, "k")
+        c:sleep(10000)
+        disturb(c)
+        c:sleep(20000)
+        assert.equal(1, add(c, "k"))
+        c:sleep(2 * LIFETIME)
+        assert.equal(2, add(c, "k"))
+      end)
+    end
+
+    it("last for their whole lifetime if they are stored after a long sleep", function()
+      local c <close> = start(1000)
+      add(c, "first")
+      c:sleep(LIFETIME)
+      assert.equal(2, add(c, "k"))
+      c:crash "a"
+      c:sleep(LIFETIME - 1000)
+      assert.equal(2, add(c, "k"))
+    end)
+  end)
+
+  describe("with " .. storage .. ", the memory of keys", function()
+    it("is counted on each node that has a copy, with the replies, until the keys expire", function()
+      local c <close> = start()
+      local copies = has_database and 1 or 2
+      c:call("a", "note", ("x"):rep(5000))
+      c[1]:run(phub.call, "h", "a", { "get" }, { key = "k" })
+      assert.equal(copies, total(c, "keys"))
+      assert.near(5150, total(c, "key_memory_bytes") / copies, 100)
+      c:sleep(2 * LIFETIME)
+      assert.same({ 0, 0 }, { total(c, "keys"), total(c, "key_memory_bytes") })
+    end)
+
+    it("causes a warning, and then the refusal of only new keys from outside", function()
+      local c <close> = start()
+      c:place { b = 2 }
+      local count, kinds = 0, {}
+      while count < LIMIT / 200 and add(c, ("k"):rep(200) .. count) do
+        count = count + 1
+        local problem = problems_of(c[2])[1]
+        if problem and problem.kind ~= kinds[#kinds] then table.insert(kinds, problem.kind) end
+      end
+      assert.same({ "many_keys", "keys_refused" }, kinds)
+      local problem = problems_of(c[2])[1]
+      assert.matches(": a has " .. count .. "$", problem.text)
+      assert.matches("Phub-Key-Lifetime", problem.advice, 1, true)
+
+      assert.equal("busy", select(2, add(c, "new")).code)
+      assert.equal(1, add(c, ("k"):rep(200) .. 0))
+      assert.equal(count + 1, c:call("a", "add", 1))
+      assert.equal(count + 2, c:call("b", "ask"))
+      assert.equal(count + 3, c:call("b", "relay"))
+
+      c[2]:kill() -- the keys are copied, although they exceed the limit
+      c:settle()
+      assert.equal(1, add(c, ("k"):rep(200) .. 0))
+      assert.equal("busy", select(2, add(c, "new")).code)
+      c:sleep(2 * LIFETIME)
+      assert.equal(count + 4, add(c, "new"))
+    end)
+  end)
+end
