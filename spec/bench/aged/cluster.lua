@@ -18,7 +18,8 @@ local QUIET_CPU_SECONDS, QUIET_BYTES = 0.25, 2e6
 ---@field nodes table[]  of spec.support.gateway
 ---@field entry table  the node that clients call
 ---@field server? spec.postgres
----@field peak integer  the most resident bytes that a node has had since `reset_peak`
+---@field peak integer  the most resident bytes that a node has had since `reset_usage`
+---@field cpu number  the seconds that the nodes' main threads have computed since then
 local Cluster = {}
 Cluster.__index = Cluster
 
@@ -67,11 +68,12 @@ function Cluster:disk()
   return largest
 end
 
-function Cluster:reset_peak()
+function Cluster:reset_usage()
   for _, node in ipairs(self.nodes) do
     if node.process:is_running() then folders.write(("/proc/%d/clear_refs"):format(node.process.pid), "5") end
   end
   self.peak = 0
+  self.cpu = 0
 end
 
 --- Runs the `phub` command, and returns its peak memory.
@@ -154,8 +156,12 @@ function Cluster:kill_all()
   for _, node in ipairs(self.nodes) do node.process:wait() end
 end
 
+--- The nodes start together, or the first two would copy the data of the third.
 function Cluster:start_all()
-  for _, node in ipairs(self.nodes) do node:start() end
+  for _, node in ipairs(self.nodes) do
+    node.process = gateway.phub(node.args, { env = { PHUB_GATEWAY_SECRET = node.secret }, within = node.within })
+  end
+  for _, node in ipairs(self.nodes) do node.process:expect("^Serving", LIMIT_MS) end
   self:await_ready(self.entry)
 end
 
@@ -188,7 +194,8 @@ function Cluster:run_job(job, count, batch)
   end
 end
 
-function Cluster:__close()
+function Cluster:__close(err)
+  for _, node in ipairs(err and self.nodes or {}) do io.stderr:write(node.name, ":\n", node.process.errors) end
   self.sampler:close()
   self:kill_all()
   if self.server then self.server:stop() end
@@ -200,14 +207,19 @@ end
 ---@param quiet_seconds number  for how long settled nodes have been quiet
 ---@return bench.aged_cluster
 return function(storage, meter, quiet_seconds)
-  local self = setmetatable({ meter = meter, quiet_seconds = quiet_seconds, peak = 0 }, Cluster)
+  local self = setmetatable({ meter = meter, quiet_seconds = quiet_seconds, peak = 0, cpu = 0 }, Cluster)
   if storage == "postgres" then
     self.server = servers.postgres { within = meter.within, settings = { fsync = "on" } }
   end
-  self.nodes = gateway.cluster(APP, {}, self.server and self.server.url, meter.within)
+  self.nodes = gateway.cluster(APP, { "--timeout", "60000" }, self.server and self.server.url, meter.within)
   self.entry = self.nodes[1]
+  local last_cpu = {}
   self.sampler = uv.new_timer()
   self.sampler:start(0, SAMPLE_MS, function()
+    for pid, seconds in pairs(self:cpu_times()) do
+      self.cpu = self.cpu + math.max(seconds - (last_cpu[pid] or 0), 0)
+      last_cpu[pid] = seconds
+    end
     for _, node in ipairs(self.nodes) do self.peak = math.max(self.peak, peak_of(node.process)) end
   end)
   return self

@@ -36,13 +36,14 @@ end
 -- Reports what the action and the background work after it cost.
 function Run:phase(name, action)
   local cluster = self.cluster
-  cluster:reset_peak()
+  cluster:reset_usage()
   local cost = cluster.meter:cost({}, function()
     action()
     cluster:settle()
     return 1
   end)
   self:row(name .. "_time", "s", name .. ": until the nodes are quiet", cost.seconds - cluster.quiet_seconds)
+  self:row(name .. "_cpu", "s", "... CPU time of all nodes' main threads", cluster.cpu)
   self:row(name .. "_peak", "bytes", "... peak memory of a node", cluster.peak)
   self:row(name .. "_written", "bytes", "... disk writes", cost.bytes)
 end
