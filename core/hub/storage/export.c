@@ -229,11 +229,19 @@ static int add_child(exporter *x, const ph_row *r, saved *s) {
                                      : add_free_child(x, &import, s);
 }
 
+/* The sleepers' rows may exceed the memory. This hub has no turn in which it would free them. */
+static void unload_copy(const exporter *x, ph_copy *c) {
+  ph__copy_evict_state(x->h, c);
+  ph__copy_evict_bulk(x->h, c);
+  ph__sweeps_end(x->h);
+}
+
 static int add_row(exporter *x, const ph_row *r) {
   saved s;
   int err = read_child(x, r, &s);
   if (!err && ph__is_stopped(r)) add_stop(x, r);
   if (!err && s.spec) err = add_child(x, r, &s);
+  if (!err && s.spec && has_state(&s)) unload_copy(x, s.copy);
   bool is_full = ++x->waiting == PH_DB_PAGE ||
                  ph_buf_size(&x->steps[SAVES]) + ph_buf_size(&x->steps[CREATES]) >= PAGE_BYTES;
   return !err && is_full ? send_page(x) : err;

@@ -7,6 +7,7 @@ enum { IDENTITY = 0x76543210, OTHER_IDENTITY = 0x12345670, SAVED = 3, SEEDS = 40
 static struct {
   ph_export export;
   ph_buf entries;
+  size_t memory; /* that the hub of the command had after the export */
 } file;
 
 /* ---- The two commands. A disk is read or written while its node is down. */
@@ -42,6 +43,7 @@ static int back_up_at_once(sc *s, const char *nodes, size_t left_out) {
   file.export = (ph_export){.write = append_entries, .left_out = left_out};
   ph_buf_reset(&file.entries);
   int err = ph_hub_export(h, &file.export);
+  file.memory = command->n[0].mem.bytes;
   ph_hub_free(h);
   hs_free(command);
   return err;
@@ -108,6 +110,29 @@ static void restart_empty(sc *s, const char *node) {
 
 static void assert_names(sc *s, int node) {
   if (!strstr(file.export.why, s->w->n[node].name)) fail_msg("%s", file.export.why);
+}
+
+static void an_export_keeps_no_rows_of_sleepers(void **state) {
+  (void)state;
+  enum { ROWS = 20000, ROW_BYTES = 50, SLEEP_AFTER_MS = 1000 };
+  const uint8_t row[2 + ROW_BYTES] = {0xc4, ROW_BYTES};
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  s->w->sleep_after = SLEEP_AFTER_MS;
+  sc_start(s, 0);
+  sc_count_to(s, 0, 0, 1);
+  PH_EACH(const hs_kid, k, &s->w->n[0].kids, list)
+    for (unsigned i = 0; k->id == s->id && i < ROWS; i++) {
+      const uint8_t name[] = {0xc4, 3, 'w', (uint8_t)(i >> 8), (uint8_t)i};
+      ph_key key = {name, sizeof name}, value = {row, sizeof row};
+      assert_int_equal(ph_hub_record(k->proc, key, value), 0);
+    }
+  sc_count_to(s, 0, 1, 2);
+  sc_ms(s, 2 * SLEEP_AFTER_MS);
+  assert_int_equal(back_up(s, "012", 0), 0);
+  assert_true(ph_buf_size(&file.entries) > ROWS * sizeof row);
+  assert_in_range(file.memory, 1, ROWS * sizeof row / 2);
+  sc_free(s);
 }
 
 static void an_emptied_and_an_outdated_node_are_not_current(void **state) {
@@ -376,6 +401,7 @@ static void founders_may_start_late_and_crash_at_the_founding(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(an_export_keeps_no_rows_of_sleepers),
       cmocka_unit_test(an_emptied_and_an_outdated_node_are_not_current),
       cmocka_unit_test(the_snapshots_overlap_every_majority),
       cmocka_unit_test(any_one_snapshot_may_be_left_out),
