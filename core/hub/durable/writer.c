@@ -3,8 +3,9 @@
 
 enum {
   SLICE = 256,
-  RECHECKS = SLICE / 2, /* a turn, which leaves room for writers that have something to write */
-  RETRY_MS = 10,        /* and as much again at random, so that two claimants do not stay in step */
+  RECHECKS = SLICE / 2,    /* a turn, which leaves room for writers that have something to write */
+  DORMANT_RECHECKS = 4096, /* a turn: they only change their queue */
+  RETRY_MS = 10, /* and as much again at random, so that two claimants do not stay in step */
   RETRY_DOUBLINGS = 7,
   UNHURRIED_MS = 10,
   UNHURRIED_FEW = 64, /* at a time, while children wait for their turn to start */
@@ -408,13 +409,15 @@ bool ph__writers_are_rechecked(const ph_hub *h) {
  * when the next round begins before this one is over. */
 static void recheck_some(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
-  for (int i = 0; i < RECHECKS && !ph__writers_are_rechecked(h); i++) {
+  int due = 0;
+  for (int i = 0; i < DORMANT_RECHECKS && due < RECHECKS && !ph__writers_are_rechecked(h); i++) {
     ph_writer *w = PH_POP(ph_writer, &all->all, all);
     ph_list_push(&all->all, &w->all);
     w->round = all->round;
     if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
     bool can_wait = w->handle->dormant && !w->paced && !w->sent && !w->attempt;
     enqueue(h, w, can_wait ? &all->deferred : &all->due);
+    due += !can_wait;
   }
   if (!ph__writers_are_rechecked(h)) ph__kick(h);
 }

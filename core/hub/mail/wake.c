@@ -12,9 +12,19 @@ static bool may_be_asleep(const ph_row *r, const ph_fact *f) {
   return ph__is_asleep(f) || (f->state == PH_FACT_BACKOFF && f->serial == PH_STUCK);
 }
 
+/* A sleeper that has lost its holder overtakes the others that its arbiter has to place. */
+static void hurry_arbiter(ph_hub *h, const ph_row *r) {
+  if (r->facts || r->live->unrun || !h->view.agreed || h->session) return;
+  ph_member *arbiter = ph__arbiter_of(h, r->hash);
+  if (!arbiter || arbiter == &h->self) return;
+  if (ph__send_id(h, arbiter, PH_H_WAKE, r->id, r->id_len)) ph__oom(h);
+}
+
 bool ph__wake(ph_hub *h, const ph_row *r) {
   bool has_asked = false;
   if (!r->live || !r->live->spec->sleep_after) return false;
+  ph__row_called(h, ph__row_find(h, r->id, r->id_len));
+  hurry_arbiter(h, r);
   if (r->child) ph__child_wanted(r->child);
   for (const ph_fact *f = r->facts; f; f = f->next) {
     if (f->owner == &h->self || !may_be_asleep(r, f) || !ph__runs_hub(f->owner)) continue;
@@ -47,7 +57,8 @@ int ph__on_wake(ph_hub *h, ph_member *m, ph_reader *r) {
   size_t n;
   (void)m;
   if (ph_r_str(r, &id, &n, PH_MAX_ID)) return PH_EMALFORMED;
-  const ph_row *row = ph_hub_find(h, id, n);
+  ph_row *row = ph_hub_find(h, id, n);
+  if (row) ph__row_called(h, row);
   if (!row || !row->child) return 0;
   if (row->child->spec->sleep_after) ph__child_wanted(row->child);
   ph__child_overtakes(row->child);

@@ -15,6 +15,7 @@
 #include "hub/invariants/invariants.h"
 
 enum { SLICE = 256, MOVES = 1000 };
+enum { SLEEPERS = 64 }; /* rows in a slice: few enough that the start queue stays short */
 
 /* With a roster, a durable start whose child has run has taken effect, and only a tombstone ends
  * it. Its requester may never return: the start may come from a storage of an earlier cluster. */
@@ -175,6 +176,7 @@ static void check_pass(ph_hub *h, ph_row *r) {
 }
 
 static void look(ph_hub *h, ph_row *r) {
+  if (PH_CHECKED) ph__check_row(h, r);
   if (r->child) ph__saved_look(h, r->child);
   ph__unattended_look(h, r);
   if (ph__is_stopped(r) && r->live && !PH_BROKEN(STATIC)) keep_static_stopped(h, r);
@@ -182,7 +184,8 @@ static void look(ph_hub *h, ph_row *r) {
   if (h->statics.highest) ph__statics_row(h, r);
   ph__stops_look(h, r);
   ph__req_row_changed(h, r);
-  ph__route_row(h, r);
+  if (r->live && r->facts && ph__is_asleep(r->facts)) r->live->is_active = false;
+  ph__route_row(h, r); /* a waiting message makes it active again */
   if (r->live && r->live->next && h->view.agreed && ph__arbiter_of(h, r->hash) == &h->self)
     resolve(h, r);
   if (r->passes) check_pass(h, r);
@@ -268,17 +271,20 @@ void ph_hub_ask_again(ph_hub *h) {
   ph__kick(h);
 }
 
+/* Sleepers wait until the rows without a holder are all marked, since the last may be urgent. */
+static void look_at_dirty(ph_hub *h) {
+  for (int i = 0; i < SLICE && h->registry.dirty && h->registry.dirty->is_urgent; i++)
+    look(h, ph__row_clean(h));
+  if (h->reconcile.undecided) return;
+  for (int i = 0; i < SLEEPERS && *h->registry.after_urgent; i++) look(h, ph__row_clean_sleeper(h));
+}
+
 bool ph__place_slice(ph_hub *h) {
   bool more = ph__answers_look(h);
   if (h->reconcile.all_due && h->view.agreed) look_at_all(h);
   if (h->reconcile.undecided && mark_undecided(h)) more = true;
   if (h->placement.copies > 1 && h->view.agreed && look_for_lacks(h)) more = true;
-  for (int i = 0; i < SLICE; i++) {
-    ph_row *r = ph__row_clean(h);
-    if (!r) break;
-    if (PH_CHECKED) ph__check_row(h, r);
-    look(h, r);
-  }
+  look_at_dirty(h);
   if (scan(h)) more = true;
   return more || h->registry.dirty;
 }

@@ -33,7 +33,7 @@ void ph__registry_begin(ph_hub *h) {
   ph_index_init(&g->rows, h->env);
   ph_index_init(&g->tags, h->env);
   ph_index_init(&g->unstored.keys, h->env);
-  g->last_dirty = &g->dirty;
+  g->after_urgent = g->last_dirty = &g->dirty;
   for (size_t i = 0; i < PH_SPOT_POOLS; i++)
     ph_pool_init(&g->spots[i], h->env, (size_t)PH_SPOT_LEAST << i, sizeof(ph_row));
   ph__ended_init(h);
@@ -130,24 +130,6 @@ void ph__row_release(ph_hub *h, ph_row *r) {
   ph_index_remove(&h->registry.rows, slot_of(h, r->hash), spot_of(r));
   ph_list_remove(&r->bucket);
   spot_free(h, spot_of(r));
-}
-
-void ph__row_dirty(ph_hub *h, ph_row *r) {
-  if (r->dirty) return;
-  r->dirty = true;
-  r->next_dirty = NULL;
-  *h->registry.last_dirty = r;
-  h->registry.last_dirty = &r->next_dirty;
-  ph__kick(h);
-}
-
-ph_row *ph__row_clean(ph_hub *h) {
-  ph_row *r = h->registry.dirty;
-  if (!r) return NULL;
-  h->registry.dirty = r->next_dirty;
-  if (!h->registry.dirty) h->registry.last_dirty = &h->registry.dirty;
-  r->dirty = false;
-  return r;
 }
 
 void ph__row_decided(ph_hub *h, ph_row *r) {
@@ -416,6 +398,7 @@ void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
     in->unrun = false;
     if (ph_number_eq(in->num, f->num)) in->fresh = false; /* another arbiter may have started it */
     in->awake = state == PH_FACT_RUNNING;
+    if (in->awake) in->is_active = true;
   }
   if (state != PH_FACT_RUNNING && state != PH_FACT_STOPPING) f->role = PH_STANDS_BY;
   spot_update(f->row);
@@ -534,7 +517,7 @@ void ph__registry_end(ph_hub *h) {
   for (size_t b = 0; b < PH_BUCKETS; b++)
     for (ph_row *r; (r = PH_FIRST(ph_row, &h->registry.buckets[b], bucket));) {
       h->registry.dirty = NULL; /* the row before may have been the last one, and is freed */
-      h->registry.last_dirty = &h->registry.dirty;
+      h->registry.after_urgent = h->registry.last_dirty = &h->registry.dirty;
       while (r->facts) ph__fact_drop(h, r->facts);
       while (r->passes) ph__fact_drop(h, r->passes);
       while (r->ended) ph__ended_free(h, r->ended);

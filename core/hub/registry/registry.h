@@ -47,6 +47,7 @@ typedef struct ph_intent {
   uint32_t left : 1;   /* its child has moved away from this node: drain.c */
   uint32_t unrun : 1;  /* this node has heard of it as it was accepted, and has never seen it run */
   uint32_t awake : 1;  /* this node has seen it run, and not asleep since */
+  uint32_t is_active : 1; /* it has run or was called since this node last saw it asleep */
   uint32_t
       is_new : 1; /* it arrived unconfirmed: a request creates its child, and no sleeper wakes */
   /* When its arbiter accepted the start; nothing raises it later, for a stop ends no younger start.
@@ -213,10 +214,12 @@ struct ph_row {
   ph_fact *facts; /* by node name */
   const char *id; /* in its ph_spot */
   uint16_t id_len;
-  bool dirty, first_intent_used, first_fact_used;
+  bool dirty, is_urgent; /* see ph_registry.dirty */
+  bool first_intent_used, first_fact_used;
   uint8_t permits;     /* how many of hub->permits.all are about it */
   ph_list undecided;   /* in hub->registry.undecided */
   ph_row *next_dirty;  /* while it is dirty: something is to be looked at */
+  ph_row **dirty_link; /* what points to it in that queue */
   ph_child *child;     /* local */
   ph_bytes *format_1;  /* stored states that have yet to be imported: durable/format_1.h */
   struct ph_reg *reg;  /* NULL: this node knows of no register of it */
@@ -271,7 +274,9 @@ typedef struct ph_registry {
                                       began that has yet to be answered */
   ph_list undecided;               /* ph_row.undecided */
   size_t undecided_count;
-  ph_row *dirty, **last_dirty;
+  /* The rows to be looked at: first the urgent ones, and from `after_urgent` on those of sleepers
+   * that nobody waits for. A node that comes or goes may make millions of these dirty. */
+  ph_row *dirty, **after_urgent, **last_dirty;
   ph_list cursors; /* ph_cursor.all */
   uint64_t clock;  /* the last hybrid logical clock that was given out or seen */
   ph_index tags;
@@ -302,7 +307,9 @@ ph_row *ph__row_get(ph_hub *h, const char *id, size_t n); /* NULL: no memory */
 void ph__row_release(ph_hub *h, ph_row *r);
 void ph__row_dirty(ph_hub *h, ph_row *r);
 void ph__row_decided(ph_hub *h, ph_row *r); /* is it to be in hub->registry.undecided? */
-ph_row *ph__row_clean(ph_hub *h);           /* the first that is dirty, now clean; NULL: none */
+void ph__row_called(ph_hub *h, ph_row *r);  /* A message waits for its sleeper. */
+ph_row *ph__row_clean_sleeper(ph_hub *h); /* as the next one, but of the rows that are not urgent */
+ph_row *ph__row_clean(ph_hub *h);         /* the first that is dirty, now clean; NULL: none */
 static inline size_t ph__bucket(uint64_t hash) {
   return (size_t)(hash >> 54);
 }

@@ -154,6 +154,23 @@ static void stale_states_are_deleted_in_small_writes(void **state) {
   sc_free(s);
 }
 
+static void the_row_of_an_awake_or_called_child_goes_first(void **state) {
+  (void)state;
+  enum { CALLED = 7, AWAKE = 9, COUNT = 10 };
+  sc *s = with_sleepers(COUNT, 0, PIECE_BYTES);
+  ph_hub *h = s->w->n[0].hub;
+  s->id = AWAKE;
+  sc_count_to(s, 0, 1, 2);
+  hs_ms(s->w, SLEEP_AFTER_MS / 2);
+  for (int id = 1; id <= COUNT; id++) ph__row_dirty(h, (ph_row *)hs_row(s->w, 0, id));
+  (void)ph__wake(h, hs_row(s->w, 0, CALLED));
+  assert_ptr_equal(h->registry.dirty, hs_row(s->w, 0, AWAKE));
+  assert_ptr_equal(h->registry.dirty->next_dirty, hs_row(s->w, 0, CALLED));
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_null(h->registry.dirty);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(repair_keeps_few_sleepers_in_memory),
@@ -161,6 +178,7 @@ int main(void) {
       cmocka_unit_test(a_call_overtakes_the_copies_that_wait),
       cmocka_unit_test(an_erasure_continues_after_a_crash),
       cmocka_unit_test(stale_states_are_deleted_in_small_writes),
+      cmocka_unit_test(the_row_of_an_awake_or_called_child_goes_first),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
