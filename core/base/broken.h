@@ -23,6 +23,11 @@
     "a storage does not open after a crash") \
   X(STALE_STATES, "a transfer drops any amount of states at once", \
     "one write deletes most of a storage") \
+  X(CACHE_DIGEST, "cached records are used without the sender's digest", "a copy lacks a record") \
+  X(CACHE_FORK, "a fork may be a delta", "a fork is merged without its timers") \
+  X(CACHE_REWRITE, "a cache outlasts a rewrite of the storage", "a copy is not on disk") \
+  X(CACHE_STOP, "a cache outlasts its child", "the rows of a stopped child stay on disk") \
+  X(CACHE_EXPIRY, "an unused cache stays", "the disk fills up") \
   X(FENCE, "a move waits for no acknowledgement", "an accepted message is lost") \
   X(RELAY, "nothing is passed on for others", "nodes that are connected have different views") \
   X(MERGE, "each of two holders takes the other one for the one that stays", \

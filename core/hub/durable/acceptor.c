@@ -103,6 +103,7 @@ static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
     cargo.size += ph__copy_size(c);
     cargo.records += c->records.bytes;
   }
+  if (x->epoch.second == h->durable.peers.self->status.id) ph__inventory_send(h, reg, to);
   ph_batch *b = ph__cargo_begin(h, &cargo);
   if (!b) return;
   ph_w_uint(&b->body, x->roster);
@@ -187,6 +188,7 @@ int ph__on_claim(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (!reg) return PH_ENOMEM;
   if (reg->claims && ph__epoch_compare(claim.epoch, reg->claims->epoch) < 0)
     return refuse(h, from, id, claim.epoch);
+  if (ph__retire_claimants_copy(h, reg, from, x.have)) return refuse(h, from, id, claim.epoch);
   x.wants_size = claim.flags & PH_CLAIM_SIZE_FIRST;
   claim.flags &= PH_CLAIM_LAZY_OWNER | PH_CLAIM_LAZY_SECOND;
   /* A second that has restarted is asked under a new epoch, so this one has had no writes yet. */
@@ -210,7 +212,7 @@ bool ph__retire_below(ph_hub *h, ph_reg *reg, ph_epoch e, const ph_lineage *l) {
     if (may_be_fork && ph__lineage_has_forgotten(l, c) &&
         !ph__report_copy(h, c, "it is too old to tell whether the current state includes it"))
       continue;
-    ph__copy_drop(h, c);
+    ph__copy_retire(h, c);
   }
   const ph_claim *mine = strict ? NULL : ph__claim_find(reg, e);
   bool retires = mine && mine->flags & PH_CLAIM_COMMITTED;
@@ -278,7 +280,7 @@ static void keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
     return;
   }
   if (old) ph__copy_drop(h, old);
-  ph__copy_keep(h, reg, c);
+  ph__copy_accept(h, reg, c);
   retire_ancestors(h, c);
 }
 
@@ -295,7 +297,8 @@ int ph__on_write(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (err || (err = ph__r_cargo(h, in, &c))) return err;
   ph_reg *reg = ph__register_find(h, id);
   x.epoch = c->epoch;
-  if (!is_own_pair(h, from, c) || !may_write(h, reg, x.epoch)) {
+  bool is_allowed = is_own_pair(h, from, c) && may_write(h, reg, x.epoch);
+  if (!is_allowed || !ph__cache_complete(h, reg, c)) {
     ph__copy_free(h, c);
     return from ? refuse(h, from, id, x.epoch) : 0;
   }

@@ -309,11 +309,23 @@ static void note_absorbed(const choice *x) {
   }
 }
 
+/* The cache can complete only the base. False: it is dropped, so the next claim gets whole copies.
+ */
+static bool complete_offers(const choice *x) {
+  EACH_CANDIDATE(c, x) {
+    bool is_partial_fork = c->delta && c != x->base && !x->strict && is_head(x, c);
+    if (!is_partial_fork || PH_BROKEN(CACHE_FORK)) continue;
+    ph__cache_drop(x->h, ph__register_id(x->reg));
+    return false;
+  }
+  return !x->base || ph__cache_complete(x->h, x->reg, x->base);
+}
+
 static void take_offer(const choice *x, ph_copy *c) {
   ph_copy **at = &x->w->attempt->offers;
   while (*at != c) at = &(*at)->next;
   *at = c->next;
-  ph__copy_keep(x->h, x->reg, c);
+  ph__copy_accept(x->h, x->reg, c);
 }
 
 static void relabel(const choice *x, ph_copy *own, ph_bytes *lineage) {
@@ -387,10 +399,10 @@ static int take_over(choice *x) {
     return PH_ENOMEM;
   }
   if (!x->strict) note_absorbed(x);
-  note_base(x);
   if (fresh) fresh->since = w->handle->since;
   if (fresh) ph__copy_keep(h, x->reg, fresh);
   if (x->base && !x->base->reg) take_offer(x, x->base);
+  note_base(x);
   w->own = fresh ? fresh : x->base;
   relabel(x, w->own, lineage);
   ph__forks_free(h, w->forks);
@@ -440,7 +452,7 @@ void ph__claim_decide(ph_hub *h, ph_writer *w) {
     ph__writer_end(h, w, PH_HANDLE_FENCED);
   } else if (belongs_to_other_start(&x)) {
     ph__writer_end(h, w, PH_HANDLE_SUPERSEDED);
-  } else if (take_over(&x)) {
+  } else if (!complete_offers(&x) || take_over(&x)) {
     ph__writer_delay(h, w);
   } else {
     if (x.lost && !w->handle->removes) ph__report_lost(h, w->reg->row);

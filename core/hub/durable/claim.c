@@ -177,12 +177,13 @@ static void ask(ph_hub *h, ph_writer *w, bool all) {
   ph_claim claim = *w->reg->claims;
   if (w->handle->dormant && !a->wants_copies && !PH_BROKEN(SIZE_FIRST))
     claim.flags |= PH_CLAIM_SIZE_FIRST;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
     if (p == h->durable.peers.self || !ph__is_ready(h, p) || answer_of(a, p) == PH_VOTED) continue;
     if (!all && p->generation <= a->generation) continue;
     bool introduces = !all || introduces_start(h, w, p->member);
     ph_batch *b = introduces && w->reg->row->live ? ph__out(h, p->member, PH_OUT_CHANGES) : NULL;
     if (b) ph__w_row(h, b, w->reg->row, true, true);
+    ph__inventory_send_to_voter(h, w->reg, p, &claim);
     if (!(b = ph__register_row(h, p, PH_R_CLAIM, ph__register_id(w->reg)))) continue;
     ph_w_uint(&b->body, a->roster);
     ph__w_claim(b, &claim, PH_CLAIM_SHARED | PH_CLAIM_SIZE_FIRST);

@@ -18,6 +18,7 @@ void ph__copy_free(ph_hub *h, ph_copy *c) {
   if (c->is_loose) ph__staging_end(h, c);
   ph_spec_unref(&h->specs, c->spec);
   ph_bytes_unref(h->env, c->meta);
+  ph_bytes_unref(h->env, c->delta);
   ph_bytes_unref(h->env, c->state);
   ph_bytes_unref(h->env, c->fields);
   ph_bytes_unref(h->env, c->lineage);

@@ -101,7 +101,7 @@ static int take_row(ph_hub *h, delivery *d, ph_rows *in) {
 
 int ph__r_cargo(ph_hub *h, ph_rows *in, ph_copy **out) {
   delivery *d = h->durable.pieces.current;
-  if (!d) return ph__r_copy(h, in, out);
+  if (!d) return ph__r_copy_or_delta(h, in, out);
   if (!ph_r_is_nil(&in->r) || !d->complete) return PH_EMALFORMED;
   *out = d->complete;
   d->complete = d->complete->next;

@@ -137,6 +137,7 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   ph__copies_drop_damaged(h, reg);
   ph__copies_tidy(h, reg);
   ph__copies_evict(h, reg);
+  ph__cache_look(h, r);
   ph_writer *w = reg->writer;
   if (w && w->absorbed.counter && ph__is_ended(h, w->absorbed)) w->absorbed = (ph_number){0};
   bool is_settled = w && w->step == PH_WRITER_WRITES && reg->claims && !reg->claims->next &&
@@ -148,18 +149,20 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
 
 int ph__on_register(ph_hub *h, ph_member *m, ph_rows *in) {
   static ph_on_register_row *const handlers[] = {
-      [PH_R_CLAIM] = ph__on_claim,     [PH_R_GRANT] = ph__on_grant,
-      [PH_R_REFUSE] = ph__on_refuse,   [PH_R_WRITE] = ph__on_write,
-      [PH_R_PATCH] = ph__on_patch,     [PH_R_WROTE] = ph__on_wrote,
-      [PH_R_RETIRE] = ph__on_retire,   [PH_R_FORKED] = ph__on_forked,
-      [PH_R_TABLE] = ph__on_table_row, [PH_R_BARRIER] = ph__on_barrier,
-      [PH_R_STORED] = ph__on_stored,   [PH_R_PURGE] = ph__on_purge,
-      [PH_R_PIECE] = ph__on_piece,     [PH_R_TAKEN] = ph__on_taken,
-      [PH_R_RENEW] = ph__on_renew,     [PH_R_SIZE] = ph__on_size};
+      [PH_R_CLAIM] = ph__on_claim,        [PH_R_GRANT] = ph__on_grant,
+      [PH_R_REFUSE] = ph__on_refuse,      [PH_R_WRITE] = ph__on_write,
+      [PH_R_PATCH] = ph__on_patch,        [PH_R_WROTE] = ph__on_wrote,
+      [PH_R_RETIRE] = ph__on_retire,      [PH_R_FORKED] = ph__on_forked,
+      [PH_R_TABLE] = ph__on_table_row,    [PH_R_BARRIER] = ph__on_barrier,
+      [PH_R_STORED] = ph__on_stored,      [PH_R_PURGE] = ph__on_purge,
+      [PH_R_PIECE] = ph__on_piece,        [PH_R_TAKEN] = ph__on_taken,
+      [PH_R_RENEW] = ph__on_renew,        [PH_R_SIZE] = ph__on_size,
+      [PH_R_INVENTORY] = ph__on_inventory};
+  const size_t kinds = sizeof handlers / sizeof *handlers;
   uint64_t kind;
   const char *id;
   size_t n;
-  if (ph_r_uint(&in->r, &kind) || kind < PH_R_CLAIM || kind > PH_R_SIZE || ph__r_id(in, &id, &n))
+  if (ph_r_uint(&in->r, &kind) || kind < PH_R_CLAIM || kind >= kinds || ph__r_id(in, &id, &n))
     return PH_EMALFORMED;
   return handlers[kind](h, ph__peer_of(h, m), (ph_key){id, n}, in);
 }
@@ -225,6 +228,8 @@ uint64_t ph__durable_run(ph_hub *h) {
   ph__shipments_run(h);
   ph__sweeps_run(h);
   ph__deliveries_run(h);
+  next = earlier(next, ph__caches_run(h));
+  next = earlier(next, ph__inventories_run(h));
   ph__erasures_run(h);
   next = earlier(next, ph__lag_run(h));
   if (!d->poll_at && is_under_way(h)) d->poll_at = ph_due(h->env, POLL_MS);
@@ -437,6 +442,7 @@ void ph__durable_init(ph_hub *h) {
                       &d->registers.lists[PH_PURGING]};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) ph_list_init(lists[i]);
   ph__erasures_init(h);
+  ph__caches_init(h);
   ph_index_init(&d->peers.by_id, h->env);
   ph_index_init(&d->registers.tallies, h->env);
   ph_index_init(&d->reports.by_serial, h->env);
@@ -480,6 +486,8 @@ void ph__durable_end(ph_hub *h) {
   for (ph_peer *p; (p = PH_FIRST(ph_peer, &d->peers.all, all));) {
     ph__peer_drop(h, p);
   }
+  ph__caches_forget(h);
+  ph__inventories_end(h);
   ph__sweeps_end(h);
   ph__erasures_end(h);
   ph__fence_end(&d->roster.stored);

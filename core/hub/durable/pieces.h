@@ -9,6 +9,7 @@
 #ifndef PH_HUB_PIECES_H
 #define PH_HUB_PIECES_H
 
+#include "hub/durable/cache.h"
 #include "hub/durable/register.h"
 
 /* A row PH_R_PIECE has a token, the kind of the shipped row, the counter of its claim, the number
@@ -29,6 +30,7 @@ typedef struct ph_cargo { /* a WRITE or a GRANT that is being built */
   size_t size, records; /* bytes of all of its copies, and of their records alone */
   struct ph_shipment *shipment;
   ph_batch *row;
+  ph_bytes *delta; /* replaces the records of the only copy: see cache.h */
 } ph_cargo;
 
 bool ph__fits_one_message(const ph_hub *h, size_t size);

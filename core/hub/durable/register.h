@@ -8,6 +8,7 @@
  *   table.c     the claims that this node knows, by child
  *   copy.c      the values that this node keeps; keyed.h: their records
  *   pieces.h    large copies are sent and stored in pieces
+ *   cache.h     records without a copy, which need not be sent again; delta.h: the difference
  *   eviction.c  the states, keys and rows of sleeping children leave memory
  *   damage.c    copies, claims and promises that the storage has lost
  *   lineage.c   which writes a copy includes
@@ -111,6 +112,7 @@ typedef struct ph_copy {
   ph_spec *spec;       /* NULL: the start was not known */
   ph_bytes *meta, *state, *lineage;
   ph_bytes *fields; /* cached for finds, also while evicted; NULL if the state is no table */
+  ph_bytes *delta;  /* of a received copy that lacks its records: see cache.h */
   ph_keyed records; /* its seed also names the copy in the storage */
   ph_bulk evicted;  /* the records that only the storage keeps */
 } ph_copy;
@@ -478,10 +480,17 @@ typedef struct ph_pieces { /* see pieces.h */
   uint64_t token;
 } ph_pieces;
 
+typedef struct ph_caches { /* see cache.h */
+  ph_index by_id, inventories;
+  ph_list by_age, flushing, inventories_by_age;
+  uint64_t returns_until; /* this node is still getting back the copies of its last run, ns */
+} ph_caches;
+
 typedef struct ph_durable {
   ph_budget budget;
   ph_erasures erasures;
   ph_pieces pieces;
+  ph_caches caches;
   ph_registers registers;
   ph_writers writers;
   ph_lags lags;
@@ -525,7 +534,9 @@ typedef enum ph_register_row {
   PH_R_PIECE,     /* see ph_piece_part */
   PH_R_TAKEN,     /* token, the number of pieces received; 0: the shipment is declined */
   PH_R_RENEW, /* as WRITE, but before the copy the epoch and version of the one with its records */
-  PH_R_SIZE /* counter, bytes: replaces a GRANT with large copies if the claim has asked for that */
+  PH_R_SIZE,  /* counter, bytes: replaces a GRANT with large copies if the claim has asked for that
+               */
+  PH_R_INVENTORY /* a binary: see delta.h */
 } ph_register_row;
 
 typedef enum ph_sync {

@@ -104,9 +104,16 @@ static void pack_records(ph_hub *h, shipment *s, const ph_keyed *records) {
   ph_buf_deinit(&changes);
 }
 
+static ph_batch *begin_row(ph_hub *h, ph_cargo *x) {
+  x->row = ph__register_row(h, x->to, x->kind, x->id);
+  if (!x->row) ph_bytes_unref(h->env, x->delta);
+  return x->row;
+}
+
 ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x) {
+  x->delta = ph__delta_for(h, x->to, x->id, x->records);
   bool is_small = x->records <= h->node->piece_bytes && ph__fits_one_message(h, x->size);
-  if (is_small) return x->row = ph__register_row(h, x->to, x->kind, x->id);
+  if (is_small || x->delta) return begin_row(h, x);
   shipment *s = find(h, x);
   if (s) shipment_free(h, s);
   if (!(s = ph_alloc(h->env, sizeof *s + x->id.n))) {
@@ -132,6 +139,12 @@ ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x) {
 
 void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c) {
   shipment *s = x->shipment;
+  if (x->delta) {
+    ph_w_bin(&x->row->body, x->delta->data, x->delta->len);
+    ph__w_copy(h, x->row, c, false);
+    ph__use_room(h, x->to, x->size); /* all records were read */
+    return;
+  }
   if (!s) {
     size_t before = ph_buf_size(&x->row->body);
     ph__w_copy(h, x->row, c, true);
@@ -166,6 +179,7 @@ static void pump(ph_hub *h, shipment *s) {
 /* The first pieces use up the turn's room, so that not all copies are packed at once. */
 void ph__cargo_end(ph_hub *h, ph_cargo *x) {
   shipment *s = x->shipment;
+  ph_bytes_unref(h->env, x->delta);
   if (!s) return;
   end_piece(h, s, x->row);
   ph_logf(h->env, x->size < NOTEWORTHY ? PH_LOG_DEBUG : PH_LOG_INFO,

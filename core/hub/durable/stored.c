@@ -70,6 +70,7 @@ static void each_keyed(ph_copy *c, record_fn *each, void *ctx) {
 }
 
 void ph__durable_each_record(ph_hub *h, record_fn *each, void *ctx) {
+  if (!PH_BROKEN(CACHE_REWRITE)) ph__caches_forget(h); /* the new files leave them out */
   if (!h->durable.cluster.id) return;
   each(ctx, PH_RECORD_CLUSTER, "", 0);
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
@@ -205,19 +206,30 @@ static void pack_rows(ph_hub *h, const ph_reg *reg, uint64_t type, ph_buf *value
   ph__batch_reset(h, b);
 }
 
+static void pack_mark(const ph_hub *h, ph_key id, uint64_t seed, bool is_cache, ph_buf *b) {
+  head(h, b, PH_S_LOOSE, 2 + (is_cache ? PH_CACHE_MARK_FIELDS : 0));
+  ph_w_str(b, id.p, id.n);
+  ph_w_uint(b, seed);
+  if (is_cache) ph__w_cache_mark(h, id, b);
+}
+
 static void pack_keyed(ph_hub *h, const char *name, size_t n, ph_buf *b) {
   ph_key id = {name + 2 * SERIAL, n - 2 * SERIAL};
   uint64_t seed = ph__named_serial(name), hash = ph__named_serial(name + SERIAL);
   const ph_copy *c = copy_by_seed(ph__register_find(h, id), seed);
-  const ph_keyed *records = c ? &c->records : NULL;
-  bool is_mark = !c && ph__loose_records(h, seed, &records) && hash == PH_LOOSE_MARK;
-  const ph_keyed_record *x = records && !is_mark ? ph__keyed_by_hash(records, hash) : NULL;
+  const ph_keyed *cached = c ? NULL : ph__cached_records(h, id, seed);
+  const ph_keyed *records = c ? &c->records : cached;
+  bool is_loose = cached || (!c && ph__loose_records(h, seed, &records));
+  if (hash == PH_LOOSE_MARK) {
+    if (is_loose) pack_mark(h, id, seed, cached != NULL, b);
+    return;
+  }
+  const ph_keyed_record *x = records ? ph__keyed_by_hash(records, hash) : NULL;
   PH_ASSERT(x || !c || !c->evicted.bytes); /* or this would delete an evicted record */
-  if (!x && !is_mark) return;
-  head(h, b, is_mark ? PH_S_LOOSE : PH_S_KEYED, is_mark ? 2 : 4);
+  if (!x) return;
+  head(h, b, PH_S_KEYED, 4);
   ph_w_str(b, id.p, id.n);
   ph_w_uint(b, seed);
-  if (is_mark) return;
   ph_w_raw(b, x->key, x->key_len);
   ph_w_raw(b, ph__record_value(x).p, ph__record_value(x).n);
 }
@@ -339,6 +351,7 @@ static int read_keyed(ph_hub *h, ph_reader *r, bool is_mark) {
     ph__copy_keep(h, reg, c);
   }
   if (is_mark && c->epoch.owner) return PH_EMALFORMED;
+  if (is_mark) ph__r_cache_mark(h, ph__register_id(reg), seed, change);
   c->is_loose |= is_mark;
   if (c->is_loose) return 0;      /* an erasure needs only the seed */
   if (c->evicted.bytes) return 0; /* its summary stands for the record */
@@ -470,6 +483,7 @@ int ph__durable_loaded(ph_hub *h) {
     if (ph__identity_new(h, h->self.footing.storage)) return PH_ENOMEM;
     ph__peer_drop(h, fresh);
   }
+  ph__caches_loaded(h);
   if (ph__damage_recover(h)) return PH_ENOMEM;
   ph__roster_mark_voters(h);
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {

@@ -216,7 +216,7 @@ int ph__claim_learn(ph_hub *h, ph_reg *reg, const ph_claim *c) {
 
 void ph__claim_drop(ph_hub *h, ph_reg *reg, ph_claim *c) {
   ph_copy *copy = ph__copy_find(reg, c->epoch);
-  if (copy) ph__copy_drop(h, copy);
+  if (copy) ph__copy_retire(h, copy);
   ph_claim **at = &reg->claims;
   while (*at != c) at = &(*at)->next;
   *at = c->next;

@@ -18,6 +18,7 @@
 #define STORAGE  "core/hub/storage/test/test_storage"
 #define RESTARTS "core/hub/quorum/test/test_restarts"
 #define OPS      "core/hub/requests/test/test_ops"
+#define CACHE    "core/hub/durable/test/test_cache"
 #define ORDER    "core/hub/mail/test/test_order"
 #define ROUTE    "core/hub/mail/test/test_route"
 #define MOVE     "core/hub/moves/test/test_move"
@@ -82,6 +83,11 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_SIZE_FIRST] = TEST(BUDGET, a_returning_node_fetches_few_sleepers_at_a_time),
     [PH_BREAK_ERASURE_MARK] = TEST(BUDGET, an_erasure_continues_after_a_crash),
     [PH_BREAK_STALE_STATES] = TEST(BUDGET, stale_states_are_deleted_in_small_writes),
+    [PH_BREAK_CACHE_DIGEST] = TEST(CACHE, damaged_cached_records_never_become_a_copy),
+    [PH_BREAK_CACHE_FORK] = TEST(CACHE, a_fork_is_merged_with_its_records),
+    [PH_BREAK_CACHE_REWRITE] = TEST(CACHE, a_rewrite_of_the_storage_ends_a_cache_in_memory),
+    [PH_BREAK_CACHE_STOP] = TEST(CACHE, a_cache_ends_with_its_child),
+    [PH_BREAK_CACHE_EXPIRY] = TEST(CACHE, an_unused_cache_is_removed),
     [PH_BREAK_EVICT] = TEST(SLEEP, a_state_leaves_memory_once_it_is_stored),
 
     [PH_BREAK_SAVED] = TEST(CLAIMS, a_reply_waits_for_the_second_node),

@@ -515,7 +515,7 @@ typedef struct sim_profile {
   unsigned (*draw)(uint64_t seed); /* further ones for this seed; may be NULL */
   int faults;                      /* per history; 0: the usual number */
   int share;                       /* seeds in `make sim-profiles` */
-  const char *reaches[16]; /* rare states: a run of at least `share` seeds fails without one */
+  const char *reaches[24]; /* rare states: a run of at least `share` seeds fails without one */
 } sim_profile;
 extern const sim_profile sim_profiles[]; /* ends with a NULL name */
 /* One name, or several joined by "+" for the union of their features. False: a name is unknown. */

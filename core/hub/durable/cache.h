@@ -1,0 +1,67 @@
+/* The cache: records of a child that this node has, although they belong to none of its copies.
+ *
+ * A node that leaves gives up its copies, and gets most of them back when it returns. So the
+ * records of a retired copy stay in the storage for a short time, as do records that were copied
+ * ahead of a move. The next copy of that child then arrives as a delta (delta.h).
+ *
+ * A cache has no epoch, version or state, and no register refers to it. Claims, finds and backups
+ * therefore cannot see it. Nothing is assumed about its contents: they become part of a copy only
+ * if they have the sender's digest at that moment. A cache may be dropped at any time.
+ *
+ * cache.c: the records. inventory.c: the messages. */
+#ifndef PH_HUB_CACHE_H
+#define PH_HUB_CACHE_H
+
+#include "hub/durable/register.h"
+
+enum { PH_CACHE_MS = 120000 }; /* the lifetime of an unused cache */
+
+/* ---- cache.c */
+void ph__caches_init(ph_hub *h);
+uint64_t ph__caches_run(ph_hub *h); /* when to call again, ns */
+void ph__caches_forget(ph_hub *h);  /* without a write: the storage is rewritten, or closed */
+bool ph__has_cache(const ph_hub *h, ph_key id);
+bool ph__is_worth_caching(const ph_hub *h, const ph_copy *c);
+void ph__cache_drop(ph_hub *h, ph_key id); /* if there is one */
+void ph__cache_look(ph_hub *h, const ph_row *r);
+size_t ph__cache_size(const ph_hub *h, ph_key id);   /* approximate bytes; 0: there is none */
+ph_bytes *ph__cache_inventory(ph_hub *h, ph_key id); /* owned; NULL: there is no readable cache */
+
+/* As ph__copy_drop, for a copy that a later one replaces. Its records may become the cache. */
+void ph__copy_retire(ph_hub *h, ph_copy *c);
+/* Consumes a received copy. Its records become the cache, which stays in memory. False: the child
+ * has no cache now. */
+bool ph__cache_put(ph_hub *h, ph_reg *reg, ph_copy *c);
+/* Applies checked changes to such a cache, and renews its lifetime. False: there is none now. */
+bool ph__cache_update(ph_hub *h, ph_key id, ph_key changes);
+/* Applies the delta of a received copy, if it has one, to the cache. False: the copy is useless,
+ * and the cache is dropped, so the next copy will be whole. */
+bool ph__cache_complete(ph_hub *h, const ph_reg *reg, const ph_copy *c) PH_MUST_CHECK;
+/* As ph__copy_keep, for a received copy that was just completed. It ends the cache. */
+void ph__copy_accept(ph_hub *h, ph_reg *reg, ph_copy *c);
+
+/* In the storage, a cache is loose records whose mark has a further key and value. 0.4.0 takes
+ * these for one more loose record, and deletes them all. */
+enum { PH_CACHE_MARK_FIELDS = 2 };
+/* NULL: the child has no cache with this seed. The result is empty unless it is in memory. */
+const ph_keyed *ph__cached_records(const ph_hub *h, ph_key id, uint64_t seed);
+void ph__w_cache_mark(const ph_hub *h, ph_key id, ph_buf *b);
+void ph__r_cache_mark(ph_hub *h, ph_key id, uint64_t seed, ph_key fields); /* of any loose mark */
+void ph__caches_loaded(ph_hub *h); /* before the other loose records are deleted */
+
+/* ---- inventory.c */
+ph_on_register_row ph__on_inventory;
+/* Lets the peer send its next copy of the child as a delta, if this node has a cache. */
+void ph__inventory_send(ph_hub *h, const ph_reg *reg, ph_peer *to);
+void ph__inventory_send_to_voter(ph_hub *h, const ph_reg *reg, ph_peer *to, const ph_claim *claim);
+/* True: the claimant was told that its copy under `have` is retired, and has to claim again. */
+bool ph__retire_claimants_copy(ph_hub *h, const ph_reg *reg, const ph_peer *to, ph_epoch have);
+/* Uses up the peer's inventory, for a message whose copies have so many bytes of records. NULL: the
+ * copies are to be sent whole. Otherwise the register has one copy, and this is its delta. */
+ph_bytes *ph__delta_for(ph_hub *h, const ph_peer *to, ph_key id, size_t records);
+/* As ph__r_copy, for a copy that may be preceded by its delta. */
+int ph__r_copy_or_delta(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK;
+uint64_t ph__inventories_run(ph_hub *h); /* when to call again, ns */
+void ph__inventories_end(ph_hub *h);
+
+#endif
