@@ -48,6 +48,10 @@ typedef struct ph_store {
    * ends the call. A record that is missing may go unnoticed. Needed if `get` is given. */
   int (*get_keyed)(struct ph_store *s, uint64_t seed, ph_key id,
                    int (*each)(void *ctx, ph_key value), void *ctx);
+  /* The same for about `bytes` of them, from *cursor on, which begins at 0. 1: there may be more.
+   * If the child is written between two calls, records may be missed or repeated. May be NULL. */
+  int (*get_keyed_slice)(struct ph_store *s, uint64_t seed, ph_key id, uint64_t *cursor,
+                         size_t bytes, int (*each)(void *ctx, ph_key value), void *ctx);
   /* Set by the hub for `read`, which may ask once it has returned a child's other records and its
    * marks of loose records. False: the child's remaining keyed records may be left out. */
   bool (*needs_keyed)(struct ph_hub *h, ph_key id);

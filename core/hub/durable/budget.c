@@ -1,6 +1,7 @@
 #include "hub/internal.h"
 
 enum { SLICE_MS = 2, PIECES = 16, NEGLIGIBLE_SHARE = 256 };
+enum { YIELD_MS = 200, FEW_REGISTERS = 1024 /* their repair delays no call noticeably */ };
 
 bool ph__budget_has_time(ph_hub *h) {
   ph_budget *b = &h->durable.budget;
@@ -8,6 +9,15 @@ bool ph__budget_has_time(ph_hub *h) {
   if (ph_now(h->env) < b->slice_ends_at) return true;
   ph__kick(h);
   return false;
+}
+
+void ph__budget_yield(ph_hub *h) {
+  if (h->durable.registers.count > FEW_REGISTERS)
+    h->durable.budget.resumes_at = ph_due(h->env, YIELD_MS);
+}
+
+bool ph__budget_is_yielding(const ph_hub *h) {
+  return h->durable.budget.resumes_at != 0;
 }
 
 size_t ph__budget_bytes(const ph_hub *h) {
@@ -45,6 +55,11 @@ void ph__budget_release(ph_hub *h, ph_budget_hold *hold) {
 uint64_t ph__budget_end_turn(ph_hub *h) {
   ph_budget *b = &h->durable.budget;
   b->slice_ends_at = 0;
+  if (b->resumes_at) {
+    if (ph_now(h->env) < b->resumes_at) return b->resumes_at;
+    b->resumes_at = 0;
+    ph__kick(h);
+  }
   if (!b->held) return PH_NEVER;
   uint64_t stalls_at = b->progress_at + PH_MS(PH_STALLED_MS);
   if (ph_now(h->env) < stalls_at) return stalls_at;

@@ -24,12 +24,17 @@ typedef struct ph_budget {
   uint64_t slice_ends_at; /* ns; 0: this turn has had no background work */
   uint64_t held;          /* the sum of the holds of this round */
   uint64_t progress_at;   /* when a hold last began or ended, ns */
+  uint64_t resumes_at;    /* see ph__budget_yield, ns; 0: it does not yield */
   uint32_t round;         /* rises after a stall */
 } ph_budget;
 
 /* False: the slice is over, and the hub takes another turn. Take one step before asking, or earlier
  * work may use up every slice. A simulated clock stands still, so limit the steps too. */
 bool ph__budget_has_time(ph_hub *h);
+
+/* The members have changed. Sleepers wait for a moment, in which the awake children fail over. */
+void ph__budget_yield(ph_hub *h);
+bool ph__budget_is_yielding(const ph_hub *h); /* The hub takes a turn when that is over. */
 
 size_t ph__budget_bytes(const ph_hub *h); /* also what one write stages, or erases */
 bool ph__budget_is_negligible(const ph_hub *h, uint64_t bytes); /* Such a copy needs no hold. */

@@ -24,7 +24,8 @@ static bool is_paused(const ph_hub *h, const ph_writer *w) {
   return !w->is_sought && !h->self.leaving && ph_now(h->env) < h->durable.writers.pacing.resumes_at;
 }
 
-static bool lacks_bytes(const ph_hub *h) {
+static bool awaits_budget(const ph_hub *h) {
+  if (ph__budget_is_yielding(h)) return true;
   return !ph__budget_has_room(h) || !ph_list_empty(&h->durable.writers.awaiting_room);
 }
 
@@ -39,7 +40,7 @@ static bool is_window_full(const ph_hub *h) {
 uint64_t ph__pacing_due(const ph_hub *h, const ph_writer *w) {
   const ph_pacing *p = &h->durable.writers.pacing;
   if (is_paused(h, w)) return p->resumes_at;
-  return lacks_bytes(h) ? PH_NEVER : stalls_at(p);
+  return awaits_budget(h) ? PH_NEVER : stalls_at(p);
 }
 
 void ph__pacing_pause(ph_hub *h) {
@@ -61,7 +62,7 @@ void ph__pacing_prefer(ph_hub *h, ph_writer *w) {
 
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w) {
   ph_pacing *p = &h->durable.writers.pacing;
-  if (is_paused(h, w) || lacks_bytes(h)) return false;
+  if (is_paused(h, w) || awaits_budget(h)) return false;
   if (!is_window_full(h)) return true;
   if (ph_now(h->env) < stalls_at(p)) return false;
   p->round++;

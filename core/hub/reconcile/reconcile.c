@@ -271,11 +271,14 @@ void ph_hub_ask_again(ph_hub *h) {
   ph__kick(h);
 }
 
+static bool has_urgent_row(const ph_hub *h) {
+  return h->registry.dirty && h->registry.dirty->is_urgent;
+}
+
 /* Sleepers wait until the rows without a holder are all marked, since the last may be urgent. */
 static void look_at_dirty(ph_hub *h) {
-  for (int i = 0; i < SLICE && h->registry.dirty && h->registry.dirty->is_urgent; i++)
-    look(h, ph__row_clean(h));
-  if (h->reconcile.undecided) return;
+  for (int i = 0; i < SLICE && has_urgent_row(h); i++) look(h, ph__row_clean(h));
+  if (h->reconcile.undecided || ph__budget_is_yielding(h)) return;
   for (int i = 0; i < SLEEPERS && *h->registry.after_urgent; i++) look(h, ph__row_clean_sleeper(h));
 }
 
@@ -286,7 +289,8 @@ bool ph__place_slice(ph_hub *h) {
   if (h->placement.copies > 1 && h->view.agreed && look_for_lacks(h)) more = true;
   look_at_dirty(h);
   if (scan(h)) more = true;
-  return more || h->registry.dirty;
+  if (!h->registry.dirty) return more;
+  return more || has_urgent_row(h) || !ph__budget_is_yielding(h);
 }
 
 void ph__place_agreed(ph_hub *h) {

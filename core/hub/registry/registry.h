@@ -245,6 +245,7 @@ typedef enum ph_record_kind {
   PH_RECORD_KEYED = 'k',    /* one keyed record of a copy */
   PH_RECORD_EVICTED = 'K',  /* no record: the stored keyed records of this copy are to stay */
   PH_RECORD_ERASURE = 'E',  /* no record: see ph_store.erase_bytes */
+  PH_RECORD_IDLE = 'I',     /* no record; by id: the store may drop what it caches for writes */
   PH_RECORD_DISCARDED = 'x' /* a state that has lost a conflict; it is never read */
 } ph_record_kind;
 

@@ -132,13 +132,25 @@ static void pack_all(packer *p) {
     }
 }
 
+/* Repair writes each sleeper once, and must not leave memory for each record behind in the store.
+ */
+static void pack_if_idle(packer *p, ph_key id) {
+  const ph_reg *reg = ph__register_find(p->h, id);
+  const ph_copy *c = reg ? reg->copies : NULL;
+  bool is_repaired_sleeper = c && c->wake_at && c->version == 1;
+  if (is_repaired_sleeper && ph__records_size(c)) pack(p, PH_RECORD_IDLE, id.p, id.n);
+}
+
 int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out) {
   packer p = {.h = h, .out = out};
   ph_index_iter it = {0};
   ph_buf_init(&p.value, h->env);
   if (!keys) pack_all(&p);
-  for (const ph_record_key *k; keys && (k = ph_index_next(keys, &it));)
+  for (const ph_record_key *k; keys && (k = ph_index_next(keys, &it));) {
     pack(&p, (ph_record_kind)k->bytes[0], k->bytes + 1, k->len - 1u);
+    if (h->durable.registers.has_marks && k->bytes[0] == PH_RECORD_COPIES)
+      pack_if_idle(&p, (ph_key){k->bytes + 1, k->len - 1u});
+  }
   if (keys) ph__erasures_pack(h, out);
   ph__batch_free(h, p.rows);
   ph_buf_deinit(&p.value);

@@ -167,6 +167,30 @@ static int disk_get_keyed(ph_store *store, uint64_t seed, ph_key id,
   return err;
 }
 
+/* In the order of the hashes. */
+static int disk_get_keyed_slice(ph_store *store, uint64_t seed, ph_key id, uint64_t *cursor,
+                                size_t bytes, int (*each)(void *ctx, ph_key value), void *ctx) {
+  (void)id;
+  if (of(store)->unreadable) return PH_ESTORAGE;
+  for (size_t n, done = 0; done < bytes;) {
+    const record *next = NULL;
+    uint64_t least = UINT64_MAX;
+    for (const record *r = records(of(store), &n); n > 0; n--, r++) {
+      const char *name = (const char *)r->key->data + 1;
+      uint64_t hash =
+          is_keyed(r) && ph__named_serial(name) == seed ? ph__named_serial(name + 8) : 0;
+      if (hash <= *cursor || hash >= least) continue;
+      least = hash;
+      next = r;
+    }
+    int err = next ? each(ctx, (ph_key){next->value->data, next->value->len}) : 0;
+    if (err || !next) return err;
+    *cursor = least;
+    done += next->value->len;
+  }
+  return 1;
+}
+
 static int disk_get(ph_store *store, ph_key key, ph_key *value) {
   size_t n;
   if (of(store)->unreadable) return PH_ESTORAGE;
@@ -214,6 +238,7 @@ ph_store *hs_disk_open(hs_disk *d, bool always) {
                  .write = disk_write,
                  .get = disk_get,
                  .get_keyed = disk_get_keyed,
+                 .get_keyed_slice = disk_get_keyed_slice,
                  .close = disk_close,
                  .mark_copy = disk_mark_copy};
   d->read = 0;

@@ -46,6 +46,7 @@ void ph__view_changed(ph_hub *h) {
   }
   ph__copies_ask(h);
   ph__permits_view(h);
+  ph__budget_yield(h);
   ph__durable_view(h);
   ph__whole_again(h);
   (void)ph__company_look(h, ph__views_latest_roster);
@@ -89,6 +90,7 @@ void ph__view_check(ph_hub *h) {
   if (!agreed) return; /* the next turn looks who holds that up: seal.c */
   ph__newcomer_look(h);
   tell_distribution(h);
+  ph__budget_yield(h);
   ph__durable_view(h);
   ph__partition_when_free(h);
   ph__deferred_run(h);

@@ -22,7 +22,8 @@ typedef struct lph_entry {
 /* False if the record does not belong to a child, or is a state in format 1. */
 static inline bool lph_split_key(ph_key key, ph_key *name, ph_key *id) {
   const char *p = key.p;
-  size_t n = key.n == 0 ? 0 : *p == 'k' ? LPH_KEYED_NAME : *p == 'c' || *p == 'r' || *p == 'v';
+  if (key.n == 0) return false;
+  size_t n = *p == 'k' ? LPH_KEYED_NAME : *p == 'c' || *p == 'r' || *p == 'v' || *p == 'I';
   if (n == 0 || key.n <= n) return false;
   *name = (ph_key){p, n};
   *id = (ph_key){p + n, key.n - n};

@@ -355,6 +355,10 @@ static int update_child(update *u, uint64_t *total) {
   int err = read_head(u);
   if (!err && u->head.parts) u->map = lph_locator_find(&c->locator, u->head.number);
   if (!err) err = remove_from_parts(u);
+  if (u->map && change_of(u, (ph_key){"I", 1})) { /* PH_RECORD_IDLE */
+    lph_locator_drop(&c->locator, u->map);
+    u->map = NULL;
+  }
   if (!err) err = add_new_values(u);
   if (err || !u->has_changed) return err;
   if ((err = fit_head(u))) return err;

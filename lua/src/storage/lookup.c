@@ -159,6 +159,8 @@ typedef struct keyed_search {
   ph_key id;
   lph_entry_fn *each;
   void *ctx;
+  uint64_t *cursor; /* the last part that a slice has read; NULL: all records are wanted */
+  size_t slice_bytes;
 } keyed_search;
 
 static bool has_prefix(const keyed_search *x, ph_key name) {
@@ -192,32 +194,42 @@ static int search_records(lph_lookup *l, const keyed_search *x) {
   return found < 0 ? found : err;
 }
 
-/* unseen: the XOR of the checksums of the parts */
+/* unseen: the XOR of the checksums of the parts. 1: the slice is full. */
 static int search_parts(lph_lookup *l, const keyed_search *x, uint64_t child, uint64_t unseen) {
-  static const char text[] = "SELECT sum, 0, bundle FROM parts WHERE child = ?";
+  static const char text[] =
+      "SELECT sum, 0, bundle, number FROM parts WHERE child = ? AND number > ? ORDER BY number";
   int code = l->select_parts ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_parts, NULL);
   if (code) return error_of(l, code);
   sqlite3_stmt *s = l->select_parts;
   ph_key bundle;
   int result;
+  size_t bytes = 0;
   lph_bind_number(s, 1, child);
+  lph_bind_number(s, 2, x->cursor ? *x->cursor : 0);
   while ((result = step(l, s)) > 0) {
     result = take_bundle(l, s, x->id, &bundle);
     if (result == PH_EDAMAGED) continue; /* it stays unseen */
     if (result < 0) break;
     unseen ^= lph_number_at(s, 0);
     if ((result = search_bundle(x, bundle))) break;
+    if (!x->cursor) continue;
+    *x->cursor = lph_number_at(s, 3);
+    bytes += bundle.n;
+    if ((result = bytes >= x->slice_bytes)) break;
   }
   sqlite3_reset(s);
-  return result == 0 && unseen ? PH_EDAMAGED : result;
+  return result == 0 && unseen && !x->cursor ? PH_EDAMAGED : result;
 }
 
+/* The head is in the last slice, because its records may move to new parts meanwhile. */
 static int search_child(lph_lookup *l, const keyed_search *x) {
   ph_key bundle = {0};
   int found = step_to_head(l, x->id, &bundle);
-  int err = found > 0 ? search_bundle(x, bundle) : found;
+  int err = found < 0 ? found : 0;
+  if (found > 0 && !x->cursor) err = search_bundle(x, bundle);
   uint64_t parts = found > 0 ? lph_number_at(l->select_head, 1) : 0;
   if (!err && parts) err = search_parts(l, x, lph_number_at(l->select_head, 3), parts);
+  if (!err && x->cursor) err = search_bundle(x, bundle);
   sqlite3_reset(l->select_head);
   return err;
 }
@@ -225,19 +237,25 @@ static int search_child(lph_lookup *l, const keyed_search *x) {
 /* One transaction, because a write may move records to other rows. */
 static int search_anywhere(lph_lookup *l, const keyed_search *x) {
   int code = sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL);
-  int err = code ? error_of(l, code) : search_records(l, x);
+  int err = code ? error_of(l, code) : 0;
+  bool is_first = !x->cursor || *x->cursor == 0;
+  if (!err && is_first) err = search_records(l, x);
   if (!err) err = search_child(l, x);
   sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
   return err;
 }
 
-int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each, void *ctx) {
-  keyed_search x = {.prefix = {'k'}, .id = id, .each = each, .ctx = ctx};
+static int search(lph_lookup *l, uint64_t seed, keyed_search x) {
+  x.prefix[0] = 'k';
   for (int i = 0; i < 8; i++) x.prefix[1 + i] = (uint8_t)(seed >> (56 - 8 * i));
   pthread_mutex_lock(&l->mutex);
   int err = l->sql ? search_anywhere(l, &x) : PH_ESTORAGE;
   pthread_mutex_unlock(&l->mutex);
   return err;
+}
+
+int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each, void *ctx) {
+  return search(l, seed, (keyed_search){.id = id, .each = each, .ctx = ctx});
 }
 
 typedef struct value_sink {
@@ -252,6 +270,14 @@ static int pass_value(void *ctx, lph_entry e) {
 
 int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each, void *ctx) {
   return lph_lookup_entries(l, seed, id, pass_value, &(value_sink){each, ctx});
+}
+
+int lph_lookup_keyed_slice(lph_lookup *l, uint64_t seed, ph_key id, uint64_t *cursor, size_t bytes,
+                           lph_value_fn *each, void *ctx) {
+  value_sink sink = {each, ctx};
+  keyed_search x = {.id = id, .each = pass_value, .ctx = &sink, .slice_bytes = bytes};
+  x.cursor = cursor;
+  return search(l, seed, x);
 }
 
 /* ---- What belongs to no child */

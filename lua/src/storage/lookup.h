@@ -33,7 +33,12 @@ typedef int lph_value_fn(void *ctx, ph_key value);
 int lph_lookup_keyed(lph_lookup *l, uint64_t seed, ph_key id, lph_value_fn *each,
                      void *ctx) PH_MUST_CHECK;
 
-/* The same with the names of the records. Intact parts are passed on even if others are damaged. */
+/* As ph_store.get_keyed_slice. */
+int lph_lookup_keyed_slice(lph_lookup *l, uint64_t seed, ph_key id, uint64_t *cursor, size_t bytes,
+                           lph_value_fn *each, void *ctx) PH_MUST_CHECK;
+
+/* As lph_lookup_keyed, with the names of the records. Intact parts are passed on even if others are
+ * damaged. */
 typedef int lph_entry_fn(void *ctx, lph_entry entry);
 int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each,
                        void *ctx) PH_MUST_CHECK;

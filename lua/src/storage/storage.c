@@ -187,6 +187,13 @@ static int store_get_keyed(ph_store *store, uint64_t seed, ph_key id, lph_value_
   return finish_lookup(s, lph_lookup_keyed(&s->lookup, seed, id, each, ctx));
 }
 
+static int store_get_keyed_slice(ph_store *store, uint64_t seed, ph_key id, uint64_t *cursor,
+                                 size_t bytes, lph_value_fn *each, void *ctx) {
+  lph_storage *s = of(store);
+  lph_lookup_pause(&s->lookup);
+  return finish_lookup(s, lph_lookup_keyed_slice(&s->lookup, seed, id, cursor, bytes, each, ctx));
+}
+
 static void store_mark_copy(ph_store *store, const char *original) {
   const lph_storage *s = of(store);
   if (lph_files_mark_copy(s->db.path, original))
@@ -250,6 +257,7 @@ lph_storage *lph_storage_new(lph_ctx *ctx, bool always) {
                         .write = store_write,
                         .get = store_get,
                         .get_keyed = store_get_keyed,
+                        .get_keyed_slice = store_get_keyed_slice,
                         .close = store_close,
                         .mark_copy = store_mark_copy};
   s->ctx = ctx;
