@@ -28,6 +28,8 @@
   X(CACHE_REWRITE, "a cache outlasts a rewrite of the storage", "a copy is not on disk") \
   X(CACHE_STOP, "a cache outlasts its child", "the rows of a stopped child stay on disk") \
   X(CACHE_EXPIRY, "an unused cache stays", "the disk fills up") \
+  X(SLEEPERS_LAST, "dirty rows of sleepers are urgent", "a failover waits for all sleepers") \
+  X(STREAM_DIGEST, "records are sent from the storage unchecked", "a new replica lacks rows") \
   X(FENCE, "a move waits for no acknowledgement", "an accepted message is lost") \
   X(RELAY, "nothing is passed on for others", "nodes that are connected have different views") \
   X(MERGE, "each of two holders takes the other one for the one that stays", \

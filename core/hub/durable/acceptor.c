@@ -34,9 +34,9 @@ static bool is_wanted(const ph_hub *h, const response *x, const ph_copy *c) {
 }
 
 /* A grant without the copies would hide writes, so there is none if they cannot be read. */
-static bool load_wanted(ph_hub *h, const response *x, const ph_reg *reg) {
+static bool load_wanted(ph_hub *h, const ph_peer *to, const response *x, const ph_reg *reg) {
   for (ph_copy *c = reg->copies; c; c = c->next)
-    if (is_wanted(h, x, c) && ph__copy_load(h, c)) return false;
+    if (is_wanted(h, x, c) && ph__cargo_load(h, to, c)) return false;
   return true;
 }
 
@@ -94,14 +94,14 @@ static void send_grant(ph_hub *h, ph_peer *to, const response *x, ph_key id) {
   }
   if (x->wants_size && announce_size(h, to, x, reg)) return;
   ph_cargo cargo = {.to = to, .kind = PH_R_GRANT, .id = id, .counter = x->epoch.counter};
-  if (ph__is_being_shipped(h, &cargo) || !load_wanted(h, x, reg)) return;
+  if (ph__is_being_shipped(h, &cargo) || !load_wanted(h, to, x, reg)) return;
   uint32_t count = 0;
   for (const ph_copy *c = reg->copies; c; c = c->next) {
     if (!is_wanted(h, x, c)) continue;
     send_cause(h, to, c);
     count++;
     cargo.size += ph__copy_size(c);
-    cargo.records += c->records.bytes;
+    cargo.records += ph__records_size(c);
   }
   if (x->epoch.second == h->durable.peers.self->status.id) ph__inventory_send(h, reg, to);
   ph_batch *b = ph__cargo_begin(h, &cargo);
@@ -148,14 +148,22 @@ static int respond(ph_hub *h, ph_peer *to, const response *x, ph_key id, ph_sync
   return 0;
 }
 
-void ph__responses_send(ph_hub *h, ph_peer *p) {
+static void send_responses(ph_hub *h, ph_peer *p, bool skips_background) {
   uint64_t stored = ph__known(h, PH_DISK);
-  for (response *x; (x = PH_FIRST(response, &p->responses, list));) {
-    if (x->flush > stored || (x->kind == PH_R_GRANT && !ph__has_room(h, p))) return;
+  PH_EACH_SAFE(response, x, &p->responses, list) {
+    if (x->flush > stored) return;
+    if (x->wants_size && skips_background) continue;
+    if (x->kind == PH_R_GRANT && !ph__has_room(h, p)) return;
     ph_list_remove(&x->list);
     send_response(h, p, x, (ph_key){x->id, x->id_len});
     ph_free(h->env, x);
   }
+}
+
+/* Grants to dormant claims go last, since each may read a cache. */
+void ph__responses_send(ph_hub *h, ph_peer *p) {
+  send_responses(h, p, true);
+  send_responses(h, p, false);
 }
 
 void ph__responses_drop(ph_hub *h, ph_peer *p) {

@@ -56,6 +56,7 @@ void ph__inventory_send(ph_hub *h, const ph_reg *reg, ph_peer *to);
 void ph__inventory_send_to_voter(ph_hub *h, const ph_reg *reg, ph_peer *to, const ph_claim *claim);
 /* True: the claimant was told that its copy under `have` is retired, and has to claim again. */
 bool ph__retire_claimants_copy(ph_hub *h, const ph_reg *reg, const ph_peer *to, ph_epoch have);
+bool ph__has_inventory(const ph_hub *h, const ph_peer *from, ph_key id);
 /* Uses up the peer's inventory, for a message whose copies have so many bytes of records. NULL: the
  * copies are to be sent whole. Otherwise the register has one copy, and this is its delta. */
 ph_bytes *ph__delta_for(ph_hub *h, const ph_peer *to, ph_key id, size_t records);

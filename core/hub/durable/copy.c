@@ -357,7 +357,7 @@ void ph__w_copy_fields(ph_hub *h, ph_batch *b, const ph_copy *c) {
 }
 
 void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records) {
-  PH_ASSERT(c->evicted.bytes == 0);
+  PH_ASSERT(!records || c->evicted.bytes == 0);
   ph__w_copy_fields(h, b, c);
   ph_w_map(&b->body, records ? (uint32_t)ph__keyed_count(&c->records) : 0);
   if (records) ph__keyed_write(&c->records, &b->body);

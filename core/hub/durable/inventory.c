@@ -97,6 +97,10 @@ static received *find(const ph_hub *h, const subject *s) {
   return ph_index_find(&all->inventories, hash_subject(h, s), has_subject, s);
 }
 
+bool ph__has_inventory(const ph_hub *h, const ph_peer *from, ph_key id) {
+  return find(h, &(subject){from->status.id, id}) != NULL;
+}
+
 static void received_free(ph_hub *h, received *x) {
   ph_index_remove(&h->durable.caches.inventories, hash_subject(h, &x->subject), x);
   ph_list_remove(&x->by_age);

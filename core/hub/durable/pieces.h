@@ -35,9 +35,11 @@ typedef struct ph_cargo { /* a WRITE or a GRANT that is being built */
 
 bool ph__fits_one_message(const ph_hub *h, size_t size);
 bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x);
+/* As ph__copy_load, but a large bulk stays in the storage if it can be sent from there. */
+int ph__cargo_load(ph_hub *h, const ph_peer *to, ph_copy *c) PH_MUST_CHECK;
 /* As ph__register_row, which it is for small copies. Unless NULL, ph__cargo_end must follow. */
 ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x);
-void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c); /* a loaded copy */
+void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c); /* after ph__cargo_load */
 void ph__cargo_end(ph_hub *h, ph_cargo *x);
 ph_on_register_row ph__on_taken;
 void ph__shipments_run(ph_hub *h);

@@ -842,6 +842,7 @@ int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) PH_MUST_CHECK;
 int ph__stored_bulk(ph_hub *h, const ph_copy *c, ph_keyed *out) PH_MUST_CHECK;
 /* Reads all keyed records of the copy without keeping them, and fails in the same way. */
 int ph__stored_keyed_check(ph_hub *h, const ph_copy *c) PH_MUST_CHECK;
+int ph__stored_change(ph_key value, ph_key *change) PH_MUST_CHECK; /* in a PH_RECORD_KEYED */
 size_t ph__name_keyed(uint64_t seed, uint64_t hash, ph_key id, char out[PH_RECORD_NAME]);
 void ph__record_unstored(ph_hub *h, const ph_copy *c, uint64_t hash);
 

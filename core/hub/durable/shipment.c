@@ -1,4 +1,5 @@
 /* Sends large copies in pieces: see pieces.h. */
+#include "hub/durable/stream.h"
 #include "hub/internal.h"
 
 enum {
@@ -18,6 +19,7 @@ typedef struct ph_shipment {
   ph_register_row kind;
   uint64_t token, counter, generation;
   uint64_t packed, sent, taken; /* numbers of pieces */
+  ph_bulk_stream stream;        /* the first pieces, which are packed only when they can be sent */
   bool lacks_memory;
   size_t id_len;
   char id[];
@@ -31,6 +33,7 @@ static void piece_free(ph_hub *h, piece *p) {
 
 static void shipment_free(ph_hub *h, shipment *s) {
   PH_EACH_SAFE(piece, p, &s->unsent, list) piece_free(h, p);
+  ph__stream_deinit(&s->stream);
   ph_list_remove(&s->list);
   ph_free(h->env, s);
 }
@@ -54,7 +57,13 @@ bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x) {
 
 /* ---- Packing */
 
-static ph_batch *begin_piece(ph_hub *h, shipment *s, ph_piece_part part) {
+/* A delta needs the records in memory. */
+int ph__cargo_load(ph_hub *h, const ph_peer *to, ph_copy *c) {
+  bool streams = ph__can_stream(h, c) && !ph__has_inventory(h, to, ph__register_id(c->reg));
+  return streams ? ph__copy_load_state(h, c) : ph__copy_load(h, c);
+}
+
+static ph_batch *begin_numbered(ph_hub *h, shipment *s, ph_piece_part part, uint64_t number) {
   ph_batch *b = NULL;
   if (s->lacks_memory || !ph__batch(h, &b, PH_H_REGISTER)) {
     s->lacks_memory = true;
@@ -66,9 +75,13 @@ static ph_batch *begin_piece(ph_hub *h, shipment *s, ph_piece_part part) {
   ph_w_uint(&b->body, s->token);
   ph_w_uint(&b->body, s->kind);
   ph_w_uint(&b->body, s->counter);
-  ph_w_uint(&b->body, s->packed);
+  ph_w_uint(&b->body, number);
   ph_w_uint(&b->body, part);
   return b;
+}
+
+static ph_batch *begin_piece(ph_hub *h, shipment *s, ph_piece_part part) {
+  return begin_numbered(h, s, part, s->packed);
 }
 
 static void end_piece(ph_hub *h, shipment *s, ph_batch *b) {
@@ -151,6 +164,11 @@ void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c) {
     ph__use_room(h, x->to, ph_buf_size(&x->row->body) - before);
     return;
   }
+  if (c->evicted.bytes) {
+    PH_ASSERT(s->packed == 0);
+    ph__stream_init(h, &s->stream, c);
+    s->packed = s->stream.pieces;
+  }
   pack_records(h, s, &c->records);
   ph_batch *b = begin_piece(h, s, PH_PIECE_COPY);
   if (b) ph__w_copy(h, b, c, false);
@@ -160,7 +178,43 @@ void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c) {
 
 /* ---- Sending */
 
+static int send_streamed(ph_hub *h, shipment *s, ph_key changes) {
+  ph_batch *b = begin_numbered(h, s, PH_PIECE_RECORDS, s->sent++);
+  if (!b) return PH_ENOMEM;
+  ph_w_bin(&b->body, changes.p, changes.n);
+  ph__use_room(h, s->to, changes.n);
+  int err = ph__batch_send(h, &b, s->to->member);
+  ph__batch_free(h, b);
+  return err;
+}
+
+/* The writer claims again, and a claimant asks again. Loading tells damage from a change. */
+static void abandon_stream(ph_hub *h, shipment *s) {
+  const ph_reg *reg = ph__register_find(h, (ph_key){s->id, s->id_len});
+  ph_writer *w = reg && s->kind == PH_R_WRITE ? reg->writer : NULL;
+  if (reg && reg->copies) (void)!ph__copy_load_bulk(h, reg->copies);
+  if (w && w->step == PH_WRITER_WRITES && w->epoch.counter == s->counter) ph__writer_delay(h, w);
+  shipment_free(h, s);
+}
+
+/* True: all streamed pieces are sent. Otherwise the shipment waits, or has been freed. */
+static bool pump_stream(ph_hub *h, shipment *s) {
+  while (s->sent < s->stream.pieces) {
+    if (s->sent - s->taken >= WINDOW || s->to->member->node->xoff) return false;
+    ph_key changes;
+    int result = ph__stream_next(h, &s->stream, (ph_key){s->id, s->id_len}, &changes);
+    if (result > 0) result = send_streamed(h, s, changes);
+    if (result < 0) {
+      abandon_stream(h, s);
+      return false;
+    }
+    if (!ph__budget_has_time(h)) return false;
+  }
+  return true;
+}
+
 static void pump(ph_hub *h, shipment *s) {
+  if (!pump_stream(h, s)) return;
   for (piece *p; (p = PH_FIRST(piece, &s->unsent, list)); s->sent++) {
     bool is_row = s->sent + 1 == s->packed;
     if (s->sent - s->taken >= (is_row ? 1 : WINDOW) || s->to->member->node->xoff) return;
@@ -186,7 +240,12 @@ void ph__cargo_end(ph_hub *h, ph_cargo *x) {
           "hub %s: child %.*s is copied to its %s %s: %zu bytes", h->id, (int)s->id_len, s->id,
           s->kind == PH_R_WRITE ? "replica on" : "new node", s->to->name, x->size);
   if (s->lacks_memory) ph__oom(h);
-  s->lacks_memory ? shipment_free(h, s) : pump(h, s);
+  if (s->lacks_memory)
+    shipment_free(h, s);
+  else if (s->stream.pieces)
+    ph__kick(h); /* a stream that fails would change the calling writer */
+  else
+    pump(h, s);
 }
 
 /* After a loss of messages, the writer sends its copy again, and the claimant asks again. */

@@ -420,16 +420,21 @@ typedef struct bulk_reader {
   ph_keyed *out; /* NULL: the records are only checked */
 } bulk_reader;
 
-static int read_into_bulk(void *ctx, ph_key value) {
+int ph__stored_change(ph_key value, ph_key *change) {
   enum { FIELDS_BEFORE_KEY = 4 }; /* type, hub, child and seed */
-  bulk_reader *x = ctx;
   ph_reader r;
   uint32_t fields;
   ph_reader_init(&r, value.p, value.n);
   int err = ph_r_array(&r, &fields);
   for (int i = 0; i < FIELDS_BEFORE_KEY && !err; i++) err = ph_r_skip(&r);
-  ph_key change = {r.p, ph_reader_left(&r)};
-  if (err || ph__keyed_check(change)) return PH_EDAMAGED;
+  *change = (ph_key){r.p, ph_reader_left(&r)};
+  return err || ph__keyed_check(*change) ? PH_EDAMAGED : 0;
+}
+
+static int read_into_bulk(void *ctx, ph_key value) {
+  bulk_reader *x = ctx;
+  ph_key change;
+  if (ph__stored_change(value, &change)) return PH_EDAMAGED;
   if (!ph__is_in_bulk(change)) return 0;
   ph__bulk_add(&x->found, x->seed, change);
   if (!x->out) return 0;

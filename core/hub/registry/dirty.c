@@ -4,7 +4,7 @@
 static bool is_urgent(const ph_row *r) {
   const ph_intent *in = r->live;
   if (!in || !in->spec->sleep_after || in->is_active || in->unrun) return true;
-  return r->reqs || r->permits || (r->child && r->child->wanted);
+  return r->reqs || r->permits || (r->child && r->child->wanted) || PH_BROKEN(SLEEPERS_LAST);
 }
 
 static void link_at(ph_registry *g, ph_row **at, ph_row *r) {

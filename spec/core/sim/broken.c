@@ -88,6 +88,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_CACHE_REWRITE] = TEST(CACHE, a_rewrite_of_the_storage_ends_a_cache_in_memory),
     [PH_BREAK_CACHE_STOP] = TEST(CACHE, a_cache_ends_with_its_child),
     [PH_BREAK_CACHE_EXPIRY] = TEST(CACHE, an_unused_cache_is_removed),
+    [PH_BREAK_SLEEPERS_LAST] = TEST(BUDGET, the_row_of_an_awake_or_called_child_goes_first),
+    [PH_BREAK_STREAM_DIGEST] = TEST(BUDGET, a_stream_that_lacks_a_record_makes_no_copy),
     [PH_BREAK_EVICT] = TEST(SLEEP, a_state_leaves_memory_once_it_is_stored),
 
     [PH_BREAK_SAVED] = TEST(CLAIMS, a_reply_waits_for_the_second_node),

@@ -136,6 +136,33 @@ static void an_erasure_continues_after_a_crash(void **state) {
   sc_free(s);
 }
 
+/* Crashes the second of the only sleeper, and returns its owner. */
+static int lose_second(sc *s, char second[2]) {
+  int owner = 0;
+  s->id = 1;
+  for (int node = 0; node < 3; node++) {
+    const ph_row *r = hs_row(s->w, node, s->id);
+    if (r->child) owner = node;
+    if (!r->child && r->reg->copies) second[0] = (char)('0' + node);
+  }
+  sc_crash(s, second);
+  return owner;
+}
+
+static void a_stream_that_lacks_a_record_makes_no_copy(void **state) {
+  (void)state;
+  sc *s = with_sleepers(1, ROWS, PIECE_BYTES);
+  char second[2] = "";
+  int owner = lose_second(s, second);
+  hs_disk_lose(&s->w->n[owner].disk, "\xc4\x02w\x01");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_restart(s, second);
+  hs_ms(s->w, SC_PATIENCE_MS);
+  sc_count_to(s, owner, 1, 2);
+  assert_int_equal(ph__keyed_count(&hs_row(s->w, owner, s->id)->reg->copies->records), ROWS);
+  sc_free(s);
+}
+
 static bool has_fewer_states(hs *w, void *before) {
   return hs_disk_count(&w->n[2].disk, PH_RECORD_COPIES) < *(size_t *)before;
 }
@@ -178,6 +205,7 @@ int main(void) {
       cmocka_unit_test(a_call_overtakes_the_copies_that_wait),
       cmocka_unit_test(an_erasure_continues_after_a_crash),
       cmocka_unit_test(stale_states_are_deleted_in_small_writes),
+      cmocka_unit_test(a_stream_that_lacks_a_record_makes_no_copy),
       cmocka_unit_test(the_row_of_an_awake_or_called_child_goes_first),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
