@@ -136,9 +136,15 @@ static bool is_in_use(const ph_writer *w, const ph_copy *c) {
   return has_unsent_patch || !w->handle->dormant || (child && (child->proc || child->wanted));
 }
 
+/* A claim reads its imports whenever it tries to decide, and each read makes it try again. */
+static bool is_claimed_import(const ph_writer *w, const ph_copy *c) {
+  return w && w->step == PH_WRITER_CLAIMS && ph__is_import(c);
+}
+
 void ph__copies_evict(ph_hub *h, ph_reg *reg) {
   for (ph_copy *c = h->cfg.store ? reg->copies : NULL; c; c = c->next) {
     if (!c->wake_at || (!c->state && !has_bulk_in_memory(c))) continue;
+    if (is_claimed_import(reg->writer, c)) continue;
     if (is_in_use(reg->writer, c) || !is_stored(h, reg)) continue;
     ph__copy_evict_state(h, c);
     ph__copy_evict_bulk(h, c);

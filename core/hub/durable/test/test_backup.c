@@ -112,9 +112,10 @@ static void assert_names(sc *s, int node) {
   if (!strstr(file.export.why, s->w->n[node].name)) fail_msg("%s", file.export.why);
 }
 
-static void an_export_keeps_no_rows_of_sleepers(void **state) {
-  (void)state;
-  enum { ROWS = 20000, ROW_BYTES = 50, SLEEP_AFTER_MS = 1000 };
+enum { ROW_BYTES = 50, SLEEP_AFTER_MS = 1000 };
+
+/* Three nodes that are down. The file has a sleeper that has counted to 2. */
+static sc *backed_up_with_rows(unsigned rows) {
   const uint8_t row[2 + ROW_BYTES] = {0xc4, ROW_BYTES};
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
@@ -122,7 +123,7 @@ static void an_export_keeps_no_rows_of_sleepers(void **state) {
   sc_start(s, 0);
   sc_count_to(s, 0, 0, 1);
   PH_EACH(const hs_kid, k, &s->w->n[0].kids, list)
-    for (unsigned i = 0; k->id == s->id && i < ROWS; i++) {
+    for (unsigned i = 0; k->id == s->id && i < rows; i++) {
       const uint8_t name[] = {0xc4, 3, 'w', (uint8_t)(i >> 8), (uint8_t)i};
       ph_key key = {name, sizeof name}, value = {row, sizeof row};
       assert_int_equal(ph_hub_record(k->proc, key, value), 0);
@@ -130,8 +131,37 @@ static void an_export_keeps_no_rows_of_sleepers(void **state) {
   sc_count_to(s, 0, 1, 2);
   sc_ms(s, 2 * SLEEP_AFTER_MS);
   assert_int_equal(back_up(s, "012", 0), 0);
-  assert_true(ph_buf_size(&file.entries) > ROWS * sizeof row);
-  assert_in_range(file.memory, 1, ROWS * sizeof row / 2);
+  assert_true(ph_buf_size(&file.entries) > rows * sizeof row);
+  return s;
+}
+
+static void an_export_keeps_no_rows_of_sleepers(void **state) {
+  (void)state;
+  enum { ROWS = 20000 }; /* more than a running hub frees at once */
+  sc *s = backed_up_with_rows(ROWS);
+  assert_in_range(file.memory, 1, ROWS * ROW_BYTES / 2);
+  sc_free(s);
+}
+
+static ph_store uncounted;
+static int reads_left;
+
+static int count_read(ph_store *store, uint64_t seed, ph_key id, int (*each)(void *, ph_key),
+                      void *ctx) {
+  assert_true(reads_left-- > 0);
+  return uncounted.get_keyed(store, seed, id, each, ctx);
+}
+
+static void a_waiting_claim_does_not_keep_reading_restored_rows(void **state) {
+  (void)state;
+  sc *s = backed_up_with_rows(5000);
+  restore(s, "012", IDENTITY);
+  sc_restart(s, "012");
+  uncounted = s->w->n[0].disk.store;
+  reads_left = 10;
+  for (int i = 0; i < 3; i++) s->w->n[i].disk.store.get_keyed = count_read;
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 2);
   sc_free(s);
 }
 
@@ -402,6 +432,7 @@ static void founders_may_start_late_and_crash_at_the_founding(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_export_keeps_no_rows_of_sleepers),
+      cmocka_unit_test(a_waiting_claim_does_not_keep_reading_restored_rows),
       cmocka_unit_test(an_emptied_and_an_outdated_node_are_not_current),
       cmocka_unit_test(the_snapshots_overlap_every_majority),
       cmocka_unit_test(any_one_snapshot_may_be_left_out),
