@@ -11,7 +11,7 @@ local new_cluster = require "spec.bench.aged.cluster"
 local new_meter = require "spec.bench.meter"
 local new_probe = require "spec.bench.aged.probe"
 
-local SLEEPERS_PER_ROOM, KEYS_PER_SLEEPER = 250, 2
+local SLEEPERS_PER_ROOM, KEYS_PER_SLEEPER = 300, 2
 local SMALL_ACTORS, SMALL_PAUSE_MS, SHOP_PAUSE_MS = 8, 320, 80
 local LIMIT_MS, POLL_MS = 600000, 100
 local DATA = { -- a room has 1 MB of rows, and all keys belong to one actor, the shop
@@ -176,7 +176,7 @@ local function parse_size(text)
 end
 
 return function(b)
-  local default_sizes = b.full and ("%d %d"):format(b.largest // 20, b.largest // 2) or "500"
+  local default_sizes = b.full and ("%d %d"):format(b.largest * 3 // 100, b.largest * 3 // 10) or "600"
   local meter <close> = new_meter()
   for storage in (os.getenv "AGED_STORAGES" or "directories postgres"):gmatch "%S+" do
     assert(storage == "directories" or storage == "postgres", "AGED_STORAGES: directories or postgres expected")
