@@ -30,6 +30,11 @@
   X(CACHE_EXPIRY, "an unused cache stays", "the disk fills up") \
   X(SLEEPERS_LAST, "dirty rows of sleepers are urgent", "a failover waits for all sleepers") \
   X(STREAM_DIGEST, "records are sent from the storage unchecked", "a new replica lacks rows") \
+  X(AHEAD, "nothing is copied ahead of a planned claim", "callers wait for all records") \
+  X(FOLLOW, "a feed forwards no changes", "callers wait for the records that have changed") \
+  X(CAUGHT_UP, "a node gets awake children while it catches up", "callers wait for its repairs") \
+  X(ONE_SOURCE, "both nodes of a pair send their copy", "a move sends all records twice") \
+  X(RENEW, "a second is sent the records that it has", "a move sends all records twice") \
   X(FENCE, "a move waits for no acknowledgement", "an accepted message is lost") \
   X(RELAY, "nothing is passed on for others", "nodes that are connected have different views") \
   X(MERGE, "each of two holders takes the other one for the one that stays", \

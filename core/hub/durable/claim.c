@@ -101,6 +101,26 @@ bool ph__has_better_pair(ph_hub *h, const ph_writer *w) {
   return fitness(h, best) > prompt_fitness(h, second);
 }
 
+const ph_peer *ph__planned_second(ph_hub *h, const ph_writer *w) {
+  const ph_peer *second = w->epoch.second ? ph__peer(h, w->epoch.second) : NULL;
+  if (fitness(h, second) == UNFIT || w->lazy != lazy_flags(h, second)) return NULL;
+  if (second->lag.is_slow || ph__partitioned(second->member)) return NULL;
+  return second->status.flags & PH_IS_FAILING ? NULL : best_second(h, w->reg->row);
+}
+
+const ph_peer *ph__likely_second(ph_hub *h, const ph_row *r, const ph_peer *owner) {
+  if (!ph__ring_ready(h)) return NULL;
+  const ph_peer *in_same_zone = NULL;
+  size_t found = ph__homes_of(h, r, h->placement.ring.node_count, h->placement.homes);
+  for (size_t i = 0; i < found; i++) {
+    const ph_peer *p = h->placement.homes[i]->peer;
+    if (!p || p == owner || announced_fitness(h, p) != FIT) continue;
+    if (!p->status.zone || !ph__is_same_zone(h, p, owner)) return p;
+    if (!in_same_zone) in_same_zone = p;
+  }
+  return in_same_zone;
+}
+
 /* ---- Answers */
 
 static ph_answered answer_of(const ph_candidacy *a, const ph_peer *p) {
@@ -151,9 +171,8 @@ static bool lacks_majority(ph_hub *h) {
 
 /* ---- Asking */
 
-static const ph_copy *best_copy(const ph_reg *reg) {
-  const ph_copy *best = NULL;
-  for (const ph_copy *c = reg->copies; c; c = c->next)
+static const ph_copy *best_copy(const ph_copy *list, const ph_copy *best) {
+  for (const ph_copy *c = list; c; c = c->next)
     if (!ph__is_import(c) && (!best || ph__copy_compare(c, best) > 0)) best = c;
   return best;
 }
@@ -171,15 +190,47 @@ static bool introduces_start(const ph_hub *h, const ph_writer *w, const ph_membe
   return r->ended || r->live->writer != PH_SELF || !r->live->unrun || !to->ready || !broadcasts;
 }
 
+static bool can_be_source(const ph_hub *h, const ph_peer *p) {
+  if (!p || p == h->durable.peers.self) return false;
+  return ph__is_responsive(p) && ph__is_ready(h, p) && !p->lag.is_slow;
+}
+
+/* Both nodes of the last pair would send the same copy. The new second has to answer in any case.
+ */
+static uint64_t choose_source(const ph_hub *h, const ph_writer *w) {
+  const ph_claim *last = ph__highest_committed(w->reg);
+  if (!last || PH_BROKEN(ONE_SOURCE)) return 0;
+  ph_epoch pair = last->epoch;
+  if (!can_be_source(h, ph__peer(h, pair.owner))) return 0;
+  if (!can_be_source(h, ph__peer(h, pair.second))) return 0;
+  return w->epoch.second == pair.second ? pair.second : pair.owner;
+}
+
+/* A voter that has announced a size is asked again once the source has answered, or has failed to.
+ */
+static void look_at_source(ph_hub *h, const ph_writer *w) {
+  ph_candidacy *a = w->attempt;
+  if (!a->source || !a->announced) return;
+  const ph_peer *source = ph__peer(h, a->source);
+  bool is_late = a->ask_at && ph_now(h->env) >= a->ask_at;
+  bool is_silent = is_late && !ph__is_being_delivered(h, ph__register_id(w->reg));
+  if (can_be_source(h, source) && !is_silent && !ph__has_answered(a, source)) return;
+  a->source = 0;
+  a->ask_at = 0;
+}
+
+static bool wants_only_size(const ph_candidacy *a, const ph_peer *p) {
+  return !a->wants_copies || (a->source && a->source != p->status.id);
+}
+
 static void ask(ph_hub *h, ph_writer *w, bool all) {
   ph_candidacy *a = w->attempt;
-  const ph_copy *have = best_copy(w->reg);
-  ph_claim claim = *w->reg->claims;
-  if (w->handle->dormant && !a->wants_copies && !PH_BROKEN(SIZE_FIRST))
-    claim.flags |= PH_CLAIM_SIZE_FIRST;
+  const ph_copy *have = best_copy(a->offers, best_copy(w->reg->copies, NULL));
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
     if (p == h->durable.peers.self || !ph__is_ready(h, p) || answer_of(a, p) == PH_VOTED) continue;
     if (!all && p->generation <= a->generation) continue;
+    ph_claim claim = *w->reg->claims;
+    if (wants_only_size(a, p)) claim.flags |= PH_CLAIM_SIZE_FIRST;
     bool introduces = !all || introduces_start(h, w, p->member);
     ph_batch *b = introduces && w->reg->row->live ? ph__out(h, p->member, PH_OUT_CHANGES) : NULL;
     if (b) ph__w_row(h, b, w->reg->row, true, true);
@@ -260,6 +311,8 @@ bool ph__claim_begin(ph_hub *h, ph_writer *w) {
   w->lazy = claim.flags & PH_CLAIM_SHARED;
   w->second_run = second ? second->run : 0;
   w->outbid = w->refreshes = false;
+  a->source = choose_source(h, w);
+  a->wants_copies = !w->handle->dormant || PH_BROKEN(SIZE_FIRST);
   ph__writer_enter(h, w, PH_WRITER_CLAIMS);
   if (is_strict(h) && ph__must_sync(h, PH_SYNC_ALWAYS) && !PH_BROKEN(CLAIM_STORED))
     ph__fence(h, &w->attempt->stored, PH_DISK, vote_is_stored);
@@ -278,6 +331,7 @@ static bool may_decide(const ph_hub *h, const ph_writer *w) {
 
 void ph__claim_advance(ph_hub *h, ph_writer *w) {
   ph_candidacy *a = w->attempt;
+  look_at_source(h, w);
   bool is_late = ph_now(h->env) >= a->ask_at;
   if (is_late || a->generation != h->durable.peers.generation) ask(h, w, is_late);
   bool has_second = !w->epoch.second || ph__has_answered(a, ph__peer(h, w->epoch.second));

@@ -1,4 +1,5 @@
 /* Assembles copies that arrive in pieces: see pieces.h. */
+#include "hub/durable/ahead.h"
 #include "hub/internal.h"
 
 typedef struct label { /* of every piece of a shipment */
@@ -50,7 +51,7 @@ static delivery *delivery_new(ph_hub *h, const label *l) {
 static bool is_wanted(ph_hub *h, const label *l) {
   const ph_reg *reg = ph__register_find(h, l->id);
   if (!reg || !reg->claims || reg->claims->epoch.counter != l->counter) return false;
-  return l->kind == PH_R_WRITE || (reg->writer && reg->writer->attempt);
+  return l->kind != PH_R_GRANT || (reg->writer && reg->writer->attempt);
 }
 
 static void acknowledge(ph_hub *h, const label *l, uint64_t pieces) {
@@ -89,12 +90,18 @@ static int take_copy(ph_hub *h, delivery *d, ph_rows *in) {
   return 0;
 }
 
+static ph_on_register_row *handler_of(uint64_t kind) { /* NULL: such a row has no copies */
+  if (kind == PH_R_WRITE) return ph__on_write;
+  if (kind == PH_R_GRANT) return ph__on_grant;
+  return kind == PH_R_FEED ? ph__on_feed : NULL;
+}
+
 static int take_row(ph_hub *h, delivery *d, ph_rows *in) {
   const label *l = &d->label;
   if (d->acknowledged != d->received) return PH_EMALFORMED;
   ph_note(h->env, "a copy arrives in pieces", l->id.p, l->id.n);
   h->durable.pieces.current = d;
-  int err = (l->kind == PH_R_WRITE ? ph__on_write : ph__on_grant)(h, l->from, l->id, in);
+  int err = handler_of(l->kind)(h, l->from, l->id, in);
   h->durable.pieces.current = NULL;
   return err;
 }
@@ -121,7 +128,7 @@ int ph__on_piece(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   uint64_t number, part;
   if (ph_r_uint(&in->r, &l.token) || ph_r_uint(&in->r, &l.kind) || ph_r_uint(&in->r, &l.counter) ||
       ph_r_uint(&in->r, &number) || ph_r_uint(&in->r, &part) || part > PH_PIECE_ROW ||
-      (l.kind != PH_R_WRITE && l.kind != PH_R_GRANT))
+      !handler_of(l.kind))
     return PH_EMALFORMED;
   if (!from) return skip_piece(in);
   delivery *d = find(h, &l);

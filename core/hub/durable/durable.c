@@ -1,4 +1,5 @@
 /* The entry points of durable.h, but for those about members and the storage. */
+#include "hub/durable/ahead.h"
 #include "hub/internal.h"
 
 enum {
@@ -148,16 +149,25 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
 }
 
 int ph__on_register(ph_hub *h, ph_member *m, ph_rows *in) {
-  static ph_on_register_row *const handlers[] = {
-      [PH_R_CLAIM] = ph__on_claim,        [PH_R_GRANT] = ph__on_grant,
-      [PH_R_REFUSE] = ph__on_refuse,      [PH_R_WRITE] = ph__on_write,
-      [PH_R_PATCH] = ph__on_patch,        [PH_R_WROTE] = ph__on_wrote,
-      [PH_R_RETIRE] = ph__on_retire,      [PH_R_FORKED] = ph__on_forked,
-      [PH_R_TABLE] = ph__on_table_row,    [PH_R_BARRIER] = ph__on_barrier,
-      [PH_R_STORED] = ph__on_stored,      [PH_R_PURGE] = ph__on_purge,
-      [PH_R_PIECE] = ph__on_piece,        [PH_R_TAKEN] = ph__on_taken,
-      [PH_R_RENEW] = ph__on_renew,        [PH_R_SIZE] = ph__on_size,
-      [PH_R_INVENTORY] = ph__on_inventory};
+  static ph_on_register_row *const handlers[] = {[PH_R_CLAIM] = ph__on_claim,
+                                                 [PH_R_GRANT] = ph__on_grant,
+                                                 [PH_R_REFUSE] = ph__on_refuse,
+                                                 [PH_R_WRITE] = ph__on_write,
+                                                 [PH_R_PATCH] = ph__on_patch,
+                                                 [PH_R_WROTE] = ph__on_wrote,
+                                                 [PH_R_RETIRE] = ph__on_retire,
+                                                 [PH_R_FORKED] = ph__on_forked,
+                                                 [PH_R_TABLE] = ph__on_table_row,
+                                                 [PH_R_BARRIER] = ph__on_barrier,
+                                                 [PH_R_STORED] = ph__on_stored,
+                                                 [PH_R_PURGE] = ph__on_purge,
+                                                 [PH_R_PIECE] = ph__on_piece,
+                                                 [PH_R_TAKEN] = ph__on_taken,
+                                                 [PH_R_RENEW] = ph__on_renew,
+                                                 [PH_R_SIZE] = ph__on_size,
+                                                 [PH_R_INVENTORY] = ph__on_inventory,
+                                                 [PH_R_FEED] = ph__on_feed,
+                                                 [PH_R_FED] = ph__on_fed};
   const size_t kinds = sizeof handlers / sizeof *handlers;
   uint64_t kind;
   const char *id;
@@ -224,6 +234,7 @@ uint64_t ph__durable_run(ph_hub *h) {
   }
   ph__status_announce(h);
   next = earlier(next, ph__pause_run(h));
+  next = earlier(next, ph__feeds_run(h)); /* before sleepers take the budget */
   next = earlier(next, ph__writers_run(h));
   ph__shipments_run(h);
   ph__sweeps_run(h);
@@ -286,12 +297,12 @@ int ph__durable_error(const ph_hub *h) {
 }
 
 bool ph__durable_waits(const ph_hub *h) {
-  return h->durable.writers.claiming || h->durable.writers.writing;
+  return h->durable.writers.claiming || h->durable.writers.writing || h->durable.feeds.under_way;
 }
 
 bool ph__durable_recovers(const ph_hub *h) {
   const ph_durable *d = &h->durable;
-  if (!ph__writers_are_rechecked(h)) return true;
+  if (!ph__writers_are_rechecked(h) || d->feeds.under_way) return true;
   PH_EACH(const ph_writer, w, &d->writers.all, all) {
     if (w->deferred || (w->step == PH_WRITER_CLAIMS && !w->handle->blocked)) return true;
     if (w->step == PH_WRITER_WRITES && w->retires && !w->unstored) return true;
@@ -430,6 +441,8 @@ void ph__durable_init(ph_hub *h) {
                       &d->writers.deferred,
                       &d->writers.awaiting_room,
                       &d->lags.watched,
+                      &d->feeds.queued,
+                      &d->feeds.begun,
                       &d->pieces.shipments,
                       &d->pieces.deliveries,
                       &d->pieces.sweeps,

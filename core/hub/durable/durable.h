@@ -119,6 +119,9 @@ bool ph__is_replicated(const ph_hub *h, const ph_row *r); /* on a pair that stay
 bool ph__has_rival(const ph_hub *h, const ph_row *r);
 /* The spec and metadata stored with the state of an open handle; borrowed. */
 void ph__handle_origin(const ph_handle *handle, ph_spec **spec, ph_bytes **meta);
+/* True while the running child should keep serving here, because its home is not prepared for it.
+ * The row is looked at again when that changes. */
+bool ph__durable_delays_move(ph_hub *h, const ph_row *r);
 void ph__durable_look(ph_hub *h, ph_row *r); /* the row is dirty */
 
 /* ---- Refusals: certainty.c */

@@ -272,6 +272,10 @@ int ph__r_peers(ph_hub *h, ph_reader *r) {
 
 /* ---- The status: an array in HELLO, and in a message of its own when it changes */
 
+static bool is_catching_up(const ph_hub *h) {
+  return h->durable.repair.step != PH_CATCH_UP_DONE && h->cfg.store;
+}
+
 ph_status ph__own_status(ph_hub *h, const ph_member *to) {
   const ph_durable *d = &h->durable;
   ph_status s = {.id = ph__observes(h) ? 0 : d->peers.self->status.id,
@@ -284,6 +288,7 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
                  .flags = d->cluster.flags | ph__restore_flags(h),
                  .zone = h->node->zone};
   if (ph__roster_size(h)) s.flags |= PH_IS_STRICT;
+  if (is_catching_up(h)) s.flags |= PH_IS_CATCHING_UP;
   if (d->cluster.used) s.flags |= PH_IS_USED;
   if (d->cluster.id && !d->cluster.grown) s.flags |= PH_IS_SOLO;
   if (d->cluster.previous_lost) s.flags |= PH_PREVIOUS_LOST;
@@ -423,6 +428,7 @@ static int take_status(ph_hub *h, ph_member *m, const ph_status *s, bool greets)
   if (greets || is_other) p->pull_due = true;
   if ((s->flags ^ p->status.flags) & PH_HAS_IMPORTS) ph__cluster_unstored(h);
   if (s->zone != p->status.zone) ph__cluster_unstored(h);
+  if (p->status.flags & ~s->flags & PH_IS_CATCHING_UP) h->reconcile.all_due = true;
   p->status = *s;
   bool is_used = d->cluster.used || s->flags & PH_IS_USED;
   bool has_grown = d->cluster.grown || !(s->flags & PH_IS_SOLO);

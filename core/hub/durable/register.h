@@ -9,6 +9,7 @@
  *   copy.c      the values that this node keeps; keyed.h: their records
  *   pieces.h    large copies are sent and stored in pieces
  *   cache.h     records without a copy, which need not be sent again; delta.h: the difference
+ *   ahead.h     fills the cache of the next pair before a planned claim
  *   eviction.c  the states, keys and rows of sleeping children leave memory
  *   damage.c    copies, claims and promises that the storage has lost
  *   lineage.c   which writes a copy includes
@@ -164,6 +165,7 @@ typedef struct ph_candidacy { /* a claim under way */
   ph_buf answers;              /* a ph_answered for each ph_peer.slot */
   ph_fence stored;             /* until this node's own vote counts */
   uint64_t announced;          /* the largest size in a PH_R_SIZE */
+  uint64_t source;             /* the only peer that is asked for large copies; 0: all are */
   bool wants_copies;           /* the budget has room for them */
   bool has_remains;            /* an answer had PH_CLAIM_REMAINS */
   bool has_only_remains;       /* so the claim waits until the child is stopped */
@@ -189,10 +191,11 @@ typedef struct ph_writer { /* ph_handle.impl */
   ph_copy *own; /* the value as last written, in reg->copies; NULL until the handle is open */
   ph_candidacy *attempt;
   ph_unmerged *forks;
-  ph_number absorbed; /* a live start whose state it has taken over; counter 0: none */
-  ph_bytes *offered;  /* the lineage of the fork that the instance was sent last */
+  struct ph_feed *feeds; /* only while it writes */
+  ph_number absorbed;    /* a live start whose state it has taken over; counter 0: none */
+  ph_bytes *offered;     /* the lineage of the fork that the instance was sent last */
   ph_epoch epoch;
-  ph_version base; /* the sleeper's copy here that the claim has continued; version 0: none */
+  ph_version base; /* the copy that the claim has continued, while it `renews` */
   uint64_t second_run, second_generation; /* of that peer, when it was chosen and last written to */
 
   /* One write is under way at a time. Later ones wait, and then share a round trip. */
@@ -289,6 +292,8 @@ enum { /* further flags of a status, which 0.4.0 ignores: see ph_restore_step */
        PH_IS_FROM_BACKUP = 1 << 24,
        PH_RESTORE_IS_PENDING = 1 << 25
 };
+
+enum { PH_IS_CATCHING_UP = 1 << 26 }; /* likewise: see ph_catch_up */
 
 typedef struct ph_status {
   uint64_t id;
@@ -486,11 +491,17 @@ typedef struct ph_caches { /* see cache.h */
   uint64_t returns_until; /* this node is still getting back the copies of its last run, ns */
 } ph_caches;
 
+typedef struct ph_feeds { /* see ahead.h */
+  ph_list queued, begun;
+  size_t under_way; /* those that a claim waits for */
+} ph_feeds;
+
 typedef struct ph_durable {
   ph_budget budget;
   ph_erasures erasures;
   ph_pieces pieces;
   ph_caches caches;
+  ph_feeds feeds;
   ph_registers registers;
   ph_writers writers;
   ph_lags lags;
@@ -536,7 +547,9 @@ typedef enum ph_register_row {
   PH_R_RENEW, /* as WRITE, but before the copy the epoch and version of the one with its records */
   PH_R_SIZE,  /* counter, bytes: replaces a GRANT with large copies if the claim has asked for that
                */
-  PH_R_INVENTORY /* a binary: see delta.h */
+  PH_R_INVENTORY, /* a binary: see delta.h */
+  PH_R_FEED,      /* token, and a part: see ahead.c */
+  PH_R_FED        /* token, whether the part is taken */
 } ph_register_row;
 
 typedef enum ph_sync {
@@ -706,6 +719,10 @@ void ph__attempt_end(ph_hub *h, ph_writer *w);
 bool ph__has_answered(const ph_candidacy *a, const ph_peer *p);
 bool ph__pair_is_broken(const ph_hub *h, const ph_writer *w); /* It takes no more writes. */
 bool ph__has_better_pair(ph_hub *h, const ph_writer *w);
+/* For a writer that has a better pair: its next second. NULL if the change cannot wait. */
+const ph_peer *ph__planned_second(ph_hub *h, const ph_writer *w);
+/* The second that another node would choose, unless it finds that one slow. May be NULL. */
+const ph_peer *ph__likely_second(ph_hub *h, const ph_row *r, const ph_peer *owner);
 bool ph__has_undrained_pair(const ph_hub *h); /* Two healthy nodes can keep all copies. */
 bool ph__has_two_fit_zones(const ph_hub *h);  /* The same, and they are in different zones. */
 

@@ -229,5 +229,6 @@ uint64_t ph__catch_up_run(ph_hub *h) {
   bool stores_roster = h->cfg.store && ph__roster_size(h) > 1;
   r->step = stores_roster ? PH_CATCH_UP_STORES : PH_CATCH_UP_DONE;
   if (stores_roster) ph__fence(h, &r->stored, PH_DISK, caught_up);
+  ph__kick(h); /* for the status */
   return PH_NEVER;
 }

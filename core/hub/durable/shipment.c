@@ -230,6 +230,11 @@ static void pump(ph_hub *h, shipment *s) {
   shipment_free(h, s);
 }
 
+static const char *role_of_receiver(const shipment *s) {
+  if (s->kind == PH_R_FEED) return "next node or replica";
+  return s->kind == PH_R_WRITE ? "replica on" : "new node";
+}
+
 /* The first pieces use up the turn's room, so that not all copies are packed at once. */
 void ph__cargo_end(ph_hub *h, ph_cargo *x) {
   shipment *s = x->shipment;
@@ -238,7 +243,7 @@ void ph__cargo_end(ph_hub *h, ph_cargo *x) {
   end_piece(h, s, x->row);
   ph_logf(h->env, x->size < NOTEWORTHY ? PH_LOG_DEBUG : PH_LOG_INFO,
           "hub %s: child %.*s is copied to its %s %s: %zu bytes", h->id, (int)s->id_len, s->id,
-          s->kind == PH_R_WRITE ? "replica on" : "new node", s->to->name, x->size);
+          role_of_receiver(s), s->to->name, x->size);
   if (s->lacks_memory) ph__oom(h);
   if (s->lacks_memory)
     shipment_free(h, s);

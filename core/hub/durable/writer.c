@@ -1,4 +1,5 @@
 /* This node as the owner of registers: the backend's handles, and the writes to the pair. */
+#include "hub/durable/ahead.h"
 #include "hub/internal.h"
 
 enum {
@@ -34,6 +35,7 @@ void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step) {
   h->durable.writers.claiming -= (size_t)(w->step <= PH_WRITER_CLAIMS);
   if (step != PH_WRITER_CLAIMS) ph__attempt_end(h, w);
   if (step != PH_WRITER_WRITES) ph__pacing_end(h, w);
+  if (w->feeds) ph__feeds_end(h, w);
   cancel_write(h, w);
   w->step = (uint8_t)step;
 }
@@ -204,7 +206,7 @@ static void send_copy(ph_hub *h, const ph_writer *w, ph_peer *second) {
                     .id = ph__register_id(w->reg),
                     .counter = w->epoch.counter,
                     .size = ph__copy_size(w->own),
-                    .records = w->own->records.bytes};
+                    .records = ph__records_size(w->own)};
   ph_batch *b = ph__cargo_begin(h, &cargo);
   if (!b) return;
   ph_w_uint(&b->body, w->sent);
@@ -265,7 +267,7 @@ static bool prepare_for_second(ph_hub *h, ph_writer *w, const ph_peer *second) {
     enqueue(h, w, &h->durable.writers.awaiting_room);
     return false;
   }
-  if (!ph__copy_load(h, w->own)) return true;
+  if (!ph__cargo_load(h, second, w->own)) return true;
   ph__writer_delay(h, w);
   return false;
 }
@@ -353,10 +355,14 @@ static void claim_anew(ph_hub *h, ph_writer *w) {
   (void)claim(h, w);
 }
 
+static bool wants_claim(ph_hub *h, ph_writer *w) {
+  if (w->forks) return false;
+  return w->refreshes || (ph__has_better_pair(h, w) && !ph__feeds_delay_claim(h, w));
+}
+
 static void keep_writing(ph_hub *h, ph_writer *w) {
   look_at_lower_claims(h, w);
-  bool wants_claim = !w->forks && (w->refreshes || ph__has_better_pair(h, w));
-  if (wants_claim && claim(h, w)) return;
+  if (wants_claim(h, w) && claim(h, w)) return;
   if (w->awaits_second && ph__peer(h, w->epoch.second)->generation != w->second_generation)
     cancel_write(h, w);
   if (w->sent)
@@ -617,6 +623,7 @@ static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
   if (!PH_BROKEN(MARK)) (void)ph__copy_mark(h, own, 0);
   if (!had_state) w->sends_whole = true;
   if (x->changes.n) keep_changes(w, x->changes);
+  if (w->feeds && x->changes.n) ph__feeds_add(h, w, x->changes);
   return 1;
 }
 

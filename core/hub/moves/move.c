@@ -101,6 +101,7 @@ void ph__move(ph_hub *h, ph_child *c) {
     if (h->placement.copies == 1) ph__note(h, "a running child is to move", c->row);
     if (ph__move_waits(h, c)) return;
     if (c->spec->durable) {
+      if (ph__durable_delays_move(h, c->row)) return;
       ph__move_cold(h, c); /* its next instance asks for the state */
       return;
     }

@@ -14,6 +14,7 @@
 #define FORKS    "core/hub/durable/test/test_forks"
 #define SLEEP    "core/hub/durable/test/test_sleep"
 #define BUDGET   "core/hub/durable/test/test_budget"
+#define AHEAD    "core/hub/durable/test/test_ahead"
 #define DISKS    "core/hub/durable/test/test_disks"
 #define STORAGE  "core/hub/storage/test/test_storage"
 #define RESTARTS "core/hub/quorum/test/test_restarts"
@@ -91,6 +92,12 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_SLEEPERS_LAST] = TEST(BUDGET, the_row_of_an_awake_or_called_child_goes_first),
     [PH_BREAK_STREAM_DIGEST] = TEST(BUDGET, a_stream_that_lacks_a_record_makes_no_copy),
     [PH_BREAK_EVICT] = TEST(SLEEP, a_state_leaves_memory_once_it_is_stored),
+
+    [PH_BREAK_AHEAD] = TEST(AHEAD, callers_do_not_wait_for_records_when_the_owner_leaves),
+    [PH_BREAK_FOLLOW] = TEST(AHEAD, changes_follow_the_records_that_were_copied_ahead),
+    [PH_BREAK_CAUGHT_UP] = TEST(AHEAD, a_returning_node_gets_an_awake_child_once_it_has_caught_up),
+    [PH_BREAK_ONE_SOURCE] = TEST(AHEAD, a_new_owner_gets_one_copy_and_sends_none_back),
+    [PH_BREAK_RENEW] = TEST(AHEAD, a_new_owner_gets_one_copy_and_sends_none_back),
 
     [PH_BREAK_SAVED] = TEST(CLAIMS, a_reply_waits_for_the_second_node),
     [PH_BREAK_READS] = TEST(CLAIMS, a_read_waits_for_earlier_writes),

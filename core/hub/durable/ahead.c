@@ -1,0 +1,349 @@
+#include "hub/durable/ahead.h"
+
+#include "hub/internal.h"
+
+enum {
+  WINDOW = 8,             /* rows without an answer */
+  PATIENCE_MS = 5000,     /* for a step, */
+  COPY_BYTES = 1000,      /* and 1 ms for so many bytes */
+  LINGER_MS = 30000,      /* for a claim that does not come */
+  BACKLOG_LEAST = 1 << 20 /* bytes: so many changes may wait beside even the smallest copy */
+};
+
+/* A row PH_R_FEED has the feed's token and one of these parts. PH_R_FED answers each row. */
+typedef enum feed_part {
+  PART_OFFER,  /* the counter of the owner's claim */
+  PART_COPY,   /* a cargo */
+  PART_CHANGES /* of records */
+} feed_part;
+
+typedef enum feed_step {
+  QUEUED,     /* until the budget has room */
+  OFFERS,     /* until the peer has said what it has */
+  SHIPS,      /* until the peer has stored the copy */
+  CATCHES_UP, /* until it has the changes that were made meanwhile */
+  FOLLOWS,    /* from here on, nothing waits for the feed */
+  GIVEN_UP
+} feed_step;
+
+typedef struct ph_feed {
+  ph_list list;         /* in a list of ph_feeds */
+  struct ph_feed *next; /* of the same writer */
+  ph_writer *writer;
+  feed_step step;
+  uint64_t peer, generation, token;
+  uint64_t due;      /* of the step, ns */
+  size_t unanswered; /* rows */
+  ph_buf backlog;    /* unsent changes since the copy was packed */
+  ph_budget_hold hold;
+} feed;
+
+/* ---- Steps */
+
+static bool is_under_way(const feed *f) {
+  return f->step < FOLLOWS;
+}
+
+static void stop_waiting(ph_hub *h, feed *f) {
+  h->durable.feeds.under_way--;
+  ph__budget_release(h, &f->hold);
+  ph__writer_wake(h, f->writer);
+  ph__row_dirty(h, f->writer->reg->row);
+}
+
+static void enter(ph_hub *h, feed *f, feed_step step) {
+  PH_ASSERT(step == f->step + 1 || step == GIVEN_UP);
+  if (is_under_way(f) && step >= FOLLOWS) stop_waiting(h, f);
+  f->step = step;
+  uint64_t patience = PATIENCE_MS + ph__copy_size(f->writer->own) / COPY_BYTES;
+  f->due = ph_due(h->env, is_under_way(f) ? patience : LINGER_MS);
+  ph__kick(h);
+}
+
+static void give_up(ph_hub *h, feed *f) {
+  ph__note(h, "a feed is given up", f->writer->reg->row);
+  ph_buf_deinit(&f->backlog);
+  enter(h, f, GIVEN_UP);
+}
+
+static void feed_free(ph_hub *h, feed *f) {
+  feed **at = &f->writer->feeds;
+  while (*at != f) at = &(*at)->next;
+  *at = f->next;
+  if (is_under_way(f)) stop_waiting(h, f);
+  ph_list_remove(&f->list);
+  ph_buf_deinit(&f->backlog);
+  ph_free(h->env, f);
+}
+
+/* ---- What waits for a feed */
+
+/* A leaver keeps the second half of its time for the moves themselves. */
+static uint64_t leave_due(const ph_hub *h) {
+  if (!h->self.leaving) return PH_NEVER;
+  uint64_t reserve = PH_MS(h->cfg.shutdown_timeout) / 2;
+  return h->life.children_due > reserve ? h->life.children_due - reserve : 0;
+}
+
+static bool can_receive(const ph_hub *h, const ph_peer *p) {
+  if (!p || !ph__is_responsive(p) || !ph__peer_of(h, p->member)) return false;
+  return !p->member->leaving && !ph__runs_before(p->member, PH_RELEASE_0_5);
+}
+
+static bool is_worth_feeding(const ph_hub *h, const ph_writer *w) {
+  if (w->step != PH_WRITER_WRITES || w->handle->dormant || PH_BROKEN(AHEAD)) return false;
+  return w->own->records.bytes > h->node->piece_bytes && ph_now(h->env) < leave_due(h);
+}
+
+static feed *find(const ph_writer *w, const ph_peer *to) {
+  feed *f = w->feeds;
+  while (f && f->peer != to->status.id) f = f->next;
+  return f;
+}
+
+static bool has_feed_under_way(const ph_writer *w) {
+  const feed *f = w->feeds;
+  while (f && !is_under_way(f)) f = f->next;
+  return f != NULL;
+}
+
+static void add_feed(ph_hub *h, ph_writer *w, const ph_peer *to) {
+  ph_feeds *all = &h->durable.feeds;
+  if (to == h->durable.peers.self || !can_receive(h, to)) return;
+  if (to->status.id == w->epoch.second || find(w, to)) return;
+  feed *f = ph_alloc(h->env, sizeof *f);
+  if (!f) return;
+  *f = (feed){.next = w->feeds, .writer = w, .peer = to->status.id};
+  ph_buf_init(&f->backlog, h->env);
+  w->feeds = f;
+  ph_list_push(&all->queued, &f->list);
+  all->under_way++;
+  ph__kick(h);
+}
+
+/* The claim would end the feeds of a move too, so it waits for all of them. */
+bool ph__feeds_delay_claim(ph_hub *h, ph_writer *w) {
+  const ph_peer *next = is_worth_feeding(h, w) ? ph__planned_second(h, w) : NULL;
+  if (!next) return false;
+  add_feed(h, w, next);
+  return has_feed_under_way(w);
+}
+
+/* A node that has just started is busy with repairs. */
+static bool awaits_catch_up(const ph_hub *h, const ph_row *r, const ph_peer *home) {
+  if (!(home->status.flags & PH_IS_CATCHING_UP) || PH_BROKEN(CAUGHT_UP)) return false;
+  return ph__takes_children(h, &h->self) && !ph__pinned(r, home->member);
+}
+
+bool ph__durable_delays_move(ph_hub *h, const ph_row *r) {
+  ph_writer *w = r->reg ? r->reg->writer : NULL;
+  const ph_member *member = w ? ph__home_of(h, r) : NULL;
+  const ph_peer *home = member ? ph__peer_of(h, member) : NULL;
+  if (!home) return false;
+  if (awaits_catch_up(h, r, home)) {
+    ph__note(h, "a child waits until its home has caught up", r);
+    return true;
+  }
+  if (!is_worth_feeding(h, w)) return false;
+  add_feed(h, w, home);
+  add_feed(h, w, ph__likely_second(h, r, home));
+  return has_feed_under_way(w);
+}
+
+/* ---- Sending */
+
+/* NULL: the peer may have missed a row. */
+static ph_peer *receiver_of(const ph_hub *h, const feed *f) {
+  ph_peer *p = ph__peer(h, f->peer);
+  return can_receive(h, p) && p->generation == f->generation ? p : NULL;
+}
+
+static void write_head(ph_batch *b, feed *f, feed_part part) {
+  ph_w_uint(&b->body, f->token);
+  ph_w_uint(&b->body, part);
+  f->unanswered++;
+}
+
+static void send_offer(ph_hub *h, feed *f, const ph_peer *to) {
+  const ph_writer *w = f->writer;
+  f->generation = to->generation;
+  f->token = ++h->durable.pieces.token;
+  ph__budget_hold(h, &f->hold, ph__copy_size(w->own));
+  ph_list_remove(&f->list);
+  ph_list_push(&h->durable.feeds.begun, &f->list);
+  enter(h, f, OFFERS);
+  ph_batch *b = ph__register_row(h, to, PH_R_FEED, ph__register_id(w->reg));
+  if (!b) return;
+  write_head(b, f, PART_OFFER);
+  ph_w_uint(&b->body, w->epoch.counter);
+}
+
+static bool send_copy(ph_hub *h, feed *f, ph_peer *to) {
+  const ph_writer *w = f->writer;
+  if (ph__copy_load(h, w->own)) return false;
+  ph_cargo cargo = {.to = to,
+                    .kind = PH_R_FEED,
+                    .id = ph__register_id(w->reg),
+                    .counter = w->epoch.counter,
+                    .size = ph__copy_size(w->own),
+                    .records = w->own->records.bytes};
+  ph_batch *b = ph__cargo_begin(h, &cargo);
+  if (!b) return false;
+  write_head(b, f, PART_COPY);
+  ph__cargo_add(h, &cargo, w->own);
+  ph__cargo_end(h, &cargo);
+  return true;
+}
+
+/* The size of the first changes that fit a piece. A larger one goes alone. */
+static size_t first_piece(const ph_hub *h, const ph_buf *changes) {
+  ph_reader r;
+  ph_reader_init(&r, ph_buf_at(changes), ph_buf_size(changes));
+  size_t size = 0;
+  for (size_t values = 1; ph_r_skip(&r) == 0; values++) {
+    size_t end = ph_buf_size(changes) - ph_reader_left(&r);
+    if (size > 0 && end > h->node->piece_bytes) break;
+    if (values % 2 == 0) size = end;
+  }
+  return size;
+}
+
+static void send_backlog(ph_hub *h, feed *f, ph_peer *to) {
+  if (f->step != CATCHES_UP && f->step != FOLLOWS) return;
+  while (ph_buf_size(&f->backlog) && (f->unanswered < WINDOW || f->step == FOLLOWS)) {
+    if (to->member->node->xoff) return;
+    ph_batch *b = ph__register_row(h, to, PH_R_FEED, ph__register_id(f->writer->reg));
+    if (!b) return;
+    size_t size = first_piece(h, &f->backlog);
+    PH_ASSERT(size > 0);
+    write_head(b, f, PART_CHANGES);
+    ph_w_bin(&b->body, ph_buf_at(&f->backlog), size);
+    ph_buf_consume(&f->backlog, size);
+    ph__use_room(h, to, size);
+  }
+}
+
+void ph__feeds_add(ph_hub *h, const ph_writer *w, ph_key changes) {
+  size_t most = w->own->records.bytes + BACKLOG_LEAST;
+  for (feed *f = w->feeds; f; f = f->next) {
+    if (f->step < SHIPS || f->step == GIVEN_UP || PH_BROKEN(FOLLOW)) continue;
+    bool is_long = ph_buf_size(&f->backlog) + changes.n > most;
+    if (is_long || ph_buf_append(&f->backlog, changes.p, changes.n)) give_up(h, f);
+  }
+  ph__kick(h);
+}
+
+void ph__feeds_end(ph_hub *h, ph_writer *w) {
+  for (feed *f; (f = w->feeds); feed_free(h, f)) {
+    ph_peer *to = h->life.stage == PH_ENDS ? NULL : receiver_of(h, f);
+    if (to) send_backlog(h, f, to);
+  }
+}
+
+/* ---- Turns */
+
+static void advance(ph_hub *h, feed *f, ph_peer *to) {
+  if (f->step == OFFERS && !f->unanswered) send_copy(h, f, to) ? enter(h, f, SHIPS) : give_up(h, f);
+  if (f->step == SHIPS && !f->unanswered) enter(h, f, CATCHES_UP);
+  send_backlog(h, f, to);
+  if (f->step == CATCHES_UP && ph_buf_size(&f->backlog) == 0) {
+    ph__note(h, "records are copied ahead of a claim", f->writer->reg->row);
+    enter(h, f, FOLLOWS);
+  }
+}
+
+/* Returns when to look again, ns. Whoever still needs a freed feed begins another one. */
+static uint64_t look(ph_hub *h, feed *f, uint64_t now) {
+  ph_peer *to = receiver_of(h, f);
+  if (!to || (now >= f->due && !has_feed_under_way(f->writer))) {
+    feed_free(h, f);
+    return PH_NEVER;
+  }
+  if (is_under_way(f) && (now >= f->due || now >= leave_due(h))) give_up(h, f);
+  if (now >= f->due) f->due = now + PH_MS(LINGER_MS); /* the claim waits for another feed */
+  advance(h, f, to);
+  return f->due;
+}
+
+static void begin_queued(ph_hub *h) {
+  for (feed *f; (f = PH_FIRST(feed, &h->durable.feeds.queued, list));) {
+    const ph_peer *to = ph__peer(h, f->peer);
+    if (!can_receive(h, to) || !is_worth_feeding(h, f->writer))
+      feed_free(h, f);
+    else if (ph__budget_has_room(h))
+      send_offer(h, f, to);
+    else
+      return;
+  }
+}
+
+uint64_t ph__feeds_run(ph_hub *h) {
+  ph_feeds *all = &h->durable.feeds;
+  if (!all->under_way && ph_list_empty(&all->begun)) return PH_NEVER;
+  begin_queued(h);
+  uint64_t now = ph_now(h->env), next = PH_NEVER;
+  PH_EACH_SAFE(feed, f, &all->begun, list) {
+    uint64_t due = look(h, f, now);
+    if (due < next) next = due;
+  }
+  return all->under_way && leave_due(h) < next ? leave_due(h) : next;
+}
+
+int ph__on_fed(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
+  uint64_t token;
+  bool is_taken;
+  if (ph_r_uint(&in->r, &token) || ph_r_bool(&in->r, &is_taken)) return PH_EMALFORMED;
+  const ph_reg *reg = from ? ph__register_find(h, id) : NULL;
+  feed *f = reg && reg->writer ? find(reg->writer, from) : NULL;
+  if (!f || f->token != token || !f->unanswered || f->step == GIVEN_UP) return 0;
+  f->unanswered--;
+  is_taken ? ph__kick(h) : give_up(h, f);
+  return 0;
+}
+
+/* ---- The receiver keeps nothing but its cache. These return 1 if the part is taken, 0 if it is
+ * not, or an error. reg NULL: the part is read and ignored. */
+
+static int take_offer(ph_hub *h, ph_peer *from, ph_reg *reg, ph_rows *in) {
+  uint64_t counter;
+  if (ph_r_uint(&in->r, &counter)) return PH_EMALFORMED;
+  if (!reg || reg->claims->epoch.counter != counter) return 0;
+  ph__inventory_send(h, reg, from);
+  return 1;
+}
+
+static int take_copy(ph_hub *h, ph_reg *reg, ph_rows *in) {
+  ph_copy *c;
+  int err = ph__r_cargo(h, in, &c);
+  if (err) return err;
+  if (reg) return ph__cache_put(h, reg, c);
+  ph__copy_free(h, c);
+  return 0;
+}
+
+static int take_changes(ph_hub *h, const ph_reg *reg, ph_rows *in) {
+  ph_key changes;
+  if (ph__r_bytes(&in->r, &changes) || ph__keyed_check(changes)) return PH_EMALFORMED;
+  return reg && ph__cache_update(h, ph__register_id(reg), changes);
+}
+
+/* NULL unless the peer has the highest claim: a later one may be using the cache already. */
+static ph_reg *register_owned_by(ph_hub *h, const ph_peer *p, ph_key id) {
+  ph_reg *reg = p && !h->durable.closed ? ph__register_find(h, id) : NULL;
+  return reg && reg->claims && reg->claims->epoch.owner == p->status.id ? reg : NULL;
+}
+
+int ph__on_feed(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
+  uint64_t token, part;
+  if (ph_r_uint(&in->r, &token) || ph_r_uint(&in->r, &part)) return PH_EMALFORMED;
+  ph_reg *reg = register_owned_by(h, from, id);
+  int taken = PH_EMALFORMED;
+  if (part == PART_OFFER) taken = take_offer(h, from, reg, in);
+  if (part == PART_COPY) taken = take_copy(h, reg, in);
+  if (part == PART_CHANGES) taken = take_changes(h, reg, in);
+  if (taken < 0) return taken;
+  ph_batch *b = from ? ph__register_row(h, from, PH_R_FED, id) : NULL;
+  if (b) ph_w_uint(&b->body, token);
+  if (b) ph_w_bool(&b->body, taken);
+  return 0;
+}

@@ -1,0 +1,289 @@
+/* Planned moves of an awake child with many records: what its callers wait for, and what is sent.
+ */
+#include "scenario.h"
+
+enum {
+  RECORDS = 2000,
+  VALUE = 100,
+  COPY_BYTES = RECORDS * VALUE,
+  PIECE_BYTES = 512, /* so a copy takes 60 writes to the disk */
+  DISK_MS = 10,
+  CHANGES_PER_CALL = 4,
+  CALLS = 100 /* last longer than two copies */
+};
+
+static int count;
+static struct { int deltas, reuses, failed_feeds; } seen;
+
+static void on_note(void *ctx, hs_node *n, const char *what, const char *about, size_t len) {
+  (void)ctx, (void)n, (void)about, (void)len;
+  seen.deltas += strcmp(what, "a delta changes cached records") == 0;
+  seen.reuses += strcmp(what, "cached records become a copy") == 0;
+  seen.failed_feeds += strcmp(what, "a feed is given up") == 0;
+}
+
+static void put_record(const hs_kid *k, uint64_t i, uint64_t content) {
+  uint8_t key[] = {0xc4, 3, 'w', (uint8_t)(i >> 8), (uint8_t)i};
+  uint8_t value[2 + VALUE] = {0xc4, VALUE};
+  memcpy(value + 2, &content, sizeof content);
+  assert_int_equal(ph_hub_record(k->proc, (ph_key){key, sizeof key}, (ph_key){value, sizeof value}),
+                   0);
+}
+
+static unsigned records; /* that the child has */
+
+/* The first increment writes all records, and each later one changes a few. */
+static void on_message(void *ctx, hs_kid *k, ph_msg *m) {
+  (void)ctx;
+  if (m->cls != PH_C_CALL) return;
+  if (hs_number_of(m) == SC_INCREMENT) {
+    unsigned changes = k->heard++ ? CHANGES_PER_CALL : records;
+    for (unsigned i = 0; i < changes; i++)
+      put_record(k, (k->heard * CHANGES_PER_CALL + i) % records, k->heard);
+  }
+  ph_hub_reply(k->proc, m->ref, hs_number_msg(k->proc->sys, PH_C_REPLY, k->heard));
+}
+
+/* Returns the longest wait, in simulated ms. */
+static uint64_t call(sc *s, int node, int calls) {
+  const ph_env *env = &s->w->n[node].env;
+  uint64_t longest = 0;
+  for (; calls > 0; calls--) {
+    uint64_t began = ph_now(env);
+    assert_int_equal(sc_call(s, node, SC_INCREMENT, SC_PATIENCE_MS), ++count);
+    if (ph_now(env) - began > longest) longest = ph_now(env) - began;
+  }
+  return longest / PH_MS(1);
+}
+
+static sc *begin(int nodes, unsigned size) {
+  sc *s = sc_new(nodes, nodes == 3 ? SC_TWO_OF_THREE : SC_THREE_OF_FIVE, SC_ALWAYS);
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_found(s);
+  sc_start(s, 0);
+  s->w->hooks.message = on_message;
+  s->w->hooks.note = on_note;
+  s->w->piece_bytes = PIECE_BYTES;
+  count = 0;
+  records = size;
+  call(s, 0, 1);
+  for (int i = 0; i < nodes; i++) {
+    s->w->n[i].node.piece_bytes = PIECE_BYTES;
+    s->w->n[i].disk.least_ms = DISK_MS;
+  }
+  memset(&seen, 0, sizeof seen);
+  return s;
+}
+
+static const ph_copy *copy_on(sc *s, int node) {
+  return hs_row(s->w, node, s->id)->reg->copies;
+}
+
+static void assert_equal_copies(sc *s, int one, int other) {
+  const ph_copy *a = copy_on(s, one), *b = copy_on(s, other);
+  assert_true(a && b);
+  assert_int_equal(ph__keyed_count(&a->records), records);
+  assert_int_equal(ph__keyed_count(&b->records), records);
+  ph_index_iter it = {0};
+  for (const ph_keyed_record *x; (x = ph__keyed_next(&a->records, &it));) {
+    const ph_keyed_record *y = ph__keyed_get(&b->records, (ph_key){x->key, x->key_len});
+    assert_memory_equal(ph__record_value(x).p, ph__record_value(y).p, ph__record_value(x).n);
+  }
+}
+
+/* Also on their disks. */
+static void end_with_pair(sc *s, int owner, int second) {
+  assert_int_equal(s->w->live[owner][s->id], 1);
+  assert_equal_copies(s, owner, second);
+  const char pair[] = {(char)('0' + owner), (char)('0' + second), 0};
+  sc_crash(s, pair);
+  sc_restart(s, pair);
+  assert_equal_copies(s, owner, second);
+  assert_int_equal(s->errors, 0);
+  sc_free(s);
+}
+
+static void depart(sc *s, int node) {
+  assert_true(s->w->n[node].stopped);
+  while (!hs_depart(s->w, node)) hs_ms(s->w, 10);
+}
+
+/* ---- Waits. Each scenario returns the longest one. */
+
+static uint64_t owner_leaves(unsigned size) {
+  sc *s = begin(3, size);
+  hs_leave(s->w, 0);
+  uint64_t wait = call(s, 2, CALLS);
+  depart(s, 0);
+  end_with_pair(s, 1, 2);
+  return wait;
+}
+
+static uint64_t second_leaves(unsigned size) {
+  sc *s = begin(3, size);
+  hs_leave(s->w, 1);
+  uint64_t wait = call(s, 2, CALLS);
+  depart(s, 1);
+  end_with_pair(s, 0, 2);
+  return wait;
+}
+
+static uint64_t owner_returns(unsigned size) {
+  sc *s = begin(3, size);
+  hs_leave(s->w, 0);
+  call(s, 2, CALLS);
+  depart(s, 0);
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_restart(s, "0");
+  uint64_t wait = call(s, 2, 3 * CALLS);
+  end_with_pair(s, 0, 1);
+  return wait;
+}
+
+static void drained(ph_drain *d) {
+  assert_int_equal(d->err, 0);
+}
+
+static uint64_t pair_is_drained(unsigned size) {
+  sc *s = begin(5, size);
+  ph_drain drains[] = {{.done = drained}, {.done = drained}};
+  for (int i = 0; i < 2; i++)
+    assert_int_equal(ph_hub_drain(s->w->n[i].hub, PH_NEVER, &drains[i]), 0);
+  uint64_t wait = call(s, 4, 2 * CALLS);
+  assert_true(drains[0].over && drains[1].over);
+  end_with_pair(s, 2, 3);
+  return wait;
+}
+
+static void assert_same_wait(uint64_t (*scenario)(unsigned size)) {
+  uint64_t small = scenario(1);
+  assert_in_range(scenario(RECORDS), 0, 2 * small);
+}
+
+static void callers_do_not_wait_for_records_when_the_owner_leaves(void **state) {
+  (void)state;
+  assert_same_wait(owner_leaves);
+}
+
+static void callers_do_not_wait_for_records_when_the_second_leaves(void **state) {
+  (void)state;
+  assert_same_wait(second_leaves);
+}
+
+static void callers_do_not_wait_for_records_when_the_owner_returns(void **state) {
+  (void)state;
+  assert_same_wait(owner_returns);
+}
+
+static void callers_do_not_wait_for_records_when_both_nodes_are_drained(void **state) {
+  (void)state;
+  assert_same_wait(pair_is_drained);
+}
+
+/* ---- During a feed */
+
+static sc *begin_feed(int nodes) {
+  sc *s = begin(nodes, RECORDS);
+  hs_leave(s->w, 0);
+  call(s, 1, 10);
+  assert_int_equal(s->w->n[0].hub->durable.feeds.under_way, 1);
+  assert_equal_copies(s, 0, 1);
+  assert_null(copy_on(s, 2));
+  return s;
+}
+
+static void changes_follow_the_records_that_were_copied_ahead(void **state) {
+  (void)state;
+  sc *s = begin_feed(3);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(seen.reuses, 1);
+  assert_int_equal(seen.deltas, 0);
+  end_with_pair(s, 1, 2);
+}
+
+static void the_owner_crashes_during_a_feed(void **state) {
+  (void)state;
+  sc *s = begin_feed(3);
+  sc_crash(s, "0");
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), count);
+  end_with_pair(s, 1, 2);
+}
+
+static void the_receiver_crashes_during_a_feed(void **state) {
+  (void)state;
+  sc *s = begin_feed(5);
+  sc_crash(s, "2");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  depart(s, 0);
+  call(s, 1, 1);
+  end_with_pair(s, 1, 3);
+}
+
+static void a_move_stops_waiting_for_a_feed_that_takes_too_long(void **state) {
+  (void)state;
+  sc *s = begin_feed(3);
+  s->w->n[2].disk.least_ms = 400;
+  hs_ms(s->w, SC_SILENCE_MS / 2);
+  assert_int_equal(seen.failed_feeds, 1);
+  assert_int_equal(s->w->live[0][s->id], 0);
+  s->w->n[2].disk.least_ms = DISK_MS;
+  call(s, 1, 1);
+  end_with_pair(s, 1, 2);
+}
+
+/* ---- A returning node */
+
+static bool runs_on_first_node(hs *w, void *s) {
+  return w->live[0][((sc *)s)->id];
+}
+
+static void a_returning_node_gets_an_awake_child_once_it_has_caught_up(void **state) {
+  (void)state;
+  sc *s = begin(3, 1);
+  sc_crash(s, "0");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  sc_restart(s, "0");
+  ph_hub *h = s->w->n[0].hub;
+  h->durable.repair.check_at = ph_due(h->env, SC_SILENCE_MS); /* as if repairs took so long */
+  assert_true(hs_until(s->w, runs_on_first_node, s, SC_PATIENCE_MS));
+  assert_int_equal(ph_hub_readiness(h), PH_READY);
+  sc_free(s);
+}
+
+/* ---- A claim without a feed */
+
+static void a_new_owner_gets_one_copy_and_sends_none_back(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  sc_found(s);
+  sc_handle *x = sc_put(s, 0, 1, 1, SC_PATIENCE_MS);
+  for (unsigned i = 0; i < RECORDS; i++) {
+    uint8_t change[5 + VALUE] = {0xcd, (uint8_t)(i >> 8), (uint8_t)i, 0xc4, VALUE};
+    ph_write write = {.state = {"\1", 1}, .changes = {change, sizeof change}};
+    assert_int_equal(x->handle.backend->write(&x->handle, &write), 0);
+  }
+  assert_true(sc_commits(s, x, SC_PATIENCE_MS));
+  sc_close(x);
+  uint64_t before = s->w->sent;
+  assert_non_null(sc_put(s, 2, 1, 2, SC_PATIENCE_MS));
+  assert_in_range(s->w->sent - before, COPY_BYTES, COPY_BYTES * 3 / 2);
+  records = RECORDS;
+  assert_equal_copies(s, 2, 1);
+  sc_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(callers_do_not_wait_for_records_when_the_owner_leaves),
+      cmocka_unit_test(callers_do_not_wait_for_records_when_the_second_leaves),
+      cmocka_unit_test(callers_do_not_wait_for_records_when_the_owner_returns),
+      cmocka_unit_test(callers_do_not_wait_for_records_when_both_nodes_are_drained),
+      cmocka_unit_test(changes_follow_the_records_that_were_copied_ahead),
+      cmocka_unit_test(the_owner_crashes_during_a_feed),
+      cmocka_unit_test(the_receiver_crashes_during_a_feed),
+      cmocka_unit_test(a_move_stops_waiting_for_a_feed_that_takes_too_long),
+      cmocka_unit_test(a_returning_node_gets_an_awake_child_once_it_has_caught_up),
+      cmocka_unit_test(a_new_owner_gets_one_copy_and_sends_none_back),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
