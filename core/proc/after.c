@@ -44,7 +44,7 @@ static void fire(ph_timer *t) {
 static void fire_paced(ph_timer *t) {
   after *a = PH_CONTAINER(t, after, timer);
   ph_proc *p = ph_proc_find(a->sys, a->obj.target_pid);
-  if (!p || p->queued) {
+  if (!p) {
     fire(t);
     return;
   }

@@ -3,12 +3,13 @@
 #include "base/invariant.h"
 
 enum {
-  WINDOW = 48,
+  WINDOW = 32,
   DOUBLING_MS = 10000, /* of an uninterrupted backlog */
-  MOST_DOUBLINGS = 3,
+  MOST_DOUBLINGS = 4,
   MOST_WINDOW = WINDOW << MOST_DOUBLINGS,
-  WORK_MS = 200, /* for which a process keeps its place while it computes or commits */
-  WAIT_MS = 20,  /* the same while it waits for others, which may be working for it */
+  WORK_MS = 200,     /* for which a process keeps its place while it computes or commits */
+  WAIT_MS = 20,      /* the same while it waits for others, which may be working for it */
+  STORAGE_MS = 1000, /* the same while it commits, and no later process has finished either */
   SHORT_QUEUE = 2 * PH_PACER_BATCH
 };
 
@@ -28,6 +29,7 @@ typedef struct ph_pacer {
   ph_timer timer;         /* armed while the queue has any */
   uint64_t backlog_since; /* when the queue was last empty, ns */
   uint64_t admitted;      /* from the queue */
+  uint64_t last_done;     /* the latest `since` of a process that has finished */
   size_t count;
   place places[MOST_WINDOW];
 } ph_pacer;
@@ -43,12 +45,15 @@ static size_t window_of(const ph_pacer *x, uint64_t now) {
   return doublings < MOST_DOUBLINGS ? (size_t)WINDOW << doublings : MOST_WINDOW;
 }
 
-static bool keeps_place(const ph_proc *p, uint64_t age) {
-  if (!p || age >= PH_MS(WORK_MS)) return false;
-  if (p->queued || p->running) return true;
-  if (!p->parent || !p->parent->progress) return false;
+/* For how long the process keeps its place, in ms; 0: it has finished. If all commits are slow,
+ * more timers would only delay the commits of calls. */
+static uint64_t patience_for(const ph_pacer *x, const ph_proc *p, uint64_t since) {
+  if (!p) return 0;
+  if (p->queued || p->running) return WORK_MS;
+  if (!p->parent || !p->parent->progress) return 0;
   ph_progress progress = p->parent->progress(p);
-  return progress == PH_PROGRESS_COMMITS || (progress == PH_PROGRESS_WAITS && age < PH_MS(WAIT_MS));
+  if (progress == PH_PROGRESS_COMMITS) return since < x->last_done ? WORK_MS : STORAGE_MS;
+  return progress == PH_PROGRESS_WAITS ? WAIT_MS : 0;
 }
 
 /* Returns how many of the processes that stay in the window wait for the CPU. */
@@ -56,7 +61,9 @@ static size_t free_places(ph_pacer *x, uint64_t now) {
   size_t kept = 0, runnable = 0;
   for (size_t i = 0; i < x->count; i++) {
     const ph_proc *p = ph_proc_find(x->sys, x->places[i].pid);
-    if (!keeps_place(p, now - x->places[i].since)) continue;
+    uint64_t since = x->places[i].since, patience = patience_for(x, p, since);
+    if (!patience && since > x->last_done) x->last_done = since;
+    if (!patience || now - since >= PH_MS(patience)) continue;
     runnable += p->queued;
     x->places[kept++] = x->places[i];
   }
