@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "hub/once.h"
 
 enum {
   QUICK = 3,
@@ -635,11 +636,20 @@ static void return_late_mail(void *owner) {
   if (ph__mail_back(c->hub, c, false)) ph__flush(c->hub); /* before the next acknowledgement */
 }
 
+static bool has_many_commits(const ph_hub *h) {
+  enum { MANY = 16 };
+  if (!h->session) return h->durable.writers.writing >= MANY;
+  return h->session->step != PH_SESSION_IDLE && h->session->sent_count >= MANY;
+}
+
+/* The commits under way may be those of the children that a waiting callback has called. */
 static ph_progress progress_of(const ph_proc *p) {
   const ph_child *c = p->owner;
   const ph_saver *s = ph__saver_of(c);
   if (!s || s->handle.state != PH_HANDLE_OPEN) return PH_PROGRESS_DONE;
   if (!ph__handle_is_committed(&s->handle)) return PH_PROGRESS_COMMITS;
+  bool may_be_calling = c->extra->activity == PH_ACTIVITY_CALLBACK;
+  if (may_be_calling && has_many_commits(c->hub)) return PH_PROGRESS_COMMITS;
   return ph__once_is_busy(c) ? PH_PROGRESS_WAITS : PH_PROGRESS_DONE;
 }
 
