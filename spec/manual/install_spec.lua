@@ -98,6 +98,8 @@ describe("phub is installed", function()
   -- `setting`: what the user's shell does to find phub, which is under `root`
   local function runs(root, setting)
     serves(setting)
+    local settings = sh(setting .. "; cd $(mktemp -d) && phub new . && cat .luarc.json", "program")
+    assert.matches(('"%s/%s/share/lua/5.4"'):format(dir, root), settings, 1, true)
     local nodes = {}
     for i = 1, 3 do
       nodes[i] = start(("%s; exec lua5.4 node.lua n%d@127.0.0.1"):format(setting, i), "program")

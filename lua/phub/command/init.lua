@@ -19,7 +19,7 @@ local command = {
 
 --- In the order of the help.
 local NAMES = {
-  "serve", "run", "check", "types", "ready", "console",
+  "new", "serve", "run", "check", "types", "ready", "console",
   "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
   "drain", "forget", "reset-cluster-size", "backup", "restore", "verify", "import", "find", "each", "index",
   "completion",

@@ -1,0 +1,102 @@
+-- skip: address (runs mostly other programs)
+-- `phub new`, and the application that it writes. .ci/deb runs the deploy in that application's README.
+local uv = require "luv"
+local checkers = require "spec.support.checkers"
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
+local os_process = require "spec.support.os_process"
+
+local MS = 180000
+
+local dir
+
+local function phub(code, ...)
+  local process = gateway.phub({ ... }, { cwd = dir })
+  assert.same({ code = code }, process:wait(MS), process.errors)
+  return process.out .. process.errors
+end
+
+before_each(function() dir = folders.new() end)
+after_each(gateway.finish)
+
+describe("phub new", function()
+  it("creates the directory, whatever its name", function()
+    local name = "-it's $HOME/bücher 100%"
+    phub(0, "new", "--", name .. "/")
+    assert.same({ "app.js", "index.html" }, folders.names(("%s/%s/public"):format(dir, name)))
+    assert.matches("DIR is empty", phub(2, "new", ""))
+  end)
+
+  it("writes nothing if one of its files exists, even as a dangling link", function()
+    folders.write(dir .. "/tsconfig.json", "mine")
+    assert(uv.fs_symlink("nowhere", dir .. "/app.lua"))
+    assert.matches("exist already: ./app.lua, ./tsconfig.json\n", phub(1, "new", "."), 1, true)
+    assert.same({ "app.lua", "tsconfig.json" }, folders.names(dir))
+    assert.equal("mine", folders.read(dir .. "/tsconfig.json"))
+  end)
+
+  it("removes its files if it cannot write all", function()
+    folders.write(dir .. "/public", "mine")
+    assert.matches("no file was written: ./public/index.html: ", phub(1, "new", "."), 1, true)
+    assert.same({ "public" }, folders.names(dir))
+  end)
+end)
+
+describe("the application of phub new", function()
+  before_each(function() phub(0, "new", ".") end)
+
+  it("passes its spec", function()
+    local run = os_process.start("busted", { args = { "--lua=lua5.4", "app_spec.lua" }, cwd = dir })
+    assert.same({ code = 0 }, run:wait(MS), run.out .. run.errors)
+    assert.matches("3 successes", run.out)
+  end)
+
+  it("has the types that phub types prints", function()
+    assert.equal(phub(0, "types", "app.lua"), folders.read(dir .. "/types/app.d.ts"))
+    assert.equal(phub(0, "types", "--lua", "app.lua"), folders.read(dir .. "/types/app.lua"))
+  end)
+
+  -- Appends wrong lines to files. The checker must report each of them, and nothing else.
+  local function assert_finds_only(checker, names, mistakes)
+    local expected, found = {}, {}
+    for _, name in ipairs(names) do
+      local text = folders.read(dir .. "/" .. name)
+      local _, lines = text:gsub("\n", "")
+      folders.write(dir .. "/" .. name, text .. table.concat(mistakes, "\n") .. "\n")
+      for i = 1, #mistakes do expected[name .. ":" .. lines + i] = true end
+    end
+    local findings = checker(dir)
+    for _, finding in ipairs(findings) do found[finding:match "^.-:%d+" or finding] = true end
+    assert.same(expected, found, table.concat(findings, "\n"))
+  end
+
+  it("has no LuaLS warning, except for a misspelt method and a wrong argument", function()
+    assert_finds_only(checkers.luals, { "app.lua", "app_spec.lua" }, { 'Board("a"):psot "x"', 'Board("a"):post(1)' })
+  end)
+
+  it("passes tsc --strict, except for a misspelt method and a wrong argument", function()
+    assert_finds_only(checkers.tsc, { "public/app.js" }, { 'board.psot({ text: "x" });', "board.post({ text: 1 });" })
+  end)
+
+  it("shows a note in another window, in development and with a token", function()
+    local browser = require "spec.support.browser".start()
+    finally(function() browser:stop() end)
+    local function shows(page, selector, text)
+      eventually(function() return page:text(selector):find(text, 1, true), page:text "body" end, gateway.MS)
+    end
+    local function post_and_see(node, token)
+      local url = ("http://127.0.0.1:%d/#%s"):format(node.port, token)
+      local reader, writer = browser:open(url), browser:open(url)
+      shows(writer, "output", "online")
+      writer:type("input", "<b>hello</b>\n")
+      shows(reader, "ul", "<b>hello</b>")
+      writer:type("input", " \n")
+      shows(writer, "output", "empty")
+    end
+    local app, static = dir .. "/app.lua", "--static=" .. dir .. "/public"
+    post_and_see(gateway.serve(app, { args = { static, "--dev" } }), "")
+    local token = gateway.jwt { sub = "ann", exp = os.time() + 3600 }
+    post_and_see(gateway.serve(app, { args = { static }, secret = gateway.SECRET }), token)
+  end)
+end)
