@@ -117,7 +117,7 @@ describe("the test runner", function()
   it("runs each step of CI, prints its time, and draws a seed only for `all`", function()
     os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/"):format(dir))
     local fake = '#!/bin/sh\necho "ran $* with seed <$PHUB_SPEC_SEED>"'
-    for name in ("make chrt lua5.4 .ci/deps .ci/lua55 .ci/musl .ci/postgres-versions"):gmatch "%S+" do
+    for name in ("make chrt lua5.4 .ci/deb .ci/deps .ci/lua55 .ci/musl .ci/postgres-versions"):gmatch "%S+" do
       write(name, fake)
     end
     local command = ("chmod -R +x %s; unset PHUB_SPEC_SEED; PATH=%s:$PATH %s/.ci/run"):format(dir, dir, dir)

@@ -1,0 +1,65 @@
+-- The files of the Debian package agree with the code. .ci/deb builds and installs the package.
+local command = require "phub.command"
+local folders = require "spec.support.folders"
+local os_process = require "spec.support.os_process"
+local written = require "phub.command.options".written
+
+local MS = 60000
+
+local function sh(line)
+  local result, out, errors = os_process.sh(line, MS, { env = { LD_PRELOAD = false } })
+  assert.same({ code = 0 }, result, errors)
+  return out, errors
+end
+
+after_each(function()
+  os_process.finish()
+  folders.remove()
+end)
+
+describe("the Debian package", function()
+  it("depends on each library that is loaded on demand, as the README does for a binary rock", function()
+    local depends = folders.read "rockspec/debian/control":match "\nDepends:(.-)\n%u"
+    local readme = folders.read "README.md"
+    local packages = { "tzdata", "ca-certificates", "libjs-dygraphs" }
+    for name, version in sh "grep -rh 'dlopen(\"lib' core lua/src":gmatch '"(lib%S-)%.so%.(%d+)"' do
+      packages[#packages + 1] = name .. (name:find "%d$" and "-" or "") .. version
+    end
+    assert.is_true(#packages >= 9)
+    for _, package in ipairs(packages) do
+      local name = package:gsub("^libglib%-", "libglib")
+      assert.truthy(depends:find("\n " .. name, 1, true), name)
+      assert.truthy(readme:find(name, 1, true), name)
+    end
+  end)
+
+  it("has a manual page with each command and option", function()
+    local generator = os_process.script "rockspec/debian/manual_page.lua"
+    assert.same({ code = 0 }, generator:wait(MS), generator.errors)
+    local path = folders.new() .. "/phub.1"
+    folders.write(path, generator.out)
+    local page, warnings = sh("groff -man -ww -k -Tutf8 -P-cbou -rLL=500n " .. path)
+    assert.equal("", warnings)
+    for _, name in ipairs(command.names) do
+      local section = assert(page:match("\n   phub " .. name:gsub("%-", "%%-") .. "%s(.-)\n ? ? ?%a"), name)
+      for key, option in pairs(command.load(name).options) do
+        local is_listed = section:find(written(key), 1, true) and section:find(option.help, 1, true)
+        assert.truthy(is_listed or key == "help", name .. " " .. key)
+      end
+    end
+  end)
+
+  it("has a valid unit with the settings that the manual recommends", function()
+    local unit = folders.read "rockspec/debian/phub@.service"
+    local count = 0
+    for setting in folders.read "doc/operations/deploys.md":gmatch "\n| `(%u%w+=?%w*)" do
+      count = count + 1
+      assert.truthy(unit:find("\n" .. setting, 1, true), setting)
+    end
+    assert.is_true(count > 0)
+    local path = folders.new() .. "/phub@board.service"
+    folders.write(path, (unit:gsub("/usr/bin/phub", "/bin/sh"))) -- the executable has to exist
+    local out, errors = sh("systemd-analyze verify --man=no " .. path)
+    assert.is_nil((out .. errors):find("phub@", 1, true), errors) -- a misspelt setting is only a warning
+  end)
+end)
