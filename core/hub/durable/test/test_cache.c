@@ -144,6 +144,29 @@ static void a_node_that_has_crashed_is_not_sent_its_records(void **state) {
   }
 }
 
+static bool drop_pulls(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+  ph_reader r;
+  uint32_t fields;
+  uint64_t type;
+  ph_reader_init(&r, p, len);
+  if (ph_r_array(&r, &fields) || ph_r_uint(&r, &type)) return false;
+  return type == PH_H_PULL || count_frame(ctx, n, peer, p, len);
+}
+
+static void a_claimant_with_a_stale_table_is_not_sent_its_records(void **state) {
+  (void)state;
+  sc *s = with_a_sleeper();
+  hs_ms(s->w, 10 * SC_PATIENCE_MS); /* the purge of the founding child changes the roster */
+  sc_crash(s, "0");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  s->w->hooks.frame = drop_pulls;
+  come_back(s, 0);
+  assert_non_null(register_at(s, 0)->writer);
+  assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), 2);
+  check_reuse(s, 0);
+  sc_free(s);
+}
+
 static void only_changed_records_are_sent(void **state) {
   (void)state;
   sc *s = with_a_sleeper();
@@ -325,6 +348,7 @@ int main(void) {
       cmocka_unit_test(a_returning_owner_is_not_sent_its_records),
       cmocka_unit_test(a_former_second_is_not_sent_its_records),
       cmocka_unit_test(a_node_that_has_crashed_is_not_sent_its_records),
+      cmocka_unit_test(a_claimant_with_a_stale_table_is_not_sent_its_records),
       cmocka_unit_test(only_changed_records_are_sent),
       cmocka_unit_test(a_whole_copy_replaces_a_cache_that_is_mostly_stale),
       cmocka_unit_test(the_previous_release_gets_no_inventory),
