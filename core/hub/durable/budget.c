@@ -1,7 +1,7 @@
 #include "hub/internal.h"
 
 enum { SLICE_MS = 2, PIECES = 16, NEGLIGIBLE_SHARE = 256 };
-enum { YIELD_MS = 200, FEW_REGISTERS = 1024 /* their repair delays no call noticeably */ };
+enum { YIELD_MS = 200, FEW_REGISTERS = 1024 };
 
 bool ph__budget_has_time(ph_hub *h) {
   ph_budget *b = &h->durable.budget;
@@ -11,9 +11,17 @@ bool ph__budget_has_time(ph_hub *h) {
   return false;
 }
 
+static bool has_much_to_repair(const ph_hub *h) {
+  size_t bytes = 0;
+  if (!h->durable.registers.has_marks) return false;
+  if (h->durable.registers.count > FEW_REGISTERS) return true;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    if (reg->copies && reg->copies->wake_at) bytes += ph__copy_size(reg->copies);
+  return bytes > ph__budget_bytes(h);
+}
+
 void ph__budget_yield(ph_hub *h) {
-  if (h->durable.registers.count > FEW_REGISTERS)
-    h->durable.budget.resumes_at = ph_due(h->env, YIELD_MS);
+  if (has_much_to_repair(h)) h->durable.budget.resumes_at = ph_due(h->env, YIELD_MS);
 }
 
 bool ph__budget_is_yielding(const ph_hub *h) {
