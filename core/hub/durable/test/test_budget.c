@@ -136,6 +136,10 @@ static void an_erasure_continues_after_a_crash(void **state) {
   sc_free(s);
 }
 
+static bool is_shipping(hs *w, void *node) {
+  return !ph_list_empty(&w->n[*(int *)node].hub->durable.pieces.shipments);
+}
+
 /* Crashes the second of the only sleeper, and returns its owner. */
 static int lose_second(sc *s, char second[2]) {
   int owner = 0;
@@ -147,6 +151,24 @@ static int lose_second(sc *s, char second[2]) {
   }
   sc_crash(s, second);
   return owner;
+}
+
+static void a_sleeper_wakes_and_changes_while_it_is_streamed(void **state) {
+  (void)state;
+  enum { MANY = 200 };
+  sc *s = with_sleepers(1, MANY, 1);
+  char second[2] = "";
+  int owner = lose_second(s, second);
+  assert_true(hs_until(s->w, is_shipping, &owner, SC_PATIENCE_MS));
+  assert_int_equal(copies_in_memory(s->w->n[owner].hub), 0);
+  assert_int_equal(sc_read(s, owner, SC_PATIENCE_MS), 1);
+  assert_true(is_shipping(s->w, &owner));
+  put_rows(s, MANY + ROWS);
+  sc_count_to(s, owner, 1, 2);
+  hs_ms(s->w, SC_PATIENCE_MS);
+  assert_int_equal(stored_rows(s, "012") - stored_rows(s, second), 2 * (MANY + ROWS));
+  assert_int_equal(s->errors, 0);
+  sc_free(s);
 }
 
 static void a_stream_that_lacks_a_record_makes_no_copy(void **state) {
@@ -205,6 +227,7 @@ int main(void) {
       cmocka_unit_test(a_call_overtakes_the_copies_that_wait),
       cmocka_unit_test(an_erasure_continues_after_a_crash),
       cmocka_unit_test(stale_states_are_deleted_in_small_writes),
+      cmocka_unit_test(a_sleeper_wakes_and_changes_while_it_is_streamed),
       cmocka_unit_test(a_stream_that_lacks_a_record_makes_no_copy),
       cmocka_unit_test(the_row_of_an_awake_or_called_child_goes_first),
   };
