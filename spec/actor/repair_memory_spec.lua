@@ -17,7 +17,7 @@ local function stored_bytes(node)
 end
 
 local function fill(cluster)
-  cluster:run_job("fill_rooms", ROOMS, 3)
+  cluster:run_job("fill_rooms", ROOMS, 8)
   eventually(function()
     uv.sleep(POLL_MS)
     return cluster:awake() == 0
@@ -28,6 +28,7 @@ end
 describe("a node whose sleepers' rows are five times its cap on memory", function()
   it("crashes, returns and is replaced, and no node exceeds the cap", function()
     local meter <close> = new_meter()
+    meter.within = { "env", "AGED_ROW_BYTES=20000", table.unpack(meter.within) } -- large rows are filled faster
     local cluster <close> = new_cluster("directories", meter, QUIET_SECONDS)
     local function assert_within_cap(phase)
       cluster:settle()
@@ -36,7 +37,7 @@ describe("a node whose sleepers' rows are five times its cap on memory", functio
 
     fill(cluster)
     cluster:kill_all() -- which frees the memory that the rooms had while they were awake
-    cluster:reset_peak()
+    cluster:reset_usage()
     cluster:start_all()
     assert_within_cap "cold start"
 
@@ -58,6 +59,6 @@ describe("a node whose sleepers' rows are five times its cap on memory", functio
     assert.is_true(stored_bytes(node) > CAP)
 
     cluster:stop(cluster.nodes[2], "kill")
-    cluster:run_job("check_rooms", ROOMS, 3)
+    cluster:run_job("check_rooms", ROOMS, 8)
   end)
 end)

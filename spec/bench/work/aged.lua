@@ -5,7 +5,8 @@ local phub = require "phub"
 
 local MONTH_MS = 30 * 86400 * 1000
 local TIMEOUT_MS = 60000
-local ROWS, ROW_BYTES = 1000, 1000
+local ROW_BYTES = tonumber(os.getenv "AGED_ROW_BYTES") or 1000
+local ROWS = 1000000 // ROW_BYTES
 local TIMER_STEP = 10 -- every tenth user has a timer
 local KEY_STEP = 10 -- the check repeats every tenth key
 local PATIENT = { timeout = TIMEOUT_MS }
