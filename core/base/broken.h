@@ -32,6 +32,7 @@
   X(STREAM_DIGEST, "records are sent from the storage unchecked", "a new replica lacks rows") \
   X(AHEAD, "nothing is copied ahead of a planned claim", "callers wait for all records") \
   X(FOLLOW, "a feed forwards no changes", "callers wait for the records that have changed") \
+  X(CACHE_SIZE, "slices of a cache count as all of it", "a deleted record returns after a restart") \
   X(CAUGHT_UP, "a node gets awake children while it catches up", "callers wait for its repairs") \
   X(ONE_SOURCE, "both nodes of a pair send their copy", "a move sends all records twice") \
   X(RENEW, "a second is sent the records that it has", "a move sends all records twice") \

@@ -7,6 +7,7 @@ enum {
   PATIENCE_MS = 5000,     /* for a step, */
   COPY_BYTES = 1000,      /* and 1 ms for so many bytes */
   LINGER_MS = 30000,      /* for a claim that does not come */
+  READS = 16,             /* of the cache, for one offer */
   BACKLOG_LEAST = 1 << 20 /* bytes: so many changes may wait beside even the smallest copy */
 };
 
@@ -16,6 +17,12 @@ typedef enum feed_part {
   PART_COPY,   /* a cargo */
   PART_CHANGES /* of records */
 } feed_part;
+
+typedef enum feed_answer {
+  DECLINED,
+  TAKEN,
+  REPEAT /* the offer: the peer reads some more of its cache each time */
+} feed_answer;
 
 typedef enum feed_step {
   QUEUED,     /* until the budget has room */
@@ -165,17 +172,20 @@ static void write_head(ph_batch *b, feed *f, feed_part part) {
 }
 
 static void send_offer(ph_hub *h, feed *f, const ph_peer *to) {
-  const ph_writer *w = f->writer;
+  ph_batch *b = ph__register_row(h, to, PH_R_FEED, ph__register_id(f->writer->reg));
+  if (!b) return;
+  write_head(b, f, PART_OFFER);
+  ph_w_uint(&b->body, f->writer->epoch.counter);
+}
+
+static void begin(ph_hub *h, feed *f, const ph_peer *to) {
   f->generation = to->generation;
   f->token = ++h->durable.pieces.token;
-  ph__budget_hold(h, &f->hold, ph__copy_size(w->own));
+  ph__budget_hold(h, &f->hold, ph__copy_size(f->writer->own));
   ph_list_remove(&f->list);
   ph_list_push(&h->durable.feeds.begun, &f->list);
   enter(h, f, OFFERS);
-  ph_batch *b = ph__register_row(h, to, PH_R_FEED, ph__register_id(w->reg));
-  if (!b) return;
-  write_head(b, f, PART_OFFER);
-  ph_w_uint(&b->body, w->epoch.counter);
+  send_offer(h, f, to);
 }
 
 static bool send_copy(ph_hub *h, feed *f, ph_peer *to) {
@@ -271,7 +281,7 @@ static void begin_queued(ph_hub *h) {
     if (!can_receive(h, to) || !is_worth_feeding(h, f->writer))
       feed_free(h, f);
     else if (ph__budget_has_room(h))
-      send_offer(h, f, to);
+      begin(h, f, to);
     else
       return;
   }
@@ -290,41 +300,46 @@ uint64_t ph__feeds_run(ph_hub *h) {
 }
 
 int ph__on_fed(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
-  uint64_t token;
-  bool is_taken;
-  if (ph_r_uint(&in->r, &token) || ph_r_bool(&in->r, &is_taken)) return PH_EMALFORMED;
+  uint64_t token, answer;
+  if (ph_r_uint(&in->r, &token) || ph_r_uint(&in->r, &answer)) return PH_EMALFORMED;
   const ph_reg *reg = from ? ph__register_find(h, id) : NULL;
   feed *f = reg && reg->writer ? find(reg->writer, from) : NULL;
   if (!f || f->token != token || !f->unanswered || f->step == GIVEN_UP) return 0;
   f->unanswered--;
-  is_taken ? ph__kick(h) : give_up(h, f);
+  if (answer == REPEAT && f->step == OFFERS)
+    send_offer(h, f, from);
+  else if (answer != TAKEN)
+    give_up(h, f);
+  ph__kick(h);
   return 0;
 }
 
-/* ---- The receiver keeps nothing but its cache. These return 1 if the part is taken, 0 if it is
- * not, or an error. reg NULL: the part is read and ignored. */
+/* ---- The receiver keeps nothing but its cache. These return a feed_answer, or an error.
+ * reg NULL: the part is read and ignored. */
 
 static int take_offer(ph_hub *h, ph_peer *from, ph_reg *reg, ph_rows *in) {
   uint64_t counter;
   if (ph_r_uint(&in->r, &counter)) return PH_EMALFORMED;
-  if (!reg || reg->claims->epoch.counter != counter) return 0;
+  if (!reg || reg->claims->epoch.counter != counter) return DECLINED;
+  for (int reads = 1; ph__cache_read_some(h, ph__register_id(reg)); reads++)
+    if (reads == READS || !ph__budget_has_time(h)) return REPEAT;
   ph__inventory_send(h, reg, from);
-  return 1;
+  return TAKEN;
 }
 
 static int take_copy(ph_hub *h, ph_reg *reg, ph_rows *in) {
   ph_copy *c;
   int err = ph__r_cargo(h, in, &c);
   if (err) return err;
-  if (reg) return ph__cache_put(h, reg, c);
+  if (reg) return ph__cache_put(h, reg, c) ? TAKEN : DECLINED;
   ph__copy_free(h, c);
-  return 0;
+  return DECLINED;
 }
 
 static int take_changes(ph_hub *h, const ph_reg *reg, ph_rows *in) {
   ph_key changes;
   if (ph__r_bytes(&in->r, &changes) || ph__keyed_check(changes)) return PH_EMALFORMED;
-  return reg && ph__cache_update(h, ph__register_id(reg), changes);
+  return reg && ph__cache_update(h, ph__register_id(reg), changes) ? TAKEN : DECLINED;
 }
 
 /* NULL unless the peer has the highest claim: a later one may be using the cache already. */
@@ -337,13 +352,13 @@ int ph__on_feed(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   uint64_t token, part;
   if (ph_r_uint(&in->r, &token) || ph_r_uint(&in->r, &part)) return PH_EMALFORMED;
   ph_reg *reg = register_owned_by(h, from, id);
-  int taken = PH_EMALFORMED;
-  if (part == PART_OFFER) taken = take_offer(h, from, reg, in);
-  if (part == PART_COPY) taken = take_copy(h, reg, in);
-  if (part == PART_CHANGES) taken = take_changes(h, reg, in);
-  if (taken < 0) return taken;
+  int answer = PH_EMALFORMED;
+  if (part == PART_OFFER) answer = take_offer(h, from, reg, in);
+  if (part == PART_COPY) answer = take_copy(h, reg, in);
+  if (part == PART_CHANGES) answer = take_changes(h, reg, in);
+  if (answer < 0) return answer;
   ph_batch *b = from ? ph__register_row(h, from, PH_R_FED, id) : NULL;
   if (b) ph_w_uint(&b->body, token);
-  if (b) ph_w_bool(&b->body, taken);
+  if (b) ph_w_uint(&b->body, (uint64_t)answer);
   return 0;
 }

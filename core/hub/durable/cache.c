@@ -10,6 +10,7 @@ enum {
 
 typedef enum cache_state {
   ON_DISK,  /* no write of its records is pending, and none of them is in memory */
+  READING,  /* the same, but those before `cursor` are in memory */
   READ,     /* the same, but they were read for a delta */
   FLUSHING, /* in memory until the storage has the mark, and so all earlier changes */
   IN_MEMORY /* for the rest of its life */
@@ -21,6 +22,7 @@ typedef struct cache {
   bool is_from_last_run;
   uint64_t expires_at; /* ns */
   uint64_t bytes;      /* of the records, when it was made */
+  uint64_t cursor;     /* see ph_store.get_keyed_slice */
   ph_keyed records;    /* its seed names them in the storage */
   ph_digests *digests; /* NULL: not computed yet */
   ph_hub *hub;
@@ -29,7 +31,8 @@ typedef struct cache {
 } cache;
 
 static void enter(ph_hub *h, cache *x, cache_state state) {
-  static const uint8_t permitted[] = {[ON_DISK] = 1 << READ | 1 << FLUSHING,
+  static const uint8_t permitted[] = {[ON_DISK] = 1 << READING | 1 << READ | 1 << FLUSHING,
+                                      [READING] = 1 << READ | 1 << ON_DISK,
                                       [READ] = 1 << IN_MEMORY,
                                       [FLUSHING] = 1 << ON_DISK | 1 << IN_MEMORY,
                                       [IN_MEMORY] = 1 << IN_MEMORY};
@@ -130,9 +133,11 @@ const ph_keyed *ph__cached_records(const ph_hub *h, ph_key id, uint64_t seed) {
   return x && x->records.seed == seed ? &x->records : NULL;
 }
 
+/* The size is exact, because the mark is stored with every change. */
 void ph__w_cache_mark(const ph_hub *h, ph_key id, ph_buf *b) {
+  const cache *x = find(h, id);
   ph_w_bin(b, "#", 1);
-  ph_w_uint(b, find(h, id)->bytes);
+  ph_w_uint(b, x->state == IN_MEMORY ? x->records.bytes : x->bytes);
 }
 
 void ph__r_cache_mark(ph_hub *h, ph_key id, uint64_t seed, ph_key fields) {
@@ -180,6 +185,8 @@ static int scan_record(void *ctx, ph_key message) {
   const uint8_t *key, *value;
   size_t key_len, value_len;
   if (ph_r_value(&r, &key, &key_len) || ph_r_value(&r, &value, &value_len)) return PH_EDAMAGED;
+  bool may_repeat = s->cache->state == READING;
+  if (may_repeat && ph__keyed_get(&s->cache->records, (ph_key){key, key_len})) return 0;
   ph__digests_add(s->cache->digests, (ph_key){key, key_len}, (ph_key){value, value_len});
   if (!s->loads) return 0;
   ph_key change = {key, key_len + value_len};
@@ -206,8 +213,39 @@ static int compute_digests(ph_hub *h, cache *x, bool loads) {
   return 0;
 }
 
+static void cancel_reading(ph_hub *h, cache *x) {
+  if (x->state != READING) return;
+  ph_free(h->env, x->digests);
+  x->digests = NULL;
+  enter(h, x, ON_DISK);
+}
+
+static void begin_reading(ph_hub *h, cache *x) {
+  if (!h->cfg.store || !h->cfg.store->get_keyed_slice) return;
+  ph_free(h->env, x->digests);
+  x->digests = ph__digests_new(h->env, x->records.seed, x->bytes);
+  x->cursor = 0;
+  if (x->digests) enter(h, x, READING);
+}
+
+/* Slices may miss a record, which no delta would then delete from the disk. The size shows that. */
+bool ph__cache_read_some(ph_hub *h, ph_key id) {
+  cache *x = find(h, id);
+  if (x && x->state == ON_DISK) begin_reading(h, x);
+  if (!x || x->state != READING) return false;
+  ph_store *store = h->cfg.store;
+  int more = store->get_keyed_slice(store, x->records.seed, id, &x->cursor, h->node->piece_bytes,
+                                    scan_record, &(scan){x, true});
+  renew(h, x);
+  if (more > 0) return true;
+  bool is_whole = more == 0 && (x->records.bytes == x->bytes || PH_BROKEN(CACHE_SIZE));
+  is_whole ? enter(h, x, READ) : cancel_reading(h, x);
+  return false;
+}
+
 /* Afterwards the digests are those of the records in memory, whatever the disk had before. */
 static int load(ph_hub *h, cache *x) {
+  cancel_reading(h, x);
   if (x->state != ON_DISK && x->digests) return 0;
   int err = compute_digests(h, x, true);
   if (!err && x->state == ON_DISK) enter(h, x, READ);
@@ -279,6 +317,7 @@ bool ph__cache_update(ph_hub *h, ph_key id, ph_key changes) {
     drop(h, x);
     return false;
   }
+  touch(x, PH_LOOSE_MARK);
   renew(h, x);
   return true;
 }
@@ -288,6 +327,7 @@ bool ph__cache_update(ph_hub *h, ph_key id, ph_key changes) {
 ph_bytes *ph__cache_inventory(ph_hub *h, ph_key id) {
   cache *x = find(h, id);
   if (!x) return NULL;
+  cancel_reading(h, x);
   if (x->digests || compute_digests(h, x, false) == 0)
     return ph__inventory_pack(h->env, x->digests);
   drop(h, x);
@@ -301,6 +341,7 @@ static int apply_delta(ph_hub *h, cache *x, const ph_bytes *delta) {
   if (result <= 0) return result;
   ph_note(h->env, "a delta changes cached records", x->id, x->id_len);
   enter(h, x, IN_MEMORY);
+  touch(x, PH_LOOSE_MARK);
   return 0;
 }
 

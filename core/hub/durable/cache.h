@@ -26,6 +26,9 @@ void ph__cache_drop(ph_hub *h, ph_key id); /* if there is one */
 void ph__cache_look(ph_hub *h, const ph_row *r);
 size_t ph__cache_size(const ph_hub *h, ph_key id);   /* approximate bytes; 0: there is none */
 ph_bytes *ph__cache_inventory(ph_hub *h, ph_key id); /* owned; NULL: there is no readable cache */
+/* Brings a part of a stored cache into memory, so that no later step has to read all of it. True:
+ * there is more to read. */
+bool ph__cache_read_some(ph_hub *h, ph_key id);
 
 /* As ph__copy_drop, for a copy that a later one replaces. Its records may become the cache. */
 void ph__copy_retire(ph_hub *h, ph_copy *c);

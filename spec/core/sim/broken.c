@@ -95,6 +95,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
 
     [PH_BREAK_AHEAD] = TEST(AHEAD, callers_do_not_wait_for_records_when_the_owner_leaves),
     [PH_BREAK_FOLLOW] = TEST(AHEAD, changes_follow_the_records_that_were_copied_ahead),
+    [PH_BREAK_CACHE_SIZE] = TEST(AHEAD, a_deleted_record_that_the_slices_miss_stays_deleted),
     [PH_BREAK_CAUGHT_UP] = TEST(AHEAD, a_returning_node_gets_an_awake_child_once_it_has_caught_up),
     [PH_BREAK_ONE_SOURCE] = TEST(AHEAD, a_new_owner_gets_one_copy_and_sends_none_back),
     [PH_BREAK_RENEW] = TEST(AHEAD, a_new_owner_gets_one_copy_and_sends_none_back),

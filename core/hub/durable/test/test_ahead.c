@@ -250,6 +250,69 @@ static void a_returning_node_gets_an_awake_child_once_it_has_caught_up(void **st
   sc_free(s);
 }
 
+typedef int each_record(void *ctx, ph_key value);
+
+static const uint8_t DELETED_KEY[] = {0xc4, 3, 'w', 1, 0};
+static struct {
+  ph_store real;
+  each_record *each;
+  int slices, whole_reads;
+  bool misses;
+} spy;
+
+static int pass_record(void *ctx, ph_key value) {
+  bool is_missed = spy.misses && memmem(value.p, value.n, DELETED_KEY, sizeof DELETED_KEY);
+  return is_missed ? 0 : spy.each(ctx, value);
+}
+
+static int get_slice(ph_store *store, uint64_t seed, ph_key id, uint64_t *cursor, size_t bytes,
+                     each_record *each, void *ctx) {
+  spy.slices++;
+  spy.each = each;
+  return spy.real.get_keyed_slice(store, seed, id, cursor, bytes, pass_record, ctx);
+}
+
+static int get_all(ph_store *store, uint64_t seed, ph_key id, each_record *each, void *ctx) {
+  spy.whole_reads++;
+  return spy.real.get_keyed(store, seed, id, each, ctx);
+}
+
+/* Returns how often the returning node has read all of its cache at once. */
+static int return_after_deletion(bool misses) {
+  sc *s = begin_feed(3);
+  hs_ms(s->w, SC_SILENCE_MS);
+  depart(s, 0);
+  ph_key key = {DELETED_KEY, sizeof DELETED_KEY};
+  PH_EACH(const hs_kid, k, &s->w->n[1].kids, list)
+    if (k->id == s->id) assert_int_equal(ph_hub_record(k->proc, key, (ph_key){"\xc0", 1}), 0);
+  call(s, 1, 1);
+  records--;
+  sc_restart(s, "0");
+  ph_store *store = &s->w->n[0].disk.store;
+  spy.real = *store;
+  spy.slices = spy.whole_reads = 0;
+  spy.misses = misses;
+  store->get_keyed_slice = get_slice;
+  store->get_keyed = get_all;
+  assert_true(hs_until(s->w, runs_on_first_node, s, SC_PATIENCE_MS));
+  assert_true(spy.slices > 1);
+  assert_int_equal(seen.reuses, 2);
+  int whole_reads = spy.whole_reads;
+  call(s, 1, 1);
+  end_with_pair(s, 0, 1);
+  return whole_reads;
+}
+
+static void a_returning_node_reads_its_cache_in_slices(void **state) {
+  (void)state;
+  assert_int_equal(return_after_deletion(false), 0);
+}
+
+static void a_deleted_record_that_the_slices_miss_stays_deleted(void **state) {
+  (void)state;
+  return_after_deletion(true);
+}
+
 /* ---- A claim without a feed */
 
 static void a_new_owner_gets_one_copy_and_sends_none_back(void **state) {
@@ -283,6 +346,8 @@ int main(void) {
       cmocka_unit_test(the_receiver_crashes_during_a_feed),
       cmocka_unit_test(a_move_stops_waiting_for_a_feed_that_takes_too_long),
       cmocka_unit_test(a_returning_node_gets_an_awake_child_once_it_has_caught_up),
+      cmocka_unit_test(a_returning_node_reads_its_cache_in_slices),
+      cmocka_unit_test(a_deleted_record_that_the_slices_miss_stays_deleted),
       cmocka_unit_test(a_new_owner_gets_one_copy_and_sends_none_back),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
