@@ -75,7 +75,8 @@ static void give_up(ph_hub *h, feed *f) {
 
 static void feed_free(ph_hub *h, feed *f) {
   feed **at = &f->writer->feeds;
-  while (*at != f) at = &(*at)->next;
+  while (*at && *at != f) at = &(*at)->next;
+  PH_ASSERT(*at);
   *at = f->next;
   if (is_under_way(f)) stop_waiting(h, f);
   ph_list_remove(&f->list);
