@@ -251,7 +251,7 @@ static int make_private_directory(lua_State *L) {
 static int make_storage_directory(lua_State *L) {
   int lock = -1;
   if (lph_lock_folder(luaL_checkstring(L, 1), &lock)) return luaL_fileresult(L, 0, NULL);
-  close(lock);
+  lph_unlock_and_close(lock);
   return result(L, 0);
 }
 

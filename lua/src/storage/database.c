@@ -351,7 +351,7 @@ void lph_db_close(lph_db *db) {
   disconnect(db);
   /* The empty one that SQLite has made would pass for one that was cut off. */
   if (connected && db->lacks_log && db->cut_off) unlink(lph_file(db->path, LPH_LOG).text);
-  if (db->lock >= 0) close(db->lock);
+  if (db->lock >= 0) lph_unlock_and_close(db->lock);
   db->lock = -1;
   if (!db->converted.env) return; /* it was never opened */
   lph_children_deinit(&db->children);

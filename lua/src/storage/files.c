@@ -64,13 +64,22 @@ static bool is_open_as(const char *path, int fd) {
          named.st_ino == opened.st_ino;
 }
 
+void lph_unlock_and_close(int fd) {
+  int saved = errno;
+  struct flock whole = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
+  fcntl(fd, F_OFD_SETLK, &whole);
+  flock(fd, LOCK_UN);
+  close(fd);
+  errno = saved;
+}
+
 int lph_lock_folder(const char *folder, int *lock) {
   lph_file_name name = lph_file(folder, LPH_LOCK);
   if (*lock >= 0 && is_open_as(name.text, *lock)) return 0;
   int fd = make_folder(folder) ? -1 : open(name.text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return -1;
   if (flock(fd, LOCK_EX | LOCK_NB)) return close_and_fail(fd);
-  if (*lock >= 0) close(*lock);
+  if (*lock >= 0) lph_unlock_and_close(*lock);
   *lock = fd;
   return 0;
 }
@@ -102,8 +111,8 @@ int lph_files_watch(lph_files *f, const char *folder) {
 
 void lph_files_unwatch(lph_files *f) {
   if (!f->watched) return;
-  close(f->database);
-  close(f->index);
+  lph_unlock_and_close(f->database);
+  lph_unlock_and_close(f->index);
   f->watched = false;
 }
 
@@ -223,7 +232,7 @@ int lph_files_copy(const char *folder, const char *to) {
   for (size_t i = 0; i < LPH_FILE_COUNT && !failed; i++)
     failed = copy_file(lph_file(folder, names[i]).text, lph_file(to, names[i]).text) &&
              (errno != ENOENT || i == DATABASE_AT);
-  if (lock >= 0) (void)close_and_fail(lock);
+  if (lock >= 0) lph_unlock_and_close(lock);
   return failed ? -1 : 0;
 }
 

@@ -27,6 +27,9 @@ int lph_sync_file(const char *path); /* or a folder */
 /* Creates the folder if necessary and locks it. *lock is the descriptor of the lock file; if it is
  * open already but no longer in the folder, it is replaced. EWOULDBLOCK: another hub has it. */
 int lph_lock_folder(const char *folder, int *lock);
+/* Releases the locks of a descriptor, and closes it. close() alone would leave them to a forked
+ * process, such as a command that is being started. */
+void lph_unlock_and_close(int fd);
 
 /* The files of an open database: which ones they are, and shared locks on them.
  *

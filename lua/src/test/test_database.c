@@ -247,6 +247,22 @@ static void a_wrong_checksum_names_the_child(void **state) {
   }
 }
 
+static void a_forked_process_keeps_no_lock_of_a_closed_database(void **state) {
+  (void)state;
+  put(2, "m", "cluster");
+  pid_t pid = fork();
+  assert_true(pid >= 0);
+  if (pid == 0)
+    for (;;) pause();
+  lph_db_close(&db);
+  bool has_log = access(lph_file(folder, LPH_LOG).text, F_OK) == 0;
+  int err = lph_db_open(&db, folder, (ph_key){"h", 1}, false);
+  kill(pid, SIGKILL);
+  assert_int_equal(waitpid(pid, NULL, 0), pid);
+  assert_false(has_log);
+  assert_int_equal(err, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -258,6 +274,7 @@ int main(void) {
       TEST(discarded_states_are_kept_apart),
       TEST(rewrites_and_backups_keep_format_2),
       TEST(a_wrong_checksum_names_the_child),
+      TEST(a_forked_process_keeps_no_lock_of_a_closed_database),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
