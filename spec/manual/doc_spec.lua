@@ -127,6 +127,12 @@ describe("links", function()
     end
   end)
 
+  it("to test programs name programs that have a source", function()
+    for line in lines "grep -rnoE 'build/release/test/[a-z_/]+' doc" do
+      assert.is_truthy(io.open(line:match "build/release/test/(.*)" .. ".c"), line)
+    end
+  end)
+
   it("in comments name sources that exist", function()
     local exists = {}
     for path in lines "find core lua spec -name '*.c'" do exists[path:match "[^/]+$"] = true end
