@@ -420,10 +420,10 @@ static void recheck_some(ph_hub *h) {
     ph_writer *w = PH_POP(ph_writer, &all->all, all);
     ph_list_push(&all->all, &w->all);
     w->round = all->round;
-    if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
     bool can_wait = w->handle->dormant && !w->paced && !w->sent && !w->attempt;
-    enqueue(h, w, can_wait ? &all->deferred : &all->due);
     due += !can_wait;
+    if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
+    enqueue(h, w, can_wait ? &all->deferred : &all->due);
   }
   if (!ph__writers_are_rechecked(h)) ph__kick(h);
 }
