@@ -9,6 +9,8 @@ local os_process = require "spec.support.os_process"
 
 local IS_REAL = os.getenv "PHUB_REAL" ~= nil
 local FILES = { "hub.db", "hub.db-wal", "lock" }
+local LOOSE_MARK = ("\0"):rep(8)
+local BINARIES = { [0xc4] = ">s1", [0xc5] = ">s2", [0xc6] = ">s4" } -- of MessagePack
 
 local damaged = { BOOKS = 12, PAGE = 1024 }
 damaged.__index = damaged
@@ -157,14 +159,47 @@ function damaged:back_up(node)
   return true
 end
 
---- How many directories have all lines of each book, as far as SQLite's own tool can read them.
+-- Iterates over the names and values of a bundle, up to any damage.
+local function entries_of(hex)
+  local bundle = hex:gsub("..", function(byte) return string.char(tonumber(byte, 16)) end)
+  local at = 1
+  local function read_binary()
+    local is_read, bytes, after = pcall(string.unpack, BINARIES[bundle:byte(at)], bundle, at + 1)
+    if not is_read then return nil end
+    at = after
+    return bytes
+  end
+  return function()
+    local name = read_binary()
+    return name, read_binary() or ""
+  end
+end
+
+-- The values of a directory's keyed records, without the loose ones: a cache is no copy.
+local function records_of_copies(world, node)
+  local bundles = world:sql(node, "SELECT hex(bundle) FROM children UNION ALL SELECT hex(bundle) FROM parts")
+  local by_seed, is_loose = {}, {}
+  for bundle in bundles:gmatch "%x+" do
+    for name, value in entries_of(bundle) do
+      local seed, hash = name:match "^k(........)(........)$"
+      if seed then by_seed[seed] = (by_seed[seed] or "") .. value end
+      if hash == LOOSE_MARK then is_loose[seed] = true end
+    end
+  end
+  local values = {}
+  for seed, joined in pairs(by_seed) do
+    if not is_loose[seed] then table.insert(values, joined) end
+  end
+  return table.concat(values)
+end
+
+--- How many directories have a copy with all lines of each book, as far as SQLite's own tool can read them.
 function damaged:count_copies()
   local copies = {}
   for node = 1, self.size do
-    local hex = self:sql(node, "SELECT hex(bundle) FROM children UNION ALL SELECT hex(bundle) FROM parts")
     local lines = {}
-    for digits in hex:gmatch "3C([%d]+)3A%d+3E7878" do
-      local book = tonumber((digits:gsub("3(%d)", "%1")))
+    for digits in records_of_copies(self, node):gmatch "<(%d+):%d+>xx" do
+      local book = tonumber(digits)
       lines[book] = (lines[book] or 0) + 1
     end
     for book, least in pairs(self.least) do copies[book] = (copies[book] or 0) + (lines[book] == least and 1 or 0) end
