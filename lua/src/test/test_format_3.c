@@ -16,7 +16,8 @@
 
 enum {
   CHILDREN = 4,
-  NAMED = 4, /* of a child's records; the others are keyed */
+  NAMED = 4,    /* of a child's records; the others are keyed */
+  MARK = NAMED, /* of the first child's loose records, which are those with an even index */
   PER_CHILD = 300,
   RECORDS = CHILDREN * PER_CHILD,
   LONGEST = 60000
@@ -45,6 +46,7 @@ static ph_key key_of(uint32_t i) {
   int len = n < NAMED ? snprintf(key, sizeof key, "%cchild%u", "crve"[n], child)
                       : snprintf(key, sizeof key, "kseed%04u%08xchild%u", child * 2 + n % 2,
                                  (unsigned)ph_hash64(i), child);
+  if (i == MARK) memset(key + 1 + LPH_SEED, 0, LPH_KEYED_NAME - 1 - LPH_SEED);
   return (ph_key){key, (size_t)len};
 }
 
@@ -63,6 +65,15 @@ static void set_at_random(uint32_t i) {
   set(i, draw(4) == 0 ? 0 : 8 + draw(draw(10) ? 150 : 3000));
 }
 
+static void add_erasure(ph_buf *changes) {
+  char key[64];
+  ph_key mark = key_of(MARK);
+  memcpy(key, mark.p, mark.n);
+  key[0] = 'E';
+  ph_w_bin(changes, key, mark.n);
+  ph_w_nil(changes);
+}
+
 /* Writes what differs between `wanted` and `stored`. A change that fails is in the next write. */
 static int commit(unsigned format, bool anew) {
   ph_buf changes;
@@ -73,6 +84,7 @@ static int commit(unsigned format, bool anew) {
     ph_w_bin(&changes, key.p, key.n);
     value.n ? ph_w_bin(&changes, value.p, value.n) : ph_w_nil(&changes);
   }
+  if (db.erase_bytes) add_erasure(&changes);
   int err = lph_db_write(&db, ph_buf_at(&changes), ph_buf_size(&changes), anew, format);
   ph_buf_deinit(&changes);
   if (!err) memcpy(stored, wanted, sizeof stored);
@@ -95,8 +107,7 @@ static int note_found(void *seen, ph_key value) {
 }
 
 /* Looks up the keyed records with the seed and the child of the record `first`. */
-static void check_keyed_lookup(uint32_t first) {
-  bool seen[RECORDS] = {false};
+static void look_up_keyed(uint32_t first, bool seen[RECORDS]) {
   ph_key key = key_of(first), name = {0}, id = {"", 0};
   uint64_t seed = 0;
   assert_true(lph_split_key(key, &name, &id));
@@ -104,6 +115,11 @@ static void check_keyed_lookup(uint32_t first) {
   char child[16];
   memcpy(child, id.p, id.n);
   assert_int_equal(lph_lookup_keyed(&lookup, seed, (ph_key){child, id.n}, note_found, seen), 0);
+}
+
+static void check_keyed_lookup(uint32_t first) {
+  bool seen[RECORDS] = {false};
+  look_up_keyed(first, seen);
   for (uint32_t i = 0; i < RECORDS; i++) {
     bool is_of_copy = i / PER_CHILD == first / PER_CHILD && i >= first && i % 2 == first % 2;
     assert_int_equal(seen[i], is_of_copy && stored[i].size > 0);
@@ -206,6 +222,43 @@ static void random_writes_are_read_back_before_during_and_after_the_conversion(v
   assert_int_equal(query("SELECT (SELECT count(*) FROM children) + count(*) FROM parts"), 0);
   assert_int_equal(query("PRAGMA user_version"), 3);
   assert_int_equal(db.sum, 0);
+}
+
+/* One write with the mark and its erasure, as the hub makes it. Returns the records that remain. */
+static int erase_some(size_t bytes) {
+  bool seen[RECORDS] = {false};
+  int left = 0;
+  set(MARK, 8);
+  db.erase_bytes = bytes;
+  assert_int_equal(commit(3, false), 0);
+  look_up_keyed(MARK, seen);
+  for (uint32_t i = MARK; i < PER_CHILD; i += 2) {
+    if (!seen[i]) stored[i] = wanted[i] = (record){0};
+    left += seen[i];
+  }
+  assert_int_equal(seen[MARK], left > 0);
+  assert_int_equal(db.erased, left == 0);
+  return left;
+}
+
+/* The conversion runs ahead of the erasure, beside it, or after it. */
+static void an_erasure_during_the_conversion_deletes_exactly_its_records(void **state) {
+  (void)state;
+  for (int converts_from = 0; converts_from < 40; converts_from += 3) {
+    int writes = 0;
+    fill(2);
+    for (; erase_some(8000) > 0; writes++) {
+      assert_true(writes < PER_CHILD);
+      for (int i = 0; i < 8; i++) set_at_random(draw(PER_CHILD) | 1);
+      if (writes >= converts_from) assert_true(lph_db_maintain(&db) >= 0);
+      if (draw(10) == 0) assert_int_equal(reopen(), 0);
+      check_keyed_lookup(MARK + 1);
+    }
+    assert_true(writes > 3);
+    finish_conversion();
+    teardown(NULL);
+    setup(NULL);
+  }
 }
 
 static int kill_at_zero(void *steps) {
@@ -364,6 +417,7 @@ static void a_commit_takes_few_system_calls(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(random_writes_are_read_back_before_during_and_after_the_conversion),
+      TEST(an_erasure_during_the_conversion_deletes_exactly_its_records),
       SYNCED_TEST(a_kill_during_the_conversion_loses_nothing),
       SYNCED_TEST(a_full_disk_during_the_conversion_loses_nothing),
       TEST(a_write_that_fails_leaves_no_trace_in_the_locator),
