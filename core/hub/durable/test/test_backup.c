@@ -143,6 +143,34 @@ static void an_export_keeps_no_rows_of_sleepers(void **state) {
   sc_free(s);
 }
 
+/* The child runs on node 0, and has counted to `count`. */
+static void save_row(sc *s, int count, ph_key value) {
+  ph_proc *proc = hs_row(s->w, 0, s->id)->child->proc;
+  assert_int_equal(ph_hub_record(proc, (ph_key){"\xc4\x02w1", 4}, value), 0);
+  sc_count_to(s, 0, count, count + 1);
+}
+
+/* Only the cache of node 1 still has a row that was deleted. */
+static void a_cache_enters_no_backup(void **state) {
+  (void)state;
+  enum { BYTES = 5000 };
+  static const uint8_t row[3 + BYTES] = {0xc5, BYTES >> 8, BYTES & 255};
+  const char *read[] = {"10", "01", "012"};
+  for (int i = 0; i < 3; i++) {
+    sc *s = counting(3, SC_TWO_OF_THREE, SC_ALWAYS);
+    save_row(s, SAVED, (ph_key){row, sizeof row});
+    sc_crash(s, "1");
+    hs_ms(s->w, SC_PATIENCE_MS);
+    save_row(s, SAVED + 1, (ph_key){"\xc0", 1});
+    sc_restart(s, "1");
+    hs_ms(s->w, SC_SILENCE_MS);
+    assert_true(ph__has_cache(s->w->n[1].hub, (ph_key){s->name, strlen(s->name)}));
+    assert_int_equal(back_up(s, read[i], 3 - strlen(read[i])), 0);
+    assert_in_range(ph_buf_size(&file.entries), 1, BYTES);
+    sc_free(s);
+  }
+}
+
 static ph_store uncounted;
 static int reads_left;
 
@@ -432,6 +460,7 @@ static void founders_may_start_late_and_crash_at_the_founding(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_export_keeps_no_rows_of_sleepers),
+      cmocka_unit_test(a_cache_enters_no_backup),
       cmocka_unit_test(a_waiting_claim_does_not_keep_reading_restored_rows),
       cmocka_unit_test(an_emptied_and_an_outdated_node_are_not_current),
       cmocka_unit_test(the_snapshots_overlap_every_majority),
