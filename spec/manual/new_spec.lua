@@ -38,7 +38,8 @@ describe("phub new", function()
 
   it("removes its files if it cannot write all", function()
     folders.write(dir .. "/public", "mine")
-    assert.matches("no file was written: ./public/index.html: ", phub(1, "new", "."), 1, true)
+    local message = "no file was written: ./public/index.html: ./public is not an accessible directory"
+    assert.matches(message, phub(1, "new", "."), 1, true)
     assert.same({ "public" }, folders.names(dir))
   end)
 end)

@@ -49,10 +49,14 @@ local function exists(path) return os.rename(path, path) == true end
 ---@param path string
 ---@return string? problem
 local function create_empty(path)
-  local script = ("exec 2>&1; set -C; mkdir -p %s && : > %s"):format(shell_quote(path:match "^.*/"), shell_quote(path))
+  local parent = path:match "^(.*)/"
+  local script = ("exec 2>&1; set -C; mkdir -p %s && : > %s"):format(shell_quote(parent), shell_quote(path))
   local shell = assert(io.popen(script))
   local message = shell:read "a"
-  if not shell:close() then return message:match ".*: ([^\n]+)" or message end
+  if shell:close() then return nil end
+  local is_blocked = exists(parent) and not core.real_path(parent .. "/.")
+  if is_blocked then return parent .. " is not an accessible directory" end
+  return message:match ".*: ([^\n]+)" or message
 end
 
 ---@param file phub.new.file
