@@ -59,15 +59,28 @@ local ACTORS = { name = "actor", ["in"] = "query", required = true, description 
 ---@return table
 local function json_content(schema) return { ["application/json"] = { schema = schema } } end
 
----@param shape phub.shape
+---@param schema table
 ---@return table
-local function schema_of(shape)
-  if shape.kind == "list" then return { type = "array", items = schema_of(shape.element) } end
-  if shape.kind == "map" then return { type = "object", additionalProperties = schema_of(shape.element) } end
+local function or_null(schema)
+  if schema == ANY then return ANY end
+  local copy = { nullable = true }
+  for key, value in pairs(schema) do copy[key] = value end
+  return copy
+end
+
+---@param shape phub.shape
+---@param is_result? boolean  a client must then expect `json.null` in an optional field
+---@return table
+local function schema_of(shape, is_result)
+  local element = shape.element and schema_of(shape.element, is_result)
+  if shape.kind == "list" then return { type = "array", items = element } end
+  if shape.kind == "map" then return { type = "object", additionalProperties = element } end
   if shape.kind ~= "record" then return SCHEMAS[shape.kind] end
   local properties, required = json.object(), {}
   for _, field in ipairs(shape.fields) do
-    properties[field.name] = schema_of(field.shape)
+    local schema = schema_of(field.shape, is_result)
+    if is_result and field.is_optional then schema = or_null(schema) end
+    properties[field.name] = schema
     if not field.is_optional then required[#required + 1] = field.name end
   end
   return { type = "object", properties = properties, required = required[1] and required, additionalProperties = false }
@@ -76,10 +89,9 @@ end
 ---@param slot? phub.shape.slot  of a result or a view
 ---@return table
 local function result_content(slot)
-  if not slot or slot.type == "any" then return json_content(ANY) end
-  local schema = { nullable = slot.is_optional or nil }
-  for key, value in pairs(schema_of(slot.shape)) do schema[key] = value end
-  return json_content(schema)
+  if not slot then return json_content(ANY) end
+  local schema = schema_of(slot.shape, true)
+  return json_content(slot.is_optional and or_null(schema) or schema)
 end
 
 ---@param description string
