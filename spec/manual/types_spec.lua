@@ -54,6 +54,18 @@ actor(tostring(total))("a"):grow(1)
 actor("newer", {})("a"):anything()
 actor.map("refill", { 1 }, { limit = 2 })
 print(Cart.count {}, assert(Cart.find {})[1].name)
+actor.task("async", "a", { "b" })
+actor.every(1000, "grow", 1)
+actor.after(1000, "on_" .. total)
+function Cart:added() self.sum = math.abs(self.sum or 0) + #self.text:upper() end
+function Cart:dispatch(name) return self[name](self), self["on_" .. name](self, 1) end
+function Cart:misspelt() self:cleer() end -- wrong
+actor.after(1000, "gro") -- wrong
+actor.at(1000, "gro") -- wrong
+actor.every(1000, "gro") -- wrong
+actor.task("refill", "a") -- wrong
+actor.task("async", 1) -- wrong
+actor.task("async", "a", { 1 }) -- wrong
 Cart("a"):ad {} -- wrong
 Cart("a"):new(1) -- wrong
 Cart("a"):add "x" -- wrong
@@ -99,7 +111,7 @@ local function assert_only_marked(problems, file, source)
   assert.same({}, missed)
 end
 
--- The programs of the guide and the examples, by path. A block that requires nothing continues an earlier one.
+-- The programs of the guide, README and examples, by path. A block that requires nothing continues an earlier one.
 local function read_programs()
   local programs = {}
   for _, page in ipairs(folders.names "doc/guide") do
@@ -108,6 +120,9 @@ local function read_programs()
       if block:find "require" then path = ("%s%d/main.lua"):format(page:match "[%w_]+", position) end
       if path and not block:find "^[^\n]*replaced" then programs[path] = (programs[path] or "") .. block end
     end
+  end
+  for position, block in folders.read "README.md":gmatch "()```lua\n(.-)```" do
+    programs[("readme%d/main.lua"):format(position)] = block
   end
   for _, example in ipairs(EXAMPLES) do
     for _, name in ipairs(folders.names("examples/" .. example)) do
@@ -191,6 +206,7 @@ describe("phub types", function()
     for source, cause in pairs {
       ["local ="] = "app.lua:1:",
       ["os.exit(0)"] = "calls os.exit",
+      ['require "absent"'] = "not found:\nphub: no field",
       ["return"] = "declares no actor type",
       ['require "phub.actor"("a", { public = { b = "" } })'] = "has no method",
     } do

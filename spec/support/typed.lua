@@ -43,6 +43,10 @@ function Cart:show(value) self.shown = value end
 ---@param count integer
 function Cart.tasks.refill(cart, count) assert(cart:grow(count)) end
 
+---@param sku string: a colon may begin the description
+---@param tags? string[]
+function Cart.tasks.async(cart, sku, tags) assert(cart:add { { sku = sku, count = 1, tags = tags } }) end
+
 -- Its names mean something to Lua, LuaLS, TypeScript or phub.
 local Odd = actor("odd-one", { public = { new = "end: integer, private: { package: string }?" } })
 

@@ -47,7 +47,7 @@ function types.lua(defs) return require "phub.command.types.luals"(defs) end
 local function print_types(given)
   local defs, problem = types.load(given[1], { table.unpack(given, 2) })
   if not defs then
-    out.complain(assert(problem))
+    for line in assert(problem):gmatch "[^\t\n]+" do out.complain(line) end
     return core.real_path(given[1]) and command.NO or command.WRONG_USE
   end
   local text = given.lua and types.lua(defs) or types.typescript(defs)

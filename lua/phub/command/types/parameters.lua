@@ -21,7 +21,10 @@ local function lines_of(source)
   return lines
 end
 
-local TOKENS = { "^%b{}", "^%b<>", "^%b()", "^%b[]", '^%b""', "^%b''", "^%s*[|:]%s*", "^[%w_.?-]+" }
+-- A colon belongs to a type only before a function's result. Elsewhere it begins the description.
+local TOKENS = {
+  "^fun%b()%s*:%s*", "^%b{}", "^%b<>", "^%b()", "^%b[]", '^%b""', "^%b''", "^%s*|%s*", "^[%w_.?-]+",
+}
 
 --- Cuts off the description that may follow a type.
 ---@param text string
