@@ -34,6 +34,12 @@
   X(FOLLOW, "a feed forwards no changes", "callers wait for the records that have changed") \
   X(CACHE_SIZE, "slices of a cache count as all of it", "a deleted record returns after a restart") \
   X(CAUGHT_UP, "a node gets awake children while it catches up", "callers wait for its repairs") \
+  X(STAND_IN, "no node stands in for one that catches up", "callers wait for its repairs") \
+  X(STAND_IN_ONCE, "a stand-in is asked again and again", "a child does not start") \
+  X(FEED_LEAVER, "a leaving second does not wait for a feed", "a state has one copy") \
+  X(FEED_DRAIN, "feeds go on after the timeout of a drain", "a drained node has children") \
+  X(FEED_QUEUE, "each feed waits for a late peer in turn", "a drain takes hours") \
+  X(SILENT_SOURCE, "a claim waits for a copy that has broken off", "a child does not start") \
   X(ONE_SOURCE, "both nodes of a pair send their copy", "a move sends all records twice") \
   X(RENEW, "a second is sent the records that it has", "a move sends all records twice") \
   X(FENCE, "a move waits for no acknowledgement", "an accepted message is lost") \

@@ -1,5 +1,6 @@
 #include "hub/durable/ahead.h"
 
+#include "hub/durable/stand_in.h"
 #include "hub/internal.h"
 
 enum {
@@ -93,6 +94,14 @@ static uint64_t leave_due(const ph_hub *h) {
   return h->life.children_due > reserve ? h->life.children_due - reserve : 0;
 }
 
+/* From then on, nothing waits for a feed. */
+static uint64_t feeds_due(const ph_hub *h) {
+  uint64_t due = leave_due(h);
+  PH_EACH(const ph_drain, d, &h->moves.drains, list)
+    if (d->due < due && !PH_BROKEN(FEED_DRAIN)) due = d->due;
+  return due;
+}
+
 static bool can_receive(const ph_hub *h, const ph_peer *p) {
   if (!p || !ph__is_responsive(p) || !ph__peer_of(h, p->member)) return false;
   return !p->member->leaving && !ph__runs_before(p->member, PH_RELEASE_0_5);
@@ -100,7 +109,7 @@ static bool can_receive(const ph_hub *h, const ph_peer *p) {
 
 static bool is_worth_feeding(const ph_hub *h, const ph_writer *w) {
   if (w->step != PH_WRITER_WRITES || w->handle->dormant || PH_BROKEN(AHEAD)) return false;
-  return w->own->records.bytes > h->node->piece_bytes && ph_now(h->env) < leave_due(h);
+  return w->own->records.bytes > h->node->piece_bytes && ph_now(h->env) < feeds_due(h);
 }
 
 static feed *find(const ph_writer *w, const ph_peer *to) {
@@ -137,25 +146,21 @@ bool ph__feeds_delay_claim(ph_hub *h, ph_writer *w) {
   return has_feed_under_way(w);
 }
 
-/* A node that has just started is busy with repairs. */
-static bool awaits_catch_up(const ph_hub *h, const ph_row *r, const ph_peer *home) {
-  if (!(home->status.flags & PH_IS_CATCHING_UP) || PH_BROKEN(CAUGHT_UP)) return false;
-  return ph__takes_children(h, &h->self) && !ph__pinned(r, home->member);
-}
-
 bool ph__durable_delays_move(ph_hub *h, const ph_row *r) {
   ph_writer *w = r->reg ? r->reg->writer : NULL;
-  const ph_member *member = w ? ph__home_of(h, r) : NULL;
-  const ph_peer *home = member ? ph__peer_of(h, member) : NULL;
-  if (!home) return false;
-  if (awaits_catch_up(h, r, home)) {
-    ph__note(h, "a child waits until its home has caught up", r);
-    return true;
-  }
-  if (!is_worth_feeding(h, w)) return false;
-  add_feed(h, w, home);
-  add_feed(h, w, ph__likely_second(h, r, home));
+  const ph_member *member = w && is_worth_feeding(h, w) ? ph__next_holder(h, r) : NULL;
+  const ph_peer *owner = member ? ph__peer_of(h, member) : NULL;
+  if (!owner) return false;
+  add_feed(h, w, owner);
+  add_feed(h, w, ph__likely_second(h, r, owner));
   return has_feed_under_way(w);
+}
+
+bool ph__may_await_feed(const ph_hub *h, const ph_copy *c) {
+  if (c->wake_at || ph__records_size(c) <= h->node->piece_bytes) return false;
+  const ph_peer *owner = ph__peer(h, c->epoch.owner);
+  if (!owner || owner == h->durable.peers.self || !ph__is_responsive(owner)) return false;
+  return !ph__runs_before(owner->member, PH_RELEASE_0_5) && !PH_BROKEN(FEED_LEAVER);
 }
 
 /* ---- Sending */
@@ -179,12 +184,16 @@ static void send_offer(ph_hub *h, feed *f, const ph_peer *to) {
   ph_w_uint(&b->body, f->writer->epoch.counter);
 }
 
-static void begin(ph_hub *h, feed *f, const ph_peer *to) {
+static void dequeue(ph_hub *h, feed *f, const ph_peer *to) {
   f->generation = to->generation;
-  f->token = ++h->durable.pieces.token;
-  ph__budget_hold(h, &f->hold, ph__copy_size(f->writer->own));
   ph_list_remove(&f->list);
   ph_list_push(&h->durable.feeds.begun, &f->list);
+}
+
+static void begin(ph_hub *h, feed *f, const ph_peer *to) {
+  dequeue(h, f, to);
+  f->token = ++h->durable.pieces.token;
+  ph__budget_hold(h, &f->hold, ph__copy_size(f->writer->own));
   enter(h, f, OFFERS);
   send_offer(h, f, to);
 }
@@ -263,6 +272,15 @@ static void advance(ph_hub *h, feed *f, ph_peer *to) {
   }
 }
 
+/* Each of them would wait for the late peer in its turn. */
+static void give_up_queued(ph_hub *h, const ph_peer *to) {
+  PH_EACH_SAFE(feed, f, &h->durable.feeds.queued, list) {
+    if (f->peer != to->status.id || PH_BROKEN(FEED_QUEUE)) continue;
+    dequeue(h, f, to);
+    give_up(h, f);
+  }
+}
+
 /* Returns when to look again, ns. Whoever still needs a freed feed begins another one. */
 static uint64_t look(ph_hub *h, feed *f, uint64_t now) {
   ph_peer *to = receiver_of(h, f);
@@ -270,7 +288,10 @@ static uint64_t look(ph_hub *h, feed *f, uint64_t now) {
     feed_free(h, f);
     return PH_NEVER;
   }
-  if (is_under_way(f) && (now >= f->due || now >= leave_due(h))) give_up(h, f);
+  if (is_under_way(f) && (now >= f->due || now >= feeds_due(h))) {
+    give_up(h, f);
+    give_up_queued(h, to);
+  }
   if (now >= f->due) f->due = now + PH_MS(LINGER_MS); /* the claim waits for another feed */
   advance(h, f, to);
   return f->due;
@@ -297,7 +318,7 @@ uint64_t ph__feeds_run(ph_hub *h) {
     uint64_t due = look(h, f, now);
     if (due < next) next = due;
   }
-  return all->under_way && leave_due(h) < next ? leave_due(h) : next;
+  return all->under_way && feeds_due(h) < next ? feeds_due(h) : next;
 }
 
 int ph__on_fed(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {

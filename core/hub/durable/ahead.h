@@ -14,6 +14,8 @@
 /* True while the writer's claim for a better pair should wait. Begins a feed if one is needed. When
  * the wait ends, the writer is woken. For moves, see ph__durable_delays_move. */
 bool ph__feeds_delay_claim(ph_hub *h, ph_writer *w);
+/* For a second: its owner may be feeding the node that is to take this copy over. */
+bool ph__may_await_feed(const ph_hub *h, const ph_copy *c);
 void ph__feeds_add(ph_hub *h, const ph_writer *w, ph_key changes); /* which the owner has applied */
 void ph__feeds_end(ph_hub *h, ph_writer *w);                       /* its claim writes no more */
 uint64_t ph__feeds_run(ph_hub *h);                                 /* when to call again, ns */

@@ -211,9 +211,9 @@ static uint64_t choose_source(const ph_hub *h, const ph_writer *w) {
 static void look_at_source(ph_hub *h, const ph_writer *w) {
   ph_candidacy *a = w->attempt;
   if (!a->source || !a->announced) return;
-  const ph_peer *source = ph__peer(h, a->source);
+  ph_peer *source = ph__peer(h, a->source);
   bool is_late = a->ask_at && ph_now(h->env) >= a->ask_at;
-  bool is_silent = is_late && !ph__is_being_delivered(h, ph__register_id(w->reg));
+  bool is_silent = is_late && !ph__is_grant_arriving(h, source, ph__register_id(w->reg));
   if (can_be_source(h, source) && !is_silent && !ph__has_answered(a, source)) return;
   a->source = 0;
   a->ask_at = 0;

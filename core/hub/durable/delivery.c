@@ -2,6 +2,8 @@
 #include "hub/durable/ahead.h"
 #include "hub/internal.h"
 
+enum { SILENCE_MS = 1000 };
+
 typedef struct label { /* of every piece of a shipment */
   ph_peer *from;
   ph_key id;
@@ -12,6 +14,7 @@ typedef struct ph_delivery {
   ph_list list; /* in ph_pieces.deliveries */
   label label;
   uint64_t received, acknowledged; /* numbers of pieces */
+  uint64_t acknowledged_at;        /* ns */
   ph_copy *partial;                /* has only records so far; may be NULL */
   ph_copy *complete;
   char id[];
@@ -36,6 +39,14 @@ bool ph__is_being_delivered(const ph_hub *h, ph_key id) {
   PH_EACH(const delivery, d, &h->durable.pieces.deliveries, list)
     if (ph_key_is(&id, d->id, d->label.id.n)) return true;
   return false;
+}
+
+/* A sender that cannot read the rest of its copy just stops. */
+bool ph__is_grant_arriving(const ph_hub *h, ph_peer *from, ph_key id) {
+  const delivery *d = find(h, &(label){.from = from, .id = id, .kind = PH_R_GRANT});
+  if (!d) return false;
+  if (d->acknowledged < d->received || PH_BROKEN(SILENT_SOURCE)) return true;
+  return ph_now(h->env) < d->acknowledged_at + PH_MS(SILENCE_MS);
 }
 
 static delivery *delivery_new(ph_hub *h, const label *l) {
@@ -164,6 +175,7 @@ void ph__deliveries_run(ph_hub *h) {
       delivery_free(h, d);
     } else if (d->acknowledged < d->received && !awaits_storage(h, d)) {
       d->acknowledged = d->received;
+      d->acknowledged_at = ph_now(h->env);
       acknowledge(h, &d->label, d->received);
     }
   }

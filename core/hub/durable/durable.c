@@ -8,6 +8,7 @@ enum {
   UNATTENDED_AGE = 2,
   LEAVE_PATIENCE_MS = 3000, /* for the next replica to move away from a leaver */
   LEAVE_STALLED_MS = 500,   /* the same while a member is stalled, which may be what it waits for */
+  LEAVE_FEED_MS = 30000,    /* more for a feed, which may be queued, and then time out */
   LEAVE_COPY_BYTES = 1000,  /* in a ms: records take no longer than that to reach another disk */
   LEAVE_COUNT_FEW = 1024,   /* registers that can be counted without a noticeable pause */
   LEAVE_COUNT_NS = 4000     /* a register: counting takes a small part of a leaver's time */
@@ -377,11 +378,16 @@ static size_t needs(ph_hub *h) {
 
 /* A leaver sees no progress while two other nodes copy a child with many records. */
 static uint64_t longest_copy_ms(const ph_hub *h) {
-  size_t most = 0;
+  if (ph__partitioned(&h->self)) return 0;
+  bool can_be_replaced = ph__has_undrained_pair(h) && !ph__some_sealed(h);
+  uint64_t longest = 0;
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
-    for (const ph_copy *c = reg->copies; c; c = c->next)
-      if (ph__records_size(c) > most) most = ph__records_size(c);
-  return ph__partitioned(&h->self) ? 0 : most / LEAVE_COPY_BYTES;
+    for (const ph_copy *c = reg->copies; c; c = c->next) {
+      uint64_t ms = ph__records_size(c) / LEAVE_COPY_BYTES;
+      if (can_be_replaced && ph__may_await_feed(h, c)) ms += LEAVE_FEED_MS;
+      if (ms > longest) longest = ms;
+    }
+  return longest;
 }
 
 bool ph__durable_handed_over(ph_hub *h) {

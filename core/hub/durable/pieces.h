@@ -49,6 +49,7 @@ void ph__shipments_drop(ph_hub *h, const ph_peer *to);
 ph_on_register_row ph__on_piece;
 int ph__r_cargo(ph_hub *h, ph_rows *in, ph_copy **out) PH_MUST_CHECK; /* see ph__cargo_add */
 bool ph__is_being_delivered(const ph_hub *h, ph_key id);
+bool ph__is_grant_arriving(const ph_hub *h, ph_peer *from, ph_key id); /* its pieces keep coming */
 void ph__deliveries_run(ph_hub *h);
 void ph__deliveries_drop(ph_hub *h, const ph_peer *from);
 void ph__deliveries_use_nodes(ph_hub *h);

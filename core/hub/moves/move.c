@@ -4,6 +4,7 @@
  * lead the move together: see handover.h. */
 #include <string.h>
 
+#include "hub/durable/stand_in.h"
 #include "hub/internal.h"
 
 enum { HOLD_MS = 2000 }; /* less than calls wait */
@@ -91,6 +92,7 @@ void ph__move(ph_hub *h, ph_child *c) {
     return;
   case PH_CH_QUEUED:
   case PH_CH_BACKOFF:
+    if (c->state == PH_CH_QUEUED && ph__awaits_catch_up(h, c->row)) return;
     if (!c->ran) ph__event_leaves(c);
     if (c->ran)
       ph__move_cold(h, c);
@@ -101,7 +103,7 @@ void ph__move(ph_hub *h, ph_child *c) {
     if (h->placement.copies == 1) ph__note(h, "a running child is to move", c->row);
     if (ph__move_waits(h, c)) return;
     if (c->spec->durable) {
-      if (ph__durable_delays_move(h, c->row)) return;
+      if (ph__awaits_catch_up(h, c->row) || ph__durable_delays_move(h, c->row)) return;
       ph__move_cold(h, c); /* its next instance asks for the state */
       return;
     }

@@ -11,6 +11,7 @@
  *    is agreed on. So no child runs twice in one view. */
 #include "hub/reconcile/reconcile.h"
 
+#include "hub/durable/stand_in.h"
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
 
@@ -129,12 +130,13 @@ static void start_somewhere(ph_hub *h, ph_row *r) {
   ph_member *home = ph__home_of(h, r);
   if (ph__permit_given(h, r) && !PH_BROKEN(PERMIT)) return; /* that node has yet to answer */
   if (awaits_others(h, r)) return;
-  if (!home)
+  ph_member *holder = ph__choose_holder(h, r, home);
+  if (!holder)
     ph__report_lacking(h, r);
-  else if (home == &h->self)
+  else if (holder == &h->self)
     start(h, r, r->live->fresh);
   else
-    ph__permit_give(h, r, home);
+    ph__permit_give(h, r, holder);
 }
 
 /* No child is here. */

@@ -396,6 +396,7 @@ void ph__fact_update(ph_fact *f, uint8_t state, uint64_t serial) {
   if (state == PH_FACT_RUNNING) f->last = serial & PH_LAST;
   for (ph_intent *in = ph__has_run(f) ? f->row->live : NULL; in; in = in->next) {
     in->unrun = false;
+    in->tried_stand_in = false;
     if (ph_number_eq(in->num, f->num)) in->fresh = false; /* another arbiter may have started it */
     in->awake = state == PH_FACT_RUNNING;
     if (in->awake) in->is_active = true;

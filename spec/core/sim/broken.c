@@ -97,6 +97,12 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_FOLLOW] = TEST(AHEAD, changes_follow_the_records_that_were_copied_ahead),
     [PH_BREAK_CACHE_SIZE] = TEST(AHEAD, a_deleted_record_that_the_slices_miss_stays_deleted),
     [PH_BREAK_CAUGHT_UP] = TEST(AHEAD, a_returning_node_gets_an_awake_child_once_it_has_caught_up),
+    [PH_BREAK_STAND_IN] = TEST(AHEAD, another_node_stands_in_for_a_home_that_catches_up),
+    [PH_BREAK_STAND_IN_ONCE] = TEST(AHEAD, a_child_goes_home_if_its_stand_in_gives_it_back),
+    [PH_BREAK_FEED_LEAVER] = TEST(AHEAD, a_leaving_second_outlasts_a_feed_that_hangs),
+    [PH_BREAK_FEED_DRAIN] = TEST(AHEAD, a_drain_that_times_out_waits_for_no_feed),
+    [PH_BREAK_FEED_QUEUE] = TEST(AHEAD, feeds_to_a_late_peer_are_given_up_together),
+    [PH_BREAK_SILENT_SOURCE] = TEST(AHEAD, the_other_node_sends_the_copy_if_the_source_breaks_off),
     [PH_BREAK_ONE_SOURCE] = TEST(AHEAD, a_new_owner_gets_one_copy_and_sends_none_back),
     [PH_BREAK_RENEW] = TEST(AHEAD, a_new_owner_gets_one_copy_and_sends_none_back),
 

@@ -231,6 +231,56 @@ static void a_move_stops_waiting_for_a_feed_that_takes_too_long(void **state) {
   end_with_pair(s, 1, 2);
 }
 
+static bool has_stopped(hs *w, void *node) {
+  return w->n[*(int *)node].stopped;
+}
+
+static void a_leaving_second_outlasts_a_feed_that_hangs(void **state) {
+  (void)state;
+  sc *s = begin(5, RECORDS);
+  s->w->n[2].disk.least_ms = SC_PATIENCE_MS;
+  hs_leave(s->w, 1);
+  assert_true(hs_until(s->w, has_stopped, &(int){1}, SC_PATIENCE_MS));
+  assert_equal_copies(s, 0, 3);
+  sc_free(s);
+}
+
+static void a_drain_that_times_out_waits_for_no_feed(void **state) {
+  (void)state;
+  enum { TIMEOUT_MS = 100 };
+  sc *s = begin(3, RECORDS);
+  ph_hub *h = s->w->n[0].hub;
+  ph_drain drain = {.done = drained};
+  assert_int_equal(ph_hub_drain(h, ph_due(h->env, TIMEOUT_MS), &drain), 0);
+  hs_ms(s->w, 3 * TIMEOUT_MS);
+  assert_int_equal(s->w->live[0][s->id], 0);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_true(drain.over);
+  end_with_pair(s, 1, 2);
+}
+
+static void feeds_to_a_late_peer_are_given_up_together(void **state) {
+  (void)state;
+  enum { CHILDREN = 100, MORE_THAN_THE_BUDGET = 100 };
+  sc *s = begin(3, MORE_THAN_THE_BUDGET);
+  for (int i = 0; i < CHILDREN; i++) {
+    s->id++;
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 1);
+  }
+  s->w->n[2].disk.least_ms = SC_PATIENCE_MS;
+  ph_hub *h = s->w->n[0].hub;
+  ph_drain drain = {.done = drained};
+  assert_int_equal(ph_hub_drain(h, PH_NEVER, &drain), 0);
+  hs_ms(s->w, SC_SILENCE_MS / 2);
+  assert_true(seen.failed_feeds > 1);
+  assert_int_equal(h->durable.feeds.under_way, 0);
+  s->w->n[2].disk.least_ms = DISK_MS;
+  hs_ms(s->w, 2 * SC_PATIENCE_MS);
+  assert_true(drain.over);
+  sc_free(s);
+}
+
 /* ---- A returning node */
 
 static bool runs_on_first_node(hs *w, void *s) {
@@ -247,6 +297,61 @@ static void a_returning_node_gets_an_awake_child_once_it_has_caught_up(void **st
   h->durable.repair.check_at = ph_due(h->env, SC_SILENCE_MS); /* as if repairs took so long */
   assert_true(hs_until(s->w, runs_on_first_node, s, SC_PATIENCE_MS));
   assert_int_equal(ph_hub_readiness(h), PH_READY);
+  sc_free(s);
+}
+
+/* Node 1 runs the child, and its home catches up for a long time. */
+static sc *begin_catch_up(void) {
+  sc *s = begin(3, RECORDS);
+  sc_crash(s, "0");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  sc_restart(s, "0");
+  ph_hub *h = s->w->n[0].hub;
+  h->durable.repair.check_at = ph_due(h->env, 2 * SC_PATIENCE_MS);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_int_equal(s->w->live[1][s->id], 1);
+  return s;
+}
+
+static void another_node_stands_in_for_a_home_that_catches_up(void **state) {
+  (void)state;
+  enum { LEAVES, IS_DRAINED, CRASHES };
+  for (int holder = LEAVES; holder <= CRASHES; holder++) {
+    sc *s = begin_catch_up();
+    ph_drain drain = {.done = drained};
+    if (holder == LEAVES) hs_leave(s->w, 1);
+    if (holder == IS_DRAINED) assert_int_equal(ph_hub_drain(s->w->n[1].hub, PH_NEVER, &drain), 0);
+    if (holder == CRASHES) sc_crash(s, "1");
+    assert_false(hs_until(s->w, runs_on_first_node, s, SC_PATIENCE_MS));
+    assert_int_equal(drain.over, holder == IS_DRAINED);
+    if (holder == LEAVES) depart(s, 1);
+    call(s, 0, 1);
+    assert_int_equal(s->w->live[2][s->id], 1);
+    assert_true(hs_until(s->w, runs_on_first_node, s, SC_PATIENCE_MS));
+    call(s, 0, 1);
+    end_with_pair(s, 0, 2);
+  }
+}
+
+static void a_child_goes_home_if_its_stand_in_gives_it_back(void **state) {
+  (void)state;
+  sc *s = begin_catch_up();
+  sc_crash(s, "1");
+  hs_row(s->w, 2, s->id)->live->awake = false; /* as if it had missed the news */
+  assert_true(hs_until(s->w, runs_on_first_node, s, SC_PATIENCE_MS));
+  call(s, 0, 1);
+  end_with_pair(s, 0, 2);
+}
+
+static void a_home_that_catches_up_gets_a_child_that_no_other_node_can_take(void **state) {
+  (void)state;
+  sc *s = begin_catch_up();
+  ph_drain drains[] = {{.done = drained}, {.done = drained}};
+  for (int i = 0; i < 2; i++)
+    assert_int_equal(ph_hub_drain(s->w->n[1 + i].hub, PH_NEVER, &drains[i]), 0);
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_true(runs_on_first_node(s->w, s));
+  call(s, 0, 1);
   sc_free(s);
 }
 
@@ -335,6 +440,30 @@ static void a_new_owner_gets_one_copy_and_sends_none_back(void **state) {
   sc_free(s);
 }
 
+static bool is_fetching(hs *w, void *unused) {
+  (void)unused;
+  return !ph_list_empty(&w->n[0].hub->durable.pieces.deliveries);
+}
+
+static void the_other_node_sends_the_copy_if_the_source_breaks_off(void **state) {
+  (void)state;
+  sc *s = begin(3, RECORDS);
+  hs_stop_all(s->w, 0, s->id, 1);
+  s->w->sleep_after = 1000;
+  sc_crash(s, "0");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  sc_start(s, 1);
+  sc_count_to(s, 1, 0, 1);
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_restart(s, "0");
+  assert_true(hs_until(s->w, is_fetching, NULL, SC_PATIENCE_MS));
+  s->w->n[1].disk.unreadable = true;
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_non_null(copy_on(s, 0));
+  sc_count_to(s, 0, 1, 2);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(callers_do_not_wait_for_records_when_the_owner_leaves),
@@ -349,6 +478,13 @@ int main(void) {
       cmocka_unit_test(a_returning_node_reads_its_cache_in_slices),
       cmocka_unit_test(a_deleted_record_that_the_slices_miss_stays_deleted),
       cmocka_unit_test(a_new_owner_gets_one_copy_and_sends_none_back),
+      cmocka_unit_test(another_node_stands_in_for_a_home_that_catches_up),
+      cmocka_unit_test(a_child_goes_home_if_its_stand_in_gives_it_back),
+      cmocka_unit_test(a_leaving_second_outlasts_a_feed_that_hangs),
+      cmocka_unit_test(a_drain_that_times_out_waits_for_no_feed),
+      cmocka_unit_test(feeds_to_a_late_peer_are_given_up_together),
+      cmocka_unit_test(the_other_node_sends_the_copy_if_the_source_breaks_off),
+      cmocka_unit_test(a_home_that_catches_up_gets_a_child_that_no_other_node_can_take),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
