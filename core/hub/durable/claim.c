@@ -223,9 +223,19 @@ static bool wants_only_size(const ph_candidacy *a, const ph_peer *p) {
   return !a->wants_copies || (a->source && a->source != p->status.id);
 }
 
+/* A voter with a stale table may offer a retired copy at every attempt, and the others refuse a
+ * claim that names one. */
+static const ph_copy *copy_to_name(const ph_writer *w) {
+  const ph_copy *own = best_copy(w->reg->copies, NULL);
+  const ph_copy *best = best_copy(w->attempt->offers, own);
+  const ph_claim *last = ph__highest_committed(w->reg);
+  bool is_retired = best && last && ph__epoch_compare(best->epoch, last->epoch) < 0;
+  return is_retired ? own : best;
+}
+
 static void ask(ph_hub *h, ph_writer *w, bool all) {
   ph_candidacy *a = w->attempt;
-  const ph_copy *have = best_copy(a->offers, best_copy(w->reg->copies, NULL));
+  const ph_copy *have = copy_to_name(w);
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
     if (p == h->durable.peers.self || !ph__is_ready(h, p) || answer_of(a, p) == PH_VOTED) continue;
     if (!all && p->generation <= a->generation) continue;

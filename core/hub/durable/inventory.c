@@ -9,6 +9,7 @@ enum { MOST_DELTA_BYTES = 4 << 20 }; /* a delta is one message, and one write to
 
 typedef struct subject {
   uint64_t peer;
+  uint64_t run; /* a peer may return with a release that cannot read deltas */
   ph_key id;
 } subject;
 
@@ -81,6 +82,10 @@ bool ph__retire_claimants_copy(ph_hub *h, const ph_reg *reg, const ph_peer *to, 
   return true;
 }
 
+static subject subject_of(const ph_peer *p, ph_key id) {
+  return (subject){p->status.id, p->run, id};
+}
+
 static uint64_t hash_subject(const ph_hub *h, const subject *s) {
   return ph_hash(s->id.p, s->id.n, h->seed ^ s->peer);
 }
@@ -88,17 +93,18 @@ static uint64_t hash_subject(const ph_hub *h, const subject *s) {
 static bool has_subject(const void *item, const void *key) {
   const received *x = item;
   const subject *s = key;
-  return x->subject.peer == s->peer && ph_key_is(&s->id, x->id, x->subject.id.n);
+  bool is_same_sender = x->subject.peer == s->peer && x->subject.run == s->run;
+  return is_same_sender && ph_key_is(&s->id, x->id, x->subject.id.n);
 }
 
-static received *find(const ph_hub *h, const subject *s) {
+static received *find(const ph_hub *h, subject s) {
   const ph_caches *all = &h->durable.caches;
   if (ph_list_empty(&all->inventories_by_age)) return NULL;
-  return ph_index_find(&all->inventories, hash_subject(h, s), has_subject, s);
+  return ph_index_find(&all->inventories, hash_subject(h, &s), has_subject, &s);
 }
 
 bool ph__has_inventory(const ph_hub *h, const ph_peer *from, ph_key id) {
-  return find(h, &(subject){from->status.id, id}) != NULL;
+  return find(h, subject_of(from, id)) != NULL;
 }
 
 static void received_free(ph_hub *h, received *x) {
@@ -115,8 +121,8 @@ int ph__on_inventory(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (ph_r_bin(&in->r, &inventory, &n, PH_MESSAGE_SLACK)) return PH_EMALFORMED;
   const ph_reg *reg = from ? ph__register_find(h, id) : NULL;
   if (!reg || (!reg->copies && !reg->writer)) return 0;
-  subject s = {from->status.id, id};
-  received *x = find(h, &s);
+  subject s = subject_of(from, id);
+  received *x = find(h, s);
   if (x) received_free(h, x);
   x = ph_index_new(&all->inventories, hash_subject(h, &s), sizeof *x + id.n);
   if (!x) return 0;
@@ -143,7 +149,7 @@ static ph_bytes *delta_of(ph_hub *h, const ph_copy *c, const ph_bytes *inventory
 }
 
 ph_bytes *ph__delta_for(ph_hub *h, const ph_peer *to, ph_key id, size_t records) {
-  received *x = find(h, &(subject){to->status.id, id});
+  received *x = find(h, subject_of(to, id));
   if (!x) return NULL;
   const ph_copy *c = records ? ph__register_find(h, id)->copies : NULL;
   ph_bytes *delta = c && !c->next ? delta_of(h, c, x->inventory) : NULL;

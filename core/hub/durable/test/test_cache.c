@@ -167,6 +167,33 @@ static void a_claimant_with_a_stale_table_is_not_sent_its_records(void **state) 
   sc_free(s);
 }
 
+static void put_all_records(sc *s, int node, int count, uint8_t first) {
+  sc_count_to(s, node, count, count + 1);
+  for (int i = 0; i < RECORDS; i++) put_record(s, node, i, first);
+  sc_count_to(s, node, count + 1, count + 2);
+  hs_ms(s->w, SETTLE_MS);
+}
+
+/* Node 2 offers a small, retired copy, and the claimant then asks again for the large one. */
+static void a_voter_with_a_stale_table_holds_up_no_claim(void **state) {
+  (void)state;
+  sc *s = begin(5, SC_THREE_OF_FIVE, SC_ALWAYS, SLEEP_AFTER_MS);
+  hs_ms(s->w, 10 * SC_PATIENCE_MS);
+  put_all_records(s, 0, 2, REMOVED);
+  sc_crash(s, "0");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  sc_crash(s, "2");
+  hs_ms(s->w, SC_PATIENCE_MS);
+  put_all_records(s, 1, 4, 2);
+  s->w->hooks.frame = drop_pulls;
+  come_back(s, 2);
+  assert_non_null(register_at(s, 2)->copies);
+  s->w->n[1].disk.least_ms = s->w->n[3].disk.least_ms = 100; /* so node 2 answers first */
+  come_back(s, 0);
+  check_copy(s, 0);
+  sc_free(s);
+}
+
 static void only_changed_records_are_sent(void **state) {
   (void)state;
   sc *s = with_a_sleeper();
@@ -222,6 +249,21 @@ static sc *with_a_cache_on_node_1(void) {
   assert_true(has_cache(s, 1));
   assert_null(register_at(s, 1)->copies);
   return s;
+}
+
+static void a_node_that_is_rolled_back_gets_no_delta(void **state) {
+  (void)state;
+  sc *s = with_a_cache_on_node_1();
+  ph_peer *owner = ph__peer(hub(s, 1), hub(s, 0)->durable.peers.self->status.id);
+  const ph_peer *sender = ph__peer(hub(s, 0), hub(s, 1)->durable.peers.self->status.id);
+  ph__inventory_send(hub(s, 1), register_at(s, 1), owner);
+  hs_ms(s->w, SETTLE_MS);
+  assert_true(ph__has_inventory(hub(s, 0), sender, id_of(s)));
+  sc_crash(s, "1");
+  s->w->releases_behind = 1;
+  come_back(s, 1);
+  assert_false(ph__has_inventory(hub(s, 0), sender, id_of(s)));
+  sc_free(s);
 }
 
 static void a_cache_settles_no_claim(void **state) {
@@ -349,9 +391,11 @@ int main(void) {
       cmocka_unit_test(a_former_second_is_not_sent_its_records),
       cmocka_unit_test(a_node_that_has_crashed_is_not_sent_its_records),
       cmocka_unit_test(a_claimant_with_a_stale_table_is_not_sent_its_records),
+      cmocka_unit_test(a_voter_with_a_stale_table_holds_up_no_claim),
       cmocka_unit_test(only_changed_records_are_sent),
       cmocka_unit_test(a_whole_copy_replaces_a_cache_that_is_mostly_stale),
       cmocka_unit_test(the_previous_release_gets_no_inventory),
+      cmocka_unit_test(a_node_that_is_rolled_back_gets_no_delta),
       cmocka_unit_test(a_cache_settles_no_claim),
       cmocka_unit_test(damaged_cached_records_never_become_a_copy),
       cmocka_unit_test(a_rewrite_of_the_storage_ends_a_cache_in_memory),
