@@ -23,6 +23,8 @@
     "a storage does not open after a crash") \
   X(STALE_STATES, "a transfer drops any amount of states at once", \
     "one write deletes most of a storage") \
+  X(CACHE_SETTLES, "a cache settles a claim", "a child starts without its state") \
+  X(CACHE_BACKUP, "a backup reads cached records", "a deleted row is restored") \
   X(CACHE_DIGEST, "cached records are used without the sender's digest", "a copy lacks a record") \
   X(CACHE_FORK, "a fork may be a delta", "a fork is merged without its timers") \
   X(CACHE_REWRITE, "a cache outlasts a rewrite of the storage", "a copy is not on disk") \

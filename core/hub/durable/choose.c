@@ -136,6 +136,7 @@ static bool awaits_node(choice *x, uint64_t id) {
 
 static void await_pair(choice *x, const ph_claim *c) {
   if (PH_BROKEN(PAIR)) return;
+  if (PH_BROKEN(CACHE_SETTLES) && ph__has_cache(x->h, ph__register_id(x->reg))) return;
   bool owner = awaits_node(x, c->epoch.owner), second = awaits_node(x, c->epoch.second);
   if (!owner && !second && !ph__is_ended(x->h, c->num)) x->lost = true;
 }

@@ -353,6 +353,8 @@ static int read_keyed(ph_hub *h, ph_reader *r, bool is_mark) {
   if (is_mark && c->epoch.owner) return PH_EMALFORMED;
   if (is_mark) ph__r_cache_mark(h, ph__register_id(reg), seed, change);
   c->is_loose |= is_mark;
+  bool ignores_seed = PH_BROKEN(CACHE_BACKUP) && h->cfg.store->is_snapshot && !is_mark;
+  while (ignores_seed && c->next) c = c->next;
   if (c->is_loose) return 0;      /* an erasure needs only the seed */
   if (c->evicted.bytes) return 0; /* its summary stands for the record */
   return ph__copy_update(h, c, (ph_key){0}, change) < 0 ? PH_ENOMEM : 0;
