@@ -99,6 +99,45 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       c:sleep(LIFETIME - 1000)
       assert.equal(2, add(c, "k"))
     end)
+
+    -- Such short sleeps write no journal, so the next instance cannot see that a callback was running.
+    local function queue_work(seconds)
+      for _ = 1, 20 * seconds do _G.assert(phub.cast("h", "a", { "add", 0, 50 })) end
+    end
+
+    local function add_in_background(key, timeout)
+      phub.process.spawn(function()
+        once.node[key] = phub.call("h", "a", { "add", 1 }, { key = key, key_lifetime = 3000, timeout = timeout })
+      end)
+      phub.process.sleep(50)
+    end
+
+    it("do not age by a backlog that came before them, if the node then crashes", function()
+      local c <close> = start(1000)
+      c[1]:run(function()
+        add_in_background("first", 3000)
+        queue_work(20)
+        add_in_background("k", 15000)
+        queue_work(5)
+      end)
+      c:sleep(22000)
+      c[2]:kill()
+      assert.equal(2, add(c, "k"))
+    end)
+
+    it("outlast a crash while their repetition waits behind a backlog", function()
+      local c <close> = start(1000)
+      c[1]:run(function()
+        add_in_background("k", 3000)
+        queue_work(20)
+        once.node.k = nil
+        add_in_background("k", 60000)
+      end)
+      c:sleep(10000)
+      c[2]:kill()
+      c:sleep(30000)
+      assert.equal(1, c[1]:run(function() return once.node.k end))
+    end)
   end)
 
   describe("with " .. storage .. ", the memory of keys", function()

@@ -60,6 +60,7 @@ function operations.execute(self, envelope, caller, needs)
   local from = { hub = self.hub, child = self.id, call = envelope.id, exactly_once = true }
   local message = { callback = envelope.kind == "call" and "handle_call" or "handle_cast", body = envelope.body,
     from = from, sender = envelope.sender, origin = envelope.origin }
+  if self.clock then keys.note_pause(self) end
   return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
 end
 
@@ -87,6 +88,7 @@ end
 -- The reply waits for a commit, which shows that no other instance has stored the key.
 local function refuse_key(self, caller)
   local outcome = values.failure("busy", "the node has reached max_key_memory, and takes no new idempotency keys")
+  outcome.error.limit = "max_key_memory"
   core.server_reply(caller, { outcome = outcome })
   save(self)
 end
@@ -163,6 +165,7 @@ local function handle_plain(self, name, value, from, needs, by_id)
   local message =
     { callback = timer and "handle_info" or name, body = core.once_pack(value, "message"), from = from, timer = timer }
   if message.body then value = core.once_unpack(message.body) end -- as in a replay, where a list's holes may shift `#`
+  if self.clock then keys.note_pause(self) end
   return callback.run(self, message, value, nil, by_id)
 end
 

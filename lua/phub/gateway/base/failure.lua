@@ -67,6 +67,9 @@ function failure.of_call(err)
     local message = type(err.reason) == "string" and "refused: " .. err.reason or "refused"
     return { status = 422, error = { code = code, message = message, reason = err.reason, details = err.details } }
   end
+  if code == "busy" and err.limit == "max_key_memory" then
+    return failure.did_not_run "the limit max_key_memory leaves no room for a new idempotency key"
+  end
   local status = STATUSES[code] or 504
   if code == "exit" and err.rolled_back then status = 500 end
   if code == "timeout" and err.waiting then status = 503 end

@@ -21,6 +21,7 @@ local keys = {}
 ---@field era? integer  of the hub's uptime; only with sleep_after, like the next two fields
 ---@field uptime? integer  at `now`
 ---@field last? integer  no key expires later, unless 0.4.0 has stored it
+---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
 
 ---@class phub.once.sweep  a pass over the keys that is under way
 ---@field cursor? integer
@@ -74,6 +75,7 @@ local function start_period(self, period)
   local clock, at = self.clock, monotonic()
   clock.now, clock.at, clock.wall = time_of(clock), at, math.max(clock.wall + at - clock.at, core.wall())
   clock.period = period
+  clock.is_paused = nil
   if self.sleep_after then note_uptime(self) end
   self:put(instances.CLOCK, clock)
   set_timer(clock)
@@ -111,7 +113,8 @@ function keys.resume(self, was_idle)
   local clock = self.clock
   self.covered_expiry = 0
   if not clock then return end
-  local slept = was_idle and clock.last and time_asleep(self) or 0
+  local may_have_slept = was_idle and clock.last and not clock.is_paused
+  local slept = may_have_slept and time_asleep(self) or 0
   if clock.process ~= PROCESS then
     clock.wall = clock.wall or core.wall()
     clock.process, clock.at = PROCESS, monotonic() - gap_of(clock)
@@ -119,6 +122,16 @@ function keys.resume(self, was_idle)
   if slept >= clock.period then add_sleep(clock, slept) end
   if self.sleep_after then note_uptime(self) end
   if not core.once_has_timer() then set_timer(clock) end
+end
+
+--- Records with the next save that the clock is paused, if it is. After a crash, the next instance would otherwise take
+--- the time of a long mailbox for sleep.
+---@param self phub.once.instance  with a clock
+function keys.note_pause(self)
+  local clock = self.clock --[[@as phub.once.clock]]
+  if clock.is_paused or monotonic() - clock.at < clock.period then return end
+  clock.is_paused = true
+  self:put(instances.CLOCK, clock)
 end
 
 -- Lets the child sleep beyond this expiry. An instance's first key always saves the clock: a later instance could
@@ -163,7 +176,9 @@ function keys.expiry(self, lifetime)
   end
   local period = period_for(self, lifetime)
   if period < clock.period then start_period(self, period) end
-  local expires = time_of(clock) + lifetime + period
+  local now = time_of(clock)
+  if now - clock.now == clock.period then keys.note_pause(self) end
+  local expires = now + lifetime + period
   if expires > self.covered_expiry then cover(self, expires) end
   return expires
 end
