@@ -81,6 +81,8 @@ static size_t make_room(ph_pacer *x, uint64_t now) {
 }
 
 static void take_place(ph_pacer *x, ph_pid pid, uint64_t now) {
+  for (size_t i = 0; i < x->count; i++)
+    if (x->places[i].pid == pid) return;
   PH_ASSERT(x->count < MOST_WINDOW);
   x->places[x->count++] = (place){pid, now};
 }
@@ -97,6 +99,7 @@ static ph_pid resume_next(ph_pacer *x) {
     if (w) ph_wake(w, 0, NULL);
   } else {
     ph_proc *p = ph_proc_find(x->sys, e.pid);
+    if (p) p->paced = false;
     if (p && p->mailbox.count) ph_ready(p);
   }
   return e.pid;
@@ -125,6 +128,7 @@ static ph_pacer *pacer_of(ph_sys *s) {
 }
 
 bool ph_pacer_enter(ph_proc *p, ph_ref waiter) {
+  if (p->paced && !waiter) return false;
   ph_pacer *x = pacer_of(p->sys);
   if (!x) return true;
   if (!queue_length(x)) {
@@ -137,7 +141,9 @@ bool ph_pacer_enter(ph_proc *p, ph_ref waiter) {
     if (ph_timer_start(&p->sys->timers, &x->timer, now)) return true;
     x->backlog_since = now;
   }
-  return ph_buf_append(&x->queue, &(entry){p->pid, waiter}, sizeof(entry)) != 0;
+  if (ph_buf_append(&x->queue, &(entry){p->pid, waiter}, sizeof(entry))) return true;
+  if (!waiter) p->paced = true;
+  return false;
 }
 
 bool ph_pacer_take_batch(const ph_sys *s, uint64_t *mark) {

@@ -6,7 +6,9 @@
  * Processes are admitted in the order of their timers. A few of them may wait for the CPU, and a
  * window of them may have work under way. A place in the window expires, so a slow or stuck process
  * does not hold up the others. The window grows while a backlog lasts, because a storage with a
- * high latency needs larger batches. Without memory, a process is admitted at once. */
+ * high latency needs larger batches. Without memory, a process is admitted at once.
+ *
+ * A process counts once in the queue and once in the window, however many timers it has. */
 #ifndef PH_PROC_PACER_H
 #define PH_PROC_PACER_H
 

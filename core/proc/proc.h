@@ -221,6 +221,7 @@ typedef struct ph_proc {
   uint8_t exactly_once : 1; /* ... whose spec has that field: see hub/once.h */
   uint8_t interrupted : 1;  /* ... and whose callback ph_sys.interrupt has ended */
   uint8_t replaced : 1;     /* a hub's child whose next instance may already run elsewhere */
+  uint8_t paced : 1;        /* its turn waits in the queue of pacer.c */
   uint16_t taken;    /* changes as ph_take_by_id takes a message: places in the mailbox end there */
   uint32_t born;     /* when it was started, seconds of ph_now */
   uint64_t busy;     /* how long it has run, ns */

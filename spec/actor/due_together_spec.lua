@@ -7,6 +7,8 @@ local testing = require "phub.testing"
 
 local PLANS, HOUR = 450, 3600000
 local DELAY_MS, LATENCY_MS = 60000, 10
+local MIDNIGHT = 20000 * 24 * HOUR
+local WINDOWS = 2 * 32 -- of both nodes
 
 local function declare(sleep_after)
   local began = {}
@@ -24,6 +26,23 @@ local function declare(sleep_after)
   function Plan.tasks.wait(_, at)
     phub.process.sleep(at - actor.now())
     table.insert(began, phub.process.now())
+  end
+  function Plan.charge(_, name)
+    table.insert(began, phub.process.now())
+    Plan("account " .. name):charged()
+  end
+  function Plan:charged() self.renewals = self.renewals + 1 end
+  function Plan.calling_timer(_, at)
+    local name = actor.name()
+    Plan("account " .. name):charged()
+    actor.at(at, "charge", name)
+  end
+  function Plan.many_timers(_, at, count)
+    for i = 1, count do actor.at(at, "work", i) end
+  end
+  function Plan:work()
+    phub.process.sleep(1)
+    self.renewals = self.renewals + 1
   end
   function Plan:count() return self.renewals end
 end
@@ -43,14 +62,18 @@ local function for_all_plans(cluster, method, ...)
   end, ...)
 end
 
-local function start(storage, sleep_after, method)
-  local folder, midnight = folders.new(), 20000 * 24 * HOUR
-  local cluster = testing.cluster { nodes = 2, time = midnight, setup = function()
+local function new_cluster(storage, sleep_after)
+  local folder = folders.new()
+  return testing.cluster { nodes = 2, time = MIDNIGHT, setup = function()
     declare(sleep_after)
     actor.start { cluster_size = 2,
       storage = storage == "PostgreSQL" and "postgresql:///plans" or folder .. "/" .. phub.node.self() }
   end }
-  for_all_plans(cluster, method, midnight + DELAY_MS)
+end
+
+local function start(storage, sleep_after, method)
+  local cluster = new_cluster(storage, sleep_after)
+  for_all_plans(cluster, method, MIDNIGHT + DELAY_MS)
   cluster:slow(LATENCY_MS, LATENCY_MS)
   return cluster
 end
@@ -107,4 +130,44 @@ it("a timer that waits for its turn runs before a later call of its actor", func
   cluster:sleep(DELAY_MS + 5 - cluster:now())
   assert.is_true(count_timers(cluster) < PLANS / 2)
   assert.equal(("1"):rep(PLANS), table.concat(for_all_plans(cluster, "count")))
+end)
+
+describe("no further timers begin", function()
+  it("while all commits are slow", function()
+    local cluster <close> = start("directories", HOUR, "timer")
+    cluster:sleep(DELAY_MS - 1000 - cluster:now())
+    cluster:slow(400, 400)
+    cluster:sleep(1700)
+    assert.equal(WINDOWS, (count_timers(cluster)))
+    cluster:sleep(20000)
+    assert.equal(PLANS, (count_timers(cluster)))
+  end)
+
+  it("while the actors that the first ones have called are committing", function()
+    local cluster <close> = start("directories", HOUR, "calling_timer")
+    cluster:slow(50, 50)
+    cluster:sleep(DELAY_MS + 100 - cluster:now()) -- places expire while the first calls only cross the network
+    local before = count_timers(cluster)
+    assert.is_true(before >= WINDOWS and before < PLANS - WINDOWS, before)
+    cluster:sleep(100)
+    local further = count_timers(cluster) - before
+    assert.is_true(further < WINDOWS, further)
+    cluster:sleep(20000)
+    assert.equal(PLANS, (count_timers(cluster)))
+  end)
+end)
+
+it("the many timers of one busy actor do not hold up those of others", function()
+  local others, many = 10, 900
+  local cluster <close> = new_cluster("directories", HOUR)
+  cluster[1]:run(function()
+    local Plan = actor "plan"
+    _G.assert(Plan "busy":many_timers(MIDNIGHT + DELAY_MS, many))
+    for i = 1, others do _G.assert(Plan(i):timer(MIDNIGHT + DELAY_MS + 50)) end
+  end)
+  cluster:slow(LATENCY_MS, LATENCY_MS)
+  cluster:sleep(DELAY_MS + 100 - cluster:now())
+  assert.equal(others, (count_timers(cluster)))
+  cluster:sleep(DELAY_MS)
+  assert.equal(many, cluster[1]:run(function() return actor "plan" "busy":count() end))
 end)
