@@ -90,7 +90,7 @@ end
 --- The fields of the HTML form in a request's body, or in a text such as `request.query_string`. Each is a string.
 ---@param source phub.gateway.route_request|string
 ---@param lists? string[]  the fields that are returned as lists of all their values instead
----@return table<string, any>?  strings, and a list of strings for each name in `lists`
+---@return table<string, any>? fields  strings, and a list of strings for each name in `lists`
 ---@return phub.error? err  `invalid_form`
 function gateway.form(source, lists)
   local is_source = is_request(source) or type(source) == "string"
