@@ -26,6 +26,8 @@ await untyped.connect().any("a").thing({ a: 1 });
 await untyped.connect().list(String(1), String(2));
 await untyped.connect<{ a: { b(args: { n: number }): true } }>().a("a").b({ n: 1 });
 await untyped.connect<Actors>().list("any", "thing", { a: 1 }, { timeout: 1 });
+const typeOf = <T>(from: untyped.Client<T>, name: keyof T) => from[name];
+const methodOf = <T>(from: untyped.Actor<T>, name: Exclude<keyof T, "call" | "view" | "watch">) => from[name];
 untyped.connect<Actors, Lists>().cart("a").cleer(); // wrong
 client.kart("a"); // wrong
 cart.ad({ items: [] }); // wrong

@@ -73,9 +73,6 @@ export interface Reference<View = any> {
   watch(onView: (view: View | null) => void, onError?: ((error: PhubError) => void) | null, handlers?: EventHandlers): () => void;
 }
 
-/** `await` and JSON.stringify look for these names. */
-type Reserved = "then" | "toJSON";
-
 type Method<F> = F extends (args: infer Args) => infer Result
   ? {} extends Args
     ? (args?: Args, options?: CallOptions) => Promise<Result>
@@ -83,7 +80,7 @@ type Method<F> = F extends (args: infer Args) => infer Result
   : never;
 
 export type Actor<Type> = Reference<Type extends { view: infer View } ? View : any> & {
-  [Name in Exclude<keyof Type, keyof Reference | Reserved>]: Method<Type[Name]>;
+  [Name in Exclude<keyof Type, keyof Reference>]: Method<Type[Name]>;
 };
 
 export type Field = string | number | bigint | boolean;
@@ -124,9 +121,7 @@ export type Client<Types = Actors, Params = Lists> = {
   find(type: string, query?: Query, options?: RequestOptions): Promise<Page>;
   /** Stops all watches, and closes the socket once the calls in progress have ended. */
   close(): void;
-} & {
-  [Type in Exclude<keyof Types, "actor" | "list" | "find" | "close" | Reserved>]: (name: string | number | bigint) => Actor<Types[Type]>;
-};
+} & { [Type in keyof Types]: (name: string | number | bigint) => Actor<Types[Type]> };
 
 /**
  * @param urls One gateway or several. Default: the one that has served this module.
