@@ -111,7 +111,6 @@ static void turn(ph_timer *t) {
   ph__fences_run(h);
   ph__durable_receive(h);
   if (ph__ops_slice(h)) more = true;
-  if (ph__alarms_run(h)) more = true;
   if (ph__place_slice(h)) more = true;
   if (events(h)) more = true;
   bool told = !h->events.last[PH_E_PRE_CHILDREN_START]; /* of all children that are to start */
@@ -123,6 +122,7 @@ static void turn(ph_timer *t) {
   if (ph__sync_slice(h)) more = true;
   if (ph__tombs_slice(h)) more = true;
   uint64_t next = ph__durable_run(h);
+  if (ph__alarms_run(h)) more = true; /* after all that can add a sleeper with an overdue alarm */
   if (h->cfg.store) next = earlier(next, ph__verify_run(h));
   if (ph__restores(h) && h->cfg.founding_size > 1) ph__footing_check(h); /* the roster counts */
   ph__flush(h);
