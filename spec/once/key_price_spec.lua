@@ -64,13 +64,41 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       for _, node in ipairs(c) do node:start() end
     end
 
+    local function disconnect_all(c, pause)
+      if has_database then c.database:stop() else c:cut({ 1 }, { 2 }, { 3 }) end
+      c:sleep(pause)
+      if has_database then c.database:start() else c:heal() end
+    end
+
+    for name, case in pairs {
+      ["long outages"] = { outage = restart_all, ms = 2 * LIFETIME, sleep_after = 1000 },
+      ["short outages"] = { outage = restart_all, ms = LIFETIME // 3, sleep_after = 1000 },
+      ["outages of the network"] = { outage = disconnect_all, ms = LIFETIME, sleep_after = 1000 },
+      ["short outages, as do those of a child that stays awake"] = { outage = restart_all, ms = LIFETIME // 24 },
+      ["outages of the network, as do those of a child that stays awake"] =
+        { outage = disconnect_all, ms = LIFETIME, lifetime = 10 * LIFETIME },
+    } do
+      it("outlast repeated " .. name, function()
+        local c <close> = start(case.sleep_after)
+        local lifetime = case.lifetime or LIFETIME
+        local ends_at = c:now() + lifetime
+        add(c, "k", lifetime)
+        for _ = 1, 4 do
+          c:sleep(2000)
+          case.outage(c, case.ms)
+          ends_at = ends_at + case.ms
+          assert.equal(1, add(c, "k"))
+        end
+        c:sleep(ends_at - c:now() - 1000)
+        assert.equal(1, add(c, "k"))
+        c:sleep(2 * LIFETIME)
+        assert.equal(2, add(c, "k"))
+      end)
+    end
+
     for name, disturb in pairs {
       ["an outage of all nodes"] = function(c) restart_all(c, 2 * LIFETIME) end,
-      ["an outage of the network"] = function(c)
-        if has_database then c.database:stop() else c:cut({ 1 }, { 2 }, { 3 }) end
-        c:sleep(2 * LIFETIME)
-        if has_database then c.database:start() else c:heal() end
-      end,
+      ["an outage of the network"] = function(c) disconnect_all(c, 2 * LIFETIME) end,
       ["a step of the wall clock"] = function(c)
         local later = c[1]:run(function() return require "phub.core".wall() end) + 2 * LIFETIME
         c[2]:stop()

@@ -1,13 +1,14 @@
 -- Idempotency keys: their records, which stay in the register, and their expiry.
 --
--- A child with keys has a clock of its own. Within one OS process that clock follows the monotonic clock, through
--- restarts and sleep. Only the gap between two OS processes is taken from the wall clock, and counts for at most one
--- period of the timer that saves the clock. Each key gets one more period for that.
+-- A child with keys has a clock of its own. A timer saves it once in each period, but wakes a sleeper only when its last
+-- key has expired.
 --
--- That timer wakes a sleeper only when its last key has expired. The next instance adds the sleep to the clock, as far
--- as the hub's uptime confirms it (core/hub/uptime.h).
+-- A new period or instance adds the time since that save only as far as the hub's uptime confirms it
+-- (core/hub/uptime.h), so outages do not count. Within a period the clock follows the monotonic clock unconfirmed, and
+-- each key gets one more period for that.
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
+local release = require "phub.internal.release"
 
 local keys = {}
 
@@ -18,9 +19,9 @@ local keys = {}
 ---@field at? integer  process.now() at `now`
 ---@field wall? integer  the wall clock at `now`; it never goes back
 ---@field all_answered? boolean  no key waits for a reply
----@field era? integer  of the hub's uptime; only with sleep_after, like the next two fields
+---@field era? integer  of the hub's uptime
 ---@field uptime? integer  at `now`
----@field last? integer  no key expires later, unless 0.4.0 has stored it
+---@field last? integer  only with sleep_after: no key expires later, unless 0.4.0 has stored it
 ---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
 
 ---@class phub.once.sweep  a pass over the keys that is under way
@@ -71,32 +72,35 @@ local function note_uptime(self)
   clock.uptime = uptime - (time_of(clock) - clock.now)
 end
 
+-- The time since the period began, without outages.
+local function time_served(self)
+  local clock = self.clock
+  local elapsed = math.max(core.wall() - clock.wall, 0)
+  if clock.process == PROCESS then elapsed = monotonic() - clock.at end
+  if release.has_members_before(self.hub, release.V0_5) then -- there is no uptime yet
+    local was_outage = clock.process ~= PROCESS and elapsed > 2 * clock.period
+    return was_outage and 0 or math.min(elapsed, clock.period)
+  end
+  local era, uptime = core.hub_uptime(self.hub)
+  if era == clock.era then uptime = math.max(uptime - clock.uptime, 0) end
+  return math.min(elapsed, uptime)
+end
+
 local function start_period(self, period)
   local clock, at = self.clock, monotonic()
-  clock.now, clock.at, clock.wall = time_of(clock), at, math.max(clock.wall + at - clock.at, core.wall())
+  clock.now = clock.now + math.min(time_served(self), clock.period)
+  clock.at, clock.wall = at, math.max(clock.wall + at - clock.at, core.wall())
   clock.period = period
   clock.is_paused = nil
-  if self.sleep_after then note_uptime(self) end
+  note_uptime(self)
   self:put(instances.CLOCK, clock)
   set_timer(clock)
 end
 
--- The timer would have fired during a longer gap. So that was an outage or a step of the wall clock, and does not count.
-local function gap_of(clock)
-  local gap = core.wall() - clock.wall
-  return gap > 0 and gap <= 2 * clock.period and math.min(gap, clock.period) or 0
-end
-
--- The time since the period began, without outages. One period needs no proof, as in gap_of.
-local function time_asleep(self)
-  local clock = self.clock
-  local elapsed = core.wall() - clock.wall
-  if clock.process == PROCESS then elapsed = monotonic() - clock.at end
-  local era, uptime = core.hub_uptime(self.hub)
-  if era == clock.era then uptime = math.max(uptime - clock.uptime, 0) end
-  local slept = math.min(elapsed, uptime + clock.period)
-  local could_not_wake = clock.now + slept > wake_time(clock) + clock.period + LATE_WAKE_MS
-  return could_not_wake and clock.period or slept
+-- The most time that can pass before the timer runs. After more than that, the child was unavailable.
+local function longest_gap(clock, may_have_slept)
+  if may_have_slept then return wake_time(clock) - clock.now + clock.period + LATE_WAKE_MS end
+  return clock.process == PROCESS and math.maxinteger or 2 * clock.period
 end
 
 -- Leaves the clock at the end of a period, where it is paused until its overdue timer is handled.
@@ -114,13 +118,13 @@ function keys.resume(self, was_idle)
   self.covered_expiry = 0
   if not clock then return end
   local may_have_slept = was_idle and clock.last and not clock.is_paused
-  local slept = may_have_slept and time_asleep(self) or 0
-  if clock.process ~= PROCESS then
-    clock.wall = clock.wall or core.wall()
-    clock.process, clock.at = PROCESS, monotonic() - gap_of(clock)
-  end
-  if slept >= clock.period then add_sleep(clock, slept) end
-  if self.sleep_after then note_uptime(self) end
+  clock.wall = clock.wall or core.wall()
+  local gap = time_served(self)
+  if gap > longest_gap(clock, may_have_slept) then gap = 0 end
+  clock.process = PROCESS
+  clock.at = monotonic() - gap
+  if may_have_slept and gap >= clock.period then add_sleep(clock, gap) end
+  note_uptime(self)
   if not core.once_has_timer() then set_timer(clock) end
 end
 
