@@ -166,19 +166,28 @@ function keys.lifetime(self, asked, timeout)
   return math.ceil(math.min(lifetime, MOST_LIFETIME))
 end
 
+-- The new clock covers the expiry of its first key.
+---@return phub.once.clock
+local function create_clock(self, period, expires)
+  local clock = { now = 0, period = period, process = PROCESS, at = monotonic(), wall = core.wall() }
+  clock.all_answered = true
+  if self.sleep_after then clock.last = expires + period // STEPS_PER_PERIOD end
+  self.clock = clock
+  self.covered_expiry = clock.last or math.maxinteger
+  note_uptime(self)
+  self:put(instances.CLOCK, clock)
+  set_timer(clock)
+  return clock
+end
+
 --- When a key that is recorded now expires. The caller has to save the timers.
 ---@param self phub.once.instance
 ---@param lifetime? integer
 ---@return integer
 function keys.expiry(self, lifetime)
   lifetime = lifetime or LIFETIME
-  local clock = self.clock
-  if not clock then
-    clock = { now = 0, period = math.maxinteger, process = PROCESS, at = monotonic(), wall = 0, all_answered = true }
-    self.clock = clock
-    self.covered_expiry = 0
-  end
   local period = period_for(self, lifetime)
+  local clock = self.clock or create_clock(self, period, lifetime + period)
   if period < clock.period then start_period(self, period) end
   local now = time_of(clock)
   if now - clock.now == clock.period then keys.note_pause(self) end
