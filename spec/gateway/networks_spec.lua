@@ -165,13 +165,27 @@ input()]], tostring(node.port), websocket.token "ann" } }))
   it("keeps writing to slow readers for longer than io_timeout", function()
     local node = gateway.run { secret = gateway.SECRET, gateway = "io_timeout = 2000" }
     node:post("/probe/a/set", { to = 8000 }) -- a view of 8 MiB
+    -- No reader waits for another one's view, since it would then really stall.
     local readers = {
-      node:connect():send("GET", "/probe/a"), node:watch "actor=probe/a",
       websocket.open(node):send({ liveness = 1 }, { watch = "probe/a" }),
+      node:connect():send("GET", "/probe/a"),
+      node:connect():send("GET", "/_watch?actor=probe/a"),
     }
-    for piece = 1, 128 do
-      for _, reader in ipairs(readers) do assert(reader.socket:receive(65536)) end
-      if piece <= 40 then socket.sleep(0.1) end
-    end
+    local PIECE, SIZE = 65536, 8 << 20
+    local received = { 0, 0, 0 }
+    eventually(function()
+      for i, reader in ipairs(readers) do
+        if received[i] < SIZE then
+          local is_slow = received[i] < 40 * PIECE
+          reader.socket:settimeout(0)
+          local bytes, err, partial = reader.socket:receive(is_slow and PIECE or SIZE - received[i])
+          assert(bytes or err == "timeout", ("reader %d: %s after %d bytes"):format(i, err, received[i]))
+          received[i] = received[i] + #(bytes or partial)
+        end
+      end
+      local least = math.min(table.unpack(received))
+      if least < 40 * PIECE then socket.sleep(0.1) end
+      return least == SIZE
+    end, gateway.MS)
   end)
 end)
