@@ -120,6 +120,29 @@ static void a_minority_cannot_require_a_release(void **state) {
   sc_free(s);
 }
 
+static void an_old_node_with_a_new_disk_counts_before_all_have_met_it(void **state) {
+  (void)state;
+  sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  restart_behind(s, "2", 1);
+  sc_found(s);
+  sc_crash(s, "2");
+  sc_await_view(s, "01");
+  hs_disk_wipe(&s->w->n[2].disk);
+  s->w->releases_behind = 1;
+  sc_restart(s, "2");
+  s->w->releases_behind = 0;
+  hs_cut(s->w, 1, 2, true);
+  for (int step = 0; step < 100; step++) {
+    hs_ms(s->w, 20);
+    assert_false(ph_hub_require_release(hub(s, 1), PH_RELEASE));
+  }
+  hs_cut(s->w, 1, 2, false);
+  sc_await_view(s, "012");
+  restart_behind(s, "2", 0);
+  assert_true(ph_hub_require_release(hub(s, 1), PH_RELEASE));
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_gate_is_closed_only_by_members_before_its_release),
@@ -129,6 +152,7 @@ int main(void) {
       cmocka_unit_test(all_nodes_refuse_the_previous_release_once_one_requires_this_one),
       cmocka_unit_test(a_member_is_put_out_when_the_requirement_arrives_after_it),
       cmocka_unit_test(a_minority_cannot_require_a_release),
+      cmocka_unit_test(an_old_node_with_a_new_disk_counts_before_all_have_met_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
