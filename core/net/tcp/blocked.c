@@ -48,6 +48,14 @@ static void limit_copy(void) {
   prctl(PR_SET_DUMPABLE, 0); /* no core file */
 }
 
+/* The copy shares the offsets of open files. Under valgrind, its exit would rewind the program's
+ * input streams, and write its buffered output twice. */
+static void close_files(void) {
+#ifdef SYS_close_range
+  syscall(SYS_close_range, 0, ~0U, 0);
+#endif
+}
+
 /* As fork, but the program hears nothing of it: no SIGCHLD, no end that its wait() would find. */
 static pid_t copy_process(void) {
   return (pid_t)syscall(SYS_clone, 0, NULL, NULL, NULL, NULL);
@@ -60,6 +68,7 @@ static int ask_copy(const ph__blocked *b, char *shared) {
   if (pid < 0) return errno;
   if (pid == 0) {
     limit_copy();
+    close_files();
     AnnotateIgnoreReadsBegin(__FILE__, __LINE__);
     b->find(b->ctx, shared);
     AnnotateIgnoreReadsEnd(__FILE__, __LINE__);

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
 
@@ -158,6 +159,23 @@ static void a_copy_that_crashes_does_no_harm(void **state) {
   end();
 }
 
+/* Under valgrind, a process that exits rewinds its streams to the last byte that was taken. */
+static void the_copy_leaves_the_position_of_open_files_alone(void **state) {
+  (void)state;
+  char what[16] = "x";
+  FILE *file = tmpfile();
+  assert_non_null(file);
+  assert_true(fputs("ab", file) >= 0);
+  rewind(file);
+  assert_int_equal(fgetc(file), 'a');
+  begin(what);
+  look_for(2000);
+  assert_int_equal(fgetc(file), 'b');
+  assert_int_equal(fgetc(file), EOF);
+  assert_int_equal(fclose(file), 0);
+  end();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_block_is_told_when_it_is_over),
@@ -167,6 +185,7 @@ int main(void) {
       cmocka_unit_test(a_program_with_a_loop_of_its_own_may_wait),
       cmocka_unit_test(time_without_a_standby_does_not_count),
       cmocka_unit_test(a_copy_that_crashes_does_no_harm),
+      cmocka_unit_test(the_copy_leaves_the_position_of_open_files_alone),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
