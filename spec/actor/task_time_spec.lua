@@ -193,6 +193,13 @@ for _, version in ipairs { 3, 4 } do
       task:deploy(2, "sleep(500) sleep(500) " .. TRIAL)
       assert.equal(1, select(2, task.cluster:log():gsub("it skips time at a place that it has passed", "")))
     end)
+
+    it("are not logged as harmless if the replay diverges after them", function()
+      local task <close> = begin(TRIAL, { version = version })
+      task:deploy(1, 'sleep(500) send "new" ' .. TRIAL)
+      assert.matches("the replay differs", task:journal().error)
+      assert.not_matches("continues, although", task.cluster:log())
+    end)
   end)
 end
 

@@ -73,7 +73,7 @@ local runs = {}
 ---@field sleep_log? phub.once.sleep_log  in version 4
 ---@field skipped? integer  sleeps that the journal lacks, since the entry `skipped_after`
 ---@field skipped_after? integer
----@field has_logged_skip? true
+---@field unlogged_skip? string  see divergence.note_skip
 ---@field time? integer  what notes.time has returned last
 ---@field timed_at? integer  `waits` plus `sleeps` at that moment
 ---@field has_acted? boolean  it has changed a timer, or made a spawn, signal, start or stop

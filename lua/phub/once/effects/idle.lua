@@ -23,6 +23,7 @@ function idle.is_interrupted(run) return run.interruption ~= nil and run.interru
 ---@param is_resumed? boolean  an earlier attempt has begun the sleep
 ---@return boolean  a cancel has interrupted the sleep
 function idle.sleep(self, run, ms, is_resumed)
+  divergence.log_skip(self, run)
   if idle.is_interrupted(run) then return true end
   if dry.examiner and ms > 0 then dry.stop(self, "sleep", ms) end
   if ms > 0 then retries.check_recovery(self, run, true) end
@@ -52,7 +53,7 @@ end
 ---@param ms number
 ---@return boolean  false for such a loop
 function idle.skip(self, run, ms)
-  if ms > 0 then divergence.log_skip(self, run) end
+  if ms > 0 then divergence.note_skip(run) end
   if run.skipped_after ~= #run.entries then
     run.skipped_after = #run.entries
     run.skipped = 0

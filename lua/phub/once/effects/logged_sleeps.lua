@@ -119,7 +119,7 @@ local function reconcile(self, run, log, length, site)
   if not record then return length end
   local added = length - record.ms
   if record.at or run.rehearses then
-    if added > 0 then divergence.log_skip(self, run) end
+    if added > 0 then divergence.note_skip(run) end
   elseif added > 0 then
     check_no_marker_ahead(self, run)
     divergence.warn_of_shift(self, run, ENDS_LATER:format(added))

@@ -69,13 +69,20 @@ function divergence.warn_of_shift(self, run, difference)
   self:log("warn", CONTINUES .. with_place(difference))
 end
 
---- Logs once for each replay that the code asks for more sleep than the run has made. No due time moves.
+--- Remembers that the code asks for more sleep than the run has made. The replay may still diverge.
+---@param run phub.once.run
+function divergence.note_skip(run)
+  if run.rehearses or run.unlogged_skip then return end
+  run.unlogged_skip = with_place "it skips time at a place that it has passed"
+end
+
+--- Logs the first such place, for a replay that has reached the end of its journal.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 function divergence.log_skip(self, run)
-  if run.rehearses or run.has_logged_skip then return end
-  run.has_logged_skip = true
-  self:log("info", CONTINUES .. with_place "it skips time at a place that it has passed")
+  if not run.unlogged_skip then return end
+  self:log("info", CONTINUES .. run.unlogged_skip)
+  run.unlogged_skip = nil
 end
 
 return divergence

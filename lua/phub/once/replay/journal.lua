@@ -345,6 +345,7 @@ end
 ---@param run phub.once.run
 function journal.wait_until_due(self, run)
   due_times.keep(self, run)
+  divergence.log_skip(self, run)
   local owed = sleep_debt.owed(self, run)
   if owed == 0 then return end
   journal.write_before_sleep(self, run)
