@@ -295,7 +295,7 @@ void ph_hub_free(ph_hub *h) {
   numbers_end(h);
   ph_hub_deadline(h, NULL, NULL);
   ph__events_end(h);
-  if (h->id) ph__tell_bye(h); /* else there was no memory for it, and nobody knows it */
+  if (h->id) ph__tell_bye(h, false); /* else there was no memory for it, and nobody knows it */
   ph_timer_stop(&h->sys->timers, &h->turns.next);
   ph_timer_stop(&h->sys->timers, &h->turns.interval);
   ph_timer_stop(&h->sys->timers, &h->turns.mend);

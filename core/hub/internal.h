@@ -169,6 +169,11 @@ static inline void ph__enter(ph_hub *h, ph_stage stage) {
   h->self.leaving = stage == PH_LEAVES || stage == PH_CLOSED;
 }
 
+/* It lacks a strategy, and takes children again when the hubs that have it leave. */
+static inline bool ph__will_return(const ph_hub *h) {
+  return h->rules.mismatch && !h->life.stops && !h->cfg.observes;
+}
+
 /* It leaves from now on. The last part of its time is for what the others have yet to hear. */
 static inline void ph__leave_timed(ph_hub *h) {
   uint64_t all = h->cfg.shutdown_timeout, news = all < 10000 ? all / 10 : 1000;

@@ -76,7 +76,7 @@ static bool has_left(ph_hub *h) {
     return false; /* others may ask for them */
   look_for_heirs(h);
   bool met = ph__all_met(h); /* one that comes is to know all that this node knows */
-  if (!met) ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
+  if (!met || !ph__others_stay(h)) ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
   if (ph__is_last(h)) {
     ph__children_last(h);
     ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));

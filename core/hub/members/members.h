@@ -172,6 +172,7 @@ typedef struct ph_member {
                       made anew */
   struct ph_peer *peer;   /* its identity for registers; NULL: it has told none */
   uint64_t status_serial; /* of the last status that it was sent */
+  bool will_return;       /* as it has last said: see ph__will_return */
   bool kept_out;          /* its last greeting was not admitted: see ph_admission */
   bool refuses;           /* its saved states are of another cluster, */
   bool refuses_for_good;  /* and that cluster works */
@@ -296,7 +297,7 @@ void ph__own_pass_over(ph_hub *h, ph_fact *f); /* The child runs here after all.
 /* This node has the child by choice since then; 0: no longer. PH_ENOMEM: likewise. */
 int ph__own_pin(ph_hub *h, ph_row *r, uint64_t since) PH_MUST_CHECK;
 void ph__tell_view(ph_hub *h, ph_member *to); /* NULL: all */
-void ph__tell_bye(ph_hub *h);
+void ph__tell_bye(ph_hub *h, bool will_return);
 void ph__flush(ph_hub *h);
 
 /* ---- survey.c */

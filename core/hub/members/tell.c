@@ -240,7 +240,7 @@ void ph__tell_view(ph_hub *h, ph_member *to) {
   ph_buf b;
   uint64_t now = ph_now(h->env), over = h->self.leases_over;
   if (h->turns.lossy) return; /* told again when the links have been made again */
-  ph__head(h, &b, PH_H_VIEW, 6 + PH_COMPANY_FIELDS);
+  ph__head(h, &b, PH_H_VIEW, 7 + PH_COMPANY_FIELDS);
   ph_w_uint(&b, h->view.hash);
   ph_w_bool(&b, h->self.leaving);
   ph_w_uint(&b, h->rules.leader);
@@ -248,16 +248,18 @@ void ph__tell_view(ph_hub *h, ph_member *to) {
   ph_w_uint(&b, over > now ? (over - now) / PH_MS(1) + 1 : 0);
   ph_w_uint(&b, h->self.drains);
   ph__w_company(h, &b, false);
+  ph_w_bool(&b, ph__will_return(h));
   if (ph__send(h, to, &b)) ph__oom(h);
 }
 
 /* A member that misses this sees the node go, or asks and is told that there is no such hub. Hubs
  * that stand apart hear it, too: they wait for those that have what they lack. */
-void ph__tell_bye(ph_hub *h) {
+void ph__tell_bye(ph_hub *h, bool will_return) {
   PH_EACH(ph_member, m, &h->members.all, all) {
     ph_buf b;
-    ph__head(h, &b, PH_H_BYE, 1);
+    ph__head(h, &b, PH_H_BYE, 2);
     ph_w_bool(&b, h->life.handed_on);
+    ph_w_bool(&b, will_return);
     (void)!ph__send(h, m, &b);
   }
 }

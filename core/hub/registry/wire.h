@@ -23,12 +23,12 @@
 enum {
   PH_H_HELLO = 64, /* two that are unused, started, answer wanted, strategies, since when it counts
                       as running, its age in ms, leaving */
-  PH_H_NOHUB = 65,
-  PH_H_FACTS = 66,   /* rows */
+  PH_H_NOHUB = 65, /* may have the fields of BYE */
+  PH_H_FACTS = 66, /* rows */
   PH_H_CHANGES = 67, /* rows */
   PH_H_VIEW = 68,   /* view hash, leaving, whose strategies apply, ph_member.partitions, how many ms
                         nodes that it has lost may have leases from it, ph_member.drains;
-                        the fields of members/company.h */
+                        the fields of members/company.h; ph_member.will_return */
   PH_H_SNAP = 69,   /* a snapshot of the sender's facts: begin (true) or end (false), registry
                        empty */
   PH_H_ACKREQ = 70, /* flush, it is to be on disk */
@@ -45,7 +45,7 @@ enum {
   PH_H_ASK = 79,      /* child id, number of the question: to its arbiter */
   PH_H_ASKED = 80,    /* child id, ms since the last one was stopped (0: not); what the arbiter knew
                          came before */
-  PH_H_BYE = 81,      /* the hub has left; ph_life.handed_on */
+  PH_H_BYE = 81,      /* the hub has left; ph_life.handed_on, ph_member.will_return */
   PH_H_SETTLED = 82,  /* rows: starts answered `started`, so their failures wait in backoff */
   PH_H_UNSURE = 83,   /* rows: are these starts settled? */
   PH_H_MAIL = 84,     /* rows: messages to children, kept by the receiver until these run */

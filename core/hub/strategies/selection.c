@@ -6,7 +6,7 @@
  *
  * A hub that lacks one of them cannot know where children belong. It gives its own away as a leaver
  * does, and stands apart: it runs nothing while one that has them stays. When the last of these
- * leaves, it calls those that stand apart, and they take over its children. */
+ * leaves, it waits for those that have said they will return, and they take over its children. */
 #include "hub/strategies/strategies.h"
 
 #include <stdio.h>

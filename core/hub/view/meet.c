@@ -19,7 +19,9 @@ static uint64_t age(const ph_hub *h) {
 static void hello(ph_hub *h, ph_member *m, bool answer) {
   ph_buf b;
   if (h->life.stage == PH_APART) {
-    ph__head(h, &b, PH_H_NOHUB, 0);
+    ph__head(h, &b, PH_H_NOHUB, 2);
+    ph_w_bool(&b, false); /* it has handed nothing on */
+    ph_w_bool(&b, ph__will_return(h));
   } else {
     ph__head(h, &b, PH_H_HELLO, 17);
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
@@ -172,7 +174,7 @@ void ph__step_aside(ph_hub *h) {
   ph__routes_end(h);
   ph__unattended_end(h);
   ph__flush(h);
-  ph__tell_bye(h);
+  ph__tell_bye(h, ph__will_return(h));
   h->life.heir = h->life.handed_on = false;
   ph__enter(h, PH_APART);
   PH_EACH(ph_member, m, &h->members.all, all) {
@@ -298,6 +300,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
     hub_gone(h, m, false);
   }
   m->started = started;
+  if (!ph__hears(m)) m->will_return = false;
   ph_reader additions = *r;
   uint64_t required_release = read_additions(m, &additions);
   m->promised = 0;
@@ -351,8 +354,11 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
 }
 
 int ph__on_nohub(ph_hub *h, ph_member *m, ph_reader *r) {
-  bool handed_on = false;
+  bool handed_on = false, will_return = false;
   if (ph_reader_left(r) && ph_r_bool(r, &handed_on)) return PH_EMALFORMED;
+  if (ph_reader_left(r) && ph_r_bool(r, &will_return)) return PH_EMALFORMED;
+  bool has_missed_leave = will_return && m->phase != PH_ABSENT && h->life.stops;
+  m->will_return = will_return;
   if (ph__hears(m)) ph__durable_ended(h, m);
   if (ph__hears(m)) ph__durable_gone(h, m, true);
   if (ph__hears(m)) hub_gone(h, m, handed_on);
@@ -361,6 +367,7 @@ int ph__on_nohub(ph_hub *h, ph_member *m, ph_reader *r) {
   m->gap = false;
   m->twin = PH_NO_TWIN;
   m->promised = 0;
+  if (has_missed_leave) hello(h, m, false);
   come_back(h);
   ph__include_check(h);
   ph__settle_check(h);

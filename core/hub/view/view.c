@@ -215,12 +215,21 @@ static void observer_sees(ph_hub *h, ph_member *m, uint64_t view) {
   ph__meeting_check(h);
 }
 
+/* `r` is at the fields of company.h, with which a view of 0.4.0 ends. */
+static bool read_will_return(ph_reader r) {
+  bool will_return;
+  for (int i = 0; i < PH_COMPANY_FIELDS; i++)
+    if (ph_r_skip(&r)) return false;
+  return !ph_r_bool(&r, &will_return) && will_return;
+}
+
 int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t view, rule, partitions, left, drains;
   bool leaving;
   if (ph_r_uint(r, &view) || ph_r_bool(r, &leaving) || ph_r_uint(r, &rule) ||
       ph_r_uint(r, &partitions) || ph_r_uint(r, &left) || ph_r_uint(r, &drains))
     return PH_EMALFORMED;
+  m->will_return = leaving && read_will_return(*r);
   int err = ph__r_company(h, m, r);
   if (err) return err;
   m->leases_over = left ? ph_due(h->env, left) : 0;

@@ -1,5 +1,5 @@
 /* Hubs that come and go on nodes that stay; hubs that do not fit together; several on a node. */
-#include "hub/test/hubsim.h"
+#include "hub/test/counters.h"
 
 static bool has_left(hs *s, void *arg) {
   (void)s;
@@ -153,6 +153,76 @@ static void the_last_ones_leave_their_children_to_one_that_stands_apart(void **s
     for (int id = 0; id < 65; id++) assert_int_equal(s->live[2][id], 1);
     hs_free(s);
   }
+}
+
+static bool knows_all_nodes(hs *s, void *arg) {
+  int known = 1;
+  PH_EACH(const ph_member, m, &((hs_node *)arg)->hub->members.all, all) known++;
+  return known == s->count;
+}
+
+static bool lacks_strategy(hs *s, void *arg) {
+  (void)s;
+  return ((hs_node *)arg)->hub->rules.mismatch;
+}
+
+static bool counts_down(hs *s, void *arg) {
+  (void)s;
+  int *steps = arg;
+  return (*steps)-- <= 0;
+}
+
+/* Counters on `old` nodes with the strategy. The first heir has found that it lacks it. */
+static hs *counters_and_heirs(uint64_t seed, int old, int heirs) {
+  hs *s = ct_new(seed, true);
+  hs_mirror(s, true);
+  ct_form(s, old);
+  ct_all_send(s, 1, 0);
+  hs_mirror(s, false);
+  s->config.own[PH_DISTRIBUTION] = NULL;
+  for (int i = 0; i < heirs; i++) hs_join(s, ct_add(s), old - 1);
+  assert_true(hs_until(s, knows_all_nodes, &s->n[old - 1], 20000));
+  assert_true(hs_until(s, lacks_strategy, &s->n[old], 20000));
+  return s;
+}
+
+static void leave_and_expect_states(hs *s, int old) {
+  for (int i = 0; i < old; i++) hs_leave(s, i);
+  for (int i = 0; i < old; i++) assert_true(hs_until(s, has_left, &s->n[i], 10000));
+  hs_ms(s, 1000);
+  ct_expect(s, 1, 1);
+  hs_free(s);
+}
+
+/* The last hubs begin to leave at each step of the others' own leave. */
+static void states_outlive_the_last_hub_while_another_steps_aside(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 240; seed += te_stride()) {
+    int old = 1 + (int)(seed % 2), heirs = 1 + (int)(seed / 2 % 2), steps = (int)(seed / 4 % 60);
+    hs *s = counters_and_heirs(seed, old, heirs);
+    assert_true(hs_until(s, counts_down, &steps, 60000));
+    leave_and_expect_states(s, old);
+  }
+}
+
+static void the_last_hub_waits_for_a_busy_one_that_stands_apart(void **state) {
+  (void)state;
+  hs *s = counters_and_heirs(1, 1, 1);
+  assert_true(hs_until(s, stands_apart, &s->n[1], 20000));
+  hs_ms(s, 2 * PH_ANSWER_MS);
+  hs_away(s, 1, 3 * PH_ANSWER_MS);
+  leave_and_expect_states(s, 1);
+}
+
+static void the_last_hub_leaves_in_time_if_that_one_stays_busy(void **state) {
+  (void)state;
+  hs *s = counters_and_heirs(1, 1, 1);
+  uint64_t timeout = s->n[0].hub->cfg.shutdown_timeout;
+  assert_true(hs_until(s, stands_apart, &s->n[1], 20000));
+  hs_away(s, 1, 2 * timeout);
+  hs_leave(s, 0);
+  assert_true(hs_until(s, has_left, &s->n[0], timeout * 3 / 4));
+  hs_free(s);
 }
 
 /* It has run longer than one that was restarted. */
@@ -691,6 +761,9 @@ int main(void) {
       cmocka_unit_test(a_hub_that_lacks_a_strategy_runs_nothing),
       cmocka_unit_test(children_outlive_the_last_hub_with_their_strategy),
       cmocka_unit_test(the_last_ones_leave_their_children_to_one_that_stands_apart),
+      cmocka_unit_test(states_outlive_the_last_hub_while_another_steps_aside),
+      cmocka_unit_test(the_last_hub_waits_for_a_busy_one_that_stands_apart),
+      cmocka_unit_test(the_last_hub_leaves_in_time_if_that_one_stays_busy),
       cmocka_unit_test(one_that_stands_apart_leads_nobody_with_the_strategy),
       cmocka_unit_test(hubs_work_again_without_the_one_whose_strategy_they_lack),
       cmocka_unit_test(hubs_may_be_given_other_intervals),
