@@ -46,17 +46,30 @@ end
 local function exists(path) return os.rename(path, path) == true end
 
 --- Lua can neither make a directory nor open a file exclusively, so the shell does both.
+---@param verb string
 ---@param path string
+---@param created string[]  gets the path
 ---@return string? problem
-local function create_empty(path)
-  local parent = path:match "^(.*)/"
-  local script = ("exec 2>&1; set -C; mkdir -p %s && : > %s"):format(shell_quote(parent), shell_quote(path))
-  local shell = assert(io.popen(script))
+local function create(verb, path, created)
+  local shell = assert(io.popen(("exec 2>&1; set -C; %s %s"):format(verb, shell_quote(path))))
   local message = shell:read "a"
-  if shell:close() then return nil end
-  local is_blocked = exists(parent) and not core.real_path(parent .. "/.")
-  if is_blocked then return parent .. " is not an accessible directory" end
-  return message:match ".*: ([^\n]+)" or message
+  if not shell:close() then return message:match ".*: ([^\n]+)" or message end
+  created[#created + 1] = path
+end
+
+---@param path string
+---@param created string[]  gets the new directories and the file
+---@return string? problem
+local function create_empty(path, created)
+  for last in path:gmatch "()[^/]/" do
+    local parent = path:sub(1, last --[[@as integer]])
+    if not core.real_path(parent .. "/.") then
+      if exists(parent) then return parent .. " is not an accessible directory" end
+      local problem = create("mkdir", parent, created)
+      if problem then return problem end
+    end
+  end
+  return create(": >", path, created)
 end
 
 ---@param file phub.new.file
@@ -81,13 +94,9 @@ local function write_all(files)
 
   local created = {}
   for _, file in ipairs(files) do
-    local problem = create_empty(file.path)
-    if not problem then
-      created[#created + 1] = file.path
-      problem = fill(file)
-    end
+    local problem = create_empty(file.path, created) or fill(file)
     if problem then
-      for _, path in ipairs(created) do os.remove(path) end
+      for i = #created, 1, -1 do os.remove(created[i]) end
       return ("%s: %s"):format(file.path, problem)
     end
   end
