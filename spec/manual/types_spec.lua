@@ -193,11 +193,13 @@ describe("phub types", function()
     folders.write(path, [[
       local actor = require "phub.actor"
       print "loading"
+      assert(os.execute() and os.execute "echo a; echo b")
+      io.popen("cat", "w"):write(io.popen "echo c":read "a"):close()
       actor(..., { view = print })
       actor.start { storage = arg[0] .. ".data" }
       error "has started"]])
     local code, text, output = phub_types(path, "named")
-    assert.same({ 0, "loading\n" }, { code, output })
+    assert.same({ 0, "loading\na\nb\nc\n" }, { code, output })
     assert.matches("^// Generated.*\n  named: {\n    view: any;", text)
     assert.is_nil(uv.fs_stat(path .. ".data"))
   end)

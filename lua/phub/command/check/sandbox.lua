@@ -41,11 +41,22 @@ local function watch_environment()
   end)
 end
 
+--- Commands inherit the descriptors, whatever io.stdout is.
+---@param redirection string  for the shell
+local function redirect_commands(redirection)
+  local execute, popen = os.execute, io.popen
+  local function redirected(line) return line and ("exec %s; %s"):format(redirection, line) end
+  rawset(os, "execute", function(line) return execute(redirected(line)) end)
+  rawset(io, "popen", function(line, mode) return popen(mode == "w" and redirected(line) or line, mode) end)
+end
+
 --- Until the result is closed, the program cannot exit, and its output stays out of the report.
 ---@param shows_output boolean  on standard error. It may hold stored values
 ---@return table
 function sandbox.enter(shows_output)
   local stdout, stderr, exit = io.stdout, io.stderr, os.exit
+  local execute, popen = os.execute, io.popen
+  redirect_commands(shows_output and ">&2" or ">/dev/null 2>&1")
   local sink = shows_output and stderr or assert(io.open("/dev/null", "w"))
   rawset(io, "stdout", sink)
   rawset(io, "stderr", sink)
@@ -60,6 +71,8 @@ function sandbox.enter(shows_output)
     rawset(io, "stdout", stdout)
     rawset(io, "stderr", stderr)
     rawset(os, "exit", exit)
+    rawset(os, "execute", execute)
+    rawset(io, "popen", popen)
   end })
 end
 
