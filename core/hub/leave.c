@@ -24,7 +24,8 @@ static bool everyone_knows(ph_hub *h) {
 
 /* Hubs that stand apart are asked to take the children of the last one. */
 static void look_for_heirs(ph_hub *h) {
-  if (!h->life.stops || h->life.called_others || ph__observes(h) || !ph__is_last(h)) return;
+  if (!h->life.stops || h->life.called_others || ph__observes(h)) return;
+  if (!ph__sees_no_successor(h)) return;
   h->life.called_others = ph__call_others(h, true);
   if (h->life.called_others) h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
 }
@@ -88,7 +89,8 @@ static bool has_left(ph_hub *h) {
   if (!ph__is_last(h) && !ph__others_stay(h)) return false; /* all leave but one that comes */
   if (h->members.others == 0) return met;
   const ph_partition_tolerance *t = ph__partition_tolerance(h);
-  if ((t->must_stay && t->must_stay(ph__self(h, PH_PARTITION_TOLERANCE), h)) ||
+  bool awaits_heirs = h->life.has_seen_return && ph__awaits_return(h); /* for their quorum */
+  if (awaits_heirs || (t->must_stay && t->must_stay(ph__self(h, PH_PARTITION_TOLERANCE), h)) ||
       (!h->life.leave_at && !ph__durable_handed_over(h))) {
     ask_again(h, now);
     return false;

@@ -154,20 +154,25 @@ bool ph__others_stay(const ph_hub *h) {
   return false;
 }
 
-/* Half of the timeout is kept for the children to end, in case the member does not return. */
-static bool is_awaited(const ph_hub *h, const ph_member *m) {
-  if (!m->will_return || !h->life.stops || ph__observes(h)) return false;
-  return ph__leave_left(h) > h->cfg.shutdown_timeout / 2;
+/* Half of the timeout is kept for the children to end, in case a member does not return. */
+bool ph__awaits_return(const ph_hub *h) {
+  if (!h->life.stops || ph__observes(h) || ph__partitioned(&h->self)) return false;
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->will_return) return ph__leave_left(h) > h->cfg.shutdown_timeout / 2;
+  return false;
 }
 
-bool ph__is_last(const ph_hub *h) {
+bool ph__sees_no_successor(const ph_hub *h) {
   if (!h->self.leaving) return false;
   PH_EACH(const ph_member, m, &h->members.all, all) {
-    if (is_awaited(h, m)) return false;
     bool there = m->phase == PH_INCLUDED || comes(h, m);
     if (there && !m->leaving && !ph__partitioned(m)) return false;
   }
   return true;
+}
+
+bool ph__is_last(const ph_hub *h) {
+  return ph__sees_no_successor(h) && !ph__awaits_return(h);
 }
 
 void ph__include_check(ph_hub *h) {

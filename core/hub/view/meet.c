@@ -257,6 +257,7 @@ static void keep_out(ph_hub *h, ph_member *m, ph_admission verdict, bool answer)
   forget_strategies(h, m);
   m->phase = PH_ABSENT;
   m->kept_out = true;
+  m->will_return = false;
   ph__include_check(h);
   ph__settle_check(h);
   ph__view_check(h);
@@ -300,7 +301,6 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
     hub_gone(h, m, false);
   }
   m->started = started;
-  if (!ph__hears(m)) m->will_return = false;
   ph_reader additions = *r;
   uint64_t required_release = read_additions(m, &additions);
   m->promised = 0;
@@ -316,6 +316,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   if (m->kept_out) ph__link_reset(h, m); /* what it has sent meanwhile was dropped */
   m->kept_out = false;
   ph__refuse_before(h, required_release);
+  if (observes) m->will_return = false;
   if (!observes) ph__uptime_merge(h, &additions);
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;

@@ -77,6 +77,16 @@ static bool agrees(const ph_hub *h, const ph_member *m) {
          m->snap_ok && m->rows_ok;
 }
 
+/* A member that returns has no quorum until it has met the others. */
+static void note_returns(ph_hub *h) {
+  PH_EACH(ph_member, m, &h->members.all, all) {
+    bool takes_children = m->phase == PH_INCLUDED && !m->leaving && !ph__partitioned(m);
+    if (!m->will_return || !takes_children) continue;
+    m->will_return = false;
+    h->life.has_seen_return = h->life.stops;
+  }
+}
+
 void ph__view_check(ph_hub *h) {
   bool agreed = h->view.settled && !h->placement.ring_stale && !h->turns.lossy;
   PH_EACH(const ph_member, m, &h->members.all, all)
@@ -88,6 +98,7 @@ void ph__view_check(ph_hub *h) {
   h->stats.has_agreed |= agreed;
   ph__kick(h);
   if (!agreed) return; /* the next turn looks who holds that up: seal.c */
+  note_returns(h);
   ph__newcomer_look(h);
   tell_distribution(h);
   ph__budget_yield(h);
@@ -229,7 +240,7 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
   if (ph_r_uint(r, &view) || ph_r_bool(r, &leaving) || ph_r_uint(r, &rule) ||
       ph_r_uint(r, &partitions) || ph_r_uint(r, &left) || ph_r_uint(r, &drains))
     return PH_EMALFORMED;
-  m->will_return = leaving && read_will_return(*r);
+  if (leaving) m->will_return = read_will_return(*r);
   int err = ph__r_company(h, m, r);
   if (err) return err;
   m->leases_over = left ? ph_due(h->env, left) : 0;

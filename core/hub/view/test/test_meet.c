@@ -173,8 +173,7 @@ static bool counts_down(hs *s, void *arg) {
 }
 
 /* Counters on `old` nodes with the strategy. The first heir has found that it lacks it. */
-static hs *counters_and_heirs(uint64_t seed, int old, int heirs) {
-  hs *s = ct_new(seed, true);
+static void add_counters_and_heirs(hs *s, int old, int heirs) {
   hs_mirror(s, true);
   ct_form(s, old);
   ct_all_send(s, 1, 0);
@@ -183,7 +182,6 @@ static hs *counters_and_heirs(uint64_t seed, int old, int heirs) {
   for (int i = 0; i < heirs; i++) hs_join(s, ct_add(s), old - 1);
   assert_true(hs_until(s, knows_all_nodes, &s->n[old - 1], 20000));
   assert_true(hs_until(s, lacks_strategy, &s->n[old], 20000));
-  return s;
 }
 
 static void leave_and_expect_states(hs *s, int old) {
@@ -199,7 +197,8 @@ static void states_outlive_the_last_hub_while_another_steps_aside(void **state) 
   (void)state;
   for (uint64_t seed = 0; seed < 240; seed += te_stride()) {
     int old = 1 + (int)(seed % 2), heirs = 1 + (int)(seed / 2 % 2), steps = (int)(seed / 4 % 60);
-    hs *s = counters_and_heirs(seed, old, heirs);
+    hs *s = ct_new(seed, true);
+    add_counters_and_heirs(s, old, heirs);
     assert_true(hs_until(s, counts_down, &steps, 60000));
     leave_and_expect_states(s, old);
   }
@@ -207,21 +206,37 @@ static void states_outlive_the_last_hub_while_another_steps_aside(void **state) 
 
 static void the_last_hub_waits_for_a_busy_one_that_stands_apart(void **state) {
   (void)state;
-  hs *s = counters_and_heirs(1, 1, 1);
+  hs *s = ct_new(1, true);
+  add_counters_and_heirs(s, 1, 1);
   assert_true(hs_until(s, stands_apart, &s->n[1], 20000));
   hs_ms(s, 2 * PH_ANSWER_MS);
   hs_away(s, 1, 3 * PH_ANSWER_MS);
   leave_and_expect_states(s, 1);
 }
 
+static void the_last_hubs_wait_for_all_heirs_that_a_quorum_needs(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 8; seed++) {
+    hs *s = ct_new(seed, true);
+    hs_strategy(s, PH_PARTITION_TOLERANCE, "static_quorum quorum_size=2");
+    add_counters_and_heirs(s, 2, 2);
+    hs_ms(s, 3 * PH_ANSWER_MS);
+    hs_away(s, 2, 3 * PH_ANSWER_MS);
+    leave_and_expect_states(s, 2);
+  }
+}
+
 static void the_last_hub_leaves_in_time_if_that_one_stays_busy(void **state) {
   (void)state;
-  hs *s = counters_and_heirs(1, 1, 1);
-  uint64_t timeout = s->n[0].hub->cfg.shutdown_timeout;
+  const uint64_t timeout = 3 * PH_ANSWER_MS;
+  hs *s = ct_new(1, true);
+  s->config.shutdown_timeout = timeout;
+  add_counters_and_heirs(s, 1, 1);
   assert_true(hs_until(s, stands_apart, &s->n[1], 20000));
+  hs_ms(s, 100);
   hs_away(s, 1, 2 * timeout);
   hs_leave(s, 0);
-  assert_true(hs_until(s, has_left, &s->n[0], timeout * 3 / 4));
+  assert_true(hs_until(s, has_left, &s->n[0], timeout / 2));
   hs_free(s);
 }
 
@@ -763,6 +778,7 @@ int main(void) {
       cmocka_unit_test(the_last_ones_leave_their_children_to_one_that_stands_apart),
       cmocka_unit_test(states_outlive_the_last_hub_while_another_steps_aside),
       cmocka_unit_test(the_last_hub_waits_for_a_busy_one_that_stands_apart),
+      cmocka_unit_test(the_last_hubs_wait_for_all_heirs_that_a_quorum_needs),
       cmocka_unit_test(the_last_hub_leaves_in_time_if_that_one_stays_busy),
       cmocka_unit_test(one_that_stands_apart_leads_nobody_with_the_strategy),
       cmocka_unit_test(hubs_work_again_without_the_one_whose_strategy_they_lack),
