@@ -71,6 +71,17 @@ describe("phub check", function()
     end
   end)
 
+  it("hides the output of the program's commands", function()
+    local file = edited("--options", [[view = function(self)
+      local echo = ("echo %s; echo %s >&2"):format(self.secret, self.secret)
+      assert(os.execute(echo) and io.popen(echo, "w"):close())
+      return { assert(io.popen(echo):read "a":find(self.secret)) }
+    end]])
+    local code, text, errors = checked.run { file, "--from", backup_of(edited(), 1) }
+    assert.equal(0, code, text)
+    assert.not_matches(SECRET, text .. errors)
+  end)
+
   it("names a step that the code has lost, unless that name may be a stored value", function()
     local function with_step(name) return edited("assert(user", ("actor.step(%s, type) assert(user"):format(name)) end
     assert.matches('has the step "mail"', checked.report(edited(), backup_of(with_step '"mail"', 1)).errors[1].text)

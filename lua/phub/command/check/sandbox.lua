@@ -42,12 +42,14 @@ local function watch_environment()
 end
 
 --- Commands inherit the descriptors, whatever io.stdout is.
----@param redirection string  for the shell
-local function redirect_commands(redirection)
+---@param shows_output boolean
+local function redirect_commands(shows_output)
   local execute, popen = os.execute, io.popen
-  local function redirected(line) return line and ("exec %s; %s"):format(redirection, line) end
+  local function redirected(line, is_read)
+    return line and ("exec %s %s; %s"):format(shows_output and "" or "2>/dev/null", is_read and "" or ">&2", line)
+  end
   rawset(os, "execute", function(line) return execute(redirected(line)) end)
-  rawset(io, "popen", function(line, mode) return popen(mode == "w" and redirected(line) or line, mode) end)
+  rawset(io, "popen", function(line, mode) return popen(redirected(line, mode ~= "w"), mode) end)
 end
 
 --- Until the result is closed, the program cannot exit, and its output stays out of the report.
@@ -56,7 +58,7 @@ end
 function sandbox.enter(shows_output)
   local stdout, stderr, exit = io.stdout, io.stderr, os.exit
   local execute, popen = os.execute, io.popen
-  redirect_commands(shows_output and ">&2" or ">/dev/null 2>&1")
+  redirect_commands(shows_output)
   local sink = shows_output and stderr or assert(io.open("/dev/null", "w"))
   rawset(io, "stdout", sink)
   rawset(io, "stderr", sink)
