@@ -16,7 +16,7 @@ local SECTIONS = {
   "gateway", "events",
   "find", "websockets",
   "actor", "order", "served", "rows", "tasks", "failover",
-  "observing", "tracing", "aged",
+  "observing", "tracing", "aged", "sizes",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 
