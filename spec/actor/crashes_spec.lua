@@ -63,7 +63,7 @@ local function finish_all(count)
   for n = 1, count do
     process.spawn(function()
       outcomes[n] = drive(tostring(n))
-      left = left - 1
+      process.undisturbed(function() left = left - 1 end)
     end)
   end
   while left > 0 do process.sleep(100) end

@@ -54,7 +54,7 @@ local function for_all_plans(cluster, method, ...)
       phub.process.spawn(function()
         local plan = actor "plan"(i, { timeout = 60000 })
         results[i] = _G.assert(plan[method](plan, argument))
-        left = left - 1
+        phub.process.undisturbed(function() left = left - 1 end)
       end)
     end
     while left > 0 do phub.process.sleep(10) end

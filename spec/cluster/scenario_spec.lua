@@ -476,7 +476,7 @@ describe("a hub that hands state over", function()
       phub.process.spawn(function()
         local state, err = hub:call("c" .. i, "get", 20000)
         if not state or state.n ~= i then wrong[#wrong + 1] = ("c%d %s"):format(i, tostring(err or state.n)) end
-        open = open - 1
+        phub.process.undisturbed(function() open = open - 1 end)
       end)
     end
     while open > 0 do phub.process.sleep(2) end

@@ -65,7 +65,7 @@ local LOAD = [[
         if err then phub.process.sleep(50) end
         counts[i] = n or counts[i]
       until n and stops
-      running = running - 1
+      phub.process.undisturbed(function() running = running - 1 end)
     end)
   end ]]
 

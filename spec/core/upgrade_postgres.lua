@@ -45,7 +45,7 @@ local LOAD = [[
         assert(not n or n == counts[i] + 1, n)
         counts[i] = n or counts[i]
       until n and stops
-      running = running - 1
+      phub.process.undisturbed(function() running = running - 1 end)
     end)
   end ]]
 

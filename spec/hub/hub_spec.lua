@@ -177,7 +177,7 @@ describe("a hub", function()
       for _ = 1, 3 do
         process.spawn(function()
           phub.stop(hub)
-          done = done + 1
+          process.undisturbed(function() done = done + 1 end)
         end)
       end
       eventually(function() return done == 3 end)

@@ -95,7 +95,7 @@ describe("a future", function()
         process.spawn(function()
           future.any({ fut }, 50)
           fut:await(1)
-          left = left - 1
+          process.undisturbed(function() left = left - 1 end)
         end)
       end
       process.sleep(0)

@@ -55,7 +55,7 @@ function damaged:call(node, books, count)
     for _, book in ipairs(books) do
       phub.process.spawn(function()
         totals[book] = actor(book % 2 == 0 and "even" or "odd")(tostring(book)):add(book, count)
-        left = left - 1
+        phub.process.undisturbed(function() left = left - 1 end)
       end)
     end
     while left > 0 do phub.process.sleep(5) end

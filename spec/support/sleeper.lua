@@ -75,14 +75,18 @@ function sleeper.waiting(id) return (select(4, phub.child_lookup("h", id, { with
 --- Runs fn(1) to fn(count), in so many processes.
 function sleeper.each(count, processes, fn)
   local taken, left, failure = 0, processes, nil
+  local function take()
+    if taken >= count or failure then return nil end
+    taken = taken + 1
+    return taken
+  end
   for _ = 1, processes do
     process.spawn(function()
-      while taken < count and not failure do
-        taken = taken + 1
-        local ok, err = pcall(fn, taken)
+      for number in process.undisturbed, take do
+        local ok, err = pcall(fn, number)
         if not ok then failure = err end
       end
-      left = left - 1
+      process.undisturbed(function() left = left - 1 end)
     end)
   end
   while left > 0 do process.sleep(5) end

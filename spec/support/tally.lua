@@ -72,14 +72,14 @@ end
 local CALL = [[
   local wrong, open = { hub:is_locked() and "it is locked" or nil }, 0
   for id, name in pairs(...) do
-    open = open + 1
+    phub.process.undisturbed(function() open = open + 1 end)
     phub.process.spawn(function()
       local where, err = hub:call(id, "where", 20000)
       local _, _, _, waiting = hub:child_lookup(id, { with_metadata = true })
       if where ~= name or waiting then
         wrong[#wrong + 1] = ("%s: %s %s"):format(id, tostring(where or err), tostring(waiting))
       end
-      open = open - 1
+      phub.process.undisturbed(function() open = open - 1 end)
     end)
   end
   while open > 0 do phub.process.sleep(2) end

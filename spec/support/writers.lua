@@ -42,13 +42,13 @@ function writers.start(n, pause_ms)
       last_began = 0, errors = {} }
   end
   for name, w in pairs(all) do
-    running = running + 1
+    process.undisturbed(function() running = running + 1 end)
     process.spawn(function()
       repeat
         write_once(w, name)
         process.sleep(pause_ms)
       until is_stopped
-      running = running - 1
+      process.undisturbed(function() running = running - 1 end)
     end)
   end
 end

@@ -100,11 +100,11 @@ gateway.route("POST /jobs/{job}/{first}/{last}", function(request)
   local params = request.params
   local running, failure = 0, nil
   for number = tonumber(params.first), tonumber(params.last) do
-    running = running + 1
+    phub.process.undisturbed(function() running = running + 1 end)
     phub.process.spawn(function()
       local ok, err = pcall(jobs[params.job], number)
       if not ok then failure = ("%s %d: %s"):format(params.job, number, err) end
-      running = running - 1
+      phub.process.undisturbed(function() running = running - 1 end)
     end)
   end
   while running > 0 do phub.process.sleep(2) end
