@@ -130,7 +130,7 @@ int ph__on_sealed(ph_hub *h, ph_member *m, ph_reader *r) {
 bool ph__is_back(ph_hub *h, ph_member *m, uint64_t seals, bool answer) {
   bool again = seals != m->seals;
   if (m->phase != PH_INCLUDED) {
-    bool told = ph__runs_hub(m) && again; /* It had begun to tell what it has. */
+    bool told = ph__hears(m) && again; /* It had begun to tell what it has. */
     m->seals = seals;
     m->ready_sent = false;
     return told && answer;

@@ -455,6 +455,31 @@ static void hooks_may_block(void **state) {
   }
 }
 
+/* It has just lost its last peer. So it answers the waiting greetings before it finds itself
+ * sealed, and then drops the snapshots that it has begun. */
+static void an_observer_meets_nodes_that_have_sealed_it(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 8; seed++) {
+    hs *s = hs_world(seed, 1);
+    int observer = hs_observer(s), first = hs_add_alone(s);
+    hs_join(s, hs_add_alone(s), first);
+    hs_ms(s, 1000);
+    hs_start_all(s, first, 0, KIDS, "ok");
+    hs_crash(s, 0);
+    hs_ms(s, 10);
+    hs_away(s, observer, 2 * SOON_MS);
+    hs_join(s, first, observer);
+    hs_ms(s, SOON_MS);
+    ph__seals_wanted(s->n[first].hub);
+    hs_ms(s, 2 * SOON_MS);
+    const ph_hub *h = s->n[observer].hub;
+    assert_int_equal(h->self.seals, 1);
+    assert_int_equal(h->members.others, 2);
+    assert_true(h->view.agreed);
+    hs_free(s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(children_of_a_dead_node_start_beside_it),
@@ -475,6 +500,7 @@ int main(void) {
       cmocka_unit_test(a_node_that_was_stopped_starts_none_of_its_children),
       cmocka_unit_test(start_functions_may_block),
       cmocka_unit_test(hooks_may_block),
+      cmocka_unit_test(an_observer_meets_nodes_that_have_sealed_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
