@@ -91,6 +91,7 @@ void lph_context_end(lph_ctx *ctx) {
   ph_bytes_unref(ctx->env, ctx->main_ended);
   ph_bytes_unref(ctx->env, ctx->run_reason);
   ph_bytes_unref(ctx->env, ctx->taken);
+  lph_results_free(ctx);
   lph_slots_free(ctx);
   ph_buf_deinit(&ctx->packed);
   ph_free(ctx->env, ctx->connects);
@@ -118,6 +119,7 @@ static lph_ctx *context_new(lua_State *L) {
   ctx->fork_gen = lph_fork_generation;
   ctx->max_message = 64 << 20;
   ph_list_init(&ctx->starts);
+  ph_list_init(&ctx->results);
   ph_list_init(&ctx->orphans);
   ph_list_init(&ctx->enders);
   ph_list_init(&ctx->chunks_free);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "context/context.h"
 #include "preempt/pieces.h"
 
 /* What became of one id. */
@@ -27,6 +28,7 @@ typedef struct part {
 /* Outlives its op and its hub: a future may be awaited at any time, and each await gets a table of
  * its own. */
 struct lph_result {
+  ph_list held; /* in ctx->results, once it has a holder */
   ph_op_kind kind;
   bool rollback;
   int form;
@@ -45,12 +47,18 @@ typedef struct holder {
 
 void lph_result_free(lph_ctx *ctx, lph_result *r) {
   if (!r) return;
+  ph_list_remove(&r->held);
   for (part *p = r->parts, *next; p; p = next) {
     next = p->next;
     for (size_t i = 0; i < p->count; i++) ph_bytes_unref(lph_env(ctx), p->rows[i].reason);
     ph_free(lph_env(ctx), p);
   }
   ph_free(lph_env(ctx), r);
+}
+
+void lph_results_free(lph_ctx *ctx) {
+  for (ph_list *l; (l = ph_list_pop(&ctx->results));)
+    lph_result_free(ctx, PH_CONTAINER(l, lph_result, held));
 }
 
 static part *part_new(lph_ctx *ctx, size_t rows, size_t id_bytes) {
@@ -86,6 +94,7 @@ lph_result *lph_result_new(lph_ctx *ctx, ph_op_kind kind, const ph_op *op, const
                            size_t lost_count) {
   lph_result *r = ph_zalloc(lph_env(ctx), sizeof *r);
   if (!r) return NULL;
+  ph_list_init(&r->held);
   r->kind = kind;
   r->end = &r->parts;
   if ((!lost_count || add_lost(ctx, r, lost, lost_count)) &&
@@ -391,7 +400,7 @@ static int holder_call(lua_State *L) {
 
 static int holder_gc(lua_State *L) {
   holder *o = lua_touserdata(L, 1);
-  lph_result_free(o->ctx, o->r);
+  if (!o->ctx->closing) lph_result_free(o->ctx, o->r);
   o->r = NULL;
   return 0;
 }
@@ -420,6 +429,7 @@ static int make_future(lua_State *L) {
   luaL_setmetatable(L, HOLDER);
   o->r = from->r;
   from->r = NULL;
+  ph_list_push(&o->ctx->results, &o->r->held);
   lua_pushboolean(L, true);
   return 2;
 }
