@@ -9,11 +9,11 @@ describe("input as people type it:", function()
     folders.remove()
   end)
 
-  -- The output and the log of a program.
+  -- The output and the log of a program. Whether a start takes long enough to be logged depends on the machine.
   local function run(code, env)
     local p = os_process.lua('local phub = require "phub"\n' .. code, { env = env })
     assert.same({ code = 0 }, p:wait(), p.errors)
-    return p.out, p.errors
+    return p.out, (p.errors:gsub("%S+ phub warn: the node was blocked for [^\n]*\n", ""))
   end
 
   it("join takes lists, and a name with a port", function()
