@@ -83,7 +83,7 @@ typedef struct ph_life {
   uint64_t children_due; /* it leaves: its children are to have gone before that, ns */
   uint64_t answers_due;  /* it leaves: for so long those matter that it has greeted in vain */
   bool called_others;    /* it is the last one, and has asked hubs that stand apart */
-  bool has_seen_return;  /* such a hub has returned during its stop, so the others will too */
+  bool has_seen_return;  /* a member with `will_return` has rejoined during this stop */
   bool heir;             /* a member stays that has taken its states, */
   bool handed_on;        /* ... and has all that it knew */
   ph_fence stored;       /* it goes when its storage has all; flush 0: not waited for yet */

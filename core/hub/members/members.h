@@ -172,7 +172,7 @@ typedef struct ph_member {
                       made anew */
   struct ph_peer *peer;   /* its identity for registers; NULL: it has told none */
   uint64_t status_serial; /* of the last status that it was sent */
-  bool will_return;       /* it has said so, and takes no children yet: see ph__will_return */
+  bool will_return;       /* it lacks a strategy, or is rejoining: see ph__will_return */
   bool kept_out;          /* its last greeting was not admitted: see ph_admission */
   bool refuses;           /* its saved states are of another cluster, */
   bool refuses_for_good;  /* and that cluster works */
@@ -267,9 +267,11 @@ bool ph__others_stay(const ph_hub *h); /* in the view */
 /* This hub leaves, and nobody stays to take its children over: those that stop have gone. (Nodes
  * that leave at once must not wait for each other.) */
 bool ph__is_last(const ph_hub *h);
-bool ph__sees_no_successor(const ph_hub *h); /* the same, apart from members that will return */
-bool ph__awaits_return(const ph_hub *h);     /* it stops, and has time for such a member */
-void ph__include_check(ph_hub *h);           /* somebody may enter the view, in the next turn */
+/* As ph__is_last, but ignores members with `will_return`. */
+bool ph__sees_no_successor(const ph_hub *h);
+/* This hub is stopping, and still waits for a member with `will_return` to take its children. */
+bool ph__awaits_return(const ph_hub *h);
+void ph__include_check(ph_hub *h); /* somebody may enter the view, in the next turn */
 
 /* ---- tell.c */
 /* To one member, or to all that hear this hub (NULL). Frees the buffer. */

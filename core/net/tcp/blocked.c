@@ -49,7 +49,7 @@ static void limit_copy(void) {
 }
 
 /* The copy shares the offsets of open files. Under valgrind, its exit would rewind the program's
- * input streams, and write its buffered output twice. */
+ * input streams. Before Linux 5.9 the call fails, which matters only under valgrind. */
 static void close_files(void) {
 #ifdef SYS_close_range
   syscall(SYS_close_range, 0, ~0U, 0);

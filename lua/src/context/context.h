@@ -258,7 +258,7 @@ struct lph_ctx {
   uint64_t look;   /* ... until others are seen to wait. When to look next, ns */
   bool blocks;     /* ... what runs now keeps it from going on */
   ph_list starts;
-  ph_list results; /* those that futures hold: see hubs/result.c */
+  ph_list results; /* of starts and stops, while futures hold them: see hubs/result.c */
   ph_list orphans; /* FOREIGN in the name of a process that is not Lua's */
   lph_task main_task;
   lph_proc main_proc;

@@ -114,7 +114,7 @@ void lph_result_allow_running(lph_ctx *ctx, lph_result *r);
 /* One line for the log about the first error, if there is one. unless_there: a child that is there
  * already is none. */
 void lph_result_log(lph_ctx *ctx, const lph_result *r, const char *hub_id, bool unless_there);
-/* Frees those that futures hold. A simulated node that is killed runs no finalizers. */
+/* Frees the results that futures hold. A simulated node that is killed runs no finalizers. */
 void lph_results_free(lph_ctx *ctx);
 void lph_result_open(lph_ctx *ctx, lua_State *L);
 
