@@ -55,7 +55,7 @@ static void send_cause(ph_hub *h, const ph_peer *to, const ph_copy *c) {
   if (b) ph__w_ended(b, c->reg->row, c->num, true);
 }
 
-/* The granted claim is among them only to carry PH_CLAIM_REMAINS, which 0.4.0 ignores. */
+/* The granted claim is among them only to carry PH_CLAIM_REMAINS. */
 static void write_claims(const ph_hub *h, ph_batch *b, const ph_reg *reg, const ph_claim *granted) {
   const unsigned flags = PH_CLAIM_SHARED | PH_CLAIM_WITNESSED | PH_CLAIM_REMAINS;
   if (!ph__has_remains(h, reg, granted->num)) {

@@ -104,7 +104,7 @@ static uint64_t feeds_due(const ph_hub *h) {
 
 static bool can_receive(const ph_hub *h, const ph_peer *p) {
   if (!p || !ph__is_responsive(p) || !ph__peer_of(h, p->member)) return false;
-  return !p->member->leaving && !ph__runs_before(p->member, PH_RELEASE_0_5);
+  return !p->member->leaving;
 }
 
 static bool is_worth_feeding(const ph_hub *h, const ph_writer *w) {
@@ -160,7 +160,7 @@ bool ph__may_await_feed(const ph_hub *h, const ph_copy *c) {
   if (c->wake_at || ph__records_size(c) <= h->node->piece_bytes) return false;
   const ph_peer *owner = ph__peer(h, c->epoch.owner);
   if (!owner || owner == h->durable.peers.self || !ph__is_responsive(owner)) return false;
-  return !ph__runs_before(owner->member, PH_RELEASE_0_5) && !PH_BROKEN(FEED_LEAVER);
+  return !PH_BROKEN(FEED_LEAVER);
 }
 
 /* ---- Sending */

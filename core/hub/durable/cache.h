@@ -43,8 +43,7 @@ bool ph__cache_complete(ph_hub *h, const ph_reg *reg, const ph_copy *c) PH_MUST_
 /* As ph__copy_keep, for a received copy that was just completed. It ends the cache. */
 void ph__copy_accept(ph_hub *h, ph_reg *reg, ph_copy *c);
 
-/* In the storage, a cache is loose records whose mark has a further key and value. 0.4.0 takes
- * these for one more loose record, and deletes them all. */
+/* In the storage, a cache is loose records whose mark has a further key and value. */
 enum { PH_CACHE_MARK_FIELDS = 2 };
 /* NULL: the child has no cache with this seed. The result is empty unless it is in memory. */
 const ph_keyed *ph__cached_records(const ph_hub *h, ph_key id, uint64_t seed);

@@ -351,13 +351,12 @@ static void relabel(const choice *x, ph_copy *own, ph_bytes *lineage) {
   ph__copy_changed(h, own);
 }
 
-/* A few records cost less than the claim that follows a refused renewal. 0.4.0 stores all records
- * of a renewed copy again in one write, unless they are evicted. */
+/* A few records cost less than the claim that follows a refused renewal. */
 static bool is_worth_renewing(const ph_hub *h, const ph_copy *c, const ph_peer *second) {
   enum { PIECE_FRACTION = 16 };
   if (PH_BROKEN(RENEW)) return false;
   if (c->evicted.bytes) return true;
-  if (!second->member || ph__runs_before(second->member, PH_RELEASE_0_5)) return false;
+  if (!second->member) return false;
   return c->records.bytes > h->node->piece_bytes / PIECE_FRACTION;
 }
 

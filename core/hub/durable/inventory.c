@@ -9,7 +9,7 @@ enum { MOST_DELTA_BYTES = 4 << 20 }; /* a delta is one message, and one write to
 
 typedef struct subject {
   uint64_t peer;
-  uint64_t run; /* a peer may return with a release that cannot read deltas */
+  uint64_t run; /* a peer may return without its cache */
   ph_key id;
 } subject;
 
@@ -25,7 +25,6 @@ typedef struct received {
 
 /* Reading the records takes as long as sending them, so it uses up the turn's room likewise. */
 void ph__inventory_send(ph_hub *h, const ph_reg *reg, ph_peer *to) {
-  if (ph__runs_before(to->member, PH_RELEASE_0_5)) return;
   ph_key id = ph__register_id(reg);
   ph_bytes *inventory = ph__cache_inventory(h, id);
   if (!inventory) return;
@@ -73,8 +72,7 @@ bool ph__retire_claimants_copy(ph_hub *h, const ph_reg *reg, const ph_peer *to, 
   const ph_claim *last = ph__roster_size(h) ? ph__highest_committed(reg) : NULL;
   bool is_retired = last && have.counter && ph__epoch_compare(have, last->epoch) < 0;
   if (!is_retired || !reg->copies || !ph__is_worth_caching(h, reg->copies)) return false;
-  if (!ph__id_has_storage(to->status.id) || ph__runs_before(to->member, PH_RELEASE_0_5))
-    return false;
+  if (!ph__id_has_storage(to->status.id)) return false;
   ph_batch *b = ph__register_row(h, to, PH_R_RETIRE, ph__register_id(reg));
   if (!b) return false;
   ph__w_claim(b, last, PH_CLAIM_SHARED);

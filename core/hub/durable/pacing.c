@@ -12,9 +12,8 @@
  * A find reads most sleepers without these claims, which only disturb its checksums. So they pause
  * while finds go on, for at most half of the time. */
 #include "hub/internal.h"
-#include "hub/release.h"
 
-enum { WINDOW = 256, LEAST_WINDOW = 4, PAUSE_MS = 10000, MOST_PAUSE_MS = 30000 };
+enum { WINDOW = 256, PAUSE_MS = 10000, MOST_PAUSE_MS = 30000 };
 
 static uint64_t stalls_at(const ph_pacing *p) {
   return p->progress_at + PH_MS(PH_STALLED_MS);
@@ -27,14 +26,6 @@ static bool is_paused(const ph_hub *h, const ph_writer *w) {
 static bool awaits_budget(const ph_hub *h) {
   if (ph__budget_is_yielding(h)) return true;
   return !ph__budget_has_room(h) || !ph_list_empty(&h->durable.writers.awaiting_room);
-}
-
-/* Voters of 0.4.0 announce no sizes, so the window opens only as far as copies have been small. */
-static bool is_window_full(const ph_hub *h) {
-  const ph_pacing *p = &h->durable.writers.pacing;
-  if (p->under_way >= WINDOW) return true;
-  if (p->under_way < LEAST_WINDOW + p->small_run) return false;
-  return ph_hub_has_members_before(h, PH_RELEASE_0_5);
 }
 
 uint64_t ph__pacing_due(const ph_hub *h, const ph_writer *w) {
@@ -63,7 +54,7 @@ void ph__pacing_prefer(ph_hub *h, ph_writer *w) {
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w) {
   ph_pacing *p = &h->durable.writers.pacing;
   if (is_paused(h, w) || awaits_budget(h)) return false;
-  if (!is_window_full(h)) return true;
+  if (p->under_way < WINDOW) return true;
   if (ph_now(h->env) < stalls_at(p)) return false;
   p->round++;
   p->under_way = 0;
@@ -112,11 +103,6 @@ bool ph__pacing_fetch(ph_hub *h, ph_writer *w) {
   a->wants_copies = true;
   a->ask_at = 0;
   return true;
-}
-
-void ph__pacing_won(ph_hub *h, ph_writer *w) {
-  ph_pacing *p = &h->durable.writers.pacing;
-  p->small_run = ph__budget_is_negligible(h, ph__copy_size(w->own)) ? p->small_run + 1 : 0;
 }
 
 int ph__on_size(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {

@@ -19,7 +19,7 @@ enum {
 
 enum { LISTED_DEAD = 1, LISTED_FORGOTTEN = 2, LISTED_IMPORTS = 4 };
 
-/* A zone is sent and stored as the upper half of a peer's flags, which 0.4.0 ignores. */
+/* A zone is sent and stored as the upper half of a peer's flags. */
 static uint64_t with_zone(uint64_t flags, uint32_t zone) {
   return flags | (uint64_t)zone << 32;
 }

@@ -237,7 +237,6 @@ typedef struct ph_pacing { /* of the claims of dormant handles */
   size_t under_way;               /* of this round */
   uint64_t progress_at;           /* when one last began or ended, ns */
   uint64_t paused_at, resumes_at; /* of the last pause for a find, ns */
-  size_t small_run;               /* how many copies in a row have needed no hold */
 } ph_pacing;
 
 typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
@@ -288,7 +287,7 @@ enum {                          /* flags of a status */
        PH_IS_RENAMED = 1 << 18       /* its storage was last written under another name */
 };
 
-enum { /* further flags of a status, which 0.4.0 ignores: see ph_restore_step */
+enum { /* further flags of a status: see ph_restore_step */
        PH_IS_FROM_BACKUP = 1 << 24,
        PH_RESTORE_IS_PENDING = 1 << 25
 };
@@ -660,7 +659,6 @@ ph_on_register_row ph__on_size;
 /* Holds bytes for a copy of this size, if the handle is dormant. False: there is no room. */
 bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes);
 bool ph__pacing_fetch(ph_hub *h, ph_writer *w); /* the same for the copies that voters announce */
-void ph__pacing_won(ph_hub *h, ph_writer *w);
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w);
 void ph__pacing_pause(ph_hub *h); /* a find has read a sleeper that waits for its turn */
 void ph__pacing_prefer(ph_hub *h, ph_writer *w); /* a find cannot, and needs its claim */

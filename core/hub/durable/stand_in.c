@@ -19,10 +19,9 @@ bool ph__awaits_catch_up(ph_hub *h, const ph_row *r) {
   return true;
 }
 
-/* A node of 0.4.0 would pass the child on to its home at once. */
 static bool can_stand_in(ph_hub *h, const ph_row *r, const ph_member *m) {
   const ph_peer *p = ph__peer_of(h, m);
-  if (!p || !ph__is_responsive(p) || ph__runs_before(m, PH_RELEASE_0_5)) return false;
+  if (!p || !ph__is_responsive(p)) return false;
   if (p->status.flags & (PH_IS_CATCHING_UP | PH_IS_FAILING)) return false;
   if (ph__roster_size(h) > 0 && !p->voter) return false;
   return m != &h->self || !ph__declines(h, r);

@@ -535,7 +535,6 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_WRITES);
   w->sends_whole = w->retires = true;
   w->acked_version = 0;
-  if (handle->dormant) ph__pacing_won(h, w);
   if (PH_BROKEN(RETIRE)) (void)retire(h, w, PH_CLAIM_COMMITTED);
   if (handle->removes) {
     make_tombstone(h, w);

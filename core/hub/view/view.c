@@ -226,12 +226,11 @@ static void observer_sees(ph_hub *h, ph_member *m, uint64_t view) {
   ph__meeting_check(h);
 }
 
-/* `r` is at the fields of company.h, with which a view of 0.4.0 ends. */
-static bool read_will_return(ph_reader r) {
-  bool will_return;
+/* `r` is at the fields of company.h, which ph__r_company does not always read to their end. */
+static int read_will_return(ph_reader r, bool *will_return) {
   for (int i = 0; i < PH_COMPANY_FIELDS; i++)
-    if (ph_r_skip(&r)) return false;
-  return !ph_r_bool(&r, &will_return) && will_return;
+    if (ph_r_skip(&r)) return PH_EMALFORMED;
+  return ph_r_bool(&r, will_return);
 }
 
 int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
@@ -240,7 +239,7 @@ int ph__on_view(ph_hub *h, ph_member *m, ph_reader *r) {
   if (ph_r_uint(r, &view) || ph_r_bool(r, &leaving) || ph_r_uint(r, &rule) ||
       ph_r_uint(r, &partitions) || ph_r_uint(r, &left) || ph_r_uint(r, &drains))
     return PH_EMALFORMED;
-  if (leaving) m->will_return = read_will_return(*r);
+  if (leaving && read_will_return(*r, &m->will_return)) return PH_EMALFORMED;
   int err = ph__r_company(h, m, r);
   if (err) return err;
   m->leases_over = left ? ph_due(h->env, left) : 0;

@@ -6,7 +6,6 @@ local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
 local query = require "phub.find.query"
 local registry = require "phub.actor.base.registry"
-local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 local states = require "phub.hub.states"
 
@@ -137,9 +136,6 @@ end
 ---@return any, phub.error?
 function repair.answer(request, ...)
   if not core.is_alive(HUB) then return nil, core.error("not_alive", "no actors run on " .. core.node_self()) end
-  if release.has_members_before(HUB, release.V0_5) then
-    return nil, core.error("not_supported", "a node still runs phub 0.4.0: finish the upgrade first")
-  end
   local result, err = requests[request](...)
   if not err or err.code ~= "no_child" then return result, err end
   local is_certain = (request == "call" or request == "delete") and not core.once_is_stopping(HUB)

@@ -18,7 +18,7 @@ end
 -- A request whose answer is lost is not repeated, since it could discard the child's next callback as well.
 -- A task has no next callback.
 local function abandon(given, child)
-  local question = { given.cause and "abandon_cause" or "abandon", child.id, child.hub, given.cause }
+  local question = { "abandon", child.id, child.hub, given.cause }
   if child.owner then
     local discarded, err = bulk.persist(given, WAIT_MS, function(node) return node:ask(question, WAIT_MS) end)
     return discarded, err, err and bulk.is_cluster_down(err)

@@ -47,7 +47,7 @@ local function check(remote, snapshot)
   end
   local problem = snapshot.problem
   if not problem or not IS_DAMAGE[problem.code] then return end
-  for _, node in ipairs(remote.plan.listeners or {}) do
+  for _, node in ipairs(remote.plan.listeners) do
     if node == snapshot.node then remote:ask("all", { node }, "damaged", remote.plan.hub, problem.message) end
   end
 end
@@ -115,7 +115,7 @@ return function(remote, writer, workspace, pause_ms)
     return writer:write(entries)
   end)
   local problems = list_problems(snapshots)
-  for _, line in ipairs(remote.plan.left_out or {}) do table.insert(problems, line) end
+  for _, line in ipairs(remote.plan.left_out) do table.insert(problems, line) end
   if not summary then return nil, explain(assert(failure), problems) end
   if problems[1] then summary.warnings = problems end
   return summary

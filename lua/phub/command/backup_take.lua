@@ -101,8 +101,7 @@ end
 ---@param plan phub.backup.plan
 ---@param time integer
 local function record(link, plan, time)
-  local nodes = plan.listeners or {}
-  local _, err = link:ask({ "backup", "all", nodes, "finished", plan.hub, time, plan.nodes[1] }, RECORD_MS)
+  local _, err = link:ask({ "backup", "all", plan.listeners, "finished", plan.hub, time, plan.nodes[1] }, RECORD_MS)
   if err then out.complain("the backup is complete, but its time is not recorded for the metrics: " .. err.message) end
 end
 

@@ -10,7 +10,7 @@ local LATE_MS = 5000
 local function call_child(given, node, ms)
   local message, problem = value.all(given, 2, given.value)
   if not message then return nil, problem end
-  local question = { given.key and "keyed_call" or "call", given[1], message[1], ms, given.hub, given.key }
+  local question = { "call", given[1], message[1], ms, given.hub, given.key }
   local reply, err = node:ask(question, ms + LATE_MS)
   return { reply }, err
 end

@@ -73,7 +73,6 @@ end
 ---@return phub.error?
 local function store_defaults(session, type_name)
   local has_defaults, err = session.node:ask { "has_defaults", type_name }
-  if err and err.code == "not_supported" then return nil end -- 0.4.0 has no such option
   if not has_defaults then return nil, err end
   local counts, problem = change_each(session, plan_of(type_name), function(name)
     return { "store_defaults", type_name, name, session.ms }

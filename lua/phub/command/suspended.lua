@@ -17,7 +17,7 @@ function suspended.list(given, node)
   end)
   if err then return {}, command.failed(err) end
   for _, name in ipairs(result.silent) do
-    out.complain(name .. " has not answered, or runs an older release: its children are missing")
+    out.complain(name .. " has not answered: its children are missing")
   end
   table.sort(list, function(a, b)
     if a.cause.key ~= b.cause.key then return a.cause.key < b.cause.key end

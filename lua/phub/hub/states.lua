@@ -6,7 +6,6 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
-local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 
 local states = {}
@@ -199,13 +198,12 @@ end
 
 ask.handle("state_here", function(_, hub_id, id, ms) return core.state_read(hub_id, id, ms) end)
 
--- Returns nothing unless a holder is known that understands the question.
+-- Returns nothing unless a holder is known.
 local function read_from_holder(hub_id, id, ms)
   if rows.exist(hub_id) or core.is_partitioned(hub_id) then return nil end
   local holder = core.child_holder(hub_id, id, 1)
   if not holder then return nil end
   if holder == core.node_self() then return core.state_read(hub_id, id, ms) end
-  if release.has_members_before(hub_id, release.V0_5) then return nil end
   return ask.node(holder, { "state_here", hub_id, id, ms }, ms + ANSWER_MS)
 end
 

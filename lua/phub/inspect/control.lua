@@ -86,7 +86,7 @@ function control.call(id, message, timeout, hub_id, key)
   return core.hub_call(hub, id, message, { timeout = timeout, key = key })
 end
 
---- The same with a key. The command of the previous release asks this question.
+--- The command of 0.5.0 uses this name for a call with a key.
 control.keyed_call = control.call
 
 --- A cast to a child.
@@ -114,7 +114,7 @@ function control.abandon(id, hub_id, cause)
   return require "phub.inspect.stuck".abandon(hub.hub_id, id, cause)
 end
 
---- The same under a name that 0.4.0 refuses, because that release would ignore the cause.
+--- The command of 0.5.0 uses this name if it has a cause.
 control.abandon_cause = control.abandon
 
 --- Starts a child, and waits until it runs: where.

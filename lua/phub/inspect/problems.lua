@@ -23,7 +23,7 @@ local problems = {}
 
 ---@class phub.problems.report  of one node
 ---@field problems phub.problem[]
----@field errors? phub.inspect.recent_error[]  since 0.5.0
+---@field errors phub.inspect.recent_error[]
 ---@field has_hub boolean
 ---@field zone? string
 ---@field obstacle? string  why the node is not ready, apart from its hubs
@@ -115,7 +115,7 @@ local function of_hubs(reports)
     end
   end
   for _, problem in pairs(merged) do
-    problem.child = problem.child or problem.example -- not earlier: 0.4.0 expects a text that begins with `child`
+    problem.child = problem.child or problem.example -- the merge has chosen the example
     list[#list + 1] = problem
   end
   return list

@@ -14,8 +14,8 @@ local SHOWN_ID = 100 -- bytes of an id that the log shows
 ---@field metrics table<string, number>
 ---@field moves integer[]     children that came here from other nodes, in each of the last 60 minutes, the newest first
 ---@field restarts integer[]  children that were started again here
----@field calls? phub.watch.calls  nil: the node has no hub, or is of an earlier release
----@field application? phub.inspect.application  nil: the node is of an earlier release
+---@field calls? phub.watch.calls  nil: the node has no hub
+---@field application phub.inspect.application
 
 ---@class phub.watch.calls  of children, from this node, in all its hubs
 ---@field at number  when they were counted, ms of this node's clock

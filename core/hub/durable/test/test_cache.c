@@ -225,21 +225,6 @@ static void a_whole_copy_replaces_a_cache_that_is_mostly_stale(void **state) {
   sc_free(s);
 }
 
-static void the_previous_release_gets_no_inventory(void **state) {
-  (void)state;
-  sc *s = with_a_sleeper();
-  leave(s, 0);
-  sc_crash(s, "12");
-  s->w->releases_behind = 1;
-  sc_restart(s, "12");
-  s->w->releases_behind = 0;
-  hs_ms(s->w, SC_PATIENCE_MS);
-  come_back(s, 0);
-  check_copy(s, 0);
-  assert_true(received[0] > ALL_BYTES - VALUE);
-  sc_free(s);
-}
-
 /* ---- Safety */
 
 static sc *with_a_cache_on_node_1(void) {
@@ -251,7 +236,7 @@ static sc *with_a_cache_on_node_1(void) {
   return s;
 }
 
-static void a_node_that_is_rolled_back_gets_no_delta(void **state) {
+static void an_inventory_ends_when_its_sender_restarts(void **state) {
   (void)state;
   sc *s = with_a_cache_on_node_1();
   ph_peer *owner = ph__peer(hub(s, 1), hub(s, 0)->durable.peers.self->status.id);
@@ -260,7 +245,6 @@ static void a_node_that_is_rolled_back_gets_no_delta(void **state) {
   hs_ms(s->w, SETTLE_MS);
   assert_true(ph__has_inventory(hub(s, 0), sender, id_of(s)));
   sc_crash(s, "1");
-  s->w->releases_behind = 1;
   come_back(s, 1);
   assert_false(ph__has_inventory(hub(s, 0), sender, id_of(s)));
   sc_free(s);
@@ -394,8 +378,7 @@ int main(void) {
       cmocka_unit_test(a_voter_with_a_stale_table_holds_up_no_claim),
       cmocka_unit_test(only_changed_records_are_sent),
       cmocka_unit_test(a_whole_copy_replaces_a_cache_that_is_mostly_stale),
-      cmocka_unit_test(the_previous_release_gets_no_inventory),
-      cmocka_unit_test(a_node_that_is_rolled_back_gets_no_delta),
+      cmocka_unit_test(an_inventory_ends_when_its_sender_restarts),
       cmocka_unit_test(a_cache_settles_no_claim),
       cmocka_unit_test(damaged_cached_records_never_become_a_copy),
       cmocka_unit_test(a_rewrite_of_the_storage_ends_a_cache_in_memory),

@@ -15,7 +15,7 @@ local function run(given, node)
   if not port or port < 0 or port > MAX_PORT then return command.misused "--port: 0 to 65535 expected" end
   local _, err = node:ask { "overview", "types" }
   if err and err.code == "not_supported" then
-    out.complain(node.node .. " runs no actors, or a release of phub without a console; choose a node with --at")
+    out.complain(node.node .. " runs no actors; choose a node with --at")
     return command.NO
   end
   if err then return command.failed(err) end

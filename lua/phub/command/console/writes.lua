@@ -58,7 +58,7 @@ local function is_cause(key) return key ~= false and NAME(key) or nil end
 
 -- With the key of the cause that the user has seen, a run that has recovered meanwhile is left alone.
 writes.abandon = { fields = { hub = NAME, id = NAME, cause = is_cause }, run = function(node, given)
-  local question = { given.cause and "abandon_cause" or "abandon", given.id, given.hub, given.cause or nil }
+  local question = { "abandon", given.id, given.hub, given.cause or nil }
   return node:ask(question, WRITE_MS + ANSWER_MS)
 end }
 

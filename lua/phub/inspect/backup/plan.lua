@@ -9,14 +9,14 @@ local PIECE_BYTES = 1 << 20
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
----@field takes_reports? boolean  nil in 0.4.0
+---@field takes_reports? boolean  always true; only 0.5.0 reads it
 ---@field is_ready boolean
 ---@field is_current? boolean
 ---@field is_founded boolean
 ---@field is_empty boolean
 ---@field id integer  of this member
 ---@field members integer  the sum of the ids of all members that it reaches
----@field needed? integer  the same without the stalled members that a backup may leave out; nil in 0.4.0
+---@field needed? integer  the same without the stalled members that a backup may leave out
 
 ---@class phub.backup.plan
 ---@field hub string
@@ -25,8 +25,8 @@ local PIECE_BYTES = 1 << 20
 ---@field is_empty boolean  known only with directories
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
----@field listeners? string[]  the nodes of the hub that take reports; nil in 0.4.0
----@field left_out? string[]  a line for each node that does not take part, with the reason; nil in 0.4.0
+---@field listeners string[]  the nodes of the hub, which take reports
+---@field left_out string[]  a line for each node that does not take part, with the reason
 
 ---@param answers table<string, table<string, phub.backup.status>>
 ---@param wanted? string
@@ -78,7 +78,7 @@ end
 ---@param statuses table<string, phub.backup.status>
 ---@return string
 local function explain_mismatch(plan, statuses)
-  local suspects = { table.unpack(plan.left_out or {}) }
+  local suspects = { table.unpack(plan.left_out) }
   for node, status in pairs(statuses) do
     if not status.has_directory then table.insert(suspects, node .. ": has no storage") end
   end
@@ -108,7 +108,7 @@ end
 ---@param node string
 ---@param status phub.backup.status
 local function add_node(plan, node, status)
-  if status.takes_reports then table.insert(assert(plan.listeners), node) end
+  table.insert(plan.listeners, node)
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
   if status.has_database and (not plan.has_database or node == core.node_self()) then
     plan.has_database = true

@@ -248,7 +248,7 @@ function actions.step(self, run, name, fn, request, options)
   local reading = wrapped.name_of(fn)
   local new = { kind = "step", id = values.new_id(), name = name or reading or "", is_reading = reading and true }
   new.is_query, new.request = queries[fn], request
-  if options then admissions.prepare(self, run, new, options) end
+  if options then admissions.prepare(run, new, options) end
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
   if entry.outcome then changes.assign(self, entry.outcome) end

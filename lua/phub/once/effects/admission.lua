@@ -3,14 +3,10 @@
 --
 -- The entry is marked with `is_unsent` during a wait if nothing has been sent so far. The removal of that mark is
 -- committed before the next attempt, so whatever may have begun before a crash counts as sent.
---
--- A request keeps its marks in its identity, which a node of 0.4.0 replaces before it sends. Such a node would leave
--- the mark of a step in place, so steps are marked only once that release is shut out.
 local core = require "phub.core"
 local entries = require "phub.once.replay.entries"
 local journal = require "phub.once.replay.journal"
 local permits = require "phub.limits.permits"
-local release = require "phub.internal.release"
 local shutdown = require "phub.once.base.shutdown"
 
 local admissions = {}
@@ -49,16 +45,15 @@ Admission.__index = Admission
 local function is_triggered(interruption) return interruption ~= nil and interruption.error ~= nil end
 
 --- Marks a new entry that will not begin at once.
----@param instance phub.once.instance
 ---@param run phub.once.run
 ---@param entry phub.once.entry
 ---@param options phub.once.step_options
-function admissions.prepare(instance, run, entry, options)
+function admissions.prepare(run, entry, options)
   local is_cancelled = options.cancellable and is_triggered(run.interruption)
   if not (options.limit or is_cancelled) then return end
   if entry.request then
     entry.request.is_unsent = true
-  elseif release.require(instance.hub, release.V0_5) then
+  else
     entry.is_unsent = true
   end
 end

@@ -24,12 +24,6 @@ function activity({ step, limit, retries_in: retry, waits_for: call, run }) {
   return run?.due ? ['Sleeps until ', due(run.due)] : 'Running';
 }
 
-// A node of the previous release has only the lines of a suspended journal.
-function plainRun({ suspended, running }) {
-  const [message, ...lines] = suspended?.journal ?? [running.message];
-  return { message, journal: lines.map(text => ({ kind: 'entry', state: 'done', text })) };
-}
-
 // The text, in which the child's id is a link.
 function linked(text, child, hub) {
   if (!child) return code(text);
@@ -39,8 +33,7 @@ function linked(text, child, hub) {
 }
 
 function timeline(once) {
-  const { suspended } = once;
-  const run = once.run ?? plainRun(once);
+  const { suspended, run } = once;
   const item = (state, kind, at, ...content) =>
     h(`li.${state}`, {}, muted(kind), h('div', {}, content), at && muted(time(at)));
   return h('ol.timeline', {},
