@@ -3,7 +3,7 @@
 -- The first act, deposits.lua, shows actors behind HTTP. The second act shows supervised processes:
 -- three nodes, each an OS process, run one child per text file. Each child counts the words in its
 -- file and keeps the count. The demo kills one node with -9, and later adds a fourth. After each step
--- it calls every child by id and compares the sum with that of `LC_ALL=C wc -w`. Children that move
+-- it calls every child by id and compares the sum with that of `wc -w`. Children that move
 -- to the fourth node keep their counts, so no file is read again.
 --
 -- On a mismatch or any other failure, the demo prints a message and exits with code 1.

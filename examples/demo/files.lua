@@ -60,7 +60,11 @@ function files.of_folder(dir)
   return list
 end
 
---- Returns the sum of `LC_ALL=C wc -w` over the files.
+-- Versions of wc disagree about bytes that are neither printable ASCII nor white space, so wc gets none of them.
+-- grep joins the files, and ends each with a newline.
+local COUNT = "export LC_ALL=C; xargs -0 grep -ah '' -- <%s | tr -cd '\\11-\\15 -~' | wc -w"
+
+--- Returns the number of words that `wc -w` finds in the files.
 ---@param paths string[]
 ---@return integer|nil words, string|nil err
 function files.wc(paths)
@@ -69,10 +73,9 @@ function files.wc(paths)
   local file = assert(io.open(list, "wb"))
   file:write(table.concat(paths, "\0"), "\0")
   file:close()
-  local out, err = run("LC_ALL=C wc -w --files0-from=" .. quote(list))
+  local out, err = run(COUNT:format(quote(list)))
   if not out then return nil, "wc failed: " .. err end
-  -- the last line has the total, or the only count if there is just one file
-  local total = #paths == 1 and out:match("^%s*(%d+) ") or out:match("(%d+) total\n$")
+  local total = out:match("%d+")
   if not total then return nil, "cannot read what wc printed" end
   return math.tointeger(total)
 end

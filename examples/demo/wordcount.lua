@@ -1,7 +1,7 @@
 -- The demo's child: a gen_server that counts the words in one file and keeps the count.
 --
 -- A word is a sequence of bytes other than space, \t, \n, \v, \f and \r that contains a printable ASCII
--- byte. This is the definition that `LC_ALL=C wc -w` uses.
+-- byte.
 local gen_server = require "phub.gen_server"
 local node = require "phub.node"
 
