@@ -15,13 +15,16 @@
 # CHECKED=1 asserts the core's invariants (core/base/invariant.h), as the sanitizers, sim and sim-profiles do.
 
 ifeq ($(origin CC),default)
-CC := gcc
+CC := $(shell for name in gcc cc clang gcc; do command -v $$name >/dev/null && break; done; echo $$name)
 endif
 SAN ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
-LUA ?= /usr/bin/lua5.4
-# of $(LUA); on a machine without it, that of Debian 12
+# With apt it is Debian's Lua, which .ci/deps installs.
+ifndef LUA
+LUA := $(or $(shell command -v apt-get >/dev/null || .ci/find-lua interpreter),/usr/bin/lua5.4)
+endif
+# of $(LUA); on a machine without it, that of Debian
 LUA_VERSION := $(or $(shell $(LUA) -e 'io.write((_VERSION:match "%d.%d"))' 2>/dev/null),5.4)
 PKG_CONFIG ?= pkg-config
 
@@ -75,10 +78,12 @@ CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PKG_CONFIG) --cflags $(CORE_PC) 
 CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PKG_CONFIG) --libs $(CORE_PC)))
 # It has a malloc, too: after libc's, so that only Lua's memory comes from it (lua/src/values/memory.c).
 BIND_LIBS := -lc -lmimalloc
+# Empty for a Lua that was installed from its sources, whose headers the compiler finds by itself.
+LUA_PC = $(call once,LUA_PC,$(shell PKG_CONFIG='$(PKG_CONFIG)' .ci/find-lua module $(LUA_VERSION)))
 ifdef LUA_INCDIR
 LUA_CFLAGS := -I$(LUA_INCDIR)
 else
-LUA_CFLAGS = $(call once,LUA_CFLAGS,$(shell $(PKG_CONFIG) --cflags lua$(LUA_VERSION)))
+LUA_CFLAGS = $(call once,LUA_CFLAGS,$(if $(LUA_PC),$(shell $(PKG_CONFIG) --cflags $(LUA_PC))))
 endif
 
 # The reports of sanitizers need lines and no variables, which compiles faster.
@@ -110,7 +115,15 @@ say = @$(if $(V),,echo '  $(1)  $(2)';)$(if $(V),set -x;)
 
 .PHONY: all demo install deb env clean deps FORCE
 
-all: $(B)/phub/core.so
+# The first line of lua/bin/phub names lua5.4, so another interpreter needs a copy of the command.
+TREE_BIN := $(if $(filter lua5.4,$(notdir $(LUA))),lua/bin,$(B)/bin)
+write_command = install -d '$(1)' && sed "1s|.*|\#!$$(command -v '$(LUA)' || echo '$(LUA)')|" lua/bin/phub \
+  > '$(1)/phub' && chmod 755 '$(1)/phub'
+
+all: $(B)/phub/core.so $(TREE_BIN)/phub
+
+$(B)/bin/phub: FORCE
+	@$(call write_command,$(@D))
 
 # ---- what must be installed: one look a run, before anything is compiled --------------------
 
@@ -119,7 +132,8 @@ needed_by = $(if $(filter $(1),$(GOALS)),$(2))
 DEPS := $(if $(filter-out clean env format,$(GOALS)),build) $(call needed_by,demo install deb,run) \
   $(call needed_by,deb,deb)
 deps:
-	@PHUB_DEPS='$(PHUB_DEPS)' CC='$(CC)' LUA='$(LUA)' LUA_INCDIR='$(LUA_INCDIR)' PKG_CONFIG='$(PKG_CONFIG)' .ci/deps $(sort $(DEPS))
+	@PHUB_DEPS='$(PHUB_DEPS)' CC='$(CC)' LUA='$(LUA)' LUA_VERSION='$(LUA_VERSION)' LUA_INCDIR='$(LUA_INCDIR)' \
+	  PKG_CONFIG='$(PKG_CONFIG)' .ci/deps $(sort $(DEPS))
 
 # ---- compiling -----------------------------------------------------------------------------
 
@@ -180,8 +194,7 @@ install: all
 	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%) $(PAGE_FILES:lua/%=%) $(TEMPLATE_FILES:lua/%=%); do \
 	  install -D -m 644 "lua/$$f" '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@install -D -m 755 $(B)/phub/core.so '$(DESTDIR)$(LIBDIR)/phub/core.so'
-	@install -d '$(DESTDIR)$(BINDIR)'
-	@sed '1s|.*|#!$(LUA)|' lua/bin/phub > '$(DESTDIR)$(BINDIR)/phub' && chmod 755 '$(DESTDIR)$(BINDIR)/phub'
+	@$(call write_command,$(DESTDIR)$(BINDIR))
 	@echo 'installed in $(DESTDIR)$(LUADIR)/phub, $(DESTDIR)$(LIBDIR)/phub and $(DESTDIR)$(BINDIR)'
 
 deb: deps
@@ -192,7 +205,7 @@ path_with = $(subst ','\'',$(if $(findstring $(1),$(2)),$(2),$(1);$(patsubst %;;
 env:
 	@echo 'export LUA_PATH='\''$(call path_with,$(TREE_LUA),$(LUA_PATH))'\'
 	@echo 'export LUA_CPATH='\''$(call path_with,$(TREE_C),$(LUA_CPATH))'\'
-	@echo 'export PATH='\''$(subst ','\'',$(if $(findstring $(CURDIR)/lua/bin:,$(PATH)),,$(CURDIR)/lua/bin:)$(PATH))'\'
+	@echo 'export PATH='\''$(subst ','\'',$(if $(findstring $(CURDIR)/$(TREE_BIN):,$(PATH)),,$(CURDIR)/$(TREE_BIN):)$(PATH))'\'
 
 clean:
 	rm -rf build

@@ -52,7 +52,7 @@ TOP_OBJ := $(call obj,$(filter-out core/base/% core/wire/% core/net/% core/clust
 # ---- linking -------------------------------------------------------------------------------
 
 CMOCKA_LIBS = $(call once,CMOCKA_LIBS,$(shell $(PKG_CONFIG) --libs cmocka))
-LUA_LIBS = $(call once,LUA_LIBS,$(shell $(PKG_CONFIG) --libs lua$(LUA_VERSION)))
+LUA_LIBS = $(call once,LUA_LIBS,$(if $(LUA_PC),$(shell $(PKG_CONFIG) --libs $(LUA_PC)),-llua))
 
 # The recipe of every test program. $(1): more flags and libraries.
 define link
