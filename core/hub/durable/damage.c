@@ -84,10 +84,12 @@ void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
 }
 
 /* This node may have acknowledged writes that it has no more, like a lazy node after a crash. So it
- * settles none of its claims, and the other node of each pair has to answer. */
-static void disown_claims(ph_hub *h, ph_reg *reg) {
+ * settles none of its claims, and the other node of each pair has to answer. Claims above the
+ * damaged copy have written nothing to it, and one of them may be about to replace it. */
+static void disown_claims(ph_hub *h, ph_reg *reg, ph_epoch damaged) {
   uint64_t self = h->durable.peers.self->status.id;
   for (ph_claim *c = reg->claims; c; c = c->next) {
+    if (ph__epoch_compare(c->epoch, damaged) > 0) continue;
     ph_claim lazy = *c;
     lazy.flags = (c->epoch.owner == self ? PH_CLAIM_LAZY_OWNER : 0) |
                  (c->epoch.second == self ? PH_CLAIM_LAZY_SECOND : 0);
@@ -118,7 +120,7 @@ static void keep_remains(ph_hub *h, ph_reg *reg, ph_copy *c) {
 
 static void drop_damaged(ph_hub *h, ph_reg *reg, ph_copy *c) {
   if (!c->is_irreparable && !is_covered_by_claims(c)) ph__report_lost(h, reg->row);
-  if (!ph__is_import(c)) disown_claims(h, reg);
+  if (!ph__is_import(c)) disown_claims(h, reg, c->epoch);
   if (c->is_irreparable)
     keep_remains(h, reg, c);
   else
