@@ -93,6 +93,27 @@ describe("a limit", function()
     assert.equal("a1 b1 a1 b2 a2 a3 a4", w:bodies())
   end)
 
+  local function answer_by_key(request) return { delay = request.body:find "^slow" and 20000 or 50 } end
+
+  for slow_keys = 1, 3 do
+    it(("leaves a quick key its share beside %d with slow requests"):format(slow_keys), function()
+      local w <close> = workshop.new(CODE, answer_by_key)
+      for n = 1, slow_keys do w.node:run(spawn_posts, { concurrent = 4 }, 12, "slow" .. n) end
+      w:sleep(5000)
+      w.node:run(spawn_posts, { concurrent = 4 }, 30, "quick")
+      w:sleep(25000)
+      assert.matches("quick30", w:bodies())
+      assert.same({ 38, 4 }, { #w.requests, workshop.most_concurrent(w.requests) })
+    end)
+  end
+
+  it("leaves a key with slow requests its turns while only the rate is used up", function()
+    local w <close> = workshop.new(CODE, answer_by_key)
+    for _, key in ipairs { "slow", "quick" } do w.node:run(spawn_posts, { rate = 1, concurrent = 6 }, 3, key) end
+    w:sleep(10000)
+    assert.equal("slow1 quick1 slow2 quick2 slow3 quick3", w:bodies())
+  end)
+
   for status, bodies in pairs { [429] = "a", [503] = "a b" } do
     it(("has granted %q during the Retry-After of a %d"):format(bodies, status), function()
       local w <close> = workshop.new(CODE, function(_, n)

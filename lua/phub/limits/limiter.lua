@@ -58,12 +58,15 @@ local function take_slot(self, claim)
   claim.link = nil
   claim.ends_at = core.now() + claim.report.timeout
   self.taken = self.taken + 1
+  self.queue:count_slot(claim.report.key, 1)
 end
 
 local function drop(self, claim)
   self.claims[claim.report.pid] = nil
   core.demonitor(claim.monitor)
-  if claim.link then self.queue:remove(claim.link) else self.taken = self.taken - 1 end
+  if claim.link then return self.queue:remove(claim.link) end
+  self.taken = self.taken - 1
+  self.queue:count_slot(claim.report.key, -1)
 end
 
 local function grant_due(self)
@@ -74,7 +77,7 @@ local function grant_due(self)
     -- Timers count whole milliseconds, so a high rate is reached only by making up for their lag.
     local lag = self.interval < SHORT_INTERVAL_MS and TIMER_LAG_MS or 0
     self.granted_at = math.max(due, now - lag)
-    local claim = self.queue:pop()
+    local claim = self.queue:pop(self.concurrent)
     take_slot(self, claim)
     local _, err = core.send(claim.report.pid, { "grant", claim.report.number, now })
     if err and err.code ~= "noconnection" then error(err) end -- the monitor reports a lost connection

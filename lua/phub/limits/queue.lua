@@ -1,5 +1,6 @@
 -- A fair queue: the keys take turns, and each key's items leave in their order, urgent ones first.
--- Every operation takes constant time, and a key without items takes no memory.
+-- A key that has its share of the slots lets others pass, or slow work would end up with all of them.
+-- A key without items and slots takes no memory.
 local queues = {}
 
 ---@class phub.limits.link  a member of a circular list, or its head
@@ -17,6 +18,8 @@ local queues = {}
 ---@class phub.limits.queue
 ---@field turns phub.limits.link
 ---@field lanes table<string, phub.limits.lane>
+---@field lane_count integer
+---@field slots table<string, integer>  that each key has taken
 local Queue = {}
 Queue.__index = Queue
 
@@ -42,7 +45,7 @@ local function unlink(link)
 end
 
 ---@return phub.limits.queue
-function queues.new() return setmetatable({ turns = new_list(), lanes = {} }, Queue) end
+function queues.new() return setmetatable({ turns = new_list(), lanes = {}, lane_count = 0, slots = {} }, Queue) end
 
 ---@return boolean
 function Queue:is_empty() return is_empty(self.turns) end
@@ -57,6 +60,7 @@ function Queue:push(key, item, is_urgent)
     lane = { key = key, urgent = new_list(), normal = new_list() }
     lane.turn = append(self.turns, lane)
     self.lanes[key] = lane
+    self.lane_count = self.lane_count + 1
   end
   local link = append(is_urgent and lane.urgent or lane.normal, item)
   link.lane = lane
@@ -71,13 +75,40 @@ function Queue:remove(link)
   if is_empty(lane.urgent) and is_empty(lane.normal) then
     unlink(lane.turn)
     self.lanes[lane.key] = nil
+    self.lane_count = self.lane_count - 1
   end
 end
 
+---@param key string
+---@param change integer
+function Queue:count_slot(key, change)
+  local count = (self.slots[key] or 0) + change
+  self.slots[key] = count > 0 and count or nil
+end
+
+-- The first lane with room in its share, or else the first with the fewest slots. Only lanes with slots are skipped.
+---@param self phub.limits.queue
+---@param concurrent number
+---@return phub.limits.lane
+local function next_lane(self, concurrent)
+  local share = math.max(concurrent / self.lane_count, 1)
+  local turn = self.turns.next
+  local best, fewest = turn.value, math.huge
+  while turn ~= self.turns do
+    local lane = turn.value
+    local count = self.slots[lane.key] or 0
+    if count + 1 <= share then return lane end
+    if count < fewest then best, fewest = lane, count end
+    turn = turn.next
+  end
+  return best
+end
+
 --- Takes the next item of a queue that is not empty.
+---@param concurrent number  how many slots all keys share
 ---@return any
-function Queue:pop()
-  local lane = self.turns.next.value
+function Queue:pop(concurrent)
+  local lane = next_lane(self, concurrent)
   unlink(lane.turn)
   lane.turn = append(self.turns, lane)
   local link = is_empty(lane.urgent) and lane.normal.next or lane.urgent.next
