@@ -9,6 +9,7 @@ local history = require "phub.actor.observe.history"
 local hub = require "phub.actor.base.hub"
 local mistakes = require "phub.actor.base.mistakes"
 local plans = require "phub.actor.base.plans"
+local program = require "phub.internal.program"
 local reference = require "phub.actor.reference"
 local registry = require "phub.actor.base.registry"
 local rows = require "phub.actor.state.rows"
@@ -43,6 +44,8 @@ local declare = {}
 
 local MAX_TYPE, SLEEP_AFTER_MS = 64, 60000
 local UNDECLARED = 'actor type %s is not declared: write actor("%s", { ... }), or load the file that does'
+local MISPLACED = "%s is parameter %d of %s:%s, but parameter %d of its public signature. Arguments are passed by " ..
+  "position, so list them in the same order in both"
 
 local function is_function(value) return type(value) ~= "function" and "a function" or nil end
 
@@ -288,11 +291,27 @@ local function check_methods(def, option, methods)
   end
 end
 
+-- The names may differ, but one that both sides have must mean the same argument.
+---@param def phub.actor.definition
+---@param method string
+local function check_parameter_order(def, method)
+  local fn = def.methods[method]
+  local positions = {}
+  for i = 2, debug.getinfo(fn, "u").nparams do positions[debug.getlocal(fn, i) or i] = i - 1 end
+  for listed, param in ipairs((assert(signature.parse(def.public[method])))) do
+    local position = positions[param.name]
+    if position and position ~= listed then
+      program.warn_once(program.place_of(fn), MISPLACED, param.name, position, def.name, method, listed)
+    end
+  end
+end
+
 --- Checks what can be known only when the program has defined all its types and methods.
 function declare.check_complete()
   for name, def in next, mentioned do
     if not def.state then core.log("warn", def.place .. UNDECLARED:format(name, name)) end
     check_methods(def, "public", def.public)
+    for method in next, def.public or {} do check_parameter_order(def, method) end
     check_methods(def, "reads", def.readers)
     check_methods(def, "created_by", def.creators)
     check_methods(def, "presence", def.presence and { joined = true, left = true })
