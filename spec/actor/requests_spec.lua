@@ -89,6 +89,29 @@ describe("a replayed request", function()
       assert.same({ "charges", seen[1].key }, { got, seen[#seen].key })
     end)
 
+    for what, case in pairs {
+      ["another query"] = { is_taken = true, url = "https://bank.test/a?key=new" },
+      ["a password"] = { is_taken = true, url = "https://ann:new@bank.test/a" },
+      ["another path"] = { url = "https://bank.test/b?key=old" },
+      ["another host"] = { url = "https://shop.test/a?key=old" },
+      ["another method"] = { url = "https://bank.test/a?key=old", method = "PUT" },
+    } do
+      it(("%s a sent entry with %s"):format(case.is_taken and "takes" or "does not take", what), function()
+        local scripts = { pay = function()
+          post("a?key=old", "x")
+          process.sleep(2000)
+        end }
+        local s <close>, seen = start(scripts)
+        s:begin "pay"
+        function scripts.pay(self)
+          self.got = http.request { url = case.url, method = case.method, body = "x", step = "charge" }.body
+          process.sleep(2000)
+        end
+        s:crash()
+        assert.same({ 1, case.is_taken and "a?key=old" }, { #seen, (s:state() or {}).got })
+      end)
+    end
+
     it("takes it if nothing was sent", function() assert.equal("charges", (fix("new", { UNSENT }))) end)
 
     it("does not take it if any attempt may have been sent", function()

@@ -15,10 +15,14 @@ local REPEATED = "%s has no Idempotency-Key, and is sent by a process that a met
 
 local function digest(kind, text) return core.hmac_sha256(kind, text):sub(1, DIGEST_BYTES) end
 
+-- The URL without the parts that hold keys and signatures: the user, the password, the query and the fragment.
+local function endpoint_of(url) return (url:match "^[^?#]*":gsub("^(%a+://)[^/@]*@", "%1")) end
+
 -- Headers are left out, because tokens and dates in them change between attempts. Journals hold these digests.
 ---@return phub.once.identity
 local function identify(request)
   return { summary = request.name, name = request.step, place = program.place(),
+    path = digest("path", request.method .. " " .. endpoint_of(request.url)),
     url = digest("url", request.method .. " " .. request.url), body = digest("body", request.body or "") }
 end
 

@@ -13,6 +13,7 @@ local outside = {}
 ---@class phub.once.identity  what a journal holds of a request. None of the fields shows a secret
 ---@field summary string  the method and the host
 ---@field url string  a digest of the method and the URL
+---@field path? string  a digest of the method, the host and the path, since 0.6.0
 ---@field body string  a digest of the body
 ---@field name? string  the program's name for a request that may vary
 ---@field place? string  the program's line

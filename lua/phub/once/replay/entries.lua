@@ -123,6 +123,8 @@ local function is_same_request(recorded, new)
     if new.name then return recorded.name == new.name end
   elseif new.name and recorded.is_unsent then
     return true
+  elseif new.name and recorded.path then
+    return recorded.path == new.path and recorded.body == new.body
   end
   return recorded.url == new.url and recorded.body == new.body
 end
