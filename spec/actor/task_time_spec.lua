@@ -154,7 +154,7 @@ describe("a sleep of unchanged code whose length comes from outside the journal"
     ["keeps its due time if it becomes shorter"] = { minute = 1, setting = 2, "a@0 b@4 c@7" },
     ["keeps its due time if it becomes none"] = { minute = 1, setting = 0, "a@0 b@4 c@7" },
     ["ends at the later time if it becomes longer"] = { minute = 1, setting = 6, "a@0 b@6 c@9" },
-    ["is made up for if it becomes longer once it is over"] = { minute = 5, setting = 6, "a@0 b@4 c@9" },
+    ["stays over if it becomes longer"] = { minute = 5, setting = 6, "a@0 b@4 c@7" },
   } do
     it(what, function()
       local task <close> = begin(CODE, { members = "SETTING = 4" })
@@ -203,17 +203,16 @@ for _, version in ipairs { 3, 4 } do
   end)
 end
 
-describe("time that a replay has skipped", function()
+describe("a sleep before the run's latest call or step", function()
   local PAUSES = "for _ = 1, 6 do sleep(30000) end "
   local SLOW = "function Job.slow() sleep(2 * MINUTE) end"
 
-  it("is made up once after the current sleep, whatever restarts follow", function()
-    local REST = ' send "b" sleep(2 * MINUTE) send "c"'
-    local task <close> = begin('send "a" sleep(2 * MINUTE) sleep(4 * MINUTE)' .. REST)
-    task:deploy(1, PAUSES .. 'send "a" sleep(2 * MINUTE)' .. REST)
-    for _, minute in ipairs { 3, 4, 6 } do task:deploy(minute) end
-    assert.equal("a@0 b@5 c@7", task:effects_at(9))
-    assert.matches("warn: .*waits 180000 ms longer", task:complaint())
+  it("is over when a deploy slows down its loop", function()
+    local CODE = 'for _ = 1, 26 do actor.step("poll", function() end) sleep(%d) end send "b"'
+    local task <close> = begin(CODE:format(5000))
+    task:deploy(2.05, CODE:format(50000))
+    task:deploy(3)
+    assert.equal("b@3", task:effects_at(5))
   end)
 
   for what, code in pairs {
@@ -221,38 +220,12 @@ describe("time that a replay has skipped", function()
     spawn = 'process.spawn(send, "b") sleep(1000)',
     ["final cast"] = 'Job(2, { cast = true }):note "b"',
   } do
-    it(("is made up before a %s if no sleep comes first"):format(what), function()
-      local task <close> = begin("job:slow() sleep(4 * MINUTE) " .. code, { members = SLOW })
+    it(("does not delay a %s when a deploy adds it"):format(what), function()
+      local task <close> = begin("job:slow() " .. code, { members = SLOW })
       task:deploy(1, PAUSES .. "job:slow() " .. code, SLOW)
-      task:deploy(3)
-      task:deploy(4)
-      assert.equal("b@5", task:effects_at(9))
+      assert.equal("b@2", task:effects_at(6))
     end)
   end
-
-  it("is made up if only a reading lies behind it", function()
-    local task <close> = begin 'send "a" actor.step("t", os.time) error "bug"'
-    task:deploy(1, 'send "a" ' .. PAUSES .. 'actor.step("t", os.time) sleep(1000) send "b"')
-    task:deploy(2)
-    assert.equal("a@0 b@4", task:effects_at(6))
-  end)
-
-  it("is not owed after a rollback", function()
-    local task <close> = begin(TRIAL)
-    task:deploy(1, PAUSES .. TRIAL)
-    task:deploy(7, TRIAL)
-    assert.equal("a@0 b@7", task:effects_at(10))
-  end)
-
-  it("is not owed after a cancel", function()
-    local CODE = 'send "a" if not pcall(sleep, 2 * MINUTE) then send "undo" sleep(2 * MINUTE) send "b" end'
-    local task <close> = begin(CODE)
-    task:deploy(1, PAUSES .. CODE)
-    task:effects_at(3)
-    task:call "cancel"
-    task:deploy(4)
-    assert.equal("a@0 undo@3 b@5", task:effects_at(9))
-  end)
 end)
 
 describe("a reading of the time that a deploy adds", function()

@@ -1,5 +1,5 @@
 -- `phub check` agrees with reality: for generated edits of tasks, it reports an error exactly if a deploy at the time of
--- the backup suspends the run or moves the end of its sleep. It warns if the run has to make up for skipped sleeps.
+-- the backup suspends the run or moves the end of its sleep.
 -- skip: thread valgrind (many runs of the command)
 local actor = require "phub.actor"
 local checked = require "spec.support.checked"
@@ -16,7 +16,7 @@ local function observe()
   local core, idle = require "phub.core", require "phub.once.effects.idle"
   local failure, shutdown = require "phub.once.failure", require "phub.once.base.shutdown"
   local outbox, commit = require "phub.once.delivery.outbox", require "phub.once.commit"
-  _G.first, _G.last, _G.debts = {}, {}, {}
+  _G.first, _G.last = {}, {}
   local function watch(module, name, event_of)
     local original = module[name]
     module[name] = function(...)
@@ -34,9 +34,6 @@ local function observe()
   watch(idle, "sleep", function(_, _, ms) return ms > 0 and { at = core.wall() + ms } end)
   watch(core, "sleep", function(ms)
     return debug.getinfo(3, "S").source:find "due_times" and { at = core.wall() + ms }
-  end)
-  watch(require "phub.once.replay.sleep_debt", "announce", function(instance, ms)
-    _G.debts[instance.state.data.job.name] = ms
   end)
   watch(failure, "handle", function() return { is_suspended = true } end)
   watch(shutdown, "begin_step", acts)
@@ -74,18 +71,15 @@ local function broken_by_deploy(file, backup, time, before)
   local cluster <close> = start_cluster { actors = file, from = backup, time = time, setup = setup }
   cluster:sleep(3000)
   local after, broken = cluster[1]:run(function() return _G.first end), {}
-  local debts, delayed = cluster[1]:run(function() return _G.debts end), {}
   for name, old in pairs(before) do
     local new = after[name] or { at = time } -- the task has ended
     if new.is_suspended then
       broken[name] = "suspended"
     elseif old.at > time and math.abs(new.at - old.at) >= 1000 then
       broken[name] = "shifted"
-    elseif (debts[name] or 0) >= 1000 then
-      delayed[name] = true
     end
   end
-  return broken, delayed
+  return broken
 end
 
 describe("phub check", function()
@@ -106,12 +100,8 @@ describe("phub check", function()
         local report, predicted = checked.report(file_of(version), backup), {}
         for _, finding in ipairs(report.errors) do predicted["t" .. finding.id:match "%d+"] = finding.kind end
         assert.same({}, report.unchecked)
-        local broken, delayed = broken_by_deploy(file_of(version), backup, time + LAG_MS, before)
+        local broken = broken_by_deploy(file_of(version), backup, time + LAG_MS, before)
         assert.same(broken, predicted, version)
-        for _, finding in ipairs(report.warnings) do
-          if finding.kind == "delayed" then delayed["t" .. finding.id:match "%d+"] = nil end
-        end
-        assert.same({}, delayed, "delays without a warning")
         local is_safe = version == deployed or version == "marked"
         assert.equal(is_safe and 0 or 1, report.code, report.text)
       end

@@ -18,8 +18,7 @@ function Job.tasks.run(job) %s end
 %s
 ]]
 
--- As if a member ran 0.4.0.
-local CLOSED_GATE = 'require "phub.internal.release".require = function() return false end '
+local OLD_JOURNALS = 'require "phub.once.replay.journal".version = function() return 3 end '
 
 local Task = {}
 Task.__index = Task
@@ -31,7 +30,7 @@ end
 
 function Task:write(body, members)
   local out <close> = assert(io.open(self.file, "w"))
-  out:write(self.version == 3 and CLOSED_GATE or "", PROGRAM:format(body, members or ""))
+  out:write(self.version == 3 and OLD_JOURNALS or "", PROGRAM:format(body, members or ""))
 end
 
 --- Begins a task with this body. Options: `members` is more code, and `version` is 3 for the journal of 0.4.0.

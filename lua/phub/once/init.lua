@@ -22,7 +22,6 @@ local passive = require "phub.once.base.passive"
 local records = require "phub.once.base.records"
 local rehearsal = require "phub.once.replay.rehearsal"
 local server = require "phub.once.server"
-local sleep_debt = require "phub.once.replay.sleep_debt"
 local values = require "phub.once.base.values"
 local waits = require "phub.once.effects.waits"
 
@@ -135,7 +134,6 @@ once.has_effect = journal.has_effect
 -- ---- For operators
 
 once.due_time = due_times.of
-once.sleep_debt = sleep_debt.owed
 once.marker_of = markers.of_entry
 once.status = control.status
 once.pid_of = control.pid_of

@@ -132,7 +132,7 @@ function timeline.of(self)
     message = timeline.message_text(self, message),
     began = message.notes and message.notes[0] or attempt_began,
     task = self.host.describe_task(self.state),
-    due = run and run.debt_due or journal and due_times.of(journal),
+    due = journal and due_times.of(journal),
     cause = timeline.cause(self),
     journal = items,
     omitted = omitted > 0 and omitted or nil,

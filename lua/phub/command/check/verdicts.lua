@@ -152,19 +152,6 @@ local function shifted(run, wait)
   return finding
 end
 
--- No error, because the debt may be from an earlier deploy.
----@param run phub.check.run
----@param instance phub.once.instance
----@return phub.check.finding?
-local function delayed(run, instance)
-  local owed = instance.run and once.sleep_debt(instance, instance.run) or 0
-  if owed < MIN_SHIFT_MS then return nil end
-  local finding = finding_for(run, "warning", "delayed",
-    "would wait longer, to make up for new or longer sleeps at places that it has passed", USE_MARKER)
-  finding.detail = ("by %.0f s"):format(owed / 1000)
-  return finding
-end
-
 ---@param run phub.check.run
 ---@param instance phub.once.instance
 ---@param stop phub.once.dry_stop
@@ -197,7 +184,7 @@ function verdicts.judge(run, instance, stop, detail)
       "Try the deploy in testing.cluster, with the option from."), false
   end
   local wait = stop == "sleep" and detail or 0
-  return shifted(run, wait) or delayed(run, instance) or recovery(run, instance, stop), true
+  return shifted(run, wait) or recovery(run, instance, stop), true
 end
 
 ---@param run phub.check.run

@@ -69,7 +69,6 @@ local runs = {}
 ---@field starts? table<string, phub.future.object>  its starts, likewise
 ---@field sleeps? integer  its calls of process.sleep
 ---@field noted_sleeps? integer  in version 3: how many sleeps the journal has before the run's latest call or step
----@field debt_due? integer  the wall time until which it makes up for skipped sleeps
 ---@field sleep_log? phub.once.sleep_log  in version 4
 ---@field skipped? integer  sleeps that the journal lacks, since the entry `skipped_after`
 ---@field skipped_after? integer

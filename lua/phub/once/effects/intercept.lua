@@ -11,7 +11,6 @@ local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
 local passive = require "phub.once.base.passive"
 local rehearsal = require "phub.once.replay.rehearsal"
-local sleep_debt = require "phub.once.replay.sleep_debt"
 local succession = require "phub.once.delivery.succession"
 local values = require "phub.once.base.values"
 local waits = require "phub.once.effects.waits"
@@ -215,18 +214,12 @@ function intercept.reply(reply, from, value)
   return true
 end
 
-local function must_pay_debt(self, run)
-  local can_wait = run.phase == "executing" and coroutine.isyieldable()
-  return can_wait and sleep_debt.owed(self, run) > 0 and not journal.is_retracing(self, run)
-end
-
 -- Spawns and signals happen at once. They must not act on results that a replay would not get.
 function intercept.effect(act, ...)
   local self, run = current()
   if self and run then
     run:check_outside_on_line "a spawn or a signal"
     due_times.check_not_early(self, run)
-    if must_pay_debt(self, run) then journal.wait_until_due(self, run) end
     if dry.examiner then dry.stop(self, "spawn") end
     if run.rehearses then rehearsal.stop(run, { text = "it spawns or signals a process" }) end
     run.has_acted, run.has_spawned = true, true

@@ -1,15 +1,14 @@
 -- Durable sleeps in journals of version 4. replay/sleep_log.lua has their records.
 --
--- A run never acts before a recorded due time, and never sleeps less than its code asks for. A replay that cannot do
--- both without moving a due time diverges. divergence.BRIEF_MS is the tolerance. Unchanged code never diverges
--- over a length, which may come from a setting or from a clock outside the journal.
+-- Sleeps before the run's latest action are over, and the current one ends at the later of its two times. A replay
+-- diverges if its code moves a due time by divergence.BRIEF_MS or more. Unchanged code never diverges over a length,
+-- which may come from a setting or from a clock outside the journal.
 local call_sites = require "phub.once.replay.call_sites"
 local core = require "phub.core"
 local divergence = require "phub.once.replay.divergence"
 local idle = require "phub.once.effects.idle"
 local journal = require "phub.once.replay.journal"
 local notes = require "phub.once.replay.notes"
-local sleep_debt = require "phub.once.replay.sleep_debt"
 local sleep_log = require "phub.once.replay.sleep_log"
 
 local logged_sleeps = {}
@@ -26,7 +25,7 @@ local function check_no_marker_ahead(self, run)
   if ahead and ahead.marker then journal.check_complete(self, run) end
 end
 
--- Waits in the sleep that the run has taken last, then for the run's debt, and records the end.
+-- Waits in the sleep that the run has taken last, and records the end.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param log phub.once.sleep_log
@@ -35,18 +34,7 @@ end
 local function await(self, run, log, ms, is_resumed)
   local number = log.number
   local record = log.list[number]
-  local owed = idle.is_interrupted(run) and 0 or sleep_debt.owed(self, run)
-  if owed > 0 then sleep_debt.announce(self, owed, record.due) end
-  local is_interrupted = idle.sleep(self, run, ms, is_resumed)
-  if owed > 0 then
-    is_interrupted = idle.sleep(self, run, sleep_debt.time_left(owed, record.due))
-    run.debt_due = nil
-    if not is_interrupted then sleep_debt.settle(self, owed) end
-  end
-  if is_interrupted then
-    record.is_interrupted = true
-    record.debt_paid = self.journal and self.journal.head.debt_paid
-  end
+  record.is_interrupted = idle.sleep(self, run, ms, is_resumed) or nil
   record.at = core.wall()
   log:update(number)
 end
@@ -86,7 +74,7 @@ local function replay(self, run, log, record, length)
   end
   if not record.at and not run.rehearses then resume(self, run, log, record) end
   log:set_time((record.at or record.due) + log.repeats * record.ms)
-  if record.is_interrupted then sleep_debt.forgive(log) end
+  if record.is_interrupted then log.excess = 0 end -- either version of the code would have woken then
   return record.is_interrupted == true
 end
 
@@ -103,7 +91,7 @@ local function skip(self, run, log, length)
   end
   if idle.skip(self, run, length) then return end
   log:set_time(notes.time() + math.max(length, 1))
-  log.excess = math.min(log.excess, 0) -- the loop waits for a condition, so its rounds are no debt
+  log.excess = math.min(log.excess, 0) -- the loop waits for a condition, so its rounds do not count
 end
 
 -- Returns the length that counts. If the same code has recorded the sleep and that is not over, it is the longer one:
@@ -127,7 +115,6 @@ local function reconcile(self, run, log, length, site)
   elseif added < 0 then
     divergence.warn_of_shift(self, run, "its sleep has become shorter, and keeps its due time")
   end
-  log.balance = log.balance + length - record.ms
   return record.ms
 end
 
@@ -158,7 +145,6 @@ function logged_sleeps.sleep(self, run, ms)
   local record = log:append(length, site)
   await(self, run, log, ms)
   log:set_time(record.at)
-  if record.is_interrupted then sleep_debt.forgive(log) end
   return record.is_interrupted == true
 end
 

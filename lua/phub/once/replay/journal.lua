@@ -12,9 +12,7 @@ local due_times = require "phub.once.replay.due_times"
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
 local rehearsal = require "phub.once.replay.rehearsal"
-local release = require "phub.internal.release"
 local retries = require "phub.once.replay.retries"
-local sleep_debt = require "phub.once.replay.sleep_debt"
 local sleep_log = require "phub.once.replay.sleep_log"
 local values = require "phub.once.base.values"
 
@@ -41,8 +39,6 @@ local journal = {}
 ---@field failed_after? integer  of a task: how many entries and sleeps it had made at that error
 ---@field has_diverged? true  that error is a divergence
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
----@field debt_paid? integer  the ms of skipped sleeps that the run has made up
----@field debt_wait? { gap: integer, since: integer }  it has begun to do so outside of a sleep
 ---@field abandoned? true  the next instance discards the journal
 ---@field refusal? phub.error  that the callback of a timer has raised, and for which it is discarded
 
@@ -70,15 +66,12 @@ local function recorded(self) return self.journal and self.journal.entries or NO
 
 --- The version of the rules for a run that begins now. A callback follows them from its first line, before it has a journal.
 --- With 2, starts and stops are entries. With 3, `next`, `table.sort` and JSON behave as in 0.4.0. With 4, sleeps and
---- times have records that 0.4.0 cannot read, so that version is used only once such nodes are shut out.
+--- times have records.
 ---@param self phub.once.instance
 ---@return integer?
 function journal.version(self)
   if self.journal then return self.journal.head.version end
-  if self.is_past_0_4 then return 4 end
-  if not self.exactly_once then return 2 end
-  self.is_past_0_4 = release.require(self.hub, release.V0_5)
-  return self.is_past_0_4 and 4 or 3
+  return self.exactly_once and 4 or 2
 end
 
 --- True if the journal has, or would have, entries for starts and stops.
@@ -346,11 +339,6 @@ end
 function journal.wait_until_due(self, run)
   due_times.keep(self, run)
   divergence.log_skip(self, run)
-  local owed = sleep_debt.owed(self, run)
-  if owed == 0 then return end
-  journal.write_before_sleep(self, run)
-  retries.check_recovery(self, run, true)
-  sleep_debt.wait(self, run, owed)
 end
 
 --- Raises unless the callback has done all that the journal says.

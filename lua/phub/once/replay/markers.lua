@@ -1,7 +1,7 @@
 -- Markers: the entries of actor.changed, which show that a run has taken the new branch of a change.
 --
--- A marker has the form of a reading, so it is no effect, and a node of 0.4.0 diverges at it like any code without the
--- call. The answer false is not recorded: it follows from what the journal has beyond that place.
+-- A marker has the form of a reading, so it is no effect. The answer false is not recorded: it follows from what the
+-- journal has beyond that place.
 local entries = require "phub.once.replay.entries"
 local journal = require "phub.once.replay.journal"
 

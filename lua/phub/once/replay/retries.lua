@@ -63,7 +63,7 @@ local function remove_from(self, number)
   sleep_log.truncate(self, actions + 1)
 end
 
--- The step keeps its key. The journal is then as if the failure had never been saved, which 0.4.0 replays as well.
+-- The step keeps its key. The journal is then as if the failure had never been saved.
 ---@param self phub.once.instance
 ---@param number integer
 local function reopen_step(self, number)

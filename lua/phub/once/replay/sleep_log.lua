@@ -16,7 +16,6 @@ local sleep_log = {}
 ---@field site? integer  see call_sites.lua. Absent if the record is only the rest of a sleep
 ---@field at? integer  the wall time at which the sleep has ended
 ---@field is_interrupted? true  by a cancel
----@field debt_paid? integer  that of the journal's head at the interruption
 ---@field repeats? integer  further sleeps of this length that have followed at once, and have ended
 
 ---@class phub.once.sleep_log
@@ -26,7 +25,6 @@ local sleep_log = {}
 ---@field repeats integer  how many repeats of that record it has taken
 ---@field gap integer
 ---@field excess integer  in this gap: the ms of the run's sleeps, minus those of the records that it has taken
----@field balance integer  the same for earlier gaps, and for sleeps whose length has changed from outside
 ---@field longest integer  of the run's sleeps in this gap
 ---@field time? integer  the wall time after the run's latest sleep
 ---@field is_time_read? boolean  by the callback
@@ -63,7 +61,7 @@ function sleep_log.of(instance, run)
   local log = run.sleep_log
   if not log then
     local list = instance.journal and instance.journal.sleeps or {}
-    log = { instance = instance, list = list, number = 0, repeats = 0, gap = 0, excess = 0, balance = 0, longest = 0 }
+    log = { instance = instance, list = list, number = 0, repeats = 0, gap = 0, excess = 0, longest = 0 }
     run.sleep_log = setmetatable(log, Log)
   end
   local gap = run.actions or 0
@@ -74,12 +72,9 @@ end
 ---@param gap integer
 function Log:enter_gap(gap)
   local list = self.list
-  local taken = list[self.number]
-  if taken and taken.is_interrupted then self.excess = math.max(self.excess, 0) end -- its rest was never slept
   while list[self.number + 1] and list[self.number + 1].gap < gap do self.number = self.number + 1 end
   self.repeats = list[self.number] and list[self.number].repeats or 0
   self.gap = gap
-  self.balance = self.balance + self.excess
   self.excess = 0
   self.longest = 0
 end
