@@ -18,6 +18,24 @@ local function check(expression, zone, from, wanted)
   assert.same(wanted, got)
 end
 
+describe("the old name of a zone", function()
+  it("needs no file, only a link in tzdata.zi", function()
+    local folders, uv = require "spec.support.folders", require "luv"
+    local folder = folders.new()
+    finally(function()
+      uv.os_unsetenv "TZDIR"
+      folders.remove()
+    end)
+    folders.write(folder .. "/New", folders.read "/usr/share/zoneinfo/Asia/Kolkata")
+    folders.write(folder .. "/tzdata.zi", "Z New 5:30 - IST\nL Old Older\nL New Old\nL Loop Loop\nL Gone Lost\n")
+    uv.os_setenv("TZDIR", folder)
+    for _, name in ipairs { "Old", "Older" } do check("0 8 * * *", name, "2026-01-01 00:00", { "2026-01-01 02:30" }) end
+    for _, name in ipairs { "Ol", "Loop", "Lost" } do
+      assert.matches(('has no zone "%s"'):format(name), (select(2, cron.new("0 8 * * *", name))))
+    end
+  end)
+end)
+
 describe("a cron expression", function()
   it("has lists, ranges, steps, names and nicknames", function()
     check("5,50-59/9 */12 * * *", "UTC", "2026-01-01 00:05",

@@ -1,6 +1,7 @@
 #include "io/zones.h"
 
 #include <dlfcn.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +48,38 @@ static bool is_zone_file(const char *path) {
   return is_zone;
 }
 
+enum { NAME_BYTES = 128, MAX_LINKS = 4 };
+
+static bool join_path(char path[PATH_MAX], const char *directory, const char *name) {
+  return snprintf(path, PATH_MAX, "%s/%s", directory, name) < PATH_MAX;
+}
+
+/* Replaces an old name by its successor. Debian 13 has no files for old names, but tzdata.zi lists
+ * each as "L TARGET NAME". */
+static bool follow_link(const char *directory, char name[NAME_BYTES]) {
+  char path[PATH_MAX], line[3 * NAME_BYTES], target[NAME_BYTES], link[NAME_BYTES];
+  FILE *file = join_path(path, directory, "tzdata.zi") ? fopen(path, "re") : NULL;
+  if (!file) return false;
+  bool is_found = false;
+  while (!is_found && fgets(line, sizeof line, file)) {
+    bool is_link = line[0] == 'L' && sscanf(line, "%*s %127s %127s", target, link) == 2;
+    is_found = is_link && strcmp(link, name) == 0;
+  }
+  (void)fclose(file);
+  if (is_found) snprintf(name, NAME_BYTES, "%s", target);
+  return is_found;
+}
+
+static time_zone *find_zone(const char *directory, const char *wanted) {
+  char path[PATH_MAX], name[NAME_BYTES];
+  snprintf(name, sizeof name, "%s", wanted);
+  for (int links = 0; links <= MAX_LINKS; links++) {
+    if (join_path(path, directory, name) && is_zone_file(path)) return glib.new_identifier(path);
+    if (!follow_link(directory, name)) break;
+  }
+  return NULL;
+}
+
 static int zone_close(lua_State *L) {
   time_zone **zone = lua_touserdata(L, 1);
   if (*zone) glib.unref(*zone);
@@ -61,12 +94,11 @@ static int zone_open(lua_State *L) {
   const char *name = luaL_checkstring(L, 1), *directory = getenv("TZDIR");
   pthread_once(&once, load);
   if (!directory || directory[0] != '/') directory = "/usr/share/zoneinfo";
-  const char *path = lua_pushfstring(L, "%s/%s", directory, name);
   time_zone **zone = lua_newuserdatauv(L, sizeof(time_zone *), 0);
   *zone = NULL;
   luaL_setmetatable(L, zone_name);
   ph_stdio_hold();
-  if (glib.is_ready && is_zone_file(path)) *zone = glib.new_identifier(path);
+  if (glib.is_ready) *zone = find_zone(directory, name);
   ph_stdio_release();
   if (*zone) return 1;
   lua_pushnil(L);
