@@ -2,6 +2,7 @@
 --
 -- The sockets inside never block. Where luasocket would wait, process.wait_fd does.
 local core = require "phub.core"
+local default_ca = require "phub.internal.default_ca"
 local process = require "phub.process"
 local schema = require "phub.internal.schema"
 
@@ -391,6 +392,7 @@ end
 ---@return fun(): phub.socket.object?
 function socket.https(parameters)
   local own = { mode = "client", protocol = "any", verify = "peer", capath = "/etc/ssl/certs" }
+  if not (parameters and parameters.capath) then own.cafile = default_ca() end
   for key, value in pairs(parameters or {}) do own[key] = value end
   return function()
     local object, err = socket.tcp()

@@ -142,6 +142,13 @@ describe("phub.http", function()
     local url = serve_as "127.0.0.1"
     assert.equal("ok", assert(http.request { url = url, ca = dir .. "ca.pem" }).body)
     assert.equal("bad_certificate", code { url = url, retry_for = math.huge })
+    local uv, before = require "luv", os.getenv "SSL_CERT_FILE"
+    finally(function() return before and uv.os_setenv("SSL_CERT_FILE", before) or uv.os_unsetenv "SSL_CERT_FILE" end)
+    uv.os_setenv("SSL_CERT_FILE", dir .. "ca.pem")
+    assert.equal("ok", assert(http.request { url = url }).body)
+    assert.equal("bad_certificate", code { url = url, ca = dir .. "elsewhere.pem" })
+    local client <close> = phub.socket.https()()
+    assert(client:connect("127.0.0.1", url:match "%d+$"))
     server:close()
     assert.equal("bad_certificate", code { url = serve_as "elsewhere", ca = dir .. "ca.pem" })
   end)
