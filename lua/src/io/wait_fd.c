@@ -430,11 +430,32 @@ static int core_any_fd(lua_State *L) {
   return 1;
 }
 
-static const luaL_Reg functions[] = {{"wait_fd", process_wait_fd},
-                                     {"fd_closed", core_fd_closed},
-                                     {"adopt_fd", core_adopt_fd},
-                                     {"any_fd", core_any_fd},
-                                     {NULL, NULL}};
+/* ready_fds(descriptors, mode): the list of those on which a read or write would not block now */
+static int core_ready_fds(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TTABLE);
+  short events = (short)events_of(luaL_checkstring(L, 2));
+  size_t count = lua_rawlen(L, 1);
+  struct pollfd *fds = lua_newuserdatauv(L, count * sizeof *fds, 0);
+  for (size_t i = 0; i < count; i++) {
+    lua_rawgeti(L, 1, (lua_Integer)i + 1);
+    fds[i] = (struct pollfd){.fd = descriptor(L, lua_gettop(L), 1), .events = events};
+    lua_pop(L, 1);
+  }
+  while (count > 0 && poll(fds, count, 0) < 0)
+    if (errno != EINTR) return luaL_error(L, "select failed: %s", strerror(errno));
+  lua_newtable(L);
+  lua_Integer ready = 0;
+  for (size_t i = 0; i < count; i++) {
+    if (!fds[i].revents) continue;
+    lua_pushinteger(L, fds[i].fd);
+    lua_rawseti(L, -2, ++ready);
+  }
+  return 1;
+}
+
+static const luaL_Reg functions[] = {{"wait_fd", process_wait_fd},  {"fd_closed", core_fd_closed},
+                                     {"adopt_fd", core_adopt_fd},   {"any_fd", core_any_fd},
+                                     {"ready_fds", core_ready_fds}, {NULL, NULL}};
 
 void lph_open_wait_fd(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
