@@ -38,7 +38,7 @@ spec:
     metadata:
       labels: { app: house }
     spec:
-      # Longer than a graceful shutdown: the gateway (11 s), dsup_shutdown_timeout (60 s) and shutdown_timeout (5 s).
+      # Longer than preStop (5 s), the gateway (11 s), dsup_shutdown_timeout (60 s) and shutdown_timeout (5 s).
       terminationGracePeriodSeconds: 90
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       # Spread the pods over machines, so that the loss of one machine leaves a majority.
@@ -91,6 +91,10 @@ spec:
             - { name: cluster, containerPort: 7000 }
             - { name: status, containerPort: 7070 }
             - { name: http, containerPort: 8080 }
+          # Proxies still send new connections to a terminating pod for a moment, so it serves a little longer.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
           livenessProbe:
             httpGet: { path: /health, port: status }
           readinessProbe:

@@ -103,7 +103,8 @@ describe("examples/deploy/kubernetes.yaml", function()
   end)
 
   it("allows a graceful shutdown, and keeps the storage on a volume", function()
-    assert.is_true(pod.terminationGracePeriodSeconds > SHUTDOWN_SECONDS)
+    assert.same({ "sleep", "5" }, container.lifecycle.preStop.exec.command)
+    assert.is_true(pod.terminationGracePeriodSeconds > 5 + SHUTDOWN_SECONDS)
     assert.equal(set.volumeClaimTemplates[1].metadata.name, container.volumeMounts[1].name)
     local values = {}
     for _, variable in ipairs(container.env) do values[variable.name] = variable.value end
