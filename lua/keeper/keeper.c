@@ -1,6 +1,8 @@
 /* Runs one program for phub.os_process, and ends with it all that it started.
  *
- *     keeper STOP_SIGNAL all|main STOP_TIMEOUT_MS DIRECTORY OUTPUT PROGRAM [ARGUMENT...]
+ *     keeper STOP_SIGNAL all|main STOP_TIMEOUT_MS DIRECTORY OUTPUT FILES PROGRAM [ARGUMENT...]
+ *
+ * FILES is the soft limit on open files, or 0 for that of the node.
  *
  * Descriptor 3 is a socket (SOCK_SEQPACKET) whose other end only the node holds. The keeper sends:
  *     F text       the program could not be started
@@ -28,6 +30,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -187,6 +190,13 @@ static void tidy_descriptors(void) {
   fcntl(TIMER, F_SETFD, FD_CLOEXEC);
 }
 
+static void limit_files(int count) {
+  struct rlimit limit;
+  if (count == 0 || getrlimit(RLIMIT_NOFILE, &limit) < 0) return;
+  limit.rlim_cur = (rlim_t)count;
+  (void)setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 /* Signals that the keeper hears: of its children, and that the node has ended. */
 static int hear(void) {
   sigset_t set;
@@ -236,7 +246,7 @@ static void watch(int signals) {
 }
 
 int main(int argc, char **argv) {
-  if (argc < 7) {
+  if (argc < 8) {
     fprintf(stderr, "phub starts this program for phub.os_process\n");
     return 2;
   }
@@ -246,6 +256,7 @@ int main(int argc, char **argv) {
   stop_main = strcmp(argv[2], "main") == 0;
   stop_timeout = atoi(argv[3]);
   tidy_descriptors();
+  limit_files(atoi(argv[6]));
   setsid();
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
@@ -253,7 +264,7 @@ int main(int argc, char **argv) {
   if (*argv[4] && chdir(argv[4]) != 0) refuse("cannot enter", argv[4]);
   int output = output_begin(argv[5]);
   if (output < 0) refuse("cannot write to", argv[5]);
-  start(argv + 6, output);
+  start(argv + 7, output);
   watch(signals);
   output_end(true);
   say('X', &status, sizeof status);

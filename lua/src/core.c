@@ -14,6 +14,7 @@
 #include "hubs/state.h"
 #include "io/command.h"
 #include "io/curl.h"
+#include "io/file_limit.h"
 #include "io/io.h"
 #include "io/zones.h"
 #include "modules/modules.h"
@@ -27,6 +28,7 @@ static const char service_key = 0;
 static void forked(void) {
   lph_fork_generation++;
   lph_command_forked();
+  lph_file_limit_restore();
 }
 
 /* The contexts of this OS process, for its exit without lua_close. */

@@ -7,14 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/stat.h>
+#include <sys/select.h>
 #include <unistd.h>
 
 #include "base/index.h"
 #include "base/invariant.h"
 #include "net/tcp/httpd_head.h"
 #include "net/tcp/mhd.h"
-#include "net/tcp/peer_user.h"
 #include "net/tcp/tcp_int.h"
 #include "net/tcp/traffic.h"
 
@@ -143,10 +142,24 @@ static void expire(ph_httpd *h, conn *c) {
   }
 }
 
+/* A library of the program may use select(2), which cannot watch descriptors from FD_SETSIZE on. So
+ * clients leave half of the lower ones free, if the limit on files permits that. */
+static int spare_low_descriptor(int fd) {
+  if (fd < FD_SETSIZE / 2 || fd >= FD_SETSIZE) return fd;
+  int high = fcntl(fd, F_DUPFD_CLOEXEC, FD_SETSIZE);
+  if (high < 0) return fd;
+  close(fd);
+  return high;
+}
+
+static int duplicate(int fd) {
+  return spare_low_descriptor(fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
+}
+
 /* With MHD_USE_TURBO the library closes its descriptor without a shutdown, so the copy works on. */
 static int detach(ph_httpd *h, conn *c) {
   enter(h, c, CLOSING);
-  return fcntl(c->fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  return duplicate(c->fd);
 }
 
 /* The library cannot answer in the middle of a body. And if it closed a socket with unread data,
@@ -185,28 +198,14 @@ static void buffer(ph_httpd *h, conn *c, size_t bytes) {
 
 /* ---- Reading a request ----------------------------------------------------------------------- */
 
-typedef struct visitor {
-  ph_httpd_header_fn *fn;
-  void *ctx;
-} visitor;
-
-static enum MHD_Result visit(void *p, enum MHD_ValueKind kind, const char *name,
-                             const char *value) {
-  const visitor *v = p;
-  (void)kind;
-  v->fn(v->ctx, name, value ? value : "");
-  return MHD_YES;
-}
-
 void ph_httpd_each_header(ph_httpd_request *r, ph_httpd_header_fn *fn, void *ctx) {
-  visitor v = {fn, ctx};
-  ph__mhd.get_connection_values(PH_CONTAINER(r, conn, request)->mhd, MHD_HEADER_KIND, visit, &v);
+  ph__httpd_each_header(PH_CONTAINER(r, conn, request)->mhd, fn, ctx);
 }
 
 bool ph_httpd_is_own_user(ph_httpd_request *r) {
   conn *c = PH_CONTAINER(r, conn, request);
   uid_t user;
-  if (!c->is_own_user && ph__peer_user(c->fd, &user))
+  if (!c->is_own_user && ph__peer_owner(c->fd, PH__OWNER_DIAG | PH__OWNER_PROC, &user) == 0)
     c->is_own_user = user == 0 || user == geteuid();
   return c->is_own_user;
 }
@@ -294,9 +293,7 @@ static void *on_target(void *ctx, char *target, struct MHD_Connection *mhd) {
   if (!c || !target || c->state != IDLE) return NULL;
   c->request.target = ph_strndup(&h->env, target, strlen(target));
   enter(h, c, c->request.target ? READING_HEAD : CLOSING);
-  char *query = strchr(target, '?');
-  if (query)
-    query[1] = '\0'; /* the library would fill its buffer with a record for each parameter */
+  ph__httpd_limit_parsing(mhd, target);
   return c;
 }
 
@@ -349,6 +346,7 @@ bool ph_httpd_accept(ph_httpd *h, size_t most) {
     struct sockaddr_storage from;
     socklen_t n = sizeof from;
     int fd = accept4(h->info.listener, (struct sockaddr *)&from, &n, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    fd = spare_low_descriptor(fd);
     if (fd < 0)
       err = errno;
     else
@@ -386,14 +384,11 @@ bool ph_httpd_take_rejection(ph_httpd *h, ph_httpd_rejection *out) {
   return true;
 }
 
-static struct MHD_Response *file_response(const char *path) {
-  struct stat st;
-  ph_stdio_hold();
-  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-  ph_stdio_release();
+static struct MHD_Response *file_response(const ph_httpd_file *file) {
+  int fd = duplicate(file->fd);
   if (fd < 0) return NULL;
-  struct MHD_Response *response = NULL;
-  if (fstat(fd, &st) == 0) response = ph__mhd.create_response_from_fd64((uint64_t)st.st_size, fd);
+  struct MHD_Response *response =
+      ph__mhd.create_response_from_fd_at_offset64(file->size, fd, file->offset);
   if (!response) close(fd);
   return response;
 }

@@ -43,14 +43,19 @@ typedef struct ph_httpd_request {
   ph_buf body;              /* the taker may deinit it */
 } ph_httpd_request;
 
+typedef struct ph_httpd_file {
+  int fd; /* duplicated */
+  uint64_t offset, size;
+} ph_httpd_file;
+
 typedef struct ph_httpd_response {
   unsigned status;
   const char *headers[PH_HTTPD_HEADERS][2]; /* names and values */
   size_t header_count;
   const char *body; /* copied */
   size_t size;
-  const char *file; /* a path, instead of the body */
-  uint64_t owner;   /* any number that identifies the recipient */
+  const ph_httpd_file *file; /* instead of the body */
+  uint64_t owner;            /* any number that identifies the recipient */
 } ph_httpd_response;
 
 /* A request that was not read to its end. The taker sends the status and closes the socket. */

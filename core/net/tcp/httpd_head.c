@@ -15,17 +15,42 @@ typedef struct head {
   bool has_gap;
 } head;
 
+static const char placeholder_name[] = MHD_HTTP_HEADER_COOKIE;
+
+/* The library parses only the first Cookie header, so an empty one is put before the client's. Its
+ * value must lie in the request line: version 1.0 reuses the memory after the last value. */
+void ph__httpd_limit_parsing(struct MHD_Connection *mhd, char *target) {
+  ph__mhd.set_connection_value(mhd, MHD_HEADER_KIND, placeholder_name, target + strlen(target));
+  char *query = strchr(target, '?');
+  if (query) query[1] = '\0';
+}
+
+typedef struct visitor {
+  ph_httpd_header_fn *fn;
+  void *ctx;
+} visitor;
+
+static enum MHD_Result visit(void *p, enum MHD_ValueKind kind, const char *name,
+                             const char *value) {
+  const visitor *v = p;
+  (void)kind;
+  if (name != placeholder_name) v->fn(v->ctx, name, value ? value : "");
+  return MHD_YES;
+}
+
+void ph__httpd_each_header(struct MHD_Connection *mhd, ph_httpd_header_fn *fn, void *ctx) {
+  visitor v = {fn, ctx};
+  ph__mhd.get_connection_values(mhd, MHD_HEADER_KIND, visit, &v);
+}
+
 static bool is_token(const char *name) {
   for (const char *c = name; *c; c++)
     if (*c <= ' ' || *c > '~' || strchr("\"(),/:;<=>?@[\\]{}", *c)) return false;
   return *name != '\0';
 }
 
-static enum MHD_Result note_header(void *ctx, enum MHD_ValueKind kind, const char *name,
-                                   const char *value) {
+static void note_header(void *ctx, const char *name, const char *value) {
   head *h = ctx;
-  (void)kind;
-  if (!value) value = "";
   if (!is_token(name) || strchr(value, '\r')) h->is_malformed = true;
   if (strcasecmp(name, "Content-Length") == 0) {
     h->lengths++;
@@ -36,7 +61,6 @@ static enum MHD_Result note_header(void *ctx, enum MHD_ValueKind kind, const cha
   }
   if ((uintptr_t)name - h->line_end > LINE_BREAK) h->has_gap = true;
   h->line_end = (uintptr_t)value + strlen(value);
-  return MHD_YES;
 }
 
 /* Before 1.0, the library appends a folded line to the previous header's name, ends a value at a
@@ -53,7 +77,7 @@ static bool has_lost_bytes(struct MHD_Connection *mhd, const char *method, const
 bool ph__httpd_is_valid_head(struct MHD_Connection *mhd, const char *method, const char *version,
                              unsigned long long *length) {
   head h = {.line_end = (uintptr_t)version + strlen(version)};
-  ph__mhd.get_connection_values(mhd, MHD_HEADER_KIND, note_header, &h);
+  ph__httpd_each_header(mhd, note_header, &h);
   *length = h.length;
   if (h.is_malformed || h.lengths + h.encodings > 1) return false;
   if (h.encodings && strcmp(version, MHD_HTTP_VERSION_1_0) == 0) return false;

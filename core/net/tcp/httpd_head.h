@@ -3,7 +3,15 @@
 #ifndef PH_NET_TCP_HTTPD_HEAD_H
 #define PH_NET_TCP_HTTPD_HEAD_H
 
+#include "net/tcp/httpd.h"
 #include "net/tcp/mhd.h"
+
+/* Keeps the library from parsing the query and the cookies, whose parts would fill its buffer.
+ * `target` is the pointer that the library has passed to its callback for URIs. */
+void ph__httpd_limit_parsing(struct MHD_Connection *mhd, char *target);
+
+/* Visits the headers that the client has sent. */
+void ph__httpd_each_header(struct MHD_Connection *mhd, ph_httpd_header_fn *fn, void *ctx);
 
 /* `method` and `version` are the pointers that the library has passed to its handler. `*length`
  * becomes the Content-Length, or 0. */

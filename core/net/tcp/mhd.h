@@ -17,11 +17,12 @@
   X(suspend_connection)                                                                            \
   X(resume_connection)                                                                             \
   X(lookup_connection_value)                                                                       \
+  X(set_connection_value)                                                                          \
   X(get_connection_values)                                                                         \
   X(basic_auth_get_username_password)                                                              \
   X(free)                                                                                          \
   X(create_response_from_buffer)                                                                   \
-  X(create_response_from_fd64)                                                                     \
+  X(create_response_from_fd_at_offset64)                                                           \
   X(add_response_header)                                                                           \
   X(queue_response)                                                                                \
   X(destroy_response)

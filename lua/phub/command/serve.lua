@@ -59,6 +59,7 @@ local function gateway_options(given)
   local options = {} ---@type table<string, any>
   options.listen = given.http
   options.static = given.static
+  options.spa = given.spa
   options.budgets = budgets
   options.dev = given.dev
   options.reuse_port = given[REUSE]
@@ -81,6 +82,7 @@ local function start_serving(given)
   if not ok then return tostring(problem) end
   local gateway, err = phub.gateway.start(gateway_options(given))
   if not gateway then return (assert(err).code == "invalid_argument" and "" or "--http: ") .. assert(err).message end
+  require "phub.hub.readiness".end_loading()
   greet(given[1], gateway.address)
   if given.dev then require "phub.command.console.dev"() end
   if given.dev then require "phub.command.own_tail"() end
@@ -171,7 +173,7 @@ local function complete(given)
   if given[SIZE] and tonumber(given[SIZE]) < (tonumber(given.n) or 1) then return "--cluster-size is less than -n" end
   given[SIZE] = given[SIZE] or given.n or "1"
   local _, err = require "phub".gateway.check(gateway_options(given))
-  local FLAGS = { listen = "--http: ", static = "--static: ", secret = "", budgets = "--budget: " }
+  local FLAGS = { listen = "--http: ", static = "--static: ", spa = "--spa: ", secret = "", budgets = "--budget: " }
   for name, flag in pairs(LIMIT_FLAGS) do FLAGS[name] = ("--%s: "):format(flag) end
   return err and (err.message:gsub("^invalid option: ([%a_]+): ", FLAGS))
 end
@@ -213,13 +215,17 @@ local function serve(given)
   if lacks_zone(given) then
     out.complain "warning: without --zone, both copies of a state may be on this host, and would be lost with it"
   end
+  if not given.n then -- this OS process becomes the node
+    require "phub.core".raise_files_limit()
+    require "phub.hub.readiness".begin_loading()
+  end
   return run.run(given, {
     name = "serve",
     load = function() return load_program(given) end,
     node_options = function(index)
       local storage = is_database(given.storage) and given.storage or subdirectory(given.storage, index)
       local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
-        dev = given.dev, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
+        dev = given.dev, spa = given.spa, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
       flags[HOSTS] = given[HOSTS]
       for _, flag in pairs(LIMIT_FLAGS) do flags[flag] = given[flag] end
       return flags
@@ -231,6 +237,7 @@ local options = {
   http = { value = "ADDRESS", help = "the gateway's address (default: 127.0.0.1:8080)" },
   storage = { value = "PLACE", help = "a directory or a PostgreSQL URL (default: FILE.data)" },
   static = { value = "DIRECTORY", help = "serve the web pages in this directory, without a token" },
+  spa = { help = "serve the index.html of --static for unknown paths, for a single-page application" },
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
   dev = { help = "--reload, a console, rehearse and print each method, show errors, and serve only this machine" },
   [HOSTS] = { value = "HOST", several = true, help = "let phub.http reach only this host; may be repeated" },

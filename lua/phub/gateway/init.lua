@@ -11,6 +11,7 @@
 --   auth/          tokens, and `allow`
 --   limits/        admission.lua, with budgets and overload; turns.lua shares the CPU, and reclaim.lua frees memory
 local admission = require "phub.gateway.limits.admission"
+local application = require "phub.inspect.application"
 local core = require "phub.core"
 local form = require "phub.gateway.route.form"
 local leaving = require "phub.internal.leaving"
@@ -36,6 +37,12 @@ local VARIABLE = settings.VARIABLE
 local TRUST_NEEDS_SECRET = "gateway.trust needs a secret in " .. VARIABLE
 
 local running = {} ---@type table<phub.gateway.server, phub.gateway.config>
+
+function application.find_full_gateways()
+  local findings = {}
+  for server in pairs(running) do findings[#findings + 1] = server:problem() end
+  return findings
+end
 
 --- Validates the options of `start`, and starts nothing.
 ---@param options phub.gateway.options

@@ -70,7 +70,7 @@ local function serve_other_path(request, config, path)
   local methods = patterns.methods_of(path)
   if config.static and (request.method == "GET" or request.method == "HEAD") then
     request.method_label = "_static"
-    local file = static.get(config.static, path)
+    local file = static.get(request, config, path)
     if file.status ~= 404 or not methods then return file end
   end
   return methods and handler.without_cors(response.wrong_method(methods))

@@ -1,5 +1,6 @@
 -- Drives the HTTP server (core/net/tcp/httpd.h), and runs a handler for each request in a process of its own.
 -- This module knows nothing about actors. phub's own code is not preempted, so its processes share tables freely.
+local Capacity = require "phub.gateway.limits.capacity"
 local core = require "phub.core"
 local metrics = require "phub.gateway.base.metrics"
 local reclaim = require "phub.gateway.limits.reclaim"
@@ -7,7 +8,6 @@ local response = require "phub.gateway.http.response"
 local Socket = require "phub.gateway.http.socket"
 
 local MIN_ACCEPTS, MAX_ACCEPTS = 32, 1024 -- connections in one turn
-local RESERVED_FILES = 256 -- for the cluster, the storage and the program
 local MAX_BUFFERED = 64 << 20
 local POLL_MS = 10
 
@@ -36,7 +36,7 @@ local POLL_MS = 10
 ---@field private count function  as metrics.count
 ---@field private sockets table<phub.gateway.socket, true>
 ---@field private socket_count integer
----@field private max_descriptors integer
+---@field private capacity phub.gateway.capacity
 ---@field package has_turn_scheduled boolean
 ---@field package scheduled_turn fun()
 local Server = {}
@@ -96,6 +96,7 @@ function Server:answer(handle)
   }
   pending.request = request
   local reply, raw = self.handler(request, self.config), nil
+  local _ <close> = reply.file and reply.file.handle
   if self.state == "closed" then return end
   if reply.stream and self.state == "draining" then reply = response.busy "the gateway is stopping" end
   if reply.stream then
@@ -142,13 +143,30 @@ function Server:pump()
 end
 
 ---@private
+---@return integer  further connections
+function Server:room() return self.capacity.limit - self.httpd:load() - self.socket_count end
+
+--- Why new clients wait or are refused, if they do.
+---@return phub.problem.finding?
+function Server:problem()
+  if self.state ~= "serving" then return nil end
+  if self:room() <= 0 or self.config.budgets:is_full() then self.capacity:note_full() end
+  return self.capacity:problem()
+end
+
+---@private
 ---@param most number
 ---@return boolean  false at a limit; clients then wait in the listener's backlog
 function Server:accept(most)
-  local room = self.max_descriptors - self.httpd:load() - self.socket_count
-  if room <= 0 then return false end
+  local room = self:room()
+  if room <= 0 then
+    self.capacity:note_full()
+    return false
+  end
   self:schedule_turn()
-  return self.httpd:accept(math.min(room, most))
+  local has_files = self.httpd:accept(math.min(room, most))
+  if not has_files then self.capacity:note_full(true) end
+  return has_files
 end
 
 --- A busy node has few turns, so the batch grows while it is full. Nobody can refuse what waits in the listener's backlog.
@@ -189,20 +207,20 @@ function Server.start(config, handler, count)
   local httpd, err = core.httpd_start(config.listen, config.max_body, MAX_BUFFERED, config.io_timeout,
     config.reuse_port)
   if not httpd then return nil, err end
-  local files = core.open_files_limit()
   local self = setmetatable({
     state = "serving", httpd = httpd, config = config, handler = handler, sockets = {}, socket_count = 0,
-    max_descriptors = math.min(config.max_connections, math.max(files - RESERVED_FILES, files // 2)),
     has_turn_scheduled = false, count = count or metrics.count,
   }, Server)
   function self.scheduled_turn()
     self.has_turn_scheduled = false
     if self.state ~= "closed" then self:turn() end
   end
-  config.budgets.transport = {
-    max_connections = self.max_descriptors, unsent = function(owner) return httpd:unsent(owner) end,
-  }
   self.address, self.listener, self.events = httpd:endpoints()
+  local capacity = Capacity.new(self.address, config.max_connections)
+  self.capacity = capacity
+  config.budgets.transport = {
+    max_connections = capacity.limit, capacity = capacity, unsent = function(owner) return httpd:unsent(owner) end,
+  }
   keep_running(Server.pump, self)
   keep_running(Server.listen, self)
   return self

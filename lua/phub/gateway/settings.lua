@@ -16,6 +16,7 @@ local secrets = require "phub.internal.secrets"
 ---@field secret? string|string[]  at least 32 bytes; default: PHUB_GATEWAY_SECRET. Each of a list is accepted
 ---@field audience? string  what the claim `aud` of a token must name, if it has one; default: PHUB_GATEWAY_AUDIENCE
 ---@field static? string  a directory whose files are served without a token
+---@field spa? boolean  unknown paths get the index.html of `static`, for a single-page application
 ---@field dev? boolean  puts the text of an error into its 500, and serves only local requests, even with a secret
 ---@field timeout? integer  ms to wait for a result; default 10000
 ---@field io_timeout? integer  ms for which a transfer may make no progress; default 30000
@@ -30,6 +31,7 @@ local secrets = require "phub.internal.secrets"
 ---@field listen string
 ---@field reuse_port? boolean
 ---@field static? string
+---@field spa? boolean
 ---@field is_dev boolean
 ---@field is_local boolean  serves only the developer's own machine
 ---@field timeout integer
@@ -57,6 +59,7 @@ local RULES = {
     if type(value) ~= "string" or select(2, core.real_path(value)) ~= "directory" then return "a directory" end
   end,
   budgets = schema.table,
+  spa = schema.boolean,
   dev = schema.boolean,
   reuse_port = schema.boolean,
 }
@@ -118,6 +121,7 @@ function settings.configure(options)
   if wrong ~= nil then return core.refuse("invalid_option", tostring(wrong), message) end
   wrong, message = schema.check(options.budgets or {}, Budgets.RULES)
   if wrong ~= nil then return core.refuse("invalid_option", "budgets", ("%s: %s"):format(wrong, message)) end
+  if options.spa and not options.static then return core.refuse("invalid_option", "spa", "needs a static directory") end
   local conflict = patterns.conflict()
   if conflict then return nil, core.error("invalid_argument", conflict) end
   local forms, err = settings.read_secret(options.secret)
@@ -125,6 +129,7 @@ function settings.configure(options)
   local config = {} ---@type table<string, any>
   config.secrets, config.audience, config.static = forms, settings.read_audience(options.audience), options.static
   for name, default in pairs(DEFAULTS) do config[name] = options[name] or default end
+  config.spa = options.spa
   config.reuse_port = options.reuse_port
   config.budgets = Budgets.new(options.budgets, config.max_calls)
   config.liveness = liveness.new(config.client_heartbeat, config.client_timeout)

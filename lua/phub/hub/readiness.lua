@@ -13,6 +13,20 @@ local started_at, leaving = 0, false
 --- The node has started.
 function readiness.begin() started_at, leaving = core.now(), false end
 
+local is_loading = false
+
+--- The node will serve a program, and is not ready until `end_loading`, however long that takes.
+function readiness.begin_loading() is_loading = true end
+
+--- The program has loaded, and its gateway listens. Its hub has only now begun to meet the others.
+function readiness.end_loading()
+  is_loading = false
+  started_at = core.now()
+end
+
+---@return boolean
+function readiness.is_loading() return is_loading end
+
 --- The node has begun to leave.
 function readiness.leave() leaving = true end
 
@@ -68,6 +82,7 @@ end
 ---@return string?
 function readiness.of_node()
   if leaving then return "the node leaves" end
+  if is_loading then return "the node has not loaded its program yet" end
   if core.node_joins() then return "the node looks for others" end
   return is_starting() and not core.hubs()[1] and "the node has no hub yet" or nil
 end

@@ -11,6 +11,9 @@ local application = {
   --- The gateway replaces this function.
   ---@type fun(): integer
   count_streams = function() return 0 end,
+  --- Likewise.
+  ---@type fun(): phub.problem.finding[]
+  find_full_gateways = function() return {} end,
 }
 
 ---@class phub.inspect.method

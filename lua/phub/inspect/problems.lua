@@ -25,6 +25,7 @@ local problems = {}
 ---@field problems phub.problem[]
 ---@field errors phub.inspect.recent_error[]
 ---@field has_hub boolean
+---@field is_loading? boolean  its program will start a hub; since 0.6.0
 ---@field zone? string
 ---@field obstacle? string  why the node is not ready, apart from its hubs
 ---@field refused_copy? string  see readiness.refused_copy
@@ -79,7 +80,8 @@ end
 ---@return phub.problems.report
 function problems.report(waiting)
   return { problems = problems.here(waiting or {}), has_hub = core.hubs()[1] ~= nil, obstacle = readiness.of_node(),
-    errors = recent_errors.here(), refused_copy = readiness.refused_copy(), zone = zone.name }
+    errors = recent_errors.here(), refused_copy = readiness.refused_copy(), zone = zone.name,
+    is_loading = readiness.is_loading() }
 end
 
 -- Equal problems of several nodes become one. Of a problem of the whole hub, the highest count stays.
@@ -135,7 +137,7 @@ local function add_nodes(list, reports, errors)
     if report.refused_copy then
       add("refused", ("%s is refused: %s"):format(name, report.refused_copy),
         "Restart that node with an empty storage directory.")
-    elseif report.obstacle and may_have_data then
+    elseif report.obstacle and (may_have_data or report.is_loading) then
       add("not_ready", ("%s is not ready: %s"):format(name, report.obstacle), kinds[RANKS.not_ready].advice)
     end
   end

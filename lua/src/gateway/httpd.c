@@ -140,15 +140,32 @@ static void add_header(lua_State *L, ph_httpd_response *r, int name) {
   r->headers[r->header_count++][1] = lua_tostring(L, -1);
 }
 
+/* Reads the phub.gateway.file_part at `index`. [-0, +0] */
+static ph_httpd_file check_file(lua_State *L, int index) {
+  lua_getfield(L, index, "handle");
+  lua_getfield(L, index, "offset");
+  lua_getfield(L, index, "size");
+  const luaL_Stream *stream = luaL_testudata(L, -3, LUA_FILEHANDLE);
+  ph_httpd_file file = {.fd = stream && stream->closef ? fileno(stream->f) : -1,
+                        .offset = (uint64_t)lua_tointeger(L, -2),
+                        .size = (uint64_t)lua_tointeger(L, -1)};
+  lua_pop(L, 3);
+  return file;
+}
+
 /* reply(handle, status, headers, body[, file[, owner]]); without a status the connection is closed.
  * A header's value is a string, or a list of strings. */
 static int httpd_reply(lua_State *L) {
   ph_httpd *h = check_open(L)->httpd;
   ph_httpd_response r = {.status = (unsigned)luaL_optinteger(L, 3, 0)};
+  ph_httpd_file file;
   if (r.status) {
     luaL_checktype(L, 4, LUA_TTABLE);
     r.body = luaL_checklstring(L, 5, &r.size);
-    r.file = luaL_optstring(L, 6, NULL);
+    if (lua_istable(L, 6)) {
+      file = check_file(L, 6);
+      r.file = &file;
+    }
     r.owner = (uint64_t)luaL_optinteger(L, 7, 0);
     for (lua_pushnil(L); lua_next(L, 4); lua_pop(L, 1)) {
       if (!lua_istable(L, -1)) {

@@ -1,5 +1,6 @@
 /* What Lua cannot ask the system itself: for static files, limits, overload and reloading. */
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <mimalloc.h>
 #include <stdio.h>
@@ -11,6 +12,8 @@
 #include <unistd.h>
 
 #include "gateway/gateway.h"
+#include "io/file_limit.h"
+#include "net/tcp/loop.h"
 
 /* real_path(path) -> the absolute path without links, and "file" or "directory"; nothing for what
  * is neither, or cannot be read */
@@ -25,6 +28,44 @@ static int real_path(lua_State *L) {
   lua_pushstring(L, resolved);
   lua_pushstring(L, S_ISDIR(st.st_mode) ? "directory" : "file");
   return 2;
+}
+
+static int close_file(lua_State *L) {
+  const luaL_Stream *stream = luaL_checkudata(L, 1, LUA_FILEHANDLE);
+  return luaL_fileresult(L, fclose(stream->f) == 0, NULL);
+}
+
+static void push_seconds(lua_State *L, struct timespec t) {
+  lua_pushnumber(L, (lua_Number)t.tv_sec + (lua_Number)t.tv_nsec / 1e9);
+}
+
+/* open_file(path without links) -> a file of Lua, its size, and its mtime and ctime in seconds; or
+ * nothing. These describe the open file, even if a deploy replaces the path. */
+static int open_file(lua_State *L) {
+  const char *path = luaL_checkstring(L, 1);
+  luaL_Stream *stream = lua_newuserdatauv(L, sizeof *stream, 0);
+  *stream = (luaL_Stream){0};
+  luaL_setmetatable(L, LUA_FILEHANDLE);
+  ph_stdio_hold();
+  int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+  ph_stdio_release();
+  if (fd < 0) return 0;
+  struct stat st;
+  if (fstat(fd, &st) < 0 || !(stream->f = fdopen(fd, "r"))) {
+    close(fd);
+    return 0;
+  }
+  stream->closef = close_file;
+  lua_pushinteger(L, st.st_size);
+  push_seconds(L, st.st_mtim);
+  push_seconds(L, st.st_ctim);
+  return 4;
+}
+
+static int raise_files_limit(lua_State *L) {
+  lph_file_limit_raise();
+  lph_file_limit_wrap_commands(L);
+  return 0;
 }
 
 static int open_files_limit(lua_State *L) {
@@ -95,11 +136,14 @@ static int exec(lua_State *L) {
   for (int i = 0; i < count; i++) words[i] = luaL_checkstring(L, i + 1);
   words[count] = NULL;
   fflush(NULL);
+  lph_file_limit_restore();
   execvp(program, (char *const *)words);
   return lph_error(L, PH_EIO, "cannot run %s: %s", program, strerror(errno));
 }
 
 const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
+                                         {"open_file", open_file},
+                                         {"raise_files_limit", raise_files_limit},
                                          {"open_files_limit", open_files_limit},
                                          {"trim_memory", trim_memory},
                                          {"cpu_time", cpu_time},

@@ -10,6 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "io/file_limit.h"
+
 extern char **environ;
 
 /* glibc has it since 2.34, musl does not. */
@@ -116,4 +118,5 @@ void lph_command_open(lua_State *L, const sigset_t *signals) {
   blocked = signals;
   replace(L, LUA_OSLIBNAME, "execute", execute);
   replace(L, LUA_IOLIBNAME, "popen", popen_command);
+  lph_file_limit_wrap_commands(L);
 }

@@ -20,6 +20,7 @@
 
 #include "base/thread.h"
 #include "hubs/hubs.h"
+#include "io/file_limit.h"
 #include "io/io.h"
 #include "net/tcp/loop.h"
 
@@ -208,13 +209,14 @@ static char **environment(lua_State *L, int idx) {
 /* program_start(command, environment, directory, output, stop signal, "all" or "main" to get it,
  * stop timeout) */
 static int program_start(lua_State *L) {
-  char signal[12], timeout[12];
+  char signal[12], timeout[12], files[12];
   lph_ctx *ctx = lph_get(L);
   luaL_checktype(L, 1, LUA_TTABLE);
   luaL_checktype(L, 2, LUA_TTABLE);
   snprintf(signal, sizeof signal, "%d", signal_number(luaL_checkstring(L, 5)));
   snprintf(timeout, sizeof timeout, "%d", (int)luaL_checkinteger(L, 7));
-  enum { FIRST = 6 };
+  snprintf(files, sizeof files, "%d", lph_file_limit_original());
+  enum { FIRST = 7 };
   char **argv = strings(L, 1, FIRST, 0);
   argv[0] = "phub-keeper";
   argv[1] = signal;
@@ -222,6 +224,7 @@ static int program_start(lua_State *L) {
   argv[3] = timeout;
   argv[4] = (char *)luaL_checkstring(L, 3);
   argv[5] = (char *)luaL_checkstring(L, 4);
+  argv[6] = files;
   char **env = environment(L, 2);
   program *p = lua_newuserdatauv(L, sizeof *p, 0);
   p->fd = -1;

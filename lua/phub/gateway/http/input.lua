@@ -57,6 +57,15 @@ end
 ---@return table<string, string[]>
 function input.tolerant_query(target) return assert(input.query(target:match "%?(.*)$" or "", unescape_tolerantly)) end
 
+--- The value of a header that is a list, and may therefore be repeated.
+---@param request phub.gateway.request
+---@param name string  in lower case
+---@return string?
+function input.list_header(request, name)
+  local values = request.repeated and request.repeated[name]
+  return values and table.concat(values, ",") or request.headers[name] or nil
+end
+
 --- Splits a target in absolute form (RFC 9112, 3.2.2), which clients send to proxies.
 ---@param target string
 ---@return string? host  nil for any other form

@@ -4,11 +4,16 @@ local failure = require "phub.gateway.base.failure"
 
 local response = {}
 
+---@class phub.gateway.file_part
+---@field handle file*  the server closes it
+---@field offset integer
+---@field size integer
+
 ---@class phub.gateway.response
 ---@field status integer
 ---@field headers table<string, string|string[]>  checked, if they can hold text from a request
 ---@field body string
----@field file? string  a path, instead of the body
+---@field file? phub.gateway.file_part  instead of the body
 ---@field failure? phub.gateway.failure  that the response reports
 ---@field stream? fun(socket: phub.gateway.socket)  writes the body; the connection is closed when it returns
 

@@ -33,6 +33,7 @@ local schema = require "phub.internal.schema"
 
 ---@class phub.gateway.transport
 ---@field max_connections integer
+---@field capacity? phub.gateway.capacity  nil without a server
 ---@field unsent fun(owner: integer): integer  the bytes that the HTTP server holds for the account with this number
 
 ---@class phub.gateway.budgets : phub.gateway.amounts
@@ -84,6 +85,10 @@ local SEED = core.once_random()
 
 -- ---- limits --------------------------------------------------------------------------------------
 
+---@param limit integer
+---@return integer
+local function backend_share(limit) return (limit + 6) // 8 end
+
 --- A large amount must leave as much as it takes, also a backend's, so that it cannot keep small ones out.
 ---@param account phub.gateway.account
 ---@param name string  of the limit
@@ -98,11 +103,17 @@ local function check_limit(account, name, limit, used, own, amount)
   local whose = "the gateway's"
   if free >= reserve then
     if account.is_backend then return nil end
-    local backend_share = (limit + 6) // 8
-    if free >= reserve + own + backend_share then return nil end
+    if free >= reserve + own + backend_share(limit) then return nil end
     whose = "this user's share of the gateway's"
   end
   return failure.did_not_run(("%s limit %s is used up"):format(whose, name))
+end
+
+--- True if max_connections leaves no room even for a user who holds nothing.
+---@return boolean
+function Budgets:is_full()
+  local limit = self.transport.max_connections
+  return self.calls + self.streams >= limit - backend_share(limit)
 end
 
 -- ---- accounts ------------------------------------------------------------------------------------
@@ -133,7 +144,11 @@ function Account:check(resource, amount)
     return check_limit(self, "on the memory of calls", MAX_CALL_BYTES, all.call_bytes, self.call_bytes, amount)
   elseif resource == "calls" or resource == "streams" then
     local limit = all.transport.max_connections
-    return check_limit(self, "max_connections", limit, all.calls + all.streams, self.calls + self.streams, amount)
+    local own = self.calls + self.streams
+    local denial = check_limit(self, "max_connections", limit, all.calls + all.streams, own, amount)
+    local capacity = denial and all.transport.capacity
+    if capacity and all:is_full() then capacity:note_full() end
+    return denial
   elseif resource == "watches" then
     return check_limit(self, "on watched actors", MAX_WATCHED, metrics.watched_actors, self.watches, amount)
   end
