@@ -16,6 +16,9 @@ bool ph_hub_is_stopping(const ph_hub *h); /* it may then say PH_ENOCHILD of a ch
 /* A tag tells the starts of one id apart. Tags are odd, so an even number matches no start. With a
  * database, the tag is the token of the child's row instead (PH_DB_TOKEN). */
 uint64_t ph_row_start_tag(const ph_hub *h, const ph_row *r);
+/* False if the start is that of a restore or of a static list, and so may continue another one. */
+bool ph_row_is_requested(const ph_hub *h, const ph_row *r);
+enum { PH_TAG_IN_DOUBT = 4 }; /* a stop with this tag ends nothing, and fails with PH_ETIMEOUT */
 void ph_op_bind(ph_op *op, uint64_t tag); /* The stop that was added last ends no other start. */
 
 const ph_spec *ph_child_spec(const ph_child *c);

@@ -178,6 +178,10 @@ static void hurry_start(ph_hub *h, const ph_req *stop) {
 }
 
 static void begin(ph_hub *h, ph_req *q) {
+  if (q->tag == PH_TAG_IN_DOUBT) {
+    finish(h, q, PH_ETIMEOUT);
+    return;
+  }
   bool undoes = q->op->undoes != NULL;
   if (!undoes && !ph_hub_find(h, q->id, q->id_len)) hurry_start(h, q);
   ph_row *r = (undoes ? ph__row_find : ph__row_get)(h, q->id, q->id_len);

@@ -1,7 +1,9 @@
 /* The entries of a backup: made from the requests of an export, and loaded into a hub. */
+#include <string.h>
+
 #include "hub/backup.h"
 #include "hub/internal.h"
-#include "hub/release.h"
+#include "hub/once.h"
 
 /* These letters are part of the file format. */
 enum { CHILD = 'C', STATE = 'S', RECORD = 'R', SLEEP = 'W', STOPPED = 'X' };
@@ -219,6 +221,11 @@ static int each_entry(loader *x, ph_key entries, int (*visit)(loader *, const en
   for (entry e; !err && entries.n > 0;)
     err = take_entry(&entries, &e) ? visit(x, &e) : PH_EMALFORMED;
   return err;
+}
+
+bool ph_row_is_requested(const ph_hub *h, const ph_row *r) {
+  const ph_nodeent *requester = h->sys->nodes[r->live->num.node];
+  return !r->live->proposed && strcmp(requester->name, REQUESTER) != 0;
 }
 
 bool ph_hub_is_empty(const ph_hub *h) {

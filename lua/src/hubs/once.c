@@ -508,10 +508,15 @@ static const ph_row *row_of(lua_State *L) {
   return hub && lph_id_fits(n) ? ph_hub_find(hub->h, id, n) : NULL;
 }
 
-/* start_of(hub, id) -> the tag of the child's start; nothing if this node does not know it */
+/* start_of(hub, id) -> the tag of the child's start, and ph_row_is_requested; nothing if this node
+ * does not know the start */
 static int start_of(lua_State *L) {
   const ph_row *row = row_of(L);
-  return row ? push_unsigned(L, ph_row_start_tag(hub_of(L), row)) : 0;
+  if (!row) return 0;
+  const ph_hub *h = hub_of(L);
+  push_unsigned(L, ph_row_start_tag(h, row));
+  lua_pushboolean(L, ph_row_is_requested(h, row));
+  return 2;
 }
 
 /* kind(hub, id) -> "exactly_once", "durable" or "plain"; likewise */

@@ -5,9 +5,10 @@
 local core = require "phub.core"
 local rows = require "phub.hub.rows"
 
-local lives = { NO_START = 2 } -- the tags of starts are odd
+local lives = { NO_START = 2, IN_DOUBT = 4 } -- the tags of starts are odd: see core/hub/once.h
 
 local MARK = "L"
+local NO_TOKEN = -1 -- of a row that no request has created
 
 --- The tag of the child's start, or NO_START.
 ---@param hub string
@@ -23,6 +24,17 @@ function lives.find_start(hub, id, ms)
   local _, err = core.child_exists(hub, id, ms)
   if err and err.code ~= "no_child" then return nil, err end
   return core.once_start_of(hub, id) or lives.NO_START
+end
+
+--- True if the child may have had another tag before: a restore and an import give all children new starts.
+---@param hub string
+---@param id string
+---@param tag integer  from find_start
+---@return boolean
+function lives.may_be_renumbered(hub, id, tag)
+  if rows.exist(hub) then return tag == NO_TOKEN end
+  local _, is_requested = core.once_start_of(hub, id)
+  return is_requested == false
 end
 
 --- Begins another life, atomically with the next save.

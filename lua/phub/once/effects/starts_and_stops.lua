@@ -21,6 +21,7 @@ local requests = {}
 ---@field submit fun(options: table): any, phub.error?
 
 local TIMEOUT_MS, AWAIT_TIMEOUT_MS = 10000, 60000 -- as in lua/src/arguments/options.c
+local IN_DOUBT = "was stopping %s before a restore or an import. The stop fails, since that may be a later child"
 
 --- The ids of a request; nil if the function itself refuses its argument.
 ---@param kind "start"|"stop"
@@ -54,6 +55,19 @@ local function find_starts(self, run, request)
     end)
   end
   return future.all(lookups)
+end
+
+-- A renumbered child is either the one that the stop was bound to, or a later one. So the stop must neither succeed nor
+-- end that child.
+local function tags_to_send(self, request, bound, found)
+  local tags = {}
+  for i, id in ipairs(request.ids) do
+    local has_other_start = bound[i] ~= lives.NO_START and bound[i] ~= found[i]
+    local is_in_doubt = has_other_start and lives.may_be_renumbered(request.hub, id, found[i])
+    if is_in_doubt then self:log("warn", IN_DOUBT:format(id)) end
+    tags[i] = is_in_doubt and lives.IN_DOUBT or bound[i]
+  end
+  return tags
 end
 
 -- ---- Results
@@ -117,17 +131,19 @@ end
 -- The hub's future, or nil and an error. A replay looks the starts up as well, which brings the registry up to date.
 local function send(self, run, number, request, is_repetition)
   local entry = run.entries[number]
+  local tags
   if request.kind == "stop" then
     local starts, err = find_starts(self, run, request)
     if not starts then return nil, err end
     entry.starts = entry.starts or starts
+    tags = tags_to_send(self, request, entry.starts, starts)
     journal.update(self, run, number)
   end
   actions.commit_journal(self, run)
   local options = {}
   for name, value in next, request.options do options[name] = value end
   options.awaitable = options.awaitable or true
-  options.journal = values.envelope { starts = entry.starts, is_repetition = is_repetition and not entry.had_child }
+  options.journal = values.envelope { starts = tags, is_repetition = is_repetition and not entry.had_child }
   return request.submit(options)
 end
 
