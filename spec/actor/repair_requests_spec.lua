@@ -14,7 +14,10 @@ local function program()
   function Box:left(user) self.has_left = user end
   function Box.tell(_, name) Box(name, { cast = true }):add() end
   function Box.add_later() actor.after(0, "add") end
+  function Box.plan(_, how, ...) actor[how](...) end
   function Box.linger() require "phub.process".sleep(60000) end
+  local Crate = actor("crate", { state_version = 2, migrate_state = function() actor.cancel "retired" end })
+  function Crate:get() return self.n end
 end
 
 -- The next functions run on a node.
@@ -108,6 +111,59 @@ describe("a repair", function()
     assert.is_nil(result)
     assert.matches("the timer add() has become overdue", err.message, 1, true)
     assert.equal(1, node:run(call, "a", "get", "n"))
+  end)
+
+  describe("with a timer", function()
+    local HOUR = 3600000
+
+    local function restore(id, name, record, request)
+      local timer = node:run(function(...)
+        local image = require "phub.actor.image"
+        return image.part(image.TIMER, ..., require "phub.core".state_pack((select(2, ...))))
+      end, name, record)
+      local piece = node:run(image_of, { n = 10 }) .. timer
+      assert(node:run(ask, "repair_actor", "restore", id, { op = "stage", upload = 1, piece = piece }, 5000))
+      local fields = { op = "restore", upload = 1, pieces = 1, mark = 7, replaces = id == "box:a", timers = request }
+      local result, err = node:run(ask, "repair_actor", "restore", id, fields, 5000)
+      return result or err.message
+    end
+
+    local function now() return node:run(function() return require "phub.actor".now() end) end
+
+    for _, case in ipairs {
+      { "that the actor still has", { "after", HOUR }, 0, nil, "done" },
+      { "that has fired early", { "after", 0 }, 0, nil, "has fired" },
+      { "that was postponed", { "after", 2 * HOUR }, 0, nil, "has changed" },
+      { "that has become a schedule", { "every", HOUR }, 0, nil, "has changed" },
+      { "whose interval has moved on", { "every", 1000 }, 1000, nil, "done" },
+      { "whose cron schedule has moved on", { "every", { cron = "* * * * *" } }, 0, "@1 UTC * * * * *", "done" },
+      { "whose cron schedule differs", { "every", { cron = "0 * * * *" } }, 0, "@1 UTC * * * * *", "has changed" },
+    } do
+      local title, present, interval, note, expected = table.unpack(case, 1, 5)
+      it(title, function()
+        local record = { 0, interval, now() + HOUR, HOUR, note }
+        assert(node:run(call, "a", "plan", present[1], present[2], "add"))
+        cluster:sleep(5000)
+        assert.matches(expected, restore("box:a", "add()", record))
+        assert.equal(expected == "done", node:run(call, "a", "get", "n") >= 10)
+      end)
+    end
+
+    it("of an actor that was deleted during the confirmation", function()
+      assert(node:run(call, "a", "plan", "delete"))
+      assert.matches("has fired", restore("box:a", "add()", { 0, 0, now() + HOUR }))
+    end)
+
+    it("whose method is gone needs a skip, or a migration that cancels the timer", function()
+      local record, REFUSAL = { 0, 1000, now() }, "retired%(%) calls a method that does not exist"
+      assert.matches(REFUSAL, restore("box:new", "retired()", record))
+      assert.matches(REFUSAL, restore("box:a", "retired()", record, "restore"))
+      assert.equal("done", restore("box:a", "retired()", record, "skip"))
+      assert.equal("done", restore("crate:new", "retired()", record))
+      cluster:sleep(5000)
+      assert.equal(10, node:run(call, "a", "get", "n"))
+      assert.equal(10, node:run(function() return require "phub.actor" "crate" "new":get() end))
+    end)
   end)
 
   it("lets the users of the backup leave", function()

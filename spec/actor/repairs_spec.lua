@@ -189,6 +189,31 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert.not_matches("error[^\n]*restored", nodes[1].process.errors)
     end)
 
+    it("revive no timer unasked", function()
+      serve()
+      phub "call customer:ann subscribe"
+      phub "backup DIR/file"
+      local before = get "customer:ann".timers
+      local RESTORE = "restore DIR/file --only customer:ann --replace "
+      local restoring = asking(RESTORE)
+      phub "call customer:ann reschedule"
+      assert.matches("the timer bill.*since the backup.*it is unchanged", finish(restoring, 1, "y\n"))
+
+      local said, present = phub(RESTORE .. "--yes --overdue", 1), get "customer:ann".timers
+      assert.matches('bill("once") has fired or was cancelled', said, 1, true)
+      assert.matches('bill("day") has changed', said, 1, true)
+      assert.not_matches("year", said)
+      phub(RESTORE .. "--yes --timers all", 2)
+      assert.matches('bill("once") is left out', phub(RESTORE .. "--yes --timers skip"), 1, true)
+      assert_same_timers(present, get "customer:ann".timers)
+      assert.matches('bill("once") is set again', phub(RESTORE .. "--yes --timers restore"), 1, true)
+      assert_same_timers(before, get "customer:ann".timers)
+
+      phub "call customer:ann close"
+      assert.equal(3, select(2, phub(RESTORE .. "--yes"):gsub("the timer bill", "")))
+      assert_same_timers(before, get "customer:ann".timers)
+    end)
+
     it("survive the crash of the node that they use", function()
       nodes = gateway.cluster(APP, nil, storage)
       local function crash_during(process, has_begun)

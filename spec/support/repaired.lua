@@ -35,6 +35,11 @@ function Customer:subscribe()
   actor.task "drip"
 end
 
+function Customer:reschedule()
+  actor.cancel("bill", "once")
+  actor.every(2 * DAY, "bill", "day")
+end
+
 function Customer:bill(what) self["billed_" .. what] = true end
 function Customer:welcome() actor.task "welcome" end
 function Customer:suspend() actor.after(0, "crash") end

@@ -259,6 +259,8 @@ end
 function actor.cancel(method, ...)
   local name = timer_name("cancel", method, ...)
   note_for_rehearsal(name, "cancel", "")
+  local migrating = migration.current()
+  if migrating and migrating.cancelled then migrating.cancelled[name] = true end
   return has_timers() and phub.gen_server.cancel_timer(name) ~= false
 end
 

@@ -6,6 +6,7 @@ local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
 local query = require "phub.find.query"
 local registry = require "phub.actor.base.registry"
+local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 local states = require "phub.hub.states"
 
@@ -17,6 +18,7 @@ local repair = {}
 ---@field matches? boolean  the plan
 ---@field start? integer
 ---@field has_journal? boolean
+---@field compares_timers? boolean  no member runs 0.5.0, which sets all timers of a backup
 
 local HUB = registry.HUB
 
@@ -40,8 +42,9 @@ function requests.inspect(id, ms, plan)
   if not start then return nil, err end
   local read = rows.exist(HUB) and rows.state_with_records or states.read_one
   local packed, problem = read(HUB, id, ms)
+  local compares_timers = not release.has_members_before(HUB, release.V0_6)
   local is_absent = problem and (problem.code == "no_child" or problem.code == "not_found")
-  if is_absent and not core.once_is_stopping(HUB) then return {} end
+  if is_absent and not core.once_is_stopping(HUB) then return { compares_timers = compares_timers } end
   if not packed then return nil, problem end
   return {
     life = once.life_of(start, packed),
@@ -49,6 +52,7 @@ function requests.inspect(id, ms, plan)
     exists = select(2, core.state_value(packed)) ~= nil,
     matches = plan and matches(plan, id, packed),
     has_journal = core.state_record(packed, once.JOURNAL) ~= nil,
+    compares_timers = compares_timers,
   }
 end
 
@@ -120,7 +124,7 @@ function requests.delete(id, life, ms)
   return send(id, { op = "delete", life = life }, ms)
 end
 
---- Passes an envelope `stage` or `restore` on.
+--- Passes an envelope `stage`, `compare` or `restore` on.
 ---@param id string
 ---@param fields table
 ---@param ms number
@@ -128,6 +132,9 @@ end
 function requests.restore(id, fields, ms)
   local def, name = registry.parse_id(id)
   if not def then return nil, unknown_type(id) end
+  if fields.needs_comparison and release.has_members_before(HUB, release.V0_6) then
+    return nil, core.error("not_supported", "a node of phub 0.5.0 has joined, which cannot compare timers")
+  end
   return send(calls.spec(def, name), fields, ms)
 end
 

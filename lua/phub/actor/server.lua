@@ -305,7 +305,7 @@ function server.module(def)
     refusal_of = helpers.refusal_of,
     describe_message = describe_message,
     method_of = method_of,
-    read_image = function(bytes) return require "phub.actor.image".read(def, bytes) end,
+    read_image = function(bytes, request) return require "phub.actor.image".read(def, bytes, request) end,
     describe_reply = messages.describe_reply,
   })
 end

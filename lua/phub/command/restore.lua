@@ -148,9 +148,11 @@ end
 
 local function check(given)
   if given.only and given.storage then return "--only needs a running cluster, and does not go with --storage" end
-  for _, name in ipairs { "replace", "overdue", "timeout" } do
+  for _, name in ipairs { "replace", "overdue", "timers", "timeout" } do
     if given[name] and not given.only then return ("--%s needs --only"):format(name) end
   end
+  local is_choice = given.timers == "restore" or given.timers == "skip"
+  if given.timers and not is_choice then return "--timers: restore or skip expected" end
   return not bulk.timeout_of(given) and bulk.BAD_TIMEOUT or nil
 end
 
@@ -172,6 +174,7 @@ Never run the restored cluster beside the original: both would run the same step
     only = { value = "ID", several = true, takes_rest = true, help = "restore only this actor, and those that follow" },
     replace = { help = "with --only: overwrite actors that exist, and cancel their tasks" },
     overdue = { help = "with --only: restore overdue timers too, which fire at once" },
+    timers = { value = "CHOICE", help = "with --only: restore or skip the timers that have ended or changed since" },
     timeout = bulk.TIMEOUT,
     yes = bulk.YES,
     json = { help = "print JSON" },

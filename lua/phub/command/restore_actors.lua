@@ -6,16 +6,24 @@ local entries = require "phub.command.check.entries"
 local image = require "phub.actor.image"
 local out = require "phub.command.print"
 local registry = require "phub.actor.base.registry"
+local restored = require "phub.actor.timers.restored"
 local stuck = require "phub.inspect.stuck"
 local users = require "phub.actor.presence.users"
+
+---@class phub.restore.timer: phub.actor.restored_timer
+---@field part string  of the image
+---@field is_overdue boolean
+---@field verdict string
 
 ---@class phub.restore.actor
 ---@field id string
 ---@field state? string  packed
----@field parts string[]  of its image
+---@field parts string[]  of its image, for the records
+---@field timers phub.restore.timer[]  that are sent
 ---@field counts table<string, integer>  of its records by role, and of "timers" and "schedules"
 ---@field overdue { name: string, due: number }[]
 ---@field exists? boolean  in the cluster
+---@field is_compared? boolean  its process has judged the timers
 
 local CONCURRENCY, ANSWER_MS = 4, 5000
 local PIECE_BYTES, LEAST_PIECE_BYTES = 256 << 10, 512
@@ -24,6 +32,8 @@ local RESTORED = { { "rows", "row" }, { "history", "history record" }, { "timers
 local LEFT_OUT = { { "journal", "unfinished method" }, { "casts", "unsent cast" }, { "tasks", "task" } }
 local IS_SENT = { rows = true, summary = true, history = true, users = true }
 local EXISTS = "it exists: add --replace to overwrite it"
+local CANNOT_COMPARE = "its timers cannot be compared while a node runs phub 0.5.0: finish the upgrade, or add " ..
+  "--timers restore to set them as in the backup"
 local HAS_JOURNAL = "it has an open journal: wait for its method, or discard a suspended one with phub abandon"
 
 -- ---- Reading the backup
@@ -33,13 +43,15 @@ local function count(actor, what) actor.counts[what] = (actor.counts[what] or 0)
 local function add_timer(given, actor, key, value)
   local name, record = entries.timer_of(key, value)
   if not name or not record or users.is_timer(name) then return end
-  local due = image.single_due(record)
-  if due and due <= core.wall() then
-    table.insert(actor.overdue, { name = name, due = due })
+  local timer = restored.timer_of(name, record) --[[@as phub.restore.timer]]
+  timer.is_overdue = restored.is_overdue(timer)
+  if timer.is_overdue then
+    table.insert(actor.overdue, { name = name, due = timer.due })
     if not given.overdue then return end
   end
-  count(actor, due and "timers" or "schedules")
-  table.insert(actor.parts, image.part(given.overdue and image.TIMER_EVEN_IF_OVERDUE or image.TIMER, name, value))
+  timer.part = image.part(given.overdue and image.TIMER_EVEN_IF_OVERDUE or image.TIMER, name, value)
+  timer.verdict = restored.ACCEPTED
+  table.insert(actor.timers, timer)
 end
 
 local function add_record(given, actor, key, value)
@@ -57,7 +69,7 @@ local function read(given)
   local actors, by_id = {}, {}
   for _, id in ipairs(given.only) do
     if not by_id[id] then
-      by_id[id] = { id = id, parts = {}, counts = {}, overdue = {} }
+      by_id[id] = { id = id, parts = {}, timers = {}, counts = {}, overdue = {} }
       table.insert(actors, by_id[id])
     end
   end
@@ -70,42 +82,7 @@ local function read(given)
   return actors, backup
 end
 
--- ---- The plan
-
-local function obstacle_of(given, actor, ms)
-  local is_in_backup = actor.state and select(2, core.state_value(actor.state)) ~= nil
-  if not is_in_backup then return "the backup has no such actor" end
-  local facts, err = bulk.persist(given, ms, function(node)
-    local version, problem = node:ask { "actor_version", actor.id:match "^[^:]*" }
-    if not version then return nil, problem end
-    return node:ask({ "repair_actor", "inspect", actor.id, ms }, ms + ANSWER_MS)
-  end)
-  if not facts then return tostring(err) end
-  actor.exists = facts.exists == true
-  if actor.exists and not given.replace then return EXISTS end
-  return facts.has_journal and HAS_JOURNAL or nil
-end
-
-local function listed(actor, nouns, parts)
-  for _, noun in ipairs(nouns) do
-    if actor.counts[noun[1]] then table.insert(parts, bulk.counted(actor.counts[noun[1]], noun[2])) end
-  end
-  return table.concat(parts, ", ")
-end
-
-local function describe(given, actor)
-  bulk.note(("%s: %s"):format(actor.id, listed(actor, RESTORED, { "its state" })))
-  if actor.exists then bulk.note "  replaces the present state, rows, history and timers, and cancels the tasks" end
-  local left_out = listed(actor, LEFT_OUT, {})
-  if left_out ~= "" then bulk.note("  left out: " .. left_out) end
-  table.sort(actor.overdue, function(a, b) return a.due < b.due end)
-  local fate = given.overdue and "fires at once" or "is left out without --overdue"
-  for _, timer in ipairs(actor.overdue) do
-    bulk.note(("  the timer %s is overdue since %s, and %s"):format(timer.name, stuck.time_text(timer.due), fate))
-  end
-end
-
--- ---- Restoring
+-- ---- Sending an image
 
 local function random() return ((">i8"):unpack(core.random_bytes(8))) end
 
@@ -127,20 +104,109 @@ local function upload(send, bytes, request)
   return send(request)
 end
 
----@return string? problem
+---@return string? result
 ---@return phub.error?
-local function restore(given, actor, ms)
-  local bytes = image.part(image.STATE, "", actor.state) .. table.concat(actor.parts)
-  local request = { op = "restore", mark = random(), replaces = actor.exists }
-  local is_in_doubt = false
+---@return boolean was_sent  the request has followed the image
+local function submit(given, actor, request, records, ms)
+  local parts = { image.part(image.STATE, "", actor.state), records }
+  for _, timer in ipairs(actor.timers) do table.insert(parts, timer.part) end
+  local bytes, was_sent = table.concat(parts), false
+  request.replaces = actor.exists
+  request.timers = given.timers
+  request.needs_comparison = actor.is_compared
   local result, err = bulk.persist(given, ms, function(node)
     return upload(function(fields)
-      is_in_doubt = is_in_doubt or fields == request
+      was_sent = was_sent or fields == request
       return node:ask({ "repair_actor", "restore", actor.id, fields, ms }, ms + ANSWER_MS)
     end, bytes, request)
   end)
+  return result, err, was_sent
+end
+
+-- ---- The plan
+
+-- The commit compares the timers again.
+---@return string? obstacles  one on each line
+local function compare_timers(given, actor, facts, ms)
+  if not actor.timers[1] then return nil end
+  table.sort(actor.timers, function(a, b) return a.due < b.due end)
+  if not facts.compares_timers then
+    local sets_all = given.timers == "restore" or not (actor.exists or given.timers)
+    return not sets_all and CANNOT_COMPARE or nil
+  end
+  actor.is_compared = true
+  local verdicts, err = submit(given, actor, { op = "compare" }, "", ms)
+  if not verdicts then return tostring(err) end
+  local objections = {}
+  for i, timer in ipairs(actor.timers) do
+    timer.verdict = verdicts:sub(i, i)
+    objections[#objections + 1] = restored.objection(timer.name, timer.verdict, given.timers)
+  end
+  return objections[1] and table.concat(objections, "\n")
+end
+
+local function obstacle_of(given, actor, ms)
+  local is_in_backup = actor.state and select(2, core.state_value(actor.state)) ~= nil
+  if not is_in_backup then return "the backup has no such actor" end
+  local facts, err = bulk.persist(given, ms, function(node)
+    local version, problem = node:ask { "actor_version", actor.id:match "^[^:]*" }
+    if not version then return nil, problem end
+    return node:ask({ "repair_actor", "inspect", actor.id, ms }, ms + ANSWER_MS)
+  end)
+  if not facts then return tostring(err) end
+  actor.exists = facts.exists == true
+  if actor.exists and not given.replace then return EXISTS end
+  if facts.has_journal then return HAS_JOURNAL end
+  return compare_timers(given, actor, facts, ms)
+end
+
+local function listed(actor, nouns, parts)
+  for _, noun in ipairs(nouns) do
+    if actor.counts[noun[1]] then table.insert(parts, bulk.counted(actor.counts[noun[1]], noun[2])) end
+  end
+  return table.concat(parts, ", ")
+end
+
+local function is_skipped(given, timer) return given.timers == "skip" and timer.verdict ~= restored.ACCEPTED end
+
+-- Returns nil for a timer that the actor has anyway.
+local function fate_of(given, actor, timer)
+  if is_skipped(given, timer) then
+    return timer.verdict == restored.CHANGED and "stays as it is now" or "is left out"
+  end
+  if timer.is_overdue then return ("is overdue since %s, and fires at once"):format(stuck.time_text(timer.due)) end
+  if actor.exists and actor.is_compared and timer.verdict == restored.ACCEPTED then return nil end
+  return restored.schedule_of(timer) and "resumes its schedule" or "is set again"
+end
+
+local function describe(given, actor)
+  for _, timer in ipairs(actor.timers) do
+    if not is_skipped(given, timer) then count(actor, restored.schedule_of(timer) and "schedules" or "timers") end
+  end
+  bulk.note(("%s: %s"):format(actor.id, listed(actor, RESTORED, { "its state" })))
+  if actor.exists then bulk.note "  replaces the present state, rows, history and timers, and cancels the tasks" end
+  local left_out = listed(actor, LEFT_OUT, {})
+  if left_out ~= "" then bulk.note("  left out: " .. left_out) end
+  table.sort(actor.overdue, function(a, b) return a.due < b.due end)
+  for _, timer in ipairs(given.overdue and {} or actor.overdue) do
+    local since = stuck.time_text(timer.due)
+    bulk.note(("  the timer %s is overdue since %s, and is left out without --overdue"):format(timer.name, since))
+  end
+  for _, timer in ipairs(actor.timers) do
+    local fate = fate_of(given, actor, timer)
+    if fate then bulk.note(("  the timer %s %s"):format(timer.name, fate)) end
+  end
+end
+
+-- ---- Restoring
+
+---@return string? problem
+---@return phub.error?
+local function restore(given, actor, ms)
+  local request = { op = "restore", mark = random() }
+  local result, err, was_sent = submit(given, actor, request, table.concat(actor.parts), ms)
   if not err then return result ~= "done" and "it was created meanwhile, and is unchanged" or nil end
-  local may_be_restored = is_in_doubt and err.code ~= "bad_state"
+  local may_be_restored = was_sent and err.code ~= "bad_state"
   return tostring(err) .. (may_be_restored and "; it may have been restored" or "; it is unchanged"), err
 end
 
@@ -168,7 +234,7 @@ local function find_obstacles(given, actors, ms)
   bulk.each("checking", actors, bulk.CONCURRENCY, function(actor)
     local obstacle = obstacle_of(given, actor, ms)
     if not obstacle then return false end
-    out.complain(("%s: %s"):format(actor.id, obstacle))
+    for line in obstacle:gmatch "[^\n]+" do out.complain(("%s: %s"):format(actor.id, line)) end
     has_obstacle = true
     return bulk.is_disconnected()
   end)

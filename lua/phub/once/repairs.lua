@@ -10,10 +10,25 @@ local records = require "phub.once.base.records"
 
 local repairs = {}
 
+---@class phub.once.timer
+---@field name string
+---@field due number
+---@field every? number
+---@field note? string
+
+---@class phub.once.restore_request
+---@field upload integer
+---@field pieces integer
+---@field mark? integer
+---@field replaces? boolean
+---@field timers? "restore"|"skip"  for those that the child has lost or changed since the backup
+
 ---@class phub.once.image
 ---@field state string  packed, with its version
 ---@field records table<string, any>  of the host, by name
----@field timers { name: string, due: number, every: number?, note: string? }[]  the earliest first
+---@field timers phub.once.timer[]  the earliest first
+---@field verdicts? string  of the host, on the timers of the backup
+---@field objection? string  why the image must not be committed
 
 local STAGED_MS, LOOKUP_MS = 10000, 5000
 local EVERY = { every = true }
@@ -68,6 +83,22 @@ local function take_upload(envelope)
   return is_whole and table.concat(upload.pieces) or nil
 end
 
+local function read_image(self, bytes, envelope)
+  if not bytes then return nil, core.error("again", "the child has moved, or was busy") end
+  local ok, image = pcall(self.host.read_image, bytes, envelope)
+  if not ok then return nil, core.error("bad_state", core.text(image)) end
+  return image
+end
+
+--- Answers with the verdicts on the timers of the staged image, and changes nothing.
+---@param self phub.once.instance
+---@param envelope phub.once.restore_request
+---@param caller phub.ref
+function repairs.compare(self, envelope, caller)
+  local image, err = read_image(self, take_upload(envelope), envelope)
+  core.once_answer(caller, { result = image and image.verdicts, error = err })
+end
+
 local function set_timers(timers)
   for rank, timer in ipairs(timers) do
     local ms = timer.due - core.wall()
@@ -93,16 +124,16 @@ end
 --- Commits the staged image, and restarts the process, which then loads and migrates the state as after a crash.
 --- The mark of the new life shows a repetition of the request.
 ---@param self phub.once.instance
----@param envelope { upload: integer, pieces: integer, mark: integer, replaces: boolean? }
+---@param envelope phub.once.restore_request
 ---@param caller phub.ref
 ---@return table? stopping
 function repairs.restore(self, envelope, caller)
   local bytes = take_upload(envelope)
   if lives.mark_of(self) == envelope.mark then return answer(self, caller, "done") end
   if has_state(self) and not envelope.replaces then return answer(self, caller, "exists") end
-  if not bytes then return answer(self, caller, nil, core.error("again", "the child has moved, or was busy")) end
-  local ok, image = pcall(self.host.read_image, bytes)
-  if not ok then return answer(self, caller, nil, core.error("bad_state", core.text(image))) end
+  local image, err = read_image(self, bytes, envelope)
+  if not image then return answer(self, caller, nil, err) end
+  if image.objection then return answer(self, caller, nil, core.error("bad_state", image.objection)) end
   core.server_reply(caller, { result = "done" })
   self:or_crash(install, self, image, envelope.mark)
   self:log("info", "is restored from a backup")

@@ -126,6 +126,7 @@ end
 
 operations.delete = repairs.delete
 operations.stage = repairs.stage
+operations.compare = repairs.compare
 
 function operations.restore(self, envelope, caller, needs)
   if asks_for_spec(self, caller, needs) then return nil end

@@ -666,15 +666,18 @@ static int cancel_timer(lua_State *L) {
   return 1;
 }
 
-/* running_timer(name) -> its interval in ms or 0, and its note; nothing if it does not run */
+/* running_timer(name) -> its interval in ms or 0, its note, and when it is due by the wall clock;
+ * nothing if it does not run */
 static int running_timer(lua_State *L) {
   check_name(L);
-  (void)push_records(L, check_server(L));
+  lph_proc *lp = check_server(L);
+  (void)push_records(L, lp);
   const record *r = find(L, 1);
   if (!r || !r->ref) return 0;
   lua_pushinteger(L, (lua_Integer)(r->every / PH_MS(1)));
   (void)push_note(L, lua_gettop(L) - 1, 1);
-  return 2;
+  lua_pushnumber(L, (lua_Number)wall_of(lp, r));
+  return 3;
 }
 
 static int server_timer(lua_State *L) {

@@ -7,6 +7,7 @@ local migration = {}
 ---@field def phub.actor.definition
 ---@field name string
 ---@field is_read? boolean  the result is only read, as for a view. The actor's own migration will change the timers
+---@field cancelled? table<string, true>  gets the names of the timers that the migration cancels
 
 --- The migration that the calling process runs.
 ---@return phub.actor.migration?
@@ -18,10 +19,12 @@ function migration.current() return once.subject "migration" end
 ---@param saved table
 ---@param version integer
 ---@param is_read? boolean
+---@param cancelled? table<string, true>
 ---@return table?
 ---@return any
-function migration.run(def, name, saved, version, is_read)
-  local _ <close> = once.enter { kind = "migration", subject = { def = def, name = name, is_read = is_read } }
+function migration.run(def, name, saved, version, is_read, cancelled)
+  local subject = { def = def, name = name, is_read = is_read, cancelled = cancelled }
+  local _ <close> = once.enter { kind = "migration", subject = subject }
   return def.migrate_state(saved, version)
 end
 

@@ -29,11 +29,12 @@ end
 ---@param name string|integer
 ---@param state any
 ---@param version integer
+---@param cancelled? table<string, true>  gets the names of the timers that the migration cancels
 ---@return table
-function states.migrate(def, name, state, version)
+function states.migrate(def, name, state, version, cancelled)
   if version == def.state_version then return states.adopt(def, state) end
   if not def.migrate_state then error("the type has no migrate_state", 0) end
-  local migrated, reason = migration.run(def, tostring(name), state, version, true)
+  local migrated, reason = migration.run(def, tostring(name), state, version, true, cancelled)
   if not migrated and reason ~= nil then error(reason, 0) end
   return states.adopt(def, migrated == nil and state or migrated)
 end
@@ -56,9 +57,10 @@ end
 ---@param def phub.actor.definition
 ---@param name string|integer
 ---@param packed string|false
+---@param cancelled? table<string, true>  gets the names of the timers that the migration cancels
 ---@return table|false|nil state  false: the actor does not exist
 ---@return phub.error? err  `newer_state`, `bad_state`
-function states.decode(def, name, packed)
+function states.decode(def, name, packed, cancelled)
   if not packed then return false end
   local version, saved = core.state_value(packed)
   if not version then return nil, saved end
@@ -66,7 +68,7 @@ function states.decode(def, name, packed)
   if version > def.state_version then
     return nil, core.error("newer_state", ("the state has version %d, which needs newer code"):format(version))
   end
-  local ok, state = pcall(states.migrate, def, name, saved, version)
+  local ok, state = pcall(states.migrate, def, name, saved, version, cancelled)
   if ok then return state end
   return nil, core.error("bad_state", ("a state of version %d is unusable: %s"):format(version, core.text(state)))
 end

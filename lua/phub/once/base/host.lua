@@ -127,7 +127,7 @@ DEFAULT.describe_reply = nothing
 DEFAULT.describe_task = nothing
 
 --- Decodes what a restore has sent. Raises if the state could not be used.
----@type fun(bytes: string): phub.once.image
+---@type fun(bytes: string, request: phub.once.restore_request): phub.once.image
 DEFAULT.read_image = function() error("only actors can be restored", 0) end
 
 local KEY = {}
