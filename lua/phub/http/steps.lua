@@ -12,6 +12,8 @@ local DIGEST_BYTES = 16
 local NOT_IDEMPOTENT = { POST = true, PATCH = true }
 local REPEATED = "%s has no Idempotency-Key, and is sent by a process that a method has spawned. A replay spawns " ..
   "the process again, and so repeats the request: set that header, or send the request from a method or a timer"
+local UNCANCELLABLE = "the option cancellable has no effect on %s, which is sent %s. Give the option to an " ..
+  "actor.step for each request, or send the request from the task itself"
 
 local function digest(kind, text) return core.hmac_sha256(kind, text):sub(1, DIGEST_BYTES) end
 
@@ -38,11 +40,16 @@ local function send_unrecorded(request, key)
   return send(request, key)
 end
 
+local function warn_if_cancellable(request, where)
+  if request.cancellable then program.warn_once(program.place(), UNCANCELLABLE, request.name, where) end
+end
+
 local SENDERS = {}
 
 function SENDERS.callback(request) return recorded.send(request, identify(request), send) end
 
 function SENDERS.step(request)
+  warn_if_cancellable(request, "inside a step")
   local key, count_answer = once.key_in_step(identify(request))
   local response, err = send_unrecorded(request, key)
   if response and response.status < 500 then count_answer() end
@@ -54,6 +61,7 @@ function SENDERS.elsewhere(request)
 end
 
 function SENDERS.spawned(request)
+  warn_if_cancellable(request, "by a spawned process")
   if NOT_IDEMPOTENT[request.method] and not request.headers["idempotency-key"] then
     program.warn_once(program.place(), REPEATED, request.name)
   end
