@@ -30,6 +30,9 @@ bool ph_hub_resume(ph_hub *h, uint64_t pause);
 /* Begins to write all that the store lacks, whatever its `always` says. */
 void ph_hub_flush(ph_hub *h);
 int ph_hub_flushed(const ph_hub *h); /* 0: that is done. PH_EAGAIN, or the error of the store */
+/* True if the store fails, has every write that this node has acknowledged, and is needed for a
+ * backup because too few disks work. Looks at every register then. */
+bool ph_hub_backs_up_unflushed(const ph_hub *h);
 
 /* ---- Entries: storage/backup.c */
 

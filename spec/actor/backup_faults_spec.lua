@@ -124,6 +124,21 @@ describe("a backup", function()
     assert.matches(nodes[2].name:gsub("%p", "%%%0") .. ": [^\n]*storage_full", text)
   end)
 
+  for _, case in ipairs { { size = 1, full = 1 }, { size = 3, full = 2 }, { size = 3, full = 3 } } do
+    it(("has all acknowledged writes if %d of %d disks are full"):format(case.full, case.size), function()
+      serve(case.size, 600000)
+      for i = 1, case.full do
+        assert.equal(0, os_process.sh(("prlimit --pid %d --fsize=1"):format(nodes[i].process.pid)).code)
+      end
+      for i = 1, case.full do
+        run_on(nodes[i], 'require "phub.core".hub_verify "actors"') -- which writes
+        nodes[i].process:expect_error("cannot be written", MS)
+      end
+      back_up(nodes[1], 1)
+      for _, node in ipairs(nodes) do node.process:kill() end
+    end)
+  end
+
   it("fails while only an emptied and an outdated node are back", function()
     serve(3, 600000)
     nodes[2].process:kill()

@@ -80,6 +80,33 @@ void ph_hub_flush(ph_hub *h) {
   ph__kick(h);
 }
 
+static bool has_enough_working_disks(const ph_hub *h) {
+  size_t present = 0;
+  size_t working = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!p->member || !p->status.id || may_miss_pause(h, p)) continue;
+    present++;
+    working += !(p->status.flags & PH_IS_FAILING);
+  }
+  return 2 * working > (ph__roster_size(h) ? ph__roster_size(h) : present);
+}
+
+/* Without a second, a write that the disk refuses is not acknowledged. */
+static bool may_commit_without_disk(const ph_hub *h, const ph_claim *c) {
+  uint64_t self = h->durable.peers.self->status.id;
+  if (c->epoch.second == self) return c->flags & PH_CLAIM_LAZY_SECOND;
+  return c->epoch.owner == self && c->epoch.second && c->flags & PH_CLAIM_LAZY_OWNER;
+}
+
+bool ph_hub_backs_up_unflushed(const ph_hub *h) {
+  if (!h->storage.err || !h->cfg.store->always || h->durable.damage.is_present) return false;
+  if (has_enough_working_disks(h)) return false;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    for (const ph_claim *c = reg->claims; c; c = c->next)
+      if (may_commit_without_disk(h, c) && ph__copy_find(reg, c->epoch)) return false;
+  return true;
+}
+
 int ph_hub_flushed(const ph_hub *h) {
   return ph__fence_waits(&h->durable.writers.pause.flushed) ? PH_EAGAIN : h->storage.err;
 }

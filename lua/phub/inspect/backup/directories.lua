@@ -55,7 +55,8 @@ end
 directories.steps = {}
 local steps = directories.steps
 
---- A node whose disk fails still pauses, because it may own children. Its error is the result of the first read.
+--- A node whose disk fails still pauses, because it may own children. Unless its files are complete and needed,
+--- its error is the result of the first read.
 function steps.snapshot(session, members, pause_ms)
   pause_ms = pause_ms or BACKUP_PAUSE_MS
   local ok, err = pause(session, members, pause_ms)
@@ -65,6 +66,7 @@ function steps.snapshot(session, members, pause_ms)
   if not has_evidence then return nil, lacks_members(session.hub) end
   ok, session.failure = flush(session.hub, pause_ms * FLUSH_SHARE)
   if not session.pause then return nil, core.error("timeout", "the backup has stopped waiting for this node") end
+  ok = ok or (core.backup_status(session.hub) or {}).backs_up_unflushed
   if ok then session.source, session.failure = core.snapshot_open(session.hub) end
   session.resource = session.source --[[@as any]]
   return true

@@ -12,6 +12,7 @@ local PIECE_BYTES = 1 << 20
 ---@field takes_reports? boolean  always true; only 0.5.0 reads it
 ---@field is_ready boolean
 ---@field is_current? boolean
+---@field backs_up_unflushed? boolean  see core/hub/backup.h
 ---@field is_founded boolean
 ---@field is_empty boolean
 ---@field id integer  of this member
