@@ -444,6 +444,13 @@ static int start_listener(ph_httpd *h, ph_loop *l, const char *address) {
   return ph__addr_format((struct sockaddr *)&bound, h->info.address, sizeof h->info.address);
 }
 
+/* Newer libraries, such as 1.0.10, parse every Cookie header despite ph__httpd_limit_parsing. They
+ * need room for a copy, and for a record of each cookie. */
+static size_t connection_bytes(void) {
+  bool may_parse_cookies = strverscmp(ph__mhd.get_version(), "1.0.2") > 0;
+  return may_parse_cookies ? 2 * CONNECTION_BYTES : CONNECTION_BYTES;
+}
+
 static int start_daemon(ph_httpd *h) {
   unsigned flags =
       MHD_USE_EPOLL | MHD_USE_TURBO | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
@@ -452,7 +459,7 @@ static int start_daemon(ph_httpd *h) {
       flags, 0, NULL, NULL, on_request, h, MHD_OPTION_URI_LOG_CALLBACK, on_target, h,
       MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_NOTIFY_COMPLETED, on_completed, h,
       MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-      (size_t)CONNECTION_BYTES, MHD_OPTION_END);
+      connection_bytes(), MHD_OPTION_END);
   ph_stdio_release();
   if (!h->daemon) return ph__files_left(2) < 0 ? PH_EFILES : PH_ENOMEM;
   h->info.events = ph__mhd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;

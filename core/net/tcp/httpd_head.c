@@ -17,8 +17,9 @@ typedef struct head {
 
 static const char placeholder_name[] = MHD_HTTP_HEADER_COOKIE;
 
-/* The library parses only the first Cookie header, so an empty one is put before the client's. Its
- * value must lie in the request line: version 1.0 reuses the memory after the last value. */
+/* Up to 1.0.2 the library parses only the first Cookie header, so an empty one is put before the
+ * client's. Its value must lie in the request line: version 1.0 reuses the memory after the last
+ * value. */
 void ph__httpd_limit_parsing(struct MHD_Connection *mhd, char *target) {
   ph__mhd.set_connection_value(mhd, MHD_HEADER_KIND, placeholder_name, target + strlen(target));
   char *query = strchr(target, '?');
