@@ -81,6 +81,9 @@ function transport.send(request, is_fresh)
   for hop = 0, request.redirects do
     local outcome = run(outgoing)
     local response = outcome.response
+    if outcome.code == "bad_certificate" and outgoing.ca ~= request.ca then
+      outcome.message = ("%s (SSL_CERT_FILE is %s)"):format(outcome.message, outgoing.ca)
+    end
     if not response and hop > 0 then return nil, outcome.code, "after a redirect: " .. outcome.message end
     if not response then return nil, outcome.code, outcome.message, outcome.is_unsent end
     if request.redirects == 0 or not outcome.location or response.status == NOT_MODIFIED then
