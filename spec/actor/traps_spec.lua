@@ -1,12 +1,14 @@
--- Natural code that must either work or be reported: pages in maps, collections, schedules, and timers in rehearsals.
+-- Natural code that must either work or be reported: tasks, signatures, collections, schedules, and timers in rehearsals.
 local actor = require "phub.actor"
 local folders = require "spec.support.folders"
+local http = require "phub.http"
 local testing = require "phub.testing"
 
 -- `code` has the type's `options`, its `tasks`, and its methods.
 local function start(code)
   local folder = folders.new()
-  local cluster = testing.cluster { nodes = 1, rehearse = true, setup = function()
+  local function answer() return {} end
+  local cluster = testing.cluster { nodes = 1, rehearse = true, http = answer, setup = function()
     local Club = actor("club", code.options or { rows = { members = {} } })
     function Club.tick() end
     for name, fn in pairs(code) do
@@ -46,6 +48,69 @@ describe("actor.map", function()
     cluster:sleep(5000)
     assert.same({ "1", "2" }, call "get")
   end)
+end)
+
+describe("a task", function()
+  for _, name in ipairs { "deliver", "map" } do
+    it("waits for a fix if it returns the failed call to its owner: " .. name, function()
+      local code = {
+        begin = function(_, task) actor.task(task) end,
+        keep = function() error "a bug" end,
+        get = function(self) return self.result end,
+        tasks = {
+          deliver = function(club) return club:keep(42) end,
+          map = function() actor.map("deliver", { 1 }) end,
+        },
+      }
+      local cluster <close>, call = start(code)
+      call("begin", name)
+      cluster:sleep(3000)
+      cluster[1]:stop()
+      function code.keep(self, result) self.result = result end
+      cluster[1]:start()
+      cluster:sleep(60000)
+      assert.equal(42, call "get")
+    end)
+  end
+
+  it("warns once if its method deletes the actor without cancelling it", function()
+    local cluster <close>, call = start { tasks = { refund = function() end }, close = function(_, cancels)
+      local id = actor.task "refund"
+      if cancels then actor.cancel_task(id) end
+      actor.delete()
+    end }
+    assert.same({ true, 0 }, { call("close", true), count_warnings(cluster) })
+    assert.same({ true, true, 1 }, { call "close", call "close", count_warnings(cluster) })
+    assert.matches("traps_spec.lua:%d+: club:close starts the task refund and deletes its actor", cluster:log())
+  end)
+
+  it("warns once of a cancellable request inside a step", function()
+    local cluster <close>, call = start {
+      begin = function(_, is_in_step) actor.task("send", is_in_step) end,
+      tasks = { send = function(_, is_in_step)
+        local function mail() http.request { url = "https://mail.test/", body = "news", cancellable = true } end
+        if is_in_step then actor.step("mail", mail) else mail() end
+      end },
+    }
+    for _, is_in_step in ipairs { false, true, true } do
+      call("begin", is_in_step)
+      cluster:sleep(1000)
+      assert.equal(is_in_step and 1 or 0, count_warnings(cluster))
+    end
+    assert.matches("traps_spec.lua:%d+: the option cancellable has no effect.*actor%.step", cluster:log())
+  end)
+end)
+
+describe("a public signature", function()
+  local WARNINGS = { ["to: any, from: any"] = 1, ["to: any"] = 1, ["payer: any, to: any"] = 0, ["from: any"] = 0 }
+  for text, count in pairs(WARNINGS) do
+    it("warns only if the method has one of its names at another position: " .. text, function()
+      local function pay(_, from, to) return { from, to } end
+      local cluster <close> = start { options = { public = { pay = text } }, pay = pay }
+      local expected = "warn: [^\n]*traps_spec.lua:%d+: to is parameter 2 of club:pay, but parameter 1 of its public"
+      assert.same({ count, count }, { count_warnings(cluster), select(2, cluster:log():gsub(expected, "")) })
+    end)
+  end
 end)
 
 describe("a collection", function()

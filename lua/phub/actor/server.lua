@@ -69,6 +69,7 @@ local function call_method(instance, plan, message)
   local reply = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
   instance.fields = false
   if instance.is_deleted then
+    if instance.task_changes then owner.warn_of_dropped(instance, message[1]) end
     instance.data = nil
     return reply
   end

@@ -4,6 +4,7 @@ local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
+local program = require "phub.internal.program"
 local records = require "phub.actor.state.records"
 local schema = require "phub.internal.schema"
 
@@ -19,6 +20,8 @@ owner.ENDED = "phub.task_ended"
 
 local TASKS = "tasks" -- the group of records: the name of the function, by id
 local CANCELLED, DONE = { cancelled = true }, {}
+local DROPPED = "%s:%s starts the task %s and deletes its actor, so the task never runs. Delete the actor in a " ..
+  "method that the task calls at its end"
 
 local function changes_of(instance)
   instance.task_changes = instance.task_changes or { started = {}, cancelled = {}, is_new = {} }
@@ -65,6 +68,18 @@ function owner.finish(instance)
     if records.get(instance, TASKS, job.task) then jobs.start(job.task, job) end
   end
   for _, id in ipairs(changes.cancelled) do once.cancel(jobs.child_id(instance.def.name, id)) end
+end
+
+--- For a method that has returned, and has deleted its actor.
+---@param instance phub.actor.instance
+---@param method string
+function owner.warn_of_dropped(instance, method)
+  local def = instance.def
+  for _, job in ipairs(changes_of(instance).started) do
+    if records.get(instance, TASKS, job.task) then
+      program.warn_once(program.place_of(def.methods[method]), DROPPED, def.name, method, job.name)
+    end
+  end
 end
 
 --- The fence. Returns the reply to a task's message, unless its method may run.
