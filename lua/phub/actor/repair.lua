@@ -1,5 +1,6 @@
 -- The node's side of `phub each` and `phub restore --only`. Every request is safe to repeat.
 local actor_command = require "phub.actor.command"
+local actor_states = require "phub.actor.state.states"
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local messages = require "phub.actor.base.messages"
@@ -26,18 +27,42 @@ local requests = {}
 
 -- ---- Reading
 
-local function matches(plan, id, packed)
-  local selection <close> = query.selection(plan)
+local function matches(plan, id, packed, conditions)
+  local selection <close> = query.selection(plan, conditions)
   selection:offer(id:sub(#plan.type + 2), packed)
   return query.rows(plan, selection)[1] ~= nil
+end
+
+--- The fields whose default meets the plan's condition.
+---@param plan phub.find.plan
+---@return table<string, true>
+function repair.matching_defaults(plan)
+  local def = registry.get(plan.type)
+  local packed = core.state_pack(def and def.defaults or {})
+  local fields = {}
+  for _, condition in ipairs(plan.conditions) do
+    if matches(plan, plan.type .. ":any", packed, { condition }) then fields[condition.field] = true end
+  end
+  return fields
+end
+
+-- The state as a method would see it; as it is stored if this node's code cannot use it.
+---@param id string
+---@param packed string
+---@return string
+local function as_decoded(id, packed)
+  local def, name = registry.parse_id(id)
+  local state = def and actor_states.decode(def, name, packed)
+  return state and core.state_pack(state) or packed
 end
 
 --- Wakes nobody, and needs no declared type.
 ---@param id string
 ---@param ms number
 ---@param plan? phub.find.plan
+---@param is_decoded? boolean  the plan sees the state after its migration, and with its defaults
 ---@return phub.actor.repair.facts?, phub.error?
-function requests.inspect(id, ms, plan)
+function requests.inspect(id, ms, plan, is_decoded)
   local start, err = once.find_start(HUB, id, ms)
   if not start then return nil, err end
   local read = rows.exist(HUB) and rows.state_with_records or states.read_one
@@ -50,7 +75,7 @@ function requests.inspect(id, ms, plan)
     life = once.life_of(start, packed),
     start = start,
     exists = select(2, core.state_value(packed)) ~= nil,
-    matches = plan and matches(plan, id, packed),
+    matches = plan and matches(plan, id, is_decoded and as_decoded(id, packed) or packed),
     has_journal = core.state_record(packed, once.JOURNAL) ~= nil,
     compares_timers = compares_timers,
   }
@@ -89,7 +114,11 @@ function requests.call(call)
   local reply, err = once.call_with_key(core.hub_call, HUB, call.id, message, call.options --[[@as any]])
   if err then return nil, err end
   if reply.reason == nil then return "done" end
-  if reply.reason == messages.NO_ACTOR.reason then return "gone" end
+  if reply.reason == messages.NO_ACTOR.reason then -- the method may have passed on the refusal of another actor
+    local facts, failure = requests.inspect(call.id, call.options.timeout)
+    if not facts then return nil, failure end
+    if not facts.exists then return "gone" end
+  end
   return nil, messages.refusal(assert((registry.parse_id(call.id))), call.method, reply)
 end
 
