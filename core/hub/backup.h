@@ -11,6 +11,7 @@ typedef struct ph_pause_status {
   bool is_ready;    /* the hub works, in an agreed view that has its quorum */
   bool is_current;  /* no absent nodes can have gone on without the members of that view */
   bool is_founded;  /* this node has the roster of a cluster */
+  uint64_t cluster; /* the id of that cluster */
   uint64_t id;      /* of this member */
   uint64_t members; /* the sum of the ids of all reachable members, this one included */
   uint64_t needed;  /* the same without the stalled members that a backup may leave out */

@@ -25,6 +25,7 @@ ph_pause_status ph_hub_pause_status(const ph_hub *h) {
   ph_pause_status s = {.is_ready = works && h->view.agreed && !ph__partitioned(&h->self),
                        .is_current = is_current(h) || PH_BROKEN(BACKUP_ROSTER),
                        .is_founded = h->durable.roster.number != 0,
+                       .cluster = h->durable.cluster.id,
                        .id = peers->self->status.id,
                        .members = peers->self->status.id,
                        .needed = peers->self->status.id};

@@ -206,6 +206,7 @@ end
 
 local questions = {
   status = function(_, timeout) return inspect.status(timeout) end,
+  identity = function(_, is_forwarded) return require "phub.inspect.identity".read(is_forwarded) end,
   problems_here = function() return problems.report() end,
   suspensions = function(_, node, list) return require "phub.once".receive_suspensions(node, list) end,
   suspended = function(say, filter) return require "phub.inspect.suspended".all(say, filter or {}) end,

@@ -10,6 +10,7 @@
 #include "context/context.h"
 #include "hub/backup.h"
 #include "storage/database.h"
+#include "storage/identity.h"
 #include "storage/libpq.h"
 #include "storage/storage.h"
 
@@ -288,4 +289,5 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"remove_storage_directory", remove_storage_directory},
                                          {"publish_file", publish_file},
                                          {"storage_directory", storage_directory},
+                                         {"storage_identity", lph_storage_identity},
                                          {NULL, NULL}};
