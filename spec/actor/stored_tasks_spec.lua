@@ -18,6 +18,12 @@ local function restart_later(cluster, ms)
   node:start()
 end
 
+local function ended_after(cluster, ms)
+  cluster:sleep(ms)
+  local counts = cluster[1]:run(function() return actor "club" "chess":report().counts end)
+  return { short = counts["short ended"], long = counts["long ended"], map = counts["1 4 9 16 25 36"] }
+end
+
 describe("the tasks that 0.4.0 has begun keep their due times", function()
   local SAMPLES = "spec/support/stored-0.4.0/"
   local TAKEN_AT = 1764021320000 -- by the clock of the node, a few seconds after the sleeps began
@@ -39,17 +45,24 @@ describe("the tasks that 0.4.0 has begun keep their due times", function()
       folders.write(file, code)
       local cluster <close> =
         testing.cluster { nodes = 1, actors = file, from = SAMPLES .. "backup.phub", time = TAKEN_AT }
-      local function ended_after(ms)
-        cluster:sleep(ms)
-        local counts = cluster[1]:run(function() return actor "club" "chess":report().counts end)
-        return { short = counts["short ended"], long = counts["long ended"], map = counts["1 4 9 16 25 36"] }
-      end
       restart_later(cluster, DAY - 3 * MINUTE)
-      assert.same({}, ended_after(2 * MINUTE))
-      assert.same({ short = 1, map = 1 }, ended_after(MINUTE))
+      assert.same({}, ended_after(cluster, 2 * MINUTE))
+      assert.same({ short = 1, map = 1 }, ended_after(cluster, MINUTE))
       assert_quiet(cluster)
     end)
   end
+end)
+
+describe("the tasks that 0.5.0 has begun", function()
+  it("keep their markers and due times", function()
+    local SAMPLES = "spec/support/stored-0.5.0/"
+    local cluster <close> =
+      testing.cluster { nodes = 1, actors = SAMPLES .. "app.lua", from = SAMPLES .. "backup.phub" }
+    restart_later(cluster, DAY - 3 * MINUTE)
+    assert.same({}, ended_after(cluster, 2 * MINUTE))
+    assert.same({ short = 1, map = 1 }, ended_after(cluster, MINUTE))
+    assert_quiet(cluster)
+  end)
 end)
 
 describe("a stored journal of version 4", function()
