@@ -1,4 +1,4 @@
--- Clients of the previous release with this gateway, and the other way round. `make mixed` runs this.
+-- Clients of earlier releases with this gateway, and these clients with the previous one. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/old_clients.lua OTHER_TREE
 local assert = require "luassert"
@@ -10,7 +10,8 @@ local start_clients = require "spec.support.meeting_clients"
 local other = arg[1] or error "which other tree?"
 local APP = "spec/support/meeting.lua"
 local LETTERS, ECHO_BYTES = 5000, 20000 -- long enough to be sent in parts
-local IDLE_SECONDS = 6.5                -- longer than the silence after which either side of 0.4.0 gives up
+local IDLE_SECONDS = 6.5                -- longer than the silence after which a client of 0.4.0 gives up
+local COMMIT_0_4 = "6c6417bf"
 
 local function connect(node, tree)
   assert.equal(200, (node:post("/meeting/a/open", { letters = LETTERS })))
@@ -34,14 +35,20 @@ local function check(node, clients)
 end
 
 local _ <close> = setmetatable({}, { __close = gateway.finish })
--- A client that has not announced support would take this heartbeat for silence.
-local current = gateway.serve(APP, { secret = gateway.SECRET, args = { "--client-heartbeat", "20000" } })
+local current = gateway.serve(APP, { secret = gateway.SECRET })
 local previous = gateway.serve(APP, { secret = gateway.SECRET, tree = other })
 assert.equal(folders.read(other .. "/lua/phub/gateway/client/client.js"), (select(2, previous:get "/_client.js")))
 
+-- A client that has not announced support would take this heartbeat for silence.
+local patient = gateway.serve(APP, { secret = gateway.SECRET, args = { "--client-heartbeat", "20000" } })
+local tree_0_4 = folders.new()
+assert(os.execute(("git archive %s lua | tar -x -C %s"):format(COMMIT_0_4, tree_0_4)))
+
+local clients_0_4 = connect(patient, tree_0_4)
 local previous_clients, current_clients = connect(current, other), connect(previous)
 socket.sleep(IDLE_SECONDS)
+check(patient, clients_0_4)
 check(current, previous_clients)
-print("ok", "clients of the previous release call, watch and stay connected")
+print("ok", "clients of earlier releases call, watch and stay connected")
 check(previous, current_clients)
 print("ok", "clients call, watch and stay connected with a gateway of the previous release")

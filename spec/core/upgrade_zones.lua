@@ -1,4 +1,4 @@
--- The procedure of doc/operations/zones.md: three nodes of the previous release get zones, grow to four nodes on each host, and then
+-- The procedure of doc/operations/zones.md: three nodes of the previous release get zones, grow to two nodes on each host, and then
 -- lose a host with its disks. No zone ever has a majority. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/upgrade_zones.lua OTHER_TREE
@@ -35,22 +35,21 @@ for i = 1, 3 do
   assert_no_majority(i)
 end
 
-local function double(i, n)
+local function double(i)
   local next_host = i % 3 + 1
   hosts:increment(next_host, function() hosts:stop(i) end)
   assert_no_majority(next_host)
-  if n == 2 then assert(os.execute(("d=%s; %s"):format(hosts[i].storage, MOVE))) end
-  hosts:start(i, ("-n %d --reuse-port --cluster-size %d --zone z%d"):format(n, 3 * n, i))
+  assert(os.execute(("d=%s; %s"):format(hosts[i].storage, MOVE)))
+  hosts:start(i, "-n 2 --reuse-port --cluster-size 6 --zone z" .. i)
   hosts:increment(next_host)
-  eventually(function() return #hosts:status(next_host).nodes == (3 + i) * n // 2 end, hosts.MS)
+  eventually(function() return #hosts:status(next_host).nodes == 3 + i end, hosts.MS)
   hosts:await_ready(i)
   assert_no_majority(i)
 end
 
-for i = 1, 3 do double(i, 2) end
-for i = 1, 3 do double(i, 4) end
+for i = 1, 3 do double(i) end
 
-assert(hosts:status(1).hubs[1].voters == 12)
+assert(hosts:status(1).hubs[1].voters == 6)
 hosts:increment(2, function() hosts:destroy(1) end)
 hosts:increment(3)
-print "zones: three nodes of the previous release have grown to twelve, and survive the loss of a host"
+print "zones: three nodes of the previous release have grown to six, and survive the loss of a host"

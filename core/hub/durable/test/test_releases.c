@@ -64,10 +64,18 @@ static void an_observer_closes_a_gate(void **state) {
   sc_free(s);
 }
 
+static void count_refusals(void *ctx, hs_node *n, int level, const char *line) {
+  (void)n;
+  if (level != PH_LOG_ERROR) return;
+  assert_non_null(strstr(line, "upgrade all nodes to " PH_RELEASED_VERSION " first"));
+  ((sc *)ctx)->errors++;
+}
+
 static void a_node_that_is_two_releases_behind_is_refused(void **state) {
   (void)state;
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   sc_found(s);
+  s->w->hooks.log = count_refusals;
   restart_behind(s, "2", 2);
   assert_int_equal(hub(s, 0)->members.hellos, 1);
   assert_int_equal(hub(s, 2)->members.hellos, 0);

@@ -1,7 +1,7 @@
--- Type.count and `phub find --count` beside a member of the previous release, where repairs refuse to begin.
+-- Counts, backups and repairs beside a member of the previous release.
 -- `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/old_count.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/core/old_commands.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
 local folders = require "spec.support.folders"
 local items = require "spec.support.items"
@@ -29,14 +29,20 @@ for _, node in ipairs { member, old } do
 end
 assert(items.names(old:find { order = "-a", limit = 2 }) == "i1100 i1099")
 
-local backup = folders.new() .. "/backup"
-member:phub(0, "backup", backup)
-for node, refusal in pairs { [member] = "still runs phub 0.4.0", [old] = "not_supported" } do
-  assert(node:phub(1, "each", "item", "a=1", "--yes", "--delete"):find(refusal))
-  assert(node:phub(1, "each", "item", "a=1", "--yes", "--call", "remove"):find(refusal))
-  assert(node:phub(1, "restore", backup, "--yes", "--replace", "--only", "item:i1"):find(refusal))
+local folder = folders.new()
+local backup = folder .. "/backup"
+member:phub(0, "call", "item:i2", "run", 'select(2, ...).after(3600000, "remove")')
+for number, node in ipairs { member, old } do
+  node:phub(0, "backup", backup)
+  node:phub(0, "each", "item", "a<=8", "--yes", "--delete", "--file", folder .. "/job" .. number)
+  assert(node:phub(0, "find", "item", "a<=8", "--count") == "0\n")
+  node:phub(0, "restore", backup, "--yes", "--only", "item:i1", "item:i2")
+  assert(node:phub(0, "find", "item", "a<=8", "--count") == "2\n")
+  node:phub(0, "restore", backup, "--yes", "--replace", "--only", "item:i1")
+  assert(node:phub(1, "restore", backup, "--yes", "--replace", "--only", "item:i2"):find "timers cannot be compared")
+  node:phub(0, "restore", backup, "--yes", "--replace", "--timers", "restore", "--only", "item:i2")
 end
 assert(old:logged "error" == 0, old.process.errors)
 c:stop()
 folders.remove()
-print("ok", "counts are right beside a member of the previous release")
+print("ok", "counts, backups and repairs work beside a member of the previous release")
