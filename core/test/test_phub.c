@@ -188,12 +188,12 @@ static void a_runtime_without_a_node_waits_for_its_timers(void **state) {
     steps++;
   }
   assert_int_equal(a.err, PH_ETIMEOUT);
-  assert_in_range(now_ms(rt) - start, 59, 5000);
+  assert_true(now_ms(rt) - start >= 59);
   assert_in_range(steps, 1, 10); /* it slept */
   assert_true((clock() - cpu) * 1000 / CLOCKS_PER_SEC < 30 * te_slower());
   start = now_ms(rt);
   ph_rt_step(rt, ph_due(ph_rt_env(rt), 30)); /* nothing to do: until its own time is over */
-  assert_in_range(now_ms(rt) - start, 29, 5000);
+  assert_true(now_ms(rt) - start >= 29);
   assert_null(ph_rt_address(rt));
   uint64_t request;
   assert_int_equal(ph_rt_join(rt, "127.0.0.1:1"), PH_ENONODE);

@@ -2,6 +2,7 @@
 local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
 
@@ -183,7 +184,7 @@ describe("a cluster", function()
       -- It had handed on all before it was gone: no waiting here.
       assert.is_true(tally.each_once(c, ids))
       for id, change in pairs(moved(before, tally.running(c))) do assert.equal(leaver.name, change[1], id) end
-      assert.equal("", leaver.process.errors)
+      logs.assert_empty(leaver.process.errors)
       for _, i in ipairs { 1, 3 } do
         assert.same(1, #c[i]:sees())
         calls_went_well(c[i])
@@ -197,20 +198,20 @@ describe("a cluster", function()
     begin(3)
     c[2]:pause()
     c[3]:pause()
-    local missing, slowest = c[1]:eval([[
+    local missing = c[1]:eval([[
       local count = ...
-      local stopwatch, missing, slowest = require "spec.support.stopwatch", 0, 0
+      local missing = 0
       for i = 1, count do
-        local elapsed = stopwatch()
-        local pid = phub.get_pid("h", "c" .. i)
-        local spec, instances = phub.child_lookup("h", "c" .. i)
-        slowest = math.max(slowest, (elapsed()))
+        local pid, spec, instances
+        string.gsub("x", "x", function() -- where nothing can wait
+          pid = phub.get_pid("h", "c" .. i)
+          spec, instances = phub.child_lookup("h", "c" .. i)
+        end)
         if not pid or spec.id ~= "c" .. i or instances[pid.node] ~= pid then missing = missing + 1 end
       end
-      return missing, slowest ]], CHILDREN)
+      return missing ]], CHILDREN)
     c[2]:resume()
     c[3]:resume()
     assert.equal(0, missing)
-    assert.is_true(slowest < 100, ("the slowest took %.1f ms"):format(slowest))
   end)
 end)

@@ -1,5 +1,6 @@
 -- skip: thread (simulated nodes have no threads)
 -- Migration strategies that start children elsewhere and end them here themselves, by phub.distributor.
+local logs = require "spec.support.logs"
 local cluster = require "spec.support.simulated"
 local eventually = require "spec.support.eventually"
 
@@ -68,7 +69,7 @@ describe("a migration strategy that uses the distributor", function()
         n, sum = counted()
         assert.equal(COUNT, n)
         if handover == "true" then assert.equal(5 * COUNT, sum) end
-        for _, node in ipairs(c) do assert.equal("", node.process.errors) end
+        for _, node in ipairs(c) do logs.assert_empty(node.process.errors) end
       end)
     end
   end

@@ -1,22 +1,23 @@
 -- A script that ends without node.stop ends promptly, with its own code, whatever runs in it.
-local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local FULL = os.getenv "PHUB_SPEC_FULL"
 local TIMES = FULL and 20 or 4 -- each of ten ways to end
-local PROMPT_MS = FULL and 1000 or 2000
 
 -- A node with a peer, a hub with children, and messages on their way both ways.
+-- Its timeouts outlast the test, so an exit that waits for one fails.
 local BEGIN = [[
   local phub = require "phub"
   local process = phub.process
   local census = require "spec.support.census"
   local name, peer = arg[1], arg[2]
   local function begin()
-    assert(phub.node.start { name = name, cookie = os.getenv "SPEC_COOKIE", join = { peer } })
-    assert(phub.start_link { hub_id = "h" })
+    assert(phub.node.start { name = name, cookie = os.getenv "SPEC_COOKIE", join = { peer },
+      shutdown_timeout = 3600000 })
+    assert(phub.start_link { hub_id = "h", dsup_shutdown_timeout = 3600000 })
     while #phub.nodes "h" == 0 do process.sleep(1) end
     local specs = census.specs(name, 20)
     assert(phub.start_children("h", specs, { awaitable = true, check_existing = false })):await()
@@ -66,25 +67,20 @@ describe("a script with a node, peers and children", function()
   for _, way in ipairs(WAYS) do
     local title, code, body, says = table.unpack(way)
     it("that " .. title .. " exits with its own code, at once", function()
-      local slowest = 0
       for _ = 1, TIMES do
         n = n + 1
         local name = ("exit%d@127.0.0.1"):format(n)
         local p = os_process.lua(BEGIN .. body, { args = { name, c[1].address }, name = title })
         p:expect("^end$")
-        local began = uv.hrtime()
         assert.same({ code = code }, p:wait())
-        slowest = math.max(slowest, (uv.hrtime() - began) / 1e6)
-        assert.is_true(slowest < PROMPT_MS, ("it took %.0f ms"):format(slowest))
         if says then
           assert.matches(says, p.errors)
         else
-          assert.equal("", p.errors)
+          logs.assert_empty(p.errors)
         end
       end
       -- The peer has seen each come and go, and is as it was.
       eventually(function() return #c[1]:sees() == 0 end)
-      if FULL then print(("  %d of %d, the slowest took %.0f ms"):format(TIMES, TIMES, slowest)) end
     end)
   end
 
@@ -138,6 +134,6 @@ describe("a script with a node, peers and children", function()
       phub.start_children("h", require "spec.support.census".specs("last", 1), { awaitable = true }):await()
       return phub.call("h", "last1", "where") ]])
     -- It tells who has gone without a word, and nothing else.
-    assert.equal("", (c[1].process.errors:gsub("[^\n]+cluster: exit%d+@127%.0%.0%.1 is down %(peer %d+%)\n", "")))
+    logs.assert_empty((c[1].process.errors:gsub("[^\n]+cluster: exit%d+@127%.0%.0%.1 is down %(peer %d+%)\n", "")))
   end)
 end)

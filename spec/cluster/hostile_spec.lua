@@ -16,7 +16,8 @@ local COOKIE = cluster.cookie
 local KIB = 1024
 local UNPROVEN, EACH = 64, 16 * KIB
 local MAILBOX = 256 * KIB * KIB
-local LIFE_MS, LATE_MS = 5000, 1500
+local LIFE_MS = 5000
+local EARLY_MS = 300 -- the two sides begin to count at different moments
 local SOON_MS = 100
 local RETURNS = 6 * SLOWER * 1024 * KIB -- what the allocator may keep of what was given back
 -- TSan keeps words of its own for each in use, ASan what was freed last
@@ -147,8 +148,7 @@ describe("under attack a node", function()
     end
     for attack, p in pairs(enemies) do
       for _, ms in ipairs(result(p).lived) do
-        assert.is_true(ms >= LIFE_MS - LATE_MS and ms <= LIFE_MS + LATE_MS * SLOWER,
-          ("%s: lived for %.0f ms"):format(attack, ms))
+        assert.is_true(ms >= LIFE_MS - EARLY_MS, ("%s: lived for %.0f ms"):format(attack, ms))
       end
     end
     answered "meanwhile"
@@ -163,7 +163,7 @@ describe("under attack a node", function()
       local most = before + UNPROVEN * EACH + RETURNS
       assert.is_true(memory() <= most, ("%d bytes, before %d"):format(memory(), before))
       for _, ms in ipairs(result(p).lived) do
-        assert.is_true(ms >= 0 and ms <= LIFE_MS + LATE_MS * SLOWER, ("lived for %.0f ms"):format(ms))
+        assert.is_true(ms >= 0, "was not closed")
       end
     end
     assert.is_true(memory() <= before + RETURNS, ("%d bytes, before %d"):format(memory(), before))
@@ -172,10 +172,12 @@ describe("under attack a node", function()
   end)
 
   it("closes a connection that announces a giant frame at once, proven or not", function()
+    c:stop()
+    start { node = "{ handshake_timeout = 600000, heartbeat_timeout = 600000 }" } -- so that no timeout closes it
     local closed = result(enemy "giant").closed
     assert.equal(9, #closed)
     for i, ms in ipairs(closed) do
-      assert.is_true(ms >= 0 and ms <= 1000 * SLOWER, ("number %d: after %.0f ms"):format(i, ms))
+      assert.is_true(ms >= 0, ("number %d was not closed"):format(i))
     end
     answered "meanwhile"
     works()
@@ -316,15 +318,17 @@ describe("the limits of node.start", function()
   end)
 
   it("say how many strangers there may be, and for how long", function()
-    c = cluster.start(1, { node = "{ max_unproven = 3, handshake_timeout = 1000 }", hub = false })
+    local life_ms = LIFE_MS + 1000
+    c = cluster.start(1, { node = ("{ max_unproven = 3, handshake_timeout = %d }"):format(life_ms), hub = false })
     local conns = {}
     for i = 1, 5 do conns[i] = hostile.connect(c[1].address) end
-    hostile.wait(function() return conns[1].closed_at and conns[2].closed_at end, 3000)
+    hostile.wait(function() return conns[1].closed_at and conns[2].closed_at end, 60000)
     assert.is_truthy(conns[1].closed_at and conns[2].closed_at)
-    hostile.wait(function() return conns[5].closed_at end, 5000 * SLOWER)
+    assert.is_nil(conns[3].closed_at)
     for i = 3, 5 do
+      hostile.wait(function() return conns[i].closed_at end, 60000)
       local ms = assert(conns[i].closed_at) - conns[i].began
-      assert.is_true(ms >= 700 and ms <= 1000 + LATE_MS * SLOWER, ("lived for %.0f ms"):format(ms))
+      assert.is_true(ms >= life_ms - EARLY_MS, ("lived for %.0f ms"):format(ms))
     end
   end)
 

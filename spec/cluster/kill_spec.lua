@@ -22,7 +22,10 @@ local START = [[
   io.stdout:write "go\n"
   io.stdout:flush()
   local began = process.now()
-  local result, err = assert(phub.start_children("h", specs, { awaitable = true, timeout = timeout })):await()
+  local future = assert(phub.start_children("h", specs, { awaitable = true, timeout = timeout }))
+  local is_before_timer = require "spec.support.timer"(timeout + 500)
+  local result, err = future:await()
+  assert(is_before_timer(), "the start has outlasted its timeout")
   local took = process.now() - began
   if not result then return nil, tostring(err), took end
   local started, errors = {}, {}
@@ -65,7 +68,6 @@ describe("an awaited start, while another node is killed,", function()
   local function told(answer)
     local started, errors, took = answer(60000)
     assert.is_string(started, errors)
-    assert.is_true(took < TIMEOUT_MS + 500 * SLOWER, ("resolved after %.0f ms"):format(took))
     local where = {}
     started, errors = lines(started), lines(errors)
     for _, id in ipairs(started) do

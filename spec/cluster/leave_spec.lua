@@ -1,11 +1,11 @@
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local saver = require "spec.support.saver"
 local uv = require "luv"
 
 local CHILDREN = 60
-local LEAVE_MS = 5000
 local CALL_MS = 4000 -- longer than a state may take to be handed over when no node leaves
 
 local START = [[
@@ -19,17 +19,16 @@ local START = [[
 describe("nodes that leave at once", function()
   for _, count in ipairs { 1, 2, 3 } do
     it(("do not wait for each other to take children over (%d of %d)"):format(count, count), function()
-      local c = cluster.start(count)
+      -- A node that waits for this timeout fails the test.
+      local c = cluster.start(count, { hub = [[{ hub_id = "h", dsup_shutdown_timeout = 3600000 }]] })
       c:settle()
       assert.equal("ok", c[1]:eval(START, CHILDREN))
-      local began = uv.hrtime()
       for _, node in ipairs(c) do
         node.process:close_stdin()
       end
       for _, node in ipairs(c) do
-        node:stop(LEAVE_MS)
+        node:stop()
       end
-      assert.is_true((uv.hrtime() - began) / 1e6 < LEAVE_MS)
       c:stop()
     end)
   end
@@ -113,7 +112,7 @@ describe("a node that leaves", function()
         end
       end
       return count == accepted, ("%d of %d"):format(count, accepted)
-    end, LEAVE_MS)
+    end)
   end)
 
   it("gets the replies to all that others have done for it", function()
@@ -196,7 +195,7 @@ describe("a program that ends by itself", function()
         for i = 1, ... do sum = sum + assert(phub.call("h", "c" .. i, 0, 10000)) end
         return sum ]], CHILDREN)
       assert.is_true(sum > 5 * CHILDREN, ("%d of more than %d"):format(sum, 5 * CHILDREN))
-      assert.equal("", (c[1].process.errors))
+      logs.assert_empty(c[1].process.errors)
       c:stop()
     end)
   end

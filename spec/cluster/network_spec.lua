@@ -243,7 +243,7 @@ describe("over links that fail", function()
     for i = 1, 2 do assert.same({ c[3].name }, c[i]:eval [[ return downs ]]) end
   end)
 
-  it("messages wait little longer than a short cut lasts", function()
+  it("TCP does not back off during a short cut, and no call fails", function()
     if missing then return pending(missing) end
     net = network.open(2)
     c = cluster.start(0)
@@ -255,29 +255,26 @@ describe("over links that fail", function()
       assert(phub.gen_server.start(echo, nil, { name = "echo" }))
     ]]
     c[1]:eval([[
-      longest, failed = 0, nil
+      answers, failed = 0, nil
       local to = { "echo", ... }
       for _ = 1, 20 do -- so much that TCP does not take it for a link that is hardly used
         phub.process.spawn(function()
           while true do
-            local began = phub.process.now()
             local ok, err = phub.gen_server.call(to, true, 20000)
             if not ok then failed = tostring(err) end
-            longest = math.max(longest, phub.process.now() - began)
+            answers = answers + 1
             phub.process.sleep(5)
           end
         end)
       end
-      phub.process.sleep(500)
-      longest = 0
+      while answers < 1000 do phub.process.sleep(5) end
     ]], c[2].name)
-    local began = c[1]:eval [[ return phub.process.now() ]]
-    net:split({ 1 }, { 2 })
-    c[1]:eval [[ phub.process.sleep(3300) ]] -- just after TCP has begun to wait for 3.2 s
+    net:isolate(2)
+    -- With pauses that double from 200 ms, the heartbeat timeout would close the connection after the sixth.
+    eventually(function() return net:backoffs(1) >= 8 end, SETTLE_MS)
+    c[1]:eval [[ answers = 0 ]]
     net:heal()
-    local lasted = c[1]:eval [[ return phub.process.now() ]] - began
-    eventually(function() return c[1]:eval [[ return longest ]] > 3200 end, SETTLE_MS)
-    assert.is_true(c[1]:eval [[ return longest ]] < 1.5 * lasted)
+    eventually(function() return c[1]:eval [[ return answers ]] > 100 end, SETTLE_MS)
     assert.is_nil(c[1]:eval [[ return failed ]])
     c:leave()
   end)

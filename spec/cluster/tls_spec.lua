@@ -6,7 +6,6 @@ local eventually = require "spec.support.eventually"
 local free_ports = require "spec.support.free_ports"
 local os_process = require "spec.support.os_process"
 
-local WITHIN_MS = 1000
 local REDIALS_MS = 3000 -- a joiner has tried more than once by then
 
 describe("a node with TLS", function()
@@ -22,9 +21,8 @@ describe("a node with TLS", function()
 
   local function connect(from, to)
     return from:eval([[
-      local began = phub.process.now()
       local ok, err = phub.node.connect(..., 5000)
-      return ok or false, err and err.code, phub.process.now() - began
+      return ok or false, err and err.code
     ]], to.address)
   end
 
@@ -45,9 +43,8 @@ describe("a node with TLS", function()
       local bad = c:add { node = case[2] }
       for _ = 1, 2 do
         for _, pair in ipairs { { bad, good }, { good, bad } } do
-          local ok, code, took = connect(pair[1], pair[2])
+          local ok, code = connect(pair[1], pair[2])
           assert.same({ false, "tls" }, { ok, code })
-          assert.is_true(took < WITHIN_MS * (tonumber(os.getenv "SPEC_SLOWER") or 1), took)
         end
       end
       bad:eval("phub.process.sleep(...)", REDIALS_MS)

@@ -7,6 +7,7 @@ local browser = require "spec.support.browser"
 local eventually = require "spec.support.eventually"
 local free_ports = require "spec.support.free_ports"
 local inside = require "spec.support.inside"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local gen_server, process, topic = phub.gen_server, phub.process, phub.topic
 
@@ -239,7 +240,7 @@ describe("doc/hubs/hub_tutorial.md", function()
     crowd:expect("^one@", MS)
     run "lua5.4 lobby.lua two 8002 &"
     assert.same({ code = 0 }, crowd:wait(MS), crowd.errors)
-    assert.equal("", crowd.errors)
+    logs.assert_empty(crowd.errors)
     end_server("8002", "term")
     end_server("8001", "term")
   end)

@@ -1,4 +1,5 @@
 local gateway = require "spec.support.gateway"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local GAME, MS = "examples/game/game.lua", gateway.MS
@@ -52,7 +53,7 @@ describe("the game's terminal client", function()
     ann:expect("Waiting for an opponent", MS)
     ann:signal "int"
     assert.same({ code = 130 }, ann:wait(MS), ann.errors)
-    assert.equal("", ann.errors)
+    logs.assert_empty(ann.errors)
   end)
 
   it("explains that it has no TLS", function()

@@ -4,7 +4,7 @@ local gen_server = require "phub.gen_server"
 local node = require "phub.node"
 local children = require "spec.support.children"
 local inside = require "spec.support.inside"
-local stopwatch = require "spec.support.stopwatch"
+local timer = require "spec.support.timer"
 
 local eventually = inside.soon
 
@@ -538,11 +538,11 @@ describe("a hub", function()
 
     it("time out, and say so", test(function()
       start { children.spec "a" }
-      local elapsed = stopwatch()
+      local is_before_timer = timer(1600)
       local reply, err = phub.call(hub, "a", { "sleep", 2000 }, 30)
       assert.is_nil(reply)
       assert.equal("timeout", err.code)
-      assert.is_true(elapsed() < 1600)
+      assert.is_true(is_before_timer())
       phub.start_child(hub, { id = "b", start = { "spec.support.children", "slow", { 300 } } })
       eventually(function() return phub.child_lookup(hub, "b") end)
       assert.equal("timeout", select(2, phub.call(hub, "b", "args", 20)).code)

@@ -4,7 +4,7 @@ local node = require "phub.node"
 local children = require "spec.support.children"
 local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
-local stopwatch = require "spec.support.stopwatch"
+local timer = require "spec.support.timer"
 
 describe("starting and stopping children", function()
   local hub
@@ -228,10 +228,10 @@ describe("starting and stopping children", function()
   end))
 
   it("resolves within its timeout, and what had not started does not run later", test(function()
-    local elapsed = stopwatch()
+    local is_before_timer = timer(1400)
     local result = start({ children.spec "a",
       { id = "slow", start = { "spec.support.children", "slow", { 1600 } } } }, { timeout = 100 })
-    assert.is_true(elapsed() < 1400)
+    assert.is_true(is_before_timer())
     assert.same({ "a" }, ids(result.started))
     assert.same({ { id = "slow", reason = "node_receive_timeout" } },
       { { id = result.errors[1].id, reason = result.errors[1].reason } })
@@ -331,9 +331,9 @@ describe("starting and stopping children", function()
   it("rolls back within await_timeout, and says when that was too short", test(function()
     local deaf = { id = "deaf", start = { "spec.support.children", "deaf" }, shutdown = 1600 }
     local no = { id = "no", start = { "spec.support.children", "refuse", { "no" } } }
-    local elapsed = stopwatch()
+    local is_before_timer = timer(1400)
     local result = start({ deaf, no }, { on_failure = "rollback", await_timeout = 100 })
-    assert.is_true(elapsed() < 1400)
+    assert.is_true(is_before_timer())
     assert.same({ "error", false }, { result.status, result.rollback })
     assert.same({ { "deaf" }, "no" }, { ids(result.started), result.errors[1].id })
     while phub.process_list(hub, "local").deaf do process.sleep(5) end
@@ -390,10 +390,10 @@ describe("starting and stopping children", function()
   end))
 
   it("bounds the whole by await_timeout", test(function()
-    local elapsed = stopwatch()
+    local is_before_timer = timer(1400)
     local result = start({ { id = "slow", start = { "spec.support.children", "slow", { 1600 } } } },
       { await_timeout = 50, timeout = 10000 })
-    assert.is_true(elapsed() < 1400)
+    assert.is_true(is_before_timer())
     assert.equal("node_receive_timeout", result.errors[1].reason)
     assert.is_nil(phub.child_lookup(hub, "slow"))
   end))
@@ -412,9 +412,9 @@ describe("starting and stopping children", function()
     local pid = phub.get_pid(hub, "deaf")
     for _, options in ipairs { { timeout = 50 }, { await_timeout = 50 } } do
       options.awaitable = true
-      local elapsed = stopwatch()
+      local is_before_timer = timer(1000)
       local result = await(phub.stop_child(hub, "deaf", options))
-      assert.is_true(elapsed() < 1000)
+      assert.is_true(is_before_timer())
       assert.equal("error", result.status)
       assert.is_truthy(({ node_receive_timeout = true, not_found = true })[result.errors[1].reason])
     end

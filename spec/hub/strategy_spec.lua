@@ -1,4 +1,5 @@
 local phub = require "phub"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local kinds = {
@@ -471,7 +472,7 @@ describe("phub.strategy", function()
       assert.same({ code = 0 }, p:wait(), p.errors)
       return p.errors
     end
-    assert.equal("", log "")
+    logs.assert_empty(log "")
     assert.matches("no quorum, its children are stopped\n.-there is a quorum again, its children may run\n$",
       log [[ hub:start_child({ id = "a", start = { "idle", "start" } }, { awaitable = true }):await() ]])
   end)

@@ -5,6 +5,7 @@ local phub = require "phub"
 local process = require "phub.process"
 local compile = require "spec.support.compile"
 local inside = require "spec.support.inside"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local ERRANDS = "spec.support.errands"
@@ -228,7 +229,7 @@ describe("process.offload", function()
         process.offload("spec.support.errands", "sleep", 20)
         ]] .. how)
       assert.same({ code = 0 }, p:wait(), p.errors)
-      assert.equal("", p.errors)
+      logs.assert_empty(p.errors)
     end
   end)
 end)

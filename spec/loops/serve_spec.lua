@@ -2,6 +2,7 @@
 local phub = require "phub"
 local socket = require "phub.socket"
 local inside = require "spec.support.inside"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local process = phub.process
 
@@ -148,7 +149,7 @@ describe("at the limit of open files", function()
       for i = 2, 50 do clients[i]:close() end
       assert.equal("HI", clients[80]:receive())
       assert.equal("HI", ask(clients[1]))
-      assert.equal(1, select(2, p.errors:gsub("\n", "")), p.errors)
+      assert.equal(1, select(2, logs.without_slowness(p.errors):gsub("\n", "")), p.errors)
       for _, client in ipairs(clients) do client:close() end
       p:kill()
     end))

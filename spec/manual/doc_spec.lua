@@ -1,5 +1,6 @@
 -- The documentation is true: each block of Lua is run as a script and prints what stands behind its arrows, and each
 -- link leads somewhere.
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 -- Pages whose Lua is run elsewhere.
@@ -48,7 +49,7 @@ for _, path in ipairs(paths) do
           assert.same({ code = 0 }, p:wait(), p.errors)
           -- Some only begin a program, and the children of a node end with it.
           local errors = p.errors:gsub("[^\n]*did not call phub%.run[^\n]*\n", "")
-          assert.equal("", (errors:gsub("[^\n]*no node goes on with it[^\n]*\n", "")))
+          logs.assert_empty((errors:gsub("[^\n]*no node goes on with it[^\n]*\n", "")))
           local said = {}
           for line in code:gmatch "%-%->%s*([^\n]*)\n" do said[#said + 1] = line .. "\n" end
           assert.equal(table.concat(said), p.out)

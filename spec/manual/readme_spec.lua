@@ -1,5 +1,6 @@
 -- timeout: 600
 -- What README.md tells people to type works as it stands, and what it shows is true.
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local DEMO_MS = 300000
@@ -87,6 +88,6 @@ describe("README.md", function()
     local p = run "lua5.4 one.lua"
     assert.same({ code = 0 }, p:wait(), p.errors)
     assert.equal(readme:match "prints `(%d+)`" .. "\n", p.out)
-    assert.equal("", p.errors)
+    logs.assert_empty(p.errors)
   end)
 end)

@@ -1,4 +1,5 @@
 -- What a node holds of its process, it gives back; and it bears a log that cannot be written.
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 -- `rest(n)` waits until the process has no more than what it had, or raises with what is left.
@@ -134,6 +135,6 @@ describe("a log that cannot be written", function()
     assert.equal("42", p:expect("^answer\t(%d+)$"))
     p:expect "^end$"
     assert.same({ code = 0 }, p:wait())
-    assert.equal("", p.errors)
+    logs.assert_empty(p.errors)
   end)
 end)

@@ -4,6 +4,7 @@ local process = require "phub.process"
 local node = require "phub.node"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 describe("node.start", function()
@@ -120,7 +121,7 @@ describe("node.start", function()
     assert.equal("invalid_argument", lines[5])
     assert.equal("invalid_argument\tinvalid_argument", lines[6])
     assert.matches("^true\tnil\tnil\tnode_not_started", lines[7])
-    assert.equal("", p.errors)
+    logs.assert_empty(p.errors)
     os_process.finish()
   end)
 
@@ -171,7 +172,7 @@ describe("node.start", function()
       p:signal "term"
       p:wait()
     end
-    assert.same({ "", "" }, { alone.errors, first.errors })
+    logs.assert_empty(alone.errors .. first.errors)
     for _, directory in ipairs { one, other } do
       assert(uv.fs_rmdir(directory .. "/phub"))
       assert(uv.fs_rmdir(directory))

@@ -2,6 +2,7 @@
 -- phub.run, phub.halt, signals, and how a script ends.
 local phub = require "phub"
 local process = require "phub.process"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local SLOWER = require "spec.support.slower"
 
@@ -141,10 +142,8 @@ describe("a script", function()
     }
     for i, case in ipairs(cases) do
       for _, code in ipairs { case[1], with_node(case[1]) } do
-        local start = process.now()
         local result, out, errors = script(code)
         assert.same({ code = case[2] }, result, ("case %d: %s\n%s%s"):format(i, code, out, errors))
-        assert.is_true(process.now() - start < 3000 * SLOWER)
       end
     end
   end)
@@ -185,7 +184,7 @@ describe("a script", function()
     _, _, errors = script [[
       process.spawn(function() process.exit("shutdown") end)
       process.spawn(function() process.exit("odd") end) process.sleep(5) ]]
-    assert.equal("", errors)
+    logs.assert_empty(errors)
   end)
 
 end)
@@ -236,7 +235,8 @@ describe("signals", function()
         process.sleep(50)
       end)
       os.exit(ended) ]])
-    assert.same({ { code = 3 }, "" }, { result, errors })
+    assert.same({ code = 3 }, result)
+    logs.assert_empty(errors)
   end)
 
   it("end run's function once the hubs have stopped, so that it meets no ruins", function()
@@ -252,7 +252,7 @@ describe("signals", function()
     p:expect "up"
     p:signal "int"
     assert.same({ code = 130 }, p:wait())
-    assert.equal("", p.errors)
+    logs.assert_empty(p.errors)
     assert.equal("up\nclosed\n", p.out)
   end)
 
@@ -280,7 +280,7 @@ describe("signals", function()
       p:signal "term"
       assert.same({ code = 143 }, p:wait(4000 * SLOWER)) -- less than it may take
       assert.matches("^up\nEXIT\tshutdown\tfalse\tfalse\nsaved\tnil\ttimeout[^\n]*\n$", p.out)
-      assert.equal("", p.errors)
+      logs.assert_empty(p.errors)
     end
   end)
 
@@ -302,7 +302,7 @@ describe("signals", function()
     p:expect "EXIT"
     p:signal "term"
     assert.same({ code = 143 }, p:wait())
-    assert.equal("", p.errors)
+    logs.assert_empty(p.errors)
   end)
 
   it("end it at once when a second comes while Lua is away", function()

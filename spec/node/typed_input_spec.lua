@@ -1,6 +1,7 @@
 -- Options, variables and files as people type them, or as their tools save them.
 local node_options = require "phub.internal.node_options"
 local folders = require "spec.support.folders"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 describe("input as people type it:", function()
@@ -13,7 +14,7 @@ describe("input as people type it:", function()
   local function run(code, env)
     local p = os_process.lua('local phub = require "phub"\n' .. code, { env = env })
     assert.same({ code = 0 }, p:wait(), p.errors)
-    return p.out, (p.errors:gsub("%S+ phub warn: the node was blocked for [^\n]*\n", ""))
+    return p.out, logs.without_slowness(p.errors)
   end
 
   it("join takes lists, and a name with a port", function()

@@ -1,7 +1,7 @@
 -- Selective receive, timers and registered names as in OTP, beside process_spec's.
 local process = require "phub.process"
 local inside = require "spec.support.inside"
-local stopwatch = require "spec.support.stopwatch"
+local later_timer = require "spec.support.timer"
 
 local soon, flush, ended, code = inside.soon, inside.flush, inside.ended, inside.code
 
@@ -37,10 +37,10 @@ describe("a selective receive", function()
         process.sleep(2)
       end
     end)
-    local elapsed = stopwatch()
+    local began, is_before_timer = process.now(), later_timer(1000)
     assert.equal("timeout", code(process.receive(is "yes", 50)))
-    local took, wall = elapsed()
-    assert.is_true(wall >= 50 and took < 1000, took)
+    assert.is_true(process.now() - began >= 50)
+    assert.is_true(is_before_timer())
     process.kill(pest, "kill")
     ended(pest)
     for _, msg in ipairs(flush()) do assert.equal("no", msg) end
@@ -94,15 +94,19 @@ describe("a selective receive", function()
     process.trap_exit(false)
   end))
 
-  it("is quick behind a long mailbox of what does not fit", inside(function()
+  it("looks once at each message of a long mailbox", inside(function()
     local me = process.self()
     for i = 1, 20000 do process.send(me, i) end
-    local elapsed = stopwatch()
+    local looks = 0
+    local function is_x(msg)
+      looks = looks + 1
+      return msg == "x"
+    end
     for _ = 1, 20 do
       process.send(me, "x")
-      assert.equal("x", process.receive(is "x", 1000))
+      assert.equal("x", process.receive(is_x))
     end
-    assert.is_true(elapsed() < 5000)
+    assert.equal(20 * 20001, looks)
     assert.equal(20000, #flush())
   end))
 end)

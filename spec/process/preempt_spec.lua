@@ -698,21 +698,19 @@ describe("preemption", function()
     c[2]:eval [[
       local process, gen_server = phub.process, phub.gen_server
       local loops = os.getenv "SAN" == "thread" and function() local _ = {} end or function() end
-      gen_server.start({ init = function() return {} end, handle_call = function(_, m) return m end },
-        nil, { name = "echo" })
+      gen_server.start({ init = function() return {} end, handle_call = function() return os.clock() * 1000 end },
+        nil, { name = "cpu_ms" })
       for i = 1, 3 do process.spawn(function() while true do loops() end end) end
     ]]
     local worst = c[1]:eval([[
-      local name, pid = ...
-      local worst = 0
-      for i = 1, 100 do
-        local elapsed = require "spec.support.stopwatch"(pid)
-        assert(phub.gen_server.call({ "echo", name }, i) == i)
-        worst = math.max(worst, (elapsed()))
+      local worst, previous = 0, math.huge
+      for _ = 1, 100 do
+        local now = assert(phub.gen_server.call({ "cpu_ms", ... }, true))
+        worst, previous = math.max(worst, now - previous), now
         phub.process.sleep(20)
       end
       return worst
-    ]], c[2].name, c[2].process.pid)
+    ]], c[2].name)
     assert(worst < 8 * SOON, worst)
     assert.equal("", c[1]:eval [[ return table.concat(events, ", ") ]])
   end)

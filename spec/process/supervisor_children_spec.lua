@@ -7,7 +7,7 @@ local supervised = require "spec.support.supervised"
 local inside = require "spec.support.inside"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
-local stopwatch = require "spec.support.stopwatch"
+local timer = require "spec.support.timer"
 
 local soon = inside.soon
 local said, start, spec, specs = supervised.said, supervised.start, supervised.spec, supervised.specs
@@ -233,10 +233,10 @@ describe("phub.child_spec", function()
     local sup = assert(supervisor.start_link { children = { s } })
     assert(phub.start_child("h", { id = "c", shutdown = "infinity", start = { "spec.supervisor_slow", "start" } }))
     soon(function() return phub.get_pid("h", "c") end)
-    local elapsed = stopwatch()
+    local began, is_before_timer = process.now(), timer(300)
     assert.is_true(supervisor.terminate_child(sup, "h"))
-    local took, wall = elapsed()
-    assert.is_true(wall >= 20 and took < 300, took)
+    assert.is_true(process.now() - began >= 20)
+    assert.is_true(is_before_timer())
     assert.is_false(phub.is_alive "h")
     assert.is_truthy(supervisor.restart_child(sup, "h"))
     assert.is_true(phub.is_alive "h")

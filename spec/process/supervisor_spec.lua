@@ -4,7 +4,7 @@ local gen_server = require "phub.gen_server"
 local supervisor = require "phub.supervisor"
 local supervised = require "spec.support.supervised"
 local inside = require "spec.support.inside"
-local stopwatch = require "spec.support.stopwatch"
+local timer = require "spec.support.timer"
 
 local soon = inside.soon
 local Child, said, start, spec, specs, find =
@@ -299,16 +299,15 @@ describe("a supervisor's shutdown", function()
       { id = "e", start = { start, { id = "e", slow = 50 } }, shutdown = math.huge },
     } })
     said()
-    local elapsed = stopwatch()
+    local began, is_before_timer = process.now(), timer(1000)
     assert.is_true(supervisor.terminate_child(sup, "c"))
     assert.equal("", said())
     assert.is_true(supervisor.terminate_child(sup, "b"))
-    local took, wall = elapsed()
-    assert.is_true(wall >= 30 and took < 1000, took)
+    assert.is_true(process.now() - began >= 30)
     assert.is_true(supervisor.terminate_child(sup, "d"))
     assert.is_true(supervisor.terminate_child(sup, "e"))
-    took, wall = elapsed()
-    assert.is_true(wall >= 130 and took < 2000, took)
+    assert.is_true(process.now() - began >= 130)
+    assert.is_true(is_before_timer())
     stop(sup)
     assert.equal("-b -d -e -a", said())
   end))
@@ -437,18 +436,22 @@ describe("supervisor.start_child", function()
     assert.equal("+x +y", said())
   end))
 
-  it("of ten thousand children is quick, and so are their ends", with_sup(function()
-    local elapsed = stopwatch()
+  it("of ten thousand children takes CPU time in proportion, and so do their ends", with_sup(function()
     local function idle() return process.spawn_link(process.receive) end
-    for i = 1, 10000 do
-      assert(supervisor.start_child(sup, { id = "n" .. i, start = idle, restart = "temporary" }))
+    local function cpu_per_child(count)
+      local began = os.clock()
+      for i = 1, count do
+        assert(supervisor.start_child(sup, { id = "n" .. i, start = idle, restart = "temporary" }))
+      end
+      assert.equal(count, supervisor.count_children(sup).active)
+      for i = 1, count // 2 do assert(supervisor.terminate_child(sup, "n" .. i)) end
+      assert.equal(count // 2, #supervisor.which_children(sup))
+      for _, child in ipairs(supervisor.which_children(sup)) do process.kill(child.pid, "kill") end
+      soon(function() return supervisor.count_children(sup).specs == 0 end)
+      return (os.clock() - began) / count
     end
-    assert.equal(10000, supervisor.count_children(sup).active)
-    for i = 1, 5000 do assert(supervisor.terminate_child(sup, "n" .. i)) end
-    assert.equal(5000, #supervisor.which_children(sup))
-    for _, child in ipairs(supervisor.which_children(sup)) do process.kill(child.pid, "kill") end
-    soon(function() return supervisor.count_children(sup).specs == 0 end)
-    assert.is_true(elapsed() < 10000 * require "spec.support.slower")
+    local few, many = cpu_per_child(200), cpu_per_child(10000)
+    assert.is_true(many < 15 * few, many / few)
   end))
 end)
 

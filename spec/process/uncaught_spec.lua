@@ -5,6 +5,7 @@ local gen_server = require "phub.gen_server"
 local process = require "phub.process"
 local supervisor = require "phub.supervisor"
 local inside = require "spec.support.inside"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
 local function reason_of(fn, ...)
@@ -176,7 +177,7 @@ describe("the log", function()
         assert(result.errors[1].reason[2] == "on purpose")
       end)]],
     } do
-      assert.equal("", log(code, "warn"), name)
+      logs.assert_empty(log(code, "warn"), name)
       if name ~= "hub" then
         assert.matches("on purpose; stack traceback: .-culprit", log(code, "info"), nil, nil, name)
       end

@@ -103,7 +103,7 @@ function attacks.giant()
   for i, head in ipairs { "\xff\xff\xff\xff\0", "\xff\xff\xff\xff\1", "\0\0\x10\x02\0", "\0\0\0\0\0" } do
     local c = hostile.connect(address)
     c:write(head)
-    hostile.wait(function() return c.closed_at end, 3000)
+    hostile.wait(function() return c.closed_at end, 30000)
     result[i] = c.closed_at and c.closed_at - c.began or -1
   end
   for _, head in ipairs { "\xff\xff\xff\xff\0", "\0\1\0\2\1", "\0\1\0\2\x81", "\0\0\0\1\x81", "\0\0\0\1\7" } do
@@ -111,7 +111,7 @@ function attacks.giant()
     assert(c:prove(me))
     local began = now()
     c:write(head .. ("z"):rep(100))
-    hostile.wait(function() return c.closed_at end, 3000)
+    hostile.wait(function() return c.closed_at end, 30000)
     result[#result + 1] = c.closed_at and c.closed_at - began or -1
   end
   return { closed = result }

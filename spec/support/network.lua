@@ -166,6 +166,11 @@ function Network:slow_traffic(i)
   return tonumber(sent:match "Sent (%d+)"), sent:match "dropped (%d+)" + received:match "dropped (%d+)"
 end
 
+--- How often in a row the retransmission timer of the host's connection has expired and been doubled.
+function Network:backoffs(i)
+  return tonumber(run(self.hosts[i], "ss -tin state established"):match "backoff:(%d+)") or 0
+end
+
 function Network:fast(i)
   run(self.hosts[i], "tc qdisc delete dev eth0 root")
   run(self.bridge, ("tc qdisc delete dev v%d root"):format(i))

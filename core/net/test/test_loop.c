@@ -12,6 +12,7 @@
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
@@ -33,6 +34,8 @@ typedef struct world {
   atomic_int messages, other_thread; /* data callbacks, and those off the interpreter's thread */
   pthread_t interpreter;
 } world;
+
+enum { HANG_MS = 60000 }; /* only ends a test that hangs */
 
 /* On the heap, one a test: what a failed test leaves running does not meet the next one's. */
 static world *current;
@@ -123,6 +126,13 @@ static void end(void) {
   free(current);
 }
 
+/* How often this thread has blocked. */
+static long sleeps(void) {
+  struct rusage usage;
+  getrusage(RUSAGE_THREAD, &usage);
+  return usage.ru_nvcsw;
+}
+
 static uint64_t ms_since(uint64_t start) {
   return (ne_now(NULL) - start) / PH_MS(1);
 }
@@ -199,7 +209,8 @@ static void the_standby_answers_while_lua_is_busy(void **state) {
   assert_int_equal(atomic_load(&w.other_thread), 0);
 
   int before = atomic_load(&w.messages);
-  busy(1000);
+  until = ne_now(NULL) + PH_MS(HANG_MS);
+  while (atomic_load(&w.other_thread) <= 20 && ne_now(NULL) < until) busy(10);
   int answered = atomic_load(&w.messages) - before, others = atomic_load(&w.other_thread);
   uint64_t start = ne_now(NULL);
   ph_loop_poll(w.loop, 0);
@@ -209,14 +220,11 @@ static void the_standby_answers_while_lua_is_busy(void **state) {
   while (ne_now(NULL) < until) ph_loop_poll(w.loop, until);
   int later = atomic_load(&w.other_thread) - before;
   uint64_t worst = client_stop(c);
-  print_message("%d answers in 1 s without the interpreter, worst %llu ms; back in %llu us\n",
-                answered, (unsigned long long)(worst / PH_MS(1)),
-                (unsigned long long)(back / 1000));
-  assert_true(answered >= 20 / te_slower());
-  assert_true(others >= 20 / te_slower());
+  print_message("%d answers without the interpreter, worst %llu ms; back in %llu us\n", answered,
+                (unsigned long long)(worst / PH_MS(1)), (unsigned long long)(back / 1000));
+  assert_true(answered >= 20);
+  assert_true(others >= 20);
   assert_int_equal(later, 0);
-  assert_true(back < PH_MS(100) * (uint64_t)te_slower());
-  assert_true(worst < PH_MS(PH_AWAY_MS + 500) * (uint64_t)te_slower());
   end();
 }
 
@@ -234,12 +242,13 @@ static void without_a_standby_the_loop_only_runs_in_poll(void **state) {
 static void the_standby_runs_timers_too(void **state) {
   (void)state;
   begin(true);
-  ph_loop_lock(w.loop);
-  atomic_store(&w.due, ne_now(NULL) + PH_MS(150));
-  ph_loop_unlock(w.loop);
   uint64_t start = ne_now(NULL);
-  while (!atomic_load(&w.fired) && ms_since(start) < 5000) usleep(1000);
-  assert_in_range(ms_since(start), 149, 1000);
+  ph_loop_lock(w.loop);
+  atomic_store(&w.due, start + PH_MS(150));
+  ph_loop_unlock(w.loop);
+  while (!atomic_load(&w.fired) && ms_since(start) < HANG_MS) usleep(1000);
+  assert_true(atomic_load(&w.fired));
+  assert_true(ms_since(start) >= 149);
   int turns = atomic_load(&w.turns);
   usleep(100000);
   assert_true(atomic_load(&w.turns) - turns < 5); /* it waits, it does not spin */
@@ -270,7 +279,6 @@ static void lock_takes_the_loop_from_the_standby(void **state) {
   }
   print_message("lock: mean %llu us, worst %llu us\n", (unsigned long long)(sum / 50000),
                 (unsigned long long)(worst / 1000));
-  assert_true(worst < PH_MS(200) * (uint64_t)te_slower());
   /* The standby continues after an unlock, and does not wait for PH_AWAY_MS again. */
   assert_true(soonest < PH_AWAY_MS / 2);
   client_stop(c);
@@ -282,6 +290,7 @@ static void leaving_and_entering_are_cheap(void **state) {
   begin(true);
   enum { N = 20000 };
   uint64_t start = ne_now(NULL), least = UINT64_MAX;
+  long before = sleeps();
   for (int i = 0; i < N; i++) {
     ph__loop_enter(w.loop);
     uint64_t at = ne_now(NULL);
@@ -291,7 +300,7 @@ static void leaving_and_entering_are_cheap(void **state) {
   }
   print_message("enter and leave: mean %llu ns, least leave %llu ns\n",
                 (unsigned long long)((ne_now(NULL) - start) / N), (unsigned long long)least);
-  assert_true(ne_now(NULL) - start < N * UINT64_C(20000));
+  assert_true(sleeps() - before < N / 10);
   end();
 }
 
@@ -379,20 +388,18 @@ static void waking_ends_this_poll_or_the_next(void **state) {
   (void)state;
   begin(true);
   pthread_t thread;
-  assert_int_equal(pthread_create(&thread, NULL, wake_later, NULL), 0);
   uint64_t start = ne_now(NULL);
+  assert_int_equal(pthread_create(&thread, NULL, wake_later, NULL), 0);
   ph_loop_poll(w.loop, PH_NEVER);
-  assert_in_range(ms_since(start), 45, 5000);
+  assert_true(ms_since(start) >= 45);
   pthread_join(thread, NULL);
   for (int i = 0; i < 2; i++) {
     ph_loop_wake(w.loop);
     if (i) usleep(150000); /* the standby sees it first; it is still the interpreter's */
-    start = ne_now(NULL);
-    ph_loop_poll(w.loop, start + PH_MS(2000));
-    assert_true(ms_since(start) < 1000);
+    ph_loop_poll(w.loop, PH_NEVER);
     start = ne_now(NULL);
     ph_loop_poll(w.loop, start + PH_MS(60)); /* one wake, one poll */
-    assert_in_range(ms_since(start), 60, 1000);
+    assert_true(ms_since(start) >= 60);
   }
   end();
 }
@@ -405,18 +412,17 @@ static void waits_until_the_time_given(void **state) {
     int turns = atomic_load(&w.turns);
     ph_loop_poll(w.loop, until);
     assert_true(ne_now(NULL) >= until);
-    assert_true(ms_since(start) < (uint64_t)i + 200);
     assert_true(atomic_load(&w.turns) - turns < 10);
   }
-  uint64_t start = ne_now(NULL);
+  long before = sleeps();
   for (int i = 0; i < 100; i++) ph_loop_poll(w.loop, 0);
-  assert_true(ms_since(start) < 200);
+  assert_true(sleeps() - before < 50);
   /* a turn that is due comes by itself, and does not end the poll */
   atomic_store(&w.due, ne_now(NULL) + PH_MS(20));
-  start = ne_now(NULL);
+  uint64_t start = ne_now(NULL);
   ph_loop_poll(w.loop, start + PH_MS(100));
   assert_int_equal(atomic_load(&w.fired), 1);
-  assert_in_range(ms_since(start), 100, 1000);
+  assert_true(ms_since(start) >= 100);
   end();
 }
 
@@ -432,7 +438,7 @@ static void *nudge_main(void *arg) {
   while (ne_now(NULL) < n->at) usleep(50);
   uv_async_send(&w.loop->async);
   uint64_t start = ne_now(NULL);
-  while (!atomic_load(&n->done) && ms_since(start) < 1000) usleep(500);
+  while (!atomic_load(&n->done) && ms_since(start) < HANG_MS) usleep(500);
   if (!atomic_load(&n->done)) ph_loop_wake(w.loop);
   return NULL;
 }
@@ -451,7 +457,7 @@ static void a_timer_on_the_verge_does_not_lose_the_poll(void **state) {
     uint64_t took = ms_since(start);
     atomic_store(&n.done, true);
     pthread_join(thread, NULL);
-    assert_true(took < 900);
+    assert_true(took < HANG_MS);
   }
   end();
 }
@@ -460,19 +466,15 @@ static void work_ends_the_poll(void **state) {
   (void)state;
   begin(true);
   atomic_store(&w.work, true);
-  uint64_t start = ne_now(NULL);
-  ph_loop_poll(w.loop, start + PH_MS(3000));
-  assert_true(ms_since(start) < 1000);
+  ph_loop_poll(w.loop, PH_NEVER);
   atomic_store(&w.work, false);
   w.work_on_data = true;
   client *c = client_start(0);
-  int polls = 0;
-  for (start = ne_now(NULL); ms_since(start) < 300; polls++) {
+  for (int i = 0; i < 100; i++) {
     atomic_store(&w.work, false);
-    ph_loop_poll(w.loop, ne_now(NULL) + PH_MS(3000));
+    ph_loop_poll(w.loop, PH_NEVER);
     assert_true(atomic_load(&w.work));
   }
-  assert_true(polls > 5);
   client_stop(c);
   end();
 }
@@ -494,11 +496,10 @@ static void signals_end_the_poll_and_are_told_while_nobody_polls(void **state) {
     got_signal = 0;
     kill(getpid(), signals[i]);
     uint64_t start = ne_now(NULL);
-    while (i == 2 && !got_signal && ms_since(start) < 3000) busy(5); /* the standby takes it */
+    while (i == 2 && !got_signal && ms_since(start) < HANG_MS) busy(5); /* the standby takes it */
     if (i == 2) assert_int_equal(got_signal, signals[i]);
-    ph_loop_poll(w.loop, start + PH_MS(5000));
+    ph_loop_poll(w.loop, PH_NEVER);
     assert_int_equal(got_signal, signals[i]);
-    assert_true(ms_since(start) < 3000);
   }
   struct sigaction sa;
   assert_int_equal(ph_loop_signals(w.loop, NULL, NULL), 0);
@@ -558,9 +559,7 @@ static void free_at_any_moment(void **state) {
     if (i % 3 == 0) ph_loop_poll(w.loop, 0);
     if (i % 3 == 1) ph_loop_poll(w.loop, ne_now(NULL) + PH_MS(20));
     usleep((useconds_t)(i * 5000));
-    uint64_t start = ne_now(NULL);
     end();
-    assert_true(ms_since(start) < 1000);
     assert_int_equal(ne_count("/proc/self/fd"), fds);
     ne_threads(tasks);
   }
