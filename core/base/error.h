@@ -72,7 +72,8 @@
   X(STORAGENEWER, 71, "storage_version", "a newer release has written this storage")               \
   X(DAMAGED, 72, "storage_damaged", "the storage is damaged")                                      \
   X(DISKFULL, 73, "storage_full", "the disk of the storage is full")                               \
-  X(STORAGE, 74, "storage_failed", "the storage cannot be written")
+  X(STORAGE, 74, "storage_failed", "the storage cannot be written")                                \
+  X(RUINED, 75, "ruined", "all copies of the child are damaged")
 
 enum {
   PH_OK = 0,

@@ -20,6 +20,11 @@ typedef struct ph_verify_status {
 void ph_hub_verify(ph_hub *h); /* begins a pass at full speed */
 ph_verify_status ph_hub_verify_status(const ph_hub *h);
 
+/* The losses that no operator has accepted: see durable/losses.h. */
+const ph_bytes *ph_hub_lost_child(const ph_hub *h, size_t i); /* its id; NULL past the end */
+bool ph_hub_has_unnamed_losses(const ph_hub *h);              /* Other children may be affected. */
+void ph_hub_accept_losses(ph_hub *h);
+
 /* The next absent member that has a storage and is not forgotten; prev NULL: the first. */
 const char *ph_hub_next_absent(const ph_hub *h, const char *prev);
 

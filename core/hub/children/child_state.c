@@ -27,6 +27,7 @@ void ph__child_tell(ph_child *c) {
   bool moves = c->state == PH_CH_HOLDING || ph__move_of(c);
   if (state == PH_FACT_STOPPING) serial = moves ? PH_GIVES_BACK : 0;
   if (state == PH_FACT_BACKOFF) serial = ph__waits_for_state(c) ? PH_STUCK : 0;
+  if (state == PH_FACT_BACKOFF && ph__is_ruined(c->row->reg)) serial = PH_RUINED;
   if (c->state == PH_CH_ASLEEP) serial = PH_ASLEEP;
   ph__fact_update(ph__own_fact(c), state, serial);
   ph__own_fact_changed(c);

@@ -37,6 +37,12 @@ static void set_reason(ph_child *c, ph_bytes *reason) { /* callers get it */
   c->extra->reason = ph_bytes_ref(reason);
 }
 
+static void set_error(ph_child *c, const char *text) {
+  ph_bytes *reason = ph_reason_str(c->hub->sys, text, strlen(text));
+  set_reason(c, reason);
+  ph_bytes_unref(c->hub->env, reason);
+}
+
 static bool may_start(ph_saver *s) {
   if (s->handle.state != PH_HANDLE_OPEN) return false;
   if (ph__handle_is_committed(&s->handle)) s->respecs = false;
@@ -47,9 +53,7 @@ static bool may_start(ph_saver *s) {
 static bool fails_to_load(ph_hub *h, ph_child *c, ph_handle *handle) {
   int err = handle->backend->load ? handle->backend->load(handle, true) : 0;
   if (!err) return false;
-  ph_bytes *reason = ph_reason_str(h->sys, ph_err_code(err), strlen(ph_err_code(err)));
-  set_reason(c, reason);
-  ph_bytes_unref(h->env, reason);
+  set_error(c, ph_err_code(err));
   ph__child_failed(h, c);
   return true;
 }
@@ -144,6 +148,7 @@ int ph_child_saved(ph_child *c, ph_ref waiter, ph_bytes **state) {
   s = ph__saver_of(c);
   s->only_holds = false;
   if (s->handle.state > PH_HANDLE_OPEN && s->was_open) return PH_EEXIT;
+  if (!ph__saver_can_read(s) && ph__is_known_ruined(c->row)) return PH_ERUINED;
   if (!ph__saver_can_read(s)) return ph__saver_await_value(s, waiter) ? PH_ENOMEM : PH_EAGAIN;
   if (!state) return 0;
   ph_bytes_unref(h->env, s->shown);
@@ -388,6 +393,18 @@ static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
   }
 }
 
+/* The child backs off, and its claim may have begun or ceased to find only remains. */
+static void look_at_ruin(ph_child *c, ph_saver *s) {
+  bool is_ruined = ph__is_ruined(c->row->reg);
+  if (is_ruined) {
+    set_error(c, ph_err_text(PH_ERUINED));
+    ph__saver_fail_readers(s, PH_ERUINED);
+  }
+  if (is_ruined == ph__shows_ruin(ph__own_fact(c))) return;
+  if (!is_ruined) set_reason(c, NULL);
+  ph__child_tell(c);
+}
+
 void ph__saved_look(ph_hub *h, ph_child *c) {
   if (is_closed(ph__saver_of(c)) && needs_handle(c) && open_register(h, c)) ph__oom(h);
   ph_saver *s = ph__saver_of(c);
@@ -412,5 +429,6 @@ void ph__saved_look(ph_hub *h, ph_child *c) {
   }
   ph__sleep_look(c);
   if (s->waits) look_at_waiting(c, s);
+  if (c->state == PH_CH_BACKOFF) look_at_ruin(c, s);
   if (c->state == PH_CH_COMMITTING) ph__child_stop(h, c);
 }

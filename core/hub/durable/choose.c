@@ -258,12 +258,14 @@ static void prefer_later_import(choice *x) {
 static void protect_remains(choice *x, bool is_deleted) {
   ph_candidacy *a = x->w->attempt;
   const ph_handle *handle = x->w->handle;
+  if (a->remains == PH_REMAINS_NONE && !ph__has_remains(x->h, x->reg, handle->num)) return;
   bool starts_afresh = !x->base && !x->waits && !is_deleted && !handle->removes;
-  bool waits = starts_afresh && (a->has_remains || ph__has_remains(x->h, x->reg, handle->num));
-  if (waits && !a->has_only_remains) ph__report_remains(x->h, x->reg->row);
-  if (waits != a->has_only_remains) ph__row_dirty(x->h, x->reg->row); /* a stop may be waiting */
-  a->has_only_remains = waits;
-  if (waits) await(x, NULL);
+  ph_remains found = starts_afresh ? PH_REMAINS_ONLY : PH_REMAINS_SOME;
+  if (starts_afresh) await(x, NULL);
+  if (found == a->remains) return;
+  a->remains = found;
+  if (starts_afresh) ph__report_remains(x->h, x->reg->row);
+  ph__row_dirty(x->h, x->reg->row); /* callers or a stop may be waiting */
 }
 
 /* ---- The outcome */

@@ -378,7 +378,8 @@ static int read_claims(ph_hub *h, ph_writer *w, ph_rows *in) {
     if (c.flags & PH_CLAIM_WITNESSED &&
         ph_buf_append(&w->attempt->witnessed, &c.epoch, sizeof c.epoch))
       return PH_ENOMEM;
-    if (c.flags & PH_CLAIM_REMAINS) w->attempt->has_remains = true;
+    if (c.flags & PH_CLAIM_REMAINS && w->attempt->remains == PH_REMAINS_NONE)
+      w->attempt->remains = PH_REMAINS_SOME;
     c.flags &= PH_CLAIM_SHARED;
     if (ph__claim_learn(h, w->reg, &c)) return PH_ENOMEM;
   }

@@ -53,13 +53,20 @@ bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start) {
 }
 
 bool ph__is_ruined(const ph_reg *reg) {
-  const ph_candidacy *attempt = reg && reg->writer ? reg->writer->attempt : NULL;
-  return attempt && attempt->has_only_remains;
+  const ph_writer *w = reg ? reg->writer : NULL;
+  if (w && w->own) return w->own->is_irreparable && !w->own->is_damaged;
+  return w && w->attempt && w->attempt->remains == PH_REMAINS_ONLY;
+}
+
+bool ph__is_known_ruined(const ph_row *r) {
+  const ph_fact *holder = r->facts;
+  if (!holder || holder->next || !ph__shows_ruin(holder)) return false;
+  return r->live && ph_number_eq(holder->num, r->live->num);
 }
 
 size_t ph__count_ruined(const ph_hub *h) {
   size_t count = 0;
-  PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list) count += a->has_only_remains;
+  PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list) count += a->remains == PH_REMAINS_ONLY;
   return count;
 }
 
@@ -142,7 +149,7 @@ void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg) {
 bool ph__lacks_copy(const ph_hub *h, const ph_reg *reg) {
   uint64_t self = h->durable.peers.self->status.id;
   const ph_claim *last = ph__highest_committed(reg);
-  if (!last || last->flags & PH_CLAIM_DELETED) return false;
+  if (!last || last->flags & PH_CLAIM_DELETED || ph__is_known_ruined(reg->row)) return false;
   if (last->epoch.owner != self && last->epoch.second != self) return false;
   for (const ph_copy *c = reg->copies; c; c = c->next)
     if (!ph__is_import(c) && ph__epoch_compare(c->epoch, last->epoch) >= 0) return false;

@@ -9,6 +9,9 @@
  *    then. They are an import that is never used, but keeps the child from starting afresh.
  *  - Everything else is in memory, and is written again.
  *
+ * A child whose copies are all damaged is ruined until it is stopped. Its running fact shows that,
+ * so no caller, repair or leaving node waits for it.
+ *
  * storage/verify.c searches for damage, and decides when it is repaired. */
 #ifndef PH_HUB_DAMAGE_H
 #define PH_HUB_DAMAGE_H
@@ -38,9 +41,11 @@ void ph__copy_state_damaged(ph_hub *h, struct ph_copy *c);
 void ph__copy_bulk_damaged(ph_hub *h, struct ph_copy *c);
 void ph__copies_drop_damaged(ph_hub *h, struct ph_reg *reg);
 bool ph__is_remains(const ph_hub *h, const struct ph_copy *c);
-/* True if this node's claim has found only remains. `reg` may be NULL. */
+/* True if this node's claim has found only remains, or its damaged copy has no replica. `reg` may
+ * be NULL. */
 bool ph__is_ruined(const struct ph_reg *reg);
-size_t ph__count_ruined(const ph_hub *h);
+bool ph__is_known_ruined(const ph_row *r); /* Its holder, on any node, has announced that. */
+size_t ph__count_ruined(const ph_hub *h); /* the claims of this node that have found only remains */
 /* True if this node belongs to the last pair that has committed, and does not have its value. */
 bool ph__lacks_copy(const ph_hub *h, const struct ph_reg *reg);
 ph_bad_copies ph__request_missing_copies(ph_hub *h); /* looks at every register */

@@ -345,14 +345,19 @@ static bool is_retired(const ph_reg *reg, const ph_claim *c) {
 static size_t count_needs(const ph_hub *h, uint64_t partner) {
   uint64_t self = h->durable.peers.self->status.id;
   size_t count = h->durable.registers.imports;
-  if (ph__claims_naming(h, self) == 0) return count;
-  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+  if (count == 0 && ph__claims_naming(h, self) == 0) return 0;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    if (ph__is_known_ruined(reg->row)) { /* no other node takes its remains */
+      for (const ph_copy *c = reg->copies; c; c = c->next) count -= ph__is_import(c);
+      continue;
+    }
     for (const ph_claim *c = reg->claims; c && !(c->flags & PH_CLAIM_DELETED); c = c->next) {
       bool names_self = c->epoch.owner == self || c->epoch.second == self;
       bool names_partner = partner && (c->epoch.owner == partner || c->epoch.second == partner);
       count += names_self && !has_stalled_owner(reg) && !is_retired(reg, c) &&
                !(names_partner && c->flags & PH_CLAIM_COMMITTED && !c->next);
     }
+  }
   return count;
 }
 
@@ -410,7 +415,7 @@ bool ph__durable_handed_over(ph_hub *h) {
 
 static bool will_move_copy(const ph_hub *h, const ph_reg *reg) {
   const ph_row *r = reg->row;
-  if (r->child || has_stalled_owner(reg)) return false;
+  if (r->child || has_stalled_owner(reg) || ph__is_known_ruined(r)) return false;
   uint64_t self = h->durable.peers.self->status.id;
   for (const ph_claim *c = reg->claims; c && !(c->flags & PH_CLAIM_DELETED); c = c->next)
     if ((c->epoch.owner == self || c->epoch.second == self) && !is_retired(reg, c)) return true;

@@ -325,8 +325,9 @@ int ph__r_status(ph_hub *h, ph_reader *r, ph_status *s) {
 static void send_status(ph_hub *h, ph_member *to) {
   ph_buf b;
   if (ph__observes(h)) return;
-  ph__head(h, &b, PH_H_STATUS, 1);
+  ph__head(h, &b, PH_H_STATUS, 1 + (ph__has_had_losses(h) ? PH_LOSSES_FIELDS : 0));
   ph__w_status(h, to, &b);
+  if (ph__has_had_losses(h)) ph__w_losses(h, &b);
   if (ph__send(h, to, &b)) ph__oom(h);
 }
 
@@ -447,16 +448,20 @@ int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
   int err = ph__r_status(h, r, &s);
   if (!err) err = take_status(h, m, &s, true);
   if (!err) err = ph__r_peers(h, r);
-  if (!err && m->status_serial != h->durable.peers.serial) send_status(h, m);
+  bool is_outdated = m->status_serial != h->durable.peers.serial;
+  if (!err && (is_outdated || ph__has_had_losses(h))) send_status(h, m);
   return err;
 }
 
 int ph__on_status(ph_hub *h, ph_member *m, ph_reader *r) {
   ph_status s;
-  if (ph__r_status(h, r, &s)) return PH_EMALFORMED;
+  ph_reader losses = *r;
+  if (ph__r_status(h, r, &s) || ph_r_skip(&losses)) return PH_EMALFORMED;
   if (!ph__runs_hub(m)) return 0;
   ph_admission verdict = ph__clusters_meet(h, m, &s);
   if (verdict == PH_REFUSE) ph__link_reset(h, m); /* both decide again by their greetings */
   int err = take_status(h, m, &s, false);
-  return err || verdict > PH_ADMIT_ANEW ? err : ph__r_peers(h, r);
+  if (err || verdict > PH_ADMIT_ANEW) return err;
+  err = ph__r_peers(h, r);
+  return err || !ph__peer_of(h, m) ? err : ph__r_losses(h, &losses);
 }

@@ -30,7 +30,7 @@
  *   transfer.c  copies the table from another node
  *   purge.c     removes tombstones
  *   certainty.c when the registry may refuse a request
- *   report.c    losses, and the nodes that are waited for
+ *   report.c    losses, and the nodes that are waited for; losses.h: the unaccepted ones
  *   stored.c    the records of storage format 2
  *   durable.c   the hub's entry points */
 #ifndef PH_HUB_REGISTER_H
@@ -42,6 +42,7 @@
 #include "hub/durable/erasure.h"
 #include "hub/durable/keyed.h"
 #include "hub/durable/lag.h"
+#include "hub/durable/losses.h"
 #include "hub/durable/zones.h"
 
 /* ---- Claims */
@@ -155,6 +156,13 @@ typedef enum ph_writer_step {
   PH_WRITER_STEPS
 } ph_writer_step;
 
+/* What a claim has found of damaged copies. */
+typedef enum ph_remains {
+  PH_REMAINS_NONE,
+  PH_REMAINS_SOME, /* a usable copy may exist as well */
+  PH_REMAINS_ONLY  /* the child is ruined, and the claim waits until the child is stopped */
+} ph_remains;
+
 typedef struct ph_candidacy { /* a claim under way */
   ph_list list;
   struct ph_writer *writer;
@@ -167,8 +175,7 @@ typedef struct ph_candidacy { /* a claim under way */
   uint64_t announced;          /* the largest size in a PH_R_SIZE */
   uint64_t source;             /* the only peer that is asked for large copies; 0: all are */
   bool wants_copies;           /* the budget has room for them */
-  bool has_remains;            /* an answer had PH_CLAIM_REMAINS */
-  bool has_only_remains;       /* so the claim waits until the child is stopped */
+  ph_remains remains;
 } ph_candidacy;
 
 typedef enum ph_answered { PH_SILENT, PH_HEARD, PH_VOTED } ph_answered;
@@ -511,6 +518,7 @@ typedef struct ph_durable {
   ph_transfer transfer;
   ph_purge purge;
   ph_reports reports;
+  ph_losses losses;
   ph_repair repair;
   ph_damage damage;
   ph_fence responses_stored, transfer_stored;

@@ -47,7 +47,7 @@ static pair pair_of(const ph_hub *h, const ph_claim *c) {
 }
 
 static bool holds_state(const ph_hub *h, const ph_reg *reg) {
-  if (!reg->claims || !ph__has_claims(reg->row)) return false;
+  if (!reg->claims || !ph__has_claims(reg->row) || ph__is_known_ruined(reg->row)) return false;
   return reg->row->live || (ph__roster_size(h) > 0 && !ph__is_obsolete(h, reg, reg->claims->num));
 }
 

@@ -30,6 +30,7 @@ static void call_hook(ph_hub *h, const ph_row *r, const char *reason) {
 void ph__report_lost(ph_hub *h, const ph_row *r) {
   if (PH_BROKEN(REPORT)) return;
   h->stats.lost_states++;
+  ph__losses_add(h, r ? (ph_key){r->id, r->id_len} : (ph_key){0});
   call_hook(h, r, r ? "replicas_lost" : "majority_lost");
   if (!r)
     ph_logf(h->env, PH_LOG_ERROR,
@@ -46,7 +47,7 @@ void ph__report_lost(ph_hub *h, const ph_row *r) {
 void ph__report_remains(ph_hub *h, const ph_row *r) {
   ph_logf(h->env, PH_LOG_ERROR,
           "hub %s: child %.*s cannot start, because all of its copies have damaged records. "
-          "Restore a backup, or stop the child to give up its state",
+          "Stop the child to give up its state, and then restore it from a backup",
           h->id, (int)r->id_len, r->id);
 }
 
@@ -132,6 +133,7 @@ void ph__durable_stored(ph_hub *h, uint64_t flush) {
 }
 
 void ph__reports_end(ph_hub *h) {
+  ph__losses_end(h);
   ph__durable_stored(h, UINT64_MAX);
   ph_index_deinit(&h->durable.reports.by_serial);
 }

@@ -155,6 +155,10 @@ int ph__saver_await_value(ph_saver *s, ph_ref waiter) {
   return 0;
 }
 
+void ph__saver_fail_readers(ph_saver *s, int err) {
+  answer_all(s->handle.hub->sys, &s->readers, err);
+}
+
 /* ---- Writes */
 
 /* state.p NULL: nothing has changed. After the handle has ended, the instance is about to be
@@ -315,7 +319,7 @@ void ph__saver_free(ph_saver *s) {
   ph_hub *h = s->handle.hub;
   ph__saver_exited(s);
   ph__saver_close(s);
-  answer_all(h->sys, &s->readers, PH_EEXIT);
+  ph__saver_fail_readers(s, PH_EEXIT);
   ph_bytes_unref(h->env, s->shown);
   ph_spec_unref(&h->specs, s->handle.successor.spec);
   ph_bytes_unref(h->env, s->handle.successor.meta);

@@ -53,6 +53,7 @@ void ph__saver_release(ph_saver *s, int err);  /* sends all replies, or fails th
 bool ph__saver_can_read(const ph_saver *s);
 /* The waiter with that ref is woken when the value can be read. PH_ENOMEM */
 int ph__saver_await_value(ph_saver *s, ph_ref waiter) PH_MUST_CHECK;
+void ph__saver_fail_readers(ph_saver *s, int err); /* those waiters */
 /* For operators, while the value can be read. The waiter gets the reply when the value is committed
  * and the fence has held. PH_ENOMEM: nothing has changed. */
 int ph__saver_confirm(ph_saver *s, ph_ref waiter, ph_key reply) PH_MUST_CHECK;

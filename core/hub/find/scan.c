@@ -95,7 +95,8 @@ static int scan_actor(ph_hub *h, const ph_row *r, ph_checksum sum, ph_scan *scan
   ph_key name = {r->id + scan->type.n + 1, r->id_len - scan->type.n - 1};
   ph_saver *s = ph__saver_of(r->child);
   ph_copy *c;
-  if (s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant) { /* see pacing.c */
+  bool awaits_turn = s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant;
+  if (awaits_turn && !ph__is_ruined(r->reg)) { /* see pacing.c */
     c = scan->defers_all ? NULL : unclaimed_sleeper(h, r);
     if (!c && !scan->defers_all) ph__pacing_prefer(h, s->handle.impl);
     if (!c) return 0;

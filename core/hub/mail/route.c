@@ -51,16 +51,20 @@ static void answer(ph_hub *h, ph_pending *p, int err, ph_pid pid) {
     ph__pending_check(h, p);
 }
 
-static bool needs_child(const ph_route *r) {
+static bool needs_child(ph_route *r) {
   return r->needs;
 }
 
-static bool is_probe(const ph_route *r) {
+static bool is_probe(ph_route *r) {
   return r->probes;
 }
 
+static bool has_waiting_sender(ph_route *r) {
+  return !ph__mail_of(r);
+}
+
 /* Answers the routes that pass the test. False: no other route waits, and p may have been freed. */
-static bool answer_some(ph_hub *h, ph_pending *p, bool (*test)(const ph_route *), int err) {
+static bool answer_some(ph_hub *h, ph_pending *p, bool (*test)(ph_route *), int err) {
   ph_list chosen, *lists[] = {&p->mail, &p->routes, &p->late};
   if (p->answering) return false;
   ph_list_init(&chosen);
@@ -225,6 +229,8 @@ static void try_answer(ph_hub *h, ph_pending *p) {
     nobody(h, p);
   else if (!r && !is_asking(p))
     await_own(h, p);
+  else if (r && ph__is_known_ruined(r))
+    (void)answer_some(h, p, has_waiting_sender, PH_ERUINED);
   else if (r)
     await_instance(h, p, r);
 }
@@ -279,6 +285,7 @@ int ph_hub_route(ph_hub *h, const char *id, size_t len, ph_pid dead, uint64_t du
   if (err != PH_EAGAIN && (err || *pid != dead)) return err;
   ph_pending *p = ph__pending_find(h, id, len);
   const ph_row *known = ph_hub_find(h, id, len);
+  if (known && ph__is_known_ruined(known)) return PH_ERUINED;
   /* the child may have been started since its arbiter was asked */
   bool has_asked = p && (p->inquiry >= PH_ASKS_ARBITER || p->answering);
   bool late = p && (!ph_list_empty(&p->late) || (!known && has_asked));

@@ -167,7 +167,7 @@ size_t ph_hub_factor(ph_hub *h) {
 static const char *waits_for(const ph_fact *f) {
   if (f->state != PH_FACT_BACKOFF && f->state != PH_FACT_FAILED) return NULL;
   if (ph__is_asleep(f)) return "asleep";
-  return f->serial == PH_STUCK ? "state" : "backoff";
+  return f->serial == PH_STUCK || ph__shows_ruin(f) ? "state" : "backoff";
 }
 
 static bool has_no_home(ph_hub *h, const ph_row *r) {

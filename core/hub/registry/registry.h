@@ -133,6 +133,7 @@ enum { PH_GIVES_BACK = 1 };
  * could not take it over. */
 enum { PH_STUCK = 1 };
 enum { PH_ASLEEP = 2 }; /* the serial of a fact BACKOFF of a sleeper: see children/sleep.c */
+enum { PH_RUINED = 3 }; /* and of a child whose copies are all damaged: see durable/damage.h */
 /* The serial of a fact that is gone, if its process had read messages that need their child. */
 enum { PH_HAS_SERVED = 1 };
 
@@ -165,6 +166,9 @@ typedef struct ph_fact {
 
 static inline bool ph__is_asleep(const ph_fact *f) {
   return f->state == PH_FACT_BACKOFF && f->serial == PH_ASLEEP;
+}
+static inline bool ph__shows_ruin(const ph_fact *f) {
+  return f->state == PH_FACT_BACKOFF && f->serial == PH_RUINED;
 }
 static inline bool ph__has_run(const ph_fact *f) {
   return f->state == PH_FACT_RUNNING || ph__is_asleep(f);

@@ -72,12 +72,13 @@ static void pack_list(packer *p) {
 
 static void pack_company(packer *p) {
   ph_buf message;
-  ph__head(p->h, &message, COMPANY, PH_COMPANY_FIELDS + 3 + PH_VERIFIER_FIELDS);
+  ph__head(p->h, &message, COMPANY, PH_COMPANY_FIELDS + 3 + PH_VERIFIER_FIELDS + PH_LOSSES_FIELDS);
   ph__w_company(p->h, &message, true);
   ph_w_cstr(&message, p->h->self.node->name);
   ph_w_bool(&message, p->h->quorum.waiver.grants == PH_GRANTS_NONE);
   ph_w_bool(&message, p->h->company.is_from_backup);
   ph__w_verifier(p->h, &message);
+  ph__w_losses(p->h, &message);
   append(p, &message);
 }
 
@@ -165,6 +166,7 @@ static int read_company(ph_hub *h, ph_reader *r) {
   if (!err && ph_reader_left(r) && ph_r_bool(r, &granted_none)) return PH_EMALFORMED;
   if (!err && ph_reader_left(r) && ph_r_bool(r, &is_from_backup)) return PH_EMALFORMED;
   if (!err && ph_reader_left(r)) err = ph__r_verifier(h, r);
+  if (!err) err = ph__r_losses(h, r);
   h->company.is_from_backup |= is_from_backup;
   if (granted_none) h->quorum.waiver.grants = PH_GRANTS_NONE;
   return err;

@@ -183,6 +183,7 @@ local function read(def, id, body, timeout)
     if not err and not core.get_pid(registry.HUB, id) then
       is_woken, err = core.child_await(registry.HUB, id, left(deadline))
     end
+    if err and err.code == "ruined" then return nil, err end
     if not is_woken then core.sleep(POLL_MS) end
     cause = err or cause
   until left(deadline) == 0
@@ -211,7 +212,9 @@ once.set_read_transport(registry.HUB, function(id, body, timeout, sender, origin
   if not (messages.is_valid(message) and def.readers[message[1]]) then return false end
   if message.task then return false end -- the fence is in the actor's process
   message.origin = once.origin_of_child(sender, origin)
-  return (read(def, id, core.once_pack(message, "message") or body, timeout))
+  local outcome, err = read(def, id, core.once_pack(message, "message") or body, timeout)
+  if err and err.code == "ruined" then return { error = err, unchanged = true } end
+  return outcome
 end)
 
 return readers

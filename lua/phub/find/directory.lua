@@ -71,12 +71,12 @@ local function reopen_if_short(search, answers, selection)
   end
 end
 
---- The rows of the page, or nil if some groups have to be asked for again.
+--- The rows of the page, or nil if some groups have to be asked for again. A ruined actor counts as a match.
 ---@param search phub.find.search
----@return phub.find.row[]?
+---@return phub.find.row[]?, phub.error?
 local function merge(search)
   local selection <close> = query.selection(search.plan, {})
-  local pace = task.pacer()
+  local pace, ruined = task.pacer(), {}
   for _, answers in ipairs(search.rounds) do
     for _, answer in ipairs(answers) do
       for _, row in ipairs(answer.rows) do
@@ -84,10 +84,19 @@ local function merge(search)
         if is_proven then selection:offer(row.name, assert(core.state_pack(row.fields))) end
         pace()
       end
+      for name, err in pairs(answer.ruined or {}) do
+        if search.proven[scan.group_of(search.plan, name)] == answers then ruined[name] = err end
+      end
     end
   end
+  for name in pairs(ruined) do selection:offer(name, assert(core.state_pack {})) end
   for _, answers in ipairs(search.rounds) do reopen_if_short(search, answers, selection) end
-  return not next(search.open) and query.rows(search.plan, selection) or nil
+  if next(search.open) then return nil end
+  local rows = query.rows(search.plan, selection)
+  for _, row in ipairs(rows) do
+    if ruined[row.name] then return nil, ruined[row.name] end
+  end
+  return rows
 end
 
 --- Each group counts as in the round that has proven it.
@@ -116,8 +125,10 @@ function directory.find(hub_id, plan, deadline)
       if answer.oldest < (plan.min_version or 0) then return query.refuse_older(plan) end
     end
     prove_groups(search, answers)
-    local result = not next(search.open) and (plan.is_count and add_counts or merge)(search)
-    if result then return result end
+    if not next(search.open) then
+      local result, problem = (plan.is_count and add_counts or merge)(search)
+      if result or problem then return result, problem end
+    end
     return nil, core.error("timeout", "some actors could not be read in time: see phub status")
   end)
 end

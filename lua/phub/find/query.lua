@@ -45,6 +45,7 @@ local query = { DEFAULT_LIMIT = 100, MOST_ROWS = 1000 }
 ---@field after? phub.find.position
 ---@field min_version? integer
 ---@field below_version? integer  only older states match
+---@field lists_ruined? boolean  the name of a ruined actor tells whether the page needs it
 
 local MOST_CONDITIONS, MOST_SELECTED = 16, 100
 local RELATIONS = { [0] = "equal", "from", "below" } -- lph_relation
@@ -133,6 +134,7 @@ function query.plan(type_name, given)
     type = type_name, conditions = conditions, order = order, is_descending = order ~= given.order, select = select,
     limit = math.floor(given.limit or query.DEFAULT_LIMIT) + 1, after = after,
     min_version = given.min_version and math.floor(given.min_version),
+    lists_ruined = not order and not given.min_version,
   }
 end
 

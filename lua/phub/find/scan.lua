@@ -17,6 +17,7 @@ local READ_MS = 1000
 ---@class phub.find.answer
 ---@field rows phub.find.row[]  the node's first ones
 ---@field counts? integer[]  for a count: the matches, by group
+---@field ruined? table<string, phub.error>  by name. They count as read: see `lists_ruined` of the plan
 ---@field ids phub.find.sums
 ---@field epochs phub.find.sums
 ---@field oldest integer  the lowest version that the node has read
@@ -39,6 +40,7 @@ function scan.group_of(plan, name) return core.find_part(plan.type .. ":" .. nam
 ---@param deferred [string, integer, integer][]  name and hashes
 ---@param answer phub.find.answer
 ---@param deadline number
+---@return phub.error?  of a ruined actor that the find needs
 local function read_deferred(hub_id, plan, selection, deferred, answer, deadline)
   for first = 1, #deferred, READS do
     local reads, last, ms = {}, math.min(first + READS - 1, #deferred), math.min(READ_MS, task.left(deadline))
@@ -47,7 +49,10 @@ local function read_deferred(hub_id, plan, selection, deferred, answer, deadline
     for i = first, last do
       local name, id_hash, epoch_hash = table.unpack(deferred[i])
       local packed, err = reads[i]:await(task.left(due))
-      if packed or err.code == "not_found" then
+      local is_ruined = not packed and err.code == "ruined"
+      if is_ruined and not answer.ruined then return err end
+      if is_ruined then answer.ruined[name] = err end
+      if packed or is_ruined or err.code == "not_found" then
         local group, ids, epochs = scan.group_of(plan, name), answer.ids.read, answer.epochs.read
         local counts, before = answer.counts, selection:total()
         if packed then selection:offer(name, packed) end
@@ -69,6 +74,7 @@ function scan.here(hub_id, plan, groups, ms)
   local ids, epochs = { known = {}, read = {} }, { known = {}, read = {} }
   local answer, deferred, deadline, spent = { ids = ids, epochs = epochs }, {}, core.now() + ms, 0
   answer.counts = plan.is_count and {}
+  answer.ruined = plan.lists_ruined and {} or nil
   answer.roster, answer.roster_size, answer.is_voter = core.find_roster(hub_id)
   for group, method in pairs(groups) do
     local known_ids, known_epochs, read_ids, read_epochs = 0, 0, 0, 0
@@ -89,7 +95,8 @@ function scan.here(hub_id, plan, groups, ms)
     epochs.known[group], epochs.read[group] = known_epochs, read_epochs
   end
   if core.find_roster(hub_id) ~= answer.roster then return nil, core.error("busy", "the roster has changed") end
-  read_deferred(hub_id, plan, selection, deferred, answer, deadline)
+  local err = read_deferred(hub_id, plan, selection, deferred, answer, deadline)
+  if err then return nil, err end
   answer.rows, answer.oldest = query.rows(plan, selection), selection:oldest()
   return answer
 end

@@ -5,7 +5,7 @@ local future = require "phub.future"
 local task = {}
 
 local MOST_PAUSE_MS, SLICE_MS = 250, 1
-local FINAL = { invalid_argument = true, not_supported = true, older_state = true, too_large = true }
+local FINAL = { invalid_argument = true, not_supported = true, older_state = true, ruined = true, too_large = true }
 
 ---@param deadline number
 ---@return number ms

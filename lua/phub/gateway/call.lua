@@ -77,6 +77,9 @@ local function failure_of(plan, err)
   if err.code == "not_serialisable" or err.code == "too_large" then -- the actor's node has logged nothing
     core.log("error", ("gateway: %s of %s: %s"):format(plan.method, plan.def.name, err.message))
   end
+  if err.code == "ruined" then
+    return failure.new(503, err.code, ("all copies of %s are damaged, and this attempt did not run"):format(err.id))
+  end
   if plan.is_reader then return failure.of_read(err) end
   return failure.of_call(err)
 end

@@ -5,7 +5,6 @@ local existence = require "phub.hub.existence"
 local groups = require "phub.inspect.groups"
 local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
-local losses = require "phub.inspect.losses"
 local readiness = require "phub.hub.readiness"
 local zone = require "phub.peer.zone"
 
@@ -193,7 +192,7 @@ return {
   },
   {
     name = "damaged_children", severity = "critical", allows_stop = true,
-    advice = "The node's log names the children. Restore a backup, or give each one up with `phub stop ID`.",
+    advice = "The node's log names the children. Give each one up with `phub stop ID`, and then restore it.",
     find = function(facts, report)
       local status = core.hub_verification(facts.hub)
       local n = status and status.irreparable_copies or 0
@@ -203,10 +202,14 @@ return {
   },
   {
     name = "lost_states", severity = "critical", allows_stop = true,
-    advice = "The node's log has the details. Restore a backup, or keep what is left with `phub verify --accept-loss`.",
+    advice = "The nodes' logs have details. Restore a backup, or keep what is left with `phub verify --accept-loss`.",
     find = function(facts, report)
-      local n = losses.unaccepted(facts.hub)
-      if n > 0 then report { text = "children may have lost acknowledged writes", count = n } end
+      local status = core.hub_verification(facts.hub)
+      if not status or status.unaccepted_losses == 0 then return end
+      table.sort(status.lost_children)
+      local ids = table.concat(status.lost_children, ", ", 1, math.min(#status.lost_children, NAMED_CHILDREN))
+      report { count = status.unaccepted_losses,
+        text = "children may have lost acknowledged writes" .. (ids ~= "" and ", including " .. ids or "") }
     end,
   },
   {

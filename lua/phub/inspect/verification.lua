@@ -1,7 +1,6 @@
 -- The nodes' side of `phub verify`. The hub does the work: see core/hub/storage/verify.c.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
-local losses = require "phub.inspect.losses"
 
 local verification = {}
 
@@ -19,7 +18,8 @@ local ANSWER_MS = 5000
 ---@field missing_copies integer  that other nodes have yet to send
 ---@field irreparable_copies integer
 ---@field losses integer  reported since the hub has started
----@field unaccepted_losses integer
+---@field unaccepted_losses integer  more than `lost_children` has, if other children may be affected
+---@field lost_children? string[]  nil in 0.5.0
 ---@field absent_members string[]  that have a storage
 ---@field age_seconds integer  of the last complete pass
 ---@field storage_error? string
@@ -36,10 +36,9 @@ function verification.here(hub_id, begins, accepts_losses)
   local storages = {}
   for _, hub in ipairs(core.hubs()) do
     local is_wanted = not hub_id or hub.hub_id == hub_id
+    if is_wanted and accepts_losses then core.hub_accept_losses(hub) end
     local status = is_wanted and core.hub_verification(hub)
     if status then
-      if accepts_losses then losses.accept(hub) end
-      status.unaccepted_losses = losses.unaccepted(hub)
       status.node = core.node_self()
       status.hub = hub.hub_id
       status.storage_error = core.storage_error(hub)

@@ -39,7 +39,8 @@ int lph_no_hub(lua_State *L);                             /* nil, err: of the hu
 /* nil, err: what the core has answered for this hub (NULL: it has ended). One that stands apart is
  * alive, and says which strategy it lacks. */
 int lph_hub_error(lua_State *L, const lph_hub *hub, int err);
-void lph_hub_push(lua_State *L, lph_hub *hub); /* [-0, +1] */
+int lph_ruined_error(lua_State *L, const char *id); /* PH_ERUINED, with the remedy */
+void lph_hub_push(lua_State *L, lph_hub *hub);      /* [-0, +1] */
 /* A child id at a positional argument; raises unless it is a string. */
 const char *lph_id_arg(lua_State *L, int arg, size_t *len);
 static inline bool lph_id_fits(size_t len) {

@@ -29,6 +29,19 @@ int lph_no_hub(lua_State *L) {
   return lph_error(L, PH_ENOTALIVE, "no such hub: %.255s", ended ? ended->id : lua_tostring(L, 1));
 }
 
+int lph_ruined_error(lua_State *L, const char *id) {
+  lua_pushnil(L);
+  lua_pushfstring(L,
+                  "all copies of child %s are damaged. `phub stop %s` gives it up, so that it can "
+                  "be restored. Its idempotency keys and receipts go too: a repeated call or cast "
+                  "then runs again",
+                  id, id);
+  lph_push_error_code(L, ph_err_code(PH_ERUINED), lua_tostring(L, -1)); /* nil, message, err */
+  lua_remove(L, -2);
+  lph_field(L, "id", id);
+  return 2;
+}
+
 int lph_hub_error(lua_State *L, const lph_hub *hub, int err) {
   const char *why = NULL;
   bool runs = hub && hub->h && !ph_hub_stopping(hub->h);

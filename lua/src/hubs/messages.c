@@ -390,6 +390,7 @@ static int unrouted(lua_State *L, lph_ctx *ctx, const waiting *w) {
   const char *id = lua_tolstring(L, A_ID, &n);
   const lph_hub *hub = lph_hub_to(L, ctx, A_HUB);
   if (err == PH_ESTARTFAILED || err == PH_EEXIT) return unstarted(L, ctx, w);
+  if (err == PH_ERUINED) return lph_ruined_error(L, id);
   const ph_row *row = hub && err == PH_ETIMEOUT ? ph_hub_find(hub->h, id, n) : NULL;
   const char *why = row ? ph_row_waiting(hub->h, row) : NULL;
   if (!row && hub && err == PH_ETIMEOUT && ph_hub_partitioned(hub->h)) why = "partitioned";
@@ -636,6 +637,7 @@ static int post_route(lua_State *L, lph_ctx *ctx, lph_hub *hub, uint64_t due) {
     return 1;
   }
   ph_msg_free(lph_sys(ctx), m);
+  if (err == PH_ERUINED) return lph_ruined_error(L, id);
   if (err == PH_EAGAIN)
     return route_wait(L, ctx, hub, 0, due,
                       ph_hub_find(hub->h, id, n) ? post_deferred : post_routed);

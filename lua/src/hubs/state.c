@@ -60,6 +60,7 @@ static int begin(lua_State *L, request *q) {
 
 static int failure(lua_KContext k) { /* of a wait that has changed nothing; 0: none */
   int err = k ? ((const lph_task *)k)->err : 0;
+  if (err == PH_ERUINED) return 0; /* the repeated request names the child */
   return err == PH_EEXIT ? PH_EBUSY : err;
 }
 
@@ -67,7 +68,7 @@ static int failure(lua_KContext k) { /* of a wait that has changed nothing; 0: n
 static int await(lua_State *L, const request *q, int err, lua_KFunction done, lua_KFunction again) {
   if (!err || err == PH_EAGAIN) return lph_wait(L, q->task, err ? again : done);
   lph_wait_drop(q->task);
-  return lph_error(L, err, NULL);
+  return err == PH_ERUINED ? lph_ruined_error(L, q->id) : lph_error(L, err, NULL);
 }
 
 static int was_read(lua_State *L, int status, lua_KContext k) {

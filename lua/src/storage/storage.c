@@ -379,6 +379,17 @@ static void set_count(lua_State *L, const char *name, uint64_t count) {
   lua_setfield(L, -2, name);
 }
 
+static void set_losses(lua_State *L, const ph_hub *h) {
+  size_t count = 0;
+  lua_newtable(L); /* status, ids */
+  for (const ph_bytes *id; (id = ph_hub_lost_child(h, count));) {
+    lua_pushlstring(L, (const char *)id->data, id->len);
+    lua_rawseti(L, -2, (lua_Integer)++count);
+  }
+  lua_setfield(L, -2, "lost_children");
+  set_count(L, "unaccepted_losses", count + ph_hub_has_unnamed_losses(h));
+}
+
 /* hub_verification(hub) -> ph_verify_status as a table, or nil if it has no directory here */
 static int hub_verification(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
@@ -398,6 +409,7 @@ static int hub_verification(lua_State *L) {
   set_count(L, "missing_copies", status.missing_copies);
   set_count(L, "irreparable_copies", status.irreparable_copies);
   set_count(L, "losses", status.losses);
+  set_losses(L, hub->h);
   lua_newtable(L); /* status, names */
   lua_Integer count = 0;
   for (const char *name = NULL; (name = ph_hub_next_absent(hub->h, name));) {
@@ -412,6 +424,13 @@ static int hub_verification(lua_State *L) {
 static int hub_verify(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   if (hub && hub->storage) ph_hub_verify(hub->h);
+  return 0;
+}
+
+/* hub_accept_losses(hub) */
+static int hub_accept_losses(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  if (hub) ph_hub_accept_losses(hub->h);
   return 0;
 }
 
@@ -466,6 +485,7 @@ const luaL_Reg lph_storage_functions[] = {{"storage_written", storage_written},
                                           {"storage_salvaged", storage_salvaged},
                                           {"hub_verification", hub_verification},
                                           {"hub_verify", hub_verify},
+                                          {"hub_accept_losses", hub_accept_losses},
                                           {"storage_error", storage_error},
                                           {"has_storage", has_storage},
                                           {"storage_original", storage_original},

@@ -48,7 +48,7 @@ function failure.did_not_run(cause) return failure.busy(cause .. ", and this att
 local STATUSES = {
   key_reused = 422, abandoned = 500, not_serialisable = 500,
   busy = 503, not_alive = 503, partitioned = 503, strategy_mismatch = 503, old_members = 503, start_failed = 503,
-  no_child = 503, noproc = 503,
+  no_child = 503, noproc = 503, ruined = 503,
 }
 
 -- phub's own messages may name nodes, files and other actors.

@@ -19,6 +19,7 @@ local outbox = {}
 ---@field body string  packed
 ---@field metadata? phub.metadata
 ---@field origin? phub.once.origin
+---@field is_unsent? boolean  of a call: no instance has asked the target to execute it
 
 ---@class phub.once.item
 ---@field message phub.once.message
@@ -39,6 +40,7 @@ local outbox = {}
 ---@field outcome? phub.once.outcome  if answered
 ---@field holder? phub.pid  if answered: the process that keeps a receipt
 ---@field failure? string  if failed
+---@field ruin? phub.error  if failed because all copies of the target are damaged
 
 ---@class phub.once.queue
 ---@field name string
@@ -90,8 +92,17 @@ local function is_absent(message, err)
   return err ~= nil and err.code == "no_child" and not core.once_is_stopping(message.hub)
 end
 
+local function refused_unsent(err) return outbox.answered { error = err, unchanged = true } end
+
+-- A ruined target cannot say whether it has executed a call. So only an unsent call fails, and all else waits.
+local function explain_ruin(message, err)
+  if message.kind ~= "call" then return { tag = "failed", failure = tostring(err), ruin = err } end
+  return message.is_unsent and refused_unsent(err) or UNKNOWN
+end
+
 -- A target that has executed the message lives until its receipt is released. So without a child there was no effect.
 local function explain(message, err)
+  if err.code == "ruined" then return explain_ruin(message, err) end
   local refused = outbox.answered { error = err }
   if type(message.to) == "string" then return is_absent(message, err) and refused or UNKNOWN end
   -- A stopped child has refused a valid ticket, and this spec starts no successor. The stop may wait for the caller.
@@ -119,6 +130,7 @@ local function transmit(self, message)
   answer, err = request(message, message.to, { op = "prepare", id = message.id })
   if answer and answer.ticket then
     if not self:checkpoint() then return UNKNOWN end
+    message.is_unsent = nil
     answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
       kind = message.kind, body = message.body, sender = self.address, origin = message.origin })
   end
@@ -211,6 +223,11 @@ end
 -- stopped too, or its callback has a call behind the cast.
 local function may_block_stop(self, queue) return self.ended and self.ended.stopped or queue[queue.last].done end
 
+local function refuse_waiting_call(self, queue, err)
+  local last = queue[queue.last]
+  if last.done then outbox.withdraw(self, last, refused_unsent(err)) end
+end
+
 local function deliver(self, queue, item)
   local pause = FIRST_PAUSE_MS
   while self:is_alive() do
@@ -221,8 +238,10 @@ local function deliver(self, queue, item)
       return finish(self, queue, item, result)
     end
     if tag == "failed" then note_failure(self, item, result.failure) end
+    if result.ruin then refuse_waiting_call(self, queue, result.ruin) end
     core.sleep(pause)
-    pause = tag == "failed" and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or math.min(2 * pause, MOST_PAUSE_MS)
+    local backs_off = tag == "failed" and not result.ruin -- or the next call would wait for the pause
+    pause = backs_off and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or math.min(2 * pause, MOST_PAUSE_MS)
   end
 end
 

@@ -41,10 +41,12 @@ end
 
 -- A refusal is saved only if the callback catches it and goes on.
 local function entry_for(self, run, message, refusal)
-  local entry, number = journal.next_entry(self, run, { kind = message.kind, id = values.new_id(), hub = message.hub,
+  local id = values.new_id()
+  local entry, number = journal.next_entry(self, run, { kind = message.kind, id = id, hub = message.hub,
     child = values.id_of(message.to), body = message.body, refusal = refusal })
   if entry.refusal then error(core.copy(entry.refusal), 0) end
   message.id, message.origin = entry.id, run.origin
+  if message.kind == "call" then message.is_unsent = entry.id == id end
   return entry, number
 end
 
