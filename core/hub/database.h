@@ -192,6 +192,9 @@ typedef struct ph_export {
                ph_key request); /* executes it at once; an error ends the export */
   size_t left_out;              /* members that were paused too, and whose snapshots are missing */
   size_t children, states;      /* so far */
+  /* Gets the ids of the children whose copies are all damaged, which are left out. NULL: such a
+   * child fails the export. */
+  int (*omit)(struct ph_export *e, ph_key id);
   char why[600];
 } ph_export;
 /* Writes the children of a hub that has just read its stores, and has had no turn, to a database

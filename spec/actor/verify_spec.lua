@@ -47,6 +47,22 @@ local function zero_rows(node)
   damaged.overwrite(node.database, tonumber(out:match "(%d+)%s*$"), ("\0"):rep(damaged.PAGE))
 end
 
+-- A backup leaves the file alone, and all commands that read the incomplete one give the warning.
+local function assert_incomplete(node, file, warning)
+  local before, incomplete = folders.read(file), file .. ".incomplete"
+  for _, step in ipairs {
+    { code = 1, "backup", file },
+    { code = 1, "verify", incomplete },
+    { code = 0, "restore", incomplete, "--storage", folders.new() },
+    { code = 0, "restore", incomplete, "--replace", "--yes", "--only", "shelf:1" },
+  } do
+    local code, _, errors = run(node, table.unpack(step))
+    assert.equal(step.code, code, errors)
+    assert.matches(warning, errors)
+  end
+  assert.is_true(before == folders.read(file))
+end
+
 describe("phub verify", function()
   after_each(gateway.finish)
 
@@ -80,7 +96,8 @@ describe("phub verify", function()
 
   it("fails for a lost state until the loss is accepted, and for an absent member unless it is named", function()
     local nodes = serve(3)
-    local node = nodes[1]
+    local node, file = nodes[1], folders.new() .. "/backup"
+    assert.equal(0, (run(node, "backup", file)))
     for _, each in ipairs(nodes) do
       shell("sqlite3 -cmd '.timeout 20000' %s %q", each.database,
         "UPDATE children SET bundle = zeroblob(length(bundle)) WHERE CAST(id AS TEXT) = 'shelf:2'")
@@ -91,7 +108,9 @@ describe("phub verify", function()
       assert.matches("may have lost acknowledged writes", out)
     end
     assert.equal(0, (run(node, "ready", "--wait", "30")))
+    assert_incomplete(node, file, "shelf:2 may have lost acknowledged writes")
     assert.equal(0, (run(node, "verify", "--accept-loss")))
+    assert.equal(0, (run(node, "backup", file)))
     eventually(function() return run(node, "status") == 0 end, MS)
 
     shell("kill -9 %d", nodes[3].process.pid)
@@ -115,11 +134,16 @@ describe("phub verify", function()
     local code, out = run(node, "verify")
     assert.equal(1, code)
     assert.matches("damaged: copies without a replica: 1", out)
-    local backup = gateway.phub { "backup", file .. "2", "--at", node.name }
-    eventually(function() return backup.errors:find "shelf:2.*`phub stop ID`" end, MS)
+    assert_incomplete(node, file, "shelf:2 is missing")
+    local status, body = node:post("/shelf/2/sum", { name = "log" })
+    assert.equal(503, status)
+    assert.matches("shelf:2", json.encode(body))
+    local function restore() return run(node, "restore", file, "--replace", "--yes", "--only", "shelf:2") end
+    assert.matches("`phub stop shelf:2`.*keys and receipts", (select(3, restore())))
     assert.equal(0, (run(node, "stop", "shelf:2")))
     assert.not_matches("damaged records", (select(2, run(node, "status"))))
-    assert.equal(0, backup:wait(MS).code, backup.errors)
+    assert.equal(0, (restore()))
+    assert.equal(0, (run(node, "backup", file)))
     assert.equal(0, (run(node, "verify")))
   end)
 end)

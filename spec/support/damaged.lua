@@ -20,7 +20,16 @@ local function serve(root, size)
   if number > size then return end
   -- Odd books never sleep, and every third one has a state that is too large for its head.
   for name, sleep_after in pairs { even = 1000, odd = 1000000000 } do
-    local Book = actor(name, { state = { n = 0, notes = "" }, rows = { lines = {} }, sleep_after = sleep_after })
+    local Book = actor(name, { state = { n = 0, notes = "" }, rows = { lines = {} }, sleep_after = sleep_after,
+      reads = { "count" } })
+    function Book.count() return #actor.rows "lines":list { first = 1000 } end
+    -- Returns the code with which the call of an even book fails.
+    function Book.ask(_, book, method, casts_first)
+      local other = actor "even"(book)
+      if casts_first then actor "even"(book, { cast = true }):add(tonumber(book), 1) end
+      local ok, raised, returned = pcall(other[method], other, tonumber(book), 1)
+      return (ok and returned or raised).code
+    end
     function Book:add(book, count)
       for line = self.n + 1, self.n + count do
         actor.rows "lines":append(("<%d:%d>"):format(book, line) .. ("x"):rep(100))
@@ -137,26 +146,33 @@ end
 
 function damaged:await_repair() return operated.await_success(self.cluster[1]) end
 
---- Takes a backup through a node, and asserts that it has all acknowledged lines. False: the backup has failed.
+--- Takes a backup through a node, and asserts that it has all acknowledged lines. False: the backup has failed, or has
+--- gaps, which are the second result.
 function damaged:back_up(node)
   self.operator = self.operator or self.cluster:add()
   local name, workspace = self.cluster[node].name, folders.new()
-  local entries = self.operator:run(function()
+  local entries, gaps = self.operator:run(function()
     local link, writer = {}, {}
     function link.ask(_, question, _, each) return require "phub.peer.ask".node(name, question, 10000, each) end
     function writer.write(_, part) return rawset(writer, #writer + 1, part) and true end
     require "phub.command.backup_session".progress = function() return function() end end
     phub.node.connect(name)
     local remote <close> = require "phub.command.backup_session".open(link, "actors")
-    return remote and require "phub.command.backup_snapshots"(remote, writer, workspace) and table.concat(writer)
+    local summary = remote and require "phub.command.backup_snapshots"(remote, writer, workspace)
+    if summary then return table.concat(writer), summary.gaps end
   end)
   if not entries then return false end
-  local has = {}
+  local has, is_excused = {}, {}
+  for _, gap in ipairs(gaps or {}) do
+    if gap.id then is_excused[tonumber(gap.id:match "%d+")] = true end
+  end
   for line in entries:gmatch "<(%d+:%d+)>" do has[line] = true end
   for book, least in pairs(self.least) do
-    for line = 1, least do assert(has[book .. ":" .. line], ("the backup lacks line %d:%d"):format(book, line)) end
+    for line = 1, is_excused[book] and 0 or least do
+      assert(has[book .. ":" .. line], ("the backup lacks line %d:%d"):format(book, line))
+    end
   end
-  return true
+  return gaps == nil, gaps
 end
 
 -- Iterates over the names and values of a bundle, up to any damage.

@@ -88,6 +88,18 @@ static int read_child(const exporter *x, const ph_row *r, saved *out) {
   return 0;
 }
 
+/* True if the child has failed with `err` because it is ruined, and the export goes on without it.
+ */
+static bool may_omit(const exporter *x, const ph_row *r, int err) {
+  bool lacks_copy = err == PH_ECONFLICT || err == PH_EDAMAGED;
+  return lacks_copy && x->to->omit && r->reg && ph__evidence_shows_ruin(x->h, r->reg);
+}
+
+static int check_child(const exporter *x, const ph_row *r) {
+  int err = read_child(x, r, &(saved){0});
+  return may_omit(x, r, err) ? 0 : err;
+}
+
 static int check_storages(const exporter *x) {
   const ph_hub *h = x->h;
   const char *problem = NULL;
@@ -109,7 +121,7 @@ static int check(const exporter *x) {
   err = h->turns.lossy ? PH_ENOMEM : ph__format_1_import(h);
   for (size_t i = 0; i < PH_BUCKETS; i++)
     PH_EACH(const ph_row, r, &h->registry.buckets[i], bucket)
-      if (!err) err = read_child(x, r, &(saved){0});
+      if (!err) err = check_child(x, r);
   return err;
 }
 
@@ -241,6 +253,7 @@ static int add_row(exporter *x, const ph_row *r) {
   int err = read_child(x, r, &s);
   if (!err && ph__is_stopped(r)) add_stop(x, r);
   if (!err && s.spec) err = add_child(x, r, &s);
+  if (may_omit(x, r, err)) return x->to->omit(x->to, (ph_key){r->id, r->id_len});
   if (!err && s.spec && has_state(&s)) unload_copy(x, s.copy);
   bool is_full = ++x->waiting == PH_DB_PAGE ||
                  ph_buf_size(&x->steps[SAVES]) + ph_buf_size(&x->steps[CREATES]) >= PAGE_BYTES;

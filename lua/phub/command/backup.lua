@@ -2,6 +2,7 @@
 local backup_session = require "phub.command.backup_session"
 local command = require "phub.command"
 local core = require "phub.core"
+local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
 local take = require "phub.command.backup_take"
 
@@ -28,6 +29,19 @@ local function check_name(path)
   return "this is a symbolic link; give the name of the file itself"
 end
 
+---@param summary phub.backup.summary
+---@param prints_json? boolean
+local function show(summary, prints_json)
+  if prints_json then
+    out.json { hub = summary.hub, file = summary.file, bytes = summary.bytes, children = summary.children,
+      states = summary.states, warnings = summary.warnings, missing = summary.gaps,
+      time = os.date("!%Y-%m-%dT%H:%M:%SZ", summary.time) }
+  else
+    out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, summary.file,
+      summary.children, summary.states, backup_session.size(summary.bytes))))
+  end
+end
+
 ---@param given table
 ---@param link phub.command.link
 ---@return integer?
@@ -42,15 +56,13 @@ local function run(given, link)
     out.complain "no backup was written"
     return code
   end
-  for _, warning in ipairs(summary.warnings or {}) do
-    out.complain(warning .. "; the backup is complete, with the copies of the other nodes")
-  end
-  if given.json then
-    return out.json { hub = summary.hub, file = path, bytes = summary.bytes, children = summary.children,
-      states = summary.states, warnings = summary.warnings, time = os.date("!%Y-%m-%dT%H:%M:%SZ", summary.time) }
-  end
-  out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, path,
-    summary.children, summary.states, backup_session.size(summary.bytes))))
+  local remedy = summary.gaps and "" or "; the backup is complete, with the copies of the other nodes"
+  for _, warning in ipairs(summary.warnings or {}) do out.complain(warning .. remedy) end
+  show(summary, given.json)
+  if not summary.gaps then return command.DONE end
+  gaps.warn(assert(summary.file), summary.gaps)
+  out.complain(path .. " is left as it was. `phub status` says what to do")
+  return command.NO
 end
 
 return {
@@ -58,7 +70,7 @@ return {
   notes = [[
 The cluster keeps serving. With directories, commits pause for less than a second, unless a slower disk is needed.
 The command needs room beside FILE for a copy of each node's storage. FILE gets its name, with mode 600, only when it
-is complete.]],
+is complete. While a loss is not accepted or an actor is ruined, the command writes FILE.incomplete and exits with 1.]],
   arguments = "FILE",
   least = 1,
   asks = true,

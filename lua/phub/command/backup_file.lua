@@ -5,13 +5,14 @@ local backup_file = {}
 
 local MAGIC, VERSION = "phub backup\n", 1
 local BLOCK_BYTES, DIGEST_BYTES = 1 << 20, 32
-local HEADER, TRAILER = ">i8s4", ">i8i8"
+local HEADER, TRAILER, GAP = ">i8s4", ">i8i8", ">s4s4"
 
 ---@class phub.backup.description
 ---@field hub string
 ---@field time integer  when the backup was taken, in seconds since 1970
 ---@field children integer
 ---@field states integer
+---@field gaps? phub.backup.gap[]  of an incomplete file
 ---@field identity integer  the same for each reading of the file
 
 ---@class phub.backup.contents: phub.backup.description
@@ -58,10 +59,13 @@ end
 
 ---@param children integer
 ---@param states integer
----@return boolean  the file is complete
-function Writer:finish(children, states)
+---@param gaps? phub.backup.gap[]
+---@return boolean  the file is written
+function Writer:finish(children, states, gaps)
+  local trailer = { TRAILER:pack(children, states) }
+  for _, gap in ipairs(gaps or {}) do table.insert(trailer, GAP:pack(gap.kind, gap.id or "")) end
   self:put_block ""
-  self:put_block(TRAILER:pack(children, states))
+  self:put_block(table.concat(trailer))
   self.problem = self.problem or select(2, self.file:close())
   return not self.problem
 end
@@ -118,6 +122,22 @@ local function read_block(reader)
   return block
 end
 
+--- Raises if the block is malformed.
+---@param trailer string
+---@return integer children
+---@return integer states
+---@return phub.backup.gap[]?
+local function unpack_trailer(trailer)
+  local children, states, at = TRAILER:unpack(trailer)
+  local gaps = {}
+  while at <= #trailer do
+    local kind, id
+    kind, id, at = GAP:unpack(trailer, at)
+    table.insert(gaps, { kind = kind, id = id ~= "" and id or nil })
+  end
+  return children, states, gaps[1] and gaps
+end
+
 ---@param file file*
 ---@param each fun(entries: string)
 ---@return phub.backup.description?
@@ -139,9 +159,10 @@ local function scan(file, each)
   if not trailer then return nil, problem end
   if file:read(0) then return nil, "the file is damaged: bytes follow its end" end
   local has_header, time, hub = pcall(string.unpack, HEADER, header)
-  local has_trailer, children, states = pcall(string.unpack, TRAILER, trailer)
+  local has_trailer, children, states, gaps = pcall(unpack_trailer, trailer)
   if not has_header or not has_trailer then return nil, "the file is damaged" end
-  return { hub = hub, time = time, children = children, states = states, identity = ((">i8"):unpack(reader.previous)) }
+  return { hub = hub, time = time, children = children, states = states, gaps = gaps,
+    identity = ((">i8"):unpack(reader.previous)) }
 end
 
 --- Checks the whole file in constant memory.

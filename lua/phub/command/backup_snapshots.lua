@@ -2,6 +2,7 @@
 -- Any snapshot may be left out here, because the export refuses a set that may lack an acknowledged write.
 local backup_session = require "phub.command.backup_session"
 local core = require "phub.core"
+local gaps = require "phub.command.backup_gaps"
 
 local IS_DAMAGE = { storage_damaged = true, storage_failed = true, storage_version = true }
 
@@ -54,8 +55,13 @@ end
 
 ---@param snapshots phub.backup.snapshot[]
 ---@param write fun(entries: string): boolean
+---@param ruined string[]  gets the ids of the children that are left out
 ---@return phub.backup.summary?, phub.error?
-local function export(snapshots, write)
+local function export(snapshots, write, ruined)
+  local function omit(id)
+    table.insert(ruined, id)
+    return true
+  end
   local usable, folders = {}, {}
   for _, snapshot in ipairs(snapshots) do
     if snapshot.is_usable then
@@ -64,14 +70,14 @@ local function export(snapshots, write)
     end
   end
   if not usable[1] then return nil, core.error(assert(snapshots[1].problem).code, "no node's storage can be read") end
-  local results = { core.snapshots_export(write, #snapshots - #usable, table.unpack(folders)) }
+  local results = { core.snapshots_export(write, omit, #snapshots - #usable, table.unpack(folders)) }
   if results[1] then return { children = results[2], states = results[3] } end
   local err = results[2] --[[@as phub.error]]
   local unreadable = usable[results[3]]
   if not unreadable then return nil, err end
   unreadable.is_usable = false
   unreadable.problem = unreadable.problem or err
-  return export(snapshots, write)
+  return export(snapshots, write, ruined)
 end
 
 ---@param snapshots phub.backup.snapshot[]
@@ -110,13 +116,14 @@ return function(remote, writer, workspace, pause_ms)
   end
   for _, snapshot in ipairs(snapshots) do check(remote, snapshot) end
   local progress = backup_session.progress "writing the file"
+  local ruined = {}
   local summary, failure = export(snapshots, function(entries)
     progress(#entries)
     return writer:write(entries)
-  end)
+  end, ruined)
   local problems = list_problems(snapshots)
   for _, line in ipairs(remote.plan.left_out) do table.insert(problems, line) end
   if not summary then return nil, explain(assert(failure), problems) end
   if problems[1] then summary.warnings = problems end
-  return summary
+  return gaps.find(remote.link, remote.plan.hub, summary, ruined)
 end

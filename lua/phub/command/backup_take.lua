@@ -1,4 +1,4 @@
--- Writes one hub, as it is at one instant, to a file. The file gets its name only when it is complete.
+-- Writes one hub, as it is at one instant, to a file. The file gets its name only when it is written.
 local backup_file = require "phub.command.backup_file"
 local backup_session = require "phub.command.backup_session"
 local core = require "phub.core"
@@ -20,6 +20,8 @@ local IS_TEMPORARY = {
 ---@field children integer
 ---@field states integer
 ---@field warnings? string[]  about nodes whose data had to be taken from the others
+---@field gaps? phub.backup.gap[]
+---@field may_be_repaired? boolean  a child is left out that the nodes have not given up: they may have it in memory
 ---@field hub? string
 ---@field time? integer  in seconds since 1970
 ---@field file? string
@@ -47,7 +49,7 @@ local function write_file(remote, workspace, pause_ms)
   if not writer then return nil, core.error("io", problem) end
   local read = remote.plan.has_database and read_database or read_directories
   local summary, failure = read(remote, writer, workspace, pause_ms)
-  if summary then writer:finish(summary.children, summary.states) end
+  if summary then writer:finish(summary.children, summary.states, summary.gaps) end
   if writer.problem then return nil, core.error("io", "the file cannot be written: " .. writer.problem) end
   if not summary then return nil, failure end
   summary.hub = remote.plan.hub
@@ -77,8 +79,17 @@ end
 
 ---@class phub.backup.options
 ---@field hub? string
----@field is_kept? boolean  it counts as the last backup in the metrics
+---@field is_kept? boolean  it gets its name, and counts as the last backup in the metrics, only if it has no gaps
 ---@field timeout_ms? number  for further attempts. It begins at the first failure, since an attempt may take hours
+
+---@param summary? phub.backup.summary
+---@param err? phub.error
+---@return string?
+local function reason_to_retry(summary, err)
+  if err and IS_TEMPORARY[err.code] then return err.message end
+  if summary and summary.may_be_repaired then return "the nodes may yet repair a child that is damaged on all disks" end
+  return nil
+end
 
 ---@param link phub.command.link
 ---@param options phub.backup.options
@@ -87,10 +98,10 @@ end
 local function attempt_repeatedly(link, options, workspace)
   local summary, err, plan = attempt(link, options.hub, workspace)
   local deadline = core.now() + (options.timeout_ms or DEFAULT_TIMEOUT_MS)
-  while err and IS_TEMPORARY[err.code] and core.now() < deadline do
+  while reason_to_retry(summary, err) and core.now() < deadline do
     local is_connected = core.node_list()[1] ~= nil
     if not is_connected then break end
-    out.complain(err.message .. "; trying again")
+    out.complain(reason_to_retry(summary, err) .. "; trying again")
     core.sleep(RETRY_MS)
     summary, err, plan = attempt(link, options.hub, workspace)
   end
@@ -118,9 +129,10 @@ return function(link, path, options)
   end })
   local summary, err, plan = attempt_repeatedly(link, options, workspace)
   if not summary then return nil, err end
+  if options.is_kept and summary.gaps then path = path .. ".incomplete" end
   local is_published, why = core.publish_file(workspace .. "/backup", path)
   if not is_published then return nil, core.error("io", ("%s: %s"):format(path, why)) end
-  if options.is_kept then record(link, assert(plan), summary.time) end
+  if options.is_kept and not summary.gaps then record(link, assert(plan), summary.time) end
   summary.file = path
   return summary
 end

@@ -4,6 +4,7 @@ local backup_session = require "phub.command.backup_session"
 local bulk = require "phub.command.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
+local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
 
 local READY_MS, RETRY_MS = 15000, 200
@@ -124,6 +125,7 @@ local function run(given)
     out.complain(assert(problem))
     return command.NO
   end
+  gaps.warn(given[1], contents.gaps)
   local ok, err
   if given.storage then
     ok, err = fill_storage(given.storage, contents)
@@ -138,7 +140,8 @@ local function run(given)
   end
   local time = os.date("!%Y-%m-%dT%H:%M:%SZ", contents.time)
   if given.json then
-    out.json { hub = contents.hub, time = time, children = contents.children, states = contents.states }
+    out.json { hub = contents.hub, time = time, children = contents.children, states = contents.states,
+      missing = contents.gaps }
   else
     out.line(out.plain(("hub %s is restored to %s: %d children, %d saved states"):format(contents.hub, time,
       contents.children, contents.states)))

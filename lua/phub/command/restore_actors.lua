@@ -3,6 +3,7 @@ local bulk = require "phub.command.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
 local entries = require "phub.command.check.entries"
+local gaps = require "phub.command.backup_gaps"
 local image = require "phub.actor.image"
 local out = require "phub.command.print"
 local registry = require "phub.actor.base.registry"
@@ -79,6 +80,7 @@ local function read(given)
     if actor and kind == entries.RECORD then add_record(given, actor, a, b) end
   end, require "phub.command.backup_session".progress("reading " .. given[1]))
   if backup.hub ~= registry.HUB then error(("--only restores actors, and this is hub %s"):format(backup.hub), 0) end
+  gaps.warn(given[1], backup.gaps)
   return actors, backup
 end
 

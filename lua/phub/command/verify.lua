@@ -6,7 +6,7 @@ local out = require "phub.command.print"
 
 local POLL_MS, PROGRESS_MS = 100, 1000
 
-local LOSS = "children may have lost acknowledged writes. See the node's log. Restore a backup or use --accept-loss"
+local LOSS = "children may have lost acknowledged writes. See phub status. Restore a backup or use --accept-loss"
 local ABSENCE = "not verified. Start the node, or name it with --without if you are replacing or removing it"
 
 ---@alias phub.verify.outcome "intact"|"repaired"|"skipped"|"damaged"|"loss"|"absent"|"unknown"

@@ -2,6 +2,7 @@
 local backup_file = require "phub.command.backup_file"
 local backup_session = require "phub.command.backup_session"
 local command = require "phub.command"
+local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
 
 ---@param path string
@@ -16,10 +17,13 @@ return function(path, prints_json)
   end
   local time = os.date("!%Y-%m-%dT%H:%M:%SZ", found.time)
   if prints_json then
-    out.json { file = path, hub = found.hub, time = time, children = found.children, states = found.states }
+    out.json { file = path, hub = found.hub, time = time, children = found.children, states = found.states,
+      missing = found.gaps }
   else
-    out.line(out.plain(("%s is intact: hub %s at %s, %d children, %d saved states"):format(path, found.hub, time,
+    local verdict = found.gaps and "readable" or "intact"
+    out.line(out.plain(("%s is %s: hub %s at %s, %d children, %d saved states"):format(path, verdict, found.hub, time,
       found.children, found.states)))
   end
-  return command.DONE
+  gaps.warn(path, found.gaps)
+  return found.gaps and command.NO or command.DONE
 end

@@ -73,16 +73,25 @@ static int call_with_bytes(lua_State *L) {
   return 1;
 }
 
-static int pass_bytes(ph_export *export, ph_key bytes) {
-  import *x = PH_CONTAINER(export, import, export);
+static int call_function(import *x, int index, ph_key bytes) {
   lua_pushcfunction(x->L, call_with_bytes);
-  lua_pushvalue(x->L, x->function);
+  lua_pushvalue(x->L, index);
   lua_pushlightuserdata(x->L, &bytes);
   bool goes_on = lua_pcall(x->L, 2, 1, 0) == LUA_OK && lua_toboolean(x->L, -1);
   bool has_message = lua_type(x->L, -1) == LUA_TSTRING;
   int err = goes_on ? 0 : fail(x, PH_EIO, has_message ? lua_tostring(x->L, -1) : "");
   lua_pop(x->L, 1);
   return err;
+}
+
+static int pass_bytes(ph_export *export, ph_key bytes) {
+  import *x = PH_CONTAINER(export, import, export);
+  return call_function(x, x->function, bytes);
+}
+
+static int pass_omitted(ph_export *export, ph_key id) {
+  import *x = PH_CONTAINER(export, import, export);
+  return call_function(x, x->function + 1, id);
 }
 
 static int pass_entries(ph_export *export, ph_key request) {
@@ -234,9 +243,11 @@ int lph_storage_export(lua_State *L) {
 int lph_snapshots_export(lua_State *L) {
   struct import x = {.export.write = pass_entries, .ctx = lph_get(L), .L = L, .function = 1};
   luaL_checktype(L, 1, LUA_TFUNCTION);
+  luaL_checktype(L, 2, LUA_TFUNCTION);
   x.has_snapshots = true;
-  x.export.left_out = (size_t)luaL_checkinteger(L, 2);
-  check_folders(&x, 3, lua_gettop(L));
+  x.export.omit = pass_omitted;
+  x.export.left_out = (size_t)luaL_checkinteger(L, 3);
+  check_folders(&x, 4, lua_gettop(L));
   return run(&x, NULL, (ph_key){0});
 }
 

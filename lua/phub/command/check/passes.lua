@@ -3,6 +3,7 @@ local backup_file = require "phub.command.backup_file"
 local batches = require "phub.command.check.batches"
 local core = require "phub.core"
 local entries = require "phub.command.check.entries"
+local gaps = require "phub.command.backup_gaps"
 local findings = require "phub.command.check.findings"
 local markers = require "phub.command.check.markers"
 local progresses = require "phub.command.check.progress"
@@ -37,6 +38,7 @@ local function verify(input, progress)
   if contents.hub ~= registry.HUB then
     error(("%s is a backup of hub %s, which has no actors"):format(input.backup, contents.hub), 0)
   end
+  gaps.warn(input.backup, contents.gaps)
   return { time = contents.time, bytes = bytes }
 end
 

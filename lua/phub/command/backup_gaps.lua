@@ -1,0 +1,81 @@
+-- What a backup lacks because its cluster has lost it. A file with any gap is incomplete, and never replaces another.
+local core = require "phub.core"
+local out = require "phub.command.print"
+
+local gaps = {}
+
+local SURVEY_MS = 20000
+local MOST_NAMED = 400 -- of each kind, so that the longest ids fit into one block of the file
+
+local TEXTS = {
+  ruined = {
+    named = "%s is missing, because all of its copies are damaged",
+    unnamed = "more children are missing, because all of their copies are damaged",
+  },
+  lost = {
+    named = "%s may have lost acknowledged writes",
+    unnamed = "any child may have lost acknowledged writes",
+  },
+}
+
+---@class phub.backup.gap
+---@field kind "ruined"|"lost"
+---@field id? string  nil: children that no other gap names
+
+---@param list phub.backup.gap[]
+---@param kind "ruined"|"lost"
+---@param ids string[]
+---@param has_more? boolean
+local function add(list, kind, ids, has_more)
+  table.sort(ids)
+  for i = 1, math.min(#ids, MOST_NAMED) do table.insert(list, { kind = kind, id = ids[i] }) end
+  if has_more or #ids > MOST_NAMED then table.insert(list, { kind = kind }) end
+end
+
+---@param list phub.backup.gap[]
+---@param storages phub.verification[]
+local function add_losses(list, storages)
+  local ids, is_listed, has_more = {}, {}, false
+  for _, storage in ipairs(storages) do
+    local named = storage.lost_children or {}
+    if storage.unaccepted_losses > #named then has_more = true end
+    for _, id in ipairs(named) do
+      if not is_listed[id] then table.insert(ids, id) end
+      is_listed[id] = true
+    end
+  end
+  add(list, "lost", ids, has_more)
+end
+
+--- Asks all reachable nodes for their losses, and completes the summary of a backup of directories.
+---@param link phub.command.link
+---@param hub string
+---@param summary phub.backup.summary
+---@param ruined string[]  the children that the export has left out
+---@return phub.backup.summary?, phub.error?
+function gaps.find(link, hub, summary, ruined)
+  local survey, err = link:ask({ "verify", hub }, SURVEY_MS)
+  if not survey then return nil, err end
+  if not survey.storages[1] then return nil, core.error("busy", "no node can tell whether states were lost") end
+  local list, confirmed = {}, 0
+  add(list, "ruined", ruined)
+  add_losses(list, survey.storages)
+  for _, storage in ipairs(survey.storages) do confirmed = confirmed + storage.irreparable_copies end
+  summary.gaps = list[1] and list
+  summary.may_be_repaired = confirmed < #ruined
+  return summary
+end
+
+--- Names the gaps on standard error, if there are any.
+---@param path string
+---@param list? phub.backup.gap[]
+function gaps.warn(path, list)
+  if not list then return end
+  out.complain(path .. " is incomplete:")
+  for _, gap in ipairs(list) do
+    local texts = TEXTS[gap.kind] or TEXTS.lost
+    out.complain("  " .. (gap.id and texts.named:format(gap.id) or texts.unnamed))
+  end
+end
+
+return gaps

@@ -1,0 +1,164 @@
+-- Losses that no operator has accepted, and actors whose copies are all damaged. verify_spec.lua has the commands.
+local actor = require "phub.actor"
+local core = require "phub.core"
+local phub = require "phub"
+local damaged = require "spec.support.damaged"
+local folders = require "spec.support.folders"
+local operated = require "spec.support.operated"
+
+local SEED = require "spec.support.seed"
+
+local function empty_disk(world, node)
+  assert(os.rename(world:path(node, ""), folders.new() .. "/old"))
+end
+
+local function restart_all(world)
+  for node = 1, world.size do world:crash(node) end
+  for node = 1, world.size do world.cluster[node]:start() end
+  world.cluster:sleep(10000)
+end
+
+describe("a loss", function()
+  after_each(folders.remove)
+
+  local function lose(world, id)
+    local statement = "UPDATE children SET bundle = zeroblob(length(bundle)) WHERE CAST(id AS TEXT) = '%s'"
+    for node = 1, 3 do world:sql(node, statement:format(id)) end
+    for node = 1, 3 do world:verify(node) end
+    world.cluster:sleep(10000)
+  end
+
+  local function assert_lost(world, ids)
+    for node = 1, 3 do
+      local status = world:status(node)
+      assert.same({ ids, #ids }, { status.lost_children, status.unaccepted_losses })
+    end
+  end
+
+  it("outlasts a crash of all nodes, and the replacement of each disk", function()
+    local world <close> = damaged.cluster(3, SEED)
+    lose(world, "even:2")
+    restart_all(world)
+    for node = 1, 3 do
+      world:crash(node)
+      empty_disk(world, node)
+      world.cluster[node]:start()
+      world.cluster:sleep(10000)
+    end
+    assert_lost(world, { "even:2" })
+    assert.matches("including even:2", operated.problems(world.cluster[1]).lost_states.text)
+    assert.same({ false, { { kind = "lost", id = "even:2" } } }, { world:back_up(1) })
+  end)
+
+  it("is accepted for an absent node too, and a later loss is not", function()
+    local world <close> = damaged.cluster(3, SEED)
+    lose(world, "even:2")
+    world:crash(3)
+    world.cluster[1]:run(function() require "phub.inspect.verification".all(nil, false, true) end)
+    world.cluster:sleep(2000)
+    world.cluster[3]:start()
+    restart_all(world)
+    assert_lost(world, {})
+    lose(world, "even:4")
+    assert_lost(world, { "even:4" })
+  end)
+end)
+
+describe("a ruined actor", function()
+  after_each(folders.remove)
+
+  -- No node has noticed the damage yet.
+  local function ruined_world(size)
+    local world = damaged.cluster(size, SEED)
+    for node = 1, size do
+      world:sql(node, "UPDATE parts SET bundle = zeroblob(length(bundle)) WHERE child IN " ..
+        "(SELECT number FROM children WHERE CAST(id AS TEXT) = 'even:6')")
+    end
+    return world
+  end
+
+  local function assert_refused(node, request)
+    local code, message = node:run(function()
+      local _, err = request()
+      return err.code, err.message
+    end)
+    assert.equal("ruined", code, message)
+    assert.matches("`phub stop even:6`.*keys and receipts", message)
+  end
+
+  local function call() return actor "even" "6":add(6, 1) end
+
+  for _, size in ipairs { 1, 3 } do
+    it(("fails its calls and readers by name, also in other actors, on %d nodes"):format(size), function()
+      local world <close> = ruined_world(size)
+      for number = 1, size do
+        local node = world.cluster[number]
+        assert_refused(node, call)
+        assert_refused(node, function() return actor "even" "6":count() end)
+        assert_refused(node, function() return phub.cast("actors", "even:6", "hello") end)
+        for _, method in ipairs { "add", "count" } do
+          assert.equal("ruined", node:run(function() return actor "odd" "1":ask("6", method) end))
+        end
+      end
+      assert.same({ 6 }, world:add(1, damaged.all_books(), 1))
+    end)
+
+    it(("is the only gap of a backup, before and after its discovery, on %d nodes"):format(size), function()
+      local world <close> = ruined_world(size)
+      for _ = 1, 2 do
+        assert.same({ false, { { kind = "ruined", id = "even:6" } } }, { world:back_up(1) })
+        world.cluster:sleep(10000)
+      end
+    end)
+  end
+
+  it("leaves a cast in its sender's outbox, and fails the call behind that cast", function()
+    local world <close> = ruined_world(3)
+    local node = world.cluster[1]
+    for _ = 1, 3 do
+      assert.equal("ruined", node:run(function() return actor "odd" "1":ask("6", "add", true) end))
+      world.cluster:sleep(20000)
+    end
+    assert.is_table(operated.problems(node).failing_casts)
+    node:run(function() _G.assert(phub.stop_child("actors", "even:6")) end)
+    world.cluster:sleep(40000)
+    assert.equal(3, world:call(1, { 6 }, 0)[6])
+  end)
+
+  it("fails only the finds that need it", function()
+    local world <close> = ruined_world(3)
+    for node = 1, 3 do world:verify(node) end
+    for number = 1, 3 do
+      local node = world.cluster[number]
+      assert_refused(node, function() return actor "even".find {} end)
+      assert_refused(node, function() return actor "even".find { order = "n", limit = 1 } end)
+      assert.same({ 6, 2 }, { node:run(function() return #actor "odd".find {}, #actor "even".find { limit = 2 } end) })
+    end
+  end)
+
+  it("holds up no drain and no rolling restart", function()
+    local world <close> = ruined_world(3)
+    local cluster = world.cluster
+    assert_refused(cluster[1], call)
+    for number = 1, 3 do
+      local node = cluster[number]
+      cluster:sleep(5000)
+      for kind in pairs((operated.problems(node))) do
+        assert.is_true(kind == "damaged_children" or kind == "waiting_children", kind)
+      end
+      local took = node:run(function()
+        local began = core.now()
+        _G.assert(phub.drain "actors")
+        _G.assert(phub.stop "actors")
+        return core.now() - began
+      end)
+      assert.is_true(took < 3000, "the leaving node has waited for progress")
+      node:kill()
+      node:start()
+      cluster:sleep(5000)
+      assert_refused(node, call)
+      assert.same({ 6 }, world:add(number, damaged.all_books(), 1))
+    end
+    assert.is_false(world:has_reported_loss())
+  end)
+end)
