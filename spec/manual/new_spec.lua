@@ -72,26 +72,9 @@ describe("the application of phub new", function()
     assert.equal(phub(0, "types", "--lua", "app.lua"), folders.read(dir .. "/types/app.lua"))
   end)
 
-  -- Appends wrong lines to files. The checker must report each of them, and nothing else.
-  local function assert_finds_only(checker, names, mistakes)
-    local expected, found = {}, {}
-    for _, name in ipairs(names) do
-      local text = folders.read(dir .. "/" .. name)
-      local _, lines = text:gsub("\n", "")
-      folders.write(dir .. "/" .. name, text .. table.concat(mistakes, "\n") .. "\n")
-      for i = 1, #mistakes do expected[name .. ":" .. lines + i] = true end
-    end
-    local findings = checker(dir)
-    for _, finding in ipairs(findings) do found[finding:match "^.-:%d+" or finding] = true end
-    assert.same(expected, found, table.concat(findings, "\n"))
-  end
-
-  it("has no LuaLS warning, except for a misspelt method and a wrong argument", function()
-    assert_finds_only(checkers.luals, { "app.lua", "app_spec.lua" }, { 'Board("a"):psot "x"', 'Board("a"):post(1)' })
-  end)
-
   it("passes tsc --strict, except for a misspelt method and a wrong argument", function()
-    assert_finds_only(checkers.tsc, { "public/app.js" }, { 'board.psot({ text: "x" });', "board.post({ text: 1 });" })
+    checkers.assert_finds_only(checkers.tsc, dir, { "public/app.js" },
+      { 'board.psot({ text: "x" });', "board.post({ text: 1 });" })
   end)
 
   it("shows a note in another window, in development and with a token", function()

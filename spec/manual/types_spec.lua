@@ -184,6 +184,13 @@ describe("phub types", function()
     assert_only_marked(checkers.luals(folder), "use.lua", LUA)
   end)
 
+  it("lets LuaLS find wrong calls, and nothing else in the application of phub new", function()
+    local folder = folders.new()
+    assert.same({ code = 0 }, os_process.script("lua/bin/phub", { args = { "new", folder } }):wait())
+    checkers.assert_finds_only(checkers.luals, folder, { "app.lua", "app_spec.lua" },
+      { 'Board("a"):psot "x"', 'Board("a"):post(1)' })
+  end)
+
   it("is not needed for the guide and the examples to pass LuaLS", function()
     assert.equal("", table.concat(checkers.luals((new_workspace())), "\n"))
   end)

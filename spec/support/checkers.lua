@@ -1,4 +1,5 @@
 -- Runs the real type checkers on a directory. Each returns a sorted list of "FILE:LINE: MESSAGE".
+local luassert = require "luassert"
 local dkjson = require "dkjson"
 local folders = require "spec.support.folders"
 
@@ -11,6 +12,7 @@ local function run(command)
 end
 
 --- The directory has a .luarc.json. Call folders.remove afterwards.
+--- Only for slow files: Debian has no package of LuaLS, and `make test` must need nothing else.
 function checkers.luals(directory)
   local work = folders.new()
   local output = run((".ci/lua-language-server --check='%s' --checklevel=Warning --check_format=json " ..
@@ -38,6 +40,20 @@ function checkers.tsc(directory)
   assert(ok or problems[1], output)
   table.sort(problems)
   return problems
+end
+
+--- Appends wrong lines to files. The checker must report each of them, and nothing else.
+function checkers.assert_finds_only(checker, directory, names, mistakes)
+  local expected, found = {}, {}
+  for _, name in ipairs(names) do
+    local text = folders.read(directory .. "/" .. name)
+    local _, lines = text:gsub("\n", "")
+    folders.write(directory .. "/" .. name, text .. table.concat(mistakes, "\n") .. "\n")
+    for i = 1, #mistakes do expected[name .. ":" .. lines + i] = true end
+  end
+  local findings = checker(directory)
+  for _, finding in ipairs(findings) do found[finding:match "^.-:%d+" or finding] = true end
+  luassert.same(expected, found, table.concat(findings, "\n"))
 end
 
 return checkers
