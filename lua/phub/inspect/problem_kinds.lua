@@ -1,5 +1,7 @@
 -- Everything that can be wrong with a hub on a node, and what an operator does about it. Causes precede their effects.
 -- A new entry here appears in `phub status`, on the status page and in the alerts, and needs a row in the manual.
+local application = require "phub.inspect.application"
+local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
 local groups = require "phub.inspect.groups"
@@ -309,6 +311,14 @@ return {
       if key_memory.is_full() or not key_memory.is_high() then return end
       local text = key_holders.describe(facts.hub)
       if text then report { text = text } end
+    end,
+  },
+  {
+    name = "gateway_full", severity = "critical", allows_stop = true,
+    advice = "Raise the gateway's limit, or add nodes.",
+    find = function(facts, report)
+      if facts.hub.hub_id ~= catalog.HUB then return end
+      for _, finding in ipairs(application.find_full_gateways()) do report(finding) end
     end,
   },
   {
