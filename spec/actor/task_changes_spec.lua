@@ -111,6 +111,61 @@ describe("actor.changed", function()
   end)
 end)
 
+describe("a task's answer of actor.changed", function()
+  local MEMBERS = [[
+    function Job.ship() sleep(1000) %s end
+    function Job.tasks.item() sleep(2 * MINUTE) %s end
+    function Job.tasks.caller(job) sleep(2 * MINUTE) job:ship() end
+    function Job.tasks.outer() actor.map("item", { 1 }) end]]
+  local function members(code) return MEMBERS:format(code, code) end
+  local LATE = members 'if actor.changed "move" then send "charge" end'
+  local EARLY = 'if not actor.changed "move" then send "charge" end '
+
+  for what, rest in pairs {
+    ["a call"] = "sleep(2 * MINUTE) job:ship()",
+    ["a cast"] = "sleep(2 * MINUTE) Job(1, { cast = true }):ship()",
+    ["a call in a step"] = 'sleep(2 * MINUTE) actor.step("s", function(key) Job(1, { key = key }):ship() end)',
+    ["an item that has begun"] = 'actor.map("item", { 1 })',
+    ["the call of an item"] = 'actor.map("caller", { 1 })',
+    ["the item of an item"] = 'actor.map("outer", { 1 })',
+  } do
+    it("holds for " .. what, function()
+      local task <close> = begin('send "charge" ' .. rest, { members = members "" })
+      task:deploy(1, EARLY .. rest, LATE)
+      task:call "begin"
+      assert.equal("charge@0 charge@3", task:effects_at(4))
+      assert.is_nil(task:complaint())
+    end)
+  end
+
+  it("holds for a map that has begun if a helper asks", function()
+    local MAP = 'actor.map("item", { 1, 2 }, { limit = 1 })'
+    local HELPER = ' local NAME = "move" function is_moved() return actor.changed(NAME) end'
+    local task <close> = begin('send "charge" ' .. MAP, { members = members "" })
+    task:deploy(1, 'if not is_moved() then send "charge" end ' .. MAP, LATE .. HELPER)
+    assert.equal("charge@0", task:effects_at(5))
+    assert.is_nil(task:journal())
+  end)
+
+  it("does not reach another actor, or a marker that only an item has", function()
+    local REST = 'actor.map("item", { 1 }) Job(2):ship()'
+    local task <close> = begin('send "charge" ' .. REST, { members = members "" })
+    task:deploy(1, EARLY .. REST, MEMBERS:format('send(actor.changed "move")', 'send(actor.changed "own")'))
+    assert.equal("charge@0 true@2 true@2", task:effects_at(3))
+  end)
+
+  for what, rest in pairs { item = 'actor.map("item", { 1 })', method = "job:slow()" } do
+    it(("keeps its %s from running on code without the marker"):format(what), function()
+      local SLOW = " function Job:slow() sleep(2 * MINUTE) self:ship() end"
+      local task <close> = begin(EARLY .. rest, { members = LATE .. SLOW })
+      task:deploy(1, 'send "charge" ' .. rest, members "" .. SLOW)
+      task:deploy(3, EARLY .. rest, LATE .. SLOW)
+      assert.equal("charge@3", task:effects_at(5))
+      assert.matches('is suspended[^\n]*the marker "move", which the code on', task.cluster:log())
+    end)
+  end
+end)
+
 describe("a last call to the owner that raises", function()
   local BROKEN = 'function Job.finish() error "a bug" end '
   local FIXED = "function Job.finish(_, text) send(text) end "

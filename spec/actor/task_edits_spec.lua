@@ -11,6 +11,8 @@ local MINUTE = 60000
 local TASKS, RUNS, RESTARTS = 30, 3, 6
 local CLOCK_MS = 20 -- for rounding
 
+local has_followed, names_of = edited_tasks.has_followed, edited_tasks.names_of
+
 local function write_program(file, edits, version)
   local tasks = {}
   for name, edit in pairs(edits) do tasks[name] = edit[version] end
@@ -28,14 +30,13 @@ local function read_outcomes(names)
   return outcomes
 end
 
-local function count_suspended()
-  local core, count = require "phub.core", 0
-  for _, id in ipairs(require "spec.support.hidden_actors".ids()) do
-    local pid = core.get_pid("actors", id)
-    local instance = pid.node == core.node_self() and core.once_instance(pid)
-    if instance and instance.journal.head.error then count = count + 1 end
+-- The ids of the jobs that are suspended on this node, or whose task or item is.
+local function list_suspended()
+  local ids = {}
+  for _, child in ipairs(require "phub.once".stuck()) do
+    if child.suspended then table.insert(ids, child.owner or child.id) end
   end
-  return count
+  return ids
 end
 
 local function total_sleep(operations)
@@ -48,7 +49,7 @@ local function simulate(seed, version)
   math.randomseed(seed)
   local edits, longest = {}, 0
   for i = 1, TASKS do
-    local edit = edited_tasks.new(seed * TASKS + i)
+    local edit = edited_tasks.new(seed * TASKS + i, true)
     edits["t" .. i] = edit
     longest = math.max(longest, total_sleep(edit.marked))
   end
@@ -89,45 +90,31 @@ local function simulate(seed, version)
   for _, job in ipairs(jobs) do
     job.effects = effects[job.name] or {}
     job.times = outcomes[job.name]
-    job.title = ("seed %d, job %s:\n%s\n"):format(seed, job.name, edited_tasks.body(job.edit.marked))
+    job.title = ("seed %d, job %s:\n%s\n%s"):format(seed, job.name, edited_tasks.body(job.edit.marked))
   end
-  local suspended = 0
-  for _, node in ipairs(cluster) do suspended = suspended + node:run(count_suspended) end
+  local suspended = {}
+  for _, node in ipairs(cluster) do
+    for _, id in ipairs(node:run(list_suspended)) do suspended[id] = true end
+  end
   return jobs, cluster:log(), suspended
 end
 
-local function names_of(effects)
-  local names = {}
-  for i, effect in ipairs(effects) do names[i] = effect.name end
-  return table.concat(names, " ")
-end
-
--- True if the job has made the effects of these operations, with all sleeps between them, and has read plausible times.
-local function has_followed(job, operations)
-  if names_of(job.effects) ~= names_of(edited_tasks.schedule(operations)) then return false end
-  local earliest, made = job.began, 0
-  for _, operation in ipairs(operations) do
-    if operation.kind == "sleep" then
-      earliest = earliest + operation.ms
-    else
-      local at = job.times[operation.name]
-      if operation.kind ~= "time" then
-        made = made + 1
-        at = job.effects[made].at
-      end
-      if not at or at < earliest - CLOCK_MS then return false end
-      earliest = at
-    end
-  end
-  return true
-end
-
--- The earliest time of each effect in either version.
+-- The earliest time of each effect in either version. A replay may skip the brief sleeps that only one of them has.
 local function earliest_times(edit)
   local earliest = {}
-  for _, effect in ipairs(edited_tasks.schedule(edit.new)) do earliest[effect.name] = effect.at end
-  for _, effect in ipairs(edited_tasks.schedule(edit.old)) do
-    earliest[effect.name] = math.min(earliest[effect.name] or math.huge, effect.at)
+  for _, version in ipairs { "old", "new" } do
+    local operations = {}
+    for _, operation in ipairs(edit.marked) do
+      local is_brief = operation.ms and operation.ms < MINUTE
+      if not operation.only or operation.only == version and not is_brief then
+        table.insert(operations, operation)
+      elseif operation.place then
+        table.insert(operations, { kind = "nothing", place = operation.place })
+      end
+    end
+    for _, effect in ipairs(edited_tasks.schedule(operations)) do
+      earliest[effect.name] = math.min(earliest[effect.name] or math.huge, effect.at)
+    end
   end
   return earliest
 end
@@ -161,7 +148,7 @@ for seed = first_seed, first_seed + SEEDS - 1 do
       assert.is_nil(log:match "[^\n]*its sleeps differ[^\n]*")
     end)
 
-    it("never acts earlier than both versions would, and ends unless it is suspended", function()
+    it("keeps its numbers, is early only by edited brief sleeps, and ends unless it is suspended", function()
       local jobs, _, suspended = simulate(seed, "new")
       local open = 0
       for _, job in ipairs(jobs) do
@@ -171,9 +158,10 @@ for seed = first_seed, first_seed + SEEDS - 1 do
           assert(effect.at - job.began >= earliest[effect.name] - CLOCK_MS, job.title .. "early: " .. effect.name)
           earliest[effect.name] = nil
         end
+        assert(edited_tasks.has_kept_draws(job.effects), job.title .. "has changed a number")
+        assert.equal(not job.times, suspended["job:" .. job.name] == true, job.title)
         if job.times then check_readings(job) else open = open + 1 end
       end
-      assert.equal(open, suspended)
       assert.is_true(open < #jobs)
     end)
   end)

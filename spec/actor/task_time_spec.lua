@@ -228,6 +228,25 @@ describe("a sleep before the run's latest call or step", function()
   end
 end)
 
+describe("a loop of unchanged code that polls another number of times", function()
+  local POLL = "\nfor _ = 1, os.getenv 'ROUNDS' do sleep(20000) end\n"
+
+  for place, code in pairs {
+    ["before a long sleep"] = POLL .. 'sleep(4 * MINUTE) send "b"',
+    ["after a long sleep"] = "sleep(MINUTE)" .. POLL .. 'actor.step("s", function() end) sleep(3 * MINUTE) send "b"',
+  } do
+    it("moves no due time " .. place, function()
+      local task <close> = begin(code, { env = { ROUNDS = 6 } })
+      for i, rounds in ipairs { 0, 2, 12 } do
+        task.env.ROUNDS = rounds
+        task:deploy(3 + i / 2)
+      end
+      assert.equal("b@6", task:effects_at(8))
+      assert.is_nil(task:complaint())
+    end)
+  end
+end)
+
 describe("a reading of the time that a deploy adds", function()
   local CODE = [[local minutes = {} local function read() %s end
     read() sleep(MINUTE) read() sleep(MINUTE) read() job:slow() read()

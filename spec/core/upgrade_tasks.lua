@@ -1,5 +1,5 @@
--- A rolling upgrade from 0.4.0 under tasks that sleep, fail steps and run maps. The first node is rolled back once, so
--- each release continues tasks of the other. Journals get version 4 only after the upgrade. `make mixed` runs this.
+-- A rolling upgrade from 0.5.0 under tasks that sleep, draw numbers, pass markers, fail steps and run nested maps. The
+-- first node is rolled back once, so each release continues tasks of the other. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/core/upgrade_tasks.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -15,24 +15,27 @@ local OLD = {
 local NODES, BATCH, WAIT_MS = 3, 6, 90000
 
 local START = [[
-  local actor, core, sleep = require "phub.actor", require "phub.core", phub.process.sleep
+  local actor, sleep = require "phub.actor", phub.process.sleep
   Job = actor("job", { state = { rounds = 0 } })
   function Job:begin() actor.task "run" end
   function Job:get() return self end
-  function Job:report(round, ms, version)
+  function Job:report(round, ms, is_consistent)
     if round ~= self.rounds + 1 or ms < 990 then self.wrong = ("round %d took %d ms"):format(round, ms) end
-    self.rounds, self.version = round, version
+    if not (is_consistent and actor.changed "edit") then self.wrong = "a number or a marker has changed" end
+    self.rounds = round
   end
-  function Job.tasks.nap(_, ms) sleep(ms) end
+  function Job.tasks.nap(_, ms) sleep(ms) return actor.changed "edit" end
+  function Job.tasks.naps(_, ms) return actor.map("nap", { ms })[1] end
   function Job.tasks.run(job)
+    assert(actor.changed "edit")
     for round = 1, math.maxinteger do
-      local began = actor.now()
+      local began, number = actor.now(), math.random(1 << 40)
+      sleep(150 + math.random(10))
+      local _, first = actor.step("fail", function() return nil, number end)
       sleep(150)
-      actor.step("fail", function() return nil, "as planned" end)
-      sleep(150)
-      sleep(500)
-      actor.map("nap", { 200 })
-      assert(job:report(round, actor.now() - began, core.once_instance(core.self()).run.version))
+      sleep(500 + math.random(10))
+      local is_changed = actor.map("naps", { 200 })[1]
+      assert(job:report(round, actor.now() - began, is_changed and number == first))
     end
   end
   actor.start(...) ]]
@@ -41,7 +44,7 @@ local c = cluster.start(0, { hub = false })
 local disks = folders.new()
 local nodes, addresses = {}, {}
 for i, port in ipairs(free_ports(NODES)) do addresses[i] = "127.0.0.1:" .. port end
-local versions = {} -- that each job's journal must have
+local jobs = 0
 
 local function boot(i, env)
   local node = ("{ name = 'n%d@upgrade', listen = %q, join = { %q }, heartbeat_timeout = 4000 }")
@@ -59,21 +62,20 @@ end
 
 local function await_progress()
   local before = {}
-  for number in ipairs(versions) do before[number] = eventually(function() return call(number, "get") end, WAIT_MS) end
-  for number, version in ipairs(versions) do
+  for number = 1, jobs do before[number] = eventually(function() return call(number, "get") end, WAIT_MS) end
+  for number = 1, jobs do
     local job = eventually(function()
       local state = call(number, "get")
       return state.rounds > before[number].rounds and state
     end, WAIT_MS)
     assert(not job.wrong, job.wrong)
-    assert(job.version == version, ("job %d has a journal of version %d"):format(number, job.version))
   end
 end
 
-local function begin_jobs(version)
+local function begin_jobs()
   for _ = 1, BATCH do
-    table.insert(versions, version)
-    call(#versions, "begin")
+    jobs = jobs + 1
+    call(jobs, "begin")
   end
   await_progress()
 end
@@ -87,14 +89,14 @@ end
 
 local ok, err = xpcall(function()
   for i = 1, NODES do boot(i, OLD) end
-  begin_jobs(3)
+  begin_jobs()
   restart(1, "stop")
-  begin_jobs(3)
+  begin_jobs()
   restart(1, "kill", OLD)
   restart(1, "kill")
   restart(2, "stop")
   restart(3, "stop")
-  begin_jobs(4)
+  begin_jobs()
   restart(1, "kill")
 end, debug.traceback)
 for _, node in ipairs(c:live()) do node:kill() end
@@ -106,4 +108,4 @@ end
 folders.remove()
 os_process.finish()
 assert(not err, err)
-print("ok", ("%d tasks have kept their sleeps through a rolling upgrade"):format(#versions))
+print("ok", ("%d tasks have kept their sleeps, numbers and markers through a rolling upgrade"):format(jobs))

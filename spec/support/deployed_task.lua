@@ -10,6 +10,7 @@ local PROGRAM = [[
 local actor, http, process = require "phub.actor", require "phub.http", require "phub.process"
 local sleep, MINUTE = process.sleep, 60000
 local function send(text) return http.request { url = "https://mail.test/", body = tostring(text), timeout = 500 } end
+os.getenv = dofile %q
 local Job = actor("job", {})
 function Job:begin() self.task = actor.task "run" return actor.now() end
 function Job:cancel() return actor.cancel_task(self.task) end
@@ -25,19 +26,30 @@ Task.__index = Task
 
 function Task:__close(err)
   os.remove(self.file)
+  os.remove(self.env_file)
   getmetatable(self.cluster).__close(self.cluster, err)
 end
 
 function Task:write(body, members)
   local out <close> = assert(io.open(self.file, "w"))
-  out:write(self.version == 3 and OLD_JOURNALS or "", PROGRAM:format(body, members or ""))
+  out:write(self.version == 3 and OLD_JOURNALS or "", PROGRAM:format(self.env_file, body, members or ""))
+end
+
+function Task:write_env()
+  local out <close> = assert(io.open(self.env_file, "w"))
+  out:write "local env = {} "
+  for name, value in pairs(self.env) do out:write(("env.%s = %q "):format(name, value)) end
+  out:write "return function(name) return env[name] end"
 end
 
 --- Begins a task with this body. Options: `members` is more code, and `version` is 3 for the journal of 0.4.0.
+--- `env` has the results of os.getenv, and a spec may change `task.env` before a deploy.
 --- A request with the text "late" times out, until the spec sets `is_repaired`.
 function deployed_task.begin(body, options)
   options = options or {}
   local self = setmetatable({ file = os.tmpname(), version = options.version, sent = {}, keys = {} }, Task)
+  self.env, self.env_file = options.env or {}, os.tmpname()
+  self:write_env()
   self:write(body, options.members)
   self.cluster = testing.cluster { nodes = 1, actors = self.file, rehearse = true, http = function(request)
     table.insert(self.sent, ("%s@%d"):format(request.body, (self.cluster:now() - self.began) // MINUTE))
@@ -66,6 +78,7 @@ end
 function Task:deploy(minute, body, members)
   self:effects_at(minute)
   if body then self:write(body, members) end
+  self:write_env()
   self.cluster[1]:stop()
   self.cluster[1]:start()
   self.cluster:sleep(2000)

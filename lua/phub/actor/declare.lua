@@ -267,6 +267,7 @@ function declare.new(name, options)
   for option, value in next, options do def[option] = value end
   if def.migrate_row and not def.migrate_state then def.migrate_state = function(saved) return saved end end
   def.state, def.place = state, mistakes.place()
+  def.declarer = program.caller()
   def.defaults = default_values
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS

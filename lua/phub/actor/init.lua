@@ -1,5 +1,6 @@
 -- Actors: durable, exactly-once, sleeping children that are declared by their methods (doc/api/actor.md).
 local phub = require "phub"
+local answers = require "phub.actor.tasks.answers"
 local ask = require "phub.peer.ask"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
@@ -135,14 +136,13 @@ function actor.limit(name, options) return require "phub.actor.limits".declare(n
 ---@param stage? "settled"  once no run answers false. The result is then true, and the next deploy may remove the call
 ---@return boolean
 function actor.changed(name, stage)
-  context.expect "changed"
+  local instance = context.expect "changed"
   local expected = schema.string(255)(name)
   if expected then mistakes.raise("actor.changed: the name must be %s, got %s", expected, schema.show(name)) end
   if stage ~= nil and stage ~= "settled" then
     mistakes.raise('actor.changed: "settled" or nothing expected after the name, got %s', schema.show(stage))
   end
-  local is_settled = stage == "settled"
-  return once.pass_marker(name, is_settled) or is_settled
+  return answers.ask(instance, name, stage == "settled")
 end
 
 --- Sends an event to the actor's watchers: from a method with its commit, and from a task at once.

@@ -1,5 +1,7 @@
 -- The gen_server behind an actor. Its state is a phub.actor.instance, of which only `data` is saved. phub.once ends a
 -- child whose `is_empty` holds, so an actor without data leaves nothing behind.
+local answers = require "phub.actor.tasks.answers"
+local code = require "phub.actor.base.code"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local counters = require "phub.actor.observe.counters"
@@ -221,7 +223,7 @@ server.timer_message, server.describe_message, server.new_call = timer_message, 
 -- Forgets what the last method has left in the instance.
 local function reset(instance, saved)
   instance.records, instance.task_changes, instance.ids = nil, nil, nil
-  instance.is_deleted, instance.generator, instance.refusal, instance.transaction = false, nil, nil, nil
+  instance.is_deleted, instance.refusal, instance.transaction = false, nil, nil
   instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
 end
 
@@ -284,6 +286,8 @@ function server.module(def)
   }
   return once.set_host(module, {
     ttl_of = ttl_of,
+    obstacle = function(_, origin) return origin and answers.obstacle(def, origin.answers) end,
+    code_digest = function() return code.digest(def) end,
     run_began = run_began,
     run_saved = run_saved,
     run_failed = run_failed,

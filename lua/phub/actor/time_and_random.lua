@@ -11,7 +11,7 @@ local time_and_random = {}
 ---@return integer
 function time_and_random.now() return context.current() and once.time() or core.wall() end
 
--- SplitMix64. A journal holds only the seed, so nothing in `time_and_random.draw` may ever change.
+-- SplitMix64. A journal holds no drawn values, so nothing in `time_and_random.draw` may ever change.
 local function next_bits(source)
   local z = source.generator + 0x9e3779b97f4a7c15
   source.generator = z
@@ -55,10 +55,9 @@ wrapped.set_hook("os.date", function(date, format, at)
 end)
 
 wrapped.set_hook("math.random", function(random, ...)
-  local number, instance = call(random, "random", ...), context.current()
-  if not instance then return number end
-  instance.generator = instance.generator or once.seed()
-  return time_and_random.draw(instance, ...)
+  local number = call(random, "random", ...)
+  if not context.current() then return number end
+  return once.draw(time_and_random.draw, ...)
 end)
 
 return time_and_random

@@ -12,6 +12,24 @@ local warned = {} ---@type table<string, true>
 ---@return boolean
 function program.owns(info) return info.currentline > 0 and info.source:sub(1, #PHUB) ~= PHUB end
 
+--- True for a Lua function outside phub.
+---@param value any
+---@return boolean
+function program.has_function(value)
+  if type(value) ~= "function" then return false end
+  local info = debug.getinfo(value, "S")
+  return info.what ~= "C" and info.source:sub(1, #PHUB) ~= PHUB
+end
+
+--- The nearest caller outside phub; nil if tail calls have removed all of them.
+---@return function?
+function program.caller()
+  for level = 2, math.huge do
+    local info = debug.getinfo(level, "Slf")
+    if not info or program.owns(info) then return info and info.func end
+  end
+end
+
 --- "FILE:LINE" of the nearest caller outside phub; nil if tail calls have removed all of them.
 ---@return string?
 function program.place()

@@ -8,6 +8,7 @@ local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
 local failure = require "phub.once.failure"
+local holds = require "phub.once.holds"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
 local rehearsal = require "phub.once.replay.rehearsal"
@@ -178,6 +179,8 @@ end
 ---@return table?
 function callback.replay(self)
   local head = self.journal.head
+  local obstacle = self.journal.unreadable or self.host.obstacle(self.state, head.message.origin)
+  if obstacle and not head.abandoned then return holds.suspend(self, obstacle) end
   failure.restarting[values.address(self.hub, self.id)] = nil
   if head.message.timer then skip_timer(self, head.message) end
   if head.abandoned then return discard(self, head.message, head.refusal) end

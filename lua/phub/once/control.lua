@@ -287,6 +287,9 @@ local function nothing_to_abandon(self)
 end
 
 local function abandon(self)
+  if self.journal and self.journal.unreadable and not self.journal.foreign then
+    return nil, core.error("newer_state", ("child %s cannot be abandoned: %s"):format(self.id, self.journal.unreadable))
+  end
   local suspension, item = suspension_of(self), outbox.failures(self)[1]
   if not suspension and not item then suspension = await_stall(self) or suspension_of(self) end
   if not suspension and not item then return nil, nothing_to_abandon(self) end

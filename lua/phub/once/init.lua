@@ -1,6 +1,7 @@
 -- The entry to `exactly_once` (doc/dev/once_protocol.md). Other units use no other module of this directory, and change
 -- instances and runs only through their methods. In the other direction, phub.once calls only a host (base/host.lua).
 local actions = require "phub.once.effects.actions"
+local call_sites = require "phub.once.replay.call_sites"
 local callback = require "phub.once.callback"
 local caller = require "phub.once.delivery.caller"
 local cancels = require "phub.once.delivery.cancels"
@@ -30,6 +31,7 @@ local once = {}
 -- ---- Servers
 
 once.set_host = hosts.set
+once.digest_of = call_sites.digest_of
 once.INCARNATION = records.INCARNATION
 once.enable_rehearsals = rehearsal.enable
 once.report_mistake = rehearsal.report
@@ -69,6 +71,7 @@ once.effects = notes.effects
 once.may_refuse = notes.may_refuse
 once.time = notes.time
 once.seed = notes.seed
+once.draw = notes.draw
 once.note_timer = rehearsal.note_timer
 once.declare_query = actions.declare_query
 
@@ -88,10 +91,11 @@ function once.is_sending_to(hub, id) return core.once_instance(core.self()).queu
 --- actor.changed. False if an earlier attempt has passed this place without the marker.
 ---@param name string
 ---@param is_settled boolean
+---@param is_declined boolean  the run works for a task that has got false
 ---@return boolean
-function once.pass_marker(name, is_settled)
+function once.pass_marker(name, is_settled, is_declined)
   local instance = core.once_instance(core.self())
-  return markers.pass(instance, instance.run, name, is_settled)
+  return markers.pass(instance, instance.run, name, is_settled, is_declined)
 end
 
 -- ---- Tasks

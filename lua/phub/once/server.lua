@@ -4,6 +4,7 @@ local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
 local expiry = require "phub.once.delivery.expiry"
+local formats = require "phub.once.replay.formats"
 local hosts = require "phub.once.base.host"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
@@ -57,6 +58,8 @@ function operations.execute(self, envelope, caller, needs)
     local retry = needs and envelope.kind == "cast" and { failure = "the child is being stopped" }
     return reply_now(self, caller, retry or { outcome = no_child(self) })
   end
+  local obstacle = envelope.origin and self.host.obstacle(self.state, envelope.origin)
+  if obstacle then return reply_now(self, caller, { failure = obstacle }) end
   local from = { hub = self.hub, child = self.id, call = envelope.id, exactly_once = true }
   local message = { callback = envelope.kind == "call" and "handle_call" or "handle_cast", body = envelope.body,
     from = from, sender = envelope.sender, origin = envelope.origin }
@@ -187,6 +190,8 @@ local function load(module, state)
   self.module = module
   self.host = hosts.of(module)
   self.state = state
+  if loaded and self.exactly_once then self.journal = formats.unreadable_records(loaded) end
+  if self.journal then return self end
   keys.resume(self, loaded ~= nil and not loaded[instances.JOURNAL][""])
   if succession.take_over(self) then save(self) end
   if self.ended then ending.silence(self) end

@@ -19,7 +19,6 @@ local context = {}
 ---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
 ---@field store? phub.rows.store  once any method has used rows
 ---@field history? phub.actor.history  once any method has begun, if the type has that option
----@field generator? integer  the state of math.random
 ---@field records? table<string, any>  the method's changes in phub.actor.records
 ---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task
 ---@field batch? phub.actor.batch  once the method has emitted an event
@@ -30,6 +29,7 @@ local context = {}
 ---@field from? phub.once.from  of a hidden actor's call, unless its reply is deferred
 ---@field job? phub.actor.job  while the function of a task or an item runs
 ---@field task_function? function  that function
+---@field answers? phub.actor.answers  of that function
 ---@field has_cast_to_owner? boolean  of that function
 local Instance = {}
 

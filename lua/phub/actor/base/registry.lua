@@ -13,6 +13,8 @@ local registry = { HUB = catalog.HUB, MAX_NAME = 255 }
 ---@field tasks table<string, function>  Type.tasks, unless the type has a member of that name
 ---@field metatable table  of `self`
 ---@field start string[]  for specs
+---@field declarer? function  the chunk or function that has declared the type
+---@field code_digest? integer  see code.lua
 ---@field place string  where the type was declared, or else first mentioned
 ---@field readers? table<string, true>  the option `reads`
 ---@field creators? table<string, true>  the option `created_by`

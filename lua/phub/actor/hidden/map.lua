@@ -1,4 +1,5 @@
 -- actor.map: one call to a hidden actor, which starts the items, keeps their outcomes, and answers when all have ended.
+local answers = require "phub.actor.tasks.answers"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local hidden = require "phub.actor.hidden"
@@ -30,6 +31,7 @@ local RULES = { limit = schema.integer(1, MAX_ITEMS) }
 ---@field bytes integer  of the results
 ---@field is_cancelled? true
 ---@field trace? phub.trace.context  of the task
+---@field answers? phub.actor.answers  of the task
 local Map = {}
 
 local function item_id(self, index) return self.id .. "." .. index end
@@ -51,7 +53,7 @@ local function advance(self, instance)
     self.started = self.started + 1
     local job = core.copy(self.job)
     job.index, job.arguments = self.started, records.get(instance, ITEMS, self.started).arguments
-    jobs.start(item_id(self, self.started), job)
+    jobs.start(item_id(self, self.started), job, self.answers)
   end
   if self.ended == self.started then answer(self, instance) end
 end
@@ -73,6 +75,7 @@ function Map:start(id, job, items, limit)
   local instance = context.expect "map"
   self.id, self.job, self.from, self.count, self.limit = id, job, hidden.defer_reply(), #items, limit
   self.started, self.ended, self.bytes, self.trace = 0, 0, 0, once.trace()
+  self.answers = answers.received()
   for index, item in ipairs(items) do records.put(instance, ITEMS, index, { arguments = { item, n = 1 } }) end
   advance(self, instance)
 end
@@ -97,7 +100,8 @@ function Map:cancel()
   if self.id then cancel_items(self, instance) else instance.is_deleted = true end
 end
 
-hidden.declare(TYPE, Map, { cancel_message = messages.new "cancel" })
+-- A map only passes the answers on, so it may run on a node with any code.
+hidden.declare(TYPE, Map, { cancel_message = messages.new "cancel", obstacle = function() end })
 
 -- ---- In the task
 
@@ -157,6 +161,7 @@ function map.run(name, items, options)
   local recorded = once.recorded_call(spec.id)
   if recorded then limit = recorded[recorded.n] end -- a map that has begun keeps its limit through a deploy
   local message = messages.new("start", id, job, items, limit)
+  local _ <close> = answers.attach()
   local reply, err = once.delegate(spec.id, function() return core.hub_call(registry.HUB, spec, message) end)
   local ended = reply and reply[1] or error(err, 0)
   if ended.failure then error(ended.failure, 0) end

@@ -1,5 +1,7 @@
 -- The hidden actor that runs one task, or one item of a map. A cast stores the job and a timer runs it, because a cast
 -- stays in its sender's outbox until its method has returned.
+local answers = require "phub.actor.tasks.answers"
+local code = require "phub.actor.base.code"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local errors = require "phub.internal.error"
@@ -27,6 +29,7 @@ local MAX_RESULT_BYTES = 1 << 20
 ---@class phub.actor.runner  the state
 ---@field job phub.actor.job
 ---@field trace? phub.trace.context  of the method or task that has started the job
+---@field answers? phub.actor.answers  of an item's task
 ---@field outcome? phub.actor.item_outcome  while it waits to be reported
 local Runner = {}
 
@@ -36,7 +39,9 @@ local function title(job)
 end
 
 ---@param job phub.actor.job
-function Runner:start(job)
+---@param inherited? phub.actor.answers
+function Runner:start(job, inherited)
+  self.answers = inherited
   self.job, self.trace = job, once.trace()
   hidden.after(0, "run", title(job))
 end
@@ -96,6 +101,9 @@ function Runner:run()
   local def = assert(registry.get(job.type))
   local fn, arguments = jobs.function_of("task", def, job.name), core.copy(job.arguments)
   instance.job, instance.task_function, instance.has_cast_to_owner = job, fn, false
+  instance.answers = answers.new(def, job.name, fn, self.answers)
+  local obstacle = answers.obstacle(def, self.answers)
+  if obstacle then fn = function() error(obstacle, 0) end end
   once.run():set_sender("task", job.name .. " of " .. jobs.owner_id(job))
   local outcome =
     end_job(instance, def, once.run_task(fn, def.class(job.owner), table.unpack(arguments, 1, arguments.n)))
@@ -150,7 +158,7 @@ end
 function runner.declare(def)
   hidden.declare(jobs.runner_type(def.name), Runner, { timer_discarded = timer_discarded,
     describe_message = describe_message, place_of = place_of, describe_task = describe_task,
-    outlives_targets = true, run_began = run_began })
+    outlives_targets = true, run_began = run_began, code_digest = function() return code.digest(def) end })
 end
 
 return runner

@@ -1,4 +1,5 @@
 -- A task's side of the fence. Its messages to the owner carry the task's id, and no spec, so they never create the owner.
+local answers = require "phub.actor.tasks.answers"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
@@ -24,6 +25,7 @@ end
 ---@return phub.error?
 function fence.cast(job, message)
   message.task, once.server().has_cast_to_owner = job.task, true
+  local _ <close> = answers.attach()
   return core.hub_cast(registry.HUB, jobs.owner_id(job), message)
 end
 
@@ -35,6 +37,7 @@ end
 ---@return phub.error?
 function fence.call(job, message, options)
   message.task = job.task
+  local _ <close> = answers.attach()
   local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, options)
   if not (reply and reply.cancelled or err and err.code == "no_child") then return reply, err end
   if context.current() then once.note_cancel() end -- a replay skips a step

@@ -47,7 +47,10 @@ end
 --- Starts a job with the commit of the calling method.
 ---@param id string
 ---@param job phub.actor.job
-function jobs.start(id, job) hidden_specs.cast(hidden_specs.new(jobs.runner_type(job.type), id), "start", job) end
+---@param answers? phub.actor.answers  of an item's task. They are no part of the job, which a replay compares
+function jobs.start(id, job, answers)
+  hidden_specs.cast(hidden_specs.new(jobs.runner_type(job.type), id), "start", job, answers)
+end
 
 --- The function Type.tasks[name]. Raises if there is none.
 ---@param what string  the function of phub.actor that asks

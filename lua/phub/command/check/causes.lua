@@ -33,6 +33,7 @@ local SAFE_PARTS = {
   "^[%w_]+ is both a field and a method",
   "^the state of an actor must be a table",
   "^the program calls os.exit",
+  "^the task has taken the new branch of the marker %b\"\"",
 }
 
 -- Many actors fail with the same words, and the sources may be large.

@@ -116,11 +116,15 @@ end
 
 ---@param run phub.check.run
 ---@param instance phub.once.instance
----@param difference { recorded?: phub.once.entry, current?: phub.once.entry }
+---@param difference phub.once.dry_divergence
 ---@return phub.check.finding
 local function diverged(run, instance, difference)
   local suspends = instance.run.message.timer ~= nil or once.has_effect(instance)
   local failure = { reason = instance.run.divergence, suspends = suspends }
+  if difference.has_other_draws then
+    local cause = "it draws other random numbers before " .. causes.of_entry(difference.recorded)
+    return failed(run, failure, cause, USE_MARKER)
+  end
   return failed(run, failure, contrast(difference.recorded, difference.current))
 end
 
@@ -177,6 +181,10 @@ end
 function verdicts.judge(run, instance, stop, detail)
   if stop == "idle" then return nil, true end
   if stop == "divergence" then return diverged(run, instance, detail), false end
+  if stop == "hold" then
+    local cause, advice = detail:match "^(.*)%. (.*)$"
+    return failed(run, { reason = detail, suspends = true }, cause, advice .. "."), false
+  end
   if stop == "failure" then return raised(run, detail), false end
   local is_midway = stop == "spawn" and once.is_retracing()
   if is_midway then

@@ -10,8 +10,14 @@ local core = require "phub.core"
 ---| "spawn"       it would spawn or signal a process, or start or stop a child
 ---| "sleep"       it would sleep. The detail is the time in ms
 ---| "commit"      it has returned
----| "divergence"  it differs from the journal. The detail has the entries `recorded` and `current`, unless sleeps differ
+---| "divergence"  it differs from the journal. The detail is a phub.once.dry_divergence
+---| "hold"        this code must not replay the journal. The detail says why
 ---| "failure"     it has raised an error. The detail is a phub.once.dry_failure
+
+---@class phub.once.dry_divergence  has no field if sleeps differ
+---@field recorded? phub.once.entry
+---@field current? phub.once.entry
+---@field has_other_draws? true  before the recorded entry
 
 ---@class phub.once.dry_failure
 ---@field reason any

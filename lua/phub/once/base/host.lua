@@ -42,6 +42,14 @@ DEFAULT.dependants = function() return {} end
 ---@type fun(message: any): number?
 DEFAULT.ttl_of = nothing
 
+--- Why this node's code must not run a message of this origin, or its replay. A second sentence has the remedy.
+---@type fun(state: any, origin: phub.once.origin?): string?
+DEFAULT.obstacle = nothing
+
+--- A digest of the program's code. Without one, a replay does not compare random numbers.
+---@type fun(): integer?
+DEFAULT.code_digest = nothing
+
 --- Precedes the callback.
 ---@type fun(state: any, run: phub.once.run, message: any, id: string)
 DEFAULT.run_began = nothing

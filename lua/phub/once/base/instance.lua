@@ -14,7 +14,7 @@
 --   ended       the same without a state: the instance stays only for its outbox, receipts and keys
 --   running     a callback runs
 --   finishing   the callback is being committed, or its failure is being recorded
---   suspended   the callback has failed after an effect. The process pauses and exits, and the next one replays
+--   suspended   the callback has failed after an effect, or must not run here. The process pauses and exits
 --   parked      between two processes
 local core = require "phub.core"
 local values = require "phub.once.base.values"
@@ -87,7 +87,7 @@ local OR_EMPTY = { __index = function() return EMPTY end }
 -- ---- Phases
 
 local TRANSITIONS = {
-  starting = { idle = true, ended = true, running = true },
+  starting = { idle = true, ended = true, running = true, suspended = true },
   idle = { running = true, ended = true },
   ended = { running = true },
   running = { finishing = true },

@@ -11,6 +11,7 @@ local origins = {}
 ---@field kind? string  absent if the sender is the child that the envelope names, or the program
 ---@field name? string
 ---@field trace? phub.trace.context
+---@field answers? table  of a task to its owner or its map: see lua/phub/actor/tasks/answers.lua
 
 --- What `enter` has given the calling process.
 ---@return phub.once.origin?

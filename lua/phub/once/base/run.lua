@@ -68,6 +68,9 @@ local runs = {}
 ---@field cast_targets? table<string, phub.once.queued_cast[]>  by values.address: the casts that a call has to send first
 ---@field starts? table<string, phub.future.object>  its starts, likewise
 ---@field sleeps? integer  its calls of process.sleep
+---@field recent_sleeps? integer  its durable sleeps since the latest action
+---@field generator? integer  the position of math.random
+---@field drawing? phub.once.drawing
 ---@field noted_sleeps? integer  in version 3: how many sleeps the journal has before the run's latest call or step
 ---@field sleep_log? phub.once.sleep_log  in version 4
 ---@field skipped? integer  sleeps that the journal lacks, since the entry `skipped_after`
@@ -235,6 +238,17 @@ function Run:set_trace(trace) self.origin = trace and { trace = trace } end
 ---@param name string
 function Run:set_sender(kind, name)
   self.origin = { kind = kind, name = name, trace = self.origin and self.origin.trace }
+end
+
+local Attachment = { __close = function(state) state.run.origin = state.former end }
+
+--- Has the messages of a task carry its answers of actor.changed, until the result is closed.
+---@param answers table
+---@return table
+function Run:attach_answers(answers)
+  local former = assert(self.origin)
+  self.origin = { kind = former.kind, name = former.name, trace = former.trace, answers = answers }
+  return setmetatable({ run = self, former = former }, Attachment)
 end
 
 return runs

@@ -51,7 +51,7 @@ end
 ---@return boolean
 function cancels.ends_suspension(self)
   local is_suspended = self.journal ~= nil and self.journal.head.error ~= nil
-  if not (self.is_cancelled and is_suspended) then return false end
+  if not (self.is_cancelled and is_suspended) or self.journal.unreadable then return false end
   for _, entry in ipairs(self.journal.entries) do
     if entries.is_effect_for_cancel(entry) then return false end
   end

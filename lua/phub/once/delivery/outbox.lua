@@ -214,7 +214,8 @@ end
 
 local function note_failure(self, item, failure)
   if not item.failure then
-    self:log("warn", ("keeps a cast to %s and sends it again: %s"):format(describe(item.message), failure))
+    local kind = item.record and "cast" or "call"
+    self:log("warn", ("keeps a %s to %s and sends it again: %s"):format(kind, describe(item.message), failure))
   end
   item.failure, item.attempts, outbox.failing[self] = failure, (item.attempts or 0) + 1, true
 end
@@ -342,7 +343,7 @@ function outbox.failures(self)
   local items = {}
   for _, queue in next, self.queues do
     local item = queue[queue.first]
-    if item and item.failure then items[#items + 1] = item end
+    if item and item.record and item.failure then items[#items + 1] = item end
   end
   table.sort(items, function(a, b) return tonumber(a.record:sub(2)) < tonumber(b.record:sub(2)) end)
   return items

@@ -23,6 +23,7 @@ local relays = {}
 ---@param id string
 ---@return boolean
 function reminders.needs(self, id)
+  if self.journal and self.journal.unreadable then return true end
   for _, entry in ipairs(self.journal and self.journal.entries or {}) do
     if entry.id == id and entry.kind == "call" and not entry.outcome then return true end
   end

@@ -78,14 +78,28 @@ local function replay(self, run, log, record, length)
   return record.is_interrupted == true
 end
 
+-- True if unchanged code polls for longer than it had before a recorded action.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param length integer
+---@param site? integer
+---@return boolean
+local function is_polling(self, run, length, site)
+  local action = journal.next_required(self, run)
+  if not action or action.code ~= self.host.code_digest() then return false end
+  local taken = run.sleep_log.list[run.sleep_log.number]
+  return length < BRIEF_MS or site ~= nil and taken ~= nil and taken.site == site
+end
+
 -- The sleep may have been moved here from a later place. The run would then make it nowhere.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param log phub.once.sleep_log
 ---@param length integer
-local function skip(self, run, log, length)
+---@param site? integer
+local function skip(self, run, log, length, site)
   local is_long = log.excess >= BRIEF_MS and log.longest >= BRIEF_MS
-  if is_long and not run.rehearses then
+  if is_long and not run.rehearses and not is_polling(self, run, length, site) then
     check_no_marker_ahead(self, run)
     divergence.at_sleep(run, "a sleep is new or longer at a place that the run has passed")
   end
@@ -126,12 +140,18 @@ end
 function logged_sleeps.sleep(self, run, ms)
   local log = sleep_log.of(self, run)
   local site = call_sites.current()
+  if ms >= BRIEF_MS then
+    log:pass_rounds_before(site)
+  elseif log:is_extra_round(site) then
+    skip(self, run, log, math.floor(ms))
+    return false
+  end
   local length = reconcile(self, run, log, math.floor(math.min(ms, FOREVER_MS)), site)
   local recorded = log:take(length)
   if recorded and replay(self, run, log, recorded, length) then return true end
   if recorded and (log.excess <= 0 or length == 0) then return false end
   if run.rehearses or log:has_more() or journal.next_required(self, run) then
-    skip(self, run, log, length)
+    skip(self, run, log, length, site)
     return false
   end
   local is_rest = recorded and log.excess < length

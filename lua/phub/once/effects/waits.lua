@@ -4,6 +4,7 @@
 -- first attempt and in a replay.
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
+local draws = require "phub.once.replay.draws"
 local idle = require "phub.once.effects.idle"
 local interruptions = require "phub.internal.interruption"
 local journal = require "phub.once.replay.journal"
@@ -39,6 +40,7 @@ end
 function waits.sleep(self, run, ms)
   core.check_wait()
   retries.check_recovery(self, run, false)
+  draws.note_sleep(run, ms)
   if not sleep(self, run, ms) then return end
   run.interruption = nil
   error(cancels.error(), 0)

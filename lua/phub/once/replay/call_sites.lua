@@ -5,8 +5,10 @@ local program = require "phub.internal.program"
 local call_sites = {}
 
 local MAX_FRAMES = 8 -- so that recursion does not make each call dearer
+local NEAR_FRAMES = 4
 
 local digests = setmetatable({}, { __mode = "k" }) ---@type table<function, integer>
+local is_program = setmetatable({}, { __mode = "k" }) ---@type table<function, boolean>
 
 ---@param bytes string
 ---@return integer
@@ -17,6 +19,16 @@ local function hash(bytes) return core.once_hash((assert(core.once_pack(bytes, "
 local function digest_of(fn)
   digests[fn] = digests[fn] or hash(string.dump(fn, true))
   return digests[fn]
+end
+call_sites.digest_of = digest_of
+
+--- Adds a whole number to a digest. Journals hold the results, so this function must not change.
+---@param digest integer
+---@param number number?
+---@return integer
+function call_sites.mix(digest, number)
+  local z = ((digest ~ number) + 0x9e3779b97f4a7c15) * 0xbf58476d1ce4e5b9
+  return z ~ z >> 29
 end
 
 --- A digest of the bytecode and the current lines of the program's nearest functions on the stack. It changes when one
@@ -30,6 +42,22 @@ function call_sites.current()
     if program.owns(info) then table.insert(frames, string.pack("<jj", digest_of(info.func), info.currentline)) end
   end
   return frames[1] and hash(table.concat(frames))
+end
+
+--- A cheaper digest of the same kind, which ends at the first function that is not the program's.
+---@param first integer  the level of the stack, as the caller counts
+---@return integer
+function call_sites.near(first)
+  local site = -1
+  for level = first + 1, first + NEAR_FRAMES do
+    local info = debug.getinfo(level, "lf")
+    if not info then break end
+    local fn = info.func
+    if is_program[fn] == nil then is_program[fn] = program.has_function(fn) end
+    if not is_program[fn] then break end
+    site = call_sites.mix(site, digest_of(fn) + info.currentline)
+  end
+  return site
 end
 
 return call_sites

@@ -18,17 +18,17 @@ local KEEP_MARKER = "The run has taken the new branch of actor.changed, and cont
   "this marker. A rollback has to keep the marker and its branch"
 local UNREPEATABLE = ". If the callback uses time, random numbers or outside services " ..
   "without gen_server.step, no replay can repeat this entry: give the callback up with phub abandon"
+local DRAW_IN_STEP = ". Draw numbers that depend on a cache or a setting inside a step"
 local VARYING = ". Make a request that depends on a cache inside a step, and give one that may vary the option step"
 
 -- The error stays, also if the callback catches it.
 ---@param run phub.once.run
 ---@param difference string
 ---@param advice string
----@param old? phub.once.entry
----@param new? phub.once.entry
-local function raise(run, difference, advice, old, new)
+---@param detail phub.once.dry_divergence
+local function raise(run, difference, advice, detail)
   run:enter("diverged", DIFFERS:format(difference) .. advice)
-  if dry.examiner then dry.stop(core.once_instance(core.self()), "divergence", { recorded = old, current = new }) end
+  if dry.examiner then dry.stop(core.once_instance(core.self()), "divergence", detail) end
   error(run.divergence, 0)
 end
 
@@ -40,12 +40,13 @@ function divergence.at_entry(self, run, new)
   local number = run.consumed + 1
   local old = self.journal.entries[number]
   local difference = ("entry %d %s"):format(number, entries.contrast(old, new, self.host))
-  if old.marker then raise(run, difference, KEEP_MARKER, old, new) end
+  local detail = { recorded = old, current = new }
+  if old.marker then raise(run, difference, KEEP_MARKER, detail) end
   local advice = RESTORE
   if self.host.has_durable_sleeps then advice = advice .. USE_MARKER end -- only actors have markers
   advice = advice .. UNREPEATABLE
   if old.request or new and new.request then advice = advice .. VARYING end
-  raise(run, difference, advice, old, new)
+  raise(run, difference, advice, detail)
 end
 
 ---@param text string
@@ -55,10 +56,21 @@ local function with_place(text)
   return place and ("%s, at %s"):format(text, place) or text
 end
 
+--- Raises, because the run has drawn other random numbers before this entry, which the journal has next.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param old phub.once.entry
+function divergence.at_draws(self, run, old)
+  local difference = ("the run has drawn other random numbers before entry %d, %s")
+    :format(run.consumed + 1, entries.describe(old, self.host))
+  local advice = RESTORE .. USE_MARKER .. DRAW_IN_STEP
+  raise(run, with_place(difference), advice, { recorded = old, has_other_draws = true })
+end
+
 --- Raises, because the run's sleeps differ from the recorded ones.
 ---@param run phub.once.run
 ---@param difference string
-function divergence.at_sleep(run, difference) raise(run, with_place(difference), RESTORE .. USE_MARKER) end
+function divergence.at_sleep(run, difference) raise(run, with_place(difference), RESTORE .. USE_MARKER, {}) end
 
 --- Logs a difference of the sleeps in spite of which the run continues.
 ---@param self phub.once.instance

@@ -18,6 +18,9 @@ local entries = {}
 ---@field is_unsent? true  a step whose function has not begun: see effects/admission.lua
 ---@field outcome? phub.once.outcome
 ---@field at? integer  the wall time of the outcome, since version 4
+---@field code? integer  of an actor's action, since 0.6.0: the digest of the code that has made it
+---@field sleeps? integer  likewise: the number of sleeps since the action before
+---@field draws? phub.once.draws  likewise
 ---@field is_provisional? true  of a failed step: only a sleep has saved the failure, so an error may still repeat the step
 ---@field marker? string  of a reading that is a marker: its name
 ---@field is_settled? true  of a marker: a replay may leave it out

@@ -4,12 +4,14 @@
 -- the one from before the callback. A replay runs the callback on that state, and gets the recorded outcomes.
 --
 -- A replay may differ from the journal only where nothing has left the callback: it may change, add or drop a cast that
--- was not sent, and it may add a reading of the time or of a random number. So each attempt builds a list of its own,
+-- was not sent, and it may add a step that only reads the time or a random number. So each attempt builds a list
 -- from recorded and new entries, and `journal.write` puts that list in place of the entries that it has consumed.
 local core = require "phub.core"
 local divergence = require "phub.once.replay.divergence"
+local draws = require "phub.once.replay.draws"
 local due_times = require "phub.once.replay.due_times"
 local entries = require "phub.once.replay.entries"
+local formats = require "phub.once.replay.formats"
 local instances = require "phub.once.base.instance"
 local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
@@ -46,6 +48,8 @@ local journal = {}
 ---@field head phub.once.head
 ---@field entries phub.once.entry[]  as in their records
 ---@field sleeps? phub.once.sleep[]  since version 4
+---@field unreadable? string  why this release cannot replay it. It then has no entries
+---@field foreign? table<string, any>  the records of those entries, by name, if the callback can be abandoned
 
 local NONE = {}
 
@@ -54,6 +58,8 @@ local NONE = {}
 function journal.load(self, records)
   local head = records[instances.JOURNAL][""]
   if not head then return end
+  self.journal = formats.unreadable_journal(records)
+  if self.journal then return end
   local list, sleeps = {}, {}
   for name, record in next, records[instances.ENTRY] do
     local is_sleep = name:sub(1, 1) == sleep_log.PREFIX
@@ -109,6 +115,7 @@ function journal.remove(self)
   self:put(instances.JOURNAL, nil)
   truncate(self, 0)
   sleep_log.truncate(self, 0)
+  for name in next, self.journal.foreign or NONE do self:put(instances.ENTRY .. name, nil) end
   self.journal = nil
 end
 
@@ -238,10 +245,15 @@ local function find(self, run, new)
   return old
 end
 
+local function has_other_draws(self, run, new, old)
+  return entries.is_action(new) and not draws.conclude(self, run, new, old)
+end
+
 -- A rehearsal has to repeat every entry of the first run, since the code has not changed.
 local function repeat_entry(self, run, new)
   local old = rehearsal.next_entry(run)
   if not (old and entries.match(old, new)) then rehearsal.stop(run, rehearsal.entry_difference(self, run, new)) end
+  if has_other_draws(self, run, new, old) then rehearsal.stop(run, { text = "it draws other random numbers" }) end
   return old
 end
 
@@ -279,6 +291,7 @@ function journal.next_entry(self, run, new)
   check_may_go_on(self, run)
   if run.rehearses then return add(self, run, repeat_entry(self, run, new)) end
   local old = find(self, run, new)
+  if has_other_draws(self, run, new, old) then divergence.at_draws(self, run, assert(old)) end
   if old then
     consume(run, old)
   elseif not entries.is_unsent_cast(new) then

@@ -34,13 +34,14 @@ end
 ---@param run phub.once.run
 ---@param name string
 ---@param is_settled boolean  code without the call may skip the marker
+---@param is_declined boolean  the run works for a task that has got false
 ---@return boolean
-function markers.pass(self, run, name, is_settled)
+function markers.pass(self, run, name, is_settled, is_declined)
   if run.rehearses then return (run.rehearses.markers or {})[name] == true end
   run.markers = run.markers or {}
   if run.markers[name] ~= nil then return run.markers[name] end
   run:check_outside_on_line "the first call of actor.changed"
-  local is_changed = is_next(self, run, name) or not journal.is_retracing(self, run)
+  local is_changed = is_next(self, run, name) or not (is_declined or journal.is_retracing(self, run))
   if is_changed then
     journal.next_entry(self, run,
       { kind = "step", name = "changed " .. name, is_reading = true, marker = name, is_settled = is_settled or nil })

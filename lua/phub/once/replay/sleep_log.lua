@@ -14,6 +14,7 @@ local sleep_log = {}
 ---@field ms integer
 ---@field due integer  wall time
 ---@field site? integer  see call_sites.lua. Absent if the record is only the rest of a sleep
+---@field code? integer  of a long sleep, since 0.6.0: the digest of the code that has made it
 ---@field at? integer  the wall time at which the sleep has ended
 ---@field is_interrupted? true  by a cancel
 ---@field repeats? integer  further sleeps of this length that have followed at once, and have ended
@@ -184,6 +185,28 @@ local function is_brief_and_over(record)
   return record ~= nil and record.ms < BRIEF_MS and record.at ~= nil and not record.is_interrupted
 end
 
+--- Unchanged code may leave a loop that polls after fewer rounds. Passes the rest of them, if a long sleep of this
+--- site has followed.
+---@param site? integer
+function Log:pass_rounds_before(site)
+  local ahead, number = self:peek(), self.number + 1
+  if not (site and ahead) or ahead.site == site or self.excess ~= 0 then return end
+  while is_brief_and_over(self.list[number]) and self.list[number].gap == self.gap do number = number + 1 end
+  local record = self.list[number]
+  if not record or record.site ~= site or record.gap ~= self.gap then return end
+  self.number = number - 1
+  self.repeats = self.list[self.number].repeats or 0
+end
+
+--- Or after more rounds. True if a brief sleep of this site is no part of the long sleep that is recorded next.
+---@param site? integer
+---@return boolean
+function Log:is_extra_round(site)
+  local ahead = self.excess == 0 and self:peek()
+  if not (ahead and ahead.site) or ahead.site == site then return false end
+  return ahead.code == self.instance.host.code_digest()
+end
+
 -- A loop of brief sleeps needs few records, unless it reads the time.
 function Log:merge_last()
   local number = #self.list
@@ -206,6 +229,7 @@ function Log:append(wait, site)
   assert(self.number == #self.list, "a run adds a sleep in front of a recorded one")
   self:merge_last()
   local record = { gap = self.gap, ms = math.max(self.excess, 0), due = core.wall() + wait, site = site }
+  if record.ms >= BRIEF_MS then record.code = self.instance.host.code_digest() end
   self.number = #self.list + 1
   self.repeats = 0
   self.excess = 0

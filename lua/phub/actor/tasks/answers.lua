@@ -1,0 +1,109 @@
+-- The answers of actor.changed that a task passes on to its items, and to the methods that it calls in its owner.
+--
+-- Answers travel in the origin of a message, so a replay does not compare them. A deploy may come between the sender and
+-- the receiver, in either direction:
+--
+-- 1. The sender's code lacked the marker, and the new code has it. Its replay will answer false, so the receiver does.
+-- 2. The sender has got true, and the receiver's node lacks the marker. The receiver waits for code that has it.
+local code = require "phub.actor.base.code"
+local core = require "phub.core"
+local once = require "phub.once"
+local registry = require "phub.actor.base.registry"
+
+local answers = {}
+
+local next = core.unordered_next
+
+---@class phub.actor.answers
+---@field code integer  the digest of the type on the sender's node
+---@field tasks table<string, integer>  the digests of the sender and of the tasks whose item it is, by their names
+---@field given? table<string, boolean>  by the name of the marker
+---@field needed? table<string, true>  the markers that the receiver's code must have
+
+local LACKS_MARKER = "the task has taken the new branch of the marker %q, which the code on %s lacks. " ..
+  "A rollback has to keep the marker and its branch"
+
+--- The answers with which a task or an item begins.
+---@param def phub.actor.definition
+---@param name string
+---@param fn function
+---@param inherited? phub.actor.answers
+---@return phub.actor.answers
+function answers.new(def, name, fn, inherited)
+  local own = inherited and core.copy(inherited) or { tasks = {} }
+  own.code = code.digest(def)
+  own.tasks[name] = own.tasks[name] or code.of(def, fn).digest
+  return own
+end
+
+--- The answers that have come with the running method's message.
+---@return phub.actor.answers?
+function answers.received()
+  local origin = once.run().message.origin
+  return origin and origin.answers
+end
+
+---@param def phub.actor.definition
+---@param known phub.actor.answers
+---@param name string
+---@return boolean?
+local function inherited_answer(def, known, name)
+  if known.given and known.given[name] ~= nil then return known.given[name] end
+  for task, digest in next, known.tasks do
+    local fn = (def.members.tasks or def.tasks)[task]
+    local has_changed = fn and code.of(def, fn).digest ~= digest
+    if has_changed and code.has_marker(def, fn, name) then return false end
+  end
+end
+
+---@param instance phub.actor.instance
+---@param def phub.actor.definition
+---@param name string
+---@param answer boolean
+---@param is_settled boolean
+local function remember(instance, def, name, answer, is_settled)
+  local own = assert(instance.answers)
+  own.given = own.given or {}
+  if own.given[name] ~= nil then return end
+  own.given[name] = answer
+  local needs_marker = answer and not is_settled
+  if not (needs_marker and code.has_marker(def, instance.task_function, name)) then return end
+  own.needed = own.needed or {}
+  own.needed[name] = true
+end
+
+--- actor.changed
+---@param instance phub.actor.instance
+---@param name string
+---@param is_settled boolean
+---@return boolean
+function answers.ask(instance, name, is_settled)
+  local job = instance.job
+  local def = job and registry.get(job.type) or instance.def
+  local known = job and instance.answers or answers.received()
+  local is_declined = known ~= nil and inherited_answer(def, known, name) == false
+  local answer = once.pass_marker(name, is_settled, is_declined) or is_settled
+  if job then remember(instance, def, name, answer, is_settled) end
+  return answer
+end
+
+--- Has the running task's messages carry its answers, until the result is closed.
+---@return table?
+function answers.attach()
+  local instance = once.server()
+  if not instance.job then return nil end
+  return once.run():attach_answers(core.copy(instance.answers))
+end
+
+--- Why this node must not run a method or an item with these answers; nil if it may.
+---@param def phub.actor.definition
+---@param received? phub.actor.answers
+---@return string?
+function answers.obstacle(def, received)
+  if not (received and received.needed) or received.code == code.digest(def) then return nil end
+  for name in next, received.needed do
+    if not code.has_marker_anywhere(def, name) then return LACKS_MARKER:format(name, core.node_self()) end
+  end
+end
+
+return answers

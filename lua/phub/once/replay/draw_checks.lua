@@ -1,0 +1,95 @@
+-- Decides whether a replay has drawn the recorded numbers before an action.
+--
+-- A series may have more or fewer rounds, or none, where a loop has slept another number of times. In unchanged code it
+-- may also come and go with a cache. All other series must be equal, and no series may take the place of another.
+local core = require "phub.core"
+
+local draw_checks = {}
+
+local next = core.unordered_next
+
+---@type phub.once.draws
+draw_checks.NO_DRAWS = { position = 0, digest = 0, pace = 0, by_site = {}, by_range = {} }
+
+---@alias phub.once.series_pair { old?: phub.once.series, new?: phub.once.series }
+
+---@param entry phub.once.entry
+---@return phub.once.draws
+local function draws_of(entry) return entry.draws or draw_checks.NO_DRAWS end
+
+---@param entry phub.once.entry
+---@return integer
+local function sleeps_of(entry) return entry.sleeps or 0 end
+
+---@param recorded table<integer, phub.once.series>
+---@param made table<integer, phub.once.series>
+---@return phub.once.series_pair[]
+local function differences(recorded, made)
+  local list = {}
+  for key, old in next, recorded do
+    local new = made[key]
+    if not new or new.digest ~= old.digest then table.insert(list, { old = old, new = new }) end
+  end
+  for key, new in next, made do
+    if not recorded[key] then table.insert(list, { new = new }) end
+  end
+  return list
+end
+
+---@param old phub.once.entry
+---@param new phub.once.entry
+---@param pair phub.once.series_pair
+---@return boolean
+local function may_differ(old, new, pair)
+  local is_unchanged = old.code == new.code
+  local was, now = pair.old, pair.new
+  if not was then return is_unchanged or sleeps_of(new) > sleeps_of(old) end
+  if not now then return is_unchanged or sleeps_of(new) < sleeps_of(old) end
+  local has_one_site = was.site and now.site
+  local has_other_rounds = was.rounds ~= now.rounds and was.count ~= now.count
+  if not (has_one_site and has_other_rounds) then return false end
+  local has_slept_in_each_round = was.rounds <= sleeps_of(old) and now.rounds <= sleeps_of(new)
+  return is_unchanged or has_slept_in_each_round and sleeps_of(old) ~= sleeps_of(new)
+end
+
+---@param old phub.once.entry
+---@param new phub.once.entry
+---@param list phub.once.series_pair[]
+---@return boolean
+local function has_only_other_rounds(old, new, list)
+  local has_lost, has_gained = false, false
+  for _, pair in ipairs(list) do
+    if not may_differ(old, new, pair) then return false end
+    if not pair.new then has_lost = true end
+    if not pair.old then has_gained = true end
+  end
+  return not (has_lost and has_gained)
+end
+
+-- The range of jitter may come from a setting or a clock, like any length of a sleep.
+---@param old phub.once.entry
+---@param new phub.once.entry
+---@param list phub.once.series_pair[]
+---@return boolean
+local function has_only_other_jitter(old, new, list)
+  for _, pair in ipairs(list) do
+    for _, series in next, pair do
+      if not series.is_jitter then return false end
+    end
+  end
+  return old.code == new.code and draws_of(old).pace ~= draws_of(new).pace
+end
+
+--- True if a replay may take the recorded action for the new one, as far as their draws go.
+---@param old phub.once.entry
+---@param new phub.once.entry
+---@return boolean
+function draw_checks.agree(old, new)
+  local recorded, made = draws_of(old), draws_of(new)
+  if recorded.digest == made.digest then return true end
+  local by_site = differences(recorded.by_site, made.by_site)
+  if has_only_other_rounds(old, new, by_site) or has_only_other_jitter(old, new, by_site) then return true end
+  return has_only_other_rounds(old, new, differences(recorded.by_range, made.by_range))
+end
+
+return draw_checks

@@ -1,0 +1,175 @@
+-- The random numbers of a run. Each action records what the run has drawn since the action before.
+--
+-- A loop that polls with jitter draws more or fewer numbers in a replay, which must not shift the numbers after it. So
+-- draws are grouped in *series*, and a replay takes each number of a series from its recorded position. Series by call
+-- site tell all draws of unchanged code apart, and series by range outlast an edit. draw_checks.lua compares them.
+local call_sites = require "phub.once.replay.call_sites"
+local draw_checks = require "phub.once.replay.draw_checks"
+local entries = require "phub.once.replay.entries"
+
+local draws = {}
+
+---@class phub.once.series
+---@field count integer
+---@field digest integer  of the values
+---@field positions integer[]  of the generator, before the first draws
+---@field rounds integer  groups of draws that sleeps have separated
+---@field sleeps integer  between the action before and the last draw
+---@field site integer|false  false if there are several
+---@field is_jitter? true  it has made the last draw before a sleep
+
+---@class phub.once.draws  between two actions
+---@field position integer  of the generator after them
+---@field digest integer  of the values
+---@field pace integer  a digest of the lengths of the sleeps that have followed a draw
+---@field by_site table<integer, phub.once.series>  by site and range
+---@field by_range table<integer, phub.once.series>
+
+---@class phub.once.drawing  a run's draws since its latest action
+---@field draws phub.once.draws
+---@field ahead? phub.once.entry  the recorded action that comes next, unless it is from before 0.6.0
+---@field ranges table<integer, integer>  the number of series, by site
+---@field last? phub.once.series  of the latest draw, until a sleep follows
+
+local MAX_POSITIONS = 16 -- of a series. Its further draws continue from the draw before them
+local MAX_RANGES = 8 -- of a site. Further ones share a series, since each draw of a shuffle has another range
+local ANY_SITE, FLOATS = 0, 1
+local NO_DRAWS = draw_checks.NO_DRAWS
+
+local mix = call_sites.mix
+
+---@param self phub.once.instance
+---@param run phub.once.run
+---@return phub.once.entry?
+local function action_ahead(self, run)
+  local source = run.rehearses or self.journal
+  if not source then return nil end
+  local passed = run.rehearses and #run.entries or run.consumed
+  for number = passed + 1, #source.entries do
+    local entry = source.entries[number]
+    if entries.is_action(entry) then return entry.code and entry end
+  end
+end
+
+---@param self phub.once.instance
+---@param run phub.once.run
+---@return phub.once.drawing
+local function begin_drawing(self, run)
+  local made = { position = run.generator, digest = 0, pace = 0, by_site = {}, by_range = {} }
+  run.drawing = { draws = made, ahead = action_ahead(self, run), ranges = {} }
+  return run.drawing
+end
+
+---@param m? integer
+---@param n? integer
+---@return integer
+local function range_of(m, n)
+  if not m then return FLOATS end
+  return mix(mix(0, n and tonumber(m) or 1), tonumber(n or m))
+end
+
+-- Returns the series for a draw, and the recorded position of that draw.
+---@param drawing phub.once.drawing
+---@param index "by_site"|"by_range"
+---@param site integer
+---@param range integer
+---@return phub.once.series
+---@return integer?
+local function find_series(drawing, index, site, range)
+  local all, key = drawing.draws[index], site ~ range
+  if not all[key] then
+    local count = drawing.ranges[site] or 0
+    if count < MAX_RANGES then drawing.ranges[site] = count + 1 else key = site end
+    all[key] = all[key] or { count = 0, digest = 0, positions = {}, rounds = 0 }
+  end
+  local series = all[key]
+  local recorded = drawing.ahead and (drawing.ahead.draws or NO_DRAWS)[index][key]
+  return series, recorded and recorded.positions[series.count + 1]
+end
+
+-- The numbers beyond the recorded ones belong to later draws, so an added draw takes others.
+---@param drawing phub.once.drawing
+---@param position integer
+---@return integer
+local function unrecorded_position(drawing, position)
+  local ahead = drawing.ahead
+  local is_beyond = ahead and position == (ahead.draws or drawing.draws).position
+  return is_beyond and mix(position, drawing.draws.digest) or position
+end
+
+---@param series phub.once.series
+---@param site integer
+---@param sleeps integer
+---@param position integer
+---@param bits integer
+local function add_draw(series, site, sleeps, position, bits)
+  local count = series.count + 1
+  series.count = count
+  series.digest = mix(series.digest, bits)
+  if count <= MAX_POSITIONS then series.positions[count] = position end
+  if series.site ~= site then series.site = count == 1 and site end
+  if series.sleeps ~= sleeps then
+    series.sleeps = sleeps
+    series.rounds = series.rounds + 1
+  end
+end
+
+--- math.random with valid arguments, for a run whose generator has a seed.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param site integer
+---@param draw fun(source: { generator: integer }, m?: integer, n?: integer): number
+---@param m? integer
+---@param n? integer
+---@return number
+function draws.make(self, run, site, draw, m, n)
+  local drawing = run.drawing or begin_drawing(self, run)
+  local range = range_of(m, n)
+  local of_site, site_position = find_series(drawing, "by_site", site, range)
+  local of_range, range_position = find_series(drawing, "by_range", ANY_SITE, range)
+  local position = site_position or range_position or unrecorded_position(drawing, run.generator)
+  run.generator = position
+  local value = draw(run --[[@as { generator: integer }]], m, n)
+  local bits = (m and value or value * 0x1p53) | 0
+  local sleeps = run.recent_sleeps or 0
+  add_draw(of_site, site, sleeps, position, bits)
+  add_draw(of_range, site, sleeps, position, bits)
+  drawing.draws.digest = mix(drawing.draws.digest, bits)
+  drawing.last = of_site
+  return value
+end
+
+---@param run phub.once.run
+---@param ms number
+function draws.note_sleep(run, ms)
+  run.recent_sleeps = (run.recent_sleeps or 0) + 1
+  local drawing = run.drawing
+  if not (drawing and drawing.last) then return end
+  drawing.last.is_jitter = true
+  drawing.last = nil
+  drawing.draws.pace = mix(drawing.draws.pace, math.tointeger(ms // 1) or -1)
+end
+
+--- Notes the run's draws in its next action. After a recorded action, the run continues from the recorded position.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param new phub.once.entry
+---@param old? phub.once.entry  the recorded entry that stands for `new`
+---@return boolean  false if the run has drawn other numbers than those of `old`
+function draws.conclude(self, run, new, old)
+  local made = run.drawing and run.drawing.draws
+  new.code = self.host.code_digest()
+  new.sleeps = run.recent_sleeps
+  new.draws = made
+  run.recent_sleeps = nil
+  run.drawing = nil
+  if not (old and old.code) then
+    if made then made.position = run.generator end
+    return true
+  end
+  local standard = old.draws or made -- `made` still has the position before its first draw
+  if standard then run.generator = standard.position end
+  return draw_checks.agree(old, new)
+end
+
+return draws

@@ -1,0 +1,91 @@
+-- Random numbers across restarts and deploys. task_edits_spec.lua generates more such edits.
+local begin = require "spec.support.deployed_task".begin
+
+local DRAW = "\nlocal v = math.random(1 << 30)\n"
+local USE = '\nactor.step("mail", function() send(v) end) sleep(3 * MINUTE) send(v)'
+local POLL = "\nfor _ = 1, os.getenv 'ROUNDS' do sleep(100 + math.random(50)) end\n"
+
+local function assert_kept(task)
+  assert.matches("^([^@]+)@0 %1@3$", task:effects_at(4))
+end
+
+describe("a deploy", function()
+  for edit, code in pairs {
+    ["adds a draw"] = { DRAW, "math.random(2)" .. DRAW },
+    ["adds the first draw"] = { "local v = 7", DRAW },
+    ["removes a draw"] = { "math.random(2)" .. DRAW, DRAW },
+    ["changes a range"] = { DRAW, "local v = math.random(1 << 50)" },
+    ["adds an equal draw and a sleep"] = { DRAW, "sleep(math.random(1 << 30) % 9)" .. DRAW },
+    ["changes a range before a loop that polls"] = { DRAW .. POLL, "local v = math.random(1 << 50)" .. POLL },
+    ["adds an equal draw after a loop that polls"] = { POLL .. DRAW, POLL .. DRAW .. DRAW },
+  } do
+    it(("that %s suspends the task until the rollback"):format(edit), function()
+      local task <close> = begin(code[1] .. USE, { env = { ROUNDS = 3 } })
+      task.env.ROUNDS = 5
+      task:deploy(1, code[2] .. USE)
+      assert.matches('other random numbers before entry 1, the step "mail".*actor%.changed', task:journal().error)
+      task:deploy(2, code[1] .. USE)
+      assert_kept(task)
+    end)
+  end
+
+  for edit, code in pairs {
+    ["moves the lines"] = "\n\n" .. POLL .. DRAW .. USE,
+    ["adds a draw with a marker"] = 'if actor.changed "x" then math.random(1 << 30) end' .. POLL .. DRAW .. USE,
+    ["adds a later draw"] = POLL .. DRAW .. USE .. " math.random(2)",
+  } do
+    it(("that %s keeps the numbers, however often the run polls"):format(edit), function()
+      local task <close> = begin(POLL .. DRAW .. USE, { env = { ROUNDS = 3 } })
+      for i, rounds in ipairs { 3, 0, 5 } do
+        task.env.ROUNDS = rounds
+        task:deploy(i / 2, code)
+      end
+      assert_kept(task)
+      assert.is_nil(task:complaint())
+    end)
+  end
+
+  it("suspends a method as well", function()
+    local METHOD = "function Job.offer() %s end"
+    local task <close> = begin("job:offer()", { members = METHOD:format(DRAW .. USE) })
+    task:deploy(1, "job:offer()", METHOD:format(DRAW .. DRAW .. USE))
+    assert.matches("job:1 is suspended[^\n]*other random numbers", task.cluster:log())
+  end)
+
+  it("is not checked against the entries of earlier releases", function()
+    local OLD_ENTRIES = 'require "phub.once.replay.draws".conclude = function() return true end'
+    local task <close> = begin(DRAW .. USE, { members = OLD_ENTRIES })
+    task:deploy(1, DRAW .. "math.random(2)" .. USE)
+    assert_kept(task)
+    assert.is_nil(task:complaint())
+  end)
+end)
+
+describe("unchanged code keeps its numbers", function()
+  for what, code in pairs {
+    ["before a loop that polls"] = DRAW .. POLL,
+    ["after such a loop"] = POLL .. DRAW,
+    ["after such a loop and a step"] = POLL .. 'actor.step("s", function() end)' .. DRAW,
+    ["between such loops"] = "local v = 0 for _ = 1, 3 do" .. POLL .. "v = v + math.random(1 << 30) end",
+    ["after two loops"] = POLL .. "for _ = os.getenv 'ROUNDS', 2 do sleep(math.random(9)) end" .. DRAW,
+    ["in a shuffle"] = POLL .. "local v = 0 for n = 100, 1, -1 do v = v * 3 + math.random(n) end",
+    ["if jitter has their range and their helper"] = [[
+      local function draw() return (math.random()) end
+      for _ = 1, os.getenv "ROUNDS" do sleep(100 * draw()) end
+      local v = draw()]],
+    ["if the range of jitter is a setting"] = "sleep(math.random(10 + 1000 * os.getenv 'ROUNDS'))" .. DRAW,
+    ["if a cache decides on a draw"] = "if os.getenv 'ROUNDS' == 0 then math.random(1 << 30) end" .. DRAW,
+  } do
+    it(what, function()
+      for _, rounds in ipairs { { 3, 30, 0 }, { 0, 1, 3 } } do
+        local task <close> = begin(code .. USE, { env = { ROUNDS = rounds[1] } })
+        for minute = 1, 2 do
+          task.env.ROUNDS = rounds[minute + 1]
+          task:deploy(minute)
+        end
+        assert_kept(task)
+        assert.is_nil(task:complaint())
+      end
+    end)
+  end
+end)
