@@ -124,6 +124,7 @@ describe("the console's page", function()
       page:run "const editor = document.querySelector('textarea'); editor.value = editor.value.replace('free', 'gold')"
       click "Review"
       see('"plan": "gold"', "dialog ins")
+      see("In the cluster ", "dialog")
     end
     call("bob", "note", { text = "hello", times = 1 })
     visit "actor?id=subscriber:bob"

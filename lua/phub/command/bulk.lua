@@ -1,5 +1,6 @@
 -- What the commands share that act on many children: a confirmation, bounded concurrency with progress, and questions
 -- that outlast the crash of a node.
+local clusters = require "phub.command.clusters"
 local core = require "phub.core"
 local future = require "phub.future"
 local link = require "phub.command.link"
@@ -33,12 +34,17 @@ function bulk.note(text) io.stderr:write(out.plain(text), "\n") end
 ---@return string
 function bulk.counted(count, noun) return ("%d %s%s"):format(count, noun, count == 1 and "" or "s") end
 
----@param given table  the command line
+--- Names the cluster, also with --yes.
+---@param given table  the command line, after `keep_to_cluster`
 ---@param question string
 ---@return boolean
 function bulk.confirm(given, question)
-  if given.yes then return true end
-  io.stderr:write(out.plain(question), " [y/N] ")
+  local cluster = clusters.describe(given.cluster)
+  if given.yes then
+    bulk.note("in " .. cluster)
+    return true
+  end
+  io.stderr:write(out.plain(("In %s: %s [y/N] "):format(cluster, question)))
   core.wait_fd(0, "r", math.huge) -- a blocking read would keep signals from ending the command
   local answer = io.stdin:read "l"
   local word = (answer or ""):lower():match "^%s*(%a*)%s*$"
@@ -86,14 +92,19 @@ function bulk.is_cluster_down(err)
   return bulk.is_disconnected() or OF_CLUSTER[err.code] or OF_CLUSTER[err.waiting] or false
 end
 
---- Sets --at, so that `persist` never continues in another cluster than that of this node.
+--- Sets --at and `given.cluster`, so that `persist` never continues in another cluster than that of this node.
 ---@param given table
 ---@param node phub.command.link
 ---@return phub.error?
 function bulk.keep_to_cluster(given, node)
-  local targets, err = link.fallbacks(node, given.at)
-  given.at = targets
-  return err
+  local cluster, err = link.identify(node)
+  if not cluster then return err end
+  if cluster.is_old then
+    out.complain "warning: nodes of phub 0.5.0 report no cluster id, so only their names identify the cluster"
+  end
+  link.pin(cluster)
+  given.cluster = cluster
+  given.at = link.fallbacks(cluster, given.at)
 end
 
 --- Repeats an attempt that is safe to repeat, for as long as it fails because of the cluster. If the command's own node

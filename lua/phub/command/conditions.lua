@@ -12,13 +12,19 @@ local function value_of(word)
   return word
 end
 
+conditions.value_of = value_of
+
+---@param condition string
+---@return string field, string operator, string word
+function conditions.split(condition) return condition:match "^([^=<>!]+)([<>!]?=?)(.*)$" end
+
 --- The field `where` of a query.
 ---@param words string[]
 ---@return table?, string? problem
 function conditions.parse(words)
   local where = {}
   for _, condition in ipairs(words) do
-    local field, operator, word = condition:match "^([^=<>!]+)([<>!]?=?)(.*)$"
+    local field, operator, word = conditions.split(condition)
     local bound = BOUNDS[operator]
     if not bound and operator ~= "=" then
       return nil, condition .. ": FIELD=VALUE, FIELD>=VALUE or FIELD<VALUE expected"

@@ -26,6 +26,10 @@ local NAMES = {
 }
 command.names = NAMES
 
+-- Of the commands that ask a node, these change nothing.
+local READERS = { status = true, ps = true, why = true, logs = true, tail = true, history = true, backup = true,
+  find = true }
+
 local COMMON = { help = { help = "shows this help, like -h" } }
 local ASKING = {
   at = { value = "NODE", help = "the name or address of the node to query (default: PHUB_NODE, or a local node)" },
@@ -63,7 +67,7 @@ Run phub COMMAND --help for the options of a command.
 The cluster's cookie is read from PHUB_COOKIE, or from the file named by PHUB_COOKIE_FILE. For TLS, set PHUB_TLS_CERT,
 PHUB_TLS_KEY and PHUB_TLS_CA to the paths of the files.
 
-Exit codes: 0 success, 1 the operation or check failed, 2 invalid usage, 3 no node could be reached.]]
+Exit codes: 0 success, 1 the operation or check failed, 2 invalid usage, 3 no node could be reached or chosen.]]
 end
 
 local function explain(name, it)
@@ -79,10 +83,19 @@ local function explain(name, it)
   out.columns(rows)
 end
 
-local function run_asking(it, given)
+---@param name string
+---@param given table
+---@return boolean
+local function is_read_only(name, given)
+  if name == "state" then return given[1] == "get" or given[1] == "export" end
+  if name == "console" then return not given.write end
+  return READERS[name] == true
+end
+
+local function run_asking(name, it, given)
   local phub = require "phub"
   return phub.run(function()
-    local node, problem = require "phub.command.link".open(given.at)
+    local node, problem = require "phub.command.link".open(given.at, { only_reads = is_read_only(name, given) })
     if node then return it.run(given, node) end
     out.complain(problem)
     return command.UNREACHABLE
@@ -143,7 +156,7 @@ function command.main(words)
   end
   require "phub.core".expect_run() -- programs that the command runs need not call phub.run
   if not it.asks then return it.run(given) end
-  local code = run_asking(it, given) or command.DONE
+  local code = run_asking(name, it, given) or command.DONE
   local written, why = out.flush()
   if not written then out.complain("the answer cannot be written: " .. why) end
   return written and code or command.NO

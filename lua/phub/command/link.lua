@@ -1,13 +1,19 @@
 -- The command's way to a node: as a hidden one, which is no member of the cluster.
 local ask = require "phub.peer.ask"
+local clusters = require "phub.command.clusters"
 local core = require "phub.core"
+local local_clusters = require "phub.command.local_clusters"
 local node_options = require "phub.internal.node_options"
 local log = require "phub.internal.log"
+local out = require "phub.command.print"
 local settings = require "phub.command.settings"
 
 local link = {}
 
-local CONNECT_MS = 5000
+local CONNECT_MS, ANSWER_MS = 5000, 10000
+
+local current ---@type phub.command.link?  the last one that was opened
+local pinned ---@type phub.cluster_identity?  to which every later connection must lead
 
 -- Nobody calls it by this name, but no other may have it.
 local function own_name()
@@ -34,15 +40,6 @@ local function start()
   return true
 end
 
--- The nodes to try, one after the other.
-local function candidates(wanted)
-  wanted = wanted or settings.variable "PHUB_NODE"
-  if wanted then return node_options.split_targets(wanted) end
-  local names = core.node_names()
-  table.sort(names)
-  return names
-end
-
 local HINTS = {
   bad_cookie = "PHUB_COOKIE or PHUB_COOKIE_FILE has to give that of the cluster; " ..
     "a node without a cookie accepts only its own user and root",
@@ -60,32 +57,108 @@ local function explain(err)
   return HINTS[err.code] and ("%s; %s"):format(err.message, HINTS[err.code]) or err.message
 end
 
-local function connect(name)
-  local expected = node_options.target(name)
-  if expected then return nil, ("%s: %s"):format(name, expected) end
-  local ok, err = core.node_connect(name, CONNECT_MS)
-  if ok then return true end
-  return nil, explain(err)
+---@param name string
+---@return boolean
+local function is_connected(name)
+  for _, connected in ipairs(core.node_list()) do
+    if connected == name then return true end
+  end
+  return false
 end
 
---- Connects to one node: the wanted one, that of PHUB_NODE, or the first one of this user on this host. A later call
---- connects again only if the connection is lost.
+---@param name string
+local function disconnect(name)
+  while is_connected(name) do
+    assert(core.node_disconnect(name))
+    core.sleep(1)
+  end
+end
+
+-- Another cluster may have taken the name or the address of a node that has gone.
+---@param name string
+---@return string? problem
+local function check_cluster(name)
+  if not pinned then return nil end
+  local found, err = clusters.identify(name, ANSWER_MS)
+  if found and clusters.compare(pinned, found) == "same" then return nil end
+  disconnect(name)
+  if not found then return tostring(err) end
+  return ("%s is not in %s, where this command has begun"):format(name, clusters.describe(pinned))
+end
+
+---@param target string
+---@return string? node
+---@return string? problem
+local function connect(target)
+  local expected = node_options.target(target)
+  if expected then return nil, ("%s: %s"):format(target, expected) end
+  local ok, err = core.node_connect(target, CONNECT_MS)
+  if not ok then return nil, explain(err) end
+  local name = core.node_list()[1]
+  if not name then return nil, target .. " has gone" end
+  local problem = check_cluster(name)
+  if problem then return nil, problem end
+  return name
+end
+
+---@param targets string[]
+---@return string? node
+---@return string? problem
+local function connect_first(targets)
+  local name
+  local problem = "no node of this user runs on this host; --at or PHUB_NODE says which one to ask" ---@type string?
+  for _, target in ipairs(targets) do
+    name, problem = connect(target)
+    if name then break end
+  end
+  return name, problem
+end
+
+---@param only_reads? boolean
+---@return string? node
+---@return string? problem
+local function connect_local(only_reads)
+  local names = core.node_names()
+  if #names < 2 then return connect_first(names) end
+  table.sort(names)
+  local survey = local_clusters.survey(names)
+  local chosen = survey.clusters[1] and survey.clusters[1].nodes[1]
+  for _, name in ipairs(core.node_list()) do
+    if name ~= chosen then disconnect(name) end
+  end
+  if not chosen then return nil, explain(survey.error) end
+  local texts = local_clusters.describe(survey)
+  if #texts == 1 then return chosen end
+  if not only_reads then
+    return nil, "this host runs several clusters, so nothing was changed. Choose a node with --at or PHUB_NODE: " ..
+      table.concat(texts, "; ")
+  end
+  out.complain(("asking %s; --at or PHUB_NODE chooses another cluster of this host"):format(texts[1]))
+  return chosen
+end
+
+--- Connects to one node: the wanted one, that of PHUB_NODE, or one of this user on this host. A later call connects
+--- again only if the connection is lost.
 ---@param wanted? string  its name or address
+---@param options? { only_reads: boolean }  a command that changes nothing may choose among several local clusters
 ---@return phub.command.link?
 ---@return string? problem
-function link.open(wanted)
+function link.open(wanted, options)
   log.to(function(line) logged = line.message end)
   local ok, problem = start()
   if not ok then return nil, problem end
-  local connected = core.node_list()[1]
-  if connected then return setmetatable({ node = connected }, { __index = link }) end
-  local names = candidates(wanted)
-  if not names[1] then return nil, "no node of this user runs on this host; --at or PHUB_NODE says which one to ask" end
-  for _, name in ipairs(names) do
-    ok, problem = connect(name)
-    if ok then return setmetatable({ node = core.node_list()[1] }, { __index = link }) end
+  if current and is_connected(current.node) then return current end
+  current = nil
+  wanted = wanted or settings.variable "PHUB_NODE"
+  local name
+  if wanted then
+    name, problem = connect_first(node_options.split_targets(wanted))
+  else
+    name, problem = connect_local(options and options.only_reads)
   end
-  return nil, problem
+  if not name then return nil, problem end
+  current = setmetatable({ node = name }, { __index = link })
+  return current
 end
 
 ---@class phub.command.link
@@ -99,25 +172,24 @@ end
 ---@return any
 ---@return phub.error?
 function link:ask(question, timeout, each)
-  return ask.node(self.node, question, timeout or 10000, each)
+  return ask.node(self.node, question, timeout or ANSWER_MS, each)
 end
 
---- The nodes to try if this one is lost, as for --at. Without --at or PHUB_NODE these are the members of its cluster,
---- because the host may run other clusters too.
 ---@param node phub.command.link
----@param wanted? string
----@return string?
+---@return phub.cluster_identity?
 ---@return phub.error?
-function link.fallbacks(node, wanted)
-  wanted = wanted or settings.variable "PHUB_NODE"
-  if wanted then return wanted end
-  local status, err = node:ask { "status" }
-  if not status then return nil, err end
-  local names = { node.node }
-  for _, name in ipairs(status.nodes) do
-    if name ~= node.node then table.insert(names, name) end
-  end
-  return table.concat(names, ",")
+function link.identify(node) return clusters.identify(node.node, ANSWER_MS) end
+
+--- Makes `open` refuse the nodes of other clusters from now on.
+---@param cluster phub.cluster_identity
+function link.pin(cluster) pinned = cluster end
+
+--- The nodes to try if the connection is lost, as for --at. Without --at or PHUB_NODE these are the cluster's members.
+---@param cluster phub.cluster_identity
+---@param wanted? string
+---@return string
+function link.fallbacks(cluster, wanted)
+  return wanted or settings.variable "PHUB_NODE" or table.concat(cluster.nodes, ",")
 end
 
 return link

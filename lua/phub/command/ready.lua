@@ -48,7 +48,7 @@ end
 ---@return integer code
 ---@return string[] obstacles
 local function poll(at)
-  local link, problem = links.open(at)
+  local link, problem = links.open(at, { only_reads = true })
   if not link then return command.UNREACHABLE, { problem } end
   local status, err = link:ask { "status", OTHERS_MS }
   if not status then return command.UNREACHABLE, { tostring(err) } end

@@ -53,6 +53,7 @@ local function show(status)
   out.line(("%s at %s, phub %s"):format(out.plain(status.node), status.address, status.version))
   local nodes = status.nodes[2] and #status.nodes .. " nodes" or "1 node"
   out.line(("%s in view: %s"):format(nodes, out.plain(table.concat(status.nodes, " "))))
+  if status.cluster then out.line("cluster " .. out.plain(status.cluster)) end
   show_zones(status)
   local rows = { { "HUB", "NODE", "CHILDREN", "WAITING" } }
   for _, hub in ipairs(status.hubs) do
@@ -87,6 +88,8 @@ return {
       out.complain(("%s runs phub %s, too old for this command"):format(out.plain(status.node), status.version))
       return command.NO
     end
+    local cluster = node:ask { "identity" } -- 0.5.0 does not know the question
+    status.cluster = cluster and cluster.id
     if given.json then
       for _, hub in ipairs(status.hubs) do
         json.object(hub.running)

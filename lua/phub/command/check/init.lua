@@ -9,7 +9,7 @@ local HUB = "actors"
 ---@param path string
 ---@return integer? code  of a failure
 local function take_backup(at, path)
-  local link, problem = require "phub.command.link".open(at)
+  local link, problem = require "phub.command.link".open(at, { only_reads = true })
   if not link then
     out.complain(assert(problem))
     return command.UNREACHABLE

@@ -43,12 +43,9 @@ local function close_when_idle(self)
   end
 end
 
----@param node phub.command.link
----@param at? string
----@return phub.console.connection?, phub.error?
-function Connection.new(node, at)
-  local targets, err = link.fallbacks(node, at)
-  if not targets then return nil, err end
+---@param targets string  as for --at
+---@return phub.console.connection
+function Connection.new(targets)
   local self = setmetatable({ targets = targets, pending = 0, used_at = core.now() }, Connection)
   core.spawn(function() close_when_idle(self) end)
   return self

@@ -2,7 +2,9 @@
 --
 -- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua or writes.lua. These ask a
 -- node: through connection.lua, or directly under `phub serve --dev` (dev.lua). Nothing is asked unless the page asks.
+local clusters = require "phub.command.clusters"
 local command = require "phub.command"
+local link = require "phub.command.link"
 local out = require "phub.command.print"
 
 local MAX_PORT = 65535
@@ -19,10 +21,12 @@ local function run(given, node)
     return command.NO
   end
   if err then return command.failed(err) end
-  local connection, problem = require "phub.command.console.connection".new(node, given.at)
-  if not connection then return command.failed(assert(problem)) end
+  local cluster, problem = link.identify(node)
+  if not cluster then return command.failed(assert(problem)) end
+  if given.write then link.pin(cluster) end
+  local connection = require "phub.command.console.connection".new(link.fallbacks(cluster, given.at))
   local console, failure = require "phub.command.console.server".start {
-    port = port, node = connection, can_write = given.write == true,
+    port = port, node = connection, can_write = given.write == true, cluster = clusters.describe(cluster),
   }
   if not console then return command.failed(assert(failure)) end
   if given.json then

@@ -15,6 +15,7 @@ local server = {}
 ---@field token? string  default: a random one
 ---@field node phub.console.node
 ---@field can_write boolean
+---@field cluster? string  for confirmations; nil inside a node
 
 ---@class phub.console.request
 ---@field fields table<string, phub.schema.rule>  of the body; all are required
@@ -93,7 +94,8 @@ local function serve_api(options, name, body)
   local ok, result, err = pcall(request.run, options.node, given)
   if not ok then return refuse(500, "exit", tostring(result)) end
   if err then return refuse(422, err.code, tostring(err)) end
-  return respond(200, "application/json", json.encode { result = result, can_write = options.can_write })
+  local answer = { result = result, can_write = options.can_write, cluster = options.cluster }
+  return respond(200, "application/json", json.encode(answer))
 end
 
 ---@param options phub.console.options

@@ -1,11 +1,14 @@
 -- `phub each`: calls a method of the actors that a query finds, or deletes them.
 local bulk = require "phub.command.bulk"
+local clusters = require "phub.command.clusters"
 local command = require "phub.command"
 local conditions = require "phub.command.conditions"
 local core = require "phub.core"
 local jobs = require "phub.command.each.job"
+local link = require "phub.command.link"
 local method = require "phub.command.method"
 local out = require "phub.command.print"
+local selection = require "phub.command.each.selection"
 local work = require "phub.command.each.work"
 
 local MAX_CONCURRENCY, NAMED = 1000, 3
@@ -81,10 +84,34 @@ local function perform(session, job, items)
   return report(session.given, job, work.perform(session, job, items))
 end
 
+-- A node that was starting when the command connected has had no id yet, so this asks again.
+---@param session phub.each.session
+---@param job phub.each.job
+---@return string? problem
+local function keep_to_cluster_of(session, job)
+  local verdict
+  local found, err = bulk.persist(session.given, session.ms, function(node)
+    local cluster, problem = link.identify(node)
+    verdict = cluster and job.cluster and clusters.compare(job.cluster, cluster)
+    if verdict ~= "unknown" then return cluster, problem end
+    return nil, core.error("again", ("%s has no stored actors, unlike the cluster of %s"):format(node.node, job.path))
+  end)
+  if not found then return tostring(err) end
+  if verdict == "other" then
+    return ("%s belongs to %s, and this is %s; nothing was changed. Choose a node with --at")
+      :format(job.path, clusters.describe(job.cluster), clusters.describe(found))
+  end
+  link.pin(found)
+  session.given.cluster = found
+end
+
 local function resume(session)
   local job, problem = jobs.read(session.given.resume)
-  if job then problem = work.expiry(job) end
+  if job then problem = work.expiry(job) or keep_to_cluster_of(session, job) end
   if not job or problem then return fail(problem) end
+  if not job.cluster then
+    out.complain(("warning: %s is from phub 0.5.0, and does not name its cluster"):format(job.path))
+  end
   local open = {}
   for _, item in ipairs(job.items) do
     if not item.outcome then table.insert(open, item) end
@@ -95,15 +122,19 @@ end
 
 local function begin(session)
   local given = session.given
-  local where, problem = conditions.parse { table.unpack(given, 2) }
+  local words = { table.unpack(given, 2) }
+  local where, problem = conditions.parse(words)
   if not where then return command.misused(problem --[[@as string]]) end
   local plan, err = require "phub.find.query".plan(given[1], { where = where, select = {} })
   if not plan then return command.misused(assert(err).message) end
-  local items, failure = work.select(session, plan, given.call)
+  local items, failure = selection.list(session, plan, words)
   if not items then return command.failed(assert(failure)) end
   local job = { key = ("%016x"):format(((">i8"):unpack(core.random_bytes(8)))), call = given.call, items = items }
   if not items[1] then return report(given, job, {}) end
+  problem = keep_to_cluster_of(session, job)
+  if problem then return fail(problem) end
   if not confirm(given, job.call, items) then return command.NO end
+  job.cluster = given.cluster
   job.time = os.time()
   job.path = given.file or ("phub-each-%s.txt"):format(job.key)
   problem = jobs.create(job)
@@ -115,7 +146,7 @@ local function begin(session)
 end
 
 return {
-  summary = "calls a method of each actor that phub find lists, or deletes these actors",
+  summary = "calls a method of each actor that meets the conditions, or deletes these actors",
   notes = [[
 Shows how many actors match, and asks. It creates no actor, and deletes none that was created after the listing.
   phub each customer plan=trial --call extend 14

@@ -17,12 +17,14 @@ local jobs = {}
 ---@class phub.each.job
 ---@field key string
 ---@field time integer  of the confirmation, as os.time
+---@field cluster? phub.cluster_identity  nil in a file of 0.5.0, which ignores that line
 ---@field call? string[]  the method and its arguments; nil: the job deletes
 ---@field items phub.each.item[]
 ---@field path? string
 ---@field file? file*
 
 local FIRST_LINE = "phub each 1"
+local NONE = "-"
 local OUTCOMES = { done = true, gone = true, new = true, refused = true, failed = true }
 
 local function escape(byte) return ("%%%02X"):format(byte:byte()) end
@@ -63,6 +65,8 @@ end
 ---@return string? problem
 function jobs.create(job)
   local lines = { FIRST_LINE .. "\n", line_of("key", job.key, job.time) }
+  local cluster = assert(job.cluster)
+  table.insert(lines, line_of("cluster", cluster.id or NONE, cluster.location or NONE, table.unpack(cluster.nodes)))
   table.insert(lines, job.call and line_of("call", table.unpack(job.call)) or line_of "delete")
   for _, item in ipairs(job.items) do table.insert(lines, line_of("actor", item.id, item.life)) end
   table.insert(lines, line_of("actors", #job.items))
@@ -88,6 +92,13 @@ function jobs.record(job, item, outcome)
   return append(job, line_of(outcome, item.id, item.failures))
 end
 
+---@param words string[]
+---@return phub.cluster_identity
+local function cluster_of(words)
+  local function optional(word) return word ~= NONE and word or nil end
+  return { id = optional(words[1]), location = optional(words[2]), nodes = { table.unpack(words, 3) } }
+end
+
 local function parse(file)
   local plan, items, by_id = {}, {}, {}
   for line in file:lines() do
@@ -105,7 +116,8 @@ local function parse(file)
   local time = plan.key and math.tointeger(plan.key[2] or "")
   local has_all_items = plan.actors and tonumber(plan.actors[1] or "") == #items
   if not (time and has_all_items and (plan.call or plan.delete)) then return nil end
-  return { key = plan.key[1], time = time, call = plan.call, items = items }
+  local cluster = plan.cluster and cluster_of(plan.cluster)
+  return { key = plan.key[1], time = time, cluster = cluster, call = plan.call, items = items }
 end
 
 ---@param path string

@@ -4,7 +4,7 @@ import { h, notice, update } from './dom.js';
 const REST = 10; // times the duration of a request, so that an expensive view is refreshed less often
 const MAX_REST_MS = 10000;
 
-export const session = { canWrite: false, types: [] };
+export const session = { canWrite: false, cluster: undefined, types: [] };
 
 // Takes the token out of the address, so that a view's URL can be shared.
 export function adoptToken() {
@@ -21,6 +21,7 @@ export async function ask(name, body = {}, signal = undefined) {
     .catch(() => ({ error: { code: 'unreachable', message: 'The console does not answer. Is phub still running?' } }));
   if (answer.error) throw Object.assign(new Error(answer.error.message), { code: answer.error.code });
   session.canWrite = answer.can_write;
+  session.cluster = answer.cluster;
   return answer.result;
 }
 

@@ -1,5 +1,5 @@
 // The dialogs that change something. Each goes from its form, if it has one, to a confirmation, and then to the result.
-import { ask } from './api.js';
+import { ask, session } from './api.js';
 import { code, h, indent, json, muted, notice } from './dom.js';
 
 const UNKNOWN_OUTCOMES = ['unreachable', 'noconnection', 'node_receive_timeout', 'timeout'];
@@ -28,7 +28,8 @@ function open({ title, fields, verb, review }) {
   function confirm(change, error) {
     const onclick = event => event.detail < 2; // the second half of a double click confirms nothing
     const buttons = [button('Cancel', close), fields && button('Back', edit), h('button.primary', { onclick }, verb)];
-    show([change.summary, error && notice(explain(error))], buttons, () => {
+    const place = session.cluster && h('p', {}, muted(`In ${session.cluster}`));
+    show([change.summary, place, error && notice(explain(error))], buttons, () => {
       show(change.summary, muted('Waiting for the cluster…'));
       change.send().then(result => show(result, button('Close', close)), failure => confirm(change, failure));
     });

@@ -1,0 +1,65 @@
+-- Reads, compares and describes the identities of clusters (phub.inspect.identity).
+local ask = require "phub.peer.ask"
+
+local clusters = {}
+
+local NAMED = 3
+
+---@param node string  that is connected
+---@param ms number
+---@return phub.cluster_identity?, phub.error?
+function clusters.identify(node, ms)
+  local cluster, err = ask.node(node, { "identity" }, ms)
+  if not err or err.code ~= "not_supported" then return cluster, err end
+  local status, problem = ask.node(node, { "status" }, ms)
+  if not status then return nil, problem end
+  local nodes = { node }
+  for _, name in ipairs(status.nodes) do
+    if name ~= node then table.insert(nodes, name) end
+  end
+  return { nodes = nodes, is_old = true }
+end
+
+---@param cluster phub.cluster_identity
+---@param node string
+---@return boolean
+function clusters.has_node(cluster, node)
+  for _, name in ipairs(cluster.nodes) do
+    if name == node then return true end
+  end
+  return false
+end
+
+---@param a phub.cluster_identity
+---@param b phub.cluster_identity
+---@return boolean
+local function has_common_node(a, b)
+  for _, name in ipairs(a.nodes) do
+    if clusters.has_node(b, name) then return true end
+  end
+  return false
+end
+
+--- A cluster may rename its nodes or move its storage. One that seems to have done both is a copy of its files.
+---@param expected phub.cluster_identity
+---@param found phub.cluster_identity
+---@return "same"|"other"|"unknown"  unknown: the node may still be starting
+function clusters.compare(expected, found)
+  local is_related = has_common_node(expected, found)
+  if not expected.id or found.is_old then return is_related and "same" or "other" end
+  if not found.id then return is_related and "unknown" or "other" end
+  local is_copy = not is_related and expected.location ~= found.location
+  if expected.id ~= found.id or is_copy then return "other" end
+  return "same"
+end
+
+---@param cluster phub.cluster_identity
+---@return string
+function clusters.describe(cluster)
+  local nodes = table.concat(cluster.nodes, ", ", 1, math.min(#cluster.nodes, NAMED))
+  if #cluster.nodes > NAMED then nodes = ("%s and %d more"):format(nodes, #cluster.nodes - NAMED) end
+  if not cluster.id then return "the cluster of " .. nodes end
+  return ("the cluster %s of %s"):format(cluster.id, nodes)
+end
+
+return clusters

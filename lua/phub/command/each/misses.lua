@@ -1,0 +1,92 @@
+-- Explains why the conditions of `phub each` may miss actors that the operator means.
+local conditions = require "phub.command.conditions"
+local json = require "phub.inspect.json"
+local query = require "phub.find.query"
+
+local misses = {}
+
+---@alias phub.each.first_row fun(plan: phub.find.plan): phub.find.row?
+
+---@class phub.each.reading  the conditions on one field, with the other type that their words could have
+---@field field string
+---@field where table
+---@field advice string
+
+local KINDS = { string = "text", number = "a number", boolean = "a boolean" }
+
+--- The word for the same characters as another type: 42 for "42", and the reverse.
+---@param word string
+---@return string?
+local function other_spelling(word)
+  local value = conditions.value_of(word)
+  if type(value) ~= "string" then return json.string(word) end
+  if type(conditions.value_of(value)) ~= "string" then return value end
+end
+
+--- For the conditions whose values look like numbers or booleans.
+---@param words string[]  valid conditions
+---@return phub.each.reading[]
+function misses.other_readings(words)
+  local readings, spellings = {}, {}
+  for _, condition in ipairs(words) do
+    local field, operator, word = conditions.split(condition)
+    local other = other_spelling(word)
+    if other then
+      local kind, other_kind = KINDS[type(conditions.value_of(word))], KINDS[type(conditions.value_of(other))]
+      local advice = ("%s matches only %s; for %s, write '%s%s%s'")
+        :format(condition, kind, other_kind, field, operator, other)
+      table.insert(readings, { field = field, advice = advice })
+    end
+    table.insert(spellings, field .. operator .. (other or word))
+  end
+  local where = assert(conditions.parse(spellings))
+  for _, reading in ipairs(readings) do reading.where = { [reading.field] = where[reading.field] } end
+  return readings
+end
+
+--- Actors that have a wanted value, but as another type.
+---@param first_row phub.each.first_row
+---@param type_name string
+---@param words string[]
+---@param texts string[]  to which this function and the next two append
+function misses.add_other_types(first_row, type_name, words, texts)
+  for _, reading in ipairs(misses.other_readings(words)) do
+    local plan = query.plan(type_name, { where = reading.where, select = { reading.field } })
+    local row = plan and first_row(plan)
+    if row then
+      local value = json.encode(row.fields[reading.field])
+      table.insert(texts, ("%s:%s has the %s %s, but %s"):format(type_name, row.name, reading.field, value,
+        reading.advice))
+    end
+  end
+end
+
+--- Sleepers whose fields a migration has yet to change.
+---@param first_row phub.each.first_row
+---@param type_name string
+---@param version integer
+---@param texts string[]
+function misses.add_older_states(first_row, type_name, version, texts)
+  local plan = assert(query.plan(type_name, { select = {} }))
+  plan.below_version = version
+  local row = version > 1 and first_row(plan)
+  if not row then return end
+  table.insert(texts, ("%s:%s has a state from before version %d, and conditions see such states as they are " ..
+    "stored; to convert them first, run phub state migrate %s"):format(type_name, row.name, version, type_name))
+end
+
+--- Fields that no actor has. An absent value sorts before all others.
+---@param first_row phub.each.first_row
+---@param plan phub.find.plan
+---@param texts string[]
+function misses.add_unknown_fields(first_row, plan, texts)
+  for _, condition in ipairs(plan.conditions) do
+    local field = condition.field
+    local row = first_row((assert(query.plan(plan.type, { order = "-" .. field, select = {} }))))
+    if row and row.fields[field] == nil then
+      table.insert(texts, ("no %s has stored a field %s that a condition can match"):format(plan.type, field))
+    end
+  end
+end
+
+return misses
