@@ -25,6 +25,10 @@ const ph_bytes *ph_hub_lost_child(const ph_hub *h, size_t i); /* its id; NULL pa
 bool ph_hub_has_unnamed_losses(const ph_hub *h);              /* Other children may be affected. */
 void ph_hub_accept_losses(ph_hub *h);
 
+/* The system has refused a read of the store, which may pass. True: other nodes have all copies, so
+ * the store may give up what it cannot read. Otherwise it keeps its files, and asks again. */
+bool ph_hub_read_error(ph_hub *h);
+
 /* The next absent member that has a storage and is not forgotten; prev NULL: the first. */
 const char *ph_hub_next_absent(const ph_hub *h, const char *prev);
 

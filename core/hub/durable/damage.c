@@ -18,6 +18,7 @@ void ph__damage_note(ph_hub *h, const char *why) {
             "hub %s: its storage is damaged: %s. The node verifies all of its copies, and repairs "
             "them from the other nodes",
             h->id, why);
+  if (!damage->is_present) damage->read_error = PH_READ_ERROR_NONE;
   damage->is_present = true;
   damage->findings++;
   ph__unstored(h, PH_RECORD_COMPANY, "", 0);
@@ -66,7 +67,8 @@ bool ph__is_known_ruined(const ph_row *r) {
 
 size_t ph__count_ruined(const ph_hub *h) {
   size_t count = 0;
-  PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list) count += a->remains == PH_REMAINS_ONLY;
+  PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list)
+    count += a->remains == PH_REMAINS_ONLY;
   return count;
 }
 

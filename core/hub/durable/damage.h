@@ -21,7 +21,16 @@
 struct ph_copy;
 struct ph_reg;
 
+typedef enum ph_read_error_step { /* see read_errors.c */
+                                  PH_READ_ERROR_NONE,
+                                  PH_READ_ERROR_WAITS,
+                                  PH_READ_ERROR_ANNOUNCED,
+                                  PH_READ_ERROR_DISCARDS
+} ph_read_error_step;
+
 typedef struct ph_damage {
+  ph_read_error_step read_error;
+  uint64_t decide_at; /* on its next step, ns */
   bool is_present;    /* from the first finding until all is repaired; stored */
   uint64_t findings;  /* since the hub has started. The same damage may be found repeatedly */
   uint64_t former_id; /* of a renamed storage, while the original may yet appear; 0: none */
@@ -34,6 +43,8 @@ typedef struct ph_bad_copies {
 
 /* Like ph_hub_damaged, for damage that writing all records again would not repair. */
 void ph__damage_note(ph_hub *h, const char *why);
+
+bool ph__may_lack_copies(const ph_hub *h); /* now or soon, because of damage */
 
 /* ---- Copies */
 

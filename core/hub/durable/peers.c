@@ -294,6 +294,7 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
   if (d->cluster.previous_lost) s.flags |= PH_PREVIOUS_LOST;
   if (h->cfg.store && !h->cfg.store->always) s.flags |= PH_IS_LAZY;
   if (ph__disk(h) < 0) s.flags |= PH_IS_LAZY | PH_IS_FAILING;
+  if (d->damage.is_present && ph__may_lack_copies(h)) s.flags |= PH_MAY_LACK_COPIES;
   if (d->registers.imports || d->format_1_rows) s.flags |= PH_HAS_IMPORTS;
   if (to) s.flags |= ph__flags_for(h, to) | ph__clone_flags(h, to);
   return s;

@@ -300,6 +300,7 @@ enum { /* further flags of a status: see ph_restore_step */
 };
 
 enum { PH_IS_CATCHING_UP = 1 << 26 }; /* likewise: see ph_catch_up */
+enum { PH_MAY_LACK_COPIES = 1 << 27 }; /* likewise: see read_errors.c */
 
 typedef struct ph_status {
   uint64_t id;

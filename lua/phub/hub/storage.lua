@@ -163,13 +163,29 @@ function storage.knows_of(hub_id, time)
   return founded ~= nil and founded <= time and time <= (ended or math.huge) + TOGETHER_MS
 end
 
--- A node in view that knows of that time, or nil.
-local function knows_better(hub_id, written)
+--- True if all other members run, and know of no damage of their own.
+---@param hub_id string
+---@return boolean
+local function are_others_intact(hub_id)
+  local answers, errors = ask.all({ "verify_here", hub_id, false }, PATIENCE_MS)
+  for _, storages in pairs(answers) do
+    for _, status in ipairs(storages) do
+      if status.damaged or status.storage_error then return false end
+      for _, name in ipairs(status.absent_members) do
+        if name ~= core.node_self() then return false end
+      end
+    end
+  end
+  return next(errors) == nil
+end
+
+-- A node in view that knows of that time, or nil. With `needs_all`, the other members must be intact too.
+local function knows_better(hub_id, written, needs_all)
   if not pcall(core.check_wait) then return nil end
   local deadline = core.now() + PATIENCE_MS
   while core.node_started() and core.now() < deadline and (core.node_joins() or core.node_list()[1]) do
     for name, knows in pairs(ask.all({ "knows_of", hub_id, written }, PATIENCE_MS)) do
-      if knows == true then return name end
+      if knows == true and (not needs_all or are_others_intact(hub_id)) then return name end
     end
     core.sleep(LOOK_MS)
   end
@@ -185,6 +201,24 @@ local function is_quorum(strategy)
   local definition = strategy and builtin.definition(strategy)
   if not definition then return false end
   return definition.name ~= "divergence"
+end
+
+local READ_ERROR_ADVICE = "The disk may be damaged. Its files are unchanged, because they may have the only copy " ..
+  "of a state: try again, with all other members running. If the error stays, copy the files with ddrescue, " ..
+  "restore a backup, or empty the directory"
+
+---@param checked table  the hub's configuration
+---@param start fun(): phub.hub?, phub.error?
+---@param skips_read_errors boolean  otherwise such an error has the code `io`
+---@return phub.hub?
+---@return phub.error?
+local function salvage(checked, start, skips_read_errors)
+  checked.storage_salvages = true
+  checked.storage_skips_read_errors = skips_read_errors
+  local hub, err = start()
+  checked.storage_salvages = nil
+  checked.storage_skips_read_errors = nil
+  return hub, err
 end
 
 --- Starts a hub whose directory was refused as damaged: with the readable records, or else with none.
@@ -206,11 +240,17 @@ function storage.recover(checked, strategy, err, start)
   local has_quorum = is_quorum(strategy)
   if not has_quorum and not knows_better(checked.hub_id, written) then return nil, err end
 
-  checked.storage_salvages = true
-  local hub, salvage_err = start()
-  checked.storage_salvages = nil
+  local hub, salvage_err = salvage(checked, start, false)
+  if type(salvage_err) == "table" and salvage_err.code == "io" then
+    if not knows_better(checked.hub_id, written, true) then
+      err.message = ("%s. %s"):format(salvage_err.message, READ_ERROR_ADVICE)
+      return nil, err
+    end
+    hub, salvage_err = salvage(checked, start, true)
+  end
   if hub then
-    log("it is set aside as %s, and its readable records are kept", core.storage_salvaged(hub))
+    local aside = core.storage_salvaged(hub)
+    log("it is %s, and its readable records are kept", aside == "" and "replaced" or "set aside as " .. aside)
     return hub
   end
   if not is_damage(salvage_err) then return nil, salvage_err end

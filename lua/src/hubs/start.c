@@ -153,13 +153,16 @@ static int open_storage(lua_State *L, start *s, ph_hub_config *c) {
   lua_getfield(L, S_CONFIG, "storage_always");
   bool always = lua_toboolean(L, -1);
   lua_getfield(L, S_CONFIG, "storage_salvages");
-  bool salvages = lua_toboolean(L, -1);
-  lua_pop(L, 3);
+  lua_getfield(L, S_CONFIG, "storage_skips_read_errors");
+  lph_repair_options repairs = {.salvages = lua_toboolean(L, -2),
+                                .skips_read_errors = lua_toboolean(L, -1),
+                                .has_replicas = c->founding_size > 1};
+  lua_pop(L, 4);
   if (!path || ph_node_hub(lph_node(s->ctx), c->hub_id, c->hub_id_len)) return 0;
   s->storage = lph_storage_new(s->ctx, always);
   if (!s->storage) return lph_error(L, PH_ENOMEM, NULL);
   c->store = lph_storage_store(s->storage);
-  lph_storage_allow_repairs(s->storage, salvages);
+  lph_storage_allow_repairs(s->storage, repairs);
   int err = lph_storage_open(s->storage, path, c->hub_id, c->hub_id_len);
   return err ? lph_storage_refuse(L, c->store, err) : 0;
 }

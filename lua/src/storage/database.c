@@ -304,10 +304,15 @@ static int open_folder(lph_db *db, const char *path, ph_key hub, bool syncs) {
   return 0;
 }
 
-int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs) {
+int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs,
+                         lph_repair_options options) {
   int err = open_folder(db, path, hub, syncs);
   if (!err) err = make_file(db);
   db->is_salvaged = true;
+  db->has_replicas = options.has_replicas;
+  db->may_skip_read_errors = options.skips_read_errors;
+  db->stops_at_read_error = !options.skips_read_errors;
+  errno = 0;
   if (!err) err = connect_to(db);
   if (!err) err = check_version(db);
   if (err == PH_EDAMAGED && db->version) err = 0; /* the records' checksums show whose file it is */

@@ -17,6 +17,12 @@
 
 enum { LPH_DB_WHY = LPH_DB_PATH + 400 };
 
+typedef struct lph_repair_options {
+  bool salvages;          /* the files were refused as damaged */
+  bool skips_read_errors; /* in that salvage */
+  bool has_replicas;      /* the hub is configured for several nodes */
+} lph_repair_options;
+
 typedef struct lph_db {
   int lock; /* -1: it is not open */
   lph_files files;
@@ -35,16 +41,21 @@ typedef struct lph_db {
   uint64_t log_size;      /* bytes of SQLite's log that the writes need */
   uint64_t page_size;
   size_t erase_bytes, erased; /* see ph_store; the caller sets the first */
-  uint64_t cut_off;    /* so many writes were synced, and the end of the log with them is gone */
-  uint64_t rewrites;   /* how often removed files were written again */
-  unsigned version;    /* of the format */
-  bool kept_format_1;  /* the conversion to format 2 is committed, and has left LPH_FORMAT_1 */
-  bool is_salvaged;    /* at its opening; missing records and writes are then no error */
-  bool is_incomplete;  /* see ph_store */
-  bool is_damaged;     /* likewise; set by the caller */
-  bool needs_rewrite;  /* any other write could make a part of a child look like the whole */
-  bool has_kept_files; /* of this repair, which may replace the files several times */
-  lph_file_name aside; /* where they have gone last; the caller may clear it */
+  uint64_t cut_off;       /* so many writes were synced, and the end of the log with them is gone */
+  uint64_t rewrites;      /* how often removed files were written again */
+  unsigned version;       /* of the format */
+  bool kept_format_1;     /* the conversion to format 2 is committed, and has left LPH_FORMAT_1 */
+  bool is_salvaged;       /* at its opening; missing records and writes are then no error */
+  bool is_incomplete;     /* see ph_store */
+  bool is_damaged;        /* likewise; set by the caller */
+  bool needs_rewrite;     /* any other write could make a part of a child look like the whole */
+  bool has_kept_files;    /* of this repair, which may replace the files several times */
+  lph_file_name aside;    /* where they have gone last; the caller may clear it */
+  bool has_deleted_files; /* instead, for lack of room; the caller may clear it */
+  bool has_replicas;      /* see lph_repair_options; set by the caller */
+  /* The next salvage may leave out pages with read errors. Any thread may set this. */
+  atomic_bool may_skip_read_errors;
+  bool stops_at_read_error; /* such an error is PH_EIO for now, instead of PH_EDAMAGED */
   bool syncs;
   bool works;          /* the hub does, so writes count for lph_files_written; set by the caller */
   bool is_backup;      /* see ph_store */
@@ -61,7 +72,8 @@ typedef struct lph_db {
  */
 int lph_db_open(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
 /* The same for damaged files, which are first replaced by what is readable: see rebuild.h. */
-int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs) PH_MUST_CHECK;
+int lph_db_open_salvaged(lph_db *db, const char *path, ph_key hub, bool syncs,
+                         lph_repair_options options) PH_MUST_CHECK;
 void lph_db_close(lph_db *db);
 /* as those of ph_store; all is read before the first write */
 int lph_db_read(lph_db *db, const ph_store *store, ph_key *value) PH_MUST_CHECK;

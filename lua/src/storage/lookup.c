@@ -32,6 +32,7 @@ void lph_lookup_resume(lph_lookup *l) {
 
 static int error_of(lph_lookup *l, int code) {
   if (!lph_sql_is_corruption(code)) return code == SQLITE_NOMEM ? PH_ENOMEM : PH_ESTORAGE;
+  l->has_read_error = lph_sql_is_read_error(code);
   l->is_corrupt = true;
   return PH_EDAMAGED;
 }
@@ -54,6 +55,7 @@ int lph_lookup_connect(lph_lookup *l, const char *folder) {
   int code = sqlite3_open_v2(lph_file(folder, LPH_DATABASE).text, &l->sql,
                              SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
   l->is_corrupt = false;
+  l->has_read_error = false;
   if (!code) code = sqlite3_extended_result_codes(l->sql, 1);
   if (!code) code = sqlite3_busy_timeout(l->sql, BUSY_MS);
   if (!code)

@@ -22,6 +22,7 @@ typedef struct lph_lookup {
   ph_buf value;      /* of the last lph_lookup_get */
   /* The connection has met a damaged page, behind which there may be intact records. */
   atomic_bool is_corrupt;
+  atomic_bool has_read_error; /* at the last such page: see lph_sql_is_read_error */
 } lph_lookup;
 
 void lph_lookup_init(lph_lookup *l, const ph_env *env);

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "net/tcp/loop.h"
@@ -37,6 +39,22 @@ static int begin(rebuild *x, lph_db *old, unsigned format) {
   return err;
 }
 
+static uint64_t size_of(const lph_db *db, const char *name) {
+  struct stat st;
+  return stat(lph_file(db->path, name).text, &st) ? 0 : (uint64_t)st.st_size;
+}
+
+/* A repair builds the database several times, also after other nodes have sent what it lacks. */
+static bool has_room_to_keep_files(const lph_db *db) {
+  struct statvfs disk;
+  if (fstatvfs(db->lock, &disk) || disk.f_blocks == 0) return true;
+  uint64_t built = size_of(db, LPH_REPLACEMENT);
+  uint64_t old = size_of(db, LPH_DATABASE) + size_of(db, LPH_LOG);
+  uint64_t whole = db->has_replicas && old > built ? old : built;
+  uint64_t next_copy = whole + whole / 2; /* with a margin for the log */
+  return (uint64_t)disk.f_bavail * disk.f_frsize >= whole - built + next_copy;
+}
+
 /* The rename is the commit: see lph_files_install. */
 static int commit(rebuild *x) {
   lph_db *db = x->old;
@@ -48,8 +66,10 @@ static int commit(rebuild *x) {
   db->writes = x->target.writes;
   db->has_large_records |= x->target.has_large_records;
   db->needs_rewrite = true;
-  bool keeps = db->is_damaged && !db->has_kept_files;
-  db->has_kept_files |= keeps;
+  if (!db->is_damaged || db->has_kept_files) return lph_db_install(db, false);
+  bool keeps = has_room_to_keep_files(db);
+  db->has_kept_files = true;
+  db->has_deleted_files = !keeps;
   return lph_db_install(db, keeps);
 }
 
@@ -142,14 +162,17 @@ int lph_db_salvage(lph_db *db) {
   rebuild x;
   db->is_damaged = true;
   lph_sql_tolerate_damage(db);
+  db->stops_at_read_error = !atomic_exchange(&db->may_skip_read_errors, false);
   unsigned format = format_of(db);
   int err = begin(&x, db, format);
+  errno = 0;
   if (!err) err = copy_table(&x, &RECORDS);
   if (!err && format > 1) err = copy_table(&x, &DISCARDED);
   if (!err && format >= LPH_BUNDLED_FORMAT) err = copy_table(&x, &HEADS);
   if (!err && format >= LPH_BUNDLED_FORMAT) err = copy_table(&x, &PARTS);
   if (!err && !x.intact && !db->has_read_records)
     err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " has no intact record");
+  db->stops_at_read_error = false;
   x.target.sum = db->sum;
   if (!err) err = lph_db_apply(&x.target, (ph_key){"", 0}, format, db->writes);
   return finish(&x, err);

@@ -25,7 +25,20 @@ int lph_db_system_error(lph_db *db) {
   return lph_db_fail(db, is_full(errno) ? PH_EDISKFULL : PH_ESTORAGE, "%s", strerror(errno));
 }
 
+static bool is_failed_read(int code) {
+#ifdef SQLITE_IOERR_CORRUPTFS
+  if (code == SQLITE_IOERR_CORRUPTFS) return true;
+#endif
+  return code == SQLITE_IOERR_READ;
+}
+
+bool lph_sql_is_read_error(int code) {
+  bool is_disguised = errno == EIO || errno == ENXIO || errno == ERANGE;
+  return is_failed_read(code) || (is_disguised && lph_sql_is_corruption(code));
+}
+
 bool lph_sql_is_corruption(int code) {
+  if (is_failed_read(code)) return true;
   if (code == SQLITE_CONSTRAINT_UNIQUE) return true; /* an index disagrees with its table */
   switch (code & 0xff) {
   case SQLITE_CORRUPT:
@@ -41,7 +54,13 @@ void lph_sql_tolerate_damage(lph_db *db) {
   sqlite3_db_config(db->sql, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, NULL);
 }
 
+static int fail_on_read_error(lph_db *db) {
+  int err = db->stops_at_read_error ? PH_EIO : PH_EDAMAGED;
+  return lph_db_fail(db, err, LPH_DATABASE " cannot be read: %s", strerror(errno));
+}
+
 int lph_sql_error(lph_db *db) {
+  if (lph_sql_is_read_error(sqlite3_extended_errcode(db->sql))) return fail_on_read_error(db);
   int last = errno, code = sqlite3_errcode(db->sql) & 0xff;
   int number = code == SQLITE_IOERR || code == SQLITE_CANTOPEN ? sqlite3_system_errno(db->sql) : 0;
   if (code == SQLITE_IOERR && !number) number = last;

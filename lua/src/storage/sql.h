@@ -21,6 +21,9 @@ int lph_db_wrong_checksum(struct lph_db *db, ph_key id);
 
 /* True if this extended result code means that SQLite's own structures are damaged. */
 bool lph_sql_is_corruption(int code);
+/* True if the system has refused a read, which may pass. That counts as corruption too. SQLite
+ * reports EIO during a statement as SQLITE_CORRUPT, so this also looks at errno. */
+bool lph_sql_is_read_error(int code);
 /* Lets the connection read a file that is cut short, or has a damaged schema. */
 void lph_sql_tolerate_damage(struct lph_db *db);
 

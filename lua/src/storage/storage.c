@@ -14,6 +14,7 @@
 #include "storage/rebuild.h"
 
 enum { STACK = 1 << 20, CHECK_SECONDS = 1, MAINTAIN_AGAIN_MS = 5000 };
+enum { MAINTAIN_REST = 20 }; /* times the duration of failed work, during which writes wait */
 
 typedef enum state { IDLE, WRITES, WRITTEN } state;
 
@@ -24,7 +25,9 @@ struct lph_storage {
   lph_hub *hub;         /* NULL: it has yet to begin */
   lph_db db;            /* the thread's once it `is_read` or `ends` */
   uint64_t maintain_at; /* not before, ns; the thread's */
+  int maintain_err;     /* why not; likewise */
   lph_lookup lookup;
+  lph_repair_options repairs;
   lph_file_name salvaged; /* where the files have gone that were salvaged at the opening */
   uint64_t logged_rewrites;
   bool logged_format_1;
@@ -44,6 +47,10 @@ struct lph_storage {
   uint64_t rewrites;
   bool kept_format_1;
   lph_file_name aside; /* damaged files that the log has yet to name; empty: none */
+  /* The hub's thread has yet to hear of these. */
+  bool has_deleted_files;
+  bool has_read_error; /* which has stopped a salvage */
+  bool needs_rewrite;  /* after a salvage that a read error has caused */
 };
 
 /* ---- The thread */
@@ -55,7 +62,10 @@ static bool take_findings(lph_storage *s, int err) {
   s->kept_format_1 = s->db.kept_format_1;
   if (*s->db.aside.text) s->aside = s->db.aside;
   *s->db.aside.text = '\0';
-  s->err = err;
+  s->has_deleted_files |= s->db.has_deleted_files;
+  s->db.has_deleted_files = false;
+  s->has_read_error |= err == PH_EIO;
+  s->err = err == PH_EIO ? PH_ESTORAGE : err;
   if (err) memcpy(s->why, s->db.why, sizeof s->why);
   return is_news;
 }
@@ -64,7 +74,10 @@ static void write_now(lph_storage *s) {
   s->db.works = s->works;
   s->db.erase_bytes = s->erase_bytes;
   s->db.is_damaged = s->is_damaged;
-  if (!s->is_damaged) s->db.has_kept_files = false;
+  if (!s->is_damaged) {
+    s->db.has_kept_files = false;
+    s->db.may_skip_read_errors = false;
+  }
   int err = s->verifies && !s->anew ? lph_db_verify(&s->db) : 0;
   if (!err) err = lph_db_write(&s->db, s->changes, s->size, s->anew, s->format);
   pthread_mutex_lock(&s->mutex);
@@ -85,12 +98,29 @@ static void check_now(lph_storage *s) {
   if (is_news) ph_rt_ready(s->ctx->rt);
 }
 
+static int maintain_now(lph_storage *s) {
+  bool had_read_error = s->lookup.has_read_error;
+  int more = lph_db_maintain(&s->db);
+  if (!had_read_error && more != PH_EIO) return more;
+  pthread_mutex_lock(&s->mutex);
+  s->has_read_error |= more == PH_EIO;
+  s->needs_rewrite |= s->db.needs_rewrite;
+  pthread_mutex_unlock(&s->mutex);
+  ph_rt_ready(s->ctx->rt);
+  return more;
+}
+
 /* True if there is more to do. Failed work is tried again later, and the hub's writes go on. */
 static bool maintain(lph_storage *s) {
-  if (ph_now(&s->db.env) < s->maintain_at) return false;
-  int more = lph_db_maintain(&s->db);
-  if (more < 0) s->maintain_at = ph_due(&s->db.env, MAINTAIN_AGAIN_MS);
-  return more > 0;
+  uint64_t began = ph_now(&s->db.env);
+  bool is_unblocked = s->maintain_err == PH_EIO && s->db.may_skip_read_errors;
+  if (began < s->maintain_at && !is_unblocked) return false;
+  int more = maintain_now(s);
+  if (more >= 0) return more > 0;
+  s->maintain_err = more;
+  s->maintain_at = ph_due(&s->db.env, MAINTAIN_AGAIN_MS);
+  if (more == PH_EIO) s->maintain_at += MAINTAIN_REST * (ph_now(&s->db.env) - began);
+  return false;
 }
 
 typedef enum job { NONE, WRITE, CHECK, MAINTAIN, END } job;
@@ -160,7 +190,11 @@ static void store_write(ph_store *store, const uint8_t *changes, size_t n, bool 
     return;
   }
   write_now(s);
-  while (lph_db_maintain(&s->db) > 0) continue;
+  while (maintain_now(s) > 0) continue;
+}
+
+static void report_read_error(lph_storage *s) {
+  s->db.may_skip_read_errors = ph_hub_read_error(s->store.hub);
 }
 
 /* A damaged page may hide intact records, for example if it belongs to an index. So the hub is told
@@ -169,8 +203,11 @@ static int finish_lookup(lph_storage *s, int result) {
   bool needs_salvage = result == PH_EDAMAGED && s->lookup.is_corrupt && s->store.repairs;
   lph_lookup_resume(&s->lookup);
   if (!needs_salvage) return result;
-  ph_hub_damaged(s->store.hub, "a page of " LPH_DATABASE " is unreadable");
-  if (!s->has_thread) (void)!lph_db_maintain(&s->db);
+  if (s->lookup.has_read_error)
+    report_read_error(s);
+  else
+    ph_hub_damaged(s->store.hub, "a page of " LPH_DATABASE " is unreadable");
+  if (!s->has_thread) (void)!maintain_now(s);
   return PH_ESTORAGE;
 }
 
@@ -205,6 +242,12 @@ static void store_close(ph_store *store) {
   lph_storage_close(of(store));
 }
 
+static bool take_flag(bool *flag) {
+  bool was_set = *flag;
+  *flag = false;
+  return was_set;
+}
+
 static void report(lph_storage *s, ph_hub *h) {
   char why[LPH_DB_WHY];
   lph_file_name aside;
@@ -221,7 +264,17 @@ static void report(lph_storage *s, ph_hub *h) {
   s->check_failed = false;
   s->logged_rewrites = s->rewrites;
   s->logged_format_1 = s->kept_format_1;
+  bool has_deleted_files = take_flag(&s->has_deleted_files);
+  bool has_read_error = take_flag(&s->has_read_error);
+  bool needs_rewrite = take_flag(&s->needs_rewrite);
   pthread_mutex_unlock(&s->mutex);
+  if (has_read_error) report_read_error(s);
+  if (needs_rewrite) ph_hub_damaged(h, "a page of " LPH_DATABASE " was unreadable");
+  if (has_deleted_files)
+    ph_logf(&s->env, PH_LOG_WARN,
+            "hub %s: its storage has new files. The damaged ones are deleted, because the repair "
+            "needs their room",
+            s->hub->id);
   if (rewritten)
     ph_logf(&s->env, PH_LOG_WARN, "hub %s: %s: its files were removed, and are written again",
             s->hub->id, s->db.path);
@@ -273,20 +326,23 @@ lph_storage *lph_storage_new(lph_ctx *ctx, bool always) {
   return s;
 }
 
-void lph_storage_allow_repairs(lph_storage *s, bool salvages) {
+void lph_storage_allow_repairs(lph_storage *s, lph_repair_options options) {
+  s->repairs = options;
   s->store.repairs = true;
-  s->store.is_salvaged = salvages;
+  s->store.is_salvaged = options.salvages;
 }
 
 int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n) {
   bool real = !s->ctx->simulated;
   ph_stdio_hold();
-  int err = s->store.is_salvaged ? lph_db_open_salvaged(&s->db, path, (ph_key){hub, n}, real)
-                                 : lph_db_open(&s->db, path, (ph_key){hub, n}, real);
+  int err = s->store.is_salvaged
+                ? lph_db_open_salvaged(&s->db, path, (ph_key){hub, n}, real, s->repairs)
+                : lph_db_open(&s->db, path, (ph_key){hub, n}, real);
   ph_stdio_release();
   s->salvaged = s->db.aside;
   *s->db.aside.text = '\0';
   s->db.lookup = &s->lookup;
+  s->db.has_replicas = s->repairs.has_replicas;
   s->store.is_backup = s->db.is_backup;
   if (!err && real) err = ph_thread_start(&s->thread, STACK, writer, s);
   s->has_thread = real && !err;

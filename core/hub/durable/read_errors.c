@@ -1,0 +1,78 @@
+/* Decides whether the store may give up pages that the system refuses to read.
+ *
+ * Such an error may pass, and the store cannot tell whose records a page has. So it needs another
+ * copy of every state that it holds, on a reachable node without damage.
+ *
+ * Disks that share a network or a controller fail together. A node therefore first announces that
+ * it may lack copies, and decides after a random delay. Of two that have announced, the first to
+ * decide withdraws, and keeps its files until the other one is repaired. */
+#include "hub/internal.h"
+#include "hub/verify.h"
+
+enum {
+  ANNOUNCE_MS = 500, /* and as much again at random */
+  CHECK_NS = 4000    /* for each register, between two decisions */
+};
+
+bool ph__may_lack_copies(const ph_hub *h) {
+  const ph_damage *damage = &h->durable.damage;
+  if (!damage->is_present) return false;
+  return damage->read_error != PH_READ_ERROR_WAITS || h->storage.verifier.bad.missing;
+}
+
+static bool is_intact_peer(const ph_hub *h, uint64_t id) {
+  const ph_peer *p = id ? ph__peer(h, id) : NULL;
+  if (!p || p == h->durable.peers.self || p->dead || !ph__is_responsive(p)) return false;
+  return !(p->status.flags & PH_MAY_LACK_COPIES);
+}
+
+static bool has_copy_elsewhere(const ph_hub *h, const ph_copy *c) {
+  const ph_claim *last = ph__highest_committed(c->reg);
+  if (!last && ph__is_import(c)) return false;
+  ph_epoch pair = last ? last->epoch : c->epoch;
+  return is_intact_peer(h, pair.owner) || is_intact_peer(h, pair.second);
+}
+
+static bool has_only_copy(const ph_hub *h) {
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    for (const ph_copy *c = reg->copies; c; c = c->next)
+      if (!has_copy_elsewhere(h, c)) return true;
+  return false;
+}
+
+static bool has_all_in_memory(const ph_hub *h) {
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
+    for (const ph_copy *c = reg->copies; c; c = c->next)
+      if (c->is_evicted || c->evicted.bytes) return false;
+  return true;
+}
+
+static ph_read_error_step next_step(const ph_hub *h) {
+  if (has_only_copy(h)) return PH_READ_ERROR_WAITS;
+  bool has_announced = h->durable.damage.read_error >= PH_READ_ERROR_ANNOUNCED;
+  return has_announced ? PH_READ_ERROR_DISCARDS : PH_READ_ERROR_ANNOUNCED;
+}
+
+static void decide(ph_hub *h) {
+  ph_damage *damage = &h->durable.damage;
+  ph_read_error_step step = next_step(h);
+  if (step == PH_READ_ERROR_WAITS && damage->read_error != step)
+    ph_logf(
+        h->env, PH_LOG_ERROR,
+        "hub %s: its unreadable pages may have the only copy of a state, so the node keeps them "
+        "and tries again. If the error stays although all members run, stop the node and copy its "
+        "files with ddrescue",
+        h->id);
+  if (step == PH_READ_ERROR_WAITS && has_all_in_memory(h)) ph__unstored_all(h);
+  damage->read_error = step;
+  damage->decide_at = ph_due(h->env, ANNOUNCE_MS + ph_random64(h->env) % ANNOUNCE_MS);
+  damage->decide_at += h->durable.registers.count * CHECK_NS;
+  ph__kick(h); /* for the status */
+}
+
+bool ph_hub_read_error(ph_hub *h) {
+  ph_damage *damage = &h->durable.damage;
+  if (!damage->is_present) ph__damage_note(h, "the disk refuses a read");
+  if (ph_now(h->env) >= damage->decide_at) decide(h);
+  return damage->read_error == PH_READ_ERROR_DISCARDS;
+}
