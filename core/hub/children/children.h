@@ -230,12 +230,15 @@ int ph__end_start(ph_hub *h, ph_row *r, ph_number num, uint64_t cause) PH_MUST_C
 void ph__end_other_starts(ph_hub *h, ph_row *r);
 
 /* ---- sleep.c */
-void ph__sleep_runs(ph_child *c);       /* its idle time begins */
-bool ph__child_sleeps(ph_child *c);     /* It is about to start. True: it is ASLEEP instead. */
-void ph__sleep_look(ph_child *c);       /* its row is dirty; it has a saver */
-void ph__sleep_prioritise(ph_child *c); /* sets ph_handle.dormant */
-void ph__sleep_disarm(ph_child *c);     /* it has an `extra` */
-bool ph__alarms_run(ph_hub *h);         /* true: more may be due */
+void ph__sleep_runs(ph_child *c);   /* its idle time begins */
+bool ph__child_sleeps(ph_child *c); /* It is about to start. True: it is ASLEEP instead. */
+void ph__sleep_look(ph_child *c);   /* its row is dirty; it has a saver */
+/* A request waits until this child is settled. A sleeper then goes ahead of background work, and
+ * stays asleep. */
+void ph__sleeper_awaited(ph_hub *h, ph_row *r);
+void ph__sleep_prioritise(ph_child *c);       /* sets ph_handle.dormant */
+void ph__sleep_disarm(ph_child *c);           /* it has an `extra` */
+bool ph__alarms_run(ph_hub *h);               /* true: more may be due */
 uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
 
 /* ---- once.c */

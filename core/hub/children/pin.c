@@ -92,6 +92,7 @@ static void look_here(ph_timer *t) {
   int err = is_abandoned ? PH_ENOCONN : refusal(h, x, r);
   if (!err && !x->has_run) err = pin(h, r);
   x->has_pinned = true;
+  if (!err) ph__sleeper_awaited(h, r);
   if (!err) ph__pin_look(h, r);
   if (err || (x->has_run && h->view.agreed))
     answer(h, x, err, NULL);

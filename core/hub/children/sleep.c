@@ -112,13 +112,27 @@ bool ph__child_sleeps(ph_child *c) {
   return true;
 }
 
+static void hurry(ph_handle *handle) {
+  bool is_active = handle->state == PH_HANDLE_OPENING || handle->state == PH_HANDLE_OPEN;
+  if (is_active) handle->backend->hurry(handle);
+}
+
+void ph__sleeper_awaited(ph_hub *h, ph_row *r) {
+  if (!r->live || !r->live->spec->sleep_after) return;
+  ph__row_called(h, r);
+  ph_saver *s = r->child ? ph__saver_of(r->child) : NULL;
+  if (!s || s->handle.blocked) return;
+  if (!s->waits) ph__child_overtakes(r->child);
+  hurry(&s->handle);
+}
+
 void ph__sleep_prioritise(ph_child *c) {
   ph_handle *handle = &ph__saver_of(c)->handle;
   const ph_intent *in = c->row->live;
   bool was_dormant = handle->dormant;
   handle->dormant = c->spec->sleep_after && !c->wanted && in && !in->awake && !handle->removes;
-  bool is_active = handle->state == PH_HANDLE_OPENING || handle->state == PH_HANDLE_OPEN;
-  if (was_dormant && !handle->dormant && is_active) handle->backend->hurry(handle);
+  bool is_awaited = handle->dormant ? ph__saver_of(c)->readers != NULL : was_dormant;
+  if (is_awaited) hurry(handle);
 }
 
 /* A backend may drop a sleeper from the registry once no message can come for its last process. */

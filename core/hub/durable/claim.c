@@ -322,7 +322,7 @@ bool ph__claim_begin(ph_hub *h, ph_writer *w) {
   w->second_run = second ? second->run : 0;
   w->outbid = w->refreshes = false;
   a->source = choose_source(h, w);
-  a->wants_copies = !w->handle->dormant || PH_BROKEN(SIZE_FIRST);
+  a->wants_copies = !ph__is_paced(w) || PH_BROKEN(SIZE_FIRST);
   ph__writer_enter(h, w, PH_WRITER_CLAIMS);
   if (is_strict(h) && ph__must_sync(h, PH_SYNC_ALWAYS) && !PH_BROKEN(CLAIM_STORED))
     ph__fence(h, &w->attempt->stored, PH_DISK, vote_is_stored);

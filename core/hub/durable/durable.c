@@ -140,6 +140,7 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   ph__copies_tidy(h, reg);
   ph__copies_evict(h, reg);
   ph__cache_look(h, r);
+  ph__due_timers_look(h, reg);
   ph_writer *w = reg->writer;
   if (w && w->absorbed.counter && ph__is_ended(h, w->absorbed)) w->absorbed = (ph_number){0};
   bool is_settled = w && w->step == PH_WRITER_WRITES && reg->claims && !reg->claims->next &&
@@ -236,6 +237,7 @@ uint64_t ph__durable_run(ph_hub *h) {
   ph__status_announce(h);
   next = earlier(next, ph__pause_run(h));
   next = earlier(next, ph__feeds_run(h)); /* before sleepers take the budget */
+  if (d->writers.pacing.timer_due) next = earlier(next, ph__due_timers_run(h));
   next = earlier(next, ph__writers_run(h));
   ph__shipments_run(h);
   ph__sweeps_run(h);

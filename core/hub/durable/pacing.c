@@ -10,28 +10,39 @@
  * voters, which send a large copy only when they are asked again.
  *
  * A find reads most sleepers without these claims, which only disturb its checksums. So they pause
- * while finds go on, for at most half of the time. */
+ * while finds go on, for at most half of the time.
+ *
+ * Whoever waits for a sleeper without waking it promotes its writer. A request for one child makes
+ * it AWAITED, and exempt from these limits. A find or an export may need thousands, which become
+ * PREFERRED: they go first, within wider limits. */
 #include "hub/internal.h"
 
 enum { WINDOW = 256, PAUSE_MS = 10000, MOST_PAUSE_MS = 30000 };
+enum { MOST_AWAITED = 64, PREFERRED_WINDOW = 2 * WINDOW, PREFERRED_BUDGETS = 32 };
 
 static uint64_t stalls_at(const ph_pacing *p) {
   return p->progress_at + PH_MS(PH_STALLED_MS);
 }
 
 static bool is_paused(const ph_hub *h, const ph_writer *w) {
-  return !w->is_sought && !h->self.leaving && ph_now(h->env) < h->durable.writers.pacing.resumes_at;
+  return w->priority == PH_BACKGROUND && !h->self.leaving &&
+         ph_now(h->env) < h->durable.writers.pacing.resumes_at;
 }
 
-static bool awaits_budget(const ph_hub *h) {
-  if (ph__budget_is_yielding(h)) return true;
-  return !ph__budget_has_room(h) || !ph_list_empty(&h->durable.writers.awaiting_room);
+bool ph__pacing_has_bytes(const ph_hub *h, const ph_writer *w) {
+  if (w->priority == PH_BACKGROUND) return ph__budget_has_room(h);
+  return h->durable.budget.held < PREFERRED_BUDGETS * ph__budget_bytes(h);
+}
+
+static bool awaits_budget(const ph_hub *h, const ph_writer *w) {
+  if (ph__budget_is_yielding(h) || !ph__pacing_has_bytes(h, w)) return true;
+  return w->priority == PH_BACKGROUND && !ph_list_empty(&h->durable.writers.awaiting_room);
 }
 
 uint64_t ph__pacing_due(const ph_hub *h, const ph_writer *w) {
   const ph_pacing *p = &h->durable.writers.pacing;
   if (is_paused(h, w)) return p->resumes_at;
-  return awaits_budget(h) ? PH_NEVER : stalls_at(p);
+  return awaits_budget(h, w) ? PH_NEVER : stalls_at(p);
 }
 
 void ph__pacing_pause(ph_hub *h) {
@@ -43,18 +54,24 @@ void ph__pacing_pause(ph_hub *h) {
   p->resumes_at = wanted < latest ? wanted : latest;
 }
 
-void ph__pacing_prefer(ph_hub *h, ph_writer *w) {
-  if (!w->deferred) return;
-  w->is_sought = true;
-  ph_list_remove(&w->due);
-  ph_list_push(h->durable.writers.deferred.next, &w->due);
-  ph__kick(h);
+void ph__pacing_promote(ph_hub *h, ph_writer *w, ph_priority priority) {
+  ph_pacing *p = &h->durable.writers.pacing;
+  if (p->awaited == MOST_AWAITED) priority = PH_PREFERRED;
+  if (priority <= w->priority || w->handle->blocked || w->step == PH_WRITER_DONE) return;
+  p->awaited += priority == PH_AWAITED;
+  w->priority = priority & 3;
+  if (w->deferred || w->awaits_room) ph__writer_wake(h, w);
+}
+
+void ph__pacing_demote(ph_hub *h, ph_writer *w) {
+  h->durable.writers.pacing.awaited -= w->priority == PH_AWAITED;
+  w->priority = PH_BACKGROUND;
 }
 
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w) {
   ph_pacing *p = &h->durable.writers.pacing;
-  if (is_paused(h, w) || awaits_budget(h)) return false;
-  if (p->under_way < WINDOW) return true;
+  if (is_paused(h, w) || awaits_budget(h, w)) return false;
+  if (p->under_way < (w->priority == PH_BACKGROUND ? WINDOW : PREFERRED_WINDOW)) return true;
   if (ph_now(h->env) < stalls_at(p)) return false;
   p->round++;
   p->under_way = 0;
@@ -66,7 +83,6 @@ void ph__pacing_begin(ph_hub *h, ph_writer *w) {
   ph__pacing_end(h, w);
   if (!p->round) p->round = 1;
   w->paced = p->round;
-  w->is_sought = false;
   p->under_way++;
   p->progress_at = ph_now(h->env);
   size_t states = ph__size_of_states(w->reg);
@@ -87,11 +103,11 @@ void ph__pacing_end(ph_hub *h, ph_writer *w) {
 /* ---- Bytes */
 
 bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes) {
-  if (!w->handle->dormant || ph__budget_is_negligible(h, bytes)) return true;
+  if (!ph__is_paced(w) || ph__budget_is_negligible(h, bytes)) return true;
   /* Once most of a copy is in memory, waiting would only keep it there. */
   bool is_mostly_held = w->hold.bytes > bytes / 2;
   ph__budget_release(h, &w->hold);
-  if (!is_mostly_held && !ph__budget_has_room(h)) return false;
+  if (!is_mostly_held && !ph__pacing_has_bytes(h, w)) return false;
   ph__budget_hold(h, &w->hold, bytes);
   return true;
 }

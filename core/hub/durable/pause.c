@@ -59,7 +59,7 @@ static void resume(ph_hub *h) {
   all->pause.until = all->pause.number = 0;
   all->recheck = true;
   PH_EACH(ph_writer, w, &all->all, all)
-    if (w->sent || (w->step == PH_WRITER_WAITS && !w->handle->dormant)) ph__writer_wake(h, w);
+    if (w->sent || (w->step == PH_WRITER_WAITS && !ph__is_paced(w))) ph__writer_wake(h, w);
   ph__kick(h);
 }
 

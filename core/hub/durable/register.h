@@ -190,6 +190,9 @@ typedef struct ph_version { /* names a value: all copies with this epoch and ver
   uint64_t version;
 } ph_version;
 
+/* Of the work of a dormant handle: see pacing.c. */
+typedef enum ph_priority { PH_BACKGROUND, PH_PREFERRED, PH_AWAITED } ph_priority;
+
 typedef struct ph_writer { /* ph_handle.impl */
   ph_list all;
   ph_list due; /* in a queue of ph_writers, or in a peer's backlog */
@@ -230,7 +233,7 @@ typedef struct ph_writer { /* ph_handle.impl */
   bool retires : 1;       /* the others are yet to hear that the claim is committed, */
   bool sent_retires : 1;  /* and they do when the write under way is */
   bool outbid : 1;        /* another node has refused this epoch */
-  bool is_sought : 1;     /* a find waits for its claim */
+  uint8_t priority : 2;   /* ph_priority, until its next commit */
   bool refreshes : 1;     /* a new claim is wanted */
   bool unhurried : 1, delayed : 1, deferred : 1; /* it is in that queue */
   bool awaits_room : 1;                          /* likewise */
@@ -241,6 +244,9 @@ typedef struct ph_writer { /* ph_handle.impl */
 
 typedef struct ph_pacing { /* of the claims of dormant handles */
   uint32_t round;
+  uint32_t awaited;               /* writers with that priority */
+  uint64_t timer_due;             /* see due_timers.c; ms of the wall clock; 0: there is none */
+  uint64_t timers_check_at;       /* not before, ns */
   size_t under_way;               /* of this round */
   uint64_t progress_at;           /* when one last began or ended, ns */
   uint64_t paused_at, resumes_at; /* of the last pause for a find, ns */
@@ -299,7 +305,7 @@ enum { /* further flags of a status: see ph_restore_step */
        PH_RESTORE_IS_PENDING = 1 << 25
 };
 
-enum { PH_IS_CATCHING_UP = 1 << 26 }; /* likewise: see ph_catch_up */
+enum { PH_IS_CATCHING_UP = 1 << 26 };  /* likewise: see ph_catch_up */
 enum { PH_MAY_LACK_COPIES = 1 << 27 }; /* likewise: see read_errors.c */
 
 typedef struct ph_status {
@@ -663,6 +669,10 @@ static inline uint32_t ph__state_hash(const ph_bytes *state) {
   return (uint32_t)ph_hash(state->data, state->len, 0);
 }
 
+/* ---- due_timers.c */
+void ph__due_timers_look(ph_hub *h, const ph_reg *reg);
+uint64_t ph__due_timers_run(ph_hub *h); /* while there is a timer_due. When to call again, ns */
+
 /* ---- pacing.c */
 ph_on_register_row ph__on_size;
 /* Holds bytes for a copy of this size, if the handle is dormant. False: there is no room. */
@@ -670,9 +680,15 @@ bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes);
 bool ph__pacing_fetch(ph_hub *h, ph_writer *w); /* the same for the copies that voters announce */
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w);
 void ph__pacing_pause(ph_hub *h); /* a find has read a sleeper that waits for its turn */
-void ph__pacing_prefer(ph_hub *h, ph_writer *w); /* a find cannot, and needs its claim */
-void ph__pacing_begin(ph_hub *h, ph_writer *w);  /* its claim has begun */
-void ph__pacing_end(ph_hub *h, ph_writer *w);    /* it is committed or given up, if there was one */
+/* Somebody waits for the writer's next commit. */
+void ph__pacing_promote(ph_hub *h, ph_writer *w, ph_priority priority);
+void ph__pacing_demote(ph_hub *h, ph_writer *w);
+bool ph__pacing_has_bytes(const ph_hub *h, const ph_writer *w);
+static inline bool ph__is_paced(const ph_writer *w) {
+  return w->handle->dormant && w->priority != PH_AWAITED;
+}
+void ph__pacing_begin(ph_hub *h, ph_writer *w); /* its claim has begun */
+void ph__pacing_end(ph_hub *h, ph_writer *w);   /* it is committed or given up, if there was one */
 uint64_t ph__pacing_due(const ph_hub *h,
                         const ph_writer *w); /* when there is room at the latest, ns */
 

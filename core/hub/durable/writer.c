@@ -47,7 +47,8 @@ static void enqueue(ph_hub *h, ph_writer *w, ph_list *queue) {
   w->deferred = queue == &all->deferred;
   w->awaits_room = queue == &all->awaiting_room;
   ph_list_remove(&w->due);
-  ph_list_push(queue, &w->due);
+  bool goes_first = w->priority != PH_BACKGROUND && (w->deferred || w->awaits_room);
+  ph_list_push(goes_first ? queue->next : queue, &w->due);
   ph__kick(h);
 }
 
@@ -74,6 +75,7 @@ void ph__writer_block(ph_hub *h, ph_writer *w, bool blocked) {
 static void stop(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_DONE);
   ph__writer_block(h, w, false);
+  ph__pacing_demote(h, w);
   ph_list_remove(&w->due);
   ph_list_remove(&w->lag.list);
   w->deferred = w->awaits_room = false;
@@ -137,6 +139,7 @@ static void commit(ph_hub *h, ph_writer *w, int error) {
   w->sent = 0;
   w->retries = 0;
   ph__pacing_end(h, w);
+  if (w->priority != PH_BACKGROUND && ph__handle_is_committed(handle)) ph__pacing_demote(h, w);
   w->acked_version = w->sent_version;
   w->unstored = error != 0;
   w->dirty = w->own->version != w->acked_version || w->unstored;
@@ -339,7 +342,7 @@ static void lose(ph_hub *h, ph_writer *w) {
 /* False: the writer may not claim now. */
 static bool claim(ph_hub *h, ph_writer *w) {
   if (h->durable.writers.pause.until) return false;
-  if (!w->handle->dormant) return ph__claim_begin(h, w);
+  if (!ph__is_paced(w)) return ph__claim_begin(h, w);
   if (!ph__pacing_has_room(h, w)) {
     enqueue(h, w, &h->durable.writers.deferred);
     return false;
@@ -420,7 +423,7 @@ static void recheck_some(ph_hub *h) {
     ph_writer *w = PH_POP(ph_writer, &all->all, all);
     ph_list_push(&all->all, &w->all);
     w->round = all->round;
-    bool can_wait = w->handle->dormant && !w->paced && !w->sent && !w->attempt;
+    bool can_wait = ph__is_paced(w) && !w->paced && !w->sent && !w->attempt;
     due += !can_wait;
     if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
     enqueue(h, w, can_wait ? &all->deferred : &all->due);
@@ -430,7 +433,7 @@ static void recheck_some(ph_hub *h) {
 
 static void advance_awaiting_room(ph_hub *h) {
   ph_list *queue = &h->durable.writers.awaiting_room;
-  while (!ph_list_empty(queue) && ph__budget_has_room(h)) {
+  while (!ph_list_empty(queue) && ph__pacing_has_bytes(h, PH_FIRST(ph_writer, queue, due))) {
     advance(h, PH_POP(ph_writer, queue, due));
     if (!ph__budget_has_time(h)) return;
   }
@@ -543,7 +546,8 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
     renew_now(h, w);
     if (w->forks) ph__row_dirty(h, handle->row);
   } else {
-    enqueue(h, w, w->hold.bytes ? &all->due : &all->unhurried); /* others wait for these bytes */
+    bool keeps_others_waiting = w->hold.bytes || w->priority != PH_BACKGROUND;
+    enqueue(h, w, keeps_others_waiting ? &all->due : &all->unhurried);
     if (!all->unhurried_at) all->unhurried_at = ph_due(h->env, UNHURRIED_MS);
     handle->written++;
     handle->since = w->own->since;
@@ -686,8 +690,13 @@ static const ph_keyed *records_of(ph_handle *handle) {
   return &((const ph_writer *)handle->impl)->own->records;
 }
 
+static bool has_work(const ph_handle *handle) {
+  return handle->state == PH_HANDLE_OPENING || !ph__handle_is_committed(handle);
+}
+
 static void hurry(ph_handle *handle) {
   ph_writer *w = handle->impl;
+  if (handle->dormant && has_work(handle)) ph__pacing_promote(handle->hub, w, PH_AWAITED);
   bool may_stop_waiting = handle->blocked && w->step == PH_WRITER_CLAIMS && !w->own;
   if (w->unhurried || w->deferred || w->awaits_room || may_stop_waiting ||
       (!w->sent && ph_list_empty(&w->due) && w->step == PH_WRITER_WRITES))

@@ -86,6 +86,7 @@ static int delete_failed(ph_hub *h, stop *x) {
 static int stop_here(ph_hub *h, const stop *x) {
   ph_child *c = x->row->child;
   if (!ph__once_must_ask(c)) return ph__saved_ends(h, c, x->cause);
+  ph__sleeper_awaited(h, x->row);
   ph__once_ask_to_stop(h, c, x->cause);
   return 0;
 }
@@ -162,6 +163,7 @@ int ph__on_remove(ph_hub *h, ph_member *m, ph_rows *in) {
     return PH_EMALFORMED;
   if (ph__observes(h) || ph__is_ended(h, x.start)) return 0;
   if (!(x.row = ph__row_get(h, id, n))) return PH_ENOMEM;
+  ph__sleeper_awaited(h, x.row);
   ph__row_dirty(h, x.row);
   return keep(h, &x);
 }

@@ -57,6 +57,7 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
 int ph_hub_restart(ph_hub *h, const char *id, size_t len) {
   ph_row *r = ph_hub_find(h, id, len);
   int err = check(h, r, NULL);
+  if (r) ph__sleeper_awaited(h, r);
   if (!err && r->child) ph__restart_here(h, r->child);
   return err;
 }
@@ -89,6 +90,7 @@ int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) {
 static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   ph_row *r = ph_hub_find(h, q->id, q->id_len);
   int err = check(h, r, q->spec);
+  if (r) ph__sleeper_awaited(h, r);
   if (!err && q->spec != r->live->spec) {
     *why = spec_refusal(r->live, q->spec);
     if (*why) return PH_ESPEC;

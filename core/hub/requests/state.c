@@ -37,6 +37,7 @@ static int find_saver(ph_hub *h, const char *id, size_t len, ph_ref waiter, ph_s
   ph_row *r = ph_hub_find(h, id, len);
   int err = r && !may_save(h, r) ? PH_ENOTFOUND : ph__restart_check(h, r);
   if (!err && !r->child) err = hold_unstartable(h, r);
+  if (err && r) ph__sleeper_awaited(h, r);
   if (err) return err == PH_EAGAIN ? PH_EBUSY : err;
   if (r->facts->next) return PH_EBUSY; /* two holders have yet to merge */
   err = ph_child_saved(r->child, waiter, NULL);
