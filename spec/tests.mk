@@ -8,6 +8,7 @@
 #   make sim [PROFILE=name] SEEDS=n [SEED=s] [NODES=k] [FAULTS=f] [TRACE=1]   random histories of clusters
 #   make sim-profiles [SEEDS=n] [SEED=s]   every profile, with n percent of its share of seeds
 #   make sim-scale [SCALE=10:10000 100:10000]   how costs grow with nodes and children; doc/dev/scale.md
+#   make year [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [EVENTS=a,b] [TRACE=1] [SHRINK=seconds]   lives of an application
 #   make fuzz SECONDS=n     libFuzzer on what comes from peers (fuzz-smoke, fuzz-corpus)
 #   make shapes mixed       compatibility with the previous release
 #   make bench [N=1000] [AGAINST=revision]   measurements; doc/dev/bench.md
@@ -19,7 +20,7 @@
 VALGRIND ?=
 .PHONY: test ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
-DEPS += $(call needed_by,deps test test-programs ctest specs check% bench instructions%,run cmocka test) \
+DEPS += $(call needed_by,deps test test-programs ctest specs check% bench instructions% year,run cmocka test) \
   $(call needed_by,objects programs fuzz% sim% shapes,cmocka) $(call needed_by,mixed,run test) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
@@ -289,6 +290,11 @@ sim: $(B)/sim
 sim-profiles: $(B)/sim
 	@echo "seeds from $(SEED)"
 	@$(B)/sim profiles $(SEED) $(SEEDS)
+
+# Generated lives of an application, on simulated nodes (spec/year).
+.PHONY: year
+year: all
+	@$(IN_TREE) $(LUA) spec/year/main.lua
 
 # What a cluster costs, and how that grows: a row for each NODES:CHILDREN of SCALE (doc/dev/scale.md)
 SCALE ?= 10:10000 100:10000 300:10000 1000:10000 10:1000000

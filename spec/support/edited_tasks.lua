@@ -37,16 +37,27 @@ local function select_version(marked, version)
     local copy = {}
     for field, value in pairs(operation) do copy[field] = value end
     copy.only = nil
-    if (operation.only or version) ~= version then copy.kind = "nothing" end
+    if (operation.only or version) ~= version then copy.kind, copy.ms = "nothing", nil end
     if copy.kind ~= "nothing" or copy.place then table.insert(operations, copy) end
   end
   return operations
 end
 
+-- Moves an operation within the task, or into a method of the owner or an item.
+local function move_operation(marked, random)
+  local operation = marked[random(#marked)]
+  if operation.only then return end
+  operation.only = "old"
+  local moved = { kind = operation.kind, name = "shifted", ms = operation.ms, range = operation.range, only = "new" }
+  moved.place = operation.kind ~= "call" and PLACES[random(2 * #PLACES)] or nil
+  if operation.kind == "draw" and not moved.place then moved.name = operation.name end
+  table.insert(marked, random(#marked + 1), moved)
+end
+
 --- A task before and after up to three insertions and removals. In `marked`, these have `only` = "old" or "new".
 --- With `spans`, half of the edits also move a request between the task, a method of its owner and an item. Such an
---- operation has a `place`, which the task visits in both versions.
-function edited_tasks.new(seed, spans)
+--- operation has a `place`, which the task visits in both versions. With `moves`, an operation of any kind may move too.
+function edited_tasks.new(seed, spans, moves)
   local random = new_random(seed)
   local marked = {}
   for i = 1, 2 + random(5) do marked[i] = new_operation(random, "o" .. i) end
@@ -63,6 +74,7 @@ function edited_tasks.new(seed, spans)
     local moved = { kind = "request", name = "moved_" .. version, only = version, place = PLACES[random(#PLACES + 1)] }
     table.insert(marked, random(#marked + 1), moved)
   end
+  if moves then move_operation(marked, random) end
   table.insert(marked, { kind = "request", name = "last" })
   return { old = select_version(marked, "old"), new = select_version(marked, "new"), marked = marked }
 end
@@ -79,8 +91,8 @@ local STATEMENTS = {
 }
 local GUARDS = { old = 'if not actor.changed "edit" then %s end', new = 'if actor.changed "edit" then %s end' }
 
-local METHOD = "function Job.%s() local drawn = {} %s end\n"
-local ITEM = "function Job.tasks.%s() local drawn = {} process.sleep(" .. ITEM_MS .. ") %s end\n"
+local METHOD = "function Job.%s() local times, drawn = {}, {} %s end\n"
+local ITEM = "function Job.tasks.%s() local times, drawn = {}, {} process.sleep(" .. ITEM_MS .. ") %s end\n"
 local VISITS = {
   owner = { "assert(job:%s())", METHOD },
   cast = { "Job(actor.name(), { cast = true }):%s() assert(job:wait())", METHOD },
@@ -137,7 +149,7 @@ end
 
 local EFFECTS = { call = true, step = true, request = true, failure = true }
 
-local function sleep_of(operation) return operation.ms or operation.place == "item" and ITEM_MS or 0 end
+local function sleep_of(operation) return (operation.ms or 0) + (operation.place == "item" and ITEM_MS or 0) end
 
 --- The effects of an undisturbed run as { name, at }, with the ms that it has slept until then. Not for `marked`.
 function edited_tasks.schedule(operations)
@@ -177,7 +189,7 @@ function edited_tasks.has_followed(job, operations)
   for _, operation in ipairs(operations) do
     earliest = earliest + sleep_of(operation)
     local at = earliest
-    if operation.kind == "time" then
+    if operation.kind == "time" and not operation.place then
       at = job.times[operation.name]
     elseif EFFECTS[operation.kind] then
       made = made + 1

@@ -19,6 +19,8 @@ local function remove(path)
   assert(uv.fs_rmdir(path))
 end
 
+folders.remove_tree = remove
+
 --- Removes all that were made.
 function folders.remove()
   for _, path in ipairs(made) do remove(path) end

@@ -1,6 +1,6 @@
 -- What a simulated node runs before all else. Time, chance and the end of the program belong to the simulation there.
 local core = require "phub.core"
-require "phub.testing.refused" ()
+local allow_files = require "phub.testing.refused" ()
 
 ---@class phub.testing.native  functions of the node in C
 ---@field wall fun(): number  the time in s since 1970
@@ -65,6 +65,7 @@ return function(native, seed)
   require "phub.trace.settings".getenv = function() end -- the test's own variables make no node export spans
   core.trace, core.trace_saves = native.trace, native.trace_saves
   local agent = require "phub.testing.agent"(native.log, native.halt)
+  agent.allow_files = allow_files
   local start = agent.start
   function agent.start(options)
     for _, name in ipairs { "tls", "status" } do

@@ -47,7 +47,9 @@ local function search(name)
 end
 
 --- Before any module of phub's that takes these from the core is loaded.
+---@return fun() allow_files  for a simulated process that runs the command `phub`
 return function()
+  local open, remove, rename = io.open, os.remove, os.rename
   for field, name in pairs(CORE) do core[field] = refusal(name) end
   local refuse_offload = core.offload
   function core.offload(module, name, ...) -- phub.crypto's hashes depend only on their arguments
@@ -60,4 +62,9 @@ return function()
   refuse_fields(io, "io")
   refuse_fields(os, "os")
   table.insert(package.searchers, 2, search)
+  return function()
+    rawset(io, "open", open)
+    rawset(os, "remove", remove)
+    rawset(os, "rename", rename)
+  end
 end

@@ -1,0 +1,110 @@
+-- Calls from outside, and messages between actors.
+local actor = require "phub.actor"
+
+local function draw_burst(random, settings)
+  return { account = random:between(1, settings.accounts), count = random:pick { 1, 2, 5 } }
+end
+
+-- Calls go only to higher accounts, so that they form no cycle.
+local function draw_pair(random, settings)
+  local from = random:between(1, settings.accounts - 1)
+  return { from = from, to = random:between(from + 1, settings.accounts), count = random:pick { 1, 2, 5 } }
+end
+
+local function send_messages(event, given, kinds)
+  event:in_parallel(given.count, function(_, id)
+    event.life.ledger:call(event, given.from, "transfer", id, given.to, kinds)
+  end)
+end
+
+---@type year.entry[]
+return {
+  {
+    name = "keyed calls",
+    draw = draw_burst,
+    run = function(event, given)
+      event:in_parallel(given.count, function(_, id)
+        local log = event.life.ledger:call(event, given.account, "note", id)
+        event:check(not log or log[#log] == "<" .. id .. ">", "safety: %s has got another call's reply", id)
+      end)
+    end,
+  },
+  {
+    name = "plain calls",
+    draw = draw_burst,
+    run = function(event, given)
+      event:in_parallel(given.count, function(_, id)
+        event.life.ledger:observe(event, given.account, function()
+          return event:persist("a call", function(node)
+            return event:try(node, "account:" .. given.account, nil, "note", id)
+          end, 0)
+        end)
+      end)
+    end,
+  },
+  {
+    name = "calls between actors",
+    declare = function(app)
+      function app.Account:transfer(id, to, kinds)
+        for i, kind in ipairs(kinds) do
+          self:note(("%s.%d to %d"):format(id, i, to))
+          assert(app.Account(to, { cast = kind == "cast" }):note(("%s.%d from %s"):format(id, i, actor.name())))
+        end
+        return self.log
+      end
+    end,
+    draw = draw_pair,
+    run = function(event, given)
+      send_messages(event, given, event.random:pick { { "call" }, { "call", "call" }, { "cast", "call", "cast" } })
+    end,
+  },
+  {
+    name = "casts",
+    draw = function(random, settings)
+      local accounts = random:sample(2, settings.accounts)
+      return { from = accounts[1], to = accounts[2], count = random:pick { 1, 2, 5 } }
+    end,
+    run = function(event, given) send_messages(event, given, event.random:pick { { "cast" }, { "cast", "cast" } }) end,
+  },
+  {
+    name = "failing calls",
+    declare = function(app)
+      function app.Account:stumble(id)
+        self:note(id .. " impossible: the state of a failed method")
+        actor.rows "papers":put(1, id)
+        actor.after(0, "note", id .. " impossible: the timer of a failed method")
+        app.Account(1, { cast = true }):note(id .. " impossible: the cast of a failed method")
+        error "stumbled"
+      end
+    end,
+    draw = draw_burst,
+    run = function(event, given)
+      event:in_parallel(given.count, function(_, id)
+        event:persist("a failing call", function(node)
+          local _, err = event:try(node, "account:" .. given.account, id, "stumble", id)
+          return err.rolled_back, err
+        end)
+      end)
+    end,
+  },
+  {
+    name = "steps",
+    declare = function(app)
+      function app.Account:charge(id, options)
+        app.send(id, options)
+        actor.step("receipt", function() app.send(id .. " receipt") end)
+        return self:note(id)
+      end
+    end,
+    draw = function(random, settings)
+      local account, failures = random:between(1, settings.accounts), random:pick { 0, 0, 1, 2 }
+      return { account = account, failures = failures, ms = random:around { 2, 200, 200, 1000, 5000 } }
+    end,
+    run = function(event, given)
+      local id = tostring(event.number)
+      local options = { failures = given.failures, delay = given.ms }
+      if not event.life.ledger:call(event, given.account, "charge", id, options) then return end
+      event:check(event.life.service:has_done(id), "safety: %s has committed without its step", id)
+    end,
+  },
+}

@@ -1,0 +1,160 @@
+-- Rows, the ways to read an actor, and its sleep and deletion.
+local actor = require "phub.actor"
+local process = require "phub.process"
+local thresholds = require "spec.year.thresholds"
+
+local PAPERS = 40
+
+local function draw_account(random, settings) return { account = random:between(1, settings.accounts) } end
+
+-- incidents/disks.lua finds an account's rows by this text.
+local function paper(size) return ("[paper of %s]"):format(actor.name()) .. ("x"):rep(size) end
+
+local function get_view(account)
+  local response = require "phub.testing.gateway".answer { path = "/account/" .. account, backend = true }
+  if response.status == 404 then return {} end
+  if response.status ~= 200 then return nil, response.body end
+  return { table.unpack(response.json.log) }
+end
+
+local function find_lengths(limit)
+  local lengths, after = {}, nil
+  repeat
+    local page, err = actor "account".find { select = { "length" }, limit = limit, after = after }
+    if not page then return nil, err end
+    for _, row in ipairs(page) do lengths[tonumber(row.name)] = row.fields.length end
+    after = page.next
+  until not after
+  return lengths
+end
+
+---@type year.entry[]
+return {
+  {
+    name = "rows",
+    declare = function(app)
+      function app.Account:file(id, first, count, size)
+        for key = first, first + count - 1 do
+          self.sizes[key] = size
+          actor.rows "papers":put(key, size and paper(size))
+        end
+        return self:note(id)
+      end
+      function app.Account:read_papers()
+        for key = 1, PAPERS do
+          local expected = self.sizes[key] and paper(self.sizes[key])
+          if actor.rows "papers":get(key) ~= expected then return key end
+        end
+        return "intact"
+      end
+    end,
+    draw = function(random, settings)
+      local size = thresholds.size(random)
+      local count = random:between(1, size > 2048 and 3 or PAPERS)
+      return { account = random:between(1, settings.accounts), first = random:between(1, PAPERS - count + 1),
+        count = count, size = not random:one_in(4) and size or nil }
+    end,
+    run = function(event, given)
+      event.life.ledger:call(event, given.account, "file", tostring(event.number), given.first, given.count, given.size)
+      event:await_change(60000)
+      local row = event:call("account:" .. given.account, nil, "read_papers")
+      if row ~= "intact" then event.life:fail("safety: row %d of account %d is not its state's", row, given.account) end
+    end,
+  },
+  {
+    name = "readers",
+    draw = draw_account,
+    run = function(event, given) event.life.ledger:call(event, given.account, "read") end,
+  },
+  {
+    name = "views",
+    draw = draw_account,
+    run = function(event, given)
+      event:persist("a view", function(node)
+        return event.life.ledger:observe(event, given.account, function()
+          return event:request(node, get_view, given.account)
+        end)
+      end)
+    end,
+  },
+  {
+    name = "finds",
+    draw = function(random) return { limit = random:pick { 2, 100 } } end,
+    run = function(event, given)
+      local before
+      local lengths = event:persist("a find", function(node)
+        before = event.life.ledger:snapshot()
+        return event:request(node, find_lengths, given.limit)
+      end)
+      event:in_parallel(event.settings.accounts, function(account)
+        local length = lengths[account] or 0
+        event:check(length >= #(before[account] or {}), "safety: a find has missed a write of account %d", account)
+        if length <= #(event.life.ledger.logs[account] or {}) then return end
+        local log = event.life.ledger:call(event, account, "read")
+        event:check(length <= #log, "safety: a find has seen an uncommitted write of account %d", account)
+      end)
+    end,
+  },
+  {
+    name = "sleeping",
+    configure = function(settings, random) settings.sleep_after = random:pick { 1000, 1000, 5000 } end,
+    declare = function(app)
+      function app.Account:pad(id, size)
+        self.padding = ("p"):rep(size)
+        return self:note(id)
+      end
+    end,
+    draw = function(random, settings)
+      return { account = random:between(1, settings.accounts), size = thresholds.size(random),
+        ms = random:around { settings.sleep_after } }
+    end,
+    run = function(event, given)
+      event.life.ledger:call(event, given.account, "pad", event.number .. ".1", given.size)
+      event:sleep(given.ms)
+      event.life.ledger:call(event, given.account, "pad", event.number .. ".2", given.size % 2048)
+    end,
+  },
+  {
+    name = "deleting",
+    declare = function(app)
+      local Cart = actor("cart", { rows = { items = {} }, reads = { "size" }, sleep_after = app.settings.sleep_after })
+      function Cart:fill(id, ms)
+        self.id = id
+        actor.rows "items":append(id)
+        actor.after(ms, "remind", id)
+        actor.task("wait", id, ms)
+        return self:size()
+      end
+      function Cart.tasks.wait(cart, id, ms)
+        process.sleep(ms)
+        assert(cart:remind(id))
+      end
+      function Cart:remind(id)
+        if self.id ~= id then assert(app.Account(1):note(id .. " impossible: work of a deleted actor")) end
+      end
+      function Cart.close(_, id, account)
+        assert(app.Account(account):note(id .. " begun"))
+        app.Account(account, { cast = true }):note(id .. " ended")
+        actor.delete()
+      end
+      function Cart.size() return actor.rows "items":count() end
+    end,
+    draw = function(random, settings)
+      return { account = random:between(1, settings.accounts), delay = thresholds.delay(random, settings),
+        ms = thresholds.delay(random, settings) }
+    end,
+    run = function(event, given)
+      local cart = "cart:" .. event.number
+      for round = 1, 2 do
+        local id = event.number .. "." .. round
+        local size = event:call(cart, "fill " .. id, "fill", id, given.delay)
+        if not size then return end
+        event:check(size == 1, "safety: the new %s has %d rows", cart, size)
+        event:sleep(given.ms)
+        if not event:call(cart, "close " .. id, "close", id, given.account) then return end
+        event:await_change(given.ms)
+        event:check(event:call(cart, nil, "size") == 0, "safety: the deleted %s is back", cart)
+      end
+    end,
+  },
+}

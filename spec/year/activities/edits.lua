@@ -1,0 +1,87 @@
+-- Generated tasks that deploys edit, with and without a marker (spec/support/edited_tasks.lua).
+local audit = require "spec.year.checks.audit"
+local edited_tasks = require "spec.support.edited_tasks"
+local work = require "spec.year.activities.work"
+
+local TASKS, JOBS, POLL_MS = 12, 3, 120000
+
+local function edit_of(settings, task) return edited_tasks.new(settings.seed * TASKS + task, true, task % 2 == 0) end
+
+local function declare(app)
+  local tasks = {}
+  for task = 1, app.settings.has_edits and TASKS or 0 do
+    local edit = edit_of(app.settings, task)
+    tasks["marked" .. task] = app.code.is_edited and edit.marked or edit.old
+    tasks["unmarked" .. task] = app.code.is_edited and edit.new or edit.old
+  end
+  assert(load(edited_tasks.program(tasks), "=jobs"))()
+end
+
+local function is_suspended(event, id)
+  for _, child in ipairs(audit.children(event, "--suspended")) do
+    if (child.owner or child.id) == id then return true end
+  end
+  return false
+end
+
+-- Returns the job's readings of the time, or nil if it stays suspended.
+local function await_result(event, id, ms)
+  local deadline, was_suspended = event:now() + ms + event.PATIENCE, false
+  while true do
+    local reply = event:persist(id .. " result", function(node)
+      local times, err = event:try(node, id, nil, "result")
+      return not err and { times = times }, err
+    end)
+    if reply.times then return reply.times end
+    local is_stuck = is_suspended(event, id)
+    if is_stuck and was_suspended then return nil end
+    if not is_stuck and event:now() > deadline then event.life:fail("progress: %s hangs in silence", id) end
+    was_suspended = is_stuck
+    event:sleep(POLL_MS)
+  end
+end
+
+local function has_followed(event, job, operations)
+  if not event.faults.clocks_right_at then return edited_tasks.has_followed(job, operations) end
+  return edited_tasks.names_of(job.effects) == edited_tasks.names_of(edited_tasks.schedule(operations))
+end
+
+local function run_job(event, name, form, task)
+  local edit, id = edit_of(event.settings, task), "job:" .. name
+  local job = { began = event.site.FIRST_TIME + event:now() }
+  if not event:call(id, name, "begin", form .. task) then return end
+  local schedule = edited_tasks.schedule(edit.marked)
+  local ms = schedule[#schedule].at
+  work.await_final_code(event, ms)
+  job.times = await_result(event, id, ms)
+  job.effects = event.life.service.job_effects[name] or {}
+
+  local title = ("%s has made '%s':\n%s\n%s"):format(id, edited_tasks.names_of(job.effects),
+    edited_tasks.body(edit.marked))
+  local is_made = {}
+  for _, effect in ipairs(job.effects) do
+    event:check(not is_made[effect.name], "safety: a task has repeated an effect. %s", title)
+    is_made[effect.name] = true
+  end
+  event:check(edited_tasks.has_kept_draws(job.effects), "safety: a task has changed a draw. %s", title)
+  if form == "unmarked" and event.life.has_deployed then return end
+  event:check(job.times, "progress: a task is suspended without an unmarked edit. %s", title)
+  local is_one_version = has_followed(event, job, edit.old) or has_followed(event, job, edit.new)
+  event:check(is_one_version, "safety: a task has followed neither version. %s", title)
+end
+
+local function entry_for(form)
+  return {
+    name = form .. " edits",
+    rarity = 3,
+    configure = function(settings) settings.has_edits = true end,
+    declare = form == "marked" and declare or nil,
+    draw = function(random) return { tasks = random:sample(JOBS, TASKS) } end,
+    run = function(event, given)
+      event:in_parallel(JOBS, function(i, name) run_job(event, name, form, given.tasks[i]) end)
+    end,
+  }
+end
+
+---@type year.entry[]
+return { entry_for "marked", entry_for "unmarked" }

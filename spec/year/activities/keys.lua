@@ -1,0 +1,54 @@
+-- The life of idempotency keys: clients repeat a payment long after its reply.
+local actor = require "phub.actor"
+local availability = require "spec.year.checks.availability"
+
+local REPETITIONS = 3
+
+-- Doubtful time does not age a key, so expiry is demanded only beside nodes that are plainly down.
+local function must_have_expired(event, paid_at)
+  for subject in pairs(event.faults.active) do
+    if math.type(subject) ~= "integer" then return false end
+  end
+  return event:punctual_since(paid_at) > 2 * event.settings.key_lifetime + event.PATIENCE
+end
+
+local function pay_repeatedly(event, given, wallet, key)
+  local id, lifetime = "wallet:" .. wallet, event.settings.key_lifetime
+  local function served_time() return event:now() - (event.life.downtime[wallet] or 0) end
+  local first = event:call(id, key, "pay")
+  local paid_at = event:now()
+  local sent_at = served_time() - (paid_at - event.began)
+  for _ = 1, first and REPETITIONS or 0 do
+    event:sleep(given.pause)
+    if given.awaits_recovery then event:await(function() return event.faults:must_serve() end) end
+    local is_expired = must_have_expired(event, paid_at)
+    local again = event:persist("a payment", function(node) return event:try(node, id, key, "pay") end)
+    if again ~= first then
+      local age = served_time() - sent_at
+      return event:check(age >= lifetime, "safety: %s has paid %s twice, at a key's age of %.0f ms", id, key, age)
+    end
+    if is_expired then event.life:fail("leak: the key %s of %s has not expired", key, id) end
+  end
+end
+
+---@type year.entry[]
+return {
+  {
+    name = "late retries",
+    declare = function(app)
+      local Wallet = actor("wallet", { state = { payments = 0 }, sleep_after = app.settings.sleep_after })
+      function Wallet:pay()
+        self.payments = self.payments + 1
+        return self.payments
+      end
+    end,
+    draw = function(random, settings)
+      local lifetime = settings.key_lifetime
+      local pause = random:around { lifetime // 6, lifetime // 3, lifetime, 2 * lifetime }
+      return { pause = pause, awaits_recovery = not random:one_in(3) }
+    end,
+    run = function(event, given)
+      event:in_parallel(availability.WALLETS, function(wallet, key) pay_repeatedly(event, given, wallet, key) end)
+    end,
+  },
+}

@@ -1,0 +1,119 @@
+-- What an operator checks while no fault is under way: losses are reported until they are accepted, and nothing else is.
+local backups = require "spec.year.checks.backups"
+local json = require "phub.json"
+local thresholds = require "spec.year.thresholds"
+
+local audit = {}
+
+---@param event year.event
+---@return table<string, string>  the texts of `phub status`, by kind
+function audit.problems(event)
+  local texts, output = {}, event:command("status", "--json")
+  local status = json.decode(output.stdout) or event.life:fail("progress: phub status fails: %s", output.text)
+  for _, problem in ipairs(status.problems) do texts[problem.kind] = problem.text end
+  return texts
+end
+
+--- Repeats a command until it succeeds, which it must.
+---@param event year.event
+---@return year.output
+function audit.succeed(event, name, ...)
+  local deadline, pause = event:now() + event.PATIENCE, 500
+  while true do
+    local is_last = event:now() > deadline
+    local output = event:command(name, ...)
+    if output.code == 0 then return output end
+    if is_last then event.life:fail("progress: phub " .. name .. " fails: %s", output.text) end
+    event:sleep(pause)
+    pause = 2 * pause
+  end
+end
+
+---@param event year.event
+function audit.await_ready(event) audit.succeed(event, "ready", "--wait", "1") end
+
+---@param event year.event
+---@return { id: string, waiting: string? }[]  what `phub ps` lists
+function audit.children(event, ...) return json.decode(audit.succeed(event, "ps", "--json", ...).stdout) end
+
+-- Each account answers, or fails at once as a ruined one.
+local function read_accounts(event)
+  event:in_parallel(event.settings.accounts, function(account)
+    local id, deadline = "account:" .. account, event:now() + event.PATIENCE
+    while true do
+      local log, err = event.life.ledger:observe(event, account, function()
+        return event:try(event.random:pick(event.site:running()), id, nil, "read")
+      end)
+      if log then return end
+      local is_ruined = err.code == "storage_damaged" and err.message:find(id, 1, true)
+      event:check(not is_ruined, "safety: %s is ruined", id)
+      if event:now() > deadline then event.life:fail("progress: %s neither answers nor is ruined: %s", id, err) end
+      event:sleep(1000)
+    end
+  end)
+end
+
+--- From now on, the accounts and the service are judged by what the cluster has at present.
+---@param event year.event
+function audit.write_off(event)
+  local life = event.life
+  life:cancel_events(event)
+  life.ledger.logs = {}
+  life.ledger.first_event = event.number
+  life.service.first_event = event.number
+end
+
+local function accept_loss(event)
+  local life = event.life
+  audit.write_off(event)
+  for _, child in ipairs(audit.children(event)) do
+    local is_ruined = child.waiting and event:command("why", child.id).text:find "damaged"
+    if is_ruined then audit.succeed(event, "stop", child.id) end
+  end
+  audit.succeed(event, "verify", "--accept-loss")
+  life.loss = nil
+  life.has_alarm = false
+end
+
+--- Looks for losses, and compares them with what is reported.
+---@param event year.event
+---@param accepts boolean  the operator accepts them, and gives ruined actors up
+function audit.inspect(event, accepts)
+  local life, faults = event.life, event.faults
+  audit.await_ready(event)
+  if faults.is_beyond_promise or next(faults.bad_disks) then
+    event:command "verify"
+    audit.await_ready(event)
+  end
+  read_accounts(event)
+  local loss = life.loss
+  local problems = audit.problems(event)
+  local alarm = problems.lost_states or problems.damaged_children
+  if life.has_alarm and not problems.lost_states then life:fail "silence: an alarm has ended without an operator" end
+  if loss and not alarm then life:fail("silence: phub status shows no loss, but %s", loss) end
+  if alarm then
+    if not faults.is_beyond_promise then life:fail("safety: within the promise, %s", alarm) end
+    if backups.try(event, 1) then life:fail("silence: a backup succeeds although %s", alarm) end
+    life.has_alarm = problems.lost_states ~= nil
+    if not accepts then return end
+    accept_loss(event)
+  end
+  faults:trust_disks()
+end
+
+--- After the last event: all work ends, and the books balance.
+---@param event year.event
+function audit.conclude(event)
+  local ledger = event.life.ledger
+  local deadline = event:now() + 3 * thresholds.LONGEST_DELAY + event.PATIENCE
+  while true do
+    ledger:touch_all(event)
+    local imbalance = ledger:find_imbalance(event.settings.accounts)
+    if not imbalance then break end
+    if event:now() > deadline then event.life:fail("safety: %s", imbalance) end
+    event:sleep(30000)
+  end
+  if event.settings.storage == "directories" then backups.take(event) end
+end
+
+return audit

@@ -1,0 +1,55 @@
+-- Deletes all actors. Once their keys have expired, no child, key, stored copy or process may be left.
+local audit = require "spec.year.checks.audit"
+local json = require "phub.json"
+local phub = require "phub"
+
+local leaks = {}
+
+local SPARE_PROCESSES = 4 -- a node's own services, and the one that counts
+local POLL_MS = 60000
+
+local function delete_all(event)
+  local is_deleted = {}
+  for _, child in ipairs(audit.children(event)) do
+    local type = child.id:match "^(%a+):"
+    if type and not is_deleted[type] then
+      is_deleted[type] = true
+      local file = ("%s/%s.job"):format(event.site.root, type)
+      local output = event:command("each", type, "--delete", "--yes", "--file", file)
+      if output.code ~= 0 then event.life:fail("progress: phub each fails: %s", output.text) end
+    end
+  end
+end
+
+local function find_leak(event)
+  for _, child in ipairs(audit.children(event)) do
+    if not child.id:find "^_limit:" then return event:command("why", child.id).text end -- a limiter stays for days
+  end
+  for node = 1, event.settings.nodes do
+    local metrics = assert(event:request(node, function() return phub.metrics() end))
+    if metrics.keys > 0 then return ("node %d has %d keys"):format(node, metrics.keys) end
+    if metrics.processes > SPARE_PROCESSES + metrics.local_children then
+      return ("node %d has %d processes"):format(node, metrics.processes)
+    end
+  end
+  if event.settings.storage ~= "directories" then return nil end
+  for _, result in ipairs(json.decode(audit.succeed(event, "verify", "--json").stdout)) do
+    if result.copies > 0 then return ("%s stores %d copies"):format(result.node, result.copies) end
+  end
+end
+
+---@param event year.event
+function leaks.check(event)
+  for _, child in ipairs(audit.children(event, "--suspended")) do event:command("abandon", child.id) end
+  delete_all(event)
+  local deadline = event:now() + 3 * event.settings.key_lifetime + event.PATIENCE
+  event:sleep(event.settings.key_lifetime)
+  repeat
+    event:sleep(POLL_MS)
+    local leak = find_leak(event)
+    if leak and event:now() > deadline then event.life:fail("leak: %s", leak) end
+  until not leak
+  audit.succeed(event, "status")
+end
+
+return leaks

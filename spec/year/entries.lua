@@ -1,0 +1,30 @@
+-- The two tables: what an application does, and what happens to it.
+
+---@class year.entry
+---@field name string
+---@field draw fun(random: year.random, settings: year.settings): table  the parameters of an event; `ms` is its length
+---@field run fun(event: year.event, given: table)  runs as a thread, and checks what it sees
+---@field declare? fun(app: year.application)  on each node: the methods and types that it needs
+---@field configure? fun(settings: year.settings, random: year.random)  adapts the lives that enable it
+---@field storage? year.storage  it needs this one
+---@field rarity? integer  one life in so many enables it; default 2
+---@field is_exclusive? boolean  it waits for the end of all faults, and later events wait for it
+
+local entries = { all = {} }
+
+---@return year.entry[]
+local function collect(folder, files)
+  local list = {}
+  for _, file in ipairs(files) do
+    for _, entry in ipairs((require(("spec.year.%s.%s"):format(folder, file)))) do
+      table.insert(list, entry)
+      table.insert(entries.all, entry)
+    end
+  end
+  return list
+end
+
+entries.activities = collect("activities", { "calls", "keys", "data", "timers", "tasks", "code", "edits" })
+entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations" })
+
+return entries

@@ -1,0 +1,160 @@
+-- An event that is under way: what an entry uses to act, to wait and to check.
+local actor = require "phub.actor"
+local command = require "spec.year.world.command"
+local Random = require "spec.year.random"
+
+local CALL_MS, ANSWER_MS, FIRST_PAUSE_MS, LONGEST_PAUSE_MS = 5000, 15000, 250, 8000
+
+---@class year.event
+---@field life year.life
+---@field site year.site
+---@field faults year.faults
+---@field settings year.settings
+---@field number integer
+---@field entry? year.entry
+---@field random year.random
+---@field threads year.thread[]
+---@field began number
+---@field ended? number
+---@field is_skipped? boolean
+local Event = {}
+Event.__index = Event
+
+--- The ms within which the cluster has to do what it must, once faults have stopped changing.
+Event.PATIENCE = 90000
+
+---@param life year.life
+---@param planned { number: integer, seed: integer, entry: year.entry? }
+---@return year.event
+function Event.new(life, planned)
+  return setmetatable({
+    life = life, site = life.site, faults = life.faults, settings = life.site.settings, began = life.site:now(),
+    number = planned.number, entry = planned.entry, random = Random.new(planned.seed), threads = {},
+  }, Event)
+end
+
+-- ---- Threads
+
+function Event:now() return self.site:now() end
+
+function Event:sleep(ms) self.site.threads:sleep(ms) end
+
+function Event:await(condition, ms) return self.site.threads:await(condition, ms) end
+
+--- Waits until a fault begins or ends, or for so many ms.
+function Event:await_change(ms)
+  local changed_at = self.faults.changed_at
+  return self:await(function() return self.faults.changed_at > changed_at end, ms)
+end
+
+function Event:spawn(fn)
+  local thread = self.site.threads:spawn(fn)
+  table.insert(self.threads, thread)
+  return thread
+end
+
+--- Runs fn(1, id) to fn(count, id) at once, and waits for all. Each id, such as "12.3", is unique in the life.
+---@param fn fun(i: integer, id: string)
+function Event:in_parallel(count, fn)
+  local threads = {}
+  for i = 1, count do threads[i] = self:spawn(function() fn(i, self.number .. "." .. i) end) end
+  for _, thread in ipairs(threads) do self:await(function() return thread.is_over end) end
+end
+
+--- Ends an event that cannot happen now.
+function Event:skip()
+  self.is_skipped = true
+  self.site.threads.exit()
+end
+
+-- ---- Checks
+
+--- Checks something that only a loss can make false. Beyond the promise, that loss is noted and the thread ends.
+---@param rule string  a format for the further arguments
+function Event:check(condition, rule, ...)
+  if condition then return end
+  self.life:note_loss(rule, ...)
+  self.site.threads.exit()
+end
+
+--- For how many ms after that time the cluster has had to serve without a change.
+function Event:steady_since(time)
+  return self.faults:must_serve() and self:now() - math.max(time, self.faults.changed_at) or 0
+end
+
+--- The same for what depends on timers, which are stored by the wall clock.
+function Event:punctual_since(time) return self:steady_since(math.max(time, self.faults.clocks_right_at or 0)) end
+
+--- Waits for something that takes up to `ms` in a cluster that serves.
+---@param what string
+function Event:expect(what, ms, condition)
+  local began = self:now()
+  while not condition() do
+    local left, changed_at = ms + Event.PATIENCE - self:punctual_since(began), self.faults.changed_at
+    if left <= 0 then self.life:fail("progress: %s has not happened", what) end
+    local function is_news() return condition() or self.faults.changed_at > changed_at end
+    self:await(is_news, self.faults:must_serve() and left or nil)
+  end
+end
+
+-- ---- Requests
+
+--- Repeats an attempt through random nodes until it has a result, which it must have while the cluster must serve.
+---@param what string
+---@param attempt fun(node: integer): any, any
+---@param ms? number  gives up after so long
+function Event:persist(what, attempt, ms)
+  local began, pause = self:now(), FIRST_PAUSE_MS
+  while self:now() <= began + (ms or math.huge) do
+    local is_last = self:steady_since(began) > Event.PATIENCE
+    local nodes = is_last and self.faults:unaffected() or self.site:running()
+    if nodes[1] then
+      local node, changed_at = self.random:pick(nodes), self.faults.changed_at
+      local result, err = attempt(node)
+      if result then return result end
+      if is_last and changed_at == self.faults.changed_at then
+        self.life:fail("progress: %s fails on node %d: %s", what, node, err)
+      end
+    end
+    pause = self.faults:must_serve() and math.min(2 * pause, LONGEST_PAUSE_MS) or 4 * pause
+    self:await_change(pause <= 100 * LONGEST_PAUSE_MS and pause or nil)
+    pause = math.min(pause, 100 * LONGEST_PAUSE_MS)
+  end
+end
+
+--- Runs fn(...) on a node.
+function Event:request(node, fn, ...) return self.site:request(node, ANSWER_MS, fn, ...) end
+
+local function call(id, options, method, ...)
+  local type, name = id:match "^(.-):(.*)$"
+  local reference = actor(type)(name, options)
+  return reference[method](reference, ...)
+end
+
+--- Makes one attempt at a call.
+---@param id string  TYPE:NAME
+---@param key? string
+function Event:try(node, id, key, method, ...)
+  local options = { timeout = CALL_MS, key = key, key_lifetime = key and self.settings.key_lifetime }
+  local result, err = self:request(node, call, id, options, method, ...)
+  self.site.cluster:note(("%s %s %s: %s"):format(id, method, key or "", err or "ok"), node)
+  return result, err
+end
+
+--- Repeats a call for as long as its key certainly lasts. Nil: the outcome is unknown.
+---@param key? string  nil for a call that can always be repeated
+function Event:call(id, key, method, ...)
+  local arguments = table.pack(...)
+  return self:persist(id .. " " .. method, function(node)
+    return self:try(node, id, key, method, table.unpack(arguments, 1, arguments.n))
+  end, key and self.settings.key_lifetime - CALL_MS)
+end
+
+--- Runs `phub ...` at a random node.
+---@return year.output
+function Event:command(...)
+  self:await(function() return self.site:running()[1] end)
+  return command(self.site, self.random:pick(self.site:running()), ...)
+end
+
+return Event

@@ -1,0 +1,73 @@
+-- What happens to the network and to the database.
+local availability = require "spec.year.checks.availability"
+local thresholds = require "spec.year.thresholds"
+
+-- `switch(true)` begins the fault, and `switch(false)` ends it.
+local function inflict(event, fault, ms, switch)
+  if not event.faults:begin(fault) then event:skip() end
+  switch(true)
+  availability.endure(event, ms)
+  switch(false)
+  event.faults:finish(fault.subject)
+end
+
+local DATABASE_FAULTS = {
+  down = function(cluster, is_on) cluster.database[is_on and "stop" or "start"](cluster.database) end,
+  full = function(cluster, is_on) cluster.database:fill(is_on) end,
+  erratic = function(cluster, is_on) cluster.database:disturb(is_on and 0.2 or 0) end,
+  locked = function(cluster, is_on) cluster.database:set_row("account:1", is_on and "locked" or "healthy") end,
+  unreachable = function(cluster, is_on) cluster.world:database_link(1, not is_on) end,
+}
+
+---@type year.entry[]
+return {
+  {
+    name = "partitions",
+    draw = function(random, settings)
+      local nodes = random:sample(settings.nodes, settings.nodes)
+      local size = random:between(1, math.max(settings.nodes // 2, 1))
+      local bridges = random:one_in(4) and 1 or 0 -- such a node reaches both sides
+      return { side = { table.unpack(nodes, 1, size) }, rest = { table.unpack(nodes, size + bridges + 1) },
+        ms = thresholds.fault(random, settings) }
+    end,
+    run = function(event, given)
+      if not given.rest[1] then event:skip() end
+      local has_bridge = #given.side + #given.rest < event.settings.nodes
+      local is_total = has_bridge or event.settings.storage == "postgresql"
+      local fault = { subject = "network", nodes = given.side, is_total = is_total, is_erratic = has_bridge }
+      inflict(event, fault, given.ms, function(is_on)
+        event.site.cluster:note(is_on and "the partition begins" or "the partition ends", 0)
+        for _, a in ipairs(given.side) do
+          for _, b in ipairs(given.rest) do event.site.cluster.world:link(a, b, not is_on) end
+        end
+      end)
+    end,
+  },
+  {
+    name = "slow links",
+    rarity = 3,
+    draw = function(random, settings)
+      return { latency = random:around { 5, 50, 500 }, ms = thresholds.fault(random, settings) }
+    end,
+    run = function(event, given)
+      local cluster = event.site.cluster
+      local fault = { subject = "latency", is_total = given.latency > 100, is_erratic = true }
+      inflict(event, fault, given.ms, function(is_on)
+        if is_on then cluster:slow(given.latency / 4, given.latency) else cluster:slow(0.05, 0.2) end
+      end)
+    end,
+  },
+  {
+    name = "a failing database",
+    storage = "postgresql",
+    draw = function(random, settings)
+      return { kind = random:pick { "down", "full", "erratic", "locked", "unreachable" },
+        ms = thresholds.fault(random, settings) }
+    end,
+    run = function(event, given)
+      local fault = { subject = "database", is_total = true, is_erratic = given.kind == "erratic" }
+      if given.kind == "unreachable" then fault = { subject = "database", nodes = { 1 } } end
+      inflict(event, fault, given.ms, function(is_on) DATABASE_FAULTS[given.kind](event.site.cluster, is_on) end)
+    end,
+  },
+}

@@ -1,0 +1,92 @@
+-- What operators do.
+local audit = require "spec.year.checks.audit"
+local backups = require "spec.year.checks.backups"
+local command = require "spec.year.world.command"
+local restarts = require "spec.year.incidents.restarts"
+local workspace = require "spec.year.world.workspace"
+
+local function draw_deploy(is_edited)
+  return function(random, settings)
+    local count = random:one_in(4) and random:between(1, settings.nodes) or settings.nodes
+    return { nodes = random:sample(count, settings.nodes), pause = random:around { 100, 1000, 5000 },
+      is_edited = is_edited, has_bug = is_edited and random:one_in(3) }
+  end
+end
+
+local function deploy(event, given)
+  restarts.deploy(event, given.nodes, { is_edited = given.is_edited, has_bug = given.has_bug }, given.pause)
+end
+
+-- Without an earlier backup, the operator takes one first.
+local function find_backup(event) return event.life.backup or backups.try(event, 1) or event:skip() end
+
+local function restore_cluster(event, given)
+  local life, site, backup = event.life, event.site, find_backup(event)
+  life:cancel_events(event)
+  life.service.first_event = event.number
+  if backup.is_doubtful then life.ledger.first_event = event.number end
+  life.ledger.logs = table.move(backup.logs, 1, event.settings.accounts, 1, {})
+  for node = 1, event.settings.nodes do
+    restarts.take_down(event, node, "crash")
+    workspace.remove(site:directory(node))
+  end
+  for node = 1, given.is_offline and event.settings.nodes or 0 do
+    local output = command(site, nil, "restore", backup.path, "--storage", site:directory(node))
+    if output.code ~= 0 then life:fail("progress: a directory is not restored: %s", output.text) end
+  end
+  event:in_parallel(event.settings.nodes, function(node) restarts.bring_back(event, node) end)
+  life.loss = nil
+  life.has_alarm = false
+  event.faults:trust_disks()
+  if not given.is_offline then audit.succeed(event, "restore", backup.path) end
+  audit.await_ready(event)
+end
+
+-- The service goes on judging earlier events: no timer may fire again, or after its cancel.
+local function restore_account(event, given)
+  local life, backup = event.life, find_backup(event)
+  local log = backup.logs[given.account]
+  if not log or event.faults.is_beyond_promise then event:skip() end
+  life:cancel_events(event)
+  life.ledger.first_event = event.number
+  local id = "account:" .. given.account
+  if event:command("restore", backup.path, "--yes", "--replace", "--only", id).code ~= 0 then
+    audit.succeed(event, "restore", backup.path, "--yes", "--replace", "--timers", "skip", "--only", id)
+  end
+  life.ledger.logs[given.account] = log
+  life.ledger:call(event, given.account, "read")
+end
+
+---@type year.entry[]
+return {
+  { name = "deploys", draw = draw_deploy(true), run = deploy },
+  { name = "rollbacks", draw = draw_deploy(false), run = deploy, rarity = 3 },
+  {
+    name = "inspections",
+    is_exclusive = true,
+    draw = function(random) return { accepts = not random:one_in(3) } end,
+    run = function(event, given) audit.inspect(event, given.accepts) end,
+  },
+  {
+    name = "backups",
+    storage = "directories", -- those of PostgreSQL are SQL, which the simulated database lacks
+    draw = function() return {} end,
+    run = function(event) backups.take(event, 2 * event.PATIENCE) end,
+  },
+  {
+    name = "restores",
+    storage = "directories",
+    rarity = 5,
+    is_exclusive = true,
+    draw = function(random) return { is_offline = random:one_in(2) } end,
+    run = restore_cluster,
+  },
+  {
+    name = "restores of one actor",
+    storage = "directories",
+    rarity = 5,
+    is_exclusive = true,
+    draw = function(random, settings) return { account = random:between(1, settings.accounts) } end,
+    run = restore_account,
+  },
+}

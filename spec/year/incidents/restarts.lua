@@ -1,0 +1,73 @@
+-- Takes nodes down and brings them back, for the incidents.
+local restarts = {}
+
+local RETRY_MS, LONG_WAIT_MS = 5000, 1200000
+
+--- False if the node has another fault.
+---@param event year.event
+---@param how "crash"|"stop"|"pause"
+function restarts.take_down(event, node, how)
+  if not event.faults:begin { subject = node, nodes = { node } } then return false end
+  event.site[how](event.site, node)
+  event.faults:note_change()
+  return true
+end
+
+-- A node may refuse to start without its database, or with a damaged directory and no other member.
+local function start(event, node)
+  local faults = event.faults
+  for attempt = 1, math.huge do
+    local began = event:now()
+    local ok, err = event.site:start(node)
+    if ok then return end
+    local has_excuse = faults.active.database or faults.changed_at >= began
+    if not has_excuse then event.life:fail("progress: node %d does not start: %s", node, err) end
+    event:await_change(attempt * attempt * RETRY_MS)
+  end
+end
+
+---@param event year.event
+function restarts.bring_back(event, node)
+  if event.site.hosts[node].state == "paused" then event.site:resume(node) else start(event, node) end
+  event.faults:finish(node)
+end
+
+--- Restarts nodes one by one with this code. One that has a fault gets the code at its next start.
+---@param event year.event
+---@param nodes integer[]
+---@param code year.code
+---@param pause integer  ms between two nodes
+function restarts.deploy(event, nodes, code, pause)
+  if not event.faults:begin { subject = "deploy" } then event:skip() end
+  for _, node in ipairs(nodes) do
+    event.site.hosts[node].installed = code
+    if restarts.take_down(event, node, "stop") then restarts.bring_back(event, node) end
+    event:sleep(pause)
+  end
+  event.life.has_deployed = true
+  event.faults:finish "deploy"
+end
+
+--- After any deploy, the last release has the edits and no bug.
+---@param event year.event
+function restarts.finish_deploys(event)
+  local outdated = {}
+  for node = 1, event.life.has_deployed and event.settings.nodes or 0 do
+    local code = event.site.hosts[node].code
+    if code.has_bug or not code.is_edited then table.insert(outdated, node) end
+  end
+  if outdated[1] then restarts.deploy(event, outdated, { is_edited = true }, 1000) end
+  event.life.is_code_final = true
+end
+
+--- Waits until no timer is stored for a time that only a wrong clock has reached. A long wait is an outage, which is cheap.
+---@param event year.event
+function restarts.catch_up_with_clocks(event)
+  local ms = (event.faults.clocks_right_at or 0) - event:now()
+  local nodes = ms > LONG_WAIT_MS and event.settings.nodes or 0
+  event:in_parallel(nodes, function(node) restarts.take_down(event, node, "stop") end)
+  event:sleep(ms)
+  event:in_parallel(nodes, function(node) restarts.bring_back(event, node) end)
+end
+
+return restarts

@@ -1,0 +1,137 @@
+-- Plays a plan on simulated nodes, and ends it with the checks that need a quiet cluster.
+local audit = require "spec.year.checks.audit"
+local Event = require "spec.year.event"
+local Faults = require "spec.year.world.faults"
+local leaks = require "spec.year.checks.leaks"
+local Ledger = require "spec.year.checks.ledger"
+local restarts = require "spec.year.incidents.restarts"
+local Service = require "spec.year.checks.service"
+local Site = require "spec.year.world.site"
+local uv = require "luv"
+local workspace = require "spec.year.world.workspace"
+
+---@class year.failure
+---@field rule string  the same for failures of one kind
+---@field text string
+
+---@class year.life
+---@field site year.site
+---@field faults year.faults
+---@field ledger year.ledger
+---@field service year.service
+---@field events year.event[]  that have begun
+---@field downtime table<integer, number>  by wallet, the ms for which it certainly could not be served
+---@field loss? string  the first sign of a loss beyond the promise, until an operator accepts it
+---@field has_alarm? boolean  `phub status` has shown a loss that is not accepted yet
+---@field backup? year.backup  the last good one
+---@field has_deployed? boolean
+---@field is_code_final? boolean  all nodes run the last release
+local Life = {}
+Life.__index = Life
+
+---@param rule string  a format for the further arguments
+function Life:fail(rule, ...)
+  error { rule = rule, text = ("at %.3f s, %s"):format(self.site:now() / 1000, rule:format(...)) }
+end
+
+--- Something is wrong that a loss would explain. That is a failure unless the faults have gone beyond the promise.
+function Life:note_loss(rule, ...)
+  if not self.faults.is_beyond_promise then self:fail(rule, ...) end
+  self.loss = self.loss or rule:format(...)
+end
+
+--- Ends all other events, because the data that they rely on has gone back in time. No fault may be under way.
+---@param survivor year.event
+function Life:cancel_events(survivor)
+  for _, event in ipairs(self.events) do
+    if event ~= survivor then
+      for _, thread in ipairs(event.threads) do self.site.threads.cancel(thread) end
+      event.ended = event.ended or self.site:now()
+    end
+  end
+end
+
+local function await_end(director, event) director:await(function() return event.threads[1].is_over end) end
+
+local function await_calm(director) director:await(function() return director.faults:is_calm() end) end
+
+local function begin_event(life, planned)
+  local event = Event.new(life, planned)
+  table.insert(life.events, event)
+  life.site.cluster:note(("event %d: %s"):format(planned.number, planned.entry.name), 0)
+  event:spawn(function()
+    local _ <close> = setmetatable({}, { __close = function() event.ended = event.ended or event:now() end })
+    planned.entry.run(event, planned.given)
+  end)
+  return event
+end
+
+local function direct(director, events)
+  local life, at = director.life, 0
+  director:in_parallel(director.settings.nodes, function(node) assert(life.site:start(node)) end)
+  life.ledger:touch_all(director)
+  audit.await_ready(director)
+  for _, planned in ipairs(events) do
+    director:sleep(planned.at - at)
+    at = planned.at
+    if planned.entry.is_exclusive then await_calm(director) end
+    local event = begin_event(life, planned)
+    if planned.entry.is_exclusive then await_end(director, event) end
+  end
+  director:sleep(1)
+  await_calm(director)
+  restarts.catch_up_with_clocks(director)
+  audit.inspect(director, true)
+  restarts.finish_deploys(director)
+  for _, event in ipairs(life.events) do await_end(director, event) end
+  audit.conclude(director)
+  leaks.check(director)
+end
+
+-- The cluster keeps only the end of its log, so a trace prints the new lines as it goes.
+local function print_news(site, last)
+  local log = site.cluster:log()
+  local _, printed = log:find(last, 1, true)
+  io.write(log:sub((printed or 0) + 1))
+  return log:sub(-500)
+end
+
+local function run(life, plan, is_traced)
+  local site, last, is_complete = life.site, "", false
+  local _ <close> = is_traced and setmetatable({}, { __close = function() print_news(site, last) end })
+  local director = Event.new(life, { number = math.maxinteger, seed = plan.settings.seed })
+  director:spawn(function()
+    direct(director, plan.events)
+    is_complete = true
+  end)
+  while true do
+    local deadline = site.threads:run()
+    if is_complete then return end
+    assert(deadline < math.huge, "all threads wait for each other")
+    site:advance(deadline)
+    if is_traced then last = print_news(site, last) end
+  end
+end
+
+---@param plan year.plan
+---@param folder string
+---@param is_traced? boolean  prints the cluster's log
+---@return year.failure?
+---@return year.event[]
+function Life.play(plan, folder, is_traced)
+  local root = folder .. "/data"
+  assert(uv.fs_mkdir(root, tonumber("700", 8)))
+  local life = setmetatable({ events = {}, downtime = {}, ledger = Ledger.new() }, Life)
+  life.service = Service.new(life)
+  life.site = Site.new(plan.settings, root, function(request) return life.service:answer(request) end)
+  life.faults = Faults.new(life.site)
+  local _, failure = pcall(run, life, plan, is_traced)
+  life.site.cluster:close()
+  workspace.remove(root)
+  if failure and not failure.rule then
+    failure = { rule = tostring(failure):match "[^\n]*", text = tostring(failure) }
+  end
+  return failure, life.events
+end
+
+return Life

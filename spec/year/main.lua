@@ -1,0 +1,74 @@
+-- `make year`: plays the lives of some seeds, and shrinks those that fail. See doc/dev/testing.md.
+local entries = require "spec.year.entries"
+local first_seed = require "spec.support.seed"
+local Life = require "spec.year.life"
+local Meetings = require "spec.year.meetings"
+local plan = require "spec.year.plan"
+local shrink = require "spec.year.shrink"
+local workspace = require "spec.year.world.workspace"
+
+local SHOWN_PAIRS = 20
+
+local function variable(name) return (os.getenv(name) or ""):match ".+" end
+
+local function count_from(name, default)
+  local given = variable(name) or default
+  assert(given:find "^%d+$", ("%s is %q, which is not a count"):format(name, given))
+  return tonumber(given)
+end
+
+local EVENTS, IS_TRACED = variable "EVENTS", variable "TRACE" ~= nil
+local IS_REPLAY = EVENTS ~= nil or IS_TRACED
+local SEEDS = count_from("PHUB_SPEC_SEEDS", IS_REPLAY and "1" or "100")
+local SHRINK_SECONDS = count_from("SHRINK", IS_REPLAY and "0" or "60")
+
+local function draw_plan(seed)
+  local drawn = plan.draw(seed)
+  if not EVENTS then return drawn end
+  local events = {}
+  for number in EVENTS:gmatch "[^,]+" do
+    table.insert(events, (assert(drawn.events[tonumber(number)], "EVENTS: there is no event " .. number)))
+  end
+  return { settings = drawn.settings, events = events }
+end
+
+local function report_shrunk(failed, failure, folder)
+  local settings, deadline = failed.settings, os.clock() + SHRINK_SECONDS
+  local events = shrink(failed.events, function(sublist)
+    local found = os.clock() < deadline and Life.play({ settings = settings, events = sublist }, folder)
+    if not found or found.rule ~= failure.rule then return false end
+    failure = found
+    return true
+  end)
+  local numbers = {}
+  for i, event in ipairs(events) do numbers[i] = event.number end
+  print(plan.describe { settings = settings, events = events })
+  print("  " .. failure.text)
+  print(("  PHUB_SPEC_SEED=%d make year TRACE=1 EVENTS=%s,"):format(settings.seed, table.concat(numbers, ",")))
+end
+
+local function play_all()
+  local folder <close> = workspace.new()
+  local meetings, failed = Meetings.new(entries.all), 0
+  for seed = first_seed, first_seed + SEEDS - 1 do
+    local drawn = draw_plan(seed)
+    if IS_REPLAY then print(plan.describe(drawn)) end
+    io.write(("seed %d: "):format(seed)) -- first, in case the process crashes
+    local failure, events = Life.play(drawn, folder.path, IS_TRACED)
+    print(failure and "FAILED " .. failure.text or "ok")
+    meetings:add(events)
+    if failure then failed = failed + 1 end
+    if failure and SHRINK_SECONDS > 0 then report_shrunk(drawn, failure, folder.path) end
+  end
+  return failed, meetings:missing()
+end
+
+io.stdout:setvbuf "no"
+local failed, missing = play_all()
+if not IS_REPLAY then
+  print(("pairs of entries that never met: %d"):format(#missing))
+  for i = 1, math.min(#missing, SHOWN_PAIRS) do print("  " .. missing[i]) end
+end
+print(("%.0f s of CPU time"):format(os.clock()))
+print(("%d passed, %d failed"):format(SEEDS - failed, failed))
+os.exit(failed == 0)

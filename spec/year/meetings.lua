@@ -1,0 +1,46 @@
+-- Which pairs of entries have met: an event of one began during an event of the other, or shortly after it.
+
+local AFTERMATH_MS = 10000
+
+---@class year.meetings
+---@field entries year.entry[]
+---@field met table<year.entry, table<year.entry, true>>
+local Meetings = {}
+Meetings.__index = Meetings
+
+---@param entries year.entry[]
+---@return year.meetings
+function Meetings.new(entries)
+  local met = {}
+  for _, entry in ipairs(entries) do met[entry] = {} end
+  return setmetatable({ entries = entries, met = met }, Meetings)
+end
+
+---@param events year.event[]  of one life, in the order of their beginnings
+function Meetings:add(events)
+  for i, earlier in ipairs(events) do
+    for j = i + 1, #events do
+      local later = events[j]
+      if later.began > (earlier.ended or math.huge) + AFTERMATH_MS then break end
+      if not earlier.is_skipped and not later.is_skipped then
+        self.met[earlier.entry][later.entry] = true
+        self.met[later.entry][earlier.entry] = true
+      end
+    end
+  end
+end
+
+---@return string[]  the pairs that could have met, and have not
+function Meetings:missing()
+  local missing = {}
+  for i, a in ipairs(self.entries) do
+    for j = i + 1, #self.entries do
+      local b = self.entries[j]
+      local can_meet = not a.storage or not b.storage or a.storage == b.storage
+      if can_meet and not self.met[a][b] then table.insert(missing, a.name .. " + " .. b.name) end
+    end
+  end
+  return missing
+end
+
+return Meetings

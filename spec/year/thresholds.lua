@@ -1,0 +1,60 @@
+-- The sizes and durations at which phub changes its behaviour. Entries draw their parameters around them.
+local SECOND, MINUTE, HOUR, DAY = 1000, 60000, 3600000, 86400000
+
+local thresholds = {}
+
+local SIZES = {
+  8,
+  200, -- several rows share a bundle
+  1024, -- a page of a directory
+  8192, -- the largest entry that a backup fetches in bulk
+  65536, -- copies begin to travel in pieces
+}
+
+--- The bytes of a value.
+---@param random year.random
+function thresholds.size(random) return random:around(SIZES) end
+
+thresholds.LONGEST_DELAY = 4 * MINUTE
+
+--- The ms of a timer or a sleep.
+---@param random year.random
+---@param settings year.settings
+function thresholds.delay(random, settings)
+  return random:around {
+    2,
+    200, -- a step's result is saved
+    SECOND, -- timers up to this skip the backlog
+    5 * SECOND, -- a move stops waiting for a method
+    MINUTE, -- shorter sleeps count as polling
+    math.min(settings.sleep_after, thresholds.LONGEST_DELAY // 2),
+  }
+end
+
+--- The ms of a fault.
+---@param random year.random
+---@param settings year.settings
+function thresholds.fault(random, settings)
+  local lifetime = settings.key_lifetime
+  if random:one_in(3) then return random:around { MINUTE, lifetime, 2 * lifetime, 2 * lifetime, 10 * MINUTE } end
+  return random:around {
+    2,
+    100,
+    SECOND, -- a slow replica is replaced
+    3 * SECOND, -- a database session ends, and a handover is given up
+    settings.heartbeat_timeout,
+    15 * SECOND, -- records of stopped children are purged
+  }
+end
+
+--- The ms for which no node runs, which costs no CPU time.
+---@param random year.random
+function thresholds.outage(random)
+  return random:around { 10 * MINUTE, HOUR, DAY, 7 * DAY, 365 * DAY } -- after 7 days, a verification is due
+end
+
+--- The ms of a long absence. A day beside running nodes costs as much as a whole life, so it is rare.
+---@param random year.random
+function thresholds.absence(random) return random:around { random:one_in(12) and 2 * DAY or HOUR } end
+
+return thresholds

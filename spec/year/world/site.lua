@@ -1,0 +1,149 @@
+-- The simulated nodes, as threads use them. Unlike in phub.testing, only the calling thread waits for a node.
+local core = require "phub.core"
+local damaged = require "spec.support.damaged"
+local http = require "phub.http"
+local intercepted = require "phub.testing.http"
+local testing = require "phub.testing"
+local Threads = require "spec.year.world.threads"
+local values = require "phub.testing.values"
+
+local REPLIES = "https://replies.test/"
+local POLL_MS, STOP_MS = 50, 120000
+
+---@class year.host
+---@field state "down"|"starting"|"up"|"paused"|"stopping"|"idle"  idle: between two commands
+---@field ends integer  how often its process has ended
+---@field installed year.code  for its next start
+---@field code? year.code  that it runs
+
+---@class year.site
+---@field settings year.settings
+---@field root string  has the nodes' directories
+---@field cluster table  a phub.testing.cluster
+---@field threads year.threads
+---@field hosts year.host[]  the nodes, and after them the processes of commands
+---@field replies (table|false)[]
+---@field answer fun(request: phub.testing.request): phub.testing.response?
+local Site = { path = damaged.path }
+Site.__index = Site
+
+---@param settings year.settings
+---@param root string
+---@param service fun(request: phub.testing.request): phub.testing.response?
+---@return year.site
+function Site.new(settings, root, service)
+  local self = setmetatable({ settings = settings, root = root, hosts = {}, replies = {} }, Site)
+  function self.answer(request)
+    if request.url ~= REPLIES then return service(request) end
+    local reply = core.from_bytes(request.body)
+    self.replies[reply.id] = reply
+    return {}
+  end
+  local timeout = settings.heartbeat_timeout
+  self.cluster = testing.cluster {
+    nodes = settings.nodes, seed = settings.seed, zones = settings.zones, http = self.answer, time = Site.FIRST_TIME,
+    node = { heartbeat_timeout = timeout, heartbeat_interval = timeout // 4 },
+  }
+  self.threads = Threads.new(function() return self.cluster:now() end)
+  for node = 1, settings.nodes do self.hosts[node] = { state = "starting", ends = 0, installed = {} } end
+  return self
+end
+
+Site.FIRST_TIME = 1700000000000
+
+function Site:now() return self.cluster:now() end
+
+--- Lets time pass until the deadline, or until a node makes a request.
+function Site:advance(deadline)
+  local world = self.cluster.world
+  world:run(math.ceil(deadline * 1000 + 1) * 1000)
+  for node, host in ipairs(self.hosts) do
+    local may_be_down = host.state == "down" or host.state == "stopping"
+    assert(may_be_down or world:is_up(node), "a node has ended by itself")
+    intercepted.answer(world, node, self.answer)
+  end
+end
+
+---@return integer[]  the nodes that can take a request
+function Site:running()
+  local nodes = {}
+  for node = 1, self.settings.nodes do
+    if self.hosts[node].state == "up" then table.insert(nodes, node) end
+  end
+  return nodes
+end
+
+-- A client that has given up makes no call, even if its node was paused just before.
+local function run_and_reply(id, deadline, fn, ...)
+  if core.now() > deadline then return end
+  local ok, result, err = xpcall(fn, debug.traceback, ...)
+  local reply = { id = id, result = result, err = err, has_raised = not ok }
+  http.request { url = REPLIES, body = assert(core.to_bytes(reply)) }
+end
+
+--- Runs fn(...) on a node, and waits for up to `ms`.
+---@return any result
+---@return phub.error? err
+function Site:request(node, ms, fn, ...)
+  local host, id = self.hosts[node], #self.replies + 1
+  local ends = host.ends
+  self.replies[id] = false
+  self.cluster.world:call(node, "run", values.pack("argument", run_and_reply, id, self:now() + ms, fn, ...))
+  self.threads:await(function() return self.replies[id] or host.ends > ends end, ms)
+  local reply = self.replies[id]
+  if not reply then return nil, core.error("noconnection", ("node %d has not answered"):format(node)) end
+  if reply.has_raised then error(tostring(reply.result), 0) end
+  return reply.result, reply.err
+end
+
+function Site:note_end(node)
+  local host = self.hosts[node]
+  host.state = "down"
+  host.ends = host.ends + 1
+end
+
+local function serve(...) return require "spec.year.application".serve(...) end
+
+--- Starts a node with its installed code. If the application cannot start, the node is down again.
+---@return true?, phub.error?
+function Site:start(node)
+  local host = self.hosts[node]
+  if host.state == "down" then self.cluster[node]:start() end
+  host.state = "starting"
+  host.code = host.installed
+  local ok, err = self:request(node, STOP_MS, serve, self.settings, host.code, self:directory(node))
+  if ok then host.state = "up" else self:crash(node) end
+  return ok, err
+end
+
+function Site:directory(node) return self.root .. "/" .. node end
+
+function Site:crash(node)
+  local has_files = self.settings.storage == "directories" and self.hosts[node].state ~= "starting"
+  if has_files then damaged.crash(self, node) else self.cluster[node]:kill() end
+  self:note_end(node)
+end
+
+function Site:stop(node)
+  local world, deadline = self.cluster.world, self:now() + STOP_MS
+  self.hosts[node].state = "stopping"
+  self.cluster:note("is stopped", node)
+  world:call(node, "stop")
+  while world:is_up(node) do
+    assert(self:now() < deadline, "a node does not stop")
+    self.threads:sleep(POLL_MS)
+  end
+  self:note_end(node)
+end
+
+function Site:pause(node)
+  self.cluster[node]:pause()
+  self.hosts[node].state = "paused"
+end
+
+function Site:resume(node)
+  self.cluster[node]:resume()
+  self.hosts[node].state = "up"
+end
+
+return Site
