@@ -22,6 +22,7 @@ local repair = {}
 ---@field compares_timers? boolean  no member runs 0.5.0, which sets all timers of a backup
 
 local HUB = registry.HUB
+local CALL_MS = 5000 -- the default timeout of a call
 
 local requests = {}
 
@@ -115,7 +116,7 @@ function requests.call(call)
   if err then return nil, err end
   if reply.reason == nil then return "done" end
   if reply.reason == messages.NO_ACTOR.reason then -- the method may have passed on the refusal of another actor
-    local facts, failure = requests.inspect(call.id, call.options.timeout)
+    local facts, failure = requests.inspect(call.id, call.options.timeout or CALL_MS)
     if not facts then return nil, failure end
     if not facts.exists then return "gone" end
   end
