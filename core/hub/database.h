@@ -80,7 +80,8 @@ typedef enum ph_db_kind {
   PH_DB_FIELDS,
   /* Frees a held row for a new start, which inherits state and records. n, a, b: as for CREATE */
   PH_DB_RENEW,
-  PH_DB_KEEP, /* a SAVE without `a`: the state stays as it is */
+  PH_DB_KEEP,       /* a SAVE without `a`: the state stays as it is */
+  PH_DB_SET_UPTIME, /* a replaces the stored uptime, unless that has a higher n. Always NO */
 
   PH_DB_FIND = 20, /* a row CHILD, if there is such a child */
   /* The same, its row STATE, and rows KEYED, of which one may come twice. Records with binary keys
@@ -95,7 +96,8 @@ typedef enum ph_db_kind {
   PH_DB_LIST, /* rows ID: a page of all children, in the order of their ids, after this id */
   /* Rows ID: the stopped static children whose last list is below version n. x: that version */
   PH_DB_STOPS,
-  PH_DB_TOKEN /* a row ID, if there is such a child. x: the token of its start, or -1 for none */
+  PH_DB_TOKEN, /* a row ID, if there is such a child. x: the token of its start, or -1 for none */
+  PH_DB_UPTIME /* a row STATE, if one is stored */
 } ph_db_kind;
 
 typedef enum ph_db_row_kind {

@@ -85,6 +85,7 @@ static const handler handlers[] = {
     [PH_H_PULL] = {.read = ph__on_pull},
     [PH_H_PULLED] = {.read = ph__on_pulled},
     [PH_H_SESSION] = {.read = ph__on_session},
+    [PH_H_UPTIME] = {.read = ph__on_uptime},
 };
 
 static int on_unknown(ph_hub *h, ph_member *m, ph_reader *r) {

@@ -87,10 +87,6 @@ static void end_clone(ph_hub *h) {
   host->end ? host->end(host->ctx, h) : ph_hub_free(h);
 }
 
-static bool has_outage(const ph_hub *h) {
-  return ph__partitioned(&h->self) || h->durable.writers.blocked || ph__durable_error(h);
-}
-
 static void turn(ph_timer *t) {
   ph_hub *h = PH_CONTAINER(t, ph_hub, turns.next);
   ph_node *n = h->node;
@@ -129,9 +125,9 @@ static void turn(ph_timer *t) {
   ph__greet_clusters(h);
   ph__greet_releases(h);
   next = earlier(next, earlier(ph__relays_run(h), ph__whole_look(h)));
+  next = earlier(next, ph__probes_run(h));
   next = earlier(next, ph__storage_run(h));
   next = earlier(next, ph__company_log(h));
-  ph__uptime_switch(h, !has_outage(h));
   ph__acks_ask(h);
   ph__unused_nodes_forget(h->node);
   if (ph__event_moves(h, ph_hub_locked(h))) more = true;
@@ -158,8 +154,7 @@ static void turn(ph_timer *t) {
 
 static void tick(ph_timer *t) {
   ph_hub *h = PH_CONTAINER(t, ph_hub, turns.interval);
-  uint64_t interval = ph__sync_interval(h), next = ph_due(h->env, interval);
-  ph__uptime_tick(h, interval);
+  uint64_t next = ph_due(h->env, ph__sync_interval(h));
   ph__arm(h, t, h->self.leaving && h->life.stop_deadline < next ? h->life.stop_deadline : next);
   if (PH_CHECKED) ph__check_hub(h);
   ph__greet_again(h);
@@ -198,6 +193,7 @@ static int setup(ph_hub *h, const ph_hub_config *cfg) {
   ph__arm(h, &h->turns.interval, ph_due(h->env, ph__sync_interval(h)));
   h->turns.kicked = true;
   if (cfg->store && (err = ph__records_read(h))) return err;
+  ph__durable_load_uptime(h);
   ph__view_changed(h); /* the view of this node alone */
   if (!cfg->begun) return 0;
   err = cfg->begun(h, cfg->begun_ctx);
@@ -241,7 +237,7 @@ int ph_hub_new(ph_node *n, const ph_hub_config *cfg, ph_hub **out) {
   uint64_t wall = ph_wall(h->env);
   h->started = n->last_hub = wall > n->last_hub ? wall : n->last_hub + 1;
   h->born = ph_now(h->env);
-  h->uptime = (ph_uptime){.era = h->started, .tick_ms = UINT64_MAX};
+  ph__uptime_init(h);
   ph_specs_init(&h->specs, h->env, h->seed);
   ph__events_begin(h);
   ph__registry_begin(h);
@@ -321,6 +317,7 @@ void ph_hub_free(ph_hub *h) {
   ph__children_end(h);
   ph__mail_end(h);
   ph__durable_end(h);
+  ph__uptime_end(h);
   ph__placement_end(h);
   ph__members_end(h);
   ph__registry_end(h);

@@ -47,6 +47,7 @@
 #include "hub/members/company.h"
 #include "hub/members/members.h"
 #include "hub/members/relay.h"
+#include "hub/members/uptime.h"
 #include "hub/moves/moves.h"
 #include "hub/moves/permit.h"
 #include "hub/placement/able.h"
@@ -62,7 +63,6 @@
 #include "hub/storage/storage.h"
 #include "hub/strategies/strategies.h"
 #include "hub/sync/sync.h"
-#include "hub/uptime.h"
 #include "hub/view/view.h"
 #include "wire/proto.h"
 

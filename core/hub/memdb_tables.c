@@ -15,7 +15,8 @@ typedef struct session {
   ph_bytes *node, *outcome;
 } session;
 
-typedef struct entry { /* a row of phub.child, and one of phub.static */
+typedef struct entry { /* a row of phub.child, and one of phub.static; without an id, of phub.uptime
+                        */
   ph_list list;
   uint64_t hub;
   ph_bytes *id;
@@ -28,6 +29,8 @@ typedef struct entry { /* a row of phub.child, and one of phub.static */
   ph_keyed records;
   bool was_listed;
   int64_t listed_version, listed_hash;
+  int64_t uptime_ms;
+  ph_bytes *uptime;
 } entry;
 
 typedef struct call { /* a request that is being executed */
@@ -322,6 +325,11 @@ static ph_db_outcome change_child(const call *c, entry *e, const ph_db_op *op) {
     unlist(e, op->n);
     if (held && e->due == PH_DB_STOPPED) return PH_DB_MARKED;
     break;
+  case PH_DB_SET_UPTIME:
+    if (op->n < e->uptime_ms) return PH_DB_NO;
+    e->uptime_ms = op->n;
+    assign(c, &e->uptime, op->a);
+    return PH_DB_NO;
   case PH_DB_UNLIST:
     unlist(e, op->n);
     return PH_DB_NO;
@@ -469,6 +477,11 @@ static void read_sessions(call *c) {
       emit(c, (ph_db_row){0, PH_DB_SESSION, s->id, s->batch, s->started, key_of(s->node), {0}});
 }
 
+static void read_uptime(call *c) {
+  const entry *e = find(c, key_of(NULL));
+  if (e && e->uptime) emit(c, (ph_db_row){.kind = PH_DB_STATE, .a = key_of(e->uptime)});
+}
+
 static void execute_read(call *c, ph_reader r, const ph_db_head *head) {
   const session *s = find_session(c, c->me);
   if (c->me && (!s || s->batch != head->batch)) return;
@@ -481,6 +494,7 @@ static void execute_read(call *c, ph_reader r, const ph_db_head *head) {
       read_child(c, &op);
     if (op.kind == PH_DB_STOPS) read_stops(c, &op);
     if (op.kind == PH_DB_SESSIONS) read_sessions(c);
+    if (op.kind == PH_DB_UPTIME) read_uptime(c);
     if (op.kind >= PH_DB_MARKS && op.kind <= PH_DB_LIST) read_ids(c, &op);
   }
 }
@@ -519,6 +533,7 @@ void ph__memdb_tables_deinit(ph_memdb_tables *t) {
   for (session *s; (s = PH_FIRST(session, &t->sessions, list));) session_free(t->env, s);
   for (entry *e; (e = PH_POP(entry, &t->entries, list)); ph_free(t->env, e)) {
     erase(t->env, e);
+    ph_bytes_unref(t->env, e->uptime);
     ph_bytes_unref(t->env, e->id);
   }
   ph_index_deinit(&t->by_id);

@@ -1,25 +1,21 @@
-/* The time for which a hub's cluster has served, by monotonic clocks. Idempotency keys of sleepers
- * age by it, so that neither an outage nor a wrong wall clock makes them expire.
- *
- * Members pass it on in their greetings, so it survives a rolling restart. It is not stored: a new
- * *era* begins when all nodes were down. Where two eras meet, the earlier one goes on. */
+/* The uptime of a hub: the time for which its cluster is proven to have been able to serve.
+ * Idempotency keys age by it. doc/dev/uptime.md has the rules. */
 #ifndef PH_HUB_UPTIME_H
 #define PH_HUB_UPTIME_H
 
 #include "hub/hub.h"
 
-typedef struct ph_uptime {
-  uint64_t era; /* when its first hub started, ms of the wall clock */
+typedef struct ph_uptime_reading {
+  uint64_t era; /* readings of different eras cannot be compared */
   uint64_t ms;
-  uint64_t read_at; /* ms of the monotonic clock */
-  uint64_t tick_ms; /* until the next tick of the hub */
-  bool is_counting;
-} ph_uptime;
+  uint64_t lag; /* so many ms have passed that later probes may still add */
+} ph_uptime_reading;
 
-const ph_uptime *ph_hub_uptime(ph_hub *h);
-void ph__uptime_tick(ph_hub *h, uint64_t next_ms);
-void ph__uptime_switch(ph_hub *h, bool is_counting);
-void ph__uptime_write(ph_hub *h, ph_buf *out);  /* two fields of a greeting */
-void ph__uptime_merge(ph_hub *h, ph_reader *r); /* the same, which earlier releases lack */
+ph_uptime_reading ph_hub_uptime(ph_hub *h);
+/* The uptime advances only on demand. Keeps it going for at least `ms`, in steps that are small
+ * compared with that time. */
+void ph_hub_measure_uptime(ph_hub *h, uint64_t ms);
+/* True if the row of this durable child has been locked or failing since the last call. */
+bool ph_child_take_hold_up(const ph_child *c);
 
 #endif

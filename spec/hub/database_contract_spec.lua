@@ -12,6 +12,7 @@ local CREATE, ABANDON, STOP, CLAIM, PROPOSE, SAVE, RECORD, RESPEC, RELEASE, DELE
   1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
 local IMPORT, RENEW, KEEP, TOKEN = 14, 16, 17, 27
 local FIND, LOAD, SESSIONS, MARKS, DUE, LIST, STOPS = 20, 21, 22, 23, 24, 25, 26
+local SET_UPTIME, UPTIME = 18, 28
 local NO, DONE, BUSY, MARKED, ASLEEP, AGAIN = 0, 1, 2, 3, 4, 6
 local NEVER = math.maxinteger
 local SEED = require "spec.support.seed"
@@ -51,6 +52,12 @@ local function examples(connect)
     assert.same({ "x" }, b:read { DUE, n = -1, m = 0 })
     assert.equal(DONE, b:write { CLAIM, "x" })
     assert.same({ "spec" }, b:read { LOAD, "x" })
+  end)
+
+  it("keeps the highest uptime", function()
+    assert.same({}, a:read { UPTIME })
+    for _, ms in ipairs { 1, 3, 2 } do assert.equal(NO, a:write { SET_UPTIME, n = ms, a = "at " .. ms }) end
+    assert.same({ { "at 3" }, {} }, { b:read { UPTIME }, b:read { LIST } })
   end)
 
   it("creates no row for a claim", function()

@@ -647,8 +647,8 @@ describe("exactly_once", function()
 
   rule("18: keeps a key for 24 hours, also if the wall clock jumps", {
     ["a shorter life"] = { "delivery.keys", "24 * HOUR", "22 * HOUR" },
-    ["the wall clock"] = { "delivery.keys", "sweep_slice(self, time_of(clock))",
-      "(function() clock.now = clock.now + clock.period return sweep_slice(self, time_of(clock)) end)()" },
+    ["the wall clock"] = { "delivery.keys", "local now = proven_time(self)",
+      "clock.now, clock.ends = clock.ends, clock.ends + clock.period local now = proven_time(self)" },
     ["no expiry"] = { "delivery.keys", "self:put(instances.KEY .. key, nil)", "" },
   }, function()
     local HOUR = 3600000

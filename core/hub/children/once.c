@@ -52,6 +52,13 @@ bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out) {
   return next_named(records_of(c), PH_SECTION_KEYS, it, out);
 }
 
+bool ph_child_take_hold_up(const ph_child *c) {
+  ph_handle *handle = &ph__saver_of(c)->handle;
+  bool was_held_up = handle->was_held_up;
+  handle->was_held_up = false;
+  return was_held_up;
+}
+
 size_t ph_child_count_keys(const ph_child *c) {
   return ph__section_count(records_of(c), PH_SECTION_KEYS);
 }

@@ -43,6 +43,7 @@ typedef struct ph_handle {
   bool blocked;  /* progress needs nodes that are unreachable: see ph_hub_awaited */
   bool has_state, removes;
   bool is_stopped;     /* a stop has marked the row in the directory, and waits for `remove` */
+  bool was_held_up;    /* its row was locked or failing; the user clears this */
   bool dormant;        /* set by the user: nobody waits for the handle, so others may go first */
   uint64_t wake_at;    /* the sleep mark of the last write; 0: there is none */
   uint64_t cause;      /* of the tombstone (ph_ended.cause). That of an earlier one replaces it. */
@@ -170,6 +171,12 @@ int ph__durable_error(const ph_hub *h); /* see ph_hub_storage_error */
 /* Timeouts do not run while the first claim waits for the nodes that `join` names. For a timeout
  * that began at `began` and is due now: the new due time, or 0 if it stands. All in ns. */
 uint64_t ph__founding_delay(const ph_hub *h, uint64_t began);
+
+/* ---- The uptime: service.c */
+
+bool ph__durable_can_serve(const ph_hub *h); /* every child, as far as this node knows */
+void ph__durable_store_uptime(ph_hub *h);    /* PH_PROOF_WRITTEN follows, also after a failure */
+void ph__durable_load_uptime(ph_hub *h);     /* from a database; a directory's is in its records */
 
 /* ---- Members */
 

@@ -158,7 +158,7 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   const ph_durable *d = &h->durable;
   const ph_founding *c = &d->cluster;
   if (!c->id) return;
-  head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + (h->members.required_release != 0));
+  head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + 1 + PH_UPTIME_FIELDS);
   ph_w_uint(b, c->id);
   ph_w_uint(b, c->at);
   ph_w_uint(b, c->previous);
@@ -171,7 +171,8 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   ph__w_ids(b, &d->roster.members);
   ph__w_vote(h, b);
   ph__w_peers(h, b, true);
-  if (h->members.required_release) ph_w_uint(b, h->members.required_release);
+  ph_w_uint(b, h->members.required_release);
+  ph__uptime_write(h, b);
 }
 
 /* False: its state cannot be read. An evicted state does not stay, since all may be written. */
@@ -253,7 +254,7 @@ static int read_required_release(ph_hub *h, ph_reader *r) {
   if (!ph_reader_left(r)) return 0;
   if (ph_r_uint(r, &release)) return PH_EMALFORMED;
   ph__refuse_before(h, release);
-  return 0;
+  return ph_reader_left(r) ? ph__uptime_merge(h, r) : 0;
 }
 
 /* Of several storages, the roster of the first that has the highest one counts. */

@@ -88,6 +88,7 @@ enum {
   PH_H_PULLED = 117,
   PH_H_REMOVE = 118, /* rows: see requests/remove.c */
   PH_H_WAKE = 119,   /* child id: to the node where it sleeps or is queued */
+  PH_H_UPTIME = 124, /* see view/probe.c */
   PH_H_SESSION = 125 /* see durable/database/watch.c */
 };
 

@@ -23,7 +23,7 @@ static void hello(ph_hub *h, ph_member *m, bool answer) {
     ph_w_bool(&b, false); /* it has handed nothing on */
     ph_w_bool(&b, ph__will_return(h));
   } else {
-    ph__head(h, &b, PH_H_HELLO, 17);
+    ph__head(h, &b, PH_H_HELLO, 15 + PH_UPTIME_FIELDS);
     ph_w_uint(&b, 0); /* two unused fields; readers skip them */
     ph_w_cstr(&b, "");
     ph_w_uint(&b, h->started);
@@ -317,7 +317,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   m->kept_out = false;
   ph__refuse_before(h, required_release);
   if (observes) m->will_return = false;
-  if (!observes) ph__uptime_merge(h, &additions);
+  if (!observes) (void)!ph__uptime_merge(h, &additions);     /* the count of 0.5.0 lacks a field */
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;
   bool other_rank = m->phase == PH_INCLUDED && m->since != since;

@@ -72,4 +72,8 @@ bool ph__call_others(ph_hub *h, bool last);
 ph_on_message ph__on_hello, ph__on_nohub;
 void ph__view_end(ph_hub *h); /* frees the members */
 
+/* ---- probe.c */
+uint64_t ph__probes_run(ph_hub *h); /* in each turn; when to call again, ns */
+ph_on_message ph__on_uptime;
+
 #endif

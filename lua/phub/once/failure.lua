@@ -10,6 +10,7 @@ local errors = require "phub.internal.error"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
 local journal = require "phub.once.replay.journal"
+local keys = require "phub.once.delivery.keys"
 local retries = require "phub.once.replay.retries"
 local values = require "phub.once.base.values"
 
@@ -49,6 +50,7 @@ local function suspend(self, run, reason)
   if head.error ~= text then
     self:log("error", ("is suspended, and will run its callback again: %s%s"):format(text, traceback_of(reason)))
   end
+  if self.clock then keys.note_suspension(self, head.error == nil) end
   retries.mark_retry(self, run)
   retries.mark_failure(self, run)
   head.error, head.attempts = text, (head.attempts or 0) + 1

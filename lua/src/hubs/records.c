@@ -148,16 +148,34 @@ static int key_holders(lua_State *L) {
   return 2;
 }
 
-/* hub_uptime(hub) -> the era and the ms of hub/uptime.h; zeros if the hub has ended */
+/* hub_uptime(hub) -> the era, ms and lag of hub/uptime.h; zeros if the hub has ended */
 static int hub_uptime(lua_State *L) {
   const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
-  ph_uptime uptime = hub ? *ph_hub_uptime(hub->h) : (ph_uptime){0};
+  ph_uptime_reading uptime = hub ? ph_hub_uptime(hub->h) : (ph_uptime_reading){0};
   lua_pushinteger(L, (lua_Integer)uptime.era);
   lua_pushinteger(L, (lua_Integer)uptime.ms);
-  return 2;
+  lua_pushinteger(L, (lua_Integer)uptime.lag);
+  return 3;
 }
 
-const luaL_Reg lph_record_functions[] = {{"hub_uptime", hub_uptime},
+/* hub_measure_uptime(hub, ms) */
+static int measure_uptime(lua_State *L) {
+  lua_Integer ms = luaL_checkinteger(L, 2);
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  if (hub && ms > 0) ph_hub_measure_uptime(hub->h, (uint64_t)ms);
+  return 0;
+}
+
+/* once_take_hold_up(pid) -> see ph_child_take_hold_up */
+static int take_hold_up(lua_State *L) {
+  const ph_child *c = lph_once_child(L);
+  lua_pushboolean(L, c && ph_child_take_hold_up(c));
+  return 1;
+}
+
+const luaL_Reg lph_record_functions[] = {{"hub_measure_uptime", measure_uptime},
+                                         {"hub_uptime", hub_uptime},
+                                         {"once_take_hold_up", take_hold_up},
                                          {"key_holders", key_holders},
                                          {"key_memory", key_memory},
                                          {"once_add_messages", add_messages},

@@ -13,6 +13,7 @@ __asm__(".section .rodata\n"
         ".globl lph_functions\n"
         ".hidden lph_functions\n"
         "lph_functions: .incbin \"lua/src/storage/sql/write.sql\"\n"
+        ".incbin \"lua/src/storage/sql/uptime.sql\"\n"
         ".incbin \"lua/src/storage/sql/apply.sql\"\n"
         ".incbin \"lua/src/storage/sql/read.sql\"\n"
         ".incbin \"lua/src/storage/sql/convert.sql\"\n"
@@ -24,9 +25,11 @@ enum { CONVERT_ATTEMPTS = 10, SILENT_ATTEMPTS = 8 }; /* half a second apart */
 
 #define HAS_TABLE(name)                                                                            \
   "exists (select from pg_tables where schemaname = 'phub' and tablename = '" name "')"
-#define HAS_CURRENT_FUNCTIONS                                                                      \
+#define HAS_FUNCTION(name)                                                                         \
   "exists (select from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = "     \
-  "'phub' and proname = 'admit')"
+  "'phub' and proname = '" name "')"
+#define HAS_USABLE_FUNCTIONS  HAS_FUNCTION("admit")
+#define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("set_uptime")
 
 /* The advisory lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the
  * right to create schemas even if the schema exists. lock_timeout leaves autovacuum time to yield.
@@ -118,9 +121,10 @@ static int convert(lph_pg *pg) {
 }
 
 int lph_pg_set_up(lph_pg *pg) {
-  enum { READS_COMMITTED, HAS_SCHEMA, IS_INSTALLED, FACTS };
-  static const char survey[] = "select current_setting('default_transaction_isolation') like "
-                               "'read %', " HAS_TABLE("format") ", " HAS_CURRENT_FUNCTIONS;
+  enum { READS_COMMITTED, HAS_SCHEMA, IS_USABLE, IS_INSTALLED, FACTS };
+  static const char survey[] =
+      "select current_setting('default_transaction_isolation') like "
+      "'read %', " HAS_TABLE("format") ", " HAS_USABLE_FUNCTIONS ", " HAS_CURRENT_FUNCTIONS;
   int64_t facts[FACTS] = {0};
   int err = check_server(pg);
   if (err || (err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;
@@ -132,7 +136,7 @@ int lph_pg_set_up(lph_pg *pg) {
     if ((err = install(pg)) || (err = read_format(pg))) return err;
     if ((err = select_numbers(pg, survey, NULL, FACTS, facts))) return err;
   }
-  if (!facts[IS_INSTALLED])
+  if (!facts[IS_USABLE])
     return lph_pg_fail(pg, PH_ESTORAGE,
                        "this user does not own the functions in the schema phub, which are those "
                        "of an earlier release; start one node as their owner");

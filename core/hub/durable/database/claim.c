@@ -214,7 +214,10 @@ static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
 static void postponed(ph_hub *h, ph_query *q, bool is_lasting) {
   claim *c = claim_of(q);
   c->is_sent = false;
-  if (c->handle && is_lasting) ph__handle_block(c->handle, true);
+  if (c->handle && is_lasting) {
+    c->handle->was_held_up = true;
+    ph__handle_block(c->handle, true);
+  }
   advance(h, c);
 }
 

@@ -1,28 +1,22 @@
 -- Idempotency keys: their records, which stay in the register, and their expiry.
 --
--- A child with keys has a clock of its own. A timer saves it once in each period, but wakes a sleeper only when its last
--- key has expired.
---
--- A new period or instance adds the time since that save only as far as the hub's uptime confirms it
--- (core/hub/uptime.h), so outages do not count. Within a period the clock follows the monotonic clock unconfirmed, and
--- each key gets one more period for that.
+-- A child with keys has a clock of its own, which follows the hub's uptime (doc/dev/uptime.md) for one period at a time.
+-- Then the child has to show that it serves too, by handling a timer. A sleeper does so only when its last key has expired.
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
-local release = require "phub.internal.release"
 
 local keys = {}
 
----@class phub.once.clock  times are in ms. Clocks that 0.2.0 has stored have only `now` and `period`
----@field now integer  when the period began
+---@class phub.once.clock  times are in ms. Earlier releases have stored another `era` or none, and no `ends`
+---@field now integer  its time at `uptime`
+---@field era integer  of the hub's uptime
+---@field uptime integer
+---@field ends integer  it pauses at this time, because a repetition that came in time may still be in the mailbox
 ---@field period integer  of the timer that is running
----@field process? integer  identifies the OS process of `at`
----@field at? integer  process.now() at `now`
----@field wall? integer  the wall clock at `now`; it never goes back
 ---@field all_answered? boolean  no key waits for a reply
----@field era? integer  of the hub's uptime
----@field uptime? integer  at `now`
 ---@field last? integer  only with sleep_after: no key expires later, unless 0.4.0 has stored it
 ---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
+---@field is_suspended? true  the child was suspended at `now`
 
 ---@class phub.once.sweep  a pass over the keys that is under way
 ---@field cursor? integer
@@ -36,17 +30,37 @@ local PERIODS, SLEEPER_PERIODS, LEAST_PERIOD = 24, 3, 1000
 local SWEPT_PER_MS = 10 -- on average, which keeps sweeps near a thousandth of the CPU time
 local STEPS_PER_PERIOD = 8 -- in which `last` advances, so that few calls have to save the clock
 local EARLY_WAKE_MS = 2000 -- a database wakes a sleeper up to a second before its time
-local LATE_WAKE_MS = 600000
-local PROCESS = core.once_random()
+local LATE_WAKE_MS = 5000
+local SLEEP_PER_MARGIN = 64 -- the uptime lags, and each deploy takes a little from it
 
 -- ---- The clock
 
-local function monotonic() return core.now() // 1 | 0 end
+-- Drops the time since `now`, because nothing proves that the child could be served then.
+local function restart_clock(self)
+  local clock = self.clock
+  local era, uptime, lag = core.hub_uptime(self.hub)
+  clock.era = era
+  clock.uptime = uptime + lag
+  clock.ends = clock.now + clock.period
+  clock.is_suspended = nil
+  clock.process, clock.at, clock.wall = nil, nil, nil -- by these, 0.5.0 would add time of its own
+  self:put(instances.CLOCK, clock)
+end
 
--- The clock is paused while its timer is overdue, because a repetition that came in time may still be in the mailbox.
-local function time_of(clock)
-  local passed, period = monotonic() - clock.at, clock.period
-  return clock.now + (passed < period and passed or period)
+-- The bounds of the clock's time, if it never paused. Keys begin at the latest time, and expire by the proven one.
+---@return integer proven
+---@return integer latest
+local function read_clock(self)
+  local clock = self.clock
+  local era, uptime, lag = core.hub_uptime(self.hub)
+  if era ~= clock.era then restart_clock(self) end
+  local proven = clock.now + uptime - clock.uptime
+  return proven, proven + lag
+end
+
+local function proven_time(self)
+  local proven = read_clock(self)
+  return math.min(math.max(proven, self.clock.now), self.clock.ends)
 end
 
 -- The longest period that a key with this lifetime allows.
@@ -56,58 +70,42 @@ local function period_for(self, lifetime)
   return math.max(lifetime // periods, LEAST_PERIOD)
 end
 
-local function wake_time(clock) return clock.last + clock.period // STEPS_PER_PERIOD + EARLY_WAKE_MS end
+local function wake_time(clock)
+  local margin = math.max(clock.last - clock.now, 0) // SLEEP_PER_MARGIN + clock.period // STEPS_PER_PERIOD
+  return math.max(clock.last + margin + EARLY_WAKE_MS, clock.ends)
+end
+
+-- A sleeper that wakes after this time has been unable to start, and nobody knows since when.
+local function wake_deadline(clock) return wake_time(clock) + clock.period // STEPS_PER_PERIOD + LATE_WAKE_MS end
 
 -- Sets the timer to the end of the period. Its note says how much longer the child may sleep.
-local function set_timer(clock, keeps_due)
-  local due = clock.now + clock.period
-  local slack = clock.last and tostring(math.max(wake_time(clock) - due, 0))
-  assert(core.server_noted_timer(core.once_timer, due - time_of(clock), nil, slack, keeps_due))
+local function set_timer(self, keeps_due)
+  local clock = self.clock
+  local _, latest = read_clock(self)
+  local slack = clock.last and tostring(wake_time(clock) - clock.ends)
+  assert(core.server_noted_timer(core.once_timer, math.max(clock.ends - latest, 0), nil, slack, keeps_due))
+  local longest_sleep = clock.last and wake_deadline(clock) - clock.now + clock.period
+  core.hub_measure_uptime(self.hub, longest_sleep or PERIODS * clock.period)
 end
 
-local function note_uptime(self)
+-- Moves `now` to the present. Returns the latest time.
+local function advance(self)
   local clock = self.clock
-  local era, uptime = core.hub_uptime(self.hub)
-  clock.era = era
-  clock.uptime = uptime - (time_of(clock) - clock.now)
-end
-
--- The time since the period began, without outages.
-local function time_served(self)
-  local clock = self.clock
-  local elapsed = math.max(core.wall() - clock.wall, 0)
-  if clock.process == PROCESS then elapsed = monotonic() - clock.at end
-  if release.has_members_before(self.hub, release.V0_5) then -- there is no uptime yet
-    local was_outage = clock.process ~= PROCESS and elapsed > 2 * clock.period
-    return was_outage and 0 or math.min(elapsed, clock.period)
-  end
-  local era, uptime = core.hub_uptime(self.hub)
-  if era == clock.era then uptime = math.max(uptime - clock.uptime, 0) end
-  return math.min(elapsed, uptime)
+  local proven, latest = read_clock(self)
+  local pause = math.max(latest - clock.ends, 0)
+  local gain = math.max(proven - pause - clock.now, 0)
+  clock.now = clock.now + gain
+  clock.uptime = clock.uptime + gain + pause
+  return latest - pause
 end
 
 local function start_period(self, period)
-  local clock, at = self.clock, monotonic()
-  clock.now = clock.now + math.min(time_served(self), clock.period)
-  clock.at, clock.wall = at, math.max(clock.wall + at - clock.at, core.wall())
+  local clock = self.clock
+  clock.ends = advance(self) + period
   clock.period = period
   clock.is_paused = nil
-  note_uptime(self)
   self:put(instances.CLOCK, clock)
-  set_timer(clock)
-end
-
--- The most time that can pass before the timer runs. After more than that, the child was unavailable.
-local function longest_gap(clock, may_have_slept)
-  if may_have_slept then return wake_time(clock) - clock.now + clock.period + LATE_WAKE_MS end
-  return clock.process == PROCESS and math.maxinteger or 2 * clock.period
-end
-
--- Leaves the clock at the end of a period, where it is paused until its overdue timer is handled.
-local function add_sleep(clock, slept)
-  clock.now = clock.now + slept - clock.period
-  clock.wall = clock.wall + slept - clock.period
-  clock.at = monotonic() - clock.period
+  set_timer(self)
 end
 
 --- Continues the clock in a new instance, and sets the timer if the last instance could not save it.
@@ -117,25 +115,35 @@ function keys.resume(self, was_idle)
   local clock = self.clock
   self.covered_expiry = 0
   if not clock then return end
+  if core.once_take_hold_up(self.pid) or clock.is_suspended then restart_clock(self) end
+  local proven, latest = read_clock(self)
   local may_have_slept = was_idle and clock.last and not clock.is_paused
-  clock.wall = clock.wall or core.wall()
-  local gap = time_served(self)
-  if gap > longest_gap(clock, may_have_slept) then gap = 0 end
-  clock.process = PROCESS
-  clock.at = monotonic() - gap
-  if may_have_slept and gap >= clock.period then add_sleep(clock, gap) end
-  note_uptime(self)
-  if not core.once_has_timer() then set_timer(clock) end
+  if may_have_slept and proven <= wake_deadline(clock) then clock.ends = math.max(clock.ends, latest) end
+  if not core.once_has_timer() then set_timer(self) end
+end
+
+--- Keeps the time up to a suspension with the next save. The next instance drops all later time.
+---@param self phub.once.instance  with a clock
+---@param is_first boolean  false after a retry, whose time does not count either
+function keys.note_suspension(self, is_first)
+  if is_first then advance(self) end
+  self.clock.is_suspended = true
+  self:put(instances.CLOCK, self.clock)
 end
 
 --- Records with the next save that the clock is paused, if it is. After a crash, the next instance would otherwise take
 --- the time of a long mailbox for sleep.
 ---@param self phub.once.instance  with a clock
+---@return integer  the latest time that the clock may have
 function keys.note_pause(self)
   local clock = self.clock --[[@as phub.once.clock]]
-  if clock.is_paused or monotonic() - clock.at < clock.period then return end
-  clock.is_paused = true
-  self:put(instances.CLOCK, clock)
+  local _, latest = read_clock(self)
+  if latest < clock.ends then return latest end
+  if not clock.is_paused then
+    clock.is_paused = true
+    self:put(instances.CLOCK, clock)
+  end
+  return clock.ends
 end
 
 -- Lets the child sleep beyond this expiry. An instance's first key always saves the clock: a later instance could
@@ -151,7 +159,7 @@ local function cover(self, expires)
     clock.last = nil -- its spec has changed
   end
   self:put(instances.CLOCK, clock)
-  set_timer(clock, true)
+  set_timer(self, true)
 end
 
 --- The lifetime of a call's key.
@@ -169,14 +177,13 @@ end
 -- The new clock covers the expiry of its first key.
 ---@return phub.once.clock
 local function create_clock(self, period, expires)
-  local clock = { now = 0, period = period, process = PROCESS, at = monotonic(), wall = core.wall() }
-  clock.all_answered = true
+  local era, uptime, lag = core.hub_uptime(self.hub)
+  local clock = { now = 0, era = era, uptime = uptime + lag, ends = period, period = period, all_answered = true }
   if self.sleep_after then clock.last = expires + period // STEPS_PER_PERIOD end
   self.clock = clock
   self.covered_expiry = clock.last or math.maxinteger
-  note_uptime(self)
   self:put(instances.CLOCK, clock)
-  set_timer(clock)
+  set_timer(self)
   return clock
 end
 
@@ -189,9 +196,8 @@ function keys.expiry(self, lifetime)
   local period = period_for(self, lifetime)
   local clock = self.clock or create_clock(self, period, lifetime + period)
   if period < clock.period then start_period(self, period) end
-  local now = time_of(clock)
-  if now - clock.now == clock.period then keys.note_pause(self) end
-  local expires = now + lifetime + period
+  if lifetime < LIFETIME then core.hub_measure_uptime(self.hub, lifetime + 2 * period) end
+  local expires = keys.note_pause(self) + lifetime + period
   if expires > self.covered_expiry then cover(self, expires) end
   return expires
 end
@@ -208,7 +214,7 @@ function keys.find(self, key)
   local receipt = self.open_keys[key] or core.once_saved_record(self.pid, instances.KEY .. key)
   if not receipt then return receipt == false and "unreadable" or "absent" end
   if receipt[1] then receipt = { expires = receipt[1], digest = receipt[2], outcome = { reply = receipt[3] } } end
-  if receipt.expires <= time_of(self.clock) then return "absent" end
+  if receipt.expires <= proven_time(self) then return "absent" end
   if not receipt.outcome then self.open_keys[key] = receipt end
   return "found", receipt
 end
@@ -281,16 +287,18 @@ end
 function keys.expire(self)
   local clock = self.clock
   if not clock then return end
-  if time_of(clock) < (self.sweeps_at or 0) then return start_period(self, clock.period) end
+  if core.once_take_hold_up(self.pid) then restart_clock(self) end
+  local now = proven_time(self)
+  if now < (self.sweeps_at or now) then return start_period(self, clock.period) end
   local sweep = self.sweep or { cursor = 0, earliest = math.maxinteger, latest = 0, removed = 0 }
   self.sweep = sweep
-  local left = sweep_slice(self, time_of(clock))
+  local left = sweep_slice(self, now)
   if left == 0 then return remove_clock(self) end
   if not sweep.cursor then self.sweep = nil end
   if sweep.cursor or sweep.removed > left then return schedule_slice() end
   if self.sleep_after then clock.last = math.max(clock.last or 0, sweep.latest) end
-  self.sweeps_at = time_of(clock) + left // SWEPT_PER_MS
-  local shortest_life = (sweep.earliest - time_of(clock)) // (SLEEPER_PERIODS + 1) * SLEEPER_PERIODS
+  self.sweeps_at = now + left // SWEPT_PER_MS
+  local shortest_life = (sweep.earliest - now) // (SLEEPER_PERIODS + 1) * SLEEPER_PERIODS
   start_period(self, math.max(clock.period, period_for(self, shortest_life)))
 end
 
@@ -299,6 +307,7 @@ end
 function keys.expire_all(self)
   if not self.clock then return end
   self.clock.now = self.clock.now + 2 * MOST_LIFETIME
+  restart_clock(self)
   start_period(self, LEAST_PERIOD)
 end
 

@@ -55,6 +55,9 @@ begin
       end if;
     elsif kinds[i] = 12 then
       outcome := phub.close(h, ns[i], ms[i]);
+    elsif kinds[i] = 18 then
+      perform phub.set_uptime(h, ns[i], a_bytes[i]);
+      continue;
     end if;
     if outcome is null then
       outcome := phub.change(h, me, kinds[i], ids[i], ns[i], ms[i], a_bytes[i], b_bytes[i],

@@ -97,6 +97,8 @@ begin
     elsif kinds[i] = 27 then -- TOKEN
       return query select op, 5::bigint, coalesce(nullif(start, 0), -1), y, z, id, b from phub.child
         where hub = h and id = ids[i] and owner <> -1;
+    elsif kinds[i] = 28 and has_table_privilege('phub.uptime', 'select') then -- UPTIME
+      return query select op, 2::bigint, x, y, z, value, b from phub.uptime where hub = h;
     end if;
   end loop;
 end $$;

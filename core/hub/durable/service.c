@@ -1,0 +1,79 @@
+/* What the storages contribute to the uptime (members/uptime.h): whether they can serve, and the
+ * write that proves it. That write also stores the count. */
+#include "hub/internal.h"
+
+/* Claims need the disks of a majority, and without a roster a write needs one disk. */
+static bool has_enough_disks(const ph_hub *h) {
+  size_t voters = ph__roster_size(h), healthy = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!p->member || p->dead || p->status.flags & PH_IS_FAILING) continue;
+    healthy += p->voter || voters == 0;
+  }
+  return 2 * healthy > voters;
+}
+
+/* A sleeper whose claim is deferred may turn out to be blocked. A ruined child never returns. */
+static bool may_lack_states(const ph_hub *h) {
+  const ph_writers *writers = &h->durable.writers;
+  if (!ph_list_empty(&writers->deferred)) return true;
+  return writers->blocked && writers->blocked > ph__count_ruined(h);
+}
+
+bool ph__durable_can_serve(const ph_hub *h) {
+  if (h->session) return h->session->id && !ph__session_error(h) && !ph__watch_suspects(h);
+  return has_enough_disks(h) && !may_lack_states(h);
+}
+
+/* ---- The stored count */
+
+/* A disk that has failed shows in the node's status. */
+static void on_flushed(ph_hub *h, ph_fence *f) {
+  (void)f;
+  h->uptime.proof.step = PH_PROOF_WRITTEN;
+}
+
+static void on_written(ph_hub *h, ph_query *q, int result) {
+  (void)q;
+  if (result < 0) h->uptime.doubted_at = ph__uptime_now(h);
+  h->uptime.proof.step = PH_PROOF_WRITTEN;
+}
+
+static void pack_count(ph_hub *h, ph_query *q, ph_buf *records) {
+  ph_buf *value = &h->uptime.proof.value;
+  ph_buf_reset(value);
+  ph__uptime_write(h, value);
+  records->oom |= value->oom;
+  q->op.n = (int64_t)h->uptime.count.ms;
+  q->op.a = value->oom ? (ph_key){0} : (ph_key){ph_buf_at(value), ph_buf_size(value)};
+}
+
+void ph__durable_store_uptime(ph_hub *h) {
+  ph_proof *proof = &h->uptime.proof;
+  proof->step = PH_PROOF_WRITES;
+  if (!h->session) {
+    ph__cluster_unstored(h);
+    ph__fence(h, &proof->stored, PH_DISK, on_flushed);
+    return;
+  }
+  ph_hub_query_cancel(h, &proof->query);
+  proof->query = (ph_query){.op.kind = PH_DB_SET_UPTIME, .prepare = pack_count, .done = on_written};
+  ph_hub_query(h, &proof->query);
+}
+
+static int take_count(ph_hub *h, ph_query *q, const ph_db_row *row) {
+  ph_reader r;
+  (void)q;
+  ph_reader_init(&r, row->a.p, row->a.n);
+  return ph__uptime_merge(h, &r);
+}
+
+/* Without the stored count, the hub goes on in an era of its own. */
+static void on_loaded(ph_hub *h, ph_query *q, int result) {
+  (void)h, (void)q, (void)result;
+}
+
+void ph__durable_load_uptime(ph_hub *h) {
+  if (!h->session || ph__observes(h)) return;
+  h->uptime.load = (ph_query){.op.kind = PH_DB_UPTIME, .row = take_count, .done = on_loaded};
+  ph_hub_query(h, &h->uptime.load);
+}

@@ -1,0 +1,143 @@
+-- A key ages only while its actor could have been served (doc/dev/uptime.md).
+local actor = require "phub.actor"
+local folders = require "spec.support.folders"
+local testing = require "phub.testing"
+
+local LIFETIME, WALLETS = 150000, 12
+local SOURCE = [[
+local actor = require "phub.actor"
+for name, ms in pairs { sleeper = 1000, waker = 1000000000 } do
+  local Wallet = actor(name, { state = { n = 0 }, sleep_after = ms })
+  function Wallet:pay() self.n = self.n + 1 return self.n end
+  function Wallet:fail_for(ms) actor.after(0, "check", actor.now() + ms) end
+  function Wallet:check(time) assert(require "phub.core".wall() >= time) end
+end
+]]
+
+local function write(source)
+  local path = folders.new() .. "/app.lua"
+  assert(io.open(path, "w")):write(source):close()
+  return path
+end
+
+-- Returns how many wallets have paid more than once.
+local function pay(node)
+  return node:run(function()
+    local count = 0
+    for i = 1, WALLETS do
+      for _, name in ipairs { "sleeper", "waker" } do
+        local n = _G.assert(actor(name)(i, { key = "k", key_lifetime = LIFETIME, timeout = 60000 }):pay())
+        if n > 1 then count = count + 1 end
+      end
+    end
+    return count
+  end)
+end
+
+local function each(c, verb, ...)
+  for _, i in ipairs { ... } do c[i][verb](c[i]) end
+end
+
+local function set_rows(c, condition)
+  for _, id in ipairs { "sleeper:1", "waker:1" } do c.database:set_row(id, condition) end
+end
+
+local FAULTS = {
+  ["frozen nodes"] = { function(c)
+    each(c, "pause", 1, 2, 3)
+    c:sleep(2 * LIFETIME)
+    each(c, "resume", 1, 2, 3)
+  end },
+  ["many partitions that end before they are detected"] = { only = "directories", function(c)
+    for _ = 1, 60 do
+      c:cut({ 1 }, { 2 }, { 3 })
+      c:sleep(4000)
+      c:heal()
+      c:sleep(1500)
+    end
+  end },
+  ["the absence of both copies, while a majority serves"] = { only = "directories", nodes = 5, function(c)
+    c[1]:run(function() for i = 101, 200 do actor "sleeper"(i):pay() end end) -- so that each pair has some
+    c:sleep(3000)
+    c:cut({ 1, 2, 3 }, { 4, 5 })
+    c:sleep(LIFETIME)
+    c:heal()
+    c:sleep(LIFETIME // 2)
+  end },
+  ["an outage that one node sits out"] = { only = "directories", function(c)
+    each(c, "kill", 2, 3)
+    c:sleep(2 * LIFETIME)
+    each(c, "start", 2, 3)
+  end },
+  ["a full database"] = { only = "PostgreSQL", function(c)
+    c.database:fill(true)
+    c:sleep(LIFETIME)
+    c.database:fill(false)
+    c:sleep(LIFETIME // 2)
+  end },
+  ["locked rows"] = { only = "PostgreSQL", function(c)
+    set_rows(c, "locked")
+    c[1]:run(function() actor "sleeper"(1, { timeout = 3000 }):check(0) end)
+    c:sleep(LIFETIME)
+    set_rows(c, "healthy")
+    c:sleep(LIFETIME // 2)
+  end, spares = 2 },
+  ["a deploy that cannot start their actors"] = { function(c)
+    c:deploy(write((SOURCE:gsub("sleep_after", "state_version = 2, migrate_state = error, %0"))))
+    c:sleep(2 * LIFETIME)
+    c:deploy(write(SOURCE))
+  end },
+  ["repeated suspensions"] = { function(c)
+    for _ = 1, 8 do
+      c[1]:run(function()
+        for i = 1, WALLETS do _G.assert(actor "sleeper"(i):fail_for(30000) and actor "waker"(i):fail_for(30000)) end
+      end)
+      c:sleep(35000)
+    end
+  end },
+}
+
+local ROUTINES = {
+  ["beside a dead node"] = { function(c, round) if round == 1 then c[3]:kill() end end },
+  ["with frequent deploys"] = { function(c) c:deploy(write(SOURCE)) end },
+  ["with frequent restarts of the only node"] = { nodes = 1, function(c)
+    c[1]:kill()
+    c[1]:start()
+  end },
+}
+
+for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" } do
+  local function start(nodes)
+    local c = testing.cluster { nodes = nodes, actors = { write(SOURCE), storage = url or nil } }
+    pay(c[1])
+    c:sleep(3000)
+    return c
+  end
+
+  describe("with " .. name .. ", keys", function()
+    after_each(folders.remove)
+
+    for title, fault in pairs(FAULTS) do
+      if (fault.only or name) == name then
+        it("outlast " .. title .. ", and expire later", function()
+          local c <close> = start(fault.nodes)
+          fault[1](c)
+          assert.equal(fault.spares and 2 * WALLETS - fault.spares or 0, pay(c[1]))
+          c:sleep(1.5 * LIFETIME)
+          assert.equal(2 * WALLETS, pay(c[1]))
+        end)
+      end
+    end
+
+    for title, routine in pairs(ROUTINES) do
+      it("expire " .. title, function()
+        local c <close> = start(routine.nodes)
+        for round = 1, 8 do
+          routine[1](c, round)
+          c:sleep(LIFETIME // 5)
+        end
+        assert.equal(2 * WALLETS, pay(c[1]))
+      end)
+    end
+  end)
+end
