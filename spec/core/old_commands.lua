@@ -34,10 +34,10 @@ local backup = folder .. "/backup"
 member:phub(0, "call", "item:i2", "run", 'select(2, ...).after(3600000, "remove")')
 for number, node in ipairs { member, old } do
   node:phub(0, "backup", backup)
-  node:phub(0, "each", "item", "a<=8", "--yes", "--delete", "--file", folder .. "/job" .. number)
-  assert(node:phub(0, "find", "item", "a<=8", "--count") == "0\n")
+  node:phub(0, "each", "item", "a<9", "--yes", "--delete", "--file", folder .. "/job" .. number)
+  assert(node:phub(0, "find", "item", "a<9", "--count") == "0\n")
   node:phub(0, "restore", backup, "--yes", "--only", "item:i1", "item:i2")
-  assert(node:phub(0, "find", "item", "a<=8", "--count") == "2\n")
+  assert(node:phub(0, "find", "item", "a<9", "--count") == "2\n")
   node:phub(0, "restore", backup, "--yes", "--replace", "--only", "item:i1")
   assert(node:phub(1, "restore", backup, "--yes", "--replace", "--only", "item:i2"):find "timers cannot be compared")
   node:phub(0, "restore", backup, "--yes", "--replace", "--timers", "restore", "--only", "item:i2")
