@@ -143,8 +143,10 @@ describe("a ruined actor", function()
     for number = 1, 3 do
       local node = cluster[number]
       cluster:sleep(5000)
-      for kind in pairs((operated.problems(node))) do
-        assert.is_true(kind == "damaged_children" or kind == "waiting_children", kind)
+      for _, problem in ipairs((select(2, operated.problems(node)))) do
+        local is_of_operator = world.operator and problem.text:find(world.operator.name, 1, true) -- it runs no hub
+        local is_of_child = problem.kind == "damaged_children" or problem.kind == "waiting_children"
+        assert.is_true(is_of_child or is_of_operator ~= nil, problem.text)
       end
       local took = node:run(function()
         local began = core.now()
@@ -154,9 +156,14 @@ describe("a ruined actor", function()
       end)
       assert.is_true(took < 3000, "the leaving node has waited for progress")
       node:kill()
+      cluster:sleep(5000)
+      assert_refused(cluster[number % 3 + 1], call)
+      assert.same({ false, { { kind = "ruined", id = "even:6" } } }, { world:back_up(number % 3 + 1) })
       node:start()
       cluster:sleep(5000)
       assert_refused(node, call)
+      world:verify(number)
+      assert.equal(0, world:status(number).findings, "the node has written new files again")
       assert.same({ 6 }, world:add(number, damaged.all_books(), 1))
     end
     assert.is_false(world:has_reported_loss())

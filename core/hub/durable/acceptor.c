@@ -36,7 +36,7 @@ static bool is_wanted(const ph_hub *h, const response *x, const ph_copy *c) {
 /* A grant without the copies would hide writes, so there is none if they cannot be read. */
 static bool load_wanted(ph_hub *h, const ph_peer *to, const response *x, const ph_reg *reg) {
   for (ph_copy *c = reg->copies; c; c = c->next)
-    if (is_wanted(h, x, c) && ph__cargo_load(h, to, c)) return false;
+    if (is_wanted(h, x, c) && ph__cargo_load(h, to, c) && !ph__is_remains(h, c)) return false;
   return true;
 }
 

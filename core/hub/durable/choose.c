@@ -254,12 +254,14 @@ static void prefer_later_import(choice *x) {
   if (!is_accounted_for && ph__copy_compare(import, x->base) > 0) x->base = import;
 }
 
-/* A fresh state would replace the last copy, so that takes the operator's stop of the child. */
+/* A fresh state would replace the last copy, so that takes the operator's stop of the child. A
+ * ruined child stays ruined while a node with its remains is absent. */
 static void protect_remains(choice *x, bool is_deleted) {
   ph_candidacy *a = x->w->attempt;
   const ph_handle *handle = x->w->handle;
   if (a->remains == PH_REMAINS_NONE && !ph__has_remains(x->h, x->reg, handle->num)) return;
-  bool starts_afresh = !x->base && !x->waits && !is_deleted && !handle->removes;
+  bool may_get_copy = x->waits && !(x->blocked && x->reg->was_ruined);
+  bool starts_afresh = !x->base && !may_get_copy && !is_deleted && !handle->removes;
   ph_remains found = starts_afresh ? PH_REMAINS_ONLY : PH_REMAINS_SOME;
   if (starts_afresh) await(x, NULL);
   if (found == a->remains) return;

@@ -32,15 +32,15 @@ void ph_hub_damaged(ph_hub *h, const char *why) {
 
 /* ---- Damaged copies */
 
-static void condemn(ph_hub *h, ph_copy *c, const char *why) {
+static void condemn(ph_hub *h, ph_copy *c) {
   c->is_damaged = true;
   ph__row_dirty(h, c->reg->row);
-  ph_hub_damaged(h, why);
 }
 
 void ph__copy_state_damaged(ph_hub *h, ph_copy *c) {
   c->is_irreparable = false; /* nothing remains */
-  condemn(h, c, "a saved state is unreadable");
+  condemn(h, c);
+  ph_hub_damaged(h, "a saved state is unreadable");
 }
 
 bool ph__is_remains(const ph_hub *h, const ph_copy *c) {
@@ -72,6 +72,18 @@ size_t ph__count_ruined(const ph_hub *h) {
   return count;
 }
 
+static int skip_record(void *ctx, ph_key value) {
+  (void)ctx, (void)value;
+  return 0;
+}
+
+/* Remains are found again after each start. An earlier repair has left out their damaged records,
+ * so another one would change nothing. */
+static bool has_sound_files(const ph_hub *h, const ph_copy *c) {
+  ph_store *store = h->cfg.store;
+  return store->get_keyed(store, c->records.seed, ph__register_id(c->reg), skip_record, NULL) == 0;
+}
+
 /* A damaged copy gives way to that of the other node. If there is no other node, the child would
  * restart without its keys, so the copy stays, and the child cannot start. */
 void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
@@ -82,7 +94,8 @@ void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
       ph__quorum_size(h) && (c->kind == PH_COPY_VALUE || c->kind == PH_COPY_IMPORTED);
   if (c->epoch.second || (leaves_remains && ph__is_import(c))) {
     if (!c->is_damaged) c->is_irreparable = leaves_remains;
-    condemn(h, c, why);
+    condemn(h, c);
+    if (!ph__is_import(c) || !has_sound_files(h, c)) ph_hub_damaged(h, why);
   } else if (!c->is_irreparable) {
     c->is_irreparable = true;
     ph__damage_note(h, why);

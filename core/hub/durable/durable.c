@@ -136,6 +136,7 @@ static ph_register_list list_for(const ph_hub *h, const ph_reg *reg) {
 void ph__durable_look(ph_hub *h, ph_row *r) {
   ph_reg *reg = r->reg;
   if (!reg) return;
+  if (ph__is_known_ruined(r)) reg->was_ruined = true;
   ph__copies_drop_damaged(h, reg);
   ph__copies_tidy(h, reg);
   ph__copies_evict(h, reg);

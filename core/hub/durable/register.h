@@ -137,6 +137,7 @@ typedef struct ph_reg { /* ph_row.reg: freed by ph__durable_look once it is empt
   uint32_t pulled; /* the last transfer that has named it */
   uint8_t listed;  /* ph_register_list */
   uint8_t age;     /* seconds in `unattended`, up to 2 */
+  bool was_ruined; /* a holder has announced that, and no claim has committed since */
 } ph_reg;
 
 typedef enum ph_register_list {

@@ -210,6 +210,7 @@ int ph__claim_learn(ph_hub *h, ph_reg *reg, const ph_claim *c) {
   int err = ph__claim_insert(h, reg, c);
   if (err || !retires || !(c->flags & PH_CLAIM_COMMITTED)) return err;
   ph_claim *kept = ph__claim_find(reg, c->epoch);
+  if (kept->next) reg->was_ruined = false;
   while (kept->next) ph__claim_drop(h, reg, kept->next);
   return 0;
 }

@@ -152,20 +152,9 @@ static int refuse_claim(const ph_hub *h, const ph_row *r, const ph_claim *c, ph_
   return PH_ECONFLICT;
 }
 
-static bool may_have_unread_copy(const ph_hub *h, const ph_reg *reg) {
-  for (const ph_claim *c = reg->claims; c; c = c->next) {
-    bool has_written = c->flags & PH_CLAIM_COMMITTED || ph__copy_find(reg, c->epoch);
-    bool lacks_node = is_missing(h, c->epoch.owner) || is_missing(h, c->epoch.second);
-    if (lacks_node && (has_written || !is_settled(h, c))) return true;
-    if (c->flags & PH_CLAIM_COMMITTED) break;
-  }
-  return false;
-}
-
 bool ph__evidence_shows_ruin(ph_hub *h, const ph_reg *reg) {
   const ph_claim *last = ph__highest_committed(reg);
   bool has_damaged_copy = false;
-  if (may_have_unread_copy(h, reg)) return false;
   for (ph_copy *c = reg->copies; c; c = c->next) {
     bool is_retired = last && !ph__is_import(c) && ph__epoch_compare(c->epoch, last->epoch) < 0;
     if (is_retired || ph__is_obsolete(h, reg, c->num)) continue;

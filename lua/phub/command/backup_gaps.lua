@@ -9,8 +9,8 @@ local MOST_NAMED = 400 -- of each kind, so that the longest ids fit into one blo
 
 local TEXTS = {
   ruined = {
-    named = "%s is missing, because all of its copies are damaged",
-    unnamed = "more children are missing, because all of their copies are damaged",
+    named = "%s is missing, because all of its reachable copies are damaged",
+    unnamed = "more children are missing, because all of their reachable copies are damaged",
   },
   lost = {
     named = "%s may have lost acknowledged writes",

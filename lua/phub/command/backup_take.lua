@@ -21,7 +21,7 @@ local IS_TEMPORARY = {
 ---@field states integer
 ---@field warnings? string[]  about nodes whose data had to be taken from the others
 ---@field gaps? phub.backup.gap[]
----@field may_be_repaired? boolean  a child is left out that the nodes have not given up: they may have it in memory
+---@field may_be_repaired? boolean  a child is left out that the nodes have not given up
 ---@field hub? string
 ---@field time? integer  in seconds since 1970
 ---@field file? string
@@ -58,38 +58,38 @@ local function write_file(remote, workspace, pause_ms)
   return summary
 end
 
+---@param summary? phub.backup.summary
+---@param err? phub.error
+---@return string?
+local function reason_to_retry(summary, err)
+  if err and IS_TEMPORARY[err.code] then return err.message end
+  if summary and summary.may_be_repaired then return "a child is damaged on all disks that were read" end
+  return nil
+end
+
 --- The hub pauses for a slow disk only if the backup has failed without that disk.
 ---@param link phub.command.link
 ---@param hub? string
 ---@param workspace string
 ---@return phub.backup.summary?, phub.error?, phub.backup.plan?
 local function attempt(link, hub, workspace)
-  local summary, failure
+  local summary, failure, plan, reason
   for _, pause_ms in ipairs(PAUSES_MS) do
-    if failure then out.complain(failure.message .. "; trying again with a longer pause") end
+    if reason then out.complain(reason .. "; trying again with a longer pause") end
     local remote <close>, err = backup_session.open(link, hub, true)
     if not remote then return nil, err end
     summary, failure = write_file(remote, workspace, pause_ms)
-    if summary then return summary, nil, remote.plan end
-    local may_need_slow_disk = remote.has_slow_disk and IS_TEMPORARY[assert(failure).code]
-    if not may_need_slow_disk then break end
+    plan = remote.plan
+    reason = reason_to_retry(summary, failure)
+    if not reason or not remote.has_slow_disk then break end
   end
-  return nil, failure
+  return summary, failure, plan
 end
 
 ---@class phub.backup.options
 ---@field hub? string
 ---@field is_kept? boolean  it gets its name, and counts as the last backup in the metrics, only if it has no gaps
 ---@field timeout_ms? number  for further attempts. It begins at the first failure, since an attempt may take hours
-
----@param summary? phub.backup.summary
----@param err? phub.error
----@return string?
-local function reason_to_retry(summary, err)
-  if err and IS_TEMPORARY[err.code] then return err.message end
-  if summary and summary.may_be_repaired then return "the nodes may yet repair a child that is damaged on all disks" end
-  return nil
-end
 
 ---@param link phub.command.link
 ---@param options phub.backup.options
