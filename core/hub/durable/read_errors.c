@@ -20,9 +20,10 @@ bool ph__may_lack_copies(const ph_hub *h) {
   return damage->read_error != PH_READ_ERROR_WAITS || h->storage.verifier.bad.missing;
 }
 
-static bool is_intact_peer(const ph_hub *h, uint64_t id) {
+static bool is_intact_peer(const ph_hub *h, uint64_t id, bool is_lazy) {
   const ph_peer *p = id ? ph__peer(h, id) : NULL;
   if (!p || p == h->durable.peers.self || p->dead || !ph__is_responsive(p)) return false;
+  if (is_lazy && p->status.flags & PH_IS_FAILING) return false; /* it has the copy only in memory */
   return !(p->status.flags & PH_MAY_LACK_COPIES);
 }
 
@@ -30,7 +31,9 @@ static bool has_copy_elsewhere(const ph_hub *h, const ph_copy *c) {
   const ph_claim *last = ph__highest_committed(c->reg);
   if (!last && ph__is_import(c)) return false;
   ph_epoch pair = last ? last->epoch : c->epoch;
-  return is_intact_peer(h, pair.owner) || is_intact_peer(h, pair.second);
+  unsigned flags = last ? last->flags : 0;
+  return is_intact_peer(h, pair.owner, flags & PH_CLAIM_LAZY_OWNER) ||
+         is_intact_peer(h, pair.second, flags & PH_CLAIM_LAZY_SECOND);
 }
 
 static bool has_only_copy(const ph_hub *h) {
