@@ -134,7 +134,8 @@ describe("a backup", function()
         run_on(nodes[i], 'require "phub.core".hub_verify "actors"') -- which writes
         nodes[i].process:expect_error("cannot be written", MS)
       end
-      back_up(nodes[1], 1)
+      local text = back_up(nodes[1], 1)
+      assert.matches(nodes[1].name:gsub("%p", "%%%0") .. ": [^\n]*full", text)
       for _, node in ipairs(nodes) do node.process:kill() end
     end)
   end
