@@ -2,7 +2,6 @@
 --
 -- The sockets inside never block. Where luasocket would wait, process.wait_fd does.
 local core = require "phub.core"
-local default_ca = require "phub.internal.default_ca"
 local process = require "phub.process"
 local schema = require "phub.internal.schema"
 
@@ -392,7 +391,8 @@ end
 ---@return fun(): phub.socket.object?
 function socket.https(parameters)
   local own = { mode = "client", protocol = "any", verify = "peer", capath = "/etc/ssl/certs" }
-  if not (parameters and parameters.capath) then own.cafile = default_ca() end
+  local extra_cas, kind = core.real_path(os.getenv "SSL_CERT_FILE" or "")
+  if kind == "file" and not (parameters and parameters.capath) then own.cafile = extra_cas end
   for key, value in pairs(parameters or {}) do own[key] = value end
   return function()
     local object, err = socket.tcp()

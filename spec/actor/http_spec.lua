@@ -1,7 +1,9 @@
 -- phub.http against servers on the loopback interface.
 local phub = require "phub"
 local certificates = require "spec.support.certificates"
+local folders = require "spec.support.folders"
 local http = require "phub.http"
+local network = require "spec.support.network"
 local os_process = require "spec.support.os_process"
 local process = phub.process
 
@@ -153,6 +155,48 @@ describe("phub.http", function()
     assert.matches("SSL_CERT_FILE is .*missing.pem", select(2, http.request { url = url }).message)
     server:close()
     assert.equal("bad_certificate", code { url = serve_as "elsewhere", ca = dir .. "ca.pem" })
+  end)
+end)
+
+describe("SSL_CERT_FILE", function()
+  it("adds to the system's CAs, also if it is missing or either file changes", function()
+    local problem = network.missing() -- a mount namespace needs the same rights
+    if problem then return pending(problem) end
+    finally(function()
+      os_process.finish()
+      folders.remove()
+    end)
+    local folder = folders.new()
+    folders.write(folder .. "/main.lua", [[
+      local phub, folders = require "phub", require "spec.support.folders"
+      local dir, folder = ...
+      local server = assert(phub.socket.serve("127.0.0.1", 0, function(client)
+        local own = dir .. "/127.0.0.1"
+        local tls = { mode = "server", protocol = "any", certificate = own .. ".pem", key = own .. ".key" }
+        if not client:starttls(tls) then return end
+        repeat until (client:receive() or "") == ""
+        client:send "HTTP/1.1 204 X\r\nConnection: close\r\n\r\n"
+      end))
+      local _, port = server:getsockname()
+      local function change(file, certificate, is_trusted)
+        folders.write(folder .. file, folders.read(dir .. certificate):sub(1, -2))
+        for _ = 1, 200 do
+          if (phub.http.request { url = "https://127.0.0.1:" .. port } ~= nil) == is_trusted then return end
+          phub.process.sleep(50)
+        end
+        error(file .. " is " .. certificate)
+      end
+      change("/ca-certificates.crt", "/ca.pem", true)
+      assert(phub.socket.https { verify = "none" }():connect("127.0.0.1", port))
+      change("/extra.pem", "/elsewhere.pem", true)
+      change("/ca-certificates.crt", "/elsewhere.pem", false)
+      change("/extra.pem", "/ca.pem", true)
+      server:close()
+    ]])
+    local command = [[unshare -m sh -c 'LD_PRELOAD= mount --bind $0 /etc/ssl/certs && exec %s $0/main.lua %s $0' %s]]
+    local result, _, errors = os_process.sh(command:format(require "luv".exepath(), certificates.dir(), folder), 120000,
+      { env = { SSL_CERT_FILE = folder .. "/extra.pem" } })
+    assert.same({ code = 0 }, result, errors)
   end)
 end)
 

@@ -3,7 +3,6 @@
 -- libcurl could follow them, but before 8.13 it would repeat a DELETE or a PUT at the address of a 303.
 local allowed_hosts = require "phub.http.allowed_hosts"
 local core = require "phub.core"
-local default_ca = require "phub.internal.default_ca"
 local exchange = require "phub.http.exchange"
 
 local transport = {}
@@ -73,16 +72,15 @@ end
 ---@return boolean? is_unsent  the server has received nothing
 function transport.send(request, is_fresh)
   local outgoing = { url = request.url, method = request.method, headers = request.headers, body = request.body,
-    max_size = math.max(request.max_size, request.redirects > 0 and MAX_REDIRECT_BODY or 0),
-    ca = request.ca or default_ca(),
+    max_size = math.max(request.max_size, request.redirects > 0 and MAX_REDIRECT_BODY or 0), ca = request.ca,
     deadline = core.now() + request.timeout, is_fresh = is_fresh, stream = request.stream,
     interruption = request.interruption, completes_if_sent = request.completes_if_sent,
     idle_timeout = request.idle_timeout, is_direct = request.is_direct }
   for hop = 0, request.redirects do
     local outcome = run(outgoing)
     local response = outcome.response
-    if outcome.code == "bad_certificate" and outgoing.ca ~= request.ca then
-      outcome.message = ("%s (SSL_CERT_FILE is %s)"):format(outcome.message, outgoing.ca)
+    if outcome.code == "bad_certificate" and not request.ca and os.getenv "SSL_CERT_FILE" then
+      outcome.message = ("%s (SSL_CERT_FILE is %s)"):format(outcome.message, os.getenv "SSL_CERT_FILE")
     end
     if not response and hop > 0 then return nil, outcome.code, "after a redirect: " .. outcome.message end
     if not response then return nil, outcome.code, outcome.message, outcome.is_unsent end

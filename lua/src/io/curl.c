@@ -4,6 +4,7 @@
 #include <dlfcn.h>
 #include <locale.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -13,6 +14,7 @@
 #include <uv.h>
 
 #include "base/list.h"
+#include "io/ca_bundle.h"
 #include "io/io.h"
 #include "preempt/pieces.h"
 #include "values/values.h"
@@ -78,9 +80,11 @@ typedef struct client {
   ph_list readable;    /* streams that have received data since the last `advance` */
   struct stat ca;      /* of the file of CAs that the latest transfer has used */
   uint64_t ca_seen_at; /* uv_hrtime() when that version of the file was first seen */
+  lph_ca_bundle default_cas;
 } client;
 
-static const client closed_client = {.epoll = -1, .timer = -1, .queue_event = -1};
+static const client closed_client = {
+    .epoll = -1, .timer = -1, .queue_event = -1, .default_cas.fd = -1};
 
 /* Its user value anchors the client, which is therefore finalised later. */
 typedef struct transfer {
@@ -127,6 +131,7 @@ static int client_close(lua_State *L) {
   if (c->epoll >= 0) close(c->epoll);
   if (c->timer >= 0) close(c->timer);
   if (c->queue_event >= 0) close(c->queue_event);
+  lph_ca_bundle_deinit(&c->default_cas);
   *c = closed_client;
   return 0;
 }
@@ -327,22 +332,27 @@ static bool set_sending(transfer *t, bool is_fresh) {
 }
 
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
-static bool is_same_file(const struct stat *a, const struct stat *b) {
-  return a->st_ino == b->st_ino && a->st_size == b->st_size &&
-         a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
-}
-
 /* For how many seconds libcurl may have cached this file of CAs: since the file has changed, but at
  * least 1, because 0 would parse it for each connection. */
 static long ca_cache_seconds(client *c, const char *path) {
   struct stat now;
   if (stat(path, &now) != 0) return 0;
-  if (!is_same_file(&now, &c->ca)) c->ca_seen_at = uv_hrtime();
+  if (!lph_is_same_file_version(&now, &c->ca)) c->ca_seen_at = uv_hrtime();
   c->ca = now;
   uint64_t seconds = (uv_hrtime() - c->ca_seen_at) / 1000000000;
   return seconds < 1 ? 1 : seconds > MAX_CA_CACHE_S ? MAX_CA_CACHE_S : (long)seconds;
 }
 #endif
+
+/* The system's CAs and those of SSL_CERT_FILE, which libcurl does not read itself. An older libcurl
+ * does not name the system's file, but keeps its directory. */
+static const char *default_ca(const transfer *t) {
+  const char *system = NULL;
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+  curl.easy_getinfo(t->easy, CURLINFO_CAINFO, &system);
+#endif
+  return lph_ca_bundle_join(&t->client->default_cas, system, getenv("SSL_CERT_FILE"));
+}
 
 /* - With HTTP/2, libcurl would keep a connection on which a request has timed out.
  * - A resumed TLS session would skip the check against a new file of CAs.
@@ -353,8 +363,11 @@ static bool set_connection(transfer *t, const char *ca) {
       !SET(SUPPRESS_CONNECT_HEADERS, 1L))
     return false;
   if (ca && !(SET(CAINFO, ca) && SET(CAPATH, NULL))) return false;
+  if (!ca) {
+    ca = default_ca(t);
+    if (ca && !SET(CAINFO, ca)) return false;
+  }
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
-  if (!ca) curl.easy_getinfo(t->easy, CURLINFO_CAINFO, &ca);
   if (ca) (void)(SET(CAPATH, NULL) && SET(CA_CACHE_TIMEOUT, ca_cache_seconds(t->client, ca)));
   return SET(QUICK_EXIT, 1L) && SET(PROTOCOLS_STR, "http,https");
 #else
