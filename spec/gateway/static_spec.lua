@@ -3,6 +3,7 @@ local uv = require "luv"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
+local network = require "spec.support.network"
 
 local TIME, DATE = 784111777, "Sun, 06 Nov 1994 08:49:37 GMT"
 local EARLIER, LATER = "Sat, 05 Nov 1994 08:49:37 GMT", "Mon, 07 Nov 1994 08:49:37 GMT"
@@ -131,6 +132,32 @@ describe("static files", function()
     for _, name in ipairs { "..data/index.html", "..2026_01.5/index.html", "env", "git" } do
       assert.equal(404, get("/map/" .. name), name)
     end
+  end)
+
+  it("may not be links into other directories whose names begin with two dots", function()
+    assert(uv.fs_mkdir(folder .. "/..private", 448))
+    write("/..private/notes.txt", "x")
+    assert(uv.fs_symlink("..private/notes.txt", folder .. "/notes.txt"))
+    assert.equal(404, (get "/notes.txt"))
+  end)
+
+  it("do not include a Kubernetes Secret, unless it is the static directory itself", function()
+    local problem = network.missing() -- a mount namespace needs the same rights
+    if problem then return pending(problem) end
+    local volume = folder .. "/secrets"
+    assert(uv.fs_mkdir(volume, 448))
+    local MOUNT = [[
+      (unset LD_PRELOAD && mount -t tmpfs tmpfs "$0" && cd "$0" && mkdir ..2026_01.5 && ln -s ..2026_01.5 ..data &&
+        echo 1 >..data/token.json && ln -s ..data/token.json . && echo x >plain.txt) && exec "$@"
+    ]]
+    local function serve(root)
+      return gateway.serve(gateway.APP,
+        { args = { "--static", root }, within = { "unshare", "-m", "sh", "-c", MOUNT, volume } })
+    end
+    local above = serve(folder)
+    assert.equal(404, (above:get "/secrets/token.json"))
+    assert.equal(200, (above:get "/secrets/plain.txt"))
+    assert.equal(200, (serve(volume):get "/token.json"))
   end)
 
   it("are closed after each kind of response", function()

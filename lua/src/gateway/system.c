@@ -2,12 +2,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <mimalloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -28,6 +30,16 @@ static int real_path(lua_State *L) {
   lua_pushstring(L, resolved);
   lua_pushstring(L, S_ISDIR(st.st_mode) ? "directory" : "file");
   return 2;
+}
+
+/* may_be_tmpfs_mount(directory) -> false if it is known not to be the mount point of a tmpfs */
+static int may_be_tmpfs_mount(lua_State *L) {
+  const char *path = luaL_checkstring(L, 1), *above = lua_pushfstring(L, "%s/..", path);
+  struct statfs system;
+  struct stat own, parent;
+  bool is_known = statfs(path, &system) == 0 && stat(path, &own) == 0 && stat(above, &parent) == 0;
+  lua_pushboolean(L, !is_known || (system.f_type == TMPFS_MAGIC && own.st_dev != parent.st_dev));
+  return 1;
 }
 
 static int close_file(lua_State *L) {
@@ -142,6 +154,7 @@ static int exec(lua_State *L) {
 }
 
 const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
+                                         {"may_be_tmpfs_mount", may_be_tmpfs_mount},
                                          {"open_file", open_file},
                                          {"raise_files_limit", raise_files_limit},
                                          {"open_files_limit", open_files_limit},

@@ -38,6 +38,20 @@ function private.is_name(path)
   return not WEB_ASSETS[extension] and path:match "^.*/(.*)":find "%.luac?%f[^a-z]" ~= nil
 end
 
+--- As `is_name`, for a path to which links have led. The files of a Kubernetes volume are links through ..data into a
+--- hidden directory named ..TIME, which an update replaces. Secrets have that layout too, but on a tmpfs.
+---@param root string  without links
+---@param path string  below the root, with a leading slash and without links
+---@return boolean
+function private.is_target(root, path)
+  local volume, version, name = path:match "^(.-)(/%.%.[^/]+)(/.*)$"
+  if not volume then return private.is_name(path) end
+  local directory = root .. volume
+  local is_version = version:find "^/%.%.%d%d%d%d_" or core.real_path(directory .. "/..data") == directory .. version
+  local may_be_secret = volume ~= "" and core.may_be_tmpfs_mount(directory)
+  return not is_version or may_be_secret or private.is_name(volume .. name)
+end
+
 ---@param head string
 ---@return boolean
 local function has_private_key(head)

@@ -42,9 +42,7 @@ local function resolve(root, name)
   if private.is_name(name) then return nil end
   local path, kind = core.real_path(root .. name)
   if not path or path:sub(1, #root + 1) ~= root .. "/" then return nil end
-  -- The files of a Kubernetes volume are links into a directory named ..TIME, which an update replaces.
-  local target = path:sub(#root + 1):gsub("/%.%.[^/]+/", "/")
-  if private.is_name(target) then return nil end
+  if private.is_target(root, path:sub(#root + 1)) then return nil end
   if kind == "file" and (private.may_hold_key(path) or private.is_storage_lock(path)) then return nil end
   return path, kind
 end
