@@ -1,4 +1,5 @@
 -- Requests at the edges of RFC 9110 and 9112, and peers that a gateway without a secret must not serve.
+local compile = require "spec.support.compile"
 local eventually = require "spec.support.eventually"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"
@@ -55,24 +56,39 @@ describe("a gateway without a secret", function()
     assert.equal(403, status)
     assert.matches("HTTP/1.0.*PHUB_GATEWAY_SECRET.*openssl rand", body.error.message)
   end)
-
-  it("refuses a peer that has closed its socket", function()
-    local function refusals() return tonumber(node:metrics():match 'method="",status="403"} (%d+)') or 0 end
-    local before = refusals()
-    node.process:signal "stop"
-    node:connect():send("POST", "/wallet/gone/deposit", { amount = 1 }):close()
-    node.process:signal "cont"
-    eventually(function() return refusals() == before + 1 end)
-    assert.equal(404, (node:get "/wallet/gone"))
-  end)
-
-  local as_root = uv.getuid() == 0 and it or pending
-  as_root("refuses the peers of other OS users", function()
-    local command = "setpriv --reuid %d curl -s --noproxy '*' -d '' %s/vault/a/open"
-    local function call_as(uid)
-      return (select(2, os_process.sh(command:format(uid, node.url), nil, { env = { LD_PRELOAD = false } })))
-    end
-    assert.equal("true\n", call_as(0))
-    assert.matches("OS user.*PHUB_GATEWAY_SECRET", call_as(65534))
-  end)
 end)
+
+for _, kernel in ipairs { "with", "without" } do
+  describe(("a gateway without a secret, on a kernel %s sock_diag,"):format(kernel), function()
+    local node
+    setup(function()
+      local shim = kernel == "without" and compile "no_sock_diag" or nil
+      local within = shim and { "env", ("LD_PRELOAD=%s:%s"):format(os.getenv "LD_PRELOAD" or "", shim) }
+      node = gateway.serve(gateway.APP, { within = within })
+      if shim then os.remove(shim) end
+    end)
+    teardown(gateway.finish)
+
+    it("serves its own OS user", function() assert.equal(200, (node:post "/vault/a/open")) end)
+
+    it("refuses a peer that has closed its socket", function()
+      local function refusals() return tonumber(node:metrics():match 'method="",status="403"} (%d+)') or 0 end
+      local before = refusals()
+      node.process:signal "stop"
+      node:connect():send("POST", "/wallet/gone/deposit", { amount = 1 }):close()
+      node.process:signal "cont"
+      eventually(function() return refusals() == before + 1 end)
+      assert.equal(404, (node:get "/wallet/gone"))
+    end)
+
+    local as_root = uv.getuid() == 0 and it or pending
+    as_root("refuses the peers of other OS users", function()
+      local command = "setpriv --reuid %d curl -s --noproxy '*' -d '' %s/vault/a/open"
+      local function call_as(uid)
+        return (select(2, os_process.sh(command:format(uid, node.url), nil, { env = { LD_PRELOAD = false } })))
+      end
+      assert.equal("true\n", call_as(0))
+      assert.matches("OS user.*PHUB_GATEWAY_SECRET", call_as(65534))
+    end)
+  end)
+end

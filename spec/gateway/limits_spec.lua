@@ -29,10 +29,13 @@ describe("a gateway", function()
     assert.equal(413, status("", { ["Content-Length"] = 1 << 40, Expect = "100-continue" }))
     for _, headers in ipairs {
       { ["Transfer-Encoding"] = "chunked" }, { ["content-length"] = 1 }, { ["Content-Length"] = "-1" },
-      { ["Content-Length"] = false, ["Transfer-Encoding"] = "gzip" }, { ["Transfer-Encoding "] = "chunked" },
+      { ["Transfer-Encoding "] = "chunked" },
     } do
       assert.equal(400, status("{}", headers))
     end
+    -- Newer versions of libmicrohttpd refuse an unknown coding themselves, with the 501 of RFC 9112, section 6.1.
+    local refusal = status("{}", { ["Content-Length"] = false, ["Transfer-Encoding"] = "gzip" })
+    assert.is_true(refusal == 400 or refusal == 501, refusal)
     assert.equal(400, (node:get("/_watch?" .. ("a&"):rep(5000))))
     for _, count in ipairs { 500, 2000, 5000, 9000 } do -- the library makes a record for each cookie and header
       for _, cookies in ipairs { ("a=b;"):rep(count), ("a"):rep(4 * count), ("\r\nA: b"):rep(count) } do
