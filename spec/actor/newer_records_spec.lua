@@ -1,5 +1,7 @@
 -- Records that a later release has written suspend their actor, and stay as they are.
 local begin = require "spec.support.deployed_task".begin
+local checked = require "spec.support.checked"
+local folders = require "spec.support.folders"
 
 local TRIAL = 'send "a" sleep(3 * MINUTE) send "b"'
 
@@ -69,6 +71,14 @@ describe("a journal of an unknown version", function()
     assert.is_table(ask(task, "abandon"))
     assert.equal("a@0", task:effects_at(4))
     assert.is_nil(task:journal())
+  end)
+
+  it("is an error of phub check", function()
+    finally(folders.remove)
+    local task <close> = begin_with("J", with("version", 5))
+    local report = checked.report(task.file, checked.backup(task.cluster))
+    assert.equal(1, report.code)
+    assert.matches("would be suspended: its journal has the unknown version 5", report.text)
   end)
 
   it("cannot be abandoned if its caller is unknown", function()

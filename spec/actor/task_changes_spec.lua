@@ -147,6 +147,27 @@ describe("a task's answer of actor.changed", function()
     assert.is_nil(task:journal())
   end)
 
+  it("holds after many names with a round, which do not make the calls grow", function()
+    local COUNT = [[ function Job.count()
+      send(#require "phub.core".once_pack(require "phub.once".run().message.origin, "origin") < 3000)
+      send(actor.changed "x1000") end]]
+    local REST = "sleep(2 * MINUTE) job:ship() job:count()"
+    local task <close> = begin('send "charge" ' .. REST, { members = members "" })
+    task:deploy(1, EARLY .. 'for i = 1, 1000 do actor.changed("x" .. i) end ' .. REST, LATE .. COUNT)
+    assert.equal("charge@0 true@2 false@2", task:effects_at(3))
+  end)
+
+  it("keeps a cast until the owner's code has the marker", function()
+    local REST = "local later = Job(1, { cast = true }) later:pause() later:ship()"
+    local PAUSE = " function Job.pause() sleep(2 * MINUTE) end"
+    local NEW_TASK = REST:gsub("later:ship", EARLY .. "%0")
+    local task <close> = begin(NEW_TASK, { members = LATE .. PAUSE })
+    task:deploy(1, 'send "charge" ' .. REST, members "" .. PAUSE)
+    task:deploy(3, NEW_TASK, LATE .. PAUSE)
+    assert.equal("charge@3", task:effects_at(4))
+    assert.matches('keeps a cast[^\n]*the marker "move"', task.cluster:log())
+  end)
+
   it("does not reach another actor, or a marker that only an item has", function()
     local REST = 'actor.map("item", { 1 }) Job(2):ship()'
     local task <close> = begin('send "charge" ' .. REST, { members = members "" })

@@ -1,5 +1,7 @@
 -- Random numbers across restarts and deploys. task_edits_spec.lua generates more such edits.
 local begin = require "spec.support.deployed_task".begin
+local checked = require "spec.support.checked"
+local folders = require "spec.support.folders"
 
 local DRAW = "\nlocal v = math.random(1 << 30)\n"
 local USE = '\nactor.step("mail", function() send(v) end) sleep(3 * MINUTE) send(v)'
@@ -44,6 +46,16 @@ describe("a deploy", function()
       assert.is_nil(task:complaint())
     end)
   end
+
+  it("that draws other numbers fails phub check", function()
+    finally(folders.remove)
+    local task <close> = begin(DRAW .. USE)
+    task:effects_at(1)
+    task:write(DRAW .. DRAW .. USE)
+    local report = checked.report(task.file, checked.backup(task.cluster))
+    assert.equal(1, report.code)
+    assert.matches('suspended: it draws other random numbers before the step "mail"', report.errors[1].text)
+  end)
 
   it("suspends a method as well", function()
     local METHOD = "function Job.offer() %s end"

@@ -100,17 +100,15 @@ local function simulate(seed, version)
 end
 
 -- The earliest time of each effect in either version. A replay may skip the brief sleeps that only one of them has.
+-- Without a marker, a task of either version may call a method or an item of the other.
 local function earliest_times(edit)
   local earliest = {}
   for _, version in ipairs { "old", "new" } do
     local operations = {}
     for _, operation in ipairs(edit.marked) do
       local is_brief = operation.ms and operation.ms < MINUTE
-      if not operation.only or operation.only == version and not is_brief then
-        table.insert(operations, operation)
-      elseif operation.place then
-        table.insert(operations, { kind = "nothing", place = operation.place })
-      end
+      local is_shared = not operation.only or operation.place
+      if is_shared or operation.only == version and not is_brief then table.insert(operations, operation) end
     end
     for _, effect in ipairs(edited_tasks.schedule(operations)) do
       earliest[effect.name] = math.min(earliest[effect.name] or math.huge, effect.at)

@@ -19,7 +19,9 @@ local next = core.unordered_next
 ---@field tasks table<string, integer>  the digests of the sender and of the tasks whose item it is, by their names
 ---@field given? table<string, boolean>  by the name of the marker
 ---@field needed? table<string, true>  the markers that the receiver's code must have
+---@field computed? string[]  the latest names that are no constants
 
+local MAX_COMPUTED = 100 -- a loop may make a name in each round, and every call carries the answers
 local LACKS_MARKER = "the task has taken the new branch of the marker %q, which the code on %s lacks. " ..
   "A rollback has to keep the marker and its branch"
 
@@ -66,10 +68,14 @@ local function remember(instance, def, name, answer, is_settled)
   own.given = own.given or {}
   if own.given[name] ~= nil then return end
   own.given[name] = answer
-  local needs_marker = answer and not is_settled
-  if not (needs_marker and code.has_marker(def, instance.task_function, name)) then return end
-  own.needed = own.needed or {}
-  own.needed[name] = true
+  if not code.has_marker(def, instance.task_function, name) then
+    own.computed = own.computed or {}
+    table.insert(own.computed, name)
+    if #own.computed > MAX_COMPUTED then own.given[table.remove(own.computed, 1)] = nil end
+  elseif answer and not is_settled then
+    own.needed = own.needed or {}
+    own.needed[name] = true
+  end
 end
 
 --- actor.changed
