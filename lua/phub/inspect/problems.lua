@@ -175,6 +175,13 @@ function problems.all(hubs, timeout)
   for _, hub in ipairs(hubs) do waiting[hub.id] = hub.waiting end
   local own = problems.report(waiting)
   local reports, errors = ask.some(core.node_list(), { "problems_here" }, timeout)
+  for name, report in pairs(reports) do
+    local is_before_0_5 = report.errors == nil
+    if is_before_0_5 then
+      reports[name] = nil
+      errors[name] = core.error("not_supported", "the node is too old")
+    end
+  end
   reports[core.node_self()] = own
   local list = of_hubs(reports)
   add_nodes(list, reports, errors)

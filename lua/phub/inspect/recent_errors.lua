@@ -64,7 +64,7 @@ end
 function recent_errors.merge(reports)
   local merged = {}
   for _, report in pairs(reports) do
-    for _, group in ipairs(report.errors or {}) do
+    for _, group in ipairs(report.errors) do
       local other = merged[group.cause.key]
       local latest = other and other.time > group.time and other or group
       latest.count = group.count + (other and other.count or 0)
