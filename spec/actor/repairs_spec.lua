@@ -214,6 +214,15 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert_same_timers(before, get "customer:ann".timers)
     end)
 
+    it("restore a timer that is never due", function()
+      serve()
+      phub "call customer:ann postpone"
+      phub "backup DIR/file"
+      local before = get "customer:ann".timers
+      assert.matches("1 timer", phub "restore DIR/file --only customer:ann --replace --yes")
+      assert.same(before, get "customer:ann".timers)
+    end)
+
     it("survive the crash of the node that they use", function()
       nodes = gateway.cluster(APP, nil, storage)
       local function crash_during(process, has_begun)

@@ -40,6 +40,7 @@ function Customer:reschedule()
   actor.every(2 * DAY, "bill", "day")
 end
 
+function Customer:postpone() actor.after(math.huge, "bill", "never") end
 function Customer:bill(what) self["billed_" .. what] = true end
 function Customer:welcome() actor.task "welcome" end
 function Customer:suspend() actor.after(0, "crash") end

@@ -74,7 +74,7 @@ function image.read(def, bytes, request)
     if kind == image.STATE then result.state = packed end
     if kind == image.RECORD then add_record(result, def, name, core.once_unpack(packed)) end
     if kind == image.TIMER or kind == image.TIMER_EVEN_IF_OVERDUE then
-      local timer = restored.timer_of(name, core.once_unpack(packed))
+      local timer = restored.timer_of(name, core.timer_unpack(packed))
       timer.may_be_overdue = kind == image.TIMER_EVEN_IF_OVERDUE
       table.insert(timers, timer)
     end

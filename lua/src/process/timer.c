@@ -666,6 +666,13 @@ static int cancel_timer(lua_State *L) {
   return 1;
 }
 
+static void push_ms(lua_State *L, uint64_t ms) {
+  if (ms > INT64_MAX)
+    lua_pushnumber(L, (lua_Number)HUGE_VAL);
+  else
+    lua_pushinteger(L, (lua_Integer)ms);
+}
+
 /* running_timer(name) -> its interval in ms or 0, its note, and when it is due by the wall clock;
  * nothing if it does not run */
 static int running_timer(lua_State *L) {
@@ -676,8 +683,33 @@ static int running_timer(lua_State *L) {
   if (!r || !r->ref) return 0;
   lua_pushinteger(L, (lua_Integer)(r->every / PH_MS(1)));
   (void)push_note(L, lua_gettop(L) - 1, 1);
-  lua_pushnumber(L, (lua_Number)wall_of(lp, r));
+  push_ms(L, wall_of(lp, r));
   return 3;
+}
+
+/* timer_unpack(packed) -> the fields of a saved timer. It is no ordinary value, since "never"
+ * exceeds the integers of Lua. */
+static int timer_unpack(lua_State *L) {
+  size_t n;
+  const char *packed = luaL_checklstring(L, 1, &n);
+  ph_reader in;
+  uint32_t fields;
+  ph_reader_init(&in, packed, n);
+  lua_newtable(L);
+  if (ph_r_array(&in, &fields)) return 1;
+  for (uint32_t i = 0; i < fields; i++) {
+    ph_reader at = in;
+    ph_token field;
+    if (ph_r_next(&at, &field) || ph_r_skip(&in)) return lph_raise(L, PH_EMALFORMED, NULL);
+    if (field.type == PH_T_UINT)
+      push_ms(L, field.u);
+    else if (field.type == PH_T_STR)
+      lua_pushlstring(L, (const char *)field.ptr, field.len);
+    else
+      continue;
+    lua_rawseti(L, -2, i + 1);
+  }
+  return 1;
 }
 
 static int server_timer(lua_State *L) {
@@ -693,11 +725,10 @@ static int server_cancel_timer(lua_State *L) {
   return lph_is_journalled(lph_get(L)) ? lph_intercept(L, "timer", cancel_timer) : cancel_timer(L);
 }
 
-static const luaL_Reg functions[] = {{"server_timer", server_timer},
-                                     {"server_noted_timer", server_noted_timer},
-                                     {"server_running_timer", running_timer},
-                                     {"server_cancel_timer", server_cancel_timer},
-                                     {NULL, NULL}};
+static const luaL_Reg functions[] = {
+    {"server_timer", server_timer},          {"server_noted_timer", server_noted_timer},
+    {"server_running_timer", running_timer}, {"server_cancel_timer", server_cancel_timer},
+    {"timer_unpack", timer_unpack},          {NULL, NULL}};
 
 void lph_open_timer(lph_ctx *ctx, lua_State *L) {
   lph_wall_init(ctx);

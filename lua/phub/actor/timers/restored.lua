@@ -61,7 +61,8 @@ end
 local function is_same(timer, present)
   local schedule = restored.schedule_of(timer)
   if schedule ~= restored.schedule_of(present) then return false end
-  return schedule ~= nil or math.abs(timer.due - present.due) <= DRIFT_MS
+  if schedule or timer.due == present.due then return true end -- both may be infinite
+  return math.abs(timer.due - present.due) <= DRIFT_MS
 end
 
 ---@param timer phub.actor.restored_timer

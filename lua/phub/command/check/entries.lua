@@ -83,8 +83,8 @@ function entries.timer_of(key, value)
   if entries.is_once_record(key) then return nil end
   local name = core.once_unpack(key)
   if type(name) ~= "string" or name == core.once_timer then return nil end
-  local record = core.once_unpack(value)
-  if type(record) ~= "table" or record[1] == nil then return nil end
+  local record = core.timer_unpack(value)
+  if record[1] == nil then return nil end
   return name, record
 end
 
