@@ -5,10 +5,6 @@ local release = {}
 
 ---@alias phub.release integer
 
---- The first release after commit 6c6417bf.
----@type phub.release
-release.V0_5 = 5
-
 --- The first release after commit de6f298e.
 ---@type phub.release
 release.V0_6 = 6
