@@ -45,7 +45,7 @@ local function read_accounts(event)
         return event:try(event.random:pick(event.site:running()), id, nil, "read")
       end)
       if log then return end
-      local is_ruined = err.code == "storage_damaged" and err.message:find(id, 1, true)
+      local is_ruined = err.code == "ruined" and err.message:find(id, 1, true)
       event:check(not is_ruined, "safety: %s is ruined", id)
       if event:now() > deadline then event.life:fail("progress: %s neither answers nor is ruined: %s", id, err) end
       event:sleep(1000)
