@@ -23,6 +23,7 @@ local workspace = require "spec.year.world.workspace"
 ---@field downtime table<integer, number>  by wallet, the ms for which it certainly could not be served
 ---@field loss? string  the first sign of a loss beyond the promise, until an operator accepts it
 ---@field has_alarm? boolean  `phub status` has shown a loss that is not accepted yet
+---@field orphans table<string, any>  the tasks and maps from before an accepted loss, which may wait for a lost part
 ---@field backup? year.backup  the last good one
 ---@field has_deployed? boolean
 ---@field is_code_final? boolean  all nodes run the last release
@@ -121,7 +122,7 @@ end
 function Life.play(plan, folder, is_traced)
   local root = folder .. "/data"
   assert(uv.fs_mkdir(root, tonumber("700", 8)))
-  local life = setmetatable({ events = {}, downtime = {}, ledger = Ledger.new() }, Life)
+  local life = setmetatable({ events = {}, downtime = {}, orphans = {}, ledger = Ledger.new() }, Life)
   life.service = Service.new(life)
   life.site = Site.new(plan.settings, root, function(request) return life.service:answer(request) end)
   life.faults = Faults.new(life.site)

@@ -47,7 +47,7 @@ local function search(name)
 end
 
 --- Before any module of phub's that takes these from the core is loaded.
----@return fun() allow_files  for a simulated process that runs the command `phub`
+---@return fun() allow_files  for tests that run the command `phub` on simulated nodes
 return function()
   local open, remove, rename = io.open, os.remove, os.rename
   for field, name in pairs(CORE) do core[field] = refusal(name) end

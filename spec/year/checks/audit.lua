@@ -67,6 +67,7 @@ local function accept_loss(event)
   local life = event.life
   audit.write_off(event)
   for _, child in ipairs(audit.children(event)) do
+    life.orphans[child.id] = child.id:find "^_task" or child.id:find "^_map"
     local is_ruined = child.waiting and event:command("why", child.id).text:find "damaged"
     if is_ruined then audit.succeed(event, "stop", child.id) end
   end

@@ -11,6 +11,7 @@ local POLL_MS = 60000
 local function delete_all(event)
   local is_deleted = {}
   for _, child in ipairs(audit.children(event)) do
+    if event.life.orphans[child.id] then event:command("stop", child.id) end
     local type = child.id:match "^(%a+):"
     if type and not is_deleted[type] then
       is_deleted[type] = true

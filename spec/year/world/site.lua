@@ -109,6 +109,7 @@ local function serve(...) return require "spec.year.application".serve(...) end
 function Site:start(node)
   local host = self.hosts[node]
   if host.state == "down" then self.cluster[node]:start() end
+  self.cluster.world:call(node, "allow_files") -- for the time of the last backup
   host.state = "starting"
   host.code = host.installed
   local ok, err = self:request(node, STOP_MS, serve, self.settings, host.code, self:directory(node))

@@ -1,0 +1,66 @@
+-- The parts of `make year` whose mistakes would let it pass in silence.
+local Ledger = require "spec.year.checks.ledger"
+local Life = require "spec.year.life"
+local Meetings = require "spec.year.meetings"
+local plan = require "spec.year.plan"
+local seed = require "spec.support.seed"
+local shrink = require "spec.year.shrink"
+local workspace = require "spec.year.world.workspace"
+
+local event = { check = function(_, condition, rule, ...) assert(condition, rule:format(...)) end }
+
+local function observe(...)
+  local ledger = Ledger.new()
+  for _, log in ipairs { ... } do ledger:observe(event, 1, function() return log end) end
+end
+
+local function imbalance(...)
+  local ledger = Ledger.new()
+  ledger.logs = { ... }
+  return ledger:find_imbalance(2)
+end
+
+describe("the generator of lives", function()
+  it("refuses a log that is stale, has forked, or has an entry twice", function()
+    observe({ "<1>" }, { "<1>", "<2>" })
+    assert.error_matches(function() observe({ "<1>", "<2>" }, { "<1>" }) end, "lacks the acknowledged <2>")
+    assert.error_matches(function() observe({ "<1>" }, { "<2>" }) end, "in the place of <1>")
+    assert.error_matches(function() observe({ "<1>" }, { "<1>", "<1>" }) end, "twice")
+    assert.error_matches(function() observe { "<1 impossible: x>" } end, "impossible")
+  end)
+
+  it("finds lost and reordered messages, and work without an end", function()
+    local sent = { "<1 to 2>", "<2 to 2>" }
+    assert.is_nil(imbalance(sent, { "<1 from 1>", "<3 begun>", "<2 from 1>", "<3 ended>" }))
+    assert.matches("sent 2.*got nothing", imbalance(sent, { "<1 from 1>" }))
+    assert.matches("sent 1.*got 2", imbalance(sent, { "<2 from 1>", "<1 from 1>" }))
+    assert.matches("begun 3", imbalance { "<3 begun>" })
+  end)
+
+  it("shrinks a list to the elements that a failure needs", function()
+    local letters = { ("abcdefghijklmnopq"):byte(1, -1) }
+    local left = shrink(letters, function(list) return string.char(table.unpack(list)):find "a.*h.*q" end)
+    assert.equal("ahq", string.char(table.unpack(left)))
+  end)
+
+  it("lists the pairs that could have met", function()
+    local a, b, c = { name = "a" }, { name = "b", storage = "directories" }, { name = "c", storage = "postgresql" }
+    local meetings = Meetings.new { a, b, c }
+    meetings:add { { entry = a, began = 0, ended = 9 }, { entry = b, began = 5, ended = 6 },
+      { entry = c, began = 7, ended = 7, is_skipped = true }, { entry = c, began = 60000, ended = 60001 } }
+    assert.same({ "a + c" }, meetings:missing())
+  end)
+
+  it("repeats a life exactly", function()
+    local folder <close> = workspace.new()
+    local function play()
+      local drawn, ends = plan.draw(seed), {}
+      drawn.events = { table.unpack(drawn.events, 1, 25) }
+      local failure, events = Life.play(drawn, folder.path)
+      assert.is_nil(failure)
+      for i, played in ipairs(events) do ends[i] = played.ended end
+      return ends
+    end
+    assert.same(play(), play())
+  end)
+end)
