@@ -64,6 +64,17 @@ describe("damaged files", function()
     assert.is_nil((world.cluster:log():find "new member"))
   end)
 
+  it("are not taken for those of another hub if they have lost the end of its name, and its record", function()
+    local world <close> = damaged.cluster(3, SEED)
+    for node, name in ipairs { "x''", "x'616374000000'" } do
+      world:crash(node)
+      world:sql(node, "DELETE FROM records; UPDATE storage SET hub = " .. name)
+      world.cluster[node]:start()
+      world.cluster:sleep(1000)
+      assert_whole(world)
+    end
+  end)
+
   it("are repaired when only a backup has read them", function()
     local world <close> = damaged.cluster(3, SEED)
     rot_rows(world, 1, "even:*")

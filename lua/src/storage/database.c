@@ -114,7 +114,10 @@ static bool has_record_of(lph_db *db, ph_key hub) {
 }
 
 static int refuse_hub(lph_db *db, ph_key hub, ph_key owner) {
-  if (hub.p && has_record_of(db, hub))
+  /* SQLite fills the last page of a truncated file with zeros. */
+  bool ends_in_zeros = owner.n == 0 || ((const char *)owner.p)[owner.n - 1] == 0;
+  bool is_cut_off = ends_in_zeros && !has_record_of(db, owner);
+  if (is_cut_off || (hub.p && has_record_of(db, hub)))
     return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": the name of its hub is damaged");
   return lph_db_fail(db, PH_ESTORAGEUSED, "it belongs to the hub %.*s", (int)owner.n,
                      (const char *)owner.p);
