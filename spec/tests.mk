@@ -254,6 +254,7 @@ mixed: all previous
 	@$(IN_TREE) $(LUA) spec/core/upgrade_zones.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_members.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_commands.lua build/released/$(RELEASED)
+	@$(IN_TREE) $(LUA) spec/core/old_ready.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_clients.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_sockets.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_postgres.lua build/released/$(RELEASED)

@@ -3,6 +3,7 @@ local command = require "phub.command"
 local core = require "phub.core"
 local links = require "phub.command.link"
 local out = require "phub.command.print"
+local release = require "phub.internal.release"
 
 local OTHERS_MS, POLL_MS = 3000, 250
 
@@ -12,7 +13,7 @@ local function allows_stop(problem)
   for _, kind in ipairs(require "phub.inspect.problem_kinds") do
     if kind.name == problem.kind then return kind.allows_stop == true end
   end
-  return false
+  return problem.allows_stop == true -- of a later release
 end
 
 -- After a repair, an absent node is no problem of `phub status`. But its cluster may have no second node to spare.
@@ -50,7 +51,7 @@ end
 local function poll(at)
   local link, problem = links.open(at, { only_reads = true })
   if not link then return command.UNREACHABLE, { problem } end
-  local status, err = link:ask { "status", OTHERS_MS }
+  local status, err = link:ask { "status", OTHERS_MS, release.V0_6 }
   if not status then return command.UNREACHABLE, { tostring(err) } end
   local obstacles = obstacles_in(status)
   return obstacles[1] and command.NO or command.DONE, obstacles

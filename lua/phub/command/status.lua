@@ -1,6 +1,8 @@
+local aliases = require "phub.inspect.problem_aliases"
 local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
+local release = require "phub.internal.release"
 
 local OTHERS_MS = 3000 -- for the other nodes to report their problems
 
@@ -82,12 +84,13 @@ return {
   notes = "Exits with 1 if it lists a problem, on any reachable node. In a rolling restart, wait for phub ready.",
   asks = true,
   run = function(given, node)
-    local status, err = node:ask { "status", OTHERS_MS }
+    local status, err = node:ask { "status", OTHERS_MS, release.V0_6 }
     if not status then return command.failed(err) end
     if not status.problems then
       out.complain(("%s runs phub %s, too old for this command"):format(out.plain(status.node), status.version))
       return command.NO
     end
+    aliases.remove(status.problems)
     local cluster = node:ask { "identity" } -- 0.5.0 does not know the question
     status.cluster = cluster and cluster.id
     if given.json then

@@ -7,6 +7,7 @@ local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
 local readiness = require "phub.hub.readiness"
 local recent_errors = require "phub.inspect.recent_errors"
+local release = require "phub.internal.release"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
 local zone = require "phub.peer.zone"
@@ -18,6 +19,8 @@ local problems = {}
 ---@field severity "critical"|"warning"
 ---@field advice string
 ---@field count integer
+---@field allows_stop? true  as of its kind, which an older command may not know; since 0.6.0
+---@field actual_kind? string  see problem_aliases.lua
 ---@field hub? string  nil: it concerns a node as a whole
 ---@field nodes? string[]  that have the problem; nil: it concerns the whole hub, or the text names the node
 
@@ -67,7 +70,7 @@ function problems.here(waiting)
         list[#list + 1] = {
           kind = kind.name, severity = kind.severity, hub = facts.hub.hub_id, text = found.text,
           advice = found.advice or kind.advice, count = found.count or 1, child = found.child, waiting = found.waiting,
-          cause = found.cause, example = found.example,
+          cause = found.cause, example = found.example, allows_stop = kind.allows_stop,
           nodes = not kind.is_shared and { core.node_self() } or nil,
         }
       end)
@@ -174,7 +177,7 @@ function problems.all(hubs, timeout)
   local waiting = {}
   for _, hub in ipairs(hubs) do waiting[hub.id] = hub.waiting end
   local own = problems.report(waiting)
-  local reports, errors = ask.some(core.node_list(), { "problems_here" }, timeout)
+  local reports, errors = ask.some(core.node_list(), { "problems_here", release.V0_6 }, timeout)
   for name, report in pairs(reports) do
     local is_before_0_5 = report.errors == nil
     if is_before_0_5 then

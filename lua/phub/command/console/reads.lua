@@ -9,6 +9,7 @@ local format = require "phub.rows.format"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.lines"
 local query = require "phub.find.query"
+local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state_json"
 local why = require "phub.inspect.why"
@@ -46,7 +47,7 @@ end
 reads.types = { fields = {}, run = function(node) return node:ask { "overview", "types" } end }
 
 reads.overview = { fields = {}, run = function(node)
-  local status, err = node:ask { "status", STATUS_MS }
+  local status, err = node:ask { "status", STATUS_MS, release.V0_6 }
   if not status then return nil, err end
   local counters, problem = node:ask { "overview", "counters" }
   return { status = status, counters = counters }, problem
