@@ -16,6 +16,7 @@ local zone = require "phub.peer.zone"
 ---@field failing_senders phub.once.stuck[]  likewise, those with a failing cast
 ---@field ignoring_cancel string[]  ids of cancelled tasks that keep running into the fence
 ---@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
+---@field undeclared table<string, string>  the id of one actor of each stored type that no node declares
 
 ---@class phub.problem.finding
 ---@field text string  follows "hub ID: "
@@ -319,6 +320,20 @@ return {
     find = function(facts, report)
       if facts.hub.hub_id ~= catalog.HUB then return end
       for _, finding in ipairs(application.find_full_gateways()) do report(finding) end
+    end,
+  },
+  {
+    name = "undeclared_type", severity = "warning", is_shared = true, allows_stop = true,
+    advice = "Deploy code that declares the type. Remove a declaration only after all its actors are deleted.",
+    find = function(facts, report)
+      local names = {}
+      for name in pairs(facts.undeclared or {}) do table.insert(names, name) end
+      if not names[1] then return end
+      table.sort(names)
+      local example = facts.undeclared[names[1]]
+      local text = "no node declares the type%s %s, so stored actors such as %s cannot run"
+      report { text = text:format(names[2] and "s" or "", table.concat(names, ", "), example), count = #names,
+        child = example }
     end,
   },
   {

@@ -73,7 +73,7 @@ local function check_usable(id, packed)
   if def and saved.state == nil then return states.check_version(def, saved.version) end
   local job = not def and names.open_job(saved.state)
   local cause = def and select(2, states.load(def, name, saved)) or job and names.check_job(job)
-  if not cause then return nil end
+  if not cause or cause.kind == "arguments" then return nil end
   return {
     severity = "unchecked", kind = "not_loaded", type = cause.type, place = cause.place,
     text = "journals and timers belong to actors or tasks that cannot start",

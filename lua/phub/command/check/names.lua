@@ -1,8 +1,10 @@
--- Checks that the types, methods and tasks exist which stored timers, casts and jobs name.
+-- Checks that the types, methods and tasks exist which stored timers, casts and jobs name, and take their arguments.
+local arguments = require "phub.command.check.arguments"
 local core = require "phub.core"
 local messages = require "phub.actor.base.messages"
 local registry = require "phub.actor.base.registry"
 local schedules = require "phub.actor.timers.schedules"
+local timer_names = require "phub.actor.timers.timer_names"
 
 local names = {}
 
@@ -48,7 +50,8 @@ function names.check_job(job)
   local def = registry.get(job.type)
   if not def then return names.missing_type(job.type, "tasks") end
   local tasks = def.members.tasks or def.tasks
-  if type(tasks) == "table" and type(tasks[job.name]) == "function" then return nil end
+  local fn = type(tasks) == "table" and tasks[job.name]
+  if type(fn) == "function" then return arguments.check_job(def, job, fn) end
   return {
     severity = "error", kind = "missing_task", type = def.name, place = def.place,
     text = ("tasks run the function %s, which does not exist"):format(job.name),
@@ -70,7 +73,9 @@ end
 ---@return phub.check.finding?
 function names.check_timer(def, timer)
   local method = timer:match "^[^(]*"
-  if has_method(def, method) then return nil end
+  if has_method(def, method) then
+    return arguments.check_message(def, timer_names.decode(timer), "timers or schedules")
+  end
   return {
     severity = "error", kind = "timer", type = def.name, place = def.place,
     text = ("timers or schedules call the method %s, which does not exist"):format(method),
@@ -112,7 +117,7 @@ function names.check_cast(cast)
     local is_actor = spec.start and spec.start[1] == "phub.actor.types"
     return is_actor and names.missing_type(names.type_of(target), "casts") or nil
   end
-  if has_method(def, message[1]) then return nil end
+  if has_method(def, message[1]) then return arguments.check_message(def, message, "casts") end
   return {
     severity = "error", kind = "cast", type = def.name, place = def.place,
     text = ("casts call the method %s, which does not exist"):format(message[1]),

@@ -74,7 +74,7 @@ local function report_inside(found, def, parent)
       found:add(field.id, {
         severity = "warning", kind = "missing_field", type = def.name, place = def.place,
         text = ("states lack the field %s, which only new actors get"):format(field.path),
-        advice = "Make it a top-level field of defaults, or add it in migrate_state. Clear it with false, not nil.",
+        advice = "If the field is new, add it in migrate_state. If methods have set it to nil, store false instead.",
       }, field.lacking)
     end
   end

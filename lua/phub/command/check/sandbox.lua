@@ -1,9 +1,10 @@
 -- Loads the program that is being checked, in such a way that phub reaches nothing outside this OS process.
 --
--- This is no protection against the program: what it does with files, sockets or C libraries really happens.
+-- This is no protection against the program: what its top level or its C libraries do really happens.
 local actor = require "phub.actor"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
+local effects = require "phub.command.check.effects"
 local gateway = require "phub.gateway"
 local phub = require "phub"
 local sources = require "phub.command.check.sources"
@@ -92,6 +93,7 @@ function sandbox.load(program, file, arguments)
   _G.arg = table.move(arguments, 1, #arguments, 1, { [0] = file })
   sources.track(file)
   cut_off()
+  effects.prepare()
   watch_environment()
   local loaded = core.future_new()
   local function finish()
@@ -111,6 +113,7 @@ function sandbox.load(program, file, arguments)
   end)
   local ok, problem = loaded:await(math.huge)
   if not ok then error(problem, 0) end
+  effects.forbid()
   declare.check_complete()
 end
 

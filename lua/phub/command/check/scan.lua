@@ -4,6 +4,7 @@ local core = require "phub.core"
 local entries = require "phub.command.check.entries"
 local format = require "phub.rows.format"
 local jobs = require "phub.actor.tasks.jobs"
+local migration = require "phub.actor.state.migration"
 local names = require "phub.command.check.names"
 local nested_fields = require "phub.command.check.nested_fields"
 local program = require "phub.internal.program"
@@ -11,6 +12,7 @@ local registry = require "phub.actor.base.registry"
 local schedules = require "phub.actor.timers.schedules"
 local sources = require "phub.command.check.sources"
 local states = require "phub.command.check.states"
+local typos = require "phub.command.check.typos"
 
 local scan = {}
 
@@ -23,6 +25,7 @@ local EVERY, NOTE = 2, 5       -- the fields of a timer's record, in lua/src/pro
 ---@field others table<string, true>  the children that are no actors
 ---@field oldest table<string, table<phub.actor.definition, integer>>  the lowest stored version, by kind of migration
 ---@field nested phub.check.nested_fields
+---@field typos phub.check.typos
 ---@field last_state? string  the id of the latest state, which a backup may repeat
 local Scan = {}
 Scan.__index = Scan
@@ -31,7 +34,9 @@ Scan.__index = Scan
 ---@return phub.check.scan
 function scan.new(found)
   local oldest = { migrate_state = {}, migrate_row = {} }
-  return setmetatable({ found = found, to_load = {}, others = {}, oldest = oldest, nested = nested_fields.new() }, Scan)
+  return setmetatable({
+    found = found, to_load = {}, others = {}, oldest = oldest, nested = nested_fields.new(), typos = typos.new(),
+  }, Scan)
 end
 
 local function add(self, id, finding)
@@ -65,6 +70,10 @@ local function visit_state(self, id, packed)
   local def, name = registry.parse_id(id)
   if not def then return add(self, id, names.missing_type(names.type_of(id), "states")) end
   note_version(self.oldest.migrate_state, def, saved.version)
+  if def.migrate_state then
+    self.typos:visit(def, { id = id, value = saved.state, version = saved.version },
+      function(state) return migration.run(def, name, state, saved.version, true) end)
+  end
   local state = states.check(self.found, def, id, name, saved)
   if state then self.nested:visit(def, id, state) end
 end
@@ -92,6 +101,10 @@ local function visit_row(self, id, name, value)
   local record = core.once_unpack(value)
   self.found:tally "rows"
   note_version(self.oldest.migrate_row, def, record[1])
+  if def.migrate_row and record[1] < def.state_version then
+    local stored = { id = id, value = core.once_unpack(record[2]), version = record[1], collection = collection }
+    self.typos:visit(def, stored, function(row) return def.migrate_row(collection, row, record[1]) end)
+  end
   states.check_row(self.found, def, id, collection, record)
 end
 
@@ -147,6 +160,7 @@ end
 --- Names the nested fields that no data has, and the steps of migrations that no data needs.
 function Scan:finish()
   self.nested:report(self.found)
+  self.typos:report(self.found)
   for _, def in ipairs(registry.all()) do
     for option, versions in pairs(self.oldest) do
       add(self, nil, unused_steps(def, option, versions[def] or def.state_version))

@@ -2,6 +2,7 @@
 local actor_states = require "phub.actor.state.states"
 local causes = require "phub.command.check.causes"
 local core = require "phub.core"
+local effects = require "phub.command.check.effects"
 local json = require "phub.json"
 local program = require "phub.internal.program"
 local sandbox = require "phub.command.check.sandbox"
@@ -38,6 +39,10 @@ local function failing(def, option, failure, advice)
     finding.severity = "unchecked"
     finding.text = option .. " makes a request"
     finding.advice = "Try the deploy in testing.cluster, with the options from and http."
+  elseif failure.raised == effects.REFUSED then
+    finding.severity = "unchecked"
+    finding.text = option .. " offloads a function, starts an OS process or uses a socket"
+    finding.advice = "Try the deploy on a restored backup."
   end
   return finding
 end
@@ -97,7 +102,8 @@ local function check_defaults(found, def, id, stored)
       found:add(id, {
         severity = "note", kind = "default_not_stored", type = def.name, place = def.place,
         text = ("states do not store the default of %s yet"):format(field),
-        advice = ("If find has to see the field, run phub state migrate %s after the deploy."):format(def.name),
+        advice = ("They get it even if a method has cleared the field with nil. If find has to see the field, " ..
+          "run phub state migrate %s after the deploy."):format(def.name),
       })
     end
   end
@@ -109,7 +115,8 @@ local function check_fields(found, def, id, state)
       found:add(id, {
         severity = "warning", kind = "missing_field", type = def.name, place = def.place,
         text = ("states lack the field %s, which only new actors get"):format(field),
-        advice = ("Write defaults = { %s = ... }, and clear the field with false instead of nil."):format(field),
+        advice = ("If the field is new, write defaults = { %s = ... }. If methods have set it to nil, a default " ..
+          "would bring it back: then store false instead, also in migrate_state."):format(field),
       })
     end
   end
@@ -140,7 +147,7 @@ local function check_view(found, def, id, name, state)
   if works_for_user then return end
   ---@cast failure any
   ---@cast user_failure any
-  local finding = failing(def, "view", user_failure, "Handle such states in the view, or add the field to defaults.")
+  local finding = failing(def, "view", user_failure, "Handle such states in the view.")
   if core.text(failure.raised) ~= core.text(user_failure.raised) then
     finding.severity = "unchecked"
     finding.text = "for a made-up user, " .. finding.text

@@ -188,7 +188,7 @@ function verdicts.judge(run, instance, stop, detail)
   if stop == "failure" then return raised(run, detail), false end
   local is_midway = stop == "spawn" and once.is_retracing()
   if is_midway then
-    return finding_for(run, "unchecked", "spawns", "spawns, signals, starts or stops a process before its journal ends",
+    return finding_for(run, "unchecked", "spawns", "acts on a process, thread, file or socket before its journal ends",
       "Try the deploy in testing.cluster, with the option from."), false
   end
   local wait = stop == "sleep" and detail or 0

@@ -7,7 +7,7 @@ local core = require "phub.core"
 ---@alias phub.once.dry_stop
 ---| "idle"        there is nothing to replay
 ---| "action"      the callback would make a call or a step whose result is not recorded
----| "spawn"       it would spawn or signal a process, or start or stop a child
+---| "spawn"       it would spawn or signal a process, start or stop a child, or act outside this OS process
 ---| "sleep"       it would sleep. The detail is the time in ms
 ---| "commit"      it has returned
 ---| "divergence"  it differs from the journal. The detail is a phub.once.dry_divergence

@@ -1,0 +1,104 @@
+-- Finds the types of stored actors that no node declares. Such an actor shows no error for as long as it sleeps.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+local rows = require "phub.hub.rows"
+local states = require "phub.hub.states"
+
+local undeclared_types = {}
+
+local HUB = "actors"
+local ASK_MS, PATIENCE_MS = 1000, 500
+local REST = 100 -- times the CPU time of a search, before the next one
+local MOST_READS = 100 -- for each type: deleted actors stay until their keys expire
+
+local found = {} ---@type table<string, string>
+local fresh_until = 0
+local search ---@type phub.future.object?
+
+---@param declared table<string, true>
+---@param nodes string[]
+---@return boolean is_complete
+local function add_declared(declared, nodes)
+  local answers, errors = ask.some(nodes, { "overview", "types" }, ASK_MS)
+  for _, types in pairs(answers) do
+    for _, def in ipairs(types) do declared[def.name] = true end
+  end
+  for _, err in pairs(errors) do
+    if err.code ~= "not_supported" then return false end
+  end
+  return true
+end
+
+---@param id string
+---@return boolean
+local function is_live_actor(id)
+  local row = rows.exist(HUB) and rows.find(HUB, id)
+  local spec = row and row.spec or core.child_lookup(HUB, id)
+  if not spec or spec.start[1] ~= "phub.actor.types" then return false end
+  local packed = states.read_one(HUB, id, ASK_MS)
+  return packed ~= nil and select(2, core.state_value(packed)) ~= nil
+end
+
+-- A database lists ids in order, so the rest of a type can be skipped: ";" follows ":".
+---@param declared table<string, true>
+---@return table<string, string[]>?  some ids of each other type
+local function list_candidates(declared)
+  local candidates = {}
+  local part = 0 ---@type (integer|string)?
+  while part do
+    local page = states.ids(HUB, part)
+    if not page then return nil end
+    for _, id in ipairs(page.ids) do
+      local name = id:match "^([^_:][^:]*):"
+      if name and not declared[name] then
+        candidates[name] = candidates[name] or {}
+        if #candidates[name] < MOST_READS then table.insert(candidates[name], id) end
+      end
+    end
+    part = page.next
+    if type(part) == "string" then part = part:gsub(":.*", ";") end
+    core.yield()
+  end
+  return candidates
+end
+
+---@return table<string, string>?  nil: the cluster cannot tell now
+local function find_all()
+  local declared, examples = {}, {}
+  add_declared(declared, { core.node_self() })
+  local candidates = list_candidates(declared)
+  if not candidates or next(candidates) and not add_declared(declared, core.node_list()) then return nil end
+  for name, ids in pairs(candidates) do
+    for _, id in ipairs(ids) do
+      if declared[name] or examples[name] then break end
+      if is_live_actor(id) then examples[name] = id end
+    end
+  end
+  return examples
+end
+
+---@param done phub.future.object
+local function run_search(done)
+  local _ <close> = setmetatable({}, { __close = function()
+    search = nil
+    done:resolve(true)
+  end })
+  found = find_all() or found
+  fresh_until = core.now() + REST * core.busy(core.self())
+end
+
+--- A search that takes long goes on in the background, and the previous result is returned.
+---@param hub_id string
+---@return table<string, string>  the id of one actor, by type
+function undeclared_types.recent(hub_id)
+  if hub_id ~= HUB then return {} end
+  if not search and core.now() >= fresh_until then
+    local done = core.future_new()
+    search = done
+    core.spawn(run_search, done)
+    done:await(PATIENCE_MS)
+  end
+  return found
+end
+
+return undeclared_types
