@@ -98,3 +98,29 @@ describe("phub check", function()
   end)
 end)
 
+for name, url in pairs { directories = false, PostgreSQL = "postgresql:///types" } do
+  it("with " .. name .. ", a stored type is a problem while no node declares it", function()
+    finally(folders.remove)
+    local function program(...)
+      return checked.program((table.concat({ ... }, " "):gsub("%a+", [[local T = actor("%0", { sleep_after = 1000 })
+        function T:add() self.n = 1 end function T:drop() actor.delete() end]])))
+    end
+    local old, new = program("customer", "cart"), program "client"
+    local cluster <close> = testing.cluster { actors = { old, storage = url or nil } }
+    local function problems()
+      cluster:sleep(5000)
+      return texts(cluster[1]:run(function() return require "phub.inspect.answers".status(1000).problems end))
+    end
+    cluster[1]:run(function()
+      assert(actor "customer"(1):add() and actor "cart"(1):add() and actor "cart"(1, { key = "k" }):drop())
+    end)
+    assert.equal("", problems())
+    cluster:deploy(new, { nodes = { 1, 2 } })
+    assert.equal("", problems())
+    cluster:deploy(new, { nodes = { 3 } })
+    assert.matches("no node declares the type customer", problems())
+    assert.not_matches("cart", problems())
+    cluster:deploy(old, { nodes = { 3 } })
+    assert.equal("", problems())
+  end)
+end

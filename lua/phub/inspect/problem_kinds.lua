@@ -327,7 +327,7 @@ return {
     advice = "Deploy code that declares the type. Remove a declaration only after all its actors are deleted.",
     find = function(facts, report)
       local names = {}
-      for name in pairs(facts.undeclared or {}) do table.insert(names, name) end
+      for name in pairs(facts.undeclared) do table.insert(names, name) end
       if not names[1] then return end
       table.sort(names)
       local example = facts.undeclared[names[1]]

@@ -10,6 +10,7 @@ local recent_errors = require "phub.inspect.recent_errors"
 local release = require "phub.internal.release"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
+local undeclared_types = require "phub.inspect.undeclared_types"
 local zone = require "phub.peer.zone"
 
 local problems = {}
@@ -41,6 +42,8 @@ for rank, kind in ipairs(kinds) do RANKS[kind.name] = rank end
 ---@param waiting table<string, table<string, integer>>
 ---@return phub.problem.facts[]
 local function gather_facts(waiting)
+  local undeclared = {}
+  for id in pairs(waiting) do undeclared[id] = undeclared_types.recent(id) end
   local all, children, running = metrics.of_hubs(), stuck.children(), stuck.running()
   ---@cast all phub.problem.facts[]
   for _, facts in ipairs(all) do
@@ -51,6 +54,7 @@ local function gather_facts(waiting)
       if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child) end
     end
     facts.ignoring_cancel = tasks.ignoring_cancel(id)
+    facts.undeclared = undeclared[id] or {}
     facts.hanging = {}
     for _, child in ipairs(running) do
       if child.hub == id and child.ms > HANGING_MS then table.insert(facts.hanging, child.id) end

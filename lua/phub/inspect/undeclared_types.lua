@@ -95,7 +95,7 @@ function undeclared_types.recent(hub_id)
   if not search and core.now() >= fresh_until then
     local done = core.future_new()
     search = done
-    core.spawn(run_search, done)
+    core.spawn(function() run_search(done) end)
     done:await(PATIENCE_MS)
   end
   return found
