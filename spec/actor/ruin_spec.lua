@@ -88,6 +88,24 @@ describe("a ruined actor", function()
 
   local function call() return actor "even" "6":add(6, 1) end
 
+  it("lets the keys of other actors expire, also beside a dead node", function()
+    local world <close> = ruined_world(3)
+    local function gain()
+      core.hub_measure_uptime("actors", 30000)
+      local _, before = core.hub_uptime "actors"
+      core.sleep(30000)
+      return select(2, core.hub_uptime "actors") - before
+    end
+    assert_refused(world.cluster[1], call)
+    assert.near(30000, world.cluster[1]:run(gain), 10000)
+    for dead = 1, 3 do
+      world:crash(dead)
+      assert.near(30000, world.cluster[dead % 3 + 1]:run(gain), 10000)
+      world.cluster[dead]:start()
+      world.cluster:sleep(10000)
+    end
+  end)
+
   for _, size in ipairs { 1, 3 } do
     it(("fails its calls and readers by name, also in other actors, on %d nodes"):format(size), function()
       local world <close> = ruined_world(size)

@@ -35,6 +35,20 @@ local SLEEP_PER_MARGIN = 64 -- the uptime lags, and each deploy takes a little f
 
 -- ---- The clock
 
+local function wake_time(clock)
+  local margin = math.max(clock.last - clock.now, 0) // SLEEP_PER_MARGIN + clock.period // STEPS_PER_PERIOD
+  return math.max(clock.last + margin + EARLY_WAKE_MS, clock.ends)
+end
+
+-- A sleeper that wakes after this time has been unable to start, and nobody knows since when.
+local function wake_deadline(clock) return wake_time(clock) + clock.period // STEPS_PER_PERIOD + LATE_WAKE_MS end
+
+local function demand_uptime(self)
+  local clock = self.clock
+  local longest_sleep = clock.last and wake_deadline(clock) - clock.now + clock.period
+  core.hub_measure_uptime(self.hub, longest_sleep or PERIODS * clock.period)
+end
+
 -- Drops the time since `now`, because nothing proves that the child could be served then.
 local function restart_clock(self)
   local clock = self.clock
@@ -45,6 +59,7 @@ local function restart_clock(self)
   clock.is_suspended = nil
   clock.process, clock.at, clock.wall = nil, nil, nil -- by these, 0.5.0 would add time of its own
   self:put(instances.CLOCK, clock)
+  demand_uptime(self)
 end
 
 -- The bounds of the clock's time, if it never paused. Keys begin at the latest time, and expire by the proven one.
@@ -70,22 +85,13 @@ local function period_for(self, lifetime)
   return math.max(lifetime // periods, LEAST_PERIOD)
 end
 
-local function wake_time(clock)
-  local margin = math.max(clock.last - clock.now, 0) // SLEEP_PER_MARGIN + clock.period // STEPS_PER_PERIOD
-  return math.max(clock.last + margin + EARLY_WAKE_MS, clock.ends)
-end
-
--- A sleeper that wakes after this time has been unable to start, and nobody knows since when.
-local function wake_deadline(clock) return wake_time(clock) + clock.period // STEPS_PER_PERIOD + LATE_WAKE_MS end
-
 -- Sets the timer to the end of the period. Its note says how much longer the child may sleep.
 local function set_timer(self, keeps_due)
   local clock = self.clock
   local _, latest = read_clock(self)
   local slack = clock.last and tostring(wake_time(clock) - clock.ends)
   assert(core.server_noted_timer(core.once_timer, math.max(clock.ends - latest, 0), nil, slack, keeps_due))
-  local longest_sleep = clock.last and wake_deadline(clock) - clock.now + clock.period
-  core.hub_measure_uptime(self.hub, longest_sleep or PERIODS * clock.period)
+  demand_uptime(self)
 end
 
 -- Moves `now` to the present. Returns the latest time.
