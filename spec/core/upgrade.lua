@@ -73,8 +73,8 @@ local Site = {}
 Site.__index = Site
 
 function Site:launch(i, env)
-  local node = ("{ name = 'n%d@upgrade', listen = %q, join = { '%s' }, heartbeat_timeout = %s }")
-    :format(i, self.addresses[i], table.concat(self.addresses, "', '"), self.heartbeat_timeout)
+  local node = ("{ name = 'n%d@upgrade', listen = %q, join = { '%s' } }"):format(i, self.addresses[i],
+    table.concat(self.addresses, "', '"))
   local quorum = self.quorum:format(self.waives_leases and env ~= OLD and "leases = false" or "")
   self[i] = self.c:launch { node = node, hub = HUB:format(self.disks .. "/" .. i, quorum), env = env }
   local name = ("n%d-%d"):format(i, self.c.count)
@@ -142,7 +142,6 @@ local function run(upgrade, quorum)
   local site = setmetatable({
     c = cluster.start(0), disks = folders.new(), journals = folders.new(), addresses = {}, checks = 0,
     payments = quorum and folders.new(), paid = {}, -- exactly_once needs a quorum
-    heartbeat_timeout = quorum and 4000 or nil, -- shortens the wait for leases at each cold start
     waives_leases = upgrade == upgrades.rolling,
     quorum = quorum and QUORUM or "nil", began = math.tointeger(uv.hrtime() // 1000000),
   }, Site)
