@@ -54,7 +54,7 @@ local function move_operation(marked, random)
   table.insert(marked, random(#marked + 1), moved)
 end
 
---- A task before and after up to three insertions and removals. In `marked`, these have `only` = "old" or "new".
+--- A task before and after a few insertions and removals. In `marked`, these have `only` = "old" or "new".
 --- With `spans`, half of the edits also move a request between the task, a method of its owner and an item. Such an
 --- operation has a `place`, which the task visits in both versions. With `moves`, an operation of any kind may move too.
 function edited_tasks.new(seed, spans, moves)
@@ -69,6 +69,11 @@ function edited_tasks.new(seed, spans, moves)
       inserted.only = "new"
       table.insert(marked, random(#marked + 1), inserted)
     end
+  end
+  if random(4) == 1 then -- by chance alone, few edits would shift a number that an effect has seen
+    table.insert(marked, 1, { kind = "draw", name = "shift", range = 2, only = random(2) == 1 and "old" or "new" })
+    table.insert(marked, 2, { kind = "draw", name = "voucher", range = 1 << 40 })
+    table.insert(marked, 3, { kind = "request", name = "mail" })
   end
   for _, version in ipairs(spans and random(2) == 1 and { "old", "new" } or {}) do
     local moved = { kind = "request", name = "moved_" .. version, only = version, place = PLACES[random(#PLACES + 1)] }
