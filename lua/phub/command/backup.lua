@@ -56,7 +56,7 @@ local function run(given, link)
     out.complain "no backup was written"
     return code
   end
-  local remedy = summary.gaps and "" or "; the backup is complete, with the copies of the other nodes"
+  local remedy = summary.gaps and "" or "; the backup is complete all the same"
   for _, warning in ipairs(summary.warnings or {}) do out.complain(warning .. remedy) end
   show(summary, given.json)
   if not summary.gaps then return command.DONE end
