@@ -40,7 +40,7 @@ local function draw_settings(random, seed)
     nodes = random:pick(storage == "postgresql" and { 1, 2, 3, 3 } or { 3, 3, 3, 3, 4, 5 }),
     accounts = random:between(2, 6),
     heartbeat_timeout = random:pick { 2000, 8000, 8000, 8000 },
-    key_lifetime = random:pick { 2, 3, 5 } * MINUTE,
+    key_lifetime = random:pick { 130000, 130000, 200000, 520000 }, -- probes are rarer above 128 s and 512 s
     sleep_after = random:pick { MINUTE, 1000000000000 },
   }
 end

@@ -3,7 +3,9 @@ local audit = require "spec.year.checks.audit"
 local edited_tasks = require "spec.support.edited_tasks"
 local work = require "spec.year.activities.work"
 
-local TASKS, JOBS, POLL_MS = 12, 3, 120000
+local TASKS, JOBS, POLL_MS, LISTING_MS = 12, 3, 120000, 5000
+
+local listings = setmetatable({}, { __mode = "k" }) -- by life
 
 local function edit_of(settings, task) return edited_tasks.new(settings.seed * TASKS + task, true, task % 2 == 0) end
 
@@ -17,8 +19,15 @@ local function declare(app)
   assert(load(edited_tasks.program(tasks), "=jobs"))()
 end
 
+-- Jobs that ask at the same time share one command.
 local function is_suspended(event, id)
-  for _, child in ipairs(audit.children(event, "--suspended")) do
+  local listing = listings[event.life]
+  if not listing or event:now() > listing.at + LISTING_MS then
+    listing = { at = event:now() }
+    listings[event.life] = listing
+    listing.children = audit.children(event, "--suspended")
+  end
+  for _, child in ipairs(event:await(function() return listing.children end)) do
     if (child.owner or child.id) == id then return true end
   end
   return false

@@ -11,7 +11,6 @@ local POLL_MS = 60000
 local function delete_all(event)
   local is_deleted = {}
   for _, child in ipairs(audit.children(event)) do
-    if event.life.orphans[child.id] then event:command("stop", child.id) end
     local type = child.id:match "^(%a+):"
     if type and not is_deleted[type] then
       is_deleted[type] = true
@@ -23,7 +22,12 @@ local function delete_all(event)
 end
 
 local function find_leak(event)
-  for _, child in ipairs(audit.children(event)) do
+  local children = audit.children(event)
+  for _, child in ipairs(children) do
+    local is_orphan = event.life.orphans[child.id]
+    if is_orphan and event:command("abandon", child.id).code ~= 0 then event:command("stop", child.id) end
+  end
+  for _, child in ipairs(children) do
     if not child.id:find "^_limit:" then return event:command("why", child.id).text end -- a limiter stays for days
   end
   for node = 1, event.settings.nodes do

@@ -28,6 +28,9 @@ local function main(name, words)
   local stdout, stderr = capture "stdout", capture "stderr"
   local code = require "phub.command".main(words) or 0
   phub.node.stop()
+  for module in pairs(package.loaded) do
+    if module:find "^phub%.command" then package.loaded[module] = nil end -- these remember their cluster
+  end
   return { code = code, stdout = table.concat(stdout), text = table.concat(stdout) .. table.concat(stderr) }
 end
 
