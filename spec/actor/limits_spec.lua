@@ -107,6 +107,36 @@ describe("a limit", function()
     end)
   end
 
+  local function spawn_sequence(numbers, count)
+    process.spawn(function()
+      for i = 1, count do
+        post(numbers, "quick" .. i, "quick")
+        process.sleep(200)
+      end
+    end)
+  end
+
+  for _, case in ipairs { { 4, 1 }, { 2, 2 }, { 1, 1 } } do
+    local numbers, slow_keys = { concurrent = case[1] }, case[2]
+    it(("lets a key send one by one with %d permits and %d slow keys"):format(case[1], slow_keys), function()
+      local w <close> = workshop.new(CODE, answer_by_key)
+      for n = 1, slow_keys do w.node:run(spawn_posts, numbers, 30, "slow" .. n) end
+      w:sleep(5000)
+      w.node:run(spawn_sequence, numbers, 30)
+      w:sleep(50000)
+      assert.matches("quick30 slow", w:bodies())
+      assert.equal(numbers.concurrent, workshop.most_concurrent(w.requests))
+    end)
+  end
+
+  it("lets no quick key starve a slow one", function()
+    local w <close> = workshop.new(CODE, answer_by_key)
+    w.node:run(spawn_posts, { concurrent = 1 }, 3, "slow")
+    w.node:run(spawn_sequence, { concurrent = 1 }, 1000)
+    w:sleep(90000)
+    assert.matches("slow3", w:bodies())
+  end)
+
   it("leaves a key with slow requests its turns while only the rate is used up", function()
     local w <close> = workshop.new(CODE, answer_by_key)
     for _, key in ipairs { "slow", "quick" } do w.node:run(spawn_posts, { rate = 1, concurrent = 6 }, 3, key) end

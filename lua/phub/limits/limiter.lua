@@ -5,6 +5,7 @@
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local queues = require "phub.limits.queue"
+local Reservation = require "phub.limits.reservation"
 
 local limiter = {}
 
@@ -29,11 +30,12 @@ local IS_RETURNED = { normal = true, noproc = true } -- by the exit reason of a 
 ---@field report phub.limits.report
 ---@field monitor phub.ref
 ---@field link? phub.limits.link  while it is queued
----@field ends_at? number  once it has a slot
+---@field taken_at? number  once it has a slot
 
 ---@class phub.limits.limiter
 ---@field claims table<phub.pid, phub.limits.claim>
 ---@field queue phub.limits.queue
+---@field reservation phub.limits.reservation
 ---@field taken integer  slots
 ---@field interval number
 ---@field concurrent number
@@ -56,7 +58,7 @@ end
 
 local function take_slot(self, claim)
   claim.link = nil
-  claim.ends_at = core.now() + claim.report.timeout
+  claim.taken_at = core.now()
   self.taken = self.taken + 1
   self.queue:count_slot(claim.report.key, 1)
 end
@@ -69,15 +71,39 @@ local function drop(self, claim)
   self.queue:count_slot(claim.report.key, -1)
 end
 
+local function return_slot(self, claim)
+  drop(self, claim)
+  local key = claim.report.key
+  local now = core.now()
+  self.reservation:record(key, now - claim.taken_at)
+  if not self.queue:has_slots(key) then self.reservation:begin(now - claim.taken_at, now) end
+end
+
+---@return phub.limits.claim?
+---@return number? retry_at  if the slot is reserved
+local function next_claim(self, now)
+  if self.taken + 1 < self.concurrent then return self.queue:pop(self.concurrent) end
+  local retry_at = math.huge
+  local claim = self.queue:pop(self.concurrent, function(key)
+    local time = self.reservation:defer(key, self.queue:has_slots(key), now)
+    retry_at = math.min(retry_at, time or math.huge)
+    return time ~= nil
+  end)
+  if not claim then return nil, retry_at end
+  self.reservation:finish()
+  return claim
+end
+
 local function grant_due(self)
   while self.taken < self.concurrent and not self.queue:is_empty() do
     local due = math.max(self.granted_at + self.interval, self.paused_until)
     local now = core.now()
     if now < due then return wake_at(self, due) end
+    local claim, retry_at = next_claim(self, now)
+    if not claim then return wake_at(self, retry_at) end
     -- Timers count whole milliseconds, so a high rate is reached only by making up for their lag.
     local lag = self.interval < SHORT_INTERVAL_MS and TIMER_LAG_MS or 0
     self.granted_at = math.max(due, now - lag)
-    local claim = self.queue:pop(self.concurrent)
     take_slot(self, claim)
     local _, err = core.send(claim.report.pid, { "grant", claim.report.number, now })
     if err and err.code ~= "noconnection" then error(err) end -- the monitor reports a lost connection
@@ -107,8 +133,9 @@ function HANDLERS.wake(self) self.timer = nil end
 function HANDLERS.DOWN(self, monitor, pid, reason)
   local claim = self.claims[pid]
   if not claim or claim.monitor ~= monitor then return end
-  if claim.link or IS_RETURNED[reason] then return drop(self, claim) end
-  local ends_at = claim.ends_at + START_MS
+  if claim.link then return drop(self, claim) end
+  if IS_RETURNED[reason] then return return_slot(self, claim) end
+  local ends_at = claim.taken_at + claim.report.timeout + START_MS
   if ends_at == math.huge then ends_at = core.now() + UNBOUNDED_LEASE_MS end
   send_at(ends_at, { "DOWN", monitor, pid, "normal" })
 end
@@ -117,7 +144,7 @@ end
 function server.init()
   send_at(core.now() + UNUSED_MS, { "check_use" })
   return { claims = {}, queue = queues.new(), taken = 0, interval = 0, concurrent = 0, granted_at = -math.huge,
-    paused_until = core.now() + GRACE_MS }
+    paused_until = core.now() + GRACE_MS, reservation = Reservation.new() }
 end
 
 function server.handle_call() return { pid = core.self(), now = core.now() } end

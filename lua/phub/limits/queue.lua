@@ -86,29 +86,38 @@ function Queue:count_slot(key, change)
   self.slots[key] = count > 0 and count or nil
 end
 
--- The first lane with room in its share, or else the first with the fewest slots. Only lanes with slots are skipped.
+---@param key string
+---@return boolean
+function Queue:has_slots(key) return self.slots[key] ~= nil end
+
+-- The first lane with room in its share, or else the first with the fewest slots.
 ---@param self phub.limits.queue
 ---@param concurrent number
----@return phub.limits.lane
-local function next_lane(self, concurrent)
+---@param is_deferred? fun(key: string): boolean
+---@return phub.limits.lane?
+local function next_lane(self, concurrent, is_deferred)
   local share = math.max(concurrent / self.lane_count, 1)
   local turn = self.turns.next
-  local best, fewest = turn.value, math.huge
+  local best, fewest = nil, math.huge
   while turn ~= self.turns do
     local lane = turn.value
-    local count = self.slots[lane.key] or 0
-    if count + 1 <= share then return lane end
-    if count < fewest then best, fewest = lane, count end
+    if not (is_deferred and is_deferred(lane.key)) then
+      local count = self.slots[lane.key] or 0
+      if count + 1 <= share then return lane end
+      if count < fewest then best, fewest = lane, count end
+    end
     turn = turn.next
   end
   return best
 end
 
---- Takes the next item of a queue that is not empty.
+--- Takes the next item of a key that is not deferred, if there is one.
 ---@param concurrent number  how many slots all keys share
+---@param is_deferred? fun(key: string): boolean
 ---@return any
-function Queue:pop(concurrent)
-  local lane = next_lane(self, concurrent)
+function Queue:pop(concurrent, is_deferred)
+  local lane = next_lane(self, concurrent, is_deferred)
+  if not lane then return nil end
   unlink(lane.turn)
   lane.turn = append(self.turns, lane)
   local link = is_empty(lane.urgent) and lane.normal.next or lane.urgent.next
