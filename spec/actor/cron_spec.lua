@@ -27,9 +27,12 @@ describe("the old name of a zone", function()
       folders.remove()
     end)
     folders.write(folder .. "/New", folders.read "/usr/share/zoneinfo/Asia/Kolkata")
-    folders.write(folder .. "/tzdata.zi", "Z New 5:30 - IST\nL Old Older\nL New Old\nL Loop Loop\nL Gone Lost\n")
+    folders.write(folder .. "/tzdata.zi", "Z New 5:30 - IST\nL Old Older\nL New Old\nL Loop Loop\nL Gone Lost\n" ..
+      "Z MET 1 c ME%sT\nL New Europe/Brussels\n")
     uv.os_setenv("TZDIR", folder)
-    for _, name in ipairs { "Old", "Older" } do check("0 8 * * *", name, "2026-01-01 00:00", { "2026-01-01 02:30" }) end
+    for _, name in ipairs { "Old", "Older", "MET" } do
+      check("0 8 * * *", name, "2026-01-01 00:00", { "2026-01-01 02:30" })
+    end
     for _, name in ipairs { "Ol", "Loop", "Lost" } do
       assert.matches(('has no zone "%s"'):format(name), (select(2, cron.new("0 8 * * *", name))))
     end

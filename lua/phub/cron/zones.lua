@@ -10,6 +10,13 @@ local MAX_NAME, DAY = 64, 24 * 3600
 ---@type table<string, phub.cron.zone>
 local opened = { UTC = function() return 0 end }
 
+-- Links since tzdata 2024b. Debian's tzdata.zi may define them as zones instead, whose files need tzdata-legacy.
+local SUCCESSORS = {
+  CET = "Europe/Brussels", MET = "Europe/Brussels", EET = "Europe/Athens", WET = "Europe/Lisbon",
+  EST = "America/Panama", MST = "America/Phoenix", HST = "Pacific/Honolulu", EST5EDT = "America/New_York",
+  CST6CDT = "America/Chicago", MST7MDT = "America/Denver", PST8PDT = "America/Los_Angeles",
+}
+
 -- These entries of tzdata differ from machine to machine, or count leap seconds.
 local function is_portable(name) return name ~= "localtime" and name ~= "posixrules" and not name:find "^right/" end
 
@@ -22,6 +29,7 @@ function zones.open(name)
     return nil, ('a name such as "Europe/Berlin" expected, got %q'):format(name:sub(1, MAX_NAME))
   end
   local zone, problem = core.zone_open(name)
+  if not zone and SUCCESSORS[name] then zone = core.zone_open(SUCCESSORS[name]) end
   if not zone then return nil, problem .. ': write a name such as "Europe/Berlin", with its capital letters' end
   opened[name] = function(time) return core.zone_offset(zone, time) end
   return opened[name]
