@@ -186,6 +186,7 @@ describe("static files", function()
       { "page", "/topics/node.js", HTML }, { "real", "/real.txt", HTML }, { 404, "/assets/gone.js", "*/*" },
       { 404, "/walet/a", "application/json" }, { 404, "/.env", HTML }, { 404, "/.well-known/x" },
       { 401, "/wallet/a", HTML }, { 401, "/_openapi", HTML },
+      { "page", "/wallet/a", "text/html,application/xhtml+xml,*/*;q=0.8" },
     } do
       local status, body = visitor:get(case[2], { Accept = case[3] })
       assert.equal(case[1], status == 200 and body or status, case[2])

@@ -149,7 +149,8 @@ end
 ---@return phub.gateway.response
 local function dispatch(request, config, path)
   local def, endpoint = registry.get(path[1]), BUILT_IN[path[1]]
-  if not (def or endpoint) then
+  local is_page = config.spa and def and static.is_navigation(request) -- such as /room/42
+  if is_page or not (def or endpoint) then
     local reply = serve_other_path(request, config, path)
     if reply then return reply end
   end

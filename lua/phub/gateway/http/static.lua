@@ -110,6 +110,14 @@ local function redirect_to_directory(request, segment)
   return { status = 302, headers = response.headers("text/plain", { Location = location }), body = "" }
 end
 
+--- True if a browser opens or reloads this address. Some libraries accept text/html too, but no XHTML.
+---@param request phub.gateway.request
+---@return boolean
+function static.is_navigation(request)
+  if request.method ~= "GET" or request.headers.authorization then return false end
+  return (input.list_header(request, "accept") or ""):find "^text/html, ?application/xhtml%+xml" ~= nil
+end
+
 --- A missing script, image or API must get 404, not the page of a single-page application.
 ---@param request phub.gateway.request
 ---@param name string
