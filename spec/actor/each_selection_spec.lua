@@ -59,6 +59,8 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert.matches([[user:ann .*write 'tenant>="1000"']], each(0, "tenant>=1000 tenant<2000 --delete"))
       assert.matches("user:bob .*write 'tenant=7'", each(0, 'tenant="7" --delete'))
       assert.matches("no user has stored a field tenat", each(0, "tenat=7 --delete"))
+      assert.matches("user:bob .*write 'tenant=7'", each(0, "tenant=007 --delete"))
+      assert.matches("write plan=paid.*absent field.*nor lists", each(0, "plan==paid tariff=null tenant=7,8 --delete"))
       assert.not_matches("warning", each(0, "tenant=8 --delete"))
     end)
 

@@ -21,6 +21,7 @@ local function other_spelling(word)
   local value = conditions.value_of(word)
   if type(value) ~= "string" then return json.string(word) end
   if type(conditions.value_of(value)) ~= "string" then return value end
+  if value:find "^[+-]?%d+$" then return json.encode(tonumber(value)) end -- JSON has neither 007 nor +7
 end
 
 --- For the conditions whose values look like numbers or booleans.
@@ -48,7 +49,7 @@ end
 ---@param first_row phub.each.first_row
 ---@param type_name string
 ---@param words string[]
----@param texts string[]  to which this function and the next two append
+---@param texts string[]  to which this function and the next three append
 function misses.add_other_types(first_row, type_name, words, texts)
   for _, reading in ipairs(misses.other_readings(words)) do
     local plan = query.plan(type_name, { where = reading.where, select = { reading.field } })
@@ -57,6 +58,24 @@ function misses.add_other_types(first_row, type_name, words, texts)
       local value = json.encode(row.fields[reading.field])
       table.insert(texts, ("%s:%s has the %s %s, but %s"):format(type_name, row.name, reading.field, value,
         reading.advice))
+    end
+  end
+end
+
+--- The habits of other languages, which are plain text here.
+---@param words string[]
+---@param texts string[]
+function misses.add_foreign_syntax(words, texts)
+  for _, condition in ipairs(words) do
+    local field, operator, word = conditions.split(condition)
+    local meant = word:match "^=(.+)$" or word:match "^'(.+)'$"
+    local fact = ("%s compares with the text %s"):format(condition, json.string(word))
+    if meant then
+      table.insert(texts, ("%s; write %s%s%s"):format(fact, field, operator, meant))
+    elseif word == "null" or word == "nil" then
+      table.insert(texts, fact .. "; no condition matches an absent field")
+    elseif word:find "[*,|]" then
+      table.insert(texts, fact .. "; conditions have neither patterns nor lists")
     end
   end
 end

@@ -148,7 +148,10 @@ local function explain_misses(session, plan, words, version, is_empty)
     end
     misses.add_other_types(first_row, plan.type, words, texts)
     misses.add_older_states(first_row, plan.type, version, texts)
-    if is_empty then misses.add_unknown_fields(first_row, plan, texts) end
+    if is_empty then
+      misses.add_foreign_syntax(words, texts)
+      misses.add_unknown_fields(first_row, plan, texts)
+    end
     return texts, err
   end)
 end
