@@ -77,9 +77,24 @@ describe("a command without --at", function()
       for _, text in ipairs { "--at", first.name, second.name } do assert.matches(text, said, 1, true) end
     end
     assert.same({ 1, 1 }, { count("tenant=acme", first), count("tenant=acme", second) })
+    second.process:signal "stop"
+    assert.matches(second.name .. ", which does not answer", phub(3, "stop customer:1"), 1, true)
+    second.process:signal "cont"
     stop(second)
     run_node("", 'require "socket".sleep(600)')
     assert.matches("other@127.0.0.1, which does not answer", phub(3, "stop customer:1"), 1, true)
+  end)
+
+  it("tells clusters apart whose nodes have the same name", function()
+    for _, storage in ipairs { "production", "staging" } do
+      begin(("serve %s --http 127.0.0.1:0 --storage DIR/%s"):format(APP, storage)):expect("Serving", gateway.MS)
+    end
+    local said = phub(3, "call customer:1 sign_up acme")
+    local first, second = said:match "%(%-%-at (%S+)%).*%(%-%-at (%S+)%)"
+    phub(3, "call customer:1 sign_up acme --at " .. said:match "%S+@%S+")
+    phub(0, "call --timeout 60 customer:1 sign_up acme --at " .. first)
+    assert.same({ 1, 0 }, { count "", count("--at " .. second) })
+    assert.matches(first, phub(0, "find customer"), 1, true)
   end)
 
   it("takes neither a member, a former peer, nor a node with another cookie for a second cluster", function()
@@ -138,6 +153,9 @@ describe("a job of phub each", function()
     assert_refused(serve(dir .. "/copy"))
     original:start():await_ready()
     assert.matches("several clusters", (phub(3, "stop customer:1")))
+    stop(original)
+    assert(os.execute(("cd %q && mv original earlier && cp -a earlier original"):format(dir)))
+    assert_refused(original:start():await_ready())
   end)
 
   it("does not continue in a cluster that has taken the name and address of its node", function()

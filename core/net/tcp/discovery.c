@@ -222,7 +222,7 @@ static bool find_second(int d, const char *name, entry *out) {
   return found;
 }
 
-size_t ph_nodes_here(char names[][PH_NODE_NAME], size_t most) {
+size_t ph_nodes_here(ph_local_node *nodes, size_t most) {
   char path[sizeof((ph__tcp *)0)->dir];
   ph__discovery_dir(path, sizeof path);
   int d = open_dir(path, false);
@@ -231,8 +231,12 @@ size_t ph_nodes_here(char names[][PH_NODE_NAME], size_t most) {
   size_t n = 0;
   while (dir && n < most && (f = readdir(dir))) {
     entry e;
-    if (f->d_name[0] == '.' || read_file(d, f->d_name, &e) < 0 || !runs(&e)) continue;
-    snprintf(names[n++], PH_NODE_NAME, "%.255s", e.name);
+    if (f->d_name[0] == '.' || read_file(d, f->d_name, &e) < 0) continue;
+    ph_local_node *node = &nodes[n];
+    if (!look(&e, &node->is_stopped)) continue;
+    snprintf(node->name, sizeof node->name, "%.255s", e.name);
+    snprintf(node->address, sizeof node->address, "%.255s", e.address);
+    n++;
   }
   if (dir) closedir(dir);
   if (d >= 0) close(d);

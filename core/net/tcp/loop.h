@@ -133,9 +133,14 @@ atomic_bool *ph_slice_stir(ph_loop *l);
 bool ph_slice_wanted(ph_loop *l, uint64_t due);
 uint64_t ph_slice_cpu(void); /* CPU time of this thread, ns */
 
-/* The names of nodes that this user runs on this host, in no order; returns how many there are. */
-enum { PH_NODE_NAME = 256 };
-size_t ph_nodes_here(char names[][PH_NODE_NAME], size_t most);
+typedef struct ph_local_node {
+  char name[256]; /* several nodes may have the same */
+  char address[256];
+  bool is_stopped; /* by a signal */
+} ph_local_node;
+
+/* The nodes of this user on this host, in no order; returns how many there are. */
+size_t ph_nodes_here(ph_local_node *nodes, size_t most);
 
 /* The log tells of Lua code that blocks the node (blocked.c). `find` says whose code that is and
  * where, as "process ... at file.lua:12", or leaves `out` empty: nothing is blocked. It runs in a

@@ -1,9 +1,27 @@
 -- Reads, compares and describes the identities of clusters (phub.inspect.identity).
 local ask = require "phub.peer.ask"
+local core = require "phub.core"
 
 local clusters = {}
 
 local NAMED = 3
+
+---@param name string
+---@return boolean
+function clusters.is_connected(name)
+  for _, connected in ipairs(core.node_list()) do
+    if connected == name then return true end
+  end
+  return false
+end
+
+---@param name string
+function clusters.disconnect(name)
+  while clusters.is_connected(name) do
+    assert(core.node_disconnect(name))
+    core.sleep(1)
+  end
+end
 
 ---@param node string  that is connected
 ---@param ms number
@@ -40,7 +58,7 @@ local function has_common_node(a, b)
   return false
 end
 
---- A cluster may rename its nodes or move its storage. One that seems to have done both is a copy of its files.
+--- A copy of a cluster's files has its id, but another location. Only the members of one cluster differ in that too.
 ---@param expected phub.cluster_identity
 ---@param found phub.cluster_identity
 ---@return "same"|"other"|"unknown"  unknown: the node may still be starting
@@ -48,9 +66,11 @@ function clusters.compare(expected, found)
   local is_related = has_common_node(expected, found)
   if not expected.id or found.is_old then return is_related and "same" or "other" end
   if not found.id then return is_related and "unknown" or "other" end
-  local is_copy = not is_related and expected.location ~= found.location
-  if expected.id ~= found.id or is_copy then return "other" end
-  return "same"
+  if expected.id ~= found.id then return "other" end
+  local has_locations = expected.location and found.location
+  if has_locations and expected.location == found.location then return "same" end
+  local is_copy = not is_related or has_locations and expected.nodes[1] == found.nodes[1]
+  return is_copy and "other" or "same"
 end
 
 ---@param cluster phub.cluster_identity

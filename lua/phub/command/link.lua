@@ -11,8 +11,10 @@ local settings = require "phub.command.settings"
 local link = {}
 
 local CONNECT_MS, ANSWER_MS = 5000, 10000
+local NO_NODE = "no node of this user runs on this host; --at or PHUB_NODE says which one to ask"
 
 local current ---@type phub.command.link?  the last one that was opened
+local chosen_address ---@type string?  of a local node whose name is ambiguous
 local pinned ---@type phub.cluster_identity?  to which every later connection must lead
 
 -- Nobody calls it by this name, but no other may have it.
@@ -57,23 +59,6 @@ local function explain(err)
   return HINTS[err.code] and ("%s; %s"):format(err.message, HINTS[err.code]) or err.message
 end
 
----@param name string
----@return boolean
-local function is_connected(name)
-  for _, connected in ipairs(core.node_list()) do
-    if connected == name then return true end
-  end
-  return false
-end
-
----@param name string
-local function disconnect(name)
-  while is_connected(name) do
-    assert(core.node_disconnect(name))
-    core.sleep(1)
-  end
-end
-
 -- Another cluster may have taken the name or the address of a node that has gone.
 ---@param name string
 ---@return string? problem
@@ -81,7 +66,7 @@ local function check_cluster(name)
   if not pinned then return nil end
   local found, err = clusters.identify(name, ANSWER_MS)
   if found and clusters.compare(pinned, found) == "same" then return nil end
-  disconnect(name)
+  clusters.disconnect(name)
   if not found then return tostring(err) end
   return ("%s is not in %s, where this command has begun"):format(name, clusters.describe(pinned))
 end
@@ -105,8 +90,7 @@ end
 ---@return string? node
 ---@return string? problem
 local function connect_first(targets)
-  local name
-  local problem = "no node of this user runs on this host; --at or PHUB_NODE says which one to ask" ---@type string?
+  local name, problem
   for _, target in ipairs(targets) do
     name, problem = connect(target)
     if name then break end
@@ -114,26 +98,28 @@ local function connect_first(targets)
   return name, problem
 end
 
+---@param nodes phub.command.local_node[]
 ---@param only_reads? boolean
 ---@return string? node
 ---@return string? problem
-local function connect_local(only_reads)
-  local names = core.node_names()
-  if #names < 2 then return connect_first(names) end
-  table.sort(names)
-  local survey = local_clusters.survey(names)
-  local chosen = survey.clusters[1] and survey.clusters[1].nodes[1]
+local function connect_local(nodes, only_reads)
+  if #nodes == 1 and not nodes[1].is_stopped then return connect(nodes[1].name) end
+  local survey = local_clusters.survey(nodes)
+  local cluster = survey.clusters[1]
+  local chosen = cluster and (cluster.address or cluster.nodes[1])
   for _, name in ipairs(core.node_list()) do
-    if name ~= chosen then disconnect(name) end
+    if name ~= chosen then clusters.disconnect(name) end
   end
-  if not chosen then return nil, explain(survey.error) end
+  if not chosen then return nil, survey.error and explain(survey.error) or NO_NODE end
   local texts = local_clusters.describe(survey)
-  if #texts == 1 then return chosen end
-  if not only_reads then
+  if texts[2] and not only_reads then
     return nil, "this host runs several clusters, so nothing was changed. Choose a node with --at or PHUB_NODE: " ..
       table.concat(texts, "; ")
+  elseif texts[2] then
+    out.complain(("asking %s; --at or PHUB_NODE chooses another cluster of this host"):format(texts[1]))
   end
-  out.complain(("asking %s; --at or PHUB_NODE chooses another cluster of this host"):format(texts[1]))
+  chosen_address = cluster.address
+  if chosen_address then return connect(chosen_address) end
   return chosen
 end
 
@@ -147,14 +133,16 @@ function link.open(wanted, options)
   log.to(function(line) logged = line.message end)
   local ok, problem = start()
   if not ok then return nil, problem end
-  if current and is_connected(current.node) then return current end
+  if current and clusters.is_connected(current.node) then return current end
   current = nil
   wanted = wanted or settings.variable "PHUB_NODE"
   local name
-  if wanted then
+  local nodes = local_clusters.list_nodes(wanted)
+  local is_ambiguous = #nodes > 1 and not pinned
+  if wanted and not is_ambiguous then
     name, problem = connect_first(node_options.split_targets(wanted))
   else
-    name, problem = connect_local(options and options.only_reads)
+    name, problem = connect_local(nodes, options and options.only_reads)
   end
   if not name then return nil, problem end
   current = setmetatable({ node = name }, { __index = link })
@@ -189,7 +177,8 @@ function link.pin(cluster) pinned = cluster end
 ---@param wanted? string
 ---@return string
 function link.fallbacks(cluster, wanted)
-  return wanted or settings.variable "PHUB_NODE" or table.concat(cluster.nodes, ",")
+  local targets = wanted or settings.variable "PHUB_NODE" or table.concat(cluster.nodes, ",")
+  return chosen_address and chosen_address .. "," .. targets or targets
 end
 
 return link

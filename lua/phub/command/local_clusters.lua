@@ -5,7 +5,14 @@ local core = require "phub.core"
 
 local local_clusters = {}
 
+---@class phub.command.local_node
+---@field name string
+---@field address string
+---@field is_stopped boolean
+---@field shares_name boolean  as when two clusters serve the same file without --name
+
 ---@class phub.command.local_cluster : phub.cluster_identity
+---@field address? string  of its first node, if that shares its name
 ---@field remembers table<string, boolean>  the local nodes that its first node has met, or has stored as members
 
 ---@class phub.command.survey
@@ -17,19 +24,37 @@ local ANSWER_MS = 5000
 local ABSENT_MS = 1000 -- for a node that its cluster cannot reach either
 local IS_SILENCE = { timeout = true, node_receive_timeout = true }
 
----@param node string
----@param names string[]
+--- The nodes of this user on this host, sorted.
+---@param name? string  only the running ones of this name
+---@return phub.command.local_node[]
+function local_clusters.list_nodes(name)
+  local nodes, counts = {}, {}
+  for _, node in ipairs(core.local_nodes()) do
+    counts[node.name] = (counts[node.name] or 0) + 1
+    if not name or node.name == name and not node.is_stopped then table.insert(nodes, node) end
+  end
+  for _, node in ipairs(nodes) do node.shares_name = counts[node.name] > 1 end
+  table.sort(nodes, function(a, b) return a.name .. " " .. a.address < b.name .. " " .. b.address end)
+  return nodes
+end
+
+---@param node phub.command.local_node
+---@param nodes phub.command.local_node[]
 ---@param ms number
 ---@return phub.command.local_cluster?, phub.error?
-local function probe(node, names, ms)
-  local ok, problem = core.node_connect(node, ms)
+local function probe(node, nodes, ms)
+  local address = node.shares_name and node.address or nil
+  clusters.disconnect(node.name)
+  local ok, problem = core.node_connect(address or node.name, ms)
   if not ok then return nil, problem end
-  local cluster, err = clusters.identify(node, ms)
+  local cluster, err = clusters.identify(node.name, ms)
   if not cluster then return nil, err end
   ---@cast cluster phub.command.local_cluster
   cluster.remembers = {}
-  for _, name in ipairs(names) do
-    cluster.remembers[name] = clusters.has_node(cluster, name) or ask.node(node, { "remembers_here", name }, ms)
+  cluster.address = address
+  for _, other in ipairs(nodes) do
+    local name = other.name
+    cluster.remembers[name] = clusters.has_node(cluster, name) or ask.node(node.name, { "remembers_here", name }, ms)
   end
   return cluster
 end
@@ -40,6 +65,7 @@ end
 ---@param b phub.command.local_cluster
 ---@return boolean
 local function is_same(a, b)
+  if a.nodes[1] == b.nodes[1] then return a.id ~= nil and clusters.compare(a, b) == "same" end
   local a_remembers = a.remembers[b.nodes[1]]
   local b_remembers = b.remembers[a.nodes[1]]
   if a.id and b.id then return a.id == b.id and a_remembers and b_remembers end
@@ -72,20 +98,23 @@ local function add(found, cluster)
 end
 
 --- Asks one node of each cluster, and leaves the connections open.
----@param names string[]
+---@param nodes phub.command.local_node[]
 ---@return phub.command.survey
-function local_clusters.survey(names)
+function local_clusters.survey(nodes)
   local found, unanswered = {}, {}
   local survey = { clusters = found, silent = {} }
-  for _, name in ipairs(names) do
-    if not index_of(found, clusters.has_node, name) then
-      local cluster, err = probe(name, names, index_of(found, has_met, name) and ABSENT_MS or ANSWER_MS)
+  local function is_known(node, test) return not node.shares_name and index_of(found, test, node.name) end
+  for _, node in ipairs(nodes) do
+    if node.is_stopped then
+      table.insert(unanswered, node)
+    elseif not is_known(node, clusters.has_node) then
+      local cluster, err = probe(node, nodes, is_known(node, has_met) and ABSENT_MS or ANSWER_MS)
       if cluster then add(found, cluster) else survey.error = err end
-      if err and IS_SILENCE[err.code] then table.insert(unanswered, name) end
+      if err and IS_SILENCE[err.code] then table.insert(unanswered, node) end
     end
   end
-  for _, name in ipairs(unanswered) do
-    if not index_of(found, has_met, name) then table.insert(survey.silent, name) end
+  for _, node in ipairs(unanswered) do
+    if not is_known(node, has_met) then table.insert(survey.silent, node.name) end
   end
   return survey
 end
@@ -95,7 +124,9 @@ end
 ---@return string[]
 function local_clusters.describe(survey)
   local texts = {}
-  for i, cluster in ipairs(survey.clusters) do texts[i] = clusters.describe(cluster) end
+  for i, cluster in ipairs(survey.clusters) do
+    texts[i] = clusters.describe(cluster) .. (cluster.address and " (--at " .. cluster.address .. ")" or "")
+  end
   for _, name in ipairs(survey.silent) do table.insert(texts, name .. ", which does not answer") end
   return texts
 end

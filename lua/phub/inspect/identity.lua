@@ -30,7 +30,6 @@ local function copy_from_member(own, members)
     own.is_old = err and err.code == "not_supported"
     if theirs then
       own.id = theirs.id
-      own.location = theirs.location
       return
     end
   end

@@ -208,8 +208,8 @@ end
 local function join_target(value)
   local expected = target(value)
   if expected or not value:find "@.*," then return expected end
-  for _, name in ipairs(core.node_names()) do
-    if name == value then return end
+  for _, node in ipairs(core.local_nodes()) do
+    if node.name == value then return end
   end
   return 'an address "host:port" or a node name expected on both sides of a comma'
 end

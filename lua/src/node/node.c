@@ -173,14 +173,20 @@ static int node_list(lua_State *L) {
   return 1;
 }
 
-/* node_names(): of the nodes that this user runs on this host, unsorted */
-static int node_names(lua_State *L) {
+/* local_nodes(): a list of { name, address, is_stopped }, for this user on this host; unsorted */
+static int local_nodes(lua_State *L) {
   enum { MOST = 64 };
-  char names[MOST][PH_NODE_NAME];
-  size_t n = ph_nodes_here(names, MOST);
+  ph_local_node nodes[MOST];
+  size_t n = ph_nodes_here(nodes, MOST);
   lua_createtable(L, (int)n, 0);
   for (size_t i = 0; i < n; i++) {
-    lua_pushstring(L, names[i]);
+    lua_createtable(L, 0, 3); /* list node */
+    lua_pushstring(L, nodes[i].name);
+    lua_setfield(L, -2, "name");
+    lua_pushstring(L, nodes[i].address);
+    lua_setfield(L, -2, "address");
+    lua_pushboolean(L, nodes[i].is_stopped);
+    lua_setfield(L, -2, "is_stopped");
     lua_rawseti(L, -2, (lua_Integer)i + 1);
   }
   return 1;
@@ -361,7 +367,7 @@ static const luaL_Reg functions[] = {{"node_start", node_start},
                                      {"node_self", node_self},
                                      {"node_address", node_address},
                                      {"node_list", node_list},
-                                     {"node_names", node_names},
+                                     {"local_nodes", local_nodes},
                                      {"node_connect", node_connect},
                                      {"node_disconnect", node_disconnect},
                                      {"node_forget", node_forget},

@@ -97,7 +97,11 @@ local function keep_to_cluster_of(session, job)
     return nil, core.error("again", ("%s has no stored actors, unlike the cluster of %s"):format(node.node, job.path))
   end)
   if not found then return tostring(err) end
-  if verdict == "other" then
+  if verdict == "other" and found.id and found.id == job.cluster.id then
+    return ("%s belongs to %s, whose storage was elsewhere, so this seems to be a copy; nothing was changed. Choose " ..
+      "a node with --at, or delete the file's line \"cluster\" if the storage has only moved")
+      :format(job.path, clusters.describe(job.cluster))
+  elseif verdict == "other" then
     return ("%s belongs to %s, and this is %s; nothing was changed. Choose a node with --at")
       :format(job.path, clusters.describe(job.cluster), clusters.describe(found))
   end
@@ -110,7 +114,7 @@ local function resume(session)
   if job then problem = work.expiry(job) or keep_to_cluster_of(session, job) end
   if not job or problem then return fail(problem) end
   if not job.cluster then
-    out.complain(("warning: %s is from phub 0.5.0, and does not name its cluster"):format(job.path))
+    out.complain(("warning: %s does not name its cluster, like the files of phub 0.5.0"):format(job.path))
   end
   local open = {}
   for _, item in ipairs(job.items) do
