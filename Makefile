@@ -26,7 +26,9 @@ LUA := $(or $(shell command -v apt-get >/dev/null || .ci/find-lua interpreter),/
 endif
 # of $(LUA); on a machine without it, that of Debian
 LUA_VERSION := $(or $(shell $(LUA) -e 'io.write((_VERSION:match "%d.%d"))' 2>/dev/null),5.4)
-PKG_CONFIG ?= pkg-config
+ifndef PKG_CONFIG
+PKG_CONFIG := $(shell for name in pkg-config pkgconf pkg-config; do command -v $$name >/dev/null && break; done; echo $$name)
+endif
 
 # ---- flavour -------------------------------------------------------------------------------
 
@@ -190,12 +192,18 @@ LUADIR ?= $(PREFIX)/share/lua/$(LUA_VERSION)
 LIBDIR ?= $(PREFIX)/lib/lua/$(LUA_VERSION)
 BINDIR ?= $(PREFIX)/bin
 
+# Some distributions' Lua does not search /usr/local.
+advise_path = test -n '$(DESTDIR)' || [[ $$($(LUA) -E -e 'print(package.$(1))') == *'$(3)'* ]] || \
+  echo "for Lua to find phub there: export $(2)='$(3)$(4);;'"
+
 install: all
 	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%) $(PAGE_FILES:lua/%=%) $(TEMPLATE_FILES:lua/%=%); do \
 	  install -D -m 644 "lua/$$f" '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@install -D -m 755 $(B)/phub/core.so '$(DESTDIR)$(LIBDIR)/phub/core.so'
 	@$(call write_command,$(DESTDIR)$(BINDIR))
 	@echo 'installed in $(DESTDIR)$(LUADIR)/phub, $(DESTDIR)$(LIBDIR)/phub and $(DESTDIR)$(BINDIR)'
+	@$(call advise_path,path,LUA_PATH,$(LUADIR)/?.lua,;$(LUADIR)/?/init.lua)
+	@$(call advise_path,cpath,LUA_CPATH,$(LIBDIR)/?.so)
 
 deb: deps
 	@rockspec/debian/build

@@ -146,6 +146,10 @@ describe("phub is installed", function()
   teardown(function() os_process.sh("rm -rf " .. dir) end)
   after_each(os_process.finish)
 
+  it("by `make install` outside Lua's paths, with the settings that it prints", function()
+    sh [[eval "$(make install PREFIX=$HOME/apart | grep -o 'export .*')" && cd / && $HOME/apart/bin/phub --version]]
+  end)
+
   it("by `make install`", function()
     sh "make install PREFIX=/opt/phub DESTDIR=$HOME/staged"
     runs("staged/opt/phub", [[at=~/staged/opt/phub
