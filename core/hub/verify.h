@@ -29,6 +29,9 @@ void ph_hub_accept_losses(ph_hub *h);
  * the store may give up what it cannot read. Otherwise it keeps its files, and asks again. */
 bool ph_hub_read_error(ph_hub *h);
 
+/* True if only absent nodes have some state. Looks at every register. */
+bool ph_hub_lacks_states(const ph_hub *h);
+
 /* The next absent member that has a storage and is not forgotten; prev NULL: the first. */
 const char *ph_hub_next_absent(const ph_hub *h, const char *prev);
 

@@ -88,8 +88,11 @@ describe("a bad disk", function()
     command(nodes[1], "verify")
     nodes[1].process:expect_error(KEEPS_PAGES, MS)
     for key = 1, 3 do assert.equal(200, (nodes[1]:post("/shelf/6/put", { key = key, value = 1 }))) end
+    local function aging() return (select(2, nodes[1]:post("/shelf/6/aging", {}))) end
+    assert.equal(0, aging())
     os.remove(fault)
     assert_whole()
+    eventually(function() return aging() > 0 end, MS)
   end)
 
   it("costs a single node nothing if an index stays unreadable", function()
@@ -115,6 +118,20 @@ describe("a bad disk", function()
     refuse_reads(nodes[1])
     assert_refused(nodes[1])
     nodes[2]:start()
+    nodes[1]:start():await_ready()
+    assert_whole()
+  end)
+
+  it("keeps its files at a start if the disk with the other copies was replaced", function()
+    serve(3)
+    for i = 7, 40 do nodes[1]:post(("/shelf/%d/put"):format(i), { key = 1, value = 1 }) end -- so each pair has some
+    for i = 1, 2 do shell("kill -STOP %d", nodes[i].process.pid) end
+    for i = 1, 2 do nodes[i].process:kill() end
+    shell("mv %s/* %s", nodes[2].storage, folders.new())
+    nodes[2]:start()
+    local fault = refuse_reads(nodes[1], "children")
+    assert_refused(nodes[1])
+    os.remove(fault)
     nodes[1]:start():await_ready()
     assert_whole()
   end)

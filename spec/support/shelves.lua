@@ -6,7 +6,7 @@ local Shelf = actor("shelf", {
   rows = { items = {}, log = { keep = 100000 }, short = { keep = 10 } },
   sleep_after = tonumber(os.getenv "SHELF_SLEEP_AFTER"),
   public = { fill = "name: string, count: integer, bytes: integer", put = "key: any, value: any?",
-    newest = "name: string", sum = "name: string", close = "" },
+    newest = "name: string", sum = "name: string", close = "", aging = "" },
 })
 
 function Shelf.fill(_, name, count, bytes)
@@ -27,6 +27,17 @@ function Shelf.sum(_, name)
     for _, text in ipairs(values) do sum.count, sum.bytes = sum.count + 1, sum.bytes + #text end
     from = keys[#keys] + 1
   end
+end
+
+-- By how many ms idempotency keys age within a second.
+function Shelf.aging()
+  local core = require "phub.core"
+  return actor.step("measure", function()
+    core.hub_measure_uptime("actors", 10000)
+    local _, before = core.hub_uptime "actors"
+    core.sleep(1000)
+    return select(2, core.hub_uptime "actors") - before
+  end)
 end
 
 function Shelf.close() actor.delete() end

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "hub/internal.h"
+#include "hub/verify.h"
 
 enum {
   CHECK_MS = 20,
@@ -106,6 +107,17 @@ size_t ph__single_copies(ph_hub *h) {
     r->single_copies += replication_of(h, reg) != REPLICATED;
   r->count_at = after_count(h);
   return r->single_copies;
+}
+
+bool ph_hub_lacks_states(const ph_hub *h) {
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    if (!holds_state(h, reg)) continue;
+    for (const ph_claim *c = reg->claims; c; c = c->flags & PH_CLAIM_COMMITTED ? NULL : c->next) {
+      pair x = pair_of(h, c);
+      if (x.absent && x.present == 0) return true;
+    }
+  }
+  return false;
 }
 
 /* Without absent nodes or better disks, can the voters store a claim or the next roster? */

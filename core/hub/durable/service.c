@@ -19,9 +19,16 @@ static bool may_lack_states(const ph_hub *h) {
   return writers->blocked && writers->blocked > ph__count_ruined(h);
 }
 
+/* The verification cannot end while a page is unreadable. */
+static bool may_have_unreadable_copy(const ph_hub *h) {
+  const ph_damage *damage = &h->durable.damage;
+  if (!damage->is_present || damage->read_error != PH_READ_ERROR_WAITS) return false;
+  return h->storage.verifier.step != PH_VERIFY_IDLE;
+}
+
 bool ph__durable_can_serve(const ph_hub *h) {
   if (h->session) return h->session->id && !ph__session_error(h) && !ph__watch_suspects(h);
-  return has_enough_disks(h) && !may_lack_states(h);
+  return has_enough_disks(h) && !may_lack_states(h) && !may_have_unreadable_copy(h);
 }
 
 /* ---- The stored count */

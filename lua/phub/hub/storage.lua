@@ -163,7 +163,7 @@ function storage.knows_of(hub_id, time)
   return founded ~= nil and founded <= time and time <= (ended or math.huge) + TOGETHER_MS
 end
 
---- True if all other members run, and know of no damage of their own.
+--- True if all other members run, know of no damage of their own, and have every state among them.
 ---@param hub_id string
 ---@return boolean
 local function are_others_intact(hub_id)
@@ -175,6 +175,11 @@ local function are_others_intact(hub_id)
         if name ~= core.node_self() then return false end
       end
     end
+  end
+  if next(errors) then return false end
+  answers, errors = ask.all({ "lacks_states", hub_id }, PATIENCE_MS) -- 0.5.0 cannot tell, and fails
+  for _, lacks_states in pairs(answers) do
+    if lacks_states then return false end
   end
   return next(errors) == nil
 end

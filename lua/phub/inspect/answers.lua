@@ -222,6 +222,7 @@ local questions = {
   row_problem = function(_, hub_id, id) return core.row_problem(hub_id, id) or false end,
   missed = function(_, hub_id) return existence.missed(hub_id) end,
   knows_of = function(_, hub_id, time) return require "phub.hub.storage".knows_of(hub_id, time) end,
+  lacks_states = function(_, hub_id) return core.hub_lacks_states(hub_id) end,
   remembers_here = function(_, name) return core.node_remembers(name) end,
   remembers = function(_, name) return is_remembered(name) end,
   watch_node = function() return watch.node() end,

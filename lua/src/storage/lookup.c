@@ -1,5 +1,7 @@
 #include "storage/lookup.h"
 
+#include <errno.h>
+
 #include "storage/bundle.h"
 #include "storage/files.h"
 #include "storage/sql.h"
@@ -148,6 +150,7 @@ static int select_anywhere(lph_lookup *l, ph_key key, ph_key *value) {
 
 int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) {
   pthread_mutex_lock(&l->mutex);
+  errno = 0;                                                        /* for lph_sql_is_read_error */
   int found = l->select_head ? select_from_head(l, key, value) : 0; /* the usual place */
   if (found == 0) found = l->sql ? select_anywhere(l, key, value) : PH_ESTORAGE;
   pthread_mutex_unlock(&l->mutex);
@@ -251,6 +254,7 @@ static int search(lph_lookup *l, uint64_t seed, keyed_search x) {
   x.prefix[0] = 'k';
   for (int i = 0; i < 8; i++) x.prefix[1 + i] = (uint8_t)(seed >> (56 - 8 * i));
   pthread_mutex_lock(&l->mutex);
+  errno = 0;
   int err = l->sql ? search_anywhere(l, &x) : PH_ESTORAGE;
   pthread_mutex_unlock(&l->mutex);
   return err;

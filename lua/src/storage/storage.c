@@ -483,6 +483,13 @@ static int hub_verify(lua_State *L) {
   return 0;
 }
 
+/* hub_lacks_states(hub) -> see ph_hub_lacks_states */
+static int hub_lacks_states(lua_State *L) {
+  const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
+  lua_pushboolean(L, hub && ph_hub_lacks_states(hub->h));
+  return 1;
+}
+
 /* hub_accept_losses(hub) */
 static int hub_accept_losses(lua_State *L) {
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
@@ -541,6 +548,7 @@ const luaL_Reg lph_storage_functions[] = {{"storage_written", storage_written},
                                           {"storage_salvaged", storage_salvaged},
                                           {"hub_verification", hub_verification},
                                           {"hub_verify", hub_verify},
+                                          {"hub_lacks_states", hub_lacks_states},
                                           {"hub_accept_losses", hub_accept_losses},
                                           {"storage_error", storage_error},
                                           {"has_storage", has_storage},
