@@ -67,15 +67,16 @@ end)
 describe("a ruined actor", function()
   after_each(folders.remove)
 
-  -- No node has noticed the damage yet.
-  local function ruined_world(size)
-    local world = damaged.cluster(size, SEED)
-    for node = 1, size do
+  local function ruin(world)
+    for node = 1, world.size do
       world:sql(node, "UPDATE parts SET bundle = zeroblob(length(bundle)) WHERE child IN " ..
         "(SELECT number FROM children WHERE CAST(id AS TEXT) = 'even:6')")
     end
     return world
   end
+
+  -- No node has noticed the damage yet.
+  local function ruined_world(size) return ruin(damaged.cluster(size, SEED)) end
 
   local function assert_refused(node, request)
     local code, message = node:run(function()
@@ -130,18 +131,69 @@ describe("a ruined actor", function()
     end)
   end
 
-  it("leaves a cast in its sender's outbox, and fails the call behind that cast", function()
+  local function give_up(world)
+    world.cluster[1]:run(function() _G.assert(phub.stop_child("actors", "even:6")) end)
+    world.cluster:sleep(40000)
+  end
+
+  -- As `phub restore --only` does without --replace, from a backup in which the book is empty.
+  local function restore(world)
+    assert.equal("done", world.cluster[1]:run(function()
+      local image, repair = require "phub.actor.image", require "phub.actor.repair"
+      local piece = image.part(image.STATE, "", core.state_pack { n = 0, notes = "" })
+      repair.answer("restore", "even:6", { op = "stage", upload = 1, piece = piece }, 5000)
+      return (repair.answer("restore", "even:6", { op = "restore", upload = 1, pieces = 1, mark = 1 }, 5000))
+    end))
+    world.cluster:sleep(5000)
+  end
+
+  local function cast_and_call() return actor "odd" "1":ask("6", "add", true) end
+
+  it("keeps casts in their outbox until it is restored, and fails the calls behind them", function()
     local world <close> = ruined_world(3)
     local node = world.cluster[1]
     for _ = 1, 3 do
-      assert.equal("ruined", node:run(function() return actor "odd" "1":ask("6", "add", true) end))
+      assert.equal("ruined", node:run(cast_and_call))
       world.cluster:sleep(20000)
     end
+    give_up(world)
+    restart_all(world)
     assert.is_table(operated.problems(node).failing_casts)
-    node:run(function() _G.assert(phub.stop_child("actors", "even:6")) end)
-    world.cluster:sleep(40000)
+    restore(world)
     assert.equal(3, world:call(1, { 6 }, 0)[6])
   end)
+
+  it("is created again by a new call behind a waiting cast, once it is given up", function()
+    local world <close> = ruined_world(1)
+    assert.equal("ruined", world.cluster[1]:run(cast_and_call))
+    give_up(world)
+    assert.equal(3, world.cluster[1]:run(cast_and_call))
+  end)
+
+  it("keeps a call waiting that it may have executed, until it is restored", function()
+    local world <close> = damaged.cluster(1, SEED)
+    world.cluster[1]:run(function() actor "odd"("1", { timeout = 500 }):ask("6", "add_slowly") end)
+    world:crash(1)
+    ruin(world)
+    world.cluster[1]:start()
+    world.cluster:sleep(10000)
+    assert_refused(world.cluster[1], call)
+    give_up(world)
+    restore(world)
+    assert.same({ [1] = 20, [6] = 1 }, world:call(1, { 1, 6 }, 0))
+  end)
+
+  for _, size in ipairs { 1, 3 } do
+    it(("lets the keys of other actors expire, on %d nodes"):format(size), function()
+      local world <close> = ruined_world(size)
+      local node = world.cluster[1]
+      local function add() return actor "even"("2", { key = "k", key_lifetime = 10000 }):add(2, 1) end
+      assert_refused(node, call)
+      assert.same({ 21, 21 }, { node:run(add), node:run(add) })
+      world.cluster:sleep(40000)
+      assert.equal(22, node:run(add))
+    end)
+  end
 
   it("fails only the finds that need it", function()
     local world <close> = ruined_world(3)

@@ -87,6 +87,15 @@ local FAULTS = {
     c:sleep(2 * LIFETIME)
     c:deploy(write(SOURCE))
   end },
+  ["a shorter deploy in which their actors have failed to start"] = { function(c)
+    c:deploy(write((SOURCE:gsub("sleep_after", "state_version = 2, migrate_state = error, %0"))))
+    c[1]:run(function()
+      for i = 1, WALLETS do actor "sleeper"(i, { timeout = 500 }):check(0) end
+    end)
+    c:sleep(LIFETIME)
+    c:deploy(write(SOURCE))
+    c:sleep(LIFETIME // 2)
+  end },
   ["repeated suspensions"] = { function(c)
     for _ = 1, 8 do
       c[1]:run(function()

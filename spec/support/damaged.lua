@@ -23,12 +23,17 @@ local function serve(root, size)
     local Book = actor(name, { state = { n = 0, notes = "" }, rows = { lines = {} }, sleep_after = sleep_after,
       reads = { "count" } })
     function Book.count() return #actor.rows "lines":list { first = 1000 } end
-    -- Returns the code with which the call of an even book fails.
+    -- Returns the result of the call of an even book, or the code of its error.
     function Book.ask(_, book, method, casts_first)
       local other = actor "even"(book)
       if casts_first then actor "even"(book, { cast = true }):add(tonumber(book), 1) end
-      local ok, raised, returned = pcall(other[method], other, tonumber(book), 1)
-      return (ok and returned or raised).code
+      local ok, result, err = pcall(other[method], other, tonumber(book), 1)
+      if not ok then return result.code end
+      return result or err.code
+    end
+    function Book:add_slowly(...)
+      actor.step("wait", function() phub.process.sleep(3000) end)
+      return Book.add(self, ...)
     end
     function Book:add(book, count)
       for line = self.n + 1, self.n + count do

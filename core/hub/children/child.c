@@ -330,6 +330,7 @@ static bool pass_over(ph_hub *h, ph_child *c) {
 void ph__child_failed(ph_hub *h, ph_child *c) {
   /* A pin that is still being requested would bring the child straight back. */
   ph__pin_fails(h, c->row, c->extra ? c->extra->reason : NULL);
+  ph__once_note_failed_start(c);
   if (!pass_over(h, c)) ph__child_waits(c);
 }
 

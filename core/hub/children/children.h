@@ -242,6 +242,8 @@ bool ph__alarms_run(ph_hub *h);               /* true: more may be due */
 uint64_t ph__alarms_look_at(const ph_hub *h); /* ns */
 
 /* ---- once.c */
+/* Stores that a sleeper with idempotency keys cannot start, so that its keys do not age. */
+void ph__once_note_failed_start(ph_child *c);
 void ph__once_runs(ph_hub *h, ph_child *c); /* its first message makes it read its journal */
 bool ph__once_exited(ph_child *c);          /* True if the instance has announced a rollback. */
 bool ph__once_delays_signal(ph_child *c);   /* True: ph__child_signal is called again later. */

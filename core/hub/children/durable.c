@@ -171,6 +171,7 @@ bool ph__has_saved_state(const ph_child *c) {
 static void fail_restore(ph_hub *h, ph_child *c, ph_bytes *reason, int level) {
   char text[PH_REASON_TEXT];
   set_reason(c, reason);
+  ph__once_note_failed_start(c);
   if (c->extra->restore_failed) return;
   c->extra->restore_failed = true;
   ph_logf(h->env, level,

@@ -63,6 +63,20 @@ size_t ph_child_count_keys(const ph_child *c) {
   return ph__section_count(records_of(c), PH_SECTION_KEYS);
 }
 
+/* If the write fails, the next failed start repeats it. */
+void ph__once_note_failed_start(ph_child *c) {
+  static const char record[] = {'\xc4', 1, 'F', '\xc3'}; /* a binary key, and true */
+  ph_saver *s = ph__saver_of(c);
+  if (!s || !c->spec->sleep_after || s->handle.removes || !ph_child_count_keys(c)) return;
+  if (ph_child_record(c, (ph_key){record, sizeof record - 1}).p) return;
+  ph_bytes *value;
+  if (ph_child_read(c, &value) || !value) return;
+  ph_write w = {.changes = {record, sizeof record}, .restores = true};
+  ph__keyed_split(value, &w.state, &(ph_key){0});
+  if (s->handle.backend->write(&s->handle, &w) == 0) s->handle.backend->hurry(&s->handle);
+  ph_bytes_unref(c->hub->env, value);
+}
+
 size_t ph_row_count_keys(const ph_row *r) {
   if (r->child && r->child->hub->session)
     return ph__saver_of(r->child) ? ph_child_count_keys(r->child) : 0;

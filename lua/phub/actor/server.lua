@@ -310,6 +310,7 @@ function server.module(def)
     refusal_of = helpers.refusal_of,
     describe_message = describe_message,
     method_of = method_of,
+    is_restorable = not def.is_hidden,
     read_image = function(bytes, request) return require "phub.actor.image".read(def, bytes, request) end,
     describe_reply = messages.describe_reply,
   })

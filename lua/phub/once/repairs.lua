@@ -44,6 +44,10 @@ end
 
 local function has_state(self) return not self.ended and not ending.is_empty(self) end
 
+---@param self phub.once.instance
+---@return boolean
+function repairs.lacks_restorable_state(self) return self.host.is_restorable and not has_state(self) end
+
 --- Ends the state as a callback would, if it still has the life in the envelope.
 ---@param self phub.once.instance
 ---@param envelope { life: string }

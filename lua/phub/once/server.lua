@@ -58,6 +58,9 @@ function operations.execute(self, envelope, caller, needs)
     local retry = needs and envelope.kind == "cast" and { failure = "the child is being stopped" }
     return reply_now(self, caller, retry or { outcome = no_child(self) })
   end
+  if envelope.awaits_restore and repairs.lacks_restorable_state(self) then
+    return reply_now(self, caller, { is_empty = true })
+  end
   local obstacle = envelope.origin and self.host.obstacle(self.state, envelope.origin)
   if obstacle then return reply_now(self, caller, { failure = obstacle }) end
   local from = { hub = self.hub, child = self.id, call = envelope.id, exactly_once = true }
@@ -192,7 +195,7 @@ local function load(module, state)
   self.state = state
   if loaded and self.exactly_once then self.journal = formats.unreadable_records(loaded) end
   if self.journal then return self end
-  keys.resume(self, loaded ~= nil and not loaded[instances.JOURNAL][""])
+  keys.resume(self, loaded)
   if succession.take_over(self) then save(self) end
   if self.ended then ending.silence(self) end
   if not loaded then return self end

@@ -134,6 +134,10 @@ DEFAULT.describe_reply = nothing
 ---@type fun(state: any): phub.once.task?
 DEFAULT.describe_task = nothing
 
+--- Operators restore such children one by one.
+---@type boolean
+DEFAULT.is_restorable = false
+
 --- Decodes what a restore has sent. Raises if the state could not be used.
 ---@type fun(bytes: string, request: phub.once.restore_request): phub.once.image
 DEFAULT.read_image = function() error("only actors can be restored", 0) end

@@ -24,6 +24,7 @@ local keys = {}
 ---@field latest integer
 ---@field removed integer
 
+local FAILED_START = "F" -- a record that the hub writes: see ph__once_note_failed_start
 local HOUR = 3600000
 local LIFETIME, MOST_LIFETIME = 24 * HOUR, 1000000000000
 local PERIODS, SLEEPER_PERIODS, LEAST_PERIOD = 24, 3, 1000
@@ -116,13 +117,16 @@ end
 
 --- Continues the clock in a new instance, and sets the timer if the last instance could not save it.
 ---@param self phub.once.instance
----@param was_idle boolean  false if the last instance has ended in a callback, and so cannot have slept
-function keys.resume(self, was_idle)
+---@param records? table<string, table>  by kind and name; nil for a parked instance
+function keys.resume(self, records)
   local clock = self.clock
   self.covered_expiry = 0
   if not clock then return end
-  if core.once_take_hold_up(self.pid) or clock.is_suspended then restart_clock(self) end
+  local has_failed = records and records[FAILED_START][""]
+  if has_failed then self:put(FAILED_START, nil) end
+  if core.once_take_hold_up(self.pid) or clock.is_suspended or has_failed then restart_clock(self) end
   local proven, latest = read_clock(self)
+  local was_idle = records and not records[instances.JOURNAL][""]
   local may_have_slept = was_idle and clock.last and not clock.is_paused
   if may_have_slept and proven <= wake_deadline(clock) then clock.ends = math.max(clock.ends, latest) end
   if not core.once_has_timer() then set_timer(self) end

@@ -20,6 +20,7 @@ local outbox = {}
 ---@field metadata? phub.metadata
 ---@field origin? phub.once.origin
 ---@field is_unsent? boolean  of a call: no instance has asked the target to execute it
+---@field awaits_restore? true  its target was ruined. It must not create a fresh one, which a restore would overwrite
 
 ---@class phub.once.item
 ---@field message phub.once.message
@@ -41,6 +42,7 @@ local outbox = {}
 ---@field holder? phub.pid  if answered: the process that keeps a receipt
 ---@field failure? string  if failed
 ---@field ruin? phub.error  if failed because all copies of the target are damaged
+---@field awaits_target? true  if failed because the target is ruined, or not restored yet
 
 ---@class phub.once.queue
 ---@field name string
@@ -66,6 +68,8 @@ outbox.failing = setmetatable({}, { __mode = "k" })
 -- ---- One transmission
 
 local PLAIN, STOPPING, UNKNOWN = { tag = "plain" }, { tag = "stopping" }, { tag = "unknown" }
+local NOT_RESTORED = { tag = "failed", awaits_target = true,
+  failure = "the ruined actor was stopped: restore it, or call a method that creates it" }
 
 --- The result of a message that the target has answered, or that has failed for good.
 ---@param outcome phub.once.outcome
@@ -79,6 +83,7 @@ local function failed(failure) return { tag = "failed", failure = failure } end
 local function result_of(answer)
   if not answer then return UNKNOWN end
   if answer.outcome then return outbox.answered(answer.outcome, answer.holder) end
+  if answer.is_empty then return NOT_RESTORED end
   return answer.failure and failed(answer.failure) or assert(answer.plain and PLAIN, "an answer of no known kind")
 end
 
@@ -96,8 +101,8 @@ local function refused_unsent(err) return outbox.answered { error = err, unchang
 
 -- A ruined target cannot say whether it has executed a call. So only an unsent call fails, and all else waits.
 local function explain_ruin(message, err)
-  if message.kind ~= "call" then return { tag = "failed", failure = tostring(err), ruin = err } end
-  return message.is_unsent and refused_unsent(err) or UNKNOWN
+  if message.is_unsent then return refused_unsent(err) end
+  return { tag = "failed", failure = tostring(err), ruin = err, awaits_target = true }
 end
 
 -- A target that has executed the message lives until its receipt is released. So without a child there was no effect.
@@ -132,7 +137,8 @@ local function transmit(self, message)
     if not self:checkpoint() then return UNKNOWN end
     message.is_unsent = nil
     answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
-      kind = message.kind, body = message.body, sender = self.address, origin = message.origin })
+      kind = message.kind, body = message.body, sender = self.address, origin = message.origin,
+      awaits_restore = message.awaits_restore })
   end
   if err then return explain(message, err) end
   return result_of(answer)
@@ -224,9 +230,21 @@ end
 -- stopped too, or its callback has a call behind the cast.
 local function may_block_stop(self, queue) return self.ended and self.ended.stopped or queue[queue.last].done end
 
-local function refuse_waiting_call(self, queue, err)
-  local last = queue[queue.last]
-  if last.done then outbox.withdraw(self, last, refused_unsent(err)) end
+-- A call behind the item acts like any new call: it fails for a ruined target, and creates a stopped one.
+local function await_target(self, queue, item, ruin)
+  local message, last = item.message, queue[queue.last]
+  local has_call_behind = last ~= item and last.done
+  if not ruin then
+    if has_call_behind then message.awaits_restore = nil end
+    return
+  end
+  if has_call_behind then outbox.withdraw(self, last, refused_unsent(ruin)) end
+  local may_create_target = type(message.to) ~= "string" and not message.awaits_restore
+  if not may_create_target then return end
+  message.awaits_restore = true
+  if not item.record then return end
+  self:put(item.record, message)
+  self:checkpoint()
 end
 
 local function deliver(self, queue, item)
@@ -239,9 +257,9 @@ local function deliver(self, queue, item)
       return finish(self, queue, item, result)
     end
     if tag == "failed" then note_failure(self, item, result.failure) end
-    if result.ruin then refuse_waiting_call(self, queue, result.ruin) end
+    if result.awaits_target then await_target(self, queue, item, result.ruin) end
     core.sleep(pause)
-    local backs_off = tag == "failed" and not result.ruin -- or the next call would wait for the pause
+    local backs_off = tag == "failed" and not result.awaits_target -- or the next call would wait for the pause
     pause = backs_off and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or math.min(2 * pause, MOST_PAUSE_MS)
   end
 end
