@@ -30,7 +30,7 @@ local function limit(self) return self.total and process.now() + self.total * 10
 -- After err, whatever it says: true when it is worth another try, or nil and the error to return.
 local function wait(self, err, mode, due)
   mode = MODES[err] or err == "timeout" and mode
-  if not mode then return nil, err end
+  if not mode then return nil, err or "closed" end -- luasec may give no message
   local ms = self.block and self.block * 1000 or math.huge
   if due then ms = math.max(math.min(ms, due - process.now()), 0) end
   local ready, why = process.wait_fd(self.raw, mode, ms)

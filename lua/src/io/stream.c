@@ -60,9 +60,12 @@ static outcome failed(int err, uint32_t event) {
   return (outcome){.err = err == ECONNREFUSED ? "connection refused" : strerror(err)};
 }
 
-/* The same for luasec's object, by what it says. */
-static outcome secured(const char *err, uint32_t event) {
-  if (!err) return (outcome){0};
+/* The same for luasec's object, by the three results on the stack. */
+static outcome secured(lua_State *L, uint32_t event) {
+  if (lua_toboolean(L, -3)) return (outcome){0};
+  const char *err = lua_tostring(L, -2);
+  if (!err) return (outcome){.err = "closed"}; /* with OpenSSL 3.5, EPIPE has no message */
+  if (strcmp(err, "closed") == 0) return (outcome){.err = err, .is_end = true};
   if (strcmp(err, "wantread") == 0) return (outcome){.err = err, .event = EPOLLIN};
   if (strcmp(err, "wantwrite") == 0) return (outcome){.err = err, .event = EPOLLOUT};
   return (outcome){.err = err, .event = strcmp(err, "timeout") == 0 ? event : 0};
@@ -249,9 +252,8 @@ static outcome read_secured(lua_State *L, stream *s) {
   lua_insert(L, -2);
   lua_pushinteger(L, PIECE);
   lua_call(L, 2, 3);
-  outcome o = secured(lua_tostring(L, -2), EPOLLIN);
+  outcome o = secured(L, EPOLLIN);
   o.data = lua_tolstring(L, o.err ? -1 : -3, &o.n);
-  o.is_end = o.err && strcmp(o.err, "closed") == 0;
   s->read_over = o.err && !o.event;
   if (s->read_over && !o.is_end) s->write_over = true;
   return o;
@@ -373,7 +375,7 @@ static outcome write_secured(lua_State *L, stream *s, lua_Integer next, size_t n
   lua_pushinteger(L, next);
   lua_pushinteger(L, next + (lua_Integer)n - 1);
   lua_call(L, 4, 3);
-  outcome o = secured(lua_tostring(L, -2), EPOLLOUT);
+  outcome o = secured(L, EPOLLOUT);
   o.n = (size_t)(lua_tointeger(L, o.err ? -1 : -3) - next + 1);
   s->write_over = o.err && !o.event;
   return o;
