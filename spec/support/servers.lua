@@ -205,7 +205,7 @@ end
 ---@param more? string  further lines of pgbouncer.ini
 ---@return spec.server
 function servers.pgbouncer(postgres, user, more)
-  local self = new { signal = "term" }
+  local self = new { signal = "kill" } -- after SIGTERM, newer versions wait for their clients
   local config = self.folder .. "/pgbouncer.ini"
   run("tee", { self.folder .. "/users" }, nil, ('"%s" ""\n'):format(user))
   run("tee", { config }, nil, table.concat({

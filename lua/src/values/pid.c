@@ -48,7 +48,7 @@ int lph_to_ms(lua_State *L, int idx, uint64_t *out) {
 }
 
 uint64_t lph_check_ms(lua_State *L, int arg, uint64_t def) {
-  uint64_t ms;
+  uint64_t ms = 0;
   if (lua_isnoneornil(L, arg)) return def;
   if (lua_type(L, arg) != LUA_TNUMBER) luaL_typeerror(L, arg, "number of milliseconds");
   if (lph_to_ms(L, arg, &ms) < 0) luaL_argerror(L, arg, "milliseconds must be at least 0");

@@ -235,7 +235,7 @@ static void nodes_are_found_by_name(void **state) {
   for (int i = 0; i < MANY; i++) {
     size_t n = strlen(names[i]);
     char longer[40];
-    snprintf(longer, sizeof longer, "%s.", names[i]);
+    snprintf(longer, sizeof longer, "%.38s.", names[i]);
     assert_ptr_equal(ph_ring_named(&r, longer, n), i < MANY - 1 ? names[i] : NULL);
     assert_null(ph_ring_named(&r, longer, n + 1));
     longer[n] = 0;
