@@ -3,6 +3,8 @@
 --
 --   lua5.4 .ci/test.lua LOGDIR FILE...        a *_spec.lua goes to busted (BUSTED), anything else is run
 --
+-- The files after an argument `--then` run only if those before it have passed, or with SPEC_KEEP_GOING=1.
+--
 -- Both kinds speak TAP (cmocka and busted by themselves), and the sums are made of those lines. A
 -- program that prints no plan, fewer results than planned, ends with another code than its results
 -- say, outlives its time, trips a sanitizer or leaves a process behind counts as one failure more.
@@ -21,6 +23,7 @@ local BUSTED = os.getenv("BUSTED") or '"$(command -v busted)"'
 local SAN = os.getenv("SAN") or ""
 local CC = os.getenv("CC") or "gcc"
 local IN_CI = os.getenv("CI") == "true"
+local KEEP_GOING = (os.getenv("SPEC_KEEP_GOING") or "") ~= ""
 local SEED = dofile("spec/support/seed.lua")
 local PRELOAD = os.getenv("PRELOAD") ~= "" and os.getenv("PRELOAD") or nil
 local VALGRIND = (os.getenv("VALGRIND") or "") ~= ""
@@ -150,6 +153,7 @@ end
 ---@field seconds integer  it may take
 ---@field alone boolean  no other file runs beside it
 ---@field place integer  in the order given
+---@field is_later boolean  it stands after `--then`
 
 local function new_job(file, logdir, serial)
   local is_spec = file:find("_spec%.lua$") ~= nil
@@ -253,9 +257,16 @@ assert(os.execute("mkdir -p " .. quote(logs)))
 local logdir = capture(("mktemp -d \"$(cd %s && pwd)\"/%s.XXXX"):format(quote(logs), os.date("%H%M%S")))
 local passed, failed, skipped = 0, 0, {}
 local jobs = {}
+local is_later = false
 for i = 2, #arg do
-  jobs[i - 1] = new_job(arg[i], logdir, i)
-  jobs[i - 1].place = i
+  if arg[i] == "--then" then
+    is_later = true
+  else
+    local job = new_job(arg[i], logdir, i)
+    job.place = i
+    job.is_later = is_later
+    jobs[#jobs + 1] = job
+  end
 end
 table.sort(jobs, function(a, b) -- long ones first, so that none of them runs on when all others have ended
   if a.seconds ~= b.seconds then return a.seconds > b.seconds end
@@ -269,12 +280,24 @@ local function count(r)
     skipped[#skipped + 1] = ("skipped: %s: %s"):format(r.name, name)
   end
 end
-local together, alone = {}, {}
-for _, job in ipairs(jobs) do
-  table.insert(job.alone and alone or together, job)
+local function run_group(group)
+  local together, alone = {}, {}
+  for _, job in ipairs(group) do
+    table.insert(job.alone and alone or together, job)
+  end
+  run_all(together, JOBS, logdir, count)
+  run_all(alone, 1, logdir, count)
 end
-run_all(together, JOBS, logdir, count)
-run_all(alone, 1, logdir, count)
+local first, later = {}, {}
+for _, job in ipairs(jobs) do
+  table.insert(job.is_later and later or first, job)
+end
+run_group(first)
+if failed == 0 or KEEP_GOING then
+  run_group(later)
+elseif later[1] then
+  print(("%d files were not run after that failure; SPEC_KEEP_GOING=1 runs them"):format(#later))
+end
 if passed + failed == 0 then
   print("no test ran")
 elseif failed > 0 then

@@ -124,10 +124,12 @@ $(if $(NOT_TESTS),$(error RUN names C tests and specs, but these are no such fil
 .PHONY: test-programs
 test-programs: all $(SHIM) $(call test_bin,$(filter %.c,$(RUN)))
 	@:
-# Builds on all cores, unless make was given -j.
+runnable = $(call test_bin,$(filter %.c,$(1))) $(filter %.lua,$(1))
+QUICK = $(if $(filter usual,$(PART)),$(shell .ci/select quick $(RUN) </dev/null))
+# Builds on all cores, unless make was given -j. The quick files run first.
 test: deps
 	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) test-programs RUN='$(RUN)'
-	@$(RUN_TESTS) $(call test_bin,$(filter %.c,$(RUN))) $(filter %.lua,$(RUN))
+	@$(RUN_TESTS) $(call runnable,$(QUICK)) --then $(call runnable,$(filter-out $(QUICK),$(RUN)))
 
 check: check-asan check-tsan check-valgrind
 check-asan:

@@ -71,6 +71,14 @@ describe("the test runner", function()
     end)
   end
 
+  it("runs the later files only if the first have passed, or if told to keep going", function()
+    local good, bad = write("a_spec.lua", PASSES), write("b_spec.lua", [[it("fails", error)]])
+    local function output(keep_going, ...) return (select(2, run_with({ SPEC_KEEP_GOING = keep_going }, ...))) end
+    assert.matches("\n1 passed, 1 failed\n$", output(false, good, "--then", bad))
+    assert.matches("1 files were not run.*\n0 passed, 1 failed\n$", output(false, bad, "--then", good))
+    assert.matches("\n1 passed, 1 failed\n$", output("1", bad, "--then", good))
+  end)
+
   it("lets every testing.seeds begin with the run's seed", function()
     local file = write("a_spec.lua", [[it("has the seed", function() assert(os.getenv "PHUB_FIRST_SEED" == "77") end)]])
     assert.equal(0, run_with({ PHUB_SPEC_SEED = "77" }, file))
@@ -117,9 +125,8 @@ describe("the test runner", function()
   it("runs each step of CI, prints its time, and draws a seed only for `all`", function()
     os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/"):format(dir))
     local fake = '#!/bin/sh\necho "ran $* with seed <$PHUB_SPEC_SEED>"'
-    for name in ("make chrt lua5.4 .ci/deb .ci/deps .ci/lua55 .ci/musl .ci/postgres-versions"):gmatch "%S+" do
-      write(name, fake)
-    end
+    for name in ("make chrt lua5.4"):gmatch "%S+" do write(name, fake) end
+    for name in ("deb debian-13 deps lua55 musl postgres-versions"):gmatch "%S+" do write(".ci/" .. name, fake) end
     local command = ("chmod -R +x %s; unset PHUB_SPEC_SEED; PATH=%s:$PATH %s/.ci/run"):format(dir, dir, dir)
     assert.matches("\nran test with seed <>\n", (select(2, os_process.sh(command, 120000))))
     local result, out = os_process.sh(command .. " all", 120000)
@@ -132,6 +139,12 @@ describe("the test runner", function()
       assert.matches("output of " .. name .. "\nran ", out, 1, true)
     end
     assert.matches("\n" .. count .. " passed, 0 failed\n$", out)
+
+    out = select(2, os_process.sh(command .. " quick", 120000))
+    assert.matches(" lint with seed <>\n.*\nran test PART=quick with seed <>\n.*\n3 passed, 0 failed\n$", out)
+    write(".ci/deps", "#!/bin/sh\nexit 1")
+    assert.matches("\nlint +not run\n.*\n0 passed, 1 failed\n$", (select(2, os_process.sh(command, 120000))))
+    assert.matches("\n" .. count - 1 .. " passed, 1 failed\n$", (select(2, os_process.sh(command .. " all", 120000))))
   end)
 
   it("makes CI red by a failed test, and by a step that skips or fails without a count", function()
@@ -140,6 +153,7 @@ describe("the test runner", function()
         *test*) echo "5 passed, 2 failed"; exit 2 ;;
         *check-asan*) echo "7 passed, 0 failed" ;;
         *lint) echo "skipped: no tool" ;;
+        *check-tsan) exec sleep 600 ;;
         *mixed) exit 2 ;;
       esac]])
     local function ci(steps)
@@ -147,15 +161,18 @@ describe("the test runner", function()
       return { result.code, out:match "([^\n]*)\n$" }
     end
     assert.same({ 0, "8 passed, 0 failed" }, ci "asan bench")
-    assert.same({ 1, "12 passed, 2 failed" }, ci "test asan")
-    assert.same({ 1, "7 passed, 1 failed" }, ci "mixed asan")
-    assert.same({ 1, "7 passed, 1 failed" }, ci "lint asan")
+    assert.same({ 1, "12 passed, 2 failed" }, ci "asan test")
+    assert.same({ 1, "7 passed, 1 failed" }, ci "asan mixed")
+    assert.same({ 1, "7 passed, 1 failed" }, ci "asan lint")
+    assert.same({ 1, "5 passed, 2 failed" }, ci "test asan", "a later stage does not run")
+    assert.same({ 1, "0 passed, 1 failed" }, ci "lint asan")
+    assert.same({ 1, "5 passed, 2 failed" }, ci "tsan+test", "a step beside it is ended")
     assert.same({ 2 }, ci "no-such-step")
   end)
 
   it("has exactly the steps of CI that doc/dev/testing.md lists", function()
     local steps, listed = {}, {}
-    for name in select(2, os_process.sh ".ci/run -n all"):gmatch "%S+" do steps[name] = true end
+    for name in select(2, os_process.sh ".ci/run -n all; .ci/run -n quick"):gmatch "%S+" do steps[name] = true end
     for cell in read "doc/dev/testing.md":match "\n## CI\n(.-)\n## ":gmatch "\n| (`.-) |" do
       for name in cell:gmatch "`(.-)`" do listed[name] = true end
     end
