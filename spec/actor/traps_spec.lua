@@ -106,6 +106,23 @@ describe("a task", function()
   end)
 end)
 
+describe("a timer", function()
+  it("warns once if its method deletes the actor, unless it is postponed, cancelled or a loop", function()
+    local cluster <close>, call = start {
+      open = function() actor.after(60000, "tick") end,
+      close = function(_, method, cancels)
+        actor.after(60000, method)
+        if cancels then actor.cancel(method) end
+        actor.delete()
+      end,
+    }
+    assert(call "open" and call("close", "tick") and call("close", "tick", true) and call("close", "close"))
+    assert.equal(0, count_warnings(cluster))
+    assert.same({ true, true, 1 }, { call("close", "tick"), call("close", "tick"), count_warnings(cluster) })
+    assert.matches("traps_spec.lua:%d+: club:close sets a timer for tick and deletes its actor", cluster:log())
+  end)
+end)
+
 describe("a public signature", function()
   local WARNINGS = { ["to: any, from: any"] = 1, ["to: any"] = 1, ["payer: any, to: any"] = 0, ["from: any"] = 0 }
   for text, count in pairs(WARNINGS) do

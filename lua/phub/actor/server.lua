@@ -6,6 +6,7 @@ local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local counters = require "phub.actor.observe.counters"
 local defaults = require "phub.actor.state.defaults"
+local dropped = require "phub.actor.timers.dropped"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.base.helpers"
 local history = require "phub.actor.observe.history"
@@ -70,6 +71,7 @@ local function call_method(instance, plan, message)
   instance.fields = data
   local reply = messages.reply(plan.method(data, table.unpack(message, 2, message.n)))
   instance.fields = false
+  if instance.new_timers then dropped.check(instance, message[1]) end
   if instance.is_deleted then
     if instance.task_changes then owner.warn_of_dropped(instance, message[1]) end
     instance.data = nil
@@ -223,6 +225,7 @@ server.timer_message, server.describe_message, server.new_call = timer_message, 
 -- Forgets what the last method has left in the instance.
 local function reset(instance, saved)
   instance.records, instance.task_changes, instance.ids = nil, nil, nil
+  if instance.new_timers then instance.new_timers = nil end
   instance.is_deleted, instance.refusal, instance.transaction = false, nil, nil
   instance.data = saved ~= nil and states.adopt(instance.def, saved) or nil
 end

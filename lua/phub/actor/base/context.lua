@@ -21,6 +21,7 @@ local context = {}
 ---@field history? phub.actor.history  once any method has begun, if the type has that option
 ---@field records? table<string, any>  the method's changes in phub.actor.records
 ---@field task_changes? phub.actor.task_changes  once the method has started or cancelled a task
+---@field new_timers? table<string, string>  their methods by name, once the method has set one
 ---@field batch? phub.actor.batch  once the method has emitted an event
 ---@field owes_notice boolean  see phub.actor.notices
 ---@field gap_reporter? phub.pid  once this process has published events

@@ -1,0 +1,35 @@
+-- Warns of a method that sets a new timer and deletes its actor, so that the timer never fires.
+local context = require "phub.actor.base.context"
+local core = require "phub.core"
+local program = require "phub.internal.program"
+
+local dropped = {}
+
+local DROPPED = "%s:%s sets a timer for %s and deletes its actor, so the timer never fires. Delete the actor in the " ..
+  "timer's method, or set no timer here"
+
+--- Before a timer is set. One that is only postponed, as for an idle timeout, is no new work.
+---@param name string
+---@param method string
+function dropped.note_timer(name, method)
+  local instance = context.current()
+  if not instance or core.server_running_timer(name) then return end
+  instance.new_timers = instance.new_timers or {}
+  instance.new_timers[name] = method
+end
+
+--- After a method that has set new timers. A timer for that method itself is a loop, which the deletion ends.
+---@param instance phub.actor.instance
+---@param method string
+function dropped.check(instance, method)
+  local def, timers = instance.def, assert(instance.new_timers)
+  instance.new_timers = nil
+  if not instance.is_deleted or def.name:find "^_" then return end
+  for name, target in pairs(timers) do
+    if target ~= method and core.server_running_timer(name) then
+      program.warn_once(program.place_of(def.methods[method]), DROPPED, def.name, method, target)
+    end
+  end
+end
+
+return dropped
