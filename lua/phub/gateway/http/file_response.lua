@@ -130,8 +130,8 @@ function file_response.new(request, file, content_type, encoding)
   local headers = response.headers(content_type, {
     ["Cache-Control"] = "no-cache", ["Accept-Ranges"] = "bytes", Vary = "Accept-Encoding", ETag = tag,
     ["Last-Modified"] = dates.format(math.floor(math.min(file.mtime, core.wall() / 1000))),
-    ["Content-Encoding"] = encoding,
   })
+  headers["Content-Encoding"] = encoding
   local part = { handle = file.handle, offset = 0, size = file.size }
   local reply = { status = 200, headers = headers, body = "", file = part }
   if is_cached(request, file, tag) then
