@@ -53,6 +53,7 @@ local function assert_incomplete(node, file, warning)
   for _, step in ipairs {
     { code = 1, "backup", file },
     { code = 1, "verify", incomplete },
+    { code = 0, "check", "--from", incomplete, "spec/support/shelves.lua" },
     { code = 0, "restore", incomplete, "--storage", folders.new() },
     { code = 0, "restore", incomplete, "--replace", "--yes", "--only", "shelf:1" },
   } do

@@ -26,7 +26,7 @@ local MIN_LAG_MS, MAX_LAG_MS = 1000, 10000
 
 ---@param input phub.check.input
 ---@param progress phub.check.progress
----@return { time: integer, bytes: integer }
+---@return { time: integer, bytes: integer, gaps: phub.backup.gap[]? }
 local function verify(input, progress)
   local bytes = 0
   local contents, problem = backup_file.scan(input.backup, function(block)
@@ -38,8 +38,7 @@ local function verify(input, progress)
   if contents.hub ~= registry.HUB then
     error(("%s is a backup of hub %s, which has no actors"):format(input.backup, contents.hub), 0)
   end
-  gaps.warn(input.backup, contents.gaps)
-  return { time = contents.time, bytes = bytes }
+  return { time = contents.time, bytes = bytes, gaps = contents.gaps }
 end
 
 ---@param input phub.check.input
@@ -81,7 +80,9 @@ local function check(input, progress)
     replays.run({ found = found, census = census, progress = progress, directory = input.workspace .. "/hub" }, sorted)
   end
   census:finish()
-  return report.new(found, backup.time, sandbox.variables, input.given)
+  local result = report.new(found, backup.time, sandbox.variables, input.given)
+  result.missing = backup.gaps
+  return result
 end
 
 --- This OS process must not be a node, and cannot become one afterwards.
@@ -90,9 +91,12 @@ end
 ---@return string? problem
 function passes.run(input)
   assert(not core.node_started(), "the hub of a check must not reach a cluster")
-  local _ <close> = sandbox.enter(input.given.values == true)
-  local result
-  local problem = progresses.supervise(function(progress) result = check(input, progress) end)
+  local result, problem
+  do
+    local _ <close> = sandbox.enter(input.given.values == true) -- which mutes all output
+    problem = progresses.supervise(function(progress) result = check(input, progress) end)
+  end
+  if result then gaps.warn(input.given.from or "the data of the cluster", result.missing) end
   return result, problem
 end
 

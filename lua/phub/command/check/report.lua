@@ -8,6 +8,7 @@ local report = {}
 ---@class phub.check.report  as --json prints it
 ---@field ok boolean
 ---@field time string  of the backup
+---@field missing? phub.backup.gap[]  if that is incomplete
 ---@field checked table<string, integer>
 ---@field errors phub.check.finding[]
 ---@field warnings phub.check.finding[]
