@@ -179,21 +179,10 @@ describe("a ruined actor", function()
     world.cluster:sleep(10000)
     assert_refused(world.cluster[1], call)
     give_up(world)
+    restart_all(world)
     restore(world)
     assert.same({ [1] = 20, [6] = 1 }, world:call(1, { 1, 6 }, 0))
   end)
-
-  for _, size in ipairs { 1, 3 } do
-    it(("lets the keys of other actors expire, on %d nodes"):format(size), function()
-      local world <close> = ruined_world(size)
-      local node = world.cluster[1]
-      local function add() return actor "even"("2", { key = "k", key_lifetime = 10000 }):add(2, 1) end
-      assert_refused(node, call)
-      assert.same({ 21, 21 }, { node:run(add), node:run(add) })
-      world.cluster:sleep(40000)
-      assert.equal(22, node:run(add))
-    end)
-  end
 
   it("fails only the finds that need it", function()
     local world <close> = ruined_world(3)

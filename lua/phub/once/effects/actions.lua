@@ -46,7 +46,10 @@ local function entry_for(self, run, message, refusal)
     child = values.id_of(message.to), body = message.body, refusal = refusal })
   if entry.refusal then error(core.copy(entry.refusal), 0) end
   message.id, message.origin = entry.id, run.origin
-  if message.kind == "call" then message.is_unsent = entry.id == id end
+  if message.kind == "call" then
+    message.is_unsent = entry.id == id
+    message.awaits_restore = entry.awaits_restore
+  end
   return entry, number
 end
 
@@ -95,11 +98,21 @@ local function send(self, run, entry, message)
   return outbox.add_call(self, message)
 end
 
-local function await(self, run, item)
+-- The courier has found the target ruined, which a replay has to know.
+local function record_ruin(self, run, number)
+  local entry = run.entries[number]
+  if entry.awaits_restore then return end
+  entry.awaits_restore = true
+  journal.update(self, run, number)
+  self:checkpoint()
+end
+
+local function await(self, run, number, item)
   local is_checking = false
   run:enter("calling", item)
   local result = item.done:await(CHECK_MS)
   while not result do
+    if item.message.awaits_restore then record_ruin(self, run, number) end
     if not is_checking then
       is_checking = true
       self:spawn(function()
@@ -133,7 +146,7 @@ function actions.call(self, run, message, refusal)
   if entry.outcome then return entry.outcome end
   if dry.examiner then dry.stop(self, "action") end
   journal.write(self, run)
-  local result = await(self, run, self:or_crash(send, self, run, entry, message))
+  local result = await(self, run, number, self:or_crash(send, self, run, entry, message))
   if result.tag == "plain" then
     journal.amend_last(run, "refusal", actions.wrong_target(entry.child))
     error(actions.wrong_target(entry.child), 0)
