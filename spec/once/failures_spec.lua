@@ -60,6 +60,7 @@ describe("a callback that fails after", function()
     end)
     c:cast("a", "transfer", "b")
     c:cast("b", "transfer", "a")
+    for _, id in ipairs { "a", "b" } do c:state(id) end -- waits for both callbacks, since either may be refused
     assert.equal(-1, c:state "a".n * c:state "b".n)
   end)
 end)
