@@ -72,11 +72,11 @@ describe("phub check", function()
   end)
 
   it("hides the output of the program's commands", function()
-    local file = edited("--options", [[view = function(self)
-      local echo = ("echo %s; echo %s >&2"):format(self.secret, self.secret)
+    local file = edited("--options", ([[state = (function(secret)
+      local echo = "echo " .. secret .. "; echo >&2 " .. secret
       assert(os.execute(echo) and io.popen(echo, "w"):close())
-      return { assert(io.popen(echo):read "a":find(self.secret)) }
-    end]])
+      assert(io.popen(echo):read "a":find(secret))
+    end) %q]]):format(SECRET))
     local code, text, errors = checked.run { file, "--from", backup_of(edited(), 1) }
     assert.equal(0, code, text)
     assert.not_matches(SECRET, text .. errors)

@@ -14,11 +14,14 @@ function User:join()
   actor.rows "log":append { text = "joined" }
   actor.after(3600000, "remind", "R17")
   actor.task("trial", 30)
+  actor.task "all"
   User("ledger", { cast = true }):book(5)
 end
 function User:remind(invoice) end
 function User:book(cents) error "a bug" end
 function User:note() self.is_noted = true end
+function User.tasks.all() actor.map("one", { 1 }) end
+function User.tasks.one(_, page) process.sleep(3600000) end
 function User.tasks.trial(user, days) --effect
   assert(user:note()) --later
   process.sleep(3600000)
@@ -63,6 +66,10 @@ describe("phub check", function()
     assert.same({ "", "" }, { check({ ["--effect"] = 'io.open(path, "a"):write "x" log:write "x":flush()' }, top) })
     check({ ["--later"] = OFFLOAD }, top)
     assert.matches("^view ", select(2, check({ ["--options"] = "view = function() " .. OFFLOAD .. " end" }, top)))
+    assert.matches("migrate_state .* changes a file", select(2, check({
+      ["--options"] = 'state_version = 2, migrate_state = function() log:write "x" os.execute("touch " .. path) end',
+      ["--effect"] = 'local _ <close> = setmetatable({}, { __close = function() os.remove(path .. ".log") end })',
+    }, top)))
     assert.same({ { "x.log" }, "" }, { folders.names(directory), folders.read(directory .. "/x.log") })
     server:settimeout(0)
     assert.is_nil((server:receive()))
@@ -70,10 +77,14 @@ describe("phub check", function()
   end)
 
   it("compares stored arguments with the parameters", function()
-    local warnings, unchecked = check { invoice = "to, invoice", cents = "to, cents", days = "plan, days" }
+    local warnings, unchecked = check { invoice = "to, invoice", cents = "to, cents", days = "plan, days",
+      page = "book, page" }
     assert.equal("", warnings)
-    for _, name in ipairs { "invoice", "cents", "days" } do assert.matches("the argument " .. name, unchecked) end
-    warnings, unchecked = check { invoice = "", ["--options"] = 'public = { book = "account: string" }' }
+    for _, name in ipairs { "invoice", "cents", "days", "page" } do
+      assert.matches("the argument " .. name, unchecked)
+    end
+    warnings, unchecked = check { invoice = "", [", page"] = "",
+      ["--options"] = 'public = { book = "account: string" }' }
     assert.matches("remind with more arguments", warnings)
     assert.matches("book with a number as the argument account", warnings)
     assert.equal("", unchecked)
@@ -89,7 +100,10 @@ describe("phub check", function()
     assert.matches("field color, .* drops colour unread", migrate "s.prefs = { tint = s.prefs.color }")
     assert.matches("migrate_row reads the field txt", migrate("", "return { line = r.txt }"))
     assert.equal("", migrate("s.street, s.address = s.address or s.town, nil", "return { line = r.text }"))
-    assert.equal("", migrate "s.tags, s.address = s.tags or {}, nil")
+    assert.matches("field street, ", migrate 's.home, s.address = { street = s.street or "" }, nil')
+    assert.matches("field colour, ", migrate "s.tint, s.prefs = s.colour, nil")
+    assert.matches("field adress, ", migrate "if s.address then s.street, s.address = s.adress, nil end")
+    assert.equal("", migrate "s.addresses, s.address = s.addresses or { s.address:upper() }, nil")
   end)
 
   it("advises a default only together with its danger", function()

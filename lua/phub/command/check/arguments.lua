@@ -72,13 +72,14 @@ function arguments.check_message(def, message, senders)
   })
 end
 
---- The function of an item gets its arguments from phub, and may ignore some.
+--- The function of an item may ignore the item.
 ---@param def phub.actor.definition
 ---@param job phub.actor.job
 ---@param fn function
 ---@return phub.check.finding?
 function arguments.check_job(def, job, fn)
-  if job.map or not job.arguments then return nil end
+  local ignores_item = job.map and debug.getinfo(fn, "u").nparams < 2
+  if ignores_item or not job.arguments then return nil end
   return check(def, { title = "tasks run the function " .. job.name, fn = fn, values = job.arguments })
 end
 

@@ -7,6 +7,8 @@ local states = require "phub.command.check.states"
 
 local batches = {}
 
+local open, remove = io.open, os.remove -- without the guards of effects.lua
+
 local CHILDREN = 500
 local BUFFER_BYTES = 8 << 20 -- of all batches together
 
@@ -26,8 +28,8 @@ function Batches:__close() self.file:close() end
 ---@param path string  for its file, whose name is removed at once
 ---@return phub.check.batches
 function batches.new(ids, path)
-  local file = assert(io.open(path, "w+b"))
-  os.remove(path)
+  local file = assert(open(path, "w+b"))
+  remove(path)
   return setmetatable({ file = file, pieces = {}, buffers = {}, buffered = 0, numbers = ids, children = 0 }, Batches)
 end
 

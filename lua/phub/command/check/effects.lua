@@ -1,30 +1,22 @@
 -- Keeps the code that a check runs on stored data from acting outside this OS process. A replay stops before such an
--- effect. A migration or a view gets an error, except from files and commands, which it may need for its result.
+-- effect. Other code gets an error: migrations, views, and the to-be-closed variables of a replay that has stopped.
 local core = require "phub.core"
 local once = require "phub.once"
 local process = require "phub.process"
 
 local effects = {}
 
-effects.REFUSED = "phub check runs no offloaded function, starts no OS process, and uses no socket"
+effects.REFUSED = "phub check runs no offloaded function, starts no OS process, changes no file, and uses no socket"
 
 local SOCKET_CLASSES = { "tcp{master}", "tcp{client}", "udp{connected}", "udp{unconnected}" } -- of luasocket
 local is_loaded = false
 
----@return phub.once.instance?
-local function current_replay()
-  local pid = is_loaded and core.self()
-  return pid and once.instance_of(pid) or nil
-end
-
-local function stop_replay()
-  local instance = current_replay()
-  if instance then once.stop_dry(instance, "spawn") end
-end
-
 local function refuse()
-  stop_replay()
-  if is_loaded then error(effects.REFUSED, 0) end
+  if not is_loaded then return end
+  local pid = core.self()
+  local instance = pid and once.instance_of(pid)
+  if instance then once.stop_dry(instance, "spawn") end
+  error(effects.REFUSED, 0)
 end
 
 ---@param module table
@@ -45,23 +37,35 @@ local function before_offload(module, name)
   if module ~= "phub.core" or name ~= "scrypt" then refuse() end
 end
 
--- What a replay appends is dropped, so that a line for a log file does not end its check.
+-- What the program appends is dropped, so that a line for a log file does not end its check.
 local function guard_files()
-  local open, methods = io.open, getmetatable(io.stdin).__index
+  local open, popen, output = io.open, io.popen, io.output
+  local methods = getmetatable(io.stdin).__index
   local write = methods.write
+  local is_programs = setmetatable({}, { __mode = "k" }) ---@type table<file*, true>
+  local function note(file, ...)
+    if file then is_programs[file] = true end
+    return file, ...
+  end
   rawset(io, "open", function(path, mode)
     local access = tostring(mode or "r")
-    if access:find "[w+]" then stop_replay() end
-    return open(access:find "^a" and current_replay() and "/dev/null" or path, mode)
+    if access:find "[w+]" then refuse() end
+    return note(open(is_loaded and access:find "^a" and "/dev/null" or path, mode))
+  end)
+  rawset(io, "popen", function(line, mode)
+    refuse()
+    return note(popen(line, mode))
+  end)
+  rawset(io, "output", function(file)
+    if type(file) ~= "string" then return output(file) end
+    refuse()
+    return note(output(file))
   end)
   function methods.write(file, ...)
-    if file ~= io.stderr and current_replay() then return file end
+    if is_loaded and is_programs[file] then return file end
     return write(file, ...)
   end
-  rawset(io, "write", function(...) return io.output():write(...) end)
-  guard(io, { "output" }, function(file)
-    if type(file) == "string" then stop_replay() end
-  end)
+  rawset(io, "write", function(...) return output():write(...) end)
 end
 
 --- Before the program is loaded, since it may keep these functions in variables.
@@ -69,8 +73,7 @@ function effects.prepare()
   guard(core, { "offload" }, before_offload)
   guard(process, { "offload" }, before_offload)
   guard(core, { "program_start", "adopt_fd", "send_stream" }, refuse)
-  guard(os, { "execute", "remove", "rename", "tmpname" }, stop_replay)
-  guard(io, { "popen", "tmpfile" }, stop_replay)
+  guard(os, { "execute", "remove", "rename", "tmpname" }, refuse)
   guard_files()
 end
 

@@ -3,6 +3,8 @@ local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"
 
+local remove = os.remove -- without the guard of effects.lua
+
 local HUB = "actors"
 
 ---@param at? string
@@ -50,8 +52,8 @@ local function check_in_workspace(given, program)
   if not workspace then return command.failed(core.error("io", ("%s: %s"):format(parent, problem))) end
   local _ <close> = setmetatable({}, { __close = function()
     core.remove_storage_directory(workspace .. "/hub")
-    os.remove(workspace .. "/backup")
-    os.remove(workspace)
+    remove(workspace .. "/backup")
+    remove(workspace)
   end })
   return (check(given, program, workspace))
 end

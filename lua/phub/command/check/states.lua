@@ -41,7 +41,7 @@ local function failing(def, option, failure, advice)
     finding.advice = "Try the deploy in testing.cluster, with the options from and http."
   elseif failure.raised == effects.REFUSED then
     finding.severity = "unchecked"
-    finding.text = option .. " offloads a function, starts an OS process or uses a socket"
+    finding.text = option .. " offloads a function, starts an OS process, changes a file or uses a socket"
     finding.advice = "Try the deploy on a restored backup."
   end
   return finding

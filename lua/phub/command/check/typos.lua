@@ -15,9 +15,9 @@ local UNNAMED = "another field"
 ---@class phub.check.migrated  the states of a type, or the rows of one of its collections
 ---@field def phub.actor.definition
 ---@field option "migrate_state"|"migrate_row"
----@field stored table<string, true>  the names of fields, at any depth
+---@field stored table<string, true>[]  the names of fields, by depth
 ---@field samples table<integer, integer>  by version
----@field suspects table<string, { id: string, dropped: string, count: integer }>  by the field that is read
+---@field suspects table<string, { id: string, dropped: string, count: integer, depth: integer }>  by absent field
 
 ---@class phub.check.typos
 ---@field words table<string, true>
@@ -35,17 +35,19 @@ function typos.new()
 end
 
 ---@param words table<string, true>
----@param stored table<string, true>
+---@param stored table<string, true>[]
 ---@param value table
+---@param depth integer
 ---@return boolean has_new_field
-local function note_fields(words, stored, value)
+local function note_fields(words, stored, value, depth)
+  stored[depth] = stored[depth] or {}
   local has_new_field = false
   for key, field in next, value do
-    if words[key] and not stored[key] then
-      stored[key] = true
+    if words[key] and not stored[depth][key] then
+      stored[depth][key] = true
       has_new_field = true
     end
-    if type(field) == "table" and note_fields(words, stored, field) then has_new_field = true end
+    if type(field) == "table" and note_fields(words, stored, field, depth + 1) then has_new_field = true end
   end
   return has_new_field
 end
@@ -78,14 +80,14 @@ function Typos:visit(def, stored, migrate)
   local group = self.groups[key] or { def = def, option = option, stored = {}, samples = {}, suspects = {} }
   self.groups[key] = group
   local samples = group.samples[stored.version] or 0
-  if not note_fields(self.words, group.stored, stored.value) and samples >= SAMPLES then return end
+  if not note_fields(self.words, group.stored, stored.value, 1) and samples >= SAMPLES then return end
   group.samples[stored.version] = samples + 1
   local seen = accesses.observe(core.copy(stored.value), migrate)
   if not seen or not next(seen.dropped) then return end
-  for field in next, seen.absent do
+  for field, depth in next, seen.absent do
     if self.words[field] then
       local suspect = group.suspects[field]
-      suspect = suspect or { id = stored.id, dropped = list_names(self.words, seen.dropped), count = 0 }
+      suspect = suspect or { id = stored.id, dropped = list_names(self.words, seen.dropped), count = 0, depth = depth }
       suspect.count = suspect.count + 1
       group.suspects[field] = suspect
     end
@@ -97,12 +99,12 @@ function Typos:report(found)
   for _, group in next, self.groups do
     local def, option = group.def, group.option
     for field, suspect in next, group.suspects do
-      if not group.stored[field] then
+      if not group.stored[suspect.depth][field] then
         found:add(suspect.id, {
           severity = "warning", kind = "unread_field", type = def.name, place = program.place_of(def[option]),
           text = ("%s reads the field %s, which no old %s has, and drops %s unread")
             :format(option, field, option:match "_(.*)", suspect.dropped),
-          advice = "Check the spelling. A deploy would erase the dropped values.",
+          advice = "Check the spelling, or a deploy erases the dropped values. Set a new field without reading it.",
         }, suspect.count)
       end
     end
