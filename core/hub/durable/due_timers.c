@@ -30,7 +30,7 @@ void ph__due_timers_look(ph_hub *h, const ph_reg *reg) {
   if (c && (!*due || c->wake_at < *due)) *due = c->wake_at;
 }
 
-static void promote_due(ph_hub *h, uint64_t wall) {
+static void promote_due(ph_hub *h, uint64_t wall, ph_wake_fn *wake) {
   size_t wakes = 0;
   h->durable.writers.pacing.timer_due = 0;
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
@@ -41,15 +41,16 @@ static void promote_due(ph_hub *h, uint64_t wall) {
     if (reg->writer)
       ph__pacing_promote(h, reg->writer, PH_PREFERRED);
     else if (wakes < MOST_WAKES)
-      wakes += ph__wake(h, reg->row);
+      wakes += wake(h, reg->row);
   }
 }
 
-uint64_t ph__due_timers_run(ph_hub *h) {
+uint64_t ph__due_timers_run(ph_hub *h, ph_wake_fn *wake) {
   ph_pacing *p = &h->durable.writers.pacing;
   uint64_t wall = ph_wall(h->env);
   if (wall < p->timer_due) return ph_due(h->env, p->timer_due - wall);
   if (ph_now(h->env) < p->timers_check_at) return p->timers_check_at;
-  promote_due(h, wall);
+  promote_due(h, wall, wake);
+  ph__kick(h);
   return p->timers_check_at = ph_due(h->env, CHECK_MS) + h->durable.registers.count * CHECK_NS;
 }

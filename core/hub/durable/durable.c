@@ -238,7 +238,6 @@ uint64_t ph__durable_run(ph_hub *h) {
   ph__status_announce(h);
   next = earlier(next, ph__pause_run(h));
   next = earlier(next, ph__feeds_run(h)); /* before sleepers take the budget */
-  if (d->writers.pacing.timer_due) next = earlier(next, ph__due_timers_run(h));
   next = earlier(next, ph__writers_run(h));
   ph__shipments_run(h);
   ph__sweeps_run(h);

@@ -672,7 +672,9 @@ static inline uint32_t ph__state_hash(const ph_bytes *state) {
 
 /* ---- due_timers.c */
 void ph__due_timers_look(ph_hub *h, const ph_reg *reg);
-uint64_t ph__due_timers_run(ph_hub *h); /* while there is a timer_due. When to call again, ns */
+typedef bool ph_wake_fn(ph_hub *h, const ph_row *r); /* True: another node was asked. */
+/* While there is a timer_due. Returns when to call again, ns. */
+uint64_t ph__due_timers_run(ph_hub *h, ph_wake_fn *wake);
 
 /* ---- pacing.c */
 ph_on_register_row ph__on_size;
