@@ -18,7 +18,10 @@ void ph__damage_note(ph_hub *h, const char *why) {
             "hub %s: its storage is damaged: %s. The node verifies all of its copies, and repairs "
             "them from the other nodes",
             h->id, why);
-  if (!damage->is_present) damage->read_error = PH_READ_ERROR_NONE;
+  if (!damage->is_present) {
+    damage->read_error = PH_READ_ERROR_NONE;
+    damage->has_discarded = false;
+  }
   damage->is_present = true;
   damage->findings++;
   ph__unstored(h, PH_RECORD_COMPANY, "", 0);

@@ -16,7 +16,7 @@
 #ifndef PH_HUB_DAMAGE_H
 #define PH_HUB_DAMAGE_H
 
-#include "hub/hub.h"
+#include "hub/members/members.h"
 
 struct ph_copy;
 struct ph_reg;
@@ -31,6 +31,8 @@ typedef enum ph_read_error_step { /* see read_errors.c */
 typedef struct ph_damage {
   ph_read_error_step read_error;
   uint64_t decide_at; /* on its next step, ns */
+  ph_fence announced; /* until all members have the status with PH_MAY_LACK_COPIES */
+  bool has_discarded; /* the store was allowed to, since the damage was found */
   bool is_present;    /* from the first finding until all is repaired; stored */
   uint64_t findings;  /* since the hub has started. The same damage may be found repeatedly */
   uint64_t former_id; /* of a renamed storage, while the original may yet appear; 0: none */

@@ -518,6 +518,7 @@ void ph__durable_end(ph_hub *h) {
   ph__erasures_end(h);
   ph__fence_end(&d->roster.stored);
   ph__fence_end(&d->repair.stored);
+  ph__fence_end(&d->damage.announced);
   ph__fence_end(&d->responses_stored);
   ph__fence_end(&d->transfer_stored);
   ph__batch_free(h, d->stored_rows);

@@ -4,8 +4,10 @@
  * copy of every state that it holds, on a reachable node without damage.
  *
  * Disks that share a network or a controller fail together. A node therefore first announces that
- * it may lack copies, and decides after a random delay. Of two that have announced, the first to
- * decide withdraws, and keeps its files until the other one is repaired. */
+ * it may lack copies, and waits for a barrier. Each answer follows its sender's own announcement,
+ * so of two nodes at least one sees the other's. That node withdraws, and keeps its files until the
+ * other one is repaired. A node that has been allowed to discard cannot withdraw. The random delay
+ * only keeps both from withdrawing every time. */
 #include "hub/internal.h"
 #include "hub/verify.h"
 
@@ -17,6 +19,7 @@ enum {
 bool ph__may_lack_copies(const ph_hub *h) {
   const ph_damage *damage = &h->durable.damage;
   if (!damage->is_present) return false;
+  if (damage->has_discarded) return true;
   return damage->read_error != PH_READ_ERROR_WAITS || h->storage.verifier.bad.missing;
 }
 
@@ -52,8 +55,14 @@ static bool has_all_in_memory(const ph_hub *h) {
 
 static ph_read_error_step next_step(const ph_hub *h) {
   if (has_only_copy(h)) return PH_READ_ERROR_WAITS;
-  bool has_announced = h->durable.damage.read_error >= PH_READ_ERROR_ANNOUNCED;
-  return has_announced ? PH_READ_ERROR_DISCARDS : PH_READ_ERROR_ANNOUNCED;
+  const ph_damage *damage = &h->durable.damage;
+  if (damage->read_error < PH_READ_ERROR_ANNOUNCED) return PH_READ_ERROR_ANNOUNCED;
+  return ph__fence_waits(&damage->announced) ? PH_READ_ERROR_ANNOUNCED : PH_READ_ERROR_DISCARDS;
+}
+
+/* After an error late in a turn, the first barrier overtakes the status. */
+static void repeat_barrier(ph_hub *h, ph_fence *f) {
+  ph__fence(h, f, PH_ALL, NULL);
 }
 
 static void decide(ph_hub *h) {
@@ -67,6 +76,9 @@ static void decide(ph_hub *h) {
         "files with ddrescue",
         h->id);
   if (step == PH_READ_ERROR_WAITS && has_all_in_memory(h)) ph__unstored_all(h);
+  if (step == PH_READ_ERROR_ANNOUNCED && damage->read_error != step)
+    ph__fence(h, &damage->announced, PH_ALL, repeat_barrier);
+  if (step == PH_READ_ERROR_DISCARDS) damage->has_discarded = true;
   damage->read_error = step;
   damage->decide_at = ph_due(h->env, ANNOUNCE_MS + ph_random64(h->env) % ANNOUNCE_MS);
   damage->decide_at += h->durable.registers.count * CHECK_NS;
