@@ -74,7 +74,7 @@ typedef enum ph_db_kind {
   PH_DB_CLOSE,
   PH_DB_DECLARE, /* PH_DB_PROPOSE without the claim */
   /* The next operation, a SAVE whose state may be empty, creates a free row for a new id. n: due;
-   * a: spec; b: metadata. */
+   * m: a token, which is negative and differs between imports; a: spec; b: metadata. */
   PH_DB_IMPORT,
   /* Part of an earlier SAVE. n: state version; a: type; b: JSON, or empty to remove the fields */
   PH_DB_FIELDS,

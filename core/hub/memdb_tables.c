@@ -312,6 +312,7 @@ static ph_db_outcome change_child(const call *c, entry *e, const ph_db_op *op) {
   case PH_DB_IMPORT:
     insert(c, e, op);
     e->due = op->n;
+    e->start = op->m;
     e->is_imported = true;
     return PH_DB_NO;
   case PH_DB_RENEW:

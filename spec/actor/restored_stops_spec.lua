@@ -39,11 +39,17 @@ end
 describe("a stop across a restore succeeds only for children that have ended, and ends no later one", function()
   after_each(gateway.finish)
 
-  local function check(source, target)
+  local function check(source, target, origin)
     local app, backup = checked.program(PROGRAM), folders.new() .. "/backup"
-    local node = gateway.serve(app, { storage = source }):await_ready()
+    local node = gateway.serve(app, { storage = origin or source }):await_ready()
     local function call(...) return (json.decode(phub("call", "--json", "--timeout", "60", "--at", node.name, ...))) end
     for _, id in ipairs { "item:busy", "item:ended", "item:again" } do call(id, "add") end
+    if origin then
+      phub("backup", backup, "--at", node.name)
+      node.process:kill()
+      phub("restore", backup, "--storage", source)
+      node = gateway.serve(app, { storage = source }):await_ready()
+    end
     call("item:busy", "hold")
     call("owner:1", "close_later", "item:busy", "item:ended", "item:again")
     eventually(function() return phub("find", "item", "--count", "--at", node.name) == "1\n" end, gateway.MS)
@@ -61,9 +67,10 @@ describe("a stop across a restore succeeds only for children that have ended, an
 
   it("with directories", function() check(folders.new(), folders.new()) end)
 
-  it("with PostgreSQL", function()
+  it("with PostgreSQL, also if the children came from an earlier restore", function()
     local server = servers.postgres()
     finally(function() server:stop() end)
     check(server:create "source", server:create "target")
+    check(server:create "restored", server:create "restored_twice", folders.new())
   end)
 end)

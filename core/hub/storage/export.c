@@ -188,7 +188,7 @@ static int add_state(exporter *x, ph_key id, const saved *s) {
 
 /* Takes the steps of a running hub. `import` is the operation that this replaces. */
 static int add_held_child(exporter *x, const ph_db_op *import, const saved *s) {
-  ph_db_op op = {PH_DB_CREATE, import->id, 0, 0, import->a, import->b};
+  ph_db_op op = {PH_DB_CREATE, import->id, import->m, 0, import->a, import->b};
   if (s->is_static) {
     op.kind = PH_DB_DECLARE;
     op.n = ph__list_version(x->h);
@@ -234,6 +234,7 @@ static int add_child(exporter *x, const ph_row *r, saved *s) {
   ph_db_op import = {.kind = PH_DB_IMPORT,
                      .id = {r->id, r->id_len},
                      .n = c && !s->is_static ? ph__due_of(c->wake_at) : PH_DB_RUNS,
+                     .m = -x->session,
                      .a = {s->spec->blob, s->spec->blob_len},
                      .b = key_of(s->meta)};
   x->to->children++;

@@ -8,7 +8,6 @@ local rows = require "phub.hub.rows"
 local lives = { NO_START = 2, IN_DOUBT = 4 } -- the tags of starts are odd: see core/hub/once.h
 
 local MARK = "L"
-local NO_TOKEN = -1 -- of a row that no request has created
 
 --- The tag of the child's start, or NO_START.
 ---@param hub string
@@ -32,7 +31,7 @@ end
 ---@param tag integer  from find_start
 ---@return boolean
 function lives.may_be_renumbered(hub, id, tag)
-  if rows.exist(hub) then return tag == NO_TOKEN end
+  if rows.exist(hub) then return tag < 0 end -- the tokens of requests are positive
   local _, is_requested = core.once_start_of(hub, id)
   return is_requested == false
 end

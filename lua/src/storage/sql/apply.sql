@@ -35,9 +35,9 @@ begin
     if kinds[i] = 14 then -- IMPORT
       continue;
     elsif kinds[i] = 6 and kinds[i - 1] = 14 then
-      insert into phub.child (hub, id, due, lingers, spec, meta, state)
-        values (h, ids[i], nullif(ns[i - 1], 9223372036854775807), ms[i] = 1, a_bytes[i - 1],
-          nullif(b_bytes[i - 1], ''), nullif(a_bytes[i], ''));
+      insert into phub.child (hub, id, start, due, lingers, spec, meta, state)
+        values (h, ids[i], ms[i - 1], nullif(ns[i - 1], 9223372036854775807), ms[i] = 1,
+          a_bytes[i - 1], nullif(b_bytes[i - 1], ''), nullif(a_bytes[i], ''));
       outcome := 1;
     elsif kinds[i] = 6 then -- The usual SAVE takes one statement.
       update phub.child set state = a_bytes[i], lingers = ms[i] = 1
