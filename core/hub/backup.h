@@ -31,9 +31,18 @@ bool ph_hub_resume(ph_hub *h, uint64_t pause);
 /* Begins to write all that the store lacks, whatever its `always` says. */
 void ph_hub_flush(ph_hub *h);
 int ph_hub_flushed(const ph_hub *h); /* 0: that is done. PH_EAGAIN, or the error of the store */
-/* True if the store fails, has every write that this node has acknowledged, and is needed for a
- * backup because too few disks work. Looks at every register then. */
+/* True if the store fails, and a backup may need its files because too few disks work. */
 bool ph_hub_backs_up_unflushed(const ph_hub *h);
+
+typedef struct ph_failed_write { /* see ph_store.write */
+  ph_key changes;                /* valid until the hub runs again */
+  bool anew;
+  unsigned format;
+} ph_failed_write;
+
+/* A write that brings the files up to the last ph_hub_flush, which has failed. False: there is
+ * none. */
+bool ph_hub_failed_write(const ph_hub *h, ph_failed_write *out);
 
 /* ---- Entries: storage/backup.c */
 

@@ -14,6 +14,12 @@ local MS, SHELVES, ROWS, ROW_BYTES = gateway.MS, 6, 40, 100
 local APP = [[
   local process = require "phub".process
   dofile "spec/support/shelves.lua"
+  local actor = require "phub.actor"
+  local start = actor.start
+  function actor.start(options)
+    options.storage = { path = options.storage, sync = os.getenv "SYNC" }
+    return start(options)
+  end
   process.spawn(function()
     while not loadfile(os.getenv "SCRIPT") do process.sleep(100) end
     dofile(os.getenv "SCRIPT")
@@ -37,7 +43,7 @@ describe("a backup", function()
     end
   end
 
-  local function serve(count, sleep_after)
+  local function serve(count, sleep_after, sync)
     local addresses = {}
     local app = folders.new() .. "/app.lua"
     folders.write(app, APP)
@@ -47,7 +53,7 @@ describe("a backup", function()
       local storage, script = folders.new(), ("%s.%d"):format(app, i)
       nodes[i] = gateway.serve(app, {
         secret = gateway.SECRET, storage = storage,
-        within = { "env", "SHELF_SLEEP_AFTER=" .. sleep_after, "SCRIPT=" .. script },
+        within = { "env", "SHELF_SLEEP_AFTER=" .. sleep_after, "SCRIPT=" .. script, "SYNC=" .. (sync or "always") },
         args = { "--listen", address, "--join", table.concat(addresses, ","), "--cluster-size", tostring(count) },
       })
       nodes[i].storage = storage
@@ -136,6 +142,20 @@ describe("a backup", function()
       end
       local text = back_up(nodes[1], 1)
       assert.matches(nodes[1].name:gsub("%p", "%%%0") .. ": [^\n]*full", text)
+      for _, node in ipairs(nodes) do node.process:kill() end
+    end)
+  end
+
+  for _, size in ipairs { 1, 3 } do
+    it(("has the writes that only the memory of %d nodes has, with sync = interval"):format(size), function()
+      serve(size, 600000, "interval")
+      back_up(nodes[1], 1)
+      for _, node in ipairs(nodes) do
+        assert.equal(0, os_process.sh(("prlimit --pid %d --fsize=1"):format(node.process.pid)).code)
+      end
+      local status = nodes[1]:post("/shelf/1/put", { key = 1, value = "only in memory" })
+      back_up(nodes[1], 1)
+      assert.truthy(backup_file.read(file).entries:find("only in memory", 1, true), status)
       for _, node in ipairs(nodes) do node.process:kill() end
     end)
   end

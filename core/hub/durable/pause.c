@@ -89,22 +89,26 @@ static bool has_enough_working_disks(const ph_hub *h) {
     present++;
     working += !(p->status.flags & PH_IS_FAILING);
   }
-  return 2 * working > (ph__roster_size(h) ? ph__roster_size(h) : present);
+  size_t all = ph__roster_size(h) ? ph__roster_size(h) : present;
+  bool may_lack_pair = working + 2 <= all;
+  return 2 * working > all && !may_lack_pair;
 }
 
-/* Without a second, a write that the disk refuses is not acknowledged. */
-static bool may_commit_without_disk(const ph_hub *h, const ph_claim *c) {
-  uint64_t self = h->durable.peers.self->status.id;
-  if (c->epoch.second == self) return c->flags & PH_CLAIM_LAZY_SECOND;
-  return c->epoch.owner == self && c->epoch.second && c->flags & PH_CLAIM_LAZY_OWNER;
+static bool has_outdated_intact_files(const ph_hub *h) {
+  return h->storage.err && !h->durable.damage.is_present;
 }
 
 bool ph_hub_backs_up_unflushed(const ph_hub *h) {
-  if (!h->storage.err || !h->cfg.store->always || h->durable.damage.is_present) return false;
-  if (has_enough_working_disks(h)) return false;
-  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
-    for (const ph_claim *c = reg->claims; c; c = c->next)
-      if (may_commit_without_disk(h, c) && ph__copy_find(reg, c->epoch)) return false;
+  return has_outdated_intact_files(h) && !has_enough_working_disks(h);
+}
+
+bool ph_hub_failed_write(const ph_hub *h, ph_failed_write *out) {
+  const ph_storage *s = &h->storage;
+  if (!has_outdated_intact_files(h)) return false;
+  if (s->packed < h->durable.writers.pause.flushed.flush) return false;
+  *out = (ph_failed_write){.changes = {ph_buf_at(&s->changes), ph_buf_size(&s->changes)},
+                           .anew = s->anew,
+                           .format = h->cfg.store->format};
   return true;
 }
 

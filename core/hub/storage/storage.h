@@ -38,12 +38,13 @@ typedef struct ph_verifier {
 } ph_verifier;
 
 typedef struct ph_storage {
-  ph_buf changes;      /* of the write under way */
-  ph_index keys;       /* and their ph_record_key, in case it fails */
+  ph_buf changes;      /* of the write under way, or else of the last one if that has failed */
+  ph_index keys;       /* the ph_record_key of the write under way, in case it fails */
   bool anew;           /* it has all records */
   uint64_t writing;    /* it has what was changed up to this flush; 0: there is none */
+  uint64_t packed;     /* the same of `changes`; 0: they are incomplete */
   uint64_t hangs_at;   /* it counts as failed from then on, until it is over, ns */
-  uint64_t tried;      /* the same of the last one that is over */
+  uint64_t tried;      /* like `writing`, of the last one that is over */
   int err;             /* of that one */
   uint64_t written;    /* like `tried`, of the last one that has succeeded */
   uint64_t due;        /* of the next one if nobody waits for it, ns; 0: nothing has changed */

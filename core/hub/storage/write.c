@@ -79,7 +79,7 @@ void ph_hub_stored(ph_hub *h, int err, const char *why) {
   ph__erasures_stored(h, err);
   if (!err) ph__durable_evict(h, s->anew ? NULL : &s->keys);
   ph__record_keys_free(&s->keys);
-  ph_buf_reset(&s->changes);
+  if (!err) ph_buf_reset(&s->changes);
   ph__kick(h);
 }
 
@@ -96,7 +96,9 @@ static void write(ph_hub *h) {
   h->cfg.store->is_damaged = h->durable.damage.is_present;
   h->cfg.store->verifies = s->verifier.step == PH_VERIFY_FILES;
   uint64_t findings = h->durable.damage.findings;
+  if (s->err) ph_buf_reset(&s->changes);
   int err = ph__records_pack(h, s->anew ? NULL : &s->keys, &s->changes);
+  s->packed = err ? 0 : s->writing;
   if (err && h->durable.damage.findings != findings) err = PH_EDAMAGED; /* in an evicted state */
   s->slow.began = ph_now(h->env);
   s->slow.limit = PH_MS(SLOW_MS + ph_buf_size(&s->changes) / 10240);

@@ -11,10 +11,28 @@ local IS_DAMAGE = { storage_damaged = true, storage_failed = true, storage_versi
 ---@field folder string  of its copy
 ---@field is_usable boolean
 ---@field problem? phub.error  a usable one may have damaged rows
+---@field is_unflushed? boolean  its last changes come from the memory of its node
 
 ---@param snapshots phub.backup.snapshot[]
 local function remove_copies(snapshots)
   for _, snapshot in ipairs(snapshots) do core.remove_storage_directory(snapshot.folder) end
+end
+
+--- Makes the write that the node's disk has refused in the copy instead.
+---@param remote phub.backup.remote
+---@param snapshot phub.backup.snapshot
+---@return true?, phub.error?
+local function apply_failed_write(remote, snapshot)
+  local ok, err = remote:ask("at", snapshot.node, "step", remote.id, "select_failed_write")
+  if not ok then return nil, err end
+  local parts = {}
+  ok, err = remote:download(snapshot.node, function(part)
+    table.insert(parts, part)
+    return true
+  end)
+  if not ok or not parts[1] then return ok, err end
+  snapshot.is_unflushed = true
+  return core.snapshot_apply(snapshot.folder, table.concat(parts))
 end
 
 ---@param remote phub.backup.remote
@@ -30,6 +48,9 @@ local function download(remote, snapshot)
     if not ok and refusal.code ~= "storage_damaged" then problem = refusal.message end
     return ok, refusal
   end)
+  copy:close()
+  local unflushed = remote.plan.unflushed or {}
+  if is_complete and unflushed[snapshot.node] then is_complete, failure = apply_failed_write(remote, snapshot) end
   remote:ask("all", { snapshot.node }, "close", remote.id) -- The node's log grows while its snapshot is open.
   snapshot.is_usable = is_complete == true
   snapshot.problem = failure
@@ -87,6 +108,7 @@ local function list_problems(snapshots)
   for _, snapshot in ipairs(snapshots) do
     local problem = snapshot.problem
     if problem then table.insert(lines, ("%s: %s (%s)"):format(snapshot.node, problem.message, problem.code)) end
+    if snapshot.is_unflushed then table.insert(lines, snapshot.node .. ": its disk is full or failing") end
   end
   return lines
 end
@@ -106,7 +128,7 @@ end
 ---@param pause_ms integer
 ---@return phub.backup.summary?, phub.error?
 return function(remote, writer, workspace, pause_ms)
-  local are_open, err = remote:ask("snapshot", remote.id, remote.plan, pause_ms)
+  local are_open, err = remote:ask("snapshot", remote.id, remote.plan, pause_ms, remote.plan.unflushed)
   if not are_open then return nil, err end
   local snapshots <close> = setmetatable({}, { __close = remove_copies })
   for i, node in ipairs(remote.plan.nodes) do

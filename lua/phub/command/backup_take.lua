@@ -14,6 +14,7 @@ local PAUSES_MS = { 900, 5000, 25000 }
 local IS_TEMPORARY = {
   busy = true, timeout = true, node_receive_timeout = true, noconnection = true, not_alive = true,
   storage_incomplete = true, storage_damaged = true,
+  storage_full = true, -- the next plan provides for that disk
 }
 
 ---@class phub.backup.summary

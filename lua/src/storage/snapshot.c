@@ -7,6 +7,7 @@
  * The dump leaves out the rows of the table `parts` that cannot be read. The checksums in the heads
  * show which children have lost any, and the other children stay usable. */
 
+#include "hub/backup.h"
 #include "net/tcp/loop.h"
 #include "storage/backup.h"
 #include "storage/database.h"
@@ -17,7 +18,7 @@
 
 #define DUMP "phub.storage.dump"
 
-enum { PART_BYTES = 256 << 10, BUSY_MS = 100 };
+enum { PART_BYTES = 256 << 10, BUSY_MS = 100, WRITE_HEAD_BYTES = 2 };
 
 typedef struct dump { /* either end */
   sqlite3 *sql;
@@ -220,20 +221,39 @@ static int connect_to(dump *d, const char *folder, int flags, const char *script
   return code;
 }
 
-/* snapshot_open(hub) -> a snapshot of its directory as it is now, or nil, err */
+/* A byte for the format, one for `anew`, and the changes. */
+static void push_write(lua_State *L, const ph_failed_write *w) {
+  luaL_Buffer b;
+  luaL_buffinit(L, &b);
+  luaL_addchar(&b, (char)w->format);
+  luaL_addchar(&b, (char)w->anew);
+  luaL_addlstring(&b, w->changes.p, w->changes.n);
+  luaL_pushresult(&b);
+}
+
+/* snapshot_open(hub, is_unflushed) -> a snapshot of its directory as it is now, or nil, err. With
+ * `is_unflushed` the third result is the write that the snapshot lacks; nothing if that is unknown.
+ */
 static int snapshot_open(lua_State *L) {
   static const char schema[] =
       "SELECT 'PRAGMA application_id = ' || application_id, NULL FROM pragma_application_id "
       "UNION ALL SELECT 'PRAGMA user_version = ' || user_version, NULL FROM pragma_user_version "
       "UNION ALL SELECT sql, CASE type WHEN 'table' THEN name END FROM sqlite_master "
       "WHERE sql NOT NULL AND tbl_name <> 'discarded' AND name NOT LIKE 'sqlite%'";
+  bool is_unflushed = lua_toboolean(L, 2);
   dump *d = push_dump(L);
   const lph_hub *hub = lph_hub_to(L, lph_get(L), 1);
   if (!hub || !hub->storage) return lph_no_hub(L);
+  ph_failed_write failed = {0};
+  if (is_unflushed && !ph_hub_failed_write(hub->h, &failed)) return 0;
   int code = connect_to(d, lph_storage_path(hub->storage), SQLITE_OPEN_READONLY,
                         "BEGIN; SELECT writes FROM storage");
   if (!code) code = sqlite3_prepare_v2(d->sql, schema, -1, &d->schema, NULL);
-  return code ? fail(L, code) : 1;
+  if (code) return fail(L, code);
+  if (!is_unflushed) return 1;
+  lua_pushnil(L);         /* snapshot, nil */
+  push_write(L, &failed); /* snapshot, nil, write */
+  return 3;
 }
 
 /* snapshot_copy(folder) -> a new database in that folder, which takes a dump; or nil, err */
@@ -277,7 +297,35 @@ static int snapshot_check(lua_State *L) {
   return 2;
 }
 
+/* ---- Completing */
+
+static bool needs_no_records(ph_hub *h, ph_key id) {
+  return !needs_all_records(h, id);
+}
+
+/* snapshot_apply(folder, write) -> true, or nil, err. Makes a write from snapshot_open in the copy.
+ */
+static int snapshot_apply(lua_State *L) {
+  const char *folder = luaL_checkstring(L, 1);
+  size_t n;
+  const uint8_t *bytes = (const uint8_t *)luaL_checklstring(L, 2, &n);
+  if (n < WRITE_HEAD_BYTES) return lph_error(L, PH_EMALFORMED, NULL);
+  const ph_store heads = {.needs_keyed = needs_no_records};
+  ph_key value;
+  lph_db db;
+  int err = lph_db_open(&db, folder, (ph_key){0}, false);
+  bool is_open = !err;
+  while (is_open && (err = lph_db_read(&db, &heads, &value)) > 0) continue;
+  if (!err)
+    err = lph_db_write(&db, bytes + WRITE_HEAD_BYTES, n - WRITE_HEAD_BYTES, bytes[1], bytes[0]);
+  lph_db_close(&db);
+  if (err) return lph_error(L, err, "%s", db.why);
+  lua_pushboolean(L, true);
+  return 1;
+}
+
 const luaL_Reg lph_snapshot_functions[] = {{"snapshot_open", snapshot_open},
                                            {"snapshot_copy", snapshot_copy},
                                            {"snapshot_check", snapshot_check},
+                                           {"snapshot_apply", snapshot_apply},
                                            {NULL, NULL}};

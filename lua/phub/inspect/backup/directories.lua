@@ -6,6 +6,7 @@ local directories = {}
 
 local BACKUP_PAUSE_MS, RESTORE_PAUSE_MS = 900, 120000
 local FLUSH_SHARE = 5 / 6 -- of a pause. The rest is for the answer
+local PART_BYTES = 256 << 10
 local FOUNDING_MS, ANSWER_MS, POLL_MS = 15000, 5000, 2
 
 ---@param hub string
@@ -55,9 +56,9 @@ end
 directories.steps = {}
 local steps = directories.steps
 
---- A node whose disk fails still pauses, because it may own children. Unless its files are complete and needed,
+--- A node whose disk fails still pauses, because it may own children. Unless the command fetches its failed write,
 --- its error is the result of the first read.
-function steps.snapshot(session, members, pause_ms)
+function steps.snapshot(session, members, pause_ms, unflushed)
   pause_ms = pause_ms or BACKUP_PAUSE_MS
   local ok, err = pause(session, members, pause_ms)
   if not ok then return nil, err end
@@ -66,9 +67,23 @@ function steps.snapshot(session, members, pause_ms)
   if not has_evidence then return nil, lacks_members(session.hub) end
   ok, session.failure = flush(session.hub, pause_ms * FLUSH_SHARE)
   if not session.pause then return nil, core.error("timeout", "the backup has stopped waiting for this node") end
-  ok = ok or (core.backup_status(session.hub) or {}).backs_up_unflushed
-  if ok then session.source, session.failure = core.snapshot_open(session.hub) end
+  if not ok and not (unflushed and unflushed[core.node_self()]) then return true end
+  session.source, err, session.failed_write = core.snapshot_open(session.hub, not ok)
+  session.failure = err or session.failure
   session.resource = session.source --[[@as any]]
+  return true
+end
+
+--- Further reads return the write that the snapshot lacks, if there is one.
+function steps.select_failed_write(session)
+  local bytes = session.failed_write or ""
+  local sent = 0
+  local function read()
+    local part = bytes:sub(sent + 1, sent + PART_BYTES)
+    sent = sent + #part
+    return part ~= "" and part
+  end
+  session.source = { read = read }
   return true
 end
 
@@ -112,10 +127,11 @@ end
 ---@param id string
 ---@param plan phub.backup.plan
 ---@param pause_ms? integer  the longest pause
+---@param unflushed? table<string, true>  the nodes whose failed writes the command fetches
 ---@return true?, phub.error?
-function directories.snapshot(id, plan, pause_ms)
+function directories.snapshot(id, plan, pause_ms, unflushed)
   pause_ms = pause_ms or BACKUP_PAUSE_MS
-  local are_open, err = on_all(plan.nodes, pause_ms, id, "snapshot", plan.members, pause_ms)
+  local are_open, err = on_all(plan.nodes, pause_ms, id, "snapshot", plan.members, pause_ms, unflushed)
   local have_paused, problem = on_all(plan.nodes, ANSWER_MS, id, "resume")
   return are_open and have_paused, err or problem
 end

@@ -92,7 +92,7 @@ function questions.at(say, node, ...)
   return ask.node(node, { "backup", ... }, STEP_MS, say)
 end
 
-function questions.snapshot(_, id, plan, pause_ms) return directories.snapshot(id, plan, pause_ms) end
+function questions.snapshot(_, ...) return directories.snapshot(...) end
 
 function questions.restore(_, id, plan, identity) return directories.restore(id, plan, identity) end
 

@@ -27,7 +27,8 @@ local PIECE_BYTES = 1 << 20
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
 ---@field listeners string[]  the nodes of the hub, which take reports
----@field left_out string[]  a line for each node that does not take part in full, with the reason
+---@field left_out string[]  a line for each node that does not take part, with the reason
+---@field unflushed? table<string, true>  the nodes whose failing disks are needed
 
 ---@param answers table<string, table<string, phub.backup.status>>
 ---@param wanted? string
@@ -145,10 +146,7 @@ return function(wanted, is_backup)
   if plan.has_database then return plan end
   err = check_members(plan, statuses, is_backup)
   if err then return nil, err end
-  for _, node in ipairs(plan.nodes) do
-    if statuses[node].backs_up_unflushed then
-      table.insert(plan.left_out, node .. ": its disk is full or failing, so writes that have failed are left out")
-    end
-  end
+  plan.unflushed = {}
+  for _, node in ipairs(plan.nodes) do plan.unflushed[node] = statuses[node].backs_up_unflushed or nil end
   return plan
 end

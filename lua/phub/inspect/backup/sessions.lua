@@ -16,6 +16,7 @@ local IDLE_MS, POLL_MS = 60000, 1000
 ---@field uploaded string[]
 ---@field source? phub.backup.source
 ---@field failure? phub.error  why there is no source
+---@field failed_write? string  which the snapshot lacks
 ---@field resource? { close: fun(self: any) }
 ---@field pause? integer  see core/hub/backup.h
 ---@field users integer  questions that are being answered
