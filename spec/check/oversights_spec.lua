@@ -127,6 +127,7 @@ for name, url in pairs { directories = false, PostgreSQL = "postgresql:///types"
     end
     cluster[1]:run(function()
       assert(actor "customer"(1):add() and actor "cart"(1):add() and actor "cart"(1, { key = "k" }):drop())
+      for i = 1, 300 do assert(actor "customer"("0" .. i, { key = "k" }):drop()) end
     end)
     assert.equal("", problems())
     cluster:deploy(new, { nodes = { 1, 2 } })

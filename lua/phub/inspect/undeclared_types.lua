@@ -9,7 +9,6 @@ local undeclared_types = {}
 local HUB = "actors"
 local ASK_MS, PATIENCE_MS = 1000, 500
 local REST = 100 -- times the CPU time of a search, before the next one
-local MOST_READS = 100 -- for each type: deleted actors stay until their keys expire
 
 local found = {} ---@type table<string, string>
 local fresh_until = 0
@@ -29,6 +28,7 @@ local function add_declared(declared, nodes)
   return true
 end
 
+-- A deleted actor stays until its keys expire.
 ---@param id string
 ---@return boolean
 local function is_live_actor(id)
@@ -40,39 +40,37 @@ local function is_live_actor(id)
 end
 
 -- A database lists ids in order, so the rest of a type can be skipped: ";" follows ":".
----@param declared table<string, true>
----@return table<string, string[]>?  some ids of each other type
-local function list_candidates(declared)
-  local candidates = {}
+---@param part integer|string|nil
+---@param is_decided table<string, true>  by type
+---@return integer|string|nil
+local function skip_decided(part, is_decided)
+  local name = type(part) == "string" and part:match "^([^:]*):"
+  if name and (is_decided[name] or name:find "^_") then return name .. ";" end
+  return part
+end
+
+---@return table<string, string>?  nil: the cluster cannot tell now
+local function find_all()
+  local is_decided, examples = {}, {}
+  add_declared(is_decided, { core.node_self() })
+  local has_asked_all = false
   local part = 0 ---@type (integer|string)?
   while part do
     local page = states.ids(HUB, part)
     if not page then return nil end
     for _, id in ipairs(page.ids) do
       local name = id:match "^([^_:][^:]*):"
-      if name and not declared[name] then
-        candidates[name] = candidates[name] or {}
-        if #candidates[name] < MOST_READS then table.insert(candidates[name], id) end
+      if name and not is_decided[name] then
+        has_asked_all = has_asked_all or add_declared(is_decided, core.node_list())
+        if not has_asked_all then return nil end
+        if not is_decided[name] and is_live_actor(id) then
+          examples[name] = id
+          is_decided[name] = true
+        end
       end
     end
-    part = page.next
-    if type(part) == "string" then part = part:gsub(":.*", ";") end
+    part = skip_decided(page.next, is_decided)
     core.yield()
-  end
-  return candidates
-end
-
----@return table<string, string>?  nil: the cluster cannot tell now
-local function find_all()
-  local declared, examples = {}, {}
-  add_declared(declared, { core.node_self() })
-  local candidates = list_candidates(declared)
-  if not candidates or next(candidates) and not add_declared(declared, core.node_list()) then return nil end
-  for name, ids in pairs(candidates) do
-    for _, id in ipairs(ids) do
-      if declared[name] or examples[name] then break end
-      if is_live_actor(id) then examples[name] = id end
-    end
   end
   return examples
 end
