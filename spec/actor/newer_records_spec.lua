@@ -86,3 +86,23 @@ describe("a journal of an unknown version", function()
     assert.equal("newer_state", select(2, ask(task, "abandon")).code)
   end)
 end)
+
+it("phub check and phub status name an unreadable record of an actor without a journal", function()
+  finally(folders.remove)
+  local file = checked.program 'local User = actor("user", {}) function User:join() self.n = 1 end'
+  local cluster <close> = require "phub.testing".cluster { actors = file, nodes = 1 }
+  cluster[1]:run(function()
+    local core = require "phub.core"
+    _G.assert(require "phub.actor" "user"(1):join())
+    local instance = core.once_instance(core.get_pid("actors", "user:1"))
+    instance:put("o1", { version = 2 })
+    _G.assert(instance:checkpoint())
+  end)
+  local CAUSE = 'its record "o1" has an unknown version'
+  assert.matches(CAUSE, checked.report(file, checked.backup(cluster)).errors[1].text)
+  cluster[1]:kill()
+  cluster[1]:start()
+  cluster:sleep(5000)
+  local status = cluster[1]:run(function() return require "phub.inspect.answers".status(1000) end)
+  assert.matches(CAUSE, status.problems[1].text)
+end)

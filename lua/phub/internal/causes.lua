@@ -4,7 +4,7 @@ local core = require "phub.core"
 
 local causes = {}
 
----@alias phub.cause.subject "method"|"task"|"cast"|"callback"
+---@alias phub.cause.subject "method"|"task"|"cast"|"callback"|"start"
 
 ---@class phub.cause
 ---@field key string  the same on every node

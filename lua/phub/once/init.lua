@@ -10,6 +10,7 @@ local control = require "phub.once.control"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local due_times = require "phub.once.replay.due_times"
+local formats = require "phub.once.replay.formats"
 local hosts = require "phub.once.base.host"
 local instances = require "phub.once.base.instance"
 local lives = require "phub.once.base.lives"
@@ -138,6 +139,7 @@ once.has_effect = journal.has_effect
 -- ---- For operators
 
 once.due_time = due_times.of
+once.is_unreadable = formats.is_unreadable
 once.marker_of = markers.of_entry
 once.status = control.status
 once.pid_of = control.pid_of

@@ -77,6 +77,7 @@ function timeline.cause(self)
   local task = self.host.describe_task(self.state)
   if task then return causes.new("task", qualified(task.owner, task.name), head.error, head.place) end
   local name = timeline.method_name(self, self.id, head.message.body)
+  if self.journal.unreadable and not name then return causes.new("start", self.id:match "^[^:]*", head.error) end
   return causes.new(name and "method" or "callback", name or head.message.callback, head.error, head.place)
 end
 

@@ -7,6 +7,7 @@ local jobs = require "phub.actor.tasks.jobs"
 local migration = require "phub.actor.state.migration"
 local names = require "phub.command.check.names"
 local nested_fields = require "phub.command.check.nested_fields"
+local once = require "phub.once"
 local program = require "phub.internal.program"
 local registry = require "phub.actor.base.registry"
 local schedules = require "phub.actor.timers.schedules"
@@ -21,7 +22,7 @@ local EVERY, NOTE = 2, 5       -- the fields of a timer's record, in lua/src/pro
 
 ---@class phub.check.scan
 ---@field found phub.check.findings
----@field to_load table<string, true>  the children with a journal, or with a timer that a migration may cancel
+---@field to_load table<string, true>  children with a journal, an unreadable record, or a timer that may be cancelled
 ---@field others table<string, true>  the children that are no actors
 ---@field oldest table<string, table<phub.actor.definition, integer>>  the lowest stored version, by kind of migration
 ---@field nested phub.check.nested_fields
@@ -113,6 +114,10 @@ local function visit_record(self, id, key, value)
   local name = core.once_unpack(key)
   local letter = name:sub(1, 1)
   if letter == format.ROW then return visit_row(self, id, name, value) end
+  if once.is_unreadable(name, value) and not names.lacks_type(id) then
+    self.to_load[id] = true
+    return
+  end
   if name ~= JOURNAL and letter ~= CAST then return end
   self.found:tally(name == JOURNAL and "journals" or "casts")
   if names.lacks_type(id) then

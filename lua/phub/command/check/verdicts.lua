@@ -35,6 +35,7 @@ function verdicts.describe(id, job, instance)
   local run = { id = job and jobs.owner_id(job) or id, type = type_name, title = "the start", entries = 0 }
   run.place = def and def.place
   if not (instance and journal) then return run end
+  if journal.unreadable and not journal.foreign then return run end
   local value = core.once_unpack(journal.head.message.body)
   local message = messages.is_valid(value) and value or server.timer_message(value) or { "?" }
   local fn = def and (job and jobs.function_of("task", def, job.name) or def.methods[message[1]])

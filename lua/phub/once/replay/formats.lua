@@ -86,4 +86,15 @@ function formats.unreadable_records(records)
   end
 end
 
+--- True for a record for which `unreadable_records` suspends its child.
+---@param name string  with its letter
+---@param packed string
+---@return boolean
+function formats.is_unreadable(name, packed)
+  for _, format in ipairs(OTHERS) do
+    if format.letter == name:sub(1, 1) then return not is_known(format, name:sub(2), (core.once_unpack(packed))) end
+  end
+  return false
+end
+
 return formats
