@@ -147,6 +147,54 @@ describe("a task's answer of actor.changed", function()
     assert.is_nil(task:journal())
   end)
 
+  for what, helper in pairs {
+    ["a nested table"] = { "app.flags.is_moved()", "app = { flags = { is_moved = %s } }" },
+    ["a class"] = { "flags:is_moved()", "flags = setmetatable({}, { __index = { is_moved = %s } })" },
+    ["an alias"] = { 'ask "move"', "ask = actor.changed" },
+    ["a list of functions"] = { "stages[1].run()", "stages = { { run = %s } }" },
+    ["a table of handlers"] = { "handlers[actor.name()]()", 'handlers = { ["1"] = %s }' },
+    ["another task's function"] = { "Job.tasks.is_moved()", "Job.tasks.is_moved = %s" },
+    ["a module"] = { 'require "flags".is_moved()', "package.loaded.flags = { is_moved = %s }" },
+  } do
+    it("holds for a map that has begun if the task asks through " .. what, function()
+      local MAP = 'actor.map("item", { 1 })'
+      local task <close> = begin('send "charge" ' .. MAP, { members = members "" })
+      task:deploy(1, ('if not %s then send "charge" end %s'):format(helper[1], MAP),
+        LATE .. " " .. helper[2]:format 'function() return actor.changed "move" end')
+      assert.equal("charge@0", task:effects_at(5))
+      assert.is_nil(task:journal())
+    end)
+  end
+
+  it("holds for a map that has begun if the name is computed", function()
+    local MAP, ASK = ' actor.map("item", { 1 })', 'actor.changed("v" .. actor.name()) then send "charge" end'
+    local task <close> = begin('send "charge"' .. MAP, { members = members "" })
+    task:deploy(1, "if not " .. ASK .. MAP, members("if " .. ASK))
+    assert.equal("charge@0", task:effects_at(5))
+    assert.is_nil(task:journal())
+  end)
+
+  it("keeps the owner from a branch that was settled too early", function()
+    local REST = "sleep(2 * MINUTE) job:ship()"
+    local task <close> = begin('send "charge" ' .. REST, { members = members "" })
+    task:deploy(1, EARLY .. REST, members 'actor.changed("move", "settled") send "charge"')
+    assert.equal("charge@0", task:effects_at(3))
+    assert.matches('the old branch of the marker "move"', task:journal().error)
+    task:deploy(3, EARLY .. REST, LATE)
+    assert.is_nil(task:journal())
+  end)
+
+  it("keeps an item from running after the rollback of only a module", function()
+    local HELPER = 'return function() return require "phub.actor".changed "move" end'
+    local task <close> = begin('if not is_moved() then send "charge" end actor.map("item", { 1 })',
+      { helper = HELPER, members = members 'if is_moved() then send "charge" end' .. ' is_moved = require "helper"' })
+    task:write_helper "return function() return false end"
+    task:deploy(1)
+    task:write_helper(HELPER)
+    task:deploy(3)
+    assert.equal("charge@3", task:effects_at(5))
+  end)
+
   it("holds after many names with a round, which do not make the calls grow", function()
     local COUNT = [[ function Job.count()
       send(#require "phub.core".once_pack(require "phub.once".run().message.origin, "origin") < 3000)

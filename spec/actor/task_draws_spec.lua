@@ -17,7 +17,10 @@ describe("a deploy", function()
     ["adds the first draw"] = { "local v = 7", DRAW },
     ["removes a draw"] = { "math.random(2)" .. DRAW, DRAW },
     ["changes a range"] = { DRAW, "local v = math.random(1 << 50)" },
-    ["adds an equal draw and a sleep"] = { DRAW, "sleep(math.random(1 << 30) % 9)" .. DRAW },
+    ["adds an equal draw and a sleep"] = { "v = math.random(1 << 30)", "sleep(math.random(1 << 30) % 9)" .. DRAW },
+    ["adds a sleep and a suffix"] = { DRAW, "sleep(9)" .. DRAW .. "v = v .. math.random(9)" },
+    ["removes a sleep and a suffix"] = { "sleep(9)" .. DRAW .. "v = v .. math.random(9)", DRAW },
+    ["adds a suffix before a loop that polls"] = { DRAW .. POLL, DRAW .. "v = v .. math.random(9)" .. POLL },
     ["changes a range before a loop that polls"] = { DRAW .. POLL, "local v = math.random(1 << 50)" .. POLL },
     ["adds an equal draw after a loop that polls"] = { POLL .. DRAW, POLL .. DRAW .. DRAW },
   } do
@@ -42,6 +45,53 @@ describe("a deploy", function()
         task.env.ROUNDS = rounds
         task:deploy(i / 2, code)
       end
+      assert_kept(task)
+      assert.is_nil(task:complaint())
+    end)
+  end
+
+  for edit, code in pairs {
+    ["a constant of a module"] = { 'local v = math.random((require "helper"))', "return 1 << 30", "return 1 << 50" },
+    ["the range of a module's draw before a sleep"] = { 'local v = require "helper"() sleep(v % 9973)',
+      "return function() return math.random(1000) end", "return function() return math.random(1 << 50) end" },
+    ["a file that dofile runs"] = { 'local v = dofile(package.searchpath("helper", package.path))',
+      DRAW .. "return v", DRAW .. DRAW .. "return v" },
+  } do
+    it(("that changes only %s suspends the task until the rollback"):format(edit), function()
+      local task <close> = begin(code[1] .. USE, { helper = code[2] })
+      task:effects_at(1)
+      task:write_helper(code[3])
+      task:deploy(1)
+      assert.matches("other random numbers", task:journal().error)
+      task:write_helper(code[2])
+      task:deploy(2)
+      assert_kept(task)
+    end)
+  end
+
+  it("that changes a constant in a second file of the type suspends the task", function()
+    local FILE = "local MAX = %d return function(Job, send, sleep, actor, MINUTE)\n" ..
+      "function Job.tasks.second() local v = math.random(MAX)" .. USE .. " end end"
+    local LOAD = 'dofile(package.searchpath("helper", package.path))(Job, send, sleep, actor, MINUTE)'
+    local task <close> = begin("Job.tasks.second()", { helper = FILE:format(1 << 30), members = LOAD })
+    task:effects_at(1)
+    task:write_helper(FILE:format(1 << 50))
+    task:deploy(1)
+    assert.matches("other random numbers", task:journal().error)
+  end)
+
+  local OTHER = "\nlocal w = math.random(1 << 30)\n"
+  local EQUAL_POLL = "\nfor _ = 1, os.getenv 'ROUNDS' do sleep(math.random(1 << 30) % 9) end\n"
+  for edit, code in pairs {
+    ["swaps two draws"] = { DRAW .. OTHER, OTHER .. DRAW },
+    ["adds a sleep with jitter"] = { DRAW, "sleep(math.random(1 << 30) % 9)" .. DRAW },
+    ["moves a loop that polls, and a draw"] = { EQUAL_POLL .. DRAW, "local _\n" .. EQUAL_POLL .. DRAW },
+    ["guards a copy of a draw"] = { DRAW .. DRAW, '\nif actor.changed "x" then' .. DRAW .. "end" .. DRAW .. DRAW },
+  } do
+    it(("that %s of the same range keeps the numbers"):format(edit), function()
+      local task <close> = begin(code[1] .. USE, { env = { ROUNDS = 3 } })
+      task.env.ROUNDS = 5
+      task:deploy(1, code[2] .. USE)
       assert_kept(task)
       assert.is_nil(task:complaint())
     end)
@@ -79,6 +129,15 @@ describe("unchanged code keeps its numbers", function()
     ["after such a loop"] = POLL .. DRAW,
     ["after such a loop and a step"] = POLL .. 'actor.step("s", function() end)' .. DRAW,
     ["between such loops"] = "local v = 0 for _ = 1, 3 do" .. POLL .. "v = v + math.random(1 << 30) end",
+    ["between many such loops"] = [[
+      local v = 0
+      for _ = 1, 40 do
+        for _ = 1, os.getenv "ROUNDS" % 7 do sleep(math.random(5)) end
+        v = v + math.random(1 << 30)
+      end]],
+    ["in a long loop with two draws"] = POLL .. [[
+      local v = 0
+      for _ = 1, 1000 do v = v + math.random(1000) * math.random(77) end]],
     ["after two loops"] = POLL .. "for _ = os.getenv 'ROUNDS', 2 do sleep(math.random(9)) end" .. DRAW,
     ["in a shuffle"] = POLL .. "local v = 0 for n = 100, 1, -1 do v = v * 3 + math.random(n) end",
     ["if jitter has their range and their helper"] = [[
@@ -86,6 +145,9 @@ describe("unchanged code keeps its numbers", function()
       for _ = 1, os.getenv "ROUNDS" do sleep(100 * draw()) end
       local v = draw()]],
     ["if the range of jitter is a setting"] = "sleep(math.random(10 + 1000 * os.getenv 'ROUNDS'))" .. DRAW,
+    ["if another range is a setting"] = "math.random(10 + 1000 * os.getenv 'ROUNDS')" .. DRAW,
+    ["if the number of other draws is a setting"] = "for _ = 0, os.getenv 'ROUNDS' do math.random(9) end" .. DRAW,
+    ["if a cache chooses a draw"] = "if os.getenv 'ROUNDS' == 0 then math.random(9) else math.random() end" .. DRAW,
     ["if a cache decides on a draw"] = "if os.getenv 'ROUNDS' == 0 then math.random(1 << 30) end" .. DRAW,
   } do
     it(what, function()

@@ -295,3 +295,14 @@ describe("a method that sleeps for minutes and changes nothing", function()
     assert.equal("a@2", task:effects_at(3))
   end)
 end)
+
+describe("a deploy of only a module", function()
+  it("suspends a task if it adds long sleeps at a place that the task has passed", function()
+    local task <close> = begin('for _ = 1, require "helper" do sleep(MINUTE) end send "a" sleep(9 * MINUTE)',
+      { helper = "return 1" })
+    task:effects_at(2)
+    task:write_helper "return 3"
+    task:deploy(2)
+    assert.matches("a sleep is new or longer", task:journal().error)
+  end)
+end)

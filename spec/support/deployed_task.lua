@@ -11,6 +11,7 @@ local actor, http, process = require "phub.actor", require "phub.http", require 
 local sleep, MINUTE = process.sleep, 60000
 local function send(text) return http.request { url = "https://mail.test/", body = tostring(text), timeout = 500 } end
 os.getenv = dofile %q
+package.path = package.path .. ";" .. %q
 local Job = actor("job", {})
 function Job:begin() self.task = actor.task "run" return actor.now() end
 function Job:cancel() return actor.cancel_task(self.task) end
@@ -27,12 +28,20 @@ Task.__index = Task
 function Task:__close(err)
   os.remove(self.file)
   os.remove(self.env_file)
+  os.remove(self.file .. "_helper")
   getmetatable(self.cluster).__close(self.cluster, err)
 end
 
 function Task:write(body, members)
   local out <close> = assert(io.open(self.file, "w"))
-  out:write(self.version == 3 and OLD_JOURNALS or "", PROGRAM:format(self.env_file, body, members or ""))
+  out:write(self.version == 3 and OLD_JOURNALS or "")
+  out:write(PROGRAM:format(self.env_file, self.file .. "_?", body, members or ""))
+end
+
+--- Replaces the module "helper", which the next deploy loads.
+function Task:write_helper(code)
+  local out <close> = assert(io.open(self.file .. "_helper", "w"))
+  out:write(code)
 end
 
 function Task:write_env()
@@ -43,7 +52,7 @@ function Task:write_env()
 end
 
 --- Begins a task with this body. Options: `members` is more code, and `version` is 3 for the journal of 0.4.0.
---- `env` has the results of os.getenv, and a spec may change `task.env` before a deploy.
+--- `env` has the results of os.getenv, and a spec may change `task.env` before a deploy. `helper` is a module.
 --- A request with the text "late" times out, until the spec sets `is_repaired`.
 function deployed_task.begin(body, options)
   options = options or {}
@@ -51,6 +60,7 @@ function deployed_task.begin(body, options)
   self.env, self.env_file = options.env or {}, os.tmpname()
   self:write_env()
   self:write(body, options.members)
+  if options.helper then self:write_helper(options.helper) end
   self.cluster = testing.cluster { nodes = 1, actors = self.file, rehearse = true, http = function(request)
     table.insert(self.sent, ("%s@%d"):format(request.body, (self.cluster:now() - self.began) // MINUTE))
     table.insert(self.keys, request.headers["idempotency-key"])

@@ -15,6 +15,7 @@ local registry = require "phub.actor.base.registry"
 local rows = require "phub.actor.state.rows"
 local runner = require "phub.actor.hidden.runner"
 local schema = require "phub.internal.schema"
+local sources = require "phub.internal.sources"
 local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
 local types = require "phub.actor.types"
@@ -268,6 +269,7 @@ function declare.new(name, options)
   if def.migrate_row and not def.migrate_state then def.migrate_state = function(saved) return saved end end
   def.state, def.place = state, mistakes.place()
   def.declarer = program.caller()
+  def.sources = sources.read(def.declarer)
   def.defaults = default_values
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS

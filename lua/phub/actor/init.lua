@@ -12,6 +12,7 @@ local limits = require "phub.limits"
 local map = require "phub.actor.hidden.map"
 local messages = require "phub.actor.base.messages"
 local migration = require "phub.actor.state.migration"
+local marker_names = require "phub.actor.tasks.marker_names"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
 local owner = require "phub.actor.tasks.owner"
@@ -145,6 +146,7 @@ function actor.changed(name, stage)
   end
   return answers.ask(instance, name, stage == "settled")
 end
+marker_names.changed = actor.changed
 
 --- Sends an event to the actor's watchers: from a method with its commit, and from a task at once.
 ---@param name string

@@ -3,6 +3,7 @@ local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
+local registry = require "phub.actor.base.registry"
 local wrapped = require "phub.internal.wrapped"
 
 local time_and_random = {}
@@ -56,8 +57,10 @@ end)
 
 wrapped.set_hook("math.random", function(random, ...)
   local number = call(random, "random", ...)
-  if not context.current() then return number end
-  return once.draw(time_and_random.draw, ...)
+  local instance = context.current()
+  if not instance then return number end
+  local def = instance.job and registry.get(instance.job.type) or instance.def
+  return once.draw(def.sources or {}, time_and_random.draw, ...)
 end)
 
 return time_and_random

@@ -14,6 +14,7 @@ local registry = { HUB = catalog.HUB, MAX_NAME = 255 }
 ---@field metatable table  of `self`
 ---@field start string[]  for specs
 ---@field declarer? function  the chunk or function that has declared the type
+---@field sources? table<string, phub.source>  its file, and the modules that the file requires
 ---@field code_digest? integer  see code.lua
 ---@field place string  where the type was declared, or else first mentioned
 ---@field readers? table<string, true>  the option `reads`

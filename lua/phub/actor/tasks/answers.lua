@@ -7,6 +7,7 @@
 -- 2. The sender has got true, and the receiver's node lacks the marker. The receiver waits for code that has it.
 local code = require "phub.actor.base.code"
 local core = require "phub.core"
+local marker_names = require "phub.actor.tasks.marker_names"
 local once = require "phub.once"
 local registry = require "phub.actor.base.registry"
 
@@ -16,7 +17,7 @@ local next = core.unordered_next
 
 ---@class phub.actor.answers
 ---@field code integer  the digest of the type on the sender's node
----@field tasks table<string, integer>  the digests of the sender and of the tasks whose item it is, by their names
+---@field tasks table<string, integer>  that digest for the sender and for the tasks whose item it is, by their names
 ---@field given? table<string, boolean>  by the name of the marker
 ---@field needed? table<string, true>  the markers that the receiver's code must have
 ---@field computed? string[]  the latest names that are no constants
@@ -24,17 +25,18 @@ local next = core.unordered_next
 local MAX_COMPUTED = 100 -- a loop may make a name in each round, and every call carries the answers
 local LACKS_MARKER = "the task has taken the new branch of the marker %q, which the code on %s lacks. " ..
   "A rollback has to keep the marker and its branch"
+local LACKS_OLD_BRANCH = "the task has taken the old branch of the marker %q, which this code has settled. " ..
+  "Keep both branches until phub check finds no such run"
 
 --- The answers with which a task or an item begins.
 ---@param def phub.actor.definition
 ---@param name string
----@param fn function
 ---@param inherited? phub.actor.answers
 ---@return phub.actor.answers
-function answers.new(def, name, fn, inherited)
+function answers.new(def, name, inherited)
   local own = inherited and core.copy(inherited) or { tasks = {} }
   own.code = code.digest(def)
-  own.tasks[name] = own.tasks[name] or code.of(def, fn).digest
+  own.tasks[name] = own.tasks[name] or own.code
   return own
 end
 
@@ -53,8 +55,7 @@ local function inherited_answer(def, known, name)
   if known.given and known.given[name] ~= nil then return known.given[name] end
   for task, digest in next, known.tasks do
     local fn = (def.members.tasks or def.tasks)[task]
-    local has_changed = fn and code.of(def, fn).digest ~= digest
-    if has_changed and code.has_marker(def, fn, name) then return false end
+    if fn and digest ~= code.digest(def) and marker_names.may_ask(def, fn, name) then return false end
   end
 end
 
@@ -68,7 +69,7 @@ local function remember(instance, def, name, answer, is_settled)
   own.given = own.given or {}
   if own.given[name] ~= nil then return end
   own.given[name] = answer
-  if not code.has_marker(def, instance.task_function, name) then
+  if not marker_names.is_in_function(def, instance.task_function, name) then
     own.computed = own.computed or {}
     table.insert(own.computed, name)
     if #own.computed > MAX_COMPUTED then own.given[table.remove(own.computed, 1)] = nil end
@@ -88,7 +89,13 @@ function answers.ask(instance, name, is_settled)
   local def = job and registry.get(job.type) or instance.def
   local known = job and instance.answers or answers.received()
   local is_declined = known ~= nil and inherited_answer(def, known, name) == false
-  local answer = once.pass_marker(name, is_settled, is_declined) or is_settled
+  local answer = once.pass_marker(name, is_settled, is_declined)
+  if is_settled and not answer then
+    local inherited = job and instance.data.answers or answers.received()
+    local given = inherited and inherited.given or {}
+    if given[name] == false then error(LACKS_OLD_BRANCH:format(name), 0) end
+    answer = true
+  end
   if job then remember(instance, def, name, answer, is_settled) end
   return answer
 end
@@ -108,7 +115,7 @@ end
 function answers.obstacle(def, received)
   if not (received and received.needed) or received.code == code.digest(def) then return nil end
   for name in next, received.needed do
-    if not code.has_marker_anywhere(def, name) then return LACKS_MARKER:format(name, core.node_self()) end
+    if not marker_names.is_in_type(def, name) then return LACKS_MARKER:format(name, core.node_self()) end
   end
 end
 

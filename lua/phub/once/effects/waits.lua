@@ -40,7 +40,7 @@ end
 function waits.sleep(self, run, ms)
   core.check_wait()
   retries.check_recovery(self, run, false)
-  draws.note_sleep(run, ms)
+  draws.note_sleep(run)
   if not sleep(self, run, ms) then return end
   run.interruption = nil
   error(cancels.error(), 0)

@@ -1,6 +1,7 @@
 -- Lets a replay recognise a call that unchanged code makes from the same place.
 local core = require "phub.core"
 local program = require "phub.internal.program"
+local sources = require "phub.internal.sources"
 
 local call_sites = {}
 
@@ -8,7 +9,7 @@ local MAX_FRAMES = 8 -- so that recursion does not make each call dearer
 local NEAR_FRAMES = 4
 
 local digests = setmetatable({}, { __mode = "k" }) ---@type table<function, integer>
-local is_program = setmetatable({}, { __mode = "k" }) ---@type table<function, boolean>
+local definitions = setmetatable({}, { __mode = "k" }) ---@type table<function, table|false>  false outside the program
 
 ---@param bytes string
 ---@return integer
@@ -44,18 +45,28 @@ function call_sites.current()
   return frames[1] and hash(table.concat(frames))
 end
 
---- A cheaper digest of the same kind, which ends at the first function that is not the program's.
+--- A digest of the nearest lines on the stack, up to the first function that is not the program's. Lines of `files`
+--- count by their text, and others by their number and bytecode.
 ---@param first integer  the level of the stack, as the caller counts
+---@param files table<string, phub.source>  by the name of the chunk
+---@param others table<integer, true>  gets the digests of the functions from other files
 ---@return integer
-function call_sites.near(first)
+function call_sites.near(first, files, others)
   local site = -1
   for level = first + 1, first + NEAR_FRAMES do
     local info = debug.getinfo(level, "lf")
     if not info then break end
     local fn = info.func
-    if is_program[fn] == nil then is_program[fn] = program.has_function(fn) end
-    if not is_program[fn] then break end
-    site = call_sites.mix(site, digest_of(fn) + info.currentline)
+    if definitions[fn] == nil then definitions[fn] = program.has_function(fn) and debug.getinfo(fn, "S") end
+    local definition = definitions[fn]
+    if not definition then break end
+    local file = files[definition.source]
+    if file then
+      site = call_sites.mix(site, sources.site(file, definition, info.currentline))
+    else
+      others[digest_of(fn)] = true
+      site = call_sites.mix(site, digest_of(fn) + info.currentline)
+    end
   end
   return site
 end

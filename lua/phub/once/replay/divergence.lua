@@ -18,7 +18,6 @@ local KEEP_MARKER = "The run has taken the new branch of actor.changed, and cont
   "this marker. A rollback has to keep the marker and its branch"
 local UNREPEATABLE = ". If the callback uses time, random numbers or outside services " ..
   "without gen_server.step, no replay can repeat this entry: give the callback up with phub abandon"
-local DRAW_IN_STEP = ". Draw numbers that depend on a cache or a setting inside a step"
 local VARYING = ". Make a request that depends on a cache inside a step, and give one that may vary the option step"
 
 -- The error stays, also if the callback catches it.
@@ -63,8 +62,7 @@ end
 function divergence.at_draws(self, run, old)
   local difference = ("the run has drawn other random numbers before entry %d, %s")
     :format(run.consumed + 1, entries.describe(old, self.host))
-  local advice = RESTORE .. USE_MARKER .. DRAW_IN_STEP
-  raise(run, with_place(difference), advice, { recorded = old, has_other_draws = true })
+  raise(run, with_place(difference), RESTORE .. USE_MARKER, { recorded = old, has_other_draws = true })
 end
 
 --- Raises, because the run's sleeps differ from the recorded ones.

@@ -1,7 +1,7 @@
 -- Decides whether a replay has drawn the recorded numbers before an action.
 --
--- A series may have more or fewer rounds, or none, where a loop has slept another number of times. In unchanged code it
--- may also come and go with a cache. All other series must be equal, and no series may take the place of another.
+-- Unchanged code always passes. In changed code, a series may have more or fewer rounds, or none, where a loop has slept
+-- another number of times. All other series must be equal, and no series may take the place of another.
 local core = require "phub.core"
 
 local draw_checks = {}
@@ -9,7 +9,7 @@ local draw_checks = {}
 local next = core.unordered_next
 
 ---@type phub.once.draws
-draw_checks.NO_DRAWS = { position = 0, digest = 0, pace = 0, by_site = {}, by_range = {} }
+draw_checks.NO_DRAWS = { position = 0, digest = 0, functions = {}, by_site = {}, by_range = {} }
 
 ---@alias phub.once.series_pair { old?: phub.once.series, new?: phub.once.series }
 
@@ -36,20 +36,23 @@ local function differences(recorded, made)
   return list
 end
 
+---@param series phub.once.series
+---@return boolean
+local function may_poll(series) return series.is_jitter or series.rounds > 1 end
+
 ---@param old phub.once.entry
 ---@param new phub.once.entry
 ---@param pair phub.once.series_pair
 ---@return boolean
 local function may_differ(old, new, pair)
-  local is_unchanged = old.code == new.code
   local was, now = pair.old, pair.new
-  if not was then return is_unchanged or sleeps_of(new) > sleeps_of(old) end
-  if not now then return is_unchanged or sleeps_of(new) < sleeps_of(old) end
+  if not was then return may_poll(assert(now)) and sleeps_of(new) > sleeps_of(old) end
+  if not now then return may_poll(was) and sleeps_of(new) < sleeps_of(old) end
   local has_one_site = was.site and now.site
   local has_other_rounds = was.rounds ~= now.rounds and was.count ~= now.count
   if not (has_one_site and has_other_rounds) then return false end
   local has_slept_in_each_round = was.rounds <= sleeps_of(old) and now.rounds <= sleeps_of(new)
-  return is_unchanged or has_slept_in_each_round and sleeps_of(old) ~= sleeps_of(new)
+  return has_slept_in_each_round and sleeps_of(old) ~= sleeps_of(new)
 end
 
 ---@param old phub.once.entry
@@ -66,18 +69,23 @@ local function has_only_other_rounds(old, new, list)
   return not (has_lost and has_gained)
 end
 
--- The range of jitter may come from a setting or a clock, like any length of a sleep.
+---@param set table<integer, true>
+---@param other table<integer, true>
+---@return boolean
+local function is_subset(set, other)
+  for key in next, set do
+    if not other[key] then return false end
+  end
+  return true
+end
+
+-- A function outside the digest of the code, such as one from `load`, was edited if another draws in its place.
 ---@param old phub.once.entry
 ---@param new phub.once.entry
----@param list phub.once.series_pair[]
 ---@return boolean
-local function has_only_other_jitter(old, new, list)
-  for _, pair in ipairs(list) do
-    for _, series in next, pair do
-      if not series.is_jitter then return false end
-    end
-  end
-  return old.code == new.code and draws_of(old).pace ~= draws_of(new).pace
+local function is_unchanged(old, new)
+  local was, now = draws_of(old).functions, draws_of(new).functions
+  return old.code == new.code and (is_subset(was, now) or is_subset(now, was))
 end
 
 --- True if a replay may take the recorded action for the new one, as far as their draws go.
@@ -86,9 +94,8 @@ end
 ---@return boolean
 function draw_checks.agree(old, new)
   local recorded, made = draws_of(old), draws_of(new)
-  if recorded.digest == made.digest then return true end
-  local by_site = differences(recorded.by_site, made.by_site)
-  if has_only_other_rounds(old, new, by_site) or has_only_other_jitter(old, new, by_site) then return true end
+  if recorded.digest == made.digest or is_unchanged(old, new) then return true end
+  if has_only_other_rounds(old, new, differences(recorded.by_site, made.by_site)) then return true end
   return has_only_other_rounds(old, new, differences(recorded.by_range, made.by_range))
 end
 

@@ -2,7 +2,7 @@
 --
 -- A loop that polls with jitter draws more or fewer numbers in a replay, which must not shift the numbers after it. So
 -- draws are grouped in *series*, and a replay takes each number of a series from its recorded position. Series by call
--- site tell all draws of unchanged code apart, and series by range outlast an edit. draw_checks.lua compares them.
+-- site follow unchanged lines, and series by range outlast the edit of a line. draw_checks.lua compares them.
 local call_sites = require "phub.once.replay.call_sites"
 local draw_checks = require "phub.once.replay.draw_checks"
 local entries = require "phub.once.replay.entries"
@@ -12,7 +12,10 @@ local draws = {}
 ---@class phub.once.series
 ---@field count integer
 ---@field digest integer  of the values
----@field positions integer[]  of the generator, before the first draws
+---@field position integer  of the generator after the last draw
+---@field jumps table<integer, integer>  by the number of a draw: its position, unless it follows the series' draw before it
+---@field jump_count integer
+---@field located integer  the number of draws whose positions follow from `jumps`
 ---@field rounds integer  groups of draws that sleeps have separated
 ---@field sleeps integer  between the action before and the last draw
 ---@field site integer|false  false if there are several
@@ -21,7 +24,7 @@ local draws = {}
 ---@class phub.once.draws  between two actions
 ---@field position integer  of the generator after them
 ---@field digest integer  of the values
----@field pace integer  a digest of the lengths of the sleeps that have followed a draw
+---@field functions table<integer, true>  the digests of those that have drawn, unless the code's digest covers their files
 ---@field by_site table<integer, phub.once.series>  by site and range
 ---@field by_range table<integer, phub.once.series>
 
@@ -29,9 +32,11 @@ local draws = {}
 ---@field draws phub.once.draws
 ---@field ahead? phub.once.entry  the recorded action that comes next, unless it is from before 0.6.0
 ---@field ranges table<integer, integer>  the number of series, by site
----@field last? phub.once.series  of the latest draw, until a sleep follows
+---@field last_of_site? phub.once.series  of the latest draw
+---@field last_of_range? phub.once.series  likewise
 
-local MAX_POSITIONS = 16 -- of a series. Its further draws continue from the draw before them
+local PROGRAM_LEVEL = 3 -- above draws.make and math.random
+local MAX_JUMPS = 256 -- of a series. Its further draws continue from the run's draw before them
 local MAX_RANGES = 8 -- of a site. Further ones share a series, since each draw of a shuffle has another range
 local ANY_SITE, FLOATS = 0, 1
 local NO_DRAWS = draw_checks.NO_DRAWS
@@ -55,7 +60,7 @@ end
 ---@param run phub.once.run
 ---@return phub.once.drawing
 local function begin_drawing(self, run)
-  local made = { position = run.generator, digest = 0, pace = 0, by_site = {}, by_range = {} }
+  local made = { position = run.generator, digest = 0, functions = {}, by_site = {}, by_range = {} }
   run.drawing = { draws = made, ahead = action_ahead(self, run), ranges = {} }
   return run.drawing
 end
@@ -80,11 +85,12 @@ local function find_series(drawing, index, site, range)
   if not all[key] then
     local count = drawing.ranges[site] or 0
     if count < MAX_RANGES then drawing.ranges[site] = count + 1 else key = site end
-    all[key] = all[key] or { count = 0, digest = 0, positions = {}, rounds = 0 }
+    all[key] = all[key] or { count = 0, digest = 0, jumps = {}, jump_count = 0, located = 0, rounds = 0 }
   end
   local series = all[key]
   local recorded = drawing.ahead and (drawing.ahead.draws or NO_DRAWS)[index][key]
-  return series, recorded and recorded.positions[series.count + 1]
+  if not recorded or series.count >= recorded.located then return series, nil end
+  return series, recorded.jumps[series.count + 1] or series.position
 end
 
 -- The numbers beyond the recorded ones belong to later draws, so an added draw takes others.
@@ -99,14 +105,22 @@ end
 
 ---@param series phub.once.series
 ---@param site integer
----@param sleeps integer
----@param position integer
+---@param run phub.once.run
+---@param position integer  before the draw
 ---@param bits integer
-local function add_draw(series, site, sleeps, position, bits)
+local function add_draw(series, site, run, position, bits)
+  local sleeps = run.recent_sleeps or 0
   local count = series.count + 1
   series.count = count
   series.digest = mix(series.digest, bits)
-  if count <= MAX_POSITIONS then series.positions[count] = position end
+  if series.jump_count < MAX_JUMPS then
+    series.located = count
+    if position ~= series.position then
+      series.jumps[count] = position
+      series.jump_count = series.jump_count + 1
+    end
+  end
+  series.position = run.generator
   if series.site ~= site then series.site = count == 1 and site end
   if series.sleeps ~= sleeps then
     series.sleeps = sleeps
@@ -114,16 +128,17 @@ local function add_draw(series, site, sleeps, position, bits)
   end
 end
 
---- math.random with valid arguments, for a run whose generator has a seed.
+--- math.random with valid arguments, for a run whose generator has a seed. Only tail calls may lead here.
 ---@param self phub.once.instance
 ---@param run phub.once.run
----@param site integer
+---@param files table<string, phub.source>  see call_sites.near
 ---@param draw fun(source: { generator: integer }, m?: integer, n?: integer): number
 ---@param m? integer
 ---@param n? integer
 ---@return number
-function draws.make(self, run, site, draw, m, n)
+function draws.make(self, run, files, draw, m, n)
   local drawing = run.drawing or begin_drawing(self, run)
+  local site = call_sites.near(PROGRAM_LEVEL, files, drawing.draws.functions)
   local range = range_of(m, n)
   local of_site, site_position = find_series(drawing, "by_site", site, range)
   local of_range, range_position = find_series(drawing, "by_range", ANY_SITE, range)
@@ -131,23 +146,21 @@ function draws.make(self, run, site, draw, m, n)
   run.generator = position
   local value = draw(run --[[@as { generator: integer }]], m, n)
   local bits = (m and value or value * 0x1p53) | 0
-  local sleeps = run.recent_sleeps or 0
-  add_draw(of_site, site, sleeps, position, bits)
-  add_draw(of_range, site, sleeps, position, bits)
+  add_draw(of_site, site, run, position, bits)
+  add_draw(of_range, site, run, position, bits)
   drawing.draws.digest = mix(drawing.draws.digest, bits)
-  drawing.last = of_site
+  drawing.last_of_site = of_site
+  drawing.last_of_range = of_range
   return value
 end
 
 ---@param run phub.once.run
----@param ms number
-function draws.note_sleep(run, ms)
+function draws.note_sleep(run)
   run.recent_sleeps = (run.recent_sleeps or 0) + 1
   local drawing = run.drawing
-  if not (drawing and drawing.last) then return end
-  drawing.last.is_jitter = true
-  drawing.last = nil
-  drawing.draws.pace = mix(drawing.draws.pace, math.tointeger(ms // 1) or -1)
+  if not drawing then return end
+  drawing.last_of_site.is_jitter = true
+  drawing.last_of_range.is_jitter = true
 end
 
 --- Notes the run's draws in its next action. After a recorded action, the run continues from the recorded position.
@@ -155,7 +168,7 @@ end
 ---@param run phub.once.run
 ---@param new phub.once.entry
 ---@param old? phub.once.entry  the recorded entry that stands for `new`
----@return boolean  false if the run has drawn other numbers than those of `old`
+---@return boolean  false if changed code has drawn other numbers than those of `old`
 function draws.conclude(self, run, new, old)
   local made = run.drawing and run.drawing.draws
   new.code = self.host.code_digest()

@@ -21,6 +21,7 @@ local entries = {}
 ---@field code? integer  of an actor's action, since 0.6.0: the digest of the code that has made it
 ---@field sleeps? integer  likewise: the number of sleeps since the action before
 ---@field draws? phub.once.draws  likewise
+---@field awaits_restore? true  of a call: see phub.once.message
 ---@field is_provisional? true  of a failed step: only a sleep has saved the failure, so an error may still repeat the step
 ---@field marker? string  of a reading that is a marker: its name
 ---@field is_settled? true  of a marker: a replay may leave it out

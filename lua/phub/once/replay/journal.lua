@@ -245,15 +245,11 @@ local function find(self, run, new)
   return old
 end
 
-local function has_other_draws(self, run, new, old)
-  return entries.is_action(new) and not draws.conclude(self, run, new, old)
-end
-
 -- A rehearsal has to repeat every entry of the first run, since the code has not changed.
 local function repeat_entry(self, run, new)
   local old = rehearsal.next_entry(run)
   if not (old and entries.match(old, new)) then rehearsal.stop(run, rehearsal.entry_difference(self, run, new)) end
-  if has_other_draws(self, run, new, old) then rehearsal.stop(run, { text = "it draws other random numbers" }) end
+  if entries.is_action(new) then draws.conclude(self, run, new, old) end
   return old
 end
 
@@ -291,7 +287,8 @@ function journal.next_entry(self, run, new)
   check_may_go_on(self, run)
   if run.rehearses then return add(self, run, repeat_entry(self, run, new)) end
   local old = find(self, run, new)
-  if has_other_draws(self, run, new, old) then divergence.at_draws(self, run, assert(old)) end
+  local has_other_draws = entries.is_action(new) and not draws.conclude(self, run, new, old)
+  if has_other_draws then divergence.at_draws(self, run, assert(old)) end
   if old then
     consume(run, old)
   elseif not entries.is_unsent_cast(new) then

@@ -4,7 +4,6 @@
 -- The time and the seed are notes on records that the journal has anyway: on the message, or on the latest call or step.
 -- So they cost no commit and are no effect, and a replay may read them more or less often than the first attempt did.
 -- Since version 4, each call, step and sleep has its time, also if the callback has not read it.
-local call_sites = require "phub.once.replay.call_sites"
 local core = require "phub.core"
 local draws = require "phub.once.replay.draws"
 local entries = require "phub.once.replay.entries"
@@ -128,17 +127,16 @@ function notes.seed()
   return recall(self, run, nil, "seed", core.once_random)
 end
 
-local PROGRAM_LEVEL = 3 -- above notes.draw and math.random
-
 --- math.random with valid arguments. The hook of that function has to make this call as a tail call.
+---@param files table<string, phub.source>  the source files that the digest of the code covers
 ---@param draw fun(source: { generator: integer }, m?: integer, n?: integer): number
 ---@param m? integer
 ---@param n? integer
 ---@return number
-function notes.draw(draw, m, n)
+function notes.draw(files, draw, m, n)
   local self, run = current()
   run.generator = run.generator or notes.seed()
-  return draws.make(self, run, call_sites.near(PROGRAM_LEVEL), draw, m, n)
+  return draws.make(self, run, files, draw, m, n)
 end
 
 return notes

@@ -1,0 +1,88 @@
+-- Digests of the program's source files, which tell a restart from a deploy with any version of Lua.
+--
+-- Files are read while the program loads, since a deploy may replace them long before this node stops.
+local core = require "phub.core"
+
+local sources = {}
+
+---@class phub.source
+---@field text string
+---@field lines? string[]  without their indentation
+---@field sites table<integer, integer>  the results of sources.site
+---@field digest integer  of the text
+---@field modules string[]  that it requires by a literal name, also inside functions
+
+local REQUIRE = "require[%s(,]*[\"']([%w_./-]+)[\"']"
+
+local open = io.open
+local files = {} ---@type table<string, phub.source>  by the name of the chunk
+
+---@param text string
+---@return integer
+local function hash(text) return (string.unpack("<i8", core.digest("sha256", text))) end
+
+---@param path string
+---@return phub.source?
+local function read(path)
+  local file <close> = open(path, "rb")
+  local text = file and file:seek "set" and file:read "a" -- a pipe cannot seek
+  if not text then return nil end
+  local modules = {}
+  for name in text:gmatch(REQUIRE) do
+    if name:match "^[^.]*" ~= "phub" then table.insert(modules, name) end
+  end
+  return { text = text, sites = {}, digest = hash(text), modules = modules }
+end
+
+---@param found table<string, phub.source>
+---@param chunk string
+local function collect(found, chunk)
+  if found[chunk] or chunk:sub(1, 1) ~= "@" then return end
+  local source = files[chunk] or read(chunk:sub(2))
+  if not source then return end
+  files[chunk] = source
+  found[chunk] = source
+  for _, name in ipairs(source.modules) do
+    local path = package.searchpath(name, package.path)
+    if path then collect(found, "@" .. path) end
+  end
+end
+
+--- Reads the file of a function, and the modules that it requires, directly or not.
+---@param fn? function
+---@param found? table<string, phub.source>  an earlier result, which is extended
+---@return table<string, phub.source>  by the name of the chunk
+function sources.read(fn, found)
+  found = found or {}
+  if fn then collect(found, debug.getinfo(fn, "S").source) end
+  return found
+end
+
+---@param source phub.source
+---@return string[]
+local function lines_of(source)
+  if source.lines then return source.lines end
+  source.lines = {}
+  for line in source.text:gmatch "[ \t]*([^\n]*)\n?" do table.insert(source.lines, line) end
+  return source.lines
+end
+
+--- Identifies a line by its text and its rank among the equal lines of its function, so it survives other edits.
+---@param source phub.source
+---@param fn { linedefined: integer, lastlinedefined: integer }
+---@param line integer
+---@return integer
+function sources.site(source, fn, line)
+  local key = fn.linedefined << 32 | line
+  if source.sites[key] then return source.sites[key] end
+  local lines, rank, count = lines_of(source), 0, 0
+  for number = fn.linedefined, fn.lastlinedefined do
+    if lines[number] == lines[line] then count = count + 1 end
+    if number == line then rank = count end
+  end
+  local heading = (lines[fn.linedefined] or ""):match "^[^(]*"
+  source.sites[key] = hash(("%d %d %s %s"):format(rank, count, heading, lines[line]))
+  return source.sites[key]
+end
+
+return sources
