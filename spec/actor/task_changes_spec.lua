@@ -174,6 +174,13 @@ describe("a task's answer of actor.changed", function()
     assert.is_nil(task:journal())
   end)
 
+  it("does not reach the names that only an item computes", function()
+    local MAP = 'actor.map("item", { 1 })'
+    local task <close> = begin('send "charge" ' .. MAP, { members = members "" })
+    task:deploy(1, EARLY .. MAP, members 'send(actor.changed("round " .. actor.name()))')
+    assert.equal("charge@0 true@2", task:effects_at(3))
+  end)
+
   it("keeps the owner from a branch that was settled too early", function()
     local REST = "sleep(2 * MINUTE) job:ship()"
     local task <close> = begin('send "charge" ' .. REST, { members = members "" })

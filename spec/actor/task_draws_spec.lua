@@ -144,6 +144,8 @@ describe("unchanged code keeps its numbers", function()
       local function draw() return (math.random()) end
       for _ = 1, os.getenv "ROUNDS" do sleep(100 * draw()) end
       local v = draw()]],
+    ["if jitter has their range and their line"] =
+      "for _ = 1, os.getenv 'ROUNDS' do sleep(100 * math.random()) end local v = math.random()",
     ["if the range of jitter is a setting"] = "sleep(math.random(10 + 1000 * os.getenv 'ROUNDS'))" .. DRAW,
     ["if another range is a setting"] = "math.random(10 + 1000 * os.getenv 'ROUNDS')" .. DRAW,
     ["if the number of other draws is a setting"] = "for _ = 0, os.getenv 'ROUNDS' do math.random(9) end" .. DRAW,

@@ -85,4 +85,9 @@ function sources.site(source, fn, line)
   return source.sites[key]
 end
 
+---@param source phub.source
+---@param line integer
+---@return string
+function sources.line(source, line) return lines_of(source)[line] or "" end
+
 return sources

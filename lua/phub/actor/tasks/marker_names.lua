@@ -105,14 +105,17 @@ function marker_names.is_in_type(def, name)
   return false
 end
 
---- True if a task has this marker, or may compute its name.
+--- True if a task has this marker, or the beginning of a name that is computed.
 ---@param def phub.actor.definition
 ---@param fn function
 ---@param name string
 ---@return boolean
 function marker_names.may_ask(def, fn, name)
-  if not has_markers(reach_of(def, fn)) then return false end
-  return marker_names.is_in_function(def, fn, name) or not marker_names.is_in_type(def, name)
+  if marker_names.is_in_type(def, name) then return marker_names.is_in_function(def, fn, name) end
+  for length = 1, #name - 1 do
+    if marker_names.is_in_function(def, fn, name:sub(1, length)) then return true end
+  end
+  return false
 end
 
 return marker_names

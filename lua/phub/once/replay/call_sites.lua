@@ -45,6 +45,19 @@ function call_sites.current()
   return frames[1] and hash(table.concat(frames))
 end
 
+-- Lua gives no columns. The pending operands tell a call in the argument of a sleep from another call on its line.
+---@param level integer
+---@return integer
+local function count_operands(level)
+  local count, slot = 0, 0
+  repeat
+    slot = slot + 1
+    local name = debug.getlocal(level + 1, slot)
+    if name == "(temporary)" then count = count + 1 end
+  until not name
+  return count
+end
+
 --- A digest of the nearest lines on the stack, up to the first function that is not the program's. Lines of `files`
 --- count by their text, and others by their number and bytecode.
 ---@param first integer  the level of the stack, as the caller counts
@@ -63,6 +76,7 @@ function call_sites.near(first, files, others)
     local file = files[definition.source]
     if file then
       site = call_sites.mix(site, sources.site(file, definition, info.currentline))
+      if sources.line(file, info.currentline):find("sleep", 1, true) then site = site + count_operands(level) end
     else
       others[digest_of(fn)] = true
       site = call_sites.mix(site, digest_of(fn) + info.currentline)
