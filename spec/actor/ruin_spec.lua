@@ -115,6 +115,7 @@ describe("a ruined actor", function()
         assert_refused(node, call)
         assert_refused(node, function() return actor "even" "6":count() end)
         assert_refused(node, function() return phub.cast("actors", "even:6", "hello") end)
+        assert_refused(node, function() return phub.restart_child("actors", "even:6", { timeout = math.huge }) end)
         for _, method in ipairs { "add", "count" } do
           assert.equal("ruined", node:run(function() return actor "odd" "1":ask("6", method) end))
         end

@@ -24,7 +24,7 @@ local function holders(hub_id, id)
   end
 end
 
---- Waits before the next look. Returns an error if the child is gone or the time is over.
+--- Waits before the next look. Returns an error if the child is gone or ruined, or the time is over.
 ---@param hub_id string
 ---@param id string
 ---@param deadline number
@@ -37,7 +37,9 @@ local function pause(hub_id, id, deadline)
       core.error("timeout", "the child has not restarted in time")
   end
   -- A child that failed to start on one node would fall asleep again on the next one.
-  if select(2, core.child_holder(hub_id, id, 1)) == "asleep" then core.child_await(hub_id, id, POLL_MS) end
+  local _, state = core.child_holder(hub_id, id, 1)
+  if state == "asleep" or state == "state" then err = select(2, core.child_await(hub_id, id, POLL_MS)) end
+  if err and err.code == "ruined" then return err end
   core.sleep(POLL_MS)
 end
 
