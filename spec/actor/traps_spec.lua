@@ -51,7 +51,7 @@ describe("actor.map", function()
 end)
 
 describe("a task", function()
-  for _, name in ipairs { "deliver", "map", "only_value", "as_false" } do
+  for _, name in ipairs { "deliver", "map" } do
     it("waits for a fix if it returns the failed call to its owner: " .. name, function()
       local code = {
         begin = function(_, task) actor.task(task) end,
@@ -59,11 +59,6 @@ describe("a task", function()
         get = function(self) return self.result end,
         tasks = {
           deliver = function(club) return club:keep(42) end,
-          only_value = function(club) return (club:keep(42)) end,
-          as_false = function(club)
-            local ok, err = club:keep(42)
-            return ok or false, err
-          end,
           map = function() actor.map("deliver", { 1 }) end,
         },
       }

@@ -70,14 +70,11 @@ local function check_result_taken(job)
   error(("the last call of %s has failed in the owner: %s"):format(title(job), core.text(err.reason)), 0)
 end
 
--- True if a function returns nothing, or passes on what `owner:finish(result)` returns after an error in that method.
+-- True for the results of `return owner:finish(result)` after an error in that method.
 ---@param value any
 ---@param err any
 ---@return boolean?
-local function lacks_own_result(value, err)
-  if err == nil then return value == nil end
-  return not value and errors.is(err) and err.rolled_back
-end
+local function is_rollback(value, err) return value == nil and errors.is(err) and err.rolled_back end
 
 ---@return phub.actor.item_outcome
 local function end_job(instance, def, ok, ...)
@@ -90,7 +87,7 @@ local function end_job(instance, def, ok, ...)
     instance.call.reply = { reason = err.code }
     return { error = core.error(err.code, err.message) }
   end
-  if lacks_own_result(...) then check_result_taken(job) end
+  if select("#", ...) == 0 or is_rollback(...) then check_result_taken(job) end
   local reply = messages.reply(...)
   instance.call.reply = reply
   if reply.reason == nil then return { result = job.map and copy_result(job, reply[1]) } end
