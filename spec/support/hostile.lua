@@ -112,6 +112,7 @@ local RIGHT = {
   r = function() return pack.uint(0) end,
   L = function(me) return pack.array(pack.uint(1), pack.str(me.name)) end,
   T = function() return "\x99" .. ("\0"):rep(8) .. "\x90" end,
+  Z = function() return pack.array(pack.uint(1), pack.uint(1), pack.uint(1)) end,
   R = function() return pack.uint(3) end,
   ["0"] = function() return pack.uint(0) end,
   q = function() return "\xc0" end,

@@ -13,6 +13,16 @@ static void store_and_announce(ph_hub *h) {
   store(h);
 }
 
+static uint64_t hash_of(const ph_loss *loss) {
+  return ph_hash(loss->child->data, loss->child->len, 0);
+}
+
+static bool is_accepted(const ph_losses *all, uint64_t child, uint64_t stamp) {
+  for (uint32_t i = 0; i < all->acceptance_count; i++)
+    if (all->acceptances[i].child == child && stamp <= all->acceptances[i].up_to) return true;
+  return stamp <= all->accepted;
+}
+
 /* ---- Merging */
 
 /* One failure may concern all children, so only the first of these losses is announced. */
@@ -36,7 +46,7 @@ static ph_loss *find_or_add(ph_hub *h, ph_key child) {
 }
 
 static void merge_loss(ph_hub *h, ph_key child, uint64_t stamp) {
-  if (stamp <= h->durable.losses.accepted) return;
+  if (child.p && is_accepted(&h->durable.losses, ph_hash(child.p, child.n, 0), stamp)) return;
   ph_loss *loss = child.p ? find_or_add(h, child) : NULL;
   if (!loss) {
     merge_unnamed(h, stamp);
@@ -46,11 +56,11 @@ static void merge_loss(ph_hub *h, ph_key child, uint64_t stamp) {
   }
 }
 
-static void drop_named(ph_hub *h, uint64_t up_to) {
+static void drop_accepted(ph_hub *h) {
   ph_losses *all = &h->durable.losses;
   uint32_t kept = 0;
   for (uint32_t i = 0; i < all->count; i++) {
-    if (all->named[i].stamp > up_to)
+    if (!is_accepted(all, hash_of(&all->named[i]), all->named[i].stamp))
       all->named[kept++] = all->named[i];
     else
       ph_bytes_unref(h->env, all->named[i].child);
@@ -61,7 +71,26 @@ static void drop_named(ph_hub *h, uint64_t up_to) {
 static void merge_acceptance(ph_hub *h, uint64_t stamp) {
   if (stamp <= h->durable.losses.accepted) return;
   h->durable.losses.accepted = stamp;
-  drop_named(h, stamp);
+  drop_accepted(h);
+  store_and_announce(h);
+}
+
+/* NULL: the list is full of later ones. */
+static ph_acceptance *place_for(ph_losses *all, const ph_acceptance *a) {
+  if (all->acceptance_count < PH_LOSSES_ACCEPTANCES)
+    return &all->acceptances[all->acceptance_count++];
+  ph_acceptance *oldest = all->acceptances;
+  for (uint32_t i = 1; i < all->acceptance_count; i++)
+    if (all->acceptances[i].made_at < oldest->made_at) oldest = &all->acceptances[i];
+  return oldest->made_at < a->made_at ? oldest : NULL;
+}
+
+static void merge_named_acceptance(ph_hub *h, ph_acceptance a) {
+  ph_losses *all = &h->durable.losses;
+  ph_acceptance *place = is_accepted(all, a.child, a.up_to) ? NULL : place_for(all, &a);
+  if (!place) return;
+  *place = a;
+  drop_accepted(h);
   store_and_announce(h);
 }
 
@@ -71,13 +100,14 @@ void ph__losses_add(ph_hub *h, ph_key child) {
   if (h->cfg.store) merge_loss(h, child, ph__next_counter(h));
 }
 
-/* A later loss that only an absent node knows of stays unaccepted. */
 void ph_hub_accept_losses(ph_hub *h) {
   const ph_losses *all = &h->durable.losses;
-  uint64_t last = all->unnamed;
-  for (uint32_t i = 0; i < all->count; i++)
-    if (all->named[i].stamp > last) last = all->named[i].stamp;
-  merge_acceptance(h, last);
+  merge_acceptance(h, all->unnamed);
+  for (uint32_t i = all->count; i-- > 0;) { /* backwards, since each one leaves the list */
+    if (i >= all->count) continue;
+    const ph_loss *loss = &all->named[i];
+    merge_named_acceptance(h, (ph_acceptance){hash_of(loss), loss->stamp, ph__next_counter(h)});
+  }
 }
 
 bool ph_hub_has_unnamed_losses(const ph_hub *h) {
@@ -90,19 +120,26 @@ const ph_bytes *ph_hub_lost_child(const ph_hub *h, size_t i) {
 
 bool ph__has_had_losses(const ph_hub *h) {
   const ph_losses *all = &h->durable.losses;
-  return all->accepted || all->unnamed || all->count;
+  return all->accepted || all->unnamed || all->count || all->acceptance_count;
 }
 
 void ph__losses_end(ph_hub *h) {
-  drop_named(h, UINT64_MAX);
+  ph_losses *all = &h->durable.losses;
+  while (all->count > 0) ph_bytes_unref(h->env, all->named[--all->count].child);
 }
 
-/* ---- Fields: accepted, unnamed, [stamp, child ...] */
+/* ---- Fields: accepted, unnamed, [hash, up to, made at ...], [stamp, child ...] */
 
 void ph__w_losses(const ph_hub *h, ph_buf *b) {
   const ph_losses *all = &h->durable.losses;
   ph_w_uint(b, all->accepted);
   ph_w_uint(b, all->unnamed);
+  ph_w_array(b, 3 * all->acceptance_count);
+  for (uint32_t i = 0; i < all->acceptance_count; i++) {
+    ph_w_uint(b, all->acceptances[i].child);
+    ph_w_uint(b, all->acceptances[i].up_to);
+    ph_w_uint(b, all->acceptances[i].made_at);
+  }
   ph_w_array(b, 2 * all->count);
   for (const ph_loss *x = all->named; x < all->named + all->count; x++) {
     ph_w_uint(b, x->stamp);
@@ -110,12 +147,24 @@ void ph__w_losses(const ph_hub *h, ph_buf *b) {
   }
 }
 
+static int read_acceptances(ph_hub *h, ph_reader *r) {
+  uint32_t fields;
+  if (ph_r_array(r, &fields) || fields % 3) return PH_EMALFORMED;
+  for (; fields > 0; fields -= 3) {
+    ph_acceptance a;
+    if (ph_r_uint(r, &a.child)) return PH_EMALFORMED;
+    if (ph__r_counter(h, r, &a.up_to) || ph__r_counter(h, r, &a.made_at)) return PH_EMALFORMED;
+    merge_named_acceptance(h, a);
+  }
+  return 0;
+}
+
 int ph__r_losses(ph_hub *h, ph_reader *r) {
   uint64_t accepted, stamp;
   uint32_t fields;
   if (!ph_reader_left(r)) return 0;
   if (ph__r_counter(h, r, &accepted) || ph__r_counter(h, r, &stamp)) return PH_EMALFORMED;
-  if (ph_r_array(r, &fields) || fields % 2) return PH_EMALFORMED;
+  if (read_acceptances(h, r) || ph_r_array(r, &fields) || fields % 2) return PH_EMALFORMED;
   merge_acceptance(h, accepted);
   merge_unnamed(h, stamp);
   for (; fields > 0; fields -= 2) {

@@ -330,6 +330,10 @@ static void right(maker *m, ph_buf *b, char kind, uint8_t x) {
   case 'E':
     digests(m, b, x, kind == 'D' ? PH_BUCKETS : PH_ENDED_BUCKETS);
     break;
+  case 'Z':
+    ph_w_array(b, 3);
+    for (int i = 0; i < 3; i++) ph_w_uint(b, x);
+    break;
   case 'A':
     ph_w_array(b, 1);
     ph_w_uint(b, 1u + x);

@@ -78,6 +78,7 @@ static bool is_a(const ph_token *t, char letter) {
   case 'S':
   case 'L':
   case 'A':
+  case 'Z':
   case 'T':
     return t->type == PH_T_ARRAY;
   default:

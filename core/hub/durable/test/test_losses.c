@@ -1,4 +1,5 @@
 /* Losses that no protocol can avoid are reported, and the child then continues. */
+#include "hub/verify.h"
 #include "scenario.h"
 
 static sc *with_count(int nodes, const char *strategy, sc_storage storage) {
@@ -102,6 +103,51 @@ static void a_lazy_node_that_has_not_crashed_is_enough(void **state) {
   sc_free(s);
 }
 
+static void lose(sc *s, int node, const char *child) {
+  ph__losses_add(s->w->n[node].hub, (ph_key){child, strlen(child)});
+  hs_ms(s->w, 2000);
+}
+
+static void accept_losses(sc *s, int node) {
+  ph_hub_accept_losses(s->w->n[node].hub);
+  hs_ms(s->w, 2000);
+}
+
+static void an_acceptance_spares_an_earlier_loss_that_only_an_absent_node_knows(void **state) {
+  (void)state;
+  sc *s = with_count(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  lose(s, 2, "known");
+  sc_partition(s, "01|2");
+  sc_await_view(s, "01");
+  lose(s, 2, "unseen");
+  lose(s, 0, "later");
+  accept_losses(s, 0);
+  sc_crash(s, "012");
+  sc_partition(s, "012");
+  sc_restart(s, "012");
+  sc_await_view(s, "012");
+  hs_ms(s->w, 2000);
+  for (int i = 0; i < 3; i++) {
+    const ph_bytes *id = ph_hub_lost_child(s->w->n[i].hub, 0);
+    assert_non_null(id);
+    assert_true(ph_key_is(&(ph_key){"unseen", 6}, id->data, id->len));
+    assert_null(ph_hub_lost_child(s->w->n[i].hub, 1));
+  }
+  sc_free(s);
+}
+
+static void losses_are_accepted_any_number_of_times(void **state) {
+  (void)state;
+  sc *s = with_count(3, SC_TWO_OF_THREE, SC_ALWAYS);
+  for (int i = 0; i < 160; i++) {
+    lose(s, 0, (char[]){(char)('!' + i / 2), 0});
+    assert_non_null(ph_hub_lost_child(s->w->n[2].hub, 0));
+    accept_losses(s, 1);
+    assert_null(ph_hub_lost_child(s->w->n[2].hub, 0));
+  }
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_forgotten_pair_is_reported_by_hook_log_and_metric),
@@ -110,6 +156,8 @@ int main(void) {
       cmocka_unit_test(an_owner_is_fenced_by_a_later_pair_that_is_lost),
       cmocka_unit_test(lazy_disks_are_awaited_together_and_their_loss_is_reported),
       cmocka_unit_test(a_lazy_node_that_has_not_crashed_is_enough),
+      cmocka_unit_test(an_acceptance_spares_an_earlier_loss_that_only_an_absent_node_knows),
+      cmocka_unit_test(losses_are_accepted_any_number_of_times),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
