@@ -148,6 +148,14 @@ describe("a ruined actor", function()
     world.cluster:sleep(5000)
   end
 
+  local function assert_problem_until_restore(world)
+    local problem = operated.problems(world.cluster[1]).awaiting_restore
+    assert.matches("even:6 .* odd:1", problem.text)
+    assert.matches("phub restore FILE --only ID", problem.advice, 1, true)
+    restore(world)
+    assert.is_nil(operated.problems(world.cluster[1]).awaiting_restore)
+  end
+
   local function cast_and_call() return actor "odd" "1":ask("6", "add", true) end
 
   it("keeps casts in their outbox until it is restored, and fails the calls behind them", function()
@@ -160,7 +168,7 @@ describe("a ruined actor", function()
     give_up(world)
     restart_all(world)
     assert.is_table(operated.problems(node).failing_casts)
-    restore(world)
+    assert_problem_until_restore(world)
     assert.equal(3, world:call(1, { 6 }, 0)[6])
   end)
 
@@ -181,7 +189,7 @@ describe("a ruined actor", function()
     assert_refused(world.cluster[1], call)
     give_up(world)
     restart_all(world)
-    restore(world)
+    assert_problem_until_restore(world)
     assert.same({ [1] = 20, [6] = 1 }, world:call(1, { 1, 6 }, 0))
   end)
 

@@ -14,6 +14,7 @@ local zone = require "phub.peer.zone"
 ---@field waiting table<string, integer>  children without an instance, by reason
 ---@field suspended phub.once.stuck[]  children on this node
 ---@field failing_senders phub.once.stuck[]  likewise, those with a failing cast
+---@field unrestored { id: string, sender: string }[]  ruined and stopped actors, each with a child that waits for it
 ---@field ignoring_cancel string[]  ids of cancelled tasks that keep running into the fence
 ---@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
 ---@field undeclared table<string, string>  the id of one actor of each stored type that no node declares
@@ -356,6 +357,17 @@ return {
     find = function(facts, report)
       local others = report_groups(report, "suspended", facts.suspended, "cause")
       report_children(report, others, "is suspended", "are suspended")
+    end,
+  },
+  {
+    name = "awaiting_restore", severity = "critical", allows_stop = true,
+    advice = "Bring the actor back with `phub restore FILE --only ID`. To go on with a fresh state instead, call a " ..
+      "method that creates it: `phub call ID METHOD`.",
+    find = function(facts, report)
+      local text = "%s was ruined and stopped, and messages wait for its restore (for example from %s)"
+      for _, target in ipairs(facts.unrestored) do
+        report { text = text:format(target.id, target.sender), child = target.id }
+      end
     end,
   },
   {

@@ -39,6 +39,20 @@ local HANGING_MS = 300000 -- as in the alert PhubMethodHangs
 local RANKS = {}
 for rank, kind in ipairs(kinds) do RANKS[kind.name] = rank end
 
+---@param children phub.once.stuck[]
+---@param hub_id string
+---@return { id: string, sender: string }[]
+local function find_unrestored(children, hub_id)
+  local list, seen = {}, {}
+  for _, child in ipairs(children) do
+    for _, id in ipairs(child.hub == hub_id and child.unrestored or {}) do
+      if not seen[id] then table.insert(list, { id = id, sender = child.id }) end
+      seen[id] = true
+    end
+  end
+  return list
+end
+
 ---@param waiting table<string, table<string, integer>>
 ---@return phub.problem.facts[]
 local function gather_facts(waiting)
@@ -49,6 +63,7 @@ local function gather_facts(waiting)
   for _, facts in ipairs(all) do
     local id = facts.hub.hub_id
     facts.waiting, facts.suspended, facts.failing_senders = waiting[id] or {}, {}, {}
+    facts.unrestored = find_unrestored(children, id)
     for _, child in ipairs(children) do
       if child.hub == id and child.suspended then table.insert(facts.suspended, child) end
       if child.hub == id and child.failing_casts > 0 then table.insert(facts.failing_senders, child) end

@@ -197,6 +197,7 @@ end
 ---@field cause? phub.cause  of the suspension
 ---@field attempts? integer
 ---@field owner? string  of a task
+---@field unrestored? string[]  see outbox.unrestored_targets
 ---@field failing_casts integer
 ---@field cast_cause? phub.cause  of the oldest of them, if that is for a method
 
@@ -208,10 +209,11 @@ end
 ---@return phub.once.stuck?
 local function describe_stuck(self)
   local cause, casts = timeline.cause(self), outbox.failures(self)
-  if not cause and not casts[1] then return nil end
+  local unrestored = outbox.unrestored_targets(self)
+  if not (cause or casts[1] or unrestored[1]) then return nil end
   local task = self.host.describe_task(self.state)
   return {
-    hub = self.hub, id = self.id, owner = task and task.owner,
+    hub = self.hub, id = self.id, owner = task and task.owner, unrestored = unrestored[1] and unrestored,
     suspended = cause ~= nil, cause = cause, attempts = cause and self.journal.head.attempts,
     failing_casts = #casts, cast_cause = casts[1] and cause_of_cast(self, casts[1]),
   }

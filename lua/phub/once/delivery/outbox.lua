@@ -367,4 +367,16 @@ function outbox.failures(self)
   return items
 end
 
+--- The ids of the ruined and stopped actors for whose restore a call or a cast waits.
+---@param self phub.once.instance
+---@return string[]
+function outbox.unrestored_targets(self)
+  local ids = {}
+  for _, queue in next, self.queues do
+    local item = queue[queue.first]
+    if item and item.failure == NOT_RESTORED.failure then table.insert(ids, values.id_of(item.message.to)) end
+  end
+  return ids
+end
+
 return outbox
