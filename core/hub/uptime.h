@@ -15,6 +15,9 @@ ph_uptime_reading ph_hub_uptime(ph_hub *h);
 /* The uptime advances only on demand. Keeps it going for at least `ms`, in steps that are small
  * compared with that time. */
 void ph_hub_measure_uptime(ph_hub *h, uint64_t ms);
+/* This node can start a type of children, and will not change its version. Returns the uptime since
+ * which members have always declared that version and no other; INT64_MAX: no time is proven. */
+uint64_t ph_hub_declare_type(ph_hub *h, ph_key name, uint64_t version);
 /* True if the row of this durable child has been locked or failing since the last call. */
 bool ph_child_take_hold_up(const ph_child *c);
 

@@ -42,7 +42,29 @@ local function set_rows(c, condition)
   for _, id in ipairs { "sleeper:1", "waker:1" } do c.database:set_row(id, condition) end
 end
 
+local function with_migration(text)
+  return (SOURCE:gsub("sleep_after", "state_version = 2, migrate_state = " .. text .. ", %0"))
+end
+
+-- Nobody calls, and the fix comes before the alarms of the sleepers.
+local function unnoticed_deploy(bad, fixed)
+  return function(c)
+    c:deploy(write(bad))
+    c:sleep(LIFETIME)
+    c:deploy(write(fixed))
+    c:sleep(LIFETIME // 2)
+  end
+end
+
+local RENAMED = SOURCE:gsub("sleeper", "other")
+
 local FAULTS = {
+  ["an unnoticed deploy without their type"] = { unnoticed_deploy(RENAMED, SOURCE), spares = WALLETS },
+  ["an unnoticed deploy without their type on the only node"] =
+    { unnoticed_deploy(RENAMED, SOURCE), spares = WALLETS, nodes = 1 },
+  ["an unnoticed failing migration that is rolled back"] = { unnoticed_deploy(with_migration "error", SOURCE) },
+  ["an unnoticed failing migration that is fixed"] =
+    { unnoticed_deploy(with_migration "error", with_migration "function(saved) return saved end") },
   ["frozen nodes"] = { function(c)
     each(c, "pause", 1, 2, 3)
     c:sleep(2 * LIFETIME)
@@ -83,12 +105,12 @@ local FAULTS = {
     c:sleep(LIFETIME // 2)
   end, spares = 2 },
   ["a deploy that cannot start their actors"] = { function(c)
-    c:deploy(write((SOURCE:gsub("sleep_after", "state_version = 2, migrate_state = error, %0"))))
+    c:deploy(write(with_migration "error"))
     c:sleep(2 * LIFETIME)
     c:deploy(write(SOURCE))
   end },
   ["a shorter deploy in which their actors have failed to start"] = { function(c)
-    c:deploy(write((SOURCE:gsub("sleep_after", "state_version = 2, migrate_state = error, %0"))))
+    c:deploy(write(with_migration "error"))
     c[1]:run(function()
       for i = 1, WALLETS do actor "sleeper"(i, { timeout = 500 }):check(0) end
     end)
@@ -109,6 +131,9 @@ local FAULTS = {
 local ROUTINES = {
   ["beside a dead node"] = { function(c, round) if round == 1 then c[3]:kill() end end },
   ["with frequent deploys"] = { function(c) c:deploy(write(SOURCE)) end },
+  ["while other types come and go"] = { function(c, round)
+    c:deploy(write(SOURCE .. ("actor('type%d', { state = {} })"):format(round)))
+  end },
   ["with frequent restarts of the only node"] = { nodes = 1, function(c)
     c[1]:kill()
     c[1]:start()

@@ -2,6 +2,7 @@
 #include "hub/internal.h"
 
 enum {
+  COUNT_ITEMS = 1 + PH_UPTIME_PACES, /* of its array, before the types */
   SLOWEST_MS = 16000,
   MOST_LAG_MS = SLOWEST_MS + PH_PROBE_TIMEOUT_MS, /* one probe adds no more */
   LEAST_PROBES = 128,                             /* within a time that is measured */
@@ -38,7 +39,10 @@ static void choose_interval(ph_hub *h) {
 
 void ph__uptime_advance(ph_hub *h, uint64_t ms, int64_t counted_at) {
   ph_uptime_count *count = &h->uptime.count;
-  if (ms > count->ms) count->ms = ms;
+  if (ms > count->ms) {
+    count->ms = ms;
+    ph__types_drop_unconfirmed(h);
+  }
   if (counted_at > count->counted_at) count->counted_at = counted_at;
   choose_interval(h);
 }
@@ -74,20 +78,22 @@ void ph__uptime_write(const ph_hub *h, ph_buf *out) {
   const ph_uptime_count *count = &h->uptime.count;
   ph_w_uint(out, count->era);
   ph_w_uint(out, count->ms);
-  ph_w_array(out, 1 + PH_UPTIME_PACES);
+  ph_w_array(out, COUNT_ITEMS + PH_DECLARED_FIELDS * h->uptime.types.count);
   ph_w_uint(out, uncounted(h));
   for (int i = 0; i < PH_UPTIME_PACES; i++) ph_w_uint(out, count->needed_until[i]);
+  ph__types_write(h, out);
 }
 
 static int read_ms(ph_reader *r, uint64_t *ms) {
   return ph_r_uint(r, ms) || *ms >= MOST_MS ? PH_EMALFORMED : 0;
 }
 
-static int read_count(const ph_hub *h, ph_reader *r, ph_uptime_count *out) {
+static int read_count(const ph_hub *h, ph_reader *r, ph_uptime_count *out, uint32_t *types) {
   uint32_t fields;
   uint64_t lag;
   if (ph_r_uint(r, &out->era) || read_ms(r, &out->ms)) return PH_EMALFORMED;
-  if (ph_r_array(r, &fields) || fields != 1 + PH_UPTIME_PACES) return PH_EMALFORMED;
+  if (ph_r_array(r, &fields) || fields < COUNT_ITEMS) return PH_EMALFORMED;
+  *types = (fields - COUNT_ITEMS) / PH_DECLARED_FIELDS;
   if (read_ms(r, &lag)) return PH_EMALFORMED;
   out->counted_at = ph__uptime_now(h) - (int64_t)lag;
   for (int i = 0; i < PH_UPTIME_PACES; i++)
@@ -126,6 +132,7 @@ static void merge(ph_hub *h, const ph_uptime_count *other) {
   }
   add_needs(&u->count, &own);
   add_needs(&u->count, other);
+  if (is_ahead) u->types.count = 0;
   if (u->count.era != own.era) {
     u->was_read = false;
     u->doubted_at = ph__uptime_now(h);
@@ -135,9 +142,11 @@ static void merge(ph_hub *h, const ph_uptime_count *other) {
 
 int ph__uptime_merge(ph_hub *h, ph_reader *r) {
   ph_uptime_count other;
-  if (read_count(h, r, &other)) return PH_EMALFORMED;
+  uint32_t types;
+  if (read_count(h, r, &other, &types)) return PH_EMALFORMED;
   merge(h, &other);
-  return 0;
+  bool is_level = other.ms == h->uptime.count.ms && other.era == h->uptime.count.era;
+  return is_level ? ph__types_merge(h, r, types) : 0;
 }
 
 /* ---- Beginning and end */
@@ -153,5 +162,7 @@ void ph__uptime_init(ph_hub *h) {
 void ph__uptime_end(ph_hub *h) {
   ph__fence_end(&h->uptime.probe.old_members);
   ph__fence_end(&h->uptime.proof.stored);
+  ph_free(h->env, h->uptime.types.all);
+  ph_free(h->env, h->uptime.own_types.all);
   ph_buf_deinit(&h->uptime.proof.value);
 }

@@ -5,6 +5,7 @@
 
 #include "hub/database.h"
 #include "hub/members/members.h"
+#include "hub/members/types.h"
 #include "hub/uptime.h"
 
 enum { PH_UPTIME_FIELDS = 3, PH_UPTIME_PACES = 4 };
@@ -39,6 +40,7 @@ typedef struct ph_proof { /* this member's answer to the last probe */
 
 typedef struct ph_uptime {
   ph_uptime_count count;
+  ph_types types, own_types;
   uint64_t interval; /* of probes; 0: nobody needs the uptime */
   bool was_read;     /* in this era */
   bool announces;    /* the other members have yet to get the count */
@@ -55,7 +57,7 @@ void ph__uptime_end(ph_hub *h);
 int64_t ph__uptime_now(const ph_hub *h);
 void ph__uptime_advance(ph_hub *h, uint64_t ms, int64_t counted_at); /* neither goes back */
 void ph__uptime_write(const ph_hub *h, ph_buf *out);
-/* Merges what a member has sent, or what was stored. PH_EMALFORMED: nothing has changed. */
+/* Merges what a member has sent, or what was stored. */
 int ph__uptime_merge(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
 
 #endif

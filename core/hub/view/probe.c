@@ -75,6 +75,7 @@ static void check_doubt(ph_hub *h, int64_t now) {
 static void begin_proof(ph_hub *h, uint64_t number) {
   h->uptime.proof.number = number;
   h->uptime.proof.asked_at = ph__uptime_now(h);
+  ph__types_confirm(h);
   ph__durable_store_uptime(h);
 }
 

@@ -277,6 +277,7 @@ function declare.new(name, options)
   types[name] = function() return gen_server.start_link(module) end
   runner.declare(def)
   registry.add(def)
+  if hub.has_started then core.hub_declare_type(registry.HUB, name, def.state_version) end
   return def.class
 end
 

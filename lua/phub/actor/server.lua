@@ -234,6 +234,8 @@ local function ttl_of(message)
   if type(message) == "table" and type(message.ttl) == "number" then return message.ttl end
 end
 
+local migrated_states = setmetatable({}, { __mode = "k" })
+
 -- A migration may have put tables of the module into the state.
 local function migrate(def, saved, version)
   if saved == nil then return nil end
@@ -242,11 +244,22 @@ local function migrate(def, saved, version)
   if not migrated and reason ~= nil then return migrated, reason end
   if migrated == nil then migrated = saved end
   local packed = core.once_pack(migrated, "state")
-  return packed and core.once_unpack(packed) or migrated
+  migrated = packed and core.once_unpack(packed) or migrated
+  if type(migrated) == "table" then migrated_states[migrated] = true end
+  return migrated
+end
+
+-- An earlier deploy of the same version may have had a failing migration.
+local function startable_since(instance)
+  local def = instance.def
+  if def.is_hidden then return 0 end
+  if instance.is_migrated then return math.maxinteger end
+  return core.hub_declare_type(registry.HUB, def.name, def.state_version)
 end
 
 -- The previous instance may have crashed between a commit and its notice.
 local function restore(instance, saved)
+  if migrated_states[saved] then instance.is_migrated = true end
   reset(instance, saved)
   instance.history = nil
   notices.announce(instance)
@@ -289,6 +302,7 @@ function server.module(def)
   }
   return once.set_host(module, {
     ttl_of = ttl_of,
+    startable_since = startable_since,
     obstacle = function(_, origin) return origin and answers.obstacle(def, origin.answers) end,
     code_digest = function() return code.digest(def) end,
     run_began = run_began,

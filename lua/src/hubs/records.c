@@ -166,6 +166,17 @@ static int measure_uptime(lua_State *L) {
   return 0;
 }
 
+/* hub_declare_type(hub, name, version) -> see ph_hub_declare_type; 0 if the hub has ended */
+static int declare_type(lua_State *L) {
+  size_t n;
+  const char *name = luaL_checklstring(L, 2, &n);
+  uint64_t version = (uint64_t)luaL_checkinteger(L, 3);
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  uint64_t since = hub ? ph_hub_declare_type(hub->h, (ph_key){name, n}, version) : 0;
+  lua_pushinteger(L, (lua_Integer)since);
+  return 1;
+}
+
 /* once_take_hold_up(pid) -> see ph_child_take_hold_up */
 static int take_hold_up(lua_State *L) {
   const ph_child *c = lph_once_child(L);
@@ -173,7 +184,8 @@ static int take_hold_up(lua_State *L) {
   return 1;
 }
 
-const luaL_Reg lph_record_functions[] = {{"hub_measure_uptime", measure_uptime},
+const luaL_Reg lph_record_functions[] = {{"hub_declare_type", declare_type},
+                                         {"hub_measure_uptime", measure_uptime},
                                          {"hub_uptime", hub_uptime},
                                          {"once_take_hold_up", take_hold_up},
                                          {"key_holders", key_holders},

@@ -17,6 +17,7 @@ local context = {}
 ---@field is_deleted? boolean
 ---@field transaction? phub.rows.transaction  once the method has used rows
 ---@field first_transaction? phub.rows.transaction  that of the first run, during its rehearsal
+---@field is_migrated? true  its start has needed migrate_state
 ---@field store? phub.rows.store  once any method has used rows
 ---@field history? phub.actor.history  once any method has begun, if the type has that option
 ---@field records? table<string, any>  the method's changes in phub.actor.records

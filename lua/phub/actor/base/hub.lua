@@ -48,6 +48,7 @@ function hub.start(options)
     mistakes.raise("actor.start: actors need a database with the encoding UTF8, not %s", encoding)
   end
   hub.has_started = true
+  for _, def in ipairs(registry.all()) do core.hub_declare_type(started, def.name, def.state_version) end
   if options.storage == nil and options.runs_children ~= false and core.node_started() then
     core.log("warn", "actor.start has no storage, so the actors' states are kept only in memory")
   end

@@ -134,6 +134,10 @@ DEFAULT.describe_reply = nothing
 ---@type fun(state: any): phub.once.task?
 DEFAULT.describe_task = nothing
 
+--- The hub's uptime since which the deployed code could have started the child. math.maxinteger: no time is proven.
+---@type fun(state: any): integer
+DEFAULT.startable_since = function() return 0 end
+
 --- Operators restore such children one by one.
 ---@type boolean
 DEFAULT.is_restorable = false

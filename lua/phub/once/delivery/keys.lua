@@ -51,11 +51,12 @@ local function demand_uptime(self)
 end
 
 -- Drops the time since `now`, because nothing proves that the child could be served then.
-local function restart_clock(self)
+---@param since? integer  an uptime of the clock's era, from which time counts again; default: the present
+local function restart_clock(self, since)
   local clock = self.clock
   local era, uptime, lag = core.hub_uptime(self.hub)
   clock.era = era
-  clock.uptime = uptime + lag
+  clock.uptime = math.min(since or math.maxinteger, uptime + lag)
   clock.ends = clock.now + clock.period
   clock.is_suspended = nil
   clock.process, clock.at, clock.wall = nil, nil, nil -- by these, 0.5.0 would add time of its own
@@ -128,6 +129,11 @@ function keys.resume(self, records)
   local proven, latest = read_clock(self)
   local was_idle = records and not records[instances.JOURNAL][""]
   local may_have_slept = was_idle and clock.last and not clock.is_paused
+  local since = self.host.startable_since(self.state)
+  if since > clock.uptime then
+    restart_clock(self, since)
+    latest = select(2, read_clock(self))
+  end
   if may_have_slept and proven <= wake_deadline(clock) then clock.ends = math.max(clock.ends, latest) end
   if not core.once_has_timer() then set_timer(self) end
 end

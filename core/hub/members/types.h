@@ -1,0 +1,31 @@
+/* Since which uptime the members have declared each type of children in its present version. A
+ * sleeper cannot know which code was deployed while it slept, so it asks here when it starts.
+ *
+ * The list is a part of the count (members/uptime.h). Members confirm their types in each probe,
+ * and a type without a confirmation is dropped when the count advances. To lack an entry is always
+ * safe, so a failed allocation needs no handling. */
+#ifndef PH_HUB_MEMBERS_TYPES_H
+#define PH_HUB_MEMBERS_TYPES_H
+
+#include "hub/hub.h"
+
+enum { PH_DECLARED_FIELDS = 4 };
+
+typedef struct ph_declared {
+  uint64_t name; /* its hash */
+  uint64_t version, since;
+  bool is_confirmed; /* since the count has last advanced */
+} ph_declared;
+
+typedef struct ph_types {
+  ph_declared *all; /* sorted by name */
+  uint32_t count;
+} ph_types;
+
+void ph__types_confirm(ph_hub *h);
+void ph__types_drop_unconfirmed(ph_hub *h);
+void ph__types_write(const ph_hub *h, ph_buf *out);
+/* The count must be level with the one that the entries belong to. */
+int ph__types_merge(ph_hub *h, ph_reader *r, uint32_t count) PH_MUST_CHECK;
+
+#endif
