@@ -1,5 +1,6 @@
 -- The tasks in stored samples continue with their due times.
 local actor = require "phub.actor"
+local checked = require "spec.support.checked"
 local folders = require "spec.support.folders"
 local testing = require "phub.testing"
 
@@ -62,6 +63,68 @@ describe("the tasks that 0.5.0 has begun", function()
     assert.same({}, ended_after(cluster, 2 * MINUTE))
     assert.same({ short = 1, map = 1 }, ended_after(cluster, MINUTE))
     assert_quiet(cluster)
+  end)
+end)
+
+describe("the maps and calls that 0.5.0 has begun", function()
+  local SAMPLES = "spec/support/stored-maps-0.5.0/"
+  local PRESENT = folders.read(SAMPLES .. "app.lua")
+  local MOVED = PRESENT:gsub("if true then", 'if not actor.changed "late" then')
+    :gsub("if false then", 'if actor.changed "late" then')
+  local file, sent
+
+  after_each(folders.remove)
+
+  local function open(code)
+    file = folders.new() .. "/app.lua"
+    sent = {}
+    folders.write(file, code)
+    local function count(request)
+      sent[request.body] = (sent[request.body] or 0) + 1
+      return { body = "" }
+    end
+    return testing.cluster { nodes = 3, actors = file, from = SAMPLES .. "backup.phub", http = count }
+  end
+
+  local function deploy(cluster, code, pause)
+    folders.write(file, code)
+    for _, node in ipairs(cluster) do
+      node:stop()
+      node:start()
+      cluster:sleep(pause)
+    end
+  end
+
+  local function assert_shipped_without_charge(cluster)
+    cluster:sleep(10 * MINUTE)
+    assert.same({ call = 1, items = 2, nested = 4, casts = 2 }, sent)
+  end
+
+  for title, code in pairs { ["finish with the same code"] = PRESENT, ["get their task's answers"] = MOVED } do
+    it(title, function()
+      local cluster <close> = open(code)
+      assert_shipped_without_charge(cluster)
+      assert_quiet(cluster)
+    end)
+  end
+
+  it("get them during a later rolling deploy", function()
+    local cluster <close> = open(PRESENT)
+    deploy(cluster, MOVED, MINUTE)
+    assert_shipped_without_charge(cluster)
+  end)
+
+  it("wait for a task that is suspended", function()
+    local cluster <close> = open((MOVED:gsub("assert%(actor.changed", 'error "bug" %0')))
+    cluster:sleep(3 * MINUTE)
+    assert.same({}, sent)
+    assert.matches("order:call waits in actor.changed until _task.order:", cluster:log(), 1, true)
+    deploy(cluster, MOVED, 0)
+    assert_shipped_without_charge(cluster)
+  end)
+
+  it("pass phub check", function()
+    assert.equal(0, checked.report(checked.program(MOVED), SAMPLES .. "backup.phub").code)
   end)
 end)
 

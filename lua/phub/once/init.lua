@@ -99,6 +99,15 @@ function once.pass_marker(name, is_settled, is_declined)
   return markers.pass(instance, instance.run, name, is_settled, is_declined)
 end
 
+--- True if `pass_marker` would decide now, and the run would act on the answer.
+---@param name string
+---@return boolean
+function once.is_marker_undecided(name)
+  local run = once.run()
+  local is_answered = run.markers ~= nil and run.markers[name] ~= nil
+  return run.phase == "executing" and not (is_answered or dry.examiner or waits.is_retracing())
+end
+
 -- ---- Tasks
 
 once.run_task = waits.run_task

@@ -101,7 +101,7 @@ function Runner:run()
   local def = assert(registry.get(job.type))
   local fn, arguments = jobs.function_of("task", def, job.name), core.copy(job.arguments)
   instance.job, instance.task_function, instance.has_cast_to_owner = job, fn, false
-  instance.answers = answers.new(def, job.name, self.answers)
+  instance.answers = answers.new(def, job, self.answers)
   local obstacle = answers.obstacle(def, self.answers)
   if obstacle then fn = function() error(obstacle, 0) end end
   once.run():set_sender("task", job.name .. " of " .. jobs.owner_id(job))

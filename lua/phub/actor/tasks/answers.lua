@@ -9,6 +9,8 @@ local code = require "phub.actor.base.code"
 local core = require "phub.core"
 local marker_names = require "phub.actor.tasks.marker_names"
 local once = require "phub.once"
+local parents = require "phub.actor.tasks.parents"
+local program = require "phub.internal.program"
 local registry = require "phub.actor.base.registry"
 
 local answers = {}
@@ -16,27 +18,31 @@ local answers = {}
 local next = core.unordered_next
 
 ---@class phub.actor.answers
----@field code integer  the digest of the type on the sender's node
+---@field code? integer  the digest of the type on the sender's node
 ---@field tasks table<string, integer>  that digest for the sender and for the tasks whose item it is, by their names
 ---@field given? table<string, boolean>  by the name of the marker
 ---@field needed? table<string, true>  the markers that the receiver's code must have
 ---@field computed? string[]  the latest names that are no constants
+---@field parent? string  the child that has further answers, which 0.5.0 has not passed on
+---@field are_lost? true  of a parent whose function has ended
 
 local MAX_COMPUTED = 100 -- a loop may make a name in each round, and every call carries the answers
 local LACKS_MARKER = "the task has taken the new branch of the marker %q, which the code on %s lacks. " ..
   "A rollback has to keep the marker and its branch"
 local LACKS_OLD_BRANCH = "the task has taken the old branch of the marker %q, which this code has settled. " ..
   "Keep both branches until phub check finds no such run"
+local UNKNOWN = "work that 0.5.0 has begun cannot get its task's answer for the marker %q, and takes the new " ..
+  "branch. If the marker is newer than the task, check %s"
 
 --- The answers with which a task or an item begins.
 ---@param def phub.actor.definition
----@param name string
+---@param job phub.actor.job
 ---@param inherited? phub.actor.answers
 ---@return phub.actor.answers
-function answers.new(def, name, inherited)
-  local own = inherited and core.copy(inherited) or { tasks = {} }
+function answers.new(def, job, inherited)
+  local own = inherited and core.copy(inherited) or { tasks = {}, parent = job.map }
   own.code = code.digest(def)
-  own.tasks[name] = own.tasks[name] or own.code
+  own.tasks[job.name] = own.tasks[job.name] or own.code
   return own
 end
 
@@ -57,6 +63,39 @@ local function inherited_answer(def, known, name)
     local fn = (def.members.tasks or def.tasks)[task]
     if fn and digest ~= code.digest(def) and marker_names.may_ask(def, fn, name) then return false end
   end
+end
+
+---@param instance phub.actor.instance
+---@param def phub.actor.definition
+---@param name string
+local function warn_of_unknown(instance, def, name)
+  for _, fn in next, def.members.tasks or def.tasks do
+    if fn ~= instance.task_function and marker_names.is_in_function(def, fn, name) then
+      program.warn_once(program.place_of(fn), UNKNOWN, name, (select(2, core.once_child())))
+    end
+  end
+end
+
+-- The answers of the nearest parent that decides on this marker, if `known` is incomplete and does not. May wait.
+---@param instance phub.actor.instance
+---@param def phub.actor.definition
+---@param known? phub.actor.answers
+---@param name string
+---@return phub.actor.answers?
+local function fetch_missing(instance, def, known, name)
+  local parent = known and known.parent
+  if not known then parent = parents.of_method(def) end
+  if not (parent and once.is_marker_undecided(name)) then return nil end
+  if known and inherited_answer(def, known, name) ~= nil then return nil end
+  local are_lost = false
+  while parent do
+    local fetched = parents.fetch(parent)
+    if not fetched then return warn_of_unknown(instance, def, name) end
+    if inherited_answer(def, fetched, name) ~= nil then return fetched end
+    if fetched.are_lost then are_lost = true end
+    parent = fetched.parent
+  end
+  if are_lost then warn_of_unknown(instance, def, name) end
 end
 
 ---@param instance phub.actor.instance
@@ -88,10 +127,12 @@ function answers.ask(instance, name, is_settled)
   local job = instance.job
   local def = job and registry.get(job.type) or instance.def
   local known = job and instance.answers or answers.received()
+  local fetched = fetch_missing(instance, def, known, name)
+  known = fetched or known
   local is_declined = known ~= nil and inherited_answer(def, known, name) == false
   local answer = once.pass_marker(name, is_settled, is_declined)
   if is_settled and not answer then
-    local inherited = job and instance.data.answers or answers.received()
+    local inherited = fetched or job and instance.data.answers or answers.received()
     local given = inherited and inherited.given or {}
     if given[name] == false then error(LACKS_OLD_BRANCH:format(name), 0) end
     answer = true

@@ -1,0 +1,83 @@
+-- Fetches the answers of actor.changed for maps and calls that 0.5.0 has begun, since these carry none.
+--
+-- The parent of a method is the task or item that has called it, that of an item is its map, and that of a map is its
+-- task. A parent waits for its child, so its replay stops with the answers that it would have sent.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+local jobs = require "phub.actor.tasks.jobs"
+local once = require "phub.once"
+local registry = require "phub.actor.base.registry"
+
+local parents = {}
+
+local ASK_MS, FIRST_PAUSE_MS, MAX_PAUSE_MS, WARN_MS = 5000, 10, 2000, 30000
+local WAITS = "hub %s: child %s waits in actor.changed until %s has been replayed: see phub why for that child"
+
+-- ---- On the parent's node
+
+---@param child phub.once.instance
+---@return phub.actor.answers|false|nil  false: the parent has ended. nil: ask again
+local function answers_of(child)
+  if child.phase == "starting" then return nil end
+  local data, run = child.state.data, child.run
+  if child.ended or not data then return false end
+  if data.from then -- a map
+    local receipt = child.receipts[data.from.call]
+    return receipt ~= nil and { tasks = {}, parent = assert(receipt.sender).id }
+  end
+  if data.outcome then return { tasks = {}, parent = data.job.map, are_lost = true } end
+  local has_caught_up = run and (run.waits_for or run.is_idle or run.phase == "stepping")
+  return has_caught_up and child.state.answers or nil
+end
+
+ask.handle("task_answers", function(_, id)
+  local pid = once.pid_of(registry.HUB, id)
+  local child = pid and once.instance_of(pid)
+  return child and answers_of(child)
+end)
+
+-- ---- In the method or item
+
+--- The child id of the task or item that has sent the running method's message to its owner.
+---@param def phub.actor.definition
+---@return string?
+function parents.of_method(def)
+  local input = once.run().message
+  local sender = input.sender and input.sender.id
+  local is_from_task = input.origin and input.origin.kind == "task" or sender and sender:find "^_task%."
+  local task = is_from_task and input.body and core.once_unpack(input.body).task
+  if not task then return nil end
+  return sender or jobs.child_id(def.name, task) -- a call from a step has no sender
+end
+
+---@param id string
+---@return phub.actor.answers|false|nil
+local function ask_once(id)
+  local _, err = core.child_await(registry.HUB, id, ASK_MS)
+  if err and err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return false end
+  local pid = core.get_pid(registry.HUB, id)
+  if not pid then return nil end
+  local replies, errors = ask.some({ pid.node }, { "task_answers", id }, ASK_MS)
+  if errors[pid.node] and errors[pid.node].code == "not_supported" then return false end
+  return replies[pid.node]
+end
+
+--- Waits for a parent's answers. nil if it has ended or runs on 0.5.0, or if the calling code cannot wait.
+---@param id string
+---@return phub.actor.answers?
+function parents.fetch(id)
+  if not coroutine.isyieldable() then return nil end
+  local pause, warn_at = FIRST_PAUSE_MS, core.now() + WARN_MS
+  while true do
+    local result = once.perform_read(function() return { answers = ask_once(id) } end, math.huge) --[[@as table]]
+    if result.answers ~= nil then return result.answers or nil end
+    if core.now() >= warn_at then
+      core.log("warn", WAITS:format(registry.HUB, select(2, core.once_child()), id))
+      warn_at = math.huge
+    end
+    core.sleep(pause)
+    pause = math.min(2 * pause, MAX_PAUSE_MS)
+  end
+end
+
+return parents
