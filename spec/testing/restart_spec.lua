@@ -2,6 +2,8 @@
 local testing = require "phub.testing"
 local phub = require "phub"
 
+local FIRST_SEED = require "spec.support.seed"
+
 local function setup(replicas)
   local wallet = {}
   function wallet.start(currency)
@@ -35,8 +37,8 @@ local function restart(currency, timeout)
   return phub.restart_child("h", currency and package.loaded.wallet.spec(currency) or "w", { timeout = timeout })
 end
 
-local function new_cluster(replicas)
-  local cluster = testing.cluster { nodes = 0 }
+local function new_cluster(replicas, seed)
+  local cluster = testing.cluster { nodes = 0, seed = seed }
   for _ = 1, 3 do cluster:add():run(setup, replicas) end
   cluster:settle()
   return cluster
@@ -57,20 +59,53 @@ describe("restart_child", function()
     end)
   end
 
-  it("fails no call", function()
+  for seed = FIRST_SEED, FIRST_SEED + 9 do
+    it("fails no call, seed " .. seed, function()
+      local cluster <close> = new_cluster(nil, seed)
+      cluster[1]:run(open)
+      cluster:slow(1, 5)
+      for _, node in ipairs(cluster) do
+        node:run(function()
+          phub.process.spawn(function()
+            for _ = 1, 100 do assert(phub.call("h", "w", 1)) end
+          end)
+        end)
+      end
+      for i = 1, 10 do assert(cluster[i % 3 + 1]:run(restart)) end
+      cluster:sleep(10000)
+      assert.equal(400, cluster[1]:run(balance).sum)
+    end)
+  end
+
+  it("leaves unread calls to the next instance, and does not repeat the call that it interrupts", function()
     local cluster <close> = new_cluster()
     cluster[1]:run(open)
-    cluster:slow(1, 5)
     for _, node in ipairs(cluster) do
       node:run(function()
-        phub.process.spawn(function()
-          for _ = 1, 100 do assert(phub.call("h", "w", 1)) end
-        end)
+        local wallet = package.loaded.wallet
+        local add = wallet.handle_call
+        function wallet.handle_call(state, amount)
+          if amount == "hang" then phub.process.sleep(60000) end
+          return add(state, amount)
+        end
       end)
     end
-    for i = 1, 10 do assert(cluster[i % 3 + 1]:run(restart)) end
-    cluster:sleep(10000)
-    assert.equal(400, cluster[1]:run(balance).sum)
+    local function begin_call(amount)
+      phub.process.spawn(function()
+        local _, err = phub.call("h", "w", amount)
+        package.loaded.wallet[amount] = err and err.code or "ok"
+      end)
+    end
+    local function outcome(amount) return package.loaded.wallet[amount] end
+    cluster[1]:run(begin_call, "hang")
+    cluster:sleep(100)
+    for _, node in ipairs(cluster) do node:run(begin_call, 1) end
+    cluster:sleep(100)
+    assert(cluster[1]:run(restart))
+    cluster:sleep(1000)
+    assert.equal("exit", cluster[1]:run(outcome, "hang"))
+    for _, node in ipairs(cluster) do assert.equal("ok", node:run(outcome, 1)) end
+    assert.equal(103, cluster[1]:run(balance).sum)
   end)
 
   it("changes the spec on every node", function()

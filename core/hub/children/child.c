@@ -543,8 +543,8 @@ static void stopped(ph_hub *h, ph_child *c, ph_proc *p) {
   if (c->then == PH_THEN_NONE) {
     given_up(h, c);
   } else if (c->then == PH_THEN_HERE) {
-    ph__child_then(c, PH_THEN_OPEN);
     ph__mail_ends(h, c, p, NULL);
+    ph__child_then(c, PH_THEN_OPEN);
     c->slept = ph_id_serial(p->pid);
     c->dozes = false;
     if (c->extra && c->extra->needs_other_code)

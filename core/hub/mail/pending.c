@@ -362,10 +362,11 @@ void ph__mail_ends(ph_hub *h, const ph_child *c, ph_proc *p, const ph_origin *ov
   ph_msg *at = NULL, *m;
   bool served = p->served;
   uint64_t start = ph__start_tag(h, ph__child_num(c));
-  if (!PH_BROKEN(NEEDS) && !c->dozes) ph_refuse_needing(p, served ? PH_EAGAIN : PH_ENOPROC);
+  /* The hub has ended the instance, for a restart or a sleep: callers repeat their unread calls. */
+  bool is_replaced = c->then == PH_THEN_HERE;
+  if (!PH_BROKEN(NEEDS) && !is_replaced) ph_refuse_needing(p, served ? PH_EAGAIN : PH_ENOPROC);
   if (PH_BROKEN(MAIL)) return;
-  /* Falling asleep fails no call: the callers repeat theirs. */
-  while ((m = c->dozes ? ph_take_by_id(p, &at) : ph_take_by_id_of_dead(p, &at))) {
+  while ((m = is_replaced ? ph_take_by_id(p, &at) : ph_take_by_id_of_dead(p, &at))) {
     if (over && !m->needs) {
       ph_msg_free(h->sys, m);
       continue;
