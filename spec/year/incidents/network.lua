@@ -15,7 +15,11 @@ local DATABASE_FAULTS = {
   down = function(cluster, is_on) cluster.database[is_on and "stop" or "start"](cluster.database) end,
   full = function(cluster, is_on) cluster.database:fill(is_on) end,
   erratic = function(cluster, is_on) cluster.database:disturb(is_on and 0.2 or 0) end,
-  locked = function(cluster, is_on) cluster.database:set_row("account:1", is_on and "locked" or "healthy") end,
+  rows = function(cluster, is_on, condition)
+    for _, id in ipairs { "account:1", "wallet:1" } do
+      cluster.database:set_row(id, is_on and condition or "healthy")
+    end
+  end,
   unreachable = function(cluster, is_on) cluster.world:database_link(1, not is_on) end,
 }
 
@@ -61,13 +65,16 @@ return {
     name = "a failing database",
     storage = "postgresql",
     draw = function(random, settings)
-      return { kind = random:pick { "down", "full", "erratic", "locked", "unreachable" },
-        ms = thresholds.fault(random, settings) }
+      local kind = random:pick { "down", "full", "erratic", "rows", "unreachable" }
+      local condition = kind == "rows" and random:pick { "locked", "failing", "unsavable", "unreadable" } or nil
+      return { kind = kind, condition = condition, ms = thresholds.fault(random, settings) }
     end,
     run = function(event, given)
       local fault = { subject = "database", is_total = true, is_erratic = given.kind == "erratic" }
       if given.kind == "unreachable" then fault = { subject = "database", nodes = { 1 } } end
-      inflict(event, fault, given.ms, function(is_on) DATABASE_FAULTS[given.kind](event.site.cluster, is_on) end)
+      inflict(event, fault, given.ms, function(is_on)
+        DATABASE_FAULTS[given.kind](event.site.cluster, is_on, given.condition)
+      end)
     end,
   },
 }
