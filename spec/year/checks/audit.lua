@@ -53,19 +53,13 @@ local function read_accounts(event)
   end)
 end
 
---- From now on, the accounts and the service are judged by what the cluster has at present.
----@param event year.event
-function audit.write_off(event)
+-- From now on, the accounts and the service are judged by what the cluster has at present.
+local function accept_loss(event)
   local life = event.life
   life:cancel_events(event)
   life.ledger.logs = {}
   life.ledger.first_event = event.number
   life.service.first_event = event.number
-end
-
-local function accept_loss(event)
-  local life = event.life
-  audit.write_off(event)
   for _, child in ipairs(audit.children(event)) do
     life.orphans[child.id] = child.id:find "^_task" or child.id:find "^_map"
     local is_ruined = child.waiting and event:command("why", child.id).text:find "damaged"
@@ -106,6 +100,10 @@ end
 ---@param event year.event
 function audit.conclude(event)
   local ledger = event.life.ledger
+  if ledger.first_event > 0 then -- work that is not judged may still wait for an account that was given up
+    ledger:touch_all(event)
+    event:sleep(event.PATIENCE)
+  end
   local deadline = event:now() + 3 * thresholds.LONGEST_DELAY + event.PATIENCE
   while true do
     ledger:touch_all(event)
