@@ -23,8 +23,9 @@ local function new_random(seed)
 end
 
 -- Few lengths, so that equal sleeps and equal sums are common.
-local function new_operation(random, name)
-  local kind = KINDS[random(#KINDS)]
+local function new_operation(random, kinds, name)
+  kinds = kinds or KINDS
+  local kind = kinds[random(#kinds)]
   if kind == "sleep" then return { kind = "sleep", ms = 2 * random(3) * MINUTE } end
   if kind == "pause" then return { kind = "sleep", ms = PAUSES[random(#PAUSES)] } end
   if kind == "draw" then return { kind = "draw", name = name, range = random(1 << 30) } end
@@ -57,15 +58,16 @@ end
 --- A task before and after a few insertions and removals. In `marked`, these have `only` = "old" or "new".
 --- With `spans`, half of the edits also move a request between the task, a method of its owner and an item. Such an
 --- operation has a `place`, which the task visits in both versions. With `moves`, an operation of any kind may move too.
-function edited_tasks.new(seed, spans, moves)
+--- `kinds` lists the kinds of operations to draw from. Such a task rests near its end, so deploys find it past its edits.
+function edited_tasks.new(seed, spans, moves, kinds)
   local random = new_random(seed)
   local marked = {}
-  for i = 1, 2 + random(5) do marked[i] = new_operation(random, "o" .. i) end
+  for i = 1, 2 + random(5) do marked[i] = new_operation(random, kinds, "o" .. i) end
   for i = 1, random(3) do
     if random(2) == 1 then
       marked[random(#marked)].only = "old"
     else
-      local inserted = new_operation(random, "n" .. i)
+      local inserted = new_operation(random, kinds, "n" .. i)
       inserted.only = "new"
       table.insert(marked, random(#marked + 1), inserted)
     end
@@ -80,6 +82,10 @@ function edited_tasks.new(seed, spans, moves)
     table.insert(marked, random(#marked + 1), moved)
   end
   if moves then move_operation(marked, random) end
+  if kinds then
+    table.insert(marked, { kind = "step", name = "rest" })
+    table.insert(marked, { kind = "sleep", ms = 4 * MINUTE })
+  end
   table.insert(marked, { kind = "request", name = "last" })
   return { old = select_version(marked, "old"), new = select_version(marked, "new"), marked = marked }
 end

@@ -6,7 +6,8 @@ local http = require "phub.http"
 local application = {}
 
 ---@class year.code  a release of the application
----@field is_edited? boolean
+---@field is_edited? boolean  it has the edits with markers
+---@field variant integer  each deploy changes it, and with it the code that has no markers
 ---@field has_bug? boolean
 
 ---@class year.application

@@ -20,7 +20,7 @@ local workspace = require "spec.year.world.workspace"
 ---@field ledger year.ledger
 ---@field service year.service
 ---@field events year.event[]  that have begun
----@field downtime table<integer, number>  by wallet, the ms for which it certainly could not be served
+---@field downtime table<integer, number>  by wallet, the ms for which it certainly could not be served, outside outages
 ---@field loss? string  the first sign of a loss beyond the promise, until an operator accepts it
 ---@field has_alarm? boolean  `phub status` has shown a loss that is not accepted yet
 ---@field orphans table<string, any>  the tasks and maps from before an accepted loss, which may wait for a lost part

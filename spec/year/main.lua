@@ -32,14 +32,27 @@ local function draw_plan(seed)
   return { settings = drawn.settings, events = events }
 end
 
+local function events_of(events, chosen_entries)
+  local is_chosen, list = {}, {}
+  for _, entry in ipairs(chosen_entries) do is_chosen[entry] = true end
+  for _, event in ipairs(events) do list[#list + 1] = is_chosen[event.entry] and event or nil end
+  return list
+end
+
+-- Whole entries go first, since most have nothing to do with the failure.
 local function report_shrunk(failed, failure, folder)
   local settings, deadline = failed.settings, os.clock() + SHRINK_SECONDS
-  local events = shrink(failed.events, function(sublist)
+  local events = failed.events
+  local function fails(sublist)
+    if #sublist == #events then return true end
     local found = os.clock() < deadline and Life.play({ settings = settings, events = sublist }, folder)
     if not found or found.rule ~= failure.rule then return false end
     failure = found
+    events = sublist
     return true
-  end)
+  end
+  shrink(entries.all, function(chosen) return fails(events_of(events, chosen)) end)
+  shrink(events, fails)
   local numbers = {}
   for i, event in ipairs(events) do numbers[i] = event.number end
   print(plan.describe { settings = settings, events = events })

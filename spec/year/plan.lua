@@ -19,6 +19,8 @@ local GAPS = { 0, 0, 2, 2, 20, 200, 1000, 5000, 20000 }
 ---@field heartbeat_timeout integer
 ---@field key_lifetime integer
 ---@field sleep_after integer
+---@field long_faults integer  so many of 6 faults last for minutes
+---@field has_bug? boolean  in the first release
 ---@field has_edits? boolean
 
 ---@class year.planned  an event of a plan
@@ -41,6 +43,7 @@ local function draw_settings(random, seed)
     accounts = random:between(2, 6),
     heartbeat_timeout = random:pick { 2000, 8000, 8000, 8000 },
     key_lifetime = random:pick { 130000, 130000, 200000, 520000 }, -- probes are rarer above 128 s and 512 s
+    long_faults = random:pick { 0, 1, 2, 5 },
     sleep_after = random:pick { MINUTE, 1000000000000 },
   }
 end

@@ -36,7 +36,8 @@ end
 ---@param settings year.settings
 function thresholds.fault(random, settings)
   local lifetime = settings.key_lifetime
-  if random:one_in(3) then return random:around { MINUTE, lifetime, 2 * lifetime, 2 * lifetime, 10 * MINUTE } end
+  local is_long = random:between(1, 6) <= settings.long_faults
+  if is_long then return random:around { MINUTE, lifetime, 2 * lifetime, 2 * lifetime, 10 * MINUTE } end
   return random:around {
     2,
     100,

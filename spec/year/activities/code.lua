@@ -17,6 +17,7 @@ local ENDINGS = {
 return {
   {
     name = "work that meets a bug",
+    configure = function(settings, random) settings.has_bug = random:one_in(3) end,
     declare = function(app)
       local Order = actor("order", { sleep_after = app.settings.sleep_after })
       function app.Account:order(id, given)
@@ -55,14 +56,14 @@ return {
     declare = function(app)
       function app.Account.tasks.poll(account, id, given)
         while assert(http.request { url = ("https://export%s.test/"):format(id), retry_for = math.huge }).body == "" do
-          process.sleep(app.code.is_edited and given.new_interval or given.old_interval)
+          process.sleep(INTERVALS[(given.interval + app.code.variant) % #INTERVALS + 1])
         end
         assert(account:finish(id))
       end
     end,
     draw = function(random, settings)
       return { account = random:between(1, settings.accounts), task = "poll", ms = random:around { 20000, 60000 },
-        old_interval = random:pick(INTERVALS), new_interval = random:pick(INTERVALS) }
+        interval = random:between(1, #INTERVALS) }
     end,
     run = function(event, given)
       event.life.service.routes[("export%d.test"):format(event.number)] = function()

@@ -3,18 +3,27 @@ local audit = require "spec.year.checks.audit"
 local edited_tasks = require "spec.support.edited_tasks"
 local work = require "spec.year.activities.work"
 
-local TASKS, JOBS, POLL_MS, LISTING_MS = 12, 3, 120000, 5000
+local TASKS, JOBS, POLL_MS, LISTING_MS = 24, 3, 120000, 5000
 
 local listings = setmetatable({}, { __mode = "k" }) -- by life
 
-local function edit_of(settings, task) return edited_tasks.new(settings.seed * TASKS + task, true, task % 2 == 0) end
+-- Among all kinds of operations, an edit of a call usually suspends the run before a subtle edit matters.
+local MIXES = {
+  { "draw", "draw", "draw", "step", "sleep" },
+  { "time", "time", "pause", "request", "sleep" },
+}
+
+local function edit_of(settings, task)
+  local kinds = MIXES[task % 3]
+  return edited_tasks.new(settings.seed * TASKS + task, not kinds, task % 2 == 0, kinds)
+end
 
 local function declare(app)
   local tasks = {}
   for task = 1, app.settings.has_edits and TASKS or 0 do
     local edit = edit_of(app.settings, task)
     tasks["marked" .. task] = app.code.is_edited and edit.marked or edit.old
-    tasks["unmarked" .. task] = app.code.is_edited and edit.new or edit.old
+    tasks["unmarked" .. task] = (app.code.variant + task) % 2 == 1 and edit.new or edit.old
   end
   assert(load(edited_tasks.program(tasks), "=jobs"))()
 end
@@ -82,7 +91,7 @@ end
 local function entry_for(form)
   return {
     name = form .. " edits",
-    rarity = 3,
+    rarity = form == "marked" and 3 or 2,
     configure = function(settings) settings.has_edits = true end,
     declare = form == "marked" and declare or nil,
     draw = function(random) return { tasks = random:sample(JOBS, TASKS) } end,

@@ -14,10 +14,12 @@ end
 
 local function pay_repeatedly(event, given, wallet, key)
   local id, lifetime = "wallet:" .. wallet, event.settings.key_lifetime
-  local function served_time() return event:now() - (event.life.downtime[wallet] or 0) end
+  local function served_time() return event:now() - event.faults.outage_ms - (event.life.downtime[wallet] or 0) end
+  event:await(function() return not event.faults.outage_began end)
+  local began = event:now()
   local first = event:call(id, key, "pay")
   local paid_at = event:now()
-  local sent_at = served_time() - (paid_at - event.began)
+  local sent_at = served_time() - (paid_at - began)
   for _ = 1, first and REPETITIONS or 0 do
     event:sleep(given.pause)
     if given.awaits_recovery then event:await(function() return event.faults:must_serve() end) end
@@ -44,7 +46,7 @@ return {
     end,
     draw = function(random, settings)
       local lifetime = settings.key_lifetime
-      local pause = random:around { lifetime // 6, lifetime // 3, lifetime, 2 * lifetime }
+      local pause = random:around { lifetime // 6, lifetime // 4, lifetime // 3, lifetime, 2 * lifetime }
       return { pause = pause, awaits_recovery = not random:one_in(3) }
     end,
     run = function(event, given)

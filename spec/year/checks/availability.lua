@@ -3,11 +3,10 @@
 local availability = { WALLETS = 6 }
 
 local LONG_MS = 30000
-local DETECTION_MS = 15000 -- beyond the heartbeat timeout
 
 local function measure_downtime(event)
   local since, is_served = event.faults.changed_at, {}
-  local nodes, ms = event.site:running(), event:now() - since - event.settings.heartbeat_timeout - DETECTION_MS
+  local nodes, ms = event.site:running(), event:now() - since - event.faults.UNNOTICED_MS
   event:in_parallel(availability.WALLETS * #nodes, function(i)
     local wallet, node = i % availability.WALLETS + 1, nodes[(i - 1) // availability.WALLETS + 1]
     if event.site.hosts[node].state ~= "up" or event:try(node, "wallet:" .. wallet, nil, "pay") then
@@ -27,7 +26,7 @@ end
 function availability.endure(event, ms)
   local faults = event.faults
   event:sleep(ms)
-  if event:now() - faults.changed_at < LONG_MS or faults:has "is_erratic" then return end
+  if event:now() - faults.changed_at < LONG_MS or faults.outage_began or faults:has "is_erratic" then return end
   if not faults:must_serve() then return measure_downtime(event) end
   local probe = event:spawn(function() event.life.ledger:touch_all(event) end)
   event:await(function() return probe.is_over or not faults:must_serve() end)

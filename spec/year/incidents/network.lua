@@ -71,6 +71,7 @@ return {
     end,
     run = function(event, given)
       local fault = { subject = "database", is_total = true, is_erratic = given.kind == "erratic" }
+      fault.is_outage = given.kind == "down" or given.kind == "full"
       if given.kind == "unreachable" then fault = { subject = "database", nodes = { 1 } } end
       inflict(event, fault, given.ms, function(is_on)
         DATABASE_FAULTS[given.kind](event.site.cluster, is_on, given.condition)

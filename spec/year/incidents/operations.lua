@@ -14,7 +14,9 @@ local function draw_deploy(is_edited)
 end
 
 local function deploy(event, given)
-  restarts.deploy(event, given.nodes, { is_edited = given.is_edited, has_bug = given.has_bug }, given.pause)
+  local variant = event.site.hosts[given.nodes[1]].installed.variant + (given.is_edited and 1 or -1)
+  local code = { is_edited = given.is_edited, has_bug = given.has_bug, variant = variant }
+  restarts.deploy(event, given.nodes, code, given.pause)
 end
 
 -- Without an earlier backup, the operator takes one first.

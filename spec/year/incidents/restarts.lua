@@ -51,12 +51,13 @@ end
 --- After any deploy, the last release has the edits and no bug.
 ---@param event year.event
 function restarts.finish_deploys(event)
-  local outdated = {}
-  for node = 1, event.life.has_deployed and event.settings.nodes or 0 do
+  local outdated, variant = {}, event.site.hosts[1].code.variant
+  local needs_release = event.life.has_deployed or event.settings.has_bug
+  for node = 1, needs_release and event.settings.nodes or 0 do
     local code = event.site.hosts[node].code
-    if code.has_bug or not code.is_edited then table.insert(outdated, node) end
+    if code.has_bug or not code.is_edited or code.variant ~= variant then table.insert(outdated, node) end
   end
-  if outdated[1] then restarts.deploy(event, outdated, { is_edited = true }, 1000) end
+  if outdated[1] then restarts.deploy(event, outdated, { is_edited = true, variant = variant }, 1000) end
   event.life.is_code_final = true
 end
 

@@ -4,6 +4,7 @@
 ---@field subject string|integer  a node's number, or a name such as "network". Each has one fault at a time
 ---@field nodes? integer[]  that cannot serve
 ---@field is_total? boolean  no call has to succeed
+---@field is_outage? boolean  no call can succeed
 ---@field is_erratic? boolean  a failed call says nothing about the one before
 
 ---@class year.faults
@@ -13,16 +14,41 @@
 ---@field is_beyond_promise boolean  so many disks were bad that writes may be lost, and no operator has dealt with it
 ---@field clocks_right_at? number  after a wrong clock: when the true time passes the latest that it has shown
 ---@field changed_at number
+---@field outage_began? number  while it is certain that no call can succeed
+---@field outage_ms number  of the outages that are over
 local Faults = {}
 Faults.__index = Faults
+
+--- So much of an outage may lie between two probes of the uptime.
+Faults.UNNOTICED_MS = 4000
 
 ---@param site year.site
 ---@return year.faults
 function Faults.new(site)
-  return setmetatable({ site = site, active = {}, bad_disks = {}, is_beyond_promise = false, changed_at = 0 }, Faults)
+  return setmetatable({
+    site = site, active = {}, bad_disks = {}, is_beyond_promise = false, changed_at = 0, outage_ms = 0,
+  }, Faults)
 end
 
-function Faults:note_change() self.changed_at = self.site:now() end
+local function has_too_few_nodes(self)
+  local settings, alive = self.site.settings, 0
+  for node = 1, settings.nodes do
+    local state = self.site.hosts[node].state
+    if state ~= "down" and state ~= "paused" then alive = alive + 1 end
+  end
+  return alive <= (settings.storage == "directories" and settings.nodes // 2 or 0)
+end
+
+function Faults:note_change()
+  local now = self.site:now()
+  self.changed_at = now
+  if self:has "is_outage" or has_too_few_nodes(self) then
+    self.outage_began = self.outage_began or now
+  elseif self.outage_began then
+    self.outage_ms = self.outage_ms + math.max(now - self.outage_began - Faults.UNNOTICED_MS, 0)
+    self.outage_began = nil
+  end
+end
 
 ---@param fault year.fault
 ---@return boolean  false if its subject has a fault already
@@ -46,7 +72,7 @@ end
 
 function Faults:is_calm() return next(self.active) == nil end
 
----@param property "is_total"|"is_erratic"
+---@param property "is_total"|"is_outage"|"is_erratic"
 function Faults:has(property)
   for _, fault in pairs(self.active) do
     if fault[property] then return true end

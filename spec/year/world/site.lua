@@ -45,7 +45,8 @@ function Site.new(settings, root, service)
     node = { heartbeat_timeout = timeout, heartbeat_interval = timeout // 4 },
   }
   self.threads = Threads.new(function() return self.cluster:now() end)
-  for node = 1, settings.nodes do self.hosts[node] = { state = "starting", ends = 0, installed = {} } end
+  local code = { variant = 0, has_bug = settings.has_bug }
+  for node = 1, settings.nodes do self.hosts[node] = { state = "starting", ends = 0, installed = code } end
   return self
 end
 
