@@ -100,7 +100,11 @@ describe("the maps and calls that 0.5.0 has begun", function()
     assert.same({ call = 1, items = 2, nested = 4, casts = 2 }, sent)
   end
 
-  for title, code in pairs { ["finish with the same code"] = PRESENT, ["get their task's answers"] = MOVED } do
+  for title, code in pairs {
+    ["finish with the same code"] = PRESENT,
+    ["get their task's answers"] = MOVED,
+    ["get them in a coroutine"] = MOVED:gsub("if actor.changed", "if coroutine.wrap(actor.changed)"),
+  } do
     it(title, function()
       local cluster <close> = open(code)
       assert_shipped_without_charge(cluster)
@@ -118,7 +122,7 @@ describe("the maps and calls that 0.5.0 has begun", function()
     local cluster <close> = open((MOVED:gsub("assert%(actor.changed", 'error "bug" %0')))
     cluster:sleep(3 * MINUTE)
     assert.same({}, sent)
-    assert.matches("order:call waits in actor.changed until _task.order:", cluster:log(), 1, true)
+    assert.matches("order:call waits for the markers of _task.order:", cluster:log(), 1, true)
     deploy(cluster, MOVED, 0)
     assert_shipped_without_charge(cluster)
   end)

@@ -55,6 +55,7 @@ local function intercept(instance, message)
   end
   if message[1] == users.REPORT then return users.report(instance, table.unpack(message, 2, message.n)) end
   local reply = message.task and owner.intercept(instance, message)
+  if not reply and message.task then answers.prefetch(def) end
   if not reply and message.is_presence then reply = users.intercept(instance, message) end
   if not reply and not def.plans[message[1]] then error(mistakes.no_method(def, message[1]), 0) end
   return reply

@@ -99,13 +99,13 @@ function once.pass_marker(name, is_settled, is_declined)
   return markers.pass(instance, instance.run, name, is_settled, is_declined)
 end
 
---- True if `pass_marker` would decide now, and the run would act on the answer.
+--- True if `pass_marker` would decide now.
 ---@param name string
 ---@return boolean
 function once.is_marker_undecided(name)
   local run = once.run()
   local is_answered = run.markers ~= nil and run.markers[name] ~= nil
-  return run.phase == "executing" and not (is_answered or dry.examiner or waits.is_retracing())
+  return run.phase == "executing" and not (is_answered or waits.is_retracing())
 end
 
 -- ---- Tasks
@@ -144,6 +144,9 @@ once.check_may_act = passive.check_may_act
 once.run_dry = dry.begin
 once.stop_dry = dry.stop
 once.has_effect = journal.has_effect
+
+---@return boolean
+function once.is_dry() return dry.examiner ~= false end
 
 -- ---- For operators
 

@@ -102,6 +102,7 @@ function Runner:run()
   local fn, arguments = jobs.function_of("task", def, job.name), core.copy(job.arguments)
   instance.job, instance.task_function, instance.has_cast_to_owner = job, fn, false
   instance.answers = answers.new(def, job, self.answers)
+  answers.prefetch(def, instance.answers)
   local obstacle = answers.obstacle(def, self.answers)
   if obstacle then fn = function() error(obstacle, 0) end end
   once.run():set_sender("task", job.name .. " of " .. jobs.owner_id(job))

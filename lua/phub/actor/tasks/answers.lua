@@ -24,7 +24,7 @@ local next = core.unordered_next
 ---@field needed? table<string, true>  the markers that the receiver's code must have
 ---@field computed? string[]  the latest names that are no constants
 ---@field parent? string  the child that has further answers, which 0.5.0 has not passed on
----@field are_lost? true  of a parent whose function has ended
+---@field are_lost? true  of a parent that has ended, or runs on 0.5.0
 
 local MAX_COMPUTED = 100 -- a loop may make a name in each round, and every call carries the answers
 local LACKS_MARKER = "the task has taken the new branch of the marker %q, which the code on %s lacks. " ..
@@ -76,6 +76,24 @@ local function warn_of_unknown(instance, def, name)
   end
 end
 
+---@param def phub.actor.definition
+---@param known? phub.actor.answers
+---@return string?
+local function parent_of(def, known)
+  if known then return known.parent end
+  return parents.of_method(def)
+end
+
+--- Fetches missing answers before a method or an item begins, since a marker may be in code that cannot wait.
+---@param def phub.actor.definition
+---@param own? phub.actor.answers  of an item
+function answers.prefetch(def, own)
+  local parent = parent_of(def, own or answers.received())
+  if not (parent and marker_names.has_any(def)) then return end
+  local _ <close> = own and once.run():begin_idle(core.self())
+  parents.fetch(parent)
+end
+
 -- The answers of the nearest parent that decides on this marker, if `known` is incomplete and does not. May wait.
 ---@param instance phub.actor.instance
 ---@param def phub.actor.definition
@@ -83,17 +101,13 @@ end
 ---@param name string
 ---@return phub.actor.answers?
 local function fetch_missing(instance, def, known, name)
-  local parent = known and known.parent
-  if not known then parent = parents.of_method(def) end
+  local parent = parent_of(def, known)
   if not (parent and once.is_marker_undecided(name)) then return nil end
   if known and inherited_answer(def, known, name) ~= nil then return nil end
   local are_lost = false
-  while parent do
-    local fetched = parents.fetch(parent)
-    if not fetched then return warn_of_unknown(instance, def, name) end
+  for _, fetched in ipairs(parents.fetch(parent)) do
     if inherited_answer(def, fetched, name) ~= nil then return fetched end
     if fetched.are_lost then are_lost = true end
-    parent = fetched.parent
   end
   if are_lost then warn_of_unknown(instance, def, name) end
 end

@@ -84,6 +84,16 @@ local function has_markers(reach)
   return reach.values[marker_names.changed] or has_constant(reach.bytes, "changed")
 end
 
+--- True if a method or task of the type uses actor.changed.
+---@param def phub.actor.definition
+---@return boolean
+function marker_names.has_any(def)
+  for fn in next, code.functions_of(def) do
+    if has_markers(reach_of(def, fn)) then return true end
+  end
+  return false
+end
+
 --- True if a method or task has this name as a constant, and uses actor.changed.
 ---@param def phub.actor.definition
 ---@param fn function

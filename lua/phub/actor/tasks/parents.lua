@@ -11,22 +11,25 @@ local registry = require "phub.actor.base.registry"
 local parents = {}
 
 local ASK_MS, FIRST_PAUSE_MS, MAX_PAUSE_MS, WARN_MS = 5000, 10, 2000, 30000
-local WAITS = "hub %s: child %s waits in actor.changed until %s has been replayed: see phub why for that child"
+local WAITS = "hub %s: child %s waits for the markers of %s, which has not been replayed: see phub why"
+local LOST = { tasks = {}, are_lost = true }
+
+local fetched = setmetatable({}, { __mode = "k" }) ---@type table<phub.once.run, phub.actor.answers[]>
 
 -- ---- On the parent's node
 
 ---@param child phub.once.instance
----@return phub.actor.answers|false|nil  false: the parent has ended. nil: ask again
+---@return phub.actor.answers?  nil: ask again
 local function answers_of(child)
   if child.phase == "starting" then return nil end
   local data, run = child.state.data, child.run
-  if child.ended or not data then return false end
+  if child.ended or not data then return LOST end
   if data.from then -- a map
     local receipt = child.receipts[data.from.call]
-    return receipt ~= nil and { tasks = {}, parent = assert(receipt.sender).id }
+    return receipt and { tasks = {}, parent = assert(receipt.sender).id } or LOST
   end
   if data.outcome then return { tasks = {}, parent = data.job.map, are_lost = true } end
-  local has_caught_up = run and (run.waits_for or run.is_idle or run.phase == "stepping")
+  local has_caught_up = run and run.is_task and (run.waits_for or run.is_idle or run.phase == "stepping")
   return has_caught_up and child.state.answers or nil
 end
 
@@ -51,26 +54,24 @@ function parents.of_method(def)
 end
 
 ---@param id string
----@return phub.actor.answers|false|nil
+---@return phub.actor.answers?
 local function ask_once(id)
   local _, err = core.child_await(registry.HUB, id, ASK_MS)
-  if err and err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return false end
+  if err and err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return LOST end
   local pid = core.get_pid(registry.HUB, id)
   if not pid then return nil end
   local replies, errors = ask.some({ pid.node }, { "task_answers", id }, ASK_MS)
-  if errors[pid.node] and errors[pid.node].code == "not_supported" then return false end
+  if errors[pid.node] and errors[pid.node].code == "not_supported" then return LOST end
   return replies[pid.node]
 end
 
---- Waits for a parent's answers. nil if it has ended or runs on 0.5.0, or if the calling code cannot wait.
 ---@param id string
----@return phub.actor.answers?
-function parents.fetch(id)
-  if not coroutine.isyieldable() then return nil end
+---@return phub.actor.answers
+local function await(id)
   local pause, warn_at = FIRST_PAUSE_MS, core.now() + WARN_MS
   while true do
     local result = once.perform_read(function() return { answers = ask_once(id) } end, math.huge) --[[@as table]]
-    if result.answers ~= nil then return result.answers or nil end
+    if result.answers then return result.answers end
     if core.now() >= warn_at then
       core.log("warn", WAITS:format(registry.HUB, select(2, core.once_child()), id))
       warn_at = math.huge
@@ -78,6 +79,22 @@ function parents.fetch(id)
     core.sleep(pause)
     pause = math.min(2 * pause, MAX_PAUSE_MS)
   end
+end
+
+--- The answers of the run's parent and of those above it, the nearest first. The first call of a run waits for them.
+---@param id string?
+---@return phub.actor.answers[]
+function parents.fetch(id)
+  local run, list = once.run(), {}
+  if fetched[run] then return fetched[run] end
+  if run.rehearses or once.is_dry() then return list end
+  if not coroutine.isyieldable() then return { LOST } end
+  while id do
+    table.insert(list, await(id))
+    id = list[#list].parent
+  end
+  fetched[run] = list
+  return list
 end
 
 return parents
