@@ -113,7 +113,9 @@ static void check_records(sim *s, const hs_kid *k) {
   if (handle->state != PH_HANDLE_OPEN) return;
   const ph_keyed *records = handle->backend->records(handle);
   uint32_t count = unpack_state(k->heard).count, first = count > RECORDS ? count - RECORDS : 0;
-  bool agree = ph__keyed_count(records) == count - first;
+  /* The hub writes this record itself: see ph__once_note_failed_start. */
+  bool has_failed_start = ph__keyed_get(records, (ph_key){(uint8_t[]){0xc4, 1, 'F'}, 3}) != NULL;
+  bool agree = ph__keyed_count(records) == count - first + has_failed_start;
   for (uint32_t n = first; agree && n < count; n++) {
     const ph_keyed_record *x = ph__keyed_get(records, record_key(n, (uint8_t[4]){0}));
     agree = x && ((const uint8_t *)ph__record_value(x).p)[n % RECORDS == LONG_RECORD] == n % VALUES;
