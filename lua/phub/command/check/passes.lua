@@ -2,6 +2,7 @@
 local backup_file = require "phub.command.backup_file"
 local batches = require "phub.command.check.batches"
 local core = require "phub.core"
+local effects = require "phub.command.check.effects"
 local entries = require "phub.command.check.entries"
 local gaps = require "phub.command.backup_gaps"
 local findings = require "phub.command.check.findings"
@@ -62,7 +63,9 @@ local function check(input, progress)
   sandbox.set_clock(math.max(taken_at + MIN_LAG_MS, math.min(core.wall(), taken_at + MAX_LAG_MS)))
 
   progress:begin("loading the program", 1)
+  effects.prepare()
   sandbox.load(input.program, file, { table.unpack(input.given, 2) })
+  effects.forbid()
 
   progress:begin("checking the stored data", backup.bytes)
   local found = findings.new(file)

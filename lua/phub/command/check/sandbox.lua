@@ -4,7 +4,6 @@
 local actor = require "phub.actor"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
-local effects = require "phub.command.check.effects"
 local gateway = require "phub.gateway"
 local phub = require "phub"
 local sources = require "phub.command.check.sources"
@@ -93,7 +92,6 @@ function sandbox.load(program, file, arguments)
   _G.arg = table.move(arguments, 1, #arguments, 1, { [0] = file })
   sources.track(file)
   cut_off()
-  effects.prepare()
   watch_environment()
   local loaded = core.future_new()
   local function finish()
@@ -113,7 +111,6 @@ function sandbox.load(program, file, arguments)
   end)
   local ok, problem = loaded:await(math.huge)
   if not ok then error(problem, 0) end
-  effects.forbid()
   declare.check_complete()
 end
 
