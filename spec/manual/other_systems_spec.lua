@@ -10,7 +10,7 @@ local SYSTEM = [[
   set -e
   mkdir bin pc
   ln -s /usr/bin/* bin
-  rm -f bin/apt* bin/dpkg* bin/lua* bin/ldconfig
+  rm -f bin/apt* bin/dpkg* bin/lua* bin/ldconfig bin/pkgconf
   ln -s /usr/bin/false bin/ldconfig
   ln -s /usr/bin/lua5.1 bin/lua
   ln -sf /usr/bin/lua5.4 bin/$NAME
