@@ -82,7 +82,10 @@ function Event:steady_since(time)
   return self.faults:must_serve() and self:now() - math.max(time, self.faults.changed_at) or 0
 end
 
---- The same for what depends on timers, which are stored by the wall clock.
+--- True if no clock has been wrong, or ahead of the present, since the event began.
+function Event:has_right_clocks() return (self.faults.clocks_right_at or 0) < self.began end
+
+--- Like `steady_since`, for what depends on timers, which are stored by the wall clock.
 function Event:punctual_since(time) return self:steady_since(math.max(time, self.faults.clocks_right_at or 0)) end
 
 --- Waits for something that takes up to `ms` in a cluster that serves.
@@ -146,7 +149,10 @@ end
 function Event:call(id, key, method, ...)
   local arguments = table.pack(...)
   return self:persist(id .. " " .. method, function(node)
-    return self:try(node, id, key, method, table.unpack(arguments, 1, arguments.n))
+    local result, err = self:try(node, id, key, method, table.unpack(arguments, 1, arguments.n))
+    local is_final = err and (err.rolled_back or err.code == "key_reused" or err.code == "refused")
+    if is_final and not self.faults.is_beyond_promise then self.life:fail("safety: %s %s: %s", id, method, err) end
+    return result, err
   end, key and self.settings.key_lifetime - CALL_MS)
 end
 

@@ -7,27 +7,32 @@ local plan = require "spec.year.plan"
 local shrink = require "spec.year.shrink"
 local workspace = require "spec.year.world.workspace"
 
-local SHOWN_PAIRS = 20
+local function refuse(problem)
+  io.stderr:write(problem, "\n")
+  os.exit(2, true)
+end
 
 local function variable(name) return (os.getenv(name) or ""):match ".+" end
 
-local function count_from(name, default)
+local function count_from(name, least, default)
   local given = variable(name) or default
-  assert(given:find "^%d+$", ("%s is %q, which is not a count"):format(name, given))
-  return tonumber(given)
+  if given:find "^%d+$" and tonumber(given) >= least then return tonumber(given) end
+  refuse(("%s: an integer of at least %d expected, got %q"):format(name, least, given))
 end
 
-local EVENTS, IS_TRACED = variable "EVENTS", variable "TRACE" ~= nil
+local EVENTS, IS_TRACED = variable "EVENTS", count_from("TRACE", 0, "0") > 0
 local IS_REPLAY = EVENTS ~= nil or IS_TRACED
-local SEEDS = count_from("PHUB_SPEC_SEEDS", IS_REPLAY and "1" or "100")
-local SHRINK_SECONDS = count_from("SHRINK", IS_REPLAY and "0" or "60")
+local SEEDS = count_from("PHUB_SPEC_SEEDS", 1, IS_REPLAY and "1" or "100")
+local SHRINK_SECONDS = count_from("SHRINK", 0, IS_REPLAY and "0" or "60")
 
 local function draw_plan(seed)
   local drawn = plan.draw(seed)
   if not EVENTS then return drawn end
   local events = {}
   for number in EVENTS:gmatch "[^,]+" do
-    table.insert(events, (assert(drawn.events[tonumber(number)], "EVENTS: there is no event " .. number)))
+    local event, previous = drawn.events[tonumber(number)], events[#events]
+    if not event or previous and previous.number >= event.number then refuse "EVENTS: ascending numbers expected" end
+    table.insert(events, event)
   end
   return { settings = drawn.settings, events = events }
 end
@@ -79,8 +84,7 @@ end
 io.stdout:setvbuf "no"
 local failed, missing = play_all()
 if not IS_REPLAY then
-  print(("pairs of entries that never met: %d"):format(#missing))
-  for i = 1, math.min(#missing, SHOWN_PAIRS) do print("  " .. missing[i]) end
+  print(("pairs of entries that never met: %d\n  %s"):format(#missing, table.concat(missing, "; ")))
 end
 print(("%.0f s of CPU time"):format(os.clock()))
 print(("%d passed, %d failed"):format(SEEDS - failed, failed))

@@ -17,6 +17,19 @@ local function send_messages(event, given, kinds)
   end)
 end
 
+local NOT_RUN = { no_child = true, noproc = true, start_failed = true, busy = true, not_alive = true, ruined = true }
+
+-- One attempt without a key, at a method that notes its id.
+local function call_once(event, account, method, id, options)
+  local ledger, nodes = event.life.ledger, event.site:running()
+  if not nodes[1] then return nil end
+  local log, err = ledger:observe(event, account, function()
+    return event:try(event.random:pick(nodes), "account:" .. account, nil, method, id, options)
+  end)
+  if err and (NOT_RUN[err.code] or err.waiting or err.rolled_back) then ledger.denied["<" .. id .. ">"] = err end
+  return log
+end
+
 ---@type year.entry[]
 return {
   {
@@ -33,13 +46,7 @@ return {
     name = "plain calls",
     draw = draw_burst,
     run = function(event, given)
-      event:in_parallel(given.count, function(_, id)
-        event.life.ledger:observe(event, given.account, function()
-          return event:persist("a call", function(node)
-            return event:try(node, "account:" .. given.account, nil, "note", id)
-          end, 0)
-        end)
-      end)
+      event:in_parallel(given.count, function(_, id) call_once(event, given.account, "note", id) end)
     end,
   },
   {
@@ -98,13 +105,24 @@ return {
     end,
     draw = function(random, settings)
       local account, failures = random:between(1, settings.accounts), random:pick { 0, 0, 1, 2 }
-      return { account = account, failures = failures, ms = random:around { 2, 200, 200, 1000, 5000 } }
+      return { account = account, failures = failures, has_key = random:one_in(2),
+        ms = random:around { 2, 200, 200, 1000, 5000 } }
     end,
     run = function(event, given)
       local id = tostring(event.number)
       local options = { failures = given.failures, delay = given.ms }
-      if not event.life.ledger:call(event, given.account, "charge", id, options) then return end
-      event:check(event.life.service:has_done(id), "safety: %s has committed without its step", id)
+      local ledger, service = event.life.ledger, event.life.service
+      local log
+      if given.has_key then
+        log = ledger:call(event, given.account, "charge", id, options)
+      else
+        log = call_once(event, given.account, "charge", id, options)
+      end
+      event:check(not log or service:has_done(id), "safety: %s has committed without its step", id)
+      if not service.effects[id] then return end
+      event:expect("the second step of " .. id, given.ms, function() return service:has_done(id .. " receipt") end)
+      log = table.concat(ledger:call(event, given.account, "touch"))
+      event:check(log:find("<" .. id .. ">", 1, true), "safety: %s has made its steps, and has not committed", id)
     end,
   },
 }

@@ -57,8 +57,7 @@ return {
     run = function(event, given)
       event.life.ledger:call(event, given.account, "file", tostring(event.number), given.first, given.count, given.size)
       event:await_change(60000)
-      local row = event:call("account:" .. given.account, nil, "read_papers")
-      if row ~= "intact" then event.life:fail("safety: row %d of account %d is not its state's", row, given.account) end
+      event.life.ledger.check_rows(event, given.account)
     end,
   },
   {

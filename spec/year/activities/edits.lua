@@ -60,7 +60,7 @@ local function await_result(event, id, ms)
 end
 
 local function has_followed(event, job, operations)
-  if not event.faults.clocks_right_at then return edited_tasks.has_followed(job, operations) end
+  if event:has_right_clocks() then return edited_tasks.has_followed(job, operations) end
   return edited_tasks.names_of(job.effects) == edited_tasks.names_of(edited_tasks.schedule(operations))
 end
 

@@ -26,7 +26,7 @@ function work.await_end(event, id, least, most)
   local service = event.life.service
   event:expect(("the end of %s (%s)"):format(id, event.entry.name), most, function() return service:has_done(id) end)
   local early = event.began + least - service.effects[id].at
-  event:check(early < ROUNDING_MS or event.faults.clocks_right_at, "safety: %s is %.0f ms early", id, early)
+  event:check(early < ROUNDING_MS or not event:has_right_clocks(), "safety: %s is %.0f ms early", id, early)
 end
 
 --- Waits until no deploy can suspend the work any more.

@@ -36,8 +36,9 @@ function audit.await_ready(event) audit.succeed(event, "ready", "--wait", "1") e
 ---@return { id: string, waiting: string? }[]  what `phub ps` lists
 function audit.children(event, ...) return json.decode(audit.succeed(event, "ps", "--json", ...).stdout) end
 
--- Each account answers, or fails at once as a ruined one.
+-- Each account answers, or fails at once as a ruined one. Returns the id of such an account.
 local function read_accounts(event)
+  local ruined
   event:in_parallel(event.settings.accounts, function(account)
     local id, deadline = "account:" .. account, event:now() + event.PATIENCE
     while true do
@@ -45,12 +46,15 @@ local function read_accounts(event)
         return event:try(event.random:pick(event.site:running()), id, nil, "read")
       end)
       if log then return end
-      local is_ruined = err.code == "ruined" and err.message:find(id, 1, true)
-      event:check(not is_ruined, "safety: %s is ruined", id)
+      if err.code == "ruined" and err.message:find(id, 1, true) then
+        ruined = id
+        return
+      end
       if event:now() > deadline then event.life:fail("progress: %s neither answers nor is ruined: %s", id, err) end
       event:sleep(1000)
     end
   end)
+  return ruined
 end
 
 -- From now on, the accounts and the service are judged by what the cluster has at present.
@@ -80,12 +84,13 @@ function audit.inspect(event, accepts)
     event:command "verify"
     audit.await_ready(event)
   end
-  read_accounts(event)
+  local ruined = read_accounts(event)
   local loss = life.loss
   local problems = audit.problems(event)
   local alarm = problems.lost_states or problems.damaged_children
   if life.has_alarm and not problems.lost_states then life:fail "silence: an alarm has ended without an operator" end
-  if loss and not alarm then life:fail("silence: phub status shows no loss, but %s", loss) end
+  if ruined and not problems.damaged_children then life:fail("silence: phub status omits the ruined %s", ruined) end
+  if loss and not problems.lost_states then life:fail("silence: phub status shows no loss, but %s", loss) end
   if alarm then
     if not faults.is_beyond_promise then life:fail("safety: within the promise, %s", alarm) end
     if backups.try(event, 1) then life:fail("silence: a backup succeeds although %s", alarm) end
@@ -100,7 +105,7 @@ end
 ---@param event year.event
 function audit.conclude(event)
   local ledger = event.life.ledger
-  if ledger.first_event > 0 then -- work that is not judged may still wait for an account that was given up
+  if ledger.first_event > 0 or event.life.service.first_event > 0 then -- work that is not judged may still wait for a retry
     ledger:touch_all(event)
     event:sleep(event.PATIENCE)
   end

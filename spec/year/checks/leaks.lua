@@ -45,7 +45,12 @@ end
 
 ---@param event year.event
 function leaks.check(event)
-  for _, child in ipairs(audit.children(event, "--suspended")) do event:command("abandon", child.id) end
+  for _, child in ipairs(audit.children(event, "--suspended")) do
+    local is_edited = (child.owner or child.id):find "^job:" -- activities/edits.lua judges these
+    local may_miss_data = event.life.ledger.first_event > 0
+    if not is_edited and not may_miss_data then event.life:fail("progress: %s stays suspended", child.id) end
+    event:command("abandon", child.id)
+  end
   delete_all(event)
   local deadline = event:now() + 3 * event.settings.key_lifetime + event.PATIENCE
   event:sleep(event.settings.key_lifetime)

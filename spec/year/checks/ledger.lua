@@ -8,12 +8,13 @@
 
 ---@class year.ledger
 ---@field logs table<integer, string[]>  by account, the longest that a client has seen
+---@field denied table<string, phub.error>  the entries of calls whose error says that they have not run
 ---@field first_event integer  entries of earlier events may lack their counterparts, after a loss that was accepted
 local Ledger = {}
 Ledger.__index = Ledger
 
 ---@return year.ledger
-function Ledger.new() return setmetatable({ logs = {}, first_event = 0 }, Ledger) end
+function Ledger.new() return setmetatable({ logs = {}, denied = {}, first_event = 0 }, Ledger) end
 
 function Ledger:is_judged(entry) return tonumber(entry:match "%d+") >= self.first_event end
 
@@ -29,6 +30,7 @@ local function judge(self, event, account, log, before)
   event:check(#log >= #before, "safety: account %d lacks the acknowledged %s", account, before[#log + 1])
   for i, entry in ipairs(log) do
     event:check(entry == (known[i] or entry), "safety: account %d has %s in the place of %s", account, entry, known[i])
+    event:check(not self.denied[entry], "safety: %s has run in spite of its error %s", entry, self.denied[entry])
     if i > #known and self:is_judged(entry) then
       event:check(not is_present[entry], "safety: account %d has %s twice", account, entry)
       event:check(not entry:find "impossible", "safety: account %d has %s", account, entry)
@@ -58,11 +60,19 @@ function Ledger:call(event, account, method, id, ...)
   end)
 end
 
+--- An account's rows match its state, even after a loss.
+---@param event year.event
+function Ledger.check_rows(event, account)
+  local row = event:call("account:" .. account, nil, "read_papers")
+  if row ~= "intact" then event.life:fail("safety: row %d of account %d does not match its state", row, account) end
+end
+
 --- Reads and changes each account.
 ---@param event year.event
 function Ledger:touch_all(event)
   event:in_parallel(event.settings.accounts, function(account)
     self:call(event, account, "read")
+    Ledger.check_rows(event, account)
     self:call(event, account, "touch")
   end)
 end

@@ -10,6 +10,7 @@ local edited_tasks = require "spec.support.edited_tasks"
 ---@class year.service
 ---@field life year.life
 ---@field effects table<string, year.effect>
+---@field names table<string, string>  by key
 ---@field forbidden table<string, string>  why an effect must not happen any more
 ---@field first_event integer  earlier events may repeat their effects, after a restore or an accepted loss
 ---@field routes table<string, fun(request: phub.testing.request): phub.testing.response>  other services, by host
@@ -22,8 +23,8 @@ Service.__index = Service
 function Service.new(life)
   local answer_job, job_effects = edited_tasks.service(function() return life.site.FIRST_TIME + life.site:now() end)
   return setmetatable({
-    life = life, effects = {}, forbidden = {}, first_event = 0, routes = { ["effects.test"] = answer_job },
-    job_effects = job_effects,
+    life = life, effects = {}, names = {}, forbidden = {}, first_event = 0,
+    routes = { ["effects.test"] = answer_job }, job_effects = job_effects,
   }, Service)
 end
 
@@ -35,6 +36,9 @@ function Service:answer(request)
   local route = self.routes[request.url:match "//([^/]*)"]
   if route then return route(request) end
   local name, key = request.json.name, request.headers["idempotency-key"]
+  if not key then self.life:fail("safety: the step %s has no key", name) end
+  self.names[key] = self.names[key] or name
+  if self.names[key] ~= name then self.life:fail("safety: the steps %s and %s share a key", self.names[key], name) end
   local effect = self.effects[name] or { key = key, at = self.life.site:now(), attempts = 0 }
   self.effects[name] = effect
   if tonumber(name:match "^%d+") >= self.first_event then
