@@ -297,7 +297,8 @@ sim-profiles: $(B)/sim
 # Generated lives of an application, on simulated nodes (spec/year).
 .PHONY: year
 year: all
-	@$(IN_TREE) $(LUA) spec/year/main.lua
+	@$(IN_TREE) $(foreach v,SEED SEEDS,$(if $(filter command line,$(origin $(v))),PHUB_SPEC_$(v)='$($(v))')) \
+	  $(LUA) spec/year/main.lua
 
 # What a cluster costs, and how that grows: a row for each NODES:CHILDREN of SCALE (doc/dev/scale.md)
 SCALE ?= 10:10000 100:10000 300:10000 1000:10000 10:1000000
