@@ -79,7 +79,7 @@ static void begin_proof(ph_hub *h, uint64_t number) {
   ph__durable_store_uptime(h);
 }
 
-/* A late probe shows that something has stood still, unless the last one was as slow. */
+/* A late probe shows that something has stalled, unless the last one was as slow. */
 static void end_probe(ph_hub *h, int64_t now) {
   ph_probe *p = &h->uptime.probe;
   int64_t delay = now - p->due;
