@@ -10,6 +10,8 @@ local Site = require "spec.year.world.site"
 local uv = require "luv"
 local workspace = require "spec.year.world.workspace"
 
+local LOG_TAIL_BYTES = 2000 -- more than a line, so that the tail has a time and is unique
+
 ---@class year.failure
 ---@field rule string  the same for failures of one kind
 ---@field text string
@@ -94,7 +96,7 @@ local function print_news(site, last)
   local log = site.cluster:log()
   local _, printed = log:find(last, 1, true)
   io.write(log:sub((printed or 0) + 1))
-  return log:sub(-500)
+  return log:sub(-LOG_TAIL_BYTES)
 end
 
 local function run(life, plan, is_traced)
