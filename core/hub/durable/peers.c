@@ -236,6 +236,13 @@ void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
   }
 }
 
+/* A new member may get the roster through another new one, before it meets a node that knows the
+ * storage which had its name. bury_predecessors would then take it for an old member. */
+static bool is_own_predecessor(const ph_hub *h, const ph_peer *p) {
+  bool is_joining = !h->durable.roster.number;
+  return is_joining && !p->member && strcmp(p->name, h->durable.peers.self->name) == 0;
+}
+
 static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64_t flags) {
   if (id == h->durable.peers.self->status.id) {
     if (!(flags & LISTED_DEAD)) return 0;
@@ -253,6 +260,7 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
     ph__membership_changed(h);
   }
   if (flags & LISTED_DEAD && !PH_BROKEN(FORGET)) die(h, p, flags & LISTED_FORGOTTEN);
+  if (is_own_predecessor(h, p)) die(h, p, false);
   return 0;
 }
 

@@ -1,0 +1,43 @@
+-- Nodes that return with empty directories take the place of their old storages, in any order of meetings.
+local actor = require "phub.actor"
+local folders = require "spec.support.folders"
+local operated = require "spec.support.operated"
+local testing = require "phub.testing"
+
+local PROGRAM = [[
+local Counter = require "phub.actor"("counter", { state = { n = 0 } })
+function Counter:add() self.n = self.n + 1 end
+]]
+
+local function add_to_all()
+  for name = 1, 12 do _G.assert(actor "counter"(name):add()) end
+end
+
+describe("two nodes with new disks", function()
+  after_each(folders.remove)
+
+  it("replace their old storages although one has joined through the other", function()
+    local file = folders.new() .. "/app.lua"
+    folders.write(file, PROGRAM)
+    testing.seeds(3, function()
+      local cluster <close> = testing.cluster { actors = file }
+      cluster[1]:run(add_to_all)
+      for node = 1, 2 do
+        cluster[node]:kill()
+        cluster[node]:erase()
+      end
+      cluster:sleep(1000)
+      cluster:cut({ 1, 2 }, { 3 })
+      for node = 1, 2 do cluster[node]:start() end
+      cluster:sleep(60000)
+      cluster.world:link(2, 3, true)
+      cluster:sleep(60000)
+      cluster:heal()
+      cluster:sleep(60000)
+      local problems = operated.problems(cluster[3])
+      assert.is_nil(problems.missing_nodes)
+      assert.is_table(problems.lost_states)
+      cluster[1]:run(add_to_all)
+    end)
+  end)
+end)
