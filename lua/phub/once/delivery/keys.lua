@@ -116,6 +116,13 @@ local function start_period(self, period)
   set_timer(self)
 end
 
+-- A timer that was saved by a wall clock that was ahead would wake the child late, and its sleep would then not count.
+local function is_timer_late(clock, latest)
+  local _, _, due = core.server_running_timer(core.once_timer)
+  local longest_wait = math.max(clock.ends - latest, 0) + clock.period // STEPS_PER_PERIOD + LATE_WAKE_MS
+  return due ~= nil and due - core.wall() > longest_wait
+end
+
 --- Continues the clock in a new instance, and sets the timer if the last instance could not save it.
 ---@param self phub.once.instance
 ---@param records? table<string, table>  by kind and name; nil for a parked instance
@@ -135,7 +142,7 @@ function keys.resume(self, records)
     latest = select(2, read_clock(self))
   end
   if may_have_slept and proven <= wake_deadline(clock) then clock.ends = math.max(clock.ends, latest) end
-  if not core.once_has_timer() then set_timer(self) end
+  if not core.once_has_timer() or is_timer_late(clock, latest) then set_timer(self) end
 end
 
 --- Keeps the time up to a suspension with the next save. The next instance drops all later time.
