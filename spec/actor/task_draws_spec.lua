@@ -17,6 +17,7 @@ describe("a deploy", function()
     ["adds the first draw"] = { "local v = 7", DRAW },
     ["removes a draw"] = { "math.random(2)" .. DRAW, DRAW },
     ["changes a range"] = { DRAW, "local v = math.random(1 << 50)" },
+    ["replaces a draw with one of a similar range"] = { DRAW, "math.random((1 << 30) - 1) local v = 7" },
     ["adds an equal draw and a sleep"] = { "v = math.random(1 << 30)", "sleep(math.random(1 << 30) % 9)" .. DRAW },
     ["adds a sleep and a suffix"] = { DRAW, "sleep(9)" .. DRAW .. "v = v .. math.random(9)" },
     ["removes a sleep and a suffix"] = { "sleep(9)" .. DRAW .. "v = v .. math.random(9)", DRAW },

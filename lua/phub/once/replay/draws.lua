@@ -23,7 +23,7 @@ local draws = {}
 
 ---@class phub.once.draws  between two actions
 ---@field position integer  of the generator after them
----@field digest integer  of the values
+---@field digest integer  of the ranges and values
 ---@field functions table<integer, true>  the digests of those that have drawn, unless the code's digest covers their files
 ---@field by_site table<integer, phub.once.series>  by site and range
 ---@field by_range table<integer, phub.once.series>
@@ -148,7 +148,7 @@ function draws.make(self, run, files, draw, m, n)
   local bits = (m and value or value * 0x1p53) | 0
   add_draw(of_site, site, run, position, bits)
   add_draw(of_range, site, run, position, bits)
-  drawing.draws.digest = mix(drawing.draws.digest, bits)
+  drawing.draws.digest = mix(mix(drawing.draws.digest, range), bits) -- similar ranges often give the same number
   drawing.last_of_site = of_site
   drawing.last_of_range = of_range
   return value
