@@ -90,10 +90,12 @@ describe("the module for Prosody", function()
     assert.matches("<body>chess: move 1 is e4, by localhost</body>", say("chess", "e4"), 1, true)
     assert.matches("<body>chess: move 2 is d4, by localhost</body>", say("chess", "d4"), 1, true)
     assert.matches("<service-unavailable", say("go", "pass"), 1, true)
-    client:close()
 
     assert.same({ name }, c[1]:sees())
+    -- The client stays, because Prosody's shutdown fails if the signal interrupts its handling of a disconnect.
     prosody:signal "term"
+    ask("", "</stream:stream>")
+    client:close()
     assert.same({ code = 0 }, prosody:wait(30000))
     eventually(function() return #c[1]:sees() == 0 end)
     assert.equal(0, c[1]:logged "is down")
