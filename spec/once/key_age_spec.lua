@@ -175,3 +175,25 @@ for name, url in pairs { directories = false, PostgreSQL = "postgresql:///keys" 
     end
   end)
 end
+
+describe("with PostgreSQL, new keys", function()
+  after_each(folders.remove)
+
+  it("do not age by the time that another node has served while their nodes were paused", function()
+    local c <close> = testing.cluster { nodes = 3, actors = { write(SOURCE), storage = "postgresql:///keys" } }
+    c[3]:run(function() actor "waker"(0, { key = "k", key_lifetime = 10 * LIFETIME }):pay() end)
+    c:sleep(3000)
+    each(c, "pause", 1, 2)
+    c:sleep(1.3 * LIFETIME)
+    c[3]:kill()
+    c:sleep(30000)
+    each(c, "resume", 1, 2)
+    pay(c[1])
+    c:sleep(3000)
+    each(c, "kill", 1, 2)
+    each(c, "start", 1, 2, 3)
+    assert.equal(0, pay(c[1]))
+    c:sleep(LIFETIME // 2)
+    assert.equal(0, pay(c[1]))
+  end)
+end)

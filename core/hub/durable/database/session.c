@@ -255,6 +255,8 @@ static void end_session(ph_hub *h, bool may_be_applied) {
   s->id = s->batch = 0;
   ph__claims_fence(h);
   recall_queries(h, may_be_applied);
+  /* Others may have counted meanwhile. The next session reads before it claims any child. */
+  if (!s->closes) ph__durable_load_uptime(h);
 }
 
 void ph__session_give_up(ph_hub *h) {
