@@ -81,6 +81,7 @@ static void on_loaded(ph_hub *h, ph_query *q, int result) {
 
 void ph__durable_load_uptime(ph_hub *h) {
   if (!h->session || ph__observes(h)) return;
+  ph_hub_query_cancel(h, &h->uptime.load);
   h->uptime.load = (ph_query){.op.kind = PH_DB_UPTIME, .row = take_count, .done = on_loaded};
   ph_hub_query(h, &h->uptime.load);
 }
