@@ -350,13 +350,31 @@ describe("what a test sends to a node:", function()
   end)
 end)
 
+describe("a simulated node", function()
+  it("reads files", function()
+    local function read(path)
+      local file <close> = assert(io.open(path, "rb"))
+      local previous, input <close> = io.input(), io.input(path)
+      local results = { file:read "l", io.read(), select(3, io.open "/nowhere/x"), io.type(input) }
+      io.input(previous)
+      for line in io.lines(path) do table.insert(results, line) end
+      return results
+    end
+    local cluster <close> = testing.cluster { nodes = 1 }
+    assert.same(read "LICENSE", cluster[1]:run(read, "LICENSE"))
+  end)
+end)
+
 describe("a simulated node refuses", function()
   local cluster
   setup(function() cluster = testing.cluster { nodes = 1 } end)
   teardown(function() cluster:close() end)
 
   for name, call in pairs {
-    ["io.open"] = function() io.open "x" end,
+    ["io.open for writing"] = function() io.open("/nowhere/x", "r+") end,
+    ["io.open of /dev/urandom"] = function() io.open "/dev/urandom" end,
+    ["io.lines of /proc/uptime"] = function() io.lines "/proc/uptime" end,
+    ["io.read of the standard input"] = function() io.read() end,
     ["io.popen"] = function() io.popen "true" end,
     ["os.execute"] = function() os.execute "true" end,
     ["os.remove"] = function() os.remove "/nowhere/x" end,

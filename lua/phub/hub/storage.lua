@@ -53,7 +53,7 @@ local function configure_database(checked, given)
 end
 
 local function exists(path)
-  local allowed, file = pcall(io.open, path) -- a simulated node refuses io.open
+  local allowed, file = pcall(io.open, path) -- a simulated node refuses the kernel's files
   return allowed and file ~= nil and file:close()
 end
 

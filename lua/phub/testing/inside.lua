@@ -1,6 +1,6 @@
 -- What a simulated node runs before all else. Time, chance and the end of the program belong to the simulation there.
 local core = require "phub.core"
-require "phub.internal.sources" -- keeps io.open, since a simulated node loads its code from real files
+require "phub.internal.sources" -- keeps io.open, since code may come from any path
 local allow_files = require "phub.testing.refused" ()
 
 ---@class phub.testing.native  functions of the node in C

@@ -6,7 +6,7 @@ local CORE = {
   adopt_fd = "phub.socket",
 }
 local LIBRARIES = {
-  io = { "open", "lines", "popen", "tmpfile", "input", "output", "read" },
+  io = { "popen", "tmpfile", "output" },
   os = { "execute", "remove", "rename", "tmpname" },
   ["socket.core"] = { "tcp", "tcp4", "tcp6", "udp", "udp4", "udp6", "connect", "select", "sleep" },
 }
@@ -24,6 +24,47 @@ local function refuse_fields(module, name)
   for _, field in ipairs(LIBRARIES[name]) do
     if module[field] then module[field] = refusal(("%s.%s"):format(name:match "^%a+", field)) end
   end
+end
+
+local may_write = false
+
+-- The kernel's files and devices differ between two runs.
+---@param path string
+---@return boolean
+local function is_volatile(path)
+  local resolved = core.real_path(path) or path
+  if resolved == "/dev/null" or resolved:find "^/dev/shm/" then return false end
+  local top = resolved:match "^/(%a+)/"
+  return top == "dev" or top == "proc" or top == "sys"
+end
+
+---@param name string  of a function of io
+---@param source any  a path or a file
+local function check_source(name, source)
+  if source == io.stdin then error(text(name .. " of the standard input"), 3) end
+  if type(source) == "string" and is_volatile(source) then error(text(name .. " of " .. source), 3) end
+end
+
+local function restrict_to_reading()
+  local open, lines, input, read = io.open, io.lines, io.input, io.read
+  rawset(io, "open", function(path, mode)
+    local writes = type(mode) == "string" and mode:find "[wa+]"
+    if writes and not may_write then error(text "io.open for writing", 2) end
+    check_source("io.open", path)
+    return open(path, mode)
+  end)
+  rawset(io, "lines", function(path, ...)
+    check_source("io.lines", path or input())
+    return lines(path, ...)
+  end)
+  rawset(io, "input", function(source)
+    if source ~= io.stdin then check_source("io.input", source) end
+    return input(source)
+  end)
+  rawset(io, "read", function(...)
+    check_source("io.read", input())
+    return read(...)
+  end)
 end
 
 -- Such a module can be loaded, and tells the time. What else is called raises an error.
@@ -49,7 +90,7 @@ end
 --- Before any module of phub's that takes these from the core is loaded.
 ---@return fun() allow_files  for tests that run the command `phub` on simulated nodes
 return function()
-  local open, remove, rename = io.open, os.remove, os.rename
+  local remove, rename = os.remove, os.rename
   for field, name in pairs(CORE) do core[field] = refusal(name) end
   local refuse_offload = core.offload
   function core.offload(module, name, ...) -- phub.crypto's hashes depend only on their arguments
@@ -60,10 +101,11 @@ return function()
   function core.curl_open() error("phub.http has no network here: give testing.cluster a function http", 0) end
   function core.log_to() end -- the node's lines go to the test
   refuse_fields(io, "io")
+  restrict_to_reading()
   refuse_fields(os, "os")
   table.insert(package.searchers, 2, search)
   return function()
-    rawset(io, "open", open)
+    may_write = true
     rawset(os, "remove", remove)
     rawset(os, "rename", rename)
   end

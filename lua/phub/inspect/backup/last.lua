@@ -21,8 +21,8 @@ local retry_at = {} ---@type table<string|integer, number>
 ---@param directory string
 ---@return integer
 local function read_file(directory)
-  local is_allowed, file = pcall(io.open, directory .. FILE) -- A simulated node refuses io.open.
-  if not is_allowed or not file then return 0 end
+  local file = io.open(directory .. FILE)
+  if not file then return 0 end
   local time = file:read "n"
   file:close()
   return math.tointeger(time or 0) or 0
