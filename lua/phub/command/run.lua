@@ -6,6 +6,7 @@ local MOST_PORTS = 65535
 local ADDRESSES = { "listen", "advertise", "status", "http" }
 local TIMEOUT = "heartbeat-timeout"
 local KEY_MEMORY, MIB = "max-key-memory", 1024 * 1024
+local THREADS = "offload-threads"
 
 ---@class phub.command.launcher  the part in which `phub serve` differs from `phub run`
 ---@field name string  of the command
@@ -55,6 +56,7 @@ local function run_one(given, program)
     cookie = secrets.cookie, tls = secrets.tls, heartbeat_timeout = tonumber(given[TIMEOUT]),
     exit_when_replaced = true, zone = given.zone,
     max_key_memory = given[KEY_MEMORY] and math.tointeger(given[KEY_MEMORY] * MIB),
+    offload_threads = math.tointeger(tonumber(given[THREADS])),
     status = given.status and { listen = given.status, token = secrets.status_token },
   }
   if not ok then return command.misused(tostring(err)) end
@@ -100,6 +102,7 @@ local function spec_of(given, i, names, env, launcher)
   end
   add_option(words, TIMEOUT, given[TIMEOUT])
   add_option(words, KEY_MEMORY, given[KEY_MEMORY])
+  add_option(words, THREADS, given[THREADS])
   for _, where in ipairs(given.join or {}) do add_option(words, "join", where) end
   for other, name in ipairs(names) do
     local address = port_after(given.advertise or given.listen, other)
@@ -162,6 +165,7 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     [TIMEOUT] = { value = "MS", help = "how long a node may be silent (default: 8000; 2000 suits one data centre)" },
     zone = { value = "NAME", help = "what fails together with this node, such as its host (default: PHUB_ZONE)" },
     [KEY_MEMORY] = { value = "MIB", help = "refuse new idempotency keys while a node has this many MiB of them" },
+    [THREADS] = { value = "COUNT", help = "how many calls of process.offload may run at once (default: 4)" },
     n = { value = "COUNT", help = "the number of nodes to run, typically one per core" },
   },
   this_program = this_program,
@@ -175,6 +179,10 @@ A node that fails is restarted, and all nodes exit when this command exits or is
     local key_memory = math.tointeger(tonumber(given[KEY_MEMORY] or 1))
     if not key_memory or key_memory < 1 or key_memory > MIB then
       return command.misused "--max-key-memory: a number of MiB from 1 to 1048576 expected, without a unit"
+    end
+    local threads = math.tointeger(tonumber(given[THREADS] or 1))
+    if not threads or threads < 1 or threads > 1024 then
+      return command.misused "--offload-threads: a number from 1 to 1024 expected"
     end
     local zone, err = require "phub.internal.node_options".read_zone(given.zone)
     if err then return command.misused(err.message) end

@@ -1,4 +1,4 @@
--- Runs scrypt in the threads of process.offload, in the order of the calls, and leaves threads for other work.
+-- Runs scrypt in threads, in the order of the calls, and leaves cores for other work.
 --
 -- Workers wait for the threads, not the callers. A thread cannot be interrupted, so callers that are killed at a timeout
 -- would otherwise free their places early, and fill the pool.

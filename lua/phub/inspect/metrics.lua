@@ -1,5 +1,6 @@
 -- phub.metrics: what this node does, in numbers.
 local core = require "phub.core"
+local resources = require "phub.inspect.resources"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
 
@@ -69,19 +70,14 @@ metrics.TOTALS = {
   { "busy_seconds_total", "counter", "Time for which processes have run." },
   { "cpu_seconds_total", "counter", "CPU time of the program, in all threads." },
   { "memory_bytes", "gauge", "Resident memory of the program." },
+  { "memory_limit_bytes", "gauge", "Memory of the host or the limit of a cgroup, whichever is fuller." },
+  { "memory_limit_used_bytes", "gauge", "What all programs use of that limit, without reclaimable caches." },
   { "lua_memory_bytes", "gauge", "Memory that Lua uses." },
   { "keys", "gauge", "Idempotency keys in this node's memory, those of replicas included." },
   { "key_memory_bytes", "gauge", "Memory that these keys and their replies take." },
   { "log_errors_total", "counter", "Errors in the log." },
   { "log_warnings_total", "counter", "Warnings in the log." },
 }
-
-local function resident()
-  local allowed, opened = pcall(io.open, "/proc/self/status") -- a simulated node refuses io.open
-  local file <close> = allowed and opened
-  local kib = file and file:read "a":match "VmRSS:%s*(%d+)"
-  return kib and kib * 1024 or 0
-end
 
 --- The statistics of this node's hubs, in the order of their ids.
 ---@return phub.hub_stats[]
@@ -109,7 +105,10 @@ function metrics.read()
   values.tasks, values.waiting_tasks = counts.running + counts.waiting + counts.suspended, counts.waiting
   values.cpu_seconds_total = os.clock()
   values.key_memory_bytes, values.keys = core.key_memory()
-  values.memory_bytes = resident()
+  values.memory_bytes = resources.resident()
+  local limit = resources.memory_limit()
+  values.memory_limit_bytes = limit and limit.bytes or 0
+  values.memory_limit_used_bytes = limit and limit.used or 0
   values.lua_memory_bytes = math.floor(collectgarbage "count" * 1024)
   return values
 end

@@ -8,9 +8,11 @@ local groups = require "phub.inspect.groups"
 local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
 local readiness = require "phub.hub.readiness"
+local resources = require "phub.inspect.resources"
 local zone = require "phub.peer.zone"
 
 ---@class phub.problem.facts : phub.hub_stats
+---@field is_first_hub boolean  this hub reports the problems of the whole OS process
 ---@field waiting table<string, integer>  children without an instance, by reason
 ---@field suspended phub.once.stuck[]  children on this node
 ---@field failing_senders phub.once.stuck[]  likewise, those with a failing cast
@@ -315,6 +317,8 @@ return {
       if text then report { text = text } end
     end,
   },
+  resources.low_memory,
+  resources.offload_full,
   {
     name = "gateway_full", severity = "critical", allows_stop = true,
     advice = "Raise the gateway's limit, or add nodes.",

@@ -63,6 +63,7 @@ local function gather_facts(waiting)
   for _, facts in ipairs(all) do
     local id = facts.hub.hub_id
     facts.waiting, facts.suspended, facts.failing_senders = waiting[id] or {}, {}, {}
+    facts.is_first_hub = facts == all[1]
     facts.unrestored = find_unrestored(children, id)
     for _, child in ipairs(children) do
       if child.hub == id and child.suspended then table.insert(facts.suspended, child) end

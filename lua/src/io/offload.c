@@ -4,6 +4,9 @@
  * Jobs wait in `queue` until a thread is free. Finished ones go to `done`, and the interpreter is
  * woken to hand them to their callers.
  *
+ * The application's jobs and each kind of phub's own have separate pools, so that a locked table
+ * or a silent name server delays no other kind.
+ *
  * A job belongs to the task that waits for it (lph_task.job). When that wait ends, whatever the
  * reason, the task drops the job: one in the queue is never run, and one that runs is freed by its
  * thread.
@@ -22,6 +25,7 @@
 #include <lualib.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/thread.h"
 #include "io/command.h"
@@ -29,10 +33,16 @@
 
 typedef enum job_state { QUEUED, RUNS, DROPPED, DONE } job_state;
 
+typedef enum pool_kind { APPLICATION, HASHES, HOST_NAMES } pool_kind;
+
+enum { NAME_SIZE = 128 };
+
 struct lph_job {
-  ph_list list;   /* in lph_pool.queue or done; in none while it runs */
+  ph_list list;   /* in lph_pool.queue, running or done */
   lph_task *task; /* the caller */
   job_state state;
+  lph_pool *pool;
+  char name[NAME_SIZE]; /* module.function */
   size_t max_message;
   ph_buf data;    /* packed: package.path, package.cpath and `count` arguments; then the results */
   uint32_t count; /* arguments of the thread's function; then results */
@@ -42,12 +52,15 @@ struct lph_job {
 
 struct lph_pool {
   ph_env env;
+  pool_kind kind;
+  lph_pool *next;        /* of the same Lua state */
   pthread_mutex_t mutex; /* for all below, and for the jobs in the lists */
   pthread_cond_t changed;
   ph_rt *rt; /* NULL: the Lua state is closing */
-  ph_list queue, done;
-  unsigned threads, busy;
-  sigset_t signals; /* that the interpreter's thread had blocked when the pool was made */
+  ph_list queue, running, done;
+  unsigned threads, busy, most;
+  uint64_t full_since; /* ns; 0: another job would not have to wait */
+  sigset_t signals;    /* that the interpreter's thread had blocked when the pool was made */
   size_t queued;
   pthread_t ended; /* the last idle thread that has ended, if `some_ended` */
   bool some_ended;
@@ -135,6 +148,14 @@ static void run(lua_State *L, lph_pool *p, lph_job *j) {
   lph_text(L, -1, j->why, sizeof j->why);
 }
 
+/* The mutex is held, and the number of jobs has changed. */
+static void update_full_since(lph_pool *p) {
+  if (p->busy + p->queued < p->most)
+    p->full_since = 0;
+  else if (!p->full_since)
+    p->full_since = ph_now(&p->env);
+}
+
 /* The mutex is held. Waits for the next job; NULL: the Lua state is closing. */
 static lph_job *take(lph_pool *p) {
   while (p->rt && ph_list_empty(&p->queue)) pthread_cond_wait(&p->changed, &p->mutex);
@@ -143,12 +164,15 @@ static lph_job *take(lph_pool *p) {
   p->queued--;
   p->busy++;
   j->state = RUNS;
+  ph_list_push(&p->running, &j->list);
   return j;
 }
 
 /* The mutex is held. */
 static void give_back(lph_pool *p, lph_job *j) {
   p->busy--;
+  update_full_since(p);
+  ph_list_remove(&j->list);
   if (j->state == DROPPED) {
     job_free(&p->env, j);
     return;
@@ -222,28 +246,46 @@ static int start_thread(lph_pool *p) {
 /* ---- The pool, seen from the interpreter -------------------------------------------------------
  */
 
-static int open_pool(lph_ctx *ctx) {
-  if (ctx->threads) return 0;
-  lph_pool *p = ph_zalloc(ctx->env, sizeof *p);
-  if (!p) return PH_ENOMEM;
+static pool_kind kind_of(const char *module) {
+  if (strcmp(module, "phub.core") == 0) return HASHES;
+  if (strcmp(module, "phub.socket.resolver") == 0) return HOST_NAMES;
+  return APPLICATION;
+}
+
+static lph_pool *find_pool(const lph_ctx *ctx, pool_kind kind) {
+  lph_pool *p = ctx->threads;
+  while (p && p->kind != kind) p = p->next;
+  return p;
+}
+
+/* NULL: no memory */
+static lph_pool *open_pool(lph_ctx *ctx, pool_kind kind) {
+  lph_pool *p = find_pool(ctx, kind);
+  if (p) return p;
+  p = ph_zalloc(ctx->env, sizeof *p);
+  if (!p) return NULL;
+  p->kind = kind;
+  p->next = ctx->threads;
   p->env = *ctx->env;
   p->rt = ctx->rt;
   pthread_sigmask(SIG_SETMASK, NULL, &p->signals);
   ph_list_init(&p->queue);
+  ph_list_init(&p->running);
   ph_list_init(&p->done);
   if (pthread_mutex_init(&p->mutex, NULL) != 0) goto no_mutex;
   if (pthread_cond_init(&p->changed, NULL) != 0) goto no_cond;
   ctx->threads = p;
-  return 0;
+  return p;
 no_cond:
   pthread_mutex_destroy(&p->mutex);
 no_mutex:
   ph_free(ctx->env, p);
-  return PH_ENOMEM;
+  return NULL;
 }
 
 void lph_offload_stop(lph_pool *p) {
   if (!p) return;
+  lph_offload_stop(p->next);
   pthread_mutex_lock(&p->mutex);
   p->rt = NULL;
   pthread_cond_broadcast(&p->changed);
@@ -254,6 +296,7 @@ void lph_offload_stop(lph_pool *p) {
 
 void lph_offload_free(lph_pool *p) {
   if (!p) return;
+  lph_offload_free(p->next);
   pthread_mutex_lock(&p->mutex);
   p->left = p->threads > 0;
   bool last = !p->left;
@@ -264,6 +307,7 @@ void lph_offload_free(lph_pool *p) {
 void lph_offload_ready(lph_pool *p) {
   ph_list done;
   if (!p) return;
+  lph_offload_ready(p->next);
   ph_list_init(&done);
   pthread_mutex_lock(&p->mutex);
   ph_list_move(&done, &p->done);
@@ -276,12 +320,14 @@ void lph_offload_ready(lph_pool *p) {
 static int enqueue(lph_pool *p, lph_job *j, unsigned most) {
   int rc = 0;
   pthread_mutex_lock(&p->mutex);
+  p->most = most;
   if (p->threads - p->busy <= p->queued && p->threads < most) rc = start_thread(p);
   if (p->threads > 0) {
     rc = 0;
     j->state = QUEUED;
     ph_list_push(&p->queue, &j->list);
     p->queued++;
+    update_full_since(p);
     pthread_cond_signal(&p->changed);
   }
   pthread_mutex_unlock(&p->mutex);
@@ -289,12 +335,13 @@ static int enqueue(lph_pool *p, lph_job *j, unsigned most) {
 }
 
 static void drop_job(lph_task *t) {
-  lph_pool *p = t->ctx->threads;
   lph_job *j = t->job;
+  lph_pool *p = j->pool;
   t->job = NULL;
   pthread_mutex_lock(&p->mutex);
   bool runs = j->state == RUNS;
   if (j->state == QUEUED) p->queued--;
+  update_full_since(p);
   j->state = DROPPED;
   if (!runs) ph_list_remove(&j->list);
   pthread_mutex_unlock(&p->mutex);
@@ -330,6 +377,11 @@ static int pack_paths(lua_State *L, lph_ctx *ctx, lph_job *j) {
   return rc;
 }
 
+static unsigned most_threads(const lph_ctx *ctx, const lph_pool *p) {
+  bool keeps_default = p->kind != APPLICATION && ctx->most_threads < LPH_OFFLOAD_THREADS;
+  return keeps_default ? LPH_OFFLOAD_THREADS : ctx->most_threads;
+}
+
 /* offload(module, function, ...) */
 static int process_offload(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
@@ -337,10 +389,13 @@ static int process_offload(lua_State *L) {
   luaL_checktype(L, 1, LUA_TSTRING);
   luaL_checktype(L, 2, LUA_TSTRING);
   lph_task *t = lph_wait_begin(L, ctx);
-  lph_job *j = open_pool(ctx) == 0 ? ph_zalloc(ctx->env, sizeof *j) : NULL;
+  lph_pool *p = open_pool(ctx, kind_of(lua_tostring(L, 1)));
+  lph_job *j = p ? ph_zalloc(ctx->env, sizeof *j) : NULL;
   if (!j) return lph_error(L, PH_ENOMEM, NULL);
   ph_list_init(&j->list);
-  ph_buf_init(&j->data, &ctx->threads->env);
+  ph_buf_init(&j->data, &p->env);
+  snprintf(j->name, sizeof j->name, "%s.%s", lua_tostring(L, 1), lua_tostring(L, 2));
+  j->pool = p;
   j->task = t;
   j->state = DONE;
   j->count = (uint32_t)n;
@@ -351,7 +406,7 @@ static int process_offload(lua_State *L) {
   if (rc == 0) rc = pack(L, ctx, j, 1, 2, "names");
   if (rc == 0) rc = pack(L, ctx, j, 3, n, "args");
   if (rc == 0) rc = ph_wait(lph_waiter(t), PH_NEVER);
-  if (rc == 0) rc = enqueue(ctx->threads, j, ctx->most_threads);
+  if (rc == 0) rc = enqueue(p, j, most_threads(ctx, p));
   if (rc == 0) return lph_wait(L, t, finished);
   char why[LPH_PATH];
   snprintf(why, sizeof why, "%s", j->why);
@@ -359,7 +414,39 @@ static int process_offload(lua_State *L) {
   return rc == PH_ENOMEM ? lph_error(L, rc, NULL) : lph_error(L, rc, "%s", why);
 }
 
-static const luaL_Reg functions[] = {{"offload", process_offload}, {NULL, NULL}};
+static size_t copy_names(const ph_list *jobs, char (*names)[NAME_SIZE], size_t room) {
+  size_t count = 0;
+  for (ph_list *l = jobs->next; l != jobs && count < room; l = l->next)
+    memcpy(names[count++], PH_CONTAINER(l, lph_job, list)->name, NAME_SIZE);
+  return count;
+}
+
+/* offload_full() -> ms for which the application's pool has been full, the number of queued calls,
+ * and a list of the names of the running ones; nothing if the pool is not full */
+static int offload_full(lua_State *L) {
+  lph_pool *p = find_pool(lph_get(L), APPLICATION);
+  if (!p) return 0;
+  size_t room = p->most;
+  char(*names)[NAME_SIZE] = lua_newuserdatauv(L, room * NAME_SIZE, 0);
+  pthread_mutex_lock(&p->mutex);
+  uint64_t since = p->full_since;
+  size_t queued = p->queued;
+  size_t count = copy_names(&p->running, names, room);
+  count += copy_names(&p->queue, names + count, room - count); /* these are about to start */
+  pthread_mutex_unlock(&p->mutex);
+  if (!since) return 0;
+  lua_pushinteger(L, (lua_Integer)((ph_now(&p->env) - since) / PH_MS(1)));
+  lua_pushinteger(L, (lua_Integer)queued);
+  lua_createtable(L, (int)count, 0);
+  for (size_t i = 0; i < count; i++) {
+    lua_pushstring(L, names[i]);
+    lua_rawseti(L, -2, (lua_Integer)i + 1);
+  }
+  return 3;
+}
+
+static const luaL_Reg functions[] = {
+    {"offload", process_offload}, {"offload_full", offload_full}, {NULL, NULL}};
 
 void lph_open_offload(lph_ctx *ctx, lua_State *L) {
   ctx->most_threads = ctx->most_threads ? ctx->most_threads : LPH_OFFLOAD_THREADS;
