@@ -102,20 +102,65 @@ describe("phub serve", function()
     assert.same({ code = 130 }, node.process:wait(gateway.MS))
   end)
 
+  it("reloads for what the program and its threads have read, but not for what they write", function()
+    local function save(name, text)
+      folders.write(folder .. "/new", text)
+      assert(os.rename(folder .. "/new", folder .. "/" .. name))
+    end
+    save("files.lua", ("local folder = %q\n"):format(folder .. "/") .. [[
+      local files = {}
+      function files.read(name)
+        local file <close> = io.open(folder .. name)
+        return file and file:read "a" or "-"
+      end
+      function files.append(name) io.open(folder .. "./" .. name, "a"):write "x":close() end
+      function files.run(name) os.execute(("echo x >>'%s%s'"):format(folder, name)) end
+      return files
+    ]])
+    save("report.lua", 'return { render = function() return require "step" .. require "files".read "footer" end }')
+    save("app.lua", [[
+      local phub, files = require "phub", require "files"
+      for _, name in ipairs { "own", "of thread", "of command" } do files.read(name) end
+      io.open "/proc/uptime":close()
+      local header = files.read "header"
+      phub.gateway.route("GET /", function()
+        files.append "own"
+        files.run "of command"
+        phub.process.offload("files", "append", "of thread")
+        return { body = header .. files.read "body" .. phub.process.offload("report", "render") }
+      end)
+    ]])
+    save("header", "h")
+    local node = gateway.serve(file, { args = { "--reload" } })
+    assert.equal("h-1-", (select(2, node:get "/")))
+    for _, edit in ipairs {
+      { "header", "H", "H-1-" }, { "body", "B", "HB1-" }, { "step.lua", "return 2", "HB2-" }, { "footer", "F", "HB2F" },
+    } do
+      save(edit[1], edit[2])
+      assert.equal(edit[3], (select(2, next_node(node.process):get "/")))
+    end
+    node.process:expect_error("footer has changed", gateway.MS)
+    local causes = {}
+    for name in node.process.errors:gmatch "([^/]*) has changed" do table.insert(causes, name) end
+    assert.same({ "header", "body", "step.lua", "footer" }, causes)
+  end)
+
   for failure, open in pairs {
-    ["a lack of descriptors"] = [[nil, "Too many open files", 24]],
-    ["an interrupted read"] = [[setmetatable({ read = function() return nil, "EINTR", 4 end }, { __close = type })]],
+    ["a lack of descriptors"] = "nil",
+    ["an interrupted read"] =
+      [[setmetatable({ read = function() return nil, "EINTR", 4 end }, { __close = type }), 1]],
   } do
     it("does not take " .. failure .. " for a changed file", function()
       folders.write(file, COUNTER .. ([[
         require "phub.gateway".route("POST /exhaust", function()
-          local open, refused = io.open, 0
-          function io.open()
+          local core = require "phub.core"
+          local open, refused = core.open_file, 0
+          function core.open_file()
             refused = refused + 1
             return %s
           end
           repeat require "phub.process".sleep(10) until refused >= 6
-          io.open = open
+          core.open_file = open
           return { json = "survived" }
         end)
       ]]):format(open))

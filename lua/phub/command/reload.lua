@@ -2,9 +2,10 @@
 --
 -- The node leaves gracefully, and a new one replaces it in the same OS process. So signals, the terminal and `-n` work as
 -- they do without the option.
+local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local file_notes = require "phub.internal.file_notes"
 local leaving = require "phub.internal.leaving"
-local loads = require "phub.command.loads"
 local node = require "phub.node"
 local out = require "phub.command.print"
 local readiness = require "phub.hub.readiness"
@@ -12,42 +13,87 @@ local readiness = require "phub.hub.readiness"
 local reload = {}
 
 local POLL_MS = 100
-local IS_TRANSIENT = { [4] = true, [12] = true, [23] = true, [24] = true } -- EINTR, ENOMEM, ENFILE, EMFILE
+local FILES_PER_POLL = 200
+local ASK_MS = 1000
 
-local MISSING = {} -- or unreadable for good
-local UNKNOWN = {} -- the node has lacked the descriptors or the memory to find out
+---@class phub.reload.input
+---@field path string
+---@field version string  from before the file was first used
+---@field is_code? true
+---@field is_output? true  the program has turned out to write the file
 
-local texts = {} ---@type table<string, string|table>  by path, from before the file was loaded
+local inputs = {} ---@type phub.reload.input[]
+local by_path = {} ---@type table<string, phub.reload.input>
+local outputs = { write = {}, command = {} } ---@type table<phub.file_use, string[]>
 
+---@param use phub.file_use
 ---@param path string
----@return string|table  the text, MISSING or UNKNOWN
-local function read(path)
-  local file <close>, _, errno = io.open(path, "rb")
-  local text
-  if file then text, _, errno = file:read "a" end
-  return text or IS_TRANSIENT[errno] and UNKNOWN or MISSING
+---@param version string
+local function add(use, path, version)
+  if outputs[use] then return table.insert(outputs[use], path) end
+  if not by_path[path] then
+    by_path[path] = { path = path, version = version }
+    table.insert(inputs, by_path[path])
+  end
+  if use == "load" then by_path[path].is_code = true end
 end
 
----@param path any
-local function note(path)
-  if type(path) == "string" and texts[path] == nil then texts[path] = read(path) end
+--- The same text for all spellings of a path, also if the file is missing.
+---@param path string
+---@return string
+local function resolve(path)
+  local folder, name = path:match "^(.-)([^/]*)$"
+  return core.real_path(path) or (core.real_path(folder .. ".") or folder) .. "/" .. name
 end
 
---- Notes the files of `require`, `dofile` and `loadfile` from now on.
----@param directory string  where a missing module is expected to appear
-function reload.track(directory) loads.watch(note, directory) end
+---@param paths string[]
+---@param resolved string
+---@return boolean
+local function includes(paths, resolved)
+  for _, path in ipairs(paths) do
+    if resolve(path) == resolved then return true end
+  end
+  return false
+end
+
+---@param resolved string
+---@param is_code? boolean
+---@return boolean
+local function writes_file(_, resolved, is_code)
+  file_notes.take(add)
+  if includes(outputs.write, resolved) then return true end
+  return not is_code and includes(outputs.command, resolved)
+end
+
+--- Notes the files that the program uses from now on.
+function reload.track()
+  ask.handle("writes_file", writes_file)
+  file_notes.take(add)
+  file_notes.track()
+end
+
+---@param input phub.reload.input
+---@return boolean
+local function is_edited(input)
+  if input.is_output then return false end
+  local version = file_notes.version(input.path)
+  if input.version == file_notes.UNKNOWN then input.version = version end
+  if version == input.version or version == file_notes.UNKNOWN then return false end
+  local answers = ask.all({ "writes_file", resolve(input.path), input.is_code }, ASK_MS) -- the nodes of -n share files
+  for _, writes in pairs(answers) do
+    if writes then input.is_output = true end
+  end
+  return not input.is_output
+end
 
 ---@return string  the path of a changed file
 local function await_change()
   while true do
     core.sleep(POLL_MS)
-    for path, text in pairs(texts) do
-      local current = read(path)
-      if text == UNKNOWN then
-        texts[path] = current
-      elseif current ~= UNKNOWN and current ~= text then
-        return path
-      end
+    file_notes.take(add)
+    for i, input in ipairs(inputs) do
+      if is_edited(input) then return input.path end
+      if i % FILES_PER_POLL == 0 then core.sleep(POLL_MS) end
     end
   end
 end

@@ -116,15 +116,14 @@ end
 
 -- Errors of the program are shown, and the node then waits for the next change.
 ---@param given table
----@param directory string
 ---@return function
-local function reloading(given, directory)
+local function reloading(given)
   local words = run.this_program()
   table.move(arg, 1, #arg, #words + 1, words)
   return function(...)
     local reload, phub = require "phub.command.reload", require "phub"
     local run_loop = phub.run
-    reload.track(directory)
+    reload.track()
     reload.on_change(words)
     local program, problem = loadfile(given[1])
     if program then
@@ -144,7 +143,7 @@ local function load_program(given)
   if given[HOSTS] then allowed_hosts.restrict(given[HOSTS]) end
   local directory = given[1]:match "^.*/" or "./"
   package.path = ("%s?.lua;%s?/init.lua;%s"):format(directory, directory, package.path)
-  if given.reload and require "phub.core".real_path(given[1]) then return reloading(given, directory) end
+  if given.reload and require "phub.core".real_path(given[1]) then return reloading(given) end
   local program, problem = loadfile(given[1])
   return program and function(...) run_serving(given, program, exit_with, ...) end, problem
 end

@@ -2,6 +2,8 @@
 local core = require "phub.core"
 require "phub.internal.error"
 
+if core.file_notes_wanted() then require "phub.internal.file_notes".track() end
+
 -- The message handler: an error as the reasons of processes have it.
 local function describe(value)
   local travels = core.copy(value)

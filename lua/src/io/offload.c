@@ -29,6 +29,7 @@
 
 #include "base/thread.h"
 #include "io/command.h"
+#include "io/file_notes.h"
 #include "io/io.h"
 
 typedef enum job_state { QUEUED, RUNS, DROPPED, DONE } job_state;
@@ -451,4 +452,5 @@ static const luaL_Reg functions[] = {
 void lph_open_offload(lph_ctx *ctx, lua_State *L) {
   ctx->most_threads = ctx->most_threads ? ctx->most_threads : LPH_OFFLOAD_THREADS;
   lph_setfuncs(ctx, L, functions);
+  lph_setfuncs(ctx, L, lph_file_note_functions);
 }

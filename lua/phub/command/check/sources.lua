@@ -25,7 +25,7 @@ end
 ---@param main string
 function sources.track(main)
   add(main)
-  require "phub.command.loads".watch(add)
+  require "phub.internal.loads".watch(add)
 end
 
 --- The first "FILE:LINE" of the program at the beginning of a line of an error or a traceback.
