@@ -3,6 +3,7 @@ local http = require "socket.http"
 local socket = require "socket"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local name_number = require "spec.support.name_number"
 local free_ports = require "spec.support.free_ports"
 local os_process = require "spec.support.os_process"
 
@@ -21,7 +22,7 @@ describe("phub run", function()
   before_each(function()
     path = os.tmpname()
     next_name = next_name + 1
-    prefix = ("run%d-%d-"):format(require "luv".os_getpid(), next_name)
+    prefix = ("run%d-%d-"):format(name_number, next_name)
   end)
   after_each(function()
     os.remove(path)

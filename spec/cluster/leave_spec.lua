@@ -1,9 +1,9 @@
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local name_number = require "spec.support.name_number"
 local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local saver = require "spec.support.saver"
-local uv = require "luv"
 
 local CHILDREN = 60
 local CALL_MS = 4000 -- longer than a state may take to be handed over when no node leaves
@@ -187,7 +187,7 @@ describe("a program that ends by itself", function()
         assert(phub.start_children("h", specs, { awaitable = true })):await()
         for _, spec in ipairs(specs) do assert(phub.call("h", spec.id, 5)) end
       ]], CHILDREN)
-      local name = ("ends%d-%d@127.0.0.1"):format(uv.os_getpid(), i)
+      local name = ("ends%d-%d@127.0.0.1"):format(name_number, i)
       local p = os_process.lua(NODE .. way[2], { args = { name, c[1].address } })
       assert.same({ code = way[3] }, p:wait())
       local sum = c[1]:eval([[

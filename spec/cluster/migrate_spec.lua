@@ -5,6 +5,13 @@ local COUNT = 12
 
 local function where(node, id) return (node:eval([[ return (next(select(2, phub.child_lookup("h", ...)))) ]], id)) end
 
+local function hashed_to(node, id, names)
+  return node:eval([[
+    local id, names = ...
+    return phub.strategy.distribution.consistent_hashing:belongs_to("h", { id }, 1, names)[id][1]
+  ]], id, names)
+end
+
 -- What a call of migrate_child on that node gives: true, or the error's code and reason.
 local function migrate(node, ...)
   return node:eval([[
@@ -44,11 +51,13 @@ describe("a child that is moved to a chosen node", function()
       assert.equal(i, c[1]:eval([[ return phub.call("h", ..., "get").n ]], "c" .. i))
     end
     for i = 1, COUNT do assert.is_true(migrate(third, "c" .. i)) end -- the strategy chooses again
-    eventually(function()
-      local on = {}
-      for i = 1, COUNT do on[where(c[1], "c" .. i)] = true end
-      return on[c[1].name] and on[third.name]
-    end)
+    local names, moved = { c[1].name, c[2].name, third.name }, 0
+    for i = 1, COUNT do
+      local chosen = hashed_to(third, "c" .. i, names)
+      eventually(function() return where(c[1], "c" .. i) == chosen end)
+      if chosen ~= c[2].name then moved = moved + 1 end
+    end
+    assert.is_true(moved > 0)
   end)
 
   it("stays where it was if it cannot start there", function()

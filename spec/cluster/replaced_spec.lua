@@ -2,6 +2,7 @@
 -- timeout: 120
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local name_number = require "spec.support.name_number"
 local free_ports = require "spec.support.free_ports"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
@@ -50,7 +51,7 @@ describe("a node whose name another process has taken", function()
 
   it("ends its program gracefully, with a code of its own, where that is wanted", function()
     local c = cluster.start(1, { node = "{ " .. FAST .. " }" })
-    local name = ("replaced-%d@127.0.0.1"):format(require "luv".os_getpid())
+    local name = ("replaced-%d@127.0.0.1"):format(name_number)
     local old = os_process.lua(([[
       local phub = require "phub"
       phub.run(function()
@@ -74,7 +75,7 @@ describe("a node whose name another process has taken", function()
   for _, command in ipairs { "run", "serve" } do
     it(("makes phub %s exit with an error"):format(command), function()
       local c = cluster.start(1, { node = "{ " .. FAST .. " }", hub = false })
-      local name = ("replaced-%d@127.0.0.1"):format(require "luv".os_getpid())
+      local name = ("replaced-%d@127.0.0.1"):format(name_number)
       local file = folders.new() .. "/app.lua"
       assert(io.open(file, "w")):write [[ require "phub.actor"("counter", {}) ]]:close()
       local args = { command, file, "--name", name,

@@ -1,15 +1,15 @@
 -- The examples that serve clients: the chat, the workers and others, each on three nodes, one of which is killed.
-local uv = require "luv"
 local phub = require "phub"
 local socket = require "phub.socket"
 local eventually = require "spec.support.eventually"
+local name_number = require "spec.support.name_number"
 local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
 -- The nodes of one example, and the ports on which they take clients. `given`: a port to listen on, or what else it needs.
 local function start(script, given)
-  local nodes, ports, first = {}, {}, ("%s-%d-"):format(script:match "[^/]+$", uv.os_getpid())
+  local nodes, ports, first = {}, {}, ("%s-%d-"):format(script:match "[^/]+$", name_number)
   for i = 1, 3 do
     nodes[i] = os_process.script(("examples/%s.lua"):format(script),
       { args = { first .. i, given or "0", i > 1 and first .. "1@127.0.0.1" or nil } })
@@ -61,7 +61,7 @@ describe("the example", function()
   end)
 
   it("chat: lets a client go that does not read", function()
-    local node = os_process.script("examples/chat/chat.lua", { args = { "alone-" .. uv.os_getpid(), "0" } })
+    local node = os_process.script("examples/chat/chat.lua", { args = { "alone-" .. name_number, "0" } })
     local port = node:expect "^ready\t(%d+)$"
     local line, rounds = ("x"):rep(4000) .. "\n", 80
     phub.run(function()

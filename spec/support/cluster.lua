@@ -16,6 +16,7 @@ local uv = require "luv"
 local os_process = require "spec.support.os_process"
 local eventually = require "spec.support.eventually"
 local free_ports = require "spec.support.free_ports"
+local name_number = require "spec.support.name_number"
 local values = require "spec.support.values"
 local certificates = require "spec.support.certificates"
 
@@ -197,7 +198,7 @@ end
 function cluster.start(n, options)
   next_cluster = next_cluster + 1
   local self = setmetatable({ options = options or {}, count = 0 }, Cluster)
-  self.prefix = self.options.name or ("c%d-%d-"):format(uv.os_getpid(), next_cluster)
+  self.prefix = self.options.name or ("c%d-%d-"):format(name_number, next_cluster)
   for _ = 1, n do
     self:add()
   end

@@ -12,6 +12,7 @@ local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
 local os_process = require "spec.support.os_process"
+local name_number = require "spec.support.name_number"
 
 local gateway = { SECRET = "the-secret-of-the-gateway-in-these-specs", MS = 60000, APP = "spec/support/served.lua" }
 
@@ -166,7 +167,7 @@ end
 --- A name that no other node of this host has.
 function gateway.name()
   count = count + 1
-  return ("gateway%d_%d_"):format(uv.os_getpid(), count)
+  return ("gateway%d_%d_"):format(name_number, count)
 end
 
 ---@param options { secret?: string, args?: string[], within?: string[], tree?: string }
