@@ -139,7 +139,7 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert.matches("3 of 3 actors deleted", phub "each coupon --delete --yes --file DIR/coupons")
       assert.matches("voucher:2\n", phub "each voucher tenant=other --delete --yes --file DIR/voucher")
       assert.matches("1 of 1 actor deleted", phub "each voucher --delete --yes --file DIR/vouchers")
-      assert.not_matches("[cv]ou[pc]", phub "state export" .. phub "ps")
+      assert.not_matches("[cv]ou[pc]", phub "state export" .. phub "ps --all")
       assert.matches("no actor type coupon", phub("each coupon --delete --yes", 1))
     end)
 

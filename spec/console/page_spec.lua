@@ -62,6 +62,14 @@ describe("the console's page", function()
     end, MS)
   end)
 
+  it("shows what takes the memory of a node", function()
+    node:post("/archive/a/put", {})
+    click "Usage"
+    see "Busiest"
+    see "archive\t"
+    see "Memory\tUnread"
+  end)
+
   it("filters, orders and pages actors, and restores the view from its URL", function()
     node:post("/list/news/import", { count = 300 })
     eventually(function() return console:ask("count", { type = "subscriber", where = {} }) == 300 end, MS)

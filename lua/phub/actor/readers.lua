@@ -9,6 +9,7 @@
 -- woken.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local cpu_shares = require "phub.inspect.cpu_shares"
 local errors = require "phub.internal.error"
 local helpers = require "phub.actor.base.helpers"
 local messages = require "phub.actor.base.messages"
@@ -156,6 +157,11 @@ end
 
 local function left(deadline) return math.max(deadline - core.now(), 0) end
 
+local function read_packed(packed, def, name, message, call)
+  local data, reader = states.decode(def, name, packed), new_reader(def, name, message, nil, call)
+  if data ~= nil then return outcome_of(reader, message, run(reader, data, message)) end
+end
+
 -- Returns nothing if the actor has to be woken.
 local function read_fetched(def, name, body, timeout)
   local packed, err = states.fetch(def, name, timeout)
@@ -163,10 +169,16 @@ local function read_fetched(def, name, body, timeout)
   if packed and def.rows and (core.state_unpack(packed) or {}).summary then return nil end
   local message = core.once_unpack(body)
   local call = begin_read(def, registry.id(def, name), message)
-  return end_read(call, once.perform_read(function()
-    local data, reader = states.decode(def, name, packed), new_reader(def, name, message, nil, call)
-    if data ~= nil then return outcome_of(reader, message, run(reader, data, message)) end
-  end, timeout))
+  return end_read(call, once.perform_read(function() return read_packed(packed, def, name, message, call) end, timeout))
+end
+
+do
+  local plain_saved, plain_packed = read_saved, read_packed
+  local function id_of(_, def, name) return registry.id(def, name) end
+  cpu_shares.instrument(function(is_on)
+    read_saved = is_on and cpu_shares.counting(plain_saved, id_of) or plain_saved
+    read_packed = is_on and cpu_shares.counting(plain_packed, id_of) or plain_packed
+  end)
 end
 
 ---@return phub.once.outcome?

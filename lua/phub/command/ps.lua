@@ -1,9 +1,11 @@
+local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
 local suspended = require "phub.command.suspended"
 
 local MARKS_MS = 1000
+local MEMORY_MS = 30000
 
 -- There may be a million children. So a line is made of three strings, of which its part of the answer has two in
 -- common, and lines are sorted as text, which needs no function of Lua's. A part is { ids, place }.
@@ -68,6 +70,59 @@ local function mark_suspended(parts, filter, node)
   end
 end
 
+-- A deleted actor stays a child until its keys expire. Only the nodes with its records know that it is deleted.
+local function omit_deleted(parts, node)
+  local is_deleted = {}
+  node:ask({ "ended", catalog.HUB, MARKS_MS }, nil, function(ids)
+    for _, id in ipairs(ids) do is_deleted[id] = true end
+  end)
+  for _, part in ipairs(next(is_deleted) and parts or {}) do
+    local ids, place = table.unpack(part)
+    if place.hub == catalog.HUB then
+      part[1] = {}
+      for _, id in ipairs(ids) do
+        if not is_deleted[id] then table.insert(part[1], id) end
+      end
+    end
+  end
+end
+
+local function size(bytes)
+  if bytes < 1 << 20 then return ("%.1f KiB"):format(bytes / 1024) end
+  return ("%.1f MiB"):format(bytes / (1 << 20))
+end
+
+---@param lines string[][]
+---@param usage phub.memory.node
+local function add_memory_lines(lines, usage)
+  for _, group in ipairs(usage.types) do
+    local line = { usage.node, group.type or ("(hub %s)"):format(group.hub) }
+    for _, part in ipairs { "total", "states", "rows", "keys", "journals", "tasks" } do
+      table.insert(line, group[part] > 0 and size(group[part]) or "-")
+    end
+    table.insert(lines, line)
+  end
+  for _, part in ipairs { "connections", "rest", "total" } do
+    table.insert(lines, { usage.node, ("(%s)"):format(part), size(usage[part]) })
+  end
+end
+
+local function run_memory(given, node)
+  local has_selection = given.busy or given.large or given.suspended or given.cause or given.hub or given.tag
+  if has_selection then return command.misused "--memory can only be narrowed by --node" end
+  local all, err = node:ask({ "memory", MEMORY_MS }, 2 * MEMORY_MS)
+  if not all then return command.failed(err) end
+  for _, name in ipairs(all.silent) do out.complain(name .. " has not answered, or runs phub 0.5.0") end
+  local shown, lines = {}, { { "NODE", "TYPE", "MEMORY", "STATES", "ROWS", "KEYS", "JOURNALS", "TASKS" } }
+  for _, usage in ipairs(all.nodes) do
+    if usage.node == (given.node or usage.node) then
+      table.insert(shown, usage)
+      add_memory_lines(lines, usage)
+    end
+  end
+  if given.json then out.json(shown) else out.columns(lines) end
+end
+
 -- What takes most: { title, value as text }
 local MEASURES = {
   busy = { "BUSY", function(row) return ("%.1f %%"):format(row.busy * 100) end },
@@ -103,15 +158,19 @@ return {
     cause = { value = "CAUSE", help = "list only those with this cause" },
     busy = { help = "list the 20 children in the cluster that currently use the most CPU time" },
     large = { help = "list the 20 children in the cluster that use the most memory" },
+    memory = { help = "break each node's memory down by actor type" },
+    all = { help = "also list deleted actors that stay for their keys or messages" },
   },
   run = function(given, node)
     local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
     if command.refuse_node(given.node) then return command.WRONG_USE end
+    if given.memory then return run_memory(given, node) end
     if given.suspended or given.cause then return suspended.show(given, node) end
     if given.busy and given.large then return command.misused "--busy or --large expected, not both" end
     if given.busy or given.large then return run_measured(given.busy and "busy" or "memory", filter, given, node) end
     local ok, err = node:ask({ "children", filter }, nil, function(...) parts[#parts + 1] = { ... } end)
     if not ok then return command.failed(err) end
+    if not given.all then omit_deleted(parts, node) end
     mark_suspended(parts, filter, node)
     if given.json then show_json(parts) else show_text(parts) end
   end,

@@ -1,9 +1,11 @@
 -- `phub state get`, `set` and `export`. The node's side is phub/hub/states.lua.
+local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"
 
 local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
+local ENDED = "E"      -- the record of a child that stays only for its keys or messages
 local RETRY_MS = 1000  -- the timeout of an export, once a state could not be read
 
 ---@class phub.command.state.session
@@ -34,6 +36,8 @@ end
 ---@return string?, phub.error?
 local function convert(session, entry)
   local packed, err = entry.packed, nil
+  local is_deleted = session.hub == catalog.HUB and core.state_record(packed, ENDED)
+  if is_deleted then return nil, core.error("not_found", "the actor is deleted") end
   if (core.state_unpack(packed) or {}).summary then packed, err = read_whole(session, entry.id) end
   if not packed then return nil, err end
   return require "phub.command.state_json".encode(session.hub, entry.id, packed)

@@ -38,6 +38,12 @@ local TRUST_NEEDS_SECRET = "gateway.trust needs a secret in " .. VARIABLE
 
 local running = {} ---@type table<phub.gateway.server, phub.gateway.config>
 
+function application.connection_bytes()
+  local bytes = 0
+  for server in pairs(running) do bytes = bytes + server:memory() end
+  return bytes
+end
+
 function application.find_full_gateways()
   local findings = {}
   for server in pairs(running) do findings[#findings + 1] = server:problem() end

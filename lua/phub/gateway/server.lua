@@ -8,6 +8,7 @@ local response = require "phub.gateway.http.response"
 local Socket = require "phub.gateway.http.socket"
 
 local MIN_ACCEPTS, MAX_ACCEPTS = 32, 1024 -- connections in one turn
+local CONNECTION_BYTES, SOCKET_BYTES, WATCH_BYTES = 32768, 4100, 2400 -- httpd.c's buffer, and doc/dev/bench.md
 local MAX_BUFFERED = 64 << 20
 local POLL_MS = 10
 
@@ -145,6 +146,15 @@ end
 ---@private
 ---@return integer  further connections
 function Server:room() return self.capacity.limit - self.httpd:load() - self.socket_count end
+
+--- About how many bytes its connections take, with their requests and unsent messages.
+---@return integer
+function Server:memory()
+  if self.state == "closed" then return 0 end
+  local budgets = self.config.budgets
+  local idle = self.httpd:load() * CONNECTION_BYTES + self.socket_count * SOCKET_BYTES + budgets.watches * WATCH_BYTES
+  return idle + budgets.call_bytes + budgets.unsent_bytes
+end
 
 --- Why new clients wait or are refused, if they do.
 ---@return phub.problem.finding?

@@ -87,6 +87,8 @@ local function hubs_of(id)
   return hubs
 end
 
+inspect.hubs = hubs_of
+
 ---@param timeout? number  ms for other nodes to report their problems; nil: no problems are listed
 ---@return phub.inspect.status
 function inspect.status(timeout)
@@ -203,6 +205,23 @@ local function is_remembered(name)
   return next(failed) ~= nil
 end
 
+-- Passes on the ids of the children that stay only for their keys or messages, if this node has their records.
+local function list_ended(say, hub_id)
+  in_pages(function(part)
+    local lists = {}
+    local next_part = core.ended_page(hub_id, part, lists)
+    for _, ids in pairs(lists) do say(ids) end
+    return next_part
+  end)
+  return true
+end
+
+local function forget_erased(_, hub_id, id)
+  core.drop_cache(hub_id, id)
+  require "phub.inspect.recent_errors".forget(id)
+  return true
+end
+
 -- ---- questions of other nodes --------------------------------------------------------------------
 
 local questions = {
@@ -231,6 +250,11 @@ local questions = {
   logs = function(_, read, level) return all_lines(read, level) end,
   measure_here = function(_, by, filter) return require "phub.inspect.measure".here(by, filter) end,
   measure = function(_, by, filter) return require "phub.inspect.measure".all(by, filter, ALL_MS) end,
+  memory_here = function() return require "phub.inspect.memory".here() end,
+  memory = function(_, ms) return require "phub.inspect.memory".all(ms) end,
+  ended_here = list_ended,
+  ended = function(say, hub_id, ms) return ask.all({ "ended_here", hub_id }, ms, say) and true end,
+  forget_erased = forget_erased,
   find = function(_, ...) return require "phub.find".execute(...) end,
   count = function(_, ...) return require "phub.find".execute(...) end,
   actor_version = function(_, name) return require "phub.find".version(name) end,

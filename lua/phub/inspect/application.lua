@@ -12,6 +12,9 @@ local application = {
   ---@type fun(): integer
   count_streams = function() return 0 end,
   --- Likewise.
+  ---@type fun(): integer
+  connection_bytes = function() return 0 end,
+  --- Likewise.
   ---@type fun(): phub.problem.finding[]
   find_full_gateways = function() return {} end,
 }

@@ -1,10 +1,14 @@
 -- Which children keep a node busy, and which are large.
+local catalog = require "phub.find.catalog"
 local core = require "phub.core"
+local cpu_shares = require "phub.inspect.cpu_shares"
 local inspect = require "phub.inspect.answers"
+local memory = require "phub.inspect.memory"
 
 local measure = {}
 
 local SAMPLE_MS = 300 -- for which children are watched
+local RETRY_MS = 2000 -- for which samples are repeated while they do not explain a busy node
 local MOST = 20       -- rows in an answer
 local SLICE_MS = 1    -- after which others have their turn
 
@@ -43,24 +47,70 @@ end
 
 local ways = {}
 
-function ways.memory(pids, keep)
-  local modules = core.modules()
-  each(pids, function(pid)
-    local memory = core.memory(pid, modules)
-    if memory then keep(memory, pid) end
-  end)
+function ways.memory(filter, keep)
+  for _, hub in ipairs(inspect.hubs(filter.hub) or {}) do
+    memory.each_child(hub, filter.tag, function(child, total)
+      local is_replica = not child.pid and core.get_pid(hub, child.id)
+      if not is_replica then keep(total, child.pid or { hub = hub.hub_id, id = child.id }) end
+    end)
+  end
+end
+
+-- The ms of actors outside their living processes, by id.
+local function shares_since(totals, exited, before)
+  local shares = cpu_shares.totals()
+  for id, ms in pairs(totals) do shares[id] = shares[id] - ms end
+  for pid, run in pairs(cpu_shares.exited()) do
+    if not exited[pid] then shares[run.id] = (shares[run.id] or 0) + math.max(run.busy - (before[pid] or 0), 0) end
+  end
+  return shares
 end
 
 -- Both rounds take about as long, so each child is watched from the beginning of one to that of the other.
-function ways.busy(pids, keep)
-  local before, began = {}, core.now()
-  each(pids, function(pid, i) before[i] = core.busy(pid) or 0 end)
+---@return table<phub.pid|string, number>  ms; an actor without a process here has its id
+---@return number  the sample's length
+local function sample(filter, has_actors)
+  local before, used, began = {}, {}, core.now()
+  local totals, exited = cpu_shares.totals(), cpu_shares.exited()
+  each(inspect.pids(filter) or {}, function(pid) before[pid] = core.busy(pid) end)
   core.sleep(math.max(0, began + SAMPLE_MS - core.now()))
-  local ms = core.now() - began
-  each(pids, function(pid, i)
-    local more = (core.busy(pid) or 0) - before[i]
-    if more > 0 then keep(math.min(1, more / ms), pid) end
+  local length = core.now() - began
+  for id, ms in pairs(has_actors and shares_since(totals, exited, before) or {}) do
+    local pid = core.get_pid(catalog.HUB, id)
+    used[pid and core.busy(pid) and pid or id] = ms
+  end
+  each(inspect.pids(filter) or {}, function(pid)
+    local ms = (core.busy(pid) or 0) - (before[pid] or 0)
+    if ms > 0 then used[pid] = (used[pid] or 0) + ms end
   end)
+  return used, length
+end
+
+local function node_busy_ms() return core.counters().busy_seconds_total * 1000 end
+
+-- A reader or a view that began before the measurement is not seen, and may outlast a sample.
+function ways.busy(filter, keep)
+  local _ <close> = cpu_shares.begin()
+  local has_actors = not filter.tag and (filter.hub or catalog.HUB) == catalog.HUB and core.is_alive(catalog.HUB)
+  local deadline = core.now() + RETRY_MS
+  local used, length
+  repeat
+    local before = node_busy_ms()
+    used, length = sample(filter, has_actors)
+    local unexplained = node_busy_ms() - before
+    for _, ms in pairs(used) do unexplained = unexplained - ms end
+  until not has_actors or unexplained < length / 4 or core.now() + length > deadline
+  for subject, ms in pairs(used) do
+    local child = type(subject) == "string" and { hub = catalog.HUB, id = subject }
+    if ms > 0 then keep(math.min(1, ms / length), child or subject) end
+  end
+end
+
+---@param subject phub.pid|{ hub: string, id: string }
+---@return { child: { hub: string, id: string }?, mailbox: integer }?
+local function info_of(subject)
+  if type(subject) == "table" then return { child = subject, mailbox = 0 } end
+  return core.info(subject)
 end
 
 --- The first children of this node by what they take.
@@ -70,11 +120,11 @@ end
 function measure.here(by, filter)
   local rows, list, keep = {}, keeper()
   if filter.node and filter.node ~= core.node_self() then return rows end
-  local pids, err = inspect.pids(filter)
-  if not pids then return nil, err end
-  ways[by](pids, keep)
+  local _, err = inspect.hubs(filter.hub)
+  if err then return nil, err end
+  ways[by](filter, keep)
   for _, kept in ipairs(list) do
-    local info = core.info(kept[2])
+    local info = info_of(kept[2])
     local child = info and info.child
     rows[#rows + 1] = child and
       { hub = child.hub, id = child.id, node = core.node_self(), mailbox = info.mailbox, [by] = kept[1] }

@@ -49,6 +49,14 @@ function recent_errors.add(id, method, reason)
   known[cause.key] = { cause = cause, example = id, time = core.wall(), counts = counts }
 end
 
+--- Drops the errors whose text may quote this actor's data.
+---@param id string
+function recent_errors.forget(id)
+  for key, entry in pairs(known) do
+    if entry.example == id then known[key] = nil end
+  end
+end
+
 ---@return phub.inspect.recent_error[]
 function recent_errors.here()
   local list = {}

@@ -122,15 +122,16 @@ end
 ---@param names string[]
 ---@param question table
 ---@param timeout number  ms, see `ask.node`
+---@param each? fun(part: any[], about: any)  likewise
 ---@return table<string, any>  answers by node
 ---@return table<string, phub.error>  errors by node, of those that have not answered or could not
-function ask.some(names, question, timeout)
+function ask.some(names, question, timeout, each)
   local answers, failed, me, ref, own = {}, {}, core.self(), core.new_ref(), core.node_self()
   for _, name in ipairs(names) do
     core.spawn(function()
       local ok, value, err = pcall(function()
-        if name == own then return ask.answer(question) end
-        return ask.node(name, question, timeout)
+        if name == own then return ask.answer(question, each) end
+        return ask.node(name, question, timeout, each)
       end)
       if not ok then value, err = nil, core.error("exit", tostring(value)) end
       core.send(me, { ref, name, value, err })
@@ -147,9 +148,10 @@ end
 --- The same to this node and to all others in view.
 ---@param question table
 ---@param timeout number
+---@param each? fun(part: any[], about: any)
 ---@return table<string, any>, table<string, phub.error>
-function ask.all(question, timeout)
-  return ask.some({ core.node_self(), table.unpack(core.node_list()) }, question, timeout)
+function ask.all(question, timeout, each)
+  return ask.some({ core.node_self(), table.unpack(core.node_list()) }, question, timeout, each)
 end
 
 return ask

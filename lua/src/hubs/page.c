@@ -6,6 +6,8 @@
  * for then finalisers run. So what a page has is noted first. */
 #include <string.h>
 
+#include "context/context.h"
+#include "hub/memory.h"
 #include "hubs/hubs.h"
 #include "preempt/pieces.h"
 
@@ -17,6 +19,7 @@ typedef struct noted { /* an instance, or a child without one; its id follows */
   const ph_nodeent *node;
   const char *waiting; /* node NULL */
   ph_pid pid;
+  ph_row_memory memory;
   size_t id_len;
 } noted;
 
@@ -25,8 +28,12 @@ typedef struct page {
   bool ids;               /* are to be noted */
   const char *node, *tag; /* wanted are children there, with this tag; NULL: all */
   size_t node_len, tag_len;
+  const ph_nodeent *self;
+  size_t work; /* rows and records so far */
   ph_buf rows;
 } page;
+
+typedef void noter(page *p, const ph_row *r);
 
 static int page_close(lua_State *L) {
   ph_buf_deinit(&((page *)lua_touserdata(L, 1))->rows);
@@ -37,14 +44,18 @@ void lph_page_open(lua_State *L) {
   lph_closable(L, PAGE, page_close);
 }
 
+static void append(page *p, const noted *one, const void *id) {
+  if (ph_buf_append(&p->rows, one, sizeof *one) >= 0)
+    (void)!ph_buf_append(&p->rows, id, one->id_len);
+}
+
 static void note(page *p, const ph_looked *c, const ph_nodeent *node, ph_pid pid) {
   noted one = {.node = node, .pid = pid, .id_len = p->ids ? c->id_len : 0};
   if (p->node &&
       (!node || node->name_len != p->node_len || memcmp(node->name, p->node, p->node_len)))
     return;
   if (!node) one.waiting = ph_row_waiting(p->hub, c->row);
-  if (ph_buf_append(&p->rows, &one, sizeof one) >= 0)
-    (void)!ph_buf_append(&p->rows, c->id, one.id_len);
+  append(p, &one, c->id);
 }
 
 static void note_row(page *p, const ph_row *r) {
@@ -56,11 +67,27 @@ static void note_row(page *p, const ph_row *r) {
   for (size_t i = 0; i < in.count; i++) note(p, &c, in.at[i].node, in.at[i].pid);
 }
 
+static void note_ended(page *p, const ph_row *r) {
+  if (ph_row_has_ended_state(r)) note_row(p, r);
+}
+
+static void note_memory(page *p, const ph_row *r) {
+  ph_looked c;
+  lph_instances in;
+  if (!ph_row_look(p->hub, r, &c) || (p->tag && !ph_row_has_tag(r, p->tag, p->tag_len))) return;
+  noted one = {.memory = ph_row_measure(r), .id_len = c.id_len};
+  lph_instances_looked(p->hub, &c, &in);
+  for (size_t i = 0; i < in.count; i++)
+    if (in.at[i].node == p->self) one.pid = in.at[i].pid;
+  p->work += one.memory.examined;
+  if (one.pid || one.memory.state) append(p, &one, c.id);
+}
+
 /* Returns where the next page begins. */
-static unsigned note_page(page *p, unsigned part) {
+static unsigned note_page(page *p, unsigned part, noter *each) {
   unsigned at = ph_hub_part_from(p->hub, part);
-  for (int n = 0; at < PH_HUB_PARTS && n < ROWS; at = ph_hub_part_from(p->hub, at + 1))
-    for (ph_row *r = NULL; (r = ph_hub_next_in(p->hub, at, r)); n++) note_row(p, r);
+  for (; at < PH_HUB_PARTS && p->work < ROWS; at = ph_hub_part_from(p->hub, at + 1))
+    for (ph_row *r = NULL; (r = ph_hub_next_in(p->hub, at, r)); p->work++) each(p, r);
   return at;
 }
 
@@ -104,9 +131,30 @@ static void count_row(lua_State *L, lph_names *names, const noted *one, const ui
   lua_rawset(L, A_INTO);
 }
 
+static void set_size(lua_State *L, const char *name, size_t bytes) {
+  lua_pushinteger(L, (lua_Integer)bytes);
+  lua_setfield(L, -2, name);
+}
+
+static void add_memory(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
+  (void)names;
+  lua_createtable(L, 0, 6);
+  lua_pushlstring(L, (const char *)id, one->id_len);
+  lua_setfield(L, -2, "id");
+  if (one->pid) {
+    lph_push_pid(L, one->pid);
+    lua_setfield(L, -2, "pid");
+  }
+  set_size(L, "states", one->memory.state);
+  set_size(L, "rows", one->memory.rows);
+  set_size(L, "keys", one->memory.keys);
+  set_size(L, "journals", one->memory.journal);
+  lua_rawseti(L, A_INTO, (lua_Integer)lua_rawlen(L, A_INTO) + 1);
+}
+
 typedef void adder(lua_State *L, lph_names *names, const noted *one, const uint8_t *id);
 
-static int read_page(lua_State *L, bool ids, adder *add) {
+static int read_page(lua_State *L, bool ids, noter *each, adder *add) {
   lph_ctx *ctx = lph_get(L);
   const lph_hub *hub = lph_hub_arg(L, ctx, A_HUB);
   lua_Integer part = luaL_checkinteger(L, A_PART);
@@ -116,7 +164,7 @@ static int read_page(lua_State *L, bool ids, adder *add) {
   luaL_checkstack(L, LPH_NAMES + 8, NULL);
   lua_settop(L, A_TAG);
   page *p = lua_newuserdatauv(L, sizeof *p, 0);
-  *p = (page){.ids = ids};
+  *p = (page){.ids = ids, .self = ctx->sys->nodes[PH_SELF]};
   ph_buf_init(&p->rows, lph_env(ctx));
   luaL_setmetatable(L, PAGE);
   lua_toclose(L, A_PAGE);
@@ -124,7 +172,7 @@ static int read_page(lua_State *L, bool ids, adder *add) {
   if (!(p->hub = hub->h)) return lph_no_hub(L); /* a finaliser has ended it */
   p->node = lua_tolstring(L, A_NODE, &p->node_len);
   p->tag = lua_tolstring(L, A_TAG, &p->tag_len);
-  unsigned next = note_page(p, (unsigned)part);
+  unsigned next = note_page(p, (unsigned)part, each);
   if (p->rows.oom) return lph_error(L, PH_ENOMEM, NULL);
   lph_names names = {.base = A_NAMES};
   for (noted one; ph_buf_size(&p->rows); ph_buf_consume(&p->rows, sizeof one + one.id_len)) {
@@ -141,21 +189,31 @@ static int read_page(lua_State *L, bool ids, adder *add) {
 /* children_page(hub, part, lists[, node[, tag]]) lists ids by the node of each instance, and those
  * of children without one by what they wait for, which is the name of no node. */
 static int children_page(lua_State *L) {
-  return read_page(L, true, add_id);
+  return read_page(L, true, note_row, add_id);
 }
 
 /* count_page(hub, part, counts) counts them likewise. */
 static int count_page(lua_State *L) {
-  return read_page(L, false, count_row);
+  return read_page(L, false, note_row, count_row);
 }
 
 /* pids_page(hub, part, list, node[, tag]) adds the pids of the instances on that node. */
 static int pids_page(lua_State *L) {
-  return read_page(L, false, add_pid);
+  return read_page(L, false, note_row, add_pid);
+}
+
+/* ended_page: as children_page, for those of ph_row_has_ended_state. */
+static int ended_page(lua_State *L) {
+  return read_page(L, true, note_ended, add_id);
+}
+
+/* memory_page(hub, part, list, nil[, tag]) adds a phub.memory.child for each child that has a
+ * process or a copy here. */
+static int memory_page(lua_State *L) {
+  return read_page(L, true, note_memory, add_memory);
 }
 
 /* All return the part where the next page begins, or nil after the last; the first begins at 0. */
-const luaL_Reg lph_page_functions[] = {{"children_page", children_page},
-                                       {"count_page", count_page},
-                                       {"pids_page", pids_page},
-                                       {NULL, NULL}};
+const luaL_Reg lph_page_functions[] = {
+    {"children_page", children_page}, {"count_page", count_page}, {"ended_page", ended_page},
+    {"memory_page", memory_page},     {"pids_page", pids_page},   {NULL, NULL}};

@@ -3,6 +3,7 @@
 
 #include "process/lsched.h"
 
+#include "hub/memory.h"
 #include "hub/release.h"
 #include "hubs/hubs.h"
 
@@ -283,7 +284,16 @@ static int has_members_before(lua_State *L) {
   return 1;
 }
 
-/* require_release(hub, release) -> boolean; likewise */
+/* drop_cache(hub, id) */
+static int drop_cache(lua_State *L) {
+  ph_key id;
+  id.p = luaL_checklstring(L, 2, &id.n);
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
+  if (hub) ph_hub_drop_cache(hub->h, id);
+  return 0;
+}
+
+/* require_release(hub, release) -> boolean */
 static int require_release(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   uint64_t release = check_release(L);
@@ -301,6 +311,7 @@ static const luaL_Reg functions[] = {{"get_pid", get_pid},
                                      {"is_locked", is_locked},
                                      {"is_partitioned", is_partitioned},
                                      {"has_members_before", has_members_before},
+                                     {"drop_cache", drop_cache},
                                      {"require_release", require_release},
                                      {NULL, NULL}};
 

@@ -3,6 +3,7 @@
 -- A replay is observed like a first run, a rehearsal is not, and a method whose node crashes has no end.
 local core = require "phub.core"
 local counters = require "phub.actor.observe.counters"
+local cpu_shares = require "phub.inspect.cpu_shares"
 local recent_errors = require "phub.inspect.recent_errors"
 
 local observers = {}
@@ -48,6 +49,15 @@ function observers.remove(observer)
     if list[i] == observer then table.remove(list, i) end
   end
 end
+
+-- The process of a task, of a failed method or of a deleted actor may not outlive a measurement.
+local RUNS = { ended = function(call)
+  if call.run and not call.is_hidden then cpu_shares.note_run(call.id) end
+end }
+
+cpu_shares.instrument(function(is_on)
+  if is_on then observers.add(RUNS) else observers.remove(RUNS) end
+end)
 
 local function notify(event, call)
   for i = 1, #list do

@@ -19,7 +19,7 @@ local reads = {} ---@type table<string, phub.console.request>
 local HUB = catalog.HUB
 local PAGE_SIZE = 50
 local STATUS_MS = 1500 -- for the other nodes
-local READ_MS, FIND_MS = 5000, 60000
+local READ_MS, MEMORY_MS, FIND_MS = 5000, 30000, 60000
 local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
 
 local OFFSET = schema.integer(0, 1 << 31)
@@ -52,6 +52,10 @@ reads.overview = { fields = {}, run = function(node)
   local counters, problem = node:ask { "overview", "counters" }
   return { status = status, counters = counters }, problem
 end }
+
+reads.busiest = { fields = {}, run = function(node) return node:ask { "measure", "busy", {} } end }
+reads.largest = { fields = {}, run = function(node) return node:ask { "measure", "memory", {} } end }
+reads.memory = { fields = {}, run = function(node) return node:ask({ "memory", MEMORY_MS }, MEMORY_MS + ANSWER_MS) end }
 
 reads.suspended = { fields = { cause = is_text, offset = OFFSET }, run = function(node, given)
   local runs, answer, err = collect(node, { "suspended", { cause = given.cause ~= "" and given.cause or nil } })

@@ -1,6 +1,7 @@
 -- Reads actors' states and turns them into views, whatever the transport.
 local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
+local cpu_shares = require "phub.inspect.cpu_shares"
 local failure = require "phub.gateway.base.failure"
 local json = require "phub.json"
 local permission = require "phub.gateway.auth.permission"
@@ -153,6 +154,16 @@ function view.event(source, snapshot, state, user, format)
   event = event or new_event(source, encode(def, ok, value), format)
   if result then shared.by_result[result] = event end
   return event
+end
+
+do
+  local plain_render, plain_event = render, view.event
+  local counting_render = cpu_shares.counting(render, function(_, def, name) return def.name .. ":" .. name end)
+  local counting_event = cpu_shares.counting(view.event, function(feed) return feed.def.name .. ":" .. feed.name end)
+  cpu_shares.instrument(function(is_on)
+    render = is_on and counting_render or plain_render
+    view.event = is_on and counting_event or plain_event
+  end)
 end
 
 return view

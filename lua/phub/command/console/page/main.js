@@ -6,8 +6,9 @@ import { empty, h, update, url } from './dom.js';
 import { overview } from './overview.js';
 import { run, suspended } from './runs.js';
 import { tail } from './tail.js';
+import { usage } from './usage.js';
 
-const VIEWS = new Map(Object.entries({ '': overview, suspended, tail, actors, actor, run }));
+const VIEWS = new Map(Object.entries({ '': overview, suspended, tail, usage, actors, actor, run }));
 const main = document.querySelector('main');
 const jump = document.querySelector('#jump');
 let shown = new AbortController();
@@ -16,7 +17,7 @@ function showNavigation(name, params) {
   const item = (href, text, isCurrent) => h('a', { href, 'aria-current': isCurrent && 'page' }, text);
   const current = params.type ?? params.id?.split(':')[0];
   update(document.querySelector('nav'),
-    [['', 'Overview'], ['suspended', 'Suspended'], ['tail', 'Live tail']]
+    [['', 'Overview'], ['suspended', 'Suspended'], ['tail', 'Live tail'], ['usage', 'Usage']]
       .map(([view, text]) => item(url(view), text, view === name)),
     h('h2', {}, 'Actors'),
     session.types.map(type => item(url('actors', { type: type.name }), type.name, type.name === current)));

@@ -1,0 +1,32 @@
+// What takes the CPU time and the memory of the nodes.
+import { ask, live } from './api.js';
+import { card, childLink, heading, muted, notice, number, table } from './dom.js';
+
+const PARTS = ['states', 'rows', 'keys', 'journals', 'tasks'];
+
+function size(bytes) {
+  if (!bytes) return muted('–');
+  return bytes < 2 ** 20 ? `${number(bytes / 1024)}\u00a0KiB` : `${number(bytes / 2 ** 20)}\u00a0MiB`;
+}
+
+const silence = ({ silent }) => silent.length > 0 && notice(`No figures from ${silent.join(', ')}.`, 'warn');
+
+function ranking(title, column, answer, valueOf) {
+  const rows = answer.rows.map(row => [childLink(row.id, row.hub), valueOf(row), number(row.mailbox), row.node]);
+  return card(title, silence(answer), table(['Actor', column, 'Unread', 'Node'], rows, 'None at the moment.'));
+}
+
+function breakdown({ node, total, types, connections, rest }) {
+  const other = (name, bytes) => [muted(name), size(bytes), ...PARTS.map(() => '')];
+  const rows = types.map(group => [group.type ?? `hub ${group.hub}`, size(group.total), ...PARTS.map(part => size(group[part]))]);
+  return card(`Memory of ${node}`, table(['Type', 'Total', 'States', 'Rows', 'Keys', 'Journals', 'Tasks'],
+    [...rows, other('connections', connections), other('the rest', rest), other('resident', total)]));
+}
+
+export function usage(_, signal) {
+  const part = (request, render) => live(signal, async () => render(await ask(request, {}, signal)));
+  return [heading('Usage', muted('Reload to measure again')),
+    part('busiest', answer => ranking('Busiest', 'CPU', answer, row => `${number(100 * row.busy)} %`)),
+    part('memory', answer => [silence(answer), answer.nodes.map(breakdown)]),
+    part('largest', answer => ranking('Largest', 'Memory', answer, row => size(row.memory)))];
+}

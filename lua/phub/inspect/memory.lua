@@ -1,0 +1,130 @@
+-- What takes this node's memory. All sizes are estimates in bytes, which are worked out on request.
+local application = require "phub.inspect.application"
+local catalog = require "phub.find.catalog"
+local census = require "phub.inspect.census"
+local core = require "phub.core"
+local metrics = require "phub.inspect.metrics"
+
+local memory = {}
+
+local SLICE_MS = 1 -- after which others have their turn
+local PARTS = { "states", "rows", "keys", "journals" }
+
+---@class phub.memory.child
+---@field id string
+---@field pid? phub.pid  if it runs here
+---@field states integer
+---@field rows integer
+---@field keys integer
+---@field journals integer
+
+---@class phub.memory.group
+---@field hub string
+---@field type? string  of actors
+---@field total integer
+---@field states integer
+---@field rows integer
+---@field keys integer
+---@field journals integer
+---@field tasks integer
+
+---@class phub.memory.node
+---@field node string
+---@field total integer  resident
+---@field types phub.memory.group[]  the largest first
+---@field connections integer  of gateways
+---@field rest integer
+
+-- Moves the bytes of some of the process's tables from `states` to another part.
+local function split_off(child, part, tables, shared)
+  local before = core.memory(child.pid, shared) or 0
+  for _, value in ipairs(tables) do shared[value] = true end
+  local bytes = math.max(before - (core.memory(child.pid, shared) or 0), 0)
+  for _, value in ipairs(tables) do shared[value] = nil end
+  bytes = math.min(bytes, child.states)
+  child.states = child.states - bytes
+  child[part] = child[part] + bytes
+end
+
+---@param child phub.memory.child
+---@param is_actor boolean
+---@param shared table<table, true>  not counted
+local function add_process(child, is_actor, shared)
+  local instance = core.once_instance(child.pid)
+  local actor = is_actor and instance and type(instance.state) == "table" and instance.state or {}
+  if actor.def then shared[actor.def] = true end
+  child.states = child.states + (core.memory(child.pid, shared) or 0) + #(core.once_saved_state(child.pid) or "")
+  if actor.store then split_off(child, "rows", { actor.store }, shared) end
+  if instance and instance.journal then split_off(child, "journals", { instance.journal, instance.run }, shared) end
+end
+
+--- Calls fn for each child of which this node has a process or a copy.
+---@param hub phub.hub
+---@param tag? string
+---@param fn fun(child: phub.memory.child, total: integer)
+function memory.each_child(hub, tag, fn)
+  local shared, since = core.modules(), core.now()
+  census.in_pages(function(part)
+    local children = {}
+    local next_part = core.memory_page(hub, part, children, nil, tag)
+    for _, child in ipairs(children) do
+      if child.pid then add_process(child, hub.hub_id == catalog.HUB, shared) end
+      fn(child, child.states + child.rows + child.keys + child.journals)
+      if core.now() - since > SLICE_MS then
+        core.yield()
+        since = core.now()
+      end
+    end
+    return next_part
+  end)
+end
+
+---@param hub phub.hub
+---@param groups phub.memory.group[]
+local function add_groups(hub, groups)
+  local by_type = {}
+  memory.each_child(hub, nil, function(child, total)
+    local name = hub.hub_id == catalog.HUB and child.id:match "^([^:]*):" or false
+    local owner = name and (name:match "^_task%.(.*)" or name:match "^_map$")
+    name = owner or name
+    local group = by_type[name]
+    if not group then
+      group = { hub = hub.hub_id, type = name or nil, total = 0,
+        states = 0, rows = 0, keys = 0, journals = 0, tasks = 0 }
+      by_type[name] = group
+      table.insert(groups, group)
+    end
+    group.total = group.total + total
+    if owner then
+      group.tasks = group.tasks + total
+    else
+      for _, part in ipairs(PARTS) do group[part] = group[part] + child[part] end
+    end
+  end)
+end
+
+---@return phub.memory.node
+function memory.here()
+  local groups = {}
+  for _, hub in ipairs(core.hubs()) do add_groups(hub, groups) end
+  table.sort(groups, function(a, b) return a.total > b.total end)
+  local connections = application.connection_bytes()
+  local known = connections
+  for _, group in ipairs(groups) do known = known + group.total end
+  local total = math.max(metrics.read().memory_bytes, known)
+  return { node = core.node_self(), total = total, types = groups, connections = connections, rest = total - known }
+end
+
+---@param timeout number  ms
+---@return { nodes: phub.memory.node[], silent: string[] }
+function memory.all(timeout)
+  local answers, failed = require "phub.peer.ask".all({ "memory_here" }, timeout)
+  local nodes, silent = {}, {}
+  for _, answer in pairs(answers) do table.insert(nodes, answer) end
+  for name in pairs(failed) do table.insert(silent, name) end
+  table.sort(nodes, function(a, b) return a.node < b.node end)
+  table.sort(silent)
+  return { nodes = nodes, silent = silent }
+end
+
+return memory

@@ -1,0 +1,101 @@
+-- skip: thread valgrind (a real node)
+-- What `phub ps` says about the memory and the CPU time of actors.
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
+local json = require "phub.json"
+
+local MB = 1000000
+local APP = [[
+local actor, process = require "phub.actor", require "phub.process"
+local function text(bytes) return ("x"):rep(1000):rep(bytes // 1000) end
+local function work() for _ = 1, 3000000 do end return true end
+for _, name in ipairs { "states", "rows", "keys", "journals", "tasks" } do
+  local Type = actor(name, { rows = { log = {} }, reads = { "read" }, view = work, sleep_after = 600000 })
+  function Type:states() self.text = text(500000) end
+  function Type:rows() for _ = 1, 50 do actor.rows "log":append(text(10000)) end end
+  function Type:keys() return text(500000) end
+  function Type:journals() actor.after(0, "hold") end
+  function Type:begin(task) actor.task(task) end
+  function Type:close() actor.delete() end
+  function Type.hold()
+    actor.step("fetch", function() return text(500000) end)
+    process.sleep(600000)
+  end
+  Type.read, Type.tasks.work, Type.tasks.hold = work, work, Type.hold
+end
+
+local LOADS = {
+  reader = function() actor "rows" "a":read() end,
+  view = function() require "phub.http".request { url = URL .. "/rows/a" } end,
+  task = function() actor "rows" "a":begin "work" end,
+}
+process.spawn(function()
+  while true do
+    if LOAD then LOADS[LOAD]() end
+    process.sleep(10)
+  end
+end)
+actor("load", {}).begin = function(_, kind, url) LOAD, URL = kind, url end
+]]
+
+describe("phub ps", function()
+  local node
+
+  local function phub(...)
+    local process = gateway.phub({ ... }, { env = { PHUB_NODE = node.name } })
+    local result = process:wait(2 * gateway.MS)
+    assert.equal(0, result.code, process.errors)
+    return process.out
+  end
+
+  before_each(function()
+    local file = folders.new() .. "/app.lua"
+    folders.write(file, APP)
+    node = gateway.serve(file)
+    node:await_ready()
+  end)
+
+  after_each(function() gateway.finish() end)
+
+  it("counts each kind of memory for its actor and its type", function()
+    for _, part in ipairs { "states", "rows", "keys", "journals" } do phub("call", part .. ":a", part, "--key", "k") end
+    phub("call", "tasks:a", "begin", "hold")
+    eventually(function()
+      local rows = json.decode(phub("ps", "--large", "--json"))
+      return rows[5] and rows[5].memory > MB / 2
+    end, gateway.MS)
+    local _ <close> = node:watch "actor=rows/a"
+    local usage = json.decode(phub("ps", "--memory", "--json"))[1]
+    local sum = usage.connections + usage.rest
+    for _, group in ipairs(usage.types) do
+      assert.is_true(group[group.type] > MB / 2 and group[group.type] > 0.9 * group.total, json.encode(group))
+      sum = sum + group.total
+    end
+    assert.equal(5, #usage.types)
+    assert.is_true(usage.connections > 0)
+    assert.equal(usage.total, sum)
+    assert.matches("\n%S+ +keys +4%d%d%.%d KiB ", phub("ps", "--memory"))
+  end)
+
+  for _, kind in ipairs { "reader", "view", "task" } do
+    it("counts the time of a " .. kind .. " for its actor", function()
+      phub("call", "rows:a", "rows")
+      phub("call", "load:a", "begin", kind, "http://127.0.0.1:" .. node.port)
+      eventually(function()
+        local first = json.decode(phub("ps", "--busy", "--json"))[1]
+        return first and first.id == "rows:a" and first.busy > 0.05, json.encode(first)
+      end, gateway.MS)
+    end)
+  end
+
+  it("omits a deleted actor that stays for its keys, as the export does", function()
+    phub("call", "rows:kept", "rows")
+    phub("call", "rows:gone", "close", "--key", "k")
+    for _, listing in ipairs { phub "ps", (phub("state", "export")) } do
+      assert.matches("rows:kept", listing)
+      assert.not_matches("rows:gone", listing)
+    end
+    assert.matches("rows:gone", phub("ps", "--all"))
+  end)
+end)
