@@ -51,6 +51,11 @@ typedef struct ph_storage {
   uint64_t rest_until; /* after a failure */
   uint64_t log_at;     /* when a failure is logged again */
   struct {
+    size_t waiters;  /* for the next write */
+    size_t expected; /* those of the last one */
+    uint64_t until;  /* the next write waits no longer for as many, ns */
+  } group;
+  struct {
     uint64_t began, limit; /* of the write under way, which is slow if it takes longer, ns */
     uint64_t took, until;  /* the last slow write, and for how long that is remembered, ns */
     uint64_t log_at;

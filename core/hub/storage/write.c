@@ -1,5 +1,8 @@
 /* One write is under way at a time. What changes meanwhile goes into the next one, so many answers
- * share a sync of the disk. */
+ * share a sync of the disk.
+ *
+ * Group commit: a fast disk would still make many small writes under load. So after a write that
+ * many have waited for, the next one waits briefly until there are as many again. */
 #include "hub/internal.h"
 
 enum {
@@ -14,6 +17,12 @@ enum {
   REST_NS_A_BYTE = 100, /* writes that fail take a small part of the node's time */
   REWRITE_REST = 4,     /* times the duration of a failed write of all records */
   LOG_MS = 60000
+};
+
+enum {
+  LEAST_GROUP = 8,           /* waiters; the calls of a lone caller have fewer */
+  GROUP_NS_A_WAITER = 50000, /* less than the CPU time of its call */
+  MOST_GROUP_MS = 2
 };
 
 void ph__storage_begin(ph_hub *h) {
@@ -59,6 +68,13 @@ static void time_write(ph_hub *h) {
           (unsigned long long)(s->slow.took / PH_MS(1)));
 }
 
+static void open_group(ph_hub *h) {
+  ph_storage *s = &h->storage;
+  uint64_t delay = (uint64_t)s->group.expected * GROUP_NS_A_WAITER;
+  if (delay > PH_MS(MOST_GROUP_MS)) delay = PH_MS(MOST_GROUP_MS);
+  s->group.until = s->group.expected >= LEAST_GROUP ? ph_now(h->env) + delay : 0;
+}
+
 void ph_hub_stored(ph_hub *h, int err, const char *why) {
   ph_storage *s = &h->storage;
   ph_index_iter it = {0};
@@ -76,6 +92,7 @@ void ph_hub_stored(ph_hub *h, int err, const char *why) {
   if (!err) ph__durable_stored(h, s->writing);
   if (s->writing > s->tried) s->tried = s->writing;
   s->writing = 0;
+  open_group(h);
   ph__erasures_stored(h, err);
   if (!err) ph__durable_evict(h, s->anew ? NULL : &s->keys);
   ph__record_keys_free(&s->keys);
@@ -90,6 +107,8 @@ static void write(ph_hub *h) {
   s->anew = u->all;
   s->writing = h->acks.flush;
   s->due = 0;
+  s->group.expected = s->group.waiters;
+  s->group.waiters = 0;
   ph_index_init(&u->keys, h->env);
   u->all = false;
   h->cfg.store->format = ph__storage_format(h);
@@ -122,12 +141,15 @@ uint64_t ph__storage_run(ph_hub *h) {
   }
   if (s->writing || !ph__is_unstored(h)) { /* there is nothing to wait for */
     s->tried = h->acks.flush;
+    s->group.waiters = 0;
     if (awaited) ph__kick(h);
     return PH_NEVER;
   }
   if (!s->due) s->due = ph_due(h->env, UNHURRIED_MS);
   bool many = ph_index_count(&h->registry.unstored.keys) >= MANY && !s->err;
   uint64_t at = awaited || many || s->due < s->rest_until ? s->rest_until : s->due;
+  bool is_gathering = !many && s->group.waiters < s->group.expected;
+  if (is_gathering && at < s->group.until) at = s->group.until;
   if (ph_now(h->env) < at) return at;
   write(h);
   return s->writing ? s->hangs_at : PH_NEVER;
