@@ -26,7 +26,7 @@ typedef struct update { /* of one child */
 static const char *const STATEMENTS[LPH_CHILDREN_STATEMENTS] = {
     [LPH_SCAN_HEADS] = "SELECT number, sum, parts, bundle, id FROM children",
     [LPH_SELECT_HEAD] = "SELECT number, sum, parts, bundle FROM children WHERE id = ?",
-    [LPH_INSERT_HEAD] = "INSERT INTO children (id) VALUES (?)",
+    [LPH_INSERT_HEAD] = "INSERT INTO children (id, sum, parts, bundle) VALUES (?, ?, ?, ?)",
     [LPH_UPDATE_HEAD] = "UPDATE children SET sum = ?2, parts = ?3, bundle = ?4 WHERE number = ?1",
     [LPH_DELETE_HEAD] = "DELETE FROM children WHERE number = ?",
     [LPH_SCAN_PARTS] = "SELECT number, sum, bundle FROM parts WHERE child = ?",
@@ -169,7 +169,19 @@ void lph_children_change(lph_children *c, ph_key id, lph_entry entry) {
   (void)!ph_buf_append(&c->changes, &x, sizeof x); /* lph_children_write checks `oom` */
 }
 
-/* ---- Writing parts */
+/* ---- Writing rows */
+
+static int put_head(update *u, uint64_t sum, ph_key bundle) {
+  bool is_new = !u->head.number;
+  sqlite3_stmt *s = statement(u->db, is_new ? LPH_INSERT_HEAD : LPH_UPDATE_HEAD, u->head.number);
+  if (is_new) lph_bind_bytes(s, 1, u->head.id);
+  lph_bind_number(s, 2, sum);
+  lph_bind_number(s, 3, u->head.parts);
+  lph_bind_bytes(s, 4, bundle);
+  int err = lph_sql_finish(u->db, s);
+  if (is_new) u->head.number = (uint64_t)sqlite3_last_insert_rowid(u->db->sql);
+  return err;
+}
 
 static int build_map(update *u) {
   lph_head unseen = u->head;
@@ -197,7 +209,8 @@ static int write_part(update *u, lph_children_statement how, uint64_t number, ph
 }
 
 static int add_part(update *u, ph_key bundle) {
-  int err = write_part(u, LPH_INSERT_PART, u->head.number, bundle);
+  int err = u->head.number ? 0 : put_head(u, 0, (ph_key){"", 0}); /* for its number */
+  if (!err) err = write_part(u, LPH_INSERT_PART, u->head.number, bundle);
   if (err || !u->map) return err;
   uint64_t number = (uint64_t)sqlite3_last_insert_rowid(u->db->sql);
   return lph_part_map_add(u->map, number, bundle) ? no_memory(u->db) : 0;
@@ -286,14 +299,6 @@ static int read_head(update *u) {
   return found < 0 ? found : 0;
 }
 
-static int insert_head(update *u) {
-  sqlite3_stmt *s = u->db->children.statements[LPH_INSERT_HEAD];
-  lph_bind_bytes(s, 1, u->head.id);
-  int err = lph_sql_finish(u->db, s);
-  u->head.number = (uint64_t)sqlite3_last_insert_rowid(u->db->sql);
-  return err;
-}
-
 static int add_large_record(update *u, lph_entry e) {
   ph_buf *bundle = &u->db->children.other;
   ph_buf_reset(bundle);
@@ -307,7 +312,6 @@ static int add_new_values(update *u) {
   int err = 0;
   for (const change *x = u->changes; x < u->changes + u->count && !err; x++) {
     if (!x->entry.value.p) continue;
-    if (!u->head.number && (err = insert_head(u))) break;
     u->has_changed = true;
     if (!lph_may_be_in_part(x->entry.name))
       lph_bundle_add(&c->head, x->entry);
@@ -319,10 +323,11 @@ static int add_new_values(update *u) {
   return err;
 }
 
-/* The records that have just changed stay if they fit, since they are likely to change again. */
+/* The records that have just changed stay if they fit, since they are likely to change again.
+ * The first part waits for a second page to fill: a journal would leave it at the next commit. */
 static int fit_head(update *u) {
   lph_children *c = &u->db->children;
-  size_t room = u->db->page_size - ROW_OVERHEAD;
+  size_t room = (u->head.parts ? 1 : 2) * u->db->page_size - ROW_OVERHEAD;
   size_t needed = u->head.id.n + ph_buf_size(&c->head) + ph_buf_size(&c->newer);
   if (c->older.oom || c->newer.oom) return no_memory(u->db);
   int err = needed + ph_buf_size(&c->older) > room ? spill(u, &c->older) : 0;
@@ -338,13 +343,9 @@ static int write_head(update *u, uint64_t *total) {
   *total ^= head->sum;
   if (bundle.n == 0 && !head->parts)
     return lph_sql_finish(u->db, statement(u->db, LPH_DELETE_HEAD, head->number));
-  sqlite3_stmt *s = statement(u->db, LPH_UPDATE_HEAD, head->number);
   uint64_t sum = lph_bundle_checksum(head->id, head->parts, bundle);
-  lph_bind_number(s, 2, sum);
-  lph_bind_number(s, 3, head->parts);
-  lph_bind_bytes(s, 4, bundle);
   *total ^= sum;
-  return lph_sql_finish(u->db, s);
+  return put_head(u, sum, bundle);
 }
 
 static int update_child(update *u, uint64_t *total) {

@@ -475,12 +475,17 @@ static int check_record(lph_db *db, sqlite3_stmt *s) {
   return lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": a record has a wrong checksum");
 }
 
+/* For lph_db.large_kinds. The names of records begin with different letters. */
+static unsigned kind_bit(ph_key name) {
+  return 1u << (*(const uint8_t *)name.p % 32);
+}
+
 /* Of a record in the table `records`. Notes if it is a child's record that stays there. */
 static bool belongs_in_bundle(lph_db *db, ph_key key, ph_key value) {
   lph_entry e = {.value = value};
   ph_key id;
   if (!lph_split_key(key, &e.name, &id)) return false;
-  db->has_large_records |= !lph_is_bundled(e);
+  if (!lph_is_bundled(e)) db->large_kinds |= kind_bit(e.name);
   return lph_is_bundled(e);
 }
 
@@ -611,8 +616,8 @@ static int route_change(lph_db *db, ph_key key, ph_key value, bool is_converting
   if (!lph_split_key(key, &e.name, &id)) return change(db, key, value, sum);
   bool is_bundled = lph_is_bundled(e);
   lph_children_change(&db->children, id, (lph_entry){e.name, is_bundled ? value : none});
-  db->has_large_records |= !is_bundled;
-  bool may_be_in_records = is_converting || (db->has_large_records && !lph_is_keyed(e.name));
+  if (!is_bundled) db->large_kinds |= kind_bit(e.name);
+  bool may_be_in_records = is_converting || (db->large_kinds & kind_bit(e.name));
   if (!may_be_in_records) return 0;
   return change(db, key, is_bundled ? none : value, sum);
 }

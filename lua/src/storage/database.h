@@ -33,12 +33,12 @@ typedef struct lph_db {
   lph_children children;
   /* The format is 3, but the table `records` may have records that belong in bundles. */
   bool is_converting;
-  ph_buf converted;       /* no key up to this one is among them */
-  bool has_large_records; /* that table may have a child's record that is too large for a bundle */
-  bool has_read_records;  /* lph_db_read has reached the end of that table */
-  uint64_t sum, writes;   /* of all records; so far */
-  uint64_t read;          /* the sum of those that were read */
-  uint64_t log_size;      /* bytes of SQLite's log that the writes need */
+  ph_buf converted;      /* no key up to this one is among them */
+  unsigned large_kinds;  /* of children's records in that table that are too large for a bundle */
+  bool has_read_records; /* lph_db_read has reached the end of that table */
+  uint64_t sum, writes;  /* of all records; so far */
+  uint64_t read;         /* the sum of those that were read */
+  uint64_t log_size;     /* bytes of SQLite's log that the writes need */
   uint64_t page_size;
   size_t erase_bytes, erased; /* see ph_store; the caller sets the first */
   uint64_t cut_off;       /* so many writes were synced, and the end of the log with them is gone */

@@ -20,13 +20,17 @@ static const char *const names[LPH_FILE_COUNT] = {LPH_LOG, LPH_INDEX, [DATABASE_
                                                   LPH_LOCK};
 
 /* Each commit checks its files, and snprintf would take 2,000 instructions for each name. */
+static void join(lph_file_name *f, const char *folder, const char *name) {
+  size_t at = strnlen(folder, LPH_DB_PATH), size = strnlen(name, sizeof f->text - at - 2);
+  memcpy(f->text, folder, at);
+  f->text[at++] = '/';
+  memcpy(f->text + at, name, size);
+  f->text[at + size] = '\0';
+}
+
 lph_file_name lph_file(const char *folder, const char *name) {
   lph_file_name f;
-  size_t at = strnlen(folder, LPH_DB_PATH), size = strnlen(name, sizeof f.text - at - 2);
-  memcpy(f.text, folder, at);
-  f.text[at++] = '/';
-  memcpy(f.text + at, name, size);
-  f.text[at + size] = '\0';
+  join(&f, folder, name);
   return f;
 }
 
@@ -135,7 +139,9 @@ lph_files_state lph_files_check(const lph_files *f, const char *folder) {
   lph_files_state state = LPH_FILES_INTACT;
   for (size_t i = 0; i < LPH_FILE_COUNT; i++) {
     struct stat st;
-    bool exists = identify(lph_file(folder, names[i]).text, &st) == 0;
+    lph_file_name file;
+    join(&file, folder, names[i]);
+    bool exists = identify(file.text, &st) == 0;
     if (!exists && errno != ENOENT && errno != ENOTDIR) continue;
     if (exists && st.st_dev == f->ids[i].device && st.st_ino == f->ids[i].inode) continue;
     if (i == DATABASE_AT && (exists || fstat(f->database, &st) || st.st_nlink > 0))

@@ -64,7 +64,7 @@ static int commit(rebuild *x) {
   db->version = x->target.version;
   db->sum = x->target.sum;
   db->writes = x->target.writes;
-  db->has_large_records |= x->target.has_large_records;
+  db->large_kinds |= x->target.large_kinds;
   db->needs_rewrite = true;
   if (!db->is_damaged || db->has_kept_files) return lph_db_install(db, false);
   bool keeps = has_room_to_keep_files(db);

@@ -258,7 +258,7 @@ static void report(lph_storage *s, ph_hub *h) {
   bool rewritten = s->logged_rewrites != s->rewrites;
   bool converted = s->kept_format_1 && !s->logged_format_1;
   int err = s->err;
-  snprintf(why, sizeof why, "%s", s->why);
+  memcpy(why, s->why, strlen(s->why) + 1);
   if (written) s->state = IDLE;
   s->store.erased = s->erased;
   s->check_failed = false;
