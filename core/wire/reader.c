@@ -184,6 +184,27 @@ int ph_r_next(ph_reader *r, ph_token *t) {
   return next(r, t);
 }
 
+/* The size of a value that begins with this byte. 0: it is a container, or further bytes decide. */
+static inline size_t fixed_size(uint8_t code) {
+  /* From 0xc0 on: nil, the booleans, and from 0xca the floats and integers. */
+  static const uint8_t coded[32] = {1, 0, 1, 1, 0, 0, 0, 0, 0, 0, 5, 9, 2, 3, 5, 9, 2, 3, 5, 9};
+  if ((code & 0xe0) == 0xa0) return 1 + (code & 0x1fu);
+  if ((code & 0xe0) == 0xc0) return coded[code & 0x1f];
+  return (code & 0xe0) != 0x80;
+}
+
+/* Skips up to n such values, and returns how many of the n are left. */
+static inline uint64_t skip_fixed(ph_reader *r, uint64_t n) {
+  const uint8_t *p = r->p, *end = r->end;
+  for (; n && p < end; n--) {
+    size_t size = fixed_size(*p);
+    if (size == 0 || size > (size_t)(end - p)) break;
+    p += size;
+  }
+  r->p = p;
+  return n;
+}
+
 int ph_r_skip(ph_reader *r) {
   uint64_t left = 1,
            outer[PH_MAX_DEPTH]; /* values still to come, on this level and on those above */
@@ -197,7 +218,7 @@ int ph_r_skip(ph_reader *r) {
       outer[level++] = left;
       left = t.type == PH_T_MAP ? 2 * (uint64_t)t.len : t.len;
     }
-    while (left == 0) {
+    while ((left = skip_fixed(r, left)) == 0) {
       if (level == 0) return 0;
       left = outer[--level];
     }

@@ -54,11 +54,24 @@ void ph_w_double(ph_buf *b, double v) {
   msgpack_pack_double(&pk, v);
 }
 
-void ph_w_str(ph_buf *b, const void *p, size_t n) {
+/* Not inlined: the common cases below would save the registers that it needs. */
+static __attribute__((noinline)) void w_sized(ph_buf *b, const void *p, size_t n, bool is_text) {
   if (too_long(b, n)) return;
   msgpack_packer pk = packer(b);
-  msgpack_pack_str(&pk, n);
+  is_text ? msgpack_pack_str(&pk, n) : msgpack_pack_bin(&pk, n);
   ph_w_raw(b, p, n);
+}
+
+void ph_w_str(ph_buf *b, const void *p, size_t n) {
+  enum { FIXSTR = 0xa0, MOST_FIXED = 31 };
+  if (n == 0 || n > MOST_FIXED || n + 1 > b->cap - b->len) {
+    w_sized(b, p, n, true);
+    return;
+  }
+  uint8_t *end = b->data + b->len;
+  b->len += 1 + n;
+  end[0] = (uint8_t)(FIXSTR | n);
+  memcpy(end + 1, p, n);
 }
 
 void ph_w_cstr(ph_buf *b, const char *s) {
@@ -66,10 +79,16 @@ void ph_w_cstr(ph_buf *b, const char *s) {
 }
 
 void ph_w_bin(ph_buf *b, const void *p, size_t n) {
-  if (too_long(b, n)) return;
-  msgpack_packer pk = packer(b);
-  msgpack_pack_bin(&pk, n);
-  ph_w_raw(b, p, n);
+  enum { BIN8 = 0xc4 };
+  if (n == 0 || n > UINT8_MAX || n + 2 > b->cap - b->len) {
+    w_sized(b, p, n, false);
+    return;
+  }
+  uint8_t *end = b->data + b->len;
+  b->len += 2 + n;
+  end[0] = BIN8;
+  end[1] = (uint8_t)n;
+  memcpy(end + 2, p, n);
 }
 
 void ph_w_array(ph_buf *b, uint32_t n) {

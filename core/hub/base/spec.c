@@ -150,6 +150,7 @@ static int field_type(ph_spec *s, ph_reader *r) {
 }
 
 static int field_durable(ph_spec *s, ph_reader *r) {
+  if (s->has_durable) return PH_ESPEC;
   s->has_durable = true;
   return ph_r_bool(r, &s->durable) ? PH_ESPEC : 0;
 }
@@ -204,11 +205,15 @@ static int parse(ph_spec *s, const char **bad) {
   for (uint32_t i = 0; i < n; i++) {
     ph_token key;
     size_t k = 0;
+    const uint8_t *pair = r.p;
     if (ph_r_next(&r, &key)) return PH_ESPEC;
     while (k < FIELDS && !is(&key, known_fields[k].key)) k++;
     *bad = k < FIELDS ? known_fields[k].key : "unknown key";
     if (k == FIELDS || known_fields[k].read(s, &r)) return PH_ESPEC;
     has_shutdown |= known_fields[k].read == field_shutdown;
+    if (known_fields[k].read != field_durable) continue;
+    s->durable_at = (uint32_t)(pair - s->blob);
+    s->durable_end = (uint32_t)(r.p - s->blob);
   }
   *bad = "durable";
   if (s->durable && s->supervisor) return PH_ESPEC;
@@ -227,12 +232,8 @@ static void w_plain(ph_buf *b, const ph_spec *s) {
   ph_reader_init(&r, s->blob, s->blob_len);
   (void)!ph_r_map(&r, &fields);
   ph_w_map(b, fields - 1);
-  while (fields-- > 0) {
-    const uint8_t *pair = r.p;
-    ph_token key;
-    if (ph_r_next(&r, &key) || ph_r_skip(&r)) break;
-    if (!is(&key, "durable")) ph_w_raw(b, pair, (size_t)(r.p - pair));
-  }
+  ph_w_raw(b, r.p, (size_t)(s->blob + s->durable_at - r.p));
+  ph_w_raw(b, s->blob + s->durable_end, s->blob_len - s->durable_end);
 }
 
 static int hash_plain(const ph_env *env, ph_spec *s) {

@@ -43,6 +43,7 @@ typedef struct ph_spec {
   size_t modules_len;
   const uint8_t *nodes; /* a packed array of node names: where its start wants it; NULL: anywhere */
   size_t nodes_len;
+  uint32_t durable_at, durable_end; /* that field and its value in blob */
   uint32_t blob_len;
   uint8_t blob[]; /* the packed map */
 } ph_spec;

@@ -5,11 +5,15 @@
 
 enum { RECENT = PH_BATCH_SPECS, SMALL_BODY = 2048 };
 
-void ph__head(ph_hub *h, ph_buf *b, uint64_t type, uint32_t fields) {
-  ph_buf_init(b, h->env);
+static void w_head(const ph_hub *h, ph_buf *b, uint64_t type, uint32_t fields) {
   ph_w_array(b, fields + 2);
   ph_w_uint(b, type);
   ph_w_str(b, h->id, h->id_len);
+}
+
+void ph__head(ph_hub *h, ph_buf *b, uint64_t type, uint32_t fields) {
+  ph_buf_init(b, h->env);
+  w_head(h, b, type, fields);
 }
 
 /* ---- Building */
@@ -88,12 +92,12 @@ uint32_t ph__batch_spec(ph_hub *h, ph_batch *b, ph_spec *spec) {
   return at;
 }
 
-int ph__batch_pack(ph_hub *h, ph_batch *b, ph_buf *out) {
+void ph__w_batch(ph_hub *h, const ph_batch *b, ph_buf *out) {
   const uint32_t *ids = (const uint32_t *)(const void *)ph_buf_at(&b->node_ids);
   bool durable = b->durable_count > 0, more = durable || ph_buf_size(&b->more) > 0;
-  enum { USUAL_REST = 128 }; /* node names and headers */
-  ph__head(h, out, b->type, 4 + more + durable);
+  enum { USUAL_REST = 128 };                                 /* node names and headers */
   (void)ph_buf_reserve(out, ph__batch_size(b) + USUAL_REST); /* a failure sets out->oom */
+  w_head(h, out, b->type, 4 + more + durable);
   ph_w_array(out, b->node_count * 2);
   for (uint32_t i = 0; i < b->node_count; i++) {
     const ph_nodeent *n = h->sys->nodes[ids[i]];
@@ -107,9 +111,13 @@ int ph__batch_pack(ph_hub *h, ph_batch *b, ph_buf *out) {
   if (more) ph_w_bin(out, ph_buf_at(&b->more), ph_buf_size(&b->more));
   if (durable) ph_w_array(out, b->durable_count);
   ph_w_raw(out, ph_buf_at(&b->durable), ph_buf_size(&b->durable));
-  bool oom =
-      out->oom || b->durable.oom || b->body.oom || b->more.oom || b->node_ids.oom || b->specs.oom;
-  return oom ? PH_ENOMEM : 0;
+  out->oom |= b->durable.oom || b->body.oom || b->more.oom || b->node_ids.oom || b->specs.oom;
+}
+
+int ph__batch_pack(ph_hub *h, ph_batch *b, ph_buf *out) {
+  ph_buf_init(out, h->env);
+  ph__w_batch(h, b, out);
+  return out->oom ? PH_ENOMEM : 0;
 }
 
 size_t ph__batch_size(const ph_batch *b) {

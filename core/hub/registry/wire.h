@@ -114,6 +114,7 @@ void ph__batch_reset(ph_hub *h, ph_batch *b);
 void ph__batch_free(ph_hub *h, ph_batch *b); /* NULL allowed */
 size_t ph__batch_size(const ph_batch *b);
 int ph__batch_pack(ph_hub *h, ph_batch *b, ph_buf *out) PH_MUST_CHECK;
+void ph__w_batch(ph_hub *h, const ph_batch *b, ph_buf *out);    /* appends that message */
 uint32_t ph__batch_node(ph_batch *b, uint32_t node);            /* its place in the table */
 uint32_t ph__batch_spec(ph_hub *h, ph_batch *b, ph_spec *spec); /* likewise */
 /* Begins the fields of the row last written that stand in `more`: write so many into the buffer. */

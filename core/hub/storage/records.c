@@ -28,10 +28,8 @@ static void append(packer *p, ph_buf *message) {
 }
 
 static void append_rows(packer *p) {
-  ph_buf message;
   if (!p->rows || p->rows->rows == 0) return;
-  if (ph__batch_pack(p->h, p->rows, &message)) message.oom = true;
-  append(p, &message);
+  ph__w_batch(p->h, p->rows, &p->value);
   ph__batch_reset(p->h, p->rows);
 }
 
