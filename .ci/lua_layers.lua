@@ -20,6 +20,7 @@ local LAYERS = {
   { "http", "find", "crypto", "rows", "cron" },
   { "inspect" },
   { "trace" },
+  { "sql" },
   { "node", "init" },
   { "actor" },
   { "gateway" },

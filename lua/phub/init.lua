@@ -123,6 +123,7 @@ leaving.register("hubs", stop_hubs)
 local OPTIONAL = {
   socket = "phub.socket", luv = "phub.luv", cqueues = "phub.cqueues", copas = "phub.copas",
   json = "phub.json", actor = "phub.actor", gateway = "phub.gateway", http = "phub.http", crypto = "phub.crypto",
+  sql = "phub.sql",
 }
 
 return setmetatable(phub, {

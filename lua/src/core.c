@@ -16,6 +16,7 @@
 #include "io/curl.h"
 #include "io/file_limit.h"
 #include "io/io.h"
+#include "io/sql_connection.h"
 #include "io/zones.h"
 #include "modules/modules.h"
 #include "node/node.h"
@@ -277,6 +278,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_wait_fd(ctx, L);
   lph_open_stream(ctx, L);
   lph_open_curl(ctx, L);
+  lph_open_sql_connection(ctx, L);
   lph_open_zones(ctx, L);
   lph_open_foreign(ctx, L);
   lph_open_callbacks(ctx, L);

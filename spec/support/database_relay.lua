@@ -2,6 +2,7 @@
 --
 --   relay.lose = 5      the next write of a hub arrives without so many bytes, and its connection goes silent
 --   relay.pause = 50    ms between two pieces of 8 KB on the way to the server
+--   relay.cut()         closes all connections
 local uv = require "luv"
 
 local PIECE = 8192
@@ -58,6 +59,7 @@ return function(postgres)
     end)
   end))
   relay.port = listener:getsockname().port
+  function relay.cut() close(table.unpack(handles, 3)) end
   function relay.stop() close(table.unpack(handles)) end
   return relay
 end

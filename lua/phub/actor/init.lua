@@ -44,7 +44,7 @@ ask.handle("actor_history", function(...) return require "phub.actor.observe.his
 
 local ROUNDING_MS = 2 -- saved timers are rounded, and a method must not see an earlier time than it was set for
 local SECONDS_FROM, SECONDS_BELOW = 1e9, 1e10 -- the years 2001 to 2286 in seconds, but early 1970 in ms
-local STEP_RULES = { limit = limits.rule, cancellable = schema.boolean }
+local STEP_RULES = { limit = limits.rule, cancellable = schema.boolean, read_only = schema.boolean }
 local ENDS_SCHEDULE = "actor.%s ends the schedule of %s:%s, which has the same arguments. To keep both, give the " ..
   "timer another argument or method. To end the schedule, call actor.cancel first"
 

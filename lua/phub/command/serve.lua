@@ -1,4 +1,5 @@
 -- `phub serve` is `phub run`, plus `actor.start` and a gateway.
+local allowed_databases = require "phub.sql.allowed"
 local allowed_hosts = require "phub.http.allowed_hosts"
 local command = require "phub.command"
 local limit_options = require "phub.gateway.base.limit_options"
@@ -6,7 +7,7 @@ local out = require "phub.command.print"
 local run = require "phub.command.run"
 
 local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"
-local HOSTS = "allow-host"
+local HOSTS, DATABASES = "allow-host", "allow-database"
 
 local LIMIT_FLAGS = {} ---@type table<string, string>  by the name of the gateway's option
 for name in pairs(limit_options) do LIMIT_FLAGS[name] = name:gsub("_", "-") end
@@ -141,6 +142,7 @@ end
 ---@return string? problem
 local function load_program(given)
   if given[HOSTS] then allowed_hosts.restrict(given[HOSTS]) end
+  if given[HOSTS] or given[DATABASES] then allowed_databases.restrict(given[DATABASES] or {}) end
   local directory = given[1]:match "^.*/" or "./"
   package.path = ("%s?.lua;%s?/init.lua;%s"):format(directory, directory, package.path)
   if given.reload and require "phub.core".real_path(given[1]) then return reloading(given) end
@@ -163,6 +165,9 @@ local function complete(given)
     if not allowed_hosts.normalize(host) then
       return ("--allow-host %s: one name or address expected, without a scheme, port or wildcard"):format(host)
     end
+  end
+  for _, target in ipairs(given[DATABASES] or {}) do
+    if not allowed_databases.normalize(target) then return "--allow-database: HOST:PORT/NAME expected" end
   end
   if given.storage == "" then return "--storage: a directory or a PostgreSQL URL expected" end
   if given[SIZE] and not given[SIZE]:find "^[1-9]%d?%d?$" then return "--cluster-size: 1 to 999 expected" end
@@ -226,6 +231,7 @@ local function serve(given)
       local flags = { storage = storage, static = given.static, reload = given.reload, budget = given.budget,
         dev = given.dev, spa = given.spa, [SIZE] = given[SIZE], [REUSE] = given[REUSE] }
       flags[HOSTS] = given[HOSTS]
+      flags[DATABASES] = given[DATABASES]
       for _, flag in pairs(LIMIT_FLAGS) do flags[flag] = given[flag] end
       return flags
     end,
@@ -240,6 +246,8 @@ local options = {
   budget = { value = "NAME=NUMBER", several = true, help = "change a budget of each user, such as streams=1000" },
   dev = { help = "--reload, a console, rehearse and print each method, show errors, and serve only this machine" },
   [HOSTS] = { value = "HOST", several = true, help = "let phub.http reach only this host; may be repeated" },
+  [DATABASES] = { value = "TARGET", several = true,
+    help = "let phub.sql reach only this HOST:PORT/NAME; needed with --allow-host" },
   reload = { help = "restart when a loaded file changes" },
   [REUSE] = { help = "all nodes of this host share the port of --http" },
   [SIZE] = { value = "COUNT", help = "the number of nodes in the cluster (default: 1, or that of -n)" },

@@ -12,6 +12,7 @@ local function days_since_1970(year, month, day)
   if month <= 2 then year, month = year - 1, month + 12 end -- so that a leap day is the last of its year
   return 365 * year + year // 4 - year // 100 + year // 400 + (153 * (month - 3) + 2) // 5 + day - 719469
 end
+dates.days_since_1970 = days_since_1970
 
 --- The ms since 1970 of a date in one of HTTP's three forms, which are all in UTC.
 ---@param text? string

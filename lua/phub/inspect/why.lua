@@ -238,6 +238,7 @@ end
 ---@param status phub.once.status
 ---@return string?
 local function delay_text(status)
+  if status.obstacle then return "repeats its SQL transaction until the outcome is known: " .. status.obstacle end
   if status.retries_in then return "waits, and repeats its request in " .. duration_text(status.retries_in) end
   local limit = status.limit
   if not limit then return nil end

@@ -36,6 +36,7 @@ local control = {}
 ---@field step? { name?: string, ms: integer }  that is running, and for how long
 ---@field limit? { name: string, ms: integer, error?: string }  whose permit is awaited; the error of finding its limiter
 ---@field retries_in? integer  ms until the next attempt at a request
+---@field obstacle? string  why an SQL transaction is being repeated
 ---@field outbox? integer  casts that are not delivered
 ---@field receipts? integer  messages of other children whose outcome is remembered
 ---@field keys? integer
@@ -186,7 +187,7 @@ function control.status(pid)
     receipts = count(self.receipts), keys = keys > 0 and keys or nil,
     running = run and { message = message_text(self, run.message), ms = math.floor(core.now() - run.began_at) },
     step = running_step(run), limit = awaited_limit(run), retries_in = time_until_retry(run),
-    run = timeline.of(self),
+    obstacle = run and run.obstacle, run = timeline.of(self),
   }
 end
 

@@ -24,6 +24,7 @@ local passive = require "phub.once.base.passive"
 local records = require "phub.once.base.records"
 local rehearsal = require "phub.once.replay.rehearsal"
 local server = require "phub.once.server"
+local transactions = require "phub.once.effects.transactions"
 local values = require "phub.once.base.values"
 local waits = require "phub.once.effects.waits"
 
@@ -131,6 +132,23 @@ once.step = outside.step
 once.prepare_stream = outside.prepare_stream
 once.pass_line = outside.pass_line
 once.key_in_step = outside.key_in_step
+
+-- ---- SQL
+
+once.transact = transactions.make
+once.read_sql = transactions.read
+once.admit_unnamed_transaction = transactions.admit_unnamed
+
+--- xpcall for the view of an actor.
+once.call_view = xpcall
+
+--- Gives views a context from now on. Only phub.sql asks for it, so other programs do not pay for it.
+function once.track_views()
+  rawset(once, "call_view", function(...)
+    local _ <close> = contexts.enter { kind = "view", subject = {} }
+    return xpcall(...)
+  end)
+end
 
 -- ---- Reads
 

@@ -3,6 +3,7 @@ local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local due_times = require "phub.once.replay.due_times"
 local entries = require "phub.once.replay.entries"
+local errors = require "phub.internal.error"
 
 local timeline = {}
 
@@ -30,6 +31,15 @@ local UNITS = { { "d", 86400000 }, { "h", 3600000 }, { "min", 60000 }, { "s", 10
 -- A step whose result must not be shown, as that of phub.http, has a summary in it.
 local function summary_of(results) return results[1].__summary end
 
+-- The results of SQL may hold secrets too.
+local function sql_summary(entry)
+  local results = core.once_unpack(entry.outcome.reply)
+  local rows = entry.is_query and results[1]
+  if rows then return #rows == 1 and "1 row" or #rows .. " rows", "done" end
+  if not (entry.is_query or entry.outcome.is_rolled_back) then return "committed", "done" end
+  return errors.is(results[2]) and "failed with " .. tostring(results[2]) or "rolled back", "failed"
+end
+
 ---@param entry phub.once.entry
 ---@param host phub.once.host
 ---@return string
@@ -42,6 +52,10 @@ function timeline.entry_text(entry, host)
   if entry.kind == "cast" then return text .. ": not sent", "pending" end
   if not outcome or outcome.is_pending then return text .. ": outcome unknown", "pending" end
   if outcome.error ~= nil then return text .. ": failed with " .. core.text(outcome.error), "failed" end
+  if entry.sql then
+    local summary, state = sql_summary(entry)
+    return text .. ": " .. summary, state
+  end
   return text .. ": " .. entries.text(outcome.reply, entry.kind == "call" and host.describe_reply or summary_of), "done"
 end
 

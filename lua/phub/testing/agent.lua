@@ -36,6 +36,8 @@ return function(log, halt)
 
   function agent.intercept_http() require "phub.testing.http".intercept(agent, halt) end
 
+  function agent.intercept_sql() require "phub.testing.sql".intercept(agent, halt) end
+
   function agent.rehearse()
     require "phub.once".enable_rehearsals(function(text)
       log(text)

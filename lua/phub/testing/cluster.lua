@@ -36,6 +36,7 @@ end
 -- Lets time pass until the deadline, or until a node has something for the test.
 local function advance(cluster, deadline)
   cluster.world:run(deadline)
+  if cluster.options.sql then require "phub.testing.sql".answer(cluster) end
   for number = 1, cluster.options.rehearse and #cluster or 0 do check_rehearsals(cluster.world, number) end
   for number = 1, cluster.options.http and #cluster or 0 do
     require "phub.testing.http".answer(cluster.world, number, cluster.options.http)
@@ -203,6 +204,7 @@ function Cluster:launch(node)
   options.zone = node.zone or options.zone or false
   self:note("starts", node.number)
   if self.options.http then self.world:call(node.number, "intercept_http") end
+  if self.options.sql then self.world:call(node.number, "intercept_sql") end
   if self.options.rehearse then self.world:call(node.number, "rehearse") end
   self.world:call(node.number, "start", options)
   local setup = self.options.setup

@@ -47,6 +47,7 @@ local CHECKS = {
   rehearse = function(v) return type(v) ~= "boolean" and "true or false" end,
   timeout = function(v) return not (type(v) == "number" and v > 0) and "a number of milliseconds above 0" end,
   http = function(v) return type(v) ~= "function" and "a function that answers requests" end,
+  sql = function(v) return type(v) ~= "function" and "a function that answers statements" end,
   actors = function(v)
     return type(type(v) == "table" and v[1] or v) ~= "string" and "a file, or { file, options of actor.start },"
   end,
@@ -66,6 +67,7 @@ local CHECKS = {
 ---@field actors? string|phub.testing.actors  a file of actor types, which each node serves after `setup`
 ---@field from? string  a file of `phub backup`, with whose actors the cluster begins
 ---@field http? fun(request: phub.testing.request): phub.testing.response?  answers phub.http instead of the network
+---@field sql? phub.testing.sql  answers phub.sql instead of a database
 ---@field rehearse? boolean  each method with a journal runs again as a replay, and a difference fails the test
 ---@field time? number  what the wall clocks show at first, in ms since 1970
 ---@field node? phub.node.options  more options for node.start

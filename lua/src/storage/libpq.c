@@ -125,7 +125,7 @@ bool lph_pq_receive(PGconn *conn) {
 
 /* The options from the string, the service file and the environment. Only a connection merges all
  * three, and the invalid sslmode ends this one before it uses the network. */
-static PQconninfoOption *resolve_options(const lph_pg *pg) {
+PQconninfoOption *lph_pg_options(const lph_pg *pg) {
   const char *keys[] = {"dbname", "sslmode", NULL}, *values[] = {pg->target, "-", NULL};
   PGconn *conn = lph_pq.PQconnectStartParams(keys, values, 1);
   PQconninfoOption *options = lph_pq.PQconninfo(conn);
@@ -159,7 +159,7 @@ static PGconn *open_connection(const lph_pg *pg, const PGconn *beside) {
                           lph_pq.PQport(beside),
                           NULL};
   ph_stdio_hold();
-  PQconninfoOption *options = resolve_options(pg);
+  PQconninfoOption *options = lph_pg_options(pg);
   for (int i = 0; i < DEFAULTS; i++)
     if (is_chosen(options, keys[i])) values[i] = NULL;
   lph_pq.PQconninfoFree(options);

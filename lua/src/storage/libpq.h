@@ -14,7 +14,8 @@
   X(PQserverVersion) X(PQsslStruct) X(PQsendQuery) X(PQsendQueryParams) X(PQenterPipelineMode) \
   X(PQexitPipelineMode) X(PQpipelineSync) X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) \
   X(PQresultStatus) X(PQresultErrorField) X(PQntuples) X(PQnfields) X(PQgetvalue) X(PQgetlength) \
-  X(PQgetisnull) X(PQclear) X(PQparameterStatus)
+  X(PQgetisnull) X(PQclear) X(PQparameterStatus) X(PQfname) X(PQftype) X(PQcmdTuples) \
+  X(PQsetSingleRowMode)
 /* clang-format on */
 
 extern struct lph_pq {
@@ -32,6 +33,7 @@ void lph_pg_explain(lph_pg *pg, const char *message); /* sets `why` */
 /* These two also drop the connection, and return the error. */
 int lph_pg_fail(lph_pg *pg, int err, const char *message);
 int lph_pg_fail_connection(lph_pg *pg);
+PQconninfoOption *lph_pg_options(const lph_pg *pg); /* the effective ones; the caller frees them */
 /* Begins a second connection to the same server, for PQconnectPoll. NULL: no memory */
 PGconn *lph_pg_connect_beside(const lph_pg *pg);
 bool lph_pg_configure(lph_pg *pg, PGconn *conn); /* once it is established */

@@ -23,10 +23,13 @@ sandbox.start_hub = phub.start_link
 
 local function do_nothing() return true end
 
+local function refuse() error(sandbox.NO_REQUESTS, 0) end
+
 local function cut_off()
+  package.loaded["phub.sql.postgres"] = { new = function() return { session = refuse } end }
   rawset(phub.node, "start", do_nothing)
   rawset(phub, "start_link", function(config) return sandbox.start_hub { hub_id = config.hub_id } end)
-  rawset(transport, "send", function() error(sandbox.NO_REQUESTS, 0) end)
+  rawset(transport, "send", refuse)
   phub.log_to(do_nothing)
   rawset(phub, "log_to", do_nothing)
 end

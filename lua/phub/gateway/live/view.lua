@@ -4,6 +4,7 @@ local core = require "phub.core"
 local cpu_shares = require "phub.inspect.cpu_shares"
 local failure = require "phub.gateway.base.failure"
 local json = require "phub.json"
+local once = require "phub.once"
 local permission = require "phub.gateway.auth.permission"
 local states = require "phub.actor.state.states"
 local turns = require "phub.gateway.limits.turns"
@@ -64,7 +65,7 @@ local function render(caller, def, name, packed)
   local state, err = view.decode(def, name, packed)
   if err then return nil, unreadable(err) end
   if not state then return nil, failure.new(404, "no_actor", "the actor does not exist") end
-  local text, cause = encode(def, xpcall(def.view, debug.traceback, state, caller.user))
+  local text, cause = encode(def, once.call_view(def.view, debug.traceback, state, caller.user))
   return text, not text and failure.new(FAILED.status, FAILED.error.code, FAILED.error.message, cause) or nil
 end
 
@@ -147,7 +148,7 @@ function view.event(source, snapshot, state, user, format)
   if not shared.takes_user then user = nil end
   local event = not user and shared.by_result[true]
   if event then return event end
-  local ok, value = xpcall(def.view, debug.traceback, state, user)
+  local ok, value = once.call_view(def.view, debug.traceback, state, user)
   local result = not user or ok and shared.credit > 0 and core.state_pack(value)
   event = result and shared.by_result[result]
   shared.credit = shared.credit + (event and SHARING_TRIALS or -1)

@@ -3,6 +3,8 @@
 --   sender      a request, a route or a command, which names the origin of its messages
 --   reader      the code of a read, which must not act
 --   migration   a migrate_state
+--   transaction the function of an SQL transaction, which must not act either
+--   view        the view of an actor, in a program that uses phub.sql
 --
 -- Contexts nest. An inner one inherits the origin and the guard, unless it has its own.
 local core = require "phub.core"
@@ -10,7 +12,7 @@ local core = require "phub.core"
 local contexts = {}
 
 ---@class phub.once.context
----@field kind "sender"|"reader"|"migration"
+---@field kind "sender"|"reader"|"migration"|"transaction"|"view"
 ---@field subject? table  the reader or the migration, as the layer above describes it
 ---@field origin? phub.once.origin
 ---@field guard? function  through which the layer above passes the messages of the process
@@ -43,7 +45,7 @@ end
 function contexts.current(pid) return of_process[pid or core.self()] end
 
 --- The subject of the calling process's context, if that context is of this kind.
----@param kind "reader"|"migration"
+---@param kind "reader"|"migration"|"transaction"|"view"
 ---@return any
 function contexts.subject(kind)
   local context = of_process[core.self()]

@@ -65,11 +65,17 @@ function passive.call(reader, fn, handler, ...)
   return ok, result
 end
 
---- Raises if the calling code is that of a read.
+local REFUSALS = {
+  reader = "a reader cannot call, send or make a request: take the method out of the option reads",
+  transaction = "the function of a transaction cannot call, send, sleep or make a request, because it may run " ..
+    "repeatedly: do that before or after db:once",
+}
+
+--- Raises if the calling code is that of a read or of an SQL transaction.
 function passive.check_may_act()
-  if not contexts.subject "reader" then return end
-  error(core.error("invalid_argument", "a reader cannot call, send or make a request: take the method out of " ..
-    "the option reads"), 0)
+  local context = contexts.current()
+  local refusal = context and REFUSALS[context.kind]
+  if refusal then error(core.error("invalid_argument", refusal), 0) end
 end
 
 return passive

@@ -6,7 +6,8 @@
 --   stepping    the function of a step runs
 --   receiving   inside the step of a streamed request, its function on_line gets a line
 --   rereading   on_line gets a line from the journal
---   diverged    the replay differs from the journal. The run cannot return, even if the callback catches the error
+--   diverged    the replay differs from the journal, or the outcome of an SQL transaction is lost. The run cannot
+--               return, even if the callback catches the error
 --   returned    the callback has returned, and has done all that the journal says
 --   failed      the callback has raised an error or was interrupted, or its result cannot be saved
 --
@@ -91,6 +92,8 @@ local runs = {}
 ---@field interruption? phub.interruption  by a cancel, until it has happened
 ---@field fenced_calls? integer  of a cancelled task to its owner
 ---@field delay? phub.once.delay  before an attempt at its request or step
+---@field obstacle? string  why its SQL transaction is being repeated
+---@field unnamed_site? integer  the place of its SQL transactions without a name
 ---@field timer_changes? table<string, string>  while rehearsals are on: the last change of each timer
 ---@field is_task? true  a cancel may interrupt it, and its sleeps delay no stop
 ---@field is_idle? true  it is in a wait that delays no stop

@@ -7,6 +7,7 @@ local values = {}
 ---@field reply? string  packed
 ---@field error? any
 ---@field is_interrupted? true  a cancel has ended the step before its function began
+---@field is_rolled_back? true  of an SQL transaction: no attempt has written anything, or ever will
 ---@field had_effect? true  in spite of the error
 ---@field unchanged? true  of a call: the target's callback has changed nothing
 ---@field changes? phub.once.changes  of a step: the fields of the state that its function has changed

@@ -213,14 +213,55 @@ local function run_admitted_step(self, run, fn, key, admission)
   return { error = cause, is_interrupted = true }, false
 end
 
--- `new` is the entry that this attempt has offered to the journal.
-local function take_step(self, run, number, fn, new, options)
+--- Commits the entry of a step, and returns it once the step may begin.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param number integer
+---@return phub.once.entry
+function actions.begin_step(self, run, number)
   if dry.examiner then dry.stop(self, "action") end
   local entry = run.entries[number]
   journal.begin(self, run)
   run:enter "preparing"
   actions.commit_journal(self, run)
   shutdown.begin_step(run, entry)
+  return entry
+end
+
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param number integer
+---@param outcome phub.once.outcome?  nil if it is unknown
+---@param has_failed? boolean  a replay may take the step again
+function actions.end_step(self, run, number, outcome, has_failed)
+  local entry = run.entries[number]
+  note_time(run, entry)
+  if outcome and has_failed then
+    journal.amend_last(run, "outcome", outcome)
+  elseif outcome then
+    entry.outcome = outcome
+    journal.update(self, run, number)
+  end
+  shutdown.end_step(self, run, entry)
+end
+
+--- Returns the results of a step, or raises its error.
+---@param outcome phub.once.outcome
+---@return any ...
+function actions.results_of(outcome)
+  if outcome.error ~= nil then error(core.copy(outcome.error), 0) end
+  local results = core.once_unpack(outcome.reply)
+  return table.unpack(results, 1, results.n)
+end
+
+-- `new` is the entry that this attempt has offered to the journal.
+local function take_step(self, run, number, fn, new, options)
+  local entry = actions.begin_step(self, run, number)
+  if entry.is_read_only and not new.is_read_only then -- a deploy has removed the option
+    entry.is_read_only = nil
+    journal.update(self, run, number)
+    actions.commit_journal(self, run)
+  end
   local outcome, has_failed
   if new.is_reading then
     outcome, has_failed = run_step(run, fn)
@@ -232,16 +273,10 @@ local function take_step(self, run, number, fn, new, options)
   else
     outcome, has_failed = run_own_step(self, run, fn, entry.id)
   end
-  note_time(run, entry)
-  if has_failed then
-    journal.amend_last(run, "outcome", outcome)
-  else
-    entry.outcome = outcome
-    journal.update(self, run, number)
-  end
-  shutdown.end_step(self, run, entry)
+  actions.end_step(self, run, number, outcome, has_failed)
   return outcome
 end
+actions.take_step = take_step
 
 local queries = setmetatable({}, { __mode = "k" }) ---@type table<function, true>
 
@@ -263,16 +298,17 @@ function actions.step(self, run, name, fn, request, options)
   local reading = wrapped.name_of(fn)
   local new = { kind = "step", id = values.new_id(), name = name or reading or "", is_reading = reading and true }
   new.is_query, new.request = queries[fn], request
-  if options then admissions.prepare(run, new, options) end
+  if options then
+    new.is_read_only = options.read_only or nil
+    admissions.prepare(run, new, options)
+  end
   local entry, number = journal.next_entry(self, run, new)
   if not reading then run.waits = run.waits + 1 end
   if entry.outcome then changes.assign(self, entry.outcome) end
   local outcome = entry.outcome or entry.is_reading and take_reading(self, run, entry, fn) or
     take_step(self, run, number, fn, new, options)
   if outcome.is_interrupted then run.interruption = nil end -- a run is interrupted once
-  if outcome.error ~= nil then error(core.copy(outcome.error), 0) end
-  local results = core.once_unpack(outcome.reply)
-  return table.unpack(results, 1, results.n)
+  return actions.results_of(outcome)
 end
 
 return actions

@@ -14,6 +14,7 @@ local admissions = {}
 ---@class phub.once.step_options
 ---@field limit? phub.limit
 ---@field cancellable? boolean  a cancel interrupts the step while it has sent nothing
+---@field read_only? boolean  the step changes nothing, and so is no effect
 
 ---@class phub.once.request_options : phub.once.step_options
 ---@field timeout? number  ms of an attempt
@@ -153,6 +154,10 @@ local function sleep_until(self, due)
     if interruption then interruption:sleep(ms) else core.sleep(ms) end
   end)
 end
+
+--- Pauses without a record.
+---@param ms number
+function Admission:sleep(ms) sleep_until(self, core.now() + ms) end
 
 --- Pauses after a failed attempt, in a way that outlasts a restart.
 ---@param ms number

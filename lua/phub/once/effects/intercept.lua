@@ -25,9 +25,9 @@ local function misuse(text, ...) error(core.error("invalid_argument", text:forma
 -- The instance and its run, if this code is a callback of an exactly_once child, and outside of a step.
 local function current()
   local self = core.once_instance(core.self())
-  if not self then passive.check_may_act() end
   local run = self and self.exactly_once and self.run
   if run and run.phase ~= "stepping" then return self, run end
+  if run or not self then passive.check_may_act() end
 end
 
 -- A step's function, or a process that a callback has spawned. A replay may run these again.

@@ -78,6 +78,30 @@ function changes.watch(self, fn)
   end
 end
 
+-- Returns one of the keys whose values it has put back.
+local function restore(fields, before)
+  local changed = difference(before, fields)
+  for key in next, changed or {} do rawset(fields, key, before[key] and core.once_unpack(before[key])) end
+  return changed and next(changed)
+end
+
+--- Takes a snapshot, and returns a function that undoes the changes since then, and describes one of them.
+---@param self phub.once.instance
+---@return fun(): string?
+function changes.guard(self)
+  local fields, collections = fields_of(self) or {}, self.host.attached_rows(self.state) or {}
+  local before, packed = snapshot(fields), pack(collections)
+  return function()
+    local key = restore(fields, before)
+    local text = key and ("the field %s of the state"):format(core.text(key))
+    if not packed or core.equals_packed(collections, packed) then return text end
+    for _, row in ipairs(snapshot_rows(core.once_unpack(packed))) do
+      if restore(collections[row.collection][row.key], row.before) then text = "a row of " .. row.collection end
+    end
+    return text
+  end
+end
+
 --- One of the fields that a step has changed, in words. nil if there is none.
 ---@param outcome phub.once.outcome
 ---@return string?

@@ -14,6 +14,9 @@ local entries = {}
 ---@field name? string  of a step; "" if it has none. Steps that 0.2.0 has recorded lack the field
 ---@field is_reading? true  a step that reads the clock or draws a random number
 ---@field is_query? true  a step that waits but only reads, as `find` does
+---@field is_read_only? true  a step of the program with the option read_only, since 0.6.0
+---@field sql? string  of a step of phub.sql, since 0.6.0: "transaction", or the digest of a read
+---@field began? integer  of a transaction: the wall time of its first attempt
 ---@field request? phub.once.identity  of a step that is a request to an outside service, since 0.4.0
 ---@field is_unsent? true  a step whose function has not begun: see effects/admission.lua
 ---@field outcome? phub.once.outcome
@@ -91,13 +94,18 @@ end
 ---@return boolean
 function entries.is_request(entry) return entry.kind == "start" or entry.kind == "stop" end
 
+local function is_rolled_back(step) return step.outcome ~= nil and step.outcome.is_rolled_back == true end
+
 --- True if a callback with this entry must not be given up.
 ---@param entry phub.once.entry
 ---@return boolean
 function entries.is_effect(entry)
   if entry.refusal or entries.is_request(entry) then return false end
   if entry.kind == "cast" then return entry.sent == true end
-  if entry.kind == "step" then return not (entry.is_reading or entry.is_query) end
+  if entry.kind == "step" then
+    local only_reads = entry.is_reading or entry.is_query or entry.is_read_only
+    return not (only_reads or is_rolled_back(entry))
+  end
   local outcome = entry.outcome
   if not outcome or outcome.had_effect then return true end
   return not (outcome.unchanged or outcome.error ~= nil and REFUSALS[outcome.error.code])
@@ -113,10 +121,11 @@ function entries.is_effect_for_cancel(entry)
   return not has_not_begun and entries.is_effect(entry)
 end
 
---- True for a call, start or stop that has failed or timed out, and that may be made again.
+--- True for a call, transaction, start or stop that has failed or timed out, and that may be made again.
 ---@param entry phub.once.entry
 ---@return boolean
 function entries.has_failed(entry)
+  if entry.kind == "step" then return is_rolled_back(entry) end
   if entries.is_request(entry) then return (entry.result or entry.outcome or {}).failed or entry.timeouts ~= nil end
   local outcome = entry.kind == "call" and entry.outcome
   return outcome and outcome.error ~= nil and not outcome.had_effect or false
@@ -136,6 +145,7 @@ end
 -- 0.2.0 has recorded no names of steps, and 0.3.0 only the method and the host of a request.
 local function is_same_step(recorded, new)
   if recorded.marker or new.marker then return recorded.marker == new.marker end
+  if recorded.sql ~= new.sql then return false end
   if recorded.request then return new.request ~= nil and is_same_request(recorded.request, new.request) end
   return recorded.name == nil or recorded.name == (new.request and new.request.summary or new.name)
 end
@@ -197,6 +207,8 @@ end
 function entries.contrast(recorded, new, host)
   local before = recorded and describe_with_place(recorded, host) or "missing"
   if not new then return ("was %s, and now is left out"):format(before) end
+  local is_other_read = recorded and recorded.sql and new.sql and recorded.name == new.name
+  if is_other_read then return ("was %s, and now has another text or other parameters"):format(before) end
   return ("was %s, and now is %s%s")
     :format(before, describe_with_place(new, host), differing_part(recorded and recorded.request, new.request))
 end

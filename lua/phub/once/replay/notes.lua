@@ -31,8 +31,9 @@ end
 ---@return boolean
 function notes.is_journalled()
   local _, run = current()
-  if not run then passive.check_may_act() end
-  return run ~= nil and run.phase ~= "stepping"
+  if run and run.phase ~= "stepping" then return true end
+  passive.check_may_act()
+  return false
 end
 
 --- Whether the callback has had an effect or will send a cast, and whether it has set a timer.

@@ -16,7 +16,8 @@ export function whereabouts({ holder, waiting, text }) {
     muted(`on ${holder.node}`, holder.mailbox && !holder.once?.run?.task && `, with ${counted(holder.mailbox, 'queued message')}`));
 }
 
-function activity({ step, limit, retries_in: retry, waits_for: call, run }) {
+function activity({ step, limit, retries_in: retry, waits_for: call, obstacle, run }) {
+  if (obstacle) return `Repeats its SQL transaction: ${obstacle}`;
   if (limit) return `Has waited ${duration(limit.ms)} for the limit ${limit.name}`;
   if (retry != null) return `Repeats its request in ${duration(retry)}`;
   if (call) return ['Waits for the reply of ', childLink(call.child, call.hub)];

@@ -1,0 +1,189 @@
+-- Checks a statement of the program, and encodes its parameters.
+local core = require "phub.core"
+local encodings = require "phub.crypto.encodings"
+local json = require "phub.json"
+local program = require "phub.internal.program"
+
+local statements = {}
+
+---@class phub.sql.statement
+---@field text string
+---@field values? (string|false)[]  false is NULL
+---@field types? table<integer, integer>  OIDs; the server infers the other types
+---@field given? any[]  the parameters as the program has passed them
+
+---@class phub.sql.value  a parameter whose type Lua cannot express
+---@field package encoded string
+---@field package type? integer
+---@field package plain any
+local Value = { __name = "phub.sql.value" }
+
+local BYTEA, TIMESTAMPTZ = 17, 1184
+local MAX_PARAMETERS, MAX_BYTES, DIGEST_BYTES = 65535, 256 << 20, 16
+local MAX_TIME = 1e16 -- beyond PostgreSQL's last year
+local INFINITIES = { [math.huge] = "infinity", [-math.huge] = "-infinity" }
+local CONTROL = "transaction control is not allowed: return from the function of once to commit, " ..
+  "or return nil and a reason to roll back"
+local REFUSED = {
+  abort = CONTROL, begin = CONTROL, commit = CONTROL, ["end"] = CONTROL, release = CONTROL, rollback = CONTROL,
+  savepoint = CONTROL, start = CONTROL, prepare = "PREPARE is not supported", copy = "COPY is not supported",
+}
+
+statements.BYTEA = BYTEA
+
+--- Raises an error that names the program's line.
+---@param format string
+---@param ... any
+local function raise(format, ...)
+  local place = program.place()
+  error(("%sphub.sql: %s"):format(place and place .. ": " or "", format:format(...)), 0)
+end
+statements.raise = raise
+
+-- ---- Parameters
+
+-- As few digits as give the same float, so that 0.1 is 0.1 in a numeric column too.
+local function float_text(value)
+  if value ~= value then return "NaN" end
+  if INFINITIES[value] then return INFINITIES[value] end
+  if math.tointeger(value) then return ("%.0f"):format(value) end
+  local text
+  for digits = 15, 17 do
+    text = ("%." .. digits .. "g"):format(value)
+    if tonumber(text) == value then break end
+  end
+  return (text:gsub("[^0-9e+-]+", "."))
+end
+
+---@return string|false
+---@return integer? type
+local function encode(value, what, number)
+  if value == nil or value == json.null then return false end
+  if getmetatable(value) == Value then return value.encoded, value.type end
+  local kind = math.type(value) or type(value)
+  if kind == "float" then return float_text(value) end
+  if kind == "integer" or kind == "boolean" then return tostring(value) end
+  if kind ~= "string" then raise("%s%d is a %s: send a table with sql.json or sql.array", what, number, kind) end
+  if value:find("\0", 1, true) then raise("%s%d has a NUL byte: use sql.bytes", what, number) end
+  return value
+end
+
+local function wrap(plain, encoded, oid)
+  return setmetatable({ plain = plain, encoded = encoded, type = oid }, Value)
+end
+
+--- The values without their wrappers, as a test gets them.
+---@param list any[]
+---@return any[]
+function statements.unwrap(list)
+  local plain = {}
+  for i, value in pairs(list) do
+    if getmetatable(value) == Value then plain[i] = value.plain else plain[i] = value end
+  end
+  return plain
+end
+
+---@param ms number?  since 1970
+---@return phub.sql.value?
+function statements.time(ms)
+  if ms == nil then return nil end
+  if INFINITIES[ms] then return wrap(ms, INFINITIES[ms], TIMESTAMPTZ) end
+  local is_valid = type(ms) == "number" and -MAX_TIME < ms and ms < MAX_TIME
+  if not is_valid then raise "sql.time takes milliseconds since 1970" end
+  local whole = math.floor(ms)
+  local date = os.date("!*t", whole // 1000)
+  local is_bc = date.year < 1
+  local text = ("%04d-%02d-%02d %02d:%02d:%02d.%03d+00%s"):format(is_bc and 1 - date.year or date.year, date.month,
+    date.day, date.hour, date.min, date.sec, whole % 1000, is_bc and " BC" or "")
+  return wrap(ms, text, TIMESTAMPTZ)
+end
+
+---@param value any
+---@return phub.sql.value?
+function statements.json(value)
+  if value == nil then return nil end
+  local text, err = json.encode(value)
+  if err then raise("sql.json: %s", err.message) end
+  return wrap(value, text)
+end
+
+---@param bytes string?
+---@return phub.sql.value?
+function statements.bytes(bytes)
+  if bytes == nil then return nil end
+  if type(bytes) ~= "string" then raise("sql.bytes takes a string, got a %s", type(bytes)) end
+  return wrap(bytes, bytes, BYTEA)
+end
+
+---@param list any[]?
+---@return phub.sql.value?
+function statements.array(list)
+  if list == nil then return nil end
+  if type(list) ~= "table" then raise("sql.array takes a list, got a %s", type(list)) end
+  local items = {}
+  for _ in core.unordered_next, list do
+    local i = #items + 1
+    if list[i] == nil then raise "sql.array takes a list without holes or names: write json.null for NULL" end
+    local text, oid = encode(list[i], "sql.array: element ", i)
+    if text and oid == BYTEA then text = "\\x" .. encodings.hex(text) end
+    items[i] = text and '"' .. text:gsub('["\\]', "\\%0") .. '"' or "NULL"
+  end
+  return wrap(statements.unwrap(list), "{" .. table.concat(items, ",") .. "}")
+end
+
+-- ---- Statements
+
+-- The position of the first token. Block comments nest, and the server ignores empty statements.
+local function skip_comments(text)
+  local at, depth = 1, 0
+  while at do
+    local pair = text:sub(at, at + 1)
+    if pair == "/*" then
+      at, depth = at + 2, depth + 1
+    elseif depth > 0 and pair == "*/" then
+      at, depth = at + 2, depth - 1
+    elseif depth > 0 then
+      at = text:find("[*/]", at + 1)
+    elseif pair == "--" then
+      at = text:find("[\r\n]", at)
+    elseif pair:find "^[%s;]" then
+      at = text:find("[^%s;]", at)
+    else
+      return pair ~= "" and at or nil
+    end
+  end
+end
+
+--- Raises if the text or a parameter cannot be sent.
+---@param text string
+---@param ... any
+---@return phub.sql.statement
+function statements.new(text, ...)
+  if type(text) ~= "string" then raise("the text of a statement expected, got a %s", type(text)) end
+  if text:find("\0", 1, true) then raise "the statement has a NUL byte" end
+  local first = skip_comments(text) or raise "the statement is empty"
+  local refusal = REFUSED[text:match("^%a*", first):lower()]
+  if refusal then raise(refusal) end
+  local count = select("#", ...)
+  if count > MAX_PARAMETERS then raise("more than %d parameters: use sql.array", MAX_PARAMETERS) end
+  local given, values, types, bytes = { ... }, {}, {}, #text
+  for i = 1, count do
+    values[i], types[i] = encode(given[i], "parameter $", i)
+    bytes = bytes + #(values[i] or "")
+  end
+  if bytes > MAX_BYTES then raise("the statement and its parameters exceed %d MiB", MAX_BYTES >> 20) end
+  return { text = text, values = values, types = types, given = given }
+end
+
+--- Journals hold this digest, so neither it nor the encoding of parameters may change.
+---@param statement phub.sql.statement
+---@return string
+function statements.digest(statement)
+  local parts = { string.pack("<s4", statement.text) }
+  for i, value in ipairs(statement.values) do
+    parts[i + 1] = value and string.pack("<I4s4", statement.types[i] or 0, value) or "NULL"
+  end
+  return core.hmac_sha256("sql", table.concat(parts)):sub(1, DIGEST_BYTES)
+end
+
+return statements

@@ -1,0 +1,161 @@
+-- Repeats a transaction until its outcome is certain.
+--
+-- Each attempt claims the step's id first, and commits the outcome with the claim. A failure is sealed in the same way,
+-- by a further attempt that runs no function. Whichever outcome is committed first holds for all attempts on all nodes.
+local core = require "phub.core"
+local observe = require "phub.sql.observe"
+local once = require "phub.once"
+local statements = require "phub.sql.statements"
+
+local transactions = {}
+
+---@class phub.sql.work
+---@field driver phub.sql.driver
+---@field step phub.once.transaction
+---@field fn fun(tx: phub.sql.transaction): ...
+---@field isolation string
+---@field progress "unsent"|"uncommitted"|"in_doubt"  of the attempt that has come furthest
+---@field failure? string  the packed outcome that has to be sealed
+---@field stalls integer  attempts that the server has ended as idle
+
+---@class phub.sql.transaction
+---@field package session? phub.sql.session  while the function runs
+---@field package error? phub.error  of a statement. It stays, also if the function catches it
+local Transaction = { __name = "phub.sql.transaction" }
+Transaction.__index = Transaction
+
+local MAX_PAUSE_MS, MAX_STALLS, WARNING_MS = 1000, 3, 10000
+local IS_LOST = { noconnection = true, timeout = true }
+local IS_CONFLICT = { ["40001"] = true, ["40P01"] = true }
+local IS_LOCK_TIMEOUT = { ["57014"] = true, ["55P03"] = true }
+local EXPIRED = "the outcome of %s is unknown, because it is older than phub_sql.horizon, and its claim may have " ..
+  "been pruned. Look for its rows in the database, and then use phub abandon"
+local STALLED = "the function of the transaction keeps taking too long between two statements"
+
+local warns_at = 0
+
+local function is_transient(err) return IS_LOST[err.code] or IS_CONFLICT[err.sqlstate] end
+
+--- Runs one statement. An SQL error ends the function of the transaction.
+---@param text string
+---@param ... any  the values of $1, $2 and so on
+---@return phub.sql.row[] rows
+---@return integer count  of the rows that it has returned or changed
+function Transaction:query(text, ...)
+  if getmetatable(self) ~= Transaction then statements.raise "write tx:query(...), with a colon" end
+  if not self.session then statements.raise "the transaction has ended: use tx only inside the function of once" end
+  if self.error then error(self.error, 0) end
+  core.check_wait()
+  local rows, count = self.session:query(statements.new(text, ...))
+  if rows then return rows, count end
+  self.error = count
+  error(self.error, 0)
+end
+
+-- ---- Outcomes. The database stores them packed, so later releases have to read this form.
+
+local function raised(err) return once.pack({ error = once.portable(err), is_rolled_back = true }, "the error") end
+
+local function returned(results, is_rolled_back)
+  local reply, err = core.once_pack(results, "the transaction's results")
+  if not reply then return nil, err end
+  return core.once_pack({ reply = reply, is_rolled_back = is_rolled_back }, "the transaction's results")
+end
+
+local function failed(err)
+  if err.code == "invalid_argument" then return raised(err) end
+  return (returned(table.pack(nil, err), true))
+end
+
+-- ---- Attempts
+
+-- Returns the outcome to commit, or an error. Returns neither if the function itself has failed.
+---@param work phub.sql.work
+local function call_function(work, session)
+  local tx = setmetatable({ session = session }, Transaction)
+  local results = table.pack(work.step:call(work.fn, tx))
+  tx.session = nil
+  if tx.error then return nil, tx.error end
+  if not results[1] then
+    work.failure = raised(results[2])
+    return nil
+  end
+  results = results.n == 1 and table.pack(true) or table.pack(table.unpack(results, 2, results.n))
+  local is_refusal = results[1] == nil and results[2] ~= nil
+  local outcome, err = returned(results, is_refusal or nil)
+  local max_size = work.driver.settings.max_size
+  if outcome and #outcome > max_size then
+    return nil, core.error("too_large", ("the function's results exceed max_size of %d bytes"):format(max_size))
+  end
+  if outcome and not is_refusal then return outcome end
+  work.failure = outcome or raised(err)
+end
+
+-- An outcome that was found is committed again, because its first commit may not have reached a synchronous standby.
+---@param work phub.sql.work
+local function complete(work, session, claim)
+  local outcome, err = claim.outcome or work.failure, nil
+  if not outcome then outcome, err = call_function(work, session) end
+  if outcome then
+    work.progress = "in_doubt"
+    err = select(2, session:commit(work.step, outcome))
+    if not err then return outcome end
+  end
+  if session.has_idled then work.stalls = work.stalls + 1 end
+  session:roll_back()
+  if work.failure then return nil, err end
+  if not is_transient(err) then
+    work.failure = failed(err)
+  elseif work.stalls >= MAX_STALLS then
+    work.failure = failed(core.error("timeout", STALLED))
+  end
+  return nil, err
+end
+
+---@param work phub.sql.work
+---@return string? outcome  nil if another attempt has to follow
+---@return phub.error?
+local function attempt(work)
+  local session <close> = work.driver:session()
+  local _, err = session:connect(math.huge)
+  if err then return work.progress == "unsent" and failed(err) or nil, err end
+  if work.progress == "unsent" then work.progress = "uncommitted" end
+  local claim, problem = session:claim(work.step, work.isolation)
+  if problem then
+    local must_wait = work.progress == "in_doubt" or is_transient(problem) or IS_LOCK_TIMEOUT[problem.sqlstate]
+    return not must_wait and failed(problem) or nil, problem
+  end
+  if assert(claim).is_expired then error(EXPIRED:format(work.step.name), 0) end
+  return complete(work, session, claim)
+end
+
+local function back_off(step, number, err)
+  if not IS_CONFLICT[err.sqlstate] and core.now() >= warns_at then
+    warns_at = core.now() + WARNING_MS
+    step:warn(("repeats %s until its outcome is known: %s"):format(step.name, err.message))
+  end
+  local longest = math.min(2 << math.min(number, 10), MAX_PAUSE_MS)
+  step:pause(1 + core.once_random() % longest, err.message)
+end
+
+--- Raises only if the outcome is unknown.
+---@param driver phub.sql.driver
+---@param step phub.once.transaction
+---@param fn fun(tx: phub.sql.transaction): ...
+---@param isolation string
+---@return phub.once.outcome
+function transactions.settle(driver, step, fn, isolation)
+  local work = { driver = driver, step = step, fn = fn, isolation = isolation, stalls = 0,
+    progress = step.is_new and "unsent" or "in_doubt" }
+  local number = 0
+  while true do
+    number = number + 1
+    local failure = work.failure
+    local outcome, err = observe("once", step.name, attempt, work)
+    if outcome then return (assert(core.once_unpack(outcome))) end
+    local has_just_failed = work.failure ~= failure
+    if not has_just_failed then back_off(step, number, err) end
+  end
+end
+
+return transactions
