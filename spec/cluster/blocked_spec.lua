@@ -56,6 +56,7 @@ local function memory(node)
 end
 
 -- The TCP connections that an OS process holds: lines "local remote", sorted.
+-- The kernel's list is no snapshot: while other processes open and close sockets, it repeats and skips lines.
 local function connections(node)
   local mine, lines = {}, {}
   local fds = "/proc/" .. node.process.pid .. "/fd"
@@ -65,7 +66,7 @@ local function connections(node)
   end
   for line in io.lines "/proc/net/tcp" do
     local here, there, state, inode = line:match("^%s*%d+: (%S+) (%S+) (%x%x) %S+ %S+ %S+%s+%d+%s+%d+ (%d+)")
-    if state == "01" and mine[inode] then lines[#lines + 1] = here .. " " .. there end
+    if state == "01" and mine[inode] then lines[#lines + 1], mine[inode] = here .. " " .. there, nil end
   end
   table.sort(lines)
   return lines
@@ -106,7 +107,7 @@ describe("a Lua call that blocks a node for " .. BLOCK_MS / 1000 .. " s", functi
     assert.is_true((uv.hrtime() - began) / 1e6 >= BLOCK_MS)
     for i = 1, 3 do
       assert.same({}, c[i]:eval "return events")
-      assert.same(before[i], connections(c[i]))
+      eventually(function() return pcall(assert.same, before[i], connections(c[i])) end)
     end
     assert.same(running, tally.running(c))
   end
