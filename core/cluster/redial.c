@@ -454,5 +454,8 @@ int ph__join(ph_cluster *c, const char *text, size_t n) {
   if (c->leaving) return PH_ECLOSED;
   ph__node *node = ph__node_at(c, text, n);
   if (ph__is_self(c, text, n)) return 0;
-  return wish(c, text, n, node, PH__JOIN) ? 0 : PH_ENOMEM;
+  ph__target *t = wish(c, text, n, node, PH__JOIN);
+  if (!t) return PH_ENOMEM;
+  if (node && !node->link) t->answered_by = 0; /* a repeated join is a new one */
+  return 0;
 }

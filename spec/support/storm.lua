@@ -271,7 +271,10 @@ local function disconnect(one, other)
   end
   for _, side in ipairs { one, other } do
     for _, node in ipairs(side) do
-      eventually(function() return #node:sees() == #side - 1 end, QUIET_MS)
+      eventually(function()
+        local seen = node:sees()
+        return #seen == #side - 1, ("%s sees %s"):format(node.name, table.concat(seen, " "))
+      end, QUIET_MS)
     end
   end
 end

@@ -646,6 +646,24 @@ static void disconnect_while_the_link_is_down(void **state) {
   sim_end(&s);
 }
 
+static void join_does_not_undo_a_disconnect_that_it_missed(void **state) {
+  (void)state;
+  sim s;
+  sim_init(&s, 21);
+  for (int i = 0; i < 2; i++) sim_add(&s);
+  sim_join(&s, 1, 0);
+  assert_true(sim_until(&s, sim_mesh, 1000));
+  sim_cut(&s, 0, 1, true);
+  assert_true(sim_until(&s, nobody_sees_anyone, 9000));
+  assert_int_equal(sim_command(&s, 0, PH_CMD_DISCONNECT, 0, 0, "n1@sim", 6), 0);
+  sim_cut(&s, 0, 1, false);
+  sim_ms(&s, 30000);
+  assert_true(nobody_sees_anyone(&s));
+  sim_connect(&s, 1, 1, 0, 5000);
+  assert_true(sim_until(&s, sim_mesh, 1000));
+  sim_end(&s);
+}
+
 /* A mesh with one pair missing completes when that pair can meet. */
 static void hearsay_completes_the_mesh(void **state) {
   (void)state;
@@ -699,6 +717,7 @@ int main(void) {
       cmocka_unit_test(leave_does_not_wait_for_a_stopped_node),
       cmocka_unit_test(disconnect_holds_until_someone_connects),
       cmocka_unit_test(disconnect_while_the_link_is_down),
+      cmocka_unit_test(join_does_not_undo_a_disconnect_that_it_missed),
       cmocka_unit_test(hearsay_completes_the_mesh),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
