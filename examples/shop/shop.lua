@@ -6,10 +6,18 @@
 --   curl localhost:8080/order/17/place -d '{"customer": "ann", "item": "tea", "quantity": 2}'
 --   curl localhost:8080/order/17/pay -d '{"card": "visa"}' -H 'Idempotency-Key: 1'
 --   curl localhost:8080/order/17 localhost:8090/account/shop
+--
+-- With SHOP_DATABASE_URL, each paid order becomes one row of this table in PostgreSQL:
+--
+--   create table paid_orders (id text primary key, customer text, item text, quantity int, paid_at timestamptz)
 local actor = require "phub.actor"
 local http = require "phub.http"
+local sql = require "phub.sql"
 
 local BANK = os.getenv "BANK_URL" or "http://127.0.0.1:8090"
+local DATABASE = os.getenv "SHOP_DATABASE_URL"
+
+local db = DATABASE and sql.pool(DATABASE)
 
 local function everything(self) return self end
 
@@ -62,6 +70,11 @@ function Order:pay(card)
   self.status, self.paid_at = "paid", os.time()
   actor.cancel "expire"
   Stock(self.item, { cast = true }):move(self.quantity, "held", "sold")
+  if not db then return end
+  assert(db:once(function(tx) -- the money is taken, so a failure suspends the order, which then tries again
+    tx:query("insert into paid_orders values ($1, $2, $3, $4, $5)",
+      actor.name(), self.customer, self.item, self.quantity, sql.time(self.paid_at * 1000))
+  end))
 end
 function Order:expire()
   self.status = "expired"
