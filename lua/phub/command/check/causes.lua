@@ -124,6 +124,7 @@ end
 ---@return string
 function causes.of_entry(entry)
   if not entry then return "the end" end
+  if entry.sql then return entry.is_query and "an SQL read" or "an SQL transaction" end
   if entry.request then return ("a %s request"):format(entry.request.summary:match "^%S*") end
   if entry.marker then return ('the marker "%s"'):format(causes.of_name(entry.marker)) end
   if entry.kind == "step" then return ('the step "%s"'):format(causes.of_name(entry.name or "")) end
