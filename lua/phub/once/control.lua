@@ -147,7 +147,7 @@ end
 local function describe_task(self)
   local task = self.host.describe_task(self.state)
   if not task then return nil end
-  task.id, task.node, task.is_cancelled = self.id, core.node_self(), self.is_cancelled
+  task.id, task.node, task.is_cancelled = self.id, core.node_self(), self.is_cancelled and true
   task.state = suspension_of(self) and "suspended" or self.run and self.run.is_idle and "waiting" or "running"
   task.ignores_cancel = self.run and cancels.is_ignored(self.run) or nil
   return task
@@ -315,7 +315,7 @@ local QUESTIONS = { probe = deadlock.probe, revoke = deadlock.revoke, needs = re
 ---@param question "probe"|"revoke"|"needs"|"abandon"|"abandon_cause"|"cancel"|"is_unneeded"  the last one is about a child on any node
 ---@param hub string
 ---@param id string
----@param call string  a message id, or the key of a cause; nil for abandon and cancel
+---@param call string  a message id, the key of a cause, or the cause of a cancel; nil for abandon
 ---@return any
 ---@return phub.error?  `again`: the child does not run here at this moment
 function control.answer(question, hub, id, call)

@@ -97,6 +97,7 @@ end
 
 function Map:cancel()
   local instance = context.expect "map"
+  self.is_cancelled = nil -- the items may have been cancelled before it was known that the owner is erased
   if self.id then cancel_items(self, instance) else instance.is_deleted = true end
 end
 

@@ -54,7 +54,7 @@ local values = require "phub.once.base.values"
 ---@field clock? phub.once.clock
 ---@field covered_expiry integer  a key that expires later has to save the clock
 ---@field ended? phub.once.ended
----@field is_cancelled? true  see cancels.lua
+---@field is_cancelled? true|"erased"  see cancels.lua
 ---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state
 ---@field dirty_at? number  process.now() at the first change of a record since the last save
 ---@field ticks integer

@@ -86,6 +86,7 @@ local runs = {}
 ---@field is_stopping? true  the callback has returned gen_server.stopping
 ---@field ends? boolean  the state ends with the commit
 ---@field reason? any  of that stop or end
+---@field erasure? phub.once.erasure  if that end is one
 ---@field records? phub.once.records  the host's changes
 ---@field has_spawned? true  or has signalled a process, which a rehearsal could not mute
 ---@field set_in_step? string  while rehearsals are on: a variable that the function of a step has set

@@ -13,6 +13,8 @@ local cancels = {}
 local ASK_MS = 5000
 local FENCED_CALLS = 3 -- a task that cleans up may well meet the fence twice
 local NO_BODY = values.pack(nil, "message")
+local ERASED = "erased"
+local ERASING_BODY = values.pack(ERASED, "message")
 
 --- The error that a cancelled callback gets.
 ---@return phub.error
@@ -23,8 +25,17 @@ function cancels.error() return core.error("cancelled", "the task was cancelled"
 --- A cancel for the outbox.
 ---@param hub string
 ---@param id string
+---@param erases? boolean  the owner is erased, so the target must not stay suspended with its data
 ---@return phub.once.message
-function cancels.new(hub, id) return { kind = "cancel", id = values.new_id(), hub = hub, to = id, body = NO_BODY } end
+function cancels.new(hub, id, erases)
+  return { kind = "cancel", id = values.new_id(), hub = hub, to = id, body = erases and ERASING_BODY or NO_BODY }
+end
+
+--- The same from a child that may have been cancelled itself.
+---@param self phub.once.instance
+---@param id string
+---@return phub.once.message
+function cancels.passed_on(self, id) return cancels.new(self.hub, id, self.is_cancelled == ERASED) end
 
 --- One attempt. True if the target has saved the cancel, or has ended.
 ---@param self phub.once.instance
@@ -40,18 +51,20 @@ function cancels.transmit(self, message)
     if not runs then return has_begun and err.code == "no_child" and not core.once_is_stopping(hub) end
     pid = core.get_pid(hub, id)
   end
-  local answer = pid and ask.some({ pid.node }, { "once", "cancel", hub, id }, ASK_MS)[pid.node]
+  local question = { "once", "cancel", hub, id, (core.once_unpack(message.body)) }
+  local answer = pid and ask.some({ pid.node }, question, ASK_MS)[pid.node]
   return answer == "saved" or answer == "empty" and has_begun
 end
 
 -- ---- The target
 
---- True for a suspended callback that nobody needs any more, and that can be discarded without a loss.
+--- True for a suspended callback that nobody needs any more, and that can be discarded without a loss or is erased.
 ---@param self phub.once.instance
 ---@return boolean
 function cancels.ends_suspension(self)
   local is_suspended = self.journal ~= nil and self.journal.head.error ~= nil
   if not (self.is_cancelled and is_suspended) or self.journal.unreadable then return false end
+  if self.is_cancelled == ERASED then return true end
   for _, entry in ipairs(self.journal.entries) do
     if entries.is_effect_for_cancel(entry) then return false end
   end
@@ -73,10 +86,10 @@ end
 ---@return boolean
 function cancels.is_ignored(run) return (run.fenced_calls or 0) >= FENCED_CALLS end
 
-local function mark(self)
+local function mark(self, cause)
   local is_new = not self.is_cancelled
-  self.is_cancelled = true
-  self:put(instances.CANCELLED, true)
+  self.is_cancelled = cause or self.is_cancelled or true
+  self:put(instances.CANCELLED, self.is_cancelled)
   if is_new and self.run and self.run.interruption then self.run.interruption:trigger(cancels.error()) end
   if not self:checkpoint() then return false end
   if self.phase == "suspended" and cancels.ends_suspension(self) then -- the next instance discards the journal
@@ -88,13 +101,15 @@ end
 
 --- Saves a cancel. A host whose callbacks never wait can ask for its `cancel_message` as a call instead.
 ---@param self phub.once.instance
+---@param cause? "erased"
 ---@return "saved"|"empty"|false  false: the sender has to try again
-function cancels.accept(self)
+function cancels.accept(self, cause)
   if self.phase == "starting" then return false end
   if self.ended or self.host.is_empty(self.state) then return self:checkpoint() and "empty" end
   local message = self.host.cancel_message
+  if message and cause and not mark(self, cause) then return false end
   if message then return core.server_call(self.pid, message, ASK_MS) ~= nil and "saved" end
-  return mark(self) and "saved"
+  return mark(self, cause) and "saved"
 end
 
 return cancels

@@ -123,7 +123,7 @@ function waits.delegate(id, call)
   local self, run = current()
   if run.rehearses then return call() end
   if self.dirty_at then commit(self) end
-  local function pass_on() outbox.add_cast(self, cancels.new(self.hub, id)) end
+  local function pass_on() outbox.add_cast(self, cancels.passed_on(self, id)) end
   local _ <close> = run:begin_idle(self.pid)
   local _ <close> = run.interruption and run.interruption:watch(pass_on)
   if idle.is_interrupted(run) then pass_on() end
@@ -136,14 +136,14 @@ function waits.cancel_delegate(prefix)
   local self = current()
   local last = self.journal.entries[#self.journal.entries]
   local is_open = last and last.kind == "call" and not last.outcome and last.child:sub(1, #prefix) == prefix
-  if is_open then outbox.add_cast(self, cancels.new(self.hub, last.child)) end
+  if is_open then outbox.add_cast(self, cancels.passed_on(self, last.child)) end
 end
 
 --- Cancels a child of the same hub with the commit of the calling callback.
 ---@param id string
 function waits.cancel(id)
   local self, run = current()
-  run:add("casts", { message = cancels.new(self.hub, id) })
+  run:add("casts", { message = cancels.passed_on(self, id) })
 end
 
 return waits
