@@ -139,12 +139,20 @@ static int select_from_head(lph_lookup *l, ph_key key, ph_key *value) {
   return found;
 }
 
+static int begin(const lph_lookup *l) {
+  return sqlite3_get_autocommit(l->sql) ? sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL) : 0;
+}
+
+static void end(const lph_lookup *l) {
+  if (!l->is_frozen) sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
+}
+
 /* One transaction, because a write may move the record from either table to the other. */
 static int select_anywhere(lph_lookup *l, ph_key key, ph_key *value) {
-  int code = sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL);
+  int code = begin(l);
   int found = code ? error_of(l, code) : select_record(l, key, value);
   if (found == 0) found = select_from_head(l, key, value);
-  sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
+  end(l);
   return found;
 }
 
@@ -241,12 +249,12 @@ static int search_child(lph_lookup *l, const keyed_search *x) {
 
 /* One transaction, because a write may move records to other rows. */
 static int search_anywhere(lph_lookup *l, const keyed_search *x) {
-  int code = sqlite3_exec(l->sql, "BEGIN", NULL, NULL, NULL);
+  int code = begin(l);
   int err = code ? error_of(l, code) : 0;
   bool is_first = !x->cursor || *x->cursor == 0;
   if (!err && is_first) err = search_records(l, x);
   if (!err) err = search_child(l, x);
-  sqlite3_exec(l->sql, "COMMIT", NULL, NULL, NULL);
+  end(l);
   return err;
 }
 

@@ -20,6 +20,7 @@ typedef struct lph_lookup {
   sqlite3_stmt *select_head,
       *select_parts; /* NULL until a lookup has found the tables of format 3 */
   ph_buf value;      /* of the last lph_lookup_get */
+  bool is_frozen;    /* nobody writes, so one transaction serves all lookups */
   /* The connection has met a damaged page, behind which there may be intact records. */
   atomic_bool is_corrupt;
   atomic_bool has_read_error; /* at the last such page: see lph_sql_is_read_error */

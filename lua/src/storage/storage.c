@@ -353,6 +353,11 @@ int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n
   return err;
 }
 
+void lph_storage_mark_snapshot(lph_storage *s) {
+  s->store.is_snapshot = true;
+  s->lookup.is_frozen = true;
+}
+
 ph_key lph_storage_hub(const lph_storage *s) {
   return (ph_key){s->db.hub, s->db.hub_len};
 }

@@ -16,6 +16,7 @@ int lph_storage_open(lph_storage *s, const char *path, const char *hub, size_t n
 ph_key lph_storage_hub(const lph_storage *s);      /* of one that was opened with the hub NULL */
 const char *lph_storage_why(const lph_storage *s); /* it could not be opened or read */
 const char *lph_storage_path(const lph_storage *s);
+void lph_storage_mark_snapshot(lph_storage *s); /* It is only read: see ph_store.is_snapshot. */
 ph_store *lph_storage_store(lph_storage *s);
 /* The hub has begun with it, and closes it when it ends. */
 void lph_storage_serves(lph_storage *s, lph_hub *hub);
