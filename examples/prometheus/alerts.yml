@@ -25,7 +25,7 @@ groups:
           summary: "Hub {{ $labels.hub }} on {{ $labels.instance }}: {{ $labels.kind }}. `phub status` says what to do."
 
       - alert: PhubProblem
-        expr: phub_hub_problems{severity="warning", kind!~"single_copies|waiting_children|hanging"} > 0
+        expr: phub_hub_problems{severity="warning", kind!~"single_copies|waiting_children|hanging|late_archive"} > 0
         for: 5m
         annotations:
           summary: "Hub {{ $labels.hub }} on {{ $labels.instance }}: {{ $labels.kind }}. `phub status` says what to do."
@@ -79,6 +79,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Hub {{ $labels.hub }} has no backup from the last 26 hours."
+
+      - alert: PhubArchiveLate
+        expr: max by (job, hub) (phub_hub_problems{kind="late_archive"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive of hub {{ $labels.hub }} gets no new points. See the log of its archiver."
 
       - alert: PhubChildrenRestarting
         expr: sum by (job, hub) (increase(phub_hub_child_restarts_total[5m])) > 10

@@ -182,6 +182,19 @@ tests:
             exp_annotations:
               summary: "A method on a has run for over 5 minutes. `phub status` names its actor."
 
+  - interval: 1m
+    input_series:
+      - { series: 'phub_hub_problems{job="phub",instance="a",hub="h",kind="late_archive",severity="warning"}', values: 0x5 1x20 }
+    alert_rule_test:
+      - { alertname: PhubArchiveLate, eval_time: 7m, exp_alerts: [] }
+      - { alertname: PhubProblem, eval_time: 20m, exp_alerts: [] }
+      - alertname: PhubArchiveLate
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { job: phub, hub: h, severity: warning }
+            exp_annotations:
+              summary: "The archive of hub h gets no new points. See the log of its archiver."
+
   # Node b was down during the backup, which is from the second hour.
   - interval: 4m
     input_series:

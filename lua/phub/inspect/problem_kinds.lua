@@ -19,6 +19,7 @@ local zone = require "phub.peer.zone"
 ---@field unrestored { id: string, sender: string }[]  ruined and stopped actors, each with a child that waits for it
 ---@field ignoring_cancel string[]  ids of cancelled tasks that keep running into the fence
 ---@field hanging string[]  likewise, of those whose callback has run for over 5 minutes, the oldest first
+---@field missed_point? integer  when the next point of an archive was due, in seconds since 1970
 ---@field undeclared table<string, string>  the id of one actor of each stored type that no node declares
 
 ---@class phub.problem.finding
@@ -380,6 +381,14 @@ return {
     find = function(facts, report)
       local others = report_groups(report, "failing_casts", facts.failing_senders, "cast_cause")
       report_children(report, others, "has a failing cast", "have a failing cast")
+    end,
+  },
+  {
+    name = "late_archive", severity = "warning", is_shared = true, allows_stop = true,
+    advice = "Read the log of `phub backup --archive`. If you have stopped it for good, run `phub archive retire`.",
+    find = function(facts, report)
+      if not facts.missed_point then return end
+      report { text = "its archive is late: a point was due by " .. os.date("!%Y-%m-%dT%H:%M:%SZ", facts.missed_point) }
     end,
   },
   {

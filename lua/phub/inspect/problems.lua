@@ -2,6 +2,7 @@
 -- rules use. Each node finds its own problems (problem_kinds.lua), and the node that is asked merges those of all nodes.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local deadline = require "phub.inspect.backup.deadline"
 local groups = require "phub.inspect.groups"
 local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
@@ -56,6 +57,7 @@ end
 ---@param waiting table<string, table<string, integer>>
 ---@return phub.problem.facts[]
 local function gather_facts(waiting)
+  local missed_points = deadline.missed()
   local undeclared = {}
   for id in pairs(waiting) do undeclared[id] = undeclared_types.recent(id) end
   local all, children, running = metrics.of_hubs(), stuck.children(), stuck.running()
@@ -64,6 +66,7 @@ local function gather_facts(waiting)
     local id = facts.hub.hub_id
     facts.waiting, facts.suspended, facts.failing_senders = waiting[id] or {}, {}, {}
     facts.is_first_hub = facts == all[1]
+    facts.missed_point = missed_points[id]
     facts.unrestored = find_unrestored(children, id)
     for _, child in ipairs(children) do
       if child.hub == id and child.suspended then table.insert(facts.suspended, child) end

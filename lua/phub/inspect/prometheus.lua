@@ -4,7 +4,7 @@
 local application = require "phub.inspect.application"
 local core = require "phub.core"
 local census = require "phub.inspect.census"
-local last_backup = require "phub.inspect.backup.last"
+local last_backup = require "phub.inspect.backup.stamps".last_backup
 local metrics = require "phub.inspect.metrics"
 local problem_kinds = require "phub.inspect.problem_kinds"
 local problems = require "phub.inspect.problems"
@@ -148,7 +148,7 @@ local function write_hubs(lines)
     end)
   for_hubs("last_backup_timestamp_seconds", "gauge", "The instant of the last `phub backup`, or 0 if there was none.",
     function(add, hub, stats)
-      local time = last_backup.time(stats.hub.hub_id)
+      local time = last_backup:read(stats.hub.hub_id)
       if time then add(time, hub) end
     end)
   for i, counter in ipairs(all[1].counters) do

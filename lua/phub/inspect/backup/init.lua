@@ -2,10 +2,10 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local directories = require "phub.inspect.backup.directories"
-local last = require "phub.inspect.backup.last"
 local make_plan = require "phub.inspect.backup.plan"
 local postgres = require "phub.inspect.backup.postgres"
 local sessions = require "phub.inspect.backup.sessions"
+local stamps = require "phub.inspect.backup.stamps"
 
 local ANSWER_MS, STEP_MS = 10000, 610000
 
@@ -31,7 +31,10 @@ function questions.hubs()
   for _, hub in ipairs(core.hubs()) do
     core.backup_seal_stalled(hub)
     local status = core.backup_status(hub)
-    if status then status.takes_reports = true end
+    if status then
+      status.takes_reports = true
+      status.time = core.wall()
+    end
     all[hub.hub_id] = status
   end
   return all
@@ -74,7 +77,9 @@ end
 ---@param hub string
 ---@param time integer  of the backup's instant
 ---@param source string  a node from which the backup was read
-function questions.finished(_, hub, time, source) return last.record(hub, time, source == core.node_self()) end
+function questions.finished(_, hub, time, source)
+  return stamps.last_backup:write(hub, time, source == core.node_self())
+end
 
 -- ---- on the node that the command asks -----------------------------------------------------------
 

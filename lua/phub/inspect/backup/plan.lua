@@ -5,11 +5,12 @@ local core = require "phub.core"
 local SURVEY_MS = 2000
 local PIECE_BYTES = 1 << 20
 
----@class phub.backup.status  of a hub on one node. The fields after the first four need a directory
+---@class phub.backup.status  of a hub on one node. The fields after the first five need a directory
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
 ---@field takes_reports? boolean  always true; only 0.5.0 reads it
+---@field time? integer  the node's clock; since 0.6.0
 ---@field is_ready boolean
 ---@field is_current? boolean
 ---@field backs_up_unflushed? boolean  see core/hub/backup.h

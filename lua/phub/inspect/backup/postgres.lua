@@ -76,7 +76,7 @@ end
 postgres.steps = {}
 local steps = postgres.steps
 
---- Returns the numbers of children and of states.
+--- Returns the numbers of children and of states, and that of the hub.
 function steps.begin_backup(session)
   local transaction, err = open(session, "begin isolation level repeatable read read only")
   if not transaction then return nil, err end
@@ -93,7 +93,8 @@ function steps.begin_backup(session)
   local rows, problem = transaction:run("select count(*), count(state) from phub.child c where " .. LIVES,
     transaction.hub)
   if not rows then return nil, problem end
-  return { children = (">i8"):unpack(rows[1][1]), states = ((">i8"):unpack(rows[1][2])) }
+  return { children = (">i8"):unpack(rows[1][1]), states = (">i8"):unpack(rows[1][2]),
+    cluster = tonumber(transaction.hub) }
 end
 
 function steps.begin_restore(session)
