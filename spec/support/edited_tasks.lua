@@ -44,6 +44,16 @@ local function select_version(marked, version)
   return operations
 end
 
+-- The new version, with the settled form of the marker wherever the first form has been.
+local function settle(marked)
+  local operations = {}
+  for i, operation in ipairs(marked) do
+    operations[i] = select_version({ operation }, "new")[1] or { kind = "nothing" }
+    operations[i].only = operation.only and "settled"
+  end
+  return operations
+end
+
 -- Moves an operation within the task, or into a method of the owner or an item.
 local function move_operation(marked, random)
   local operation = marked[random(#marked)]
@@ -87,7 +97,8 @@ function edited_tasks.new(seed, spans, moves, kinds)
     table.insert(marked, { kind = "sleep", ms = 4 * MINUTE })
   end
   table.insert(marked, { kind = "request", name = "last" })
-  return { old = select_version(marked, "old"), new = select_version(marked, "new"), marked = marked }
+  return { old = select_version(marked, "old"), new = select_version(marked, "new"), marked = marked,
+    settled = settle(marked) }
 end
 
 local STATEMENTS = {
@@ -100,7 +111,11 @@ local STATEMENTS = {
   draw = "drawn.$name = math.random($range)",
   nothing = "",
 }
-local GUARDS = { old = 'if not actor.changed "edit" then %s end', new = 'if actor.changed "edit" then %s end' }
+local GUARDS = {
+  old = 'if not actor.changed "edit" then %s end',
+  new = 'if actor.changed "edit" then %s end',
+  settled = 'actor.changed("edit", "settled") %s',
+}
 
 local METHOD = "function Job.%s() local times, drawn = {}, {} %s end\n"
 local ITEM = "function Job.tasks.%s() local times, drawn = {}, {} process.sleep(" .. ITEM_MS .. ") %s end\n"
@@ -119,7 +134,7 @@ function edited_tasks.body(operations, task)
     if visit then
       local member = ("%s_%s"):format(task or "task", operation.name)
       table.insert(members, visit[2]:format(member, statement))
-      statement = (operation.only and 'actor.changed "edit" ' or "") .. visit[1]:format(member)
+      statement = (GUARDS[operation.only] or ""):format "" .. " " .. visit[1]:format(member)
     end
     lines[i] = "  " .. statement
   end

@@ -1,9 +1,12 @@
 -- An event that is under way: what an entry uses to act, to wait and to check.
 local actor = require "phub.actor"
 local command = require "spec.year.world.command"
+local Faults = require "spec.year.world.faults"
 local Random = require "spec.year.random"
 
 local CALL_MS, ANSWER_MS, FIRST_PAUSE_MS, LONGEST_PAUSE_MS = 5000, 15000, 250, 8000
+local CALL_MESSAGES, WORK_MESSAGES = 30, 300 -- in a row, at most
+local QUIET_MS = 60000
 
 ---@class year.event
 ---@field life year.life
@@ -12,6 +15,7 @@ local CALL_MS, ANSWER_MS, FIRST_PAUSE_MS, LONGEST_PAUSE_MS = 5000, 15000, 250, 8
 ---@field settings year.settings
 ---@field number integer
 ---@field entry? year.entry
+---@field actors table<string, true>  the ids of those that it depends on
 ---@field random year.random
 ---@field threads year.thread[]
 ---@field began number
@@ -20,17 +24,30 @@ local CALL_MS, ANSWER_MS, FIRST_PAUSE_MS, LONGEST_PAUSE_MS = 5000, 15000, 250, 8
 local Event = {}
 Event.__index = Event
 
---- The ms within which the cluster has to do what it must, once faults have stopped changing.
-Event.PATIENCE = 90000
+Event.PATIENCE = Faults.PATIENCE
 
 ---@param life year.life
----@param planned { number: integer, seed: integer, entry: year.entry? }
+---@param planned { number: integer, seed: integer, entry: year.entry?, given: table? }
 ---@return year.event
 function Event.new(life, planned)
+  local actors, given = {}, planned.given or {}
+  for _, account in pairs { given.account, given.from, given.to } do actors["account:" .. account] = true end
   return setmetatable({
     life = life, site = life.site, faults = life.faults, settings = life.site.settings, began = life.site:now(),
-    number = planned.number, entry = planned.entry, random = Random.new(planned.seed), threads = {},
+    number = planned.number, entry = planned.entry, random = Random.new(planned.seed), threads = {}, actors = actors,
   }, Event)
+end
+
+function Event:depend_on_accounts()
+  for account = 1, self.settings.accounts do self.actors["account:" .. account] = true end
+end
+
+--- The event for a request that also depends on this actor.
+---@return year.event
+function Event:with_actor(id)
+  local actors = { [id] = true }
+  for other in pairs(self.actors) do actors[other] = true end
+  return setmetatable({ actors = actors }, { __index = self, __newindex = self })
 end
 
 -- ---- Threads
@@ -77,9 +94,26 @@ function Event:check(condition, rule, ...)
   self.site.threads.exit()
 end
 
+--- True if the promise lets none of the event's requests wait.
+function Event:must_serve()
+  for id in pairs(self.actors) do
+    if self.faults:has_failing_row(id) then return false end
+  end
+  return self.faults:must_serve()
+end
+
+function Event:patience() return self.faults:allow(Event.PATIENCE, WORK_MESSAGES) end
+
+--- True if there has been no fault since well before the event.
+function Event:is_undisturbed()
+  local faults = self.faults
+  local has_had_none = faults.ended_at == 0 or faults.changed_at < self.began - QUIET_MS
+  return has_had_none and faults:is_calm() and not next(faults.bad_disks) and faults:must_serve()
+end
+
 --- For how many ms after that time the cluster has had to serve without a change.
 function Event:steady_since(time)
-  return self.faults:must_serve() and self:now() - math.max(time, self.faults.changed_at) or 0
+  return self:must_serve() and self:now() - math.max(time, self.faults.changed_at) or 0
 end
 
 --- True if no clock has been wrong, or ahead of the present, since the event began.
@@ -93,10 +127,10 @@ function Event:punctual_since(time) return self:steady_since(math.max(time, self
 function Event:expect(what, ms, condition)
   local began = self:now()
   while not condition() do
-    local left, changed_at = ms + Event.PATIENCE - self:punctual_since(began), self.faults.changed_at
+    local left, changed_at = ms + self:patience() - self:punctual_since(began), self.faults.changed_at
     if left <= 0 then self.life:fail("progress: %s has not happened", what) end
     local function is_news() return condition() or self.faults.changed_at > changed_at end
-    self:await(is_news, self.faults:must_serve() and left or nil)
+    self:await(is_news, self:must_serve() and left or nil)
   end
 end
 
@@ -108,8 +142,8 @@ end
 ---@param ms? number  gives up after so long
 function Event:persist(what, attempt, ms)
   local began, pause = self:now(), FIRST_PAUSE_MS
-  while self:now() <= began + (ms or math.huge) do
-    local is_last = self:steady_since(began) > Event.PATIENCE
+  while self:now() <= began + (ms or math.huge) - self:call_timeout() do
+    local is_last = self:steady_since(began) > self:patience()
     local nodes = is_last and self.faults:unaffected() or self.site:running()
     if nodes[1] then
       local node, changed_at = self.random:pick(nodes), self.faults.changed_at
@@ -119,14 +153,18 @@ function Event:persist(what, attempt, ms)
         self.life:fail("progress: %s fails on node %d: %s", what, node, err)
       end
     end
-    pause = self.faults:must_serve() and math.min(2 * pause, LONGEST_PAUSE_MS) or 4 * pause
+    pause = self:must_serve() and math.min(2 * pause, LONGEST_PAUSE_MS) or 4 * pause
     self:await_change(pause <= 100 * LONGEST_PAUSE_MS and pause or nil)
     pause = math.min(pause, 100 * LONGEST_PAUSE_MS)
   end
 end
 
 --- Runs fn(...) on a node.
-function Event:request(node, fn, ...) return self.site:request(node, ANSWER_MS, fn, ...) end
+function Event:request(node, fn, ...)
+  return self.site:request(node, self.faults:allow(ANSWER_MS, CALL_MESSAGES), fn, ...)
+end
+
+function Event:call_timeout() return self.faults:allow(CALL_MS, CALL_MESSAGES) end
 
 local function call(id, options, method, ...)
   local type, name = id:match "^(.-):(.*)$"
@@ -138,7 +176,7 @@ end
 ---@param id string  TYPE:NAME
 ---@param key? string
 function Event:try(node, id, key, method, ...)
-  local options = { timeout = CALL_MS, key = key, key_lifetime = key and self.settings.key_lifetime }
+  local options = { timeout = self:call_timeout(), key = key, key_lifetime = key and self.settings.key_lifetime }
   local result, err = self:request(node, call, id, options, method, ...)
   self.site.cluster:note(("%s %s %s: %s"):format(id, method, key or "", err or "ok"), node)
   return result, err
@@ -148,12 +186,12 @@ end
 ---@param key? string  nil for a call that can always be repeated
 function Event:call(id, key, method, ...)
   local arguments = table.pack(...)
-  return self:persist(id .. " " .. method, function(node)
+  return self:with_actor(id):persist(id .. " " .. method, function(node)
     local result, err = self:try(node, id, key, method, table.unpack(arguments, 1, arguments.n))
     local is_final = err and (err.rolled_back or err.code == "key_reused" or err.code == "refused")
     if is_final and not self.faults.is_beyond_promise then self.life:fail("safety: %s %s: %s", id, method, err) end
     return result, err
-  end, key and self.settings.key_lifetime - CALL_MS)
+  end, key and self.settings.key_lifetime)
 end
 
 --- Runs `phub ...` at a random node.

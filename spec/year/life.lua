@@ -25,7 +25,6 @@ local LOG_TAIL_BYTES = 2000 -- more than a line, so that the tail has a time and
 ---@field downtime table<integer, number>  by wallet, the ms for which it certainly could not be served, outside outages
 ---@field loss? string  the first sign of a loss beyond the promise, until an operator accepts it
 ---@field has_alarm? boolean  `phub status` has shown a loss that is not accepted yet
----@field orphans table<string, any>  the tasks and maps from before an accepted loss, which may wait for a lost part
 ---@field backup? year.backup  the last good one
 ---@field has_deployed? boolean
 ---@field is_code_final? boolean  all nodes run the last release
@@ -45,9 +44,10 @@ end
 
 --- Ends all other events, because the data that they rely on has gone back in time. No fault may be under way.
 ---@param survivor year.event
-function Life:cancel_events(survivor)
+---@param id? string  only the events that depend on this actor
+function Life:cancel_events(survivor, id)
   for _, event in ipairs(self.events) do
-    if event ~= survivor then
+    if event ~= survivor and (not id or event.actors[id]) then
       for _, thread in ipairs(event.threads) do self.site.threads.cancel(thread) end
       event.ended = event.ended or self.site:now()
     end
@@ -124,7 +124,7 @@ end
 function Life.play(plan, folder, is_traced)
   local root = folder .. "/data"
   assert(uv.fs_mkdir(root, tonumber("700", 8)))
-  local life = setmetatable({ events = {}, downtime = {}, orphans = {}, ledger = Ledger.new() }, Life)
+  local life = setmetatable({ events = {}, downtime = {}, ledger = Ledger.new() }, Life)
   life.service = Service.new(life)
   life.site = Site.new(plan.settings, root, function(request) return life.service:answer(request) end)
   life.faults = Faults.new(life.site)

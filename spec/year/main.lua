@@ -7,6 +7,8 @@ local plan = require "spec.year.plan"
 local shrink = require "spec.year.shrink"
 local workspace = require "spec.year.world.workspace"
 
+local LEAST_SEEDS_FOR_PAIRS = 10 -- with fewer lives, most pairs cannot meet
+
 local function refuse(problem)
   io.stderr:write(problem, "\n")
   os.exit(2, true)
@@ -72,8 +74,9 @@ local function play_all()
     local drawn = draw_plan(seed)
     if IS_REPLAY then print(plan.describe(drawn)) end
     io.write(("seed %d: "):format(seed)) -- first, in case the process crashes
+    local began = os.clock()
     local failure, events = Life.play(drawn, folder.path, IS_TRACED)
-    print(failure and "FAILED " .. failure.text or "ok")
+    print(failure and "FAILED " .. failure.text or ("ok, %.1f s"):format(os.clock() - began))
     meetings:add(events)
     if failure then failed = failed + 1 end
     if failure and SHRINK_SECONDS > 0 then report_shrunk(drawn, failure, folder.path) end
@@ -82,9 +85,10 @@ local function play_all()
 end
 
 io.stdout:setvbuf "no"
-local failed, missing = play_all()
+local failed, missing, pair_count = play_all()
 if not IS_REPLAY then
-  print(("pairs of entries that never met: %d\n  %s"):format(#missing, table.concat(missing, "; ")))
+  print(("pairs of entries that never met: %d"):format(pair_count))
+  for _, line in ipairs(SEEDS >= LEAST_SEEDS_FOR_PAIRS and missing or {}) do print("  " .. line) end
 end
 print(("%.0f s of CPU time"):format(os.clock()))
 print(("%d passed, %d failed"):format(SEEDS - failed, failed))

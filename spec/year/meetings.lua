@@ -1,6 +1,6 @@
 -- Which pairs of entries have met: an event of one began during an event of the other, or shortly after it.
 
-local AFTERMATH_MS = 10000
+local AFTERMATH_MS, NAMES_PER_LINE = 10000, 5
 
 ---@class year.meetings
 ---@field entries year.entry[]
@@ -30,17 +30,24 @@ function Meetings:add(events)
   end
 end
 
----@return string[]  the pairs that could have met, and have not
+---@return string[]  for each entry, the later ones that it could have met and has not
+---@return integer pairs
 function Meetings:missing()
-  local missing = {}
+  local lines, count = {}, 0
   for i, a in ipairs(self.entries) do
+    local names = {}
     for j = i + 1, #self.entries do
       local b = self.entries[j]
       local can_meet = not a.storage or not b.storage or a.storage == b.storage
-      if can_meet and not self.met[a][b] then table.insert(missing, a.name .. " + " .. b.name) end
+      if can_meet and not self.met[a][b] then table.insert(names, b.name) end
+    end
+    count = count + #names
+    for first = 1, #names, NAMES_PER_LINE do
+      local last = math.min(first + NAMES_PER_LINE - 1, #names)
+      table.insert(lines, a.name .. " + " .. table.concat(names, ", ", first, last))
     end
   end
-  return missing
+  return lines, count
 end
 
 return Meetings

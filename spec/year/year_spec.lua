@@ -37,6 +37,15 @@ describe("the generator of lives", function()
     assert.matches("begun 3", imbalance { "<3 begun>" })
   end)
 
+  it("forgives only the account that was restored", function()
+    local ledger = Ledger.new()
+    ledger.restored_by[1] = 9
+    ledger.logs = { { "<1 begun>" }, { "<2 to 1>", "<3 from 1>" } }
+    assert.is_nil(ledger:find_imbalance(2))
+    table.insert(ledger.logs[2], "<4 begun>")
+    assert.matches("begun 4", ledger:find_imbalance(2))
+  end)
+
   it("shrinks a list to the elements that a failure needs", function()
     local letters = { ("abcdefghijklmnopq"):byte(1, -1) }
     local left = shrink(letters, function(list) return string.char(table.unpack(list)):find "a.*h.*q" end)
@@ -48,7 +57,7 @@ describe("the generator of lives", function()
     local meetings = Meetings.new { a, b, c }
     meetings:add { { entry = a, began = 0, ended = 9 }, { entry = b, began = 5, ended = 6 },
       { entry = c, began = 7, ended = 7, is_skipped = true }, { entry = c, began = 60000, ended = 60001 } }
-    assert.same({ "a + c" }, meetings:missing())
+    assert.same({ "a + c" }, (meetings:missing()))
   end)
 
   it("repeats a life exactly", function()

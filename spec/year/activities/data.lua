@@ -1,9 +1,10 @@
 -- Rows, the ways to read an actor, and its sleep and deletion.
 local actor = require "phub.actor"
+local phub = require "phub"
 local process = require "phub.process"
 local thresholds = require "spec.year.thresholds"
 
-local PAPERS = 40
+local PAPERS, FALLING_ASLEEP_MS = 40, 2000
 
 local function draw_account(random, settings) return { account = random:between(1, settings.accounts) } end
 
@@ -17,15 +18,28 @@ local function get_view(account)
   return { table.unpack(response.json.log) }
 end
 
-local function find_lengths(limit)
+local function find_lengths(limit, timeout)
   local lengths, after = {}, nil
   repeat
-    local page, err = actor "account".find { select = { "length" }, limit = limit, after = after }
+    local page, err = actor "account".find { select = { "length" }, limit = limit, after = after, timeout = timeout }
     if not page then return nil, err end
     for _, row in ipairs(page) do lengths[tonumber(row.name)] = row.fields.length end
     after = page.next
   until not after
   return lengths
+end
+
+local function is_asleep(id) return phub.get_pid("actors", id) == nil end
+
+-- Other events keep the accounts awake, so this check has a wallet of its own.
+local function check_sleep(event)
+  local id = "wallet:sleeper" .. event.number
+  local payments = event:call(id, nil, "pay")
+  event:sleep(2 * event.settings.sleep_after + FALLING_ASLEEP_MS)
+  local is_awake = event:is_undisturbed() and not event:request(1, is_asleep, id)
+  if is_awake and event:is_undisturbed() then event.life:fail("leak: %s does not sleep", id) end
+  event:persist("the sleep of " .. id, function(node) return event:request(node, is_asleep, id) end)
+  event:check(event:call(id, nil, "pay") > payments, "safety: %s has lost a payment in its sleep", id)
 end
 
 ---@type year.entry[]
@@ -80,10 +94,11 @@ return {
     name = "finds",
     draw = function(random) return { limit = random:pick { 2, 100 } } end,
     run = function(event, given)
+      event:depend_on_accounts()
       local before
       local lengths = event:persist("a find", function(node)
         before = event.life.ledger:snapshot()
-        return event:request(node, find_lengths, given.limit)
+        return event:request(node, find_lengths, given.limit, 2 * event:call_timeout())
       end)
       event:in_parallel(event.settings.accounts, function(account)
         local length = lengths[account] or 0
@@ -111,6 +126,7 @@ return {
       event.life.ledger:call(event, given.account, "pad", event.number .. ".1", given.size)
       event:sleep(given.ms)
       event.life.ledger:call(event, given.account, "pad", event.number .. ".2", given.size % 2048)
+      check_sleep(event)
     end,
   },
   {

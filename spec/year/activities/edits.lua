@@ -18,12 +18,19 @@ local function edit_of(settings, task)
   return edited_tasks.new(settings.seed * TASKS + task, not kinds, task % 2 == 0, kinds)
 end
 
+-- By form: the version of a task that a release has. Three deploys add a marker, settle it and remove it.
+local VERSIONS = {
+  marked = function(code) return code.is_edited and "marked" or "old" end,
+  settled = function(code) return code.is_edited and "settled" or "marked" end,
+  finished = function(code) return code.is_edited and "new" or "settled" end,
+  unmarked = function(code, task) return (code.variant + task) % 2 == 1 and "new" or "old" end,
+}
+
 local function declare(app)
   local tasks = {}
-  for task = 1, app.settings.has_edits and TASKS or 0 do
+  for task = 1, app.settings.edits and TASKS or 0 do
     local edit = edit_of(app.settings, task)
-    tasks["marked" .. task] = app.code.is_edited and edit.marked or edit.old
-    tasks["unmarked" .. task] = (app.code.variant + task) % 2 == 1 and edit.new or edit.old
+    for _, form in ipairs(app.settings.edits) do tasks[form .. task] = edit[VERSIONS[form](app.code, task)] end
   end
   assert(load(edited_tasks.program(tasks), "=jobs"))()
 end
@@ -84,15 +91,16 @@ local function run_job(event, name, form, task)
   event:check(edited_tasks.has_kept_draws(job.effects), "safety: a task has changed a draw. %s", title)
   if form == "unmarked" and event.life.has_deployed then return end
   event:check(job.times, "progress: a task is suspended without an unmarked edit. %s", title)
-  local is_one_version = has_followed(event, job, edit.old) or has_followed(event, job, edit.new)
+  local may_be_old = form == "marked" or form == "unmarked"
+  local is_one_version = may_be_old and has_followed(event, job, edit.old) or has_followed(event, job, edit.new)
   event:check(is_one_version, "safety: a task has followed neither version. %s", title)
 end
 
-local function entry_for(form)
+local function entry_for(form, rarity)
   return {
     name = form .. " edits",
-    rarity = form == "marked" and 3 or 2,
-    configure = function(settings) settings.has_edits = true end,
+    rarity = rarity,
+    configure = function(settings) settings.edits = { form, table.unpack(settings.edits or {}) } end,
     declare = form == "marked" and declare or nil,
     draw = function(random) return { tasks = random:sample(JOBS, TASKS) } end,
     run = function(event, given)
@@ -102,4 +110,4 @@ local function entry_for(form)
 end
 
 ---@type year.entry[]
-return { entry_for "marked", entry_for "unmarked" }
+return { entry_for("marked", 3), entry_for("settled", 6), entry_for("finished", 6), entry_for("unmarked", 2) }

@@ -22,12 +22,12 @@ local function pay_repeatedly(event, given, wallet, key)
   local sent_at = served_time() - (paid_at - began)
   for _ = 1, first and REPETITIONS or 0 do
     event:sleep(given.pause)
-    if given.awaits_recovery then event:await(function() return event.faults:must_serve() end) end
+    if given.awaits_recovery then event:await(function() return event:must_serve() end) end
     local is_expired = must_have_expired(event, paid_at)
     local again = event:persist("a payment", function(node) return event:try(node, id, key, "pay") end)
     if again ~= first then
-      local age = served_time() - sent_at
-      return event:check(age >= lifetime, "safety: %s has paid %s twice, at a key's age of %.0f ms", id, key, age)
+      local age = math.floor(served_time() - sent_at)
+      return event:check(age >= lifetime, "safety: %s has paid %s twice, at a key's age of %d ms", id, key, age)
     end
     if is_expired then event.life:fail("leak: the key %s of %s has not expired", key, id) end
   end
@@ -38,7 +38,9 @@ return {
   {
     name = "late retries",
     declare = function(app)
-      local Wallet = actor("wallet", { state = { payments = 0 }, sleep_after = app.settings.sleep_after })
+      local Wallet = actor("wallet", { state = { payments = 0 }, reads = { "count" },
+        view = function(state) return state end, sleep_after = app.settings.sleep_after })
+      function Wallet:count() return self.payments end
       function Wallet:pay()
         self.payments = self.payments + 1
         return self.payments
@@ -50,7 +52,9 @@ return {
       return { pause = pause, awaits_recovery = not random:one_in(3) }
     end,
     run = function(event, given)
-      event:in_parallel(availability.WALLETS, function(wallet, key) pay_repeatedly(event, given, wallet, key) end)
+      event:in_parallel(availability.WALLETS, function(wallet, key)
+        pay_repeatedly(event:with_actor("wallet:" .. wallet), given, wallet, key)
+      end)
     end,
   },
 }

@@ -4,6 +4,8 @@ local process = require "phub.process"
 local work = require "spec.year.activities.work"
 
 local PERMITS, PERMIT_MS = 2, 60000
+local SPACING_MS, BUNCHING_MS = 500, 260
+local MAP_LIMIT, CANCEL_MS = 3, 1000
 
 local function draw_task(name)
   return function(random, settings)
@@ -21,14 +23,33 @@ local function check_items(event, id, count)
 end
 
 -- The manual allows more requests around a fault.
-local function check_concurrency(event, id, given)
-  if not event.faults:is_calm() or event.faults.changed_at > event.began - PERMIT_MS then return end
+local function check_limit(event, id, given)
+  if not event:is_undisturbed() then return end
   local times = {}
   for item = 1, given.items do times[item] = event.life.service.effects[id .. "." .. item].at end
   table.sort(times)
-  for i = PERMITS + 1, #times do
-    event:check(times[i] - times[i - PERMITS] >= given.ms - 1, "safety: %s has exceeded its limit", id)
+  for last = 2, #times do
+    for first = 1, last - 1 do
+      local least = math.max((last - first) // PERMITS * given.ms - 1, (last - first) * SPACING_MS - BUNCHING_MS)
+      event:check(times[last] - times[first] >= least, "safety: %s has exceeded its limit", id)
+    end
   end
+end
+
+-- The fence holds from the cancel's commit on. The sleeps of the items end once the cancel has reached them.
+local function check_cancel(event, id, given, log)
+  local service, cancelled_at = event.life.service, event:now()
+  service.forbidden[id] = "its cancel"
+  event:sleep(CANCEL_MS)
+  while not event:is_undisturbed() and event:steady_since(cancelled_at) < event:patience() do
+    event:await_change(event:must_serve() and event:patience() or nil)
+  end
+  for item = 1, given.items or 0 do
+    local name = id .. "." .. item
+    if not service.effects[name] then service.forbidden[name] = "the cancel of its map" end
+  end
+  local later = table.concat(event.life.ledger:call(event, given.account, "read"), "", #log + 1)
+  event:check(not later:find("<" .. id .. "[. ]"), "safety: %s has called its owner after its cancel", id)
 end
 
 ---@type year.entry[]
@@ -57,7 +78,7 @@ return {
       function app.Account.tasks.batch(account, id, given)
         local items = {}
         for i = 1, given.items do items[i] = { id = id .. "." .. i, ms = given.ms } end
-        local results = actor.map(given.item_task or "item", items, { limit = 3 })
+        local results = actor.map(given.item_task or "item", items, { limit = MAP_LIMIT })
         for i, item in ipairs(items) do
           if results[i] ~= item.id then assert(account:note(item.id .. " impossible: a wrong result")) end
         end
@@ -73,7 +94,7 @@ return {
     draw = draw_task "batch",
     run = function(event, given)
       local id = work.begin(event, "start_task", given)
-      work.await_end(event, id, given.ms, 2 * given.ms)
+      work.await_end(event, id, math.ceil(given.items / MAP_LIMIT) * given.ms, 2 * given.ms)
       check_items(event, id, given.items)
     end,
   },
@@ -97,13 +118,13 @@ return {
       local id = work.begin(event, given.task and "start_task" or "set_timer", given)
       event:sleep(given.after)
       local log = id and event.life.ledger:call(event, given.account, "withdraw", id)
-      if log and log[#log]:find "ended" then event.life.service.forbidden[id] = "its cancel" end
+      if log and log[#log]:find "ended" then check_cancel(event, id, given, log) end
     end,
   },
   {
     name = "limits",
     declare = function(app)
-      local Mail = actor.limit("mail", { rate = 20, concurrent = PERMITS })
+      local Mail = actor.limit("mail", { rate = 1, per = SPACING_MS, concurrent = PERMITS })
       function app.Account.tasks.mail(_, item)
         app.send(item.id, { delay = item.ms, limit = Mail(actor.name()) })
         return item.id
@@ -112,14 +133,14 @@ return {
     draw = function(random, settings)
       local given = draw_task "batch"(random, settings)
       given.item_task = "mail"
-      given.ms = random:around { 50, 250, 1000 }
+      given.ms = random:around { 50, 1000, 2000 }
       return given
     end,
     run = function(event, given)
       local id = work.begin(event, "start_task", given)
       work.await_end(event, id, given.ms, PERMIT_MS)
       check_items(event, id, given.items)
-      if id then check_concurrency(event, id, given) end
+      if id then check_limit(event, id, given) end
     end,
   },
 }

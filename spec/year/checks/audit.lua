@@ -34,7 +34,7 @@ function audit.await_ready(event) audit.succeed(event, "ready", "--wait", "1") e
 
 ---@param event year.event
 ---@return { id: string, waiting: string? }[]  what `phub ps` lists
-function audit.children(event, ...) return json.decode(audit.succeed(event, "ps", "--json", ...).stdout) end
+function audit.children(event, ...) return json.decode(audit.succeed(event, "ps", "--all", "--json", ...).stdout) end
 
 -- Each account answers, or fails at once as a ruined one. Returns the id of such an account.
 local function read_accounts(event)
@@ -65,7 +65,6 @@ local function accept_loss(event)
   life.ledger.first_event = event.number
   life.service.first_event = event.number
   for _, child in ipairs(audit.children(event)) do
-    life.orphans[child.id] = child.id:find "^_task" or child.id:find "^_map"
     local is_ruined = child.waiting and event:command("why", child.id).text:find "damaged"
     if is_ruined then audit.succeed(event, "stop", child.id) end
   end
@@ -105,7 +104,8 @@ end
 ---@param event year.event
 function audit.conclude(event)
   local ledger = event.life.ledger
-  if ledger.first_event > 0 or event.life.service.first_event > 0 then -- work that is not judged may still wait for a retry
+  local has_unjudged_work = ledger.first_event > 0 or event.life.service.first_event > 0 or next(ledger.restored_by)
+  if has_unjudged_work then -- it may still wait for a retry
     ledger:touch_all(event)
     event:sleep(event.PATIENCE)
   end

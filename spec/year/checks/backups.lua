@@ -31,7 +31,8 @@ function backups.try(event, node)
   local life = event.life
   local backup = { path = ("%s/%d.phub"):format(event.site.root, #event.site.replies), logs = life.ledger:snapshot() }
   folders.write(backup.path, OLDER)
-  local output = command(event.site, node, "backup", backup.path, "--timeout", "2")
+  local seconds = event.faults:allow(2000, 30) // 1000
+  local output = command(event.site, node, "backup", backup.path, "--timeout", tostring(seconds))
   if output.code ~= 0 then
     if folders.read(backup.path) ~= OLDER then life:fail "safety: a failed backup has replaced the file" end
     return nil, output.text
@@ -46,6 +47,7 @@ end
 ---@param event year.event
 ---@return year.backup?
 function backups.take(event, ms)
+  event:depend_on_accounts()
   return event:persist("a backup", function(node) return backups.try(event, node) end, ms)
 end
 

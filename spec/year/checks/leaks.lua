@@ -22,12 +22,7 @@ local function delete_all(event)
 end
 
 local function find_leak(event)
-  local children = audit.children(event)
-  for _, child in ipairs(children) do
-    local is_orphan = event.life.orphans[child.id]
-    if is_orphan and event:command("abandon", child.id).code ~= 0 then event:command("stop", child.id) end
-  end
-  for _, child in ipairs(children) do
+  for _, child in ipairs(audit.children(event)) do
     if not child.id:find "^_limit:" then return event:command("why", child.id).text end -- a limiter stays for days
   end
   for node = 1, event.settings.nodes do

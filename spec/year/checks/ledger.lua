@@ -10,11 +10,12 @@
 ---@field logs table<integer, string[]>  by account, the longest that a client has seen
 ---@field denied table<string, phub.error>  the entries of calls whose error says that they have not run
 ---@field first_event integer  entries of earlier events may lack their counterparts, after a loss that was accepted
+---@field restored_by table<integer, integer>  by account: the same for its own work and messages, after its restore
 local Ledger = {}
 Ledger.__index = Ledger
 
 ---@return year.ledger
-function Ledger.new() return setmetatable({ logs = {}, denied = {}, first_event = 0 }, Ledger) end
+function Ledger.new() return setmetatable({ logs = {}, denied = {}, first_event = 0, restored_by = {} }, Ledger) end
 
 function Ledger:is_judged(entry) return tonumber(entry:match "%d+") >= self.first_event end
 
@@ -67,20 +68,22 @@ function Ledger.check_rows(event, account)
   if row ~= "intact" then event.life:fail("safety: row %d of account %d does not match its state", row, account) end
 end
 
---- Reads and changes each account.
+--- Reads and changes each account whose row works.
 ---@param event year.event
 function Ledger:touch_all(event)
   event:in_parallel(event.settings.accounts, function(account)
+    if event.faults:has_failing_row("account:" .. account) then return end
     self:call(event, account, "read")
     Ledger.check_rows(event, account)
     self:call(event, account, "touch")
   end)
 end
 
-local function ids_with(self, account, suffix)
-  local ids = {}
+local function ids_with(self, account, suffix, peer)
+  local first = math.max(self.first_event, self.restored_by[account] or 0, self.restored_by[peer] or 0)
+  local ids, pattern = {}, ("^<(%%S+) %s%s>$"):format(suffix, peer or "")
   for _, entry in ipairs(self.logs[account] or {}) do
-    if self:is_judged(entry) then ids[#ids + 1] = entry:match("^<(%S+) " .. suffix .. ">$") end
+    if tonumber(entry:match "%d+") >= first then ids[#ids + 1] = entry:match(pattern) end
   end
   return ids
 end
@@ -102,7 +105,7 @@ function Ledger:find_imbalance(accounts)
       return ("account %d has begun %s, and ended %s"):format(account, difference(begun, ended))
     end
     for target = 1, accounts do
-      local sent, got = difference(ids_with(self, account, "to " .. target), ids_with(self, target, "from " .. account))
+      local sent, got = difference(ids_with(self, account, "to ", target), ids_with(self, target, "from ", account))
       if sent then return ("account %d has sent %s, and account %d has got %s"):format(account, sent, target, got) end
     end
   end

@@ -11,17 +11,26 @@ local function inflict(event, fault, ms, switch)
   event.faults:finish(fault.subject)
 end
 
+local FAILING_ROWS = { "account:1", "wallet:1" }
+
 local DATABASE_FAULTS = {
   down = function(cluster, is_on) cluster.database[is_on and "stop" or "start"](cluster.database) end,
   full = function(cluster, is_on) cluster.database:fill(is_on) end,
   erratic = function(cluster, is_on) cluster.database:disturb(is_on and 0.2 or 0) end,
   rows = function(cluster, is_on, condition)
-    for _, id in ipairs { "account:1", "wallet:1" } do
-      cluster.database:set_row(id, is_on and condition or "healthy")
-    end
+    for _, id in ipairs(FAILING_ROWS) do cluster.database:set_row(id, is_on and condition or "healthy") end
   end,
   unreachable = function(cluster, is_on) cluster.world:database_link(1, not is_on) end,
 }
+
+local function database_fault(kind)
+  if kind == "unreachable" then return { subject = "database", nodes = { 1 } } end
+  if kind == "erratic" then return { subject = "database", is_total = true, is_erratic = true } end
+  if kind ~= "rows" then return { subject = "database", is_total = true, is_outage = true } end
+  local rows = {}
+  for _, id in ipairs(FAILING_ROWS) do rows[id] = true end
+  return { subject = "database", rows = rows }
+end
 
 ---@type year.entry[]
 return {
@@ -36,10 +45,10 @@ return {
     end,
     run = function(event, given)
       if not given.rest[1] then event:skip() end
-      local has_bridge = #given.side + #given.rest < event.settings.nodes
-      local is_total = has_bridge or event.settings.storage == "postgresql"
-      local fault = { subject = "network", nodes = given.side, is_total = is_total, is_erratic = has_bridge }
-      inflict(event, fault, given.ms, function(is_on)
+      local sides = {}
+      for _, node in ipairs(given.side) do sides[node] = 1 end
+      for _, node in ipairs(given.rest) do sides[node] = 2 end
+      inflict(event, { subject = "network", sides = sides }, given.ms, function(is_on)
         event.site.cluster:note(is_on and "the partition begins" or "the partition ends", 0)
         for _, a in ipairs(given.side) do
           for _, b in ipairs(given.rest) do event.site.cluster.world:link(a, b, not is_on) end
@@ -55,7 +64,7 @@ return {
     end,
     run = function(event, given)
       local cluster = event.site.cluster
-      local fault = { subject = "latency", is_total = given.latency > 100, is_erratic = true }
+      local fault = { subject = "latency", latency = given.latency, is_erratic = true }
       inflict(event, fault, given.ms, function(is_on)
         if is_on then cluster:slow(given.latency / 4, given.latency) else cluster:slow(0.05, 0.2) end
       end)
@@ -70,10 +79,7 @@ return {
       return { kind = kind, condition = condition, ms = thresholds.fault(random, settings) }
     end,
     run = function(event, given)
-      local fault = { subject = "database", is_total = true, is_erratic = given.kind == "erratic" }
-      fault.is_outage = given.kind == "down" or given.kind == "full"
-      if given.kind == "unreachable" then fault = { subject = "database", nodes = { 1 } } end
-      inflict(event, fault, given.ms, function(is_on)
+      inflict(event, database_fault(given.kind), given.ms, function(is_on)
         DATABASE_FAULTS[given.kind](event.site.cluster, is_on, given.condition)
       end)
     end,

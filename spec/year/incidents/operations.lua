@@ -22,25 +22,45 @@ end
 -- Without an earlier backup, the operator takes one first.
 local function find_backup(event) return event.life.backup or backups.try(event, 1) or event:skip() end
 
-local function restore_cluster(event, given)
-  local life, site, backup = event.life, event.site, find_backup(event)
-  life:cancel_events(event)
-  life.service.first_event = event.number
-  if backup.is_doubtful then life.ledger.first_event = event.number end
-  life.ledger.logs = table.move(backup.logs, 1, event.settings.accounts, 1, {})
+-- Starts all nodes with empty directories, or with those of this backup.
+local function replace_directories(event, backup)
+  local site = event.site
   for node = 1, event.settings.nodes do
     restarts.take_down(event, node, "crash")
     workspace.remove(site:directory(node))
   end
-  for node = 1, given.is_offline and event.settings.nodes or 0 do
+  for node = 1, backup and event.settings.nodes or 0 do
     local output = command(site, nil, "restore", backup.path, "--storage", site:directory(node))
-    if output.code ~= 0 then life:fail("progress: a directory is not restored: %s", output.text) end
+    if output.code ~= 0 then event.life:fail("progress: a directory is not restored: %s", output.text) end
   end
   event:in_parallel(event.settings.nodes, function(node) restarts.bring_back(event, node) end)
+end
+
+-- After a failure, the manual has the operator begin again.
+local function restore_online(event, given, backup)
+  replace_directories(event)
+  audit.await_ready(event)
+  local output = restarts.disturb(event, given, function() return event:command("restore", backup.path) end)
+  if output.code == 0 then return end
+  replace_directories(event)
+  audit.succeed(event, "restore", backup.path)
+end
+
+local function restore_cluster(event, given)
+  local life, backup = event.life, find_backup(event)
+  life:cancel_events(event)
+  life.service.first_event = event.number
+  if backup.is_doubtful then life.ledger.first_event = event.number end
+  life.ledger.logs = table.move(backup.logs, 1, event.settings.accounts, 1, {})
+  if given.is_offline then
+    replace_directories(event, backup)
+    restarts.disturb(event, given, function() end)
+  else
+    restore_online(event, given, backup)
+  end
   life.loss = nil
   life.has_alarm = false
   event.faults:trust_disks()
-  if not given.is_offline then audit.succeed(event, "restore", backup.path) end
   audit.await_ready(event)
 end
 
@@ -49,10 +69,11 @@ local function restore_account(event, given)
   local life, backup = event.life, find_backup(event)
   local log = backup.logs[given.account]
   if not log or event.faults.is_beyond_promise then event:skip() end
-  life:cancel_events(event)
-  life.ledger.first_event = event.number
   local id = "account:" .. given.account
-  if event:command("restore", backup.path, "--yes", "--replace", "--only", id).code ~= 0 then
+  life:cancel_events(event, id)
+  life.ledger.restored_by[given.account] = event.number
+  local function restore() return event:command("restore", backup.path, "--yes", "--replace", "--only", id) end
+  if restarts.disturb(event, given, restore).code ~= 0 then
     audit.succeed(event, "restore", backup.path, "--yes", "--replace", "--timers", "skip", "--only", id)
   end
   life.ledger.logs[given.account] = log
@@ -80,7 +101,11 @@ return {
     storage = "directories",
     rarity = 5,
     is_exclusive = true,
-    draw = function(random) return { is_offline = random:one_in(2) } end,
+    draw = function(random, settings)
+      local given = restarts.draw_disturbance(random, settings)
+      given.is_offline = random:one_in(2)
+      return given
+    end,
     run = restore_cluster,
   },
   {
@@ -88,7 +113,11 @@ return {
     storage = "directories",
     rarity = 5,
     is_exclusive = true,
-    draw = function(random, settings) return { account = random:between(1, settings.accounts) } end,
+    draw = function(random, settings)
+      local given = restarts.draw_disturbance(random, settings)
+      given.account = random:between(1, settings.accounts)
+      return given
+    end,
     run = restore_account,
   },
 }

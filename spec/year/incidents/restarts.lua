@@ -13,14 +13,19 @@ function restarts.take_down(event, node, how)
   return true
 end
 
--- A node may refuse to start without its database, or with a damaged directory and no other member.
+local function lacks_database(faults, node)
+  local fault = faults.active.database
+  return fault ~= nil and (fault.is_total or fault.nodes ~= nil and fault.nodes[1] == node)
+end
+
+-- A node may refuse to start only while it cannot use its database.
 local function start(event, node)
-  local faults = event.faults
   for attempt = 1, math.huge do
-    local began = event:now()
+    local has_lacked = lacks_database(event.faults, node)
     local ok, err = event.site:start(node)
     if ok then return end
-    local has_excuse = faults.active.database or faults.changed_at >= began
+    local blames_storage = err.code == "storage_failed" or err.code == "storage_full"
+    local has_excuse = blames_storage and (has_lacked or lacks_database(event.faults, node))
     if not has_excuse then event.life:fail("progress: node %d does not start: %s", node, err) end
     event:await_change(attempt * attempt * RETRY_MS)
   end
@@ -30,6 +35,33 @@ end
 function restarts.bring_back(event, node)
   if event.site.hosts[node].state == "paused" then event.site:resume(node) else start(event, node) end
   event.faults:finish(node)
+end
+
+--- Draws the parameters of `restarts.disturb`.
+---@param random year.random
+---@param settings year.settings
+function restarts.draw_disturbance(random, settings)
+  local count = random:pick { 0, 1, 1, settings.nodes }
+  return { nodes = random:sample(count, settings.nodes), how = random:pick { "crash", "crash", "stop", "pause" },
+    after = random:around { 20, 50, 100, 1000 } / 10, length = random:around { 2, 1000, settings.heartbeat_timeout } }
+end
+
+--- Returns fn(), during which nodes fail and return. This brings faults to exclusive events.
+---@param event year.event
+function restarts.disturb(event, given, fn)
+  local result
+  event:in_parallel(#given.nodes + 1, function(i)
+    local node = given.nodes[i]
+    if not node then
+      result = fn()
+      return
+    end
+    event:sleep(given.after)
+    if not restarts.take_down(event, node, given.how) then return end
+    event:sleep(given.length)
+    restarts.bring_back(event, node)
+  end)
+  return result
 end
 
 --- Restarts nodes one by one with this code. One that has a fault gets the code at its next start.
