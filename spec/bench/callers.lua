@@ -1,12 +1,33 @@
--- HTTP clients that each keep one keyed call under way.
+-- Clients that each keep one keyed call under way. They speak HTTP, unless they get another protocol.
 local uv = require "luv"
 local gateway = require "spec.support.gateway"
+local measure = require "spec.bench.measure"
 
 local REQUEST = "POST %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " .. gateway.SECRET ..
-  "\r\nIdempotency-Key: %s\r\nContent-Length: %d\r\n\r\n%s"
+  "\r\nIdempotency-Key: %s\r\n%sContent-Length: %d\r\n\r\n%s"
+local RESEND_SECONDS = 60
+
+---@class bench.protocol
+---@field greetings string[]  each is sent once, and gets a response
+---@field encode fun(key: string, ...): string
+---@field judge fun(response: string): "done"|"again"|"failed"|nil  nil: the response is incomplete
+
+local HTTP = { greetings = {} }
+local VERDICTS = { ["200"] = "done", ["503"] = "again", ["504"] = "again" }
+
+function HTTP.encode(key, path, body, headers) return REQUEST:format(path, key, headers or "", #body, body) end
+
+function HTTP.judge(response)
+  local _, head_size = response:find("\r\n\r\n", 1, true)
+  if not head_size then return nil end
+  local _, length_at = response:find("Content-Length: ", 1, true)
+  if #response < head_size + tonumber(response:match("%d+", (assert(length_at, response)))) then return nil end
+  return VERDICTS[response:sub(10, 12)] or "failed"
+end
 
 ---@class bench.callers
 ---@field sockets userdata[]
+---@field protocol bench.protocol
 local Callers = {}
 Callers.__index = Callers
 
@@ -19,43 +40,65 @@ local function random_key() -- as long as a UUID
   return ("%016x----%016x"):format(math.random(0), math.random(0))
 end
 
-local function is_complete(response)
-  local head, body = response:match "^(.-\r\n)\r\n(.*)"
-  return head and #body >= tonumber(head:lower():match "content%-length: (%d+)")
+-- Each caller sends the results of next_request(caller, number) until one is nil. Returns the seconds of each call.
+local function converse(self, next_request)
+  local running, latencies, failure = #self.sockets, {}, nil
+  for caller, socket in ipairs(self.sockets) do
+    local number, response, request, began = 0, "", nil, nil
+    local function send_next()
+      number = number + 1
+      request = next_request(caller, number)
+      began = measure.now()
+      if request then return socket:write(request) end
+      running = running - 1
+      socket:read_stop()
+    end
+    socket:read_start(function(err, bytes)
+      if not bytes then failure = err or "the server has closed a connection" return end
+      response = response .. bytes
+      local verdict = self.protocol.judge(response)
+      if not verdict then return end
+      local seconds = measure.now() - began
+      if verdict == "done" then
+        latencies[#latencies + 1] = seconds
+        send_next()
+      elseif verdict == "again" and seconds < RESEND_SECONDS then
+        socket:write(request)
+      else
+        failure = response
+      end
+      response = ""
+    end)
+    send_next()
+  end
+  while running > 0 and not failure do uv.run "once" end
+  assert(not failure, failure)
+  return latencies
 end
 
 --- Each caller makes so many calls, one after the other. Returns the number of all calls.
 ---@param times integer
----@param request fun(caller: integer): string, string  the path and the body of the next call
+---@param request fun(caller: integer): ...  for HTTP the path, the body and further headers of the next call
 function Callers:run(times, request)
-  local running, failure = #self.sockets, nil
-  for caller, socket in ipairs(self.sockets) do
-    local left, response = times, ""
-    local function send()
-      local path, body = request(caller)
-      socket:write(REQUEST:format(path, random_key(), #body, body))
-    end
-    socket:read_start(function(err, bytes)
-      if not bytes then failure = err or "the gateway has closed a connection" return end
-      response = response .. bytes
-      if not is_complete(response) then return end
-      if not response:find "^HTTP/1.1 200" then failure = response end
-      left, response = left - 1, ""
-      if left > 0 then return send() end
-      running = running - 1
-      socket:read_stop()
-    end)
-    send()
-  end
-  while running > 0 and not failure do uv.run "once" end
-  assert(not failure, failure)
-  return times * #self.sockets
+  return #converse(self, function(caller, number)
+    if number <= times then return self.protocol.encode(random_key(), request(caller)) end
+  end)
+end
+
+--- The same for so many seconds. Returns the seconds of each call, with its repetitions.
+function Callers:run_for(seconds, request)
+  local deadline = measure.now() + seconds
+  return converse(self, function(caller, number)
+    if number == 1 or measure.now() < deadline then return self.protocol.encode(random_key(), request(caller)) end
+  end)
 end
 
 --- Connects so many callers, spread over the nodes.
+---@param protocol? bench.protocol
 ---@return bench.callers
-return function(nodes, count)
-  local self, connecting, failure = setmetatable({ sockets = {} }, Callers), count, nil
+return function(nodes, count, protocol)
+  local self = setmetatable({ sockets = {}, protocol = protocol or HTTP }, Callers)
+  local connecting, failure = count, nil
   for i = 1, count do
     self.sockets[i] = uv.new_tcp()
     self.sockets[i]:connect("127.0.0.1", nodes[i % #nodes + 1].port, function(err)
@@ -64,5 +107,6 @@ return function(nodes, count)
   end
   while connecting > 0 do uv.run "once" end
   assert(not failure, failure)
+  converse(self, function(_, number) return self.protocol.greetings[number] end)
   return self
 end

@@ -1,12 +1,10 @@
--- The recommended path: actors on three nodes of `phub serve` with directories, called over HTTP with keys. What a
--- write, an order and a view cost the servers, beside plain PostgreSQL.
+-- Actors on three nodes of `phub serve` with directories, called over HTTP with keys: what a lone order, a write to a
+-- larger state and a view cost.
 local uv = require "luv"
-local free_ports = require "spec.support.free_ports"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"
 local new_callers = require "spec.bench.callers"
 local new_meter = require "spec.bench.meter"
-local plain_postgres = require "spec.bench.plain_postgres"
 
 local NODES, CALLERS, WATCHERS = 3, 100, 1000
 local PAUSE_MS = 60 -- between two changes of a watched actor, so that the gateway does not merge their views
@@ -15,20 +13,11 @@ local STATES = { { type = "text", what = "1 KB" }, { type = "tables", what = "10
 local CONCURRENCIES = { 1, 10, 100 }
 
 local function start_nodes(meter)
-  local nodes, pids, addresses = {}, {}, {}
-  for i, port in ipairs(free_ports(NODES)) do addresses[i] = "127.0.0.1:" .. port end
-  for i, address in ipairs(addresses) do
-    nodes[i] = gateway.serve("spec/bench/work/served.lua", { secret = gateway.SECRET, within = meter.within, args = {
-      "--listen", address, "--join", table.concat(addresses, ","), "--cluster-size", tostring(NODES),
-      "--heartbeat-timeout", "20000",
-    } })
-    pids[i] = nodes[i].process.pid
-  end
-  for _, node in ipairs(nodes) do node:await_ready() end
+  local nodes = gateway.cluster("spec/bench/work/served.lua", { "--heartbeat-timeout", "20000" }, nil, meter.within)
+  local pids = {}
+  for i, node in ipairs(nodes) do pids[i] = node.process.pid end
   return nodes, pids
 end
-
-local function write(caller) return ("/account/wallet%d/add"):format(caller), ADD end
 
 local function order(caller)
   return ("/order/%016x/place"):format(math.random(0)),
@@ -39,6 +28,17 @@ local function call_cost(cost_of, nodes, request, count, concurrency)
   local callers <close> = new_callers(nodes, concurrency)
   callers:run(5, request)
   return cost_of(function() return callers:run(count // concurrency, request) end)
+end
+
+-- The first orders are over before any of them falls asleep, which would take syncs too.
+local function lone_order_cost(meter, cost_of, nodes, count)
+  local caller <close> = new_callers(nodes, 1)
+  local function place(times) return cost_of(function() return caller:run(times, order) end) end
+  place(1)
+  local in_sequence = meter:syncs_in_sequence(function() return place(2).seconds end)
+  local cost = place(count)
+  cost.in_sequence = in_sequence
+  return cost
 end
 
 -- Keyed writes to larger states. Fewer callers share fewer commits, and make fewer calls.
@@ -85,41 +85,25 @@ local function phub_costs(meter, sizes)
   local nodes, pids = start_nodes(meter)
   local function cost_of(work) return meter:cost(pids, work) end
   local costs = {}
-  costs.write = call_cost(cost_of, nodes, write, sizes.write, CALLERS)
-  costs.order = call_cost(cost_of, nodes, order, sizes.order, CALLERS)
   costs.states = state_costs(cost_of, nodes, sizes.write)
   costs.lone_view = view_cpu(cost_of, nodes, CALLERS, CALLERS, sizes.changes)
   costs.shared_view = view_cpu(cost_of, nodes, 1, WATCHERS, sizes.changes)
+  costs.order = lone_order_cost(meter, cost_of, nodes, sizes.order)
   return costs
-end
-
-local function postgres_costs(meter, sizes)
-  local postgres <close> = plain_postgres(meter, CALLERS)
-  return { write = postgres:cost("write", sizes.write), order = postgres:cost("order", sizes.order) }
 end
 
 return function(b)
   os_process.sh(('prlimit --pid %d --nofile="$(ulimit -H -n)"'):format(uv.os_getpid()))
   local meter <close> = new_meter()
-  local sizes = b.full and { write = 30000, order = 6000, changes = 50 } or { write = 2000, order = 500, changes = 8 }
-  local own, plain = phub_costs(meter, sizes), postgres_costs(meter, sizes)
+  local sizes = b.full and { write = 30000, order = 300, changes = 50 } or { write = 2000, order = 50, changes = 8 }
+  local own = phub_costs(meter, sizes)
 
-  local function rows(kind, what, most_bytes)
-    local function row(name, unit, text, value, limit)
-      return b:row { key = ("served_%s_%s"):format(kind, name), nodes = NODES, unit = unit, what = text, value = value,
-        limit = { what = "plain PostgreSQL", value = limit } }
-    end
-    local x, y = own[kind], plain[kind]
-    local cpu = row("cpu", "s", "CPU time of " .. what, x.cpu, y.cpu)
-    row("bytes", "bytes", "... disk writes for each", x.bytes, y.bytes)
-    row("syncs", "count", "... syncs for each", x.syncs, y.syncs)
-    row("rate", "/s", "... 100 at a time", 1 / x.seconds, 1 / y.seconds)
-    b:check(("%s writes under %d KB"):format(what, most_bytes // 1000), x.bytes < most_bytes,
-      ("%.1f KB"):format(x.bytes / 1000))
-    return cpu
+  local function order_row(name, unit, what)
+    b:row { key = "served_order_" .. name, nodes = NODES, unit = unit, what = what, value = own.order[name] }
   end
-  b.report:check_ratio(rows("write", "a keyed write over HTTP", 5000), 1)
-  rows("order", "an order over HTTP", 30000)
+  order_row("seconds", "s", "an order, 1 at a time")
+  order_row("in_sequence", "count", "... its syncs in sequence")
+  order_row("statements", "count", "... its SQLite statements")
   for _, cost in ipairs(own.states) do
     local key = ("served_%s_%d"):format(cost.state.type, cost.concurrency)
     b:row { key = key .. "_cpu", nodes = NODES, unit = "s", value = cost.cpu,

@@ -60,11 +60,6 @@ end
 --- Places about so many whole orders, and returns their number.
 function once.place(callers, count) return concurrently(callers, count // callers, whole_order) end
 
---- The median of the seconds that so many whole orders take, one after the other.
-function once.latency(count)
-  return measure.in_turns(count, function() return (measure.timed(whole_order)) end)
-end
-
 local function resident_bytes()
   collectgarbage()
   local status <close> = assert(io.open "/proc/self/status")

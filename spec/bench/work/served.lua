@@ -1,4 +1,4 @@
--- The actors of spec/bench/served.lua.
+-- The actors of spec/bench/served.lua and spec/bench/steady.
 local actor = require "phub.actor"
 
 local Account = actor("account", {
@@ -24,7 +24,11 @@ for name, rest in pairs { text = ("x"):rep(1024), tables = items } do
   end
 end
 
-local Order = actor("order", { state = { is_paid = false }, public = { place = "stock: string, wallet: string" } })
+local Order = actor("order", {
+  state = { is_paid = false },
+  public = { place = "stock: string, wallet: string" },
+  sleep_after = 1000,
+})
 
 function Order:place(stock, wallet)
   assert(Account(stock):add(1))

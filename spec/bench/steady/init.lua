@@ -1,0 +1,103 @@
+-- The steady state: 100 callers make keyed writes or orders for several lifetimes of their keys, while keys expire and
+-- finished orders fall asleep. phub with each storage and plain PostgreSQL take turns.
+--
+-- STEADY=SECONDS,LIFETIMES,ROUNDS sets the lifetime of a key, the length of a round, and the number of rounds.
+local measure = require "spec.bench.measure"
+local new_meter = require "spec.bench.meter"
+local new_system = require "spec.bench.steady.system"
+
+local SYSTEMS = { "directories", "postgres", "plain" }
+local WARM_UP = 2 -- lifetimes, which the summary leaves out: the first keys expire in them
+local FIGURES = {
+  { name = "rate", unit = "/s", what = "per second", heading = "rate/s", scale = 1 },
+  { name = "p99", unit = "s", what = "99th percentile", heading = "p99 ms", scale = 1e3 },
+  { name = "cpu", unit = "s", what = "CPU time", heading = "CPU us", scale = 1e6 },
+  { name = "client_cpu", unit = "s", what = "client's CPU time", heading = "client us", scale = 1e6 },
+  { name = "syncs", unit = "count", what = "syncs", heading = "syncs/100", scale = 100 },
+  { name = "bytes", unit = "bytes", what = "disk writes", heading = "written KB", scale = 1e-3 },
+  { name = "memory", unit = "bytes", what = "memory", heading = "memory MB", scale = 1e-6 },
+  { name = "disk", unit = "bytes", what = "disk space", heading = "disk MB", scale = 1e-6 },
+}
+
+local function read_plan(b)
+  local text = os.getenv "STEADY" or b.full and "4,6,2" or "1,3,1"
+  local seconds, lifetimes, rounds = text:match "^([1-9]%d*),(%d+),([1-9]%d*)$"
+  assert(seconds and tonumber(lifetimes) > WARM_UP, "STEADY is SECONDS,LIFETIMES,ROUNDS, with at least 3 lifetimes")
+  return { seconds = tonumber(seconds), lifetimes = tonumber(lifetimes), rounds = tonumber(rounds) }
+end
+
+local function print_line(b, label, cell_of)
+  local line = ("%-36s"):format(label)
+  for _, figure in ipairs(FIGURES) do line = line .. ("%12s"):format(cell_of(figure)) end
+  b.report:print(line)
+end
+
+local function print_figures(b, label, value_of)
+  print_line(b, label, function(figure) return ("%.1f"):format(value_of(figure.name) * figure.scale) end)
+end
+
+-- The callers pause while the usage is read. What the servers do meanwhile counts too.
+local function run_lifetime(system, meter, seconds, cpu_before)
+  local latencies, elapsed, client_cpu, usage
+  local sample = meter:cost({}, function()
+    client_cpu, elapsed, latencies =
+      measure.by(measure.cpu, measure.timed, system.callers.run_for, system.callers, seconds, system.request)
+    usage = system:usage()
+    return #latencies
+  end)
+  sample.rate = #latencies / elapsed
+  sample.p99 = measure.percentile(latencies, 0.99)
+  sample.cpu = (usage.cpu - cpu_before) / #latencies
+  sample.client_cpu = client_cpu / #latencies
+  sample.memory = usage.memory
+  sample.disk = usage.disk
+  return sample, usage.cpu
+end
+
+local function run_round(b, plan, name, work, samples)
+  local meter <close> = new_meter()
+  local system <close> = new_system(name, work, meter, plan.seconds)
+  local cpu = system:usage().cpu
+  for lifetime = 1, plan.lifetimes do
+    local sample
+    sample, cpu = run_lifetime(system, meter, plan.seconds, cpu)
+    print_figures(b, ("%s, %s, after %d s"):format(work, name, lifetime * plan.seconds),
+      function(figure) return sample[figure] end)
+    if lifetime > WARM_UP then table.insert(samples, sample) end
+  end
+end
+
+local function column(samples, figure)
+  local values = {}
+  for i, sample in ipairs(samples) do values[i] = sample[figure] end
+  return values
+end
+
+local function print_range(b, label, samples)
+  print_figures(b, label .. ", lowest", function(figure) return measure.percentile(column(samples, figure), 0) end)
+  print_figures(b, label .. ", highest", function(figure) return measure.percentile(column(samples, figure), 1) end)
+end
+
+local function add_rows(b, work, name, samples)
+  for _, figure in ipairs(FIGURES) do
+    local runs = column(samples[name], figure.name)
+    local row = b:row { key = ("steady_%s_%s_%s"):format(work, name, figure.name), nodes = 3, unit = figure.unit,
+      what = ("%s, %s: %s"):format(work, name, figure.what), value = measure.median(runs), runs = runs,
+      limit = { what = "plain PostgreSQL", value = measure.median(column(samples.plain, figure.name)) } }
+    if work == "write" and figure.name == "cpu" then b.report:check_ratio(row, 1) end
+  end
+end
+
+return function(b)
+  local plan = read_plan(b)
+  for _, work in ipairs { "write", "order" } do
+    local samples = { directories = {}, postgres = {}, plain = {} }
+    print_line(b, "", function(figure) return figure.heading end)
+    for _ = 1, plan.rounds do
+      for _, name in ipairs(SYSTEMS) do run_round(b, plan, name, work, samples[name]) end
+    end
+    for _, name in ipairs(SYSTEMS) do print_range(b, work .. ", " .. name, samples[name]) end
+    add_rows(b, work, "directories", samples)
+    add_rows(b, work, "postgres", samples)
+  end
+end

@@ -1,0 +1,120 @@
+-- One of the compared systems with its callers: phub with either storage, or plain PostgreSQL.
+local gateway = require "spec.support.gateway"
+local os_process = require "spec.support.os_process"
+local servers = require "spec.support.servers"
+local new_callers = require "spec.bench.callers"
+local plain = require "spec.bench.steady.plain_postgres"
+
+local APP, CALLERS = "spec/bench/work/served.lua", 100
+local TICKS_PER_SECOND = 100 -- in /proc
+
+---@class bench.system
+---@field nodes table[]  of spec.support.gateway
+---@field servers spec.postgres[]  the primary first
+---@field folders string[]  with the data of each node or server
+---@field callers bench.callers
+---@field request fun(caller: integer): ...
+---@field expirer? table
+local System = {}
+System.__index = System
+
+function System:__close()
+  for _, part in ipairs { self.callers, self.expirer } do local _ <close> = part end
+  for _, node in ipairs(self.nodes) do node.process:kill() end
+  for _, server in ipairs(self.servers) do server:stop() end
+  gateway.finish()
+end
+
+-- ---- Usage
+
+-- Empty if the process has just ended.
+local function read_proc(pid, name)
+  local file <close> = io.open(("/proc/%d/%s"):format(pid, name))
+  return file and file:read "a" or ""
+end
+
+-- Seconds, with those of the process's ended children, such as autovacuum workers.
+local function cpu_with_children(pid)
+  local ticks = 0
+  local times = read_proc(pid, "stat"):match(".*%)" .. (" %S+"):rep(11) .. " (%d+ %d+ %d+ %d+)") or ""
+  for number in times:gmatch "%d+" do ticks = ticks + tonumber(number) end
+  return ticks / TICKS_PER_SECOND
+end
+
+local function processes_of(self)
+  local pids = {}
+  for _, node in ipairs(self.nodes) do table.insert(pids, node.process.pid) end
+  for _, server in ipairs(self.servers) do
+    local pid = server.process.pid
+    table.insert(pids, pid)
+    local children = read_proc(pid, ("task/%d/children"):format(pid))
+    for child in children:gmatch "%d+" do table.insert(pids, tonumber(child)) end
+  end
+  return pids
+end
+
+--- The CPU seconds so far, the bytes of memory and the bytes on disk, of all nodes and servers.
+function System:usage()
+  local usage = { cpu = 0, memory = 0 }
+  local pids = processes_of(self)
+  for _, pid in ipairs(pids) do usage.cpu = usage.cpu + cpu_with_children(pid) end
+  for _, pid in ipairs(pids) do
+    usage.memory = usage.memory + 1024 * tonumber(read_proc(pid, "smaps_rollup"):match "\nPss: *(%d+)" or 0)
+  end
+  local _, sizes = os_process.sh(("du -sbc '%s'"):format(table.concat(self.folders, "' '")))
+  usage.disk = tonumber(sizes:match "(%d+)%s+%S+%s*$")
+  return usage
+end
+
+-- ---- Starting
+
+-- One of two standbys confirms each commit. Autovacuum keeps pace with the shortened lifetime.
+local function start_servers(self, meter, lifetime)
+  local primary = servers.postgres { within = meter.within, logins = "host replication all samenet trust",
+    settings = { fsync = "on", autovacuum_naptime = tostring(lifetime), max_connections = tostring(CALLERS + 10) } }
+  self.servers = { primary, primary:standby(), primary:standby() }
+  for i, server in ipairs(self.servers) do self.folders[i] = server.folder end
+  primary:sql "alter system set synchronous_standby_names = 'any 1 (*)'; select pg_reload_conf();"
+  return primary
+end
+
+local function order_of(caller) return ("%016x"):format(math.random(0)), "stock" .. caller, "wallet" .. caller end
+
+local function start_plain(self, primary, work, lifetime)
+  primary:sql(plain.SCHEMA:format(CALLERS))
+  self.expirer = primary:repeat_until_closed(plain.EXPIRE:format(lifetime), "postgres")
+  self.callers = new_callers({ primary }, CALLERS, plain.protocol(work))
+  self.request = work == "order" and order_of or function(caller) return "wallet" .. caller end
+end
+
+local function directory_of(node) return read_proc(node.process.pid, "cmdline"):match "%-%-storage\0([^\0]+)" end
+
+-- A key lasts at least as long as its call's timeout.
+local function start_phub(self, meter, url, work, lifetime)
+  local ms = tostring(lifetime * 1000)
+  local headers = ("Phub-Key-Lifetime: %d\r\n"):format(lifetime)
+  self.nodes = gateway.cluster(APP, { "--timeout", ms, "--heartbeat-timeout", "20000" }, url, meter.within)
+  for i, node in ipairs(url and {} or self.nodes) do self.folders[i] = directory_of(node) end
+  self.callers = new_callers(self.nodes, CALLERS)
+  function self.request(caller)
+    if work == "write" then return ("/account/wallet%d/add"):format(caller), '{"amount": 1}', headers end
+    local name, stock, wallet = order_of(caller)
+    return ("/order/%s/place"):format(name), ('{"stock": "%s", "wallet": "%s"}'):format(stock, wallet), headers
+  end
+end
+
+---@param name "directories"|"postgres"|"plain"
+---@param work "write"|"order"
+---@param meter bench.meter
+---@param lifetime integer  of a key, in seconds
+---@return bench.system
+return function(name, work, meter, lifetime)
+  local self = setmetatable({ nodes = {}, servers = {}, folders = {} }, System)
+  local primary = name ~= "directories" and start_servers(self, meter, lifetime) or nil
+  if name == "plain" then
+    start_plain(self, primary, work, lifetime)
+  else
+    start_phub(self, meter, primary and primary.url, work, lifetime)
+  end
+  return self
+end
