@@ -13,7 +13,7 @@ Meter.__index = Meter
 
 function Meter:__close()
   uv.fs_close(self.fd)
-  os.remove(self.library)
+  for _, library in ipairs(self.libraries) do os.remove(library) end
   os.remove(self.path)
 end
 
@@ -46,11 +46,12 @@ end
 
 ---@return bench.meter
 return function()
-  local self = setmetatable({ library = compile "disk_meter", path = os.tmpname() }, Meter)
+  local self = setmetatable({ libraries = { compile "disk_meter", compile "one_session" }, path = os.tmpname() }, Meter)
   self.fd = assert(uv.fs_open(self.path, "w+", 0))
   assert(uv.fs_write(self.fd, LAYOUT:pack(0, 0, 0, 0)))
   -- PostgreSQL runs as another user.
-  assert(uv.fs_chmod(self.path, tonumber("666", 8)) and uv.fs_chmod(self.library, tonumber("755", 8)))
-  self.within = { "env", "LD_PRELOAD=" .. self.library, "DISK_METER=" .. self.path }
+  assert(uv.fs_chmod(self.path, tonumber("666", 8)))
+  for _, library in ipairs(self.libraries) do assert(uv.fs_chmod(library, tonumber("755", 8))) end
+  self.within = { "env", "LD_PRELOAD=" .. table.concat(self.libraries, ":"), "DISK_METER=" .. self.path }
   return self
 end
