@@ -12,6 +12,7 @@
 #include "net/tcp/loop.h"
 #include "storage/log_buffer.h"
 #include "storage/rebuild.h"
+#include "storage/scrub.h"
 #include "wire/reader.h"
 
 enum {
@@ -23,6 +24,7 @@ enum {
   LOG_PAGES = 8192, /* then they are copied into the database */
   SLACK = 4 << 20,  /* bytes by which the file may exceed its pages until the next checkpoint */
   BUSY_MS = 2000,
+  PURGE_BUSY_MS = 10, /* enough for a lookup. Writes must not wait for a backup */
   STEP_RECORDS = 500, /* of one step of the conversion to format 3, which delays the hub's writes */
   STEP_BYTES = 256 << 10,
   SERIAL = 8 /* bytes in the key of a discarded state */
@@ -212,7 +214,7 @@ static int has_committed(void *arg, sqlite3 *sql, const char *name, int pages) {
 
 static int connect_to(lph_db *db) {
   int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX;
-  const char *vfs = db->syncs ? lph_buffered_vfs() : NULL;
+  const char *vfs = db->syncs ? lph_buffered_vfs() : lph_scrubbing_vfs();
   if (sqlite3_open_v2(lph_file(db->path, LPH_DATABASE).text, &db->sql, flags, vfs))
     return lph_sql_error(db);
   sqlite3_db_config(db->sql, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL); /* until all is read */
@@ -221,6 +223,7 @@ static int connect_to(lph_db *db) {
   sqlite3_wal_hook(db->sql, has_committed, db);
   /* The cache is small, because many commits scan all of its pages. */
   int err = lph_sql_run(db, "PRAGMA cache_size = 2000; PRAGMA journal_size_limit = 34000000");
+  if (!err) err = lph_sql_run(db, "PRAGMA secure_delete = ON");
   return err ? err
              : lph_sql_run(db,
                            db->syncs ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = OFF");
@@ -397,6 +400,17 @@ static void shrink(lph_db *db) {
       sqlite3_step(db->pages) == SQLITE_ROW ? lph_number_at(db->pages, 0) * db->page_size : 0;
   sqlite3_reset(db->pages);
   if ((uint64_t)st.st_size > used + used / 2 + SLACK) sqlite3_wal_checkpoint(db->sql, NULL);
+}
+
+bool lph_db_purge(lph_db *db) {
+  bool is_in_doubt = db->is_damaged || db->needs_rewrite || db->cut_off || !db->files.watched;
+  if (is_in_doubt || lph_files_check(&db->files, db->path) != LPH_FILES_INTACT) return false;
+  sqlite3_busy_timeout(db->sql, PURGE_BUSY_MS);
+  int code = sqlite3_wal_checkpoint_v2(db->sql, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+  sqlite3_busy_timeout(db->sql, BUSY_MS);
+  if (code) return false;
+  sqlite3_db_release_memory(db->sql); /* see scrub.h */
+  return true;
 }
 
 /* ---- Copies */

@@ -83,6 +83,9 @@ int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew,
  * a damaged page, and does a step of the conversion to format 3.
  * 1: there is more to do. After an error nothing has changed, and the database can be used. */
 int lph_db_maintain(lph_db *db) PH_MUST_CHECK;
+/* Once all is read, between writes: empties the log, after which no file has a deleted or replaced
+ * record. False: a reader still needs the log, or the files are in doubt. */
+bool lph_db_purge(lph_db *db);
 /* Once all is read: writes the files again if they were removed, and counts that in `rewrites`.
  * PH_ESTORAGE if they were moved or replaced. Each write ends with this check. */
 int lph_db_check_files(lph_db *db) PH_MUST_CHECK;

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "storage/scrub.h"
+
 enum { CAPACITY = 64 << 10 }; /* The unix VFS takes less than 128 KiB in one write. */
 
 typedef struct buffer {
@@ -15,7 +17,7 @@ typedef struct buffer {
 typedef struct log_file {
   sqlite3_file base;
   buffer *buffer;       /* NULL: no commit is under way */
-  sqlite3_int64 real[]; /* the default VFS's file. SQLite aligns files to 8 bytes. */
+  sqlite3_int64 real[]; /* the underlying VFS's file. SQLite aligns files to 8 bytes. */
 } log_file;
 
 static sqlite3_vfs vfs, *real_vfs;
@@ -120,7 +122,7 @@ static int open_file(sqlite3_vfs *self, const char *name, sqlite3_file *file, in
 }
 
 static void register_vfs(void) {
-  if (!(real_vfs = sqlite3_vfs_find(NULL))) return;
+  if (!(real_vfs = sqlite3_vfs_find(lph_scrubbing_vfs()))) return;
   vfs = *real_vfs;
   vfs.zName = "phub";
   vfs.szOsFile += (int)sizeof(log_file);

@@ -8,7 +8,7 @@
 
 #include <sqlite3.h>
 
-/* The name for sqlite3_open_v2. The VFS is the default one in all other respects. */
+/* The name for sqlite3_open_v2. The VFS is that of scrub.h in all other respects. */
 const char *lph_buffered_vfs(void);
 /* sqlite3_step for a COMMIT. On a connection with another VFS nothing is buffered. */
 int lph_buffered_commit(sqlite3_stmt *commit);

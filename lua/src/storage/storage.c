@@ -16,6 +16,10 @@
 enum { STACK = 1 << 20, CHECK_SECONDS = 1, MAINTAIN_AGAIN_MS = 5000 };
 enum { MAINTAIN_REST = 20 }; /* times the duration of failed work, during which writes wait */
 
+/* Deleted records leave the files after a pause in the writes, or else at the longer interval. A
+ * log that has to grow again makes syncs slower. */
+enum { PURGE_IDLE_MS = 5000, PURGE_INTERVAL_MS = 60000 };
+
 typedef enum state { IDLE, WRITES, WRITTEN } state;
 
 struct lph_storage {
@@ -26,6 +30,8 @@ struct lph_storage {
   lph_db db;            /* the thread's once it `is_read` or `ends` */
   uint64_t maintain_at; /* not before, ns; the thread's */
   int maintain_err;     /* why not; likewise */
+  uint64_t purge_at;    /* 0: no purge is needed; likewise */
+  uint64_t purge_by;    /* writes postpone it until then */
   lph_lookup lookup;
   lph_repair_options repairs;
   lph_file_name salvaged; /* where the files have gone that were salvaged at the opening */
@@ -70,6 +76,18 @@ static bool take_findings(lph_storage *s, int err) {
   return is_news;
 }
 
+static void schedule_purge(lph_storage *s) {
+  if (!s->purge_by) s->purge_by = ph_due(&s->db.env, PURGE_INTERVAL_MS);
+  s->purge_at = ph_due(&s->db.env, PURGE_IDLE_MS);
+  if (s->purge_at > s->purge_by) s->purge_at = s->purge_by;
+}
+
+static void purge_if_due(lph_storage *s) {
+  if (!s->purge_at || ph_now(&s->db.env) < s->purge_at) return;
+  s->purge_by = lph_db_purge(&s->db) ? 0 : ph_due(&s->db.env, PURGE_IDLE_MS);
+  s->purge_at = s->purge_by;
+}
+
 static void write_now(lph_storage *s) {
   s->db.works = s->works;
   s->db.erase_bytes = s->erase_bytes;
@@ -80,6 +98,7 @@ static void write_now(lph_storage *s) {
   }
   int err = s->verifies && !s->anew ? lph_db_verify(&s->db) : 0;
   if (!err) err = lph_db_write(&s->db, s->changes, s->size, s->anew, s->format);
+  if (!err && s->verifies) (void)lph_db_purge(&s->db);
   pthread_mutex_lock(&s->mutex);
   (void)take_findings(s, err);
   s->erased = s->db.erased;
@@ -147,7 +166,9 @@ static void *writer(void *arg) {
   bool needs_maintenance = false;
   for (job next; (next = await_job(s, needs_maintenance)) != END;) {
     if (next == WRITE) write_now(s);
+    if (next == WRITE) schedule_purge(s);
     if (next == CHECK) check_now(s);
+    purge_if_due(s);
     if (next != NONE) needs_maintenance = maintain(s);
   }
   if (s->is_read) (void)!lph_db_check_files(&s->db);

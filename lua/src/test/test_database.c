@@ -263,6 +263,38 @@ static void a_forked_process_keeps_no_lock_of_a_closed_database(void **state) {
   assert_int_equal(err, 0);
 }
 
+/* Rows that change their size make SQLite rebalance pages, which leaves copies: see scrub.h. */
+static void no_file_has_a_replaced_record_after_a_purge(void **state) {
+  (void)state;
+  enum { RECORDS = 1500, ROUNDS = 4 };
+  static char bytes[1 << 20];
+  char key[16], value[112];
+  int widths[RECORDS];
+  uint32_t random = 1;
+  for (int i = 0; i < RECORDS * ROUNDS; i++) {
+    random = random * 1664525 + 1013904223;
+    unsigned number = i < RECORDS ? (unsigned)i : (random >> 8) % RECORDS;
+    snprintf(key, sizeof key, "e%u", number);
+    widths[number] = (int)(random >> 20) % 110;
+    snprintf(value, sizeof value, "%*s", widths[number], number % 4 ? "secret" : "kept");
+    put(2, key, value);
+  }
+  for (int i = 0; i < RECORDS; i++) {
+    snprintf(key, sizeof key, "e%d", i);
+    snprintf(value, sizeof value, "%*s", widths[i], "erased");
+    if (i % 4) put(2, key, value);
+  }
+  assert_true(lph_db_purge(&db));
+  ssize_t n = pread(db.files.database, bytes, sizeof bytes, 0);
+  assert_in_range(n, 1, sizeof bytes - 1);
+  assert_non_null(memmem(bytes, (size_t)n, "kept", 4));
+  assert_null(memmem(bytes, (size_t)n, "secret", 6));
+  struct stat log;
+  assert_int_equal(stat(lph_file(folder, LPH_LOG).text, &log), 0);
+  assert_int_equal(log.st_size, 0);
+  assert_int_equal(reopen(), RECORDS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -274,6 +306,7 @@ int main(void) {
       TEST(discarded_states_are_kept_apart),
       TEST(rewrites_and_backups_keep_format_2),
       TEST(a_wrong_checksum_names_the_child),
+      TEST(no_file_has_a_replaced_record_after_a_purge),
       TEST(a_forked_process_keeps_no_lock_of_a_closed_database),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

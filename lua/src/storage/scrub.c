@@ -1,0 +1,81 @@
+#include "storage/scrub.h"
+
+#include <pthread.h>
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+enum { LEAST_PAGE = 512, MOST_PAGE = 4096 };
+enum { TABLE_LEAF = 0x0d, CELL_COUNT_AT = 3, CELLS_AT = 5, HEADER = 8 }; /* of a b-tree page */
+
+typedef struct override { /* follows the default VFS's file */
+  sqlite3_io_methods methods;
+  const sqlite3_io_methods *real;
+} override;
+
+static sqlite3_vfs vfs, *real_vfs;
+
+static override *override_of(sqlite3_file *file) {
+  return (override *)(void *)((char *)file + real_vfs->szOsFile);
+}
+
+static size_t read_16(const uint8_t *p) {
+  return (size_t)p[0] << 8 | p[1];
+}
+
+static bool is_zero(const uint8_t *p, size_t n) {
+  return p[0] == 0 && memcmp(p, p + 1, n - 1) == 0;
+}
+
+/* An overflow page begins with a page number, which in a huge file can look like a leaf's type.
+ * Half of that number leaves room for the pages that only the log has. */
+static bool has_low_page_numbers(sqlite3_file *file, int page_size) {
+  sqlite3_int64 size;
+  if (file->pMethods->xFileSize(file, &size)) return false;
+  return size / page_size < (TABLE_LEAF << 24) / 2;
+}
+
+/* Returns the page or its scrubbed copy. */
+static const void *scrub(sqlite3_file *file, const uint8_t *page, int n, uint8_t *copy) {
+  if (page[0] != TABLE_LEAF) return page;
+  size_t from = HEADER + 2 * read_16(page + CELL_COUNT_AT), to = read_16(page + CELLS_AT);
+  bool has_remains = from < to && to <= (size_t)n && !is_zero(page + from, to - from);
+  if (!has_remains || !has_low_page_numbers(file, n)) return page;
+  memcpy(copy, page, (size_t)n);
+  memset(copy + from, 0, to - from);
+  return copy;
+}
+
+static int write_page(sqlite3_file *file, const void *bytes, int n, sqlite3_int64 offset) {
+  uint8_t copy[MOST_PAGE];
+  bool is_page = n >= LEAST_PAGE && n <= MOST_PAGE && offset % n == 0;
+  if (is_page) bytes = scrub(file, bytes, n, copy);
+  return override_of(file)->real->xWrite(file, bytes, n, offset);
+}
+
+static int open_file(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out) {
+  (void)self;
+  int code = real_vfs->xOpen(real_vfs, name, file, flags, out);
+  if (code || !(flags & SQLITE_OPEN_MAIN_DB)) return code;
+  override *o = override_of(file);
+  *o = (override){*file->pMethods, file->pMethods};
+  o->methods.xWrite = write_page;
+  file->pMethods = &o->methods;
+  return SQLITE_OK;
+}
+
+static void register_vfs(void) {
+  if (!(real_vfs = sqlite3_vfs_find(NULL))) return;
+  vfs = *real_vfs;
+  vfs.zName = "phub-scrub";
+  vfs.szOsFile += (int)sizeof(override);
+  vfs.xOpen = open_file;
+  if (sqlite3_vfs_register(&vfs, false)) vfs.zName = NULL;
+}
+
+const char *lph_scrubbing_vfs(void) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  pthread_once(&once, register_vfs);
+  return vfs.zName;
+}
