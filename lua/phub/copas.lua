@@ -15,6 +15,20 @@ if (tonumber(version:match "%d+") or 0) < 4 then
   error("phub.copas needs copas 4 or later, and this is " .. version, 0)
 end
 
+-- Other processes and phub's wake-ups call copas, so it must not be preempted halfway through an update of its queues.
+-- The program's code in a thread may be preempted, since it could make the same calls itself.
+local source = debug.getinfo(copas.wakeup, "S").source
+core.never_preempt(source)
+core.never_preempt(source:gsub("%.lua$", "") .. "/") -- its locks, queues and semaphores
+for _, name in ipairs { "binaryheap", "timerwheel" } do
+  for _, fn in pairs(package.loaded[name] or {}) do
+    if type(fn) == "function" then core.never_preempt(debug.getinfo(fn, "S").source) end
+  end
+end
+
+-- Code that is neither phub's nor copas', and longer than the interval at which a due preemption looks for such code.
+local allow_preemption = assert(load("for _ = 1, 128 do end", "=copas' loop"))
+
 require "phub.socket" -- after that, closing a TLS connection of luasec's does not block the node
 local function adopt(socket) core.adopt_fd(socket:getfd()) end
 
@@ -23,11 +37,13 @@ local function adopt(socket) core.adopt_fd(socket:getfd()) end
 local LOOP = {} -- stands for copas' calls of `select`
 
 require "socket".select = function(receivers, senders, seconds)
-  return select.select(receivers, senders, seconds, LOOP)
+  local readable, writable, err = select.select(receivers, senders, seconds, LOOP)
+  allow_preemption() -- a long transfer runs no code of the program
+  return readable, writable, err
 end
 
 -- Other processes may call these while the loop waits, which has to look again then.
-for _, name in ipairs { "wakeup", "removeserver", "close" } do
+for _, name in ipairs { "wakeup", "removeserver" } do
   local change = copas[name]
   copas[name] = function(...)
     select.wake(LOOP)
@@ -55,6 +71,13 @@ for _, name in ipairs { "addthread", "addnamedthread" } do
     if type(first) == "function" then return add(in_thread(first), second, ...) end
     return add(first, in_thread(second), ...)
   end
+end
+
+-- copas forgets a close that happens during its `select`, and the socket's reader would hang. So a thread repeats it.
+local close = copas.close
+function copas.close(socket, ...)
+  if not threads[coroutine.running()] then copas.addthread(pcall, close, socket) end
+  return close(socket, ...)
 end
 
 local add_server = copas.addserver

@@ -1,5 +1,7 @@
 -- phub.copas: copas' loop in processes, and functions of phub that wait in its threads.
-if not pcall(require, "copas") then package.preload.copas = function() return require "spec.support.copas" end end
+if not package.searchpath("copas", package.path) then
+  package.preload.copas = function() return require "spec.support.copas" end
+end
 local phub = require "phub"
 local copas = require "phub.copas"
 local socket = require "socket"
@@ -101,6 +103,48 @@ describe("phub.copas", function()
     end)
     copas.loop()
     assert.same({ "waited", "came later" }, order)
+  end))
+
+  it("is not entered while it updates its queues", inside(function()
+    local is_stand_in = copas._VERSION:find "specs"
+    local count, rounds, finished = is_stand_in and 2 or 600, is_stand_in and 1 or 40, 0
+    local function wait()
+      for round = 1, rounds do process.sleep(1 + round % 5) end
+      finished = finished + 1
+    end
+    copas.is_slow = true
+    local _ <close> = setmetatable({}, { __close = function() copas.is_slow = nil end })
+    local adder = process.spawn(function()
+      for _ = 1, count do copas.addthread(wait) end
+    end)
+    copas.addthread(function()
+      while process.alive(adder) do process.sleep(1) end
+    end)
+    copas.loop()
+    assert.equal(count, finished)
+  end))
+
+  it("lets other processes run while a thread computes", inside(function()
+    local has_run = false
+    copas.addthread(function()
+      process.spawn(function() has_run = true end)
+      repeat until has_run
+    end)
+    copas.loop()
+    assert.is_true(has_run)
+  end))
+
+  it("ends a read when another process closes the socket", inside(function()
+    local server = assert(socket.bind("127.0.0.1", 0))
+    local client, err = assert(socket.connect("127.0.0.1", (select(2, server:getsockname())))), nil
+    client:settimeout(0)
+    copas.addthread(function()
+      process.spawn(function() copas.close(client) end)
+      err = select(2, copas.receive(client))
+    end)
+    copas.loop()
+    server:close()
+    assert.equal("closed", err)
   end))
 
   it("says which copas it needs", function()

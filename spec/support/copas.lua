@@ -8,12 +8,23 @@ local readers = {} -- server sockets and their handlers
 local timers = {}  -- time and callback, by thread
 local timer        -- the thread that calls them
 
+-- copas updates its queues in many steps, and breaks if it is entered meanwhile. With `is_slow`, an update outlasts a time slice.
+local is_updating = false
+local function set_due(thread, at)
+  assert(not is_updating, "copas was entered during an update")
+  is_updating = true
+  local ends = loop.is_slow and os.clock() + 0.02
+  repeat until not ends or os.clock() > ends
+  due[thread] = at
+  is_updating = false
+end
+
 local function resume(thread, ...)
   local ok, seconds = coroutine.resume(thread, ...)
   assert(ok, seconds)
   if coroutine.status(thread) ~= "dead" then
     assert(type(seconds) == "number", "a thread has yielded something unknown")
-    due[thread] = socket.gettime() + seconds
+    set_due(thread, socket.gettime() + seconds)
   end
 end
 
@@ -54,10 +65,20 @@ end
 
 function loop.removeserver(server) readers[server] = nil end
 
-function loop.close(object) return object:close() end
+-- Like copas, this loop misses a close during its `select`.
+local is_selecting, is_closed = false, {}
+function loop.close(object)
+  is_closed[object] = not is_selecting
+  return object:close()
+end
+
+function loop.receive(object) -- of a silent peer
+  repeat loop.sleep(0.01) until is_closed[object]
+  return nil, "closed"
+end
 
 function loop.wakeup(thread)
-  if due[thread] then due[thread] = 0 end
+  if due[thread] then set_due(thread, 0) end
 end
 
 local function has_work()
@@ -69,7 +90,10 @@ function loop.loop()
     local list, seconds = {}, 60
     for server in pairs(readers) do list[#list + 1] = server end
     for _, at in pairs(due) do seconds = math.min(seconds, math.max(at - socket.gettime(), 0)) end
-    for _, server in ipairs((socket.select(list, nil, seconds))) do loop.addthread(readers[server], server:accept()) end
+    is_selecting = true
+    local readable = socket.select(list, nil, seconds)
+    is_selecting = false
+    for _, server in ipairs(readable) do loop.addthread(readers[server], server:accept()) end
     local now, ready = socket.gettime(), {}
     for thread, at in pairs(due) do
       if at <= now then ready[#ready + 1] = thread end

@@ -26,7 +26,8 @@
  * Below process.undisturbed (undisturbed.c) a task is treated as where Lua cannot yield. It gives
  * way at the end of the call if others wait by then.
  *
- * phub's own Lua code gives way only where it waits: its functions rely on that.
+ * phub's own Lua code gives way only where it waits: its functions rely on that. So do
+ * the libraries that core.never_preempt names.
  *
  * Simulated nodes have no thread that sends signals. There a hook is always armed, and strikes each
  * STRETCH instructions: these take simulated time, and then the task gives way, so that others may
@@ -345,10 +346,23 @@ static void in_stretch(lph_ctx *ctx, lua_State *L, lph_level *v) {
   lph_raise(L, PH_EUNYIELDABLE, can_yield(v) ? "ran too long in process.undisturbed" : NULL);
 }
 
-/* Is this a function of phub's own? */
+static const char libraries_key = 0; /* the set of prefixes of core.never_preempt */
+
+static bool has_prefix(const lua_Debug *ar, const char *prefix, size_t n) {
+  return n > 0 && ar->srclen >= n && memcmp(ar->source, prefix, n) == 0;
+}
+
+/* Is this a function of phub's own, or of such a library? */
 static bool own_code(lph_ctx *ctx, lua_State *L, lua_Debug *ar) {
-  if (!ctx->own_len || !lua_getinfo(L, "S", ar)) return false;
-  return ar->srclen >= ctx->own_len && memcmp(ar->source, ctx->own, ctx->own_len) == 0;
+  if (!lua_getinfo(L, "S", ar)) return false;
+  if (has_prefix(ar, ctx->own, ctx->own_len)) return true;
+  int top = lua_gettop(L);
+  bool is_found = false;
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key) == LUA_TTABLE)
+    for (lua_pushnil(L); !is_found && lua_next(L, -2); lua_pop(L, 1))
+      is_found = has_prefix(ar, lua_tostring(L, -2), lua_rawlen(L, -2));
+  lua_settop(L, top);
+  return is_found;
 }
 
 /* Counts that meet, sooner or later, each part of a loop that is phub's in the most. */
@@ -546,7 +560,22 @@ static int core_own(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg functions[] = {{"own", core_own}, {NULL, NULL}};
+/* never_preempt(prefix): chunks whose source begins with prefix give way only where they wait */
+static int core_never_preempt(lua_State *L) {
+  luaL_checktype(L, 1, LUA_TSTRING);
+  if (lua_rawgetp(L, LUA_REGISTRYINDEX, &libraries_key) == LUA_TNIL) {
+    lua_newtable(L);
+    lua_pushvalue(L, -1);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &libraries_key);
+  }
+  lua_pushvalue(L, 1);
+  lua_pushboolean(L, 1);
+  lua_rawset(L, -3);
+  return 0;
+}
+
+static const luaL_Reg functions[] = {
+    {"own", core_own}, {"never_preempt", core_never_preempt}, {NULL, NULL}};
 
 void lph_open_preempt(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
