@@ -16,10 +16,17 @@
 -- 6. The folders of lua/src have the order of BINDING. A file includes headers and uses symbols of its own folder
 --    and of those before it only. lphub.h comes before all folders and core.c after them. Code that hosts whole Lua
 --    states may call core.c's ENTRY_POINTS.
+-- 7. The folders of core/hub/durable have the order of DURABLE. A file uses the functions, the headers and the parts of
+--    ph_durable of its own folder and of those before it only. No other folder includes a header in PRIVATE. At most
+--    MOST_IN_CYCLE files call each other in a cycle, and a header has at most MOST_HEADER_LINES lines.
 
 local LAYERS = { "base", "wire", "net", "cluster", "proc", "topic", "hub" }
 local ROOMS = { "base", "registry", "members", "placement", "durable", "find", "mail", "children", "requests",
   "moves", "invariants", "reconcile", "sync", "storage", "quorum", "strategies", "view" } -- and then core/hub itself
+local DURABLE = { "backend", "value", "background", "peers", "store", "ship", "paxos", "membership", "database" }
+local PRIVATE = { ["hub/durable/paxos/writer.h"] = true, ["hub/durable/membership/private.h"] = true }
+local MOST_IN_CYCLE = 10
+local MOST_HEADER_LINES = 300
 local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
   "find", "io", "gateway", "node", "testing" }
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
@@ -37,6 +44,7 @@ local function ranks(names)
 end
 
 local RANK, ROOM_RANK, BINDING_RANK = ranks(LAYERS), ranks(ROOMS), ranks(BINDING)
+local DURABLE_RANK = ranks(DURABLE)
 
 local function set(words)
   local s = {}
@@ -135,6 +143,24 @@ local function binding_rank(path)
   return BINDING_RANK[folder]
 end
 
+-- Of a file of core/hub/durable: the number of its folder.
+local function durable_rank(path)
+  local inner = path:match("^core/hub/durable/(.*)$")
+  if not inner then return nil end
+  local folder = inner:match("^([^/]+)/")
+  if not folder or folder == "test" then return #DURABLE + 1 end
+  return DURABLE_RANK[folder]
+end
+
+local function check_durable_include(path, line, included)
+  local from, to = durable_rank(path), durable_rank("core/" .. included)
+  if from and to and to > from then
+    problem("%s:%d: includes %s, whose folder comes later", path, line, included)
+  elseif PRIVATE[included] and from ~= to and not path:find("/test/") then
+    problem("%s:%d: includes %s, which is private to its folder", path, line, included)
+  end
+end
+
 local function check_binding_include(path, line, included)
   local from, to = binding_rank(path), exists("lua/src/" .. included) and binding_rank("lua/src/" .. included)
   if from and to and to > from then
@@ -168,6 +194,7 @@ local function check_includes(path)
     elseif own then
       check_own_include(path, number, where, own)
       check_header(path, number, own)
+      check_durable_include(path, number, own)
       check_binding_include(path, number, own)
     end
   end
@@ -193,7 +220,7 @@ local function note_symbol(path, name, class)
   if class == "U" then
     used_by[name] = used_by[name] or {}
     table.insert(used_by[name], path)
-  elseif class == "T" or path:find("^lua/") and class:find("%u") then
+  elseif class == "T" or (path:find("^lua/") or durable_rank(path)) and class:find("%u") then
     defined_in[name] = path
   end
 end
@@ -206,6 +233,80 @@ local function check_order(rank_of)
       if from and to and to > from then problem("%s: uses %s of %s, whose folder comes later", user, name, file) end
     end
   end
+end
+
+-- For each file of core/hub/durable: the set of those that it calls, directly or not.
+local function durable_callees()
+  local callees = {}
+  for name, file in pairs(defined_in) do
+    for _, user in ipairs(durable_rank(file) and used_by[name] or {}) do
+      if durable_rank(user) then
+        callees[user] = callees[user] or {}
+        callees[user][file] = true
+      end
+    end
+  end
+  for via, onward in pairs(callees) do
+    for _, reached in pairs(callees) do
+      for file in pairs(reached[via] and onward or {}) do
+        reached[file] = true
+      end
+    end
+  end
+  return callees
+end
+
+local function check_durable_cycles()
+  local callees = durable_callees()
+  for file, reached in pairs(callees) do
+    local cycle = {}
+    for other in pairs(reached) do
+      if callees[other] and callees[other][file] then table.insert(cycle, other) end
+    end
+    table.sort(cycle)
+    if #cycle > MOST_IN_CYCLE and cycle[1] == file then
+      problem("%d files call each other in a cycle: %s", #cycle, table.concat(cycle, " "))
+    end
+  end
+end
+
+-- nm does not see fields. A part of ph_durable belongs to the folder that declares its type.
+local function check_durable_state(texts)
+  local type_rank, part_rank = {}, {}
+  for path, text in pairs(texts) do
+    for name in text:gmatch("\n} (ph_[%w_]+);") do
+      type_rank[name] = durable_rank(path)
+    end
+  end
+  local parts = texts["core/hub/durable/durable.h"]:match("struct ph_durable (%b{})")
+  for type_name, part in parts:gmatch("(ph_[%w_]+) %*?([%w_]+);") do
+    part_rank[part] = assert(type_rank[type_name], type_name)
+  end
+  for path, text in pairs(texts) do
+    local alias = text:match("ph_durable %*([%w_]+) =")
+    local expanded = alias and text:gsub("%f[%w_]" .. alias .. "%->", "h->durable.") or text
+    for part in expanded:gmatch("%->durable%.([%w_]+)") do
+      local rank = part_rank[part]
+      if rank and rank > durable_rank(path) then problem("%s: uses durable.%s of a later folder", path, part) end
+    end
+  end
+end
+
+local function check_durable(paths)
+  local texts = {}
+  for _, path in ipairs(paths) do
+    if durable_rank(path) then
+      local file <close> = assert(io.open(path))
+      texts[path] = file:read("a")
+      local _, lines = texts[path]:gsub("\n", "")
+      if path:find("%.h$") and lines > MOST_HEADER_LINES then problem("%s: has %d lines", path, lines) end
+    elseif path:find("^core/hub/durable/") then
+      problem("%s: its folder is not in DURABLE", path)
+    end
+  end
+  check_order(durable_rank)
+  check_durable_cycles()
+  check_durable_state(texts)
 end
 
 local function check_object(path, object)
@@ -257,6 +358,7 @@ for i = 4, #arg do
 end
 check_order(room_rank)
 check_order(binding_rank)
+check_durable({ table.unpack(arg, 4) })
 check_exports(shared)
 print(("layers: %d files, %d objects, %d problems"):format(#arg - 3, objects, problems))
 os.exit(problems == 0)

@@ -5,7 +5,7 @@
 
 #include "hub/hub.h"
 
-/* ---- Pauses, for a hub with a store: durable/pause.c */
+/* ---- Pauses, for a hub with a store: durable/paxos/pause.c */
 
 typedef struct ph_pause_status {
   bool is_ready;    /* the hub works, in an agreed view that has its quorum */
@@ -58,7 +58,7 @@ int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces)
  * that has lost its founder. The nodes that open such stores found the real cluster. PH_ENOMEM */
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) PH_MUST_CHECK;
 
-/* ---- The start from such stores: durable/restored.c */
+/* ---- The start from such stores: durable/membership/restored.c */
 
 typedef enum ph_restore_wait {
   PH_RESTORE_NO_WAIT,

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "hub/durable/keyed.h"
+#include "hub/durable/value/keyed.h"
 #include "wire/writer.h"
 
 /* Smaller than in PostgreSQL, so that simulations need several pages. */

@@ -73,9 +73,9 @@ typedef struct ph_node {
   ph_ring_pool own_rings, *rings; /* of its hubs; rings: where they are looked for */
   uint64_t last_hub;              /* when the last one started, wall ms; no two are the same */
   uint64_t release;               /* what its hubs announce: PH_RELEASE, unless a test lowers it */
-  uint32_t zone;                  /* see durable/zones.h */
+  uint32_t zone;                  /* see durable/peers/zones.h */
   size_t max_message;             /* the largest value that other nodes take */
-  size_t piece_bytes;             /* see durable/pieces.h; only tests change it */
+  size_t piece_bytes;             /* see durable/ship/ship.h; only tests change it */
   uint64_t unknown_frames;
   size_t unused_more; /* see unused_nodes.c */
   uint64_t *joins;    /* requests of ph_node_joining without an answer */

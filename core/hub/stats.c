@@ -38,7 +38,7 @@ ph_readiness ph_hub_readiness(const ph_hub *h) {
 }
 
 bool ph_hub_is_isolated(const ph_hub *h) {
-  bool has_met_member = h->members.others > 0 || h->durable.cluster.grown || ph__restores(h);
+  bool has_met_member = h->members.others > 0 || h->durable.founding.grown || ph__restores(h);
   return h->cfg.store && !has_met_member && !ph__all_joined(h);
 }
 

@@ -20,7 +20,7 @@ typedef struct ph_verify_status {
 void ph_hub_verify(ph_hub *h); /* begins a pass at full speed */
 ph_verify_status ph_hub_verify_status(const ph_hub *h);
 
-/* The losses that no operator has accepted: see durable/losses.h. */
+/* The losses that no operator has accepted: see durable/store/losses.h. */
 const ph_bytes *ph_hub_lost_child(const ph_hub *h, size_t i); /* its id; NULL past the end */
 bool ph_hub_has_unnamed_losses(const ph_hub *h);              /* Other children may be affected. */
 void ph_hub_accept_losses(ph_hub *h);

@@ -37,7 +37,7 @@ enum {
   /* A hub continues without a stalled member (hub/view/seal.c). Topics, observers, durable
    * children, drains, pins and hidden nodes came with the same bit. */
   PH_FEATURE_SEALS = 32,
-  PH_FEATURE_REGISTER = 64, /* saved states are in registers (hub/durable/register.h) */
+  PH_FEATURE_REGISTER = 64, /* saved states are in registers (hub/durable/durable.h) */
 
   /* The features of PH_RELEASED. A node that lacks one of them is refused. */
   PH_FEATURES_REQUIRED = PH_FEATURE_NULL | PH_FEATURE_PERMITS | PH_FEATURE_HANDOVER |

@@ -6,7 +6,7 @@
 #ifndef PH_HUB_SAVER_H
 #define PH_HUB_SAVER_H
 
-#include "hub/durable/durable.h"
+#include "hub/durable/backend/handle.h"
 
 typedef enum ph_saver_end { /* why the child's start is to end */
                             PH_END_NONE,

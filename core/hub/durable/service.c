@@ -66,22 +66,3 @@ void ph__durable_store_uptime(ph_hub *h) {
   proof->query = (ph_query){.op.kind = PH_DB_SET_UPTIME, .prepare = pack_count, .done = on_written};
   ph_hub_query(h, &proof->query);
 }
-
-static int take_count(ph_hub *h, ph_query *q, const ph_db_row *row) {
-  ph_reader r;
-  (void)q;
-  ph_reader_init(&r, row->a.p, row->a.n);
-  return ph__uptime_merge(h, &r);
-}
-
-/* Without the stored count, the hub goes on in an era of its own. */
-static void on_loaded(ph_hub *h, ph_query *q, int result) {
-  (void)h, (void)q, (void)result;
-}
-
-void ph__durable_load_uptime(ph_hub *h) {
-  if (!h->session || ph__observes(h)) return;
-  ph_hub_query_cancel(h, &h->uptime.load);
-  h->uptime.load = (ph_query){.op.kind = PH_DB_UPTIME, .row = take_count, .done = on_loaded};
-  ph_hub_query(h, &h->uptime.load);
-}

@@ -41,16 +41,6 @@ static bool is_actor(const ph_spec *spec, ph_key type) {
   return ph__is_actor(spec) && ph_key_is(&type, spec->function, spec->function_len);
 }
 
-/* True if the handle's value was committed under the highest claim that this node knows. */
-static bool is_committed_under_highest_claim(const ph_handle *handle) {
-  if (handle->state != PH_HANDLE_OPEN || handle->removes) return false;
-  if (!ph__handle_is_committed(handle) || handle->error) return false;
-  const ph_writer *w = handle->impl;
-  const ph_claim *highest = w->reg->claims;
-  return w->step == PH_WRITER_WRITES && highest && highest->flags & PH_CLAIM_COMMITTED &&
-         ph__epoch_compare(highest->epoch, w->epoch) == 0;
-}
-
 /* True if no write can have been acknowledged under the claim without reaching this node's copy. */
 static bool has_all_writes(const ph_hub *h, const ph_claim *c) {
   uint64_t self = h->durable.peers.self->status.id;
@@ -98,13 +88,13 @@ static int scan_actor(ph_hub *h, const ph_row *r, ph_checksum sum, ph_scan *scan
   bool awaits_turn = s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant;
   if (awaits_turn && !ph__is_ruined(r->reg)) { /* see pacing.c */
     c = scan->defers_all ? NULL : unclaimed_sleeper(h, r);
-    if (!c && !scan->defers_all) ph__pacing_promote(h, s->handle.impl, PH_PREFERRED);
+    if (!c && !scan->defers_all) ph__pacing_promote(h, r->reg->writer, PH_PREFERRED);
     if (!c) return 0;
     if (has_whole_pair(h, c)) ph__pacing_pause(h);
-  } else if (scan->defers_all || !s || !is_committed_under_highest_claim(&s->handle)) {
+  } else if (scan->defers_all || !s || !ph__is_committed_under_highest_claim(&s->handle)) {
     return scan->defer(scan, name, sum);
   } else {
-    c = ((const ph_writer *)s->handle.impl)->own;
+    c = ph__own_copy(r->reg);
   }
   int err = cache_fields(h, c, scan);
   if (err) return err == PH_ENOMEM ? err : 0;

@@ -115,13 +115,14 @@ typedef struct ph_footing { /* what a hub says of its past; all 0: nothing yet *
 
 enum { PH_ANSWER_MS = 1000 }; /* so long a leaver waits for a node to say whether it has the hub */
 
-typedef struct ph_foreign { /* a node of a cluster that this hub stays out of: durable/meeting.c */
+typedef struct ph_foreign { /* a node of a cluster that this hub stays out of:
+                               durable/membership/meeting.c */
   uint64_t cluster;         /* 0: it is no such node */
   uint64_t at;              /* of its last greeting, ns */
   uint8_t evidence;         /* that this node belongs to that cluster */
 } ph_foreign;
 
-/* A node with the same storage id as this one: durable/clones.c */
+/* A node with the same storage id as this one: durable/membership/clones.c */
 typedef enum ph_twin { PH_NO_TWIN, PH_TWIN_HAS_COPY, PH_TWIN_HAS_ORIGINAL } ph_twin;
 
 typedef struct ph_member {
@@ -216,7 +217,7 @@ static inline bool ph__hears(const ph_member *m) {
 typedef int ph_on_message(ph_hub *h, ph_member *m, ph_reader *r);
 typedef int ph_on_row(ph_hub *h, ph_member *m, ph_rows *in);
 
-/* An observer's choice between clusters that would not merge (durable/meeting.c) */
+/* An observer's choice between clusters that would not merge (durable/membership/meeting.c) */
 typedef struct ph_observed {
   uint64_t cluster;  /* the cluster in favour of which a node was last refused; 0: none */
   uint64_t rival;    /* refused even while no member is reachable; 0: none */

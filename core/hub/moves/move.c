@@ -4,7 +4,7 @@
  * lead the move together: see handover.h. */
 #include <string.h>
 
-#include "hub/durable/stand_in.h"
+#include "hub/durable/paxos/stand_in.h"
 #include "hub/internal.h"
 
 enum { HOLD_MS = 2000 }; /* less than calls wait */

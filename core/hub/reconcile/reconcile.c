@@ -11,7 +11,7 @@
  *    is agreed on. So no child runs twice in one view. */
 #include "hub/reconcile/reconcile.h"
 
-#include "hub/durable/stand_in.h"
+#include "hub/durable/paxos/stand_in.h"
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
 

@@ -133,7 +133,9 @@ enum { PH_GIVES_BACK = 1 };
  * could not take it over. */
 enum { PH_STUCK = 1 };
 enum { PH_ASLEEP = 2 }; /* the serial of a fact BACKOFF of a sleeper: see children/sleep.c */
-enum { PH_RUINED = 3 }; /* and of a child whose copies are all damaged: see durable/damage.h */
+enum {
+  PH_RUINED = 3
+}; /* and of a child whose copies are all damaged: see durable/store/damage.h */
 /* The serial of a fact that is gone, if its process had read messages that need their child. */
 enum { PH_HAS_SERVED = 1 };
 
@@ -226,7 +228,7 @@ struct ph_row {
   ph_row *next_dirty;  /* while it is dirty: something is to be looked at */
   ph_row **dirty_link; /* what points to it in that queue */
   ph_child *child;     /* local */
-  ph_bytes *format_1;  /* stored states that have yet to be imported: durable/format_1.h */
+  ph_bytes *format_1;  /* stored states that have yet to be imported: durable/store/format_1.h */
   struct ph_reg *reg;  /* NULL: this node knows of no register of it */
   struct ph_req *reqs; /* local requests that wait for this row */
   ph_ended *ended;
@@ -243,7 +245,7 @@ typedef enum ph_record_kind {
   PH_RECORD_ENDED = 'e',   /* a range of ended numbers: see ph__ended_name */
   PH_RECORD_LIST = 'l',    /* the highest list of static children */
   PH_RECORD_COMPANY = 'n', /* members/company.h */
-  /* Since format 2: see durable/stored.c */
+  /* Since format 2: see durable/store/stored.c */
   PH_RECORD_CLUSTER = 'm',
   PH_RECORD_CLAIMS = 'r',   /* by id */
   PH_RECORD_COPIES = 'v',   /* by id */

@@ -73,7 +73,7 @@ enum {
   PH_H_SEAL = 104,    /* the asker's seals: see standby.h */
   PH_H_SEALED = 105,  /* the answerer's seals, the asker's when it asked */
   PH_H_WAITS = 106,   /* a number: an observer does, and a member stands still */
-  PH_H_STATE = 107,   /* only in storages of format 1: see durable/format_1.c */
+  PH_H_STATE = 107,   /* only in storages of format 1: see durable/store/format_1.c */
   PH_H_PIN = 108,     /* token, child id, on: the receiver is to have the child, or no longer */
   PH_H_PINNED = 109,  /* token, 0 or the error's number, bin(reason): it runs there, or cannot */
   PH_H_INQUIRY =
@@ -81,10 +81,10 @@ enum {
   PH_H_HEARSAY = 111,  /* the same; started, since, leaving, partitions, drains, ms of leases,
                          bin(strategies), as in its HELLO and VIEW; rows, as in its FACTS */
   PH_H_REGISTER = 112, /* rows: see ph_register_row */
-  PH_H_STATUS = 113,   /* see durable/peers.c; also the last field of HELLO */
-  PH_H_BALLOT = 114,   /* see durable/roster.c */
+  PH_H_STATUS = 113,   /* see durable/membership/status.c; also the last field of HELLO */
+  PH_H_BALLOT = 114,   /* see durable/membership/roster.c */
   PH_H_VOTE = 115,
-  PH_H_PULL = 116, /* see durable/transfer.c */
+  PH_H_PULL = 116, /* see durable/membership/transfer.c */
   PH_H_PULLED = 117,
   PH_H_REMOVE = 118, /* rows: see requests/remove.c */
   PH_H_WAKE = 119,   /* child id: to the node where it sleeps or is queued */

@@ -1,6 +1,6 @@
 /* What starts and stops have in common at the node that asks. A request waits in the list of its
- * row, passes through the directory (durable/directory.h), and goes to the arbiter of its id. It is
- * repeated after every change of view and every few seconds, until it has a result. */
+ * row, passes through the directory (durable/backend/directory.h), and goes to the arbiter of its
+ * id. It is repeated after every change of view and every few seconds, until it has a result. */
 #include "hub/internal.h"
 
 static const ph_req_machine *machine_of(const ph_req *q) {

@@ -1,6 +1,6 @@
 /* Starts and stops. Each id of an operation is a request with a number of its own, which goes to
  * the arbiter of the id until its answer is known. The arbiter alone accepts it.
- * durable/certainty.c says who may refuse it.
+ * durable/membership/certainty.c says who may refuse it.
  *
  * op.c: an operation as a whole: made, worked on in slices, repeated, timed out, rolled back,
  * answered. start.c, stop.c: the state machine of one request, at the node that asks. request.c:

@@ -232,7 +232,7 @@ bool ph_hub_is_empty(const ph_hub *h) {
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
     for (const ph_copy *c = reg->copies; c; c = c->next)
       if (ph__has_state(c) && !ph__is_ended(h, c->num)) return false;
-  return h->registry.live_count == 0 && h->durable.format_1_rows == 0;
+  return h->registry.live_count == 0 && h->durable.registers.format_1_rows == 0;
 }
 
 int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces) {

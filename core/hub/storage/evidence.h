@@ -1,12 +1,12 @@
 /* Whether the storages that an export has read have every acknowledged write.
  *
- * The rules are those of a claim (durable/choose.c), with a storage in place of a node's answer.
- * Each check returns 0, or PH_ECONFLICT with the missing nodes in `to->why`. */
+ * The rules are those of a claim (durable/paxos/choose.c), with a storage in place of a node's
+ * answer. Each check returns 0, or PH_ECONFLICT with the missing nodes in `to->why`. */
 #ifndef PH_HUB_EVIDENCE_H
 #define PH_HUB_EVIDENCE_H
 
 #include "hub/database.h"
-#include "hub/durable/register.h"
+#include "hub/durable/store/store.h"
 
 /* Do the storages know of all children and claims? */
 int ph__evidence_check_hub(const ph_hub *h, ph_export *to) PH_MUST_CHECK;

@@ -4,8 +4,8 @@
  * wake-up would. The weekly pass is slow, and its position is stored. A pass is urgent if an
  * operator has asked for it, or if damage is known.
  *
- * Damage makes the hub write new files (durable/damage.h). The storage counts as repaired when a
- * whole pass over these has found nothing, and the node has all of its copies again. */
+ * Damage makes the hub write new files (durable/store/damage.h). The storage counts as repaired
+ * when a whole pass over these has found nothing, and the node has all of its copies again. */
 #include "hub/verify.h"
 
 #include <string.h>

@@ -6,7 +6,7 @@
  *
  *  - The operator's order has the incarnation 0, and is sent once, to the nodes in view. It
  * concerns the nodes of that name that started no later than `before`. Each hub turns the name into
- * the ids of storages, whose deaths the members store and pass on (durable/peers.c).
+ * the ids of storages, whose deaths the members store and pass on (durable/membership/identity.c).
  *  - A reminder names an incarnation, and concerns only the ended starts of that one and older
  * ones. Hubs send it for a while to each member that greets them. */
 #include "hub/internal.h"

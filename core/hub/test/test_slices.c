@@ -1,5 +1,6 @@
 /* Work on many children is spread over turns. These tests count what one step of the simulation
  * does on a node, in which each hub has one turn. */
+#include "hub/durable/paxos/writer.h"
 #include "hub/test/hubsim.h"
 
 enum { CHILDREN = 6000 };
@@ -123,7 +124,7 @@ static size_t rechecked(hs *s) {
   const ph_writers *all = &s->n[0].hub->durable.writers;
   size_t n = 0;
   PH_EACH(const ph_writer, w, &all->all, all) n += w->round == all->round;
-  return all->recheck ? 0 : n;
+  return s->n[0].hub->durable.peers.is_recheck_due ? 0 : n;
 }
 
 static void writers_are_rechecked_in_slices(void **state) {

@@ -46,7 +46,7 @@ void ph__view_changed(ph_hub *h) {
   }
   ph__copies_ask(h);
   ph__permits_view(h);
-  ph__budget_yield(h);
+  ph__pacing_yield(h);
   ph__durable_view(h);
   ph__whole_again(h);
   (void)ph__company_look(h, ph__views_latest_roster);
@@ -101,7 +101,7 @@ void ph__view_check(ph_hub *h) {
   note_returns(h);
   ph__newcomer_look(h);
   tell_distribution(h);
-  ph__budget_yield(h);
+  ph__pacing_yield(h);
   ph__durable_view(h);
   ph__partition_when_free(h);
   ph__deferred_run(h);

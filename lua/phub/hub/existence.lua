@@ -1,5 +1,5 @@
 -- Which children exist? A node's registry alone cannot say that, so operations ask the core:
--- see core/hub/durable/certainty.c.
+-- see core/hub/durable/membership/certainty.c.
 local core = require "phub.core"
 
 local existence = {}

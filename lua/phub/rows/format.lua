@@ -17,7 +17,7 @@ local format = {}
 ---@field revision integer  random, and new with each change of a row
 ---@field collections table<string, phub.rows.tally>
 
---- The name of the summary's record, and the first byte of the name of a row. core/hub/durable/keyed.c knows the latter.
+--- The name of the summary's record, and the first byte of the name of a row. core/hub/durable/value/keyed.c knows the latter.
 format.SUMMARY, format.ROW = "W", "w"
 
 format.MAX_NAME, format.MAX_KEY_BYTES, format.MAX_ROW_BYTES = 64, 255, 1 << 20

@@ -6,7 +6,8 @@
  * Two workers take a chunk of seeds after the other. What they count is in memory shared with this
  * process, which goes on after a seed that fails and prints how to replay it. TRACE=1: one seed, in
  * this process, with all that happens. WORKERS=1: one worker. BREAKAGE=name, with -DPH_BREAKABLE:
- * with that breakage; the profile `breakage` then has the histories in which it is sought. */
+ * with that breakage; the profile `breakage` then has the histories in which it is sought.
+ * DIGESTS=1: prints the digest of each history, which a pure refactoring leaves as it is. */
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -63,6 +64,9 @@ static void work(const job *j, sim_totals *sum, uint64_t from, uint64_t end) {
     int seconds = j->quiet ? HANG_SECONDS : HISTORY_SECONDS;
     setitimer(ITIMER_PROF, &(struct itimerval){.it_value = {seconds, 0}}, NULL);
     history(j, sum, seed, false);
+    if (is_one("DIGESTS"))
+      fprintf(stderr, "digest %s %llu %016llx\n", j->profile.name, (unsigned long long)seed,
+              (unsigned long long)sum->digest);
     if (seed == j->seed && !j->quiet) again(j, sum, seed);
   }
   sum->now = end;

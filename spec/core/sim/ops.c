@@ -1,5 +1,6 @@
 /* Starts and stops, and what their answers promise: each start of an id is a number, which has been
  * answered, may have ended, or must have. */
+#include "hub/durable/paxos/writer.h"
 #include "sim.h"
 
 enum { FEW = 6 }; /* ids in a history of few children */

@@ -1,5 +1,6 @@
 /* What the simulator knows about the replicas that nodes keep. No other file of the simulator looks
  * into the protocol of durable children, and the profile `linearizable` does not use this one. */
+#include "hub/durable/paxos/writer.h"
 #include "sim.h"
 
 typedef struct copy { /* a state that a node keeps */

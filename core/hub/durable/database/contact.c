@@ -25,7 +25,7 @@ static void follow_identity(ph_hub *h) {
   ph_session *s = h->session;
   if (s->identity == s->db->identity) return;
   s->identity = s->db->identity;
-  h->durable.cluster.greets = PH_GREET_OUTSIDERS;
+  h->durable.founding.greets = PH_GREET_OUTSIDERS;
   ph__kick(h);
 }
 

@@ -13,7 +13,7 @@
 #define PH_HUB_SESSION_H
 
 #include "hub/database.h"
-#include "hub/durable/directory.h"
+#include "hub/durable/backend/directory.h"
 
 enum { PH_SESSION_QUERIES = 1000 }; /* in one request */
 enum { PH_DB_CHECK = 0 };           /* the kind of a query that only checks the session */
@@ -200,5 +200,11 @@ static inline int64_t ph__static_hash(uint64_t spec_hash) { /* as it is stored; 
 bool ph__static_op(ph_hub *h, const ph_row *r, const ph_intent *in, ph_db_op *op);
 void ph__static_unlist(ph_hub *h, const ph_row *r); /* the list in force lacks this stopped child */
 void ph__stored_stops_judge(ph_hub *h);             /* a new list is in force */
+
+uint64_t ph__database_identity(const ph_hub *h); /* a field of HELLO; 0 with replicas */
+/* True if a member that greets has the same identity. r is at the status in its HELLO. */
+bool ph__shares_database(ph_hub *h, ph_member *m, const ph_reader *r);
+
+void ph__durable_load_uptime(ph_hub *h); /* from a database; a directory's is in its records */
 
 #endif

@@ -1,4 +1,5 @@
 /* Repair beside many sleepers stays within the budget for background work. */
+#include "hub/durable/paxos/writer.h"
 #include "scenario.h"
 
 enum {

@@ -1,4 +1,5 @@
 /* Cached records, and copies that arrive as deltas: see cache.h. */
+#include "hub/durable/paxos/writer.h"
 #include "scenario.h"
 
 enum { SLEEP_AFTER_MS = 1000, SETTLE_MS = 10000, RECORDS = 200, VALUE = 5000, REMOVED = 0 };

@@ -1,4 +1,5 @@
 /* Damaged disks: short logs, unreadable copies, and their verification. */
+#include "hub/durable/paxos/writer.h"
 #include "hub/verify.h"
 #include "scenario.h"
 

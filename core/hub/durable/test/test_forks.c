@@ -1,4 +1,5 @@
 /* Without a quorum strategy both sides of a partition write. The counter merges by adding. */
+#include "hub/durable/paxos/writer.h"
 #include "scenario.h"
 
 /* Both sides continue from the count 1. Nodes 0 and 2 count to 10, and node 1 to 3. */

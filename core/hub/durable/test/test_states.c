@@ -1,5 +1,6 @@
 /* skip: valgrind (too slow there) */
 /* No state that somebody was told of is lost with one node. */
+#include "hub/durable/paxos/writer.h"
 #include "hub/durable/test/counters.h"
 
 static hs *world(uint64_t seed, int nodes) {

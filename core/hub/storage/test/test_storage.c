@@ -1,4 +1,5 @@
 /* Hubs with storages, where random histories (spec/core/sim/outages.c) do not get. */
+#include "hub/durable/paxos/writer.h"
 #include "hub/test/hubsim.h"
 
 enum { KIDS = 40 };

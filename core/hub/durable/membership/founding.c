@@ -1,0 +1,227 @@
+/* The cluster: a hub founds it when the first child saves, and draws its id. meeting.c decides what
+ * happens when two clusters meet. */
+#include <string.h>
+
+#include "hub/backup.h"
+#include "hub/durable/membership/private.h"
+#include "hub/internal.h"
+
+enum {
+  GROWTH_MS = 5000, /* for nodes that have started alone to meet all others */
+  ROSTER_MS = 1000, /* for the first roster to arrive */
+  DELAY_STEP_MS = 200,
+  DELAY_AFTER_MS = 5000
+};
+
+static uint64_t flags_of_any(const ph_hub *h) {
+  uint64_t flags = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (p->member && p->member != &h->self) flags |= p->status.flags;
+  return flags;
+}
+
+/* Before the founding: has some member read states from a storage of format 1? */
+static bool has_states_to_import(const ph_hub *h) {
+  return h->durable.registers.format_1_rows > 0 || flags_of_any(h) & PH_HAS_IMPORTS;
+}
+
+bool ph__join_is_over(const ph_hub *h, uint64_t since) {
+  uint64_t waited = (ph_now(h->env) - since) / PH_MS(1);
+  return waited >= h->cfg.founding_timeout || ph__all_joined(h);
+}
+
+/* ---- Changing the cluster */
+
+static void import_copies(ph_hub *h, ph_reg *reg, ph_copy_kind kind) {
+  for (ph_copy *c = reg->copies, *next; c; c = next) {
+    next = c->next;
+    bool is_own = ph__own_copy(reg) == c;
+    if (ph__is_import(c)) continue;
+    if (c->kind == PH_COPY_TOMBSTONE || !(ph__has_state(c) || is_own))
+      ph__copy_drop(h, c);
+    else
+      ph__copy_set_kind(h, c, ph__has_state(c) ? kind : PH_COPY_IMPORTED);
+  }
+  while (reg->claims) ph__claim_drop(h, reg, reg->claims);
+  if (reg->writer) ph__writer_restart(h, reg->writer);
+}
+
+void ph__roster_forget(ph_hub *h) {
+  ph_buf none;
+  ph_buf_init(&none, h->env);
+  ph__roster_install(h, 0, 0, &none);
+  ph_buf_deinit(&none);
+}
+
+void ph__import_all(ph_hub *h, ph_copy_kind kind) {
+  for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) import_copies(h, reg, kind);
+  ph__roster_forget(h);
+}
+
+void ph__cluster_enter(ph_hub *h, uint64_t id, uint64_t founded) {
+  ph_founding *c = &h->durable.founding;
+  h->durable.cluster.id = id;
+  c->at = founded;
+  c->flags = c->wanted_at = c->grows_at = c->choose_at = 0;
+  c->was_chosen = c->is_undecided = false;
+  c->entered_at = c->greeted_at = ph_now(h->env);
+  c->hasty = c->grown = c->is_fork = false; /* the members of a cluster that has grown say so */
+  if (c->waits_until == PH_NEVER) c->waits_until = ph_now(h->env);
+  if (ph__format_1_import(h)) ph__oom(h); /* ph__founding_look tries again */
+  ph__cluster_unstored(h);
+  ph__membership_changed(h);
+}
+
+/* ---- Founding */
+
+static bool are_enough(const ph_hub *h, size_t members) {
+  return members > 1 && members >= ph__quorum_size(h);
+}
+
+/* Nodes that have each founded a cluster alone may meet one another first. With a quorum strategy,
+ * their cluster would then refuse the real one, so it stays provisional for a while. */
+static void look_at_growth(ph_hub *h) {
+  ph_founding *c = &h->durable.founding;
+  size_t members = 1;
+  PH_EACH(const ph_member, m, &h->members.all, all) members += ph__peer_of(h, m) != NULL;
+  if (!are_enough(h, members))
+    c->grows_at = 0;
+  else if (!c->grows_at)
+    c->grows_at = ph_due(h->env, ph__quorum_size(h) ? GROWTH_MS : 0);
+  if (!c->grows_at || ph_now(h->env) < c->grows_at) return;
+  c->grown = true;
+  ph__cluster_unstored(h);
+}
+
+/* Empty nodes cannot tell a first start from amnesia. Without a storage or a quorum that does not
+ * matter, as the clusters would merge. A storage of format 1 names the nodes to wait for. */
+static bool needs_all_joined(const ph_hub *h) {
+  return (h->cfg.store || ph__quorum_size(h)) && !has_states_to_import(h) && !PH_BROKEN(FOUND);
+}
+
+bool ph__lacks_founders(const ph_hub *h) {
+  if (h->durable.cluster.id || h->session || ph__observes(h) || has_states_to_import(h))
+    return false;
+  return h->members.others + 1 < h->cfg.founding_size;
+}
+
+static uint64_t own_flags(ph_hub *h, uint64_t others) {
+  ph_founding *c = &h->durable.founding;
+  bool wants = !ph_list_empty(&h->durable.writers.all) || h->durable.registers.format_1_rows > 0;
+  wants |= c->is_wanted;
+  wants |= h->cfg.founding_size > 1; /* at once, because a member may be down at the first save */
+  uint64_t flags = wants ? PH_WANTS_CLUSTER : 0, now = ph_now(h->env);
+  if (!((flags | others) & PH_WANTS_CLUSTER)) {
+    c->wanted_at = 0;
+    return 0;
+  }
+  if (!c->wanted_at) c->wanted_at = now + 1;
+  if (ph__lacks_founders(h)) return flags;
+  if (needs_all_joined(h) && !ph__join_is_over(h, h->born))
+    return flags | (h->cfg.founding_timeout == UINT64_MAX ? 0 : PH_AWAITS_JOIN);
+  if (needs_all_joined(h) && !ph__all_joined(h)) flags |= PH_GAVE_UP_JOIN;
+  return has_states_to_import(h) && h->company.missed ? flags : flags | PH_MAY_FOUND;
+}
+
+/* The first member by name founds, when all that answer agree. */
+static bool may_found(const ph_hub *h) {
+  if (!(h->durable.founding.flags & PH_MAY_FOUND) || !h->view.agreed || !ph__all_met(h))
+    return false;
+  if (ph__partitioned(&h->self) || h->rules.mismatch) return false;
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    if (m->phase != PH_INCLUDED || ph__left_out(m)) continue;
+    if (!m->peer || !(m->peer->status.flags & PH_MAY_FOUND)) return false;
+    if (!ph__partitioned(m) && strcmp(m->node->name, h->self.node->name) < 0) return false;
+  }
+  return true;
+}
+
+static void found(ph_hub *h, uint64_t flags) {
+  ph_buf members;
+  ph_buf_init(&members, h->env);
+  if (ph__roster_propose(h, &members) == 0) {
+    ph__cluster_enter(h, ph_random64(h->env) | 1, ph_wall(h->env));
+    h->durable.founding.hasty = flags & PH_GAVE_UP_JOIN;
+    h->durable.founding.grown = are_enough(h, h->members.others + 1);
+    ph__roster_install(h, 1, 0, &members);
+    ph_logf(h->env, h->durable.founding.hasty ? PH_LOG_WARN : PH_LOG_INFO,
+            "hub %s: a new cluster for saved states is founded%s", h->id,
+            h->durable.founding.hasty ? ", although nodes that `join` names have not answered"
+                                      : "");
+  }
+  ph_buf_deinit(&members);
+}
+
+/* A damaged storage may have lost its list of members, so the node waits as an empty one would. */
+static bool awaits_unknown_members(const ph_hub *h) {
+  if (!h->durable.damage.is_present || PH_BROKEN(FOUND)) return false;
+  return h->members.others + 1 < h->cfg.founding_size || !ph__join_is_over(h, h->born);
+}
+
+/* True if this node is to replace a cluster whose roster no member in view has copied. While absent
+ * members may have states of that cluster, it waits for them, unless the clusters could merge. */
+static bool has_lost_founder(const ph_hub *h) {
+  const ph_durable *d = &h->durable;
+  if (d->roster.number || !h->view.agreed || !ph__all_met(h) || ph__partitioned(&h->self) ||
+      h->rules.mismatch)
+    return false;
+  if (ph_now(h->env) < d->founding.entered_at + PH_MS(2 * ROSTER_MS)) return false;
+  if (awaits_unknown_members(h)) return false;
+  bool waits = d->cluster.used && (h->cfg.store || ph__quorum_size(h));
+  PH_EACH(const ph_peer, p, &d->peers.all, all) {
+    if (p == d->peers.self || p->dead) continue;
+    if (p->member ? p->status.roster || p->status.cluster != d->cluster.id : waits) return false;
+    if (ph__is_responsive(p) && !ph__partitioned(p->member) &&
+        strcmp(p->name, h->self.node->name) < 0)
+      return false;
+  }
+  return true;
+}
+
+static void found_again(ph_hub *h) {
+  ph_founding *c = &h->durable.founding;
+  bool can_merge = !h->cfg.store && !ph__quorum_size(h);
+  if (h->durable.cluster.used && !can_merge) ph__report_lost(h, NULL);
+  h->durable.cluster.used = c->previous_lost = false;
+  c->previous = ph__restore_leave_cluster(h);
+  found(h, 0);
+  c->grown |= c->restore.step == PH_RESTORE_PENDING; /* restored states never give way */
+  c->is_fork = can_merge;
+}
+
+void ph__founding_look(ph_hub *h) {
+  ph_cluster_state *cluster = &h->durable.cluster;
+  ph_founding *c = &h->durable.founding;
+  if (cluster->id && !h->durable.roster.number &&
+      ph_now(h->env) >= c->greeted_at + PH_MS(ROSTER_MS)) {
+    c->greeted_at = ph_now(h->env);
+    if (!c->greets) c->greets = PH_GREET_OUTSIDERS;
+  }
+  if (cluster->id && ph__format_1_import(h)) ph__oom(h);
+  if (cluster->id && has_lost_founder(h) && !ph__restore_awaits_founders(h)) found_again(h);
+  ph__restore_look(h);
+  if (cluster->id && !c->grown) look_at_growth(h);
+  if (c->grown) c->grows_at = 0;
+  if (cluster->id) return;
+  ph__meeting_look(h);
+  uint64_t others = flags_of_any(h);
+  if (!ph__observes(h)) c->flags = own_flags(h, others);
+  if ((c->flags | others) & PH_AWAITS_JOIN)
+    c->waits_until = PH_NEVER;
+  else if (c->waits_until == PH_NEVER)
+    c->waits_until = ph_now(h->env);
+  if (ph__observes(h)) return;
+  if (may_found(h)) found(h, c->flags | others);
+}
+
+uint64_t ph__founding_delay(const ph_hub *h, uint64_t began) {
+  const ph_founding *c = &h->durable.founding;
+  uint64_t now = ph_now(h->env), until = c->waits_until;
+  if (until == PH_NEVER) return now + PH_MS(DELAY_STEP_MS);
+  return began < until && now < until + PH_MS(DELAY_AFTER_MS) ? until + PH_MS(DELAY_AFTER_MS) : 0;
+}
+
+void ph_hub_want_cluster(ph_hub *h) {
+  h->durable.founding.is_wanted = h->durable.peers.is_review_due = true;
+  ph__kick(h);
+}

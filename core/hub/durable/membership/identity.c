@@ -1,0 +1,200 @@
+/* The deaths of peers, and the new id of this node after its own.
+ *
+ * A member is a storage, or one run of a hub without one. So an emptied node is another member, and
+ * cannot vote for what it has forgotten. A member is dead once its hub has ended without a storage,
+ * its name has returned with another identity, or the operator has forgotten it. Deaths are stored,
+ * and each status passes them on for as long as a claim or the roster names the member. */
+#include <string.h>
+
+#include "hub/durable/membership/private.h"
+#include "hub/internal.h"
+
+enum {
+  UNNAMED_MS = 600000, /* so long an absent peer is kept that nothing names */
+  AWAIT_ORIGINAL_MS = 10000,
+  FORGOTTEN_MOST = 256,
+  LISTED_MOST = 1 << 16
+};
+enum { LISTED_DEAD = 1, LISTED_FORGOTTEN = 2, LISTED_IMPORTS = 4 };
+
+static bool is_named(const ph_peer *p, const char *name, size_t n) {
+  return ph_same(p->name, strlen(p->name), name, n);
+}
+
+void ph__peers_sweep(ph_hub *h) {
+  ph_peers *all = &h->durable.peers;
+  size_t absent = 0, forgotten = 0;
+  PH_EACH(const ph_peer, p, &all->all, all) {
+    absent += !p->member;
+    forgotten += p->forgotten;
+  }
+  if (absent == 0 || !h->durable.roster.number || ph__is_behind(h)) return;
+  bool keeps_importers = h->durable.writers.claiming > 0 || h->company.missed > 0;
+  PH_EACH(ph_peer, p, &all->all, all)
+    p->named = p->member || p->voter || (keeps_importers && p->status.flags & PH_HAS_IMPORTS) ||
+               ph__claims_naming(h, p->status.id) > 0;
+  uint64_t now = ph_now(h->env);
+  PH_EACH_SAFE(ph_peer, p, &all->all, all) {
+    if (p->named) p->named_at = now;
+    if (p->forgotten && forgotten-- <= FORGOTTEN_MOST) continue;
+    if (now - p->named_at >= PH_MS(UNNAMED_MS) && !h->durable.writers.claiming) ph__peer_drop(h, p);
+  }
+}
+
+/* ---- Identities and deaths */
+
+void ph__peer_bury(ph_hub *h, ph_peer *p, bool forgotten) {
+  if (p->dead && p->forgotten >= forgotten) return;
+  p->dead = true;
+  p->forgotten |= forgotten;
+  if (forgotten) ph__company_forget_storage(h, p->status.id);
+  h->durable.peers.announces = true;
+  ph__cluster_unstored(h);
+  ph__membership_changed(h);
+}
+
+/* The others have gone on without this member's claims and votes. With a roster, they have all
+ * that was acknowledged, or have reported its loss. Without one, a running node that was only
+ * taken for dead is merged like the other side of a partition. */
+static int be_reborn(ph_hub *h, bool forgotten) {
+  ph_peer *old = h->durable.peers.self;
+  if (ph__identity_new(h, 0)) return PH_ENOMEM;
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: the others have given this node up; it joins as a new member", h->id);
+  if (h->cfg.store) ph__company_renew(h, h->durable.peers.self->status.id);
+  if (ph__roster_size(h) || h->cfg.store || forgotten)
+    ph__import_all(h, ph__roster_size(h) ? PH_COPY_IMPORTED : PH_COPY_CONTESTED);
+  ph__writers_restart(h);
+  ph__peer_bury(h, old, false);
+  return 0;
+}
+
+void ph__durable_forget(ph_hub *h, const char *name, size_t n) {
+  PH_EACH(const ph_fellow, f, &h->company.all, list) {
+    bool fits = !f->member && (!name || ph_same(f->name, strlen(f->name), name, n));
+    if (fits && ph__id_has_storage(f->storage) && f->storage != h->durable.peers.self->status.id &&
+        !ph__peer_get(h, f->storage, f->name, strlen(f->name)))
+      ph__oom(h);
+  }
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all)
+    if (!p->member && (!name || is_named(p, name, n))) ph__peer_bury(h, p, true);
+}
+
+static void forget_vote(ph_hub *h, const ph_acting *strategy, ph_key name) {
+  const ph_partition_tolerance *t = (const ph_partition_tolerance *)strategy->is;
+  if (t && t->forget) t->forget(strategy->self, h, name);
+}
+
+void ph__forget_vote(ph_hub *h, ph_key name) {
+  forget_vote(h, &h->rules.apply.of[PH_PARTITION_TOLERANCE], name);
+  forget_vote(h, &h->rules.consulted[PH_PARTITION_TOLERANCE], name);
+}
+
+/* ---- Lists of peers: id, name, flags */
+
+static bool is_listed(const ph_hub *h, const ph_peer *p, bool stored) {
+  if (p == h->durable.peers.self) return false;
+  return stored || ((p->dead || !p->member) && (p->named || p->forgotten));
+}
+
+void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
+  uint32_t count = 0;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) count += is_listed(h, p, stored);
+  ph_w_array(b, 3 * count);
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    if (!is_listed(h, p, stored)) continue;
+    ph_w_uint(b, p->status.id);
+    ph_w_cstr(b, p->name);
+    uint64_t flags = (p->dead ? LISTED_DEAD : 0) | (p->forgotten ? LISTED_FORGOTTEN : 0) |
+                     (p->status.flags & PH_HAS_IMPORTS ? LISTED_IMPORTS : 0);
+    ph_w_uint(b, ph__with_zone(flags, p->status.zone));
+  }
+}
+
+/* A new member may get the roster through another new one, before it meets a node that knows the
+ * storage which had its name. bury_predecessors would then take it for an old member. */
+static bool is_own_predecessor(const ph_hub *h, const ph_peer *p) {
+  bool is_joining = !h->durable.roster.number;
+  return is_joining && !p->member && strcmp(p->name, h->durable.peers.self->name) == 0;
+}
+
+static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64_t flags) {
+  if (id == h->durable.peers.self->status.id) {
+    if (!(flags & LISTED_DEAD)) return 0;
+    if (be_reborn(h, flags & LISTED_FORGOTTEN)) return PH_ENOMEM;
+  }
+  bool is_new = !ph__peer(h, id);
+  if (is_new && h->durable.peers.slots >= LISTED_MOST) return 0;
+  ph_peer *p = ph__peer_get(h, id, name, n);
+  if (!p) return PH_ENOMEM;
+  if (is_new && flags & LISTED_IMPORTS) p->status.flags = PH_HAS_IMPORTS;
+  if (is_new) p->named |= !h->durable.roster.number; /* until the table is here, and is swept */
+  if (ph__zone_in(flags) && !p->member && !p->status.zone) {
+    p->status.zone = ph__zone_in(flags);
+    ph__cluster_unstored(h);
+    ph__membership_changed(h);
+  }
+  if (flags & LISTED_DEAD && !PH_BROKEN(FORGET)) ph__peer_bury(h, p, flags & LISTED_FORGOTTEN);
+  if (is_own_predecessor(h, p)) ph__peer_bury(h, p, false);
+  return 0;
+}
+
+int ph__r_peers(ph_hub *h, ph_reader *r) {
+  uint32_t fields;
+  int err = ph_r_array(r, &fields) || fields % 3 ? PH_EMALFORMED : 0;
+  for (; !err && fields > 0; fields -= 3) {
+    uint64_t id, flags;
+    const char *name;
+    size_t n;
+    if (ph_r_uint(r, &id) || !id || ph_r_str(r, &name, &n, PH_MAX_NAME) || ph_r_uint(r, &flags))
+      return PH_EMALFORMED;
+    if (!ph__observes(h)) err = learn_peer(h, id, name, n, flags);
+  }
+  return err;
+}
+
+/* ---- A storage that has lost claims or promises: see store/damage.h */
+
+/* A storage under another name may be a torn copy of that of a running node, which keeps its id. */
+static int change_id(ph_hub *h) {
+  ph_peer *former = h->durable.peers.self;
+  if (ph__identity_new(h, 0)) return PH_ENOMEM;
+  ph__company_renew(h, h->durable.peers.self->status.id);
+  if (ph__is_renamed(h))
+    h->durable.founding.former_id = former->status.id;
+  else
+    ph__peer_bury(h, former, true);
+  return 0;
+}
+
+void ph__former_id_look(ph_hub *h) {
+  ph_peer *former = ph__peer(h, h->durable.founding.former_id);
+  bool is_absent = former && !former->member;
+  if (is_absent && ph_now(h->env) - h->born < PH_MS(AWAIT_ORIGINAL_MS)) return;
+  h->durable.founding.former_id = 0;
+  if (is_absent) ph__peer_bury(h, former, true);
+}
+
+/* Without a roster, tables are merged and lineages order the copies, so both can stay. */
+static int become_new_member(ph_hub *h) {
+  ph_durable *d = &h->durable;
+  if (change_id(h)) return PH_ENOMEM;
+  /* The record of the cluster is lost. A node without a roster joins any cluster that has one. */
+  if (!d->cluster.id && d->registers.count)
+    ph__cluster_enter(h, ph_random64(h->env) | 1, ph_wall(h->env));
+  d->cluster.used = d->cluster.id != 0;
+  d->cluster.was_closed = false;
+  for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) ph__fragments_tidy(h, reg);
+  if (ph__roster_size(h) || !d->roster.number) ph__import_all(h, PH_COPY_IMPORTED);
+  return 0;
+}
+
+int ph__damage_recover(ph_hub *h) {
+  const ph_store *store = h->cfg.store;
+  bool is_incomplete = store->repairs && store->is_incomplete && !PH_BROKEN(NEW_ID);
+  if (is_incomplete)
+    ph__damage_note(h,
+                    "it lacks writes that it had synced, so this node continues as a new member");
+  if (store->is_salvaged) ph_hub_damaged(h, "some of its pages were unreadable");
+  return is_incomplete ? become_new_member(h) : 0;
+}

@@ -1,0 +1,108 @@
+/* The stored record of the cluster, with the roster, this node's vote and the peers. */
+#include "hub/durable/membership/private.h"
+#include "hub/internal.h"
+
+enum { CLUSTER_FIELDS = 9 + PH_VOTE_FIELDS };
+enum { RESTORE_SHIFT = 8, RESTORE_MASK = 3 }; /* the ph_restore_step among these flags: */
+enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16 };
+
+static void pack_cluster(const ph_hub *h, ph_buf *b) {
+  const ph_durable *d = &h->durable;
+  const ph_cluster_state *cluster = &d->cluster;
+  const ph_founding *c = &d->founding;
+  if (!cluster->id) return;
+  ph__stored_head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + 1 + PH_UPTIME_FIELDS);
+  ph_w_uint(b, cluster->id);
+  ph_w_uint(b, c->at);
+  ph_w_uint(b, c->previous);
+  ph_w_uint(b, (c->previous_lost ? PREVIOUS_LOST : 0) | (cluster->used ? USED : 0) |
+                   (c->grown ? GROWN : 0) | (c->hasty ? HASTY : 0) |
+                   (d->cluster.is_closed ? CLOSED : 0) |
+                   (unsigned)c->restore.step << RESTORE_SHIFT);
+  ph_w_uint(b, d->registers.counter);
+  ph_w_uint(b, d->roster.number);
+  ph_w_uint(b, d->roster.refounded);
+  ph__w_ids(b, &d->roster.members);
+  ph__w_vote(h, b);
+  ph__w_peers(h, b, true);
+  ph_w_uint(b, h->members.required_release);
+  ph__uptime_write(h, b);
+}
+
+void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n, ph_buf *value) {
+  kind == PH_RECORD_CLUSTER ? pack_cluster(h, value) : ph__store_pack(h, kind, name, n, value);
+}
+
+/* The last field of the cluster's record, which is optional. */
+static int read_required_release(ph_hub *h, ph_reader *r) {
+  uint64_t release;
+  if (!ph_reader_left(r)) return 0;
+  if (ph_r_uint(r, &release)) return PH_EMALFORMED;
+  ph__refuse_before(h, release);
+  return ph_reader_left(r) ? ph__uptime_merge(h, r) : 0;
+}
+
+/* Of several storages, the roster of the first that has the highest one counts. */
+static int read_further_cluster(ph_hub *h, ph_reader *r) {
+  ph_roster *roster = &h->durable.roster;
+  uint64_t id, number;
+  if (ph_r_uint(r, &id)) return PH_EMALFORMED;
+  if (id != h->durable.cluster.id) return PH_ECONFLICT;
+  int err = 0;
+  for (int i = 0; i < 4 && !err; i++) err = ph_r_skip(r);
+  if (err || ph_r_uint(r, &number) || ph_r_skip(r)) return PH_EMALFORMED;
+  if (number > roster->number) ph_buf_reset(&roster->members);
+  err = number > roster->number ? ph__r_ids(r, &roster->members) : ph_r_skip(r);
+  if (number > roster->number) roster->number = number;
+  for (int i = 0; i < PH_VOTE_FIELDS && !err; i++) err = ph_r_skip(r);
+  if (!err) err = ph__r_peers(h, r);
+  return err ? err : read_required_release(h, r);
+}
+
+static int read_cluster(ph_hub *h, ph_reader *r) {
+  ph_durable *d = &h->durable;
+  ph_cluster_state *cluster = &d->cluster;
+  ph_founding *c = &d->founding;
+  uint64_t flags, counter;
+  if (cluster->id && h->cfg.store->next) return read_further_cluster(h, r);
+  if (cluster->id || ph_r_uint(r, &cluster->id) || !cluster->id || ph_r_uint(r, &c->at) ||
+      ph_r_uint(r, &c->previous) || ph_r_uint(r, &flags) || ph__r_counter(h, r, &counter) ||
+      ph_r_uint(r, &d->roster.number) || ph_r_uint(r, &d->roster.refounded))
+    return PH_EMALFORMED;
+  c->previous_lost = flags & PREVIOUS_LOST;
+  cluster->used |= (flags & USED) != 0;
+  c->grown = flags & GROWN;
+  c->hasty = flags & HASTY;
+  c->restore.step = (ph_restore_step)(flags >> RESTORE_SHIFT & RESTORE_MASK);
+  d->cluster.was_closed = flags & CLOSED;
+  int err = ph__r_ids(r, &d->roster.members);
+  if (!err) err = ph__r_vote(h, r, &d->roster.promised, &d->round.accepted, &d->round.value);
+  if (!err) err = ph__r_peers(h, r);
+  return err ? err : read_required_release(h, r);
+}
+
+int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) {
+  return type == PH_S_CLUSTER ? read_cluster(h, r) : ph__store_read(h, type, r);
+}
+
+int ph__durable_loaded(ph_hub *h) {
+  ph_peer *fresh = h->durable.peers.self;
+  if (h->self.footing.storage != fresh->status.id) {
+    if (!ph__id_has_storage(h->self.footing.storage)) return PH_EDAMAGED;
+    if (ph__identity_new(h, h->self.footing.storage)) return PH_ENOMEM;
+    ph__peer_drop(h, fresh);
+  }
+  ph__caches_loaded(h);
+  if (ph__damage_recover(h)) return PH_ENOMEM;
+  ph__roster_mark_voters(h);
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
+    p->named = true;
+    p->lost = !p->member && !p->dead;
+    h->durable.peers.may_be_split |= p->lost;
+  }
+  if (ph__store_loaded(h)) return PH_EDAMAGED;
+  ph__restore_recognise(h);
+  h->durable.round.promised_at = ph_now(h->env);
+  ph__cluster_unstored(h);
+  return 0;
+}

@@ -1,0 +1,200 @@
+/* The arrival and departure of members, and their status: an array in HELLO, and in a message of
+ * its own when it changes. */
+#include <string.h>
+
+#include "hub/durable/membership/private.h"
+#include "hub/internal.h"
+
+enum { STATUS_FIELDS = 9 };
+
+static bool is_catching_up(const ph_hub *h) {
+  return h->durable.repair.step != PH_CATCH_UP_DONE && h->cfg.store;
+}
+
+ph_status ph__own_status(ph_hub *h, const ph_member *to) {
+  const ph_durable *d = &h->durable;
+  ph_status s = {.id = ph__observes(h) ? 0 : d->peers.self->status.id,
+                 .cluster = d->cluster.id,
+                 .founded = d->founding.at,
+                 .previous = d->founding.previous,
+                 .roster = d->roster.number,
+                 .counter = d->registers.counter,
+                 .digest = d->registers.top,
+                 .flags = d->founding.flags | ph__restore_flags(h),
+                 .zone = h->node->zone};
+  if (ph__roster_size(h)) s.flags |= PH_IS_STRICT;
+  if (is_catching_up(h)) s.flags |= PH_IS_CATCHING_UP;
+  if (d->cluster.used) s.flags |= PH_IS_USED;
+  if (d->cluster.id && !d->founding.grown) s.flags |= PH_IS_SOLO;
+  if (d->founding.previous_lost) s.flags |= PH_PREVIOUS_LOST;
+  if (h->cfg.store && !h->cfg.store->always) s.flags |= PH_IS_LAZY;
+  if (ph__disk(h) < 0) s.flags |= PH_IS_LAZY | PH_IS_FAILING;
+  if (d->damage.is_present && ph__may_lack_copies(h)) s.flags |= PH_MAY_LACK_COPIES;
+  if (d->registers.imports || d->registers.format_1_rows) s.flags |= PH_HAS_IMPORTS;
+  if (to) s.flags |= ph__flags_for(h, to) | ph__clone_flags(h, to);
+  return s;
+}
+
+void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b) {
+  ph_status s = ph__own_status(h, to);
+  uint64_t flags = ph__with_zone(s.flags, s.zone);
+  const uint64_t fields[STATUS_FIELDS - 1] = {s.id,     s.cluster, s.founded, s.previous,
+                                              s.roster, s.counter, s.digest,  flags};
+  ph_w_array(b, STATUS_FIELDS);
+  for (size_t i = 0; i < STATUS_FIELDS - 1; i++) ph_w_uint(b, fields[i]);
+  ph__w_peers(h, b, false);
+  to->status_serial = h->durable.peers.serial;
+}
+
+int ph__r_status(ph_hub *h, ph_reader *r, ph_status *s) {
+  uint32_t fields;
+  if (ph_r_array(r, &fields) || fields < STATUS_FIELDS || ph_r_uint(r, &s->id) ||
+      ph_r_uint(r, &s->cluster) || ph_r_uint(r, &s->founded) || ph_r_uint(r, &s->previous) ||
+      ph_r_uint(r, &s->roster) || ph__r_counter(h, r, &s->counter) || ph_r_uint(r, &s->digest) ||
+      ph_r_uint(r, &s->flags))
+    return PH_EMALFORMED;
+  s->zone = ph__zone_in(s->flags);
+  s->flags &= UINT32_MAX;
+  return 0;
+}
+
+static void send_status(ph_hub *h, ph_member *to) {
+  ph_buf b;
+  if (ph__observes(h)) return;
+  ph__head(h, &b, PH_H_STATUS, 1 + (ph__has_had_losses(h) ? PH_LOSSES_FIELDS : 0));
+  ph__w_status(h, to, &b);
+  if (ph__has_had_losses(h)) ph__w_losses(h, &b);
+  if (ph__send(h, to, &b)) ph__oom(h);
+}
+
+void ph__status_announce(ph_hub *h) {
+  ph_peers *all = &h->durable.peers;
+  ph_status now = ph__own_status(h, NULL), *last = &all->self->status;
+  bool changed = now.cluster != last->cluster || now.roster != last->roster ||
+                 now.flags != last->flags || now.zone != last->zone;
+  if ((!changed && !all->announces) || ph__observes(h)) return;
+  *last = now;
+  if (changed) ph__membership_changed(h);
+  all->announces = false;
+  all->serial++;
+  PH_EACH(ph_member, m, &h->members.all, all)
+    if (ph__hears(m)) send_status(h, m);
+}
+
+static void detach(ph_hub *h, ph_member *m) {
+  ph_peer *p = m->peer;
+  m->peer = NULL;
+  p->member = NULL;
+  p->last_release = m->release;
+  p->run++;
+  p->named_at = ph_now(h->env);
+  ph__paxos_drop_peer(h, p);
+  ph__membership_changed(h);
+  /* A node that was kept out may have the same storage. */
+  if (ph__id_has_storage(p->status.id) && !h->durable.founding.greets)
+    h->durable.founding.greets = PH_GREET_OUTSIDERS;
+}
+
+void ph__durable_gone(ph_hub *h, ph_member *m, bool ended) {
+  ph_peer *p = m->peer;
+  ph__membership_changed(h);
+  if (!p) return;
+  p->lost = !ended && !m->leaving;
+  h->durable.peers.may_be_split |= p->lost;
+  detach(h, m);
+  if (!h->durable.cluster.id && !p->forgotten)
+    ph__peer_drop(h, p);
+  else if (ended && !ph__id_has_storage(p->status.id))
+    ph__peer_bury(h, p, false);
+}
+
+/* A storage may return under another name. So a name takes the place of a storage only when it
+ * comes with an identity that is new. One that has a roster is not: this node was away when it
+ * joined, and may not know the present name of the storage. The members pass its death on. */
+static void bury_predecessors(ph_hub *h, const ph_peer *p, bool is_new) {
+  PH_EACH(ph_peer, old, &h->durable.peers.all, all)
+    if (!old->member && strcmp(old->name, p->name) == 0 &&
+        (is_new || !ph__id_has_storage(old->status.id)))
+      ph__peer_bury(h, old, false);
+}
+
+static bool has_lost_peer(const ph_hub *h) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (p->lost && !p->member && !p->dead) return true;
+  return false;
+}
+
+static int attach(ph_hub *h, ph_member *m, const ph_status *s) {
+  uint64_t id = s->id;
+  const ph_nodeent *node = m->node;
+  ph_peer *known = ph__peer(h, id);
+  if (known && known == m->peer) return 0;
+  if (known == h->durable.peers.self) return PH_EMALFORMED; /* see clones.c */
+  ph_peer *p = ph__peer_get(h, id, node->name, node->name_len);
+  char *name = p ? ph_strndup(h->env, node->name, node->name_len) : NULL;
+  if (!name) return PH_ENOMEM;
+  if (m->peer) ph__durable_gone(h, m, true);
+  if (p->member) detach(h, p->member);
+  ph_key last_name = {p->name, strlen(p->name)};
+  if (!ph__member_named(h, p->name, last_name.n)) ph__forget_vote(h, last_name); /* it is renamed */
+  ph_free(h->env, p->name);
+  p->name = name;
+  p->member = m;
+  p->named = true;
+  m->peer = p;
+  if (p->dead) m->status_serial = UINT64_MAX; /* it has yet to hear of that */
+  bury_predecessors(h, p, !known && (!(s->flags & PH_IS_STRICT) || PH_BROKEN(RENAMED)));
+  h->durable.peers.may_be_split = has_lost_peer(h);
+  ph__cluster_unstored(h);
+  return 0;
+}
+
+/* After a greeting, or with another roster, the peer may lack what it was sent or has ignored. */
+static int take_status(ph_hub *h, ph_member *m, const ph_status *s, bool greets) {
+  ph_durable *d = &h->durable;
+  if (!s->id) return 0;
+  const ph_peer *before = m->peer;
+  int err = attach(h, m, s);
+  if (err) return err;
+  ph_peer *p = m->peer;
+  bool is_other = p != before || s->cluster != p->status.cluster;
+  if (greets || is_other || s->roster != p->status.roster) p->generation = ++d->peers.generation;
+  if (greets || is_other) p->pull_due = true;
+  if ((s->flags ^ p->status.flags) & PH_HAS_IMPORTS) ph__cluster_unstored(h);
+  if (s->zone != p->status.zone) ph__cluster_unstored(h);
+  if (p->status.flags & ~s->flags & PH_IS_CATCHING_UP) h->reconcile.all_due = true;
+  p->status = *s;
+  bool is_used = d->cluster.used || s->flags & PH_IS_USED;
+  bool has_grown = d->founding.grown || !(s->flags & PH_IS_SOLO);
+  if (ph__peer_of(h, m) && (has_grown != d->founding.grown || is_used != d->cluster.used)) {
+    d->founding.grown = has_grown;
+    d->cluster.used = is_used;
+    ph__cluster_unstored(h);
+  }
+  ph__membership_changed(h);
+  return 0;
+}
+
+int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
+  ph_status s;
+  ph__membership_changed(h);
+  int err = ph__r_status(h, r, &s);
+  if (!err) err = take_status(h, m, &s, true);
+  if (!err) err = ph__r_peers(h, r);
+  bool is_outdated = m->status_serial != h->durable.peers.serial;
+  if (!err && (is_outdated || ph__has_had_losses(h))) send_status(h, m);
+  return err;
+}
+
+int ph__on_status(ph_hub *h, ph_member *m, ph_reader *r) {
+  ph_status s;
+  ph_reader losses = *r;
+  if (ph__r_status(h, r, &s) || ph_r_skip(&losses)) return PH_EMALFORMED;
+  if (!ph__runs_hub(m)) return 0;
+  ph_admission verdict = ph__clusters_meet(h, m, &s);
+  if (verdict == PH_REFUSE) ph__link_reset(h, m); /* both decide again by their greetings */
+  int err = take_status(h, m, &s, false);
+  if (err || verdict > PH_ADMIT_ANEW) return err;
+  err = ph__r_peers(h, r);
+  return err || !ph__peer_of(h, m) ? err : ph__r_losses(h, &losses);
+}

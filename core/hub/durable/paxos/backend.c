@@ -1,0 +1,274 @@
+/* The register's implementation of handles: changes the owner's copy, and wakes its writer. */
+#include "hub/durable/paxos/writer.h"
+#include "hub/internal.h"
+
+enum { CHANGES_LEAST = 4096 };
+
+/* ---- Values */
+
+static void note_change(ph_writer *w) {
+  w->own->version++;
+  w->dirty = true;
+  w->handle->written++;
+  w->handle->has_state = ph__has_state(w->own);
+  w->handle->wake_at = w->own->wake_at;
+}
+
+/* A stop ends only the writer's start. If the state of a second live start was merged into this
+ * state, the second start loses it, and the loss is reported. */
+static void make_tombstone(ph_hub *h, ph_writer *w) {
+  static const char why[] = "a stop has ended one of the two starts that shared it";
+  if (w->absorbed.counter && !ph__is_ended(h, w->absorbed) && !ph__report_copy(h, w->own, why))
+    ph__report_dropped(h, w->reg->row, NULL, why);
+  ph__copy_erase(h, w->own);
+  ph__copy_set_kind(h, w->own, PH_COPY_TOMBSTONE);
+  w->own->cause = w->handle->cause;
+  ph__forks_free(h, w->forks);
+  w->forks = NULL;
+  w->sends_whole = true;
+  note_change(w);
+  ph__writer_wake(h, w);
+}
+
+void ph__writer_won(ph_hub *h, ph_writer *w) {
+  ph_writers *all = &h->durable.writers;
+  ph_handle *handle = w->handle;
+  ph__writer_enter(h, w, PH_WRITER_WRITES);
+  w->sends_whole = w->retires = true;
+  w->acked_version = 0;
+  if (PH_BROKEN(RETIRE)) (void)ph__writer_retire(h, w, PH_CLAIM_COMMITTED);
+  if (handle->removes) {
+    make_tombstone(h, w);
+  } else if (handle->state == PH_HANDLE_OPEN) {
+    ph__writer_wake(h, w);
+    ph__write_renew(h, w);
+    if (w->forks) ph__row_dirty(h, handle->row);
+  } else {
+    bool keeps_others_waiting = w->hold.bytes || w->priority != PH_BACKGROUND;
+    ph__writer_enqueue(h, w, keeps_others_waiting ? &all->due : &all->unhurried);
+    if (!all->unhurried_at) all->unhurried_at = ph_due(h->env, PH_WRITER_UNHURRIED_MS);
+    handle->written++;
+    handle->since = w->own->since;
+    handle->has_state = ph__has_state(w->own);
+    handle->wake_at = w->own->wake_at;
+    ph__write_renew(h, w);
+    ph__handle_enter(handle, PH_HANDLE_OPEN);
+  }
+}
+
+/* The lineage with a fork's, and with a change under this epoch. */
+static int extend_lineage(const ph_writer *w, const ph_bytes *fork, ph_bytes **out) {
+  ph_lineage l;
+  ph__lineage_of(w->own->lineage, &l);
+  ph__lineage_merge(&l, fork);
+  ph__lineage_add_change(&l, w->own->epoch);
+  return ph__lineage_pack(w->handle->hub->env, &l, out);
+}
+
+static void set_lineage(ph_hub *h, ph_writer *w, ph_bytes *lineage) {
+  ph_bytes_unref(h->env, w->own->lineage);
+  w->own->lineage = lineage;
+  w->in_lineage = w->sends_lineage = true;
+  ph__copy_changed(h, w->own);
+}
+
+/* Changes of records wait for the next patch, unless all records would be less to send. */
+static void keep_changes(ph_writer *w, ph_key changes) {
+  if (w->sends_whole || !w->epoch.second) return;
+  bool is_long = ph_buf_size(&w->changes) + changes.n > w->own->records.bytes + CHANGES_LEAST;
+  if (is_long || ph_buf_append(&w->changes, changes.p, changes.n)) w->sends_whole = true;
+}
+
+/* 1: the value has changed; 0: it has not; or an error. A sleep mark is no change for the lineage,
+ * or a child that only falls asleep during a partition would fork. */
+static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
+  ph_copy *own = w->own;
+  if (x->wake_at) return ph__copy_mark(h, own, x->wake_at);
+  int err = x->changes.n ? ph__copy_load(h, own) : ph__copy_load_state(h, own);
+  if (err) return err;
+  bool had_state = own->state != NULL;
+  bool differs = !had_state || ph__narrow_patch(own->state, x->state, &w->head, &w->tail);
+  if (!differs && x->changes.n == 0) return 0;
+  ph_bytes *lineage = NULL;
+  bool marks = !w->in_lineage && !x->restores && ph__roster_size(h) == 0;
+  if (marks && extend_lineage(w, NULL, &lineage)) return PH_ENOMEM;
+  int changed = ph__copy_update(h, own, differs ? x->state : (ph_key){0}, x->changes);
+  if (changed <= 0) {
+    ph_bytes_unref(h->env, lineage);
+    return changed;
+  }
+  if (marks) set_lineage(h, w, lineage);
+  if (!x->restores) own->may_be_fork = h->durable.peers.may_be_split && ph__roster_size(h) == 0;
+  if (!PH_BROKEN(MARK)) (void)ph__copy_mark(h, own, 0);
+  if (!had_state) w->sends_whole = true;
+  if (x->changes.n) keep_changes(w, x->changes);
+  if (w->feeds && x->changes.n) ph__feeds_add(h, w, x->changes);
+  return 1;
+}
+
+static bool fence_holds(const ph_hub *h, const ph_writer *w) {
+  if (w->step != PH_WRITER_WRITES || w->unstored || ph__is_outbid(w)) return false;
+  if (ph__roster_size(h) == 0 || PH_BROKEN(READ_CHECK)) return true;
+  const ph_fact *f = w->reg->row->facts;
+  return f && !f->next && ph__holds_leases(h);
+}
+
+/* ---- The backend */
+
+static int open_handle(ph_handle *handle) {
+  ph_hub *h = handle->hub;
+  ph_reg *reg = ph__register_get(h, (ph_key){handle->row->id, handle->row->id_len});
+  ph_writer *w = reg ? ph_zalloc(h->env, sizeof *w) : NULL;
+  if (!w) return PH_ENOMEM;
+  PH_ASSERT(!reg->writer);
+  w->handle = handle;
+  w->reg = reg;
+  w->head = w->tail = SIZE_MAX;
+  ph_buf_init(&w->changes, h->env);
+  ph_list_init(&w->due);
+  ph_list_init(&w->lag.list);
+  ph_list_push(&h->durable.writers.all, &w->all);
+  w->round = h->durable.writers.round;
+  h->durable.writers.claiming++;
+  handle->impl = reg->writer = w;
+  if (!h->durable.cluster.id) h->durable.peers.is_review_due = true;
+  ph__writer_wake(h, w);
+  return 0;
+}
+
+/* The end of the start has been announced by now, so no node learns of the tombstone alone. */
+static void close_handle(ph_handle *handle) {
+  ph_hub *h = handle->hub;
+  ph_writer *w = handle->impl;
+  bool deleted = handle->state == PH_HANDLE_DELETED && !handle->error && ph__roster_size(h) > 0;
+  if (w->step != PH_WRITER_DONE) ph__writer_stop(h, w);
+  if (deleted && h->life.stage != PH_ENDS)
+    (void)ph__writer_retire(h, w, PH_CLAIM_COMMITTED | PH_CLAIM_DELETED);
+  ph__forks_free(h, w->forks);
+  ph_bytes_unref(h->env, w->offered);
+  ph_buf_deinit(&w->changes);
+  ph_list_remove(&w->all);
+  w->reg->writer = NULL;
+  ph__row_dirty(h, handle->row);
+  ph_free(h->env, w);
+}
+
+static int load_value(ph_handle *handle, bool with_records) {
+  ph_copy *own = ((const ph_writer *)handle->impl)->own;
+  return with_records ? ph__copy_load(handle->hub, own) : ph__copy_load_state(handle->hub, own);
+}
+
+static ph_bytes *read_value(ph_handle *handle) {
+  return ph__copy_read(handle->hub, ((const ph_writer *)handle->impl)->own);
+}
+
+static const ph_keyed *records_of(ph_handle *handle) {
+  return &((const ph_writer *)handle->impl)->own->records;
+}
+
+static bool has_work(const ph_handle *handle) {
+  return handle->state == PH_HANDLE_OPENING || !ph__handle_is_committed(handle);
+}
+
+static void hurry(ph_handle *handle) {
+  ph_writer *w = handle->impl;
+  if (handle->dormant && has_work(handle)) ph__pacing_promote(handle->hub, w, PH_AWAITED);
+  bool may_stop_waiting = handle->blocked && w->step == PH_WRITER_CLAIMS && !w->own;
+  if (w->unhurried || w->deferred || w->awaits_room || may_stop_waiting ||
+      (!w->sent && ph_list_empty(&w->due) && w->step == PH_WRITER_WRITES))
+    ph__writer_wake(handle->hub, w);
+}
+
+static int write_value(ph_handle *handle, const ph_write *x) {
+  ph_hub *h = handle->hub;
+  ph_writer *w = handle->impl;
+  /* What an instance begins with can share the commit of its first message. Whoever waits for that
+   * state calls `hurry`. */
+  bool can_wait = w->unhurried && x && (x->restores || !handle->has_state);
+  int changed = x ? apply(h, w, x) : 0;
+  if (changed < 0) return changed;
+  bool is_unsent = handle->written > (w->sent ? w->sent : handle->committed);
+  if (changed)
+    note_change(w);
+  else if (is_unsent || fence_holds(h, w))
+    return 0;
+  else
+    handle->written++;
+  if (!can_wait) hurry(handle);
+  return 0;
+}
+
+static void remove_value(ph_handle *handle) {
+  ph_writer *w = handle->impl;
+  if (w->own && !ph__is_import(w->own))
+    make_tombstone(handle->hub, w);
+  else
+    handle->written++;
+  ph__writer_wake(handle->hub, w);
+}
+
+static void refresh(ph_handle *handle) {
+  ph_writer *w = handle->impl;
+  handle->written++;
+  ph__writer_enter(handle->hub, w, PH_WRITER_WAITS);
+  ph__writer_wake(handle->hub, w);
+}
+
+static bool is_offered(const ph_writer *w, const ph_unmerged *fork) {
+  ph_key a = ph__bytes_key(fork->lineage), b = ph__bytes_key(w->offered);
+  return ph_same(a.p ? a.p : "", a.n, b.p ? b.p : "", b.n);
+}
+
+/* A fork stays in the list until it is merged, also if its instance fails over it. A claim may have
+ * made the list anew since the fork was offered. */
+static void merged(ph_handle *handle, bool dropped) {
+  ph_hub *h = handle->hub;
+  ph_writer *w = handle->impl;
+  ph_unmerged **at = &w->forks;
+  ph_bytes *lineage;
+  while (*at && !is_offered(w, *at)) at = &(*at)->next;
+  ph_unmerged *fork = *at;
+  if (extend_lineage(w, w->offered, &lineage)) {
+    ph__writer_end(h, w, PH_HANDLE_FENCED);
+    return;
+  }
+  if (dropped && fork && fork->state)
+    ph__report_dropped(h, handle->row, fork->state, "both sides of a partition have changed it");
+  set_lineage(h, w, lineage);
+  if (fork) *at = fork->next;
+  if (fork) fork->next = NULL;
+  ph__forks_free(h, fork);
+  note_change(w);
+  hurry(handle);
+}
+
+static bool next_fork(ph_handle *handle, ph_fork *out) {
+  ph_writer *w = handle->impl;
+  while (w->step == PH_WRITER_WRITES && w->forks) {
+    ph_bytes_unref(handle->hub->env, w->offered);
+    w->offered = ph_bytes_ref(w->forks->lineage);
+    *out = (ph_fork){.state = w->forks->state};
+    if (out->state) return true;
+    merged(handle, false);
+  }
+  return false;
+}
+
+const ph_backend ph__register_backend = {.open = open_handle,
+                                         .close = close_handle,
+                                         .load = load_value,
+                                         .read = read_value,
+                                         .records = records_of,
+                                         .write = write_value,
+                                         .hurry = hurry,
+                                         .remove = remove_value,
+                                         .refresh = refresh,
+                                         .fork = next_fork,
+                                         .merged = merged};
+
+void ph__handle_origin(const ph_handle *handle, ph_spec **spec, ph_bytes **meta) {
+  const ph_copy *own = ((const ph_writer *)handle->impl)->own;
+  PH_ASSERT(handle->backend == &ph__register_backend);
+  *spec = own->spec;
+  *meta = own->meta;
+}

@@ -1,0 +1,245 @@
+/* Decides on the next action of each writer that is due. */
+#include "hub/durable/paxos/writer.h"
+#include "hub/internal.h"
+
+enum {
+  SLICE = 256,
+  RECHECKS = SLICE / 2,    /* a turn, which leaves room for writers that have something to write */
+  DORMANT_RECHECKS = 4096, /* a turn: they only change their queue */
+  UNHURRIED_FEW = 64       /* at a time, while children wait for their turn to start */
+};
+
+/* ---- Looking at a writer */
+
+static bool can_answer(const ph_hub *h, uint64_t id) {
+  const ph_peer *p = id ? ph__peer(h, id) : NULL;
+  return p && !p->dead && ph__is_responsive(p);
+}
+
+/* Without a roster, a lower claim that turns up is an ancestor or may have a fork. */
+static void look_at_lower_claims(ph_hub *h, ph_writer *w) {
+  if (w->retires || !w->reg->claims->next || ph__roster_size(h) > 0) return;
+  ph_lineage lineage;
+  ph__lineage_of(w->own->lineage, &lineage);
+  bool has_ancestor = false;
+  for (const ph_claim *c = w->reg->claims->next; c; c = c->next) {
+    if (ph__is_obsolete(h, w->reg, c->num)) continue;
+    if (ph__lineage_has_claim(&lineage, c->epoch))
+      has_ancestor = true;
+    else if (can_answer(h, c->epoch.owner) || can_answer(h, c->epoch.second))
+      w->refreshes = true;
+  }
+  if (has_ancestor) (void)ph__writer_retire(h, w, PH_CLAIM_COMMITTED);
+}
+
+/* Without a process there is nothing to keep running: whoever needs the register opens it anew. */
+static void lose(ph_hub *h, ph_writer *w) {
+  const ph_child *c = w->reg->row->child;
+  if (w->own && !w->handle->removes && !(c && c->proc))
+    ph__writer_end(h, w, PH_HANDLE_FENCED);
+  else
+    ph__writer_delay(h, w);
+}
+
+/* False: the writer may not claim now. */
+static bool claim(ph_hub *h, ph_writer *w) {
+  if (h->durable.writers.pause.until) return false;
+  if (!ph__is_paced(w)) return ph__claim_begin(h, w);
+  if (!ph__pacing_has_room(h, w)) {
+    ph__writer_enqueue(h, w, &h->durable.writers.deferred);
+    return false;
+  }
+  bool began = ph__claim_begin(h, w);
+  bool is_under_way = w->step == PH_WRITER_CLAIMS || w->step == PH_WRITER_WRITES;
+  if (began && is_under_way && !w->handle->blocked) ph__pacing_begin(h, w);
+  return began;
+}
+
+static void claim_anew(ph_hub *h, ph_writer *w) {
+  ph__writer_enter(h, w, PH_WRITER_WAITS);
+  (void)claim(h, w);
+}
+
+static bool wants_claim(ph_hub *h, ph_writer *w) {
+  if (w->forks) return false;
+  return w->refreshes || (ph__has_better_pair(h, w) && !ph__feeds_delay_claim(h, w));
+}
+
+static void keep_writing(ph_hub *h, ph_writer *w) {
+  look_at_lower_claims(h, w);
+  if (wants_claim(h, w) && claim(h, w)) return;
+  if (w->awaits_second && ph__peer(h, w->epoch.second)->generation != w->second_generation)
+    ph__write_cancel(h, w);
+  if (w->sent)
+    ph__write_check(h, w); /* a pause may have held the commit back */
+  else if (w->sends_whole || !ph__handle_is_committed(w->handle))
+    ph__write_send(h, w);
+}
+
+static bool is_claim_outdated(ph_hub *h, const ph_writer *w) {
+  if (w->attempt->roster != h->durable.roster.number) return true;
+  return ph__is_held_up(h, w) && ph__has_better_pair(h, w);
+}
+
+static void keep_claiming(ph_hub *h, ph_writer *w) {
+  if (ph__pacing_fetch(h, w))
+    ph__claim_advance(h, w);
+  else
+    ph__writer_enqueue(h, w, &h->durable.writers.awaiting_room);
+}
+
+static void advance(ph_hub *h, ph_writer *w) {
+  w->unhurried = w->delayed = w->deferred = w->awaits_room = false;
+  if (w->step == PH_WRITER_WAITS)
+    (void)claim(h, w);
+  else if (ph__is_outbid(w))
+    lose(h, w);
+  else if (ph__pair_is_broken(h, w))
+    claim_anew(h, w);
+  else if (w->step == PH_WRITER_WRITES)
+    keep_writing(h, w);
+  else if (is_claim_outdated(h, w))
+    claim_anew(h, w);
+  else if (!ph__is_behind(h))
+    keep_claiming(h, w);
+}
+
+static void begin_recheck(ph_hub *h) {
+  h->durable.peers.is_recheck_due = false;
+  h->durable.writers.round++;
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->awaited = false;
+}
+
+bool ph__writers_are_rechecked(const ph_hub *h) {
+  const ph_writers *all = &h->durable.writers;
+  return ph_list_empty(&all->all) ||
+         PH_CONTAINER(all->all.next, ph_writer, all)->round == all->round;
+}
+
+/* A writer goes to the end of the list once it is queued. So those that are left come first, also
+ * when the next round begins before this one is over. */
+static void recheck_some(ph_hub *h) {
+  ph_writers *all = &h->durable.writers;
+  int due = 0;
+  for (int i = 0; i < DORMANT_RECHECKS && due < RECHECKS && !ph__writers_are_rechecked(h); i++) {
+    ph_writer *w = PH_POP(ph_writer, &all->all, all);
+    ph_list_push(&all->all, &w->all);
+    w->round = all->round;
+    bool can_wait = ph__is_paced(w) && !w->paced && !w->sent && !w->attempt;
+    due += !can_wait;
+    if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
+    ph__writer_enqueue(h, w, can_wait ? &all->deferred : &all->due);
+  }
+  if (!ph__writers_are_rechecked(h)) ph__kick(h);
+}
+
+static void advance_awaiting_room(ph_hub *h) {
+  ph_list *queue = &h->durable.writers.awaiting_room;
+  while (!ph_list_empty(queue) && ph__pacing_has_bytes(h, PH_FIRST(ph_writer, queue, due))) {
+    advance(h, PH_POP(ph_writer, queue, due));
+    if (!ph__budget_has_time(h)) return;
+  }
+}
+
+/* Returns when to call again, ns. */
+static uint64_t advance_deferred(ph_hub *h) {
+  ph_list *deferred = &h->durable.writers.deferred;
+  for (int i = 0; i < SLICE && !ph_list_empty(deferred); i++) {
+    const ph_writer *next = PH_FIRST(ph_writer, deferred, due);
+    if (!ph__pacing_has_room(h, next)) return ph__pacing_due(h, next);
+    advance(h, PH_POP(ph_writer, deferred, due));
+    if (!ph__budget_has_time(h)) break;
+  }
+  if (!ph_list_empty(deferred)) ph__kick(h);
+  return PH_NEVER;
+}
+
+/* To write again what an instance has begun with costs more than its start. */
+static void release_unhurried(ph_hub *h) {
+  ph_writers *all = &h->durable.writers;
+  size_t n = ph_list_empty(&h->children.queue) ? SLICE : UNHURRIED_FEW;
+  for (ph_writer *w; n > 0 && (w = PH_FIRST(ph_writer, &all->unhurried, due)); n--)
+    ph__writer_wake(h, w);
+  all->unhurried_at = ph_list_empty(&all->unhurried) ? 0 : ph_due(h->env, PH_WRITER_UNHURRIED_MS);
+}
+
+/* At most once in PH_WRITER_RETRY_MS, as there may be many. */
+static void release_delayed(ph_hub *h, uint64_t now) {
+  ph_writers *all = &h->durable.writers;
+  PH_EACH_SAFE(ph_writer, w, &all->delayed, due)
+    if (w->retry_at <= now) ph__writer_enqueue(h, w, &all->due);
+  all->retry_at = ph_list_empty(&all->delayed) ? 0 : now + PH_MS(PH_WRITER_RETRY_MS);
+}
+
+static void serve_busy_peers(ph_hub *h) {
+  PH_EACH_SAFE(ph_peer, p, &h->durable.peers.busy, busy) {
+    ph__responses_send(h, p);
+    for (ph_writer *w; ph__has_room(h, p) && (w = PH_POP(ph_writer, &p->backlog, due));)
+      advance(h, w);
+    if (ph_list_empty(&p->responses) && ph_list_empty(&p->backlog))
+      ph_list_remove(&p->busy);
+    else if (!ph__has_room(h, p) && !p->member->node->xoff)
+      ph__kick(h);
+  }
+}
+
+uint64_t ph__writers_run(ph_hub *h) {
+  ph_writers *all = &h->durable.writers;
+  uint64_t now = all->retry_at || all->unhurried_at ? ph_now(h->env) : 0;
+  if (h->durable.peers.is_recheck_due) begin_recheck(h);
+  recheck_some(h);
+  if (all->retry_at && now >= all->retry_at) release_delayed(h, now);
+  if (all->unhurried_at && now >= all->unhurried_at) release_unhurried(h);
+  serve_busy_peers(h);
+  ph_writer *w;
+  for (int i = 0; i < SLICE && (w = PH_POP(ph_writer, &all->due, due)); i++) advance(h, w);
+  advance_awaiting_room(h);
+  uint64_t next = advance_deferred(h);
+  if (!ph_list_empty(&all->due)) ph__kick(h);
+  if (all->retry_at && all->retry_at < next) next = all->retry_at;
+  return all->unhurried_at && all->unhurried_at < next ? all->unhurried_at : next;
+}
+
+void ph__claims_poll(ph_hub *h) {
+  uint64_t now = ph_now(h->env);
+  PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list)
+    if (now >= a->ask_at) ph__writer_wake(h, a->writer);
+}
+
+bool ph__writers_recover(const ph_hub *h) {
+  if (!ph__writers_are_rechecked(h) || h->durable.feeds.under_way) return true;
+  PH_EACH(const ph_writer, w, &h->durable.writers.all, all) {
+    if (w->deferred || (w->step == PH_WRITER_CLAIMS && !w->handle->blocked)) return true;
+    if (w->step == PH_WRITER_WRITES && w->retires && !w->unstored) return true;
+  }
+  return false;
+}
+
+/* ---- Beginning and end */
+
+void ph__paxos_init(ph_hub *h) {
+  ph_writers *all = &h->durable.writers;
+  ph_list_init(&all->all);
+  ph_list_init(&all->attempts);
+  ph_list_init(&all->due);
+  ph_list_init(&all->unhurried);
+  ph_list_init(&all->delayed);
+  ph_list_init(&all->deferred);
+  ph_list_init(&all->awaiting_room);
+  ph_list_init(&h->durable.lags.watched);
+  ph_list_init(&h->durable.feeds.queued);
+  ph_list_init(&h->durable.feeds.begun);
+}
+
+void ph__paxos_drop_peer(ph_hub *h, ph_peer *p) {
+  p->lag = (ph_peer_lag){0};
+  ph__responses_drop(h, p);
+  ph_list_move(&h->durable.writers.due, &p->backlog);
+  ph_list_remove(&p->busy);
+}
+
+void ph__paxos_end(ph_hub *h) {
+  PH_ASSERT(ph_list_empty(&h->durable.writers.all));
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) ph__paxos_drop_peer(h, p);
+  ph__fence_end(&h->durable.writers.responses_stored);
+}

@@ -1,0 +1,141 @@
+/* A writer's state machine. Only this file changes its step and its queue. */
+#include "hub/durable/paxos/writer.h"
+#include "hub/internal.h"
+
+enum { RETRY_DOUBLINGS = 7 };
+
+static void end_attempt(ph_hub *h, ph_writer *w) {
+  ph_candidacy *a = w->attempt;
+  if (!a) return;
+  for (ph_copy *c; (c = a->offers);) {
+    a->offers = c->next;
+    ph__copy_free(h, c);
+  }
+  ph__fence_end(&a->stored);
+  ph_buf_deinit(&a->witnessed);
+  ph_buf_deinit(&a->answers);
+  ph_list_remove(&a->list);
+  ph_free(h->env, a);
+  w->attempt = NULL;
+}
+
+void ph__write_cancel(ph_hub *h, ph_writer *w) {
+  if (!w->sent) return;
+  h->durable.writers.writing--;
+  w->sent = 0;
+  w->awaits_second = false;
+  w->sends_whole = true;
+  ph__fence_end(&w->stored);
+}
+
+void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step) {
+  static const uint8_t permitted[PH_WRITER_STEPS] = {
+      [PH_WRITER_WAITS] = 1 << PH_WRITER_WAITS | 1 << PH_WRITER_CLAIMS | 1 << PH_WRITER_DONE,
+      [PH_WRITER_CLAIMS] = 1 << PH_WRITER_WAITS | 1 << PH_WRITER_WRITES | 1 << PH_WRITER_DONE,
+      [PH_WRITER_WRITES] = 1 << PH_WRITER_WAITS | 1 << PH_WRITER_CLAIMS | 1 << PH_WRITER_DONE};
+  PH_ASSERT(permitted[w->step] >> step & 1);
+  PH_ASSERT(step != PH_WRITER_WRITES || w->own);
+  h->durable.writers.claiming += (size_t)(step <= PH_WRITER_CLAIMS);
+  h->durable.writers.claiming -= (size_t)(w->step <= PH_WRITER_CLAIMS);
+  if (step != PH_WRITER_CLAIMS) end_attempt(h, w);
+  if (step != PH_WRITER_WRITES) ph__pacing_end(h, w);
+  if (w->feeds) ph__feeds_end(h, w);
+  ph__write_cancel(h, w);
+  w->step = (uint8_t)step;
+}
+
+void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_list *queue) {
+  ph_writers *all = &h->durable.writers;
+  w->unhurried = queue == &all->unhurried;
+  w->delayed = queue == &all->delayed;
+  w->deferred = queue == &all->deferred;
+  w->awaits_room = queue == &all->awaiting_room;
+  ph_list_remove(&w->due);
+  bool goes_first = w->priority != PH_BACKGROUND && (w->deferred || w->awaits_room);
+  ph_list_push(goes_first ? queue->next : queue, &w->due);
+  ph__kick(h);
+}
+
+void ph__writer_wake(ph_hub *h, ph_writer *w) {
+  if (!w->delayed && w->step != PH_WRITER_DONE) ph__writer_enqueue(h, w, &h->durable.writers.due);
+}
+
+void ph__writer_delay(ph_hub *h, ph_writer *w) {
+  ph_writers *all = &h->durable.writers;
+  ph__writer_enter(h, w, PH_WRITER_WAITS);
+  ph__writer_enqueue(h, w, &all->delayed);
+  uint64_t ms = (uint64_t)PH_WRITER_RETRY_MS << w->retries;
+  w->retries += w->retries < RETRY_DOUBLINGS;
+  w->retry_at = ph_due(h->env, ms) + ph_random64(h->env) % PH_MS(ms);
+  if (!all->retry_at || w->retry_at < all->retry_at) all->retry_at = w->retry_at;
+}
+
+void ph__writer_block(ph_hub *h, ph_writer *w, bool blocked) {
+  h->durable.writers.blocked += (size_t)blocked - (size_t)w->handle->blocked;
+  if (blocked) ph__pacing_end(h, w);
+  ph__handle_block(w->handle, blocked);
+}
+
+void ph__writer_stop(ph_hub *h, ph_writer *w) {
+  ph__writer_enter(h, w, PH_WRITER_DONE);
+  ph__writer_block(h, w, false);
+  ph__pacing_demote(h, w);
+  ph_list_remove(&w->due);
+  ph_list_remove(&w->lag.list);
+  w->deferred = w->awaits_room = false;
+  w->own = NULL;
+}
+
+void ph__writer_end(ph_hub *h, ph_writer *w, ph_handle_state state) {
+  if (w->step == PH_WRITER_DONE) return;
+  ph__writer_stop(h, w);
+  ph__handle_enter(w->handle, state);
+}
+
+void ph__forks_free(ph_hub *h, ph_unmerged *forks) {
+  for (ph_unmerged *x; (x = forks); ph_free(h->env, x)) {
+    forks = x->next;
+    ph_bytes_unref(h->env, x->state);
+    ph_bytes_unref(h->env, x->lineage);
+  }
+}
+
+/* ---- For the layers above */
+
+void ph__writer_restart(ph_hub *h, ph_writer *w) {
+  if (w->step != PH_WRITER_DONE) ph__writer_enter(h, w, PH_WRITER_WAITS);
+}
+
+void ph__writers_restart(ph_hub *h) {
+  PH_EACH(ph_writer, w, &h->durable.writers.all, all) ph__writer_restart(h, w);
+}
+
+void ph__writers_fence(ph_hub *h) {
+  PH_EACH(ph_writer, w, &h->durable.writers.all, all)
+    if (w->own) ph__writer_end(h, w, PH_HANDLE_FENCED);
+}
+
+ph_copy *ph__own_copy(const ph_reg *reg) {
+  return reg->writer ? reg->writer->own : NULL;
+}
+
+bool ph__is_claiming(const ph_reg *reg) {
+  return reg->writer && reg->writer->attempt;
+}
+
+bool ph__is_committed_under_highest_claim(const ph_handle *handle) {
+  if (handle->state != PH_HANDLE_OPEN || handle->removes) return false;
+  if (!ph__handle_is_committed(handle) || handle->error) return false;
+  const ph_writer *w = handle->impl;
+  const ph_claim *highest = w->reg->claims;
+  return w->step == PH_WRITER_WRITES && highest && highest->flags & PH_CLAIM_COMMITTED &&
+         ph__epoch_compare(highest->epoch, w->epoch) == 0;
+}
+
+void ph__writer_use_nodes(ph_hub *h, const ph_writer *w) {
+  ph_nodeent **nodes = h->sys->nodes;
+  for (const ph_copy *c = w->attempt ? w->attempt->offers : NULL; c; c = c->next)
+    nodes[c->num.node]->used = true;
+  nodes[w->handle->num.node]->used = true;
+  if (w->absorbed.counter) nodes[w->absorbed.node]->used = true;
+}

@@ -1,0 +1,49 @@
+/* The cluster of this node, and its installed roster: the members whose majority a claim needs. */
+#ifndef PH_HUB_DURABLE_CLUSTER_H
+#define PH_HUB_DURABLE_CLUSTER_H
+
+#include "hub/durable/peers/peers.h"
+
+typedef struct ph_cluster_state {
+  uint64_t id;     /* 0: none yet */
+  bool used;       /* it has committed a claim */
+  bool is_closed;  /* see ph__durable_closes */
+  bool was_closed; /* so it was when the storage was last written */
+} ph_cluster_state;
+
+typedef struct ph_ballot {
+  uint64_t counter, proposer; /* counter 0: none */
+} ph_ballot;
+
+/* Why this node copies a peer's table of claims. A later kind interrupts an earlier one. */
+typedef enum ph_transfer_kind {
+  PH_TRANSFER_NONE,
+  PH_TRANSFER_SYNC,     /* the tables may differ, and are merged */
+  PH_TRANSFER_VOTE,     /* the same before the peer's promise counts */
+  PH_TRANSFER_CATCH_UP, /* the same before the peer's later roster is installed */
+  PH_TRANSFER_REPLACE   /* as CATCH_UP, but the claims that the peer lacks are dropped */
+} ph_transfer_kind;
+
+typedef struct ph_roster {
+  uint64_t number;    /* 0: none is installed, and this node takes no part in claims */
+  uint64_t refounded; /* the number of the last roster that `refounds` */
+  ph_buf members;     /* their ids, each a uint64_t, ascending; empty without a quorum strategy */
+
+  ph_ballot promised; /* from a promise until the next roster is installed, claims are frozen */
+  ph_transfer_kind transfer; /* see ph__transfer_enter */
+} ph_roster;
+
+size_t ph__quorum_size(const ph_hub *h); /* by the strategy; 0: it is no quorum strategy */
+bool ph__ids_have(const ph_buf *ids, uint64_t id);
+bool ph__is_in_roster(const ph_hub *h, uint64_t id);
+void ph__roster_mark_voters(ph_hub *h);
+void ph__w_ids(ph_buf *b, const ph_buf *ids);
+int ph__r_ids(ph_reader *r, ph_buf *out) PH_MUST_CHECK;
+void ph__cluster_unstored(ph_hub *h);
+size_t ph__ids_count(const ph_buf *ids);
+void ph__ids_sort(ph_buf *ids);
+bool ph__is_strict(const ph_hub *h);    /* The roster has members. */
+bool ph__is_behind(const ph_hub *h);    /* Some of the table may be of a later roster. */
+bool ph__holds_leases(const ph_hub *h); /* from a majority: no other node starts its children */
+
+#endif

@@ -1,0 +1,289 @@
+/* Sends large copies in pieces: see ship.h. */
+#include "hub/durable/store/stream.h"
+#include "hub/internal.h"
+
+enum {
+  WINDOW = 8,          /* pieces without an acknowledgement */
+  NOTEWORTHY = 4 << 20 /* bytes: callers may notice how long such a copy takes */
+};
+
+typedef struct piece {
+  ph_list list;
+  ph_buf message;
+} piece;
+
+typedef struct ph_shipment {
+  ph_list list;   /* in ph_pieces.shipments */
+  ph_list unsent; /* the row is the last piece */
+  ph_peer *to;
+  ph_register_row kind;
+  uint64_t token, counter, generation;
+  uint64_t packed, sent, taken; /* numbers of pieces */
+  ph_bulk_stream stream;        /* the first pieces, which are packed only when they can be sent */
+  bool lacks_memory;
+  size_t id_len;
+  char id[];
+} shipment;
+
+static void piece_free(ph_hub *h, piece *p) {
+  ph_list_remove(&p->list);
+  ph_buf_deinit(&p->message);
+  ph_free(h->env, p);
+}
+
+static void shipment_free(ph_hub *h, shipment *s) {
+  PH_EACH_SAFE(piece, p, &s->unsent, list) piece_free(h, p);
+  ph__stream_deinit(&s->stream);
+  ph_list_remove(&s->list);
+  ph_free(h->env, s);
+}
+
+static shipment *find(const ph_hub *h, const ph_cargo *x) {
+  PH_EACH(shipment, s, &h->durable.pieces.shipments, list)
+    if (s->to == x->to && s->kind == x->kind && ph_key_is(&x->id, s->id, s->id_len)) return s;
+  return NULL;
+}
+
+/* ---- Sizes */
+
+bool ph__fits_one_message(const ph_hub *h, size_t size) {
+  return size <= PH_MESSAGE_SLACK || size - PH_MESSAGE_SLACK <= h->node->max_message;
+}
+
+bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x) {
+  const shipment *s = find(h, x);
+  return s && s->counter == x->counter && s->generation == s->to->generation;
+}
+
+/* ---- Packing */
+
+/* A delta needs the records in memory. */
+int ph__cargo_load(ph_hub *h, const ph_peer *to, ph_copy *c) {
+  bool streams = ph__can_stream(h, c) && !ph__has_inventory(h, to, ph__register_id(c->reg));
+  return streams ? ph__copy_load_state(h, c) : ph__copy_load(h, c);
+}
+
+static ph_batch *begin_numbered(ph_hub *h, shipment *s, ph_piece_part part, uint64_t number) {
+  ph_batch *b = NULL;
+  if (s->lacks_memory || !ph__batch(h, &b, PH_H_REGISTER)) {
+    s->lacks_memory = true;
+    return NULL;
+  }
+  b->rows++;
+  ph_w_uint(&b->body, PH_R_PIECE);
+  ph_w_str(&b->body, s->id, s->id_len);
+  ph_w_uint(&b->body, s->token);
+  ph_w_uint(&b->body, s->kind);
+  ph_w_uint(&b->body, s->counter);
+  ph_w_uint(&b->body, number);
+  ph_w_uint(&b->body, part);
+  return b;
+}
+
+static ph_batch *begin_piece(ph_hub *h, shipment *s, ph_piece_part part) {
+  return begin_numbered(h, s, part, s->packed);
+}
+
+static void end_piece(ph_hub *h, shipment *s, ph_batch *b) {
+  piece *p = b ? ph_alloc(h->env, sizeof *p) : NULL;
+  if (p) ph_list_push(&s->unsent, &p->list);
+  if (!p || ph__batch_pack(h, b, &p->message)) s->lacks_memory = true;
+  ph__batch_free(h, b);
+  s->packed++;
+}
+
+static void pack_changes(ph_hub *h, shipment *s, ph_buf *changes) {
+  s->lacks_memory |= changes->oom;
+  if (ph_buf_size(changes) == 0) return;
+  ph_batch *b = begin_piece(h, s, PH_PIECE_RECORDS);
+  if (b) ph_w_bin(&b->body, ph_buf_at(changes), ph_buf_size(changes));
+  end_piece(h, s, b);
+  ph_buf_reset(changes);
+}
+
+/* A record that is larger than a piece goes alone. */
+static void pack_records(ph_hub *h, shipment *s, const ph_keyed *records) {
+  ph_buf changes;
+  ph_index_iter it = {0};
+  ph_buf_init(&changes, h->env);
+  for (const ph_keyed_record *x; !s->lacks_memory && (x = ph__keyed_next(records, &it));) {
+    ph_key value = ph__record_value(x);
+    if (ph_buf_size(&changes) + x->key_len + value.n > h->node->piece_bytes)
+      pack_changes(h, s, &changes);
+    ph_w_raw(&changes, x->key, x->key_len);
+    ph_w_raw(&changes, value.p, value.n);
+  }
+  pack_changes(h, s, &changes);
+  ph_buf_deinit(&changes);
+}
+
+static ph_batch *begin_row(ph_hub *h, ph_cargo *x) {
+  x->row = ph__register_row(h, x->to, x->kind, x->id);
+  if (!x->row) ph_bytes_unref(h->env, x->delta);
+  return x->row;
+}
+
+ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x) {
+  x->delta = ph__delta_for(h, x->to, x->id, x->records);
+  bool is_small = x->records <= h->node->piece_bytes && ph__fits_one_message(h, x->size);
+  if (is_small || x->delta) return begin_row(h, x);
+  shipment *s = find(h, x);
+  if (s) shipment_free(h, s);
+  if (!(s = ph_alloc(h->env, sizeof *s + x->id.n))) {
+    ph__oom(h);
+    return NULL;
+  }
+  *s = (shipment){.to = x->to,
+                  .kind = x->kind,
+                  .token = ++h->durable.pieces.token,
+                  .counter = x->counter,
+                  .generation = x->to->generation,
+                  .id_len = x->id.n};
+  memcpy(s->id, x->id.p, x->id.n);
+  ph_list_init(&s->unsent);
+  ph_list_push(&h->durable.pieces.shipments, &s->list);
+  x->row = begin_piece(h, s, PH_PIECE_ROW);
+  if (x->row)
+    x->shipment = s;
+  else
+    shipment_free(h, s);
+  return x->row;
+}
+
+void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c) {
+  shipment *s = x->shipment;
+  if (x->delta) {
+    ph_w_bin(&x->row->body, x->delta->data, x->delta->len);
+    ph__w_copy(h, x->row, c, false);
+    ph__use_room(h, x->to, x->size); /* all records were read */
+    return;
+  }
+  if (!s) {
+    size_t before = ph_buf_size(&x->row->body);
+    ph__w_copy(h, x->row, c, true);
+    ph__use_room(h, x->to, ph_buf_size(&x->row->body) - before);
+    return;
+  }
+  if (c->evicted.bytes) {
+    PH_ASSERT(s->packed == 0);
+    ph__stream_init(h, &s->stream, c);
+    s->packed = s->stream.pieces;
+  }
+  pack_records(h, s, &c->records);
+  ph_batch *b = begin_piece(h, s, PH_PIECE_COPY);
+  if (b) ph__w_copy(h, b, c, false);
+  end_piece(h, s, b);
+  ph_w_nil(&x->row->body);
+}
+
+/* ---- Sending */
+
+static int send_streamed(ph_hub *h, shipment *s, ph_key changes) {
+  ph_batch *b = begin_numbered(h, s, PH_PIECE_RECORDS, s->sent++);
+  if (!b) return PH_ENOMEM;
+  ph_w_bin(&b->body, changes.p, changes.n);
+  ph__use_room(h, s->to, changes.n);
+  int err = ph__batch_send(h, &b, s->to->member);
+  ph__batch_free(h, b);
+  return err;
+}
+
+/* The writer claims again, and a claimant asks again. Loading tells damage from a change. */
+static void abandon_stream(ph_hub *h, shipment *s) {
+  const ph_reg *reg = ph__register_find(h, (ph_key){s->id, s->id_len});
+  ph_writer *w = reg && s->kind == PH_R_WRITE ? reg->writer : NULL;
+  if (reg && reg->copies) (void)!ph__copy_load_bulk(h, reg->copies);
+  if (w) h->durable.events->shipment_failed(h, w, s->counter);
+  shipment_free(h, s);
+}
+
+/* True: all streamed pieces are sent. Otherwise the shipment waits, or has been freed. */
+static bool pump_stream(ph_hub *h, shipment *s) {
+  while (s->sent < s->stream.pieces) {
+    if (s->sent - s->taken >= WINDOW || s->to->member->node->xoff) return false;
+    ph_key changes;
+    int result = ph__stream_next(h, &s->stream, (ph_key){s->id, s->id_len}, &changes);
+    if (result > 0) result = send_streamed(h, s, changes);
+    if (result < 0) {
+      abandon_stream(h, s);
+      return false;
+    }
+    if (!ph__budget_has_time(h)) return false;
+  }
+  return true;
+}
+
+static void pump(ph_hub *h, shipment *s) {
+  if (!pump_stream(h, s)) return;
+  for (piece *p; (p = PH_FIRST(piece, &s->unsent, list)); s->sent++) {
+    bool is_row = s->sent + 1 == s->packed;
+    if (s->sent - s->taken >= (is_row ? 1 : WINDOW) || s->to->member->node->xoff) return;
+    if (!ph__has_room(h, s->to)) {
+      ph__kick(h);
+      return;
+    }
+    if (is_row) ph__flush(h); /* what the row rests on goes first */
+    ph__use_room(h, s->to, ph_buf_size(&p->message));
+    if (ph__send(h, s->to->member, &p->message)) ph__oom(h);
+    piece_free(h, p);
+  }
+  shipment_free(h, s);
+}
+
+static const char *role_of_receiver(const shipment *s) {
+  if (s->kind == PH_R_FEED) return "next node or replica";
+  return s->kind == PH_R_WRITE ? "replica on" : "new node";
+}
+
+/* The first pieces use up the turn's room, so that not all copies are packed at once. */
+void ph__cargo_end(ph_hub *h, ph_cargo *x) {
+  shipment *s = x->shipment;
+  ph_bytes_unref(h->env, x->delta);
+  if (!s) return;
+  end_piece(h, s, x->row);
+  ph_logf(h->env, x->size < NOTEWORTHY ? PH_LOG_DEBUG : PH_LOG_INFO,
+          "hub %s: child %.*s is copied to its %s %s: %zu bytes", h->id, (int)s->id_len, s->id,
+          role_of_receiver(s), s->to->name, x->size);
+  if (s->lacks_memory) ph__oom(h);
+  if (s->lacks_memory)
+    shipment_free(h, s);
+  else if (s->stream.pieces)
+    ph__kick(h); /* a stream that fails would change the calling writer */
+  else
+    pump(h, s);
+}
+
+/* After a loss of messages, the writer sends its copy again, and the claimant asks again. */
+void ph__shipments_run(ph_hub *h) {
+  PH_EACH_SAFE(shipment, s, &h->durable.pieces.shipments, list)
+    s->generation == s->to->generation ? pump(h, s) : shipment_free(h, s);
+}
+
+void ph__shipments_drop(ph_hub *h, const ph_peer *to) {
+  PH_EACH_SAFE(shipment, s, &h->durable.pieces.shipments, list)
+    if (s->to == to) shipment_free(h, s);
+}
+
+int ph__on_taken(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
+  uint64_t token, taken;
+  if (ph_r_uint(&in->r, &token) || ph_r_uint(&in->r, &taken)) return PH_EMALFORMED;
+  PH_EACH(shipment, s, &h->durable.pieces.shipments, list) {
+    if (s->to != from || s->token != token) continue;
+    if (taken > s->sent) return PH_EMALFORMED;
+    if (taken > s->taken) s->taken = taken;
+    ph_reg *reg = s->kind == PH_R_WRITE ? ph__register_find(h, id) : NULL;
+    if (reg && reg->writer) h->durable.events->shipment_advanced(h, reg->writer);
+    if (taken == 0) shipment_free(h, s);
+    ph__kick(h);
+    break;
+  }
+  return 0;
+}
+
+void ph__ship_init(ph_hub *h) {
+  ph_pieces *all = &h->durable.pieces;
+  ph_list_init(&all->shipments);
+  ph_list_init(&all->deliveries);
+  ph_list_init(&all->inventories_by_age);
+  ph_index_init(&all->inventories, h->env);
+}

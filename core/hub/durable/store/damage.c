@@ -1,0 +1,207 @@
+#include "hub/durable/store/damage.h"
+
+#include "hub/internal.h"
+
+/* ---- Findings */
+
+static bool repairs(const ph_hub *h) {
+  return h->cfg.store && h->cfg.store->repairs;
+}
+
+void ph__damage_note(ph_hub *h, const char *why) {
+  ph_damage *damage = &h->durable.damage;
+  if (!repairs(h)) return;
+  if (!damage->is_present)
+    ph_logf(h->env, PH_LOG_ERROR,
+            "hub %s: its storage is damaged: %s. The node verifies all of its copies, and repairs "
+            "them from the other nodes",
+            h->id, why);
+  if (!damage->is_present) {
+    damage->read_error = PH_READ_ERROR_NONE;
+    damage->has_discarded = false;
+  }
+  damage->is_present = true;
+  damage->findings++;
+  ph__unstored(h, PH_RECORD_COMPANY, "", 0);
+  ph__kick(h);
+}
+
+void ph_hub_damaged(ph_hub *h, const char *why) {
+  ph__damage_note(h, why);
+  ph__unstored_all(h);
+}
+
+/* ---- Damaged copies */
+
+static void condemn(ph_hub *h, ph_copy *c) {
+  c->is_damaged = true;
+  ph__row_dirty(h, c->reg->row);
+}
+
+void ph__copy_state_damaged(ph_hub *h, ph_copy *c) {
+  c->is_irreparable = false; /* nothing remains */
+  condemn(h, c);
+  ph_hub_damaged(h, "a saved state is unreadable");
+}
+
+bool ph__is_remains(const ph_hub *h, const ph_copy *c) {
+  return c->is_irreparable && c->kind == PH_COPY_IMPORTED && ph__quorum_size(h);
+}
+
+bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start) {
+  for (const ph_copy *c = reg->copies; c; c = c->next)
+    if (ph__is_remains(h, c) && ph_number_eq(c->num, start)) return true;
+  return false;
+}
+
+bool ph__is_known_ruined(const ph_row *r) {
+  const ph_fact *holder = r->facts;
+  if (!holder || holder->next || !ph__shows_ruin(holder)) return false;
+  return r->live && ph_number_eq(holder->num, r->live->num);
+}
+
+static int skip_record(void *ctx, ph_key value) {
+  (void)ctx, (void)value;
+  return 0;
+}
+
+/* Remains are found again after each start. An earlier repair has left out their damaged records,
+ * so another one would change nothing. */
+static bool has_sound_files(const ph_hub *h, const ph_copy *c) {
+  ph_store *store = h->cfg.store;
+  return store->get_keyed(store, c->records.seed, ph__register_id(c->reg), skip_record, NULL) == 0;
+}
+
+/* A damaged copy gives way to that of the other node. If there is no other node, the child would
+ * restart without its keys, so the copy stays, and the child cannot start. */
+void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
+  static const char why[] = "rows or idempotency keys are unreadable";
+  c->keeps_summary = true;
+  if (ph__is_remains(h, c)) return;
+  bool leaves_remains =
+      ph__quorum_size(h) && (c->kind == PH_COPY_VALUE || c->kind == PH_COPY_IMPORTED);
+  if (c->epoch.second || (leaves_remains && ph__is_import(c))) {
+    if (!c->is_damaged) c->is_irreparable = leaves_remains;
+    condemn(h, c);
+    if (!ph__is_import(c) || !has_sound_files(h, c)) ph_hub_damaged(h, why);
+  } else if (!c->is_irreparable) {
+    c->is_irreparable = true;
+    ph__damage_note(h, why);
+    if (repairs(h))
+      ph_logf(h->env, PH_LOG_ERROR, "hub %s: child %.*s has damaged records, and no replica", h->id,
+              (int)c->reg->row->id_len, c->reg->row->id);
+  }
+}
+
+/* This node may have acknowledged writes that it has no more, like a lazy node after a crash. So it
+ * settles none of its claims, and the other node of each pair has to answer. Claims above the
+ * damaged copy have written nothing to it, and one of them may be about to replace it. */
+static void disown_claims(ph_hub *h, ph_reg *reg, ph_epoch damaged) {
+  uint64_t self = h->durable.peers.self->status.id;
+  for (ph_claim *c = reg->claims; c; c = c->next) {
+    if (ph__epoch_compare(c->epoch, damaged) > 0) continue;
+    ph_claim lazy = *c;
+    lazy.flags = (c->epoch.owner == self ? PH_CLAIM_LAZY_OWNER : 0) |
+                 (c->epoch.second == self ? PH_CLAIM_LAZY_SECOND : 0);
+    c->flags &= (uint8_t)~PH_CLAIM_WITNESSED;
+    (void)!ph__claim_insert(h, reg, &lazy); /* it is known, so this takes no memory */
+  }
+  ph__unstored(h, PH_RECORD_CLAIMS, reg->row->id, reg->row->id_len);
+}
+
+/* If a pair of this cluster has written the copy, the next claim finds out whether it was needed.
+ */
+static bool is_covered_by_claims(const ph_copy *c) {
+  return !ph__is_import(c) || (c->kind == PH_COPY_IMPORTED && c->epoch.second);
+}
+
+/* An import lasts until another claim than its own is the last committed one. */
+static void keep_remains(ph_hub *h, ph_reg *reg, ph_copy *c) {
+  const ph_claim *last = ph__highest_committed(reg);
+  if (reg->writer) h->durable.events->copy_dropped(h, reg->writer, c);
+  if (last && ph__epoch_compare(last->epoch, c->epoch) < 0) c->epoch = last->epoch;
+  c->is_damaged = false;
+  ph__copy_set_kind(h, c, PH_COPY_IMPORTED);
+  ph__row_dirty(h, reg->row);
+}
+
+static void drop_damaged(ph_hub *h, ph_reg *reg, ph_copy *c) {
+  if (!c->is_irreparable && !is_covered_by_claims(c)) ph__report_lost(h, reg->row);
+  if (!ph__is_import(c)) disown_claims(h, reg, c->epoch);
+  if (c->is_irreparable)
+    keep_remains(h, reg, c);
+  else
+    ph__copy_drop(h, c);
+  if (reg->writer) h->durable.events->copy_damaged(h, reg->writer);
+}
+
+void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg) {
+  for (ph_copy *c = reg->copies, *next; c; c = next) {
+    next = c->next;
+    if (c->is_damaged) drop_damaged(h, reg, c);
+  }
+}
+
+/* ---- Missing copies */
+
+bool ph__lacks_copy(const ph_hub *h, const ph_reg *reg) {
+  uint64_t self = h->durable.peers.self->status.id;
+  const ph_claim *last = ph__highest_committed(reg);
+  if (!last || last->flags & PH_CLAIM_DELETED || ph__is_known_ruined(reg->row)) return false;
+  if (last->epoch.owner != self && last->epoch.second != self) return false;
+  for (const ph_copy *c = reg->copies; c; c = c->next)
+    if (!ph__is_import(c) && ph__epoch_compare(c->epoch, last->epoch) >= 0) return false;
+  return ph__intent_find(reg->row, last->num) != NULL;
+}
+
+/* An owner that loses its copy is fenced, and claims again. The owner of a sleeper would never
+ * notice that its second has lost one. */
+static void request_copy(ph_hub *h, const ph_reg *reg) {
+  ph_epoch epoch = ph__highest_committed(reg)->epoch;
+  const ph_peer *owner = ph__peer(h, epoch.owner);
+  if (!owner || owner == h->durable.peers.self || !ph__is_ready(h, owner)) return;
+  ph_batch *b = ph__register_row(h, owner, PH_R_FORKED, ph__register_id(reg));
+  if (b) ph_w_uint(&b->body, epoch.counter);
+}
+
+ph_bad_copies ph__request_missing_copies(ph_hub *h) {
+  ph_bad_copies bad = {0};
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    for (const ph_copy *c = reg->copies; c; c = c->next)
+      bad.irreparable += c->is_irreparable && !c->is_damaged && !ph__is_remains(h, c);
+    if (!ph__lacks_copy(h, reg)) continue;
+    bad.missing++;
+    if (!PH_BROKEN(COPY_AGAIN)) request_copy(h, reg);
+  }
+  return bad;
+}
+
+/* ---- A storage that is being read */
+
+/* No records have this size, so whatever loads the copy finds the damage. */
+static void mark_records_lost(ph_hub *h, ph_copy *c) {
+  if (c->keeps_summary) return; /* the summary shows whether any is missing */
+  ph__release_records(h, &c->records);
+  c->evicted = (ph_bulk){.bytes = 1};
+  c->keeps_summary = true;
+}
+
+void ph__keyed_lost(ph_hub *h, ph_key id) {
+  const ph_reg *reg = ph__register_find(h, id);
+  for (ph_copy *c = reg ? reg->copies : NULL; c; c = c->next)
+    if (ph__has_state(c)) mark_records_lost(h, c);
+}
+
+/* Keyed records may have lost their copy, and a copy may have lost its claim and its records. */
+void ph__fragments_tidy(ph_hub *h, ph_reg *reg) {
+  for (ph_copy *c = reg->copies, *next; c; c = next) {
+    next = c->next;
+    if (ph__is_import(c) ? reg->row->live != NULL : ph__claim_find(reg, c->epoch) != NULL) continue;
+    if (ph__has_state(c)) {
+      mark_records_lost(h, c);
+      ph__copy_set_kind(h, c, PH_COPY_IMPORTED);
+    } else {
+      ph__copy_drop(h, c);
+    }
+  }
+}

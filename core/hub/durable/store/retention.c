@@ -1,0 +1,148 @@
+/* How long copies and their claims are kept after their start has ended. */
+#include "hub/internal.h"
+
+static bool is_superseded(const ph_hub *h, const ph_row *r, ph_number num) {
+  const ph_ended *e = ph__roster_size(h) ? NULL : ph__ended_find(r, num);
+  return e && e->cause == PH_CAUSE_SUPERSEDED;
+}
+
+static bool has_tombstone(const ph_reg *reg, ph_number num) {
+  const ph_copy *c = reg->copies;
+  while (c && !(c->kind == PH_COPY_TOMBSTONE && ph_number_eq(c->num, num))) c = c->next;
+  return c != NULL;
+}
+
+/* True for an ended child with exactly_once that has no tombstone: see ph__once_pass_on. */
+static bool is_passed_on(const ph_reg *reg, ph_number num) {
+  static const char end_record[] = "\xc4\x01"
+                                   "E";
+  const ph_copy *c = reg->copies;
+  while (c && !(c->kind == PH_COPY_VALUE && ph_number_eq(c->num, num))) c = c->next;
+  return c && ph__keyed_get(&c->records, (ph_key){end_record, sizeof end_record - 1});
+}
+
+/* Another start inherits or merges the state if the start was withdrawn or superseded, and if it
+ * was a static child whose spec has changed. A tombstone leaves nothing to merge. */
+bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num) {
+  const ph_row *r = reg->row;
+  if (!ph__is_ended(h, num)) return false;
+  if (r->live && !ph__roster_size(h) && has_tombstone(reg, num)) return true;
+  if (ph__is_withdrawn(r, num)) return false;
+  if (r->live && is_superseded(h, r, num)) return false;
+  if (r->live && !ph__roster_size(h) && is_passed_on(reg, num)) return false;
+  if (!r->live || !r->live->proposed || (r->stopped && ph_number_eq(r->stopped->num, num)))
+    return true;
+  const ph_claim *last = ph__highest_committed(reg);
+  return (last && !ph__is_ended(h, last->num)) || PH_BROKEN(SPEC);
+}
+
+static bool is_present(const ph_hub *h, uint64_t id) {
+  const ph_peer *p = ph__peer(h, id);
+  return p && p->member && !p->dead;
+}
+
+/* An absent node may return without its copy, too. */
+static bool may_be_last_resort(const ph_hub *h, const ph_copy *import) {
+  if (import->kind != PH_COPY_IMPORTED || PH_BROKEN(LAST_RESORT)) return false;
+  for (const ph_claim *c = import->reg->claims; c; c = c->next) {
+    if (!is_present(h, c->epoch.owner)) return true;
+    if (c->epoch.second && !is_present(h, c->epoch.second)) return true;
+    if (c->flags & PH_CLAIM_COMMITTED) break;
+  }
+  return false;
+}
+
+static void tidy_import(ph_hub *h, ph_copy *c) {
+  const ph_claim *last = ph__highest_committed(c->reg);
+  /* The others may know no later claim than the one under which this node wrote the copy. */
+  bool has_lost = last && !(last->flags & PH_CLAIM_DELETED) && !ph__is_ended(h, last->num) &&
+                  ph__epoch_compare(last->epoch, c->epoch) != 0 && !may_be_last_resort(h, c);
+  bool is_unwanted = !c->reg->row->live && ph__is_unattended(c->reg->row);
+  if (!has_lost && !is_unwanted && !ph__is_obsolete(h, c->reg, c->num)) return;
+  if (c->kind != PH_COPY_CONTESTED || ph__report_copy(h, c, "another cluster has the same child"))
+    ph__copy_drop(h, c);
+}
+
+/* Without a roster the registry's ended starts serve as tombstones, which are kept for good. */
+static void drop_ended(ph_hub *h, ph_reg *reg) {
+  for (ph_claim *c = reg->claims, *next; c; c = next) {
+    next = c->next;
+    ph_copy *copy = ph__copy_find(reg, c->epoch);
+    /* The ended numbers of a forgotten requester may go before the orphan's time is over. */
+    bool has_expired = copy && copy->is_orphan && !ph__ended_find(reg->row, c->num);
+    if (!has_expired && !ph__is_obsolete(h, reg, c->num)) continue;
+    bool is_loss = copy && (copy->is_orphan || (copy->may_be_fork && !has_tombstone(reg, c->num)));
+    if (is_loss &&
+        !ph__report_copy(h, copy, "its start was ended by a node that had not reached this one"))
+      continue;
+    ph__claim_drop(h, reg, c);
+  }
+}
+
+/* Without a roster, nothing depends on the claims of a start that no member in view knows. A node
+ * that returns with the start also brings its claims. */
+static void drop_unknown(ph_hub *h, ph_reg *reg) {
+  const ph_row *r = reg->row;
+  if (r->live || ph__has_copy(r) || reg->writer || !ph__is_unattended(r)) return;
+  while (reg->claims && !ph__is_ended(h, reg->claims->num)) ph__claim_drop(h, reg, reg->claims);
+}
+
+static void mark_orphans(const ph_hub *h, const ph_reg *reg, const ph_copy *in_use) {
+  for (ph_copy *c = reg->copies; c; c = c->next) {
+    bool is_kept = is_superseded(h, reg->row, c->num) || ph__is_withdrawn(reg->row, c->num);
+    if (c == in_use ? ph__is_ended(h, c->num) : is_kept) c->is_orphan = true;
+  }
+}
+
+void ph__copies_tidy(ph_hub *h, ph_reg *reg, const ph_copy *in_use) {
+  /* Until the view is agreed on, a later start that inherits the state may be unknown. */
+  bool knows_starts = h->durable.roster.number && (h->view.agreed || reg->writer);
+  if (!ph__roster_size(h)) mark_orphans(h, reg, in_use);
+  if (knows_starts && !ph__roster_size(h)) drop_unknown(h, reg);
+  if (knows_starts && !ph__roster_size(h) && !PH_BROKEN(ENDED_STATES)) drop_ended(h, reg);
+  for (ph_copy *c = reg->copies, *next; c; c = next) {
+    next = c->next;
+    if (ph__is_import(c)) tidy_import(h, c);
+  }
+}
+
+/* ---- Registers that no node holds a child for */
+
+enum { AGE_MS = 1000, UNATTENDED_AGE = 2 };
+
+bool ph__is_unattended(const ph_row *r) {
+  return r->reg && r->reg->listed == PH_UNATTENDED && r->reg->age >= UNATTENDED_AGE;
+}
+
+void ph__attended(ph_hub *h, ph_row *r) {
+  ph__register_list(h, r->reg, PH_UNLISTED);
+}
+
+static ph_register_list list_for(const ph_hub *h, const ph_reg *reg) {
+  const ph_row *r = reg->row;
+  if (reg->claims && !ph__has_claims(r) && ph__roster_size(h))
+    return reg->listed == PH_PURGING ? PH_PURGING : PH_TOMBSTONES;
+  return !r->facts && (reg->claims || reg->copies) ? PH_UNATTENDED : PH_UNLISTED;
+}
+
+void ph__register_relist(ph_hub *h, ph_reg *reg) {
+  ph__register_list(h, reg, list_for(h, reg));
+  ph__register_release(h, reg);
+}
+
+uint64_t ph__unattended_run(ph_hub *h) {
+  ph_registers *table = &h->durable.registers;
+  const ph_list *all = &table->lists[PH_UNATTENDED];
+  bool may_start =
+      h->view.agreed && !h->view.meeting && !ph__partitioned(&h->self) && ph__is_free(h);
+  if (ph_list_empty(all) || !may_start) {
+    table->age_at = 0;
+    return PH_NEVER;
+  }
+  if (table->age_at && ph_now(h->env) < table->age_at) return table->age_at;
+  PH_EACH(ph_reg, reg, all, list) {
+    reg->age += table->age_at && reg->age < UNATTENDED_AGE;
+    if (reg->age == UNATTENDED_AGE && !reg->writer) ph__row_dirty(h, reg->row);
+  }
+  return table->age_at = ph_due(h->env, AGE_MS);
+}

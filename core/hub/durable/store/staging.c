@@ -1,0 +1,218 @@
+/* Stores the records of a large copy over many writes, because all children of the node
+ * wait for the write that is under way.
+ *
+ * Meanwhile the records are loose: the storage has no copy for them, but a mark. One atomic write
+ * replaces the mark with the copy. Loose records that a crash has left are erased (erasure.h).
+ *
+ * Records are also listed and freed over many turns. A second that stalls as it replaces its copy
+ * would be given up, and the next copy would stall it again. */
+#include "hub/internal.h"
+
+enum { RECORD_COST = 16 /* bytes of a piece for each record in a write */, ORDER_BITS = 12 };
+
+typedef struct garbage {
+  ph_list list; /* in ph_staging.garbage */
+  ph_keyed records;
+  ph_index_iter at;
+} garbage;
+
+/* The first two steps are a counting sort by the first bits of the hashes, so that one write
+ * touches few pages of the storage's index. */
+typedef enum sweep_step { COUNTS, PLACES, WRITES } sweep_step;
+
+typedef struct sweep {
+  ph_list list; /* in ph_staging.sweeps */
+  ph_copy *copy;
+  uint64_t seed, *hashes;
+  size_t count, done;
+  sweep_step step;
+  ph_index_iter at;
+  uint32_t starts[(1 << ORDER_BITS) + 1];
+  size_t id_len;
+  char id[];
+} sweep;
+
+static size_t records_per_write(const ph_hub *h) {
+  return h->node->piece_bytes / RECORD_COST + 1;
+}
+
+static bool needs_sweep(const ph_hub *h, const ph_keyed *k) {
+  bool is_large = ph__keyed_count(k) > records_per_write(h) || k->bytes > ph__budget_bytes(h);
+  return is_large && h->registry.unstored.noted;
+}
+
+static void touch(ph_hub *h, const sweep *s, uint64_t hash) {
+  char name[PH_RECORD_NAME];
+  ph__unstored(h, PH_RECORD_KEYED, name,
+               ph__name_keyed(s->seed, hash, (ph_key){s->id, s->id_len}, name));
+}
+
+static ph_keyed take(ph_keyed *k) {
+  ph_keyed records = *k;
+  *k = (ph_keyed){.seed = k->seed};
+  return records;
+}
+
+void ph__release_records(ph_hub *h, ph_keyed *k) {
+  garbage *g = ph__keyed_count(k) > records_per_write(h) ? ph_zalloc(h->env, sizeof *g) : NULL;
+  if (!g) {
+    ph__keyed_clear(h->env, k);
+    return;
+  }
+  g->records = take(k);
+  ph_list_push(&h->durable.staging.garbage, &g->list);
+  ph__kick(h);
+}
+
+static bool free_some(ph_hub *h) { /* false: there was no garbage */
+  garbage *g = PH_FIRST(garbage, &h->durable.staging.garbage, list);
+  if (!g) return false;
+  if (ph__keyed_clear_some(h->env, &g->records, &g->at, records_per_write(h))) {
+    ph_list_remove(&g->list);
+    ph_free(h->env, g);
+  }
+  return true;
+}
+
+static void list_some(ph_hub *h, sweep *s) {
+  const ph_keyed *k = &s->copy->records;
+  size_t left = records_per_write(h);
+  for (const ph_keyed_record *x; (x = ph__keyed_next(k, &s->at));) {
+    size_t bucket = x->hash >> (64 - ORDER_BITS);
+    if (s->step == COUNTS)
+      s->starts[bucket + 1]++;
+    else
+      s->hashes[s->starts[bucket]++] = x->hash;
+    if (--left == 0) return;
+  }
+  for (size_t i = 0; s->step == COUNTS && i < 1 << ORDER_BITS; i++)
+    s->starts[i + 1] += s->starts[i];
+  s->at = (ph_index_iter){0};
+  s->step++;
+}
+
+static sweep *sweep_new(ph_hub *h, ph_key id, const ph_keyed *k) { /* NULL: no memory */
+  sweep *s = ph_zalloc(h->env, sizeof *s + id.n);
+  if (!s || !(s->hashes = ph_alloc(h->env, (ph__keyed_count(k) + 1) * sizeof *s->hashes))) {
+    ph_free(h->env, s);
+    return NULL;
+  }
+  s->seed = k->seed;
+  s->count = ph__keyed_count(k);
+  s->id_len = id.n;
+  memcpy(s->id, id.p, id.n);
+  ph__kick(h);
+  ph_list_push(&h->durable.staging.sweeps, &s->list);
+  touch(h, s, PH_LOOSE_MARK);
+  return s;
+}
+
+static void sweep_free(ph_hub *h, sweep *s) {
+  ph_list_remove(&s->list);
+  ph_free(h->env, s->hashes);
+  ph_free(h->env, s);
+}
+
+static void finish(ph_hub *h, sweep *s) {
+  PH_ASSERT(s->done == s->count);
+  touch(h, s, PH_LOOSE_MARK);
+  sweep_free(h, s);
+}
+
+static sweep *find(const ph_hub *h, uint64_t seed) {
+  PH_EACH(sweep, s, &h->durable.staging.sweeps, list)
+    if (s->seed == seed) return s;
+  return NULL;
+}
+
+/* ---- Copies */
+
+void ph__stage(ph_hub *h, ph_key id, ph_copy *c) {
+  sweep *s = needs_sweep(h, &c->records) ? sweep_new(h, id, &c->records) : NULL;
+  if (s) s->copy = c;
+  c->is_loose = s != NULL;
+}
+
+bool ph__is_staging(const ph_hub *h, const ph_copy *c) {
+  const sweep *s = c->is_loose ? find(h, c->records.seed) : NULL;
+  return s && s->done < s->count;
+}
+
+void ph__staging_end(ph_hub *h, ph_copy *c) {
+  sweep *s = find(h, c->records.seed);
+  PH_ASSERT(s && s->copy == c);
+  c->is_loose = false;
+  if (c->reg) {
+    finish(h, s);
+    return;
+  }
+  ph__erase_records(h, (ph_key){s->id, s->id_len}, s->seed);
+  sweep_free(h, s);
+}
+
+/* ---- The storage */
+
+bool ph__loose_records(const ph_hub *h, uint64_t seed, const ph_keyed **records) {
+  const sweep *s = find(h, seed);
+  *records = s ? &s->copy->records : NULL;
+  return s || ph__is_being_erased(h, seed);
+}
+
+void ph__loose_each(ph_hub *h, ph_record_fn *each, void *ctx) {
+  char name[PH_RECORD_NAME];
+  PH_EACH(const sweep, s, &h->durable.staging.sweeps, list) {
+    ph_key id = {s->id, s->id_len};
+    each(ctx, PH_RECORD_KEYED, name, ph__name_keyed(s->seed, PH_LOOSE_MARK, id, name));
+    for (size_t i = 0; i < s->done; i++)
+      each(ctx, PH_RECORD_KEYED, name, ph__name_keyed(s->seed, s->hashes[i], id, name));
+  }
+  ph__erasures_each_mark(h, each, ctx);
+}
+
+/* The shortest goes first, so that a very large sleeper holds up no child that is being called. */
+static sweep *most_urgent(const ph_hub *h) {
+  sweep *best = NULL;
+  PH_EACH(sweep, s, &h->durable.staging.sweeps, list) {
+    if (s->step != WRITES || s->done == s->count) continue;
+    if (!best || s->copy->records.bytes < best->copy->records.bytes) best = s;
+  }
+  return best;
+}
+
+static void slice_is_stored(ph_hub *h, ph_fence *f) {
+  (void)f;
+  ph__kick(h);
+}
+
+static void write_some(ph_hub *h) {
+  ph_fence *stored = &h->durable.staging.stored;
+  sweep *s = ph__fence_waits(stored) || h->durable.cluster.is_closed ? NULL : most_urgent(h);
+  if (!s) return;
+  size_t end = s->done + records_per_write(h), bytes = 0;
+  for (; s->done < s->count && s->done < end && bytes < ph__budget_bytes(h); s->done++) {
+    uint64_t hash = s->hashes[s->done];
+    touch(h, s, hash);
+    bytes += ph__record_value(ph__keyed_by_hash(&s->copy->records, hash)).n;
+  }
+  if (ph__disk(h) < 0)
+    ph__kick(h); /* a failing disk holds no copy up */
+  else
+    ph__fence(h, stored, PH_DISK, slice_is_stored);
+}
+
+void ph__sweeps_run(ph_hub *h) {
+  if (free_some(h)) ph__kick(h);
+  PH_EACH(sweep, s, &h->durable.staging.sweeps, list) {
+    if (s->step == WRITES) continue;
+    list_some(h, s);
+    ph__kick(h);
+    break;
+  }
+  write_some(h);
+}
+
+void ph__sweeps_end(ph_hub *h) {
+  while (free_some(h)) continue;
+  PH_EACH_SAFE(sweep, s, &h->durable.staging.sweeps, list) sweep_free(h, s);
+  ph__fence_end(&h->durable.staging.stored);
+}

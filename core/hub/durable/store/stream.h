@@ -1,0 +1,27 @@
+/* Reads an evicted bulk from the storage piece by piece, so that sending a sleeper neither blocks
+ * the node nor brings the sleeper into its memory.
+ *
+ * The child may wake and change meanwhile. So the last piece is withheld unless the records have
+ * the digest that the copy had when the stream began. */
+#ifndef PH_HUB_STREAM_H
+#define PH_HUB_STREAM_H
+
+#include "hub/durable/store/store.h"
+
+typedef struct ph_bulk_stream {
+  uint64_t seed, cursor;
+  ph_bulk expected, found;
+  uint64_t pieces, taken; /* numbers of pieces */
+  size_t piece_bytes;
+  ph_buf unread; /* changes that no piece has taken yet */
+  bool is_at_end;
+} ph_bulk_stream;
+
+bool ph__can_stream(const ph_hub *h, const ph_copy *c);
+void ph__stream_init(ph_hub *h, ph_bulk_stream *s, const ph_copy *c);
+/* 1: *changes is the next piece, which may be empty, and is good until the next call. 0: call
+ * again. PH_EDAMAGED: the storage has other records. Or the storage's error. */
+int ph__stream_next(ph_hub *h, ph_bulk_stream *s, ph_key id, ph_key *changes) PH_MUST_CHECK;
+void ph__stream_deinit(ph_bulk_stream *s); /* also of a zeroed one */
+
+#endif

@@ -1,0 +1,46 @@
+/* The difference between two sets of keyed records that are on different nodes.
+ *
+ * The receiver spreads its records over buckets by the hashes of their keys. Its *inventory* has
+ * the digest of each bucket. The sender answers with a *delta*: all of its records in the buckets
+ * that differ, and the digest of all of its records. Every hash has the random seed of the
+ * receiver's records, so an application's users cannot construct a collision.
+ *
+ * Both are sequences of MessagePack values:
+ *   inventory: the seed; a binary with 8 bytes for each bucket, whose number is a power of two
+ *   delta:     the digest; a binary with one bit for each bucket; then keys and values */
+#ifndef PH_HUB_DELTA_H
+#define PH_HUB_DELTA_H
+
+#include "hub/durable/value/keyed.h"
+
+typedef struct ph_digests { /* an unpacked inventory */
+  uint64_t seed;
+  size_t buckets;
+  uint64_t of[];
+} ph_digests;
+
+/* For records of about so many bytes. NULL: no memory. Free it with ph_free. */
+ph_digests *ph__digests_new(const ph_env *env, uint64_t seed, uint64_t bytes);
+void ph__digests_add(ph_digests *d, ph_key key, ph_key value);
+void ph__digests_add_all(ph_digests *d, const ph_keyed *records);
+ph_bytes *ph__inventory_pack(const ph_env *env, const ph_digests *d); /* NULL: no memory */
+
+/* NULL: the delta would have more than `most` bytes of records, the inventory is malformed, or
+ * there is no memory. */
+ph_bytes *ph__delta_new(const ph_env *env, const ph_keyed *records, const ph_bytes *inventory,
+                        size_t most);
+
+typedef struct ph_delta_target {
+  const ph_env *env;
+  ph_keyed *records;
+  ph_digests *digests; /* of these records; kept up to date */
+  ph_keyed_touched *touched;
+  void *ctx;
+} ph_delta_target;
+
+/* These two return as ph__keyed_apply does, but after an error the target is good for nothing. */
+int ph__changes_apply(const ph_delta_target *target, ph_key changes) PH_MUST_CHECK;
+/* Makes the records equal to those of the sender. PH_ECONFLICT: they lack the sender's digest. */
+int ph__delta_apply(const ph_delta_target *target, const ph_bytes *delta) PH_MUST_CHECK;
+
+#endif
