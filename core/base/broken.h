@@ -173,6 +173,8 @@
     "a backup lacks acknowledged writes") \
   X(BACKUP_VOTERS, "a backup may leave out any number of snapshots", \
     "a backup lacks a child") \
+  X(BACKUP_FORK, "a backup ignores a lower claim that may have a fork", \
+    "a backup lacks the writes of one side of a partition") \
   X(BACKUP_SETTLED, "a backup trusts a lazy disk after a crash", \
     "a backup lacks acknowledged writes") \
   X(RESTORE_APART, "a restored storage joins any cluster", \

@@ -6,7 +6,7 @@
 static bool has_enough_disks(const ph_hub *h) {
   size_t voters = ph__roster_size(h), healthy = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    if (!p->member || p->dead || p->status.flags & PH_IS_FAILING) continue;
+    if (!p->member || ph__is_dead(p) || p->status.flags & PH_IS_FAILING) continue;
     healthy += p->voter || voters == 0;
   }
   return 2 * healthy > voters;

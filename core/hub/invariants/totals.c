@@ -143,6 +143,9 @@ void ph__check_hub(const ph_hub *h) {
   check_registry(h, &n);
   check_children(h, &n);
   check_members(h, &n);
+  ph__peers_check(h);
+  ph__store_check(h);
+  ph__paxos_check(h);
 }
 
 /* A peer that uses one start number for two ids could break this rule, so the hub itself does not

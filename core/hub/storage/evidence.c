@@ -17,7 +17,7 @@ static bool is_read(const ph_hub *h, uint64_t id) {
 
 static bool is_dead(const ph_hub *h, uint64_t id) {
   const ph_peer *p = ph__peer(h, id);
-  return p && p->dead;
+  return p && ph__is_dead(p);
 }
 
 static bool is_missing(const ph_hub *h, uint64_t id) {
@@ -27,7 +27,7 @@ static bool is_missing(const ph_hub *h, uint64_t id) {
 static void append_name(ph_export *to, const ph_peer *p) {
   size_t used = strlen(to->why);
   snprintf(to->why + used, sizeof to->why - used, "; the data of %s is %s", p->name,
-           p->dead ? "lost" : "missing");
+           ph__is_dead(p) ? "lost" : "missing");
 }
 
 /* ---- The hub */
@@ -37,12 +37,12 @@ static void append_name(ph_export *to, const ph_peer *p) {
 static int check_voters(const ph_hub *h, ph_export *to) {
   size_t voters = ph__roster_size(h), read = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    read += p->voter && !p->dead && is_read(h, p->status.id);
+    read += p->voter && !ph__is_dead(p) && is_read(h, p->status.id);
   size_t needed = to->left_out ? (voters + 1) / 2 : voters / 2 + 1;
   if (read >= needed || PH_BROKEN(BACKUP_VOTERS)) return 0;
   snprintf(to->why, sizeof to->why, "only %zu of %zu voters were read", read, voters);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->voter && (p->dead || !is_read(h, p->status.id))) append_name(to, p);
+    if (p->voter && (ph__is_dead(p) || !is_read(h, p->status.id))) append_name(to, p);
   return PH_ECONFLICT;
 }
 
@@ -112,7 +112,7 @@ static bool may_have_fork(const ph_hub *h, const ph_claim *c, const ph_copy *lat
   ph_lineage included;
   if (ph__roster_size(h) || !h->cfg.store->is_snapshot) return false;
   ph__lineage_of(latest->lineage, &included);
-  return !ph__lineage_has_claim(&included, c->epoch);
+  return !ph__lineage_has_claim(&included, c->epoch) && !PH_BROKEN(BACKUP_FORK);
 }
 
 /* A node that has returned under a new id keeps its copies as imports. The next claim decides

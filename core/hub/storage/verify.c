@@ -240,7 +240,7 @@ ph_verify_status ph_hub_verify_status(const ph_hub *h) {
 }
 
 static bool is_absent(const ph_hub *h, const ph_peer *p) {
-  if (p == h->durable.peers.self || p->member || p->dead) return false;
+  if (p == h->durable.peers.self || p->member || ph__is_dead(p)) return false;
   return ph__id_has_storage(p->status.id);
 }
 

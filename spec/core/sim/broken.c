@@ -137,6 +137,7 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_BACKUP_ROSTER] = TEST(BACKUP, an_emptied_and_an_outdated_node_are_not_current),
     [PH_BREAK_BACKUP_VOTERS] = TEST(BACKUP, the_snapshots_overlap_every_majority),
     [PH_BREAK_BACKUP_SETTLED] = TEST(BACKUP, a_lazy_node_settles_only_what_it_has_witnessed),
+    [PH_BREAK_BACKUP_FORK] = TEST(BACKUP, a_backup_needs_the_node_that_may_have_a_fork),
     [PH_BREAK_RESTORE_APART] = TEST(BACKUP, restored_nodes_refuse_a_survivor),
     [PH_BREAK_RESTORE_FOUNDERS] = TEST(BACKUP, nodes_that_are_restored_again_refuse_their_cluster),
     [PH_BREAK_RESTORE_EMPTY] = TEST(BACKUP, empty_nodes_wait_for_the_founders),

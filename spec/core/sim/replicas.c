@@ -66,7 +66,7 @@ void sim_replicas_note_dropped(sim *s, int node, int id) {
   const ph_row *r = sim_hub(s, node) ? hs_row(s->w, node, id) : NULL;
   const ph_writer *w = r && r->reg ? r->reg->writer : NULL;
   if (r && r->reg && ph__roster_size(sim_hub(s, node))) note_retired(s, r->reg, id);
-  if (!w || w->step != PH_WRITER_WRITES || w->retires) return;
+  if (!w || w->step != PH_WRITER_WRITES || w->retirement != PH_RETIREMENT_NONE) return;
   ph_lineage lineage;
   ph__lineage_of(w->own->lineage, &lineage);
   for (int i = 0; i < s->w->count; i++) {
@@ -122,7 +122,7 @@ bool sim_replicas_lack_nodes(const sim *s) {
 
 bool sim_replicas_are_complete(const ph_hub *h) {
   PH_EACH(const ph_writer, w, &h->durable.writers.all, all)
-    if (w->step != PH_WRITER_WRITES || w->retires) return false;
+    if (w->step != PH_WRITER_WRITES || w->retirement != PH_RETIREMENT_NONE) return false;
   return h->self.footing.step == PH_WHOLE && !h->company.missed;
 }
 

@@ -25,7 +25,7 @@ bool ph__is_linearizable(const ph_hub *h) {
 static bool views_majority(const ph_hub *h) {
   size_t voters = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    voters += p->voter && !p->dead && ph__is_responsive(p);
+    voters += p->voter && !ph__is_dead(p) && ph__is_responsive(p);
   return 2 * voters > ph__roster_size(h);
 }
 

@@ -169,7 +169,7 @@ static bool has_lost_founder(const ph_hub *h) {
   if (awaits_unknown_members(h)) return false;
   bool waits = d->cluster.used && (h->cfg.store || ph__quorum_size(h));
   PH_EACH(const ph_peer, p, &d->peers.all, all) {
-    if (p == d->peers.self || p->dead) continue;
+    if (p == d->peers.self || ph__is_dead(p)) continue;
     if (p->member ? p->status.roster || p->status.cluster != d->cluster.id : waits) return false;
     if (ph__is_responsive(p) && !ph__partitioned(p->member) &&
         strcmp(p->name, h->self.node->name) < 0)

@@ -26,7 +26,7 @@ void ph__peers_sweep(ph_hub *h) {
   size_t absent = 0, forgotten = 0;
   PH_EACH(const ph_peer, p, &all->all, all) {
     absent += !p->member;
-    forgotten += p->forgotten;
+    forgotten += p->life == PH_PEER_FORGOTTEN;
   }
   if (absent == 0 || !h->durable.roster.number || ph__is_behind(h)) return;
   bool keeps_importers = h->durable.writers.claiming > 0 || h->company.missed > 0;
@@ -36,18 +36,18 @@ void ph__peers_sweep(ph_hub *h) {
   uint64_t now = ph_now(h->env);
   PH_EACH_SAFE(ph_peer, p, &all->all, all) {
     if (p->named) p->named_at = now;
-    if (p->forgotten && forgotten-- <= FORGOTTEN_MOST) continue;
+    if (p->life == PH_PEER_FORGOTTEN && forgotten-- <= FORGOTTEN_MOST) continue;
     if (now - p->named_at >= PH_MS(UNNAMED_MS) && !h->durable.writers.claiming) ph__peer_drop(h, p);
   }
 }
 
 /* ---- Identities and deaths */
 
-void ph__peer_bury(ph_hub *h, ph_peer *p, bool forgotten) {
-  if (p->dead && p->forgotten >= forgotten) return;
-  p->dead = true;
-  p->forgotten |= forgotten;
-  if (forgotten) ph__company_forget_storage(h, p->status.id);
+void ph__peer_bury(ph_hub *h, ph_peer *p, ph_peer_life life) {
+  PH_ASSERT(p != h->durable.peers.self);
+  if (life <= p->life) return;
+  p->life = (uint8_t)life;
+  if (life == PH_PEER_FORGOTTEN) ph__company_forget_storage(h, p->status.id);
   h->durable.peers.announces = true;
   ph__cluster_unstored(h);
   ph__membership_changed(h);
@@ -65,7 +65,7 @@ static int be_reborn(ph_hub *h, bool forgotten) {
   if (ph__roster_size(h) || h->cfg.store || forgotten)
     ph__import_all(h, ph__roster_size(h) ? PH_COPY_IMPORTED : PH_COPY_CONTESTED);
   ph__writers_restart(h);
-  ph__peer_bury(h, old, false);
+  ph__peer_bury(h, old, PH_PEER_DEAD);
   return 0;
 }
 
@@ -77,7 +77,7 @@ void ph__durable_forget(ph_hub *h, const char *name, size_t n) {
       ph__oom(h);
   }
   PH_EACH(ph_peer, p, &h->durable.peers.all, all)
-    if (!p->member && (!name || is_named(p, name, n))) ph__peer_bury(h, p, true);
+    if (!p->member && (!name || is_named(p, name, n))) ph__peer_bury(h, p, PH_PEER_FORGOTTEN);
 }
 
 static void forget_vote(ph_hub *h, const ph_acting *strategy, ph_key name) {
@@ -94,7 +94,7 @@ void ph__forget_vote(ph_hub *h, ph_key name) {
 
 static bool is_listed(const ph_hub *h, const ph_peer *p, bool stored) {
   if (p == h->durable.peers.self) return false;
-  return stored || ((p->dead || !p->member) && (p->named || p->forgotten));
+  return stored || ((ph__is_dead(p) || !p->member) && (p->named || p->life == PH_PEER_FORGOTTEN));
 }
 
 void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
@@ -105,7 +105,8 @@ void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
     if (!is_listed(h, p, stored)) continue;
     ph_w_uint(b, p->status.id);
     ph_w_cstr(b, p->name);
-    uint64_t flags = (p->dead ? LISTED_DEAD : 0) | (p->forgotten ? LISTED_FORGOTTEN : 0) |
+    uint64_t flags = (ph__is_dead(p) ? LISTED_DEAD : 0) |
+                     (p->life == PH_PEER_FORGOTTEN ? LISTED_FORGOTTEN : 0) |
                      (p->status.flags & PH_HAS_IMPORTS ? LISTED_IMPORTS : 0);
     ph_w_uint(b, ph__with_zone(flags, p->status.zone));
   }
@@ -134,8 +135,9 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
     ph__cluster_unstored(h);
     ph__membership_changed(h);
   }
-  if (flags & LISTED_DEAD && !PH_BROKEN(FORGET)) ph__peer_bury(h, p, flags & LISTED_FORGOTTEN);
-  if (is_own_predecessor(h, p)) ph__peer_bury(h, p, false);
+  if (flags & LISTED_DEAD && !PH_BROKEN(FORGET))
+    ph__peer_bury(h, p, flags & LISTED_FORGOTTEN ? PH_PEER_FORGOTTEN : PH_PEER_DEAD);
+  if (is_own_predecessor(h, p)) ph__peer_bury(h, p, PH_PEER_DEAD);
   return 0;
 }
 
@@ -163,7 +165,7 @@ static int change_id(ph_hub *h) {
   if (ph__is_renamed(h))
     h->durable.founding.former_id = former->status.id;
   else
-    ph__peer_bury(h, former, true);
+    ph__peer_bury(h, former, PH_PEER_FORGOTTEN);
   return 0;
 }
 
@@ -172,7 +174,7 @@ void ph__former_id_look(ph_hub *h) {
   bool is_absent = former && !former->member;
   if (is_absent && ph_now(h->env) - h->born < PH_MS(AWAIT_ORIGINAL_MS)) return;
   h->durable.founding.former_id = 0;
-  if (is_absent) ph__peer_bury(h, former, true);
+  if (is_absent) ph__peer_bury(h, former, PH_PEER_FORGOTTEN);
 }
 
 /* Without a roster, tables are merged and lineages order the copies, so both can stay. */

@@ -50,7 +50,8 @@ static size_t needs(ph_hub *h) {
   const ph_peer *stayer = NULL;
   size_t stayers = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (ph__is_responsive(p) && !p->member->leaving && !ph__partitioned(p->member) && !p->dead) {
+    if (ph__is_responsive(p) && !p->member->leaving && !ph__partitioned(p->member) &&
+        !ph__is_dead(p)) {
       stayer = p;
       stayers++;
     }

@@ -22,6 +22,9 @@ static void poll(ph_hub *h) {
 
 uint64_t ph__membership_run(ph_hub *h) {
   ph_durable *d = &h->durable;
+  PH_ASSERT(d->cluster.id || !d->roster.number);
+  PH_ASSERT(d->round.step == PH_PAXOS_IDLE || !ph__is_behind(h));
+  PH_ASSERT((d->transfer.source == 0) == (d->roster.transfer == PH_TRANSFER_NONE));
   if (d->round.poll_at && ph_now(h->env) >= d->round.poll_at) poll(h);
   uint64_t next = ph__purge_look(h);
   if (d->peers.is_review_due) {

@@ -118,7 +118,7 @@ static void purge_batch(ph_hub *h) {
 
 static bool all_have_rotated(const ph_hub *h) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (ph__is_responsive(p) && !p->dead && !ph__is_ready(h, p)) return false;
+    if (ph__is_responsive(p) && !ph__is_dead(p) && !ph__is_ready(h, p)) return false;
   return h->durable.roster.number > h->durable.purge.roster;
 }
 

@@ -97,7 +97,7 @@ int ph__durable_loaded(ph_hub *h) {
   ph__roster_mark_voters(h);
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
     p->named = true;
-    p->lost = !p->member && !p->dead;
+    p->lost = !p->member && !ph__is_dead(p);
     h->durable.peers.may_be_split |= p->lost;
   }
   if (ph__store_loaded(h)) return PH_EDAMAGED;

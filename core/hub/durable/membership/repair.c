@@ -29,7 +29,7 @@ typedef struct pair {
 } pair;
 
 static bool is_present(const ph_peer *p) {
-  return p && p->member && !p->dead;
+  return p && p->member && !ph__is_dead(p);
 }
 
 static bool is_healthy(const ph_peer *p) {
@@ -42,7 +42,7 @@ static pair pair_of(const ph_hub *h, const ph_claim *c) {
   for (size_t i = 0; i < 2 && ids[i]; i++) {
     const ph_peer *p = ph__peer(h, ids[i]);
     x.present += is_present(p);
-    x.absent += !p || (!p->member && !p->dead);
+    x.absent += !p || (!p->member && !ph__is_dead(p));
     x.failing += is_present(p) && !is_healthy(p);
   }
   return x;
@@ -126,7 +126,7 @@ static bool can_vote(const ph_hub *h) {
   size_t healthy = 0, dead = 0, voters = ph__roster_size(h);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
     healthy += p->voter && is_healthy(p);
-    dead += p->voter && p->dead;
+    dead += p->voter && ph__is_dead(p);
   }
   return 2 * healthy > voters || healthy + dead == voters;
 }
@@ -181,7 +181,7 @@ static bool awaits_zone_repair(ph_hub *h) {
 
 /* For the balance of zones, a dead voter may stay in the roster until its successor is back. */
 static bool has_absent_successor(const ph_hub *h, const ph_peer *p) {
-  bool is_replaced = !p->forgotten && ph__id_has_storage(p->status.id);
+  bool is_replaced = p->life != PH_PEER_FORGOTTEN && ph__id_has_storage(p->status.id);
   if (h->durable.zones.rule == PH_ZONES_IGNORED || !is_replaced) return false;
   PH_EACH(const ph_peer, next, &h->durable.peers.all, all)
     if (ph__is_responsive(next) && strcmp(next->name, p->name) == 0) return false;
@@ -194,7 +194,7 @@ static bool is_roster_current(const ph_hub *h) {
   if (ph__roster_size(h) == 0 || !can_vote(h)) return true;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
     if (!p->voter) continue;
-    if (p->dead && !has_absent_successor(h, p)) return false;
+    if (ph__is_dead(p) && !has_absent_successor(h, p)) return false;
     if (ph__is_responsive(p) && !ph__is_ready(h, p)) return false;
   }
   return self->voter;
@@ -261,7 +261,7 @@ bool ph_hub_zone_stats(ph_hub *h, ph_zone_stats *out) {
     if (!p->voter) continue;
     if (p == self || ph__is_same_zone(h, p, self))
       out->own_voters++;
-    else if (p->member && !p->dead)
+    else if (p->member && !ph__is_dead(p))
       out->present_elsewhere++;
   }
   return true;

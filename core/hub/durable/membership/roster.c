@@ -50,18 +50,18 @@ void ph__roster_install(ph_hub *h, uint64_t number, uint64_t refounded, ph_buf *
 
 static bool is_candidate(const ph_hub *h, const ph_peer *p) {
   const ph_member *m = p->member;
-  if (!m || p->dead) return false;
+  if (!m || ph__is_dead(p)) return false;
   if (m->leaving) return p->voter && !ph_list_empty(&m->facts);
   return p->voter || (ph__is_responsive(p) && (!h->durable.cluster.id || ph__is_ready(h, p)));
 }
 
 static bool may_return(const ph_peer *p) {
-  return p->voter && !p->dead && (!p->member || ph__id_has_storage(p->status.id));
+  return p->voter && !ph__is_dead(p) && (!p->member || ph__id_has_storage(p->status.id));
 }
 
 /* A voter counts as absent while the empty storage that has taken its name cannot vote yet. */
 static bool awaits_successor(const ph_hub *h, const ph_peer *p) {
-  bool is_replaced = p->dead && !p->forgotten && ph__id_has_storage(p->status.id);
+  bool is_replaced = p->life == PH_PEER_DEAD && ph__id_has_storage(p->status.id);
   if (!p->voter || !is_replaced) return false;
   PH_EACH(const ph_peer, next, &h->durable.peers.all, all) {
     bool votes = is_candidate(h, next) || may_return(next);
@@ -116,7 +116,7 @@ int ph__roster_propose(ph_hub *h, ph_buf *members) {
 
 static size_t dead_voters(const ph_hub *h) {
   size_t dead = 0;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) dead += p->voter && p->dead;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) dead += p->voter && ph__is_dead(p);
   return dead;
 }
 
@@ -249,7 +249,7 @@ int ph__on_ballot(ph_hub *h, ph_member *m, ph_reader *r) {
 /* ---- The proposer */
 
 static bool is_asked(const ph_hub *h, const ph_peer *p) {
-  if (p->dead) return false;
+  if (ph__is_dead(p)) return false;
   return p->voter || (h->durable.round.unanimous && ph__is_responsive(p));
 }
 
@@ -351,7 +351,7 @@ static bool can_reach_all(ph_hub *h, bool refounds) {
   if (refounds ? !ph__join_is_over(h, r->dead_since - 1) : !ph__roster_size(h) && h->company.missed)
     return false;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all)
-    if (!p->dead && (p->voter || ph__is_responsive(p)) && !ph__is_ready(h, p)) return false;
+    if (!ph__is_dead(p) && (p->voter || ph__is_responsive(p)) && !ph__is_ready(h, p)) return false;
   return true;
 }
 

@@ -102,10 +102,10 @@ void ph__durable_gone(ph_hub *h, ph_member *m, bool ended) {
   p->lost = !ended && !m->leaving;
   h->durable.peers.may_be_split |= p->lost;
   detach(h, m);
-  if (!h->durable.cluster.id && !p->forgotten)
+  if (!h->durable.cluster.id && p->life != PH_PEER_FORGOTTEN)
     ph__peer_drop(h, p);
   else if (ended && !ph__id_has_storage(p->status.id))
-    ph__peer_bury(h, p, false);
+    ph__peer_bury(h, p, PH_PEER_DEAD);
 }
 
 /* A storage may return under another name. So a name takes the place of a storage only when it
@@ -115,12 +115,12 @@ static void bury_predecessors(ph_hub *h, const ph_peer *p, bool is_new) {
   PH_EACH(ph_peer, old, &h->durable.peers.all, all)
     if (!old->member && strcmp(old->name, p->name) == 0 &&
         (is_new || !ph__id_has_storage(old->status.id)))
-      ph__peer_bury(h, old, false);
+      ph__peer_bury(h, old, PH_PEER_DEAD);
 }
 
 static bool has_lost_peer(const ph_hub *h) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->lost && !p->member && !p->dead) return true;
+    if (p->lost && !p->member && !ph__is_dead(p)) return true;
   return false;
 }
 
@@ -142,7 +142,7 @@ static int attach(ph_hub *h, ph_member *m, const ph_status *s) {
   p->member = m;
   p->named = true;
   m->peer = p;
-  if (p->dead) m->status_serial = UINT64_MAX; /* it has yet to hear of that */
+  if (ph__is_dead(p)) m->status_serial = UINT64_MAX; /* it has yet to hear of that */
   bury_predecessors(h, p, !known && (!(s->flags & PH_IS_STRICT) || PH_BROKEN(RENAMED)));
   h->durable.peers.may_be_split = has_lost_peer(h);
   ph__cluster_unstored(h);

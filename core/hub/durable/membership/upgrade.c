@@ -12,10 +12,10 @@ static bool knows_cluster(const ph_hub *h) {
 /* Other members may report that a storage was replaced before this node has met the successor,
  * which may still run the same release. */
 static bool has_met_successor(const ph_hub *h, const ph_peer *old) {
-  if (!old->dead) return false;
+  if (!ph__is_dead(old)) return false;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
     bool was_met = p->member || p->last_release;
-    if (was_met && !p->dead && strcmp(p->name, old->name) == 0) return true;
+    if (was_met && !ph__is_dead(p) && strcmp(p->name, old->name) == 0) return true;
   }
   return false;
 }
@@ -23,7 +23,8 @@ static bool has_met_successor(const ph_hub *h, const ph_peer *old) {
 /* A member with a storage is expected back, also after a graceful stop, until it is forgotten. */
 static bool misses_peer_before(const ph_hub *h, uint64_t release) {
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    bool is_expected = !p->member && !p->forgotten && ph__id_has_storage(p->status.id);
+    bool is_expected =
+        !p->member && p->life != PH_PEER_FORGOTTEN && ph__id_has_storage(p->status.id);
     bool was_older = p->last_release && p->last_release < release;
     if (is_expected && was_older && !has_met_successor(h, p)) return true;
   }

@@ -312,7 +312,7 @@ int ph__on_write(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
 /* NULL: this node lacks that value, or has had a later write. */
 static ph_copy *renewed_copy(const ph_reg *reg, ph_version base, const ph_copy *c) {
   ph_copy *old = ph__copy_find(reg, base.epoch);
-  if (!old || old->version != base.version || old->is_damaged) return NULL;
+  if (!old || old->version != base.version || ph__is_condemned(old)) return NULL;
   return ph__copy_find(reg, c->epoch) || ph__keyed_count(&c->records) ? NULL : old;
 }
 

@@ -25,7 +25,7 @@ static void make_tombstone(ph_hub *h, ph_writer *w) {
   w->own->cause = w->handle->cause;
   ph__forks_free(h, w->forks);
   w->forks = NULL;
-  w->sends_whole = true;
+  ph__writer_forbid_patch(w);
   note_change(w);
   ph__writer_wake(h, w);
 }
@@ -34,7 +34,7 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
   ph_writers *all = &h->durable.writers;
   ph_handle *handle = w->handle;
   ph__writer_enter(h, w, PH_WRITER_WRITES);
-  w->sends_whole = w->retires = true;
+  ph__retirement_enter(w, PH_RETIREMENT_DUE);
   w->acked_version = 0;
   if (PH_BROKEN(RETIRE)) (void)ph__writer_retire(h, w, PH_CLAIM_COMMITTED);
   if (handle->removes) {
@@ -45,7 +45,7 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
     if (w->forks) ph__row_dirty(h, handle->row);
   } else {
     bool keeps_others_waiting = w->hold.bytes || w->priority != PH_BACKGROUND;
-    ph__writer_enqueue(h, w, keeps_others_waiting ? &all->due : &all->unhurried);
+    ph__writer_enqueue(h, w, keeps_others_waiting ? PH_QUEUE_DUE : PH_QUEUE_UNHURRIED);
     if (!all->unhurried_at) all->unhurried_at = ph_due(h->env, PH_WRITER_UNHURRIED_MS);
     handle->written++;
     handle->since = w->own->since;
@@ -74,9 +74,9 @@ static void set_lineage(ph_hub *h, ph_writer *w, ph_bytes *lineage) {
 
 /* Changes of records wait for the next patch, unless all records would be less to send. */
 static void keep_changes(ph_writer *w, ph_key changes) {
-  if (w->sends_whole || !w->epoch.second) return;
+  if (w->next_write != PH_NEXT_PATCH || !w->epoch.second) return;
   bool is_long = ph_buf_size(&w->changes) + changes.n > w->own->records.bytes + CHANGES_LEAST;
-  if (is_long || ph_buf_append(&w->changes, changes.p, changes.n)) w->sends_whole = true;
+  if (is_long || ph_buf_append(&w->changes, changes.p, changes.n)) ph__writer_forbid_patch(w);
 }
 
 /* 1: the value has changed; 0: it has not; or an error. A sleep mark is no change for the lineage,
@@ -100,7 +100,7 @@ static int apply(ph_hub *h, ph_writer *w, const ph_write *x) {
   if (marks) set_lineage(h, w, lineage);
   if (!x->restores) own->may_be_fork = h->durable.peers.may_be_split && ph__roster_size(h) == 0;
   if (!PH_BROKEN(MARK)) (void)ph__copy_mark(h, own, 0);
-  if (!had_state) w->sends_whole = true;
+  if (!had_state) ph__writer_forbid_patch(w);
   if (x->changes.n) keep_changes(w, x->changes);
   if (w->feeds && x->changes.n) ph__feeds_add(h, w, x->changes);
   return 1;
@@ -174,8 +174,8 @@ static void hurry(ph_handle *handle) {
   ph_writer *w = handle->impl;
   if (handle->dormant && has_work(handle)) ph__pacing_promote(handle->hub, w, PH_AWAITED);
   bool may_stop_waiting = handle->blocked && w->step == PH_WRITER_CLAIMS && !w->own;
-  if (w->unhurried || w->deferred || w->awaits_room || may_stop_waiting ||
-      (!w->sent && ph_list_empty(&w->due) && w->step == PH_WRITER_WRITES))
+  bool is_idle = w->queue == PH_QUEUE_NONE && !w->sent && w->step == PH_WRITER_WRITES;
+  if (is_idle || w->queue == PH_QUEUE_UNHURRIED || ph__is_scheduled(w) || may_stop_waiting)
     ph__writer_wake(handle->hub, w);
 }
 
@@ -184,7 +184,7 @@ static int write_value(ph_handle *handle, const ph_write *x) {
   ph_writer *w = handle->impl;
   /* What an instance begins with can share the commit of its first message. Whoever waits for that
    * state calls `hurry`. */
-  bool can_wait = w->unhurried && x && (x->restores || !handle->has_state);
+  bool can_wait = w->queue == PH_QUEUE_UNHURRIED && x && (x->restores || !handle->has_state);
   int changed = x ? apply(h, w, x) : 0;
   if (changed < 0) return changed;
   bool is_unsent = handle->written > (w->sent ? w->sent : handle->committed);

@@ -9,7 +9,7 @@ enum { LOG_FIRST_MS = 2000, LOG_AGAIN_MS = 60000 };
 
 bool ph__is_ruined(const ph_reg *reg) {
   const ph_writer *w = reg ? reg->writer : NULL;
-  if (w && w->own) return w->own->is_irreparable && !w->own->is_damaged;
+  if (w && w->own) return w->own->health == PH_COPY_IRREPARABLE;
   return w && w->attempt && w->attempt->remains == PH_REMAINS_ONLY;
 }
 

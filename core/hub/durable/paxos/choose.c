@@ -126,7 +126,7 @@ static void await(choice *x, ph_peer *p) {
 static bool awaits_node(choice *x, uint64_t id) {
   if (!id || has_answered(x, id)) return false;
   ph_peer *p = ph__peer(x->h, id);
-  if (p && p->dead) return false;
+  if (p && ph__is_dead(p)) return false;
   const ph_handle *handle = x->w->handle;
   bool is_worth_waiting =
       !handle->removes && (ph__id_has_storage(id) || (handle->dormant && !x->base));
@@ -190,7 +190,7 @@ static void settle_all(choice *x) {
       await_pair(x, c);
       /* Its nodes may be behind a partition. What they hold is merged when they are back. */
       if (!has_answered(x, c->epoch.owner) && !has_answered(x, c->epoch.second) &&
-          (!ph__peer(x->h, c->epoch.owner) || !ph__peer(x->h, c->epoch.owner)->dead))
+          (!ph__peer(x->h, c->epoch.owner) || !ph__is_dead(ph__peer(x->h, c->epoch.owner))))
         continue;
     }
     if (!PH_BROKEN(COVER)) ph__lineage_add_claim(&x->lineage, c->epoch);
@@ -207,7 +207,8 @@ static bool is_continued(const choice *x, const ph_copy *import) {
 
 /* After a restart, only reading an import shows that it is the remains of a damaged copy. */
 static bool is_unusable(const choice *x, ph_copy *import) {
-  if (x->strict && import->reg && !import->is_irreparable) (void)!ph__copy_load_bulk(x->h, import);
+  if (x->strict && import->reg && !ph__is_irreparable(import))
+    (void)!ph__copy_load_bulk(x->h, import);
   return ph__is_remains(x->h, import);
 }
 
@@ -227,7 +228,8 @@ static ph_copy *best_import(const choice *x) {
 static void await_importers(choice *x, bool found) {
   size_t absent = 0;
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all) {
-    if (!(p->status.flags & PH_HAS_IMPORTS) || p->dead || has_answered(x, p->status.id)) continue;
+    if (!(p->status.flags & PH_HAS_IMPORTS) || ph__is_dead(p) || has_answered(x, p->status.id))
+      continue;
     if (ph__is_responsive(p)) await(x, p);
     absent += !ph__is_responsive(p) && (x->strict || ph__id_has_storage(p->status.id));
   }
@@ -238,7 +240,7 @@ static void await_importers(choice *x, bool found) {
 
 static bool is_dead(const choice *x, uint64_t id) {
   const ph_peer *p = ph__peer(x->h, id);
-  return p && p->dead;
+  return p && ph__is_dead(p);
 }
 
 /* After a loss, a node that has returned under a new id may have a later value than the members.
@@ -375,13 +377,15 @@ static bool should_second_have(const choice *x, const ph_copy *c) {
 
 /* The records need not be read and sent if the second was of the last pair too. The second checks
  * that it has the same version. */
-static void note_base(const choice *x) {
+static void plan_first_write(const choice *x) {
   ph_writer *w = x->w;
   const ph_copy *c = x->base;
   const ph_peer *second = w->epoch.second ? ph__peer(x->h, w->epoch.second) : NULL;
   bool has_value = c && c->kind == PH_COPY_VALUE && ph__has_state(c);
-  w->renews = has_value && second && should_second_have(x, c) && is_worth_renewing(x->h, c, second);
-  w->base = w->renews ? (ph_version){c->epoch, c->version} : (ph_version){0};
+  bool renews =
+      has_value && second && should_second_have(x, c) && is_worth_renewing(x->h, c, second);
+  ph__writer_plan(w, renews ? PH_NEXT_RENEWAL : PH_NEXT_WHOLE);
+  w->base = renews ? (ph_version){c->epoch, c->version} : (ph_version){0};
 }
 
 /* The base becomes the writer's own copy, under the new epoch. */
@@ -408,7 +412,7 @@ static int take_over(choice *x) {
   if (fresh) fresh->since = w->handle->since;
   if (fresh) ph__copy_keep(h, x->reg, fresh);
   if (x->base && !x->base->reg) take_offer(x, x->base);
-  note_base(x);
+  plan_first_write(x);
   w->own = fresh ? fresh : x->base;
   relabel(x, w->own, lineage);
   ph__forks_free(h, w->forks);

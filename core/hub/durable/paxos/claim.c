@@ -36,11 +36,11 @@ static bool has_all_in_view(const ph_hub *h, const ph_candidacy *a) {
 static bool lacks_majority(ph_hub *h) {
   size_t present = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    present += p->voter && !p->dead && p->member;
+    present += p->voter && !ph__is_dead(p) && p->member;
   if (!ph__is_strict(h) || 2 * present > ph__roster_size(h)) return false;
   bool awaits = false;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all)
-    if (p->voter && !p->dead && !p->member) awaits = p->awaited = true;
+    if (p->voter && !ph__is_dead(p) && !p->member) awaits = p->awaited = true;
   return awaits;
 }
 

@@ -49,14 +49,17 @@ static void commit(ph_hub *h, ph_writer *w, int error) {
     ph__writer_end(h, w, PH_HANDLE_DELETED);
     return;
   }
-  if (w->sent_retires && !error) w->retires = !ph__writer_retire(h, w, PH_CLAIM_COMMITTED);
+  if (w->retirement == PH_RETIREMENT_SENT) {
+    bool is_retired = !error && ph__writer_retire(h, w, PH_CLAIM_COMMITTED);
+    ph__retirement_enter(w, is_retired ? PH_RETIREMENT_NONE : PH_RETIREMENT_DUE);
+  }
   if (!ph__handle_is_committed(handle) || w->refreshes || w->reg->claims->next)
     ph__writer_wake(h, w);
   handle->changed(handle);
 }
 
 static void own_disk_done(ph_hub *h, ph_fence *f) {
-  ph__write_check(h, PH_CONTAINER(f, ph_writer, stored));
+  ph__write_try_commit(h, PH_CONTAINER(f, ph_writer, stored));
 }
 
 /* One failing disk holds no write up, once a claim has recorded that its node is lazy. */
@@ -65,7 +68,7 @@ static bool breaks_claim(const ph_writer *w, int own_disk) {
          (w->second_disk < 0 && !(w->lazy & PH_CLAIM_LAZY_SECOND));
 }
 
-void ph__write_check(ph_hub *h, ph_writer *w) {
+void ph__write_try_commit(ph_hub *h, ph_writer *w) {
   if (!w->sent || w->awaits_second || ph__fence_waits(&w->stored)) return;
   if (h->durable.writers.pause.until) return;
   int own = w->sync == PH_SYNC_NONE ? 0 : ph__disk(h);
@@ -142,28 +145,32 @@ static void send_patch(ph_hub *h, const ph_writer *w, ph_peer *second) {
 static void send_to_second(ph_hub *h, ph_writer *w, ph_peer *second) {
   w->awaits_second = !PH_BROKEN(SAVED);
   w->second_generation = second->generation;
-  if (w->renews)
+  if (w->next_write == PH_NEXT_RENEWAL)
     send_renewal(h, w, second);
+  else if (w->next_write == PH_NEXT_WHOLE)
+    send_copy(h, w, second);
   else
-    w->sends_whole ? send_copy(h, w, second) : send_patch(h, w, second);
-  w->renews = false;
+    send_patch(h, w, second);
 }
 
-static bool can_renew(ph_hub *h, const ph_writer *w, const ph_peer *second) {
-  if (!w->renews || w->own->version != 1) return false;
-  if (!second->member) return false;
-  return !ph__copy_load_state(h, w->own) && ph__fits_one_message(h, w->own->state->len);
+/* False: the whole copy has to be sent after all. */
+static bool confirm_renewal(ph_hub *h, ph_writer *w, const ph_peer *second) {
+  bool has_state = w->own->version == 1 && second->member && !ph__copy_load_state(h, w->own);
+  if (has_state && ph__fits_one_message(h, w->own->state->len)) return true;
+  ph__writer_plan(w, PH_NEXT_WHOLE);
+  return false;
 }
 
 /* False: the write waits. Only a whole copy can go in pieces. */
 static bool prepare_for_second(ph_hub *h, ph_writer *w, const ph_peer *second) {
-  if ((w->renews = can_renew(h, w, second))) return true;
+  if (w->next_write == PH_NEXT_RENEWAL && confirm_renewal(h, w, second)) return true;
   size_t changes = ph_buf_size(&w->changes);
-  if (!w->sends_whole && changes && !ph__fits_one_message(h, changes + patch_of(w).middle.n))
-    w->sends_whole = true;
-  if (!w->sends_whole) return true;
+  if (w->next_write == PH_NEXT_PATCH && changes &&
+      !ph__fits_one_message(h, changes + patch_of(w).middle.n))
+    ph__writer_forbid_patch(w);
+  if (w->next_write == PH_NEXT_PATCH) return true;
   if (!ph__pacing_admit(h, w, ph__copy_size(w->own))) {
-    ph__writer_enqueue(h, w, &h->durable.writers.awaiting_room);
+    ph__writer_enqueue(h, w, PH_QUEUE_ROOM);
     return false;
   }
   if (!ph__cargo_load(h, second, w->own)) return true;
@@ -173,40 +180,43 @@ static bool prepare_for_second(ph_hub *h, ph_writer *w, const ph_peer *second) {
 
 /* The next change of an instance would turn the renewal into a whole copy. */
 static bool must_renew_now(const ph_writer *w) {
-  return w->renews && !w->handle->dormant;
+  return w->next_write == PH_NEXT_RENEWAL && !w->handle->dormant;
 }
 
 void ph__write_send(ph_hub *h, ph_writer *w) {
   ph_peer *second = w->epoch.second ? ph__peer(h, w->epoch.second) : NULL;
   if (second && !ph__has_room(h, second) && !must_renew_now(w)) {
-    ph__writer_enqueue(h, w, &second->backlog);
+    ph__writer_enqueue(h, w, PH_QUEUE_BACKLOG);
     ph__peer_busy(h, second);
     ph__lag_watch(h, w, second);
     return;
   }
   if (second && !prepare_for_second(h, w, second)) return;
-  bool changed = w->sends_whole || w->dirty;
+  bool changed = w->next_write != PH_NEXT_PATCH || w->dirty;
   w->sent = w->handle->written;
   w->sent_version = w->own->version;
-  w->sent_retires = w->retires && !w->forks;
-  w->sync = w->sent_retires ? PH_SYNC_ALWAYS : changed ? PH_SYNC_USUAL : PH_SYNC_NONE;
+  w->sync = changed ? PH_SYNC_USUAL : PH_SYNC_NONE;
+  if (w->retirement == PH_RETIREMENT_DUE && !w->forks) {
+    ph__retirement_enter(w, PH_RETIREMENT_SENT);
+    w->sync = PH_SYNC_ALWAYS;
+  }
   w->second_disk = 0;
   h->durable.writers.writing++;
   if (second) send_to_second(h, w, second);
   ph__lag_watch(h, w, second);
-  w->sends_whole = w->sends_lineage = false;
+  ph__writer_plan(w, PH_NEXT_PATCH);
+  w->sends_lineage = false;
   w->head = w->tail = SIZE_MAX;
   ph_buf_deinit(&w->changes);
   w->synced = w->sync == PH_SYNC_NONE || ph__disk(h) >= 0;
   if (ph__must_sync(h, w->sync) && !PH_BROKEN(OWN_DISK))
     ph__fence(h, &w->stored, PH_DISK, own_disk_done);
-  ph__write_check(h, w);
+  ph__write_try_commit(h, w);
 }
 
 void ph__write_renew(ph_hub *h, ph_writer *w) {
   if (!must_renew_now(w)) return;
-  w->renews = can_renew(h, w, ph__peer(h, w->epoch.second));
-  if (!w->renews) return;
+  if (!confirm_renewal(h, w, ph__peer(h, w->epoch.second))) return;
   ph__note(h, "an awake child's copy is renewed", w->reg->row);
   ph__write_send(h, w);
 }
@@ -244,7 +254,7 @@ int ph__on_wrote(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   ph__lag_confirm(from, w->lag.sent);
   w->awaits_second = false;
   w->second_disk = (int16_t)(w->sync == PH_SYNC_NONE ? 0 : disk);
-  ph__write_check(h, w);
+  ph__write_try_commit(h, w);
   return 0;
 }
 

@@ -67,7 +67,7 @@ static bool check_writers(ph_hub *h) {
   PH_EACH_SAFE(ph_writer, w, &h->durable.lags.watched, lag.list) {
     if (!awaited_second(h, w))
       ph_list_remove(&w->lag.list);
-    else if (ph__is_held_up(h, w) && !w->deferred && ph__has_better_pair(h, w))
+    else if (ph__is_held_up(h, w) && w->queue != PH_QUEUE_DEFERRED && ph__has_better_pair(h, w))
       ph__writer_wake(h, w);
     else if (ticks_waited(h, w) >= OVERDUE_TICKS)
       is_overdue = true;

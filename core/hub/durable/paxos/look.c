@@ -45,6 +45,7 @@ void ph__durable_evict(ph_hub *h, const ph_index *keys) {
 void ph__durable_look(ph_hub *h, ph_row *r) {
   ph_reg *reg = r->reg;
   if (!reg) return;
+  if (PH_CHECKED) ph__register_check(reg);
   if (ph__is_known_ruined(r)) reg->was_ruined = true;
   ph__copies_drop_damaged(h, reg);
   ph_writer *w = reg->writer;
@@ -55,6 +56,7 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   if (w && w->absorbed.counter && ph__is_ended(h, w->absorbed)) w->absorbed = (ph_number){0};
   bool is_settled = w && w->step == PH_WRITER_WRITES && reg->claims && !reg->claims->next &&
                     !w->refreshes && ph__epoch_compare(reg->claims->epoch, w->epoch) == 0;
-  if (w && !is_settled && !w->unhurried && !w->deferred) ph__writer_wake(h, w);
+  if (w && !is_settled && w->queue != PH_QUEUE_UNHURRIED && w->queue != PH_QUEUE_DEFERRED)
+    ph__writer_wake(h, w);
   ph__register_relist(h, reg);
 }

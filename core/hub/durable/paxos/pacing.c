@@ -61,7 +61,7 @@ void ph__pacing_promote(ph_hub *h, ph_writer *w, ph_priority priority) {
   if (priority <= w->priority || w->handle->blocked || w->step == PH_WRITER_DONE) return;
   p->awaited += priority == PH_AWAITED;
   w->priority = priority & 3;
-  if (w->deferred || w->awaits_room) ph__writer_wake(h, w);
+  if (ph__is_scheduled(w)) ph__writer_wake(h, w);
 }
 
 void ph__pacing_demote(ph_hub *h, ph_writer *w) {

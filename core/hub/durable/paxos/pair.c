@@ -7,7 +7,7 @@ enum { UNFIT, LEAVING, FAILING, SLOW, DRAINED, SAME_ZONE, FIT };
 
 /* By what the peer says of itself, so all nodes agree. */
 static int announced_fitness(const ph_hub *h, const ph_peer *p) {
-  if (p->dead || !ph__is_responsive(p)) return UNFIT;
+  if (ph__is_dead(p) || !ph__is_responsive(p)) return UNFIT;
   if (ph__is_strict(h) ? !p->voter : p->status.cluster != h->durable.cluster.id) return UNFIT;
   if (p->member->leaving || ph__partitioned(p->member)) return LEAVING;
   if (p->status.flags & PH_IS_FAILING) return FAILING;
@@ -79,7 +79,8 @@ uint8_t ph__lazy_flags(ph_hub *h, const ph_peer *second) {
 bool ph__pair_is_broken(const ph_hub *h, const ph_writer *w) {
   if (!w->epoch.second) return !ph__may_be_alone(h);
   const ph_peer *second = ph__peer(h, w->epoch.second);
-  return !second || second->run != w->second_run || second->dead || !ph__is_responsive(second);
+  return !second || second->run != w->second_run || ph__is_dead(second) ||
+         !ph__is_responsive(second);
 }
 
 bool ph__has_better_pair(ph_hub *h, const ph_writer *w) {
@@ -116,7 +117,7 @@ const ph_peer *ph__likely_second(ph_hub *h, const ph_row *r, const ph_peer *owne
 
 static bool stays(const ph_hub *h, uint64_t id) {
   const ph_peer *p = ph__peer(h, id);
-  if (!p || p->dead || !p->member || p->member->leaving) return false;
+  if (!p || ph__is_dead(p) || !p->member || p->member->leaving) return false;
   return !ph__drained(p->member) || !ph__has_undrained_pair(h);
 }
 

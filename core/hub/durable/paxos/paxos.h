@@ -34,12 +34,8 @@ typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
 
 typedef struct ph_writers {
   ph_list all;
-  ph_list attempts;      /* ph_candidacy.list */
-  ph_list due;           /* to be looked at in this turn */
-  ph_list unhurried;     /* nobody waits for their first write */
-  ph_list delayed;       /* they were outbid, or lacked memory, and wait for `retry_at` */
-  ph_list deferred;      /* their handles are dormant, and they wait for their turn to claim */
-  ph_list awaiting_room; /* dormant ones that have claimed, and need bytes from the budget */
+  ph_list attempts;                                         /* ph_candidacy.list */
+  ph_list due, unhurried, delayed, deferred, awaiting_room; /* see ph_writer_queue */
   ph_pacing pacing;
   ph_pause pause;
   uint64_t retry_at, unhurried_at;
@@ -77,6 +73,7 @@ ph_copy *ph__own_copy(const ph_reg *reg); /* NULL: no handle is open */
 bool ph__is_claiming(const ph_reg *reg);
 /* True if the handle's value was committed under the highest claim that this node knows. */
 bool ph__is_committed_under_highest_claim(const ph_handle *handle);
+void ph__paxos_check(const ph_hub *h);
 void ph__writer_use_nodes(ph_hub *h, const ph_writer *w);
 
 /* ---- backend.c */

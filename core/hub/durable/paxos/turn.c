@@ -13,12 +13,13 @@ enum {
 
 static bool can_answer(const ph_hub *h, uint64_t id) {
   const ph_peer *p = id ? ph__peer(h, id) : NULL;
-  return p && !p->dead && ph__is_responsive(p);
+  return p && !ph__is_dead(p) && ph__is_responsive(p);
 }
 
 /* Without a roster, a lower claim that turns up is an ancestor or may have a fork. */
 static void look_at_lower_claims(ph_hub *h, ph_writer *w) {
-  if (w->retires || !w->reg->claims->next || ph__roster_size(h) > 0) return;
+  if (w->retirement != PH_RETIREMENT_NONE || !w->reg->claims->next || ph__roster_size(h) > 0)
+    return;
   ph_lineage lineage;
   ph__lineage_of(w->own->lineage, &lineage);
   bool has_ancestor = false;
@@ -46,7 +47,7 @@ static bool claim(ph_hub *h, ph_writer *w) {
   if (h->durable.writers.pause.until) return false;
   if (!ph__is_paced(w)) return ph__claim_begin(h, w);
   if (!ph__pacing_has_room(h, w)) {
-    ph__writer_enqueue(h, w, &h->durable.writers.deferred);
+    ph__writer_enqueue(h, w, PH_QUEUE_DEFERRED);
     return false;
   }
   bool began = ph__claim_begin(h, w);
@@ -71,8 +72,8 @@ static void keep_writing(ph_hub *h, ph_writer *w) {
   if (w->awaits_second && ph__peer(h, w->epoch.second)->generation != w->second_generation)
     ph__write_cancel(h, w);
   if (w->sent)
-    ph__write_check(h, w); /* a pause may have held the commit back */
-  else if (w->sends_whole || !ph__handle_is_committed(w->handle))
+    ph__write_try_commit(h, w); /* a pause may have held the commit back */
+  else if (w->next_write != PH_NEXT_PATCH || !ph__handle_is_committed(w->handle))
     ph__write_send(h, w);
 }
 
@@ -85,11 +86,12 @@ static void keep_claiming(ph_hub *h, ph_writer *w) {
   if (ph__pacing_fetch(h, w))
     ph__claim_advance(h, w);
   else
-    ph__writer_enqueue(h, w, &h->durable.writers.awaiting_room);
+    ph__writer_enqueue(h, w, PH_QUEUE_ROOM);
 }
 
 static void advance(ph_hub *h, ph_writer *w) {
-  w->unhurried = w->delayed = w->deferred = w->awaits_room = false;
+  ph__writer_enqueue(h, w, PH_QUEUE_NONE);
+  if (PH_CHECKED) ph__writer_check(w);
   if (w->step == PH_WRITER_WAITS)
     (void)claim(h, w);
   else if (ph__is_outbid(w))
@@ -127,8 +129,9 @@ static void recheck_some(ph_hub *h) {
     w->round = all->round;
     bool can_wait = ph__is_paced(w) && !w->paced && !w->sent && !w->attempt;
     due += !can_wait;
-    if (w->unhurried || w->delayed || w->step == PH_WRITER_DONE) continue;
-    ph__writer_enqueue(h, w, can_wait ? &all->deferred : &all->due);
+    if (w->queue == PH_QUEUE_UNHURRIED || w->queue == PH_QUEUE_DELAYED || w->step == PH_WRITER_DONE)
+      continue;
+    ph__writer_enqueue(h, w, can_wait ? PH_QUEUE_DEFERRED : PH_QUEUE_DUE);
   }
   if (!ph__writers_are_rechecked(h)) ph__kick(h);
 }
@@ -167,7 +170,7 @@ static void release_unhurried(ph_hub *h) {
 static void release_delayed(ph_hub *h, uint64_t now) {
   ph_writers *all = &h->durable.writers;
   PH_EACH_SAFE(ph_writer, w, &all->delayed, due)
-    if (w->retry_at <= now) ph__writer_enqueue(h, w, &all->due);
+    if (w->retry_at <= now) ph__writer_enqueue(h, w, PH_QUEUE_DUE);
   all->retry_at = ph_list_empty(&all->delayed) ? 0 : now + PH_MS(PH_WRITER_RETRY_MS);
 }
 
@@ -209,8 +212,10 @@ void ph__claims_poll(ph_hub *h) {
 bool ph__writers_recover(const ph_hub *h) {
   if (!ph__writers_are_rechecked(h) || h->durable.feeds.under_way) return true;
   PH_EACH(const ph_writer, w, &h->durable.writers.all, all) {
-    if (w->deferred || (w->step == PH_WRITER_CLAIMS && !w->handle->blocked)) return true;
-    if (w->step == PH_WRITER_WRITES && w->retires && !w->unstored) return true;
+    if (w->queue == PH_QUEUE_DEFERRED || (w->step == PH_WRITER_CLAIMS && !w->handle->blocked))
+      return true;
+    if (w->step == PH_WRITER_WRITES && w->retirement != PH_RETIREMENT_NONE && !w->unstored)
+      return true;
   }
   return false;
 }
@@ -234,7 +239,7 @@ void ph__paxos_init(ph_hub *h) {
 void ph__paxos_drop_peer(ph_hub *h, ph_peer *p) {
   p->lag = (ph_peer_lag){0};
   ph__responses_drop(h, p);
-  ph_list_move(&h->durable.writers.due, &p->backlog);
+  PH_EACH_SAFE(ph_writer, w, &p->backlog, due) ph__writer_wake(h, w);
   ph_list_remove(&p->busy);
 }
 

@@ -1,4 +1,4 @@
-/* A writer's state machine. Only this file changes its step and its queue. */
+/* A writer's state machines: its step, its queue, its next write and its retirement. */
 #include "hub/durable/paxos/writer.h"
 #include "hub/internal.h"
 
@@ -19,12 +19,29 @@ static void end_attempt(ph_hub *h, ph_writer *w) {
   w->attempt = NULL;
 }
 
+void ph__writer_plan(ph_writer *w, ph_next_write next) {
+  PH_ASSERT(next != PH_NEXT_RENEWAL || w->step == PH_WRITER_CLAIMS);
+  PH_ASSERT(next != PH_NEXT_PATCH || w->sent);
+  w->next_write = (uint8_t)next;
+}
+
+void ph__writer_forbid_patch(ph_writer *w) {
+  if (w->next_write == PH_NEXT_PATCH) ph__writer_plan(w, PH_NEXT_WHOLE);
+}
+
+void ph__retirement_enter(ph_writer *w, ph_retirement next) {
+  PH_ASSERT(next != PH_RETIREMENT_SENT || (w->retirement == PH_RETIREMENT_DUE && w->sent));
+  PH_ASSERT(next != PH_RETIREMENT_NONE || w->retirement == PH_RETIREMENT_SENT);
+  w->retirement = (uint8_t)next;
+}
+
 void ph__write_cancel(ph_hub *h, ph_writer *w) {
   if (!w->sent) return;
   h->durable.writers.writing--;
   w->sent = 0;
   w->awaits_second = false;
-  w->sends_whole = true;
+  ph__writer_forbid_patch(w);
+  if (w->retirement == PH_RETIREMENT_SENT) ph__retirement_enter(w, PH_RETIREMENT_DUE);
   ph__fence_end(&w->stored);
 }
 
@@ -44,26 +61,35 @@ void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step) {
   w->step = (uint8_t)step;
 }
 
-void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_list *queue) {
+static ph_list *list_of(ph_hub *h, const ph_writer *w) {
   ph_writers *all = &h->durable.writers;
-  w->unhurried = queue == &all->unhurried;
-  w->delayed = queue == &all->delayed;
-  w->deferred = queue == &all->deferred;
-  w->awaits_room = queue == &all->awaiting_room;
+  if (w->queue == PH_QUEUE_DUE) return &all->due;
+  if (w->queue == PH_QUEUE_BACKLOG) return &ph__peer(h, w->epoch.second)->backlog;
+  if (w->queue == PH_QUEUE_DEFERRED) return &all->deferred;
+  if (w->queue == PH_QUEUE_ROOM) return &all->awaiting_room;
+  return w->queue == PH_QUEUE_UNHURRIED ? &all->unhurried : &all->delayed;
+}
+
+void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_writer_queue queue) {
+  PH_ASSERT(queue == PH_QUEUE_NONE || w->step != PH_WRITER_DONE);
+  w->queue = (uint8_t)queue;
   ph_list_remove(&w->due);
-  bool goes_first = w->priority != PH_BACKGROUND && (w->deferred || w->awaits_room);
-  ph_list_push(goes_first ? queue->next : queue, &w->due);
+  if (queue == PH_QUEUE_NONE) return;
+  ph_list *list = list_of(h, w);
+  bool goes_first = w->priority != PH_BACKGROUND && ph__is_scheduled(w);
+  ph_list_push(goes_first ? list->next : list, &w->due);
   ph__kick(h);
 }
 
 void ph__writer_wake(ph_hub *h, ph_writer *w) {
-  if (!w->delayed && w->step != PH_WRITER_DONE) ph__writer_enqueue(h, w, &h->durable.writers.due);
+  if (w->queue != PH_QUEUE_DELAYED && w->step != PH_WRITER_DONE)
+    ph__writer_enqueue(h, w, PH_QUEUE_DUE);
 }
 
 void ph__writer_delay(ph_hub *h, ph_writer *w) {
   ph_writers *all = &h->durable.writers;
   ph__writer_enter(h, w, PH_WRITER_WAITS);
-  ph__writer_enqueue(h, w, &all->delayed);
+  ph__writer_enqueue(h, w, PH_QUEUE_DELAYED);
   uint64_t ms = (uint64_t)PH_WRITER_RETRY_MS << w->retries;
   w->retries += w->retries < RETRY_DOUBLINGS;
   w->retry_at = ph_due(h->env, ms) + ph_random64(h->env) % PH_MS(ms);
@@ -80,9 +106,8 @@ void ph__writer_stop(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_DONE);
   ph__writer_block(h, w, false);
   ph__pacing_demote(h, w);
-  ph_list_remove(&w->due);
+  ph__writer_enqueue(h, w, PH_QUEUE_NONE);
   ph_list_remove(&w->lag.list);
-  w->deferred = w->awaits_room = false;
   w->own = NULL;
 }
 
@@ -138,4 +163,30 @@ void ph__writer_use_nodes(ph_hub *h, const ph_writer *w) {
     nodes[c->num.node]->used = true;
   nodes[w->handle->num.node]->used = true;
   if (w->absorbed.counter) nodes[w->absorbed.node]->used = true;
+}
+
+/* ---- Invariants */
+
+void ph__writer_check(const ph_writer *w) {
+  PH_VERIFY(w->reg->writer == w && (!w->own || w->own->reg == w->reg));
+  PH_VERIFY((w->attempt != NULL) == (w->step == PH_WRITER_CLAIMS));
+  PH_VERIFY(ph_list_empty(&w->due) == (w->queue == PH_QUEUE_NONE));
+  PH_VERIFY(w->handle->committed <= w->handle->written && w->sent <= w->handle->written);
+  PH_VERIFY(w->sent || !w->awaits_second);
+  if (w->step == PH_WRITER_WRITES)
+    PH_VERIFY(ph__epoch_compare(w->own->epoch, w->epoch) == 0);
+  else
+    PH_VERIFY(!w->sent && !w->feeds);
+}
+
+void ph__paxos_check(const ph_hub *h) {
+  const ph_writers *all = &h->durable.writers;
+  size_t claiming = 0, writing = 0, blocked = 0;
+  PH_EACH(const ph_writer, w, &all->all, all) {
+    ph__writer_check(w);
+    claiming += w->step <= PH_WRITER_CLAIMS;
+    writing += w->sent != 0;
+    blocked += w->handle->blocked;
+  }
+  PH_VERIFY(claiming == all->claiming && writing == all->writing && blocked == all->blocked);
 }

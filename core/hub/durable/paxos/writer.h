@@ -17,6 +17,30 @@ typedef enum ph_writer_step {
   PH_WRITER_STEPS
 } ph_writer_step;
 
+typedef enum ph_writer_queue {
+  PH_QUEUE_NONE,
+  PH_QUEUE_DUE,       /* it is looked at in this turn */
+  PH_QUEUE_BACKLOG,   /* for room on the link to its second */
+  PH_QUEUE_UNHURRIED, /* nobody waits for its first write */
+  PH_QUEUE_DELAYED,   /* it was outbid, or lacked memory, and waits for `retry_at` */
+  PH_QUEUE_DEFERRED,  /* its handle is dormant, and it waits for its turn to claim */
+  PH_QUEUE_ROOM       /* it has claimed for a dormant handle, and waits for room for the copy */
+} ph_writer_queue;
+
+typedef enum ph_next_write {
+  PH_NEXT_PATCH,   /* the second has the last version that was sent */
+  PH_NEXT_RENEWAL, /* it should have `base`, whose records then need not be sent */
+  PH_NEXT_WHOLE
+} ph_next_write;
+
+typedef enum ph_retirement { /* of the lower claims */
+                             PH_RETIREMENT_NONE,
+                             PH_RETIREMENT_DUE, /* the others are yet to hear that this claim is
+                                                   committed */
+                             PH_RETIREMENT_SENT /* they will when the write under way is committed
+                                                 */
+} ph_retirement;
+
 /* What a claim has found of damaged copies. */
 typedef enum ph_remains {
   PH_REMAINS_NONE,
@@ -64,7 +88,7 @@ struct ph_writer { /* ph_handle.impl */
   ph_number absorbed;    /* a live start whose state it has taken over; counter 0: none */
   ph_bytes *offered;     /* the lineage of the fork that the instance was sent last */
   ph_epoch epoch;
-  ph_version base; /* the copy that the claim has continued, while it `renews` */
+  ph_version base; /* the copy that the claim has continued, for PH_NEXT_RENEWAL */
   uint64_t second_run, second_generation; /* of that peer, when it was chosen and last written to */
 
   /* One write is under way at a time. Later ones wait, and then share a round trip. */
@@ -77,28 +101,25 @@ struct ph_writer { /* ph_handle.impl */
   int16_t second_disk; /* see ph__disk */
   uint8_t sync;        /* ph_sync, of the write under way */
 
-  uint64_t retry_at; /* while it is delayed, ns */
-  uint8_t retries;   /* since the last commit: each one doubles the delay */
-  uint8_t step;      /* ph_writer_step */
-  uint8_t lazy;      /* of the claim's flags */
+  uint64_t retry_at;  /* while it is delayed, ns */
+  uint8_t retries;    /* since the last commit: each one doubles the delay */
+  uint8_t step;       /* ph_writer_step */
+  uint8_t queue;      /* ph_writer_queue */
+  uint8_t next_write; /* ph_next_write */
+  uint8_t retirement; /* ph_retirement */
+  uint8_t lazy;       /* of the claim's flags */
   bool awaits_second : 1;
-  bool sends_whole : 1;   /* the second may lack the version that a patch would need */
-  bool renews : 1;        /* but it should have `base`, whose records then need not be sent */
   bool sends_lineage : 1; /* it has changed */
   bool in_lineage : 1;    /* the lineage records a change under this epoch */
   bool dirty : 1;         /* a change is not committed yet */
   bool unstored : 1;      /* the last write has reached no disk */
   bool synced : 1;        /* the disk here has had its turn with the write under way, or will */
-  bool retires : 1;       /* the others are yet to hear that the claim is committed, */
-  bool sent_retires : 1;  /* and they do when the write under way is */
   bool outbid : 1;        /* another node has refused this epoch */
   uint8_t priority : 2;   /* ph_priority, until its next commit */
   bool refreshes : 1;     /* a new claim is wanted */
-  bool unhurried : 1, delayed : 1, deferred : 1; /* it is in that queue */
-  bool awaits_room : 1;                          /* likewise */
-  ph_budget_hold hold; /* for the copy that a dormant handle fetches or sends */
-  uint32_t paced;      /* its claim counts in this ph_pacing.round; 0: in none */
-  uint32_t round;      /* the last ph_writers.round that has queued it */
+  ph_budget_hold hold;    /* for the copy that a dormant handle fetches or sends */
+  uint32_t paced;         /* its claim counts in this ph_pacing.round; 0: in none */
+  uint32_t round;         /* the last ph_writers.round that has queued it */
 };
 
 static inline ph_answered ph__answer_of(const ph_candidacy *a, const ph_peer *p) {
@@ -113,6 +134,9 @@ static inline bool ph__is_outbid(const ph_writer *w) {
 static inline ph_key ph__bytes_key(const ph_bytes *b) {
   return (ph_key){b ? b->data : NULL, b ? b->len : 0};
 }
+static inline bool ph__is_scheduled(const ph_writer *w) {
+  return w->queue == PH_QUEUE_DEFERRED || w->queue == PH_QUEUE_ROOM;
+}
 static inline bool ph__is_paced(const ph_writer *w) {
   return w->handle->dormant && w->priority != PH_AWAITED;
 }
@@ -123,8 +147,12 @@ void ph__writer_end(ph_hub *h, ph_writer *w, ph_handle_state state);
 void ph__writer_wake(ph_hub *h, ph_writer *w);
 void ph__writer_delay(ph_hub *h, ph_writer *w);
 void ph__writer_block(ph_hub *h, ph_writer *w, bool blocked);
+void ph__writer_check(const ph_writer *w);
 void ph__forks_free(ph_hub *h, ph_unmerged *forks);
-void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_list *queue);
+void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_writer_queue queue);
+void ph__writer_plan(ph_writer *w, ph_next_write next);
+void ph__writer_forbid_patch(ph_writer *w); /* A renewal stays planned. */
+void ph__retirement_enter(ph_writer *w, ph_retirement next);
 void ph__writer_stop(ph_hub *h, ph_writer *w);  /* ends it without telling its handle */
 void ph__write_cancel(ph_hub *h, ph_writer *w); /* the one under way, if any */
 
@@ -132,9 +160,9 @@ void ph__write_cancel(ph_hub *h, ph_writer *w); /* the one under way, if any */
 void ph__writer_won(ph_hub *h, ph_writer *w); /* its claim is decided, and w->own is its value */
 
 /* ---- commit.c */
-void ph__write_send(ph_hub *h, ph_writer *w);  /* or queues the writer until it can */
-void ph__write_renew(ph_hub *h, ph_writer *w); /* sends a renewal that cannot wait */
-void ph__write_check(ph_hub *h, ph_writer *w); /* commits the write if the pair has it */
+void ph__write_send(ph_hub *h, ph_writer *w);       /* or queues the writer until it can */
+void ph__write_renew(ph_hub *h, ph_writer *w);      /* sends a renewal that cannot wait */
+void ph__write_try_commit(ph_hub *h, ph_writer *w); /* commits the write if the pair has it */
 bool ph__writer_retire(ph_hub *h, ph_writer *w, unsigned flags);
 
 /* ---- turn.c */

@@ -67,8 +67,9 @@ void ph__peer_drop(ph_hub *h, ph_peer *p) {
 
 ph_peer *ph__peer_of(const ph_hub *h, const ph_member *m) {
   ph_peer *p = m->peer;
-  return p && !p->dead && p->status.cluster && p->status.cluster == h->durable.cluster.id ? p
-                                                                                          : NULL;
+  return p && !ph__is_dead(p) && p->status.cluster && p->status.cluster == h->durable.cluster.id
+             ? p
+             : NULL;
 }
 
 bool ph__is_ready(const ph_hub *h, const ph_peer *p) {
@@ -130,4 +131,18 @@ void ph__peers_end(ph_hub *h) {
   PH_EACH_SAFE(ph_peer, p, &h->durable.peers.all, all) ph__peer_drop(h, p);
   ph_index_deinit(&h->durable.peers.by_id);
   ph_buf_deinit(&h->durable.roster.members);
+}
+
+void ph__peers_check(const ph_hub *h) {
+  const ph_peers *all = &h->durable.peers;
+  uint32_t count = 0;
+  PH_VERIFY(all->self->member == &h->self && !ph__is_dead(all->self));
+  PH_EACH(const ph_peer, p, &all->all, all) {
+    PH_VERIFY(ph__peer(h, p->status.id) == p);
+    PH_VERIFY(p->slot < all->slots);
+    PH_VERIFY(p->voter == ph__is_in_roster(h, p->status.id));
+    PH_VERIFY(p->member ? p->member->peer == p : ph_list_empty(&p->busy));
+    count++;
+  }
+  PH_VERIFY(count == all->slots);
 }

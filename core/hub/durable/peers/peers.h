@@ -63,6 +63,13 @@ typedef enum ph_ballot_answer {
   PH_COUNTED
 } ph_ballot_answer;
 
+/* Only ph__peer_bury changes it, and never backwards. */
+typedef enum ph_peer_life {
+  PH_PEER_ALIVE,
+  PH_PEER_DEAD,     /* its id will never answer again */
+  PH_PEER_FORGOTTEN /* the same, by the operator's order */
+} ph_peer_life;
+
 typedef struct ph_peer { /* a member of the hub, present or past; or this node */
   ph_list all;
   ph_status status;  /* as last heard */
@@ -74,10 +81,10 @@ typedef struct ph_peer { /* a member of the hub, present or past; or this node *
   uint64_t named_at;     /* when a claim or the roster was last seen to name it, ns */
   uint64_t last_release; /* that it ran when this node last lost it; 0: unknown */
   bool named;            /* so it was at the last sweep, or it has been present since */
-  bool dead, forgotten;
-  bool lost;    /* it is absent, and has not said that it leaves */
-  bool voter;   /* it is in the roster */
-  bool awaited; /* a claim is blocked for it */
+  uint8_t life;          /* ph_peer_life */
+  bool lost;             /* it is absent, and has not said that it leaves */
+  bool voter;            /* it is in the roster */
+  bool awaited;          /* a claim is blocked for it */
   bool pull_due;
   bool has_tombstones;         /* it has stored those of the purge under way, */
   uint64_t barrier_generation; /* which were sent in this generation */
@@ -108,6 +115,10 @@ typedef struct ph_peers {
   uint64_t serial;     /* of the last status that was announced */
 } ph_peers;
 
+static inline bool ph__is_dead(const ph_peer *p) {
+  return p->life != PH_PEER_ALIVE;
+}
+
 ph_peer *ph__peer(const ph_hub *h, uint64_t id);
 ph_peer *ph__peer_get(ph_hub *h, uint64_t id, const char *name, size_t n); /* NULL: no memory */
 ph_peer *ph__peer_of(const ph_hub *h, const ph_member *m); /* NULL: no live one of this cluster */
@@ -120,6 +131,7 @@ void ph__peer_drop(ph_hub *h, ph_peer *p);
 void ph__membership_changed(ph_hub *h);
 int ph__identity_new(ph_hub *h, uint64_t id) PH_MUST_CHECK; /* id 0: a random one */
 void ph__peers_init(ph_hub *h);
+void ph__peers_check(const ph_hub *h);
 void ph__peers_end(ph_hub *h);
 
 #endif

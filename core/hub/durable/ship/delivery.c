@@ -167,6 +167,7 @@ static bool awaits_storage(const ph_hub *h, const delivery *d) {
 
 void ph__deliveries_run(ph_hub *h, ph_register_test *awaits_grants) {
   PH_EACH_SAFE(delivery, d, &h->durable.pieces.deliveries, list) {
+    PH_ASSERT(d->label.from->member && d->acknowledged <= d->received);
     if (!is_wanted(h, &d->label, awaits_grants)) {
       decline(h, &d->label);
       delivery_free(h, d);

@@ -214,6 +214,7 @@ static bool pump_stream(ph_hub *h, shipment *s) {
 }
 
 static void pump(ph_hub *h, shipment *s) {
+  PH_ASSERT(s->taken <= s->sent && s->sent < s->packed);
   if (!pump_stream(h, s)) return;
   for (piece *p; (p = PH_FIRST(piece, &s->unsent, list)); s->sent++) {
     bool is_row = s->sent + 1 == s->packed;

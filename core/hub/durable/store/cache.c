@@ -259,7 +259,7 @@ static ph_delta_target target_of(cache *x) {
 /* ---- From a copy to the cache */
 
 bool ph__is_worth_caching(const ph_hub *h, const ph_copy *c) {
-  if (c->kind != PH_COPY_VALUE || c->is_damaged || c->is_irreparable) return false;
+  if (c->kind != PH_COPY_VALUE || c->health != PH_COPY_INTACT) return false;
   return ph__records_size(c) > h->node->piece_bytes / PIECE_FRACTION;
 }
 

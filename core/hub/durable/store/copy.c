@@ -149,7 +149,8 @@ void ph__copy_erase(ph_hub *h, ph_copy *c) {
   ph__copy_forget_fields(h, c);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
-  c->is_evicted = c->is_damaged = false;
+  c->is_evicted = false;
+  ph__copy_set_health(c, PH_COPY_INTACT);
   c->wake_at = 0;
   ph__copy_changed(h, c);
 }

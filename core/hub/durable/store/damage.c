@@ -33,19 +33,25 @@ void ph_hub_damaged(ph_hub *h, const char *why) {
 
 /* ---- Damaged copies */
 
-static void condemn(ph_hub *h, ph_copy *c) {
-  c->is_damaged = true;
-  ph__row_dirty(h, c->reg->row);
+void ph__copy_set_health(ph_copy *c, ph_copy_health health) {
+  enum { CONDEMNED = 1 << PH_COPY_TO_DROP | 1 << PH_COPY_TO_SALVAGE };
+  static const uint8_t permitted[] = {[PH_COPY_INTACT] = CONDEMNED | 1 << PH_COPY_IRREPARABLE |
+                                                         1 << PH_COPY_INTACT,
+                                      [PH_COPY_TO_DROP] = CONDEMNED | 1 << PH_COPY_INTACT,
+                                      [PH_COPY_TO_SALVAGE] = CONDEMNED | 1 << PH_COPY_IRREPARABLE,
+                                      [PH_COPY_IRREPARABLE] = CONDEMNED | 1 << PH_COPY_INTACT};
+  PH_ASSERT(permitted[c->health] >> health & 1);
+  c->health = (uint8_t)health;
 }
 
 void ph__copy_state_damaged(ph_hub *h, ph_copy *c) {
-  c->is_irreparable = false; /* nothing remains */
-  condemn(h, c);
+  ph__copy_set_health(c, PH_COPY_TO_DROP); /* nothing remains */
+  ph__row_dirty(h, c->reg->row);
   ph_hub_damaged(h, "a saved state is unreadable");
 }
 
 bool ph__is_remains(const ph_hub *h, const ph_copy *c) {
-  return c->is_irreparable && c->kind == PH_COPY_IMPORTED && ph__quorum_size(h);
+  return ph__is_irreparable(c) && c->kind == PH_COPY_IMPORTED && ph__quorum_size(h);
 }
 
 bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start) {
@@ -81,11 +87,12 @@ void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c) {
   bool leaves_remains =
       ph__quorum_size(h) && (c->kind == PH_COPY_VALUE || c->kind == PH_COPY_IMPORTED);
   if (c->epoch.second || (leaves_remains && ph__is_import(c))) {
-    if (!c->is_damaged) c->is_irreparable = leaves_remains;
-    condemn(h, c);
+    if (!ph__is_condemned(c))
+      ph__copy_set_health(c, leaves_remains ? PH_COPY_TO_SALVAGE : PH_COPY_TO_DROP);
+    ph__row_dirty(h, c->reg->row);
     if (!ph__is_import(c) || !has_sound_files(h, c)) ph_hub_damaged(h, why);
-  } else if (!c->is_irreparable) {
-    c->is_irreparable = true;
+  } else if (!ph__is_irreparable(c)) {
+    ph__copy_set_health(c, ph__is_condemned(c) ? PH_COPY_TO_SALVAGE : PH_COPY_IRREPARABLE);
     ph__damage_note(h, why);
     if (repairs(h))
       ph_logf(h->env, PH_LOG_ERROR, "hub %s: child %.*s has damaged records, and no replica", h->id,
@@ -120,15 +127,15 @@ static void keep_remains(ph_hub *h, ph_reg *reg, ph_copy *c) {
   const ph_claim *last = ph__highest_committed(reg);
   if (reg->writer) h->durable.events->copy_dropped(h, reg->writer, c);
   if (last && ph__epoch_compare(last->epoch, c->epoch) < 0) c->epoch = last->epoch;
-  c->is_damaged = false;
+  ph__copy_set_health(c, PH_COPY_IRREPARABLE);
   ph__copy_set_kind(h, c, PH_COPY_IMPORTED);
   ph__row_dirty(h, reg->row);
 }
 
 static void drop_damaged(ph_hub *h, ph_reg *reg, ph_copy *c) {
-  if (!c->is_irreparable && !is_covered_by_claims(c)) ph__report_lost(h, reg->row);
+  if (!ph__is_irreparable(c) && !is_covered_by_claims(c)) ph__report_lost(h, reg->row);
   if (!ph__is_import(c)) disown_claims(h, reg, c->epoch);
-  if (c->is_irreparable)
+  if (ph__is_irreparable(c))
     keep_remains(h, reg, c);
   else
     ph__copy_drop(h, c);
@@ -138,7 +145,7 @@ static void drop_damaged(ph_hub *h, ph_reg *reg, ph_copy *c) {
 void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg) {
   for (ph_copy *c = reg->copies, *next; c; c = next) {
     next = c->next;
-    if (c->is_damaged) drop_damaged(h, reg, c);
+    if (ph__is_condemned(c)) drop_damaged(h, reg, c);
   }
 }
 
@@ -168,7 +175,7 @@ ph_bad_copies ph__request_missing_copies(ph_hub *h) {
   ph_bad_copies bad = {0};
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
     for (const ph_copy *c = reg->copies; c; c = c->next)
-      bad.irreparable += c->is_irreparable && !c->is_damaged && !ph__is_remains(h, c);
+      bad.irreparable += c->health == PH_COPY_IRREPARABLE && !ph__is_remains(h, c);
     if (!ph__lacks_copy(h, reg)) continue;
     bad.missing++;
     if (!PH_BROKEN(COPY_AGAIN)) request_copy(h, reg);

@@ -46,6 +46,7 @@ bool ph__may_lack_copies(const ph_hub *h); /* now or soon, because of damage */
 
 /* ---- Copies */
 
+void ph__copy_set_health(ph_copy *c, ph_copy_health health);
 void ph__copy_state_damaged(ph_hub *h, ph_copy *c);
 void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c);
 void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg);

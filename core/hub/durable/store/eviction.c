@@ -27,8 +27,8 @@ int ph__copy_load_state(ph_hub *h, ph_copy *c) {
 }
 
 static void clear_irreparable(ph_hub *h, ph_copy *c) {
-  if (!c->is_irreparable) return;
-  c->is_irreparable = false;
+  if (!ph__is_irreparable(c)) return;
+  ph__copy_set_health(c, ph__is_condemned(c) ? PH_COPY_TO_DROP : PH_COPY_INTACT);
   h->storage.verifier.due = 0; /* it counts such copies for the operator */
   ph__kick(h);
 }
@@ -68,7 +68,7 @@ bool ph__copy_discard_records(ph_hub *h, ph_copy *c) {
     ph__erase_records(h, ph__register_id(c->reg), c->records.seed);
   else
     ph__copy_records_changed(h, c);
-  if (c->is_irreparable) ph__unstored_all(h); /* the store cannot erase what it cannot read */
+  if (ph__is_irreparable(c)) ph__unstored_all(h); /* the store cannot erase what it cannot read */
   ph__release_records(h, &c->records);
   c->evicted = (ph_bulk){0};
   c->keeps_summary = false;

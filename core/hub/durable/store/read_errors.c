@@ -25,7 +25,7 @@ bool ph__may_lack_copies(const ph_hub *h) {
 
 static bool is_intact_peer(const ph_hub *h, uint64_t id, bool is_lazy) {
   const ph_peer *p = id ? ph__peer(h, id) : NULL;
-  if (!p || p == h->durable.peers.self || p->dead || !ph__is_responsive(p)) return false;
+  if (!p || p == h->durable.peers.self || ph__is_dead(p) || !ph__is_responsive(p)) return false;
   if (is_lazy && p->status.flags & PH_IS_FAILING) return false; /* it has the copy only in memory */
   return !(p->status.flags & PH_MAY_LACK_COPIES);
 }

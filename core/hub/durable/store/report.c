@@ -101,7 +101,7 @@ void ph__report_dropped(ph_hub *h, const ph_row *r, const ph_bytes *state, const
 
 bool ph__report_copy(ph_hub *h, ph_copy *c, const char *why) {
   if (!ph__has_state(c)) return true;
-  if (ph__copy_load_state(h, c) && !c->is_damaged) return false;
+  if (ph__copy_load_state(h, c) && !ph__is_condemned(c)) return false;
   ph_bytes *state = ph__copy_read(h, c);
   ph__report_dropped(h, c->reg->row, state, why);
   ph_bytes_unref(h->env, state);

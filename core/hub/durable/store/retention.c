@@ -38,7 +38,7 @@ bool ph__is_obsolete(const ph_hub *h, const ph_reg *reg, ph_number num) {
 
 static bool is_present(const ph_hub *h, uint64_t id) {
   const ph_peer *p = ph__peer(h, id);
-  return p && p->member && !p->dead;
+  return p && p->member && !ph__is_dead(p);
 }
 
 /* An absent node may return without its copy, too. */

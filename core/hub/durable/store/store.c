@@ -1,4 +1,4 @@
-/* The beginning and end of the store. */
+/* The beginning and end of the store, and its invariants. */
 #include "hub/internal.h"
 
 void ph__store_init(ph_hub *h, const ph_register_events *events) {
@@ -35,4 +35,26 @@ void ph__store_end(ph_hub *h) {
   ph__batch_free(h, h->durable.registers.stored_rows);
   ph_index_deinit(&h->durable.registers.tallies);
   ph_buf_deinit(&h->durable.registers.scratch);
+}
+
+void ph__register_check(const ph_reg *reg) {
+  PH_VERIFY(ph_list_empty(&reg->list) == (reg->listed == PH_UNLISTED));
+  for (const ph_claim *c = reg->claims; c && c->next; c = c->next)
+    PH_VERIFY(ph__epoch_compare(c->epoch, c->next->epoch) > 0);
+  for (const ph_copy *c = reg->copies; c; c = c->next) {
+    PH_VERIFY(c->reg == reg && !c->is_loose && !c->delta);
+    PH_VERIFY(!c->is_evicted || !c->state);
+    PH_VERIFY(ph__is_import(c) || ph__claim_find(reg, c->epoch));
+  }
+}
+
+void ph__store_check(const ph_hub *h) {
+  size_t claims = 0, imports = 0;
+  for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
+    ph__register_check(reg);
+    for (const ph_claim *c = reg->claims; c; c = c->next) claims++;
+    for (const ph_copy *c = reg->copies; c; c = c->next) imports += ph__is_import(c);
+  }
+  PH_VERIFY(claims == h->durable.registers.claims);
+  PH_VERIFY(imports == h->durable.registers.imports);
 }

@@ -63,6 +63,8 @@ static inline ph_key ph__register_id(const ph_reg *reg) {
 /* ---- store.c */
 void ph__store_init(ph_hub *h, const ph_register_events *events);
 void ph__store_clear(ph_hub *h); /* of all claims and copies */
+void ph__register_check(const ph_reg *reg);
+void ph__store_check(const ph_hub *h);
 void ph__store_end(ph_hub *h);
 
 /* ---- table.c */

@@ -5,7 +5,7 @@
 bool ph__can_stream(const ph_hub *h, const ph_copy *c) {
   bool is_large = c->evicted.bytes > h->node->piece_bytes;
   bool is_only_copy = c->reg->copies == c && !c->next;
-  if (!is_large || !is_only_copy || c->is_damaged || c->is_irreparable) return false;
+  if (!is_large || !is_only_copy || c->health != PH_COPY_INTACT) return false;
   return h->cfg.store && h->cfg.store->get_keyed_slice;
 }
 

@@ -33,7 +33,7 @@ static void ignore_change(ph_handle *handle) {
 /* For an id without a child, the first suitable peer in the node's list becomes the second. */
 static void prefer_second(ph_hub *h, const char *name) {
   PH_EACH_SAFE(ph_peer, p, &h->durable.peers.all, all) {
-    if (p->dead || strcmp(p->name, name) != 0) continue;
+    if (ph__is_dead(p) || strcmp(p->name, name) != 0) continue;
     ph_list_remove(&p->all);
     ph_list_push(h->durable.peers.all.next, &p->all); /* before the first one */
     return;

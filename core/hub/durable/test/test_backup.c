@@ -112,6 +112,37 @@ static void assert_names(sc *s, int node) {
   if (!strstr(file.export.why, s->w->n[node].name)) fail_msg("%s", file.export.why);
 }
 
+/* Node 0 has written alone, behind a partition. The others have a later claim, and learn of that of
+ * node 0 as from a table, with or without having merged the fork. */
+static int back_up_without_node_0(sc *s, bool merges) {
+  s->w->n[1].hub->durable.registers.counter = PH_COUNTER_MOST / 2; /* ahead of all clocks */
+  sc_partition(s, "0|12");
+  sc_await_view(s, "12");
+  sc_count_to(s, 0, SAVED, SAVED + 1);
+  assert_int_equal(sc_read(s, 1, SC_PATIENCE_MS), SAVED);
+  ph_claim alone = {.epoch = hs_row(s->w, 0, s->id)->reg->claims->epoch};
+  if (merges) sc_heal(s);
+  sc_ms(s, SC_SILENCE_MS);
+  sc_crash(s, "0");
+  sc_ms(s, SC_SILENCE_MS);
+  ph_reg *reg = hs_row(s->w, 2, s->id)->reg;
+  alone.num = reg->claims->num;
+  assert_int_equal(ph__claim_learn(s->w->n[2].hub, reg, &alone), 0);
+  sc_ms(s, 1500);
+  assert_non_null(ph__claim_find(reg, alone.epoch));
+  return back_up_at_once(s, "12", 1);
+}
+
+static void a_backup_needs_the_node_that_may_have_a_fork(void **state) {
+  (void)state;
+  for (int merges = 0; merges < 2; merges++) {
+    sc *s = counting(3, SC_NO_QUORUM, SC_ALWAYS);
+    assert_int_equal(back_up_without_node_0(s, merges), merges ? 0 : PH_ECONFLICT);
+    if (!merges) assert_names(s, 0);
+    sc_free(s);
+  }
+}
+
 enum { ROW_BYTES = 50, SLEEP_AFTER_MS = 1000 };
 
 /* Three nodes that are down. The file has a sleeper that has counted to 2. */
@@ -466,6 +497,7 @@ int main(void) {
       cmocka_unit_test(the_snapshots_overlap_every_majority),
       cmocka_unit_test(any_one_snapshot_may_be_left_out),
       cmocka_unit_test(a_lazy_node_settles_only_what_it_has_witnessed),
+      cmocka_unit_test(a_backup_needs_the_node_that_may_have_a_fork),
       cmocka_unit_test(restored_states_need_one_of_their_two_nodes),
       cmocka_unit_test(an_old_copy_does_not_count_beside_a_later_import),
       cmocka_unit_test(restored_nodes_refuse_a_survivor),

@@ -175,7 +175,7 @@ static void a_delayed_forget_does_not_hit_the_replacement(void **state) {
   sc_crash(s, "1");
   hs_ms(s->w, SC_SILENCE_MS);
   const ph_peer *p = ph__peer(hub_of(s, 0), replacement);
-  assert_true(p && !p->dead);
+  assert_true(p && !ph__is_dead(p));
   sc_free(s);
 }
 
@@ -308,7 +308,7 @@ static void a_moved_storage_with_a_short_log_gives_up_its_id(void **state) {
   s->w->n[3].disk.store.is_incomplete = true;
   sc_restart(s, "3");
   hs_ms(s->w, SC_SILENCE_MS);
-  assert_true(ph__peer(hub_of(s, 1), id)->dead);
+  assert_true(ph__is_dead(ph__peer(hub_of(s, 1), id)));
   assert_nothing_is_lost(s, 1);
   sc_free(s);
 }

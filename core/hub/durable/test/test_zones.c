@@ -268,7 +268,7 @@ static void no_node_waits_for_a_replacement_that_has_crashed(void **state) {
   hs_disk_wipe(&w->s->n[6].disk);
   write_all(w);
   start(w, 6);
-  for (int ms = 0; !old->dead; ms++, hs_ms(w->s, 1)) assert_true(ms < PATIENCE_MS);
+  for (int ms = 0; !ph__is_dead(old); ms++, hs_ms(w->s, 1)) assert_true(ms < PATIENCE_MS);
   crash(w, 6);
   stop(w, 3);
   start(w, 3);

@@ -51,6 +51,14 @@ typedef enum ph_copy_kind {
   PH_COPY_CONTESTED /* of a cluster that has given way: dropping it is reported */
 } ph_copy_kind;
 
+typedef enum ph_copy_health { /* Has the storage lost an evicted part? See store/damage.h. */
+                              PH_COPY_INTACT,
+                              PH_COPY_TO_DROP,    /* it is dropped when its row is next looked at */
+                              PH_COPY_TO_SALVAGE, /* it becomes remains then */
+                              PH_COPY_IRREPARABLE /* it is kept with a damaged bulk: as remains, or
+                                                     as the only copy */
+} ph_copy_health;
+
 typedef struct ph_copy {
   struct ph_copy *next;
   struct ph_reg *reg; /* NULL: it is not kept, only offered to a claim */
@@ -62,14 +70,13 @@ typedef struct ph_copy {
   };
   ph_number num;
   uint8_t kind;   /* ph_copy_kind */
+  uint8_t health; /* ph_copy_health */
   bool is_orphan; /* its start has ended without a tombstone: unless it is merged, that is a loss */
   bool may_be_fork;    /* without a roster, it was last changed while a peer was lost */
   bool is_evicted;     /* it has a state, which only the storage keeps: see ph__copy_load */
-  bool is_damaged;     /* the storage has lost an evicted part; the copy is about to be dropped */
   bool keeps_summary;  /* its stored record must describe `evicted`, whose records may be missing */
   bool is_loose;       /* the storage has records of it, but not the copy: see staging.c */
   bool has_fields;     /* `fields` is derived from the current state */
-  bool is_irreparable; /* its bulk is damaged, but it is kept: see ph__copy_bulk_damaged */
   uint32_t state_hash; /* while `is_evicted`: a disk may return an older state */
   uint32_t state_len;  /* while `is_evicted` */
   uint64_t wake_at;    /* see ph_handle */
@@ -95,6 +102,12 @@ typedef struct ph_version { /* names a value: all copies with this epoch and ver
 
 static inline bool ph__is_import(const ph_copy *c) {
   return c->kind >= PH_COPY_IMPORTED;
+}
+static inline bool ph__is_condemned(const ph_copy *c) {
+  return c->health == PH_COPY_TO_DROP || c->health == PH_COPY_TO_SALVAGE;
+}
+static inline bool ph__is_irreparable(const ph_copy *c) {
+  return c->health == PH_COPY_TO_SALVAGE || c->health == PH_COPY_IRREPARABLE;
 }
 static inline bool ph__has_state(const ph_copy *c) {
   return c->state || c->is_evicted;
