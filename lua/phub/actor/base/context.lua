@@ -37,7 +37,11 @@ local Instance = {}
 
 ---@param def phub.actor.definition
 ---@return phub.actor.instance
-function context.new(def) return setmetatable({ def = def, owes_notice = false }, Instance) end
+function context.new(def)
+  -- With room for what the first method sets, so that the table is not rehashed.
+  return setmetatable({ def = def, owes_notice = false, fields = false, call = false, counters = false,
+    is_deleted = false, has_refused = false, data = nil, began_at = nil }, Instance)
+end
 
 ---@param state any  of a gen_server
 ---@return boolean

@@ -187,6 +187,8 @@ function instances.load()
   local self = setmetatable({
     tickets = {}, queues = {}, releases = {}, outbox = { casts = {}, count = 0, bytes = 0, last = 0 },
     phase = "starting", saved_by = "earlier process", ticks = 0, reminders = 0, open_keys = {}, answered_keys = {},
+    -- Room for the fields that follow, so that the table is not rehashed.
+    pid = nil, hub = nil, id = nil, address = nil, exactly_once = nil, waiters = nil, receipts = nil,
   }, Instance)
   local records = attach(self)
   if not records then return nil end
@@ -228,7 +230,7 @@ end
 ---@param name string
 ---@param value any
 function Instance:put(name, value)
-  self.dirty_at = self.dirty_at or core.now()
+  if not self.dirty_at then self.dirty_at = core.now() end
   if self.parking then return table.insert(self.parking.changes, { name = name, value = value }) end
   core.once_record(self.pid, name, value)
 end
@@ -308,8 +310,9 @@ end
 ---@param at? number
 function Instance:schedule_tick(at)
   local now = core.now()
+  if self.tick_timer and self.tick_at <= (at or now + TICK_MS) then return end
   at = math.min(at or now + TICK_MS, self.tick_at or math.huge)
-  if self.tick_timer and (at == self.tick_at or not core.cancel_timer(self.tick_timer)) then return end
+  if self.tick_timer and not core.cancel_timer(self.tick_timer) then return end
   self.tick_at, self.tick_timer = at, core.send_after(math.max(at - now, 0), self.pid, values.envelope { op = "tick" })
 end
 

@@ -281,7 +281,7 @@ end
 
 local function push(self, item)
   local name = queue_name(item.message)
-  local queue = self.queues[name] or { name = name, first = 1, last = 0 }
+  local queue = self.queues[name] or { item, name = name, first = 1, last = 0, courier = nil }
   self.queues[name], queue.last = queue, queue.last + 1
   queue[queue.last] = item
   if not queue.courier then start_courier(self, queue) end
@@ -298,6 +298,7 @@ end
 ---@param self phub.once.instance
 ---@param records table<string, phub.once.message>  by their number
 function outbox.load(self, records)
+  if not core.unordered_next(records) then return end
   local numbers = {}
   for number in next, records do numbers[#numbers + 1] = math.tointeger(tonumber(number)) end
   table.sort(numbers)

@@ -39,12 +39,16 @@ local entries = {}
 -- Failures of a call that no fix of its target would remove, so a suspension would gain nothing.
 local REFUSALS = { circular_call = true, refused = true }
 
+-- The names of the first records. Lua converts a number to text with snprintf, which costs as much as the put.
+local NAMES = {}
+for number = 1, 16 do NAMES[number] = instances.ENTRY .. number end
+
 --- Puts an entry of the instance's journal, or removes it, atomically with the next save.
 ---@param instance phub.once.instance
 ---@param number integer
 ---@param entry? phub.once.entry
 function entries.put(instance, number, entry)
-  instance:put(instances.ENTRY .. number, entry)
+  instance:put(NAMES[number] or instances.ENTRY .. number, entry)
   instance.journal.entries[number] = entry
 end
 
