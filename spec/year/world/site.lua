@@ -3,6 +3,7 @@ local core = require "phub.core"
 local damaged = require "spec.support.damaged"
 local http = require "phub.http"
 local intercepted = require "phub.testing.http"
+local sql = require "phub.testing.sql"
 local testing = require "phub.testing"
 local Threads = require "spec.year.world.threads"
 local values = require "phub.testing.values"
@@ -23,6 +24,7 @@ local POLL_MS, STOP_MS = 50, 120000
 ---@field threads year.threads
 ---@field hosts year.host[]  the nodes, and after them the processes of commands
 ---@field replies (table|false)[]
+---@field sql_routes table<string, phub.testing.sql>  by the first parameter of a statement
 ---@field answer fun(request: phub.testing.request): phub.testing.response?
 local Site = { path = damaged.path }
 Site.__index = Site
@@ -32,17 +34,19 @@ Site.__index = Site
 ---@param service fun(request: phub.testing.request): phub.testing.response?
 ---@return year.site
 function Site.new(settings, root, service)
-  local self = setmetatable({ settings = settings, root = root, hosts = {}, replies = {} }, Site)
+  local self = setmetatable({ settings = settings, root = root, hosts = {}, replies = {}, sql_routes = {} }, Site)
   function self.answer(request)
     if request.url ~= REPLIES then return service(request) end
     local reply = core.from_bytes(request.body)
     self.replies[reply.id] = reply
     return {}
   end
+  local function answer_sql(text, parameters) return self.sql_routes[parameters[1]](text, parameters) end
   local timeout = settings.heartbeat_timeout
   self.cluster = testing.cluster {
     nodes = settings.nodes, seed = settings.seed, zones = settings.zones, http = self.answer, time = Site.FIRST_TIME,
     node = { heartbeat_timeout = timeout, heartbeat_interval = timeout // 4 },
+    sql = settings.has_sql and answer_sql,
   }
   self.threads = Threads.new(function() return self.cluster:now() end)
   local code = { variant = 0, has_bug = settings.has_bug }
@@ -58,6 +62,7 @@ function Site:now() return self.cluster:now() end
 function Site:advance(deadline)
   local world = self.cluster.world
   world:run(math.ceil(deadline * 1000 + 1) * 1000)
+  if self.settings.has_sql then sql.answer(self.cluster) end
   for node, host in ipairs(self.hosts) do
     local may_be_down = host.state == "down" or host.state == "stopping"
     assert(may_be_down or world:is_up(node), "a node has ended by itself")
