@@ -177,6 +177,7 @@ local function random_write(all, own)
       ops[#ops + 1] = { RECORD, id, a = pick { "k", "\xc4l" }, b = pick { "", bytes, "w" } }
     end
   end
+  for i = 1, pick { 0, 16 } do ops[#ops + 1] = { CLAIM, "absent" .. i } end -- a large batch is written as sets
   local other = pick(all)
   if math.random(15) == 1 and other ~= own then
     ops[#ops + 1] = { CLOSE, n = other.id, m = pick { -1, other.batch, other.batch + 1 } }

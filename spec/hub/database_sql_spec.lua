@@ -44,11 +44,20 @@ describe("the schema phub", function()
       :format(owner, count))
   end
 
+  -- Pads the batch, so that it is written as sets. Returns the outcomes of the given operations.
+  local function write_set(...)
+    local ops = { ... }
+    while #ops < 16 do table.insert(ops, { RECORD, "padding", a = "k" }) end
+    return { table.unpack({ a:write(table.unpack(ops)) }, 1, select("#", ...)) }
+  end
+
   local function live_and_end()
     local b = database_session.open(db)
     a:start "x"
     a:write({ SAVE, "x", a = "s" }, { RECORD, "x", a = "k", b = "v" }, { FIELDS, "x", a = "t", b = "{}" })
     a:write({ SAVE, "x", a = "s" }, { RECORD, "x", a = "k" }, { FIELDS, "x" })
+    write_set({ SAVE, "x", a = "s" }, { RECORD, "x", a = "k", b = "v" }, { FIELDS, "x", a = "t", b = "{}" })
+    write_set({ SAVE, "x", a = "s" }, { RECORD, "x", a = "k" }, { FIELDS, "x" })
     for _, kind in ipairs { FIND, LOAD, SESSIONS, MARKS, DUE } do a:read { kind, "x" } end
     a:write { RELEASE, "x" }
     b:write { PROPOSE, "x", n = b.id, m = b.id, a = "spec" }
@@ -112,6 +121,23 @@ describe("the schema phub", function()
       { RECORD, "x", a = "k", b = "v" }, { FIELDS, "x", a = "t", b = "{}" }) })
     assert.equal(LOCKED, database_session.open(db):write { STOP, "x" })
     assert.equal("0", server:sql "select (select count(*) from phub.record) + count(*) from phub.fields")
+  end)
+
+  it("writes a set without its locked and foreign rows, and the last change of each record", function()
+    for _, id in ipairs { "locked", "x" } do a:start(id) end
+    database_session.open(db):start "foreign"
+    local _ <close> = server:hold "select from phub.child where id = 'locked' for update"
+    local ops = {}
+    for i, id in ipairs { "x", "locked", "foreign" } do
+      table.insert(ops, i, { SAVE, id, a = "s" })
+      table.insert(ops, { FIELDS, id, a = "t", b = "{}" })
+      for _, value in ipairs { "old", "", "new" } do table.insert(ops, { RECORD, id, a = "k", b = value }) end
+    end
+    assert.same({ DONE, LOCKED, 0 }, { table.unpack(write_set(table.unpack(ops)), 1, 3) })
+    local PARTS = "select encode(id || value, 'escape'), fields from phub.record full join phub.fields using (id)"
+    assert.equal("xnew|{}", server:sql(PARTS))
+    write_set({ SAVE, "x", a = "s" }, { RECORD, "x", a = "k", b = "v" }, { RECORD, "x", a = "k" }, { FIELDS, "x" })
+    assert.equal("", server:sql(PARTS))
   end)
 
   it("frees the rows of a closed session in pages, past those that are locked or fail", function()

@@ -29,7 +29,7 @@ enum { CONVERT_ATTEMPTS = 10, SILENT_ATTEMPTS = 8 }; /* half a second apart */
   "exists (select from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = "     \
   "'phub' and proname = '" name "')"
 #define HAS_USABLE_FUNCTIONS  HAS_FUNCTION("admit")
-#define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("set_uptime")
+#define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("apply_saves")
 
 /* The advisory lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the
  * right to create schemas even if the schema exists. lock_timeout leaves autovacuum time to yield.

@@ -1,17 +1,13 @@
--- The operations of a batch, in the order of their ids, so that batches do not deadlock.
-create or replace function phub.apply(h bigint, me bigint, kinds bigint[], ids bytea[], ns bigint[],
-  ms bigint[], a_bytes bytea[], b_bytes bytea[]) returns bytea language plpgsql as $$
+-- The operations at the positions `ordered`, one at a time. Returns `outcomes` with theirs.
+create or replace function phub.apply_each(h bigint, me bigint, kinds bigint[], ids bytea[],
+  ns bigint[], ms bigint[], a_bytes bytea[], b_bytes bytea[], ordered int[], outcomes bytea)
+returns bytea language plpgsql as $$
 declare
-  outcomes bytea := decode(repeat('00', cardinality(kinds)), 'hex');
   outcome int;
-  ordered int[] := '{1}';
   i int;
   saved bytea; -- the id of the last child that was saved
   may_wait boolean := true;
 begin
-  if cardinality(ids) <> 1 then
-    ordered := array(select n from unnest(ids) with ordinality u(id, n) order by id, n);
-  end if;
   foreach i in array ordered loop
     if kinds[i] in (7, 15) then
       continue when ids[i] is distinct from saved;
@@ -68,4 +64,96 @@ begin
     outcomes := set_byte(outcomes, i - 1, outcome);
   end loop;
   return outcomes;
+end $$;
+
+-- The RECORD and FIELDS operations of children whose rows are locked. The last change of a record
+-- counts. "is true" turns a join with `saved` into a hashed lookup.
+create or replace function phub.apply_parts(h bigint, saved bytea[], kinds bigint[], ids bytea[],
+  ns bigint[], a_bytes bytea[], b_bytes bytea[]) returns void language plpgsql as $$
+begin
+  if 7 = any (kinds) then
+    with latest as (
+      select distinct on (id, a) id, a, b
+      from unnest(kinds, ids, a_bytes, b_bytes) with ordinality u(kind, id, a, b, n)
+      where kind = 7 and (id in (select unnest(saved))) is true order by id, a, n desc
+    ), removed as (
+      delete from phub.record where ctid = any (array(
+        select (select ctid from phub.record r
+          where r.hub = h and r.id = l.id and r.digest = sha256(l.a))
+        from latest l where b = ''))
+    )
+    insert into phub.record (hub, id, key, value) select h, id, a, b from latest where b <> ''
+      on conflict (hub, id, digest) do update set value = excluded.value;
+  end if;
+  if 15 = any (kinds) then
+    with latest as (
+      select distinct on (id) id, version, a, b
+      from unnest(kinds, ids, ns, a_bytes, b_bytes) with ordinality u(kind, id, version, a, b, n)
+      where kind = 15 and (id in (select unnest(saved))) is true order by id, n desc
+    ), removed as (
+      delete from phub.fields where ctid = any (array(
+        select (select ctid from phub.fields f where f.hub = h and f.id = l.id)
+        from latest l where b = ''))
+    )
+    insert into phub.fields (hub, id, version, type, fields)
+      select h, id, version, convert_from(a, 'UTF8'), convert_from(b, 'UTF8')::jsonb
+      from latest where b <> ''
+      on conflict (hub, id) do update
+        set version = excluded.version, type = excluded.type, fields = excluded.fields;
+  end if;
+end $$;
+
+-- The SAVE and KEEP operations whose rows are held and can be locked at once, with their parts.
+-- Returns their positions and ids.
+create or replace function phub.apply_saves(h bigint, me bigint, kinds bigint[], ids bytea[],
+  ns bigint[], ms bigint[], a_bytes bytea[], b_bytes bytea[], out done int[], out saved bytea[])
+language plpgsql as $$
+begin
+  with locked as materialized (
+    select u.*, (select ctid from phub.child c where c.hub = h and c.id = u.id and c.owner = me
+        and coalesce(c.due, 0) <> -3 and (u.kind = 6 or c.lingers = (u.m = 1))
+        for no key update skip locked) as place
+    from unnest(kinds, ids, ms, a_bytes) with ordinality u(kind, id, m, a, n) where kind in (6, 17)
+  ), updated as ( -- No index has ctid, so this join is always a loop of lookups.
+    update phub.child c set state = l.a, lingers = l.m = 1
+      from locked l where l.kind = 6 and c.ctid = l.place returning l.n, l.id
+  )
+  select coalesce(array_agg(n), '{}'), coalesce(array_agg(id), '{}') into done, saved from (
+    select n, id from updated
+    union all select n, id from locked where kind = 17 and place is not null) held;
+  perform phub.apply_parts(h, saved, kinds, ids, ns, a_bytes, b_bytes);
+end $$;
+
+-- The operations of a batch. Those that may wait for a row run in the order of their ids, so that
+-- batches do not deadlock. No save waits for a row of its session, so many saves follow as a set.
+create or replace function phub.apply(h bigint, me bigint, kinds bigint[], ids bytea[], ns bigint[],
+  ms bigint[], a_bytes bytea[], b_bytes bytea[]) returns bytea language plpgsql as $$
+declare
+  outcomes bytea := decode(repeat('00', cardinality(kinds)), 'hex');
+  ordered int[] := '{1}';
+  saves record;
+  i int;
+begin
+  if cardinality(kinds) < 16 or 14 = any (kinds) or not kinds && '{6, 17}' then
+    if cardinality(ids) <> 1 then
+      ordered := array(select n from unnest(ids) with ordinality u(id, n) order by id, n);
+    end if;
+    return phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, ordered, outcomes);
+  end if;
+
+  if not kinds <@ '{6, 7, 15, 17}' then
+    ordered := array(select n from unnest(kinds, ids) with ordinality u(kind, id, n)
+      where kind not in (6, 7, 15, 17) order by id, n);
+    outcomes := phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, ordered, outcomes);
+  end if;
+  saves := phub.apply_saves(h, me, kinds, ids, ns, ms, a_bytes, b_bytes);
+  foreach i in array saves.done loop
+    outcomes := set_byte(outcomes, i - 1, 1);
+  end loop;
+  if cardinality(saves.done) = cardinality(array_positions(kinds, 6) || array_positions(kinds, 17)) then
+    return outcomes;
+  end if;
+  ordered := array(select n from unnest(kinds, ids) with ordinality u(kind, id, n)
+    where kind in (6, 7, 15, 17) and id not in (select unnest(saves.saved)) order by id, n);
+  return phub.apply_each(h, me, kinds, ids, ns, ms, a_bytes, b_bytes, ordered, outcomes);
 end $$;

@@ -2,9 +2,9 @@
 -- Nodes of 0.3.0 call these functions too, as long as the schema has format 2.
 --
 -- Plans must not depend on statistics, because a table that was empty a moment ago may be huge. So
--- no statement joins a table. Each names a whole primary key, or an order that only one index has,
--- and phub.write_2 switches off the planner's alternatives. A condition on coalesce(due, 0) keeps
--- the partial index child_due out of a plan.
+-- no statement joins a table, except by ctid. Each names a whole primary key, or an order that only
+-- one index has, and phub.write_2 switches off the planner's alternatives. A condition on
+-- coalesce(due, 0) keeps the partial index child_due out of a plan.
 
 create or replace function phub.ends_with_release(due bigint, lingers boolean, has_state boolean)
 returns boolean language sql immutable
