@@ -193,6 +193,27 @@ describe("find in PostgreSQL", function()
     eventually(function() return sql "select count(*) from pg_stat_activity where application_name = 'phub'" == "0" end)
   end)
 
+  it("answers indexed finds beside any number of reports, on at most four connections", function()
+    node:put { ann = { a = 1, total = 77 } }
+    local rank = sql "select pg_get_functiondef('phub.rank'::regproc)"
+    sql [[create or replace function phub.rank(v jsonb) returns jsonb language plpgsql as
+      $$ begin if v = '77' then perform pg_sleep(600); end if; return v; end $$]]
+    local function sleepers() return sql "select count(*) from pg_stat_activity where wait_event = 'PgSleep'" end
+    node:eval [[
+      reports = {}
+      for i = 1, 6 do
+        reports[i] = require "phub.find.task".spawn(Item.find, { order = "total", timeout = math.huge })
+      end ]]
+    eventually(function() return sleepers() == "3" end)
+    for _, query in ipairs { {}, { where = { a = 1 } }, { order = "-a" }, { where = { a = 1 }, order = "b" } } do
+      assert.equal("ann", items.names(node:find(query)))
+    end
+    assert.equal("3", sleepers())
+    sql(rank)
+    sql "select pg_terminate_backend(pid) from pg_stat_activity where wait_event = 'PgSleep'"
+    assert.equal(6, node:eval "return #assert(require 'phub.future'.all(reports))")
+  end)
+
   it("works in a method, whose actor then falls asleep", function()
     node:put { me = { a = 1 } }
     assert.equal(1, node:eval [[return Item("me"):run "(...).a = 2 return assert(Item.find {})[1].fields.a"]])

@@ -1,4 +1,6 @@
--- Finds in PostgreSQL. One process for each hub runs them in turn on a second connection, so that they delay no commit.
+-- Finds in PostgreSQL. Each hub has a pool of workers with connections of their own, so finds delay no commit.
+-- A *report* is a find that may read all actors of its type. Reports leave one worker to the other finds.
+local catalog = require "phub.find.catalog"
 local connection = require "phub.find.connection"
 local core = require "phub.core"
 local future = require "phub.future"
@@ -9,14 +11,56 @@ local task = require "phub.find.task"
 
 local postgres = {}
 
+local WORKERS = 4
 local IDLE_MS = 60000 -- until the connection is closed
 local LATE = "the database has not answered the query in time; does it lack an index?"
 
+---@class phub.find.job
+---@field plan phub.find.plan
+---@field deadline number
+---@field is_report boolean
+---@field result phub.future.object
+
 ---@class phub.find.worker
 ---@field pid phub.pid
----@field jobs table<any, { plan: phub.find.plan, deadline: number, result: phub.future.object }>  by ref
+---@field job? phub.find.job
 
-local workers = {} ---@type table<string, phub.find.worker>
+---@class phub.find.pool
+---@field hub_id string
+---@field workers table<integer, phub.find.worker>
+---@field waiting phub.find.job[]  the oldest first
+
+local pools = {} ---@type table<string, phub.find.pool>
+
+--- True if the matches are adjacent in the index, and in the plan's order.
+---@param plan phub.find.plan
+---@param index string[]
+local function is_served_by(plan, index)
+  local is_fixed, fixed = {}, 0
+  for _, condition in ipairs(plan.conditions) do
+    if condition.equal ~= nil then
+      is_fixed[condition.field] = true
+      fixed = fixed + 1
+    elseif condition.field ~= plan.order then
+      return false
+    end
+  end
+  for i = 1, fixed do
+    if not is_fixed[index[i]] then return false end
+  end
+  return is_fixed[plan.order] or index[fixed + 1] == plan.order
+end
+
+---@param plan phub.find.plan
+local function is_report(plan)
+  if plan.is_count or plan.below_version then return true end
+  for _, def in ipairs(catalog.types()) do
+    for _, index in ipairs(def.name == plan.type and def.index or {}) do
+      if is_served_by(plan, index) then return false end
+    end
+  end
+  return not is_served_by(plan, {}) -- the primary key
+end
 
 ---@param database phub.find.connection
 ---@param plan phub.find.plan
@@ -40,25 +84,61 @@ local function execute(database, plan, ms)
   return rows
 end
 
---- Any message but a job's ref is the news that the hub has ended.
----@param hub_id string
----@param jobs table
-local function serve(hub_id, jobs)
-  local _ <close> = setmetatable({}, { __close = function()
-    if workers[hub_id] and workers[hub_id].jobs == jobs then workers[hub_id] = nil end
-    for _, job in pairs(jobs) do job.result:reject(core.error("busy", "the connection was closed")) end
-  end })
-  local database <close> = connection.new(hub_id)
-  for _, hub in ipairs(core.hubs()) do
-    if hub.hub_id == hub_id then core.monitor(hub.pid) end
+--- Takes the oldest job that may run now.
+---@param pool phub.find.pool
+---@return phub.find.job?
+local function take_job(pool)
+  local reports = 0
+  for _, worker in pairs(pool.workers) do
+    if worker.job and worker.job.is_report then reports = reports + 1 end
   end
-  while true do
-    local ref = core.receive(IDLE_MS)
-    local job = jobs[ref]
-    if not job then return end
-    local ms = task.left(job.deadline)
-    if ms > 0 then task.complete(job.result, execute, database, job.plan, ms) end
-    jobs[ref] = nil
+  for i, job in ipairs(pool.waiting) do
+    local may_run = not job.is_report or reports < WORKERS - 1 or task.left(job.deadline) == 0
+    if may_run then return table.remove(pool.waiting, i) end
+  end
+end
+
+---@param job phub.find.job
+local function abort(job) job.result:reject(core.error("busy", "the connection was closed")) end
+
+--- Any message but `true` is the news that the hub has ended. The callers of aborted jobs try again.
+---@param pool phub.find.pool
+---@param number integer
+local function serve(pool, number)
+  local worker = pool.workers[number]
+  local _ <close> = setmetatable({}, { __close = function()
+    if pool.workers[number] == worker then pool.workers[number] = nil end
+    if worker.job then abort(worker.job) end
+    while pool.waiting[1] do abort(table.remove(pool.waiting)) end
+  end })
+  local database <close> = connection.new(pool.hub_id)
+  for _, hub in ipairs(core.hubs()) do
+    if hub.hub_id == pool.hub_id then core.monitor(hub.pid) end
+  end
+  while core.receive(IDLE_MS) == true do
+    while worker.job do
+      local ms = task.left(worker.job.deadline)
+      if ms > 0 then task.complete(worker.job.result, execute, database, worker.job.plan, ms) end
+      worker.job = nil -- it no longer counts as a running report
+      worker.job = take_job(pool)
+    end
+  end
+end
+
+--- Prefers the first workers, so that the others close their connections.
+---@param pool phub.find.pool
+local function dispatch(pool)
+  for number = 1, WORKERS do
+    local worker = pool.workers[number]
+    local is_alive = worker and core.alive(worker.pid)
+    if not (is_alive and worker.job) then
+      local job = take_job(pool)
+      if not job then return end
+      if not is_alive then worker = { pid = core.spawn(function() serve(pool, number) end) } end
+      pool.workers[number] = worker
+      worker.job = job
+      core.send(worker.pid, true)
+    end
   end
 end
 
@@ -67,14 +147,11 @@ end
 ---@param deadline number
 ---@return phub.find.result?, phub.error?
 function postgres.find(hub_id, plan, deadline)
-  local worker, ref, result = workers[hub_id], core.new_ref(), future.new()
-  if not worker or not core.alive(worker.pid) then
-    local jobs = {}
-    worker = { jobs = jobs, pid = core.spawn(function() serve(hub_id, jobs) end) }
-    workers[hub_id] = worker
-  end
-  worker.jobs[ref] = { plan = plan, deadline = deadline, result = result }
-  core.send(worker.pid, ref)
+  local pool = pools[hub_id] or { hub_id = hub_id, workers = {}, waiting = {} }
+  local result = future.new()
+  pools[hub_id] = pool
+  table.insert(pool.waiting, { plan = plan, deadline = deadline, is_report = is_report(plan), result = result })
+  dispatch(pool)
   local rows, err = result:await(task.left(deadline))
   if err and task.left(deadline) == 0 then return nil, core.error("timeout", LATE) end
   return rows, err
