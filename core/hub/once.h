@@ -38,10 +38,16 @@ typedef struct ph_named {
 bool ph_child_has_register(const ph_child *c);
 bool ph_child_next_message(const ph_child *c, ph_index_iter *it, ph_named *out);
 /* An iteration may go on after a save, but may then miss or repeat keys. */
-bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out);
+bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out, uint64_t *hash);
+bool ph_child_find_key(const ph_child *c, uint64_t hash, ph_named *out);
 size_t ph_child_count_keys(const ph_child *c);
 size_t ph_row_count_keys(const ph_row *r); /* in this node's memory, also as a replica */
 ph_key ph_child_record(const ph_child *c, ph_key key); /* by its packed key; empty: there is none */
+
+/* Each save restarts the idle time of a child with `sleep_after`. Housekeeping undoes that with
+ * these two, so a child that has woken for nothing else falls asleep again. */
+uint64_t ph_child_last_use(const ph_child *c);
+void ph_child_restore_last_use(const ph_child *c, uint64_t time);
 
 /* The process is about to exit, and the child ends for good. As with ph_hub_ending, replies from
  * now on wait for the tombstone. cause: that of the stop that has asked, or 0. */

@@ -168,6 +168,57 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
     end)
   end)
 
+  describe("with " .. storage .. ", a sweep", function()
+    local function count_keys() return require "phub.core".once_count_keys(phub.get_pid("h", "a")) end
+
+    local function add_here(key)
+      return _G.assert(phub.call("h", "a", { "add", 1 }, { key = "k" .. key, timeout = 3000 }))
+    end
+
+    it("neither keeps an actor awake, nor sends one to sleep that is in use", function()
+      local folder = folders.new()
+      local c <close> = require "phub.testing".cluster { nodes = 1, setup = function()
+        local actor = require "phub.actor"
+        local Order = actor("order", { state = { n = 0 }, sleep_after = 20000 })
+        function Order:add() self.n = self.n + 1 end
+        actor.start { storage = has_database and "postgresql:///keys" or folder }
+      end }
+      local seconds_awake = c[1]:run(function()
+        _G.assert(require "phub.actor" "order"(1, { key = "k", key_lifetime = 30000, timeout = 1000 }):add())
+        local seconds = 0
+        for _ = 1, 58 do
+          phub.process.sleep(1000)
+          if phub.get_pid("actors", "order:1") then seconds = seconds + 1 end
+        end
+        return seconds
+      end)
+      assert.near(20, seconds_awake, 3)
+    end)
+
+    it("removes the oldest keys first, in slices, and spares one that is used again meanwhile", function()
+      local c <close> = once.placed(declare, { a = 2 }, once.storages[has_database and storage or "replicas"],
+        { sleep_after = 600000, key_lifetime = 90000 })
+      local first_slice, oldest, again = c[2]:run(function()
+        for i = 1, 600 do
+          add_here(i)
+          phub.process.sleep(2)
+        end
+        phub.process.sleep(119000)
+        for _ = 1, 30000 do
+          if count_keys() <= 550 then break end
+          phub.process.sleep(2)
+        end
+        local pid, i = phub.get_pid("h", "a"), 1
+        while i < 600 and not require "phub.core".once_saved_record(pid, "kk" .. i) do i = i + 1 end
+        return 600 - count_keys(), i, add_here(600)
+      end)
+      assert.is_true(first_slice < 200, first_slice)
+      assert.near(first_slice, oldest, 30)
+      c:sleep(5000)
+      assert.same({ 601, 1, 601 }, { again, c[2]:run(count_keys), c[2]:run(add_here, 600) })
+    end)
+  end)
+
   describe("with " .. storage .. ", the memory of keys", function()
     it("is counted on each node that has a copy, with the replies, until the keys expire", function()
       local c <close> = start()

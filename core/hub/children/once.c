@@ -38,9 +38,13 @@ static const ph_keyed *records_of(const ph_child *c) {
   return ph_child_has_register(c) ? handle->backend->records(handle) : &none;
 }
 
+static ph_named named(const ph_keyed_record *x) {
+  return (ph_named){ph__record_name((ph_key){x->key, x->key_len}), ph__record_value(x)};
+}
+
 static bool next_named(const ph_keyed *k, ph_section s, ph_index_iter *it, ph_named *out) {
   const ph_keyed_record *x = ph__section_next(k, s, it);
-  if (x) *out = (ph_named){ph__record_name((ph_key){x->key, x->key_len}), ph__record_value(x)};
+  if (x) *out = named(x);
   return x != NULL;
 }
 
@@ -48,8 +52,19 @@ bool ph_child_next_message(const ph_child *c, ph_index_iter *it, ph_named *out) 
   return next_named(records_of(c), PH_SECTION_MESSAGES, it, out);
 }
 
-bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out) {
-  return next_named(records_of(c), PH_SECTION_KEYS, it, out);
+bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out, uint64_t *hash) {
+  const ph_keyed_record *x = ph__section_next(records_of(c), PH_SECTION_KEYS, it);
+  if (!x) return false;
+  *out = named(x);
+  *hash = x->hash;
+  return true;
+}
+
+bool ph_child_find_key(const ph_child *c, uint64_t hash, ph_named *out) {
+  const ph_keyed_record *x = ph__keyed_by_hash(records_of(c), hash);
+  if (!x || x->section != PH_SECTION_KEYS) return false;
+  *out = named(x);
+  return true;
 }
 
 bool ph_child_take_hold_up(const ph_child *c) {

@@ -15,10 +15,12 @@
  * Alarms are ordered by the wall clock, like the saved timers that they stand for. They wake
  * only as many children as the pacer admits, also if they are overdue after an outage. */
 #include "hub/internal.h"
+#include "hub/once.h"
 #include "proc/pacer.h"
 
 enum {
   SOON_MS = 1000,     /* a timer that is due so soon keeps the child awake */
+  LINGER_MS = 250,    /* after housekeeping: the message that has woken the child may yet arrive */
   WALL_POLL_MS = 1000 /* the wall clock may be stepped */
 };
 
@@ -77,20 +79,40 @@ static bool fall_asleep(ph_hub *h, ph_child *c, ph_saver *s) {
   return true;
 }
 
+/* When to look again at a child that could not fall asleep. A slow commit gets as long again. */
+static uint64_t next_attempt(const ph_child *c, const ph_saver *s) {
+  uint64_t now = ph_now(c->hub->env), usual = now + PH_MS(c->spec->sleep_after);
+  uint64_t after_commit = now + PH_MS(LINGER_MS) + (now - s->timed_at);
+  return s->timed_at && after_commit < usual ? after_commit : usual;
+}
+
 static void idle_fires(ph_timer *t) {
   ph_child *c = child_of(t);
   ph_hub *h = c->hub;
   ph_saver *s = ph__saver_of(c);
   if (c->state != PH_CH_RUNNING || !c->spec->sleep_after) return;
   uint64_t due = s->saved_at + PH_MS(c->spec->sleep_after);
-  if (ph_now(h->env) < due)
+  if (s->saved_at && ph_now(h->env) < due)
     look_again_at(c, due);
   else if (!fall_asleep(h, c, s))
-    look_again_at(c, ph_due(h->env, c->spec->sleep_after));
+    look_again_at(c, next_attempt(c, s));
 }
 
 void ph__sleep_runs(ph_child *c) {
-  if (c->spec->sleep_after) look_again_at(c, ph_due(c->hub->env, c->spec->sleep_after));
+  if (!c->spec->sleep_after) return;
+  ph_saver *s = ph__saver_of(c);
+  if (s) s->saved_at = 0; /* taking the state over is no use of the child */
+  look_again_at(c, ph_due(c->hub->env, c->spec->sleep_after));
+}
+
+uint64_t ph_child_last_use(const ph_child *c) {
+  return ph__saver_of(c)->saved_at;
+}
+
+void ph_child_restore_last_use(const ph_child *c, uint64_t time) {
+  if (c->state != PH_CH_RUNNING || !c->spec->sleep_after) return;
+  ph__saver_of(c)->saved_at = time;
+  look_again_at(c->extra->child, ph_due(c->hub->env, LINGER_MS));
 }
 
 /* ---- Asleep */

@@ -176,12 +176,21 @@ local function handle_plain(self, name, value, from, needs, by_id)
   return callback.run(self, message, value, nil, by_id)
 end
 
+-- A sweep has many slices, so only the first one packs the state.
+local function expire_keys(self)
+  local last_use = core.once_last_use(self.pid)
+  local packed = self.sweep and core.once_saved_state(self.pid)
+  keys.expire(self)
+  if packed then self:save(packed) else save(self) end
+  core.once_set_idle(not self.sweep)
+  core.once_restore_last_use(self.pid, last_use)
+end
+
 local function handle(self, name, value, from, needs, by_id)
   if name == "save" then return save(self) end
   if name == "stop" then return ending.stop(self, value, from) end
   if name ~= "timer" or value[2] ~= core.once_timer then return handle_plain(self, name, value, from, needs, by_id) end
-  keys.expire(self)
-  save(self)
+  expire_keys(self)
 end
 
 -- ---- The instance
@@ -234,7 +243,7 @@ local function settle(self)
     self:schedule_tick(flush_time(self))
     core.once_set_idle(false)
   else
-    core.once_set_idle(self.outbox.count == 0)
+    core.once_set_idle(self.outbox.count == 0 and not self.sweep)
   end
   if ended then return ending.exit_if_done(self) end
 end

@@ -3,10 +3,9 @@
 #include "hub/once.h"
 #include "hub/uptime.h"
 #include "hubs/hubs.h"
+#include "hubs/key_queue.h"
 #include "hubs/once.h"
 #include "process/lsched.h"
-
-enum { SWEEP_KEYS = 4096, SWEEP_BYTES = 16384 }; /* examined, and returned, by one slice */
 
 static void push_value(lua_State *L, ph_key value) {
   ph_reader r;
@@ -85,29 +84,31 @@ static int unanswered_keys(lua_State *L) {
   const ph_child *c = lph_once_child(L);
   ph_index_iter it = {0};
   lua_newtable(L);
-  for (ph_named x; c && ph_child_next_key(c, &it, &x);)
+  uint64_t hash;
+  for (ph_named x; c && ph_child_next_key(c, &it, &x, &hash);)
     if (!summarise(x.value).is_answered) append_key(L, &x);
   return 1;
 }
 
-/* expired_keys(pid, now, cursor) -> the expired keys of one slice, the earliest and the latest
- * expiry of its other keys, and the next cursor unless the slice was the last one. The first cursor
- * is 0. */
-static int expired_keys(lua_State *L) {
-  uint64_t now = (uint64_t)luaL_checkinteger(L, 2), earliest = LUA_MAXINTEGER, latest = 0;
-  size_t cursor = (size_t)luaL_checkinteger(L, 3), bytes = 0;
+static int key_queue(lua_State *L) {
+  lph_key_queue_new(L);
+  return 1;
+}
+
+/* scan_keys(pid, queue, most, now, cursor) queues the expired ones among the next keys. Returns the
+ * earliest and the latest expiry of the others, and the next cursor unless the scan is complete.
+ * The first cursor is 0. */
+static int scan_keys(lua_State *L) {
+  lua_Integer most = luaL_checkinteger(L, 3);
+  uint64_t now = (uint64_t)luaL_checkinteger(L, 4), earliest = LUA_MAXINTEGER, latest = 0;
+  size_t cursor = (size_t)luaL_checkinteger(L, 5);
   const ph_child *c = lph_once_child(L);
   ph_index_iter it = {.table = (int)(cursor & 1), .slot = cursor >> 1};
-  bool has_more = true;
-  lua_newtable(L);
-  for (int i = 0; i < SWEEP_KEYS && bytes < SWEEP_BYTES; i++) {
-    ph_named x;
-    has_more = c && ph_child_next_key(c, &it, &x);
-    if (!has_more) break;
+  uint64_t hash;
+  for (ph_named x; most > 0 && c && ph_child_next_key(c, &it, &x, &hash); most--) {
     uint64_t expires = summarise(x.value).expires;
     if (expires <= now) {
-      append_key(L, &x);
-      bytes += x.name.n;
+      lph_key_queue_push(L, 2, (lph_queued_key){expires, hash});
     } else {
       if (expires < earliest) earliest = expires;
       if (expires > latest) latest = expires;
@@ -115,8 +116,38 @@ static int expired_keys(lua_State *L) {
   }
   lua_pushinteger(L, (lua_Integer)earliest);
   lua_pushinteger(L, (lua_Integer)latest);
-  if (has_more) lua_pushinteger(L, (lua_Integer)(it.slot << 1 | (size_t)it.table));
-  return has_more ? 4 : 3;
+  if (most > 0) return 2;
+  lua_pushinteger(L, (lua_Integer)(it.slot << 1 | (size_t)it.table));
+  return 3;
+}
+
+/* take_keys(pid, queue, most) -> the oldest keys of the queue, and the number of the remaining
+ * ones. Leaves out a key that a call has used again since the scan. */
+static int take_keys(lua_State *L) {
+  lua_Integer most = luaL_checkinteger(L, 3);
+  const ph_child *c = lph_once_child(L);
+  lua_newtable(L);
+  for (lph_queued_key key; most > 0 && lph_key_queue_pop(L, 2, &key); most--) {
+    ph_named x;
+    bool exists = c && ph_child_find_key(c, key.hash, &x);
+    if (exists && summarise(x.value).expires == key.expires) append_key(L, &x);
+  }
+  lua_pushinteger(L, (lua_Integer)lph_key_queue_count(L, 2));
+  return 2;
+}
+
+/* last_use(pid) -> ph_child_last_use */
+static int last_use(lua_State *L) {
+  const ph_child *c = lph_once_child(L);
+  lua_pushinteger(L, c ? (lua_Integer)ph_child_last_use(c) : 0);
+  return 1;
+}
+
+/* restore_last_use(pid, time) */
+static int restore_last_use(lua_State *L) {
+  const ph_child *c = lph_once_child(L);
+  if (c) ph_child_restore_last_use(c, (uint64_t)luaL_checkinteger(L, 2));
+  return 0;
 }
 
 /* key_memory() -> the bytes and the number of the keys in this node's memory */
@@ -192,7 +223,11 @@ const luaL_Reg lph_record_functions[] = {{"hub_declare_type", declare_type},
                                          {"key_memory", key_memory},
                                          {"once_add_messages", add_messages},
                                          {"once_count_keys", count_keys},
-                                         {"once_expired_keys", expired_keys},
+                                         {"once_key_queue", key_queue},
+                                         {"once_last_use", last_use},
+                                         {"once_restore_last_use", restore_last_use},
+                                         {"once_scan_keys", scan_keys},
+                                         {"once_take_keys", take_keys},
                                          {"once_saved_record", saved_record},
                                          {"once_unanswered_keys", unanswered_keys},
                                          {NULL, NULL}};

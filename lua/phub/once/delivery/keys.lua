@@ -4,6 +4,7 @@
 -- Then the child has to show that it serves too, by handling a timer. A sleeper does so only when its last key has expired.
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
+local sweeps = require "phub.once.delivery.sweeps"
 
 local keys = {}
 
@@ -18,17 +19,12 @@ local keys = {}
 ---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
 ---@field is_suspended? true  the child was suspended at `now`
 
----@class phub.once.sweep  a pass over the keys that is under way
----@field cursor? integer
----@field earliest integer  the first expiry among the keys that stay
----@field latest integer
----@field removed integer
-
 local FAILED_START = "F" -- a record that the hub writes: see ph__once_note_failed_start
 local HOUR = 3600000
 local LIFETIME, MOST_LIFETIME = 24 * HOUR, 1000000000000
 local PERIODS, SLEEPER_PERIODS, LEAST_PERIOD = 24, 3, 1000
-local SWEPT_PER_MS = 10 -- on average, which keeps sweeps near a thousandth of the CPU time
+local SWEPT_PER_MS = 10 -- on average, which keeps futile scans near a thousandth of the CPU time
+local SWEPT_PER_EXPIRED = 2 * PERIODS -- a scan that finds such a share is not futile
 local STEPS_PER_PERIOD = 8 -- in which `last` advances, so that few calls have to save the clock
 local EARLY_WAKE_MS = 2000 -- a database wakes a sleeper up to a second before its time
 local LATE_WAKE_MS = 5000
@@ -282,53 +278,55 @@ end
 
 -- ---- Expiry
 
--- Returns how many keys are left.
-local function sweep_slice(self, now)
-  local sweep = self.sweep
-  local expired, earliest, latest, cursor = core.once_expired_keys(self.pid, now, sweep.cursor)
-  for _, key in ipairs(expired) do
-    local open = self.open_keys[key]
-    if open then self.open_keys[key], self.waiters[open] = nil, nil end
-    self:put(instances.KEY .. key, nil)
-  end
-  sweep.cursor, sweep.earliest, sweep.removed = cursor, math.min(sweep.earliest, earliest), sweep.removed + #expired
-  sweep.latest = math.max(sweep.latest, latest)
-  return core.once_count_keys(self.pid) - #expired
-end
-
-local function schedule_slice() assert(core.server_timer(core.once_timer, 0)) end
-
 local function remove_clock(self)
   self.clock, self.sweep, self.sweeps_at = nil, nil, nil
   self:put(instances.CLOCK, nil)
   core.server_cancel_timer(core.once_timer)
 end
 
---- The timer has fired. A sweep removes the expired keys in slices, and the timer for each slice waits for the commit of
---- the one before. Many removals reorder the other keys, so another sweep follows.
+local function finish_scan(self, sweep, now)
+  local clock = self.clock
+  if self.sleep_after then clock.last = math.max(clock.last or 0, sweep.latest) end
+  self.sweeps_at = now + (sweep.left - SWEPT_PER_EXPIRED * sweep.queued) // SWEPT_PER_MS
+  local first_expiry = math.min(sweep.earliest, sweep.latest) -- 0 if no key stays
+  local shortest_life = (first_expiry - now) // (SLEEPER_PERIODS + 1) * SLEEPER_PERIODS
+  start_period(self, math.max(clock.period, period_for(self, shortest_life)))
+end
+
+-- The clock runs while keys are removed. Only a timer that was set after the end of a period may start the next one,
+-- because it follows all messages of that period.
+local function schedule_slice(self, sweep, delay)
+  local _, latest = read_clock(self)
+  sweep.is_period_over = not sweep.cursor and latest >= self.clock.ends
+  self.sweep = sweep
+  assert(core.server_timer(core.once_timer, delay))
+end
+
+--- The timer has fired, at the end of a period or for the next slice of a sweep. The caller has to save.
 ---@param self phub.once.instance
 function keys.expire(self)
   local clock = self.clock
   if not clock then return end
   if core.once_take_hold_up(self.pid) then restart_clock(self) end
   local now = proven_time(self)
-  if now < (self.sweeps_at or now) then return start_period(self, clock.period) end
-  local sweep = self.sweep or { cursor = 0, earliest = math.maxinteger, latest = 0, removed = 0 }
-  self.sweep = sweep
-  local left = sweep_slice(self, now)
-  if left == 0 then return remove_clock(self) end
-  if not sweep.cursor then self.sweep = nil end
-  if sweep.cursor or sweep.removed > left then return schedule_slice() end
-  if self.sleep_after then clock.last = math.max(clock.last or 0, sweep.latest) end
-  self.sweeps_at = now + left // SWEPT_PER_MS
-  local shortest_life = (sweep.earliest - now) // (SLEEPER_PERIODS + 1) * SLEEPER_PERIODS
-  start_period(self, math.max(clock.period, period_for(self, shortest_life)))
+  if not self.sweep and now < (self.sweeps_at or now) then return start_period(self, clock.period) end
+  local sweep = self.sweep or sweeps.new(self)
+  local was_scanning = sweep.cursor ~= nil
+  sweeps.advance(self, sweep, now)
+  if sweep.left == 0 then return remove_clock(self) end
+  if was_scanning and not sweep.cursor then finish_scan(self, sweep, now) end
+  if sweep.is_period_over then start_period(self, clock.period) end
+  local delay = sweeps.reserve_turn(sweep)
+  if delay then return schedule_slice(self, sweep, delay) end
+  self.sweep = nil
+  if not was_scanning then set_timer(self) end
 end
 
 --- Makes all keys expire, atomically with the next save.
 ---@param self phub.once.instance
 function keys.expire_all(self)
   if not self.clock then return end
+  self.sweep = nil
   self.clock.now = self.clock.now + 2 * MOST_LIFETIME
   restart_clock(self)
   start_period(self, LEAST_PERIOD)
