@@ -22,7 +22,8 @@ enum {
   LOG_HEAD = 32,    /* bytes before the pages of SQLite's log, */
   PAGE_HEAD = 24,   /* and before each of them */
   LOG_PAGES = 8192, /* then they are copied into the database */
-  SLACK = 4 << 20,  /* bytes by which the file may exceed its pages until the next checkpoint */
+  LOG_COMMITS = 256, /* likewise: each commit searches past all earlier versions of its pages */
+  SLACK = 4 << 20,   /* bytes by which the file may exceed its pages until the next checkpoint */
   BUSY_MS = 2000,
   PURGE_BUSY_MS = 10, /* enough for a lookup. Writes must not wait for a backup */
   STEP_RECORDS = 500, /* of one step of the conversion to format 3, which delays the hub's writes */
@@ -159,13 +160,18 @@ static int expect(lph_db *db, const char *text, const char *word, int otherwise)
   return err;
 }
 
+static void put_digits(char *last, uint64_t number) {
+  for (; number; number /= 10) *last-- = (char)('0' + number % 10);
+}
+
 /* The locked file names only writes that were synced, and the size of the log that has them. A hub
  * also votes before it works, so these writes count too, but not for lph_files_written. */
 static int note_writes(lph_db *db) {
-  char text[64];
+  char text[] = "00000000000000000000 00000000000000000000\n";
+  const int len = sizeof text - 1;
   uint64_t ms = db->works ? 0 : lph_files_written(db->path);
-  int len =
-      snprintf(text, sizeof text, "%020" PRIu64 " %020" PRIu64 "\n", db->writes, db->log_size);
+  put_digits(&text[len / 2 - 2], db->writes);
+  put_digits(&text[len - 2], db->log_size);
   if (pwrite(db->lock, text, (size_t)len, 0) != len) return -1;
   struct timespec before = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
   return db->works ? 0 : futimens(db->lock, (struct timespec[]){before, before});
@@ -200,7 +206,7 @@ static int make_file(lph_db *db) {
 /* The log must leave the room that its pages may need in the database. */
 static bool log_is_long(const lph_db *db, int pages) {
   struct statvfs disk;
-  if (pages >= LOG_PAGES) return true;
+  if (pages >= LOG_PAGES || db->commits >= LOG_COMMITS) return true;
   return fstatvfs(db->lock, &disk) == 0 && disk.f_blocks > 0 &&
          (uint64_t)disk.f_bavail * disk.f_frsize < 2 * db->log_size;
 }
@@ -208,7 +214,10 @@ static bool log_is_long(const lph_db *db, int pages) {
 static int has_committed(void *arg, sqlite3 *sql, const char *name, int pages) {
   lph_db *db = arg;
   db->log_size = LOG_HEAD + (uint64_t)pages * (PAGE_HEAD + db->page_size);
-  if (log_is_long(db, pages)) sqlite3_wal_checkpoint(sql, name); /* may fail, and is tried again */
+  db->commits++;
+  if (!log_is_long(db, pages)) return SQLITE_OK;
+  db->commits = 0;
+  sqlite3_wal_checkpoint(sql, name); /* may fail, and is tried again */
   return SQLITE_OK;
 }
 

@@ -39,6 +39,7 @@ typedef struct lph_db {
   uint64_t sum, writes;  /* of all records; so far */
   uint64_t read;         /* the sum of those that were read */
   uint64_t log_size;     /* bytes of SQLite's log that the writes need */
+  unsigned commits;      /* since the last checkpoint for the length of the log */
   uint64_t page_size;
   size_t erase_bytes, erased; /* see ph_store; the caller sets the first */
   uint64_t cut_off;       /* so many writes were synced, and the end of the log with them is gone */

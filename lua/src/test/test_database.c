@@ -125,6 +125,14 @@ static void the_first_write_in_format_2_converts_for_good(void **state) {
   assert_false(has_copy());
 }
 
+static void the_log_stays_short_while_small_commits_repeat_a_page(void **state) {
+  enum { COMMITS = 1500 };
+  (void)state;
+  for (int i = 0; i < COMMITS; i++) put(3, "va", i % 2 ? "odd" : "even");
+  assert_in_range(db.log_size, 1, COMMITS / 2 * db.page_size);
+  assert_int_equal(reopen(), 1);
+}
+
 static void states_of_format_1_are_kept_in_a_copy(void **state) {
   (void)state;
   struct stat st;
@@ -300,6 +308,7 @@ static void no_file_has_a_replaced_record_after_a_purge(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(the_first_write_in_format_2_converts_for_good),
+      TEST(the_log_stays_short_while_small_commits_repeat_a_page),
       TEST(states_of_format_1_are_kept_in_a_copy),
       TEST(a_copy_that_fails_fails_the_write),
       TEST(a_crash_leaves_one_format_or_the_other),
