@@ -136,7 +136,8 @@ ph_buf *ph__batch_more(ph_batch *b, uint32_t fields) {
 static int read_nodes(ph_hub *h, ph_reader *r, ph_rows *t) {
   uint32_t n;
   if (ph_r_array(r, &n) || n % 2) return PH_EMALFORMED;
-  t->nodes = ph_alloc(h->env, (n / 2 + 1) * sizeof *t->nodes);
+  if (n == 0) return 0;
+  t->nodes = ph_alloc(h->env, n / 2 * sizeof *t->nodes);
   if (!t->nodes) return PH_ENOMEM;
   for (uint32_t i = 0; i < n / 2; i++) {
     const char *name;
@@ -154,7 +155,8 @@ static int read_nodes(ph_hub *h, ph_reader *r, ph_rows *t) {
 static int read_specs(ph_hub *h, ph_reader *r, ph_rows *t) {
   uint32_t n;
   if (ph_r_array(r, &n)) return PH_EMALFORMED;
-  t->specs = ph_alloc(h->env, ((size_t)n + 1) * sizeof(ph_spec *));
+  if (n == 0) return 0;
+  t->specs = ph_alloc(h->env, n * sizeof(ph_spec *));
   if (!t->specs) return PH_ENOMEM;
   for (uint32_t i = 0; i < n; i++) {
     const uint8_t *p;

@@ -68,8 +68,6 @@ const ph_keyed_record *ph__keyed_get(const ph_keyed *k, ph_key key) {
 
 /* A new record has no value until the changes are applied. NULL: no memory */
 static ph_keyed_record *reserve(const ph_env *env, ph_keyed *k, const change *c) {
-  ph_keyed_record *x = find(k, c->key);
-  if (x) return x;
   ph_section section = section_of(c->key);
   ph_index **index = &k->sections[section];
   if (!*index) {
@@ -77,6 +75,8 @@ static ph_keyed_record *reserve(const ph_env *env, ph_keyed *k, const change *c)
     ph_index_init(*index, env);
   }
   uint64_t hash = ph_hash(c->key.p, c->key.n, k->seed);
+  ph_keyed_record *x = ph_index_find(*index, hash, has_key, &c->key);
+  if (x) return x;
   size_t room = c->value.n <= MOST_ROOM ? c->value.n : 0;
   if (room < sizeof(ph_bytes *)) room = sizeof(ph_bytes *);
   if (!(x = ph_index_new(*index, hash, HEADER + c->key.n + room))) return NULL;
@@ -136,57 +136,59 @@ static bool assign(const ph_env *env, ph_keyed *k, ph_keyed_record *x, ph_key va
   return !same;
 }
 
-static void drop_valueless(const ph_env *env, ph_keyed *k, ph_key changes) {
-  ph_reader r = reader_of(changes);
-  for (change c; next_change(&r, &c);) {
-    ph_keyed_record *x = find(k, c.key);
-    if (!x || size_of(x)) continue;
-    ph_index_remove(k->sections[section_of(c.key)], x->hash, x);
-    ph_free(env, x);
-  }
-}
+/* A change with all the memory that it needs. Several may have the same record. */
+typedef struct step {
+  ph_keyed_record *record;
+  ph_key value;
+  ph_bytes *large;
+} step;
 
-/* Allocates a record and a value for each change that needs them. */
-static int prepare(const ph_env *env, ph_keyed *k, ph_key changes, ph_buf *values) {
+/* After a failure, `steps` still has all that was allocated. */
+static int prepare(const ph_env *env, ph_keyed *k, ph_key changes, ph_buf *steps) {
+  enum { USUAL_STEPS = 8 };
   ph_reader r = reader_of(changes);
   for (change c; next_change(&r, &c);) {
-    if (!c.value.p) continue;
-    const ph_keyed_record *x = reserve(env, k, &c);
-    if (x && c.value.n <= x->room) continue;
-    ph_bytes *value = x ? ph_bytes_new(env, c.value.p, c.value.n) : NULL;
-    if (value && ph_buf_append(values, &value, sizeof(ph_bytes *)) == 0) continue;
-    ph_bytes_unref(env, value);
-    return PH_ENOMEM;
+    step *s = (void *)ph_buf_reserve(steps, (steps->len ? 1 : USUAL_STEPS) * sizeof *s);
+    if (!s) return PH_ENOMEM;
+    ph_keyed_record *x = c.value.p ? reserve(env, k, &c) : find(k, c.key);
+    if (!x && c.value.p) return PH_ENOMEM;
+    if (!x) continue;
+    *s = (step){.record = x, .value = c.value};
+    steps->len += sizeof *s;
+    if (c.value.n <= x->room) continue;
+    if (!(s->large = ph_bytes_new(env, c.value.p, c.value.n))) return PH_ENOMEM;
   }
   return 0;
 }
 
-static ph_bytes *take_value(ph_buf *values) {
-  ph_bytes *value;
-  memcpy(&value, ph_buf_at(values), sizeof(ph_bytes *));
-  ph_buf_consume(values, sizeof(ph_bytes *));
-  return value;
+/* The first step of a record takes it out of its index, and only that step frees it. */
+static void drop_valueless(const ph_env *env, ph_keyed *k, step *steps, size_t count) {
+  for (size_t i = 0; i < count; i++) {
+    const ph_keyed_record *x = steps[i].record;
+    if (size_of(x) || !ph_index_remove(k->sections[x->section], x->hash, x)) steps[i].record = NULL;
+  }
+  for (size_t i = 0; i < count; i++) ph_free(env, steps[i].record);
 }
 
 int ph__keyed_apply(const ph_env *env, ph_keyed *k, ph_key changes, ph_keyed_touched *touched,
                     void *ctx) {
   if (changes.n == 0) return 0;
-  ph_buf values;
-  ph_buf_init(&values, env);
-  int result = prepare(env, k, changes, &values);
-  ph_reader r = reader_of(changes);
-  bool has_removal = false;
-  for (change c; result >= 0 && next_change(&r, &c);) {
-    has_removal |= !c.value.p;
-    ph_keyed_record *x = find(k, c.key);
-    if (!x || !assign(env, k, x, c.value, c.value.n > x->room ? take_value(&values) : NULL))
-      continue;
-    result = 1;
-    if (touched) touched(ctx, x->hash);
+  ph_buf buffer;
+  ph_buf_init(&buffer, env);
+  int result = prepare(env, k, changes, &buffer);
+  step *steps = (void *)ph_buf_at(&buffer);
+  size_t count = ph_buf_size(&buffer) / sizeof *steps;
+  for (size_t i = 0; i < count; i++) {
+    const step *s = &steps[i];
+    if (result < 0) {
+      ph_bytes_unref(env, s->large);
+    } else if (assign(env, k, s->record, s->value, s->large)) {
+      result = 1;
+      if (touched) touched(ctx, s->record->hash);
+    }
   }
-  while (ph_buf_size(&values)) ph_bytes_unref(env, take_value(&values));
-  ph_buf_deinit(&values);
-  if (has_removal || result < 0) drop_valueless(env, k, changes);
+  drop_valueless(env, k, steps, count);
+  ph_buf_deinit(&buffer);
   return result;
 }
 
