@@ -11,7 +11,6 @@ void ph__fence(ph_hub *h, ph_fence *f, ph_audience who, void (*done)(ph_hub *h, 
   f->flush = h->acks.flush;
   f->done = done;
   ph_list_push(&h->acks.fences[who], &f->list);
-  h->storage.group.waiters += who == PH_DISK;
   ph__kick(h);
 }
 

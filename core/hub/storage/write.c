@@ -2,7 +2,8 @@
  * share a sync of the disk.
  *
  * Group commit: a fast disk would still make many small writes under load. So after a write that
- * many have waited for, the next one waits briefly until there are as many again. */
+ * many have waited for, the next one waits briefly until there are as many again. The waiters
+ * are the saves and claims of children, without sleep marks. */
 #include "hub/internal.h"
 
 enum {
@@ -20,7 +21,7 @@ enum {
 };
 
 enum {
-  LEAST_GROUP = 8,           /* waiters; the calls of a lone caller have fewer */
+  LEAST_GROUP = 6,           /* waiters; the calls of a lone caller have fewer */
   GROUP_NS_A_WAITER = 50000, /* less than the CPU time of its call */
   MOST_GROUP_MS = 2
 };

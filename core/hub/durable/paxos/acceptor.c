@@ -14,6 +14,7 @@ typedef struct response {
   ph_epoch have;           /* GRANT: the epoch of the claimant's best copy, */
   uint64_t have_version;   /* and its version */
   bool wants_size;         /* GRANT: see PH_R_SIZE */
+  bool is_for_sleeper;     /* WROTE: no caller waits for it */
   size_t id_len;
   char id[];
 } response;
@@ -140,6 +141,7 @@ static int respond(ph_hub *h, ph_peer *to, const response *x, ph_key id, ph_sync
   ph_list_push(&to->responses, &later->list);
   ph__peer_busy(h, to);
   if (syncs) ph__fence(h, &h->durable.writers.responses_stored, PH_DISK, NULL);
+  if (syncs && !x->is_for_sleeper) h->storage.group.waiters++;
   return 0;
 }
 
@@ -357,6 +359,7 @@ int ph__on_patch(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   bool wakes = !patch.wake_at || patch.changes.n;
   if (!c || c->version != patch.from || (wakes ? ph__copy_load(h, c) : ph__copy_load_state(h, c)))
     return refuse(h, from, id, x.epoch);
+  x.is_for_sleeper = patch.wake_at != 0;
   int err = ph__copy_patch(h, c, &patch);
   return err ? err : respond(h, from, &x, id, sync);
 }

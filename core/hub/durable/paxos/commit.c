@@ -209,8 +209,10 @@ void ph__write_send(ph_hub *h, ph_writer *w) {
   w->head = w->tail = SIZE_MAX;
   ph_buf_deinit(&w->changes);
   w->synced = w->sync == PH_SYNC_NONE || ph__disk(h) >= 0;
-  if (ph__must_sync(h, w->sync) && !PH_BROKEN(OWN_DISK))
+  if (ph__must_sync(h, w->sync) && !PH_BROKEN(OWN_DISK)) {
     ph__fence(h, &w->stored, PH_DISK, own_disk_done);
+    if (!w->own->wake_at) h->storage.group.waiters++;
+  }
   ph__write_try_commit(h, w);
 }
 

@@ -266,6 +266,52 @@ static void nothing_is_lost_for_lack_of_memory(void **state) {
   hs_free(s);
 }
 
+static void counts(void *ctx, hs_kid *k, ph_msg *m) {
+  (void)ctx;
+  if (m->cls == PH_C_CALL)
+    ph_hub_reply(k->proc, m->ref, hs_number_msg(k->proc->sys, PH_C_REPLY, ++k->heard));
+}
+
+static void call_again(hs_call *c) {
+  int *left = c->ctx;
+  assert_int_equal(c->err, 0);
+  if (--*left > 0) hs_call_begin(c);
+}
+
+static uint64_t disk_writes(const hs *s) {
+  uint64_t writes = 0;
+  for (int i = 0; i < s->count; i++) writes += s->n[i].disk.writes;
+  return writes;
+}
+
+static bool is_answered_without_group(hs *s, void *call) {
+  for (int i = 0; i < s->count; i++)
+    assert_true(s->n[i].hub->storage.group.until <= ph_now(s->n[i].hub->env));
+  return is_answered(s, call);
+}
+
+static void many_callers_share_the_writes_of_a_fast_disk_and_one_never_waits(void **state) {
+  enum { CALLS = 2000 };
+  (void)state;
+  hs *s = world(1, 3);
+  hs_call calls[KIDS];
+  int left = CALLS;
+  uint64_t before = disk_writes(s);
+  s->hooks.message = counts;
+  for (int i = 0; i < KIDS; i++) {
+    calls[i] =
+        (hs_call){.s = s, .node = i % 3, .id = i, .number = 1, .over = call_again, .ctx = &left};
+    hs_call_begin(&calls[i]);
+  }
+  for (int i = 0; i < KIDS; i++) assert_true(hs_until(s, is_answered, &calls[i], 60000));
+  assert_in_range(disk_writes(s) - before, 1, CALLS / 4);
+  hs_ms(s, 2);
+  left = 50;
+  hs_call_begin(&calls[0]);
+  assert_true(hs_until(s, is_answered_without_group, &calls[0], 60000));
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(each_node_that_is_missed_has_to_be_back_or_forgotten),
@@ -278,6 +324,7 @@ int main(void) {
       cmocka_unit_test(an_acknowledged_start_is_on_disk),
       cmocka_unit_test(a_new_member_is_on_the_disks_of_others_before_it_works),
       cmocka_unit_test(a_hub_that_is_idle_writes_nothing),
+      cmocka_unit_test(many_callers_share_the_writes_of_a_fast_disk_and_one_never_waits),
       cmocka_unit_test(nothing_is_lost_for_lack_of_memory),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
