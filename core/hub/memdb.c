@@ -57,6 +57,10 @@ static uint64_t draw(ph_memdb *db, uint64_t below) {
 
 /* ---- The server */
 
+bool ph_memdb_contains(const ph_memdb *db, ph_key text) {
+  return ph__memdb_contains(&db->tables, text);
+}
+
 int ph_memdb_execute(ph_memdb *db, uint64_t identity, ph_key request, ph_buf *reply) {
   return ph__memdb_execute(&db->tables, identity, request, reply);
 }

@@ -41,6 +41,8 @@ ph_memdb *ph_memdb_new(const ph_env *env, uint64_t seed);
 void ph_memdb_free(ph_memdb *db);                  /* after its connections; NULL is allowed */
 ph_memdb_faults *ph_memdb_faults_of(ph_memdb *db); /* to be changed at once */
 
+bool ph_memdb_contains(const ph_memdb *db, ph_key text); /* in any state or record */
+
 /* The identity of a hub in the database with this name. */
 uint64_t ph_memdb_identity(ph_key name, ph_key hub);
 /* Executes a request at once, with no faults but those of rows. PH_EMALFORMED, PH_EREFUSED. Aborts

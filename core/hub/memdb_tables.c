@@ -64,6 +64,21 @@ static void emit(call *c, ph_db_row row) {
   c->row_count++;
 }
 
+static bool contains(ph_key bytes, ph_key text) {
+  return memmem(bytes.p, bytes.n, text.p, text.n) != NULL;
+}
+
+bool ph__memdb_contains(const ph_memdb_tables *t, ph_key text) {
+  PH_EACH(const entry, e, &t->entries, list) {
+    ph_index_iter it = {0};
+    if (contains(key_of(e->state), text)) return true;
+    for (const ph_keyed_record *x; (x = ph__keyed_next(&e->records, &it));)
+      if (contains((ph_key){x->key, x->key_len}, text) || contains(ph__record_value(x), text))
+        return true;
+  }
+  return false;
+}
+
 /* ---- Faults */
 
 bool ph_memdb_set_row(ph_memdb_faults *faults, ph_key id, ph_memdb_row condition) {

@@ -15,6 +15,7 @@ typedef struct ph_memdb_tables {
 
 void ph__memdb_tables_init(ph_memdb_tables *t, const ph_env *env);
 void ph__memdb_tables_deinit(ph_memdb_tables *t);
+bool ph__memdb_contains(const ph_memdb_tables *t, ph_key text);
 int ph__memdb_execute(ph_memdb_tables *t, uint64_t hub, ph_key request,
                       ph_buf *reply) PH_MUST_CHECK;
 

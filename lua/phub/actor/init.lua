@@ -102,8 +102,19 @@ function actor.trace_id()
   return span and span.trace_id or nil
 end
 
---- Ends the actor, with its state and timers, when the method returns.
-function actor.delete() context.expect "delete".is_deleted = true end
+local DELETE_RULES = { erase = schema.boolean }
+
+--- Ends the actor, with its state and timers, when the method returns. `erase` also removes its earlier replies.
+---@param ... { erase?: boolean }  the options. With a named parameter, `Type.close = actor.delete` would be refused
+function actor.delete(...)
+  local instance, options = context.expect "delete", ...
+  local has_options = type(options) == "table" and options ~= instance.fields and options ~= actor -- or it is a `self`
+  if has_options then
+    mistakes.check_options("actor.delete", options, DELETE_RULES)
+    if options.erase then once.erase() end
+  end
+  instance.is_deleted = true
+end
 
 --- One of the collections that the type's option `rows` declares: an ordered map that is saved with the method.
 ---@param name string

@@ -154,6 +154,18 @@ function requests.delete(id, life, ms)
   return send(id, { op = "delete", life = life }, ms)
 end
 
+--- The same as an erasure. The stop of an undeclared actor leaves no key.
+---@param id string
+---@param life string
+---@param ms number
+---@return "done"|"gone"|"new"|nil, phub.error?
+function requests.erase(id, life, ms)
+  local _, err = once.permit_erasure(HUB)
+  if err then return nil, err end
+  if not registry.parse_id(id) and not core.get_pid(HUB, id) then return delete_undeclared(id, life, ms) end
+  return send(id, { op = "erase", life = life }, ms)
+end
+
 --- Passes an envelope `stage`, `compare` or `restore` on.
 ---@param id string
 ---@param fields table
@@ -168,14 +180,14 @@ function requests.restore(id, fields, ms)
   return send(calls.spec(def, name), fields, ms)
 end
 
----@param request "inspect"|"check_call"|"call"|"delete"|"restore"
+---@param request "inspect"|"check_call"|"call"|"delete"|"erase"|"restore"
 ---@param ... any
 ---@return any, phub.error?
 function repair.answer(request, ...)
   if not core.is_alive(HUB) then return nil, core.error("not_alive", "no actors run on " .. core.node_self()) end
   local result, err = requests[request](...)
   if not err or err.code ~= "no_child" then return result, err end
-  local is_certain = (request == "call" or request == "delete") and not core.once_is_stopping(HUB)
+  local is_certain = (request == "call" or request == "delete" or request == "erase") and not core.once_is_stopping(HUB)
   if is_certain then return "gone" end
   return nil, core.error("again", err.message)
 end

@@ -4,8 +4,10 @@
 -- receipt, the casts or the removal of the journal together with the state from before the callback.
 local core = require "phub.core"
 local ending = require "phub.once.ending"
+local erasure = require "phub.once.erasure"
 local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
+local keys = require "phub.once.delivery.keys"
 local outbox = require "phub.once.delivery.outbox"
 local records = require "phub.once.base.records"
 local values = require "phub.once.base.values"
@@ -77,7 +79,7 @@ local function put_effects(self, run)
   if self.journal and self.journal.head.error then self:log("info", "has completed its suspended callback") end
   journal.remove(self)
   if run.records then records.put(self, run.records) end
-  if run.ends and self.exactly_once then return ending.begin(self, { reason = run.reason }) end
+  if run.ends and self.exactly_once then return ending.begin(self, { reason = run.reason, erasure = run.erasure }) end
 end
 
 -- A caller without a receipt would learn of the exit only when the process has nothing left to do.
@@ -98,6 +100,29 @@ local function send_effects(self, run, has_changed, terminate)
   if run.is_stopping then return core.stopping(run.reason) end
 end
 
+-- The receipt is saved with the end of the state, but the answer waits until nothing is left that a backup could find.
+local function perform_erasure(self, run)
+  local state, message, from = self.state, run.message, run.message.from
+  local has_receipt = type(from) == "table"
+  if has_receipt and from.key then
+    from.key = keys.digest_of(from.key)
+    run.erasure.spares = from.key
+  end
+  if has_receipt then inbox.conclude(self, message, run.outcome) end
+  local terminate = put_effects(self, run)
+  self:save(ending.NO_STATE)
+  self.host.run_saved(state)
+  self.saved_by = "callback"
+  erasure.complete(self)
+  if run.caller then
+    core.server_reply(run.caller, { outcome = run.outcome, holder = message.sender and self.pid })
+  elseif from and not has_receipt then
+    reply_to(self, from, run.outcome)
+  end
+  self:flush()
+  return send_effects(self, run, true, terminate)
+end
+
 --- Returns the result of gen_server.stopping if the process has to exit.
 ---@param self phub.once.instance
 ---@param run phub.once.run
@@ -105,15 +130,16 @@ end
 ---@param has_changed boolean  the state, a timer or a record of the host
 ---@return table?
 function commit.perform(self, run, packed, has_changed)
-  local state = self.state
+  local state, is_marked = self.state, run.is_marked
   self:enter "finishing"
+  if is_marked and run.erasure then return perform_erasure(self, run) end
   if not self.exactly_once and run.ends then core.once_announce_end() end
   answer(self, run, has_changed)
-  local terminate = run.is_marked and put_effects(self, run)
+  local terminate = is_marked and put_effects(self, run)
   self:save(packed)
   self.host.run_saved(state)
   self.saved_by = "callback"
-  if run.is_marked then return send_effects(self, run, has_changed, terminate) end
+  if is_marked then return send_effects(self, run, has_changed, terminate) end
   if has_changed then ending.report_change(self) end
 end
 

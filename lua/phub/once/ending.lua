@@ -4,6 +4,7 @@ local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local inbox = require "phub.once.delivery.inbox"
 local instances = require "phub.once.base.instance"
+local keys = require "phub.once.delivery.keys"
 local lives = require "phub.once.base.lives"
 local outbox = require "phub.once.delivery.outbox"
 local records = require "phub.once.base.records"
@@ -14,6 +15,7 @@ local ending = {}
 ---@class phub.once.ended
 ---@field reason any
 ---@field stopped? true  on request: the keys are given up, and a message with a spec starts the next child
+---@field erasure? phub.once.erasure  while one is incomplete
 ---@field cause? integer  of the stop_child that has asked
 ---@field successor? { spec: integer, after?: integer }  the hash of the next child's spec, and the start that has to end first
 
@@ -46,9 +48,9 @@ function ending.report_change(self)
 end
 
 -- The host names the children that exist only for this state, such as the tasks of an actor.
-local function cancel_dependants(self)
+local function cancel_dependants(self, erases)
   if not core.once_saved_record(self.pid, records.INCARNATION) then return end
-  for _, id in ipairs(self.host.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id)) end
+  for _, id in ipairs(self.host.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id, erases)) end
 end
 
 ending.cancel_dependants = cancel_dependants
@@ -59,7 +61,8 @@ ending.cancel_dependants = cancel_dependants
 ---@return function
 function ending.begin(self, ended)
   local state, terminate = self.state, not self.ended and self.module.terminate
-  cancel_dependants(self)
+  cancel_dependants(self, ended.erasure ~= nil)
+  if ended.erasure and self.clock then keys.expect_digests(self) end
   if self.is_cancelled then self:put(instances.CANCELLED, nil) end
   self.ended, self.is_cancelled = ended, nil
   self:put(instances.ENDED, ended)

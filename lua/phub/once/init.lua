@@ -10,6 +10,7 @@ local control = require "phub.once.control"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local due_times = require "phub.once.replay.due_times"
+local erasure = require "phub.once.erasure"
 local formats = require "phub.once.replay.formats"
 local hosts = require "phub.once.base.host"
 local instances = require "phub.once.base.instance"
@@ -108,6 +109,9 @@ function once.is_marker_undecided(name)
   local is_answered = run.markers ~= nil and run.markers[name] ~= nil
   return run.phase == "executing" and not (is_answered or waits.is_retracing())
 end
+
+once.erase = erasure.request
+once.permit_erasure = erasure.permit
 
 -- ---- Tasks
 

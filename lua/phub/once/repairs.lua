@@ -4,6 +4,7 @@
 -- `restore` that has waited behind a suspended callback does nothing, since its sender has given up.
 local core = require "phub.core"
 local ending = require "phub.once.ending"
+local erasure = require "phub.once.erasure"
 local instances = require "phub.once.base.instance"
 local lives = require "phub.once.base.lives"
 local records = require "phub.once.base.records"
@@ -60,6 +61,25 @@ function repairs.delete(self, envelope, caller)
   core.server_reply(caller, { result = "done" })
   local terminate = ending.begin(self, { reason = "normal" })
   self:save(ending.NO_STATE)
+  terminate()
+end
+
+--- The same as an erasure, which also applies to what a plain deletion of that life has left.
+---@param self phub.once.instance
+---@param envelope { life: string }
+---@param caller phub.ref
+function repairs.erase(self, envelope, caller)
+  local life, err = lives.of_instance(self, LOOKUP_MS)
+  if life then err = select(2, erasure.permit(self.hub)) end
+  if err then return answer(self, caller, nil, err) end
+  local had_state = has_state(self)
+  if life ~= envelope.life then return answer(self, caller, had_state and "new" or "gone") end
+  local ended = self.ended or { reason = "normal" }
+  ended.erasure = {}
+  local terminate = ending.begin(self, ended)
+  self:save(ending.NO_STATE)
+  erasure.complete(self)
+  answer(self, caller, had_state and "done" or "gone")
   terminate()
 end
 

@@ -3,6 +3,7 @@ local callback = require "phub.once.callback"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
+local erasure = require "phub.once.erasure"
 local expiry = require "phub.once.delivery.expiry"
 local formats = require "phub.once.replay.formats"
 local hosts = require "phub.once.base.host"
@@ -76,6 +77,10 @@ function operations.release(self, envelope) inbox.release(self, envelope.id) end
 function operations.needs(self, envelope, caller) reply_now(self, caller, self.outbox.casts[envelope.id] ~= nil) end
 
 local function answer_again(self, envelope, caller, receipt)
+  if not receipt.digest then
+    local outcome = values.failure("refused", "this request has run before the actor was erased", "erased")
+    return reply_now(self, caller, { outcome = outcome })
+  end
   local is_same = receipt.digest == values.digest(envelope.body) or receipt.digest == values.old_digest(envelope.body)
   if not is_same then
     local outcome = values.failure("key_reused", "this key was used for another message: give each request its own key")
@@ -131,6 +136,7 @@ function operations.succeed(self, envelope, caller)
 end
 
 operations.delete = repairs.delete
+operations.erase = repairs.erase
 operations.stage = repairs.stage
 operations.compare = repairs.compare
 
@@ -228,6 +234,7 @@ local function resume(self, name)
   assert(name == "save", "an exactly_once child has got a message before its journal was read")
   if dry.examiner then examine(self, dry.examiner) end
   if self.journal then return callback.replay(self) end
+  if self.ended and self.ended.erasure then return erasure.complete(self) end
   if core.once_has_state() then return end
   self.saved_by = "init"
   save(self)

@@ -189,6 +189,14 @@ static int method_database_faults(lua_State *L) {
   return 0;
 }
 
+/* database_contains(text) -> boolean */
+static int method_database_contains(lua_State *L) {
+  ph_key text;
+  text.p = luaL_checklstring(L, 2, &text.n);
+  lua_pushboolean(L, ph_memdb_contains(check(L)->database, text));
+  return 1;
+}
+
 /* database_row(id, condition) -> false if too many rows are bad */
 static int method_database_row(lua_State *L) {
   static const char *const names[] = {"healthy",   "locked",     "failing",
@@ -308,6 +316,7 @@ static const luaL_Reg methods[] = {{"begin", method_begin},
                                    {"close", method_close},
                                    {"database_link", method_database_link},
                                    {"database_faults", method_database_faults},
+                                   {"database_contains", method_database_contains},
                                    {"database_row", method_database_row},
                                    {"__gc", method_close},
                                    {NULL, NULL}};

@@ -18,6 +18,7 @@ local keys = {}
 ---@field last? integer  only with sleep_after: no key expires later, unless 0.4.0 has stored it
 ---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
 ---@field is_suspended? true  the child was suspended at `now`
+---@field has_digests? true  an erasure has stored keys under their digests
 
 local FAILED_START = "F" -- a record that the hub writes: see ph__once_note_failed_start
 local HOUR = 3600000
@@ -29,6 +30,10 @@ local STEPS_PER_PERIOD = 8 -- in which `last` advances, so that few calls have t
 local EARLY_WAKE_MS = 2000 -- a database wakes a sleeper up to a second before its time
 local LATE_WAKE_MS = 5000
 local SLEEP_PER_MARGIN = 64 -- the uptime lags, and each deploy takes a little from it
+
+local DIGEST_PREFIX, DIGEST_BYTES = "\0sha256", 16
+-- 0.5.0 would overlook digests, and run their calls again. With this text as its wall time, it cannot start the child.
+local NEEDS_0_6 = "erased keys need phub 0.6.0"
 
 -- ---- The clock
 
@@ -56,6 +61,7 @@ local function restart_clock(self, since)
   clock.ends = clock.now + clock.period
   clock.is_suspended = nil
   clock.process, clock.at, clock.wall = nil, nil, nil -- by these, 0.5.0 would add time of its own
+  if clock.has_digests then clock.wall = NEEDS_0_6 end
   self:put(instances.CLOCK, clock)
   demand_uptime(self)
 end
@@ -223,14 +229,37 @@ end
 
 -- ---- Records
 
---- Looks a key up.
+--- The name under which an erasure keeps a key.
+---@param key string
+---@return string
+function keys.digest_of(key) return DIGEST_PREFIX .. core.digest("sha256", key):sub(1, DIGEST_BYTES) end
+
+---@param name string
+---@return boolean
+function keys.is_digest(name)
+  return #name == #DIGEST_PREFIX + DIGEST_BYTES and name:sub(1, #DIGEST_PREFIX) == DIGEST_PREFIX
+end
+
+--- Makes lookups try digests too, atomically with the next save.
+---@param self phub.once.instance  with a clock
+function keys.expect_digests(self)
+  self.clock.has_digests = true
+  self.clock.wall = NEEDS_0_6
+  self:put(instances.CLOCK, self.clock)
+end
+
+--- Looks a key up. The receipt of an erased key has no `digest`.
 ---@param self phub.once.instance
 ---@param key string
 ---@return "found"|"absent"|"unreadable"  absent: also if it has expired. unreadable: the instance has lost its register
 ---@return phub.once.receipt?  if it was found
 function keys.find(self, key)
-  if not self.clock then return "absent" end
+  local clock = self.clock
+  if not clock then return "absent" end
   local receipt = self.open_keys[key] or core.once_saved_record(self.pid, instances.KEY .. key)
+  if clock.has_digests and receipt == nil then
+    receipt = core.once_saved_record(self.pid, instances.KEY .. keys.digest_of(key))
+  end
   if not receipt then return receipt == false and "unreadable" or "absent" end
   if receipt[1] then receipt = { expires = receipt[1], digest = receipt[2], outcome = { reply = receipt[3] } } end
   if receipt.expires <= proven_time(self) then return "absent" end

@@ -1,0 +1,92 @@
+-- Erasure: an end of the state after which the child keeps no earlier reply, and no text of a key.
+--
+-- The commit that ends the state notes the erasure in its `ended` record. Further commits replace the keys by their
+-- digests. The server handles no message until the last one, also after a restart, and only then answers.
+local ask = require "phub.peer.ask"
+local core = require "phub.core"
+local dry = require "phub.once.base.dry"
+local ending = require "phub.once.ending"
+local instances = require "phub.once.base.instance"
+local keys = require "phub.once.delivery.keys"
+local records = require "phub.once.base.records"
+local release = require "phub.internal.release"
+
+local erasure = {}
+
+---@class phub.once.erasure
+---@field spares? string  the digest of the erasing call's key, which keeps its reply
+
+local SETTLE_MS, POLL_MS, ASK_MS = 3000, 50, 5000
+local KEYS_PER_SCAN, KEYS_PER_COMMIT = 4096, 500
+
+--- Ends the upgrade from 0.5.0, which cannot read erased keys. Waits briefly for a node that has yet to meet its cluster.
+---@param hub string
+---@return true?
+---@return phub.error?
+function erasure.permit(hub)
+  local deadline = core.now() + SETTLE_MS
+  while not release.require(hub, release.V0_6) do
+    if release.has_members_before(hub, release.V0_6) or core.now() >= deadline then
+      return nil, core.error("old_members", "nothing can be erased until all members are known to run phub 0.6.0")
+    end
+    core.sleep(POLL_MS)
+  end
+  return true
+end
+
+--- Makes the end of the state an erasure. Only for a callback that ends it. Raises `old_members`.
+function erasure.request()
+  if dry.examiner then return end
+  local self = core.once_instance(core.self())
+  core.once_intercept(false) -- a journal must not record the wait
+  local _, err = erasure.permit(self.hub)
+  core.once_intercept(true)
+  if err then error(err, 0) end
+  self.run.erasure = {}
+end
+
+---@param self phub.once.instance
+---@param key string
+local function erase_key(self, key)
+  local record = core.once_saved_record(self.pid, instances.KEY .. key)
+  local digest = keys.is_digest(key) and key or keys.digest_of(key)
+  if digest ~= key then self:put(instances.KEY .. key, nil) end
+  if not record or digest == self.ended.erasure.spares then return end
+  self:put(instances.KEY .. digest, { record[1] or record.expires })
+end
+
+-- The oldest keys come first, so a key that was used again replaces its expired digest.
+---@param self phub.once.instance
+local function erase_keys(self)
+  local queue, cursor = core.once_key_queue(), 0
+  while cursor do
+    cursor = select(3, core.once_scan_keys(self.pid, queue, KEYS_PER_SCAN, math.maxinteger, cursor))
+    core.yield()
+  end
+  repeat
+    local slice, left = core.once_take_keys(self.pid, queue, KEYS_PER_COMMIT)
+    for _, key in ipairs(slice) do erase_key(self, key) end
+  until left == 0 or not self:checkpoint()
+  self.sweep = nil -- its queue has the former names
+end
+
+-- Asks all nodes to drop what they have cached of the child, after the commit. Caches also expire by themselves.
+---@param self phub.once.instance
+local function announce(self)
+  local question = { "forget_erased", self.hub, self.id }
+  core.spawn(function() ask.all(question, ASK_MS) end)
+end
+
+--- Removes what the saved end of the state has left.
+---@param self phub.once.instance
+function erasure.complete(self)
+  announce(self)
+  if not ending.is_needed(self) then return end -- all records end with the register
+  records.remove_leftovers(self)
+  erase_keys(self)
+  self.ended.erasure = nil
+  self:put(instances.ENDED, self.ended)
+  self:flush()
+end
+
+return erasure

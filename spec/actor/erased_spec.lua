@@ -1,0 +1,165 @@
+-- actor.delete { erase = true }, in simulated time. repairs_spec.lua searches real storages.
+local actor = require "phub.actor"
+local core = require "phub.core"
+local folders = require "spec.support.folders"
+local hidden_actors = require "spec.support.hidden_actors"
+local phub = require "phub"
+local testing = require "phub.testing"
+
+local MARK, LIFETIME_MS = "Quince Lane", 120000
+local STORAGES = { directories = folders.new, PostgreSQL = function() return "postgresql://simulated" end }
+
+local function serve(storage)
+  local Customer = actor("customer", { rows = { notes = {} }, history = 5, sleep_after = 5000 })
+  function Customer:move(address)
+    self.address = address
+    actor.rows "notes":append(address)
+    return address
+  end
+  function Customer:get() return self.address or "nothing" end
+  function Customer:fail() error(self.address) end
+  function Customer.locate() return tonumber(phub.node.self():match "%d+") end
+  function Customer:close(options)
+    actor.delete(options)
+    return self.address and "farewell" or "nobody"
+  end
+  Customer.drop = actor.delete
+  function Customer:begin(task) actor.task(task, self.address) end
+  function Customer.tasks.crash(_, address)
+    actor.step("mail", function() return address end)
+    error "a bug"
+  end
+  function Customer.tasks.spread(_, address) actor.map("crash", { address }) end
+  if not storage:find "^postgresql:" then storage = storage .. "/" .. phub.node.self():match "%d+" end
+  actor.start { cluster_size = 3, storage = storage }
+end
+
+-- Returns the result, or the reason of a refusal, or the error as text.
+local function call(key, method, ...)
+  local ann = actor "customer"("ann", { key = key, key_lifetime = key and LIFETIME_MS, timeout = 60000 })
+  local result, err = ann[method](ann, ...)
+  return result or core.text(err.reason or err)
+end
+
+local function move_often(count)
+  local calls = {}
+  for i = 1, count do calls[i] = require "phub.find.task".spawn(call, MARK .. i, "move", MARK) end
+  _G.assert(phub.future.all(calls))
+end
+
+for kind, new_storage in pairs(STORAGES) do
+  describe("an erasure with " .. kind, function()
+    local cluster, node, storage
+
+    local function erase(key) return node:run(call, key, "close", { erase = true }) end
+
+    local function is_stored()
+      if kind == "PostgreSQL" then return cluster.world:database_contains(MARK) end
+      for number = 1, 3 do cluster[number]:run(function() core.hub_verify "actors" end) end
+      cluster:sleep(2000)
+      for number = 1, 3 do
+        local path = ("%s/%d/hub.db"):format(storage, number)
+        if (folders.read(path) .. folders.read(path .. "-wal")):find(MARK, 1, true) then return true end
+      end
+      return false
+    end
+
+    before_each(function()
+      local place = new_storage()
+      storage = place
+      cluster = testing.cluster { nodes = 3, timeout = 900000, setup = function() serve(place) end }
+      node = cluster[1]
+    end)
+
+    after_each(function()
+      cluster:close()
+      folders.remove()
+    end)
+
+    it("removes replies, errors and the text of keys, which a plain deletion keeps", function()
+      node:run(call, MARK, "move", MARK)
+      assert.matches(MARK, node:run(call, "fail", "fail"))
+      assert.matches("unknown option", node:run(call, nil, "close", { erased = true }))
+      assert.is_true(node:run(call, nil, "drop"))
+      assert.equal(MARK, node:run(call, MARK, "move", MARK))
+      assert.is_true(is_stored())
+      assert.equal("nobody", erase("erase " .. MARK))
+      assert.is_false(is_stored())
+      assert.equal("erased", node:run(call, MARK, "move", MARK))
+      assert.equal("erased", node:run(call, "fail", "fail"))
+      assert.is_nil(node:run(function() return require "phub.inspect.answers".status(1000).errors end))
+    end)
+
+    it("keeps its own reply and the refusals through later lives, until the keys expire", function()
+      node:run(call, "first", "move", MARK)
+      assert.equal("farewell", erase "erase")
+      cluster:sleep(20000)
+      node:run(call, "second", "move", "Walnut Way")
+      assert.equal("farewell", erase "erase")
+      assert.equal("erased", node:run(call, "first", "move", MARK))
+      assert.equal("Walnut Way", node:run(call, nil, "get"))
+      assert.equal("farewell", erase())
+      for _, key in ipairs { "first", "second", "erase" } do assert.equal("erased", node:run(call, key, "get")) end
+      cluster:sleep(3 * LIFETIME_MS)
+      assert.is_nil(node:run(function() return (phub.child_lookup("actors", "customer:ann")) end))
+      assert.equal(MARK, node:run(call, "first", "move", MARK))
+    end)
+
+    it("answers if it leaves no child", function()
+      node:run(call, nil, "move", MARK)
+      assert.equal("farewell", erase())
+      assert.is_false(is_stored())
+    end)
+
+    it("reaches the rows that a former owner has cached", function()
+      node:run(call, "move", "move", MARK:rep(5000))
+      local owner = cluster[node:run(call, nil, "locate")]
+      owner:stop()
+      owner:start()
+      cluster:sleep(20000)
+      erase()
+      cluster:sleep(2000)
+      assert.is_false(is_stored())
+    end)
+
+    it("ends tasks and items that are suspended after an effect", function()
+      node:run(call, nil, "move", MARK)
+      node:run(call, nil, "begin", "crash")
+      node:run(call, nil, "begin", "spread")
+      cluster:sleep(3000)
+      assert.equal(4, #node:run(hidden_actors.ids))
+      erase()
+      cluster:sleep(30000)
+      assert.same({}, node:run(hidden_actors.describe))
+      assert.is_false(is_stored())
+    end)
+
+    it("is completed by the next instance after a crash", function()
+      node:run(move_often, 1600)
+      local number = node:run(call, nil, "locate")
+      cluster:slow(5, 10)
+      cluster[number]:run(function()
+        local pid = phub.get_pid("actors", "customer:ann")
+        phub.process.spawn(call, "erase", "close", { erase = true })
+        while core.once_saved_record(pid, "k" .. MARK .. 1) do phub.process.sleep(1) end
+        _G.assert(core.once_saved_record(pid, "E").erasure, "the erasure is complete already")
+      end)
+      cluster[number]:kill()
+      cluster[number]:start()
+      assert.equal("farewell", erase "erase")
+      for i = 1, 1600, 123 do assert.equal("erased", node:run(call, MARK .. i, "move", MARK)) end
+      cluster:sleep(150000) -- the node may have cached its old copy after the erasure
+      assert.is_false(is_stored())
+    end)
+  end)
+end
+
+describe("the erased keys that 0.6.0 has stored", function()
+  it("are refused, except for that of the erasure", function()
+    local SAMPLES = "spec/support/stored-erased/"
+    local cluster <close> =
+      testing.cluster { nodes = 1, actors = SAMPLES .. "app.lua", from = SAMPLES .. "backup.phub" }
+    assert.equal("erased", cluster[1]:run(call, "move", "move", MARK))
+    assert.equal("farewell", cluster[1]:run(call, "erase", "erase"))
+  end)
+end)
