@@ -54,31 +54,49 @@ function bulk.confirm(given, question)
   return false
 end
 
---- Calls fn for each item, until one call returns true.
----@param activity string  for the progress
----@param items any[]
+--- Returns a function that writes a formatted note, at most once a second.
+---@return fun(format: string, ...: any)
+function bulk.progress()
+  local reports_at = core.now() + PROGRESS_MS
+  return function(format, ...)
+    if core.now() < reports_at then return end
+    reports_at = core.now() + PROGRESS_MS
+    bulk.note(format:format(...))
+  end
+end
+
+--- Calls fn for the first `count` items of a source, until one call returns true.
+---@param activity? string  for the progress
+---@param count integer
+---@param take fun(number: integer): any
 ---@param concurrency integer
 ---@param fn fun(item: any): boolean?
-function bulk.each(activity, items, concurrency, fn)
+function bulk.stream(activity, count, take, concurrency, fn)
   local taken, done, is_stopped = 0, 0, false
-  local reports_at = core.now() + PROGRESS_MS
+  local report = bulk.progress()
   local function work()
-    while taken < #items and not is_stopped do
+    while taken < count and not is_stopped do
       taken = taken + 1
-      if fn(items[taken]) then is_stopped = true end
+      if fn(take(taken)) then is_stopped = true end
       done = done + 1
-      if core.now() >= reports_at then
-        reports_at = core.now() + PROGRESS_MS
-        bulk.note(("%s: %d of %d"):format(activity, done, #items))
-      end
+      if activity then report("%s: %d of %d", activity, done, count) end
     end
   end
   local workers = {}
-  for i = 1, math.min(concurrency, #items) do
+  for i = 1, math.min(concurrency, count) do
     workers[i] = future.new()
     core.spawn(function() workers[i]:resolve { xpcall(work, debug.traceback) } end)
   end
   for _, worker in ipairs(workers) do assert(table.unpack((assert(worker:await(math.huge))))) end
+end
+
+--- The same for a list.
+---@param activity? string
+---@param items any[]
+---@param concurrency integer
+---@param fn fun(item: any): boolean?
+function bulk.each(activity, items, concurrency, fn)
+  bulk.stream(activity, #items, function(number) return items[number] end, concurrency, fn)
 end
 
 --- True while the command has no connection to a node.

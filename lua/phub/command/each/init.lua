@@ -6,6 +6,7 @@ local conditions = require "phub.command.conditions"
 local core = require "phub.core"
 local jobs = require "phub.command.each.job"
 local link = require "phub.command.link"
+local lists = require "phub.command.each.list"
 local method = require "phub.command.method"
 local out = require "phub.command.print"
 local selection = require "phub.command.each.selection"
@@ -40,11 +41,11 @@ local function check_argument(word)
   return word .. " looks like a condition: put it before --call, or after -- if it is an argument"
 end
 
-local function confirm(given, call, items)
-  local ids = {}
-  for i = 1, math.min(#items, NAMED) do ids[i] = items[i].id end
-  if #items > NAMED then table.insert(ids, "...") end
-  bulk.note(("%s: %s"):format(bulk.counted(#items, "actor"), table.concat(ids, ", ")))
+local function confirm(given, job, take)
+  local ids, call, count = {}, job.call, job.counts.open
+  for i = 1, math.min(count, NAMED) do ids[i] = take().id end
+  if count > NAMED then table.insert(ids, "...") end
+  bulk.note(("%s: %s"):format(bulk.counted(count, "actor"), table.concat(ids, ", ")))
   if not call then return bulk.confirm(given, "Delete each, with its rows, timers and tasks?") end
   return bulk.confirm(given, ("Call %s(%s) on each?"):format(call[1], table.concat(call, ", ", 2)))
 end
@@ -65,8 +66,7 @@ local function resume_hint(given, job)
 end
 
 local function report(given, job, failures)
-  local counts = { total = #job.items, done = 0, gone = 0, new = 0, refused = 0, open = 0 }
-  for _, item in ipairs(job.items) do counts[item.outcome or "open"] = counts[item.outcome or "open"] + 1 end
+  local counts = job.counts
   local parts = { ("%d of %s %s"):format(counts.done, bulk.counted(counts.total, "actor"),
     job.call and "called" or "deleted") }
   for _, part in ipairs(SUMMARY) do
@@ -77,11 +77,12 @@ local function report(given, job, failures)
   return counts.open + counts.refused > 0 and command.NO or command.DONE
 end
 
-local function perform(session, job, items)
-  local problem = jobs.open(job)
-  if problem then return fail(problem) end
+local function perform(session, job)
+  local file <close>, problem = io.open(job.path, "rb")
+  problem = problem or jobs.open(job)
+  if not file or problem then return fail(problem) end
   local _ <close> = job.file
-  return report(session.given, job, work.perform(session, job, items))
+  return report(session.given, job, work.perform(session, job, jobs.open_items(job, file)))
 end
 
 -- A node that was starting when the command connected has had no id yet, so this asks again.
@@ -110,18 +111,16 @@ local function keep_to_cluster_of(session, job)
 end
 
 local function resume(session)
-  local job, problem = jobs.read(session.given.resume)
+  local file <close>, unopened = io.open(session.given.resume, "rb")
+  if not file then return fail(unopened) end
+  local job, problem = jobs.read(session.given.resume, file)
   if job then problem = work.expiry(job) or keep_to_cluster_of(session, job) end
   if not job or problem then return fail(problem) end
   if not job.cluster then
     out.complain(("warning: %s does not name its cluster, like the files of phub 0.5.0"):format(job.path))
   end
-  local open = {}
-  for _, item in ipairs(job.items) do
-    if not item.outcome then table.insert(open, item) end
-  end
-  if open[1] and not confirm(session.given, job.call, open) then return command.NO end
-  return perform(session, job, open)
+  if job.counts.open > 0 and not confirm(session.given, job, jobs.open_items(job, file)) then return command.NO end
+  return perform(session, job)
 end
 
 local function begin(session)
@@ -131,20 +130,22 @@ local function begin(session)
   if not where then return command.misused(problem --[[@as string]]) end
   local plan, err = require "phub.find.query".plan(given[1], { where = where, select = {} })
   if not plan then return command.misused(assert(err).message) end
-  local items, failure = selection.list(session, plan, words)
-  if not items then return command.failed(assert(failure)) end
-  local job = { key = ("%016x"):format(((">i8"):unpack(core.random_bytes(8)))), call = given.call, items = items }
-  if not items[1] then return report(given, job, {}) end
+  local key = ("%016x"):format(((">i8"):unpack(core.random_bytes(8))))
+  local path = given.file or ("phub-each-%s.txt"):format(key)
+  local list <close> = lists.new(path)
+  local failure = selection.fill(session, plan, words, list)
+  if failure then return command.failed(failure) end
+  local job = jobs.new(path, key, given.call, list.count)
+  if list.count == 0 then return report(given, job, {}) end
   problem = keep_to_cluster_of(session, job)
   if problem then return fail(problem) end
-  if not confirm(given, job.call, items) then return command.NO end
+  if not confirm(given, job, list:items()) then return command.NO end
   job.cluster = given.cluster
   job.time = os.time()
-  job.path = given.file or ("phub-each-%s.txt"):format(job.key)
-  problem = jobs.create(job)
+  problem = jobs.create(job, list)
   if problem then return fail(problem .. "; nothing was changed. Choose another place with --file") end
   bulk.note("if this is interrupted, " .. resume_hint(given, job))
-  local code = perform(session, job, items)
+  local code = perform(session, job)
   if code == command.DONE and not given.file then os.remove(job.path) end
   return code
 end

@@ -59,14 +59,14 @@ local function act(session, job, item)
   return err.rolled_back and "failed" or nil, err
 end
 
---- Acts on these items, and prints each failure.
+--- Acts on the open items, and prints each failure.
 ---@param session phub.each.session
 ---@param job phub.each.job
----@param items phub.each.item[]
----@return { id: string, code: string, error: string }[] failures
+---@param items fun(): phub.each.item?
+---@return { id: string, code: string, error: string }[] failures  only with --json
 function work.perform(session, job, items)
   local failures, obstacle = {}, nil
-  bulk.each(job.call and "calling" or "deleting", items, session.concurrency, function(item)
+  bulk.stream(job.call and "calling" or "deleting", job.counts.open, items, session.concurrency, function(item)
     obstacle = obstacle or work.expiry(job)
     if obstacle then return true end
     local outcome, err = act(session, job, item)
@@ -74,7 +74,7 @@ function work.perform(session, job, items)
     if outcome == "new" then bulk.note(item.id .. " was created again, and stays") end
     if not err then return false end
     out.complain(("%s: %s"):format(item.id, tostring(err)))
-    table.insert(failures, { id = item.id, code = err.code, error = tostring(err) })
+    if session.given.json then table.insert(failures, { id = item.id, code = err.code, error = tostring(err) }) end
     return bulk.is_cluster_down(err)
   end)
   if obstacle then out.complain(obstacle) end
