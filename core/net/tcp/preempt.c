@@ -24,6 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "net/tcp/sampling.h"
 #include "net/tcp/tcp_int.h"
 
 enum {
@@ -56,6 +57,7 @@ static IN_THREAD pid_t thread_id;
 /* ---- the handler ---- */
 
 static struct sigaction before;
+static char sample_mark; /* its address is the value of a sampling timer's signal */
 
 static void pass_on(int signum, siginfo_t *info, void *context) {
   if (before.sa_flags & SA_SIGINFO)
@@ -68,10 +70,11 @@ static void on_signal(int signum, siginfo_t *info, void *context) {
   int saved = errno;
   ph__preempt *p = here;
   uint64_t asked = p ? atomic_exchange(&p->asked, 0) : 0;
-  if (!asked)
-    pass_on(signum, info, context);
-  else if (asked == LOAD(p->slice))
-    p->interrupt(p->ctx);
+  /* Two pending signals may arrive as one, so a sample serves `asked` too. */
+  bool is_sample = info && info->si_code == SI_TIMER && info->si_value.sival_ptr == &sample_mark;
+  if (asked && asked == LOAD(p->slice)) p->interrupt(p->ctx);
+  if (is_sample && p && p->sample) p->sample(p->sample_ctx, 1 + info->si_overrun);
+  if (!asked && !is_sample) pass_on(signum, info, context);
   errno = saved;
 }
 
@@ -159,7 +162,36 @@ uint64_t ph_slice_cpu(void) {
 }
 
 void ph__preempt_forget(ph_loop *l) {
+  ph_sampling_stop(l);
   if (here == &l->preempt) here = NULL;
+}
+
+/* ---- sampling ---- */
+
+#ifndef sigev_notify_thread_id /* older versions of glibc lack the documented name */
+#define sigev_notify_thread_id _sigev_un._tid
+#endif
+
+int ph_sampling_start(ph_loop *l, long interval, ph_sample_fn sample, void *ctx) {
+  ph__preempt *p = &l->preempt;
+  if (p->sample) return EBUSY;
+  ph__preempt_install(l);
+  struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGURG};
+  event.sigev_value.sival_ptr = &sample_mark;
+  event.sigev_notify_thread_id = gettid();
+  if (timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &p->sample_timer) != 0) return errno;
+  p->sample_ctx = ctx;
+  p->sample = sample;
+  struct itimerspec times = {.it_interval.tv_nsec = interval, .it_value.tv_nsec = interval};
+  int err = timer_settime(p->sample_timer, 0, &times, NULL) == 0 ? 0 : errno;
+  if (err) ph_sampling_stop(l);
+  return err;
+}
+
+void ph_sampling_stop(ph_loop *l) {
+  if (!l->preempt.sample) return;
+  l->preempt.sample = NULL;
+  timer_delete(l->preempt.sample_timer);
 }
 
 /* ---- the standby's side ---- */

@@ -25,6 +25,10 @@ struct ph__preempt {
   void (*interrupt)(void *ctx); /* NULL: no preemption */
   void *ctx;
 
+  void (*volatile sample)(void *ctx, int count); /* NULL: no sampling */
+  void *sample_ctx;
+  timer_t sample_timer;
+
   /* written by the interpreter's thread */
   _Atomic uint64_t slice;  /* odd: one is under way */
   _Atomic uint64_t length; /* ns */

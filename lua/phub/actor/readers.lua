@@ -10,6 +10,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local cpu_shares = require "phub.inspect.cpu_shares"
+local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
 local helpers = require "phub.actor.base.helpers"
 local messages = require "phub.actor.base.messages"
@@ -48,6 +49,8 @@ local function call_method(reader, data, message)
   if reader.call then reader.call.reply = reply end
   return once.pack(reply, "reply")
 end
+
+entry_points[call_method] = function(reader, _, message) return ("reader %s.%s"):format(reader.def.name, message[1]) end
 
 ---@param reader phub.actor.reader
 ---@param data table|false  `self`; false if the actor does not exist

@@ -7,6 +7,7 @@ local core = require "phub.core"
 local counters = require "phub.actor.observe.counters"
 local defaults = require "phub.actor.state.defaults"
 local dropped = require "phub.actor.timers.dropped"
+local entry_points = require "phub.internal.entry_points"
 local gen_server = require "phub.gen_server"
 local helpers = require "phub.actor.base.helpers"
 local history = require "phub.actor.observe.history"
@@ -87,6 +88,11 @@ local function call_method(instance, plan, message)
   end
   if instance.task_changes then owner.finish(instance) end
   return reply
+end
+
+entry_points[call_method] = function(instance, _, message)
+  if instance.job then return ("task %s.%s"):format(instance.job.type, instance.job.name) end
+  if not instance.def.is_hidden then return ("method %s.%s"):format(instance.def.name, message[1]) end
 end
 
 ---@param instance phub.actor.instance

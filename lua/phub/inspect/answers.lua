@@ -255,6 +255,7 @@ local questions = {
   ended_here = list_ended,
   ended = function(say, hub_id, ms) return ask.all({ "ended_here", hub_id }, ms, say) and true end,
   forget_erased = forget_erased,
+  profile = function(say, name, ...) return require "phub.inspect.profile"[name](say, ...) end,
   find = function(_, ...) return require "phub.find".execute(...) end,
   count = function(_, ...) return require "phub.find".execute(...) end,
   actor_version = function(_, name) return require "phub.find".version(name) end,

@@ -36,6 +36,7 @@
 
 #include "net/tcp/loop.h"
 #include "preempt/preempt.h"
+#include "preempt/sampler.h"
 
 enum { DEFAULT_TIMEOUT_MS = 4000, WATCH_MS = 500, RELENTLESS = 3, PATIENT = 256 };
 enum { STRETCH = 100000, INSTRUCTION_NS = 10 };
@@ -133,14 +134,28 @@ static void arm_always(lph_ctx *ctx, lph_level *v) {
   if (always_armed(ctx, v) && !v->counts) arm(ctx, v, STRETCH);
 }
 
-/* The signal has come. Up to Lua 5.4.3 a coroutine that is closed keeps its status meanwhile, and
- * takes what a hook returns from for a yield: there it gets none. */
+/* For a signal's handler. Up to Lua 5.4.3 a coroutine that is closed keeps its status meanwhile,
+ * and takes what a hook returns from for a yield: there it gets none. */
+static bool may_arm(const lph_ctx *ctx, const lph_level *v) {
+  return v && v->base && !ctx->arming && lua_status(v->L) == LUA_OK;
+}
+
+/* The signal has come. */
 static void interrupt(void *p) {
   lph_ctx *ctx = p;
   lph_level *v = ctx->level;
-  if (!v || !v->base || ctx->arming || lua_status(v->L) != LUA_OK) return;
+  if (!may_arm(ctx, v)) return;
   ctx->wanted = ph_slice_number(ctx->loop);
   arm(ctx, v, 1);
+}
+
+/* Returns are hooked too: after a tail call of C, the caller runs no further instruction. */
+bool lph_arm_for_sample(lph_ctx *ctx) {
+  lph_level *v = ctx->level;
+  if (!may_arm(ctx, v)) return false;
+  arm(ctx, v, 1);
+  if (!v->counted) lua_sethook(v->L, lph_on_hook, lua_gethookmask(v->L) | LUA_MASKRET, 1);
+  return true;
 }
 
 /* ---- Levels ------------------------------------------------------------------------------------
@@ -476,6 +491,7 @@ void lph_on_hook(lua_State *L, lua_Debug *ar) {
   }
   tell(L, u, ar);
   if (lua_gethook(L) != lph_on_hook) return; /* the user's has set another */
+  if (v && v->counts) lph_take_sample(ctx, v);
   if (v && event == LUA_HOOKCOUNT && v->called) v->called--;
   if (v && (event == LUA_HOOKCALL || event == LUA_HOOKTAILCALL)) v->called = CALLED;
   if (v && event == LUA_HOOKRET) ended(ctx, v);
@@ -579,6 +595,7 @@ static const luaL_Reg functions[] = {
 
 void lph_open_preempt(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
+  lph_setfuncs(ctx, L, lph_sampler_functions);
   lph_open_userhook(ctx, L);
   lph_open_task(ctx, L);
 }

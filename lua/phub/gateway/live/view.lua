@@ -2,6 +2,7 @@
 local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
 local cpu_shares = require "phub.inspect.cpu_shares"
+local entry_points = require "phub.internal.entry_points"
 local failure = require "phub.gateway.base.failure"
 local json = require "phub.json"
 local once = require "phub.once"
@@ -68,6 +69,8 @@ local function render(caller, def, name, packed)
   local text, cause = encode(def, once.call_view(def.view, debug.traceback, state, caller.user))
   return text, not text and failure.new(FAILED.status, FAILED.error.code, FAILED.error.message, cause) or nil
 end
+
+entry_points[render] = function(_, def) return "view " .. def.name end
 
 ---@param timeout number
 ---@param caller phub.gateway.caller
@@ -156,6 +159,8 @@ function view.event(source, snapshot, state, user, format)
   if result then shared.by_result[result] = event end
   return event
 end
+
+entry_points[view.event] = function(source) return "view " .. source.def.name end
 
 do
   local plain_render, plain_event = render, view.event

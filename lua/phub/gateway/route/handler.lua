@@ -1,6 +1,7 @@
 -- Runs the handler of a route in a process of its own, so that whatever the handler does fails only its request.
 local admission = require "phub.gateway.limits.admission"
 local core = require "phub.core"
+local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
 local failure = require "phub.gateway.base.failure"
 local form = require "phub.gateway.route.form"
@@ -110,6 +111,8 @@ local function respond(route, request, attempt)
   log(route, "has returned no valid response: " .. core.text(reply))
   return refuse(route_failed(reply))
 end
+
+entry_points[respond] = function(route) return "route " .. route.pattern end
 
 -- ---- in the request's process --------------------------------------------------------------------
 
