@@ -140,6 +140,12 @@ static int take_session(ph_hub *h, ph_query *q, const ph_db_row *row) {
   return 0;
 }
 
+static bool has_session_out_of_view(ph_hub *h) {
+  PH_EACH(const other, o, &h->session->watch.all, all)
+    if (!is_in_view(h, o)) return true;
+  return false;
+}
+
 static void surveyed(ph_hub *h, ph_query *q, int err) {
   ph_watch *w = &h->session->watch;
   (void)q;
@@ -150,6 +156,8 @@ static void surveyed(ph_hub *h, ph_query *q, int err) {
     o->is_listed = false;
     if (!err) is_listed ? judge(h, o) : has_ended(h, o);
   }
+  /* Such a hub counts by itself, and would take keys that begin at a lower count for old ones. */
+  if (!err && !h->session->closes && has_session_out_of_view(h)) ph__durable_load_uptime(h);
 }
 
 /* ---- Marks */
