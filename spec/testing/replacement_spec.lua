@@ -40,4 +40,23 @@ describe("two nodes with new disks", function()
       cluster[1]:run(add_to_all)
     end)
   end)
+
+  it("replace them although the survivor has not noticed their crashes yet", function()
+    local file = folders.new() .. "/app.lua"
+    folders.write(file, PROGRAM)
+    testing.seeds(6, function()
+      local cluster <close> = testing.cluster { actors = file }
+      cluster[1]:run(add_to_all)
+      cluster.world:link(2, 3, false)
+      for _, node in ipairs { 3, 1 } do
+        cluster[node]:kill()
+        cluster[node]:erase()
+      end
+      for _, node in ipairs { 3, 1 } do cluster[node]:start() end
+      cluster:sleep(1000)
+      cluster:heal()
+      cluster:sleep(60000)
+      cluster[1]:run(add_to_all)
+    end)
+  end)
 end)

@@ -233,7 +233,10 @@ static void finish(ph_hub *h, ph_peer *source, uint64_t refounded, ph_buf *membe
   ph__kick(h);
   if (kind == PH_TRANSFER_VOTE) ph__table_merged(h, source);
   if (kind < PH_TRANSFER_CATCH_UP) return;
-  if (!h->durable.roster.number) h->durable.founding.hasty = hasty;
+  if (!h->durable.roster.number) {
+    h->durable.founding.hasty = hasty;
+    h->durable.peers.is_newcomer = true;
+  }
   ph__roster_install(h, roster, refounded, members);
   source->pull_due = true; /* claims that were made during the transfer were ignored here */
   ph__peers_sweep(h);
