@@ -36,6 +36,10 @@ local Map = {}
 
 local function item_id(self, index) return self.id .. "." .. index end
 
+local function is_running(self, instance, index)
+  return index <= self.started and records.get(instance, ITEMS, index).arguments ~= nil
+end
+
 local function answer(self, instance)
   local reply = { results = {}, errors = {}, is_cancelled = self.is_cancelled }
   for index = 1, self.started do
@@ -62,8 +66,7 @@ local function cancel_items(self, instance)
   if self.is_cancelled then return end
   self.is_cancelled = true
   for index = 1, self.started do
-    local is_running = records.get(instance, ITEMS, index).arguments
-    if is_running then once.cancel(jobs.child_id(self.job.type, item_id(self, index))) end
+    if is_running(self, instance, index) then once.cancel(jobs.child_id(self.job.type, item_id(self, index))) end
   end
 end
 
@@ -80,11 +83,13 @@ function Map:start(id, job, items, limit)
   advance(self, instance)
 end
 
--- An item may meet the fence before the cancel has come here.
+-- An item may meet the fence before the cancel has come here. After a loss, the map may not expect the report.
 ---@param index integer
 ---@param outcome phub.actor.item_outcome
 function Map:finish(index, outcome)
   local instance = context.expect "map"
+  if not self.id then instance.is_deleted = true end
+  if not self.id or not is_running(self, instance, index) then return end
   local bytes = #core.once_pack(outcome.result, "result")
   if self.bytes + bytes > MAX_RESULTS_BYTES then
     outcome, bytes = { error = core.error("too_large", "the results of a map can have 32 MiB") }, 0
@@ -101,8 +106,22 @@ function Map:cancel()
   if self.id then cancel_items(self, instance) else instance.is_deleted = true end
 end
 
+-- An item that is gone is not started again, because it may have had its effects.
+---@param instance phub.actor.instance
+local function awaited_reports(instance)
+  local self, reports = instance.data, {}
+  local outcome = { error = core.error("abandoned", "the item was stopped, or its state was lost") }
+  for index = 1, self.started do
+    if is_running(self, instance, index) then
+      reports[jobs.child_id(self.job.type, item_id(self, index))] = messages.new("finish", index, outcome)
+    end
+  end
+  return reports
+end
+
 -- A map only passes the answers on, so it may run on a node with any code.
-hidden.declare(TYPE, Map, { cancel_message = messages.new "cancel", obstacle = function() end })
+hidden.declare(TYPE, Map, { cancel_message = messages.new "cancel", obstacle = function() end,
+  awaited_reports = awaited_reports })
 
 -- ---- In the task
 

@@ -36,6 +36,11 @@ DEFAULT.state_changed = nothing
 ---@type fun(): string[]
 DEFAULT.dependants = function() return {} end
 
+--- The children whose reports an unanswered call waits for, by id. Each has the call that the server gets instead if
+--- that child is gone.
+---@type fun(state: any): table<string, table>?
+DEFAULT.awaited_reports = nothing
+
 -- ---- Runs
 
 --- For how many ms a call without a key may wait before it is dropped. See delivery/expiry.lua.

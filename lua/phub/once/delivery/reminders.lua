@@ -2,6 +2,8 @@
 --
 -- The sender's node answers, because the sender may be in a long callback. If the target's node does not run the sender's
 -- hub, another node passes the question on.
+--
+-- While the reply waits for the reports of other children, the target asks instead whether these still exist.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local values = require "phub.once.base.values"
@@ -68,10 +70,23 @@ local function is_unneeded(sender, id)
   return ask_other_nodes(sender, id)
 end
 
+-- A child lives until its report has run. So one that has got all its messages, and is gone, will never report.
+local function replace_lost_reports(self, awaited)
+  for id, substitute in next, awaited do
+    local may_be_gone = not self.queues[values.address(self.hub, id)] and not core.get_pid(self.hub, id)
+    local err = may_be_gone and self:is_alive() and select(2, core.child_await(self.hub, id, ASK_MS))
+    local is_gone = err and err.code == "no_child" and not core.once_is_stopping(self.hub)
+    if is_gone then core.server_call(self.pid, substitute, ASK_MS) end
+  end
+end
+
 local function remind(self, id, receipt, schedule)
+  local awaited = not receipt.outcome and self.host.awaited_reports(self.state)
   self.reminders, schedule.since = self.reminders + 1, math.huge
   self:spawn(function()
-    if is_unneeded(receipt.sender, id) then
+    if awaited then
+      replace_lost_reports(self, awaited)
+    elseif is_unneeded(receipt.sender, id) then
       core.server_cast(self.pid, values.envelope { op = "release", id = id })
     end
     schedule.pause = math.min(2 * schedule.pause, MOST_TICKS)
