@@ -54,8 +54,4 @@ function thresholds.outage(random)
   return random:around { 10 * MINUTE, HOUR, DAY, 7 * DAY, 365 * DAY } -- after 7 days, a verification is due
 end
 
---- The ms of a long absence. A day beside running nodes costs as much as a whole life, so it is rare.
----@param random year.random
-function thresholds.absence(random) return random:around { random:one_in(12) and 2 * DAY or HOUR } end
-
 return thresholds

@@ -12,6 +12,16 @@ local function draw_nodes(how)
   end
 end
 
+-- A day beside running nodes would cost as much as twenty lives, so the other nodes are paused for these days.
+local function pass_days(event, days)
+  local others = event.site:running()
+  if #others < event.settings.nodes - 1 then return end
+  for _, node in ipairs(others) do assert(restarts.take_down(event, node, "pause")) end
+  event:sleep(days * DAY)
+  for _, node in ipairs(others) do restarts.bring_back(event, node) end
+  availability.endure(event, MINUTE)
+end
+
 -- The last node returns `straggle` ms after the others.
 local function interrupt(event, given)
   local down = {}
@@ -20,6 +30,7 @@ local function interrupt(event, given)
   end)
   if not down[1] then event:skip() end
   availability.endure(event, given.ms)
+  if given.days then pass_days(event, given.days) end
   event:in_parallel(#down, function(i)
     if i == #down and given.straggle then availability.endure(event, given.straggle) end
     restarts.bring_back(event, down[i])
@@ -56,7 +67,7 @@ return {
     rarity = 8,
     draw = function(random, settings)
       return { nodes = random:sample(1, settings.nodes), how = random:pick { "crash", "stop", "pause" },
-        ms = thresholds.absence(random) }
+        ms = random:around { 10 * MINUTE, HOUR }, days = random:one_in(3) and random:between(1, 4) or nil }
     end,
     run = interrupt,
   },
