@@ -21,6 +21,7 @@ local GAPS = { 0, 0, 2, 2, 20, 200, 1000, 5000, 20000 }
 ---@field sleep_after integer
 ---@field long_faults integer  so many of 6 faults last for minutes
 ---@field has_bug? boolean  in the first release
+---@field has_sql? boolean
 ---@field edits? string[]  the forms of edited tasks
 
 ---@class year.planned  an event of a plan

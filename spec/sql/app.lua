@@ -1,0 +1,1 @@
+require "spec.sql.scripted".declare()
