@@ -46,6 +46,14 @@ bool ph_hub_failed_write(const ph_hub *h, ph_failed_write *out);
 
 /* ---- Entries: storage/backup.c */
 
+typedef struct ph_backup_entry {
+  uint8_t kind;
+  int64_t n;
+  ph_key id, a, b;
+} ph_backup_entry;
+
+/* Takes the first entry off the bytes. False: they end before it does. */
+bool ph_backup_take_entry(ph_key *in, ph_backup_entry *e);
 /* Appends the entries for one request of ph_hub_export. PH_EMALFORMED, PH_ENOMEM */
 int ph_backup_translate(ph_key request, ph_buf *entries) PH_MUST_CHECK;
 
@@ -54,6 +62,10 @@ bool ph_hub_is_empty(const ph_hub *h); /* It has no child and no state. */
  * `identity` get the same starts and copies. `announces`: the other nodes are sent the starts.
  * After PH_EMALFORMED for an entry that cannot be parsed, nothing has changed. PH_ENOMEM */
 int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces) PH_MUST_CHECK;
+/* The same without announcements, for some of the children. `starts` counts those of all batches.
+ */
+int ph_hub_restore_batch(ph_hub *h, ph_key entries, uint64_t identity,
+                         uint64_t *starts) PH_MUST_CHECK;
 /* For a new hub that gets no turn: passes all records to its store's `write`, as those of a cluster
  * that has lost its founder. The nodes that open such stores found the real cluster. PH_ENOMEM */
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) PH_MUST_CHECK;

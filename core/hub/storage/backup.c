@@ -11,11 +11,7 @@ enum { NUMBER_BYTES = 8, LENGTH_BYTES = 4 };
 
 #define REQUESTER "restore@backup" /* the node to which the numbers of restored starts belong */
 
-typedef struct entry {
-  uint8_t kind;
-  int64_t n;
-  ph_key id, a, b;
-} entry;
+typedef ph_backup_entry entry;
 
 /* ---- Encoding */
 
@@ -55,7 +51,7 @@ static bool take_field(ph_key *in, ph_key *out) {
   return take_number(in, LENGTH_BYTES, &n) && take_bytes(in, n, out);
 }
 
-static bool take_entry(ph_key *in, entry *e) {
+bool ph_backup_take_entry(ph_key *in, entry *e) {
   uint64_t kind, n;
   if (!take_number(in, 1, &kind) || !take_number(in, NUMBER_BYTES, &n)) return false;
   *e = (entry){.kind = (uint8_t)kind, .n = (int64_t)n};
@@ -219,7 +215,7 @@ static int add_entry(loader *x, const entry *e) {
 static int each_entry(loader *x, ph_key entries, int (*visit)(loader *, const entry *)) {
   int err = 0;
   for (entry e; !err && entries.n > 0;)
-    err = take_entry(&entries, &e) ? visit(x, &e) : PH_EMALFORMED;
+    err = ph_backup_take_entry(&entries, &e) ? visit(x, &e) : PH_EMALFORMED;
   return err;
 }
 
@@ -235,22 +231,31 @@ bool ph_hub_is_empty(const ph_hub *h) {
   return h->registry.live_count == 0 && h->durable.registers.format_1_rows == 0;
 }
 
-int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces) {
+static int restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces, uint64_t *starts) {
   const ph_nodeent *requester =
       ph_sys_node(h->sys, REQUESTER, sizeof REQUESTER - 1, identity >> 12 | 1);
   if (!requester) return PH_ENOMEM;
   loader x = {.h = h,
               .identity = identity,
-              .last = {identity >> 24, requester->index},
+              .last = {(identity >> 24) + *starts, requester->index},
               .announces = announces};
   ph_buf_init(&x.change, h->env);
   int err = each_entry(&x, entries, check_entry);
   if (!err) err = each_entry(&x, entries, add_entry);
   ph_buf_deinit(&x.change);
+  *starts = x.last.counter - (identity >> 24);
   if (!err && h->durable.roster.number) ph__restore_enter(h, PH_RESTORE_DONE);
   ph__membership_changed(h); /* the status says that this node has imports */
   ph__kick(h);
   return err;
+}
+
+int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces) {
+  return restore(h, entries, identity, announces, &(uint64_t){0});
+}
+
+int ph_hub_restore_batch(ph_hub *h, ph_key entries, uint64_t identity, uint64_t *starts) {
+  return restore(h, entries, identity, false, starts);
 }
 
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) {

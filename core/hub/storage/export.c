@@ -5,7 +5,7 @@
 #include "hub/internal.h"
 #include "hub/storage/evidence.h"
 
-enum { PAGE_BYTES = 8 << 20, RECORD_BYTES = 1 << 20 };
+enum { PAGE_BYTES = 2 << 20, RECORD_BYTES = 1 << 20 };
 
 /* One batch for each step, as a batch has one operation for each child. A stopped static child is
  * declared and stopped, so that its entry stays. */
@@ -53,11 +53,12 @@ static bool is_fork(const ph_hub *h, const ph_copy *c, const ph_copy *latest) {
   return (!ph__roster_size(h) || ph__is_import(c)) && !ph__lineage_includes(&included, c);
 }
 
+/* Of equal copies, the last one is from the first storage, where a lookup begins. */
 static int choose_copy(const exporter *x, const ph_row *r, ph_copy **out) {
   const ph_hub *h = x->h;
   ph_copy *latest = NULL;
   for (ph_copy *c = r->reg->copies; c; c = c->next)
-    if (counts(h, c) && (!latest || is_later(c, latest))) latest = c;
+    if (counts(h, c) && (!latest || !is_later(latest, c))) latest = c;
   int err = ph__evidence_check_copy(h, r->reg, latest, x->to);
   if (err) return err;
   for (const ph_copy *c = r->reg->copies; c; c = c->next)
@@ -242,7 +243,7 @@ static int add_child(exporter *x, const ph_row *r, saved *s) {
                                      : add_free_child(x, &import, s);
 }
 
-/* The sleepers' rows may exceed the memory. This hub has no turn in which it would free them. */
+/* The rows may exceed the memory. This hub has no turn in which it would free them. */
 static void unload_copy(const exporter *x, ph_copy *c) {
   ph__copy_evict_state(x->h, c);
   ph__copy_evict_bulk(x->h, c);

@@ -26,7 +26,8 @@ uint64_t ph_hub_pause(ph_hub *h, uint64_t ms) {
 static void resume(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
   all->pause.until = all->pause.number = 0;
-  h->durable.peers.is_recheck_due = true;
+  h->durable.peers.is_recheck_due |= all->pause.has_held_claim;
+  all->pause.has_held_claim = false;
   PH_EACH(ph_writer, w, &all->all, all)
     if (w->sent || (w->step == PH_WRITER_WAITS && !ph__is_paced(w))) ph__writer_wake(h, w);
   ph__kick(h);

@@ -29,7 +29,8 @@ typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
   uint64_t number;
   uint64_t generation; /* of the peers when it began */
   ph_fence flushed;
-  bool is_bypassed; /* by a member that was stalled then */
+  bool has_held_claim; /* so all writers are rechecked at its end */
+  bool is_bypassed;    /* by a member that was stalled then */
 } ph_pause;
 
 typedef struct ph_writers {

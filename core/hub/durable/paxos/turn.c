@@ -44,7 +44,10 @@ static void lose(ph_hub *h, ph_writer *w) {
 
 /* False: the writer may not claim now. */
 static bool claim(ph_hub *h, ph_writer *w) {
-  if (h->durable.writers.pause.until) return false;
+  if (h->durable.writers.pause.until) {
+    h->durable.writers.pause.has_held_claim = true;
+    return false;
+  }
   if (!ph__is_paced(w)) return ph__claim_begin(h, w);
   if (!ph__pacing_has_room(h, w)) {
     ph__writer_enqueue(h, w, PH_QUEUE_DEFERRED);

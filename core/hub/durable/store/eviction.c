@@ -80,7 +80,8 @@ bool ph__copy_discard_records(ph_hub *h, ph_copy *c) {
 /* ---- Evicting */
 
 static bool may_evict(const ph_hub *h, const ph_copy *c) {
-  return c->wake_at && h->cfg.store && h->cfg.store->get;
+  const ph_store *store = h->cfg.store;
+  return store && store->get && (c->wake_at || store->is_snapshot);
 }
 
 bool ph__has_bulk_in_memory(const ph_copy *c) {
@@ -105,8 +106,10 @@ static void keep_small_fields(ph_hub *h, ph_copy *c) {
 
 void ph__copy_evict_state(ph_hub *h, ph_copy *c) {
   if (!may_evict(h, c) || !c->state) return;
+  bool is_snapshot = h->cfg.store->is_snapshot; /* A backup needs each state, and no fields. */
+  if (is_snapshot && c->state->len <= KEPT_FIELDS_MOST) return;
   ph__note(h, "a sleeper's state leaves memory", c->reg->row);
-  keep_small_fields(h, c);
+  if (!is_snapshot) keep_small_fields(h, c);
   c->state_len = (uint32_t)c->state->len;
   c->state_hash = ph__state_hash(c->state);
   ph_bytes_unref(h->env, c->state);

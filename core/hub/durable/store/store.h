@@ -147,7 +147,8 @@ int ph__copy_load_state(ph_hub *h, ph_copy *c) PH_MUST_CHECK; /* The same withou
 int ph__copy_load_bulk(ph_hub *h, ph_copy *c) PH_MUST_CHECK;  /* and only the bulk. */
 /* Deletes the records of a kept copy, here and in the storage. True: its seed is used up. */
 bool ph__copy_discard_records(ph_hub *h, ph_copy *c);
-/* These two do nothing unless the copy is asleep. The storage must have what leaves memory. */
+/* These two do nothing unless the copy is asleep, or in a snapshot. The storage must have what
+ * leaves memory. */
 void ph__copy_evict_state(ph_hub *h, ph_copy *c);
 void ph__copy_evict_bulk(ph_hub *h, ph_copy *c);
 bool ph__is_record_stored(const ph_hub *h, ph_key key); /* as it is in memory */

@@ -239,6 +239,15 @@ static int read_copy(ph_hub *h, ph_member *self, ph_rows *in) {
   return 0;
 }
 
+/* A backup reads each bulk when it needs it, also that of a child that is awake. */
+static int add_without_bulk(ph_hub *h, ph_copy *c, ph_key change) {
+  if (c->keeps_summary) return 0;
+  if (!ph__is_in_bulk(change))
+    return ph__keyed_apply(h->env, &c->records, change, NULL, NULL) < 0 ? PH_ENOMEM : 0;
+  ph__bulk_add(&c->evicted, c->records.seed, change);
+  return 0;
+}
+
 static int read_keyed(ph_hub *h, ph_reader *r, bool is_mark) {
   ph_reg *reg;
   uint64_t seed;
@@ -257,7 +266,8 @@ static int read_keyed(ph_hub *h, ph_reader *r, bool is_mark) {
   c->is_loose |= is_mark;
   bool ignores_seed = PH_BROKEN(CACHE_BACKUP) && h->cfg.store->is_snapshot && !is_mark;
   while (ignores_seed && c->next) c = c->next;
-  if (c->is_loose) return 0;      /* an erasure needs only the seed */
+  if (c->is_loose) return 0; /* an erasure needs only the seed */
+  if (h->cfg.store->is_snapshot && h->cfg.store->get) return add_without_bulk(h, c, change);
   if (c->evicted.bytes) return 0; /* its summary stands for the record */
   return ph__copy_update(h, c, (ph_key){0}, change) < 0 ? PH_ENOMEM : 0;
 }
