@@ -163,7 +163,8 @@ function damaged:back_up(node)
     require "phub.command.backup_session".progress = function() return function() end end
     phub.node.connect(name)
     local remote <close> = require "phub.command.backup_session".open(link, "actors")
-    local summary = remote and require "phub.command.backup_snapshots"(remote, writer, workspace)
+    local are_open = remote and remote:ask("snapshot", remote.id, remote.plan, nil, remote.plan.unflushed)
+    local summary = are_open and require "phub.command.backup_snapshots"(remote, writer, workspace)
     if summary then return table.concat(writer), summary.gaps end
   end)
   if not entries then return false end

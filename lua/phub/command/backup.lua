@@ -5,6 +5,7 @@ local core = require "phub.core"
 local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
 local take = require "phub.command.backup_take"
+local times = require "phub.command.archive.times"
 
 local DEFAULT_TIMEOUT = "30"
 local NO_FILE = "the name of a regular file expected"
@@ -35,7 +36,7 @@ local function show(summary, prints_json)
   if prints_json then
     out.json { hub = summary.hub, file = summary.file, bytes = summary.bytes, children = summary.children,
       states = summary.states, warnings = summary.warnings, missing = summary.gaps,
-      time = os.date("!%Y-%m-%dT%H:%M:%SZ", summary.time) }
+      time = os.date("!%Y-%m-%dT%H:%M:%SZ", summary.time // 1000) }
   else
     out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, summary.file,
       summary.children, summary.states, backup_session.size(summary.bytes))))
@@ -48,9 +49,10 @@ end
 local function run(given, link)
   local path, seconds = given[1], tonumber(given.timeout or DEFAULT_TIMEOUT)
   if not seconds or seconds < 0 then return command.misused "--timeout: a number of seconds expected" end
+  if given.archive then return require "phub.command.archive.archiver"(given, link, seconds * 1000) end
   local objection = check_name(path)
   if objection then return command.misused(("%s: %s"):format(path, objection)) end
-  local summary, err = take(link, path, { hub = given.hub, timeout_ms = seconds * 1000, is_kept = true })
+  local summary, err = take.file(link, path, { hub = given.hub, timeout_ms = seconds * 1000, is_kept = true })
   if not summary then
     local code = command.failed(assert(err))
     out.complain "no backup was written"
@@ -65,17 +67,41 @@ local function run(given, link)
   return command.NO
 end
 
+---@param given table
+---@return string?
+local function check(given)
+  if given.archive == "" then return "--archive: a directory expected" end
+  if given.archive and given[1] then return "FILE does not go with --archive" end
+  if not given.archive and not given[1] then return "too few arguments: FILE or --archive DIR expected" end
+  for _, name in ipairs { "every", "keep", "new-timeline" } do
+    if given[name] and not given.archive then return ("--%s needs --archive"):format(name) end
+  end
+  for _, name in ipairs { "every", "keep" } do
+    if given[name] and not times.duration(given[name]) then
+      return ("--%s: a duration such as 30s, 1m, 12h or 30d expected"):format(name)
+    end
+  end
+  return nil
+end
+
 return {
-  summary = "writes a running hub, as it is at one instant, to a file",
+  summary = "writes a running hub, as it is at one instant, to a file or an archive",
   notes = [[
 The cluster keeps serving. With directories, commits pause for less than a second, unless a slower disk is needed.
 The command needs room beside FILE for a copy of each node's storage. FILE gets its name, with mode 600, only when it
-is complete. While a loss is not accepted or an actor is ruined, the command writes FILE.incomplete and exits with 1.]],
-  arguments = "FILE",
-  least = 1,
+is complete. While a loss is not accepted or an actor is ruined, the command writes FILE.incomplete and exits with 1.
+An archive is a directory of points, each with only what has changed. Its files never change, so copy it at any time:
+  phub backup --archive /backup/shop --every 1m --keep 30d]],
+  arguments = "[FILE]",
+  most = 1,
+  check = check,
   asks = true,
   options = {
     hub = { value = "ID", help = "the hub, if several have a storage" },
+    archive = { value = "DIR", help = "add a point to this archive, instead of writing FILE" },
+    every = { value = "DURATION", help = "with --archive: keep running, and add a point at this interval" },
+    keep = { value = "DURATION", help = "with --archive: delete what is not needed to go back so far" },
+    ["new-timeline"] = { help = "with --archive: continue with another cluster, such as a restored one" },
     timeout = { value = "SECONDS", help = "how long to try again after a first failure (default: 30)" },
   },
   run = run,

@@ -1,15 +1,29 @@
--- The file of `phub backup`. doc/dev/backup_design.md has its format.
+-- The file of a single backup, or of a point of an archive. doc/dev/backup_design.md has the formats.
 local core = require "phub.core"
 
 local backup_file = {}
 
-local MAGIC, VERSION = "phub backup\n", 1
+local MAGIC, NEWEST_VERSION = "phub backup\n", 2
 local BLOCK_BYTES, DIGEST_BYTES = 1 << 20, 32
 local HEADER, TRAILER, GAP = ">i8s4", ">i8i8", ">s4s4"
+local POSITION = ">s4s4i8i8B"
+local ENTRY_HEAD_BYTES, LENGTH_BYTES = 9, 4
 
----@class phub.backup.description
+backup_file.ENTRY = ">c1i8s4s4s4"
+
+---@class phub.backup.position  of a point in its archive
+---@field name string  of its file, from the archive's directory
+---@field previous string  the name of the point before it, or ""
+---@field cluster integer  the id; 0 if it was not founded yet
+---@field first_kept integer  points with lower numbers have expired
+---@field is_incomplete boolean  the file has gaps
+
+---@class phub.backup.header
 ---@field hub string
 ---@field time integer  when the backup was taken, in seconds since 1970
+---@field position? phub.backup.position
+
+---@class phub.backup.description: phub.backup.header
 ---@field children integer
 ---@field states integer
 ---@field gaps? phub.backup.gap[]  of an incomplete file
@@ -73,15 +87,21 @@ end
 ---@param path string
 ---@param hub string
 ---@param time integer
+---@param position? phub.backup.position  without one, the file has format 1
 ---@return phub.backup.writer?
 ---@return string? problem
-function backup_file.create(path, hub, time)
+function backup_file.create(path, hub, time, position)
   local file, problem = io.open(path, "wb")
   if not file then return nil, problem end
-  local start = MAGIC .. (">I4"):pack(VERSION)
+  local start = MAGIC .. (">I4"):pack(position and 2 or 1)
   local writer = setmetatable({ file = file, previous = start, bytes = 0 }, Writer)
   writer:put(start)
-  writer:put_block(HEADER:pack(time, hub))
+  local header = HEADER:pack(time, hub)
+  if position then
+    header = header .. POSITION:pack(position.name, position.previous, position.cluster, position.first_kept,
+      position.is_incomplete and 1 or 0)
+  end
+  writer:put_block(header)
   return writer
 end
 
@@ -98,8 +118,8 @@ local function check_start(start)
     return "this is no file of phub backup"
   end
   local version = (">I4"):unpack(start, #MAGIC + 1)
-  if version == VERSION then return nil end
-  return ("the backup has format %d, and this release reads format %d"):format(version, VERSION)
+  if version >= 1 and version <= NEWEST_VERSION then return nil end
+  return ("the backup has format %d, and this release reads formats up to %d"):format(version, NEWEST_VERSION)
 end
 
 ---@class phub.backup.reader
@@ -138,44 +158,131 @@ local function unpack_trailer(trailer)
   return children, states, gaps[1] and gaps
 end
 
----@param file file*
+--- Raises if the block is malformed.
+---@param block string
+---@return phub.backup.header
+local function unpack_header(block)
+  local time, hub, at = HEADER:unpack(block)
+  if at > #block then return { hub = hub, time = time } end
+  local name, previous, cluster, first_kept, flag = POSITION:unpack(block, at)
+  return { hub = hub, time = time, position = { name = name, previous = previous, cluster = cluster,
+    first_kept = first_kept, is_incomplete = flag ~= 0 } }
+end
+
+---@param reader phub.backup.reader
+---@return phub.backup.header?
+---@return string? problem
+local function read_header(reader)
+  local start, problem = reader.file:read(#MAGIC + 4)
+  problem = problem or check_start(start or "")
+  if problem then return nil, problem end
+  reader.previous = start
+  local block, failure = read_block(reader)
+  if not block then return nil, failure end
+  local ok, header = pcall(unpack_header, block)
+  if not ok then return nil, "the file is damaged" end
+  return header
+end
+
+---@param bytes string  the beginning of an entry
+---@return integer  a lower bound of the bytes that it lacks
+local function count_missing(bytes)
+  local length = ENTRY_HEAD_BYTES
+  for _ = 1, 3 do
+    length = length + LENGTH_BYTES
+    if length > #bytes then break end
+    length = length + (">I4"):unpack(bytes, length - LENGTH_BYTES + 1)
+  end
+  return length - #bytes
+end
+
+---@param reader phub.backup.reader
+---@param each fun(entries: string)
+---@return string? problem
+local function read_entries(reader, each)
+  local parts, missing = {}, 0 -- a large entry is joined once, when all of its blocks are there
+  while true do
+    local block, problem = read_block(reader)
+    if not block then return problem end
+    if block == "" then return parts[1] and "the file is damaged: its last entry is cut off" end
+    table.insert(parts, block)
+    missing = missing - #block
+    if missing <= 0 then
+      local bytes = parts[2] and table.concat(parts) or block
+      local length = core.entries_length(bytes)
+      parts = {}
+      if length < #bytes then
+        parts[1] = bytes:sub(length + 1)
+        missing = count_missing(parts[1])
+        bytes = bytes:sub(1, length)
+      end
+      each(bytes)
+    end
+  end
+end
+
+---@param reader phub.backup.reader
 ---@param each fun(entries: string)
 ---@return phub.backup.description?
 ---@return string? problem
-local function scan(file, each)
-  local start, problem = file:read(#MAGIC + 4)
-  problem = problem or check_start(start or "")
-  if problem then return nil, problem end
-  local reader = { file = file, previous = start }
-  local header, block, trailer
-  header, problem = read_block(reader)
-  if not header then return nil, problem end
-  repeat
-    block, problem = read_block(reader)
-    if not block then return nil, problem end
-    if block ~= "" then each(block) end
-  until block == ""
-  trailer, problem = read_block(reader)
-  if not trailer then return nil, problem end
-  if file:read(0) then return nil, "the file is damaged: bytes follow its end" end
-  local has_header, time, hub = pcall(string.unpack, HEADER, header)
-  local has_trailer, children, states, gaps = pcall(unpack_trailer, trailer)
-  if not has_header or not has_trailer then return nil, "the file is damaged" end
-  return { hub = hub, time = time, children = children, states = states, gaps = gaps,
-    identity = ((">i8"):unpack(reader.previous)) }
+local function read_all(reader, each)
+  local header, problem = read_header(reader)
+  problem = problem or read_entries(reader, each)
+  if not header or problem then return nil, problem end
+  local trailer, failure = read_block(reader)
+  if not trailer then return nil, failure end
+  if reader.file:read(0) then return nil, "the file is damaged: bytes follow its end" end
+  local ok, children, states, gaps = pcall(unpack_trailer, trailer)
+  if not ok then return nil, "the file is damaged" end
+  return { hub = header.hub, time = header.time, position = header.position, children = children, states = states,
+    gaps = gaps, identity = ((">i8"):unpack(reader.previous)) }
 end
 
---- Checks the whole file in constant memory.
 ---@param path string
----@param each fun(entries: string)  gets each block after its check. An entry may span blocks
+---@param read fun(reader: phub.backup.reader, ...): any, string?
+---@return any
+---@return string? problem  with the path
+local function with_reader(path, read, ...)
+  local file <close>, failure = io.open(path, "rb")
+  if not file then return nil, failure end
+  local result, problem = read({ file = file, previous = "" }, ...)
+  return result, problem and ("%s: %s"):format(path, problem)
+end
+
+---@param path string
+---@return phub.backup.header?
+---@return string? problem
+function backup_file.header(path) return with_reader(path, read_header) end
+
+--- Checks the whole file in constant memory. It may hold only differences.
+---@param path string
+---@param each fun(entries: string)  gets whole entries, after their check
+---@return phub.backup.description?
+---@return string? problem
+function backup_file.scan_any(path, each) return with_reader(path, read_all, each) end
+
+--- The same for a file that must hold a whole hub.
+---@param path string
+---@param each fun(entries: string)
 ---@return phub.backup.description?
 ---@return string? problem
 function backup_file.scan(path, each)
-  local file <close>, failure = io.open(path, "rb")
-  if not file then return nil, failure end
-  local description, problem = scan(file, each)
-  if not description then return nil, ("%s: %s"):format(path, problem) end
-  return description
+  local found, problem = backup_file.scan_any(path, each)
+  local is_difference = found and found.position and found.position.name:find "%.diff$"
+  if is_difference then return nil, path .. ": this file has only differences; give the directory of its archive" end
+  return found, problem
+end
+
+--- For whole entries.
+---@param entries string
+---@param visit fun(kind: string, id: string, a: string, b: string, n: integer)
+function backup_file.visit(entries, visit)
+  local at = 1
+  while at <= #entries do
+    local kind, n, id, a, b, after = string.unpack(backup_file.ENTRY, entries, at)
+    visit(kind, id, a, b, n)
+    at = after
+  end
 end
 
 --- True if the file begins like a backup. It reads nothing from a pipe.

@@ -12,6 +12,10 @@ local TEXTS = {
     named = "%s is missing, because all of its reachable copies are damaged",
     unnamed = "more children are missing, because all of their reachable copies are damaged",
   },
+  stale = {
+    named = "%s is ruined, and has the state of the last point that could read it",
+    unnamed = "more children are ruined, and have the states of the last points that could read them",
+  },
   lost = {
     named = "%s may have lost acknowledged writes",
     unnamed = "any child may have lost acknowledged writes",
@@ -19,7 +23,7 @@ local TEXTS = {
 }
 
 ---@class phub.backup.gap
----@field kind "ruined"|"lost"
+---@field kind "ruined"|"stale"|"lost"
 ---@field id? string  nil: children that no other gap names
 
 ---@param list phub.backup.gap[]
@@ -62,6 +66,7 @@ function gaps.find(link, hub, summary, ruined)
   add_losses(list, survey.storages)
   for _, storage in ipairs(survey.storages) do confirmed = confirmed + storage.irreparable_copies end
   summary.gaps = list[1] and list
+  summary.ruined = ruined
   summary.may_be_repaired = confirmed < #ruined
   return summary
 end

@@ -2,7 +2,7 @@
 local core = require "phub.core"
 local out = require "phub.command.print"
 
-local backup_session = {}
+local backup_session = { shows_progress = true }
 
 local ANSWER_MS, CLOSE_MS, PROGRESS_MS = 620000, 2000, 1000
 local KEEP_ALIVE_MS = 10000
@@ -78,14 +78,12 @@ end
 
 --- Sends bytes to all nodes of the plan.
 ---@param bytes string
----@param progress fun(bytes: integer)
 ---@return true?, phub.error?
-function Remote:upload(bytes, progress)
+function Remote:upload(bytes)
   for at = 1, #bytes, self.plan.piece_bytes do
     local piece = bytes:sub(at, at + self.plan.piece_bytes - 1)
     local ok, err = self:ask("all", self.plan.nodes, "step", self.id, "upload", piece)
     if not ok then return nil, err end
-    progress(#piece)
   end
   return true
 end
@@ -120,6 +118,7 @@ end
 ---@param activity string
 ---@return fun(bytes: integer)  counts more bytes
 function backup_session.progress(activity)
+  if not backup_session.shows_progress then return function() end end
   local total, due = 0, core.now() + PROGRESS_MS
   io.stderr:write(out.plain(activity), "\n")
   return function(bytes)

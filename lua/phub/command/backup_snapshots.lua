@@ -92,7 +92,7 @@ local function export(snapshots, write, ruined)
   end
   if not usable[1] then return nil, core.error(assert(snapshots[1].problem).code, "no node's storage can be read") end
   local results = { core.snapshots_export(write, omit, #snapshots - #usable, table.unpack(folders)) }
-  if results[1] then return { children = results[2], states = results[3] } end
+  if results[1] then return { children = results[2], states = results[3], cluster = results[4] } end
   local err = results[2] --[[@as phub.error]]
   local unreadable = usable[results[3]]
   if not unreadable then return nil, err end
@@ -124,12 +124,9 @@ end
 
 ---@param remote phub.backup.remote
 ---@param writer phub.backup.writer
----@param workspace string  a directory for the copies
----@param pause_ms integer
+---@param workspace string  a directory for the copies of the snapshots, which are open
 ---@return phub.backup.summary?, phub.error?
-return function(remote, writer, workspace, pause_ms)
-  local are_open, err = remote:ask("snapshot", remote.id, remote.plan, pause_ms, remote.plan.unflushed)
-  if not are_open then return nil, err end
+return function(remote, writer, workspace)
   local snapshots <close> = setmetatable({}, { __close = remove_copies })
   for i, node in ipairs(remote.plan.nodes) do
     snapshots[i] = { node = node, folder = ("%s/%d"):format(workspace, i), is_usable = false }

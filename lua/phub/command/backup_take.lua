@@ -5,6 +5,8 @@ local core = require "phub.core"
 local out = require "phub.command.print"
 local read_directories = require "phub.command.backup_snapshots"
 
+local take = {}
+
 local RETRY_MS, DEFAULT_TIMEOUT_MS, RECORD_MS = 1000, 30000, 20000
 
 -- The limits of the pause. The last one allows for two writes of 10 s, after which a disk counts as failing.
@@ -23,17 +25,20 @@ local IS_TEMPORARY = {
 ---@field warnings? string[]  about nodes whose data had to be taken from the others
 ---@field gaps? phub.backup.gap[]
 ---@field may_be_repaired? boolean  a child is left out that the nodes have not given up
+---@field ruined? string[]  all children that are left out
+---@field cluster? integer  the id, which a node of 0.5.0 does not tell of its database
+---@field has_slow_disk? boolean
+---@field plan? phub.backup.plan
 ---@field hub? string
----@field time? integer  in seconds since 1970
+---@field time? integer  in ms since 1970. The file has nothing that was requested later
 ---@field file? string
 ---@field bytes? integer
 
 ---@param remote phub.backup.remote
 ---@param writer phub.backup.writer
+---@param summary phub.backup.summary
 ---@return phub.backup.summary?, phub.error?
-local function read_database(remote, writer)
-  local summary, err = remote:step "begin_backup"
-  if not summary then return nil, err end
+local function read_database(remote, writer, summary)
   local node = remote.plan.nodes[1]
   local ok, problem = remote:download(node, function(entries) return writer:write(entries) end)
   if ok then return summary end
@@ -41,19 +46,35 @@ local function read_database(remote, writer)
 end
 
 ---@param remote phub.backup.remote
+---@param pause_ms integer
+---@return any, phub.error?  of a database, the summary
+local function open_snapshots(remote, pause_ms)
+  if remote.plan.has_database then return remote:step "begin_backup" end
+  return remote:ask("snapshot", remote.id, remote.plan, pause_ms, remote.plan.unflushed)
+end
+
+---@param remote phub.backup.remote
 ---@param workspace string  the file is `backup` in this directory
 ---@param pause_ms integer
 ---@return phub.backup.summary?, phub.error?
 local function write_file(remote, workspace, pause_ms)
-  local time = os.time()
-  local writer <close>, problem = backup_file.create(workspace .. "/backup", remote.plan.hub, time)
+  local opened, err = open_snapshots(remote, pause_ms)
+  if not opened then return nil, err end
+  local time = core.wall() + 1
+  local writer <close>, problem = backup_file.create(workspace .. "/backup", remote.plan.hub, time // 1000)
   if not writer then return nil, core.error("io", problem) end
-  local read = remote.plan.has_database and read_database or read_directories
-  local summary, failure = read(remote, writer, workspace, pause_ms)
+  local summary, failure
+  if remote.plan.has_database then
+    summary, failure = read_database(remote, writer, opened)
+  else
+    summary, failure = read_directories(remote, writer, workspace)
+  end
   if summary then writer:finish(summary.children, summary.states, summary.gaps) end
   if writer.problem then return nil, core.error("io", "the file cannot be written: " .. writer.problem) end
   if not summary then return nil, failure end
   summary.hub = remote.plan.hub
+  summary.plan = remote.plan
+  summary.has_slow_disk = remote.has_slow_disk
   summary.time = time
   summary.bytes = writer.bytes
   return summary
@@ -70,49 +91,51 @@ end
 
 --- The hub pauses for a slow disk only if the backup has failed without that disk.
 ---@param link phub.command.link
----@param hub? string
+---@param options phub.backup.options
 ---@param workspace string
----@return phub.backup.summary?, phub.error?, phub.backup.plan?
-local function attempt(link, hub, workspace)
-  local summary, failure, plan, reason
+---@return phub.backup.summary?, phub.error?
+local function attempt(link, options, workspace)
+  local summary, failure, reason
   for _, pause_ms in ipairs(PAUSES_MS) do
     if reason then out.complain(reason .. "; trying again with a longer pause") end
-    local remote <close>, err = backup_session.open(link, hub, true)
+    local remote <close>, err = backup_session.open(link, options.hub, true)
     if not remote then return nil, err end
     summary, failure = write_file(remote, workspace, pause_ms)
-    plan = remote.plan
     reason = reason_to_retry(summary, failure)
-    if not reason or not remote.has_slow_disk then break end
+    if not reason or not remote.has_slow_disk or options.pauses_briefly then break end
   end
-  return summary, failure, plan
+  return summary, failure
 end
 
 ---@class phub.backup.options
 ---@field hub? string
 ---@field is_kept? boolean  it gets its name, and counts as the last backup in the metrics, only if it has no gaps
+---@field pauses_briefly? boolean  even if a slow disk is needed
 ---@field timeout_ms? number  for further attempts. It begins at the first failure, since an attempt may take hours
 
+--- Writes the file `backup` in the workspace, and does not sync it.
 ---@param link phub.command.link
 ---@param options phub.backup.options
 ---@param workspace string
----@return phub.backup.summary?, phub.error?, phub.backup.plan?
-local function attempt_repeatedly(link, options, workspace)
-  local summary, err, plan = attempt(link, options.hub, workspace)
+---@return phub.backup.summary?, phub.error?
+function take.draft(link, options, workspace)
+  local summary, err = attempt(link, options, workspace)
   local deadline = core.now() + (options.timeout_ms or DEFAULT_TIMEOUT_MS)
   while reason_to_retry(summary, err) and core.now() < deadline do
     local is_connected = core.node_list()[1] ~= nil
     if not is_connected then break end
     out.complain(reason_to_retry(summary, err) .. "; trying again")
     core.sleep(RETRY_MS)
-    summary, err, plan = attempt(link, options.hub, workspace)
+    summary, err = attempt(link, options, workspace)
   end
-  return summary, err, plan
+  return summary, err
 end
 
+--- Tells the nodes of a complete backup, for their metrics.
 ---@param link phub.command.link
----@param plan phub.backup.plan
----@param time integer
-local function record(link, plan, time)
+---@param summary phub.backup.summary
+function take.record(link, summary)
+  local plan, time = assert(summary.plan), summary.time // 1000
   local _, err = link:ask({ "backup", "all", plan.listeners, "finished", plan.hub, time, plan.nodes[1] }, RECORD_MS)
   if err then out.complain("the backup is complete, but its time is not recorded for the metrics: " .. err.message) end
 end
@@ -121,19 +144,21 @@ end
 ---@param path string
 ---@param options phub.backup.options
 ---@return phub.backup.summary?, phub.error?
-return function(link, path, options)
+function take.file(link, path, options)
   local workspace, problem = core.make_private_directory(path .. ".partial-XXXXXX")
   if not workspace then return nil, core.error("io", ("%s: %s"):format(path, problem)) end
   local _ <close> = setmetatable({}, { __close = function()
     os.remove(workspace .. "/backup")
     os.remove(workspace)
   end })
-  local summary, err, plan = attempt_repeatedly(link, options, workspace)
+  local summary, err = take.draft(link, options, workspace)
   if not summary then return nil, err end
   if options.is_kept and summary.gaps then path = path .. ".incomplete" end
   local is_published, why = core.publish_file(workspace .. "/backup", path)
   if not is_published then return nil, core.error("io", ("%s: %s"):format(path, why)) end
-  if options.is_kept and not summary.gaps then record(link, assert(plan), summary.time) end
+  if options.is_kept and not summary.gaps then take.record(link, summary) end
   summary.file = path
   return summary
 end
+
+return take

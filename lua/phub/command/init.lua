@@ -21,8 +21,8 @@ local command = {
 local NAMES = {
   "new", "serve", "run", "check", "types", "ready", "console",
   "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
-  "drain", "forget", "reset-cluster-size", "backup", "restore", "verify", "import", "find", "each", "index",
-  "completion",
+  "drain", "forget", "reset-cluster-size", "backup", "archive", "restore", "verify", "import", "find", "each",
+  "index", "completion",
 }
 command.names = NAMES
 

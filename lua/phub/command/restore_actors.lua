@@ -3,11 +3,11 @@ local bulk = require "phub.command.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
 local entries = require "phub.command.check.entries"
-local gaps = require "phub.command.backup_gaps"
 local image = require "phub.actor.image"
 local out = require "phub.command.print"
 local registry = require "phub.actor.base.registry"
 local restored = require "phub.actor.timers.restored"
+local sources = require "phub.command.backup_source"
 local stuck = require "phub.inspect.stuck"
 local users = require "phub.actor.presence.users"
 
@@ -65,7 +65,7 @@ end
 
 -- Checks the whole file, and keeps only the wanted actors in memory. Raises if the file is damaged.
 ---@return phub.restore.actor[]
----@return phub.backup.description
+---@return string  the time of the backup
 local function read(given)
   local actors, by_id = {}, {}
   for _, id in ipairs(given.only) do
@@ -74,14 +74,16 @@ local function read(given)
       table.insert(actors, by_id[id])
     end
   end
-  local backup = entries.each(given[1], function(kind, id, a, b)
-    local actor = by_id[id]
-    if actor and kind == entries.STATE then actor.state = a end
-    if actor and kind == entries.RECORD then add_record(given, actor, a, b) end
-  end, require "phub.command.backup_session".progress("reading " .. given[1]))
+  local backup <close>, problem = sources.read(given[1], given, by_id)
+  if not backup then error(problem, 0) end
   if backup.hub ~= registry.HUB then error(("--only restores actors, and this is hub %s"):format(backup.hub), 0) end
-  gaps.warn(given[1], backup.gaps)
-  return actors, backup
+  for batch in backup:batches() do
+    entries.visit_complete(batch, function(kind, id, a, b)
+      if kind == entries.STATE then by_id[id].state = a end
+      if kind == entries.RECORD then add_record(given, by_id[id], a, b) end
+    end)
+  end
+  return actors, backup.label
 end
 
 -- ---- Sending an image
@@ -251,7 +253,7 @@ return function(given)
   if not node then return command.failed(core.error("noconnection", problem)) end
   local err = bulk.keep_to_cluster(given, node)
   if err then return command.failed(err) end
-  local ok, actors, backup = pcall(read, given)
+  local ok, actors, time = pcall(read, given)
   if not ok then out.complain(tostring(actors)) end
   if not ok or find_obstacles(given, actors, ms) then
     out.complain "nothing was changed"
@@ -259,7 +261,8 @@ return function(given)
   end
   for _, actor in ipairs(actors) do describe(given, actor) end
   bulk.note "Journals, unsent casts and tasks are never restored, because they may have had their effects since."
-  local question = ("Restore %s to %s?"):format(bulk.counted(#actors, "actor"), stuck.time_text(backup.time * 1000))
+  bulk.note("Note that " .. sources.REPEATS .. ".")
+  local question = ("Restore %s to %s?"):format(bulk.counted(#actors, "actor"), time)
   if not bulk.confirm(given, question) then return command.NO end
   return restore_all(given, actors, ms)
 end

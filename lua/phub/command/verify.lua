@@ -205,12 +205,12 @@ local function run(given)
 end
 
 return {
-  summary = "checks and repairs the stored copies on all nodes, or checks a backup",
+  summary = "checks and repairs the stored copies on all nodes, or checks a backup or an archive",
   notes = [[
 Without FILE, each reachable node reads its whole storage directory, and replaces damaged copies with those of the other
 nodes. The cluster keeps serving. Run this command before you replace a disk or remove a node.
 Exits with 1 if damage remains, if writes may have been lost, or if a member is absent or could not be verified.]],
-  arguments = "[FILE]",
+  arguments = "[FILE|DIR]",
   most = 1,
   asks = false,
   options = {

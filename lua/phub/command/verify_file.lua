@@ -1,6 +1,7 @@
 -- `phub verify FILE`: checks a file of `phub backup`. It needs no node, and little memory.
 local backup_file = require "phub.command.backup_file"
 local backup_session = require "phub.command.backup_session"
+local catalog = require "phub.command.archive.catalog"
 local command = require "phub.command"
 local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
@@ -9,6 +10,7 @@ local out = require "phub.command.print"
 ---@param prints_json? boolean
 ---@return integer  the exit code
 return function(path, prints_json)
+  if catalog.is_directory(path) then return require "phub.command.archive.verify"(path, prints_json) end
   local progress = backup_session.progress("checking " .. path)
   local found, problem = backup_file.scan(path, function(entries) progress(#entries) end)
   if not found then

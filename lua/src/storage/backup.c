@@ -1,9 +1,12 @@
 /* Pauses of a running hub, and restores: into that hub, into a directory, and into a database. */
 #include "storage/backup.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -151,17 +154,34 @@ static void close_nothing(ph_store *store) {
   (void)store;
 }
 
-int lph_backup_load(lph_ctx *ctx, ph_key entries, uint64_t identity, ph_store *store,
-                    ph_hub **out) {
+static int load_batch(lph_ctx *ctx, lph_batches *from, ph_key entries, ph_store *store,
+                      ph_hub **out) {
   ph_hub_config config = {
       .hub_id = LPH_OFFLINE_HUB, .hub_id_len = sizeof LPH_OFFLINE_HUB - 1, .store = store};
   store->read = read_nothing;
   store->close = close_nothing;
   int err = ph_hub_new(lph_node(ctx), &config, out);
   if (err) return err;
-  err = ph_hub_restore(*out, entries, identity, false);
+  err = ph_hub_restore_batch(*out, entries, from->identity, &from->starts);
   if (err) ph_hub_free(*out);
-  return err;
+  return err ? err : 1;
+}
+
+int lph_backup_load(lph_ctx *ctx, lph_batches *from, ph_store *store, ph_hub **out) {
+  lua_State *L = from->L;
+  bool is_first = from->count++ == 0;
+  bool is_function = lua_isfunction(L, from->index);
+  if (!is_first && !is_function) return 0;
+  lua_pushvalue(L, from->index);
+  int result = is_function && lua_pcall(L, 0, 1, 0) != LUA_OK ? PH_EIO : 0; /* entries or error */
+  ph_key text = {"", 0};
+  if (lua_type(L, -1) == LUA_TSTRING) text.p = lua_tolstring(L, -1, &text.n);
+  if (result)
+    snprintf(from->why, sizeof from->why, "%s", (const char *)text.p);
+  else if (is_first || text.n > 0)
+    result = load_batch(ctx, from, text, store, out);
+  lua_pop(L, 1);
+  return result;
 }
 
 typedef struct directory {
@@ -172,33 +192,38 @@ typedef struct directory {
 
 static void write_directory(ph_store *store, const uint8_t *changes, size_t n, bool anew) {
   directory *d = PH_CONTAINER(store, directory, store);
-  d->err = lph_db_write(&d->db, changes, n, anew, store->format);
+  d->err = lph_db_write(&d->db, changes, n, anew && d->db.writes == 0, store->format);
+  lph_locator_clear(&d->db.children.locator); /* no child is written twice */
 }
 
-static int fill_directory(lph_ctx *ctx, directory *d, ph_key entries, uint64_t identity) {
+/* Each batch adds its children, and replaces the records that belong to no child. */
+static int fill_directory(lph_ctx *ctx, directory *d, lph_batches *from) {
   ph_hub *h;
   ph_key none;
   int err = lph_db_read(&d->db, &d->store, &none);
   if (err) return err < 0 ? err : PH_ESTORAGEUSED;
-  if ((err = lph_backup_load(ctx, entries, identity, &d->store, &h))) return err;
-  err = ph_hub_store_restored(h, identity);
-  ph_hub_free(h);
-  return err ? err : d->err;
+  while ((err = lph_backup_load(ctx, from, &d->store, &h)) > 0) {
+    err = ph_hub_store_restored(h, from->identity);
+    ph_hub_free(h);
+    if (err || (err = d->err)) break;
+  }
+  return err;
 }
 
-/* restore_directory(path, hub id, entries, identity) -> true, or nil, err. The directory is new.
- * Afterwards its database has no log, so that the file can be moved alone. */
+/* restore_directory(path, hub id, batches, identity) -> true, or nil, err. The directory is new.
+ * Afterwards its database has no log, so that the file can be synced and moved alone. */
 static int restore_directory(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   const char *path = luaL_checkstring(L, 1);
-  ph_key hub = check_bytes(L, 2), entries = check_bytes(L, 3);
-  uint64_t identity = (uint64_t)luaL_checkinteger(L, 4);
+  ph_key hub = check_bytes(L, 2);
+  lph_batches from = {.L = L, .index = 3, .identity = (uint64_t)luaL_checkinteger(L, 4)};
   directory d = {.store.write = write_directory};
-  int err = lph_db_open(&d.db, path, hub, true);
-  if (!err) err = fill_directory(ctx, &d, entries, identity);
+  int err = lph_db_open(&d.db, path, hub, false);
+  if (!err) err = fill_directory(ctx, &d, &from);
   lph_db_close(&d.db);
   if (!err && access(lph_file(path, LPH_LOG).text, F_OK) == 0) err = PH_EDISKFULL;
-  return err && *d.db.why ? lph_error(L, err, "%s", d.db.why) : result(L, err);
+  const char *why = *from.why ? from.why : d.db.why;
+  return err && *why ? lph_error(L, err, "%s", why) : result(L, err);
 }
 
 /* ---- Databases */
@@ -274,6 +299,46 @@ static int publish_file(lua_State *L) {
   return luaL_fileresult(L, !failed, NULL);
 }
 
+/* make_directory(path) -> true, or nil, message. It is private and synced, and may exist. */
+static int make_directory(lua_State *L) {
+  const char *path = luaL_checkstring(L, 1);
+  if (mkdir(path, 0700)) return luaL_fileresult(L, errno == EEXIST, path);
+  return luaL_fileresult(L, lph_sync_file(lph_file(path, "..").text) == 0, path);
+}
+
+/* (directory as a DIR) */
+static int push_names(lua_State *L) {
+  DIR *dir = lua_touserdata(L, 1);
+  lua_newtable(L);
+  for (lua_Integer count = 0;;) {
+    errno = 0;
+    const struct dirent *e = readdir(dir);
+    if (!e) return errno ? luaL_fileresult(L, 0, NULL) : 1;
+    if (*e->d_name == '.') continue;
+    lua_pushstring(L, e->d_name);
+    lua_rawseti(L, -2, ++count);
+  }
+}
+
+/* list_directory(path) -> the names that begin with no dot, or nil, message */
+static int list_directory(lua_State *L) {
+  DIR *dir = opendir(luaL_checkstring(L, 1));
+  if (!dir) return luaL_fileresult(L, 0, NULL);
+  lua_pushcfunction(L, push_names);
+  lua_pushlightuserdata(L, dir);
+  int status = lua_pcall(L, 1, 2, 0);
+  closedir(dir);
+  return status == LUA_OK ? 2 : lua_error(L);
+}
+
+/* lock_file(file) -> false if somebody else has the lock, which lasts until the file is closed */
+static int lock_file(lua_State *L) {
+  const luaL_Stream *file = luaL_checkudata(L, 1, LUA_FILEHANDLE);
+  luaL_argcheck(L, file->closef, 1, "the file is closed");
+  lua_pushboolean(L, flock(fileno(file->f), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK);
+  return 1;
+}
+
 const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"backup_want_cluster", backup_want_cluster},
                                          {"backup_seal_stalled", backup_seal_stalled},
@@ -288,6 +353,9 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"make_storage_directory", make_storage_directory},
                                          {"remove_storage_directory", remove_storage_directory},
                                          {"publish_file", publish_file},
+                                         {"make_directory", make_directory},
+                                         {"list_directory", list_directory},
+                                         {"lock_file", lock_file},
                                          {"storage_directory", storage_directory},
                                          {"storage_identity", lph_storage_identity},
                                          {NULL, NULL}};

@@ -11,11 +11,22 @@
 
 extern const luaL_Reg lph_snapshot_functions[]; /* snapshot.c */
 extern const luaL_Reg lph_backup_functions[];   /* backup.c */
+extern const luaL_Reg lph_entries_functions[];  /* entries.c */
 
-/* Makes a hub without turns that has the children of a backup. `store` must outlive the hub, and
- * needs no functions but those that the caller makes the hub use. */
-int lph_backup_load(lph_ctx *ctx, ph_key entries, uint64_t identity, ph_store *store,
-                    ph_hub **out) PH_MUST_CHECK;
+/* The children of a backup. The Lua value is a string with all entries, or a function that returns
+ * those of the next children, and nil at the end. */
+typedef struct lph_batches {
+  lua_State *L;
+  int index; /* of that value */
+  uint64_t identity;
+  uint64_t count, starts; /* so far */
+  char why[400];          /* what the function has raised */
+} lph_batches;
+
+/* Makes a hub without turns that has the next batch. 1: done, at least once; 0: there is no more.
+ * `store` must outlive the hub, and needs no functions but those that the caller makes the hub use.
+ */
+int lph_backup_load(lph_ctx *ctx, lph_batches *from, ph_store *store, ph_hub **out) PH_MUST_CHECK;
 /* Executes a request of ph_hub_export. PH_ESTORAGEUSED: one of its children exists already. */
 int lph_pg_import(lph_pg *pg, ph_key request, ph_buf *reply) PH_MUST_CHECK;
 

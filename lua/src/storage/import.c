@@ -34,6 +34,7 @@ typedef struct import {
   size_t count;
   char hub[PH_MAX_ID];
   size_t hub_len;
+  uint64_t cluster;
   bool has_begun;
   bool has_snapshots;
   size_t unreadable; /* the number of the source that has failed, from 1; 0: none has */
@@ -105,9 +106,9 @@ static int pass_entries(ph_export *export, ph_key request) {
 /* Frees the hub. */
 static int export_hub(import *x, ph_hub *h) {
   int err = ph_hub_export(h, &x->export);
+  x->cluster = ph_hub_pause_status(h).cluster;
   ph_hub_free(h);
-  if (err || x->function || !(err = lph_pg_command(&x->pg, "commit"))) return err;
-  return fail(x, err, x->pg.why);
+  return err;
 }
 
 static const char *folder_name(const import *x, size_t i) {
@@ -141,7 +142,7 @@ static int open_source(import *x, source *s, const char *folder) {
   if (!(s->storage = lph_storage_new(x->ctx, true))) return PH_ENOMEM;
   if ((err = lph_storage_open(s->storage, x->function ? folder : s->copy.text, NULL, 0)))
     return fail_at(x, err, folder, lph_storage_why(s->storage));
-  lph_storage_store(s->storage)->is_snapshot = x->has_snapshots;
+  if (x->has_snapshots) lph_storage_mark_snapshot(s->storage);
   ph_key id = lph_storage_hub(s->storage);
   if (s == x->sources) {
     memcpy(x->hub, id.p, x->hub_len = id.n);
@@ -186,11 +187,14 @@ static int export_folders(import *x) {
   return err;
 }
 
-static int export_entries(import *x, ph_key entries) {
+static int export_batches(import *x) {
+  lph_batches from = {.L = x->L, .index = 1, .identity = 1};
   ph_store empty = {0};
   ph_hub *h;
-  int err = lph_backup_load(x->ctx, entries, 1, &empty, &h);
-  return err ? err : export_hub(x, h);
+  int err;
+  while ((err = lph_backup_load(x->ctx, &from, &empty, &h)) > 0)
+    if ((err = export_hub(x, h))) return err;
+  return err ? fail(x, err, from.why) : 0;
 }
 
 /* ---- Lua's functions */
@@ -203,12 +207,13 @@ static void check_folders(import *x, int first, int last) {
   x->sources = memset(lua_newuserdatauv(x->L, size, 0), 0, size);
 }
 
-/* `target` is NULL with a function. The source is the entries, unless there are folders. */
-static int run(import *x, const char *target, ph_key entries) {
+/* `target` is NULL with a function. The source is argument 1, unless there are folders. */
+static int run(import *x, const char *target) {
   lua_State *L = x->L;
   int err = target ? lph_pg_init(&x->pg, target) : 0;
   ph_buf_init(&x->reply, lph_env(x->ctx));
-  err = err ? fail(x, err, x->pg.why) : x->count ? export_folders(x) : export_entries(x, entries);
+  err = err ? fail(x, err, x->pg.why) : x->count ? export_folders(x) : export_batches(x);
+  if (!err && target && (err = lph_pg_command(&x->pg, "commit"))) fail(x, err, x->pg.why);
   ph_buf_deinit(&x->reply);
   if (target) lph_pg_deinit(&x->pg);
   if (err) {
@@ -222,7 +227,9 @@ static int run(import *x, const char *target, ph_key entries) {
   lua_pushlstring(L, x->hub, x->hub_len);
   lua_pushinteger(L, (lua_Integer)x->export.children);
   lua_pushinteger(L, (lua_Integer)x->export.states);
-  return 3;
+  if (!x->has_snapshots) return 3;
+  lua_pushinteger(L, (lua_Integer)x->cluster);
+  return 4;
 }
 
 int lph_storage_import(lua_State *L) {
@@ -230,14 +237,14 @@ int lph_storage_import(lua_State *L) {
   int last = lua_gettop(L);
   const char *target = luaL_checkstring(L, last < 2 ? 2 : last);
   check_folders(&x, 1, last - 1);
-  return run(&x, target, (ph_key){0});
+  return run(&x, target);
 }
 
 int lph_storage_export(lua_State *L) {
   struct import x = {.export.write = pass_entries, .ctx = lph_get(L), .L = L, .function = 1};
   luaL_checktype(L, 1, LUA_TFUNCTION);
   check_folders(&x, 2, lua_gettop(L));
-  return run(&x, NULL, (ph_key){0});
+  return run(&x, NULL);
 }
 
 int lph_snapshots_export(lua_State *L) {
@@ -248,16 +255,14 @@ int lph_snapshots_export(lua_State *L) {
   x.export.omit = pass_omitted;
   x.export.left_out = (size_t)luaL_checkinteger(L, 3);
   check_folders(&x, 4, lua_gettop(L));
-  return run(&x, NULL, (ph_key){0});
+  return run(&x, NULL);
 }
 
 int lph_backup_import(lua_State *L) {
   struct import x = {.ctx = lph_get(L), .L = L, .function = lua_isfunction(L, 3) ? 3 : 0};
-  ph_key entries;
-  entries.p = luaL_checklstring(L, 1, &entries.n);
   const char *hub = luaL_checklstring(L, 2, &x.hub_len);
   luaL_argcheck(L, x.hub_len > 0 && x.hub_len <= PH_MAX_ID, 2, "a hub's id expected");
   memcpy(x.hub, hub, x.hub_len);
   x.export.write = x.function ? pass_bytes : write_batch;
-  return run(&x, x.function ? NULL : luaL_checkstring(L, 3), entries);
+  return run(&x, x.function ? NULL : luaL_checkstring(L, 3));
 }

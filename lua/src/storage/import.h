@@ -10,12 +10,13 @@ int lph_storage_import(lua_State *L);
 /* storage_export(fn, folder...) -> the same. Calls fn(entries) for each part of a backup, as long
  * as fn returns true. Opens the folders themselves, which changes them. */
 int lph_storage_export(lua_State *L);
-/* snapshots_export(fn, omit, left_out, folder...) -> the same, for copies of snapshots; see
- * ph_export. omit(id) returns true. If one of them cannot be read, its number follows the error,
- * and fn has not been called. */
+/* snapshots_export(fn, omit, left_out, folder...) -> the same and the cluster's id, for copies of
+ * snapshots; see ph_export. omit(id) returns true. If one of them cannot be read, its number
+ * follows the error, and fn has not been called. */
 int lph_snapshots_export(lua_State *L);
-/* backup_import(entries, hub id, target) -> the same. `target` is a connection string, or a
- * function that gets each request for the database instead, and returns true. */
+/* backup_import(batches, hub id, target) -> as storage_import; see lph_batches. `target` is a
+ * connection string, or a function that gets each request for the database instead, and returns
+ * true. */
 int lph_backup_import(lua_State *L);
 
 #endif

@@ -214,7 +214,8 @@ static dump *push_dump(lua_State *L) {
 
 static int connect_to(dump *d, const char *folder, int flags, const char *script) {
   ph_stdio_hold();
-  int code = sqlite3_open_v2(lph_file(folder, LPH_DATABASE).text, &d->sql, flags, NULL);
+  int code = sqlite3_open_v2(lph_file(folder, LPH_DATABASE).text, &d->sql,
+                             flags | SQLITE_OPEN_NOMUTEX, NULL);
   if (!code) code = sqlite3_busy_timeout(d->sql, BUSY_MS);
   if (!code) code = sqlite3_exec(d->sql, script, NULL, NULL, NULL);
   ph_stdio_release();

@@ -1,7 +1,9 @@
 -- `phub check`: what a deploy of a program would do to the actors that exist.
+local catalog = require "phub.command.archive.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"
+local sources = require "phub.command.backup_source"
 
 local remove = os.remove -- without the guard of effects.lua
 
@@ -16,9 +18,20 @@ local function take_backup(at, path)
     out.complain(assert(problem))
     return command.UNREACHABLE
   end
-  local _, err = require "phub.command.backup_take"(link, path, { hub = HUB })
+  local _, err = require "phub.command.backup_take".file(link, path, { hub = HUB })
   if err then return command.failed(err) end
   assert(require "phub.node".stop())
+end
+
+---@param given table
+---@param path string
+---@return integer? code  of a failure
+local function extract_point(given, path)
+  local source <close>, problem = sources.read(given.from, given)
+  problem = problem or assert(source):save(path)
+  if not problem then return nil end
+  out.complain(problem)
+  return command.NO
 end
 
 ---@param given table
@@ -26,8 +39,15 @@ end
 ---@param workspace string
 ---@return integer
 local function check(given, program, workspace)
-  local backup = given.from or workspace .. "/backup"
-  local failure = not given.from and take_backup(given.at, backup)
+  local backup = workspace .. "/backup"
+  local failure
+  if not given.from then
+    failure = take_backup(given.at, backup)
+  elseif catalog.is_directory(given.from) then
+    failure = extract_point(given, backup)
+  else
+    backup = given.from
+  end
   if failure then return failure end
   local input = { given = given, program = program, backup = backup, workspace = workspace }
   local result, problem = require "phub.command.check.passes".run(input)
@@ -91,10 +111,13 @@ nothing. The top level of FILE does run, and needs the environment of production
   arguments = "FILE [ARG...]",
   least = 1,
   most = math.huge,
+  check = function(given) return sources.check(given.from, given) end,
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
-    from = { value = "BACKUP", help = "check against this file of phub backup instead" },
+    from = { value = "BACKUP", help = "check against this file or archive of phub backup instead" },
+    time = sources.TIME,
+    timeline = sources.TIMELINE,
     strict = { help = "exit with 1 for warnings too" },
     values = { help = "show whole errors and the program's output, which may hold stored values" },
     json = { help = "print JSON" },

@@ -16,7 +16,7 @@ local scans = require "phub.command.check.scan"
 
 local passes = {}
 
--- A backup notes its time in whole seconds, and shortly before its snapshot.
+-- A backup notes its time in whole seconds, and before 0.6.0 shortly before its snapshot.
 local MIN_LAG_MS, MAX_LAG_MS = 1000, 10000
 
 ---@class phub.check.input

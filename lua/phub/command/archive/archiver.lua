@@ -1,0 +1,242 @@
+-- `phub backup --archive`: takes one point, or one after the other.
+local append = require "phub.command.archive.append"
+local backup_session = require "phub.command.backup_session"
+local catalog = require "phub.command.archive.catalog"
+local command = require "phub.command"
+local core = require "phub.core"
+local folders = require "phub.command.archive.folder"
+local gaps = require "phub.command.backup_gaps"
+local links = require "phub.command.link"
+local out = require "phub.command.print"
+local retention = require "phub.command.archive.retention"
+local take = require "phub.command.backup_take"
+local times = require "phub.command.archive.times"
+
+local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000, 10000
+local SKEW_MS, JUMP_MS, HOLD_MS = 5000, 3600000, 86400000
+local SLOW_DISK_FACTOR = 4
+
+local NEEDS_UPGRADE = "%s runs phub 0.5.0, which cannot identify its database: upgrade it, or ask another with --at"
+
+---@class phub.archive.archiver
+---@field given table
+---@field link phub.command.link
+---@field members string[]  to ask if that node is gone
+---@field folder phub.archive.folder
+---@field timeout_ms number
+---@field keep_ms? integer
+---@field starts_timeline? boolean
+---@field skew integer  by at least this much, the node's clock is ahead of this host's
+---@field origin? number  the wall clock minus the monotonic one
+---@field held_until number  until then, nothing is deleted
+---@field is_unwatched? boolean  the node cannot report a late point
+local Archiver = {}
+Archiver.__index = Archiver
+
+-- ---- One point
+
+---@return phub.error?
+function Archiver:connect()
+  local link, problem = links.open(self.given.at, { only_reads = true })
+  if not link and self.members[1] then link = links.open(table.concat(self.members, ",")) end
+  if not link then return core.error("noconnection", problem) end
+  self.link = link
+  local hubs, err = link:ask { "backup", "hubs" }
+  if not hubs then return err end
+  self.skew = 0
+  for id, status in pairs(hubs) do
+    if status.time then
+      self.skew = status.time - core.wall() - 1
+    elseif status.has_database and id == (self.given.hub or id) then
+      return core.error("not_supported", NEEDS_UPGRADE:format(link.node))
+    end
+  end
+  return nil
+end
+
+function Archiver:check_clocks()
+  if math.abs(self.skew) > SKEW_MS then
+    out.complain(("the clocks of this host and of %s differ by %d s. Points get the later time, and expire by the " ..
+      "earlier one"):format(self.link.node, math.abs(self.skew) // 1000))
+  end
+  local origin = core.wall() - core.now()
+  if self.keep_ms and origin > (self.origin or origin) + JUMP_MS then
+    out.complain "the clock has jumped forward, so no point is deleted for a day"
+    self.held_until = core.now() + HOLD_MS
+  end
+  self.origin = origin
+end
+
+---@param archive phub.archive
+---@param time integer  of a complete point
+---@return integer?
+function Archiver:first_kept(archive, time)
+  if not self.keep_ms or core.now() < self.held_until then return nil end
+  return retention.first_kept(archive, math.min(time, core.wall() + math.min(self.skew, 0)), self.keep_ms)
+end
+
+--- Deletes what had expired at the last point, so that a shorter --keep frees a full disk.
+---@param archive phub.archive
+function Archiver:make_room(archive)
+  local newest = archive.points[#archive.points]
+  local first_kept = newest and self:first_kept(archive, newest.time)
+  local found = first_kept and archive:scan_chain(newest, function() end)
+  if first_kept and found and not found.gaps then retention.delete_before(archive, first_kept) end
+end
+
+---@param point phub.archive.point
+---@param summary phub.backup.summary
+function Archiver:show(point, summary)
+  for _, warning in ipairs(summary.warnings or {}) do out.complain(warning) end
+  if self.given.json then
+    out.json { hub = summary.hub, file = summary.file, bytes = summary.bytes, children = summary.children,
+      states = summary.states, warnings = summary.warnings, missing = summary.gaps, time = times.utc(point.time),
+      timeline = point.timeline, number = point.number, base = point.is_base }
+  else
+    out.line(out.plain(("hub %s is archived at %s: %d children, %d saved states, %s in %s"):format(summary.hub,
+      times.label(point.time), summary.children, summary.states, backup_session.size(summary.bytes), summary.file)))
+  end
+  out.flush()
+  gaps.warn("the point", summary.gaps)
+  if summary.gaps then out.complain "no point is deleted meanwhile. `phub status` says what to do" end
+end
+
+---@param archive phub.archive
+---@return phub.backup.summary?, phub.error?
+function Archiver:add_to(archive)
+  local workspace, problem = self.folder:make_workspace()
+  if not workspace then return nil, core.error("io", problem) end
+  local options = { hub = self.given.hub, timeout_ms = self.timeout_ms, pauses_briefly = true }
+  local summary, err = take.draft(self.link, options, workspace)
+  if not summary then return nil, err end
+  if not summary.cluster then return nil, core.error("not_supported", NEEDS_UPGRADE:format(summary.plan.nodes[1])) end
+  summary.time = summary.time + math.max(self.skew, 0)
+  self:check_clocks()
+  local first_kept = not summary.gaps and self:first_kept(archive, summary.time) or nil
+  local point, failure = append { archive = archive, workspace = workspace, summary = summary, keep_ms = self.keep_ms,
+    starts_timeline = self.starts_timeline, first_kept = first_kept }
+  if not point then return nil, failure end
+  self.starts_timeline = false
+  self.members = summary.plan.listeners
+  if first_kept then retention.delete_before(archive, first_kept) end
+  if not summary.gaps then take.record(self.link, summary) end
+  self:show(point, summary)
+  return summary
+end
+
+---@return phub.backup.summary?, phub.error?
+function Archiver:take_point()
+  local err = self:connect()
+  if err then return nil, err end
+  local archive, problem = catalog.read(self.given.archive)
+  if not archive then return nil, core.error("io", problem) end
+  local summary, failure = self:add_to(archive)
+  self.folder:clear()
+  if failure and failure.code == "io" then
+    self:check_clocks()
+    self:make_room(archive)
+  end
+  return summary, failure
+end
+
+-- ---- One after the other
+
+--- One point may fail before the next is late.
+---@param period number
+---@return integer  in seconds since 1970, by the node's clock
+function Archiver:deadline_after(period) return math.ceil((core.wall() + self.skew + 2 * period + GRACE_MS) / 1000) end
+
+---@param deadline integer
+function Archiver:announce(deadline)
+  local has_point = self.members[1] ~= nil
+  local _, err = self.link:ask { "expect_point", self.given.hub or false, deadline, not has_point }
+  local is_unwatched = err and err.code == "not_supported"
+  if is_unwatched and not self.is_unwatched then
+    out.complain(self.link.node .. " runs phub 0.5.0, so `phub status` cannot report late points yet")
+  end
+  self.is_unwatched = is_unwatched
+end
+
+--- Repeats the deadline for nodes that were down.
+---@param due number
+---@param deadline integer
+function Archiver:wait(due, deadline)
+  collectgarbage()
+  repeat
+    self:announce(deadline)
+    core.sleep(math.max(0, math.min(due - core.now(), REMINDER_MS)))
+  until core.now() >= due
+end
+
+---@param every_ms integer
+---@param took_ms number
+---@param summary phub.backup.summary
+---@return number  from the beginning of this point to that of the next
+local function period_after(every_ms, took_ms, summary)
+  local period, cause = every_ms, nil ---@type number, string?
+  if took_ms > every_ms then
+    period = 2 * took_ms
+    cause = ("this point took %.1f s, which is longer than the interval"):format(took_ms / 1000)
+  end
+  if summary.has_slow_disk then
+    period = math.max(period, math.min(SLOW_DISK_FACTOR * period, SLOW_DISK_FACTOR * 60000))
+    cause = "a slow disk has prolonged the pause"
+  end
+  if period > every_ms then out.complain(("%s, so points are spaced out to %.1f s"):format(cause, period / 1000)) end
+  return period
+end
+
+--- Ends only if the archive refuses the first point.
+---@param every_ms integer
+---@return phub.error
+function Archiver:repeat_points(every_ms)
+  backup_session.shows_progress = false
+  self:connect()
+  local deadline, retry_ms = self:deadline_after(every_ms), FIRST_RETRY_MS
+  self:announce(deadline)
+  while true do
+    local began = core.now()
+    local summary, err = self:take_point()
+    local took_ms = core.now() - began
+    if summary then
+      local period = period_after(every_ms, took_ms, summary)
+      deadline = self:deadline_after(period)
+      retry_ms = FIRST_RETRY_MS
+      self:wait(began + period, deadline)
+    else
+      assert(err)
+      local is_mistake = err.code == "storage_in_use" or err.code == "invalid_argument"
+      if is_mistake and not self.members[1] then return err end
+      out.complain(("no point was taken: %s; trying again in %d s"):format(err.message, retry_ms // 1000))
+      self:wait(core.now() + retry_ms, deadline)
+      retry_ms = math.min(2 * retry_ms, math.max(every_ms, math.min(8 * every_ms, LAST_RETRY_MS), FIRST_RETRY_MS))
+    end
+  end
+end
+
+---@param given table
+---@param link phub.command.link
+---@param timeout_ms number
+---@return integer  the exit code
+return function(given, link, timeout_ms)
+  local folder <close>, problem = folders.open(given.archive)
+  if not folder then
+    out.complain(assert(problem))
+    return command.NO
+  end
+  local self = setmetatable({
+    given = given, link = link, members = {}, folder = folder, timeout_ms = given.every and 0 or timeout_ms,
+    keep_ms = given.keep and times.duration(given.keep), starts_timeline = given["new-timeline"], skew = 0,
+    held_until = -math.huge,
+  }, Archiver)
+  local summary, err
+  if given.every then
+    err = self:repeat_points(assert(times.duration(given.every)))
+  else
+    summary, err = self:take_point()
+  end
+  if summary then return summary.gaps and command.NO or command.DONE end
+  local code = command.failed(assert(err))
+  out.complain "no point was taken"
+  return code
+end

@@ -1,0 +1,79 @@
+-- Finds the point for a time. If another point may be the right one, the operator has to give an exact time.
+local catalog = require "phub.command.archive.catalog"
+local times = require "phub.command.archive.times"
+
+--- A point that is not later in the archive's order, and yet may be the later one.
+---@param points phub.archive.point[]
+---@param chosen integer
+---@param is_by_time boolean
+---@return string? problem
+local function find_rival(points, chosen, is_by_time)
+  local point, rival = points[chosen], catalog.twin_of(points, chosen)
+  local is_fork = rival ~= nil
+  for i = chosen - 1, 1, -1 do
+    if rival then break end
+    is_fork = catalog.twin_of(points, i) ~= nil
+    if points[i].time > point.time and (is_by_time or is_fork) then rival = points[i] end
+  end
+  if not rival then return nil end
+  local cause = is_fork and "two archivers have written to this archive" or "a clock was set back"
+  local options = rival.timeline == point.timeline and "" or "--timeline, or "
+  return ("the point is ambiguous, because %s: see %s and %s. Give %sthe exact --time of a point from " ..
+    "`phub archive list`"):format(cause, rival.name, point.name, options)
+end
+
+--- Only the next file that exists can tell the time of a missing one.
+---@param archive phub.archive
+---@param point phub.archive.point
+---@param time? integer
+---@param timeline? integer
+---@return string? problem
+local function find_missing(archive, point, time, timeline)
+  local following
+  for _, other in ipairs(archive.points) do
+    if not following and other.number > point.number then following = other end
+  end
+  if not following or following.number == point.number + 1 then return nil end
+  local header, problem = archive:header(following)
+  local missing = header and catalog.point_of(header.position.previous)
+  if not missing then return problem end
+  local others = missing.number - point.number - 1
+  local is_later = time and missing.time > time or timeline and missing.timeline ~= timeline
+  if others == 0 and is_later then return nil end
+  return ("%s: the file is missing%s, and may have the wanted point. To restore an earlier one, give --time %s"):format(
+    archive:path(missing.name), others > 0 and (" with the %d before it"):format(others) or "", times.label(point.time))
+end
+
+---@param archive phub.archive
+---@param first phub.archive.point
+---@return string
+local function explain_too_early(archive, first)
+  local text = ("the archive has no point so early: its first is %s"):format(times.label(first.time))
+  local header = archive:header(first)
+  local previous = header and header.position.previous or ""
+  if previous == "" or archive.by_name[previous] then return text end
+  return ("%s. The one before, %s, has expired or is missing"):format(text, archive:path(previous))
+end
+
+---@param archive phub.archive
+---@param time? integer  nil: the newest point
+---@param timeline? integer
+---@return phub.archive.point?
+---@return string? problem
+return function(archive, time, timeline)
+  local points, chosen = {}, nil
+  for _, point in ipairs(archive.points) do
+    if not timeline or point.timeline == timeline then
+      if point.time == time then return point end
+      table.insert(points, point)
+      if not time or point.time < time then chosen = #points end
+    end
+  end
+  if not points[1] then
+    return nil, ("%s has no point of %s"):format(archive.directory, timeline and "that timeline" or "an archive")
+  end
+  if not chosen then return nil, explain_too_early(archive, points[1]) end
+  local problem = find_rival(points, chosen, time ~= nil) or find_missing(archive, points[chosen], time, timeline)
+  if problem then return nil, problem end
+  return points[chosen]
+end

@@ -1,0 +1,42 @@
+-- Deletes the chains of an archive that no wanted time needs.
+local catalog = require "phub.command.archive.catalog"
+local out = require "phub.command.print"
+
+local retention = {}
+
+--- The number of the first point that must stay: the last intact and complete base that is old enough, like all
+--- points before it. A time after `now` comes from a wrong clock, and holds nothing back.
+---@param archive phub.archive
+---@param now integer
+---@param keep_ms integer
+---@return integer?  nil: nothing has expired
+function retention.first_kept(archive, now, keep_ms)
+  local points, bases = archive.points, {}
+  for i, point in ipairs(points) do
+    local is_old = point.time <= now - keep_ms
+    if not is_old and point.time <= now then break end
+    if is_old and point.is_base and i > 1 and not catalog.twin_of(points, i) then table.insert(bases, point) end
+  end
+  for i = #bases, 1, -1 do
+    local found, problem = archive:scan(bases[i], function() end)
+    if found and not found.gaps then return bases[i].number end
+    if problem then out.complain(problem .. "; the points before it are kept") end
+  end
+  return nil
+end
+
+--- Deletes the newest first, so that all points that a crash leaves can be restored.
+---@param archive phub.archive
+---@param first_kept integer
+function retention.delete_before(archive, first_kept)
+  for i = #archive.points, 1, -1 do
+    local point = archive.points[i]
+    if point.number < first_kept then
+      local ok, problem = os.remove(archive:path(point.name))
+      if not ok then return out.complain("an expired point cannot be deleted: " .. problem) end
+      if point.is_base then os.remove(archive:path(tostring(point.timeline))) end -- fails unless it is empty
+    end
+  end
+end
+
+return retention

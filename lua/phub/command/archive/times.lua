@@ -1,0 +1,142 @@
+-- Times and durations, as operators type and read them. All numbers are milliseconds.
+local days_since_1970 = require "phub.http.dates".days_since_1970
+
+local times = {}
+
+local SECOND, MINUTE, HOUR, DAY = 1000, 60000, 3600000, 86400000
+local LONGEST = 36500 * DAY
+local UNITS = {
+  ms = 1, s = SECOND, sec = SECOND, second = SECOND, m = MINUTE, min = MINUTE, minute = MINUTE,
+  h = HOUR, hr = HOUR, hour = HOUR, d = DAY, day = DAY, w = 7 * DAY, week = 7 * DAY, y = 366 * DAY, year = 366 * DAY,
+}
+local DAYS_AGO = { [""] = 0, today = 0, yesterday = 1 }
+local IS_UTC = { z = true, utc = true, gmt = true }
+local EXPECTED = 'a time such as 14:04, "yesterday 14:04:30", "2026-03-02 14:04", 2026-03-02T14:04:00+01:00 or ' ..
+  '"10m ago" expected'
+
+--- Reads "90s", "1h30m" or "10 minutes". "6M" is refused, since it may mean months.
+---@param text string
+---@return integer?  positive
+function times.duration(text)
+  local total = 0.0
+  local rest = text:gsub("([%d.]+) *(%l+) *", function(digits, word)
+    local count, unit = tonumber(digits), UNITS[word] or UNITS[word:match "^(..+)s$"]
+    if not count or not unit then return nil end
+    total = total + 1.0 * count * unit
+    return ""
+  end)
+  if rest ~= "" or total < 1 or total > LONGEST then return nil end
+  return math.floor(total + 0.5)
+end
+
+-- ---- Writing
+
+---@param format string
+---@param time integer
+---@return string
+local function date(format, time) return os.date(format, time // SECOND) --[[@as string]] end
+
+---@param time integer
+---@return string  in RFC 3339
+function times.utc(time) return ("%s.%03dZ"):format(date("!%Y-%m-%dT%H:%M:%S", time), time % SECOND) end
+
+---@param time integer
+---@return string  the same in the local zone
+function times.label(time)
+  local offset = date("%z", time):gsub("%d%d$", ":%0")
+  if offset == "+00:00" then return times.utc(time) end
+  return ("%s.%03d%s"):format(date("%Y-%m-%dT%H:%M:%S", time), time % SECOND, offset)
+end
+
+-- ---- Reading
+
+--- The arguments are a date and a time of day in UTC, as digits.
+---@return integer
+function times.join(year, month, day, hour, minute, second, ms)
+  local days = days_since_1970(tonumber(year), tonumber(month), tonumber(day))
+  return days * DAY + hour * HOUR + minute * MINUTE + second * SECOND + ms
+end
+
+---@param zone string
+---@return integer?
+local function read_offset(zone)
+  if IS_UTC[zone] then return 0 end
+  local sign, hours, minutes = (#zone == 3 and zone .. "00" or zone):match "^([+-])([01]%d):?([0-5]%d)$"
+  return sign and (sign == "-" and -1 or 1) * (hours * HOUR + minutes * MINUTE)
+end
+
+---@param time integer
+---@return integer
+local function local_offset(time) return assert(read_offset(date("%z", time))) end
+
+---@param text string  such as "2:04:30.5 pm utc"
+---@return integer? since_midnight
+---@return string? zone
+local function read_clock(text)
+  local hours, minutes, rest = text:match "^(%d%d?):([0-5]%d)(.*)$"
+  if not hours then return nil end
+  local seconds, after_seconds = rest:match "^:([0-5]%d)(.*)$"
+  local fraction, after_fraction = (after_seconds or ""):match "^[.,](%d+)(.*)$"
+  rest = after_fraction or after_seconds or rest
+  local half, zone = rest:match "^ *([ap])m%f[%A](.*)$"
+  local hour = tonumber(hours)
+  if hour > (half and 12 or 23) then return nil end
+  if half then hour = hour % 12 + (half == "p" and 12 or 0) end
+  local ms = ((fraction or "") .. "000"):sub(1, 3)
+  return hour * HOUR + minutes * MINUTE + (seconds or 0) * SECOND + ms, (zone or rest):match "^ *(.*)$"
+end
+
+---@param text string
+---@param shown_now integer  what the zone's clocks show
+---@return integer?  what they show at the day's beginning
+local function read_day(text, shown_now)
+  if DAYS_AGO[text] then return (shown_now // DAY - DAYS_AGO[text]) * DAY end
+  local year, month, day = text:match "^(%d%d%d%d)%-(%d%d)%-(%d%d)$"
+  local midnight = year and times.join(year, month, day, 0, 0, 0, 0)
+  return midnight and date("!%Y-%m-%d", midnight) == text and midnight or nil
+end
+
+---@param shown integer  by local clocks
+---@param zone string  "", or the local zone's abbreviation
+---@return integer?
+---@return string? problem
+local function from_local(shown, zone)
+  local found = {}
+  for _, side in ipairs { -DAY, DAY } do
+    local time = shown - local_offset(shown + side)
+    local is_in_zone = zone == "" or date("%Z", time):lower() == zone
+    if is_in_zone and time + local_offset(time) == shown and time ~= found[1] then table.insert(found, time) end
+  end
+  if found[2] then
+    return nil, ("this time is ambiguous, because the clocks were set back: write %s or %s")
+      :format(times.label(found[1]), times.label(found[2]))
+  end
+  if found[1] then return found[1] end
+  return nil, zone == "" and "this local time does not exist, because the clocks were set forward" or EXPECTED
+end
+
+---@param text string
+---@param now integer
+---@return integer?
+---@return string? problem
+function times.parse(text, now)
+  text = text:match "^ *(.-) *$"
+  if text == "now" then return now end
+  local age = times.duration(text:match "^(.*) ago$" or "")
+  if age then return now - age end
+  local day, rest = text:lower():match "^(.-)[t ]*%f[%d](%d%d?:.*)$"
+  local clock, zone = read_clock(rest or "")
+  if not clock or not zone then return nil, EXPECTED end
+  local offset = read_offset(zone)
+  local midnight = read_day(day, now + (offset or local_offset(now)))
+  if not midnight then return nil, EXPECTED end
+  local time, problem
+  if offset then time = midnight + clock - offset else time, problem = from_local(midnight + clock, zone) end
+  local is_exact = offset and not DAYS_AGO[day]
+  if time and time > now and not is_exact then
+    return nil, times.label(time) .. " is in the future: give the date and the zone"
+  end
+  return time, problem
+end
+
+return times

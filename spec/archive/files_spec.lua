@@ -1,0 +1,202 @@
+-- The files of an archive, without nodes: differences, the choice of a point, damage and retention.
+local append = require "phub.command.archive.append"
+local backup_file = require "phub.command.backup_file"
+local catalog = require "phub.command.archive.catalog"
+local choose = require "phub.command.archive.choose"
+local core = require "phub.core"
+local folders = require "spec.support.folders"
+local os_process = require "spec.support.os_process"
+local out = require "phub.command.print"
+local retention = require "phub.command.archive.retention"
+local survey = require "phub.command.archive.survey"
+local times = require "phub.command.archive.times"
+
+describe("an archive", function()
+  local complain, dir, complaints = out.complain, nil, nil
+
+  before_each(function()
+    dir, complaints = folders.new(), ""
+    function out.complain(text) complaints = complaints .. text end
+  end)
+  after_each(function()
+    out.complain = complain
+    folders.remove()
+  end)
+
+  local function archive() return assert(catalog.read(dir)) end
+  local function path(point) return dir .. "/" .. point.name end
+
+  -- `hub` has the records of each child.
+  local function add(time, hub, more)
+    local addition = more or {}
+    addition.archive, addition.workspace = addition.archive or archive(), folders.new()
+    addition.summary = { hub = "h", time = time, cluster = addition.cluster or 1, children = 0, states = 0,
+      ruined = { addition.ruined }, gaps = addition.ruined and { { kind = "ruined", id = addition.ruined } } }
+    local writer = assert(backup_file.create(addition.workspace .. "/backup", "h", 0))
+    for id, records in pairs(hub) do
+      writer:write(backup_file.ENTRY:pack("C", 0, id, "spec", ""))
+      for key, value in pairs(records) do writer:write(backup_file.ENTRY:pack("R", 0, id, key, value)) end
+    end
+    assert(writer:finish(0, 0))
+    return append(addition)
+  end
+
+  local function add_all(list, keep_ms)
+    local points = {}
+    for i, time in ipairs(list) do points[i] = add(time, { a = { t = tostring(time) } }, { keep_ms = keep_ms }) end
+    return points
+  end
+
+  local function restore(time, timeline)
+    local point, objection = choose(archive(), time, timeline)
+    if not point then return objection end
+    local sorter <close>, hub = core.entries_sorter(), {}
+    local found, problem = archive():scan_chain(point, function(entries) sorter:add(entries) end)
+    if not found then return problem end
+    for entries in sorter.read, sorter do
+      local batch = {}
+      backup_file.visit(entries, function(kind, id, a, b)
+        if kind == "C" then batch[id] = {} else batch[id][a] = b end
+        hub[id] = batch[id]
+      end)
+    end
+    return hub
+  end
+
+  local function problems()
+    return table.concat(assert(survey(dir, function(it, point) return it:scan(point, function() end) end)).problems)
+  end
+
+  it("restores each point of a random history", function()
+    math.randomseed((require "spec.support.seed"))
+    local hubs = {}
+    for time = 1, 20 do
+      hubs[time] = { large = time % 9 == 0 and { k = ("x"):rep(1024):rep(2500) } or nil }
+      for _ = 1, math.random(0, 60) do
+        local records = {}
+        for _ = 1, math.random(0, 40) do records[("\0"):rep(math.random(0, 40))] = ("v"):rep(math.random(0, 2)) end
+        hubs[time]["m" .. math.random(50)] = records
+      end
+      assert(add(time, hubs[time]))
+    end
+    for time, hub in ipairs(hubs) do assert.same(hub, restore(time)) end
+    assert.equal("", problems() .. complaints)
+  end)
+
+  it("stores only the records that have changed", function()
+    local records = {}
+    for i = 1, 5000 do records["k" .. i] = "value" end
+    local base = add(1, { a = records })
+    records.k1, records.k2 = nil, "other"
+    assert.is_true(#folders.read(path(add(2, { a = records }))) < #folders.read(path(base)) / 100)
+  end)
+
+  for fault, spoil in pairs {
+    missing = os.remove,
+    cut = function(file) folders.write(file, folders.read(file):sub(1, -9)) end,
+    empty = function(file) folders.write(file, "") end,
+    damaged = function(file) folders.patch(file, #folders.read(file) - 125, "???") end,
+    replaced = function(file, other) folders.write(file, folders.read(other)) end,
+  } do
+    it(("names a file that is %s, substitutes no point, and goes on with a base"):format(fault), function()
+      local points = add_all { 10, 20, 30, 40 }
+      spoil(path(points[3]), path(points[2]))
+      for _, time in ipairs { 30, 35, 40 } do assert.matches(points[3].name, restore(time), 1, true) end
+      assert.matches(points[3].name, problems(), 1, true)
+      assert.equal("20", restore(29).a.t)
+      assert.is_true(add_all { 50 }[1].is_base)
+      assert.matches(points[3].name, complaints, 1, true)
+      assert.equal("50", restore().a.t)
+    end)
+  end
+
+  it("keeps a ruined child, also in a new base, until it is really deleted", function()
+    add(10, { a = { k = "old" }, b = {} })
+    add(20, { a = { k = "new" }, b = {} })
+    add(30, {}, { ruined = "a" })
+    local base = add(40, {}, { ruined = "a", keep_ms = 1 })
+    add(50, {})
+    assert.is_true(base.is_base)
+    assert.same({ { kind = "stale", id = "a" } }, backup_file.read(path(base)).gaps)
+    assert.same({ { a = { k = "new" } }, { a = { k = "new" } }, {} }, { restore(30), restore(40), restore(50) })
+    assert.is_nil(retention.first_kept(archive(), 100, 1))
+  end)
+
+  it("refuses another cluster until it begins a timeline", function()
+    add_all { 10 }
+    assert.matches("new%-timeline", select(2, add(20, {}, { cluster = 2 })).message)
+    assert.equal(2, add(20, {}, { cluster = 2, starts_timeline = true }).timeline)
+    assert.same({ {}, "10", "10" }, { restore(), restore(19).a.t, restore(nil, 1).a.t })
+  end)
+
+  it("needs an exact time where a clock was set back, or where it forks", function()
+    add_all { 10, 50, 30 }
+    assert.matches("a clock was set back", restore(55))
+    assert.same({ "10", "50", "30" }, { restore(20).a.t, restore(50).a.t, restore().a.t })
+    local copy = archive()
+    add_all { 60 }
+    add(70, {}, { archive = copy })
+    assert.matches("two archivers", restore())
+    assert.matches("forks", problems())
+    assert.same({ "60", {} }, { restore(60).a.t, restore(70) })
+  end)
+
+  it("expires whole chains before an intact base, and is intact after each deletion", function()
+    local points = add_all({ 10, 20, 30, 40, 50, 60, 70, 80 }, 30)
+    assert.is_nil(retention.first_kept(archive(), 69, 30))
+    assert.equal(4, retention.first_kept(archive(), 99, 30))
+    assert.equal(7, retention.first_kept(archive(), 100, 30))
+    add(90, {}, { first_kept = 4 })
+    os.remove(path(points[3]))
+    assert.equal("", problems())
+    folders.write(path(points[7]), "")
+    assert.equal(4, retention.first_kept(archive(), 100, 30))
+    retention.delete_before(archive(), 4)
+    assert.matches("no point so early", restore(39))
+    assert.equal("40", restore(40).a.t)
+  end)
+
+  it("misses its first chain if that has not expired", function()
+    local points = add_all({ 10, 20 }, 1)
+    os.remove(path(points[1]))
+    assert.matches(points[1].name, problems(), 1, true)
+  end)
+end)
+
+describe("the times of an archive", function()
+  after_each(folders.remove)
+
+  it("are read in the local zone, unless they are ambiguous", function()
+    local cases = {
+      { "14:04", "2026-10-26T14:04:00.000+01:00" },
+      { "2:04:30 PM", "2026-10-26T14:04:30.000+01:00" },
+      { "yesterday 1:00", "2026-10-25T01:00:00.000+02:00" },
+      { "2026-10-25 02:30 CEST", "2026-10-25T02:30:00.000+02:00" },
+      { "2026-07-01T10:00:00.123999Z", "2026-07-01T12:00:00.123+02:00" },
+      { "2026-01-01 10:00:08-0330", "2026-01-01T14:30:08.000+01:00" },
+      { "1h 30 minutes ago", "2026-10-26T14:30:00.000+01:00" },
+      { "2026-10-25 02:30", "ambiguous" }, { "2026-03-29 02:30", "does not exist" }, { "16:01", "future" },
+      { "2026-02-30 10:00", "expected" }, { "24:00", "expected" }, { "2026-01-01", "expected" },
+      { "14:04 EST", "expected" }, { "10m", "expected" }, { "14:045", "expected" },
+    }
+    local script, words = folders.new() .. "/times.lua", {}
+    folders.write(script, [[
+      local times = require "phub.command.archive.times"
+      for _, text in ipairs(arg) do
+        local time, problem = times.parse(text, times.join(2026, 10, 26, 15, 0, 0, 0))
+        print(problem or times.label(time))
+      end]])
+    for i, case in ipairs(cases) do words[i] = ("%q"):format(case[1]) end
+    local _, lines = os_process.sh(("TZ=Europe/Berlin %s %s %s"):format(require "luv".exepath(), script,
+      table.concat(words, " ")), 60000)
+    local next_line = lines:gmatch "[^\n]+"
+    for _, case in ipairs(cases) do assert.matches(case[2], next_line(), 1, true) end
+  end)
+
+  it("are durations only with a clear unit", function()
+    assert.same({ 500, 5400000 }, { times.duration "500ms", times.duration "1.5h" })
+    for _, text in ipairs { "", "30", "0s", "-1m", "6M", "1mo", "9999999999999999d" } do
+      assert.is_nil(times.duration(text), text)
+    end
+  end)
+end)
