@@ -24,7 +24,8 @@ local function collect(folder, files)
   return list
 end
 
-entries.activities = collect("activities", { "calls", "keys", "data", "timers", "tasks", "code", "edits", "sql" })
+entries.activities =
+  collect("activities", { "calls", "keys", "data", "timers", "tasks", "code", "edits", "sql", "erasure" })
 entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations" })
 
 return entries
