@@ -9,12 +9,15 @@ enum { ROW_OVERHEAD = 64 }; /* bytes of a page that SQLite and a row's other col
 typedef struct change {
   ph_key id;
   lph_entry entry;
+  ph_key large_key;
   bool is_in_head; /* the record's old value is there */
 } change;
 
 typedef struct update { /* of one child */
   lph_db *db;
   lph_head head;
+  ph_key copied_bundle; /* if the head is from lph_heads; otherwise p is NULL */
+  uint64_t copied_parts;
   change *changes; /* sorted by name */
   size_t count;
   ph_key erasure;    /* instead of changes; p NULL: none */
@@ -23,12 +26,15 @@ typedef struct update { /* of one child */
   bool has_changed;  /* the head has to be written */
 } update;
 
+#define IS_AS_COPIED " AND (?5 IS NULL OR bundle = ?5 AND sum = ?6 AND parts = ?7)"
+
 static const char *const STATEMENTS[LPH_CHILDREN_STATEMENTS] = {
     [LPH_SCAN_HEADS] = "SELECT number, sum, parts, bundle, id FROM children",
     [LPH_SELECT_HEAD] = "SELECT number, sum, parts, bundle FROM children WHERE id = ?",
     [LPH_INSERT_HEAD] = "INSERT INTO children (id, sum, parts, bundle) VALUES (?, ?, ?, ?)",
-    [LPH_UPDATE_HEAD] = "UPDATE children SET sum = ?2, parts = ?3, bundle = ?4 WHERE number = ?1",
-    [LPH_DELETE_HEAD] = "DELETE FROM children WHERE number = ?",
+    [LPH_UPDATE_HEAD] =
+        "UPDATE children SET sum = ?2, parts = ?3, bundle = ?4 WHERE number = ?1" IS_AS_COPIED,
+    [LPH_DELETE_HEAD] = "DELETE FROM children WHERE number = ?1" IS_AS_COPIED,
     [LPH_SCAN_PARTS] = "SELECT number, sum, bundle FROM parts WHERE child = ?",
     [LPH_SELECT_PART] = "SELECT number, sum, bundle FROM parts WHERE number = ?",
     [LPH_NEXT_PART] = "SELECT number FROM parts WHERE child = ? AND number > ? ORDER BY number",
@@ -39,12 +45,14 @@ static const char *const STATEMENTS[LPH_CHILDREN_STATEMENTS] = {
 void lph_children_init(lph_children *c, const ph_env *env) {
   *c = (lph_children){0};
   lph_locator_init(&c->locator, env);
+  lph_heads_init(&c->heads, env);
   ph_buf_init(&c->changes, env);
   c->head = c->older = c->newer = c->other = c->changes;
 }
 
 void lph_children_deinit(lph_children *c) {
   lph_locator_clear(&c->locator);
+  lph_heads_clear(&c->heads);
   ph_buf_deinit(&c->changes);
   ph_buf_deinit(&c->head);
   ph_buf_deinit(&c->older);
@@ -164,12 +172,25 @@ static change *change_of(const update *u, ph_key name) { /* NULL: the record sta
   return bsearch(&name, u->changes, u->count, sizeof *u->changes, compare_name);
 }
 
-void lph_children_change(lph_children *c, ph_key id, lph_entry entry) {
-  change x = {.id = id, .entry = entry};
+void lph_children_change(lph_children *c, ph_key id, lph_entry entry, ph_key large_key) {
+  change x = {.id = id, .entry = entry, .large_key = large_key};
   (void)!ph_buf_append(&c->changes, &x, sizeof x); /* lph_children_write checks `oom` */
 }
 
 /* ---- Writing rows */
+
+/* Runs the update or deletion of a head, and notices damage to a row that was not read. */
+static int replace_head(const update *u, sqlite3_stmt *s) {
+  if (u->copied_bundle.p)
+    lph_bind_bytes(s, 5, u->copied_bundle);
+  else
+    sqlite3_bind_null(s, 5);
+  lph_bind_number(s, 6, u->head.sum);
+  lph_bind_number(s, 7, u->copied_parts);
+  int err = lph_sql_finish(u->db, s);
+  if (err || sqlite3_changes(u->db->sql) == 1) return err;
+  return lph_db_wrong_checksum(u->db, u->head.id);
+}
 
 static int put_head(update *u, uint64_t sum, ph_key bundle) {
   bool is_new = !u->head.number;
@@ -178,7 +199,8 @@ static int put_head(update *u, uint64_t sum, ph_key bundle) {
   lph_bind_number(s, 2, sum);
   lph_bind_number(s, 3, u->head.parts);
   lph_bind_bytes(s, 4, bundle);
-  int err = lph_sql_finish(u->db, s);
+  int err = is_new ? lph_sql_finish(u->db, s) : replace_head(u, s);
+  u->head.sum = sum;
   if (is_new) u->head.number = (uint64_t)sqlite3_last_insert_rowid(u->db->sql);
   return err;
 }
@@ -280,21 +302,33 @@ static int spill(update *u, ph_buf *records) {
 
 /* ---- Writing heads */
 
+static void sort_out(update *u, ph_key bundle) {
+  lph_children *c = &u->db->children;
+  const char *packed = bundle.p;
+  for (lph_entry e; lph_bundle_next(&bundle, &e); packed = bundle.p) {
+    change *x = change_of(u, e.name);
+    size_t size = (size_t)((const char *)bundle.p - packed);
+    if (x)
+      x->is_in_head = u->has_changed = true;
+    else
+      ph_w_raw(lph_may_be_in_part(e.name) ? &c->older : &c->head, packed, size);
+  }
+}
+
 /* Puts the records of the head that do not change into `head` and `older`. */
 static int read_head(update *u) {
   lph_children *c = &u->db->children;
   sqlite3_stmt *s = c->statements[LPH_SELECT_HEAD];
   ph_key bundle = {0};
+  if (lph_heads_get(&c->heads, &u->head, &u->copied_bundle)) {
+    u->copied_parts = u->head.parts;
+    sort_out(u, u->copied_bundle);
+    return 0;
+  }
   lph_bind_bytes(s, 1, u->head.id);
   int found = lph_sql_step(u->db, s);
   if (found > 0) found = take_head(u->db, s, u->head.id, &u->head, &bundle);
-  for (lph_entry e; found > 0 && lph_bundle_next(&bundle, &e);) {
-    change *x = change_of(u, e.name);
-    if (x)
-      x->is_in_head = u->has_changed = true;
-    else
-      lph_bundle_add(lph_may_be_in_part(e.name) ? &c->older : &c->head, e);
-  }
+  if (found > 0) sort_out(u, bundle);
   sqlite3_reset(s);
   return found < 0 ? found : 0;
 }
@@ -338,14 +372,26 @@ static int fit_head(update *u) {
 }
 
 static int write_head(update *u, uint64_t *total) {
-  const lph_head *head = &u->head;
+  lph_head *head = &u->head;
   ph_key bundle = bytes_of(&u->db->children.head);
+  int err;
   *total ^= head->sum;
-  if (bundle.n == 0 && !head->parts)
-    return lph_sql_finish(u->db, statement(u->db, LPH_DELETE_HEAD, head->number));
-  uint64_t sum = lph_bundle_checksum(head->id, head->parts, bundle);
-  *total ^= sum;
-  return put_head(u, sum, bundle);
+  if (bundle.n || head->parts) {
+    err = put_head(u, lph_bundle_checksum(head->id, head->parts, bundle), bundle);
+    *total ^= head->sum;
+  } else {
+    err = replace_head(u, statement(u->db, LPH_DELETE_HEAD, head->number));
+    head->number = 0;
+  }
+  if (!err) lph_heads_put(&u->db->children.heads, head, bundle);
+  return err;
+}
+
+static int remove_large_records(const update *u, uint64_t *total) {
+  int err = 0;
+  for (const change *x = u->changes; x < u->changes + u->count && !err; x++)
+    if (x->large_key.p && !x->is_in_head) err = lph_db_delete_record(u->db, x->large_key, total);
+  return err;
 }
 
 static int update_child(update *u, uint64_t *total) {
@@ -355,6 +401,7 @@ static int update_child(update *u, uint64_t *total) {
   ph_buf_reset(&c->newer);
   int err = read_head(u);
   if (!err && u->head.parts) u->map = lph_locator_find(&c->locator, u->head.number);
+  if (!err) err = remove_large_records(u, total);
   if (!err) err = remove_from_parts(u);
   if (u->map && change_of(u, (ph_key){"I", 1})) { /* PH_RECORD_IDLE */
     lph_locator_drop(&c->locator, u->map);
@@ -448,5 +495,6 @@ int lph_children_erase(lph_db *db, ph_key erasure, int64_t *room, uint64_t *sum)
 void lph_children_rolled_back(lph_children *c) {
   c->erased_part = 0;
   ph_buf_reset(&c->changes);
+  lph_heads_clear(&c->heads);
   lph_locator_clear(&c->locator);
 }

@@ -13,6 +13,7 @@
 
 #include "hub/hub.h"
 #include "storage/bundle.h"
+#include "storage/heads.h"
 #include "storage/locator.h"
 #include "storage/sql.h"
 
@@ -31,16 +32,10 @@ typedef enum lph_children_statement {
   LPH_CHILDREN_STATEMENTS
 } lph_children_statement;
 
-typedef struct lph_head {
-  ph_key id;
-  uint64_t number; /* 0: the child has no row */
-  uint64_t sum;    /* its checksum */
-  uint64_t parts;  /* the XOR of the checksums of its parts; 0: it has none */
-} lph_head;
-
 typedef struct lph_children {
   sqlite3_stmt *statements[LPH_CHILDREN_STATEMENTS];
   lph_locator locator;
+  lph_heads heads;
   ph_buf changes;                   /* of the write under way */
   ph_buf head, older, newer, other; /* bundles that are being put together */
   /* An unfinished erasure: no part up to this number has records with that seed. */
@@ -60,8 +55,9 @@ int lph_children_read(struct lph_db *db, const ph_store *store, ph_key *value) P
 
 /* ---- In a transaction */
 
-/* Queues a change; value.p NULL deletes the record. The bytes stay until lph_children_write. */
-void lph_children_change(lph_children *c, ph_key id, lph_entry change);
+/* Queues a change; value.p NULL deletes the record. The bytes stay until lph_children_write.
+ * large_key.p not NULL: unless the head has the old value, that key leaves the table `records`. */
+void lph_children_change(lph_children *c, ph_key id, lph_entry change, ph_key large_key);
 /* Applies the queued changes, and updates the XOR of all checksums. */
 int lph_children_write(struct lph_db *db, uint64_t *sum) PH_MUST_CHECK;
 /* Continues an erasure, and takes the bytes that it has read off *room. 1: it is complete. */

@@ -616,6 +616,10 @@ static int change(lph_db *db, ph_key key, ph_key value, uint64_t *total) {
   return lph_sql_finish(db, s);
 }
 
+int lph_db_delete_record(lph_db *db, ph_key key, uint64_t *sum) {
+  return change(db, key, (ph_key){0}, sum);
+}
+
 static bool read_bytes(ph_reader *r, ph_key *out) {
   const uint8_t *p = NULL;
   out->n = 0;
@@ -638,10 +642,13 @@ static int route_change(lph_db *db, ph_key key, ph_key value, bool is_converting
   ph_key id, none = {0};
   if (!lph_split_key(key, &e.name, &id)) return change(db, key, value, sum);
   bool is_bundled = lph_is_bundled(e);
-  lph_children_change(&db->children, id, (lph_entry){e.name, is_bundled ? value : none});
+  if (is_bundled && !is_converting) {
+    bool may_be_large = db->large_kinds & kind_bit(e.name);
+    lph_children_change(&db->children, id, e, may_be_large ? key : none);
+    return 0;
+  }
+  lph_children_change(&db->children, id, (lph_entry){e.name, is_bundled ? value : none}, none);
   if (!is_bundled) db->large_kinds |= kind_bit(e.name);
-  bool may_be_in_records = is_converting || (db->large_kinds & kind_bit(e.name));
-  if (!may_be_in_records) return 0;
   return change(db, key, is_bundled ? none : value, sum);
 }
 

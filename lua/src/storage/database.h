@@ -91,6 +91,11 @@ bool lph_db_purge(lph_db *db);
  * PH_ESTORAGE if they were moved or replaced. Each write ends with this check. */
 int lph_db_check_files(lph_db *db) PH_MUST_CHECK;
 
+/* ---- For children.c */
+
+/* Deletes from the table `records`, and updates the XOR of all checksums. */
+int lph_db_delete_record(lph_db *db, ph_key key, uint64_t *sum) PH_MUST_CHECK;
+
 /* ---- For rebuild.c */
 
 /* Takes the first change off those of a write. False: there is none. */

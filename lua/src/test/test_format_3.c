@@ -381,6 +381,15 @@ static double pages_per_change(unsigned format, uint32_t state_size) {
   return pages;
 }
 
+static void a_write_notices_that_the_head_of_the_last_write_is_gone(void **state) {
+  (void)state;
+  set(0, 20);
+  assert_int_equal(commit(3, false), 0);
+  query("DELETE FROM children");
+  set(1, 20);
+  assert_int_equal(commit(3, false), PH_EDAMAGED);
+}
+
 static void a_commit_writes_few_pages(void **state) {
   (void)state;
   double before = pages_per_change(2, 250), small = pages_per_change(3, 250);
@@ -422,6 +431,7 @@ int main(void) {
       SYNCED_TEST(a_full_disk_during_the_conversion_loses_nothing),
       TEST(a_write_that_fails_leaves_no_trace_in_the_locator),
       TEST(damage_is_found_and_a_complete_write_repairs_it),
+      TEST(a_write_notices_that_the_head_of_the_last_write_is_gone),
       TEST(a_commit_writes_few_pages),
       SYNCED_TEST(a_commit_takes_few_system_calls),
   };
