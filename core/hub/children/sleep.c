@@ -21,6 +21,7 @@
 enum {
   SOON_MS = 1000,     /* a timer that is due so soon keeps the child awake */
   LINGER_MS = 250,    /* after housekeeping: the message that has woken the child may yet arrive */
+  GRID_MS = 20,       /* children fall asleep together, so that their marks share a commit */
   WALL_POLL_MS = 1000 /* the wall clock may be stepped */
 };
 
@@ -43,6 +44,7 @@ void ph__sleep_disarm(ph_child *c) {
 
 /* Without memory for the timer the child stays awake. */
 static void look_again_at(ph_child *c, uint64_t due) {
+  due += PH_MS(GRID_MS) - 1 - (due - 1) % PH_MS(GRID_MS);
   ph__sleep_disarm(c);
   ph_timer_init(&c->extra->sleep, idle_fires);
   (void)!ph_timer_start(&c->hub->sys->timers, &c->extra->sleep, due);

@@ -312,6 +312,20 @@ static void many_callers_share_the_writes_of_a_fast_disk_and_one_never_waits(voi
   hs_free(s);
 }
 
+static void children_that_fall_asleep_within_a_moment_share_their_writes(void **state) {
+  (void)state;
+  hs *s = world(1, 3);
+  s->sleep_after = 2000;
+  for (int i = 0; i < KIDS; i++) hs_start_all(s, 0, KIDS + i, 1, "ok");
+  hs_ms(s, 1000);
+  uint64_t before = disk_writes(s);
+  assert_int_equal(s->running, 2 * KIDS);
+  hs_ms(s, 2000);
+  assert_int_equal(s->running, KIDS);
+  assert_in_range(disk_writes(s) - before, 1, KIDS);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(each_node_that_is_missed_has_to_be_back_or_forgotten),
@@ -325,6 +339,7 @@ int main(void) {
       cmocka_unit_test(a_new_member_is_on_the_disks_of_others_before_it_works),
       cmocka_unit_test(a_hub_that_is_idle_writes_nothing),
       cmocka_unit_test(many_callers_share_the_writes_of_a_fast_disk_and_one_never_waits),
+      cmocka_unit_test(children_that_fall_asleep_within_a_moment_share_their_writes),
       cmocka_unit_test(nothing_is_lost_for_lack_of_memory),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
