@@ -22,13 +22,13 @@ local NAMES = {
   "new", "serve", "run", "check", "types", "ready", "console",
   "status", "ps", "why", "call", "cast", "start", "restart", "stop", "state", "abandon", "logs", "tail", "history",
   "drain", "forget", "reset-cluster-size", "backup", "archive", "restore", "verify", "import", "find", "each",
-  "index", "completion",
+  "index", "profile", "completion",
 }
 command.names = NAMES
 
 -- Of the commands that ask a node, these change nothing.
 local READERS = { status = true, ps = true, why = true, logs = true, tail = true, history = true, backup = true,
-  find = true }
+  find = true, profile = true }
 
 local COMMON = { help = { help = "shows this help, like -h" } }
 local ASKING = {
