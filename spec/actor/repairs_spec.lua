@@ -143,6 +143,30 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       assert.matches("no actor type coupon", phub("each coupon --delete --yes", 1))
     end)
 
+    it("erase actors from the storage and from later backups, also after a resume", function()
+      local function is_stored(text)
+        if not postgres then return (read "data/hub.db" .. read "data/hub.db-wal"):find(text) ~= nil end
+        local query = "set bytea_output = escape; table phub.child; table phub.record; table phub.fields"
+        return postgres:sql(query, "repairs"):find(text) ~= nil
+      end
+      storage = storage or dir .. "/data"
+      serve()
+      phub "call --key Quince customer:ann sign_up Quince"
+      phub "call --key Walnut customer:bob sign_up Walnut"
+      phub("each customer --erase --call close", 2)
+      assert.matches("1 of 1 actor erased", phub "each customer tenant=Quince --delete --erase --yes --file DIR/ann")
+      assert.matches("\nerase %.\n", read "ann")
+      phub "backup DIR/backup"
+      assert.not_matches("Quince", read "backup")
+      assert.matches("refused.*erased", phub("call --key Quince customer:ann sign_up Quince", 1))
+
+      phub "each customer --delete --yes --file DIR/bob"
+      eventually(function() return is_stored "Walnut" and not is_stored "Quince" end, MS)
+      folders.write(dir .. "/bob", (read "bob":gsub("\ndone[^\n]*", ""):gsub("\ndelete ", "\nerase ")))
+      phub "each --resume DIR/bob --yes"
+      assert.matches("refused.*erased", phub("call --key Walnut customer:bob sign_up Walnut", 1))
+    end)
+
     it("bring an actor back with its rows, history and timers, and without its tasks", function()
       serve()
       phub "call customer:ann note 3 100000"

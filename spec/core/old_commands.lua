@@ -34,6 +34,8 @@ local backup = folder .. "/backup"
 member:phub(0, "call", "item:i2", "run", 'select(2, ...).after(3600000, "remove")')
 for number, node in ipairs { member, old } do
   node:phub(0, "backup", backup)
+  assert(node:phub(1, "each", "item", "a<9", "--yes", "--delete", "--erase"):find "while a member runs phub 0.5.0")
+  assert(node:phub(0, "ps"):find "item:i1100")
   node:phub(0, "each", "item", "a<9", "--yes", "--delete", "--file", folder .. "/job" .. number)
   assert(node:phub(0, "find", "item", "a<9", "--count") == "0\n")
   node:phub(0, "restore", backup, "--yes", "--only", "item:i1", "item:i2")
@@ -42,6 +44,16 @@ for number, node in ipairs { member, old } do
   assert(node:phub(1, "restore", backup, "--yes", "--replace", "--only", "item:i2"):find "timers cannot be compared")
   node:phub(0, "restore", backup, "--yes", "--replace", "--timers", "restore", "--only", "item:i2")
 end
+local ERASE = "if require 'phub'.node.self() == %q then select(2, ...).delete { erase = true } end"
+local refusals = member:eval([[
+  local count = 0
+  for i = 101, 140 do
+    local _, err = Item("i" .. i):run(...)
+    if err and err.reason[2].code == "old_members" then count = count + 1 end
+  end
+  return count
+]], ERASE:format(member.name))
+assert(refusals > 0 and member:count { where = { a = { from = FROM } }, timeout = 60000 } == expected)
 assert(old:logged "error" == 0, old.process.errors)
 c:stop()
 folders.remove()

@@ -154,6 +154,9 @@ function requests.delete(id, life, ms)
   return send(id, { op = "delete", life = life }, ms)
 end
 
+---@return boolean
+function repair.can_erase() return not release.has_members_before(HUB, release.V0_6) end
+
 --- The same as an erasure. The stop of an undeclared actor leaves no key.
 ---@param id string
 ---@param life string

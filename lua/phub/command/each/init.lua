@@ -25,11 +25,12 @@ local function check(given)
   if not concurrency_of(given) then return ("--concurrency: 1 to %d expected"):format(MAX_CONCURRENCY) end
   if not bulk.timeout_of(given) then return bulk.BAD_TIMEOUT end
   if given.resume then
-    local has_plan = given[1] or given.call or given.delete or given.file
+    local has_plan = given[1] or given.call or given.delete or given.erase or given.file
     return has_plan and "--resume takes the actors and the action from its file" or nil
   end
   if not given[1] then return "too few arguments: TYPE expected, before --call" end
   if (given.call ~= nil) == (given.delete ~= nil) then return "either --call METHOD or --delete expected" end
+  if given.erase and not given.delete then return "--erase needs --delete" end
   if given.file and core.real_path(given.file) then return given.file .. " exists: continue it with --resume" end
   return given.call and select(2, method.values { table.unpack(given.call, 2) })
 end
@@ -46,6 +47,7 @@ local function confirm(given, job, take)
   for i = 1, math.min(count, NAMED) do ids[i] = take().id end
   if count > NAMED then table.insert(ids, "...") end
   bulk.note(("%s: %s"):format(bulk.counted(count, "actor"), table.concat(ids, ", ")))
+  if job.erases then return bulk.confirm(given, "Erase each, with its rows, timers, tasks and earlier replies?") end
   if not call then return bulk.confirm(given, "Delete each, with its rows, timers and tasks?") end
   return bulk.confirm(given, ("Call %s(%s) on each?"):format(call[1], table.concat(call, ", ", 2)))
 end
@@ -68,7 +70,7 @@ end
 local function report(given, job, failures)
   local counts = job.counts
   local parts = { ("%d of %s %s"):format(counts.done, bulk.counted(counts.total, "actor"),
-    job.call and "called" or "deleted") }
+    job.call and "called" or job.erases and "erased" or "deleted") }
   for _, part in ipairs(SUMMARY) do
     if counts[part[1]] > 0 then table.insert(parts, ("%d %s"):format(counts[part[1]], part[2])) end
   end
@@ -110,11 +112,21 @@ local function keep_to_cluster_of(session, job)
   session.given.cluster = found
 end
 
+---@param session phub.each.session
+---@param job phub.each.job
+---@return string? problem
+local function check_erasure(session, job)
+  if not job.erases then return nil end
+  local is_possible, err = bulk.persist(session.given, session.ms, function(node) return node:ask { "can_erase" } end)
+  if err and err.code ~= "not_supported" then return tostring(err) end
+  return not is_possible and "nothing can be erased while a member runs phub 0.5.0; nothing was changed" or nil
+end
+
 local function resume(session)
   local file <close>, unopened = io.open(session.given.resume, "rb")
   if not file then return fail(unopened) end
   local job, problem = jobs.read(session.given.resume, file)
-  if job then problem = work.expiry(job) or keep_to_cluster_of(session, job) end
+  if job then problem = work.expiry(job) or keep_to_cluster_of(session, job) or check_erasure(session, job) end
   if not job or problem then return fail(problem) end
   if not job.cluster then
     out.complain(("warning: %s does not name its cluster, like the files of phub 0.5.0"):format(job.path))
@@ -136,8 +148,9 @@ local function begin(session)
   local failure = selection.fill(session, plan, words, list)
   if failure then return command.failed(failure) end
   local job = jobs.new(path, key, given.call, list.count)
+  job.erases = given.erase
   if list.count == 0 then return report(given, job, {}) end
-  problem = keep_to_cluster_of(session, job)
+  problem = keep_to_cluster_of(session, job) or check_erasure(session, job)
   if problem then return fail(problem) end
   if not confirm(given, job, list:items()) then return command.NO end
   job.cluster = given.cluster
@@ -158,7 +171,7 @@ Shows how many actors match, and asks. It creates no actor, and deletes none tha
   phub each customer tenant=acme --delete
 The ids and the progress are saved in a file. For 24 hours, --resume continues from it without a second effect, and
 repeats the calls that have raised an error.]],
-  arguments = "TYPE [FIELD=VALUE ...] (--call METHOD [ARG...] | --delete)",
+  arguments = "TYPE [FIELD=VALUE ...] (--call METHOD [ARG...] | --delete [--erase])",
   most = math.maxinteger,
   check = check,
   asks = true,
@@ -166,6 +179,7 @@ repeats the calls that have raised an error.]],
     call = { value = "METHOD", takes_rest = true, check_rest = check_argument,
       help = "call this method, with the arguments that follow" },
     delete = { help = "delete the actors, also of a type that the code no longer has" },
+    erase = { help = "with --delete: also remove their earlier replies and suspended tasks" },
     yes = bulk.YES,
     file = { value = "FILE", help = "keep the progress here (default: phub-each-KEY.txt, removed after a success)" },
     resume = { value = "FILE", help = "continue from this file" },

@@ -22,6 +22,7 @@ local jobs = {}
 ---@field time integer  of the confirmation, as os.time
 ---@field cluster? phub.cluster_identity  nil in a file of 0.5.0, which ignores that line
 ---@field call? string[]  the method and its arguments; nil: the job deletes
+---@field erases? boolean  its line replaces that of a deletion, so 0.5.0 refuses the file
 ---@field counts table<string, integer>  `total`, `open`, and those of the final outcomes
 ---@field progress phub.each.progress  of earlier commands
 ---@field path string
@@ -79,7 +80,8 @@ local function write_plan(target, job, list)
   local lines = { FIRST_LINE .. "\n", line_of("key", job.key, job.time) }
   local cluster = assert(job.cluster)
   table.insert(lines, line_of("cluster", cluster.id or NONE, cluster.location or NONE, table.unpack(cluster.nodes)))
-  table.insert(lines, job.call and line_of("call", table.unpack(job.call)) or line_of "delete")
+  local deletion = job.erases and "erase" or "delete"
+  table.insert(lines, job.call and line_of("call", table.unpack(job.call)) or line_of(deletion))
   for item in list:items() do
     table.insert(lines, line_of("actor", item.id, item.life))
     if #lines == LINES_PER_WRITE then
@@ -172,9 +174,10 @@ local function parse(path, file)
   end
   local time = plan.key and math.tointeger(plan.key[2] or "")
   local has_all_items = plan.actors and tonumber(plan.actors[1] or "") == total
-  if not (time and has_all_items and (plan.call or plan.delete)) then return nil end
+  if not (time and has_all_items and (plan.call or plan.delete or plan.erase)) then return nil end
   local job = jobs.new(path, plan.key[1], plan.call, total)
   job.time = time
+  job.erases = plan.erase ~= nil
   job.cluster = plan.cluster and cluster_of(plan.cluster)
   job.progress = outcomes
   for item in read_items(job, file, false) do

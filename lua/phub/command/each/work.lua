@@ -50,7 +50,7 @@ end
 ---@return phub.each.outcome?  nil: it is unknown
 ---@return phub.error?
 local function act(session, job, item)
-  if not job.call then return work.ask(session, "delete", item.id, item.life, session.ms) end
+  if not job.call then return work.ask(session, job.erases and "erase" or "delete", item.id, item.life, session.ms) end
   local options = { key = ("each-%s-%d"):format(job.key, item.failures), timeout = session.ms,
     key_lifetime = (LIFETIME_S + MARGIN_S) * 1000 }
   local outcome, err = work.ask(session, "call", call_of(item.id, job.call, options))
