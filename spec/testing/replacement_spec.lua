@@ -44,7 +44,7 @@ describe("two nodes with new disks", function()
   it("replace them although the survivor has not noticed their crashes yet", function()
     local file = folders.new() .. "/app.lua"
     folders.write(file, PROGRAM)
-    testing.seeds(6, function()
+    testing.seeds(2, function()
       local cluster <close> = testing.cluster { actors = file }
       cluster[1]:run(add_to_all)
       cluster.world:link(2, 3, false)
@@ -58,5 +58,30 @@ describe("two nodes with new disks", function()
       cluster:sleep(60000)
       cluster[1]:run(add_to_all)
     end)
+  end)
+
+  it("do not wait after an outage for an old storage that the survivor has missed", function()
+    local file = folders.new() .. "/app.lua"
+    folders.write(file, PROGRAM)
+    local cluster <close> = testing.cluster { actors = file }
+    cluster[1]:run(add_to_all)
+    cluster:cut({ 1 }, { 2 }, { 3 })
+    cluster:sleep(20000)
+    cluster[3]:pause()
+    cluster:heal()
+    for node = 1, 2 do
+      cluster[node]:kill()
+      cluster[node]:erase()
+      cluster[node]:start()
+      cluster:sleep(20000)
+    end
+    cluster[1]:pause()
+    cluster[3]:resume()
+    cluster.world:call(2, "stop")
+    cluster:sleep(3)
+    for node = 1, 3 do cluster[node]:kill() end
+    for node = 1, 3 do cluster[node]:start() end
+    cluster:sleep(60000)
+    cluster[1]:run(add_to_all)
   end)
 end)

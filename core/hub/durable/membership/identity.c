@@ -138,6 +138,8 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
   }
   if (flags & LISTED_DEAD && !PH_BROKEN(FORGET))
     ph__peer_bury(h, p, flags & LISTED_FORGOTTEN ? PH_PEER_FORGOTTEN : PH_PEER_DEAD);
+  /* A node that was away may have reported this storage as missed after its successor had come. */
+  if (ph__is_dead(p) && ph__member_named(h, name, n)) ph__company_forget_storage(h, id);
   if (is_own_predecessor(h, p)) ph__peer_bury(h, p, PH_PEER_DEAD);
   return 0;
 }
