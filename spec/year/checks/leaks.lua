@@ -6,7 +6,7 @@ local phub = require "phub"
 local leaks = {}
 
 local SPARE_PROCESSES = 4 -- a node's own services, and the one that counts
-local POLL_MS = 60000
+local POLL_MS, LONGEST_METHOD_MS = 60000, 360000
 
 local function delete_all(event)
   local is_deleted = {}
@@ -16,6 +16,11 @@ local function delete_all(event)
       is_deleted[type] = true
       local file = ("%s/%s.job"):format(event.site.root, type)
       local output = event:command("each", type, "--delete", "--yes", "--file", file)
+      local may_be_busy = type == "job" and event.life.service.first_event > 0 -- nobody has awaited restored jobs
+      if output.code ~= 0 and may_be_busy then
+        event:sleep(LONGEST_METHOD_MS)
+        output = event:command("each", "--resume", file, "--yes")
+      end
       if output.code ~= 0 then event.life:fail("progress: phub each fails: %s", output.text) end
     end
   end
