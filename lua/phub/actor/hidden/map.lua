@@ -109,7 +109,7 @@ end
 -- An item that is gone is not started again, because it may have had its effects.
 ---@param instance phub.actor.instance
 local function awaited_reports(instance)
-  local self, reports = instance.data, {}
+  local self, reports = assert(instance.data), {}
   local outcome = { error = core.error("abandoned", "the item was stopped, or its state was lost") }
   for index = 1, self.started do
     if is_running(self, instance, index) then
