@@ -169,6 +169,16 @@ describe("a simulated cluster", function()
     assert.error_matches(function() cluster[1]:run(function() phub.process.sleep(1000) end) end,
       "run: not over after 500 ms on n1@seed1")
   end)
+
+  it("gives the late result of one run to no other", function()
+    start { nodes = 1, timeout = 500 }
+    local function echo_after(ms)
+      phub.process.sleep(ms)
+      return ms
+    end
+    assert.has_error(function() cluster[1]:run(echo_after, 600) end)
+    assert.equal(400, cluster[1]:run(echo_after, 400))
+  end)
 end)
 
 for _, real in ipairs { false, true } do

@@ -23,7 +23,7 @@ end
 ---@param halt fun()  the test has something to look at
 return function(log, halt)
   local agent = {}
-  local results -- of the last `run`
+  local last_run = {} -- an earlier one may still end, after the test has given up on it
   local differences = {} -- that rehearsals have found
 
   local function failed(err)
@@ -50,19 +50,20 @@ return function(log, halt)
 
   --- Runs a function as a process; `take` has its results once that has ended.
   function agent.run(packed, asserts)
-    results = nil
+    local run = {}
+    last_run = run
     phub.process.spawn(function()
-      local got = table.pack(xpcall(function()
+      run.results = table.pack(xpcall(function()
         return values.pack("result", (function(fn, ...) return fn(...) end)(
           values.unpack(packed, asserts and spec_globals() or _G)))
       end, failed))
-      results = got
       halt()
     end)
   end
 
   --- nil: it has not ended. true and the results, or false and the error.
   function agent.take()
+    local results = last_run.results
     if not results then return nil end
     return results[1], results[2]
   end
