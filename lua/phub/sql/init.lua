@@ -125,9 +125,9 @@ function Database:once(fn, options)
   end
   if not (given.name or once.admit_unnamed_transaction(fn)) then
     raise('this run has made an unnamed transaction from another place, and a replay could confuse the two: ' ..
-      'give this one a name, as in db:once(fn, { name = "refund" })')
+      'give a name to the one that you have added, as in db:once(fn, { name = "refund" })')
   end
-  return once.transact(given.name and "sql.once " .. given.name or "sql.once", function(step)
+  return once.transact(given.name, fn, function(step)
     return transactions.settle(driver, step, fn, given.isolation or "read committed")
   end)
 end

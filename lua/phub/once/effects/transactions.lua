@@ -6,6 +6,7 @@ local call_sites = require "phub.once.replay.call_sites"
 local changes = require "phub.once.replay.changes"
 local contexts = require "phub.once.base.context"
 local core = require "phub.core"
+local divergence = require "phub.once.replay.divergence"
 local journal = require "phub.once.replay.journal"
 local program = require "phub.internal.program"
 local rehearsal = require "phub.once.replay.rehearsal"
@@ -75,13 +76,35 @@ local function offer(new)
   return self, entry, number
 end
 
+-- A deploy may put a new unnamed transaction first, and name the old one. That looks like an edit and an addition.
+local function check_not_renamed(new, fn)
+  local self = core.once_instance(core.self())
+  local run = self.run
+  if not run.edited_transactions or journal.next_required(self, run) then return end
+  local old = run.edited_transactions[call_sites.texts_of(fn)]
+  if old and run.phase == "executing" then divergence.at_renamed(run, old, new) end
+end
+
+local function note_edit(run, entry)
+  run.edited_transactions = run.edited_transactions or {}
+  run.edited_transactions[entry.texts] = entry
+end
+
 --- Makes a transaction as a step of the running callback.
----@param name string
+---@param name string?
+---@param fn function  of the program
 ---@param settle fun(step: phub.once.transaction): phub.once.outcome  raises if the outcome is unknown
 ---@return any ...
-function transactions.make(name, settle)
-  local new = { kind = "step", id = values.new_id(), name = name, sql = "transaction", began = core.wall() }
+function transactions.make(name, fn, settle)
+  local new = { kind = "step", id = values.new_id(), name = "sql.once", sql = "transaction", began = core.wall() }
+  if name then
+    new.name = "sql.once " .. name
+    check_not_renamed(new, fn)
+  else
+    new.texts = call_sites.texts_of(fn)
+  end
   local self, entry, number = offer(new)
+  if entry.texts ~= new.texts and not self.run.rehearses then note_edit(self.run, entry) end
   if not entry.outcome then settle_entry(self, self.run, number, settle, entry == new) end
   return actions.results_of(entry.outcome)
 end

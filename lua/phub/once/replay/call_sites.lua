@@ -7,6 +7,7 @@ local call_sites = {}
 
 local MAX_FRAMES = 8 -- so that recursion does not make each call dearer
 local NEAR_FRAMES = 4
+local MAX_TEXT = 1024
 
 local digests = setmetatable({}, { __mode = "k" }) ---@type table<function, integer>
 local definitions = setmetatable({}, { __mode = "k" }) ---@type table<function, table|false>  false outside the program
@@ -22,6 +23,20 @@ local function digest_of(fn)
   return digests[fn]
 end
 call_sites.digest_of = digest_of
+
+--- A digest of the words in a function's constants, and of its upvalues that are strings. It survives a move.
+---@param fn function
+---@return integer
+function call_sites.texts_of(fn)
+  local texts, info = {}, debug.getinfo(fn, "Su")
+  local bytecode = info.what == "C" and "" or string.dump(fn, true)
+  for word in bytecode:gmatch "[a-zA-Z_][!-~][!-~]+" do table.insert(texts, word) end
+  for i = 1, info.nups do
+    local _, value = debug.getupvalue(fn, i)
+    if type(value) == "string" then table.insert(texts, value:sub(1, MAX_TEXT)) end
+  end
+  return hash(table.concat(texts, " "))
+end
 
 --- Adds a whole number to a digest. Journals hold the results, so this function must not change.
 ---@param digest integer

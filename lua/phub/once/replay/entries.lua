@@ -16,6 +16,7 @@ local entries = {}
 ---@field is_query? true  a step that waits but only reads, as `find` does
 ---@field is_read_only? true  a step of the program with the option read_only, since 0.6.0
 ---@field sql? string  of a step of phub.sql, since 0.6.0: "transaction", or the digest of a read
+---@field texts? integer  of an unnamed transaction: a digest of the strings in its function
 ---@field began? integer  of a transaction: the wall time of its first attempt
 ---@field request? phub.once.identity  of a step that is a request to an outside service, since 0.4.0
 ---@field is_unsent? true  a step whose function has not begun: see effects/admission.lua
