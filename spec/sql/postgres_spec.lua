@@ -107,6 +107,7 @@ describe("phub.sql", function()
       ['tx:query "insert into keys values (1), (1)"'] = "^sql: .*one_key", ['error "bug"'] = "^raised .*bug",
       ['tx:query "select 1; commit"'] = "multiple commands", ['tx:query "select 1 a, 2 a"'] = "^raised .*duplicate",
       ['tx:query("select $1::int", "secret")'] = "integer: %$1$", ['tx:query "select $1::int"'] = "^sql: bind",
+      ['tx:query("select $1::int[]", sql.array { "secret" })'] = "integer: %$1$",
       ['tx:query "select generate_series(1, 1e12)"'] = "^too_large: .*max_size",
       ['tx:query "select repeat(\'x\', 2e7::int)"'] = "^too_large", ['return ("x"):rep(1 << 20)'] = "^too_large",
       ['tx:query "select \'1e999\'::json j"'] = '^bad_response: column "j"',
@@ -132,6 +133,21 @@ describe("phub.sql", function()
   it("ends a statement at the timeout", function()
     connect(nil, { timeout = 1000 })
     assert.equal("57014", failure 'return db:once(function(tx) tx:query "select pg_sleep(600)" end)'.sqlstate)
+  end)
+
+  it("follows the timeout that a transaction sets", function()
+    connect(nil, { timeout = 1000 })
+    assert.is_true((call [[return db:once(function(tx)
+      tx:query "set local statement_timeout = '1min'" tx:query "select pg_sleep(6.5)" end)]]))
+  end)
+
+  it("commits a transaction that has taken another role", function()
+    postgres:sql "grant insert on orders to bob"
+    for _, text in ipairs { "SET /* */ LOCAL ROLE bob", "select set_config('role', 'bob', true)" } do
+      assert.same({ { who = "bob" } }, (call(([[return db:once(function(tx)
+        tx:query %q return tx:query "insert into orders values (1) returning current_user who" end)]]):format(text))))
+    end
+    assert.equal(2, count())
   end)
 
   it("serialises increments that queue for the pool, and creates its tables meanwhile", function()

@@ -96,6 +96,9 @@ describe("steps of phub.sql", function()
       ['tx:query "; /* a /* b */ */ -- c\\n Commit"'] = "transaction control", ['tx:query "--"'] = "is empty",
       ['tx:query("a", {})'] = "%$1 is a table", ['tx:query("a", 1, "\\0")'] = "%$2 has a NUL",
       ["sql.array { 1, nil, 3 }"] = "without holes", ["return print"] = "not_serialisable",
+      ['tx:query "SET search_path = a"'] = "SET LOCAL", ['tx:query "set local.user = 1"'] = "SET LOCAL",
+      ['coroutine.wrap(function() tx:query "a" end)()'] = "process.wrap",
+      ["sql.json { at = sql.time(5) }"] = "sql.json: .*at",
     } do
       local results = assert(call(([[actor.rows "notes":put(1, { n = 0 }) local row = actor.rows "notes":get(1)
         local _, err = pcall(db.once, db, function(tx) %s end) return tostring(err), self.n + row.n]]):format(text)))
@@ -103,6 +106,12 @@ describe("steps of phub.sql", function()
       assert.equal(0, results[2])
     end
     assert.same({}, seen)
+  end)
+
+  it("queries from coroutines with which the function waits", function()
+    call [[db:once(function(tx) process.wrap(function() tx:query "a" end)()
+      for _ in coroutine.wrap(function() tx:query "b" end) do end end)]]
+    assert.same({ "a", "b" }, seen)
   end)
 
   it("lets other processes read, but no reader or view", function()
@@ -118,7 +127,7 @@ describe("steps of phub.sql", function()
   it("takes unnamed transactions from one place only, also through a helper", function()
     assert.same({}, call("for _ = 1, 3 do " .. INSERT .. " end"))
     local helper = "local function save() return " .. INSERT .. "end\n"
-    assert.matches("give this one a name", tostring(failure(helper .. "save()\nsave()")))
+    assert.matches("a name to the one that you have added", tostring(failure(helper .. "save()\nsave()")))
     assert.equal(4, #seen)
   end)
 
@@ -127,7 +136,7 @@ describe("steps of phub.sql", function()
     assert.is_true(failure(read .. INSERT .. 'error "bug"').suspended)
     for text, pattern in pairs {
       ['db:read("select", 2)'] = "other parameters", [read .. 'actor.step("sql.once", print)'] = "differs",
-      [read .. 'db:once(function(tx) tx:query "audit" end)\n' .. INSERT] = "give this one a name",
+      [read .. 'db:once(function(tx) tx:query "audit" end)\n' .. INSERT] = "a name to the one that you have added",
       [read .. 'db:once(function(tx) tx:query "audit" end, { name = "audit" })' .. INSERT] = "sql.once audit",
     } do
       deploy(text)
@@ -136,6 +145,18 @@ describe("steps of phub.sql", function()
     deploy(read .. INSERT)
     assert.not_matches('"suspended"', why())
     assert.same({ "select", "insert" }, seen)
+  end)
+
+  it("does not repeat a transaction that a deploy names, and puts after a new unnamed one", function()
+    local helper = "local function save(text, name) db:once(function(tx) tx:query(text) end, { name = name }) end\n"
+    for _, form in ipairs { 'db:once(function(tx) tx:query %q end, { name = %q })\n', "save(%q, %q)\n" } do
+      start(1)
+      assert.is_true(failure(helper .. form:format("insert", nil) .. 'error "bug"').suspended)
+      deploy(helper .. form:format("audit", nil) .. form:format("insert", "old"))
+      assert.matches("has made sql.once old without a name", why())
+      deploy(helper .. form:format("edited insert", nil) .. form:format("audit", "new"))
+      assert.same({ "insert", "audit" }, seen)
+    end
   end)
 
   it("runs a task's transaction whole and once, wherever its node crashes", function()

@@ -15,7 +15,7 @@ local connections = {}
 ---@field state "connecting"|"ready"|"busy"|"closed"
 ---@field fd integer  to wait for
 ---@field connects_until number
----@field silence number  ms after which the server counts as lost
+---@field timeout number  ms of a statement, as the running transaction has set it
 ---@field decoders table<integer, phub.sql.decoder>
 local Connection = {}
 Connection.__index = Connection
@@ -37,7 +37,7 @@ function connections.open(url, timeout)
   if not problem then fd, problem = native:connect() end
   if not fd then return nil, core.error("noconnection", problem) end
   return setmetatable({ native = native, state = "connecting", fd = fd, connects_until = core.now() + CONNECT_MS,
-    silence = timeout + GRACE_MS, decoders = {} }, Connection)
+    timeout = timeout, decoders = {} }, Connection)
 end
 
 function Connection:close()
@@ -67,12 +67,16 @@ function Connection:await(deadline)
   return true
 end
 
--- A data exception quotes the value, and errors end up in logs.
+-- A data exception quotes the value or a part of it, and errors end up in logs.
 local function sql_error(fields, statement)
   local message = fields.message
-  for i, value in ipairs(fields.sqlstate:find "^22" and statement and statement.values or NONE) do
+  local values = fields.sqlstate:find "^22" and statement and statement.values or NONE
+  for i, value in ipairs(values) do
     local first, last = message:find('"' .. (value or "\0") .. '"', 1, true)
     if first then message = message:sub(1, first - 1) .. "$" .. i .. message:sub(last + 1) end
+  end
+  for i, value in ipairs(values) do
+    message = message:gsub('"([^"]+)"', function(part) return value and value:find(part, 1, true) and "$" .. i end)
   end
   return errors.new("sql", message, { sqlstate = fields.sqlstate, constraint = fields.constraint })
 end
@@ -94,7 +98,7 @@ local function next_event(self, max_size)
     if received and received > 2 * max_size + SLACK_BYTES then return "overflow" end
     local mode, problem = native:flush()
     if not mode then return nil, problem end
-    if not core.wait_fd(self.fd, mode, self.silence) then return "silence" end
+    if not core.wait_fd(self.fd, mode, self.timeout + GRACE_MS) then return "silence" end
     local bytes, cause = native:receive(received ~= nil)
     if not bytes then return nil, cause end
     received = (received or 0) + bytes
@@ -126,7 +130,7 @@ function Connection:run(batch, max_size)
     elseif event == "error" then
       err = err or sql_error(value, batch[#results + 1])
     elseif event == "silence" then
-      return fail(self, "timeout", ("the database has been silent for %d ms"):format(self.silence))
+      return fail(self, "timeout", ("the database has been silent for %d ms"):format(self.timeout + GRACE_MS))
     elseif not event then
       return fail(self, "noconnection", err and err.message or value)
     end

@@ -22,6 +22,7 @@ Driver.__index = Driver
 ---@class phub.sql.session  one attempt at a read or a transaction, for a <close> variable
 ---@field driver phub.sql.driver
 ---@field lease phub.sql.lease
+---@field timeout? number  ms of a statement, if the transaction's function has changed settings
 ---@field answered_at? number
 ---@field has_idled? boolean  for so long that the server ends the transaction
 local Session = {}
@@ -36,6 +37,8 @@ local PRUNE_MS = 600000
 local IS_MISSING = { ["42P01"] = true, ["3F000"] = true } -- a table, a schema
 local BEGIN, BEGIN_READ = { text = "begin isolation level read committed" }, { text = "begin read only" }
 local COMMIT, ROLLBACK = { text = "commit" }, { text = "rollback" }
+local CHECK_DEFERRED, RESTORE_ROLE = { text = "set constraints all immediate" }, { text = "set local role to default" }
+local SHOW_TIMEOUT = { text = "select extract(epoch from current_setting('statement_timeout')::interval) * 1000" }
 local CONFIGURE = [[select where concat(set_config('statement_timeout', '%d', true),
   set_config('idle_in_transaction_session_timeout', '%d', true), set_config('client_encoding', 'UTF8', true),
   set_config('datestyle', 'ISO', true), set_config('extra_float_digits', '3', true),
@@ -67,6 +70,7 @@ function Session:connect(ms) return self.lease:await(ms) end
 local function run(self, batch, max_size)
   self.has_idled = self.answered_at and core.now() - self.answered_at >= IDLE_MS
   self.lease.is_in_transaction = true
+  self.lease.connection.timeout = self.timeout or self.driver.settings.timeout
   local results, err = self.lease.connection:run(batch, max_size)
   self.answered_at = core.now()
   local has_ended = results and (batch[#batch] == COMMIT or batch[#batch] == ROLLBACK)
@@ -147,8 +151,13 @@ end
 ---@return phub.sql.row[]?
 ---@return any count_or_error
 function Session:query(statement)
-  local results, err = run(self, { statement }, self.driver.settings.max_size)
+  local batch = { statement, statement.changes_settings and SHOW_TIMEOUT or nil }
+  local results, err = run(self, batch, self.driver.settings.max_size)
   if not results then return nil, err end
+  if statement.changes_settings then
+    local ms = math.floor(assert(tonumber(results[2][1][1])))
+    self.timeout = ms > 0 and ms or math.huge
+  end
   return rows.decode(self.lease.connection, results[1])
 end
 
@@ -159,7 +168,10 @@ end
 function Session:commit(step, outcome)
   local store = { text = claims.STORE, values = { step.id, tostring(step.began), outcome },
     types = { [3] = statements.BYTEA } }
-  local results, err = run(self, { store, COMMIT })
+  local batch = { store, COMMIT }
+  -- The function may have taken a role that cannot store the outcome. Deferred triggers still run in that role.
+  if self.timeout then batch = { CHECK_DEFERRED, RESTORE_ROLE, store, COMMIT } end
+  local results, err = run(self, batch)
   if not results then return nil, err end
   prune_if_due(self.driver)
   return true

@@ -11,11 +11,12 @@ local statements = {}
 ---@field values? (string|false)[]  false is NULL
 ---@field types? table<integer, integer>  OIDs; the server infers the other types
 ---@field given? any[]  the parameters as the program has passed them
+---@field changes_settings? boolean
 
 ---@class phub.sql.value  a parameter whose type Lua cannot express
 ---@field package encoded string
 ---@field package type? integer
----@field package plain any
+---@field package sql_parameter fun(): any  the plain value. A function, so that JSON refuses the wrapper
 local Value = { __name = "phub.sql.value" }
 
 local BYTEA, TIMESTAMPTZ = 17, 1184
@@ -28,6 +29,7 @@ local REFUSED = {
   abort = CONTROL, begin = CONTROL, commit = CONTROL, ["end"] = CONTROL, release = CONTROL, rollback = CONTROL,
   savepoint = CONTROL, start = CONTROL, prepare = "PREPARE is not supported", copy = "COPY is not supported",
 }
+local IS_LOCAL = { ["local"] = true, constraints = true, transaction = true } -- after SET
 
 statements.BYTEA = BYTEA
 
@@ -69,7 +71,7 @@ local function encode(value, what, number)
 end
 
 local function wrap(plain, encoded, oid)
-  return setmetatable({ plain = plain, encoded = encoded, type = oid }, Value)
+  return setmetatable({ sql_parameter = function() return plain end, encoded = encoded, type = oid }, Value)
 end
 
 --- The values without their wrappers, as a test gets them.
@@ -78,7 +80,7 @@ end
 function statements.unwrap(list)
   local plain = {}
   for i, value in pairs(list) do
-    if getmetatable(value) == Value then plain[i] = value.plain else plain[i] = value end
+    if getmetatable(value) == Value then plain[i] = value.sql_parameter() else plain[i] = value end
   end
   return plain
 end
@@ -133,9 +135,9 @@ end
 
 -- ---- Statements
 
--- The position of the first token. Block comments nest, and the server ignores empty statements.
-local function skip_comments(text)
-  local at, depth = 1, 0
+-- The position of the next token. Block comments nest, and the server ignores empty statements.
+local function skip_comments(text, at)
+  local depth = 0
   while at do
     local pair = text:sub(at, at + 1)
     if pair == "/*" then
@@ -154,6 +156,25 @@ local function skip_comments(text)
   end
 end
 
+-- Returns the next word in lower case, and the position after it.
+local function next_word(text, at)
+  at = skip_comments(text, at)
+  if not at then return nil end
+  local word, after = text:match("^([%w_.]*)()", at)
+  return word:lower(), after
+end
+
+-- Returns the statement's first word.
+local function check_command(text)
+  local command, after = next_word(text, 1)
+  if not command then raise "the statement is empty" end
+  if REFUSED[command] then raise(REFUSED[command]) end
+  if command == "set" and not IS_LOCAL[next_word(text, after)] then
+    raise "SET would also change later transactions of the pool: write SET LOCAL"
+  end
+  return command
+end
+
 --- Raises if the text or a parameter cannot be sent.
 ---@param text string
 ---@param ... any
@@ -161,9 +182,7 @@ end
 function statements.new(text, ...)
   if type(text) ~= "string" then raise("the text of a statement expected, got a %s", type(text)) end
   if text:find("\0", 1, true) then raise "the statement has a NUL byte" end
-  local first = skip_comments(text) or raise "the statement is empty"
-  local refusal = REFUSED[text:match("^%a*", first):lower()]
-  if refusal then raise(refusal) end
+  local changes_settings = check_command(text) == "set" or text:lower():find("set_config", 1, true) ~= nil
   local count = select("#", ...)
   if count > MAX_PARAMETERS then raise("more than %d parameters: use sql.array", MAX_PARAMETERS) end
   local given, values, types, bytes = { ... }, {}, {}, #text
@@ -172,7 +191,7 @@ function statements.new(text, ...)
     bytes = bytes + #(values[i] or "")
   end
   if bytes > MAX_BYTES then raise("the statement and its parameters exceed %d MiB", MAX_BYTES >> 20) end
-  return { text = text, values = values, types = types, given = given }
+  return { text = text, values = values, types = types, given = given, changes_settings = changes_settings }
 end
 
 --- Journals hold this digest, so neither it nor the encoding of parameters may change.

@@ -20,6 +20,7 @@ local transactions = {}
 
 ---@class phub.sql.transaction
 ---@field package session? phub.sql.session  while the function runs
+---@field package waiter lightuserdata  of the function, which must not return during a statement
 ---@field package error? phub.error  of a statement. It stays, also if the function catches it
 local Transaction = { __name = "phub.sql.transaction" }
 Transaction.__index = Transaction
@@ -46,6 +47,9 @@ function Transaction:query(text, ...)
   if not self.session then statements.raise "the transaction has ended: use tx only inside the function of once" end
   if self.error then error(self.error, 0) end
   core.check_wait()
+  if core.waiter() ~= self.waiter then
+    statements.raise "the function of once would not wait for this coroutine's query: use process.wrap"
+  end
   local rows, count = self.session:query(statements.new(text, ...))
   if rows then return rows, count end
   self.error = count
@@ -72,7 +76,7 @@ end
 -- Returns the outcome to commit, or an error. Returns neither if the function itself has failed.
 ---@param work phub.sql.work
 local function call_function(work, session)
-  local tx = setmetatable({ session = session }, Transaction)
+  local tx = setmetatable({ session = session, waiter = core.waiter() }, Transaction)
   local results = table.pack(work.step:call(work.fn, tx))
   tx.session = nil
   if tx.error then return nil, tx.error end

@@ -460,6 +460,12 @@ static int core_check_wait(lua_State *L) {
   return 0;
 }
 
+/* waiter(): identifies the outermost coroutine that a wait would suspend */
+static int core_waiter(lua_State *L) {
+  lua_pushlightuserdata(L, lph_waits_as(L, lph_get(L)));
+  return 1;
+}
+
 /* gives_way(): is this the coroutine of a process, where coroutine.yield lets others run? */
 static int core_gives_way(lua_State *L) {
   const lph_task *t = lph_get(L)->cur;
@@ -475,7 +481,8 @@ static int core_turn(lua_State *L) {
 
 static const luaL_Reg functions[] = {
     {"park", core_park}, {"wake", core_wake},           {"check_wait", core_check_wait},
-    {"turn", core_turn}, {"gives_way", core_gives_way}, {NULL, NULL}};
+    {"turn", core_turn}, {"gives_way", core_gives_way}, {"waiter", core_waiter},
+    {NULL, NULL}};
 
 void lph_open_wait(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
