@@ -62,6 +62,18 @@ describe("on three nodes,", function()
     for _, process in ipairs { all, shops, one } do process:kill() end
   end)
 
+  it("phub tail ends on all nodes when its command is killed", function()
+    local function await_observed(expected)
+      for _, node in ipairs(nodes) do
+        eventually(function() return (select(2, node:get "/observers") > 0) == expected end, MS)
+      end
+    end
+    local process = tail(nodes[1])
+    await_observed(true)
+    process:kill()
+    await_observed(false)
+  end)
+
   it("phub history prints the changes of a field, also as JSON", function()
     nodes[1]:post("/account/h/add", { amount = 5 }, gateway.as(ESCAPE))
     run(nodes[1], "call", "account:h", "set", "name", ESCAPE)

@@ -5,7 +5,6 @@ local out = require "phub.command.print"
 
 local MAX_SECONDS = 3600
 local SHOWN = 20
-local RENEW_MS = 250
 local ANSWER_MS = 30000
 
 ---@class phub.profile.row
@@ -79,14 +78,6 @@ local function print_folded(stacks, total)
   for _, line in ipairs(lines) do out.line(line.path .. " " .. line.ms) end
 end
 
----@param node phub.command.link
-local function keep_renewing(node)
-  while true do
-    core.sleep(RENEW_MS)
-    node:ask({ "profile", "renew", core.node_self() }, RENEW_MS)
-  end
-end
-
 ---@param given table
 ---@param node phub.command.link
 ---@return integer?
@@ -99,10 +90,8 @@ local function run(given, node)
   if command.refuse_node(given.node) then return command.WRONG_USE end
 
   local stacks, ms = {}, seconds * 1000
-  local renewer = core.spawn(function() keep_renewing(node) end)
   local answer, err = node:ask({ "profile", "all", core.node_self(), ms, given.node }, ms + ANSWER_MS,
     function(more) table.move(more, 1, #more, #stacks + 1, stacks) end)
-  core.kill(renewer, "kill")
   if not answer then return command.failed(assert(err)) end
   for name, failure in pairs(answer.failed) do out.complain(("%s is not in the profile: %s"):format(name, failure)) end
   for _, name in ipairs(answer.expired) do out.complain(name .. " has lost this command, and has stopped early") end

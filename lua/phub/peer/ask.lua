@@ -38,6 +38,12 @@ function ask.answer(question, say)
   return handler(say, table.unpack(question, 2))
 end
 
+--- True while a command is connected to this node, also if its output blocks it. No event reports its end, and `say`
+--- does not fail, but the cluster forgets a hidden node with its link.
+---@param name string  of the command's node
+---@return boolean
+function ask.has_command(name) return core.node_remembers(name) end
+
 -- Sends a list and what it is about before the answer itself, in halves if it is too large for the node's max_message.
 local function say_part(peer, number, list, about)
   local sent, err = core.answer(peer, number, true, { value = list, about = about })

@@ -139,16 +139,16 @@ local function refuse_target(filter)
   return nil, core.error("invalid_argument", filter.target .. " is neither an actor type nor TYPE:NAME")
 end
 
--- Each round sends the nodes that have a tap, and the error code of the others. That fails once the command has gone.
+-- Each round sends the nodes that have a tap, and the error code of the others.
 local function keep_open(say, reader, filter)
   local _ <close> = setmetatable({}, { __close = function() ask.all({ "tail", "close", reader }, ASK_MS) end })
   local is_first = true
-  while true do
+  while ask.has_command(reader) do
     local answers, failed = ask.all({ "tail", "renew", reader, filter }, ASK_MS)
     if is_first and not has_true(answers) then return refuse_target(filter) end
     for node in pairs(answers) do answers[node] = true end
     for node, err in pairs(failed) do answers[node] = err.code end
-    if not pcall(say, {}, answers) then return true end
+    say({}, answers)
     is_first = false
     core.sleep(RENEW_MS)
   end

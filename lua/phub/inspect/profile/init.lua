@@ -1,6 +1,6 @@
 -- The nodes' side of `phub profile`. The node that the command asks has the others record.
 --
--- Nodes do not notice when a command dies, so a recording has a lease, which the command renews. The lease is counted in
+-- A recording has a lease, which the asked node renews while the command is connected. The lease is counted in
 -- checks, so that it does not expire while the profiled code blocks its node.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
@@ -40,7 +40,12 @@ function profile.renew_here(_, reader)
 end
 
 ---@param reader string
-function profile.renew(_, reader) ask.all({ "profile", "renew_here", reader }, CHECK_MS) end
+local function keep_renewing(reader)
+  while ask.has_command(reader) do
+    ask.all({ "profile", "renew_here", reader }, CHECK_MS)
+    core.sleep(CHECK_MS)
+  end
+end
 
 --- Sends the stacks of each node as a part.
 ---@param say phub.peer.say
@@ -50,7 +55,9 @@ function profile.renew(_, reader) ask.all({ "profile", "renew_here", reader }, C
 ---@return { cpu_ms: table<string, integer>, failed: table<string, phub.error>, expired: string[] }
 function profile.all(say, reader, ms, node)
   local nodes = node and { node } or { core.node_self(), table.unpack(core.node_list()) }
+  local renewer = core.spawn(function() keep_renewing(reader) end)
   local results, failed = ask.some(nodes, { "profile", "here", reader, ms }, ms + ANSWER_MS)
+  core.kill(renewer, "kill")
   local answer = { cpu_ms = {}, failed = failed, expired = {} }
   for name, result in pairs(results) do
     say(result.stacks)
