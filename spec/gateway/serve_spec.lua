@@ -145,6 +145,39 @@ describe("phub serve", function()
     assert.same({ "header", "body", "step.lua", "footer" }, causes)
   end)
 
+  for writer, code in pairs {
+    ["a C library"] = [[uv.fs_write(assert(uv.fs_open(path, "a", 384)), "x")]],
+    ["a C library that renames"] = [[assert(uv.fs_rename(folder .. "/write.sh", path))]],
+    ["a script"] = [[assert(os.execute(("cd '%s' && sh write.sh"):format(folder)))]],
+    ["a supervised program"] = [[
+      assert(phub.os_process.start_link { id = "w", cwd = folder, cmd = { "sh", "-c", "echo x >>own; sleep 600" } })
+      repeat phub.process.sleep(10) until uv.fs_stat(path).size > 0]],
+  } do
+    it("does not reload for a file that the program reads, and writes through " .. writer, function()
+      local lacks_fanotify = writer:find "library" and not require "phub.core".file_notes_watch(folder)
+      if lacks_fanotify then return pending "fanotify is not available" end
+      assert(uv.fs_mkdir(folder .. "/pages", 448))
+      folders.write(folder .. "/own", "")
+      folders.write(folder .. "/write.sh", "echo x >>own")
+      folders.write(file, ([[
+        local phub, uv, folder = require "phub", require "luv", %q
+        local path = folder .. "/own"
+        io.open(path):close()
+        io.open(folder .. "/pages/own")
+        phub.gateway.route("POST /", function()
+          %s
+          phub.process.sleep(300)
+          return { status = 200 }
+        end)
+      ]]):format(folder, code))
+      local node = gateway.serve(file, { args = { "--reload" } })
+      assert.equal(200, (node:post "/"))
+      folders.write(folder .. "/pages/own", "")
+      node.process:expect_error("has changed; restarting", gateway.MS)
+      assert.equal(folder .. "/pages/own", node.process.errors:match "(%S*) has changed; restarting")
+    end)
+  end
+
   for failure, open in pairs {
     ["a lack of descriptors"] = "nil",
     ["an interrupted read"] =

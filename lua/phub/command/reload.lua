@@ -16,6 +16,8 @@ local POLL_MS = 100
 local FILES_PER_POLL = 200
 local ASK_MS = 1000
 
+local resolve = file_notes.resolve
+
 ---@class phub.reload.input
 ---@field path string
 ---@field version string  from before the file was first used
@@ -38,14 +40,6 @@ local function add(use, path, version)
   if use == "load" then by_path[path].is_code = true end
 end
 
---- The same text for all spellings of a path, also if the file is missing.
----@param path string
----@return string
-local function resolve(path)
-  local folder, name = path:match "^(.-)([^/]*)$"
-  return core.real_path(path) or (core.real_path(folder .. ".") or folder) .. "/" .. name
-end
-
 ---@param paths string[]
 ---@param resolved string
 ---@return boolean
@@ -61,8 +55,29 @@ end
 ---@return boolean
 local function writes_file(_, resolved, is_code)
   file_notes.take(add)
-  if includes(outputs.write, resolved) then return true end
+  if includes(outputs.write, resolved) or file_notes.was_written(resolved) then return true end
   return not is_code and includes(outputs.command, resolved)
+end
+
+-- A script need not name what it writes. It blocks the node, so a change in that time is most likely its own.
+local function observe_scripts()
+  local execute = os.execute
+  rawset(os, "execute", function(...)
+    local unchanged = {}
+    file_notes.take(add)
+    for _, input in ipairs(inputs) do
+      local is_watched_data = not (input.is_code or input.is_output)
+      if is_watched_data and file_notes.version(input.path) == input.version then table.insert(unchanged, input) end
+    end
+    local results = table.pack(execute(...))
+    for _, input in ipairs(unchanged) do
+      if file_notes.version(input.path) ~= input.version then
+        table.insert(outputs.command, input.path)
+        out.complain(input.path .. " was written during os.execute, and is no longer watched")
+      end
+    end
+    return table.unpack(results, 1, results.n)
+  end)
 end
 
 --- Notes the files that the program uses from now on.
@@ -70,6 +85,7 @@ function reload.track()
   ask.handle("writes_file", writes_file)
   file_notes.take(add)
   file_notes.track()
+  observe_scripts()
 end
 
 ---@param input phub.reload.input

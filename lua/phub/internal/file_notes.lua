@@ -32,6 +32,30 @@ function file_notes.version(path)
   return IS_TRANSIENT[errno] and file_notes.UNKNOWN or MISSING
 end
 
+--- The same text for all spellings of a path, also if the file is missing.
+---@param path string
+---@return string
+function file_notes.resolve(path)
+  local folder, name = path:match "^(.-)([^/]*)$"
+  return core.real_path(path) or (core.real_path(folder .. ".") or folder) .. "/" .. name
+end
+
+local written = {} ---@type table<string, true>  by the result of `watch`
+
+--- Has the kernel report this process's writes in the file's directory. Returns the file's key in those reports.
+---@param resolved string
+---@return string?
+local function watch(resolved)
+  local folder, name = resolved:match "^(.-)([^/]*)$"
+  local handle = core.file_notes_watch(folder)
+  return handle and handle .. name
+end
+
+--- True if this OS process, including its C libraries, had written a noted file by the last `take`.
+---@param resolved string
+---@return boolean
+function file_notes.was_written(resolved) return written[watch(resolved)] == true end
+
 local is_noted = {} ---@type table<string, true>
 
 ---@param use phub.file_use
@@ -40,6 +64,7 @@ local function note(use, path)
   if type(path) ~= "string" or is_noted[use .. path] then return end
   is_noted[use .. path] = true
   local is_input = use == "load" or use == "read"
+  if is_input then watch(file_notes.resolve(path)) end
   core.file_notes_add(FORMAT:pack(use, path, is_input and file_notes.version(path) or ""))
 end
 
@@ -60,11 +85,32 @@ end
 ---@param mode any
 local function note_open(path, mode) note(tostring(mode):find "[wa+]" and "write" or "read", path) end
 
+---@param path string
+---@param cwd? string  of the command
+local function note_word(path, cwd) note("command", cwd and path:find "^[^/]" and cwd .. "/" .. path or path) end
+
 ---@param line any
-local function note_command(line)
+---@param cwd? string
+local function note_words(line, cwd)
   if type(line) ~= "string" then return end
-  for word in line:gmatch "[^%s'\"<>|&;=()]+" do note("command", word) end
-  for _, quoted in line:gmatch "(['\"])(.-)%1" do note("command", quoted) end
+  for word in line:gmatch "[^%s'\"<>|&;=()]+" do note_word(word, cwd) end
+  for _, quoted in line:gmatch "(['\"])(.-)%1" do note_word(quoted, cwd) end
+end
+
+---@param line any
+local function note_command(line) note_words(line) end
+
+--- Gets the arguments of core.program_start.
+---@param arguments string[]
+---@param cwd string
+---@param output string
+local function note_program(arguments, _, cwd, output)
+  if cwd == "" then cwd = "." end
+  note("write", output)
+  for _, argument in ipairs(arguments) do
+    note_word(argument, cwd)
+    note_words(argument, cwd)
+  end
 end
 
 --- True if the function that asks was called by the program, and not by phub.
@@ -86,7 +132,7 @@ local function observe(library, observers)
   for name, observer in pairs(observers) do
     local original = library[name]
     library[name] = function(...)
-      local is_relevant = library == os or is_called_by_program() -- process.offload may call os.execute directly
+      local is_relevant = library ~= io or is_called_by_program() -- process.offload may call os.execute directly
       if is_relevant then observer(...) end
       return original(...)
     end
@@ -98,11 +144,13 @@ function file_notes.track()
   loads.watch(note_load, note_load)
   observe(io, { open = note_open, lines = note_read, input = note_read, output = note_writes, popen = note_command })
   observe(os, { remove = note_writes, rename = note_writes, execute = note_command })
+  observe(core, { program_start = note_program })
 end
 
 --- Takes the new notes of all Lua states. Threads that start after the first call track their files.
 ---@param visit fun(use: phub.file_use, path: string, version: string)
 function file_notes.take(visit)
+  core.file_notes_written(written)
   local notes, at = core.file_notes_take(), 1
   while at <= #notes do
     local use, path, version, next_at = FORMAT:unpack(notes, at)
