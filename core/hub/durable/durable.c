@@ -56,12 +56,13 @@ uint64_t ph__durable_run(ph_hub *h) {
   uint64_t next = h->session ? ph__poll_run(h) : PH_NEVER;
   next = earlier(next, ph__membership_run(h));
   next = earlier(next, ph__pause_run(h));
-  next = earlier(next, ph__feeds_run(h)); /* before sleepers take the budget */
+  next = earlier(next, ph__feeds_run(h));
   next = earlier(next, ph__writers_run(h));
   ph__shipments_run(h);
   ph__sweeps_run(h);
-  ph__deliveries_run(h, ph__is_claiming);
   next = earlier(next, ph__caches_run(h));
+  next = earlier(next, ph__scheduler_run(h));
+  ph__deliveries_run(h, ph__is_claiming);
   next = earlier(next, ph__inventories_run(h));
   ph__erasures_run(h);
   next = earlier(next, ph__lag_run(h));
@@ -115,6 +116,7 @@ bool ph__durable_leaves(ph_hub *h) {
 
 void ph__durable_init(ph_hub *h) {
   h->directory = h->cfg.database ? &ph__database_directory : &ph__registry_directory;
+  ph__scheduler_init(h);
   ph__peers_init(h);
   ph__store_init(h, &ph__paxos_events);
   ph__ship_init(h);

@@ -4,7 +4,7 @@
  *
  *   backend     handles and the directory: the interface that both backends implement
  *   value       epochs, claims, copies, their records and lineages
- *   background  the limits of work that no call waits for
+ *   background  the scheduler of work that no call waits for
  *   peers       the members, present and past, and the installed roster
  *   store       the claims and copies of this node, in memory and on disk
  *   ship        copies on their way between nodes
@@ -28,6 +28,7 @@
 
 typedef struct ph_durable { /* Each part belongs to the layer that declares its type. */
   ph_budget budget;
+  ph_scheduler scheduler;
 
   ph_peers peers;
   ph_cluster_state cluster;

@@ -88,7 +88,7 @@ static int scan_actor(ph_hub *h, const ph_row *r, ph_checksum sum, ph_scan *scan
   bool awaits_turn = s && s->handle.state == PH_HANDLE_OPENING && s->handle.dormant;
   if (awaits_turn && !ph__is_ruined(r->reg)) { /* see pacing.c */
     c = scan->defers_all ? NULL : unclaimed_sleeper(h, r);
-    if (!c && !scan->defers_all) ph__pacing_promote(h, r->reg->writer, PH_PREFERRED);
+    if (!c && !scan->defers_all) ph__writer_promote(h, r->reg->writer, PH_JOB_SOUGHT);
     if (!c) return 0;
     if (has_whole_pair(h, c)) ph__pacing_pause(h);
   } else if (scan->defers_all || !s || !ph__is_committed_under_highest_claim(&s->handle)) {

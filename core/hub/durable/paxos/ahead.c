@@ -50,7 +50,7 @@ typedef struct ph_feed {
   uint64_t due;      /* of the step, ns */
   size_t unanswered; /* rows */
   ph_buf backlog;    /* unsent changes since the copy was packed */
-  ph_budget_hold hold;
+  ph_job job;
 } feed;
 
 /* ---- Steps */
@@ -61,7 +61,8 @@ static bool is_under_way(const feed *f) {
 
 static void stop_waiting(ph_hub *h, feed *f) {
   h->durable.feeds.under_way--;
-  ph__budget_release(h, &f->hold);
+  ph_list_remove(&f->job.list);
+  ph__job_release(h, &f->job);
   ph__writer_wake(h, f->writer);
   ph__row_dirty(h, f->writer->reg->row);
 }
@@ -131,6 +132,8 @@ static bool has_feed_under_way(const ph_writer *w) {
   return f != NULL;
 }
 
+static ph_job_step begin;
+
 static void add_feed(ph_hub *h, ph_writer *w, const ph_peer *to) {
   ph_feeds *all = &h->durable.feeds;
   if (to == h->durable.peers.self || !can_receive(h, to)) return;
@@ -142,6 +145,8 @@ static void add_feed(ph_hub *h, ph_writer *w, const ph_peer *to) {
   w->feeds = f;
   ph_list_push(&all->queued, &f->list);
   all->under_way++;
+  ph_list_init(&f->job.list);
+  ph__job_submit(h, &f->job, PH_JOB_COPY, PH_NEEDS_BYTES, begin);
   ph__kick(h);
 }
 
@@ -197,10 +202,20 @@ static void dequeue(ph_hub *h, feed *f, const ph_peer *to) {
   ph_list_push(&h->durable.feeds.begun, &f->list);
 }
 
-static void begin(ph_hub *h, feed *f, const ph_peer *to) {
+static bool may_begin(const ph_hub *h, const feed *f) {
+  return can_receive(h, ph__peer(h, f->peer)) && is_worth_feeding(h, f->writer);
+}
+
+static void begin(ph_hub *h, ph_job *job) {
+  feed *f = PH_CONTAINER(job, feed, job);
+  if (!may_begin(h, f)) {
+    feed_free(h, f);
+    return;
+  }
+  const ph_peer *to = ph__peer(h, f->peer);
   dequeue(h, f, to);
   f->token = ++h->durable.pieces.token;
-  ph__budget_hold(h, &f->hold, ph__copy_size(f->writer->own));
+  ph__job_hold(h, &f->job, ph__copy_size(f->writer->own));
   enter(h, f, OFFERS);
   send_offer(h, f, to);
 }
@@ -304,22 +319,10 @@ static uint64_t look(ph_hub *h, feed *f, uint64_t now) {
   return f->due;
 }
 
-static void begin_queued(ph_hub *h) {
-  for (feed *f; (f = PH_FIRST(feed, &h->durable.feeds.queued, list));) {
-    const ph_peer *to = ph__peer(h, f->peer);
-    if (!can_receive(h, to) || !is_worth_feeding(h, f->writer))
-      feed_free(h, f);
-    else if (ph__budget_has_room(h))
-      begin(h, f, to);
-    else
-      return;
-  }
-}
-
 uint64_t ph__feeds_run(ph_hub *h) {
   ph_feeds *all = &h->durable.feeds;
   if (!all->under_way && ph_list_empty(&all->begun)) return PH_NEVER;
-  begin_queued(h);
+  for (feed *f; (f = PH_FIRST(feed, &all->queued, list)) && !may_begin(h, f);) feed_free(h, f);
   uint64_t now = ph_now(h->env), next = PH_NEVER;
   PH_EACH_SAFE(feed, f, &all->begun, list) {
     uint64_t due = look(h, f, now);

@@ -44,7 +44,7 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
     ph__write_renew(h, w);
     if (w->forks) ph__row_dirty(h, handle->row);
   } else {
-    bool keeps_others_waiting = w->hold.bytes || w->priority != PH_BACKGROUND;
+    bool keeps_others_waiting = w->job.bytes || w->job.promotion;
     ph__writer_enqueue(h, w, keeps_others_waiting ? PH_QUEUE_DUE : PH_QUEUE_UNHURRIED);
     if (!all->unhurried_at) all->unhurried_at = ph_due(h->env, PH_WRITER_UNHURRIED_MS);
     handle->written++;
@@ -125,7 +125,7 @@ static int open_handle(ph_handle *handle) {
   w->reg = reg;
   w->head = w->tail = SIZE_MAX;
   ph_buf_init(&w->changes, h->env);
-  ph_list_init(&w->due);
+  ph_list_init(&w->job.list);
   ph_list_init(&w->lag.list);
   ph_list_push(&h->durable.writers.all, &w->all);
   w->round = h->durable.writers.round;
@@ -166,16 +166,12 @@ static const ph_keyed *records_of(ph_handle *handle) {
   return &((const ph_writer *)handle->impl)->own->records;
 }
 
-static bool has_work(const ph_handle *handle) {
-  return handle->state == PH_HANDLE_OPENING || !ph__handle_is_committed(handle);
-}
-
 static void hurry(ph_handle *handle) {
   ph_writer *w = handle->impl;
-  if (handle->dormant && has_work(handle)) ph__pacing_promote(handle->hub, w, PH_AWAITED);
+  if (handle->dormant || ph__is_scheduled(w)) ph__writer_promote(handle->hub, w, PH_JOB_AWAITED);
   bool may_stop_waiting = handle->blocked && w->step == PH_WRITER_CLAIMS && !w->own;
   bool is_idle = w->queue == PH_QUEUE_NONE && !w->sent && w->step == PH_WRITER_WRITES;
-  if (is_idle || w->queue == PH_QUEUE_UNHURRIED || ph__is_scheduled(w) || may_stop_waiting)
+  if (is_idle || w->queue == PH_QUEUE_UNHURRIED || may_stop_waiting)
     ph__writer_wake(handle->hub, w);
 }
 

@@ -41,7 +41,7 @@ static void commit(ph_hub *h, ph_writer *w, int error) {
   w->sent = 0;
   w->retries = 0;
   ph__pacing_end(h, w);
-  if (w->priority != PH_BACKGROUND && ph__handle_is_committed(handle)) ph__pacing_demote(h, w);
+  if (w->job.promotion && ph__handle_is_committed(handle)) ph__job_demote(h, &w->job);
   w->acked_version = w->sent_version;
   w->unstored = error != 0;
   w->dirty = w->own->version != w->acked_version || w->unstored;

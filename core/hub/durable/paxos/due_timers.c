@@ -40,7 +40,7 @@ static void promote_due(ph_hub *h, uint64_t wall, ph_wake_fn *wake) {
     ph__due_timers_look(h, reg);
     if (c->wake_at > wall) continue;
     if (reg->writer)
-      ph__pacing_promote(h, reg->writer, PH_PREFERRED);
+      ph__writer_promote(h, reg->writer, PH_JOB_SOUGHT);
     else if (wakes < MOST_WAKES)
       wakes += wake(h, reg->row);
   }

@@ -19,25 +19,21 @@
 #include "hub/internal.h"
 
 enum { WINDOW = 256, PAUSE_MS = 10000, MOST_PAUSE_MS = 30000 };
-enum { MOST_AWAITED = 64, PREFERRED_WINDOW = 2 * WINDOW, PREFERRED_BUDGETS = 32 };
+enum { STALLED_MS = 10000, PREFERRED_WINDOW = 2 * WINDOW };
 
 static uint64_t stalls_at(const ph_pacing *p) {
-  return p->progress_at + PH_MS(PH_STALLED_MS);
+  return p->progress_at + PH_MS(STALLED_MS);
 }
 
 static bool is_paused(const ph_hub *h, const ph_writer *w) {
-  return w->priority == PH_BACKGROUND && !h->self.leaving &&
+  return !w->job.promotion && !h->self.leaving &&
          ph_now(h->env) < h->durable.writers.pacing.resumes_at;
 }
 
-bool ph__pacing_has_bytes(const ph_hub *h, const ph_writer *w) {
-  if (w->priority == PH_BACKGROUND) return ph__budget_has_room(h);
-  return h->durable.budget.held < PREFERRED_BUDGETS * ph__budget_bytes(h);
-}
-
 static bool awaits_budget(const ph_hub *h, const ph_writer *w) {
-  if (ph__budget_is_yielding(h) || !ph__pacing_has_bytes(h, w)) return true;
-  return w->priority == PH_BACKGROUND && !ph_list_empty(&h->durable.writers.awaiting_room);
+  if (ph__budget_is_yielding(h) || !ph__job_may_run(h, &w->job, PH_JOB_REPAIR, PH_NEEDS_BYTES))
+    return true;
+  return !w->job.promotion && ph__has_jobs(h, PH_NEEDS_BYTES);
 }
 
 uint64_t ph__pacing_due(const ph_hub *h, const ph_writer *w) {
@@ -55,24 +51,10 @@ void ph__pacing_pause(ph_hub *h) {
   p->resumes_at = wanted < latest ? wanted : latest;
 }
 
-void ph__pacing_promote(ph_hub *h, ph_writer *w, ph_priority priority) {
-  ph_pacing *p = &h->durable.writers.pacing;
-  if (p->awaited == MOST_AWAITED) priority = PH_PREFERRED;
-  if (priority <= w->priority || w->handle->blocked || w->step == PH_WRITER_DONE) return;
-  p->awaited += priority == PH_AWAITED;
-  w->priority = priority & 3;
-  if (ph__is_scheduled(w)) ph__writer_wake(h, w);
-}
-
-void ph__pacing_demote(ph_hub *h, ph_writer *w) {
-  h->durable.writers.pacing.awaited -= w->priority == PH_AWAITED;
-  w->priority = PH_BACKGROUND;
-}
-
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w) {
   ph_pacing *p = &h->durable.writers.pacing;
   if (is_paused(h, w) || awaits_budget(h, w)) return false;
-  if (p->under_way < (w->priority == PH_BACKGROUND ? WINDOW : PREFERRED_WINDOW)) return true;
+  if (p->under_way < (!w->job.promotion ? WINDOW : PREFERRED_WINDOW)) return true;
   if (ph_now(h->env) < stalls_at(p)) return false;
   p->round++;
   p->under_way = 0;
@@ -87,7 +69,7 @@ void ph__pacing_begin(ph_hub *h, ph_writer *w) {
   p->under_way++;
   p->progress_at = ph_now(h->env);
   size_t states = ph__size_of_states(w->reg);
-  if (!ph__budget_is_negligible(h, states)) ph__budget_hold(h, &w->hold, states);
+  if (!ph__budget_is_negligible(h, states)) ph__job_hold(h, &w->job, states);
 }
 
 void ph__pacing_end(ph_hub *h, ph_writer *w) {
@@ -98,7 +80,7 @@ void ph__pacing_end(ph_hub *h, ph_writer *w) {
     ph__kick(h);
   }
   w->paced = 0;
-  if (w->hold.bytes) ph__budget_release(h, &w->hold);
+  ph__job_release(h, &w->job);
 }
 
 /* ---- Bytes */
@@ -106,10 +88,10 @@ void ph__pacing_end(ph_hub *h, ph_writer *w) {
 bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes) {
   if (!ph__is_paced(w) || ph__budget_is_negligible(h, bytes)) return true;
   /* Once most of a copy is in memory, waiting would only keep it there. */
-  bool is_mostly_held = w->hold.bytes > bytes / 2;
-  ph__budget_release(h, &w->hold);
-  if (!is_mostly_held && !ph__pacing_has_bytes(h, w)) return false;
-  ph__budget_hold(h, &w->hold, bytes);
+  bool is_mostly_held = w->job.bytes > bytes / 2;
+  if (w->job.bytes) ph__job_hold(h, &w->job, 0);
+  if (!is_mostly_held && !ph__job_may_run(h, &w->job, PH_JOB_REPAIR, PH_NEEDS_BYTES)) return false;
+  ph__job_hold(h, &w->job, bytes);
   return true;
 }
 

@@ -11,12 +11,8 @@
 #include "hub/durable/background/budget.h"
 #include "hub/durable/ship/ship.h"
 
-/* Of the work of a dormant handle: see pacing.c. */
-typedef enum ph_priority { PH_BACKGROUND, PH_PREFERRED, PH_AWAITED } ph_priority;
-
 typedef struct ph_pacing { /* of the claims of dormant handles */
   uint32_t round;
-  uint32_t awaited;               /* writers with that priority */
   uint64_t timer_due;             /* see due_timers.c; ms of the wall clock; 0: there is none */
   uint64_t timers_check_at;       /* not before, ns */
   size_t under_way;               /* of this round */
@@ -35,8 +31,9 @@ typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
 
 typedef struct ph_writers {
   ph_list all;
-  ph_list attempts;                                         /* ph_candidacy.list */
-  ph_list due, unhurried, delayed, deferred, awaiting_room; /* see ph_writer_queue */
+  ph_list attempts;                          /* ph_candidacy.list */
+  ph_list due, unhurried, delayed, deferred; /* see ph_writer_queue */
+  ph_job_step *advance;                      /* the step of their jobs: see turn.c */
   ph_pacing pacing;
   ph_pause pause;
   uint64_t retry_at, unhurried_at;
@@ -67,6 +64,8 @@ ph_on_register_row ph__on_claim, ph__on_grant, ph__on_size, ph__on_refuse, ph__o
     ph__on_feed, ph__on_fed;
 
 /* ---- writer.c */
+/* Every request that waits for the writer's next commit calls this, with SOUGHT or AWAITED. */
+void ph__writer_promote(ph_hub *h, ph_writer *w, ph_job_class cls);
 void ph__writer_restart(ph_hub *h, ph_writer *w); /* It needs a new claim. */
 void ph__writers_restart(ph_hub *h);
 void ph__writers_fence(ph_hub *h);        /* those that are open */
@@ -119,8 +118,6 @@ uint64_t ph__feeds_run(ph_hub *h);
 
 /* ---- pacing.c */
 void ph__pacing_pause(ph_hub *h); /* a find has read a sleeper that waits for its turn */
-/* Somebody waits for the writer's next commit. */
-void ph__pacing_promote(ph_hub *h, ph_writer *w, ph_priority priority);
 void ph__pacing_yield(ph_hub *h); /* The view has changed, so awake children fail over first. */
 
 /* ---- due_timers.c */

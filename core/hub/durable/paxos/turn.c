@@ -139,21 +139,17 @@ static void recheck_some(ph_hub *h) {
   if (!ph__writers_are_rechecked(h)) ph__kick(h);
 }
 
-static void advance_awaiting_room(ph_hub *h) {
-  ph_list *queue = &h->durable.writers.awaiting_room;
-  while (!ph_list_empty(queue) && ph__pacing_has_bytes(h, PH_FIRST(ph_writer, queue, due))) {
-    advance(h, PH_POP(ph_writer, queue, due));
-    if (!ph__budget_has_time(h)) return;
-  }
+static void advance_job(ph_hub *h, ph_job *job) {
+  advance(h, PH_CONTAINER(job, ph_writer, job));
 }
 
 /* Returns when to call again, ns. */
 static uint64_t advance_deferred(ph_hub *h) {
   ph_list *deferred = &h->durable.writers.deferred;
   for (int i = 0; i < SLICE && !ph_list_empty(deferred); i++) {
-    const ph_writer *next = PH_FIRST(ph_writer, deferred, due);
+    const ph_writer *next = PH_FIRST(ph_writer, deferred, job.list);
     if (!ph__pacing_has_room(h, next)) return ph__pacing_due(h, next);
-    advance(h, PH_POP(ph_writer, deferred, due));
+    advance(h, PH_POP(ph_writer, deferred, job.list));
     if (!ph__budget_has_time(h)) break;
   }
   if (!ph_list_empty(deferred)) ph__kick(h);
@@ -164,7 +160,7 @@ static uint64_t advance_deferred(ph_hub *h) {
 static void release_unhurried(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
   size_t n = ph_list_empty(&h->children.queue) ? SLICE : UNHURRIED_FEW;
-  for (ph_writer *w; n > 0 && (w = PH_FIRST(ph_writer, &all->unhurried, due)); n--)
+  for (ph_writer *w; n > 0 && (w = PH_FIRST(ph_writer, &all->unhurried, job.list)); n--)
     ph__writer_wake(h, w);
   all->unhurried_at = ph_list_empty(&all->unhurried) ? 0 : ph_due(h->env, PH_WRITER_UNHURRIED_MS);
 }
@@ -172,7 +168,7 @@ static void release_unhurried(ph_hub *h) {
 /* At most once in PH_WRITER_RETRY_MS, as there may be many. */
 static void release_delayed(ph_hub *h, uint64_t now) {
   ph_writers *all = &h->durable.writers;
-  PH_EACH_SAFE(ph_writer, w, &all->delayed, due)
+  PH_EACH_SAFE(ph_writer, w, &all->delayed, job.list)
     if (w->retry_at <= now) ph__writer_enqueue(h, w, PH_QUEUE_DUE);
   all->retry_at = ph_list_empty(&all->delayed) ? 0 : now + PH_MS(PH_WRITER_RETRY_MS);
 }
@@ -180,7 +176,7 @@ static void release_delayed(ph_hub *h, uint64_t now) {
 static void serve_busy_peers(ph_hub *h) {
   PH_EACH_SAFE(ph_peer, p, &h->durable.peers.busy, busy) {
     ph__responses_send(h, p);
-    for (ph_writer *w; ph__has_room(h, p) && (w = PH_POP(ph_writer, &p->backlog, due));)
+    for (ph_writer *w; ph__has_room(h, p) && (w = PH_POP(ph_writer, &p->backlog, job.list));)
       advance(h, w);
     if (ph_list_empty(&p->responses) && ph_list_empty(&p->backlog))
       ph_list_remove(&p->busy);
@@ -198,8 +194,7 @@ uint64_t ph__writers_run(ph_hub *h) {
   if (all->unhurried_at && now >= all->unhurried_at) release_unhurried(h);
   serve_busy_peers(h);
   ph_writer *w;
-  for (int i = 0; i < SLICE && (w = PH_POP(ph_writer, &all->due, due)); i++) advance(h, w);
-  advance_awaiting_room(h);
+  for (int i = 0; i < SLICE && (w = PH_POP(ph_writer, &all->due, job.list)); i++) advance(h, w);
   uint64_t next = advance_deferred(h);
   if (!ph_list_empty(&all->due)) ph__kick(h);
   if (all->retry_at && all->retry_at < next) next = all->retry_at;
@@ -227,13 +222,13 @@ bool ph__writers_recover(const ph_hub *h) {
 
 void ph__paxos_init(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
+  all->advance = advance_job;
   ph_list_init(&all->all);
   ph_list_init(&all->attempts);
   ph_list_init(&all->due);
   ph_list_init(&all->unhurried);
   ph_list_init(&all->delayed);
   ph_list_init(&all->deferred);
-  ph_list_init(&all->awaiting_room);
   ph_list_init(&h->durable.lags.watched);
   ph_list_init(&h->durable.feeds.queued);
   ph_list_init(&h->durable.feeds.begun);
@@ -242,7 +237,7 @@ void ph__paxos_init(ph_hub *h) {
 void ph__paxos_drop_peer(ph_hub *h, ph_peer *p) {
   p->lag = (ph_peer_lag){0};
   ph__responses_drop(h, p);
-  PH_EACH_SAFE(ph_writer, w, &p->backlog, due) ph__writer_wake(h, w);
+  PH_EACH_SAFE(ph_writer, w, &p->backlog, job.list) ph__writer_wake(h, w);
   ph_list_remove(&p->busy);
 }
 

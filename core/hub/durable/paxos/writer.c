@@ -66,24 +66,38 @@ static ph_list *list_of(ph_hub *h, const ph_writer *w) {
   if (w->queue == PH_QUEUE_DUE) return &all->due;
   if (w->queue == PH_QUEUE_BACKLOG) return &ph__peer(h, w->epoch.second)->backlog;
   if (w->queue == PH_QUEUE_DEFERRED) return &all->deferred;
-  if (w->queue == PH_QUEUE_ROOM) return &all->awaiting_room;
   return w->queue == PH_QUEUE_UNHURRIED ? &all->unhurried : &all->delayed;
 }
 
 void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_writer_queue queue) {
   PH_ASSERT(queue == PH_QUEUE_NONE || w->step != PH_WRITER_DONE);
   w->queue = (uint8_t)queue;
-  ph_list_remove(&w->due);
+  ph_list_remove(&w->job.list);
   if (queue == PH_QUEUE_NONE) return;
+  if (queue == PH_QUEUE_ROOM) {
+    ph__job_submit(h, &w->job, PH_JOB_REPAIR, PH_NEEDS_BYTES, h->durable.writers.advance);
+    return;
+  }
   ph_list *list = list_of(h, w);
-  bool goes_first = w->priority != PH_BACKGROUND && ph__is_scheduled(w);
-  ph_list_push(goes_first ? list->next : list, &w->due);
+  bool goes_first = w->job.promotion && ph__is_scheduled(w);
+  ph_list_push(goes_first ? list->next : list, &w->job.list);
   ph__kick(h);
 }
 
 void ph__writer_wake(ph_hub *h, ph_writer *w) {
   if (w->queue != PH_QUEUE_DELAYED && w->step != PH_WRITER_DONE)
     ph__writer_enqueue(h, w, PH_QUEUE_DUE);
+}
+
+static bool has_work(const ph_handle *handle) {
+  return handle->state == PH_HANDLE_OPENING || !ph__handle_is_committed(handle);
+}
+
+/* The promotion lasts until the next commit. A handle that is not dormant needs none. */
+void ph__writer_promote(ph_hub *h, ph_writer *w, ph_job_class cls) {
+  bool can_progress = has_work(w->handle) && !w->handle->blocked && w->step != PH_WRITER_DONE;
+  bool has_risen = w->handle->dormant && can_progress && ph__job_promote(h, &w->job, cls);
+  if (ph__is_scheduled(w) && (has_risen || cls == PH_JOB_AWAITED)) ph__writer_wake(h, w);
 }
 
 void ph__writer_delay(ph_hub *h, ph_writer *w) {
@@ -105,7 +119,7 @@ void ph__writer_block(ph_hub *h, ph_writer *w, bool blocked) {
 void ph__writer_stop(ph_hub *h, ph_writer *w) {
   ph__writer_enter(h, w, PH_WRITER_DONE);
   ph__writer_block(h, w, false);
-  ph__pacing_demote(h, w);
+  ph__job_demote(h, &w->job);
   ph__writer_enqueue(h, w, PH_QUEUE_NONE);
   ph_list_remove(&w->lag.list);
   w->own = NULL;
@@ -170,7 +184,7 @@ void ph__writer_use_nodes(ph_hub *h, const ph_writer *w) {
 void ph__writer_check(const ph_writer *w) {
   PH_VERIFY(w->reg->writer == w && (!w->own || w->own->reg == w->reg));
   PH_VERIFY((w->attempt != NULL) == (w->step == PH_WRITER_CLAIMS));
-  PH_VERIFY(ph_list_empty(&w->due) == (w->queue == PH_QUEUE_NONE));
+  PH_VERIFY(ph_list_empty(&w->job.list) == (w->queue == PH_QUEUE_NONE));
   PH_VERIFY(w->handle->committed <= w->handle->written && w->sent <= w->handle->written);
   PH_VERIFY(w->sent || !w->awaits_second);
   if (w->step == PH_WRITER_WRITES)

@@ -78,7 +78,7 @@ typedef struct ph_writer_lag {
 
 struct ph_writer { /* ph_handle.impl */
   ph_list all;
-  ph_list due; /* in a queue of ph_writers, or in a peer's backlog */
+  ph_job job; /* its list is also the link in the queues outside the scheduler */
   ph_handle *handle;
   ph_reg *reg;
   ph_copy *own; /* the value as last written, in reg->copies; NULL until the handle is open */
@@ -115,9 +115,7 @@ struct ph_writer { /* ph_handle.impl */
   bool unstored : 1;      /* the last write has reached no disk */
   bool synced : 1;        /* the disk here has had its turn with the write under way, or will */
   bool outbid : 1;        /* another node has refused this epoch */
-  uint8_t priority : 2;   /* ph_priority, until its next commit */
   bool refreshes : 1;     /* a new claim is wanted */
-  ph_budget_hold hold;    /* for the copy that a dormant handle fetches or sends */
   uint32_t paced;         /* its claim counts in this ph_pacing.round; 0: in none */
   uint32_t round;         /* the last ph_writers.round that has queued it */
 };
@@ -138,7 +136,7 @@ static inline bool ph__is_scheduled(const ph_writer *w) {
   return w->queue == PH_QUEUE_DEFERRED || w->queue == PH_QUEUE_ROOM;
 }
 static inline bool ph__is_paced(const ph_writer *w) {
-  return w->handle->dormant && w->priority != PH_AWAITED;
+  return w->handle->dormant && w->job.promotion != PH_JOB_AWAITED;
 }
 
 /* ---- writer.c */
@@ -215,8 +213,6 @@ void ph__feeds_end(ph_hub *h, ph_writer *w);                       /* its claim 
 bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes);
 bool ph__pacing_fetch(ph_hub *h, ph_writer *w); /* the same for the copies that voters announce */
 bool ph__pacing_has_room(ph_hub *h, const ph_writer *w);
-void ph__pacing_demote(ph_hub *h, ph_writer *w);
-bool ph__pacing_has_bytes(const ph_hub *h, const ph_writer *w);
 void ph__pacing_begin(ph_hub *h, ph_writer *w); /* its claim has begun */
 void ph__pacing_end(ph_hub *h, ph_writer *w);   /* it is committed or given up, if there was one */
 uint64_t ph__pacing_due(const ph_hub *h,

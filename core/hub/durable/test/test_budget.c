@@ -83,13 +83,15 @@ static void a_returning_node_fetches_few_sleepers_at_a_time(void **state) {
   sc_restart(s, "2");
   assert_false(hs_until(s->w, has_many_in_memory, &(int){2}, SC_PATIENCE_MS));
   assert_true(stored_rows(s, "2") > FEW * ROWS);
-  assert_int_equal(s->w->n[2].hub->durable.budget.held, 0);
+  assert_int_equal(s->w->n[2].hub->durable.scheduler.bytes, 0);
   sc_free(s);
 }
 
 static int count_awaiting_room(const hs *w, int node) {
   int count = 0;
-  PH_EACH(const ph_writer, x, &w->n[node].hub->durable.writers.awaiting_room, due) count++;
+  PH_EACH(const ph_writer, x,
+          &w->n[node].hub->durable.scheduler.queues[PH_JOB_REPAIR][PH_NEEDS_BYTES], job.list)
+    count++;
   return count;
 }
 
@@ -108,8 +110,8 @@ static void a_call_overtakes_the_copies_that_wait(void **state) {
       sc_restart(s, "2");
     }
     assert_true(hs_until(s->w, has_long_queue, &node, SC_PATIENCE_MS));
-    ph_list *queue = &s->w->n[node].hub->durable.writers.awaiting_room;
-    const ph_row *last = PH_CONTAINER(queue->prev, ph_writer, due)->reg->row;
+    ph_list *queue = &s->w->n[node].hub->durable.scheduler.queues[PH_JOB_REPAIR][PH_NEEDS_BYTES];
+    const ph_row *last = PH_CONTAINER(queue->prev, ph_writer, job.list)->reg->row;
     for (s->id = 1; hs_row(s->w, node, s->id) != last;) s->id++;
     sc_count_to(s, node, 1, 2);
     assert_true(count_awaiting_room(s->w, node) >= FEW);

@@ -91,7 +91,7 @@ static void children_begin_before_their_states_are_saved_anew(void **state) {
   assert_true(hs_until(s, run, &many, 5000));
   const ph_list *unhurried = &s->n[0].hub->durable.writers.unhurried;
   assert_false(ph_list_empty(unhurried));
-  const ph_row *last = PH_CONTAINER(unhurried->prev, ph_writer, due)->reg->row;
+  const ph_row *last = PH_CONTAINER(unhurried->prev, ph_writer, job.list)->reg->row;
   hs_call call = {.s = s, .node = 1, .value = {1}};
   call.id = hs_id_of(last->id, last->id_len);
   s->hooks.message = answers;
