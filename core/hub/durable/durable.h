@@ -27,7 +27,6 @@
 #include "hub/durable/store/stored.h"
 
 typedef struct ph_durable { /* Each part belongs to the layer that declares its type. */
-  ph_budget budget;
   ph_scheduler scheduler;
 
   ph_peers peers;

@@ -280,7 +280,7 @@ static bool has_urgent_row(const ph_hub *h) {
 /* Sleepers wait until the rows without a holder are all marked, since the last may be urgent. */
 static void look_at_dirty(ph_hub *h) {
   for (int i = 0; i < SLICE && has_urgent_row(h); i++) look(h, ph__row_clean(h));
-  if (h->reconcile.undecided || ph__budget_is_yielding(h)) return;
+  if (h->reconcile.undecided || ph__is_class_paused(h, PH_JOB_REPAIR)) return;
   for (int i = 0; i < SLEEPERS && *h->registry.after_urgent; i++) look(h, ph__row_clean_sleeper(h));
 }
 
@@ -292,7 +292,7 @@ bool ph__place_slice(ph_hub *h) {
   look_at_dirty(h);
   if (scan(h)) more = true;
   if (!h->registry.dirty) return more;
-  return more || has_urgent_row(h) || !ph__budget_is_yielding(h);
+  return more || has_urgent_row(h) || !ph__is_class_paused(h, PH_JOB_REPAIR);
 }
 
 void ph__place_agreed(ph_hub *h) {

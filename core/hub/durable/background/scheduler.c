@@ -28,6 +28,17 @@ bool ph__budget_is_negligible(const ph_hub *h, uint64_t bytes) {
   return bytes <= ph__budget_bytes(h) / NEGLIGIBLE_SHARE;
 }
 
+void ph__scheduler_pause(ph_hub *h, ph_job_class cls, uint64_t until) {
+  ph_scheduler *s = &h->durable.scheduler;
+  s->paused |= 1u << cls;
+  if (until > s->resumes_at[cls]) s->resumes_at[cls] = until;
+  ph__kick(h);
+}
+
+bool ph__is_class_paused(const ph_hub *h, ph_job_class cls) {
+  return h->durable.scheduler.paused >> cls & 1;
+}
+
 bool ph__has_jobs(const ph_hub *h, ph_job_need need) {
   for (ph_job_class cls = 0; cls < PH_JOB_CLASSES; cls++)
     if (!ph_list_empty(&h->durable.scheduler.queues[cls][need])) return true;
@@ -42,6 +53,7 @@ static bool has_bytes(const ph_hub *h, ph_job_class cls) {
 /* Whatever turns this from false to true kicks the hub. */
 static bool has_room(const ph_hub *h, ph_job_class cls, ph_job_need need) {
   if (need == PH_NEEDS_BYTES) return has_bytes(h, cls);
+  if (ph__is_class_paused(h, cls)) return false;
   return true;
 }
 
@@ -156,6 +168,15 @@ uint64_t ph__scheduler_run(ph_hub *h) {
   if (s->pending) serve_all(h);
   s->slice_ends_at = 0;
   uint64_t next = end_stall(h);
+  for (ph_job_class cls = 0; s->paused >> cls; cls++) {
+    if (!ph__is_class_paused(h, cls)) continue;
+    if (ph_now(h->env) >= s->resumes_at[cls]) {
+      s->paused &= ~(1u << cls);
+      ph__kick(h);
+    } else if (s->resumes_at[cls] < next) {
+      next = s->resumes_at[cls];
+    }
+  }
   return next;
 }
 

@@ -44,10 +44,12 @@ struct ph_job { /* begins zeroed, with an initialised list */
 
 typedef struct ph_scheduler {
   ph_list queues[PH_JOB_CLASSES][PH_JOB_NEEDS];
-  unsigned pending;       /* a bit for each class that may have queued jobs */
-  ph_job_class first;     /* takes the first step of the next turn */
-  uint64_t slice_ends_at; /* ns; 0: this turn has had no background work */
-  size_t awaited;         /* jobs with that promotion */
+  unsigned pending;                    /* a bit for each class that may have queued jobs */
+  unsigned paused;                     /* a bit for each class that waits for `resumes_at` */
+  uint64_t resumes_at[PH_JOB_CLASSES]; /* ns */
+  ph_job_class first;                  /* takes the first step of the next turn */
+  uint64_t slice_ends_at;              /* ns; 0: this turn has had no background work */
+  size_t awaited;                      /* jobs with that promotion */
 
   uint32_t round : 28;  /* rises after a stall */
   uint64_t bytes;       /* that the jobs of this round hold */
@@ -79,7 +81,10 @@ bool ph__budget_is_negligible(const ph_hub *h, uint64_t bytes); /* Such a copy n
 /* ---- The scheduler */
 
 void ph__scheduler_init(ph_hub *h);
-uint64_t ph__scheduler_run(ph_hub *h);                /* ends the turn's slice */
+uint64_t ph__scheduler_run(ph_hub *h); /* ends the turn's slice */
+/* The class begins nothing before `until`, in ns. Work under way still gets its bytes. */
+void ph__scheduler_pause(ph_hub *h, ph_job_class cls, uint64_t until);
+bool ph__is_class_paused(const ph_hub *h, ph_job_class cls);
 bool ph__has_jobs(const ph_hub *h, ph_job_need need); /* that wait for it */
 
 #endif

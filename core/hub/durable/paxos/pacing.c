@@ -31,7 +31,8 @@ static bool is_paused(const ph_hub *h, const ph_writer *w) {
 }
 
 static bool awaits_budget(const ph_hub *h, const ph_writer *w) {
-  if (ph__budget_is_yielding(h) || !ph__job_may_run(h, &w->job, PH_JOB_REPAIR, PH_NEEDS_BYTES))
+  if (ph__is_class_paused(h, PH_JOB_REPAIR) ||
+      !ph__job_may_run(h, &w->job, PH_JOB_REPAIR, PH_NEEDS_BYTES))
     return true;
   return !w->job.promotion && ph__has_jobs(h, PH_NEEDS_BYTES);
 }
@@ -117,7 +118,7 @@ int ph__on_size(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
 
 /* ---- Failovers */
 
-enum { FEW_REGISTERS = 1024 };
+enum { YIELD_MS = 200, FEW_REGISTERS = 1024 };
 
 static bool has_much_to_repair(const ph_hub *h) {
   size_t bytes = 0;
@@ -129,5 +130,9 @@ static bool has_much_to_repair(const ph_hub *h) {
 }
 
 void ph__pacing_yield(ph_hub *h) {
-  if (has_much_to_repair(h)) ph__budget_yield(h);
+  if (!has_much_to_repair(h)) return;
+  uint64_t until = ph_due(h->env, YIELD_MS);
+  ph__scheduler_pause(h, PH_JOB_MOVE, until);
+  ph__scheduler_pause(h, PH_JOB_REPAIR, until);
+  ph__scheduler_pause(h, PH_JOB_SOUGHT, until);
 }

@@ -8,7 +8,7 @@
 #define PH_HUB_DURABLE_PAXOS_H
 
 #include "hub/durable/backend/handle.h"
-#include "hub/durable/background/budget.h"
+#include "hub/durable/background/scheduler.h"
 #include "hub/durable/ship/ship.h"
 
 typedef struct ph_pacing { /* of the claims of dormant handles */
