@@ -15,7 +15,7 @@ static bool has_enough_disks(const ph_hub *h) {
 /* A sleeper whose claim is deferred may turn out to be blocked. A ruined child never returns. */
 static bool may_lack_states(const ph_hub *h) {
   const ph_writers *writers = &h->durable.writers;
-  if (!ph_list_empty(&writers->deferred)) return true;
+  if (ph__has_jobs(h, PH_NEEDS_SLOT)) return true;
   return writers->blocked && writers->blocked > ph__count_ruined(h);
 }
 

@@ -5,6 +5,8 @@ enum {
   STEPS = 256, /* of one queue in a turn */
   BUDGET_PIECES = 16,
   NEGLIGIBLE_SHARE = 256,
+  SLOTS = 256,
+  SOUGHT_SLOTS = 2 * SLOTS,
   SOUGHT_BUDGETS = 32,
   MOST_AWAITED = 64, /* further ones are SOUGHT, so that a mass of requests stays bounded */
   STALLED_MS = 10000 /* longer than a slow disk takes, which more work would only slow down */
@@ -50,10 +52,17 @@ static bool has_bytes(const ph_hub *h, ph_job_class cls) {
   return h->durable.scheduler.bytes < budgets * ph__budget_bytes(h) || PH_BROKEN(BUDGET);
 }
 
+static bool has_slot(const ph_hub *h, ph_job_class cls) {
+  size_t slots = h->durable.scheduler.slots;
+  if (cls >= PH_JOB_SOUGHT) return slots < SOUGHT_SLOTS;
+  return slots < SLOTS && !ph__has_jobs(h, PH_NEEDS_BYTES); /* work under way ends first */
+}
+
 /* Whatever turns this from false to true kicks the hub. */
 static bool has_room(const ph_hub *h, ph_job_class cls, ph_job_need need) {
   if (need == PH_NEEDS_BYTES) return has_bytes(h, cls);
   if (ph__is_class_paused(h, cls)) return false;
+  if (need == PH_NEEDS_SLOT) return has_bytes(h, cls) && has_slot(h, cls);
   return true;
 }
 
@@ -87,6 +96,7 @@ void ph__job_hold(ph_hub *h, ph_job *job, uint64_t bytes) {
   if (job->round != s->round) {
     job->round = s->round;
     job->bytes = 0;
+    job->has_slot = false;
   }
   PH_ASSERT(s->bytes >= job->bytes);
   s->bytes -= job->bytes;
@@ -96,9 +106,18 @@ void ph__job_hold(ph_hub *h, ph_job *job, uint64_t bytes) {
   ph__kick(h);
 }
 
-void ph__job_release(ph_hub *h, ph_job *job) {
-  if (!job->bytes) return;
+void ph__job_begin(ph_hub *h, ph_job *job) {
   ph__job_hold(h, job, 0);
+  h->durable.scheduler.slots += !job->has_slot;
+  job->has_slot = true;
+}
+
+void ph__job_release(ph_hub *h, ph_job *job) {
+  if (!job->bytes && !job->has_slot) return;
+  ph__job_hold(h, job, 0);
+  PH_ASSERT(h->durable.scheduler.slots >= job->has_slot);
+  h->durable.scheduler.slots -= job->has_slot;
+  job->has_slot = false;
 }
 
 bool ph__job_promote(ph_hub *h, ph_job *job, ph_job_class cls) {
@@ -154,11 +173,12 @@ static void serve_all(ph_hub *h) {
 
 static uint64_t end_stall(ph_hub *h) {
   ph_scheduler *s = &h->durable.scheduler;
-  if (!s->bytes) return PH_NEVER;
+  if (!s->bytes && !s->slots) return PH_NEVER;
   uint64_t stalls_at = s->progress_at + PH_MS(STALLED_MS);
   if (ph_now(h->env) < stalls_at) return stalls_at;
   s->round++;
   s->bytes = 0;
+  s->slots = 0;
   ph__kick(h);
   return PH_NEVER;
 }

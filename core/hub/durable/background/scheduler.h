@@ -28,6 +28,7 @@ typedef enum ph_job_class {                 /* by rising urgency */
 typedef enum ph_job_need {
   PH_NEEDS_TIME,  /* only a part of the turn's slice, like all others */
   PH_NEEDS_BYTES, /* room for a copy in memory and on the links: see ph__job_hold */
+  PH_NEEDS_SLOT,  /* the same, and a place among the claims under way: see ph__job_begin */
   PH_JOB_NEEDS
 } ph_job_need;
 
@@ -40,6 +41,7 @@ struct ph_job { /* begins zeroed, with an initialised list */
   uint32_t bytes;         /* that it holds */
   uint32_t round : 28;    /* what it holds counts only in this ph_scheduler.round */
   uint32_t promotion : 3; /* its least ph_job_class; 0: none */
+  bool has_slot : 1;
 };
 
 typedef struct ph_scheduler {
@@ -53,6 +55,7 @@ typedef struct ph_scheduler {
 
   uint32_t round : 28;  /* rises after a stall */
   uint64_t bytes;       /* that the jobs of this round hold */
+  size_t slots;         /* likewise */
   uint64_t progress_at; /* when a job last took or released something, ns */
 
 } ph_scheduler;
@@ -62,6 +65,7 @@ typedef struct ph_scheduler {
 /* Replaces an earlier submission. Work that ph__job_may_run allows may also run at once. */
 void ph__job_submit(ph_hub *h, ph_job *job, ph_job_class cls, ph_job_need need, ph_job_step *step);
 bool ph__job_may_run(const ph_hub *h, const ph_job *job, ph_job_class cls, ph_job_need need);
+void ph__job_begin(ph_hub *h, ph_job *job); /* takes a slot */
 /* Replaces the bytes that it held. A copy holds its size from before it is read until the other
  * node has stored it, so all copies together exceed their limit by at most one. */
 void ph__job_hold(ph_hub *h, ph_job *job, uint64_t bytes);

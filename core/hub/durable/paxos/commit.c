@@ -40,7 +40,7 @@ static void commit(ph_hub *h, ph_writer *w, int error) {
   h->durable.writers.writing--;
   w->sent = 0;
   w->retries = 0;
-  ph__pacing_end(h, w);
+  ph__job_release(h, &w->job);
   if (w->job.promotion && ph__handle_is_committed(handle)) ph__job_demote(h, &w->job);
   w->acked_version = w->sent_version;
   w->unstored = error != 0;

@@ -11,12 +11,9 @@
 #include "hub/durable/background/scheduler.h"
 #include "hub/durable/ship/ship.h"
 
-typedef struct ph_pacing { /* of the claims of dormant handles */
-  uint32_t round;
+typedef struct ph_pacing {        /* of the claims of dormant handles */
   uint64_t timer_due;             /* see due_timers.c; ms of the wall clock; 0: there is none */
   uint64_t timers_check_at;       /* not before, ns */
-  size_t under_way;               /* of this round */
-  uint64_t progress_at;           /* when one last began or ended, ns */
   uint64_t paused_at, resumes_at; /* of the last pause for a find, ns */
 } ph_pacing;
 
@@ -31,9 +28,9 @@ typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
 
 typedef struct ph_writers {
   ph_list all;
-  ph_list attempts;                          /* ph_candidacy.list */
-  ph_list due, unhurried, delayed, deferred; /* see ph_writer_queue */
-  ph_job_step *advance;                      /* the step of their jobs: see turn.c */
+  ph_list attempts;                /* ph_candidacy.list */
+  ph_list due, unhurried, delayed; /* see ph_writer_queue */
+  ph_job_step *advance;            /* the step of their jobs: see turn.c */
   ph_pacing pacing;
   ph_pause pause;
   uint64_t retry_at, unhurried_at;

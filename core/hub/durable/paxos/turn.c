@@ -49,7 +49,7 @@ static bool claim(ph_hub *h, ph_writer *w) {
     return false;
   }
   if (!ph__is_paced(w)) return ph__claim_begin(h, w);
-  if (!ph__pacing_has_room(h, w)) {
+  if (!ph__job_may_run(h, &w->job, ph__pacing_class(h, w), PH_NEEDS_SLOT)) {
     ph__writer_enqueue(h, w, PH_QUEUE_DEFERRED);
     return false;
   }
@@ -130,7 +130,7 @@ static void recheck_some(ph_hub *h) {
     ph_writer *w = PH_POP(ph_writer, &all->all, all);
     ph_list_push(&all->all, &w->all);
     w->round = all->round;
-    bool can_wait = ph__is_paced(w) && !w->paced && !w->sent && !w->attempt;
+    bool can_wait = ph__is_paced(w) && !w->job.has_slot && !w->sent && !w->attempt;
     due += !can_wait;
     if (w->queue == PH_QUEUE_UNHURRIED || w->queue == PH_QUEUE_DELAYED || w->step == PH_WRITER_DONE)
       continue;
@@ -141,19 +141,6 @@ static void recheck_some(ph_hub *h) {
 
 static void advance_job(ph_hub *h, ph_job *job) {
   advance(h, PH_CONTAINER(job, ph_writer, job));
-}
-
-/* Returns when to call again, ns. */
-static uint64_t advance_deferred(ph_hub *h) {
-  ph_list *deferred = &h->durable.writers.deferred;
-  for (int i = 0; i < SLICE && !ph_list_empty(deferred); i++) {
-    const ph_writer *next = PH_FIRST(ph_writer, deferred, job.list);
-    if (!ph__pacing_has_room(h, next)) return ph__pacing_due(h, next);
-    advance(h, PH_POP(ph_writer, deferred, job.list));
-    if (!ph__budget_has_time(h)) break;
-  }
-  if (!ph_list_empty(deferred)) ph__kick(h);
-  return PH_NEVER;
 }
 
 /* To write again what an instance has begun with costs more than its start. */
@@ -195,7 +182,7 @@ uint64_t ph__writers_run(ph_hub *h) {
   serve_busy_peers(h);
   ph_writer *w;
   for (int i = 0; i < SLICE && (w = PH_POP(ph_writer, &all->due, job.list)); i++) advance(h, w);
-  uint64_t next = advance_deferred(h);
+  uint64_t next = PH_NEVER;
   if (!ph_list_empty(&all->due)) ph__kick(h);
   if (all->retry_at && all->retry_at < next) next = all->retry_at;
   return all->unhurried_at && all->unhurried_at < next ? all->unhurried_at : next;
@@ -228,7 +215,6 @@ void ph__paxos_init(ph_hub *h) {
   ph_list_init(&all->due);
   ph_list_init(&all->unhurried);
   ph_list_init(&all->delayed);
-  ph_list_init(&all->deferred);
   ph_list_init(&h->durable.lags.watched);
   ph_list_init(&h->durable.feeds.queued);
   ph_list_init(&h->durable.feeds.begun);

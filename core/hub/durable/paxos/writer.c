@@ -55,33 +55,34 @@ void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step) {
   h->durable.writers.claiming += (size_t)(step <= PH_WRITER_CLAIMS);
   h->durable.writers.claiming -= (size_t)(w->step <= PH_WRITER_CLAIMS);
   if (step != PH_WRITER_CLAIMS) end_attempt(h, w);
-  if (step != PH_WRITER_WRITES) ph__pacing_end(h, w);
+  if (step != PH_WRITER_WRITES) ph__job_release(h, &w->job);
   if (w->feeds) ph__feeds_end(h, w);
   ph__write_cancel(h, w);
   w->step = (uint8_t)step;
 }
 
-static ph_list *list_of(ph_hub *h, const ph_writer *w) {
-  ph_writers *all = &h->durable.writers;
-  if (w->queue == PH_QUEUE_DUE) return &all->due;
-  if (w->queue == PH_QUEUE_BACKLOG) return &ph__peer(h, w->epoch.second)->backlog;
-  if (w->queue == PH_QUEUE_DEFERRED) return &all->deferred;
-  return w->queue == PH_QUEUE_UNHURRIED ? &all->unhurried : &all->delayed;
+static void append(ph_hub *h, ph_writer *w, ph_list *queue) {
+  ph_list_push(queue, &w->job.list);
+  ph__kick(h);
 }
 
 void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_writer_queue queue) {
+  ph_writers *all = &h->durable.writers;
   PH_ASSERT(queue == PH_QUEUE_NONE || w->step != PH_WRITER_DONE);
   w->queue = (uint8_t)queue;
   ph_list_remove(&w->job.list);
-  if (queue == PH_QUEUE_NONE) return;
-  if (queue == PH_QUEUE_ROOM) {
-    ph__job_submit(h, &w->job, PH_JOB_REPAIR, PH_NEEDS_BYTES, h->durable.writers.advance);
-    return;
-  }
-  ph_list *list = list_of(h, w);
-  bool goes_first = w->job.promotion && ph__is_scheduled(w);
-  ph_list_push(goes_first ? list->next : list, &w->job.list);
-  ph__kick(h);
+  if (queue == PH_QUEUE_DUE)
+    append(h, w, &all->due);
+  else if (queue == PH_QUEUE_BACKLOG)
+    append(h, w, &ph__peer(h, w->epoch.second)->backlog);
+  else if (queue == PH_QUEUE_DELAYED)
+    append(h, w, &all->delayed);
+  else if (queue == PH_QUEUE_UNHURRIED)
+    append(h, w, &all->unhurried);
+  else if (queue == PH_QUEUE_DEFERRED)
+    ph__job_submit(h, &w->job, ph__pacing_class(h, w), PH_NEEDS_SLOT, all->advance);
+  else if (queue == PH_QUEUE_ROOM)
+    ph__job_submit(h, &w->job, PH_JOB_REPAIR, PH_NEEDS_BYTES, all->advance);
 }
 
 void ph__writer_wake(ph_hub *h, ph_writer *w) {
@@ -112,7 +113,7 @@ void ph__writer_delay(ph_hub *h, ph_writer *w) {
 
 void ph__writer_block(ph_hub *h, ph_writer *w, bool blocked) {
   h->durable.writers.blocked += (size_t)blocked - (size_t)w->handle->blocked;
-  if (blocked) ph__pacing_end(h, w);
+  if (blocked) ph__job_release(h, &w->job);
   ph__handle_block(w->handle, blocked);
 }
 

@@ -116,7 +116,6 @@ struct ph_writer { /* ph_handle.impl */
   bool synced : 1;        /* the disk here has had its turn with the write under way, or will */
   bool outbid : 1;        /* another node has refused this epoch */
   bool refreshes : 1;     /* a new claim is wanted */
-  uint32_t paced;         /* its claim counts in this ph_pacing.round; 0: in none */
   uint32_t round;         /* the last ph_writers.round that has queued it */
 };
 
@@ -212,11 +211,8 @@ void ph__feeds_end(ph_hub *h, ph_writer *w);                       /* its claim 
 /* Holds bytes for a copy of this size, if the handle is dormant. False: there is no room. */
 bool ph__pacing_admit(ph_hub *h, ph_writer *w, uint64_t bytes);
 bool ph__pacing_fetch(ph_hub *h, ph_writer *w); /* the same for the copies that voters announce */
-bool ph__pacing_has_room(ph_hub *h, const ph_writer *w);
 void ph__pacing_begin(ph_hub *h, ph_writer *w); /* its claim has begun */
-void ph__pacing_end(ph_hub *h, ph_writer *w);   /* it is committed or given up, if there was one */
-uint64_t ph__pacing_due(const ph_hub *h,
-                        const ph_writer *w); /* when there is room at the latest, ns */
+ph_job_class ph__pacing_class(const ph_hub *h, const ph_writer *w); /* of its next claim */
 
 /* ---- due_timers.c */
 void ph__due_timers_look(ph_hub *h, const ph_reg *reg);

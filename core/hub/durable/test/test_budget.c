@@ -119,6 +119,19 @@ static void a_call_overtakes_the_copies_that_wait(void **state) {
   }
 }
 
+static void a_find_pauses_no_repair(void **state) {
+  (void)state;
+  sc *s = with_sleepers(FEW, ROWS, PIECE_BYTES);
+  sc_crash(s, "2");
+  sc_await_view(s, "01");
+  assert_true(stored_rows(s, "01") < 2 * FEW * ROWS);
+  for (int node = 0; node < 2; node++) ph__pacing_pause(s->w->n[node].hub);
+  hs_ms(s->w, 9000);
+  assert_true(ph__is_class_paused(s->w->n[0].hub, PH_JOB_MOVE));
+  assert_int_equal(stored_rows(s, "01"), 2 * FEW * ROWS);
+  sc_free(s);
+}
+
 static int get_no_keyed(ph_store *store, uint64_t seed, ph_key id, int (*each)(void *, ph_key),
                         void *ctx) {
   (void)store, (void)seed, (void)id, (void)each, (void)ctx;
@@ -228,6 +241,7 @@ int main(void) {
       cmocka_unit_test(repair_keeps_few_sleepers_in_memory),
       cmocka_unit_test(a_returning_node_fetches_few_sleepers_at_a_time),
       cmocka_unit_test(a_call_overtakes_the_copies_that_wait),
+      cmocka_unit_test(a_find_pauses_no_repair),
       cmocka_unit_test(an_erasure_continues_after_a_crash),
       cmocka_unit_test(stale_states_are_deleted_in_small_writes),
       cmocka_unit_test(a_sleeper_wakes_and_changes_while_it_is_streamed),
