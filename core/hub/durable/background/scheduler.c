@@ -8,8 +8,10 @@ enum {
   SLOTS = 256,
   SOUGHT_SLOTS = 2 * SLOTS,
   SOUGHT_BUDGETS = 32,
-  MOST_AWAITED = 64, /* further ones are SOUGHT, so that a mass of requests stays bounded */
-  STALLED_MS = 10000 /* longer than a slow disk takes, which more work would only slow down */
+  MOST_AWAITED = 64,  /* further ones are SOUGHT, so that a mass of requests stays bounded */
+  UNHURRIED_MS = 10,  /* before each batch */
+  UNHURRIED_FEW = 64, /* in a batch while children wait to start, which costs less than a write */
+  STALLED_MS = 10000  /* longer than a slow disk takes, which more work would only slow down */
 };
 
 /* ---- Resources */
@@ -84,6 +86,8 @@ void ph__job_submit(ph_hub *h, ph_job *job, ph_job_class cls, ph_job_need need, 
   PH_ASSERT(cls != PH_JOB_AWAITED);
   PH_ASSERT(need != PH_NEEDS_BYTES || job->bytes == 0);
   ph_list *queue = &s->queues[cls][need];
+  if (cls == PH_JOB_UNHURRIED && ph_list_empty(queue))
+    ph__scheduler_pause(h, cls, ph_due(h->env, UNHURRIED_MS));
   job->step = step;
   ph_list_remove(&job->list);
   ph_list_push(job->promotion ? queue->next : queue, &job->list);
@@ -164,10 +168,18 @@ static int serve_class(ph_hub *h, ph_job_class cls, int most) {
   return steps;
 }
 
+static int serve_unhurried(ph_hub *h) {
+  int batch = ph_list_empty(&h->children.queue) ? STEPS : UNHURRIED_FEW;
+  int steps = serve_class(h, PH_JOB_UNHURRIED, batch);
+  if (steps == batch) ph__scheduler_pause(h, PH_JOB_UNHURRIED, ph_due(h->env, UNHURRIED_MS));
+  return steps;
+}
+
 static void serve_all(ph_hub *h) {
   ph_scheduler *s = &h->durable.scheduler;
   int steps = serve_class(h, s->first, 1);
-  for (ph_job_class cls = PH_JOB_AWAITED; cls-- > 0;) steps += serve_class(h, cls, STEPS);
+  for (ph_job_class cls = PH_JOB_AWAITED; cls-- > 0;)
+    steps += cls == PH_JOB_UNHURRIED ? serve_unhurried(h) : serve_class(h, cls, STEPS);
   if (steps > 0) s->first = (s->first + 1) % PH_JOB_CLASSES;
 }
 

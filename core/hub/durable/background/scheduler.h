@@ -18,6 +18,8 @@ typedef enum ph_job_class {                 /* by rising urgency */
                                               follows a claim */
                             PH_JOB_COPY,   /* a step of a transfer that an awake child may depend on
                                             */
+                            PH_JOB_UNHURRIED, /* a first write, delayed so that it can share the
+                                                 commit of a first call */
                             PH_JOB_SOUGHT, /* by promotion: a find or a due timer waits, perhaps for
                                               thousands */
                             PH_JOB_AWAITED, /* by promotion: a request waits for this very job,

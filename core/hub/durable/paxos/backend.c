@@ -31,7 +31,6 @@ static void make_tombstone(ph_hub *h, ph_writer *w) {
 }
 
 void ph__writer_won(ph_hub *h, ph_writer *w) {
-  ph_writers *all = &h->durable.writers;
   ph_handle *handle = w->handle;
   ph__writer_enter(h, w, PH_WRITER_WRITES);
   ph__retirement_enter(w, PH_RETIREMENT_DUE);
@@ -46,7 +45,6 @@ void ph__writer_won(ph_hub *h, ph_writer *w) {
   } else {
     bool keeps_others_waiting = w->job.bytes || w->job.promotion;
     ph__writer_enqueue(h, w, keeps_others_waiting ? PH_QUEUE_DUE : PH_QUEUE_UNHURRIED);
-    if (!all->unhurried_at) all->unhurried_at = ph_due(h->env, PH_WRITER_UNHURRIED_MS);
     handle->written++;
     handle->since = w->own->since;
     handle->has_state = ph__has_state(w->own);
@@ -171,8 +169,7 @@ static void hurry(ph_handle *handle) {
   if (handle->dormant || ph__is_scheduled(w)) ph__writer_promote(handle->hub, w, PH_JOB_AWAITED);
   bool may_stop_waiting = handle->blocked && w->step == PH_WRITER_CLAIMS && !w->own;
   bool is_idle = w->queue == PH_QUEUE_NONE && !w->sent && w->step == PH_WRITER_WRITES;
-  if (is_idle || w->queue == PH_QUEUE_UNHURRIED || may_stop_waiting)
-    ph__writer_wake(handle->hub, w);
+  if (is_idle || may_stop_waiting) ph__writer_wake(handle->hub, w);
 }
 
 static int write_value(ph_handle *handle, const ph_write *x) {

@@ -8,7 +8,6 @@
 #define PH_HUB_DURABLE_PAXOS_H
 
 #include "hub/durable/backend/handle.h"
-#include "hub/durable/background/scheduler.h"
 #include "hub/durable/ship/ship.h"
 
 typedef struct ph_pacing {        /* of the claims of dormant handles */
@@ -28,12 +27,12 @@ typedef struct ph_pause { /* of commits and claims, for a backup or a restore */
 
 typedef struct ph_writers {
   ph_list all;
-  ph_list attempts;                /* ph_candidacy.list */
-  ph_list due, unhurried, delayed; /* see ph_writer_queue */
-  ph_job_step *advance;            /* the step of their jobs: see turn.c */
+  ph_list attempts;     /* ph_candidacy.list */
+  ph_list due, delayed; /* see ph_writer_queue */
+  ph_job_step *advance; /* the step of their jobs: see turn.c */
   ph_pacing pacing;
   ph_pause pause;
-  uint64_t retry_at, unhurried_at;
+  uint64_t retry_at;
   size_t claiming, writing, blocked;
   uint64_t blocked_log_at;   /* ns */
   ph_fence responses_stored; /* see acceptor.c */

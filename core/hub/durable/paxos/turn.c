@@ -4,9 +4,8 @@
 
 enum {
   SLICE = 256,
-  RECHECKS = SLICE / 2,    /* a turn, which leaves room for writers that have something to write */
-  DORMANT_RECHECKS = 4096, /* a turn: they only change their queue */
-  UNHURRIED_FEW = 64       /* at a time, while children wait for their turn to start */
+  RECHECKS = SLICE / 2,   /* a turn, which leaves room for writers that have something to write */
+  DORMANT_RECHECKS = 4096 /* a turn: they only change their queue */
 };
 
 /* ---- Looking at a writer */
@@ -143,15 +142,6 @@ static void advance_job(ph_hub *h, ph_job *job) {
   advance(h, PH_CONTAINER(job, ph_writer, job));
 }
 
-/* To write again what an instance has begun with costs more than its start. */
-static void release_unhurried(ph_hub *h) {
-  ph_writers *all = &h->durable.writers;
-  size_t n = ph_list_empty(&h->children.queue) ? SLICE : UNHURRIED_FEW;
-  for (ph_writer *w; n > 0 && (w = PH_FIRST(ph_writer, &all->unhurried, job.list)); n--)
-    ph__writer_wake(h, w);
-  all->unhurried_at = ph_list_empty(&all->unhurried) ? 0 : ph_due(h->env, PH_WRITER_UNHURRIED_MS);
-}
-
 /* At most once in PH_WRITER_RETRY_MS, as there may be many. */
 static void release_delayed(ph_hub *h, uint64_t now) {
   ph_writers *all = &h->durable.writers;
@@ -174,18 +164,15 @@ static void serve_busy_peers(ph_hub *h) {
 
 uint64_t ph__writers_run(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
-  uint64_t now = all->retry_at || all->unhurried_at ? ph_now(h->env) : 0;
+  uint64_t now = all->retry_at ? ph_now(h->env) : 0;
   if (h->durable.peers.is_recheck_due) begin_recheck(h);
   recheck_some(h);
   if (all->retry_at && now >= all->retry_at) release_delayed(h, now);
-  if (all->unhurried_at && now >= all->unhurried_at) release_unhurried(h);
   serve_busy_peers(h);
   ph_writer *w;
   for (int i = 0; i < SLICE && (w = PH_POP(ph_writer, &all->due, job.list)); i++) advance(h, w);
-  uint64_t next = PH_NEVER;
   if (!ph_list_empty(&all->due)) ph__kick(h);
-  if (all->retry_at && all->retry_at < next) next = all->retry_at;
-  return all->unhurried_at && all->unhurried_at < next ? all->unhurried_at : next;
+  return all->retry_at ? all->retry_at : PH_NEVER;
 }
 
 void ph__claims_poll(ph_hub *h) {
@@ -213,7 +200,6 @@ void ph__paxos_init(ph_hub *h) {
   ph_list_init(&all->all);
   ph_list_init(&all->attempts);
   ph_list_init(&all->due);
-  ph_list_init(&all->unhurried);
   ph_list_init(&all->delayed);
   ph_list_init(&h->durable.lags.watched);
   ph_list_init(&h->durable.feeds.queued);

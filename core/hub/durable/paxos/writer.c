@@ -61,6 +61,10 @@ void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step) {
   w->step = (uint8_t)step;
 }
 
+static void wake_job(ph_hub *h, ph_job *job) {
+  ph__writer_wake(h, PH_CONTAINER(job, ph_writer, job));
+}
+
 static void append(ph_hub *h, ph_writer *w, ph_list *queue) {
   ph_list_push(queue, &w->job.list);
   ph__kick(h);
@@ -78,7 +82,7 @@ void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_writer_queue queue) {
   else if (queue == PH_QUEUE_DELAYED)
     append(h, w, &all->delayed);
   else if (queue == PH_QUEUE_UNHURRIED)
-    append(h, w, &all->unhurried);
+    ph__job_submit(h, &w->job, PH_JOB_UNHURRIED, PH_NEEDS_TIME, wake_job);
   else if (queue == PH_QUEUE_DEFERRED)
     ph__job_submit(h, &w->job, ph__pacing_class(h, w), PH_NEEDS_SLOT, all->advance);
   else if (queue == PH_QUEUE_ROOM)

@@ -4,10 +4,7 @@
 
 #include "hub/durable/paxos/paxos.h"
 
-enum {
-  PH_WRITER_RETRY_MS = 10, /* and as much again at random, so that claimants do not stay in step */
-  PH_WRITER_UNHURRIED_MS = 10
-};
+enum { PH_WRITER_RETRY_MS = 10 }; /* plus as much at random, or claimants would stay in step */
 
 typedef enum ph_writer_step {
   PH_WRITER_WAITS,  /* until it may claim */
@@ -19,10 +16,11 @@ typedef enum ph_writer_step {
 
 typedef enum ph_writer_queue {
   PH_QUEUE_NONE,
-  PH_QUEUE_DUE,       /* it is looked at in this turn */
-  PH_QUEUE_BACKLOG,   /* for room on the link to its second */
+  PH_QUEUE_DUE,     /* it is looked at in this turn */
+  PH_QUEUE_BACKLOG, /* for room on the link to its second */
+  PH_QUEUE_DELAYED, /* it was outbid, or lacked memory, and waits for `retry_at` */
+  /* The rest are queues of the scheduler. */
   PH_QUEUE_UNHURRIED, /* nobody waits for its first write */
-  PH_QUEUE_DELAYED,   /* it was outbid, or lacked memory, and waits for `retry_at` */
   PH_QUEUE_DEFERRED,  /* its handle is dormant, and it waits for its turn to claim */
   PH_QUEUE_ROOM       /* it has claimed for a dormant handle, and waits for room for the copy */
 } ph_writer_queue;
@@ -132,7 +130,7 @@ static inline ph_key ph__bytes_key(const ph_bytes *b) {
   return (ph_key){b ? b->data : NULL, b ? b->len : 0};
 }
 static inline bool ph__is_scheduled(const ph_writer *w) {
-  return w->queue == PH_QUEUE_DEFERRED || w->queue == PH_QUEUE_ROOM;
+  return w->queue >= PH_QUEUE_UNHURRIED;
 }
 static inline bool ph__is_paced(const ph_writer *w) {
   return w->handle->dormant && w->job.promotion != PH_JOB_AWAITED;

@@ -4,7 +4,6 @@
 
 enum {
   PIECE_FRACTION = 32, /* fewer bytes than this part of a piece are simply sent again */
-  SLICE = 256,         /* caches in one turn */
   RETURN_IDLE_MS = 30000
 };
 
@@ -387,21 +386,31 @@ static uint64_t expiry(const ph_hub *h, const cache *x) {
   return x->expires_at > returns_until ? x->expires_at : returns_until;
 }
 
+static cache *first_flushed(const ph_hub *h) {
+  cache *x = PH_FIRST(cache, &h->durable.caches.flushing, flushing);
+  return x && is_mark_stored(h, x) ? x : NULL;
+}
+
+static void clean_up(ph_hub *h, ph_job *job) {
+  cache *oldest = PH_FIRST(cache, &h->durable.caches.by_age, by_age);
+  cache *flushed = first_flushed(h);
+  if (flushed)
+    enter(h, flushed, ON_DISK);
+  else if (oldest && ph_now(h->env) >= expiry(h, oldest))
+    drop(h, oldest);
+  else
+    return;
+  ph__job_submit(h, job, PH_JOB_CLEANUP, PH_NEEDS_TIME, clean_up);
+}
+
 uint64_t ph__caches_run(ph_hub *h) {
   ph_caches *all = &h->durable.caches;
-  for (int i = 0; i < SLICE; i++) {
-    cache *oldest = PH_FIRST(cache, &all->by_age, by_age);
-    if (!oldest) return PH_NEVER;
-    cache *flushing = PH_FIRST(cache, &all->flushing, flushing);
-    if (flushing && is_mark_stored(h, flushing))
-      enter(h, flushing, ON_DISK);
-    else if (ph_now(h->env) >= expiry(h, oldest))
-      drop(h, oldest);
-    else
-      return expiry(h, oldest);
-    if (!ph__budget_has_time(h)) break;
-  }
-  ph__kick(h);
+  const cache *oldest = PH_FIRST(cache, &all->by_age, by_age);
+  if (!oldest) return PH_NEVER;
+  if (!first_flushed(h) && ph_now(h->env) < expiry(h, oldest)) return expiry(h, oldest);
+  if (ph_list_empty(&all->cleanup.list))
+    ph__job_submit(h, &all->cleanup, PH_JOB_CLEANUP, PH_NEEDS_TIME, clean_up);
+  ph__kick(h); /* for the next expiry */
   return PH_NEVER;
 }
 
@@ -410,6 +419,7 @@ void ph__caches_init(ph_hub *h) {
   ph_index_init(&all->by_id, h->env);
   ph_list_init(&all->by_age);
   ph_list_init(&all->flushing);
+  ph_list_init(&all->cleanup.list);
 }
 
 void ph__caches_forget(ph_hub *h) {

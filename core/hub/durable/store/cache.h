@@ -19,6 +19,7 @@ enum { PH_CACHE_MS = 120000 }; /* the lifetime of an unused cache */
 typedef struct ph_caches {
   ph_index by_id;
   ph_list by_age, flushing;
+  ph_job cleanup;
   uint64_t returns_until; /* this node is still getting back the copies of its last run, ns */
 } ph_caches;
 

@@ -12,6 +12,7 @@ enum { RECORD_COST = 16 /* bytes of a piece for each record in a write */, ORDER
 
 typedef struct garbage {
   ph_list list; /* in ph_staging.garbage */
+  ph_job job;
   ph_keyed records;
   ph_index_iter at;
 } garbage;
@@ -53,6 +54,17 @@ static ph_keyed take(ph_keyed *k) {
   return records;
 }
 
+static void free_some(ph_hub *h, ph_job *job) {
+  garbage *g = PH_CONTAINER(job, garbage, job);
+  if (!ph__keyed_clear_some(h->env, &g->records, &g->at, records_per_write(h))) {
+    ph__job_submit(h, job, PH_JOB_CLEANUP, PH_NEEDS_TIME, free_some);
+    return;
+  }
+  ph_list_remove(&job->list);
+  ph_list_remove(&g->list);
+  ph_free(h->env, g);
+}
+
 void ph__release_records(ph_hub *h, ph_keyed *k) {
   garbage *g = ph__keyed_count(k) > records_per_write(h) ? ph_zalloc(h->env, sizeof *g) : NULL;
   if (!g) {
@@ -61,17 +73,8 @@ void ph__release_records(ph_hub *h, ph_keyed *k) {
   }
   g->records = take(k);
   ph_list_push(&h->durable.staging.garbage, &g->list);
-  ph__kick(h);
-}
-
-static bool free_some(ph_hub *h) { /* false: there was no garbage */
-  garbage *g = PH_FIRST(garbage, &h->durable.staging.garbage, list);
-  if (!g) return false;
-  if (ph__keyed_clear_some(h->env, &g->records, &g->at, records_per_write(h))) {
-    ph_list_remove(&g->list);
-    ph_free(h->env, g);
-  }
-  return true;
+  ph_list_init(&g->job.list);
+  ph__job_submit(h, &g->job, PH_JOB_CLEANUP, PH_NEEDS_TIME, free_some);
 }
 
 static void list_some(ph_hub *h, sweep *s) {
@@ -201,7 +204,6 @@ static void write_some(ph_hub *h) {
 }
 
 void ph__sweeps_run(ph_hub *h) {
-  if (free_some(h)) ph__kick(h);
   PH_EACH(sweep, s, &h->durable.staging.sweeps, list) {
     if (s->step == WRITES) continue;
     list_some(h, s);
@@ -212,7 +214,8 @@ void ph__sweeps_run(ph_hub *h) {
 }
 
 void ph__sweeps_end(ph_hub *h) {
-  while (free_some(h)) continue;
+  for (garbage *g; (g = PH_FIRST(garbage, &h->durable.staging.garbage, list));)
+    free_some(h, &g->job);
   PH_EACH_SAFE(sweep, s, &h->durable.staging.sweeps, list) sweep_free(h, s);
   ph__fence_end(&h->durable.staging.stored);
 }

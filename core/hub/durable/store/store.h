@@ -5,6 +5,7 @@
 #ifndef PH_HUB_DURABLE_STORE_H
 #define PH_HUB_DURABLE_STORE_H
 
+#include "hub/durable/background/scheduler.h"
 #include "hub/durable/peers/cluster.h"
 #include "hub/durable/peers/rows.h"
 #include "hub/durable/value/lineage.h"

@@ -89,7 +89,8 @@ static void children_begin_before_their_states_are_saved_anew(void **state) {
   hs_restart(s, 2);
   hs_join(s, 2, 0);
   assert_true(hs_until(s, run, &many, 5000));
-  const ph_list *unhurried = &s->n[0].hub->durable.writers.unhurried;
+  const ph_list *unhurried =
+      &s->n[0].hub->durable.scheduler.queues[PH_JOB_UNHURRIED][PH_NEEDS_TIME];
   assert_false(ph_list_empty(unhurried));
   const ph_row *last = PH_CONTAINER(unhurried->prev, ph_writer, job.list)->reg->row;
   hs_call call = {.s = s, .node = 1, .value = {1}};
