@@ -59,7 +59,6 @@ uint64_t ph__durable_run(ph_hub *h) {
   next = earlier(next, ph__feeds_run(h));
   next = earlier(next, ph__writers_run(h));
   ph__shipments_run(h);
-  ph__sweeps_run(h);
   next = earlier(next, ph__caches_run(h));
   next = earlier(next, ph__scheduler_run(h));
   ph__deliveries_run(h, ph__is_claiming);
@@ -138,4 +137,5 @@ void ph__durable_end(ph_hub *h) {
   ph__inventories_end(h);
   ph__store_end(h);
   ph__peers_end(h);
+  ph__scheduler_end(h);
 }

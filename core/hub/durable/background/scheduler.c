@@ -32,6 +32,24 @@ bool ph__budget_is_negligible(const ph_hub *h, uint64_t bytes) {
   return bytes <= ph__budget_bytes(h) / NEGLIGIBLE_SHARE;
 }
 
+static void on_stored(ph_hub *h, ph_fence *f) {
+  (void)f;
+  h->durable.scheduler.disk_bytes = 0;
+  ph__kick(h);
+}
+
+void ph__disk_spend(ph_hub *h, size_t bytes) {
+  ph_scheduler *s = &h->durable.scheduler;
+  if (ph__disk(h) <= 0) return; /* a failing disk holds no work up */
+  s->disk_bytes += bytes;
+  if (bytes || !ph__fence_waits(&s->stored)) ph__fence(h, &s->stored, PH_DISK, on_stored);
+}
+
+size_t ph__disk_room(const ph_hub *h, size_t budgets) {
+  size_t most = budgets * ph__budget_bytes(h), spent = h->durable.scheduler.disk_bytes;
+  return spent < most ? most - spent : 0;
+}
+
 void ph__scheduler_pause(ph_hub *h, ph_job_class cls, uint64_t until) {
   ph_scheduler *s = &h->durable.scheduler;
   s->paused |= 1u << cls;
@@ -65,6 +83,7 @@ static bool has_room(const ph_hub *h, ph_job_class cls, ph_job_need need) {
   if (need == PH_NEEDS_BYTES) return has_bytes(h, cls);
   if (ph__is_class_paused(h, cls)) return false;
   if (need == PH_NEEDS_SLOT) return has_bytes(h, cls) && has_slot(h, cls);
+  if (need == PH_NEEDS_DISK) return ph__disk_room(h, 1) > 0;
   return true;
 }
 
@@ -216,4 +235,10 @@ void ph__scheduler_init(ph_hub *h) {
   for (ph_job_class cls = 0; cls < PH_JOB_CLASSES; cls++)
     for (ph_job_need need = 0; need < PH_JOB_NEEDS; need++)
       ph_list_init(&h->durable.scheduler.queues[cls][need]);
+}
+
+void ph__scheduler_end(ph_hub *h) {
+  ph_scheduler *s = &h->durable.scheduler;
+  PH_ASSERT(s->bytes == 0 && s->slots == 0 && s->awaited == 0);
+  ph__fence_end(&s->stored);
 }

@@ -29,6 +29,7 @@ typedef enum ph_job_class {                 /* by rising urgency */
 
 typedef enum ph_job_need {
   PH_NEEDS_TIME,  /* only a part of the turn's slice, like all others */
+  PH_NEEDS_DISK,  /* room in the next write to the disk: see ph__disk_spend */
   PH_NEEDS_BYTES, /* room for a copy in memory and on the links: see ph__job_hold */
   PH_NEEDS_SLOT,  /* the same, and a place among the claims under way: see ph__job_begin */
   PH_JOB_NEEDS
@@ -60,6 +61,8 @@ typedef struct ph_scheduler {
   size_t slots;         /* likewise */
   uint64_t progress_at; /* when a job last took or released something, ns */
 
+  size_t disk_bytes; /* that background work has added to the writes until `stored` */
+  ph_fence stored;
 } ph_scheduler;
 
 /* ---- Jobs */
@@ -83,6 +86,9 @@ void ph__job_demote(ph_hub *h, ph_job *job);
 bool ph__budget_has_time(ph_hub *h);
 size_t ph__budget_bytes(const ph_hub *h); /* for copies under way, and for one write to the disk */
 bool ph__budget_is_negligible(const ph_hub *h, uint64_t bytes); /* Such a copy needs no hold. */
+/* Counts bytes that were added to the next write, which calls wait for too, and asks for it. */
+void ph__disk_spend(ph_hub *h, size_t bytes);
+size_t ph__disk_room(const ph_hub *h, size_t budgets); /* what is left of so many budgets */
 
 /* ---- The scheduler */
 
@@ -92,5 +98,6 @@ uint64_t ph__scheduler_run(ph_hub *h); /* ends the turn's slice */
 void ph__scheduler_pause(ph_hub *h, ph_job_class cls, uint64_t until);
 bool ph__is_class_paused(const ph_hub *h, ph_job_class cls);
 bool ph__has_jobs(const ph_hub *h, ph_job_need need); /* that wait for it */
+void ph__scheduler_end(ph_hub *h);
 
 #endif

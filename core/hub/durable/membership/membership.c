@@ -90,6 +90,7 @@ void ph__durable_reset(ph_hub *h) {
 }
 
 void ph__membership_init(ph_hub *h) {
+  ph_list_init(&h->durable.transfer.resumption.list);
   ph_buf_init(&h->durable.round.value.members, h->env);
   ph_buf_init(&h->durable.round.proposal.members, h->env);
 }
@@ -98,7 +99,6 @@ void ph__membership_end(ph_hub *h) {
   ph_durable *d = &h->durable;
   ph__fence_end(&d->round.stored);
   ph__fence_end(&d->repair.stored);
-  ph__fence_end(&d->transfer.stored);
   ph_buf_deinit(&d->round.value.members);
   ph_buf_deinit(&d->round.proposal.members);
 }

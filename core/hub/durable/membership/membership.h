@@ -83,9 +83,8 @@ typedef struct ph_transfer {
   uint64_t roster; /* the source's */
   uint64_t generation, asked_at;
   uint32_t token, bucket;
-  size_t dropped;  /* bytes of the stored states that the current slice has retired */
-  bool is_cut;     /* so its other rows are ignored, and asked for again after a write */
-  ph_fence stored; /* until that write */
+  bool is_cut; /* so its other rows are ignored, and asked for again after a write */
+  ph_job resumption;
 } ph_transfer;
 
 typedef enum ph_purge_step {

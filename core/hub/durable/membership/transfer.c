@@ -73,7 +73,6 @@ static void ask(ph_hub *h, const ph_peer *source) {
   for (size_t i = 0; i < sizeof raw; i++)
     raw[i] = (uint8_t)(h->durable.registers.digest[i / DIGEST] >> 8 * (i % DIGEST));
   t->token++;
-  t->dropped = 0;
   t->is_cut = false;
   t->generation = source->generation;
   t->asked_at = ph_now(h->env);
@@ -177,15 +176,15 @@ static void drop_others(ph_hub *h, ph_reg *reg, ph_rows in, uint32_t count) {
  * All claims wait for the table of a proposer, which therefore is never held up. */
 static void count_dropped(ph_hub *h, size_t bytes) {
   ph_transfer *t = &h->durable.transfer;
-  if (!h->cfg.store || is_kind(h, PH_TRANSFER_VOTE) || PH_BROKEN(STALE_STATES)) return;
-  t->dropped += bytes;
-  t->is_cut = t->dropped >= DROP_BUDGETS * ph__budget_bytes(h);
+  if (!bytes || is_kind(h, PH_TRANSFER_VOTE) || PH_BROKEN(STALE_STATES)) return;
+  ph__disk_spend(h, bytes);
+  t->is_cut = ph__disk_room(h, DROP_BUDGETS) == 0;
 }
 
-static void resume(ph_hub *h, ph_fence *f) {
+static void resume(ph_hub *h, ph_job *job) {
   const ph_transfer *t = &h->durable.transfer;
   const ph_peer *source = t->is_cut ? ph__peer(h, t->source) : NULL;
-  (void)f;
+  (void)job;
   if (can_serve(h, source)) ask(h, source);
 }
 
@@ -258,7 +257,7 @@ int ph__on_pulled(ph_hub *h, ph_member *m, ph_reader *r) {
   if (!err && ph_r_bool(r, &hasty)) err = PH_EMALFORMED;
   bool is_current = !err && source && source->status.id == t->source && token == t->token;
   if (is_current && t->is_cut) {
-    ph__fence(h, &h->durable.transfer.stored, PH_DISK, resume);
+    ph__job_submit(h, &t->resumption, PH_JOB_COPY, PH_NEEDS_DISK, resume);
   } else if (is_current && next > t->bucket) {
     if (is_kind(h, PH_TRANSFER_REPLACE)) drop_unnamed(h, sent);
     if (is_kind(h, PH_TRANSFER_VOTE)) h->durable.round.progress = ph_now(h->env);

@@ -1,6 +1,7 @@
 #include "hub/internal.h"
 
 enum { MOST_IN_WRITE = 256 };
+enum { LEAST_SHARE = 4 }; /* of the budget, in a write that other background work has filled */
 
 typedef struct erasure {
   ph_list list; /* in ph_erasures.all */
@@ -49,7 +50,8 @@ void ph__erasures_pack(ph_hub *h, ph_buf *changes) {
   ph_erasures *erasures = &h->durable.erasures;
   char bytes[1 + PH_RECORD_NAME];
   PH_ASSERT(erasures->in_write == 0);
-  h->cfg.store->erase_bytes = ph__budget_bytes(h);
+  size_t room = ph__disk_room(h, 1), least = ph__budget_bytes(h) / LEAST_SHARE;
+  h->cfg.store->erase_bytes = room > least ? room : least;
   PH_EACH(const erasure, x, &erasures->all, list) {
     ph_key key = ph__record_key(PH_RECORD_ERASURE, x->name, x->name_len, bytes);
     ph_w_bin(changes, key.p, key.n);
@@ -71,7 +73,7 @@ void ph__erasures_run(ph_hub *h) {
   const erasure *x = PH_FIRST(erasure, &h->durable.erasures.all, list);
   if (!x || h->storage.writing || h->storage.err || h->durable.cluster.is_closed) return;
   ph__unstored(h, PH_RECORD_KEYED, x->name, x->name_len);
-  ph__fence(h, &h->durable.erasures.stored, PH_DISK, NULL);
+  ph__disk_spend(h, 0);
 }
 
 void ph__erasures_init(ph_hub *h) {
@@ -82,5 +84,4 @@ void ph__erasures_init(ph_hub *h) {
 void ph__erasures_end(ph_hub *h) {
   while (!ph_list_empty(&h->durable.erasures.all)) free_first(h);
   ph_index_deinit(&h->durable.erasures.by_seed);
-  ph__fence_end(&h->durable.erasures.stored);
 }

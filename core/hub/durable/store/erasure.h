@@ -1,7 +1,7 @@
 /* Deletes the stored records of a copy over many writes, without reading them into the hub.
  *
  * The write that removes the copy marks its records as loose. Each write then names the oldest
- * erasures, and the store deletes a budget's worth of their records. The mark goes with the last
+ * erasures, and the store deletes as much as that write has room for. The mark goes with the last
  * record, so a node that has crashed finds the mark and continues. */
 #ifndef PH_HUB_ERASURE_H
 #define PH_HUB_ERASURE_H
@@ -12,7 +12,6 @@ typedef struct ph_erasures {
   ph_list all; /* the oldest first */
   ph_index by_seed;
   size_t in_write; /* so many of the first ones are named in the write under way */
-  ph_fence stored;
 } ph_erasures;
 
 /* No copy may have this seed afterwards. */

@@ -94,6 +94,35 @@ static void list_some(ph_hub *h, sweep *s) {
   s->step++;
 }
 
+static void write_some(ph_hub *h, sweep *s) {
+  size_t room = ph__disk_room(h, 1), bytes = 0;
+  size_t least = ph__budget_bytes(h) / records_per_write(h); /* that a record counts for */
+  for (; s->done < s->count && bytes < room; s->done++) {
+    uint64_t hash = s->hashes[s->done];
+    size_t size = ph__record_value(ph__keyed_by_hash(&s->copy->records, hash)).n;
+    touch(h, s, hash);
+    bytes += size > least ? size : least;
+  }
+  ph__disk_spend(h, bytes);
+}
+
+/* The shortest goes first, so that a very large sleeper holds up no child that is being called. */
+static sweep *most_urgent(const ph_hub *h) {
+  sweep *best = NULL;
+  PH_EACH(sweep, s, &h->durable.staging.sweeps, list) {
+    if (s->done == s->count) continue;
+    if (!best || s->copy->records.bytes < best->copy->records.bytes) best = s;
+  }
+  return best;
+}
+
+static void stage_some(ph_hub *h, ph_job *job) {
+  sweep *s = h->durable.cluster.is_closed ? NULL : most_urgent(h);
+  if (!s) return;
+  s->step == WRITES ? write_some(h, s) : list_some(h, s);
+  ph__job_submit(h, job, PH_JOB_COPY, PH_NEEDS_DISK, stage_some);
+}
+
 static sweep *sweep_new(ph_hub *h, ph_key id, const ph_keyed *k) { /* NULL: no memory */
   sweep *s = ph_zalloc(h->env, sizeof *s + id.n);
   if (!s || !(s->hashes = ph_alloc(h->env, (ph__keyed_count(k) + 1) * sizeof *s->hashes))) {
@@ -104,7 +133,7 @@ static sweep *sweep_new(ph_hub *h, ph_key id, const ph_keyed *k) { /* NULL: no m
   s->count = ph__keyed_count(k);
   s->id_len = id.n;
   memcpy(s->id, id.p, id.n);
-  ph__kick(h);
+  ph__job_submit(h, &h->durable.staging.job, PH_JOB_COPY, PH_NEEDS_DISK, stage_some);
   ph_list_push(&h->durable.staging.sweeps, &s->list);
   touch(h, s, PH_LOOSE_MARK);
   return s;
@@ -172,50 +201,8 @@ void ph__loose_each(ph_hub *h, ph_record_fn *each, void *ctx) {
   ph__erasures_each_mark(h, each, ctx);
 }
 
-/* The shortest goes first, so that a very large sleeper holds up no child that is being called. */
-static sweep *most_urgent(const ph_hub *h) {
-  sweep *best = NULL;
-  PH_EACH(sweep, s, &h->durable.staging.sweeps, list) {
-    if (s->step != WRITES || s->done == s->count) continue;
-    if (!best || s->copy->records.bytes < best->copy->records.bytes) best = s;
-  }
-  return best;
-}
-
-static void slice_is_stored(ph_hub *h, ph_fence *f) {
-  (void)f;
-  ph__kick(h);
-}
-
-static void write_some(ph_hub *h) {
-  ph_fence *stored = &h->durable.staging.stored;
-  sweep *s = ph__fence_waits(stored) || h->durable.cluster.is_closed ? NULL : most_urgent(h);
-  if (!s) return;
-  size_t end = s->done + records_per_write(h), bytes = 0;
-  for (; s->done < s->count && s->done < end && bytes < ph__budget_bytes(h); s->done++) {
-    uint64_t hash = s->hashes[s->done];
-    touch(h, s, hash);
-    bytes += ph__record_value(ph__keyed_by_hash(&s->copy->records, hash)).n;
-  }
-  if (ph__disk(h) < 0)
-    ph__kick(h); /* a failing disk holds no copy up */
-  else
-    ph__fence(h, stored, PH_DISK, slice_is_stored);
-}
-
-void ph__sweeps_run(ph_hub *h) {
-  PH_EACH(sweep, s, &h->durable.staging.sweeps, list) {
-    if (s->step == WRITES) continue;
-    list_some(h, s);
-    ph__kick(h);
-    break;
-  }
-  write_some(h);
-}
-
 void ph__sweeps_end(ph_hub *h) {
   for (garbage *g; (g = PH_FIRST(garbage, &h->durable.staging.garbage, list));)
     free_some(h, &g->job);
   PH_EACH_SAFE(sweep, s, &h->durable.staging.sweeps, list) sweep_free(h, s);
-  ph__fence_end(&h->durable.staging.stored);
 }

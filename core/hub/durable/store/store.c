@@ -9,6 +9,7 @@ void ph__store_init(ph_hub *h, const ph_register_events *events) {
   ph_buf_init(&table->scratch, h->env);
   ph_list_init(&h->durable.staging.sweeps);
   ph_list_init(&h->durable.staging.garbage);
+  ph_list_init(&h->durable.staging.job.list);
   ph_list_init(&h->durable.reports.discarded);
   ph_index_init(&h->durable.reports.by_serial, h->env);
   ph__erasures_init(h);

@@ -10,7 +10,7 @@ enum { PH_LOOSE_MARK = 0 }; /* in place of the hash in the name of a keyed recor
 
 typedef struct ph_staging {
   ph_list sweeps, garbage;
-  ph_fence stored; /* until the disk has the last slice of a sweep */
+  ph_job job;
 } ph_staging;
 
 typedef struct ph_reports {
@@ -53,7 +53,6 @@ void ph__staging_end(ph_hub *h, ph_copy *c); /* The loose copy is kept now, or a
 bool ph__loose_records(const ph_hub *h, uint64_t seed, const ph_keyed **records);
 void ph__loose_each(ph_hub *h, ph_record_fn *each, void *ctx);
 void ph__release_records(ph_hub *h, ph_keyed *k); /* as ph__keyed_clear; many are freed in turns */
-void ph__sweeps_run(ph_hub *h);
 void ph__sweeps_end(ph_hub *h);
 
 /* ---- report.c */
