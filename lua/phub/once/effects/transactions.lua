@@ -104,7 +104,8 @@ function transactions.make(name, fn, settle)
     new.texts = call_sites.texts_of(fn)
   end
   local self, entry, number = offer(new)
-  if entry.texts ~= new.texts and not self.run.rehearses then note_edit(self.run, entry) end
+  local is_edited = entry.texts and entry.texts ~= new.texts
+  if is_edited and not self.run.rehearses then note_edit(self.run, entry) end
   if not entry.outcome then settle_entry(self, self.run, number, settle, entry == new) end
   return actions.results_of(entry.outcome)
 end
