@@ -36,8 +36,9 @@ function connections.open(url, timeout)
   problem = problem or allowed.refusal(native)
   if not problem then fd, problem = native:connect() end
   if not fd then return nil, core.error("noconnection", problem) end
-  return setmetatable({ native = native, state = "connecting", fd = fd, connects_until = core.now() + CONNECT_MS,
-    timeout = timeout, decoders = {} }, Connection)
+  local connection = { native = native, state = "connecting", fd = fd, connects_until = core.now() + CONNECT_MS,
+    timeout = timeout, decoders = {} }
+  return (setmetatable(connection, Connection))
 end
 
 function Connection:close()

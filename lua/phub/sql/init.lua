@@ -63,7 +63,7 @@ end
 function sql.pool(url, options)
   local given, db = checked("sql.pool", options, POOL_RULES), setmetatable({}, Database)
   drivers[db] = postgres.new(url, { size = given.size or 10, timeout = given.timeout or 5000,
-    max_size = given.max_size or 1 << 20, keep = given.keep or 7 * DAY_MS })
+    max_size = given.max_size or (1 << 20), keep = given.keep or (7 * DAY_MS) })
   return db
 end
 

@@ -75,7 +75,7 @@ end
 ---@return phub.sql.decoder?
 ---@return phub.error?
 local function decoder_of(connection, oid)
-  local decoder = DECODERS[oid] or connection.decoders[oid]
+  local decoder = DECODERS[oid] or connection.decoders[oid] ---@type phub.sql.decoder?
   if decoder then return decoder end
   local results, err = connection:run { { text = DESCRIBE, values = { tostring(oid) } } }
   if not results then return nil, err end
@@ -83,7 +83,8 @@ local function decoder_of(connection, oid)
   if base ~= "0" then
     decoder, err = decoder_of(connection, tonumber(base))
   elseif is_array == "t" then
-    local unquoted, decode = "^[^}%" .. delimiter .. "]+"
+    local unquoted = "^[^}%" .. delimiter .. "]+"
+    local decode
     decode, err = decoder_of(connection, tonumber(element))
     decoder = decode and function(text) return (parse_array(text, text:find "{", decode, unquoted)) end
   else

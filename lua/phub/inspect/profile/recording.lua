@@ -106,7 +106,7 @@ end
 ---@param sample phub.profile.sample
 ---@return string
 local function key_of(sample)
-  local parts = { sample.entry or "" }
+  local parts = { sample.entry or "" } ---@type (string|integer)[]
   for i, fn in ipairs(sample.frames) do parts[i + 1] = fn.number end
   return table.concat(parts, ";")
 end
