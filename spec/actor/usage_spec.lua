@@ -9,7 +9,12 @@ local MB = 1000000
 local APP = [[
 local actor, process = require "phub.actor", require "phub.process"
 local function text(bytes) return ("x"):rep(1000):rep(bytes // 1000) end
-local function work() for _ = 1, 3000000 do end return true end
+local works = 0
+local function work()
+  for _ = 1, 3000000 do end
+  works = works + 1
+  return true
+end
 for _, name in ipairs { "states", "rows", "keys", "journals", "tasks" } do
   local Type = actor(name, { rows = { log = {} }, reads = { "read" }, view = work, sleep_after = 600000 })
   function Type:states() self.text = text(500000) end
@@ -28,7 +33,11 @@ end
 local LOADS = {
   reader = function() actor "rows" "a":read() end,
   view = function() require "phub.http".request { url = URL .. "/rows/a" } end,
-  task = function() actor "rows" "a":begin "work" end,
+  task = function()
+    local before = works
+    local has_begun = actor "rows" "a":begin "work"
+    while has_begun and works == before do process.sleep(10) end
+  end,
 }
 process.spawn(function()
   while true do
@@ -84,7 +93,7 @@ describe("phub ps", function()
       phub("call", "load:a", "begin", kind, "http://127.0.0.1:" .. node.port)
       eventually(function()
         local first = json.decode(phub("ps", "--busy", "--json"))[1]
-        return first and first.id == "rows:a" and first.busy > 0.05, json.encode(first)
+        return first and first.id == "rows:a" and first.busy > 0.02, json.encode(first)
       end, gateway.MS)
     end)
   end

@@ -66,6 +66,11 @@ local function shares_since(totals, exited, before)
   return shares
 end
 
+local function subject_of(id)
+  local pid = core.get_pid(catalog.HUB, id)
+  return pid and core.busy(pid) and pid or id
+end
+
 -- Both rounds take about as long, so each child is watched from the beginning of one to that of the other.
 ---@return table<phub.pid|string, number>  ms; an actor without a process here has its id
 ---@return number  the sample's length
@@ -75,13 +80,13 @@ local function sample(filter, has_actors)
   each(inspect.pids(filter) or {}, function(pid) before[pid] = core.busy(pid) end)
   core.sleep(math.max(0, began + SAMPLE_MS - core.now()))
   local length = core.now() - began
-  for id, ms in pairs(has_actors and shares_since(totals, exited, before) or {}) do
-    local pid = core.get_pid(catalog.HUB, id)
-    used[pid and core.busy(pid) and pid or id] = ms
-  end
+  for id, ms in pairs(has_actors and shares_since(totals, exited, before) or {}) do used[subject_of(id)] = ms end
   each(inspect.pids(filter) or {}, function(pid)
     local ms = (core.busy(pid) or 0) - (before[pid] or 0)
-    if ms > 0 then used[pid] = (used[pid] or 0) + ms end
+    if ms <= 0 then return end
+    local owner = cpu_shares.owner_of(pid)
+    local subject = owner and subject_of(owner) or pid
+    used[subject] = (used[subject] or 0) + ms
   end)
   return used, length
 end
