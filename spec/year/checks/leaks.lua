@@ -7,22 +7,25 @@ local leaks = {}
 
 local SPARE_PROCESSES = 4 -- a node's own services, and the one that counts
 local POLL_MS, LONGEST_METHOD_MS = 60000, 360000
+local COMMON_LETTER = "e" -- of the field names in states, journals and clocks
+
+-- `phub ps` would omit the types whose actors all sleep in the database.
+local function list_types()
+  local names = {}
+  for i, def in ipairs(require "phub.actor.base.registry".all()) do names[i] = def.name end
+  return names
+end
 
 local function delete_all(event)
-  local is_deleted = {}
-  for _, child in ipairs(audit.children(event)) do
-    local type = child.id:match "^(%a+):"
-    if type and not is_deleted[type] then
-      is_deleted[type] = true
-      local file = ("%s/%s.job"):format(event.site.root, type)
-      local output = event:command("each", type, "--delete", "--yes", "--file", file)
-      local may_be_busy = type == "job" and event.life.service.first_event > 0 -- nobody has awaited restored jobs
-      if output.code ~= 0 and may_be_busy then
-        event:sleep(LONGEST_METHOD_MS)
-        output = event:command("each", "--resume", file, "--yes")
-      end
-      if output.code ~= 0 then event.life:fail("progress: phub each fails: %s", output.text) end
+  for _, type in ipairs(event:request(1, list_types)) do
+    local file = ("%s/%s.job"):format(event.site.root, type)
+    local output = event:command("each", type, "--delete", "--yes", "--file", file)
+    local may_be_busy = type == "job" and event.life.service.first_event > 0 -- nobody has awaited restored jobs
+    if output.code ~= 0 and may_be_busy then
+      event:sleep(LONGEST_METHOD_MS)
+      output = event:command("each", "--resume", file, "--yes")
     end
+    if output.code ~= 0 then event.life:fail("progress: phub each fails: %s", output.text) end
   end
 end
 
@@ -37,7 +40,9 @@ local function find_leak(event)
       return ("node %d has %d processes"):format(node, metrics.processes)
     end
   end
-  if event.settings.storage ~= "directories" then return nil end
+  if event.settings.storage == "postgresql" then
+    return event.site.cluster.world:database_contains(COMMON_LETTER) and "the database has states or records"
+  end
   for _, result in ipairs(json.decode(audit.succeed(event, "verify", "--json").stdout)) do
     if result.copies > 0 then return ("%s stores %d copies"):format(result.node, result.copies) end
   end
