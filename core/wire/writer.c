@@ -6,7 +6,8 @@
 /* Inlined, so that a header, whose size is a constant, costs a comparison and a store. */
 static inline int sink(void *data, const char *p, size_t n) {
   ph_buf *b = data;
-  if (n == 0 || n > b->cap - b->len) return ph_buf_append(b, p, n);
+  if (n == 0) return 0;
+  if (n > b->cap - b->len) return ph_buf_append(b, p, n);
   uint8_t *end = b->data + b->len;
   b->len += n;
   memcpy(end, p, n);

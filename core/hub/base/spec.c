@@ -71,7 +71,8 @@ static bool same_blob(const void *item, const void *key) {
 }
 
 static bool is(const ph_token *t, const char *text) {
-  return t->type == PH_T_STR && ph_same(t->ptr, t->len, text, strlen(text));
+  if (t->type != PH_T_STR || t->len == 0 || *t->ptr != (uint8_t)*text) return false;
+  return ph_same(t->ptr, t->len, text, strlen(text));
 }
 
 static int field_start(ph_spec *s, ph_reader *r) {

@@ -149,10 +149,7 @@ static void pack_rows(ph_hub *h, const ph_reg *reg, uint64_t type, ph_buf *value
   }
   for (ph_copy *c = type == PH_S_COPIES ? reg->copies : NULL; c; c = c->next)
     value->oom |= !pack_copy(h, b, c);
-  ph_buf message;
-  value->oom |= ph__batch_pack(h, b, &message) != 0;
-  ph_w_raw(value, ph_buf_at(&message), ph_buf_size(&message));
-  ph_buf_deinit(&message);
+  ph__w_batch(h, b, value);
   ph__batch_reset(h, b);
 }
 
