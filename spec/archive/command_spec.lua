@@ -5,6 +5,7 @@ local dkjson = require "dkjson"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
+local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
 local BANK, MS = "spec/support/bank.lua", gateway.MS
@@ -106,6 +107,23 @@ describe("phub backup --archive", function()
       assert.same({ "archive" }, folders.names(dir .. "/.."))
     end)
   end
+
+  it("keeps a ruined actor, and deletes nothing meanwhile", function()
+    local storage, restored = folders.new(), folders.new()
+    serve(storage)
+    fill("a", 20)
+    eventually(function() return node:metrics():find 'sleeping_children{hub="actors"} 1\n' end, MS)
+    for _ = 1, 2 do take("--keep", "1ms") end
+    local ruin = "LD_PRELOAD= sqlite3 -cmd '.timeout 20000' %s/hub.db 'UPDATE parts SET sum = 1'"
+    assert.equal(0, os_process.sh(ruin:format(storage), MS).code)
+    eventually(function()
+      return phub(1, "backup", "--archive", dir, "--keep", "1ms", "--timeout", "0"):find "the point is incomplete"
+    end, MS)
+    assert.matches("2 complete points.*1 incomplete point", phub(1, "verify", dir))
+    assert.matches("account:a is ruined", phub(0, "restore", dir, "--storage", restored))
+    serve(restored)
+    assert.equal(20, rows "a")
+  end)
 
   it("has a format 2 that is still read", function()
     local storage = folders.new()

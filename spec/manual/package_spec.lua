@@ -62,4 +62,14 @@ describe("the Debian package", function()
     local out, errors = sh("systemd-analyze verify --man=no " .. path)
     assert.is_nil((out .. errors):find("phub@", 1, true), errors) -- a misspelt setting is only a warning
   end)
+
+  it("has a valid unit for the archiver", function()
+    local unit, words = folders.read "rockspec/debian/phub-archive@.service", {}
+    for word in unit:match "phub backup ([^\n]+) %$PHUB":gmatch "%S+" do table.insert(words, word) end
+    assert(require "phub.command.options".parse(words, command.load "backup"))
+    local path = folders.new() .. "/phub-archive@board.service"
+    folders.write(path, (unit:gsub("/usr/bin/phub", "/bin/sh")))
+    local out, errors = sh("systemd-analyze verify --man=no " .. path)
+    assert.is_nil((out .. errors):find("phub-archive@", 1, true), errors)
+  end)
 end)

@@ -12,7 +12,8 @@ local MS, WALLETS = 120000, 12
 local BLOCKS = {}
 do
   local next_block = folders.read "doc/guide/production.md":gmatch "```%w+\n(.-)```"
-  local names = "secrets environment serve await backup nightly restore forget serve_pg ready"
+  local names = "secrets environment serve await backup nightly restore archive undo recover resume forget " ..
+    "serve_pg ready"
   for name in names:gmatch "%S+" do
     BLOCKS[name] = assert(next_block())
   end
@@ -110,6 +111,31 @@ describe("the set-up for production", function()
     run(1, BLOCKS.forget)
     run(1, BLOCKS.await)
     deposit(5)
+  end)
+
+  it("with an archive undoes a bad script, and survives the loss of all nodes", function()
+    local function take_point()
+      local archiver = start(1, "exec " .. BLOCKS.archive)
+      archiver:expect("is archived", MS)
+      archiver:signal "term"
+      assert.same({ code = 143 }, archiver:wait(MS), archiver.errors)
+      return archiver.out:match "archived at (%S+):"
+    end
+    serve(1, 2, 3)
+    deposit(1)
+    local time = take_point()
+    run(1, "phub call wallet:1 deposit 100; phub stop wallet:2")
+    take_point()
+    run(1, (BLOCKS.undo:gsub("14:04", time .. " --yes")))
+    deposit(2)
+    take_point()
+    for host = 1, 3 do nodes[host]:kill() end
+    for host = 2, 3 do run(host, "cp -r host1/archive /backup") end
+    for host = 1, 3 do run(host, "rm -r /var/lib/auction\n" .. BLOCKS.recover) end
+    serve(1, 2, 3)
+    deposit(3)
+    run(1, BLOCKS.resume)
+    take_point()
   end)
 
   it("with PostgreSQL keeps all states through a deploy and a restore", function()
