@@ -160,6 +160,40 @@ describe("an archive", function()
     local points = add_all({ 10, 20 }, 1)
     os.remove(path(points[1]))
     assert.matches(points[1].name, problems(), 1, true)
+    add_all({ 30 }, 20)
+    assert.matches(points[1].name, problems(), 1, true)
+    add_all({ 40 }, 20)
+    assert.equal("", problems())
+  end)
+
+  it("names a missing file among the expired ones that a copy has kept", function()
+    local points = add_all({ 10, 20, 30 }, 20)
+    add(50, {}, { first_kept = 3 })
+    os.remove(path(points[1]))
+    assert.equal("", problems())
+    assert.matches(points[1].name, complaints, 1, true)
+  end)
+
+  it("misses a file although another timeline has its number", function()
+    add_all { 10 }
+    local copy = archive()
+    local points = add_all { 20, 30 }
+    add(25, {}, { archive = copy, cluster = 2, starts_timeline = true })
+    os.remove(path(points[1]))
+    assert.matches(points[1].name, restore(22, 1), 1, true)
+    assert.matches(points[1].name, restore(22), 1, true)
+    assert.same({ "10", {} }, { restore(19, 1).a.t, restore(nil, 2) })
+  end)
+
+  it("lets a jump of the clock expire nothing for a day", function()
+    local DAY = 86400000
+    add_all({ DAY, 2 * DAY, 3 * DAY, 4 * DAY }, 1)
+    assert.equal(3, retention.first_kept(archive(), 5 * DAY, 2 * DAY))
+    assert.equal(2, retention.first_kept(archive(), 400 * DAY, 2 * DAY))
+    assert.matches("jumped", complaints)
+    add_all { 400 * DAY }
+    assert.equal(2, retention.first_kept(archive(), 401 * DAY - 1, 2 * DAY))
+    assert.equal(4, retention.first_kept(archive(), 401 * DAY, 2 * DAY))
   end)
 end)
 

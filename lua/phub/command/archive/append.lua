@@ -123,6 +123,17 @@ local function unused_timeline(points)
   return highest + 1
 end
 
+--- Files that are missing before the oldest one count as lost, until they would have expired.
+---@param addition phub.archive.addition
+---@param last? phub.backup.header
+---@param oldest phub.archive.point
+---@return integer
+local function first_kept_of(addition, last, oldest)
+  local recorded = last and last.position.first_kept or oldest.number
+  local has_expired = addition.keep_ms and oldest.time <= addition.summary.time - addition.keep_ms
+  return math.max(recorded, addition.first_kept or 0, has_expired and oldest.number or 0)
+end
+
 ---@param addition phub.archive.addition
 ---@return phub.archive.point?
 ---@return phub.error?  `storage_in_use`: the archive belongs to another cluster
@@ -138,12 +149,11 @@ return function(addition)
   local chain = continues and load_chain(addition, previous, digests) or "broken"
   local timeline = continues and previous.timeline or unused_timeline(points)
   local point = catalog.new_point(timeline, previous and previous.number + 1 or 1, summary.time, chain ~= "open")
-  local first_kept = addition.first_kept or (points[1] or point).number
   local position = {
     name = point.name,
     previous = previous and previous.name or "",
     cluster = summary.cluster,
-    first_kept = math.max(first_kept, last and last.position.first_kept or 0),
+    first_kept = first_kept_of(addition, last, points[1] or point),
     is_incomplete = summary.gaps ~= nil,
   }
   local problem = write_point(addition, chain ~= "broken" and digests or nil, position, point.is_base)

@@ -2,18 +2,21 @@
 local append = require "phub.command.archive.append"
 local backup_session = require "phub.command.backup_session"
 local catalog = require "phub.command.archive.catalog"
+local clusters = require "phub.command.clusters"
 local command = require "phub.command"
 local core = require "phub.core"
 local folders = require "phub.command.archive.folder"
 local gaps = require "phub.command.backup_gaps"
 local links = require "phub.command.link"
+local node_options = require "phub.internal.node_options"
 local out = require "phub.command.print"
 local retention = require "phub.command.archive.retention"
+local settings = require "phub.command.settings"
 local take = require "phub.command.backup_take"
 local times = require "phub.command.archive.times"
 
 local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000, 10000
-local SKEW_MS, JUMP_MS, HOLD_MS = 5000, 3600000, 86400000
+local SKEW_MS = 5000
 local SLOW_DISK_FACTOR = 4
 
 local NEEDS_UPGRADE = "%s runs phub 0.5.0, which cannot identify its database: upgrade it, or ask another with --at"
@@ -27,8 +30,9 @@ local NEEDS_UPGRADE = "%s runs phub 0.5.0, which cannot identify its database: u
 ---@field keep_ms? integer
 ---@field starts_timeline? boolean
 ---@field skew integer  by at least this much, the node's clock is ahead of this host's
----@field origin? number  the wall clock minus the monotonic one
----@field held_until number  until then, nothing is deleted
+---@field switches integer  to another node, so far
+---@field newest? phub.archive.point  that this archiver has added
+---@field needs_hub? boolean  several have a storage, and none is chosen
 ---@field is_unwatched? boolean  the node cannot report a late point
 local Archiver = {}
 Archiver.__index = Archiver
@@ -44,14 +48,32 @@ function Archiver:connect()
   local hubs, err = link:ask { "backup", "hubs" }
   if not hubs then return err end
   self.skew = 0
+  local stored = 0
   for id, status in pairs(hubs) do
+    if status.has_database or status.has_directory then stored = stored + 1 end
     if status.time then
       self.skew = status.time - core.wall() - 1
     elseif status.has_database and id == (self.given.hub or id) then
       return core.error("not_supported", NEEDS_UPGRADE:format(link.node))
     end
   end
+  self.needs_hub = stored > 1 and not self.given.hub
   return nil
+end
+
+--- A node that answers may yet be cut off from the majority, or from its database.
+function Archiver:switch_node()
+  local wanted = self.given.at or settings.variable "PHUB_NODE"
+  local targets = wanted and node_options.split_targets(wanted) or {}
+  table.move(self.members, 1, #self.members, #targets + 1, targets)
+  if not targets[2] then return end
+  clusters.disconnect(self.link.node)
+  for _ = 1, #targets do
+    self.switches = self.switches + 1
+    local link = links.open(targets[self.switches % #targets + 1])
+    self.link = link or self.link
+    if link then return end
+  end
 end
 
 function Archiver:check_clocks()
@@ -59,19 +81,13 @@ function Archiver:check_clocks()
     out.complain(("the clocks of this host and of %s differ by %d s. Points get the later time, and expire by the " ..
       "earlier one"):format(self.link.node, math.abs(self.skew) // 1000))
   end
-  local origin = core.wall() - core.now()
-  if self.keep_ms and origin > (self.origin or origin) + JUMP_MS then
-    out.complain "the clock has jumped forward, so no point is deleted for a day"
-    self.held_until = core.now() + HOLD_MS
-  end
-  self.origin = origin
 end
 
 ---@param archive phub.archive
 ---@param time integer  of a complete point
 ---@return integer?
 function Archiver:first_kept(archive, time)
-  if not self.keep_ms or core.now() < self.held_until then return nil end
+  if not self.keep_ms then return nil end
   return retention.first_kept(archive, math.min(time, core.wall() + math.min(self.skew, 0)), self.keep_ms)
 end
 
@@ -117,6 +133,7 @@ function Archiver:add_to(archive)
     starts_timeline = self.starts_timeline, first_kept = first_kept }
   if not point then return nil, failure end
   self.starts_timeline = false
+  self.newest = point
   self.members = summary.plan.listeners
   if first_kept then retention.delete_before(archive, first_kept) end
   if not summary.gaps then take.record(self.link, summary) end
@@ -130,12 +147,12 @@ function Archiver:take_point()
   if err then return nil, err end
   local archive, problem = catalog.read(self.given.archive)
   if not archive then return nil, core.error("io", problem) end
+  local last = archive.points[#archive.points]
+  local has_lost_newest = self.newest and self.newest.number > (last and last.number or 0)
+  if has_lost_newest then table.insert(archive.points, self.newest) end -- so that the next point names it
   local summary, failure = self:add_to(archive)
   self.folder:clear()
-  if failure and failure.code == "io" then
-    self:check_clocks()
-    self:make_room(archive)
-  end
+  if failure and failure.code == "io" then self:make_room(archive) end
   return summary, failure
 end
 
@@ -148,8 +165,8 @@ function Archiver:deadline_after(period) return math.ceil((core.wall() + self.sk
 
 ---@param deadline integer
 function Archiver:announce(deadline)
-  local has_point = self.members[1] ~= nil
-  local _, err = self.link:ask { "expect_point", self.given.hub or false, deadline, not has_point }
+  if self.needs_hub then return end
+  local _, err = self.link:ask { "expect_point", self.given.hub or false, deadline, not self.newest }
   local is_unwatched = err and err.code == "not_supported"
   if is_unwatched and not self.is_unwatched then
     out.complain(self.link.node .. " runs phub 0.5.0, so `phub status` cannot report late points yet")
@@ -206,8 +223,9 @@ function Archiver:repeat_points(every_ms)
     else
       assert(err)
       local is_mistake = err.code == "storage_in_use" or err.code == "invalid_argument"
-      if is_mistake and not self.members[1] then return err end
+      if is_mistake and not self.newest then return err end
       out.complain(("no point was taken: %s; trying again in %d s"):format(err.message, retry_ms // 1000))
+      self:switch_node()
       self:wait(core.now() + retry_ms, deadline)
       retry_ms = math.min(2 * retry_ms, math.max(every_ms, math.min(8 * every_ms, LAST_RETRY_MS), FIRST_RETRY_MS))
     end
@@ -227,7 +245,7 @@ return function(given, link, timeout_ms)
   local self = setmetatable({
     given = given, link = link, members = {}, folder = folder, timeout_ms = given.every and 0 or timeout_ms,
     keep_ms = given.keep and times.duration(given.keep), starts_timeline = given["new-timeline"], skew = 0,
-    held_until = -math.huge,
+    switches = 0,
   }, Archiver)
   local summary, err
   if given.every then

@@ -22,26 +22,39 @@ local function find_rival(points, chosen, is_by_time)
     "`phub archive list`"):format(cause, rival.name, point.name, options)
 end
 
---- Only the next file that exists can tell the time of a missing one.
+---@param archive phub.archive
+---@param point phub.archive.point
+---@param missing phub.archive.point
+---@param others integer  that are missing between the two
+---@return string
+local function explain_missing(archive, point, missing, others)
+  return ("%s: the file is missing%s, and may have the wanted point. To restore an earlier one, give --time %s"):format(
+    archive:path(missing.name), others > 0 and (" with the %d before it"):format(others) or "", times.label(point.time))
+end
+
+--- Only the next file can tell the time of a missing one. After a fork, another branch may have its number.
 ---@param archive phub.archive
 ---@param point phub.archive.point
 ---@param time? integer
 ---@param timeline? integer
 ---@return string? problem
 local function find_missing(archive, point, time, timeline)
-  local following
+  local absent -- numbers right after the point
   for _, other in ipairs(archive.points) do
-    if not following and other.number > point.number then following = other end
+    local between = other.number - point.number - 1
+    if between >= 0 then
+      absent = absent or between
+      if between > math.max(absent, 1) then break end
+      local header, problem = archive:header(other)
+      if not header and absent > 0 then return problem end
+      local previous = header and catalog.point_of(header.position.previous)
+      if previous and not archive.by_name[previous.name] then
+        local is_later = time and previous.time > time or timeline and previous.timeline ~= timeline
+        if absent > 1 or not is_later then return explain_missing(archive, point, previous, absent - 1) end
+      end
+    end
   end
-  if not following or following.number == point.number + 1 then return nil end
-  local header, problem = archive:header(following)
-  local missing = header and catalog.point_of(header.position.previous)
-  if not missing then return problem end
-  local others = missing.number - point.number - 1
-  local is_later = time and missing.time > time or timeline and missing.timeline ~= timeline
-  if others == 0 and is_later then return nil end
-  return ("%s: the file is missing%s, and may have the wanted point. To restore an earlier one, give --time %s"):format(
-    archive:path(missing.name), others > 0 and (" with the %d before it"):format(others) or "", times.label(point.time))
+  return nil
 end
 
 ---@param archive phub.archive

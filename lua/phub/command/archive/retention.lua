@@ -4,6 +4,27 @@ local out = require "phub.command.print"
 
 local retention = {}
 
+local JUMP_MS, JUMP_FACTOR, HOLD_MS = 3600000, 3, 86400000
+
+--- An unusual gap between points may come from a wrong clock, so the time before it counts for another day.
+---@param points phub.archive.point[]
+---@param now integer
+---@return integer
+local function trusted_time(points, now)
+  local trusted, later = now, now
+  for i = #points, 2, -1 do
+    if later <= now - HOLD_MS then break end
+    local time = points[i].time
+    local usual = time - points[i - 1].time
+    if later - time > math.max(JUMP_MS, JUMP_FACTOR * usual) then
+      trusted = math.min(trusted, time)
+      if i == #points then out.complain "points were missed or the clock has jumped, so no more expire for a day" end
+    end
+    later = time
+  end
+  return trusted
+end
+
 --- The number of the first point that must stay: the last intact and complete base that is old enough, like all
 --- points before it. A time after `now` comes from a wrong clock, and holds nothing back.
 ---@param archive phub.archive
@@ -12,8 +33,9 @@ local retention = {}
 ---@return integer?  nil: nothing has expired
 function retention.first_kept(archive, now, keep_ms)
   local points, bases = archive.points, {}
+  local horizon = trusted_time(points, now) - keep_ms
   for i, point in ipairs(points) do
-    local is_old = point.time <= now - keep_ms
+    local is_old = point.time <= horizon
     if not is_old and point.time <= now then break end
     if is_old and point.is_base and i > 1 and not catalog.twin_of(points, i) then table.insert(bases, point) end
   end

@@ -1,6 +1,7 @@
 -- Finds out which points of an archive can be restored, and which files are to blame for the others.
 local catalog = require "phub.command.archive.catalog"
 local core = require "phub.core"
+local out = require "phub.command.print"
 
 ---@class phub.archive.verdict
 ---@field point phub.archive.point
@@ -65,8 +66,11 @@ local function survey(directory, read)
       is_restorable[point.name] = point.is_base or is_restorable[previous]
       if is_restorable[point.name] then status = header.position.is_incomplete and "incomplete" or "complete" end
       local needs_previous = point.number > first_kept or point.number == first_kept and not point.is_base
-      if needs_previous and not archive.by_name[previous] then
+      local lacks_previous = not archive.by_name[previous]
+      if lacks_previous and needs_previous then
         problem = describe_missing(archive, i, previous, first_kept)
+      elseif lacks_previous and not point.is_base then -- no fault in a copy that was made during the deletion
+        out.complain(archive:path(previous) .. ": the file is missing, and only expired points need it")
       end
     end
     problems[#problems + 1] = problem
