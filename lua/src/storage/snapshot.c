@@ -21,6 +21,7 @@
 enum { PART_BYTES = 256 << 10, BUSY_MS = 100, WRITE_HEAD_BYTES = 2 };
 
 typedef struct dump { /* either end */
+  lph_storage_reader reader;
   sqlite3 *sql;
   sqlite3_stmt *schema; /* of a snapshot: the statements that remain */
   sqlite3_stmt *rows;   /* the SELECT of the current table, or its INSERT */
@@ -30,14 +31,20 @@ typedef struct dump { /* either end */
   ph_buf part;
 } dump;
 
-static int dump_close(lua_State *L) {
-  dump *d = luaL_checkudata(L, 1, DUMP);
+static void disconnect(lph_storage_reader *reader) {
+  dump *d = PH_CONTAINER(reader, dump, reader);
+  ph_list_remove(&reader->link);
   sqlite3_finalize(d->schema);
   sqlite3_finalize(d->rows);
   sqlite3_close(d->sql);
   ph_buf_deinit(&d->part);
   d->schema = d->rows = NULL;
   d->sql = NULL;
+}
+
+static int dump_close(lua_State *L) {
+  dump *d = luaL_checkudata(L, 1, DUMP);
+  disconnect(&d->reader);
   return 0;
 }
 
@@ -135,7 +142,8 @@ static int read_next(dump *d) {
 
 /* snapshot:read() -> the next part of the dump, false at its end, or nil, err */
 static int dump_read(lua_State *L) {
-  dump *d = check_open(L);
+  dump *d = luaL_checkudata(L, 1, DUMP);
+  if (!d->sql) return lph_error(L, PH_ENOTALIVE, "the hub has stopped");
   int code = d->schema ? SQLITE_OK : SQLITE_MISUSE;
   ph_buf_reset(&d->part);
   while (!code && !d->has_ended && !d->part.oom && ph_buf_size(&d->part) < PART_BYTES)
@@ -202,6 +210,8 @@ static dump *push_dump(lua_State *L) {
                                      {"close", dump_close}, {"__close", dump_close},
                                      {"__gc", dump_close},  {NULL, NULL}};
   dump *d = memset(lua_newuserdatauv(L, sizeof *d, 0), 0, sizeof *d);
+  d->reader.close = disconnect;
+  ph_list_init(&d->reader.link);
   ph_buf_init(&d->part, lph_env(lph_get(L)));
   if (luaL_newmetatable(L, DUMP)) {
     luaL_setfuncs(L, methods, 0);
@@ -247,6 +257,7 @@ static int snapshot_open(lua_State *L) {
   if (!hub || !hub->storage) return lph_no_hub(L);
   ph_failed_write failed = {0};
   if (is_unflushed && !ph_hub_failed_write(hub->h, &failed)) return 0;
+  lph_storage_add_reader(hub->storage, &d->reader);
   int code = connect_to(d, lph_storage_path(hub->storage), SQLITE_OPEN_READONLY,
                         "BEGIN; SELECT writes FROM storage");
   if (!code) code = sqlite3_prepare_v2(d->sql, schema, -1, &d->schema, NULL);

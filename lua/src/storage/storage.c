@@ -33,6 +33,7 @@ struct lph_storage {
   uint64_t purge_at;    /* 0: no purge is needed; likewise */
   uint64_t purge_by;    /* writes postpone it until then */
   lph_lookup lookup;
+  ph_list readers;
   lph_repair_options repairs;
   lph_file_name salvaged; /* where the files have gone that were salvaged at the opening */
   uint64_t logged_rewrites;
@@ -337,6 +338,7 @@ lph_storage *lph_storage_new(lph_ctx *ctx, bool always) {
   s->ctx = ctx;
   s->env = *ctx->env;
   s->db.lock = -1;
+  ph_list_init(&s->readers);
   lph_lookup_init(&s->lookup, ctx->env);
   pthread_mutex_init(&s->mutex, NULL);
   pthread_condattr_t monotonic;
@@ -400,8 +402,13 @@ void lph_storage_serves(lph_storage *s, lph_hub *hub) {
   hub->storage = s;
 }
 
+void lph_storage_add_reader(lph_storage *s, lph_storage_reader *reader) {
+  ph_list_push(&s->readers, &reader->link);
+}
+
 void lph_storage_close(lph_storage *s) {
   if (!s) return;
+  PH_EACH_SAFE(lph_storage_reader, reader, &s->readers, link) reader->close(reader);
   ph_env env = s->env;
   if (s->hub) s->hub->storage = NULL;
   if (s->has_thread) {

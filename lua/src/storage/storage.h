@@ -18,6 +18,15 @@ const char *lph_storage_why(const lph_storage *s); /* it could not be opened or 
 const char *lph_storage_path(const lph_storage *s);
 void lph_storage_mark_snapshot(lph_storage *s); /* It is only read: see ph_store.is_snapshot. */
 ph_store *lph_storage_store(lph_storage *s);
+
+typedef struct lph_storage_reader { /* another connection, which must not outlive the storage's lock
+                                     */
+  ph_list link;
+  void (*close)(struct lph_storage_reader *reader); /* removes the link */
+} lph_storage_reader;
+
+void lph_storage_add_reader(lph_storage *s, lph_storage_reader *reader);
+
 /* The hub has begun with it, and closes it when it ends. */
 void lph_storage_serves(lph_storage *s, lph_hub *hub);
 void lph_storage_close(lph_storage *s); /* and frees it; NULL is allowed */
