@@ -91,6 +91,12 @@ describe("an archive", function()
     assert.is_true(#folders.read(path(add(2, { a = records }))) < #folders.read(path(base)) / 100)
   end)
 
+  it("does not repeat the keys of deleted records, which may have been erased", function()
+    add(1, { a = { quince = "", walnut = "" }, b = { quince = "" } })
+    assert.is_nil(folders.read(path(add(2, { a = { walnut = "" } }))):find "quince")
+    assert.same({ a = { walnut = "" } }, restore(2))
+  end)
+
   for fault, spoil in pairs {
     missing = os.remove,
     cut = function(file) folders.write(file, folders.read(file):sub(1, -9)) end,

@@ -2,6 +2,7 @@
  *
  * An entry's name is its child, its kind and, for a record, its key. Of several entries with one
  * name the last counts, and that may be a deletion. All strings here consist of whole entries. */
+#include <openssl/sha.h>
 #include <string.h>
 
 #include "base/index.h"
@@ -20,7 +21,7 @@ static const char KINDS[] = "XCSRW"; /* in the order of a restore */
 typedef struct entry {
   ph_key bytes, id, key;
   int rank; /* in KINDS */
-  bool is_deletion;
+  bool is_record, is_deletion;
 } entry;
 
 static bool take(ph_key *in, entry *out) {
@@ -29,12 +30,21 @@ static bool take(ph_key *in, entry *out) {
   if (!ph_backup_take_entry(in, &e)) return false;
   bool is_deletion = e.kind & LOWER_CASE;
   const char *kind = memchr(KINDS, e.kind & ~LOWER_CASE, sizeof KINDS - 1);
+  bool is_record = kind && *kind == 'R';
   *out = (entry){.bytes = {all.p, all.n - in->n},
                  .id = e.id,
-                 .key = {e.a.p, kind && *kind == 'R' ? e.a.n : 0},
+                 .key = {e.a.p, is_record ? e.a.n : 0},
                  .rank = kind ? (int)(kind - KINDS) : -1, /* a restore refuses the entry */
+                 .is_record = is_record,
                  .is_deletion = kind && is_deletion};
   return true;
+}
+
+/* Keys are compared by their digests, because a deletion has nothing else. */
+static ph_key key_digest(lua_State *L, const entry *e, uint8_t out[SHA256_DIGEST_LENGTH]) {
+  if (e->is_deletion || !e->is_record) return e->key;
+  if (!SHA256((const uint8_t *)e->key.p, e->key.n, out)) luaL_error(L, "SHA-256 has failed");
+  return (ph_key){(const char *)out, SHA256_DIGEST_LENGTH};
 }
 
 static ph_key check_bytes(lua_State *L, int arg) {
@@ -99,15 +109,23 @@ static int sorter_add(lua_State *L) {
   const sorter *s = check_sorter(L);
   ph_key in = check_bytes(L, 2);
   for (entry e; take(&in, &e);) {
+    uint8_t digest[SHA256_DIGEST_LENGTH];
     lph_bind_bytes(s->insert, 1, e.id);
     sqlite3_bind_int(s->insert, 2, e.rank);
-    lph_bind_bytes(s->insert, 3, e.key);
+    lph_bind_bytes(s->insert, 3, key_digest(L, &e, digest));
     lph_bind_bytes(s->insert, 4, e.bytes);
     sqlite3_step(s->insert);
     int code = sqlite3_reset(s->insert);
     if (code) return raise_sql_error(L, code);
   }
   return 0;
+}
+
+static bool has_same_key(lua_State *L, const entry *a, const entry *b) {
+  if (a->is_deletion == b->is_deletion) return ph_key_is(&a->key, b->key.p, b->key.n);
+  uint8_t digest[SHA256_DIGEST_LENGTH]; /* only one of them needs it */
+  ph_key x = key_digest(L, a, digest), y = key_digest(L, b, digest);
+  return ph_key_is(&x, y.p, y.n);
 }
 
 /* sorter:read() -> the entries that count of the next children, or nil at the end */
@@ -123,7 +141,7 @@ static int sorter_read(lua_State *L) {
     if (!take(&row, &e)) return raise_sql_error(L, SQLITE_CORRUPT);
     bool is_same_child = take(&before, &last) && ph_key_is(&e.id, last.id.p, last.id.n);
     if (!is_same_child && luaL_bufflen(&batch) >= BATCH_BYTES) break;
-    if (is_same_child && e.rank == last.rank && ph_key_is(&e.key, last.key.p, last.key.n)) continue;
+    if (is_same_child && e.rank == last.rank && has_same_key(L, &e, &last)) continue;
     if (!e.is_deletion) luaL_addlstring(&batch, e.bytes.p, e.bytes.n);
     ph_buf_reset(&s->last);
     if (ph_buf_append(&s->last, e.bytes.p, e.bytes.n)) return raise_sql_error(L, SQLITE_NOMEM);
@@ -204,8 +222,10 @@ static void grow(lua_State *L, digests *d) {
 
 static slot *slot_of(lua_State *L, digests *d, const entry *e) {
   if (8 * d->used >= 7 * d->size) grow(L, d);
+  uint8_t digest[SHA256_DIGEST_LENGTH];
+  ph_key key = key_digest(L, e, digest);
   uint64_t child = ph_hash(e->id.p, e->id.n, d->seed);
-  uint64_t name = ph_hash(e->key.p, e->key.n, ph_hash64(child + (uint64_t)e->rank)) | 1;
+  uint64_t name = ph_hash(key.p, key.n, ph_hash64(child + (uint64_t)e->rank)) | 1;
   slot *s = probe(d, name);
   if (s->name) return s;
   *s = (slot){name, SETTLED};

@@ -72,7 +72,8 @@ local function write_vanished(addition, digests, writer, is_base)
         if kind == "S" then summary.states = summary.states + 1 end
         if is_base then table.insert(parts, backup_file.ENTRY:pack(kind, n, id, a, b)) end
       elseif not is_base then
-        table.insert(parts, backup_file.ENTRY:pack(kind:lower(), 0, id, kind == "R" and a or "", ""))
+        local key = kind == "R" and core.digest("sha256", a) or "" -- the key itself may have been erased
+        table.insert(parts, backup_file.ENTRY:pack(kind:lower(), 0, id, key, ""))
       end
     end)
     writer:write(table.concat(parts))
