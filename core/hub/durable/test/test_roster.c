@@ -79,7 +79,7 @@ static void a_new_roster_has_the_claims_that_its_proposer_missed(void **state) {
 
 static bool is_copying_a_table(hs *w, void *arg) {
   (void)arg;
-  return durable_at(w, 2)->transfer.behind;
+  return ph__is_behind(w->n[2].hub);
 }
 
 /* Node 2 has missed a roster. A vote that it gave now would be lost when it replaces its table. */
