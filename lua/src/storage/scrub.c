@@ -28,8 +28,19 @@ static bool is_zero(const uint8_t *p, size_t n) {
   return p[0] == 0 && memcmp(p, p + 1, n - 1) == 0;
 }
 
-/* An overflow page begins with a page number, which in a huge file can look like a leaf's type.
- * Half of that number leaves room for the pages that only the log has. */
+/* A checkpoint copies damaged pages too, and a salvage may still need their cells. */
+static bool has_all_cells_within(const uint8_t *page, size_t from, size_t to) {
+  size_t count = read_16(page + CELL_COUNT_AT);
+  for (size_t i = 0; i < count; i++) {
+    size_t cell = read_16(page + HEADER + 2 * i);
+    if (cell < from || cell >= to) return false;
+  }
+  return true;
+}
+
+/* The first byte tells a leaf from other b-tree pages, from page 1 and from pointer maps (0 to 5).
+ * Overflow pages and freelist trunks begin with a page number, which in a huge file can look like a
+ * leaf's type. Half of that number leaves room for the pages that only the log has. */
 static bool has_low_page_numbers(sqlite3_file *file, int page_size) {
   sqlite3_int64 size;
   if (file->pMethods->xFileSize(file, &size)) return false;
@@ -41,7 +52,8 @@ static const void *scrub(sqlite3_file *file, const uint8_t *page, int n, uint8_t
   if (page[0] != TABLE_LEAF) return page;
   size_t from = HEADER + 2 * read_16(page + CELL_COUNT_AT), to = read_16(page + CELLS_AT);
   bool has_remains = from < to && to <= (size_t)n && !is_zero(page + from, to - from);
-  if (!has_remains || !has_low_page_numbers(file, n)) return page;
+  if (!has_remains || !has_all_cells_within(page, to, (size_t)n)) return page;
+  if (!has_low_page_numbers(file, n)) return page;
   memcpy(copy, page, (size_t)n);
   memset(copy + from, 0, to - from);
   return copy;
