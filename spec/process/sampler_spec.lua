@@ -21,6 +21,20 @@ describe("a sample", function()
     end)
   end))
 
+  it("does not count its own time, which would make each costly sample cause the next", inside(function()
+    local counted_ms, sampling_ms, began = 0, 0, core.sampler_clock()
+    assert(core.sampler_start(1, function(intervals)
+      counted_ms = counted_ms + intervals
+      local from = core.sampler_clock()
+      while sampling_ms < 300 and core.sampler_clock() < from + 100 do os.clock() end
+      sampling_ms = sampling_ms + core.sampler_clock() - from
+    end))
+    process.undisturbed(function()
+      while sampling_ms < 300 do os.clock() end
+    end)
+    assert.is_true(counted_ms < core.sampler_clock() - began - sampling_ms / 2, counted_ms)
+  end))
+
   it("gets the chain of running coroutines, which are still preempted", inside(function()
     local chain, has_other_run
     assert(core.sampler_start(1, function(_, ...)

@@ -49,6 +49,7 @@ void lph_take_sample(lph_ctx *ctx, const lph_level *v) {
     lua_pushinteger(s->thread, count);
     (void)lua_pcall(s->thread, 1 + push_coroutines(s->thread, v), 0, 0);
     lua_settop(s->thread, 1); /* an error loses only the sample */
+    s->due = 0;               /* or each sample of a very deep stack would cause the next one */
   }
   lua_settop(L, top);
 }
