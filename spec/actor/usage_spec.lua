@@ -10,8 +10,10 @@ local APP = [[
 local actor, process = require "phub.actor", require "phub.process"
 local function text(bytes) return ("x"):rep(1000):rep(bytes // 1000) end
 local works = 0
-local function work()
-  for _ = 1, 3000000 do end
+local clock = require "luv".hrtime
+local function work() -- for a third of a sample, on any machine
+  local deadline = clock() + 100e6
+  repeat until clock() >= deadline
   works = works + 1
   return true
 end
@@ -58,6 +60,8 @@ describe("phub ps", function()
     return process.out
   end
 
+  local function call(...) return phub("call", "--timeout", tostring(gateway.MS // 1000), ...) end
+
   before_each(function()
     local file = folders.new() .. "/app.lua"
     folders.write(file, APP)
@@ -68,19 +72,22 @@ describe("phub ps", function()
   after_each(function() gateway.finish() end)
 
   it("counts each kind of memory for its actor and its type", function()
-    for _, part in ipairs { "states", "rows", "keys", "journals" } do phub("call", part .. ":a", part, "--key", "k") end
-    phub("call", "tasks:a", "begin", "hold")
+    for _, part in ipairs { "states", "rows", "keys", "journals" } do call(part .. ":a", part, "--key", "k") end
+    call("tasks:a", "begin", "hold")
     eventually(function()
       local rows = json.decode(phub("ps", "--large", "--json"))
       return rows[5] and rows[5].memory > MB / 2
     end, gateway.MS)
     local _ <close> = node:watch "actor=rows/a"
-    local usage = json.decode(phub("ps", "--memory", "--json"))[1]
+    local usage = eventually(function() -- the steps may not have been saved yet
+      local found = json.decode(phub("ps", "--memory", "--json"))[1]
+      for _, group in ipairs(found.types) do
+        assert.is_true(group[group.type] > MB / 2 and group[group.type] > 0.9 * group.total, json.encode(group))
+      end
+      return found
+    end, gateway.MS)
     local sum = usage.connections + usage.rest
-    for _, group in ipairs(usage.types) do
-      assert.is_true(group[group.type] > MB / 2 and group[group.type] > 0.9 * group.total, json.encode(group))
-      sum = sum + group.total
-    end
+    for _, group in ipairs(usage.types) do sum = sum + group.total end
     assert.equal(5, #usage.types)
     assert.is_true(usage.connections > 0)
     assert.equal(usage.total, sum)
@@ -89,8 +96,8 @@ describe("phub ps", function()
 
   for _, kind in ipairs { "reader", "view", "task" } do
     it("counts the time of a " .. kind .. " for its actor", function()
-      phub("call", "rows:a", "rows")
-      phub("call", "load:a", "begin", kind, "http://127.0.0.1:" .. node.port)
+      call("rows:a", "rows")
+      call("load:a", "begin", kind, "http://127.0.0.1:" .. node.port)
       eventually(function()
         local first = json.decode(phub("ps", "--busy", "--json"))[1]
         return first and first.id == "rows:a" and first.busy > 0.02, json.encode(first)
@@ -99,8 +106,8 @@ describe("phub ps", function()
   end
 
   it("omits a deleted actor that stays for its keys, as the export does", function()
-    phub("call", "rows:kept", "rows")
-    phub("call", "rows:gone", "close", "--key", "k")
+    call("rows:kept", "rows")
+    call("rows:gone", "close", "--key", "k")
     for _, listing in ipairs { phub "ps", (phub("state", "export")) } do
       assert.matches("rows:kept", listing)
       assert.not_matches("rows:gone", listing)

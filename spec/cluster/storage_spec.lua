@@ -3,6 +3,7 @@ local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
+local log_keeper = require "spec.support.log_keeper"
 local os_process = require "spec.support.os_process"
 
 local CHILDREN = 20
@@ -39,8 +40,8 @@ describe("hubs with storages", function()
       node = name and ("{ name = %q }"):format(name) }
   end
 
-  local function start(nodes)
-    c, disks = cluster.start(0), {}
+  local function start(nodes, prepared_disks)
+    c, disks = cluster.start(0), prepared_disks or {}
     for disk = 1, nodes do boot(disk) end
     c:settle()
     assert.equal("ok", c[1]:eval(START, CHILDREN).status)
@@ -50,6 +51,14 @@ describe("hubs with storages", function()
   local function power_cut()
     for _, node in ipairs(c:live()) do node:pause() end
     for _, node in ipairs(c:live()) do node:kill() end
+  end
+
+  -- Afterwards, all writes to that disk are in its log.
+  local function start_and_cut(nodes, disk)
+    local folder = folders.new()
+    local _ <close> = log_keeper.start(folder)
+    start(nodes, { [disk] = folder })
+    power_cut()
   end
 
   local function damage(disk)
@@ -106,13 +115,15 @@ describe("hubs with storages", function()
   end)
 
   it("lose nothing with one disk that is torn, and then one that is damaged", function()
-    start(3)
-    power_cut()
+    start_and_cut(3, 1)
     local log = folders.read(disks[1] .. "/hub.db-wal")
     folders.write(disks[1] .. "/hub.db-wal", log:sub(1, math.random(#log // 2, #log - 1)))
-    for disk = 1, 3 do boot(disk) end
-    assert.same({ 2, 2 }, add(c[4]))
-    power_cut()
+    do
+      local _ <close> = log_keeper.start(disks[3])
+      for disk = 1, 3 do boot(disk) end
+      assert.same({ 2, 2 }, add(c[4]))
+      power_cut()
+    end
     damage(3)
     for disk = 1, 3 do boot(disk, c[3 + disk].name) end
     assert.same({ 3, 3 }, add(c[9]))
@@ -143,8 +154,7 @@ describe("hubs with storages", function()
   end)
 
   it("are not repaired by a node that went down long before", function()
-    start(2)
-    power_cut()
+    start_and_cut(2, 2)
     assert(uv.fs_utime(disks[1] .. "/lock", os.time() - 60, os.time() - 60))
     damage(2)
     boot(1)

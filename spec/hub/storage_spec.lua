@@ -3,6 +3,7 @@ local uv = require "luv"
 local phub = require "phub"
 local folders = require "spec.support.folders"
 local inside = require "spec.support.inside"
+local log_keeper = require "spec.support.log_keeper"
 local os_process = require "spec.support.os_process"
 
 local DATABASE, LOG = "/hub.db", "/hub.db-wal"
@@ -67,12 +68,20 @@ describe("a storage", function()
     return (select(2, os_process.sh(("%s %s -e %q"):format(user, os_process.interpreter(), code))))
   end
 
+  -- A copy of the folder as kill -9 would leave it, with all writes of fn in its log.
+  local function killed_after(folder, fn)
+    local _ <close> = log_keeper.start(folder)
+    fn()
+    return folders.copy(folder)
+  end
+
   -- One that has been written, and the same as kill -9 would leave it.
   local function counted(n)
-    assert(open())
-    start(hub, counter "the counter")
-    for _ = 1, n do assert(hub:call("the counter", "add")) end
-    local killed = folders.copy(path)
+    local killed = killed_after(path, function()
+      assert(open())
+      start(hub, counter "the counter")
+      for _ = 1, n do assert(hub:call("the counter", "add")) end
+    end)
     assert(phub.stop(hub))
     return killed
   end
@@ -94,6 +103,7 @@ describe("a storage", function()
   end
 
   it("is written within a second with sync = interval", inside(function()
+    local _ <close> = log_keeper.start(path)
     assert(open { path = path, sync = "interval" })
     local marker, spec = string.unpack(">i8", "a marker"), counter "a"
     spec.start[3] = { { n = marker - 2 } }
@@ -212,9 +222,10 @@ describe("a storage", function()
   it("is refused again and again when its log is gone", inside(function()
     local killed = counted(1)
     assert(phub.stop(assert(open(killed))))
-    assert(open(killed))
-    assert(hub:call("the counter", "add"))
-    local again_killed = folders.copy(killed)
+    local again_killed = killed_after(killed, function()
+      assert(open(killed))
+      assert(hub:call("the counter", "add"))
+    end)
     assert(phub.stop(hub))
     assert(os.remove(again_killed .. LOG))
     for _ = 1, 2 do refused("storage_damaged", again_killed) end
@@ -226,7 +237,8 @@ describe("a storage", function()
     folders.patch(path .. DATABASE, 19, "\1\1")
     assert(open())
     assert.equal(2, hub:call("the counter", "add"))
-    assert.is_true(#folders.read(path .. LOG) > 0)
+    assert.truthy(uv.fs_stat(path .. LOG))
+    assert.equal("\2\2", folders.read(path .. DATABASE):sub(19, 20))
   end))
 
   it("is refused when a record is damaged, which it names", inside(function()
