@@ -165,6 +165,11 @@ for _, kind in ipairs { "directories", "PostgreSQL" } do
       folders.write(dir .. "/bob", (read "bob":gsub("\ndone[^\n]*", ""):gsub("\ndelete ", "\nerase ")))
       phub "each --resume DIR/bob --yes"
       assert.matches("refused.*erased", phub("call --key Walnut customer:bob sign_up Walnut", 1))
+
+      phub "call --key Almond customer:cy sign_up Almond"
+      phub "each customer --delete --yes --file DIR/cy"
+      assert.matches("3 of 3 actors erased", phub "each customer --delete --erase --yes --file DIR/deleted")
+      assert.matches("refused.*erased", phub("call --key Almond customer:cy sign_up Almond", 1))
     end)
 
     it("bring an actor back with its rows, history and timers, and without its tasks", function()

@@ -72,14 +72,13 @@ function repairs.erase(self, envelope, caller)
   local life, err = lives.of_instance(self, LOOKUP_MS)
   if life then err = select(2, erasure.permit(self.hub)) end
   if err then return answer(self, caller, nil, err) end
-  local had_state = has_state(self)
-  if life ~= envelope.life then return answer(self, caller, had_state and "new" or "gone") end
+  if life ~= envelope.life then return answer(self, caller, has_state(self) and "new" or "gone") end
   local ended = self.ended or { reason = "normal" }
   ended.erasure = {}
   local terminate = ending.begin(self, ended)
   self:save(ending.NO_STATE)
   erasure.complete(self)
-  answer(self, caller, had_state and "done" or "gone")
+  answer(self, caller, "done")
   terminate()
 end
 

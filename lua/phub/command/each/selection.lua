@@ -79,25 +79,37 @@ local function into(list)
   return function(items) return list:append(items) end
 end
 
--- A query waits for a node to hold each actor, and no node holds one whose type is gone. Without conditions, this
--- includes what no code would ever end: tasks, and deleted actors that stay for their keys.
-local function select_undeclared(session, plan, words, list, no_type)
-  local is_wanted = { [plan.type] = true, ["_task." .. plan.type] = next(plan.conditions) == nil }
-  local sink = with_lives(session, into(list), next(plan.conditions) and plan)
+-- Unlike a query, this finds deleted actors that stay for their keys.
+---@param session phub.each.session
+---@param is_wanted table<string, boolean>  by type
+---@param sink phub.each.sink
+---@return integer? count
+---@return phub.error?
+local function list_children(session, is_wanted, sink)
   local part, seen, report = 0, 0, bulk.progress()
   while part do
     local page, err = ask(session, { "state_ids", catalog.HUB, part })
-    if not page then return err end
+    if not page then return nil, err end
     local items = {}
     for _, id in ipairs(page.ids) do
       if is_wanted[id:match "^([^:]*):"] then table.insert(items, { id = id }) end
     end
     err = sink(items)
-    if err then return err end
+    if err then return nil, err end
     seen = seen + #items
     report("listing: %d", seen)
     part = page.next
   end
+  return seen
+end
+
+-- A query waits for a node to hold each actor, and no node holds one whose type is gone. Without conditions, this
+-- includes what no code would ever end: tasks, and deleted actors that stay for their keys.
+local function select_undeclared(session, plan, words, list, no_type)
+  local is_wanted = { [plan.type] = true, ["_task." .. plan.type] = next(plan.conditions) == nil }
+  local sink = with_lives(session, into(list), next(plan.conditions) and plan)
+  local seen, err = list_children(session, is_wanted, sink)
+  if not seen then return err end
   if seen == 0 then return no_type end
   for _, reading in ipairs(misses.other_readings(words)) do warn(reading.advice) end
 end
@@ -151,6 +163,9 @@ end
 ---@param list phub.each.list
 ---@return phub.error?
 local function select_declared(session, plan, list)
+  if session.given.erase and not plan.conditions[1] then
+    return select(2, list_children(session, { [plan.type] = true }, with_lives(session, into(list))))
+  end
   local err = select_by_defaults(session, plan, list)
   if err then return err end
   if list.count > 0 then
