@@ -15,7 +15,8 @@ typedef struct ph_row_memory { /* approximate bytes */
 ph_row_memory ph_row_measure(const ph_row *r);
 /* True if this node has records which show that the child stays only for its keys or messages. */
 bool ph_row_has_ended_state(const ph_row *r);
-/* Deletes the records that this node keeps for a later move of the child, if there are any. */
-void ph_hub_drop_cache(ph_hub *h, ph_key id);
+/* Deletes the records that this node keeps for a later move of the child, and its discarded states.
+ * For those, the store gets the key of a discarded state with the serial 0, and no value. */
+void ph_hub_forget_erased(ph_hub *h, ph_key id);
 
 #endif

@@ -3,6 +3,7 @@ local actor = require "phub.actor"
 local core = require "phub.core"
 local folders = require "spec.support.folders"
 local hidden_actors = require "spec.support.hidden_actors"
+local os_process = require "spec.support.os_process"
 local phub = require "phub"
 local testing = require "phub.testing"
 
@@ -24,7 +25,12 @@ local function serve(storage)
     return self.address and "farewell" or "nobody"
   end
   Customer.drop = actor.delete
-  function Customer:begin(task) actor.task(task, self.address) end
+  function Customer:begin(task) self.task = actor.task(task, self.address) end
+  function Customer:cancel() return actor.cancel_task(self.task) end
+  function Customer.tasks.persist()
+    while true do pcall(phub.process.sleep, 3600000) end
+  end
+  function Customer.tasks.hang() actor.step("mail", function() phub.process.sleep(3600000) end) end
   function Customer.tasks.crash(_, address)
     actor.step("mail", function() return address end)
     error "a bug"
@@ -105,6 +111,30 @@ for kind, new_storage in pairs(STORAGES) do
       assert.equal(MARK, node:run(call, "first", "move", MARK))
     end)
 
+    if kind == "directories" then
+      it("removes discarded states and the copy in format 1, and warns of damaged files", function()
+        local function shell(command)
+          local options = { cwd = storage .. "/3", env = { LD_PRELOAD = false } }
+          local result, out, errors = os_process.sh(command, nil, options)
+          assert.equal(0, result.code, errors)
+          return out
+        end
+        node:run(call, nil, "move", MARK)
+        cluster[3]:stop()
+        shell(("sqlite3 hub.db %q && touch hub.db.format-1 && mkdir damaged-1"):format(
+          ("INSERT INTO discarded VALUES (1, 'customer:ann', '', '%s'), (2, 'customer:anna', '', '')"):format(MARK)))
+        cluster[3]:start()
+        cluster:sleep(20000)
+        erase()
+        cluster:sleep(2000)
+        assert.is_false(is_stored())
+        assert.matches("damaged%-1 may still have", cluster:log())
+        cluster[3]:stop()
+        assert.equal("customer:anna\n", shell "sqlite3 hub.db 'SELECT child FROM discarded'")
+        assert.not_matches("format", shell "ls")
+      end)
+    end
+
     it("answers if it leaves no child", function()
       node:run(call, nil, "move", MARK)
       assert.equal("farewell", erase())
@@ -132,6 +162,43 @@ for kind, new_storage in pairs(STORAGES) do
       cluster:sleep(30000)
       assert.same({}, node:run(hidden_actors.describe))
       assert.is_false(is_stored())
+    end)
+
+    for _, method in ipairs { "cancel", "drop" } do
+      it("ends suspended tasks that a " .. method .. " has cancelled before", function()
+        for _, case in ipairs { { "crash", 0 }, { "crash", 30000 }, { "spread", 30000 } } do
+          local task, pause = table.unpack(case)
+          node:run(call, nil, "move", MARK)
+          node:run(call, nil, "begin", task)
+          cluster:sleep(3000)
+          assert.is_true(node:run(call, nil, method))
+          cluster:sleep(pause)
+          erase()
+          cluster:sleep(30000)
+          assert.same({}, node:run(hidden_actors.describe))
+        end
+        assert.is_false(is_stored())
+      end)
+    end
+
+    it("gives tasks that ignore the cancel five minutes, also after a restart", function()
+      for _, restarts in ipairs { false, true } do
+        node:run(call, nil, "move", MARK)
+        node:run(call, nil, "begin", "persist")
+        node:run(call, nil, "begin", "hang")
+        cluster:sleep(3000)
+        erase()
+        cluster:sleep(3000)
+        if restarts then
+          for number = 1, 3 do cluster[number]:kill() end
+          for number = 1, 3 do cluster[number]:start() end
+        end
+        cluster:sleep(280000)
+        assert.is_true(is_stored())
+        cluster:sleep(90000)
+        assert.same({}, node:run(hidden_actors.describe))
+        assert.is_false(is_stored())
+      end
     end)
 
     it("is completed by the next instance after a crash", function()

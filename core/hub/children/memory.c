@@ -57,6 +57,10 @@ bool ph_row_has_ended_state(const ph_row *r) {
   return records && ph__keyed_get(records, (ph_key){name, sizeof name});
 }
 
-void ph_hub_drop_cache(ph_hub *h, ph_key id) {
+void ph_hub_forget_erased(ph_hub *h, ph_key id) {
+  char name[PH_RECORD_NAME] = {0};
+  if (id.n > PH_MAX_ID) return;
   ph__cache_drop(h, id);
+  memcpy(name + sizeof(uint64_t), id.p, id.n);
+  if (h->durable.cluster.id) ph__unstored(h, PH_RECORD_DISCARDED, name, sizeof(uint64_t) + id.n);
 }

@@ -216,12 +216,6 @@ local function list_ended(say, hub_id)
   return true
 end
 
-local function forget_erased(_, hub_id, id)
-  core.drop_cache(hub_id, id)
-  require "phub.inspect.recent_errors".forget(id)
-  return true
-end
-
 -- ---- questions of other nodes --------------------------------------------------------------------
 
 local questions = {
@@ -254,7 +248,7 @@ local questions = {
   memory = function(_, ms) return require "phub.inspect.memory".all(ms) end,
   ended_here = list_ended,
   ended = function(say, hub_id, ms) return ask.all({ "ended_here", hub_id }, ms, say) and true end,
-  forget_erased = forget_erased,
+  forget_erased = function(_, hub_id, id) return require "phub.inspect.erased".forget(hub_id, id) end,
   profile = function(say, name, ...) return require "phub.inspect.profile"[name](say, ...) end,
   find = function(_, ...) return require "phub.find".execute(...) end,
   count = function(_, ...) return require "phub.find".execute(...) end,

@@ -7,7 +7,6 @@ local deadlock = require "phub.once.delivery.deadlock"
 local entries = require "phub.once.replay.entries"
 local failure = require "phub.once.failure"
 local instances = require "phub.once.base.instance"
-local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
 local reminders = require "phub.once.delivery.reminders"
 local timeline = require "phub.once.timeline"
@@ -153,6 +152,17 @@ local function describe_task(self)
   return task
 end
 
+---@param fn fun(self: phub.once.instance)
+local function each_busy(fn)
+  for self in next, instances.running do
+    if self:is_alive() then fn(self) end
+  end
+  for _, self in ipairs(restarting()) do fn(self) end
+  for self in next, failure.suspended do
+    if self.phase == "suspended" and self:is_alive() then fn(self) end
+  end
+end
+
 --- The tasks and items that are running or suspended on this node, in no order.
 ---@param owner? string  only those of this actor
 ---@return phub.once.task[]
@@ -162,14 +172,17 @@ function control.tasks(owner)
     local task = describe_task(self)
     if task and task.owner == (owner or task.owner) then list[#list + 1] = task end
   end
-  for self in next, instances.running do
-    if self:is_alive() then add(self) end
-  end
-  for _, self in ipairs(restarting()) do add(self) end
-  for self in next, failure.suspended do
-    if self.phase == "suspended" and self:is_alive() then add(self) end
-  end
+  each_busy(add)
   return list
+end
+
+--- Tells the tasks on this node that were cancelled earlier, which their owner no longer lists, that it is erased.
+---@param owner string
+function control.erase_cancelled_tasks(owner)
+  each_busy(function(self)
+    local task = self.is_cancelled == true and self.host.describe_task(self.state)
+    if task and task.owner == owner then core.spawn(function() cancels.repeat_as_erased(self.hub, self.id) end) end
+  end)
 end
 
 ---@param pid phub.pid  of this node
@@ -244,18 +257,10 @@ end
 -- go on during the checkpoint, but with the mark in its journal it can neither add an entry nor commit. A message that is
 -- too large for a journal has no receipt and is no timer, so the end of the process discards it.
 local function abandon_callback(self, suspension)
-  if self.run and self.run.message.body then journal.begin(self, self.run) end
-  if self.journal then
-    self.journal.head.abandoned = true
-    self:put(instances.JOURNAL, self.journal.head)
-  end
   local kind = suspension.attempts > 0 and "suspended" or "running"
-  self:log("warn", ("abandons its %s callback: %s\n%s")
-    :format(kind, suspension.error, table.concat(suspension.journal, "\n")))
-  if self.journal and not self:checkpoint() then return nil end
-  core.once_roll_back(self.pid, true)
-  core.once_crash(self.pid)
-  return { suspended = suspension }
+  local lines = table.concat(suspension.journal, "\n")
+  local warning = ("abandons its %s callback: %s\n%s"):format(kind, suspension.error, lines)
+  return cancels.abandon(self, warning) and { suspended = suspension } or nil
 end
 
 local function abandon_cast(self, item)

@@ -49,6 +49,9 @@ end
 
 -- The host names the children that exist only for this state, such as the tasks of an actor.
 local function cancel_dependants(self, erases)
+  if erases then
+    for _, id in ipairs(cancels.unsent(self)) do outbox.add_cast(self, cancels.new(self.hub, id, true)) end
+  end
   if not core.once_saved_record(self.pid, records.INCARNATION) then return end
   for _, id in ipairs(self.host.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id, erases)) end
 end

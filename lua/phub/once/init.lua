@@ -180,6 +180,7 @@ once.pid_of = control.pid_of
 once.running = control.running
 once.stuck = control.stuck
 once.tasks = control.tasks
+once.erase_cancelled_tasks = control.erase_cancelled_tasks
 once.answer = control.answer
 once.envelope = values.envelope
 once.find_start = lives.find_start

@@ -1,5 +1,6 @@
 -- Handles every message of an exactly_once server, and the envelopes that other servers get (doc/dev/once_protocol.md).
 local callback = require "phub.once.callback"
+local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
@@ -233,6 +234,7 @@ end
 local function resume(self, name)
   assert(name == "save", "an exactly_once child has got a message before its journal was read")
   if dry.examiner then examine(self, dry.examiner) end
+  if self.is_cancelled then cancels.limit_cleanup(self) end
   if self.journal then return callback.replay(self) end
   if self.ended and self.ended.erasure then return erasure.complete(self) end
   if core.once_has_state() then return end

@@ -6,6 +6,7 @@
 #include "hub/memory.h"
 #include "hub/release.h"
 #include "hubs/hubs.h"
+#include "storage/storage.h"
 
 /* ---- Pieces of what is handed out ------------------------------------------------------------ */
 
@@ -284,13 +285,14 @@ static int has_members_before(lua_State *L) {
   return 1;
 }
 
-/* drop_cache(hub, id) */
-static int drop_cache(lua_State *L) {
+/* forget_erased(hub, id) -> the hub's directory, if it has one here */
+static int forget_erased(lua_State *L) {
   ph_key id;
   id.p = luaL_checklstring(L, 2, &id.n);
   const lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
-  if (hub) ph_hub_drop_cache(hub->h, id);
-  return 0;
+  if (hub) ph_hub_forget_erased(hub->h, id);
+  lua_pushstring(L, hub && hub->storage ? lph_storage_path(hub->storage) : NULL);
+  return 1;
 }
 
 /* require_release(hub, release) -> boolean */
@@ -311,7 +313,7 @@ static const luaL_Reg functions[] = {{"get_pid", get_pid},
                                      {"is_locked", is_locked},
                                      {"is_partitioned", is_partitioned},
                                      {"has_members_before", has_members_before},
-                                     {"drop_cache", drop_cache},
+                                     {"forget_erased", forget_erased},
                                      {"require_release", require_release},
                                      {NULL, NULL}};
 

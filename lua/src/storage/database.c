@@ -572,13 +572,27 @@ static bool is_discarded(ph_key key) {
   return key.n > SERIAL && *(const char *)key.p == 'x';
 }
 
+/* The copy in format 1 goes as a whole: after an erasure there is no way back to its release. */
+static int forget_erased(lph_db *db, ph_key id) {
+  sqlite3_stmt *s = NULL;
+  unlink(lph_file(db->path, LPH_FORMAT_1).text);
+  errno = 0;
+  int err = lph_sql_run(db, CREATE_DISCARDED);
+  if (!err) err = lph_sql_prepare(db, "DELETE FROM discarded WHERE child = ?", &s);
+  if (err) return err;
+  sqlite3_bind_text(s, 1, id.p, (int)id.n, SQLITE_STATIC);
+  err = lph_sql_step(db, s);
+  sqlite3_finalize(s);
+  return err;
+}
+
 /* The table is the operator's, who may have dropped it. */
 static int discard(lph_db *db, ph_key key, ph_key state) {
   const uint8_t *name = (const uint8_t *)key.p + 1;
   sqlite3_stmt *s = NULL;
   uint64_t serial = 0;
-  if (!state.p) return 0;
   for (int i = 0; i < SERIAL; i++) serial = serial << 8 | name[i];
+  if (!state.p) return serial ? 0 : forget_erased(db, (ph_key){name + SERIAL, key.n - 1 - SERIAL});
   int err = lph_sql_run(db, CREATE_DISCARDED);
   if (!err)
     err = lph_sql_prepare(db, "INSERT OR IGNORE INTO discarded VALUES (?, ?, datetime('now'), ?)",

@@ -6,11 +6,14 @@ local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
+local journal = require "phub.once.replay.journal"
 local values = require "phub.once.base.values"
 
 local cancels = {}
 
 local ASK_MS = 5000
+local CLEANUP_MS = 300000 -- for a task whose owner is erased
+local POLL_MS = 1000
 local FENCED_CALLS = 3 -- a task that cleans up may well meet the fence twice
 local NO_BODY = values.pack(nil, "message")
 local ERASED = "erased"
@@ -37,23 +40,51 @@ end
 ---@return phub.once.message
 function cancels.passed_on(self, id) return cancels.new(self.hub, id, self.is_cancelled == ERASED) end
 
---- One attempt. True if the target has saved the cancel, or has ended.
----@param self phub.once.instance
----@param message phub.once.message
+---@param hub string
+---@param id string
+---@param cause? "erased"
+---@param has_begun boolean  otherwise a missing target may still come
 ---@return boolean
-function cancels.transmit(self, message)
-  local hub, id = message.hub, values.id_of(message.to)
-  local has_begun = self.queues[values.address(hub, id)] == nil -- otherwise a missing target may still come
-  if not self:checkpoint() then return false end
+local function deliver(hub, id, cause, has_begun)
   local pid = core.get_pid(hub, id)
   if not pid then
     local runs, err = core.child_await(hub, id, ASK_MS)
     if not runs then return has_begun and err.code == "no_child" and not core.once_is_stopping(hub) end
     pid = core.get_pid(hub, id)
   end
-  local question = { "once", "cancel", hub, id, (core.once_unpack(message.body)) }
+  local question = { "once", "cancel", hub, id, cause }
   local answer = pid and ask.some({ pid.node }, question, ASK_MS)[pid.node]
   return answer == "saved" or answer == "empty" and has_begun
+end
+
+--- One attempt. True if the target has saved the cancel, or has ended.
+---@param self phub.once.instance
+---@param message phub.once.message
+---@return boolean
+function cancels.transmit(self, message)
+  local hub, id = message.hub, values.id_of(message.to)
+  local has_begun = self.queues[values.address(hub, id)] == nil
+  return self:checkpoint() and deliver(hub, id, (core.once_unpack(message.body)), has_begun)
+end
+
+--- The targets of the cancels that are still in the outbox.
+---@param self phub.once.instance
+---@return string[]
+function cancels.unsent(self)
+  local ids = {}
+  for _, queue in next, self.queues do
+    local item = queue[queue.first]
+    if item and item.message.kind == "cancel" then table.insert(ids, values.id_of(item.message.to)) end
+  end
+  table.sort(ids)
+  return ids
+end
+
+--- Cancels a child again, because its former owner is erased. Waits until the child has saved that.
+---@param hub string
+---@param id string
+function cancels.repeat_as_erased(hub, id)
+  while core.is_alive(hub) and not deliver(hub, id, ERASED, true) do core.sleep(POLL_MS) end
 end
 
 -- ---- The target
@@ -86,11 +117,46 @@ end
 ---@return boolean
 function cancels.is_ignored(run) return (run.fenced_calls or 0) >= FENCED_CALLS end
 
+--- Has the next instance discard the running or suspended callback. False if the instance has ended first.
+---@param self phub.once.instance
+---@param warning string
+---@return boolean
+function cancels.abandon(self, warning)
+  if self.run and self.run.message.body then journal.begin(self, self.run) end
+  if self.journal then
+    self.journal.head.abandoned = true
+    self:put(instances.JOURNAL, self.journal.head)
+  end
+  self:log("warn", warning)
+  if self.journal and not self:checkpoint() then return false end
+  core.once_roll_back(self.pid, true)
+  core.once_crash(self.pid)
+  return true
+end
+
+--- If the owner is erased, abandons a task that does not end in time. A call is not given up, as its target may run it.
+---@param self phub.once.instance
+function cancels.limit_cleanup(self)
+  if self.is_cancelled ~= ERASED then return end
+  local deadline = core.now() + CLEANUP_MS
+  self:spawn(function()
+    while self:is_alive() and not self.ended do
+      local run = self.run
+      local can_abandon = run and run.is_task and run.phase ~= "calling" and run.phase ~= "returned"
+      if can_abandon and core.now() >= deadline then
+        return cancels.abandon(self, "abandons its task, which has not ended after the erasure of its owner")
+      end
+      core.sleep(POLL_MS)
+    end
+  end)
+end
+
 local function mark(self, cause)
-  local is_new = not self.is_cancelled
+  local before = self.is_cancelled
   self.is_cancelled = cause or self.is_cancelled or true
   self:put(instances.CANCELLED, self.is_cancelled)
-  if is_new and self.run and self.run.interruption then self.run.interruption:trigger(cancels.error()) end
+  if before ~= ERASED then cancels.limit_cleanup(self) end
+  if not before and self.run and self.run.interruption then self.run.interruption:trigger(cancels.error()) end
   if not self:checkpoint() then return false end
   if self.phase == "suspended" and cancels.ends_suspension(self) then -- the next instance discards the journal
     core.once_roll_back(self.pid, true)
