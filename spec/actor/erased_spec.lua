@@ -24,6 +24,7 @@ local function serve(storage)
     actor.delete(options)
     return self.address and "farewell" or "nobody"
   end
+  function Customer.close_with_colon() actor:delete { erase = true } end
   Customer.drop = actor.delete
   function Customer:begin(task) self.task = actor.task(task, self.address) end
   function Customer:cancel() return actor.cancel_task(self.task) end
@@ -134,6 +135,12 @@ for kind, new_storage in pairs(STORAGES) do
         assert.not_matches("format", shell "ls")
       end)
     end
+
+    it("may be written with a colon, like a deletion", function()
+      node:run(call, "move", "move", MARK)
+      node:run(call, nil, "close_with_colon")
+      assert.equal("erased", node:run(call, "move", "move", MARK))
+    end)
 
     it("answers if it leaves no child", function()
       node:run(call, nil, "move", MARK)

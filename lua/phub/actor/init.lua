@@ -109,7 +109,8 @@ local DELETE_RULES = { erase = schema.boolean }
 ---@param ... { erase?: boolean }  the options. With a named parameter, `Type.close = actor.delete` would be refused
 function actor.delete(...)
   local instance, options = context.expect "delete", ...
-  local has_options = type(options) == "table" and options ~= instance.fields and options ~= actor -- or it is a `self`
+  if options == actor then options = select(2, ...) end -- actor:delete
+  local has_options = type(options) == "table" and options ~= instance.fields -- or it is a `self`
   if has_options then
     mistakes.check_options("actor.delete", options, DELETE_RULES)
     if options.erase then once.erase() end
