@@ -32,6 +32,15 @@ for _, name in ipairs { "states", "rows", "keys", "journals", "tasks" } do
   Type.read, Type.tasks.work, Type.tasks.hold = work, work, Type.hold
 end
 
+local Job = actor("job", { sleep_after = 1000 })
+function Job:begin() actor.task "spread" end
+function Job:close() actor.delete() end
+function Job.tasks.spread() actor.map("item", { 1, 2, 3, 4, 5 }) end
+function Job.tasks.item(_, number)
+  if number == 5 then process.sleep(600000) end
+  return text(500000)
+end
+
 local LOADS = {
   reader = function() actor "rows" "a":read() end,
   view = function() require "phub.http".request { url = URL .. "/rows/a" } end,
@@ -92,6 +101,23 @@ describe("phub ps", function()
     assert.is_true(usage.connections > 0)
     assert.equal(usage.total, sum)
     assert.matches("\n%S+ +keys +4%d%d%.%d KiB ", phub("ps", "--memory"))
+  end)
+
+  it("counts the memory of tasks and maps for their owner", function()
+    phub("call", "job:a", "begin")
+    eventually(function()
+      local rows = json.decode(phub("ps", "--large", "--json"))
+      return #rows == 1 and rows[1].id == "job:a" and rows[1].memory > 2 * MB, json.encode(rows)
+    end, gateway.MS)
+  end)
+
+  it("leaves it to `phub why` to explain a deleted sleeper", function()
+    phub("call", "job:gone", "close", "--key", "k")
+    eventually(function()
+      local process = gateway.phub { "why", "job:gone", "--at", node.name }
+      process:wait(gateway.MS)
+      return process.out:find "is asleep.*it is deleted", process.out
+    end, gateway.MS)
   end)
 
   for _, kind in ipairs { "reader", "view", "task" } do

@@ -73,6 +73,11 @@ describe("phub profile", function()
     end)
   end
 
+  it("counts the saving of a large state for its method", function()
+    local stack = "method shop.save;[^\n]*once_unpack %[C%] (%d+)"
+    assert.matches(stack, sample("POST /shop/large/save", stack, "--folded"))
+  end)
+
   it("prints folded stacks, and JSON of one node", function()
     local text = sample("POST /search", "route POST /search;[^\n]*;search [^;]*:9;find %[C%] (%d+)", "--folded")
     for line in text:gmatch "[^\n]+" do assert.matches("%S %d+$", line) end

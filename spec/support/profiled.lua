@@ -13,12 +13,18 @@ local function descend(depth) return depth == 0 and costly() or descend(depth - 
 local phub = require "phub"
 local Shop = phub.actor("shop", {
   state = { n = 0 }, reads = { "read" }, view = function() return costly() end,
-  public = { buy = "", read = "", order = "", step = "" },
+  public = { buy = "", read = "", order = "", step = "", save = "" },
 })
 
 function Shop:buy()
   self.n = self.n + 1
   return costly()
+end
+
+function Shop:save()
+  if self.list then return end
+  self.list = {}
+  for i = 1, 20000 do self.list[i] = { i } end
 end
 
 function Shop.read() return costly() end

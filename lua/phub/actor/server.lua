@@ -90,9 +90,17 @@ local function call_method(instance, plan, message)
   return reply
 end
 
+-- Packing the state and recording the history count for the method too.
+local function name_run(instance, value)
+  local def = instance.def
+  if not def or def.is_hidden then return nil end
+  local name = instance.call and instance.call.method or type(value) == "table" and value[1]
+  return def.plans[name] and ("method %s.%s"):format(def.name, name)
+end
+
 entry_points[call_method] = function(instance, _, message)
   if instance.job then return ("task %s.%s"):format(instance.job.type, instance.job.name) end
-  if not instance.def.is_hidden then return ("method %s.%s"):format(instance.def.name, message[1]) end
+  return name_run(instance, message)
 end
 
 ---@param instance phub.actor.instance
@@ -334,6 +342,7 @@ function server.module(def)
     refusal_of = helpers.refusal_of,
     describe_message = describe_message,
     method_of = method_of,
+    name_run = name_run,
     is_restorable = not def.is_hidden,
     read_image = function(bytes, request) return require "phub.actor.image".read(def, bytes, request) end,
     describe_reply = messages.describe_reply,

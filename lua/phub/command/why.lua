@@ -1,7 +1,12 @@
+local catalog = require "phub.find.catalog"
 local command = require "phub.command"
+local core = require "phub.core"
 local out = require "phub.command.print"
 local stuck = require "phub.inspect.stuck"
 local why = require "phub.inspect.why"
+
+local ENDED = "E" -- the record of a child that stays only for its keys or messages
+local READ_MS = 1000
 
 -- An error in a log says most about a child that is gone.
 local function show_traces(id, hub, node)
@@ -25,6 +30,17 @@ local function show_journal(status)
   end
 end
 
+-- Only its saved state shows that a sleeper is deleted.
+---@param found phub.why.answer
+---@param node phub.command.link
+local function show_deletion(found, node)
+  if found.hub ~= catalog.HUB or found.waiting ~= "asleep" then return end
+  node:ask({ "states", found.hub, { found.id }, READ_MS }, 2 * READ_MS, function(entries)
+    local packed = entries[1] and entries[1].packed
+    if packed and core.state_record(packed, ENDED) then out.line "it is deleted, and stays until its keys expire" end
+  end)
+end
+
 local GONE = "%s is not meant to run: no hub of %s has it. It was never started, its first start has failed, " ..
   "it was stopped, or it has ended for good"
 
@@ -44,6 +60,7 @@ return {
       for _, found in ipairs(list) do
         out.line(out.plain(("hub %s: %s %s"):format(found.hub, found.id, why.text(found))))
         for _, holder in ipairs(found.nodes) do show_journal(holder.once) end
+        show_deletion(found, node)
       end
       if not list[1] then
         out.line(out.plain(GONE:format(given[1], node.node)))

@@ -50,14 +50,13 @@ end
 ---@param id string
 function cpu_shares.note_run(id) finished[core.self()] = { id = id, busy = core.busy(core.self()) } end
 
---- The actor for which a process works, if it is a task or has finished a run.
+--- The actor for which a process works, if it is a task or a map, or has finished a run.
 ---@param pid phub.pid
 ---@return string?
 function cpu_shares.owner_of(pid)
   if finished[pid] then return finished[pid].id end
   local instance = core.once_instance(pid)
-  local task = instance and instance.host and instance.host.describe_task(instance.state)
-  return task and task.owner
+  return instance and instance.host and instance.host.owner_of(instance.state)
 end
 
 local Measurement = { __close = function()

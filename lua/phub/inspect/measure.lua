@@ -47,13 +47,27 @@ end
 
 local ways = {}
 
-function ways.memory(filter, keep)
-  for _, hub in ipairs(inspect.hubs(filter.hub) or {}) do
-    memory.each_child(hub, filter.tag, function(child, total)
-      local is_replica = not child.pid and core.get_pid(hub, child.id)
-      if not is_replica then keep(total, child.pid or { hub = hub.hub_id, id = child.id }) end
-    end)
+-- Tasks and maps count for their owner. A sleeper's own bytes are added only if they are among the largest, which keeps
+-- the sums as few as the processes.
+local function weigh_hub(hub, tag, keep)
+  local ids, totals, pids = {}, {}, {}
+  local function add(id, bytes)
+    if not totals[id] then table.insert(ids, id) end
+    totals[id] = (totals[id] or 0) + bytes
   end
+  local sleepers, keep_sleeper = keeper()
+  memory.each_child(hub, tag, function(child, total)
+    pids[child.id] = child.pid
+    if child.pid then return add(child.owner or child.id, total) end
+    local is_replica = core.get_pid(hub, child.id)
+    if not is_replica then keep_sleeper(total, child.id) end
+  end)
+  for _, sleeper in ipairs(sleepers) do add(sleeper[2], sleeper[1]) end
+  each(ids, function(id) keep(totals[id], pids[id] or { hub = hub.hub_id, id = id }) end)
+end
+
+function ways.memory(filter, keep)
+  for _, hub in ipairs(inspect.hubs(filter.hub) or {}) do weigh_hub(hub, filter.tag, keep) end
 end
 
 -- The ms of actors outside their living processes, by id.

@@ -13,6 +13,7 @@ local PARTS = { "states", "rows", "keys", "journals" }
 ---@class phub.memory.child
 ---@field id string
 ---@field pid? phub.pid  if it runs here
+---@field owner? string  of a task or map that runs here
 ---@field states integer
 ---@field rows integer
 ---@field keys integer
@@ -55,7 +56,13 @@ local function add_process(child, is_actor, shared)
   if actor.def then shared[actor.def] = true end
   child.states = child.states + (core.memory(child.pid, shared) or 0) + #(core.once_saved_state(child.pid) or "")
   if actor.store then split_off(child, "rows", { actor.store }, shared) end
-  if instance and instance.journal then split_off(child, "journals", { instance.journal, instance.run }, shared) end
+  if actor.def then child.owner = instance.host.owner_of(actor) end
+  if instance and instance.journal then
+    local tables = { instance.journal, instance.run }
+    -- During a replay, the stack refers to the entries too.
+    for _, entry in pairs(instance.journal.entries) do table.insert(tables, entry) end
+    split_off(child, "journals", tables, shared)
+  end
 end
 
 --- Calls fn for each child of which this node has a process or a copy.

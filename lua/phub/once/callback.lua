@@ -7,6 +7,7 @@ local commit = require "phub.once.commit"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
 local ending = require "phub.once.ending"
+local entry_points = require "phub.internal.entry_points"
 local failure = require "phub.once.failure"
 local holds = require "phub.once.holds"
 local inbox = require "phub.once.delivery.inbox"
@@ -118,6 +119,8 @@ local function attempt(self, run, value)
   host.set_saved_state(self.state, packed)
   return packed, has_changed
 end
+
+entry_points[attempt] = function(self, _, value) return self.host.name_run(self.state, value) end
 
 local function as_reason(err) return { "error", values.portable(err), debug.traceback(nil, 2) } end
 

@@ -4,6 +4,7 @@ local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local gen_server = require "phub.gen_server"
 local hidden_types = require "phub.actor.hidden_types"
+local jobs = require "phub.actor.tasks.jobs"
 local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
 local plans = require "phub.actor.base.plans"
@@ -11,6 +12,11 @@ local server = require "phub.actor.server"
 local timer_names = require "phub.actor.timers.timer_names"
 
 local hidden = {}
+
+local function owner_of(instance)
+  local job = instance.data and instance.data.job
+  return job and jobs.owner_id(job)
+end
 
 local function new_module(name, methods, overrides)
   ---@type table
@@ -25,6 +31,7 @@ local function new_module(name, methods, overrides)
     return instance.from and reply or core.noreply
   end
   once.set_host(module, { state_changed = function() end }) -- nobody watches
+  once.set_host(module, { owner_of = owner_of })
   return once.set_host(module, overrides or {})
 end
 

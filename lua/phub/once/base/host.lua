@@ -139,6 +139,14 @@ DEFAULT.describe_reply = nothing
 ---@type fun(state: any): phub.once.task?
 DEFAULT.describe_task = nothing
 
+--- The id of the child for which this one's memory and CPU time count.
+---@type fun(state: any): string?
+DEFAULT.owner_of = nothing
+
+--- What a profile calls the run for this message. A sample calls it in the middle of any code.
+---@type fun(state: any, message: any): string?
+DEFAULT.name_run = nothing
+
 --- The hub's uptime since which the deployed code could have started the child. math.maxinteger: no time is proven.
 ---@type fun(state: any): integer
 DEFAULT.startable_since = function() return 0 end
