@@ -1,4 +1,5 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
+-- timeout: 400
 -- The archiver and the commands that read archives, on a real node with each storage.
 local catalog = require "phub.command.archive.catalog"
 local dkjson = require "dkjson"

@@ -26,6 +26,6 @@ end
 
 entries.activities =
   collect("activities", { "calls", "keys", "data", "timers", "tasks", "code", "edits", "sql", "erasure" })
-entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations" })
+entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations", "archives" })
 
 return entries

@@ -18,7 +18,35 @@ local function capture(stream)
   return parts
 end
 
-local function main(name, words)
+-- A simulated kill runs no finalizer, so this function closes the files as the kernel would. Nil: the time is up.
+local function run_until_kill(words, ms)
+  local files, ended = {}, core.future_new()
+  for module, field in pairs { [io] = "open", [core] = "snapshot_copy" } do
+    local open = module[field]
+    module[field] = function(...)
+      local file, problem = open(...)
+      files[#files + 1] = file
+      return file, problem
+    end
+  end
+  core.spawn(function() ended:resolve { pcall(require "phub.command".main, words) } end)
+  local outcome = ended:await(ms)
+  for _, file in ipairs(files) do pcall(file.close, file) end
+  return outcome and select(2, assert(table.unpack(outcome)))
+end
+
+-- Keeps the single backup from which a point of an archive was made, as POINT.full.
+local function keep_full_backups()
+  local publish = core.publish_file
+  function core.publish_file(from, to)
+    local workspace = from:match "^(.*)/point$"
+    if workspace then assert(os.rename(workspace .. "/backup", to .. ".full")) end
+    return publish(from, to)
+  end
+  return setmetatable({}, { __close = function() core.publish_file = publish end })
+end
+
+local function main(name, words, kill_ms)
   local options = assert(require "phub.internal.node_options".complete {
     name = name, heartbeat_interval = 100, heartbeat_timeout = 60000, max_message = 1 << 30, max_queue = 1 << 31,
   })
@@ -26,6 +54,8 @@ local function main(name, words)
   assert(core.node_start(options))
   function phub.run(fn) return fn() end -- the loop runs already
   local stdout, stderr = capture "stdout", capture "stderr"
+  local _ <close> = keep_full_backups()
+  if kill_ms then return { code = run_until_kill(words, kill_ms) or 137, text = table.concat(stderr) } end
   local code = require "phub.command".main(words) or 0
   phub.node.stop()
   for module in pairs(package.loaded) do
@@ -51,7 +81,7 @@ end
 ---@param site year.site
 ---@param node? integer  for --at
 ---@param name string
----@param ... string
+---@param ... string|{ kill_ms: number }  the last may be the time after which the process is killed
 ---@return year.output
 return function(site, node, name, ...)
   local number = take_process(site)
@@ -61,10 +91,11 @@ return function(site, node, name, ...)
     site:note_end(number)
   end })
   local words = node and { name, "--at", site.cluster[node].name, ... } or { name, ... }
+  local kill_ms = type(words[#words]) == "table" and table.remove(words).kill_ms
   site.cluster:note("phub " .. table.concat(words, " "), number)
-  local output = site:request(number, LONGEST_MS, main, ("phub-%d@command"):format(#site.replies), words)
+  local output = site:request(number, LONGEST_MS, main, ("phub-%d@command"):format(#site.replies), words, kill_ms)
   assert(output, ("phub %s does not end"):format(name))
-  site.hosts[number].state = "idle"
+  if not kill_ms then site.hosts[number].state = "idle" end
   site.cluster:note(("phub %s exits with %d: %s"):format(name, output.code, output.text:gsub("\n", " | ")), number)
   return output
 end
