@@ -16,7 +16,7 @@ local SECTIONS = {
   "gateway", "events",
   "find", "websockets",
   "actor", "steady", "served", "rows", "tasks", "failover",
-  "observing", "tracing", "aged", "sizes",
+  "observing", "tracing", "aged", "millions", "sizes",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 

@@ -8,7 +8,7 @@ local http = require "spec.bench.aged.http"
 local measure = require "spec.bench.measure"
 
 local APP = "spec/bench/work/aged.lua"
-local LIMIT_MS = 600000
+local LIMIT_MS = 1200000
 local SAMPLE_MS = 50
 local EXIT_AFTER_SIGTERM = 143
 -- Nodes that use less than this in a second have no background work left.
@@ -76,17 +76,24 @@ function Cluster:reset_usage()
   self.cpu = 0
 end
 
---- Runs the `phub` command, and returns its peak memory.
-function Cluster:command(...)
-  local process = gateway.phub({ ... }, { within = self.meter.within })
+--- Runs the `phub` command until it ends, or kills it once its standard error matches the pattern.
+---@param pattern? string
+---@return integer peak  of its memory
+---@return string output
+function Cluster:command_until(pattern, ...)
+  local env = { PHUB_NODE = value_of(self.entry, "--listen") }
+  local process = gateway.phub({ ... }, { within = self.meter.within, env = env })
   local peak = 0
   eventually(function()
     peak = math.max(peak, peak_of(process))
-    return process.result
+    return process.result or pattern and process.errors:find(pattern)
   end, LIMIT_MS)
-  assert(process:wait().code == 0, process.out .. process.errors)
-  return peak
+  if process.result then assert(process:wait().code == 0, process.out .. process.errors) else process:kill() end
+  return peak, process.out
 end
+
+--- Runs the `phub` command, and returns its peak memory.
+function Cluster:command(...) return (self:command_until(nil, ...)) end
 
 function Cluster:await_ready(node)
   self:command("ready", "--at", value_of(node, "--listen"), "--wait", tostring(LIMIT_MS // 1000))

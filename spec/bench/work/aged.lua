@@ -26,7 +26,7 @@ end
 -- From now on, only repetitions of `sell` succeed.
 function Counter:close() self.is_closed = true end
 
-local User = actor("user", { sleep_after = 1000, reads = { "get_email" } })
+local User = actor("user", { sleep_after = 1000, reads = { "get_email" }, index = { { "email" } } })
 
 local function email_of(number) return ("user%d@example.com"):format(number) end
 
@@ -37,6 +37,8 @@ function User:register(number)
 end
 
 function User:get_email() return self.email end
+
+function User:remind() self.reminders = (self.reminders or 0) + 1 end
 
 function User:renew() self.since = actor.now() end
 
@@ -79,6 +81,8 @@ local jobs = { fill_keys = sell }
 function jobs.fill_awake(number) assert(Counter(number, PATIENT):add()) end
 
 function jobs.fill_sleepers(number) assert(User(number, PATIENT):register(number)) end
+
+function jobs.renew(number) assert(User(number, PATIENT):renew()) end
 
 function jobs.fill_rooms(number) assert(Room(number, PATIENT):fill()) end
 
