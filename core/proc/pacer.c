@@ -30,6 +30,7 @@ typedef struct ph_pacer {
   uint64_t backlog_since; /* when the queue was last empty, ns */
   uint64_t admitted;      /* from the queue */
   uint64_t last_done;     /* the latest `since` of a process that has finished */
+  uint64_t credits;       /* ever added */
   size_t count;
   place places[MOST_WINDOW];
 } ph_pacer;
@@ -152,6 +153,18 @@ bool ph_pacer_take_batch(const ph_sys *s, uint64_t *mark) {
   if (queue_length(x) >= SHORT_QUEUE && x->admitted - *mark < SHORT_QUEUE) return false;
   *mark = x->admitted;
   return true;
+}
+
+void ph_pacer_add_credit(ph_sys *s) {
+  ph_pacer *x = pacer_of(s);
+  if (x) x->credits++;
+}
+
+size_t ph_pacer_take_credits(const ph_sys *s, uint64_t *mark) {
+  if (!s->pacer) return 0;
+  uint64_t credits = s->pacer->credits - *mark;
+  *mark = s->pacer->credits;
+  return credits < MOST_WINDOW ? (size_t)credits : MOST_WINDOW;
 }
 
 void ph__pacer_free(ph_sys *s) {

@@ -26,6 +26,11 @@ bool ph_pacer_enter(ph_proc *p, ph_ref waiter);
 enum { PH_PACER_BATCH = 8, PH_PACER_POLL_MS = 1 };
 bool ph_pacer_take_batch(const ph_sys *s, uint64_t *mark);
 
+/* A call has caused a later start for a timer. That earns one start now, beside the batches, so
+ * no number of callers can outrun the timers. */
+void ph_pacer_add_credit(ph_sys *s);
+size_t ph_pacer_take_credits(const ph_sys *s, uint64_t *mark); /* since the last use of `mark` */
+
 void ph__pacer_free(ph_sys *s);
 
 #endif

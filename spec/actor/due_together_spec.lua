@@ -45,6 +45,8 @@ local function declare(sleep_after)
     self.renewals = self.renewals + 1
   end
   function Plan:count() return self.renewals end
+  local Cart = actor("cart", { sleep_after = HOUR })
+  function Cart:fill() self.is_full = true end
 end
 
 local function for_all_plans(cluster, method, ...)
@@ -124,6 +126,27 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
     end)
   end)
 end
+
+it("the first key of each sleeper lets a due one wake beyond the window", function()
+  local function fill_carts(key)
+    for i = 1, PLANS // 2 do
+      phub.process.spawn(function() actor "cart"(i, { key = key, timeout = 60000 }):fill() end)
+    end
+  end
+  local function count_sleepers() return require "phub.inspect.answers".status().hubs[1].asleep or 0 end
+  local function sleepers_after_calls(key)
+    local cluster <close> = start("directories", 1000, "timer")
+    cluster[1]:run(fill_carts)
+    cluster:sleep(DELAY_MS - 1000 - cluster:now())
+    cluster:slow(400, 400)
+    cluster:sleep(1100)
+    cluster[1]:run(fill_carts, key)
+    cluster:sleep(500)
+    return cluster[1]:run(count_sleepers) + cluster[2]:run(count_sleepers)
+  end
+  local without, with = sleepers_after_calls(nil), sleepers_after_calls "k"
+  assert.is_true(without - with > PLANS / 5, ("%d and %d"):format(without, with))
+end)
 
 it("a timer that waits for its turn runs before a later call of its actor", function()
   local cluster <close> = start("directories", HOUR, "timer")

@@ -117,13 +117,13 @@ typedef struct ph_children {
   uint64_t window_at; /* of the supervisor's budget of restarts: it began then, ns, */
   uint32_t restarts;  /* and so many have happened since */
   /* last.c */
-  bool end;            /* nobody reaches them any more, and they are to end */
-  size_t reading;      /* ph_child.reads */
-  unsigned rounds;     /* of marks that have begun, */
-  uint64_t more_until; /* and when the last one may begin, ns */
-  ph_index unattended; /* of the jobs of unattended.c */
-  ph_timers alarms;    /* of sleepers; due in ms of the wall clock */
-  uint64_t pacer_mark; /* of the alarms: see ph_pacer_take_batch */
+  bool end;                         /* nobody reaches them any more, and they are to end */
+  size_t reading;                   /* ph_child.reads */
+  unsigned rounds;                  /* of marks that have begun, */
+  uint64_t more_until;              /* and when the last one may begin, ns */
+  ph_index unattended;              /* of the jobs of unattended.c */
+  ph_timers alarms;                 /* of sleepers; due in ms of the wall clock */
+  uint64_t pacer_mark, credit_mark; /* of the alarms: see proc/pacer.h */
   /* pin.c */
   ph_list pins, pinnings; /* ph_pin.list; what other nodes have asked this one for */
 } ph_children;

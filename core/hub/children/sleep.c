@@ -184,8 +184,10 @@ void ph__sleep_look(ph_child *c) {
 
 bool ph__alarms_run(ph_hub *h) {
   ph_timers *alarms = &h->children.alarms;
-  if (!alarms->count || !ph_pacer_take_batch(h->sys, &h->children.pacer_mark)) return false;
-  return ph_timers_run(alarms, ph_wall(h->env), PH_PACER_BATCH) == PH_PACER_BATCH;
+  if (!alarms->count) return false;
+  int most = (int)ph_pacer_take_credits(h->sys, &h->children.credit_mark);
+  if (ph_pacer_take_batch(h->sys, &h->children.pacer_mark)) most += PH_PACER_BATCH;
+  return most && ph_timers_run(alarms, ph_wall(h->env), most) == most;
 }
 
 uint64_t ph__alarms_look_at(const ph_hub *h) {

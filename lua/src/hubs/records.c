@@ -5,6 +5,7 @@
 #include "hubs/hubs.h"
 #include "hubs/key_queue.h"
 #include "hubs/once.h"
+#include "proc/pacer.h"
 #include "process/lsched.h"
 
 static void push_value(lua_State *L, ph_key value) {
@@ -136,6 +137,11 @@ static int take_keys(lua_State *L) {
   return 2;
 }
 
+static int credit_wakeup(lua_State *L) {
+  ph_pacer_add_credit(lph_get(L)->sys);
+  return 0;
+}
+
 /* last_use(pid) -> ph_child_last_use */
 static int last_use(lua_State *L) {
   const ph_child *c = lph_once_child(L);
@@ -223,6 +229,7 @@ const luaL_Reg lph_record_functions[] = {{"hub_declare_type", declare_type},
                                          {"key_memory", key_memory},
                                          {"once_add_messages", add_messages},
                                          {"once_count_keys", count_keys},
+                                         {"once_credit_wakeup", credit_wakeup},
                                          {"once_key_queue", key_queue},
                                          {"once_last_use", last_use},
                                          {"once_restore_last_use", restore_last_use},

@@ -46,7 +46,7 @@ typedef struct ph_poll { /* see lookup.c */
 
 typedef struct ph_wakeups { /* see wakeups.c */
   ph_list waiting, window;
-  uint64_t pacer_mark;
+  uint64_t pacer_mark, credit_mark;
 } ph_wakeups;
 
 enum { PH_SETBACK_LEVELS = 11 };

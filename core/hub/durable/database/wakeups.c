@@ -51,8 +51,19 @@ static size_t free_places(ph_hub *h) {
   return count;
 }
 
+/* These take no place in the window. This member's credits stand for those of all members. */
+static void wake_on_credit(ph_hub *h) {
+  ph_wakeups *all = &h->session->wakeups;
+  size_t left = ph_pacer_take_credits(h->sys, &all->credit_mark) * (h->members.others + 1);
+  for (wakeup *w; left && (w = PH_POP(wakeup, &all->waiting, list)); left--) {
+    h->directory_calls->wake(h, w->id, w->id_len);
+    ph_free(h->env, w);
+  }
+}
+
 uint64_t ph__wakeups_run(ph_hub *h) {
   ph_wakeups *all = &h->session->wakeups;
+  wake_on_credit(h);
   if (ph_list_empty(&all->waiting)) return PH_NEVER;
   size_t members = h->members.others + 1, count = free_places(h);
   if (count >= WINDOW * members || !ph_pacer_take_batch(h->sys, &all->pacer_mark))

@@ -94,8 +94,8 @@ local function list_children(session, is_wanted, sink)
     for _, id in ipairs(page.ids) do
       if is_wanted[id:match "^([^:]*):"] then table.insert(items, { id = id }) end
     end
-    err = sink(items)
-    if err then return nil, err end
+    local problem = sink(items)
+    if problem then return nil, problem end
     seen = seen + #items
     report("listing: %d", seen)
     part = page.next

@@ -204,7 +204,10 @@ end
 local function create_clock(self, period, expires)
   local era, uptime, lag = core.hub_uptime(self.hub)
   local clock = { now = 0, era = era, uptime = uptime + lag, ends = period, period = period, all_answered = true }
-  if self.sleep_after then clock.last = expires + period // STEPS_PER_PERIOD end
+  if self.sleep_after then
+    clock.last = expires + period // STEPS_PER_PERIOD
+    core.once_credit_wakeup() -- the child will wake once, to remove this clock
+  end
   self.clock = clock
   self.covered_expiry = clock.last or math.maxinteger
   self:put(instances.CLOCK, clock)
