@@ -19,6 +19,7 @@ local keys = {}
 ---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
 ---@field is_suspended? true  the child was suspended at `now`
 ---@field has_digests? true  an erasure has stored keys under their digests
+---@field wall? string  only with digests: see NEEDS_0_6
 
 local FAILED_START = "F" -- a record that the hub writes: see ph__once_note_failed_start
 local HOUR = 3600000
