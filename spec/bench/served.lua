@@ -104,6 +104,7 @@ return function(b)
   order_row("seconds", "s", "an order, 1 at a time")
   order_row("in_sequence", "count", "... its syncs in sequence")
   order_row("statements", "count", "... its SQLite statements")
+  b:check("an order takes 5 syncs in sequence", own.order.in_sequence < 5.5, ("%.1f"):format(own.order.in_sequence))
   for _, cost in ipairs(own.states) do
     local key = ("served_%s_%d"):format(cost.state.type, cost.concurrency)
     b:row { key = key .. "_cpu", nodes = NODES, unit = "s", value = cost.cpu,

@@ -84,7 +84,10 @@ local function add_rows(b, work, name, samples)
     local row = b:row { key = ("steady_%s_%s_%s"):format(work, name, figure.name), nodes = 3, unit = figure.unit,
       what = ("%s, %s: %s"):format(work, name, figure.what), value = measure.median(runs), runs = runs,
       limit = { what = "plain PostgreSQL", value = measure.median(column(samples.plain, figure.name)) } }
-    if work == "write" and figure.name == "cpu" then b.report:check_ratio(row, 1) end
+    if figure.name == "cpu" then b.report:check_ratio(row, 1) end
+    if row.key == "steady_order_directories_bytes" then
+      b:check("an order writes at most 30 KB", row.value <= 30000, ("%.0f KB"):format(row.value / 1000))
+    end
   end
 end
 
