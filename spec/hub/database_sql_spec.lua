@@ -140,6 +140,15 @@ describe("the schema phub", function()
     assert.equal("", server:sql(PARTS))
   end)
 
+  it("writes large states and records without temporary files", function()
+    local large = ("x"):rep(5 << 20)
+    a:start "x"
+    server:sql "select pg_stat_statements_reset()"
+    assert.equal(DONE, write_set({ SAVE, "x", a = large })[1])
+    assert.equal(DONE, write_set({ SAVE, "x", a = "s" }, { RECORD, "x", a = "k", b = large })[1])
+    assert.equal("0", server:sql "select sum(temp_blks_written) from pg_stat_statements")
+  end)
+
   it("frees the rows of a closed session in pages, past those that are locked or fail", function()
     local b = database_session.open(db)
     local close = { CLOSE, n = b.id, m = -1 }

@@ -131,10 +131,13 @@ create or replace function phub.apply(h bigint, me bigint, kinds bigint[], ids b
 declare
   outcomes bytea := decode(repeat('00', cardinality(kinds)), 'hex');
   ordered int[] := '{1}';
+  -- Sets copy their values several times, and beyond work_mem to temporary files.
+  suits_sets constant boolean := cardinality(kinds) >= 16
+    and pg_column_size(a_bytes) < 1000000 - pg_column_size(b_bytes);
   saves record;
   i int;
 begin
-  if cardinality(kinds) < 16 or 14 = any (kinds) or not kinds && '{6, 17}' then
+  if not suits_sets or 14 = any (kinds) or not kinds && '{6, 17}' then
     if cardinality(ids) <> 1 then
       ordered := array(select n from unnest(ids) with ordinality u(id, n) order by id, n);
     end if;
