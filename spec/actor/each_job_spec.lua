@@ -41,10 +41,12 @@ end
 describe("a job of phub each", function()
   after_each(function() folders.remove() end)
 
-  it("resumes without its ids in memory, and also after its list was shortened", function()
+  it("resumes without its ids in memory, and also after its list was edited", function()
     phub.run(function()
       local path = interrupted_job(folders.new())
       assert.is_true(resume(path) < 20)
+      folders.write(path, (folders.read(path):gsub("(\nactor [^\n]*)(.-)\nactors", "%2%1\nactors", 1)))
+      resume(path)
       folders.write(path, (folders.read(path):gsub("\nactor [^\n]*", "", 1):gsub("actors 20000", "actors 19999")))
       resume(path)
     end)

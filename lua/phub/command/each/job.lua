@@ -1,7 +1,7 @@
 -- The file from which `phub each` resumes: the plan, which is written at once, and then a line for each outcome.
 --
 -- Lost outcomes do no harm, since their requests are safe to repeat. Each line ends with a full stop, which shows that
--- the line is whole. An outcome names its actor by id and by position, as in 17/2000, so reading the file keeps no ids.
+-- the line is whole. An outcome names its actor by id and by POSITION/CHECKSUM, so reading the file keeps no ids.
 local core = require "phub.core"
 local progress = require "phub.command.each.progress"
 local task = require "phub.find.task"
@@ -25,6 +25,7 @@ local jobs = {}
 ---@field erases? boolean  its line replaces that of a deletion, so 0.5.0 refuses the file
 ---@field counts table<string, integer>  `total`, `open`, and those of the final outcomes
 ---@field progress phub.each.progress  of earlier commands
+---@field checksum? integer  of the ids in their order, once the file has them
 ---@field path string
 ---@field file? file*
 
@@ -76,13 +77,17 @@ function jobs.open(job)
   return problem or append(job, "\n") -- ends a line that was cut off
 end
 
+local function extend_checksum(checksum, id) return ((">I4"):unpack(core.digest("sha256", checksum .. " " .. id))) end
+
 local function write_plan(target, job, list)
   local lines = { FIRST_LINE .. "\n", line_of("key", job.key, job.time) }
   local cluster = assert(job.cluster)
   table.insert(lines, line_of("cluster", cluster.id or NONE, cluster.location or NONE, table.unpack(cluster.nodes)))
   local deletion = job.erases and "erase" or "delete"
   table.insert(lines, job.call and line_of("call", table.unpack(job.call)) or line_of(deletion))
+  job.checksum = 0
   for item in list:items() do
+    job.checksum = extend_checksum(job.checksum, item.id)
     table.insert(lines, line_of("actor", item.id, item.life))
     if #lines == LINES_PER_WRITE then
       local problem = append(target, table.concat(lines))
@@ -118,7 +123,7 @@ end
 ---@return string? problem
 function jobs.record(job, item, outcome)
   if outcome == "failed" then item.failures = item.failures + 1 else count(job, outcome) end
-  return append(job, line_of(outcome, item.id, item.failures, item.number .. "/" .. job.counts.total))
+  return append(job, line_of(outcome, item.id, item.failures, item.number .. "/" .. job.checksum))
 end
 
 -- Several processes may share the iterator.
@@ -152,21 +157,23 @@ local function cluster_of(words)
   return { id = optional(words[1]), location = optional(words[2]), nodes = { table.unpack(words, 3) } }
 end
 
--- Positions do not hold in a list that somebody has shortened.
-local function actor_of(words, total)
+-- Positions do not hold in a list that somebody has edited.
+local function actor_of(words, checksum)
   local number, of = (words[4] or ""):match "^(%d+)/(%d+)$"
-  return of and tonumber(of) == total and math.tointeger(number) or words[2]
+  return of and tonumber(of) == checksum and math.tointeger(number) or words[2]
 end
 
 local function parse(path, file)
   local plan, total, outcomes, pace = {}, 0, progress.new(), task.pacer()
+  local checksum = 0
   for line in file:lines() do
     local words = words_of(line)
     local kind, id = words[1], words[2]
     if kind == "actor" and id then
       total = total + 1
+      checksum = extend_checksum(checksum, id)
     elseif OUTCOMES[kind] and id then
-      outcomes:add(actor_of(words, total), kind, math.tointeger(words[3] or 0) or 0)
+      outcomes:add(actor_of(words, checksum), kind, math.tointeger(words[3] or 0) or 0)
     elseif kind then
       plan[kind] = { table.unpack(words, 2) }
     end
@@ -177,6 +184,7 @@ local function parse(path, file)
   if not (time and has_all_items and (plan.call or plan.delete or plan.erase)) then return nil end
   local job = jobs.new(path, plan.key[1], plan.call, total)
   job.time = time
+  job.checksum = checksum
   job.erases = plan.erase ~= nil
   job.cluster = plan.cluster and cluster_of(plan.cluster)
   job.progress = outcomes
