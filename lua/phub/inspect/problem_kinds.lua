@@ -9,7 +9,7 @@ local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
 local readiness = require "phub.hub.readiness"
 local resources = require "phub.inspect.resources"
-local zone = require "phub.peer.zone"
+local zone_problems = require "phub.inspect.zone_problems"
 
 ---@class phub.problem.facts : phub.hub_stats
 ---@field is_first_hub boolean  this hub reports the problems of the whole OS process
@@ -110,18 +110,6 @@ end
 ---@param facts phub.problem.facts
 ---@return boolean
 local function has_lost_database(facts) return select(2, core.hub_database(facts.hub)) == true end
-
----@param report fun(finding: phub.problem.finding)
----@param zones phub.zone_stats
-local function report_same_zone(report, zones)
-  local n = zones.same_zone_states
-  if n > 0 then report { text = counted(n, "state has", "states have") .. " both copies in one zone", count = n } end
-end
-
---- True if the other zones are no majority, even when all their nodes run.
----@param zones phub.zone_stats
----@return boolean
-local function is_dominant(zones) return zones.voters - zones.own_voters < zones.majority end
 
 ---@type phub.problem.kind[]
 return {
@@ -265,42 +253,10 @@ return {
       if n > 0 then report { text = counted(n, "state has", "states have") .. " only one copy", count = n } end
     end,
   },
-  {
-    name = "zone_repair", severity = "warning", is_shared = true,
-    advice = "Wait until the replicas have moved. If this lasts, start absent nodes and repair failing disks.",
-    find = function(facts, report)
-      if facts.zones and facts.zones.is_strict then report_same_zone(report, facts.zones) end
-    end,
-  },
-  {
-    name = "same_zone", severity = "warning", is_shared = true, allows_stop = true,
-    advice = "The replicas move when another zone has a healthy node that is not drained.",
-    find = function(facts, report)
-      if facts.zones and not facts.zones.is_strict then report_same_zone(report, facts.zones) end
-    end,
-  },
-  {
-    name = "zone_majority", severity = "warning", allows_stop = true,
-    advice = "Use at least three zones, each with fewer than half of the nodes.",
-    find = function(facts, report)
-      local zones = facts.zones
-      if not zones or not zone.name or not is_dominant(zones) then return end
-      report { text = ("would lose its majority with zone %s, which has %d of the %d voters"):format(
-        zone.name, zones.own_voters, zones.voters) }
-    end,
-  },
-  {
-    name = "zone_needed", severity = "warning",
-    advice = "Start each absent node. If one is gone for good, run `phub forget NODE` and lower the cluster size.",
-    find = function(facts, report)
-      local zones = facts.zones
-      if not zones or not zone.name or is_dominant(zones) or facts.partitioned then return end
-      local needed = math.max(zones.majority, zones.quorum)
-      if zones.present_elsewhere >= needed then return end
-      report { text = ("would lose its majority with zone %s: it needs %d nodes, and other zones run %d"):format(
-        zone.name, needed, zones.present_elsewhere) }
-    end,
-  },
+  zone_problems.zone_repair,
+  zone_problems.same_zone,
+  zone_problems.zone_majority,
+  zone_problems.zone_needed,
   {
     name = "keys_refused", severity = "critical", allows_stop = true,
     advice = SHORTEN_KEYS,
