@@ -1,5 +1,6 @@
 -- Times and durations, as operators type and read them. All numbers are milliseconds.
 local days_since_1970 = require "phub.http.dates".days_since_1970
+local zones = require "phub.cron.zones"
 
 local times = {}
 
@@ -13,6 +14,7 @@ local DAYS_AGO = { [""] = 0, today = 0, yesterday = 1 }
 local IS_UTC = { z = true, utc = true, gmt = true }
 local EXPECTED = 'a time such as 14:04, "yesterday 14:04:30", "2026-03-02 14:04", 2026-03-02T14:04:00+01:00 or ' ..
   '"10m ago" expected'
+local GIVE_OFFSET = "write an offset, as in 14:04+01:00, or set TZ to an installed zone such as Europe/Berlin"
 
 --- Reads "90s", "1h30m" or "10 minutes". "6M" is refused, since it may mean months.
 ---@param text string
@@ -96,11 +98,24 @@ local function read_day(text, shown_now)
   return midnight and date("!%Y-%m-%d", midnight) == text and midnight or nil
 end
 
+--- The C library takes a zone that it cannot find for UTC.
+---@param time integer
+---@return boolean
+local function is_local_zone_unknown(time)
+  local name = (os.getenv "TZ" or ""):match "^:?(%a[%a/_-]*)$"
+  if not name or IS_UTC[name:lower():match "%a*$"] or local_offset(time) ~= 0 then return false end
+  local offset_at = zones.open(name)
+  return not offset_at or offset_at(time // SECOND) ~= 0
+end
+
 ---@param shown integer  by local clocks
 ---@param zone string  "", or the local zone's abbreviation
 ---@return integer?
 ---@return string? problem
 local function from_local(shown, zone)
+  if is_local_zone_unknown(shown) then
+    return nil, ("this host does not know the zone TZ=%s: %s"):format(os.getenv "TZ", GIVE_OFFSET)
+  end
   local found = {}
   for _, side in ipairs { -DAY, DAY } do
     local time = shown - local_offset(shown + side)
@@ -112,7 +127,19 @@ local function from_local(shown, zone)
       :format(times.label(found[1]), times.label(found[2]))
   end
   if found[1] then return found[1] end
-  return nil, zone == "" and "this local time does not exist, because the clocks were set forward" or EXPECTED
+  if zone == "" then return nil, "this local time does not exist, because the clocks were set forward" end
+  if not zone:find "^%a" then return nil, EXPECTED end
+  return nil, ("%q is not the local zone's abbreviation at that time: %s"):format(zone, GIVE_OFFSET)
+end
+
+--- Rewrites "2 P.M. yesterday" as "yesterday 2:00pm", and "2026/03/02 at 14:04" as "2026-03-02 14:04".
+---@param text string
+---@return string
+local function normalize(text)
+  text = text:lower():gsub("([ap])%.m%.?", "%1m"):gsub(" at ", " "):gsub("^(%d+)/(%d+)/", "%1-%2-")
+  text = text:gsub("%f[%d:.,](%d%d?) *([ap]m)", "%1:00%2")
+  local clock, day = text:match "^(.*) (%a+)$"
+  return DAYS_AGO[day] and day .. " " .. clock or text
 end
 
 ---@param text string
@@ -124,7 +151,7 @@ function times.parse(text, now)
   if text == "now" then return now end
   local age = times.duration(text:match "^(.*) ago$" or "")
   if age then return now - age end
-  local day, rest = text:lower():match "^(.-)[t ]*%f[%d](%d%d?:.*)$"
+  local day, rest = normalize(text):match "^(.-)[t ]*%f[%d](%d%d?:.*)$"
   local clock, zone = read_clock(rest or "")
   if not clock or not zone then return nil, EXPECTED end
   local offset = read_offset(zone)
