@@ -29,8 +29,8 @@ local function check_cluster(addition, last)
   end
   local cluster = last.position.cluster
   if addition.starts_timeline or cluster == summary.cluster or cluster == 0 then return nil end
-  return ("%s is an archive of another cluster. If this one replaces it, as after a restore, run once: " ..
-    "phub backup --archive %s --new-timeline"):format(directory, directory)
+  return ("%s is an archive of another cluster. If this one replaces it, as after a restore, stop any archiver " ..
+    "and run once: phub backup --archive %s --new-timeline"):format(directory, directory)
 end
 
 ---@param addition phub.archive.addition

@@ -16,7 +16,7 @@ local take = require "phub.command.backup_take"
 local times = require "phub.command.archive.times"
 
 local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000, 10000
-local SKEW_MS = 5000
+local SKEW_MS, ROUNDING_MS = 5000, 2
 local SLOW_DISK_FACTOR = 4
 
 local NEEDS_UPGRADE = "%s runs phub 0.5.0, which cannot identify its database: upgrade it, or ask another with --at"
@@ -30,6 +30,7 @@ local NEEDS_UPGRADE = "%s runs phub 0.5.0, which cannot identify its database: u
 ---@field keep_ms? integer
 ---@field starts_timeline? boolean
 ---@field skew integer  by at least this much, the node's clock is ahead of this host's
+---@field skew_margin integer  and by at most this much more
 ---@field switches integer  to another node, so far
 ---@field newest? phub.archive.point  that this archiver has added
 ---@field needs_hub? boolean  several have a storage, and none is chosen
@@ -45,8 +46,10 @@ function Archiver:connect()
   if not link and self.members[1] then link = links.open(table.concat(self.members, ",")) end
   if not link then return core.error("noconnection", problem) end
   self.link = link
+  local asked = core.now()
   local hubs, err = link:ask { "backup", "hubs" }
   if not hubs then return err end
+  self.skew_margin = math.ceil(core.now() - asked) + ROUNDING_MS
   self.skew = 0
   local stored = 0
   for id, status in pairs(hubs) do
@@ -126,7 +129,7 @@ function Archiver:add_to(archive)
   local summary, err = take.draft(self.link, options, workspace)
   if not summary then return nil, err end
   if not summary.cluster then return nil, core.error("not_supported", NEEDS_UPGRADE:format(summary.plan.nodes[1])) end
-  summary.time = summary.time + math.max(self.skew, 0)
+  if self.skew > 0 then summary.time = summary.time + self.skew + self.skew_margin end
   self:check_clocks()
   local first_kept = not summary.gaps and self:first_kept(archive, summary.time) or nil
   local point, failure = append { archive = archive, workspace = workspace, summary = summary, keep_ms = self.keep_ms,
@@ -245,7 +248,7 @@ return function(given, link, timeout_ms)
   local self = setmetatable({
     given = given, link = link, members = {}, folder = folder, timeout_ms = given.every and 0 or timeout_ms,
     keep_ms = given.keep and times.duration(given.keep), starts_timeline = given["new-timeline"], skew = 0,
-    switches = 0,
+    skew_margin = 0, switches = 0,
   }, Archiver)
   local summary, err
   if given.every then
