@@ -126,6 +126,23 @@ describe("phub backup --archive", function()
     assert.equal(20, rows "a")
   end)
 
+  it("is sorted in the new directory if TMPDIR is too small", function()
+    local problem = require "spec.support.network".missing() -- a mount namespace needs the same rights
+    if problem then return pending(problem) end
+    serve(folders.new())
+    for i = 1, 3 do fill(i, 1100) end
+    take()
+    local storage = folders.new() .. "/new"
+    local mount = 'LD_PRELOAD= mount -t tmpfs -o size=64k none "$0" && TMPDIR="$0" exec "$@"'
+    local within = { "unshare", "-m", "sh", "-c", mount, folders.new() }
+    local process = gateway.phub({ "restore", dir, "--storage", storage }, { within = within })
+    assert.equal(0, process:wait(MS).code, process.errors)
+    assert.matches("TMPDIR", process.errors)
+    assert.same({ "hub.db", "lock" }, folders.names(storage))
+    serve(storage)
+    assert.equal(1100, rows(3))
+  end)
+
   it("has a format 2 that is still read", function()
     local storage = folders.new()
     phub(0, "restore", "spec/support/backup-2", "--storage", storage)

@@ -116,6 +116,33 @@ describe("an archive", function()
     end)
   end
 
+  it("notices a cut file without reading its entries", function()
+    local file = path(add_all { 10 }[1])
+    local bytes = folders.read(file)
+    assert.equal("h", backup_file.skim(file).hub)
+    for length = 0, #bytes - 1 do
+      folders.write(file, bytes:sub(1, length))
+      assert.matches("cut off", select(2, backup_file.skim(file)))
+    end
+  end)
+
+  it("names a newer point that rclone or rsync has half copied", function()
+    local points = add_all { 10, 20 }
+    folders.write(path(points[2]) .. ".old.partial", "")
+    assert.equal("", problems() .. complaints)
+    os.remove(path(points[2]) .. ".old.partial")
+    os.remove(path(points[2]))
+    for _, name in ipairs { points[2].name .. ".1f2e.partial", points[2].name:gsub("/", "/.") .. ".Xy12ab" } do
+      folders.write(dir .. "/" .. name, "")
+      assert.equal("", problems())
+      assert.matches(name, complaints, 1, true)
+      complaints = ""
+      local _ <close> = assert(require "phub.command.backup_source".read(dir, {}))
+      assert.matches(name, complaints, 1, true)
+      os.remove(dir .. "/" .. name)
+    end
+  end)
+
   it("keeps a ruined child, also in a new base, until it is really deleted", function()
     add(10, { a = { k = "old" }, b = {} })
     add(20, { a = { k = "new" }, b = {} })
@@ -206,8 +233,28 @@ end)
 describe("the times of an archive", function()
   after_each(folders.remove)
 
+  local function check_in(zone, cases)
+    local script, words = folders.new() .. "/times.lua", {}
+    folders.write(script, [[
+      local times = require "phub.command.archive.times"
+      for _, text in ipairs(arg) do
+        local time, problem = times.parse(text, times.join(2026, 10, 26, 15, 0, 0, 0))
+        print(problem or times.label(time))
+      end]])
+    for i, case in ipairs(cases) do words[i] = ("%q"):format(case[1]) end
+    local _, lines = os_process.sh(("TZ=%s %s %s %s"):format(zone, require "luv".exepath(), script,
+      table.concat(words, " ")), 60000)
+    local next_line = lines:gmatch "[^\n]+"
+    for _, case in ipairs(cases) do assert.matches(case[2], next_line(), 1, true) end
+  end
+
   it("are read in the local zone, unless they are ambiguous", function()
-    local cases = {
+    check_in("Europe/Berlin", {
+      { "2pm", "2026-10-26T14:00:00.000+01:00" },
+      { "2026-10-20 12 am", "2026-10-20T00:00:00.000+02:00" },
+      { "Yesterday at 2:04 p.m.", "2026-10-25T14:04:00.000+01:00" },
+      { "14:04 UTC yesterday", "2026-10-25T15:04:00.000+01:00" },
+      { "2026/10/20 14:04", "2026-10-20T14:04:00.000+02:00" },
       { "14:04", "2026-10-26T14:04:00.000+01:00" },
       { "2:04:30 PM", "2026-10-26T14:04:30.000+01:00" },
       { "yesterday 1:00", "2026-10-25T01:00:00.000+02:00" },
@@ -217,20 +264,14 @@ describe("the times of an archive", function()
       { "1h 30 minutes ago", "2026-10-26T14:30:00.000+01:00" },
       { "2026-10-25 02:30", "ambiguous" }, { "2026-03-29 02:30", "does not exist" }, { "16:01", "future" },
       { "2026-02-30 10:00", "expected" }, { "24:00", "expected" }, { "2026-01-01", "expected" },
-      { "14:04 EST", "expected" }, { "10m", "expected" }, { "14:045", "expected" },
-    }
-    local script, words = folders.new() .. "/times.lua", {}
-    folders.write(script, [[
-      local times = require "phub.command.archive.times"
-      for _, text in ipairs(arg) do
-        local time, problem = times.parse(text, times.join(2026, 10, 26, 15, 0, 0, 0))
-        print(problem or times.label(time))
-      end]])
-    for i, case in ipairs(cases) do words[i] = ("%q"):format(case[1]) end
-    local _, lines = os_process.sh(("TZ=Europe/Berlin %s %s %s"):format(require "luv".exepath(), script,
-      table.concat(words, " ")), 60000)
-    local next_line = lines:gmatch "[^\n]+"
-    for _, case in ipairs(cases) do assert.matches(case[2], next_line(), 1, true) end
+      { "14:04 EST", "not the local zone" }, { "10m", "expected" }, { "14:045", "expected" },
+    })
+  end)
+
+  it("are not read as UTC if TZ names an unknown zone", function()
+    check_in("Europe/Berln", { { "14:04", "TZ=Europe/Berln" }, { "14:04Z", "T14:04" }, { "1h ago", "T14:00" } })
+    check_in("Europe/London", { { "14:04", "T14:04:00.000Z" } })
+    check_in("CET-1", { { "14:04", "T14:04:00.000+01:00" } })
   end)
 
   it("are durations only with a clear unit", function()

@@ -238,6 +238,23 @@ local function read_all(reader, each)
     gaps = gaps, identity = ((">i8"):unpack(reader.previous)) }
 end
 
+---@param reader phub.backup.reader
+---@return phub.backup.header?
+---@return string? problem
+local function skip_entries(reader)
+  local header, problem = read_header(reader)
+  if not header then return nil, problem end
+  repeat
+    local prefix = reader.file:read(LENGTH_BYTES) or ""
+    if #prefix < LENGTH_BYTES then return nil, "the file is cut off or damaged" end
+    local length = (">I4"):unpack(prefix)
+    reader.file:seek("cur", length)
+    reader.previous = reader.file:read(DIGEST_BYTES) or ""
+  until length == 0
+  local trailer, failure = read_block(reader)
+  return trailer and header, failure
+end
+
 ---@param path string
 ---@param read fun(reader: phub.backup.reader, ...): any, string?
 ---@return any
@@ -253,6 +270,12 @@ end
 ---@return phub.backup.header?
 ---@return string? problem
 function backup_file.header(path) return with_reader(path, read_header) end
+
+--- Also checks that the file has its end, but reads no entries.
+---@param path string
+---@return phub.backup.header?
+---@return string? problem
+function backup_file.skim(path) return with_reader(path, skip_entries) end
 
 --- Checks the whole file in constant memory. It may hold only differences.
 ---@param path string

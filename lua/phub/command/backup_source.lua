@@ -58,6 +58,7 @@ end
 local function scan_point(path, given, each)
   local archive, problem = catalog.read(path)
   if not archive then return nil, problem end
+  archive:warn_of_unfinished_copy()
   local time = given.time and assert(times.parse(given.time, core.wall()))
   local point, objection = choose(archive, time, given.timeline and math.tointeger(given.timeline))
   if not point then return nil, objection end
@@ -86,9 +87,9 @@ end
 ---@param path string
 ---@param given table
 ---@param only? table<string, any>
+---@param sorter any
 ---@return phub.backup.sorted
-local function read(path, given, only)
-  local sorter = core.entries_sorter()
+local function read(path, given, only, sorter)
   local progress = backup_session.progress("reading " .. path)
   local function add_if_wanted(kind, id, a, b, n)
     if only and only[id] then sorter:add(backup_file.ENTRY:pack(kind, n, id, a, b)) end
@@ -109,12 +110,26 @@ end
 ---@param path string
 ---@param given table  with --time and --timeline, which are checked
 ---@param only? table<string, any>  the ids of the wanted children
+---@param directory? string  for temporary files, instead of TMPDIR
 ---@return phub.backup.sorted?
 ---@return string? problem
-function sources.read(path, given, only)
-  local ok, result = pcall(read, path, given, only)
+function sources.read(path, given, only, directory)
+  local sorter
+  local ok, result = pcall(function()
+    sorter = core.entries_sorter(directory)
+    return read(path, given, only, sorter)
+  end)
   if ok then return result end
+  if sorter then sorter:__close() end
   return nil, tostring(result)
+end
+
+--- True if the temporary files have failed, and the source is no pipe.
+---@param path string
+---@param problem string
+---@return boolean
+function sources.can_sort_elsewhere(path, problem)
+  return problem:find "^the temporary files in " ~= nil and core.real_path(path) ~= nil
 end
 
 --- Finds mistakes in --time and --timeline.

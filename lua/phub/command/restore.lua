@@ -125,6 +125,23 @@ end
 
 -- ---- the command ---------------------------------------------------------------------------------
 
+--- In a container, the new directory may be on the only volume that has room.
+---@param given table
+---@return phub.backup.sorted?
+---@return string? problem
+local function read_source(given)
+  local source, problem = sources.read(given[1], given)
+  if not problem or not sources.can_sort_elsewhere(given[1], problem) then return source, problem end
+  local checked = { hub_id = "restore", runs_children = true }
+  require "phub.hub.storage".configure(checked, given.storage)
+  local path = checked.storage_path
+  if not path or core.real_path(path .. "/hub.db") or not core.make_storage_directory(path) then
+    return nil, problem .. ". Set TMPDIR to a directory with room for three times the backup"
+  end
+  out.complain(("%s; sorting in %s instead"):format(problem, path))
+  return sources.read(given[1], given, nil, path)
+end
+
 ---@param given table
 ---@return integer
 local function run(given)
@@ -132,7 +149,7 @@ local function run(given)
   if given.only then return phub.run(function() return require "phub.command.restore_actors"(given) end) end
   if given.storage == "" then return command.misused "--storage: a directory or a PostgreSQL URL expected" end
   if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
-  local source <close>, problem = sources.read(given[1], given)
+  local source <close>, problem = read_source(given)
   if not source then
     out.complain(assert(problem))
     return command.NO

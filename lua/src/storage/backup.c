@@ -314,13 +314,13 @@ static int push_names(lua_State *L) {
     errno = 0;
     const struct dirent *e = readdir(dir);
     if (!e) return errno ? luaL_fileresult(L, 0, NULL) : 1;
-    if (*e->d_name == '.') continue;
+    if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..")) continue;
     lua_pushstring(L, e->d_name);
     lua_rawseti(L, -2, ++count);
   }
 }
 
-/* list_directory(path) -> the names that begin with no dot, or nil, message */
+/* list_directory(path) -> the names except "." and "..", or nil, message */
 static int list_directory(lua_State *L) {
   DIR *dir = opendir(luaL_checkstring(L, 1));
   if (!dir) return luaL_fileresult(L, 0, NULL);

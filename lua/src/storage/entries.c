@@ -100,7 +100,9 @@ static sorter *check_sorter(lua_State *L) {
 }
 
 static int raise_sql_error(lua_State *L, int code) {
-  lua_pushfstring(L, "the temporary files in TMPDIR (default: /var/tmp): %s", sqlite3_errstr(code));
+  const char *place =
+      sqlite3_temp_directory ? sqlite3_temp_directory : "TMPDIR (default: /var/tmp)";
+  lua_pushfstring(L, "the temporary files in %s: %s", place, sqlite3_errstr(code));
   return lua_error(L);
 }
 
@@ -160,7 +162,8 @@ static int sorter_rewind(lua_State *L) {
   return 0;
 }
 
-/* entries_sorter() -> a sorter. Its methods raise if the disk fails. */
+/* entries_sorter([directory]) -> a sorter. Its methods raise if the disk fails.
+ * The directory replaces TMPDIR for all of SQLite, so no other connection may be open then. */
 static int entries_sorter(lua_State *L) {
   static const luaL_Reg methods[] = {{"add", sorter_add},       {"read", sorter_read},
                                      {"rewind", sorter_rewind}, {"__close", sorter_close},
@@ -169,6 +172,11 @@ static int entries_sorter(lua_State *L) {
                                "CREATE TABLE entries (id, rank, key, bytes)";
   static const char insert[] = "INSERT INTO entries VALUES (?, ?, ?, ?)";
   static const char select[] = "SELECT bytes FROM entries ORDER BY id, rank, key, rowid DESC";
+  const char *directory = luaL_optstring(L, 1, NULL);
+  if (directory) {
+    sqlite3_free(sqlite3_temp_directory);
+    sqlite3_temp_directory = sqlite3_mprintf("%s", directory);
+  }
   sorter *s = push_object(L, sizeof *s, SORTER, methods);
   ph_buf_init(&s->last, lph_env(lph_get(L)));
   int code = sqlite3_open_v2("", &s->sql, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);

@@ -1,6 +1,7 @@
 -- The points of an archive. There is no index: the names of the files order them, and each names the one before it.
 local backup_file = require "phub.command.backup_file"
 local core = require "phub.core"
+local out = require "phub.command.print"
 local times = require "phub.command.archive.times"
 
 local catalog = {}
@@ -40,6 +41,7 @@ end
 ---@field directory string
 ---@field points phub.archive.point[]  oldest first
 ---@field by_name table<string, phub.archive.point>
+---@field other_files string[]  in the directories of the timelines
 local Archive = {}
 Archive.__index = Archive
 
@@ -55,12 +57,13 @@ local function precedes(a, b)
   return a.name < b.name
 end
 
---- Ignores other files, such as the temporary ones of a program that copies the archive.
+--- Other files are no error, since a program that copies the archive makes temporary ones.
 ---@param directory string
 ---@return phub.archive?
 ---@return string? problem
 function catalog.read(directory)
   local self = setmetatable({ directory = directory:match "^(.+)/$" or directory, points = {}, by_name = {} }, Archive)
+  self.other_files = {}
   local folders, problem = core.list_directory(directory)
   if not folders then return nil, ("%s: %s"):format(directory, problem) end
   for _, folder in ipairs(folders) do
@@ -72,6 +75,8 @@ function catalog.read(directory)
       if point then
         table.insert(self.points, point)
         self.by_name[point.name] = point
+      else
+        table.insert(self.other_files, folder .. "/" .. name)
       end
     end
   end
@@ -97,6 +102,22 @@ end
 ---@return phub.backup.header?
 ---@return string? problem
 function Archive:header(point) return self:check_name(point, backup_file.header(self:path(point.name))) end
+
+---@param point phub.archive.point
+---@return phub.backup.header?
+---@return string? problem
+function Archive:skim(point) return self:check_name(point, backup_file.skim(self:path(point.name))) end
+
+--- No other file tells of the newest point, so its temporary file is the only sign of an unfinished copy.
+function Archive:warn_of_unfinished_copy()
+  local newest = self.points[#self.points]
+  for _, name in ipairs(self.other_files) do
+    local number = tonumber(name:match "/%.?(%d+)%-[%dT.]+Z%-")
+    if number and number > (newest and newest.number or 0) then
+      return out.complain(self:path(name) .. ": a newer point has not been copied completely, and is left out")
+    end
+  end
+end
 
 ---@return phub.backup.header?  the newest that can be read
 function Archive:last_header()

@@ -27,7 +27,7 @@ end
 ---@param given table
 ---@return integer
 local function list(given)
-  local found, failure = survey(given[2], function(archive, point) return archive:header(point) end)
+  local found, failure = survey(given[2], function(archive, point) return archive:skim(point) end)
   if not found then
     out.complain(assert(failure))
     return command.NO
@@ -55,6 +55,9 @@ local function retire(given)
   local link, problem = require "phub.command.link".open(given.at)
   if not link then return command.failed(core.error("noconnection", problem)) end
   local _, err = link:ask { "expect_point", given.hub or false, 0 }
+  if err and err.code == "not_supported" then
+    err = core.error(err.code, link.node .. " runs phub 0.5.0: ask an upgraded node with --at")
+  end
   if err then return command.failed(err) end
   if given.json then out.json { retired = true } else out.line "the reachable nodes expect no further point" end
   return command.DONE
@@ -63,7 +66,7 @@ end
 return {
   summary = "lists the points of an archive of phub backup",
   notes = [[
-`phub archive list DIR` reads only the beginning of each file; `phub verify DIR` checks all of it.
+`phub archive list DIR` reads only both ends of each file; `phub verify DIR` checks all of it.
 `phub archive retire` ends the problem late_archive, after you have stopped an archiver for good.]],
   arguments = "list DIR | retire",
   least = 1,

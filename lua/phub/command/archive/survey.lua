@@ -53,6 +53,7 @@ end
 local function survey(directory, read)
   local archive, failure = catalog.read(directory)
   if not archive then return nil, failure end
+  archive:warn_of_unfinished_copy()
   if not archive.points[1] then return nil, directory .. " has no point of an archive" end
   local last = archive:last_header()
   local first_kept = last and last.position.first_kept or 1
