@@ -11,20 +11,16 @@
 
 #include "hub/members/ack.h"
 
-typedef enum ph_job_class {                 /* by rising urgency */
-                            PH_JOB_CLEANUP, /* frees memory, or deletes a cache */
-                            PH_JOB_MOVE, /* a sleeper's claim, while both of its copies are safe */
-                            PH_JOB_REPAIR, /* any other claim of a sleeper, and the copy that
-                                              follows a claim */
-                            PH_JOB_COPY,   /* a step of a transfer that an awake child may depend on
-                                            */
-                            PH_JOB_UNHURRIED, /* a first write, delayed so that it can share the
-                                                 commit of a first call */
-                            PH_JOB_SOUGHT, /* by promotion: a find or a due timer waits, perhaps for
-                                              thousands */
-                            PH_JOB_AWAITED, /* by promotion: a request waits for this very job,
-                                               which is never queued */
-                            PH_JOB_CLASSES
+/* By rising urgency. */
+typedef enum ph_job_class {
+  PH_JOB_CLEANUP,   /* frees memory, or deletes a cache */
+  PH_JOB_MOVE,      /* a sleeper's claim, while both of its copies are safe */
+  PH_JOB_REPAIR,    /* any other claim of a sleeper, and the copy that follows a claim */
+  PH_JOB_COPY,      /* a step of a transfer that an awake child may depend on */
+  PH_JOB_UNHURRIED, /* a first write, delayed so that it can share the commit of a first call */
+  PH_JOB_SOUGHT,    /* by promotion: a find or a due timer waits, perhaps for thousands */
+  PH_JOB_AWAITED,   /* by promotion: a request waits for this very job, which is never queued */
+  PH_JOB_CLASSES
 } ph_job_class;
 
 typedef enum ph_job_need {

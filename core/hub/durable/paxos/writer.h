@@ -31,12 +31,11 @@ typedef enum ph_next_write {
   PH_NEXT_WHOLE
 } ph_next_write;
 
-typedef enum ph_retirement { /* of the lower claims */
-                             PH_RETIREMENT_NONE,
-                             PH_RETIREMENT_DUE, /* the others are yet to hear that this claim is
-                                                   committed */
-                             PH_RETIREMENT_SENT /* they will when the write under way is committed
-                                                 */
+/* Of the lower claims. */
+typedef enum ph_retirement {
+  PH_RETIREMENT_NONE,
+  PH_RETIREMENT_DUE, /* the others are yet to hear that this claim is committed */
+  PH_RETIREMENT_SENT /* they will when the write under way is committed */
 } ph_retirement;
 
 /* What a claim has found of damaged copies. */
