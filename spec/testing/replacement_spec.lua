@@ -41,7 +41,7 @@ describe("two nodes with new disks", function()
     end)
   end)
 
-  it("replace them although the survivor has not noticed their crashes yet", function()
+  local function replace_unnoticed(before_healing)
     local file = folders.new() .. "/app.lua"
     folders.write(file, PROGRAM)
     testing.seeds(2, function()
@@ -54,9 +54,21 @@ describe("two nodes with new disks", function()
       end
       for _, node in ipairs { 3, 1 } do cluster[node]:start() end
       cluster:sleep(1000)
+      if before_healing then before_healing(cluster) end
       cluster:heal()
       cluster:sleep(60000)
       cluster[1]:run(add_to_all)
+    end)
+  end
+
+  it("replace them although the survivor has not noticed their crashes yet", function()
+    replace_unnoticed()
+  end)
+
+  it("replace them although one restarts before it meets the survivor", function()
+    replace_unnoticed(function(cluster)
+      cluster[3]:kill()
+      cluster[3]:start()
     end)
   end)
 

@@ -115,9 +115,8 @@ void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
 /* A new member may get the roster through another new one, before it meets a node that knows the
  * storage which had its name. bury_predecessors would then take it for an old member. */
 static bool is_own_predecessor(const ph_hub *h, const ph_peer *p) {
-  const ph_peers *all = &h->durable.peers;
-  bool is_joining = !h->durable.roster.number || (all->is_newcomer && !all->self->voter);
-  return is_joining && !p->member && strcmp(p->name, all->self->name) == 0;
+  bool is_joining = !h->durable.roster.number || h->durable.founding.is_newcomer;
+  return is_joining && !p->member && strcmp(p->name, h->durable.peers.self->name) == 0;
 }
 
 static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64_t flags) {

@@ -47,6 +47,7 @@ typedef struct ph_founding {
   bool is_wanted;       /* see ph_hub_want_cluster */
   bool is_fork;         /* founded again by a node that knows the children: its states can merge */
   bool hasty;           /* it was founded although nodes that `join` names were missing */
+  bool is_newcomer;     /* it got its first roster from another node, and has been in none yet */
   uint8_t greets;       /* ph_greeting */
   uint64_t flags;       /* the part of the status that is about founding */
   uint64_t wanted_at;   /* since when founding is wanted, ns; 0: it is not */

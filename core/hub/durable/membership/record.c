@@ -4,20 +4,21 @@
 
 enum { CLUSTER_FIELDS = 9 + PH_VOTE_FIELDS };
 enum { RESTORE_SHIFT = 8, RESTORE_MASK = 3 }; /* the ph_restore_step among these flags: */
-enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16 };
+enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16, NEWCOMER = 32 };
 
 static void pack_cluster(const ph_hub *h, ph_buf *b) {
   const ph_durable *d = &h->durable;
   const ph_cluster_state *cluster = &d->cluster;
   const ph_founding *c = &d->founding;
   if (!cluster->id) return;
+  bool awaits_vote = c->is_newcomer && ph__roster_size(h) > 0;
   ph__stored_head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + 1 + PH_UPTIME_FIELDS);
   ph_w_uint(b, cluster->id);
   ph_w_uint(b, c->at);
   ph_w_uint(b, c->previous);
   ph_w_uint(b, (c->previous_lost ? PREVIOUS_LOST : 0) | (cluster->used ? USED : 0) |
                    (c->grown ? GROWN : 0) | (c->hasty ? HASTY : 0) |
-                   (d->cluster.is_closed ? CLOSED : 0) |
+                   (d->cluster.is_closed ? CLOSED : 0) | (awaits_vote ? NEWCOMER : 0) |
                    (unsigned)c->restore.step << RESTORE_SHIFT);
   ph_w_uint(b, d->registers.counter);
   ph_w_uint(b, d->roster.number);
@@ -78,6 +79,8 @@ static int read_cluster(ph_hub *h, ph_reader *r) {
   int err = ph__r_ids(r, &d->roster.members);
   if (!err) err = ph__r_vote(h, r, &d->roster.promised, &d->round.accepted, &d->round.value);
   if (!err) err = ph__r_peers(h, r);
+  c->is_newcomer =
+      flags & NEWCOMER; /* after the peers, since this node may have another name now */
   return err ? err : read_required_release(h, r);
 }
 
@@ -92,6 +95,7 @@ int ph__durable_loaded(ph_hub *h) {
     if (ph__identity_new(h, h->self.footing.storage)) return PH_ENOMEM;
     ph__peer_drop(h, fresh);
   }
+  if (ph__is_renamed(h)) h->durable.founding.is_newcomer = false;
   ph__caches_loaded(h);
   if (ph__damage_recover(h)) return PH_ENOMEM;
   ph__roster_mark_voters(h);

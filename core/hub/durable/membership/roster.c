@@ -42,6 +42,7 @@ void ph__roster_install(ph_hub *h, uint64_t number, uint64_t refounded, ph_buf *
   ph__fence_end(&r->stored);
   ph__transfer_enter(h, PH_TRANSFER_NONE, NULL);
   ph__roster_mark_voters(h);
+  if (h->durable.peers.self->voter) h->durable.founding.is_newcomer = false;
   ph__cluster_unstored(h);
   ph__membership_changed(h);
 }

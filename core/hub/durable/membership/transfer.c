@@ -234,7 +234,7 @@ static void finish(ph_hub *h, ph_peer *source, uint64_t refounded, ph_buf *membe
   if (kind < PH_TRANSFER_CATCH_UP) return;
   if (!h->durable.roster.number) {
     h->durable.founding.hasty = hasty;
-    h->durable.peers.is_newcomer = true;
+    h->durable.founding.is_newcomer = true;
   }
   ph__roster_install(h, roster, refounded, members);
   source->pull_due = true; /* claims that were made during the transfer were ignored here */

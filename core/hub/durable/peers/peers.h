@@ -108,7 +108,6 @@ typedef struct ph_peers {
   uint64_t generation;
   bool has_non_voter;  /* among the members, this node included */
   bool may_be_split;   /* a peer was lost, and not all lost ones have returned */
-  bool is_newcomer;    /* this run has got its first roster from another node */
   bool is_clone;       /* this node's storage is marked as a copy, and the hub is about to end */
   bool announces;      /* the status is to be sent although it has not changed */
   bool is_review_due;  /* the membership layer is to look at them in this turn */
