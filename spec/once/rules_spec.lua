@@ -649,7 +649,7 @@ describe("exactly_once", function()
     ["a shorter life"] = { "delivery.keys", "24 * HOUR", "22 * HOUR" },
     ["the wall clock"] = { "delivery.keys", "local now = proven_time(self)",
       "clock.now, clock.ends = clock.ends, clock.ends + clock.period local now = proven_time(self)" },
-    ["no expiry"] = { "delivery.keys", "self:put(instances.KEY .. key, nil)", "" },
+    ["no expiry"] = { "delivery.sweeps", "self:put(instances.KEY .. key, nil)", "" },
   }, function()
     local HOUR = 3600000
     local c <close> = start(function(code) -- as after a restart on a node whose clock is ahead
