@@ -255,6 +255,20 @@ describe("the end of a process", function()
     assert.same({ false, "after" }, order)
   end))
 
+  it("does not cut a <close> variable short at the end of a time slice", inside(function()
+    local is_closed = false
+    assert.equal("x", reason_of(function()
+      local _ <close> = setmetatable({}, { __close = function()
+        process.spawn(function() end) -- wants its turn
+        local stop = os.clock() + 0.1
+        repeat until os.clock() > stop
+        is_closed = true
+      end })
+      table.sort({ 2, 1 }, function() process.exit("x") end)
+    end))
+    assert.is_true(is_closed)
+  end))
+
   it("refuses a reason that cannot travel", inside(function()
     local reason = reason_of(function() process.exit { print } end)
     assert.equal("error", reason[1])

@@ -398,7 +398,9 @@ static void struck(lph_ctx *ctx, lua_State *L, lph_level *v, lua_Debug *ar) {
     disarm(ctx, v, true);
     return;
   }
-  if (!lph_may_stop(ctx, v)) {
+  /* An exiting process is never resumed, so its <close> variables get one stretch to finish. */
+  bool is_unwinding = !base->raises && lph_exiting(ctx);
+  if (is_unwinding || !lph_may_stop(ctx, v)) {
     ctx->loses = false;
     if (!relentless) disarm(ctx, v, true);
     if (wanted || relentless) in_stretch(ctx, L, v);
