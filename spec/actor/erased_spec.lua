@@ -28,6 +28,8 @@ local function serve(storage)
   Customer.drop = actor.delete
   function Customer:begin(task) self.task = actor.task(task, self.address) end
   function Customer:cancel() return actor.cancel_task(self.task) end
+  function Customer:last_task() return self.task end
+  function Customer.tasks.wait() phub.process.sleep(3600000) end
   function Customer.tasks.persist()
     while true do pcall(phub.process.sleep, 3600000) end
   end
@@ -46,6 +48,13 @@ local function call(key, method, ...)
   local ann = actor "customer"("ann", { key = key, key_lifetime = key and LIFETIME_MS, timeout = 60000 })
   local result, err = ann[method](ann, ...)
   return result or core.text(err.reason or err)
+end
+
+-- Leaves a task as the loss of its owner's last writes does: neither listed nor cancelled.
+local function begin_unlisted(task)
+  call(nil, "begin", task)
+  local message = { require "phub.actor.tasks.owner".ENDED, n = 1, task = call(nil, "last_task") }
+  _G.assert(core.hub_call("actors", "customer:ann", message))
 end
 
 local function move_often(count)
@@ -187,6 +196,30 @@ for kind, new_storage in pairs(STORAGES) do
         assert.is_false(is_stored())
       end)
     end
+
+    it("ends tasks that the owner has lost from its list", function()
+      node:run(call, nil, "move", MARK)
+      for _, task in ipairs { "wait", "crash", "spread" } do node:run(begin_unlisted, task) end
+      cluster:sleep(3000)
+      assert.equal(5, #node:run(hidden_actors.ids))
+      erase()
+      cluster:sleep(30000)
+      assert.same({}, node:run(hidden_actors.describe))
+      assert.is_false(is_stored())
+    end)
+
+    it("spares the tasks and items of a later life on a node that learns of it late", function()
+      node:run(call, nil, "move", "Walnut Way")
+      for _, task in ipairs { "wait", "spread" } do node:run(call, nil, "begin", task) end
+      cluster:sleep(3000)
+      local listed = node:run(hidden_actors.ids)
+      node:run(begin_unlisted, "wait")
+      cluster:sleep(3000)
+      node:run(function() require "phub.peer.ask".all({ "forget_erased", "actors", "customer:ann" }, 5000) end)
+      cluster:sleep(30000)
+      assert.equal(4, #listed)
+      assert.same(listed, node:run(hidden_actors.ids))
+    end)
 
     it("gives tasks that ignore the cancel five minutes, also after a restart", function()
       for _, restarts in ipairs { false, true } do

@@ -27,7 +27,7 @@ end
 ---@return true
 function erased.forget(hub_id, id)
   local directory = core.forget_erased(hub_id, id)
-  once.erase_cancelled_tasks(id)
+  once.erase_unlisted_tasks(id)
   recent_errors.forget(id)
   if directory then warn_of_damaged_files(hub_id, directory) end
   return true

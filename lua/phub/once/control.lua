@@ -176,12 +176,12 @@ function control.tasks(owner)
   return list
 end
 
---- Tells the tasks on this node that were cancelled earlier, which their owner no longer lists, that it is erased.
+--- Tells the tasks on this node that their owner is erased, if it no longer lists them: after a cancel or a loss.
 ---@param owner string
-function control.erase_cancelled_tasks(owner)
+function control.erase_unlisted_tasks(owner)
   each_busy(function(self)
-    local task = self.is_cancelled == true and self.host.describe_task(self.state)
-    if task and task.owner == owner then core.spawn(function() cancels.repeat_as_erased(self.hub, self.id) end) end
+    local task = self.host.describe_task(self.state)
+    if task and task.owner == owner then core.spawn(function() cancels.erase_if_unlisted(self, task) end) end
   end)
 end
 

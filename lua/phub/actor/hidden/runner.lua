@@ -21,6 +21,7 @@ local server = require "phub.actor.server"
 local runner = {}
 
 local MAX_RESULT_BYTES = 1 << 20
+local PROBE_MS = 60000
 
 ---@class phub.actor.item_outcome
 ---@field result? any
@@ -154,11 +155,23 @@ local function describe_task(instance)
   return job and { owner = jobs.owner_id(job), name = job.name, index = job.index }
 end
 
+---@return boolean?  nil: the owner has not answered
+local function is_orphan(instance)
+  local job = instance.data and instance.data.job
+  if not job then return false end
+  local message = messages.new(owner.PROBE)
+  message.task = job.task
+  local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, PROBE_MS)
+  if reply then return reply.cancelled == true end
+  if err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return true end
+  return nil
+end
+
 --- Declares the hidden type that runs the tasks of a program's type.
 ---@param def phub.actor.definition
 function runner.declare(def)
   hidden.declare(jobs.runner_type(def.name), Runner, { timer_discarded = timer_discarded,
-    describe_message = describe_message, place_of = place_of, describe_task = describe_task,
+    describe_message = describe_message, place_of = place_of, describe_task = describe_task, is_orphan = is_orphan,
     outlives_targets = true, run_began = run_began, code_digest = function() return code.digest(def) end })
 end
 

@@ -18,6 +18,9 @@ local owner = {}
 --- The method in a task's last message. No program's method has such a name.
 owner.ENDED = "phub.task_ended"
 
+--- The method in a message that only tests the fence. 0.5.0 does not know it.
+owner.PROBE = "phub.task_probe"
+
 local TASKS = "tasks" -- the group of records: the name of the function, by id
 local CANCELLED, DONE = { cancelled = true }, {}
 local DROPPED = "%s:%s starts the task %s and deletes its actor, so the task never runs. Delete the actor in a " ..
@@ -88,6 +91,7 @@ end
 ---@return table?
 function owner.intercept(instance, message)
   if not (instance.data and records.get(instance, TASKS, message.task)) then return CANCELLED end
+  if message[1] == owner.PROBE then return DONE end
   if message[1] ~= owner.ENDED then return nil end
   records.put(instance, TASKS, message.task, nil)
   return DONE

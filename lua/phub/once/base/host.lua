@@ -2,7 +2,7 @@
 -- default host, so no name in that module means anything here, except for the callbacks of gen_server.
 local hosts = {}
 
---- `state` is the state of the gen_server. None of these functions may wait.
+--- `state` is the state of the gen_server. Only `is_orphan` may wait.
 ---@class phub.once.host
 local DEFAULT = {}
 
@@ -35,6 +35,10 @@ DEFAULT.state_changed = nothing
 --- The ids of the children that are cancelled when the state ends.
 ---@type fun(): string[]
 DEFAULT.dependants = function() return {} end
+
+--- Asks whether the child's owner no longer has it among its dependants. nil: no answer. Runs in another process.
+---@type fun(state: any): boolean?
+DEFAULT.is_orphan = never
 
 --- The children whose reports an unanswered call waits for, by id. Each has the call that the server gets instead if
 --- that child is gone.

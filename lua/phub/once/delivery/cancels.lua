@@ -13,6 +13,7 @@ local cancels = {}
 
 local ASK_MS = 5000
 local CLEANUP_MS = 300000 -- for a task whose owner is erased
+local ITEM_DELAY_MS = 10000 -- the map should get its cancel first, or it would start the next item
 local POLL_MS = 1000
 local FENCED_CALLS = 3 -- a task that cleans up may well meet the fence twice
 local NO_BODY = values.pack(nil, "message")
@@ -80,11 +81,17 @@ function cancels.unsent(self)
   return ids
 end
 
---- Cancels a child again, because its former owner is erased. Waits until the child has saved that.
----@param hub string
----@param id string
-function cancels.repeat_as_erased(hub, id)
-  while core.is_alive(hub) and not deliver(hub, id, ERASED, true) do core.sleep(POLL_MS) end
+--- Cancels a task whose owner is erased, unless a later life of the owner lists it. Waits until the task has saved that.
+---@param self phub.once.instance  of the task, which may move meanwhile
+---@param task phub.once.task
+function cancels.erase_if_unlisted(self, task)
+  if task.index and not self.is_cancelled then core.sleep(ITEM_DELAY_MS) end
+  while core.is_alive(self.hub) and not self.ended do
+    local is_unlisted = self.is_cancelled or self.host.is_orphan(self.state)
+    if is_unlisted == false then return end
+    if is_unlisted and deliver(self.hub, self.id, ERASED, true) then return end
+    core.sleep(POLL_MS)
+  end
 end
 
 -- ---- The target
