@@ -31,11 +31,11 @@ local REQUESTS = {
 }
 
 -- Returns the numbers of the documents that the third node holds.
-local function fill(cluster)
+local function fill(cluster, count)
   local third = cluster[3].name
   return cluster[1]:run(function()
     local numbers = {}
-    for i = 1, DOCUMENTS do
+    for i = 1, count do
       _G.assert(doc(i):fill())
       if phub.get_pid("actors", "doc:" .. i).node == third then table.insert(numbers, i) end
     end
@@ -70,12 +70,24 @@ end
 describe("the background copying of sleepers", function()
   after_each(folders.remove)
 
+  it("delays no stop of a sleeper that has just lost its holder", function()
+    local app = folders.new() .. "/app.lua"
+    folders.write(app, APP)
+    local cluster <close> = testing.cluster { actors = app, seed = SEED, timeout = 600000 }
+    local numbers = fill(cluster, DOCUMENTS // 3)
+    cluster:sleep(5000)
+    cluster:slow(ROUND_TRIP_MS / 2, ROUND_TRIP_MS / 2)
+    cluster[3]:kill()
+    local ms = measure(cluster[1], { "stop", "stop" }, numbers).stop
+    assert.is_true(ms <= 13 * ROUND_TRIP_MS, ("%.0f ms of simulated time"):format(ms))
+  end)
+
   for event, returns in pairs { ["has crashed"] = false, ["is back with a new disk"] = true } do
     it("delays no request or timer when a node " .. event, function()
       local app = folders.new() .. "/app.lua"
       folders.write(app, APP)
       local cluster <close> = testing.cluster { actors = app, seed = SEED, timeout = 600000 }
-      local numbers = fill(cluster)
+      local numbers = fill(cluster, DOCUMENTS)
       local timed = table.move(numbers, #numbers - EACH + 1, #numbers, 1, {})
       cluster[1]:run(function()
         for _, i in ipairs(timed) do _G.assert(doc(i):remind(actor.now() + 18000)) end

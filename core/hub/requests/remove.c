@@ -91,9 +91,11 @@ static int stop_here(ph_hub *h, const stop *x) {
   return 0;
 }
 
-/* ... so the arbiter deletes such a child only if no node has its code. */
-static bool awaits_holder(ph_hub *h, const ph_row *r) {
-  return r->live->spec->exactly_once && !ph_row_lacks(h, r);
+/* ... so the arbiter deletes such a child only if no node has its code. Otherwise the stop stays in
+ * the list until the child has a holder. */
+static int stop_unattended(ph_hub *h, const stop *x) {
+  bool awaits_holder = x->row->live->spec->exactly_once && !ph_row_lacks(h, x->row);
+  return awaits_holder ? 0 : ph__unattended_remove(h, x->row, x->start, x->cause);
 }
 
 /* The directory has the stop. Whoever holds the row is to look for its mark. */
@@ -123,8 +125,8 @@ static void carry_out(ph_hub *h, stop *x) {
     err = ph__end_start(h, r, x->start, x->cause);
   else if (!is_known || !ph__has_register(h, r))
     pass_on(h, x, arbiter);
-  else if (holder != &h->self && ph__may_attend(h, r) && !awaits_holder(h, r))
-    err = ph__unattended_remove(h, r, x->start, x->cause);
+  else if (holder != &h->self && ph__may_attend(h, r))
+    err = stop_unattended(h, x);
   else if (holder != &h->self)
     pass_on(h, x, holder ? holder : arbiter);
   else if (ph_number_eq(ph__child_num(r->child), x->start))
