@@ -102,7 +102,7 @@ local function keep_to_cluster_of(session, job)
   if not found then return tostring(err) end
   if verdict == "other" and found.id and found.id == job.cluster.id then
     return ("%s belongs to %s, whose storage was elsewhere, so this seems to be a copy; nothing was changed. Choose " ..
-      "a node with --at, or delete the file's line \"cluster\" if the storage has only moved")
+      "a node with --at, or delete the file's line \"cluster\" if the storage was only moved or replaced")
       :format(job.path, clusters.describe(job.cluster))
   elseif verdict == "other" then
     return ("%s belongs to %s, and this is %s; nothing was changed. Choose a node with --at")
