@@ -32,6 +32,19 @@ describe("a simulated cluster", function()
     assert.is_true(os.clock() - before < 600)
   end)
 
+  it("collects no garbage while the collector is stopped", function()
+    start { nodes = 1 }
+    local function is_collected_after(option)
+      collectgarbage(option)
+      local weak = setmetatable({}, { __mode = "v" })
+      for i = 1, 200000 do weak[i] = {} end
+      phub.process.sleep(1000)
+      return weak[1] == nil, collectgarbage "isrunning"
+    end
+    assert.same({ false, false }, { cluster[1]:run(is_collected_after, "stop") })
+    assert.same({ true, true }, { cluster[1]:run(is_collected_after, "restart") })
+  end)
+
   it("cuts nodes off, and each side goes on", function()
     start { nodes = 3, setup = SETUP }
     local function others() return phub.node.list() end

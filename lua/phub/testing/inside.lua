@@ -8,6 +8,7 @@ local allow_files = require "phub.testing.refused" ()
 ---@field exit fun(code: integer)  the node ends with this step
 ---@field halt fun()  the test goes on
 ---@field log fun(line: string)
+---@field set_collecting fun(is_on: boolean)  whether the node collects garbage between its steps
 ---@field trace fun(...: string)  adds an event to the cluster's trace (lua/src/testing/trace.h)
 ---@field trace_saves fun()  has the node trace its saves and commits from now on
 
@@ -29,13 +30,18 @@ local function set_chance(seed)
 end
 
 -- The kit collects garbage itself, at moments that a seed repeats.
-local function set_collector()
+local function set_collector(native)
   local collectgarbage = collectgarbage
   local passes = { collect = true, count = true }
+  local is_running = true
   function _G.collectgarbage(option, ...)
     if option == nil or passes[option] then return collectgarbage(option, ...) end
     if option == "step" then return collectgarbage() == 0 end
-    if option == "isrunning" then return true end
+    if option == "isrunning" then return is_running end
+    if option == "stop" or option == "restart" then
+      is_running = option == "restart"
+      native.set_collecting(is_running)
+    end
     return 0
   end
 end
@@ -60,7 +66,7 @@ end
 return function(native, seed)
   set_time(native)
   set_chance(seed)
-  set_collector()
+  set_collector(native)
   set_output(native)
   set_exit(native)
   package.preload["phub.sql.postgres"] = function() return require "phub.testing.sql".postgres end

@@ -41,6 +41,11 @@ static int inside_log(lua_State *L) {
   return 0;
 }
 
+static int inside_set_collecting(lua_State *L) {
+  self(L)->collects = lua_toboolean(L, 1);
+  return 0;
+}
+
 static int inside_trace(lua_State *L) {
   return lph_trace_arguments(L, self(L));
 }
@@ -50,10 +55,14 @@ static int inside_trace_saves(lua_State *L) {
   return 0;
 }
 
-static const luaL_Reg functions[] = {
-    {"wall", inside_wall}, {"exit", inside_exit},   {"halt", inside_halt},
-    {"log", inside_log},   {"trace", inside_trace}, {"trace_saves", inside_trace_saves},
-    {NULL, NULL}};
+static const luaL_Reg functions[] = {{"wall", inside_wall},
+                                     {"exit", inside_exit},
+                                     {"halt", inside_halt},
+                                     {"log", inside_log},
+                                     {"trace", inside_trace},
+                                     {"trace_saves", inside_trace_saves},
+                                     {"set_collecting", inside_set_collecting},
+                                     {NULL, NULL}};
 
 /* ---- Life ---- */
 
@@ -64,7 +73,7 @@ static void step(void *p) {
   ph_rt_step(n->ctx->rt, 0);
   lph_drive_turn(n->ctx);
   lph_arena_refuse(n->arena, 0);
-  lph_arena_collect(n->arena, n->L);
+  if (n->collects) lph_arena_collect(n->arena, n->L);
   if (!n->exits && !lph_drive_ends(n->ctx)) return;
   char line[64];
   snprintf(line, sizeof line, "ends with exit code %d",
@@ -163,6 +172,7 @@ int lph_sim_begin(lph_sim_node *n, lua_State *L) {
   n->env.realloc = reallocate;
   n->env.log_level = PH_LOG_DEBUG;
   n->exits = n->paused = false;
+  n->collects = true;
   n->refused = 0;
   n->arena = NULL;
   n->ctx = NULL;

@@ -21,6 +21,7 @@ typedef struct lph_sim_node {
   uint32_t starts; /* each gives Lua another hash seed, as a new OS process does */
   ph_buf values;   /* packed: arguments, then results */
   bool paused, exits;
+  bool collects;    /* false after collectgarbage "stop" */
   uint32_t refused; /* this part of 2^32 allocations fails in its steps */
   int exit_code;
   char why[LPH_PATH];
