@@ -1,5 +1,6 @@
 #include "wire/reader.h"
 
+#include <endian.h>
 #include <string.h>
 
 #include "wire/writer.h"
@@ -18,6 +19,10 @@ static int fail(ph_reader *r) {
 /* a big-endian number of n bytes; the caller has checked that they are there */
 static uint64_t be(const uint8_t *p, size_t n) {
   uint64_t v = 0;
+  if (n == sizeof v) {
+    memcpy(&v, p, sizeof v);
+    return be64toh(v);
+  }
   for (size_t i = 0; i < n; i++) v = v << 8 | p[i];
   return v;
 }
@@ -205,7 +210,7 @@ static inline uint64_t skip_fixed(ph_reader *r, uint64_t n) {
   return n;
 }
 
-int ph_r_skip(ph_reader *r) {
+static __attribute__((noinline)) int skip_any(ph_reader *r) {
   uint64_t left = 1,
            outer[PH_MAX_DEPTH]; /* values still to come, on this level and on those above */
   int level = 0;
@@ -225,6 +230,10 @@ int ph_r_skip(ph_reader *r) {
   }
 }
 
+int ph_r_skip(ph_reader *r) {
+  return !r->err && skip_fixed(r, 1) == 0 ? 0 : skip_any(r);
+}
+
 int ph_r_value(ph_reader *r, const uint8_t **p, size_t *n) {
   const uint8_t *from = r->p;
   if (ph_r_skip(r)) return r->err;
@@ -238,10 +247,18 @@ static inline __attribute__((always_inline)) int expect(ph_reader *r, ph_token *
   return t->type == type ? 0 : fail(r);
 }
 
-int ph_r_uint(ph_reader *r, uint64_t *out) {
+/* The general cases are not inlined, so that the short forms need no stack frame. */
+static __attribute__((noinline)) int read_any_uint(ph_reader *r, uint64_t *out) {
   ph_token t;
   if (expect(r, &t, PH_T_UINT)) return r->err;
   *out = t.u;
+  return 0;
+}
+
+int ph_r_uint(ph_reader *r, uint64_t *out) {
+  bool is_fixint = !r->err && r->p < r->end && *r->p < 0x80;
+  if (!is_fixint) return read_any_uint(r, out);
+  *out = *r->p++;
   return 0;
 }
 
@@ -269,12 +286,25 @@ int ph_r_str(ph_reader *r, const char **p, size_t *n, size_t max) {
   return 0;
 }
 
-int ph_r_bin(ph_reader *r, const uint8_t **p, size_t *n, size_t max) {
+static __attribute__((noinline)) int read_any_bin(ph_reader *r, const uint8_t **p, size_t *n,
+                                                  size_t max) {
   ph_token t;
   if (expect(r, &t, PH_T_BIN)) return r->err;
   if (t.len > max) return fail(r);
   *p = t.ptr;
   *n = t.len;
+  return 0;
+}
+
+int ph_r_bin(ph_reader *r, const uint8_t **p, size_t *n, size_t max) {
+  const uint8_t *head = r->p;
+  size_t left = ph_reader_left(r);
+  bool is_bin8 = !r->err && left >= 2 && head[0] == 0xc4;
+  if (!is_bin8 || head[1] > left - 2 || head[1] > max) return read_any_bin(r, p, n, max);
+  size_t len = head[1];
+  r->p = head + 2 + len;
+  *p = head + 2;
+  *n = len;
   return 0;
 }
 

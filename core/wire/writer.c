@@ -40,9 +40,16 @@ void ph_w_bool(ph_buf *b, bool v) {
     msgpack_pack_false(&pk);
 }
 
-void ph_w_uint(ph_buf *b, uint64_t v) {
+static __attribute__((noinline)) void w_any_uint(ph_buf *b, uint64_t v) {
   msgpack_packer pk = packer(b);
   msgpack_pack_uint64(&pk, v);
+}
+
+void ph_w_uint(ph_buf *b, uint64_t v) {
+  if (v <= INT8_MAX && b->len < b->cap)
+    b->data[b->len++] = (uint8_t)v;
+  else
+    w_any_uint(b, v);
 }
 
 void ph_w_int(ph_buf *b, int64_t v) {

@@ -154,7 +154,9 @@ int lph_children_read(lph_db *db, const ph_store *store, ph_key *value) {
 /* ---- Changes */
 
 static int compare_bytes(ph_key a, ph_key b) {
-  return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : memcmp(a.p, b.p, a.n);
+  if (a.n != b.n) return a.n > b.n ? 1 : -1;
+  if (a.n == 1) return *(const uint8_t *)a.p - *(const uint8_t *)b.p; /* a kind of record */
+  return memcmp(a.p, b.p, a.n);
 }
 
 static int compare_changes(const void *a, const void *b) {
