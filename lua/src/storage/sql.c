@@ -6,6 +6,12 @@
 
 #include "storage/database.h"
 
+/* SQLite's memory statistics take a process-wide lock for each allocation. This has no effect if
+ * the program has used SQLite before it loads phub. */
+__attribute__((constructor)) static void disable_memory_statistics(void) {
+  sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+}
+
 /* ---- Errors */
 
 int lph_db_fail(lph_db *db, int err, const char *fmt, ...) {
