@@ -56,7 +56,7 @@ local values = require "phub.once.base.values"
 ---@field ended? phub.once.ended
 ---@field is_cancelled? true|"erased"  see cancels.lua
 ---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state
----@field dirty_at? number  process.now() at the first change of a record since the last save
+---@field dirty_at? number|false  process.now() at the first change of a record since the last save
 ---@field ticks integer
 ---@field tick_at? number  process.now() at the next tick
 ---@field tick_timer? phub.ref
@@ -231,13 +231,13 @@ end
 ---@param value any
 function Instance:put(name, value)
   if not self.dirty_at then self.dirty_at = core.now() end
-  if self.parking then return table.insert(self.parking.changes, { name = name, value = value }) end
+  if self.phase == "parked" then return table.insert(self.parking.changes, { name = name, value = value }) end
   core.once_record(self.pid, name, value)
 end
 
 ---@return boolean
 function Instance:is_alive()
-  if self.parking then return core.now() < self.parking.deadline end
+  if self.phase == "parked" then return core.now() < self.parking.deadline end
   return core.once_instance(self.pid) == self
 end
 
@@ -255,7 +255,7 @@ local function begin_save(self)
   local releases = EMPTY
   if self.releases[1] then releases, self.releases = self.releases, {} end
   while self.answered_keys[1] do self.open_keys[table.remove(self.answered_keys)] = nil end
-  self.dirty_at = nil
+  self.dirty_at = false
   return releases
 end
 
@@ -285,7 +285,7 @@ end
 ---@return boolean  false: the instance has ended
 function Instance:checkpoint()
   local releases = begin_save(self)
-  while self.parking or not core.once_checkpoint(self.pid) do
+  while self.phase == "parked" or not core.once_checkpoint(self.pid) do
     if not self:is_alive() then return false end
     if self.parking then self.parking.over:await(RETRY_MS) else core.sleep(RETRY_MS) end
   end
