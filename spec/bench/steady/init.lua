@@ -8,6 +8,7 @@ local new_system = require "spec.bench.steady.system"
 
 local SYSTEMS = { "directories", "postgres", "plain" }
 local WARM_UP = 2 -- lifetimes, which the summary leaves out: the first keys expire in them
+local MOST_EXTRA_LIFETIMES = 60
 local FIGURES = {
   { name = "rate", unit = "/s", what = "per second", heading = "rate/s", scale = 1 },
   { name = "p99", unit = "s", what = "99th percentile", heading = "p99 ms", scale = 1e3 },
@@ -54,6 +55,17 @@ local function run_lifetime(system, meter, seconds, cpu_before)
   return sample, usage.cpu
 end
 
+-- A key outlasts its lifetime by a few seconds, so the load of a short round goes on until one has expired.
+local function check_expiry(b, plan, system, label)
+  local extra, has_expired = 0, system.has_expired_keys()
+  b:check(label .. ": keys expire within the round", has_expired, has_expired and "they do" or "the first key is left")
+  while not has_expired do
+    assert(extra < MOST_EXTRA_LIFETIMES, label .. ": keys do not expire under load")
+    system.callers:run_for(plan.seconds, system.request)
+    extra, has_expired = extra + 1, system.has_expired_keys()
+  end
+end
+
 local function run_round(b, plan, name, work, samples)
   local meter <close> = new_meter()
   local system <close> = new_system(name, work, meter, plan.seconds)
@@ -65,6 +77,7 @@ local function run_round(b, plan, name, work, samples)
       function(figure) return sample[figure] end)
     if lifetime > WARM_UP then table.insert(samples, sample) end
   end
+  check_expiry(b, plan, system, work .. ", " .. name)
 end
 
 local function column(samples, figure)

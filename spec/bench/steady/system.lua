@@ -6,6 +6,7 @@ local new_callers = require "spec.bench.callers"
 local plain = require "spec.bench.steady.plain_postgres"
 
 local APP, CALLERS = "spec/bench/work/served.lua", 100
+local MOST_ATTEMPTS = 60
 local TICKS_PER_SECOND = 100 -- in /proc
 
 ---@class bench.system
@@ -15,6 +16,7 @@ local TICKS_PER_SECOND = 100 -- in /proc
 ---@field callers bench.callers
 ---@field request fun(caller: integer): ...
 ---@field expirer? table
+---@field has_expired_keys fun(): boolean
 local System = {}
 System.__index = System
 
@@ -85,6 +87,24 @@ local function start_plain(self, primary, work, lifetime)
   self.expirer = primary:repeat_until_closed(plain.EXPIRE:format(lifetime), "postgres")
   self.callers = new_callers({ primary }, CALLERS, plain.protocol(work))
   self.request = work == "order" and order_of or function(caller) return "wallet" .. caller end
+  primary:sql "insert into keys (key) values ('first')"
+  function self.has_expired_keys() return primary:sql "select count(*) from keys where key = 'first'" == "0" end
+end
+
+-- Stores a key at an actor like those of the load. Another request with that key is refused until the key has expired.
+local function store_first_key(self, lifetime)
+  local path, body = self.request(1)
+  local headers = { ["Idempotency-Key"] = "first", ["Phub-Key-Lifetime"] = lifetime }
+  local function post(text)
+    local status
+    for _ = 1, MOST_ATTEMPTS do
+      status = self.nodes[1]:post(path, text, headers)
+      if status ~= 503 and status ~= 504 then break end
+    end
+    return status
+  end
+  assert(post(body) == 200, "the first key was not stored")
+  function self.has_expired_keys() return post((body:gsub("1", "2"))) == 200 end
 end
 
 local function directory_of(node) return read_proc(node.process.pid, "cmdline"):match "%-%-storage\0([^\0]+)" end
@@ -101,6 +121,7 @@ local function start_phub(self, meter, url, work, lifetime)
     local name, stock, wallet = order_of(caller)
     return ("/order/%s/place"):format(name), ('{"stock": "%s", "wallet": "%s"}'):format(stock, wallet), headers
   end
+  store_first_key(self, lifetime)
 end
 
 ---@param name "directories"|"postgres"|"plain"
