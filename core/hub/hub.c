@@ -92,7 +92,7 @@ static void turn(ph_timer *t) {
   ph_node *n = h->node;
   ph__arm(h, t, FAR);
   ph_node_acts(n);
-  if (h->durable.peers.is_clone) {
+  if (ph__durable_is_clone(&h->durable)) {
     end_clone(h);
     ph_node_rests(n);
     return;
@@ -118,7 +118,7 @@ static void turn(ph_timer *t) {
   if (ph__sync_slice(h)) more = true;
   if (ph__tombs_slice(h)) more = true;
   uint64_t next = ph__durable_run(h);
-  if (h->durable.writers.pacing.timer_due) next = earlier(next, ph__due_timers_run(h, ph__wake));
+  if (ph__durable_timer_due(&h->durable)) next = earlier(next, ph__due_timers_run(h, ph__wake));
   if (ph__alarms_run(h)) more = true; /* after all that can add a sleeper with an overdue alarm */
   if (h->cfg.store) next = earlier(next, ph__verify_run(h));
   if (ph__restores(h) && h->cfg.founding_size > 1) ph__footing_check(h); /* the roster counts */

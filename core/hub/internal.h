@@ -216,7 +216,7 @@ static inline bool ph__restarts(const ph_spec *spec, const ph_bytes *reason) {
 }
 
 static inline size_t ph__roster_size(const ph_hub *h) {
-  return ph_buf_size(&h->durable.roster.members) / sizeof(uint64_t);
+  return ph__durable_voters(&h->durable);
 }
 /* True if the member runs a release before this one, or has not greeted yet: see hub/release.h. */
 static inline bool ph__runs_before(const ph_member *m, uint64_t release) {

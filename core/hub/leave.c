@@ -59,7 +59,7 @@ static void ask_again(ph_hub *h, uint64_t now) {
 static bool has_successor(const ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->phase == PH_INCLUDED && m->standing == PH_AWAKE && !m->leaving && !ph__partitioned(m))
-      return h->durable.registers.format_1_rows == 0; /* only this node's disk has them */
+      return ph__durable_format_1_rows(&h->durable) == 0; /* only this node's disk has them */
   return false;
 }
 

@@ -24,21 +24,23 @@ bool ph_hub_is_joining(const ph_hub *h) {
 /* A hub that has started alone and empty had nothing to catch up with. The first nodes that it
  * meets may have the cluster. */
 static bool has_caught_up(const ph_hub *h) {
-  bool is_blank = !h->durable.cluster.id && h->members.others == 0;
+  bool is_blank = !ph__durable_cluster_id(&h->durable) && h->members.others == 0;
   bool may_join = is_blank && (h->cfg.store || ph__quorum_size(h)) && !ph__all_met(h);
-  return h->durable.repair.step == PH_CATCH_UP_DONE && !may_join;
+  return ph__durable_catch_up_step(&h->durable) == PH_CATCH_UP_DONE && !may_join;
 }
 
 ph_readiness ph_hub_readiness(const ph_hub *h) {
   if (ph__is_refused(h)) return PH_REFUSED;
   bool keeps_replicas = !ph__observes(h) && !h->cfg.database && !ph__refusal(h);
   if (!keeps_replicas || has_caught_up(h) || ph__awaits_absent(h)) return PH_READY;
-  return ph__is_synchronised(h) && h->durable.repair.step == PH_CATCH_UP_CHECKS ? PH_REPAIRS
-                                                                                : PH_JOINS;
+  return ph__is_synchronised(h) && ph__durable_catch_up_step(&h->durable) == PH_CATCH_UP_CHECKS
+             ? PH_REPAIRS
+             : PH_JOINS;
 }
 
 bool ph_hub_is_isolated(const ph_hub *h) {
-  bool has_met_member = h->members.others > 0 || h->durable.founding.grown || ph__restores(h);
+  bool has_met_member =
+      h->members.others > 0 || ph__durable_has_grown(&h->durable) || ph__restores(h);
   return h->cfg.store && !has_met_member && !ph__all_joined(h);
 }
 
@@ -50,7 +52,8 @@ const ph_nodeent *ph_hub_next_foreign(ph_hub *h, const ph_nodeent *prev) {
   const ph_list *l = prev ? &ph__member(h, prev)->all : &h->members.all;
   while ((l = l->next) != &h->members.all) {
     const ph_member *m = PH_CONTAINER(l, ph_member, all);
-    if (m->foreign.cluster && m->foreign.cluster != h->durable.cluster.id) return m->node;
+    if (m->foreign.cluster && m->foreign.cluster != ph__durable_cluster_id(&h->durable))
+      return m->node;
   }
   return NULL;
 }

@@ -639,7 +639,7 @@ static void return_late_mail(void *owner) {
 
 static bool has_many_commits(const ph_hub *h) {
   enum { MANY = 16 };
-  if (!h->session) return h->durable.writers.writing >= MANY;
+  if (!h->session) return ph__durable_writes_under_way(&h->durable) >= MANY;
   return h->session->step != PH_SESSION_IDLE && h->session->sent_count >= MANY;
 }
 

@@ -62,5 +62,6 @@ void ph_hub_forget_erased(ph_hub *h, ph_key id) {
   if (id.n > PH_MAX_ID) return;
   ph__cache_drop(h, id);
   memcpy(name + sizeof(uint64_t), id.p, id.n);
-  if (h->durable.cluster.id) ph__unstored(h, PH_RECORD_DISCARDED, name, sizeof(uint64_t) + id.n);
+  if (ph__durable_cluster_id(&h->durable))
+    ph__unstored(h, PH_RECORD_DISCARDED, name, sizeof(uint64_t) + id.n);
 }

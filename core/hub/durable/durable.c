@@ -74,7 +74,7 @@ uint64_t ph__durable_run(ph_hub *h) {
 }
 
 void ph__durable_view(ph_hub *h) {
-  if (h->view.agreed && h->session) h->session->watch.survey_at = 0;
+  if (h->view.agreed && h->session) ph__session_view_agreed(h);
   ph__membership_view(h);
 }
 

@@ -18,6 +18,8 @@
 #define PH_HUB_DURABLE_H
 
 #include "hub/durable/membership/membership.h"
+#include "hub/durable/paxos/stand_in.h"
+#include "hub/durable/peers/changes.h"
 #include "hub/durable/peers/zones.h"
 #include "hub/durable/store/cache.h"
 #include "hub/durable/store/damage.h"
@@ -49,6 +51,7 @@ typedef struct ph_durable { /* Each part belongs to the layer that declares its 
   ph_lags lags;
   ph_feeds feeds;
 
+  ph_own_identity identity;
   ph_founding founding;
   ph_roster_round round;
   ph_transfer transfer;
@@ -59,6 +62,54 @@ typedef struct ph_durable { /* Each part belongs to the layer that declares its 
 
 /* With the first five fields set and the handle CLOSED. PH_ENOMEM: it stays closed. */
 int ph__handle_open(ph_handle *handle) PH_MUST_CHECK;
+
+/* ---- What the rest of the hub may read. Inline, because earlier rooms ask too. */
+
+static inline uint64_t ph__durable_cluster_id(const ph_durable *d) {
+  return d->cluster.id;
+}
+static inline uint64_t ph__durable_roster_number(const ph_durable *d) {
+  return d->roster.number;
+}
+static inline size_t ph__durable_voters(const ph_durable *d) {
+  return ph_buf_size(&d->roster.members) / sizeof(uint64_t);
+}
+static inline const ph_peer *ph__durable_self(const ph_durable *d) {
+  return d->peers.self;
+}
+static inline const ph_list *ph__durable_peers(const ph_durable *d) {
+  return &d->peers.all;
+}
+static inline size_t ph__durable_registers(const ph_durable *d) {
+  return d->registers.count;
+}
+static inline size_t ph__durable_format_1_rows(const ph_durable *d) {
+  return d->registers.format_1_rows;
+}
+static inline bool ph__durable_has_sleep_marks(const ph_durable *d) {
+  return d->registers.has_marks;
+}
+static inline bool ph__durable_is_damaged(const ph_durable *d) {
+  return d->damage.is_present;
+}
+static inline uint64_t ph__durable_damage_findings(const ph_durable *d) {
+  return d->damage.findings;
+}
+static inline size_t ph__durable_writes_under_way(const ph_durable *d) {
+  return d->writers.writing;
+}
+static inline uint64_t ph__durable_timer_due(const ph_durable *d) {
+  return d->writers.pacing.timer_due;
+}
+static inline bool ph__durable_is_clone(const ph_durable *d) {
+  return d->identity.is_clone;
+}
+static inline bool ph__durable_has_grown(const ph_durable *d) {
+  return d->founding.grown;
+}
+static inline ph_catch_up ph__durable_catch_up_step(const ph_durable *d) {
+  return d->repair.step;
+}
 
 /* ---- The hub's life */
 

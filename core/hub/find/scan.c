@@ -8,10 +8,11 @@ unsigned ph_hub_part_of(ph_key id) {
 }
 
 ph_scan_roster ph_hub_scan_roster(const ph_hub *h) {
-  const ph_durable *d = &h->durable;
-  return (ph_scan_roster){.id = ph_hash64(d->cluster.id) + d->roster.number,
+  const ph_peer *self = ph__durable_self(&h->durable);
+  return (ph_scan_roster){.id = ph_hash64(ph__durable_cluster_id(&h->durable)) +
+                                ph__durable_roster_number(&h->durable),
                           .size = ph__roster_size(h),
-                          .is_voter = d->peers.self && d->peers.self->voter};
+                          .is_voter = self && self->voter};
 }
 
 /* A frozen voter misses the claims of the next roster, which may be in use already. Without a
@@ -43,7 +44,7 @@ static bool is_actor(const ph_spec *spec, ph_key type) {
 
 /* True if no write can have been acknowledged under the claim without reaching this node's copy. */
 static bool has_all_writes(const ph_hub *h, const ph_claim *c) {
-  uint64_t self = h->durable.peers.self->status.id;
+  uint64_t self = ph__durable_self(&h->durable)->status.id;
   if (h->company.is_from_backup || (h->cfg.store && h->cfg.store->is_backup)) return false;
   return c->flags & PH_CLAIM_WITNESSED ||
          (c->epoch.owner == self && !(c->flags & PH_CLAIM_LAZY_OWNER)) ||

@@ -152,7 +152,8 @@ void ph__check_hub(const ph_hub *h) {
  * assert it. Buckets from `sweep` on have yet to be compared with newly learnt ranges. */
 void ph__check_idle_hub(const ph_hub *h) {
   ph__check_hub(h);
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) check_claims_naming(h, p->status.id);
+  PH_EACH(const ph_peer, p, ph__durable_peers(&h->durable), all)
+    check_claims_naming(h, p->status.id);
   for (size_t b = 0; b < h->registry.sweep; b++)
     PH_EACH(const ph_row, r, &h->registry.buckets[b], bucket)
       for (const ph_intent *in = r->live; in; in = in->next)

@@ -16,7 +16,7 @@
 #ifndef PH_HUB_POST_H
 #define PH_HUB_POST_H
 
-#include "hub/durable/backend/directory.h"
+#include "hub/durable/durable.h"
 
 typedef enum ph_inquiry { /* about a child that this node's registry lacks */
                           PH_UNASKED,

@@ -337,7 +337,7 @@ static void log_missed(const ph_hub *h) {
 
 static bool waits(const ph_hub *h) {
   if (h->life.stage != PH_WORKS) return false;
-  if (!ph__restores(h)) return h->company.missed && h->durable.registers.format_1_rows;
+  if (!ph__restores(h)) return h->company.missed && ph__durable_format_1_rows(&h->durable);
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->footing.founded && m->footing.step == PH_MISSES) return true;
   return h->company.missed > 0;

@@ -127,7 +127,8 @@ static size_t count_join_targets(const ph_hub *h) {
 }
 
 bool ph__all_joined(const ph_hub *h) {
-  return ph_node_all_joined(h->node) && (h->durable.cluster.id || !h->members.awaited_targets);
+  return ph_node_all_joined(h->node) &&
+         (ph__durable_cluster_id(&h->durable) || !h->members.awaited_targets);
 }
 
 void ph__join_target_up(ph_hub *h) {
@@ -137,7 +138,7 @@ void ph__join_target_up(ph_hub *h) {
 
 void ph__join_target_down(ph_hub *h, const ph_member *m, bool may_split) {
   bool is_unmet = m->phase == PH_UNKNOWN || m->phase == PH_MEETING || (may_split && !m->leaving);
-  if (!is_unmet || h->durable.cluster.id || !ph_node_joins(h->node, m->node)) return;
+  if (!is_unmet || ph__durable_cluster_id(&h->durable) || !ph_node_joins(h->node, m->node)) return;
   size_t targets = count_join_targets(h);
   if (targets > h->members.awaited_targets) h->members.awaited_targets = targets;
 }

@@ -4,7 +4,6 @@
  * lead the move together: see handover.h. */
 #include <string.h>
 
-#include "hub/durable/paxos/stand_in.h"
 #include "hub/internal.h"
 
 enum { HOLD_MS = 2000 }; /* less than calls wait */

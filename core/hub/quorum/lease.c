@@ -119,7 +119,7 @@ static size_t count_in_view(const ph_hub *h, const ph_leases *l) {
  * missing, and with one more node `needed` would be no majority. */
 static bool does_whole_cluster_waive(const ph_hub *h, const ph_leases *l, size_t needed) {
   if (!h->quorum.waiver.applies || h->company.missed || !ph_node_all_joined(h->node)) return false;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+  PH_EACH(const ph_peer, p, ph__durable_peers(&h->durable), all)
     if (p->voter && !ph__is_dead(p) && !p->member) return false;
   return count_in_view(h, l) + 1 >= 2 * needed;
 }

@@ -11,7 +11,6 @@
  *    is agreed on. So no child runs twice in one view. */
 #include "hub/reconcile/reconcile.h"
 
-#include "hub/durable/paxos/stand_in.h"
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
 

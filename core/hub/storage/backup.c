@@ -228,7 +228,7 @@ bool ph_hub_is_empty(const ph_hub *h) {
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
     for (const ph_copy *c = reg->copies; c; c = c->next)
       if (ph__has_state(c) && !ph__is_ended(h, c->num)) return false;
-  return h->registry.live_count == 0 && h->durable.registers.format_1_rows == 0;
+  return h->registry.live_count == 0 && ph__durable_format_1_rows(&h->durable) == 0;
 }
 
 static int restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces, uint64_t *starts) {
@@ -244,7 +244,7 @@ static int restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces,
   if (!err) err = each_entry(&x, entries, add_entry);
   ph_buf_deinit(&x.change);
   *starts = x.last.counter - (identity >> 24);
-  if (!err && h->durable.roster.number) ph__restore_enter(h, PH_RESTORE_DONE);
+  if (!err && ph__durable_roster_number(&h->durable)) ph__restore_enter(h, PH_RESTORE_DONE);
   ph__membership_changed(h); /* the status says that this node has imports */
   ph__kick(h);
   return err;

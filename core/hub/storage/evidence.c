@@ -36,12 +36,12 @@ static void append_name(ph_export *to, const ph_peer *p) {
  * paused members can have confirmed that the roster is the latest. */
 static int check_voters(const ph_hub *h, ph_export *to) {
   size_t voters = ph__roster_size(h), read = 0;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+  PH_EACH(const ph_peer, p, ph__durable_peers(&h->durable), all)
     read += p->voter && !ph__is_dead(p) && is_read(h, p->status.id);
   size_t needed = to->left_out ? (voters + 1) / 2 : voters / 2 + 1;
   if (read >= needed || PH_BROKEN(BACKUP_VOTERS)) return 0;
   snprintf(to->why, sizeof to->why, "only %zu of %zu voters were read", read, voters);
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+  PH_EACH(const ph_peer, p, ph__durable_peers(&h->durable), all)
     if (p->voter && (ph__is_dead(p) || !is_read(h, p->status.id))) append_name(to, p);
   return PH_ECONFLICT;
 }
@@ -64,7 +64,7 @@ static int check_members(const ph_hub *h, ph_export *to) {
 /* No claim names the two nodes that have an import. */
 static int check_importers(const ph_hub *h, ph_export *to) {
   const ph_peer *first = NULL;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+  PH_EACH(const ph_peer, p, ph__durable_peers(&h->durable), all) {
     if (!(p->status.flags & PH_HAS_IMPORTS) || !is_missing(h, p->status.id)) continue;
     if (first) {
       snprintf(to->why, sizeof to->why, "some states may be only on %s and %s", first->name,

@@ -107,7 +107,7 @@ static int check_storages(const exporter *x) {
   for (const ph_store *a = h->cfg.store; a; a = a->next)
     for (const ph_store *b = a->next; b; b = b->next)
       if (a->id == b->id) problem = "two of the folders are copies of the same storage";
-  if (h->cfg.store->next && h->durable.registers.format_1_rows)
+  if (h->cfg.store->next && ph__durable_format_1_rows(&h->durable))
     problem =
         "folders with states in format 1 cannot be combined; start the hub once to convert them";
   if (problem) snprintf(x->to->why, sizeof x->to->why, "%s", problem);

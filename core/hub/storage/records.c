@@ -147,7 +147,7 @@ int ph__records_pack(ph_hub *h, const ph_index *keys, ph_buf *out) {
   if (!keys) pack_all(&p);
   for (const ph_record_key *k; keys && (k = ph_index_next(keys, &it));) {
     pack(&p, (ph_record_kind)k->bytes[0], k->bytes + 1, k->len - 1u);
-    if (h->durable.registers.has_marks && k->bytes[0] == PH_RECORD_COPIES)
+    if (ph__durable_has_sleep_marks(&h->durable) && k->bytes[0] == PH_RECORD_COPIES)
       pack_if_idle(&p, (ph_key){k->bytes + 1, k->len - 1u});
   }
   if (keys) ph__erasures_pack(h, out);

@@ -15,7 +15,7 @@
 #ifndef PH_HUB_STORAGE_H
 #define PH_HUB_STORAGE_H
 
-#include "hub/durable/store/damage.h"
+#include "hub/durable/durable.h"
 #include "hub/members/members.h"
 
 typedef enum ph_verify_step {

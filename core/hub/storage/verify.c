@@ -48,7 +48,7 @@ void ph_hub_verify(ph_hub *h) {
 }
 
 static bool has_new_findings(const ph_hub *h) {
-  return h->storage.verifier.findings != h->durable.damage.findings;
+  return h->storage.verifier.findings != ph__durable_damage_findings(&h->durable);
 }
 
 static bool is_being_rewritten(const ph_hub *h) {
@@ -94,7 +94,7 @@ static int verify_child(ph_hub *h, const ph_row *r, size_t *cost) {
   if (!err && reg->copies) err = verify_record(h, r, PH_RECORD_COPIES, cost);
   for (ph_copy *c = reg->copies; c && !err; c = c->next) err = verify_copy(h, c, cost);
   if (!err && reg->copies) h->storage.verifier.copies++;
-  if (!h->durable.damage.is_present && ph__lacks_copy(h, reg))
+  if (!ph__durable_is_damaged(&h->durable) && ph__lacks_copy(h, reg))
     ph__damage_note(h, "a saved state is missing");
   return err;
 }
@@ -104,7 +104,7 @@ static int verify_child(ph_hub *h, const ph_row *r, size_t *cost) {
 static uint64_t begin_pass(ph_hub *h) {
   ph_verifier *v = &h->storage.verifier;
   if (is_being_rewritten(h)) return ph_due(h->env, RETRY_MS);
-  v->findings = h->durable.damage.findings;
+  v->findings = ph__durable_damage_findings(&h->durable);
   store_progress(h);
   h->storage.due = ph_now(h->env);
   enter(h, PH_VERIFY_FILES);
@@ -167,17 +167,16 @@ static uint64_t continue_pass(ph_hub *h) {
 /* ---- Between passes */
 
 static bool has_rejoined(const ph_hub *h) {
-  const ph_durable *d = &h->durable;
-  if (d->cluster.id && !d->roster.number) return false;
-  return d->repair.step == PH_CATCH_UP_DONE;
+  if (ph__durable_cluster_id(&h->durable) && !ph__durable_roster_number(&h->durable)) return false;
+  return ph__durable_catch_up_step(&h->durable) == PH_CATCH_UP_DONE;
 }
 
 static uint64_t await_repair(ph_hub *h) {
   ph_bad_copies bad = ph__request_missing_copies(h);
   h->storage.verifier.bad = bad;
   if (bad.missing || bad.irreparable || !has_rejoined(h))
-    return ph_due(h->env, RETRY_MS) + h->durable.registers.count * COUNT_NS;
-  h->durable.damage.is_present = false;
+    return ph_due(h->env, RETRY_MS) + ph__durable_registers(&h->durable) * COUNT_NS;
+  ph__damage_repaired(h);
   store_progress(h);
   ph_logf(h->env, PH_LOG_WARN, "hub %s: its storage is repaired", h->id);
   return ph_due(h->env, CLOCK_CHECK_MS);
@@ -196,7 +195,7 @@ static uint64_t idle(ph_hub *h) {
     enter(h, PH_VERIFY_WAITS);
     return 0;
   }
-  return h->durable.damage.is_present ? await_repair(h) : ph_due(h->env, CLOCK_CHECK_MS);
+  return ph__durable_is_damaged(&h->durable) ? await_repair(h) : ph_due(h->env, CLOCK_CHECK_MS);
 }
 
 /* The hub is leaving, and its last write is to have the position. */
@@ -228,11 +227,11 @@ uint64_t ph__verify_run(ph_hub *h) {
 ph_verify_status ph_hub_verify_status(const ph_hub *h) {
   const ph_verifier *v = &h->storage.verifier;
   return (ph_verify_status){.is_running = v->step != PH_VERIFY_IDLE || has_new_findings(h),
-                            .is_damaged = h->durable.damage.is_present,
+                            .is_damaged = ph__durable_is_damaged(&h->durable),
                             .percent = 100 * v->bucket / PH_BUCKETS,
                             .run = h->started,
                             .copies = v->copies,
-                            .findings = h->durable.damage.findings,
+                            .findings = ph__durable_damage_findings(&h->durable),
                             .losses = h->stats.lost_states,
                             .verified_at = v->verified_at,
                             .missing_copies = v->bad.missing,
@@ -240,13 +239,13 @@ ph_verify_status ph_hub_verify_status(const ph_hub *h) {
 }
 
 static bool is_absent(const ph_hub *h, const ph_peer *p) {
-  if (p == h->durable.peers.self || p->member || ph__is_dead(p)) return false;
+  if (p == ph__durable_self(&h->durable) || p->member || ph__is_dead(p)) return false;
   return ph__id_has_storage(p->status.id);
 }
 
 const char *ph_hub_next_absent(const ph_hub *h, const char *prev) {
   const char *next = NULL;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+  PH_EACH(const ph_peer, p, ph__durable_peers(&h->durable), all) {
     if (!is_absent(h, p) || strcmp(p->name, prev ? prev : "") <= 0) continue;
     if (!next || strcmp(p->name, next) < 0) next = p->name;
   }
@@ -258,14 +257,14 @@ const char *ph_hub_next_absent(const ph_hub *h, const char *prev) {
 void ph__w_verifier(const ph_hub *h, ph_buf *b) {
   ph_w_uint(b, h->storage.verifier.verified_at);
   ph_w_uint(b, h->storage.verifier.bucket);
-  ph_w_bool(b, h->durable.damage.is_present);
+  ph_w_bool(b, ph__durable_is_damaged(&h->durable));
 }
 
 int ph__r_verifier(ph_hub *h, ph_reader *r) {
   ph_verifier *v = &h->storage.verifier;
   if (ph_r_uint(r, &v->verified_at) || ph_r_u32(r, &v->bucket) || v->bucket >= PH_BUCKETS)
     return PH_EMALFORMED;
-  return ph_r_bool(r, &h->durable.damage.is_present) ? PH_EMALFORMED : 0;
+  return ph__r_damage(h, r);
 }
 
 /* A storage that was never verified is at most as old as its cluster. */
@@ -273,5 +272,5 @@ void ph__verify_loaded(ph_hub *h) {
   ph_verifier *v = &h->storage.verifier;
   if (!v->verified_at) v->verified_at = h->self.footing.founded;
   v->due = ph_due(h->env, AFTER_START_MS);
-  if (h->durable.damage.is_present) ph_hub_verify(h);
+  if (ph__durable_is_damaged(&h->durable)) ph_hub_verify(h);
 }

@@ -12,8 +12,9 @@ static bool some_begin(const ph_hub *h) {
 }
 
 static bool is_whole(const ph_hub *h) {
-  if (h->durable.cluster.id) return h->durable.roster.number != 0; /* claims name their nodes */
-  return !(ph__misses_states(h) && some_begin(h)) && h->durable.registers.format_1_rows == 0;
+  if (ph__durable_cluster_id(&h->durable))
+    return ph__durable_roster_number(&h->durable) != 0; /* claims name their nodes */
+  return !(ph__misses_states(h) && some_begin(h)) && ph__durable_format_1_rows(&h->durable) == 0;
 }
 
 static void say_so(ph_hub *h, ph_fence *f) {

@@ -113,13 +113,14 @@ static void write(ph_hub *h) {
   ph_index_init(&u->keys, h->env);
   u->all = false;
   h->cfg.store->format = ph__storage_format(h);
-  h->cfg.store->is_damaged = h->durable.damage.is_present;
+  h->cfg.store->is_damaged = ph__durable_is_damaged(&h->durable);
   h->cfg.store->verifies = s->verifier.step == PH_VERIFY_FILES;
-  uint64_t findings = h->durable.damage.findings;
+  uint64_t findings = ph__durable_damage_findings(&h->durable);
   if (s->err) ph_buf_reset(&s->changes);
   int err = ph__records_pack(h, s->anew ? NULL : &s->keys, &s->changes);
   s->packed = err ? 0 : s->writing;
-  if (err && h->durable.damage.findings != findings) err = PH_EDAMAGED; /* in an evicted state */
+  if (err && ph__durable_damage_findings(&h->durable) != findings)
+    err = PH_EDAMAGED; /* in an evicted state */
   s->slow.began = ph_now(h->env);
   s->slow.limit = PH_MS(SLOW_MS + ph_buf_size(&s->changes) / 10240);
   s->hangs_at = ph_due(h->env, HANGS_MS + ph_buf_size(&s->changes) / 1024);
@@ -133,7 +134,7 @@ uint64_t ph__storage_run(ph_hub *h) {
   ph_storage *s = &h->storage;
   if (!h->cfg.store) return PH_NEVER;
   if (s->writing && ph_now(h->env) < s->hangs_at) return s->hangs_at;
-  if (h->durable.cluster.id && ph__storage_format(h) > h->cfg.store->format)
+  if (ph__durable_cluster_id(&h->durable) && ph__storage_format(h) > h->cfg.store->format)
     ph__unstored(h, PH_RECORD_CLUSTER, "", 0); /* an idle hub changes its format too */
   bool awaited = !ph_list_empty(&h->acks.fences[PH_DISK]);
   if (s->writing) {

@@ -124,7 +124,7 @@ static size_t rechecked(hs *s) {
   const ph_writers *all = &s->n[0].hub->durable.writers;
   size_t n = 0;
   PH_EACH(const ph_writer, w, &all->all, all) n += w->round == all->round;
-  return s->n[0].hub->durable.peers.is_recheck_due ? 0 : n;
+  return s->n[0].hub->durable.peers.signals & PH_SIGNAL_RECHECK ? 0 : n;
 }
 
 static void writers_are_rechecked_in_slices(void **state) {

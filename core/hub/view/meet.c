@@ -119,7 +119,7 @@ static void come_back(ph_hub *h) {
 void ph__node_down(ph_hub *h, ph_nodeent *n, uint64_t leased_until, bool has_ended) {
   ph_member *m = ph__member(h, n);
   if (!m || m == &h->self) return;
-  size_t quorum = h->durable.cluster.id || h->session ? 0 : ph__quorum_size(h);
+  size_t quorum = ph__durable_cluster_id(&h->durable) || h->session ? 0 : ph__quorum_size(h);
   ph__join_target_down(h, m, quorum > 1 && 2 * quorum <= h->members.others + 1);
   if (m->phase == PH_INCLUDED && !m->leaving) ph__mail_pin(h);
   ph__waiver_lost(h, m, leased_until);

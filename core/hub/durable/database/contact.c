@@ -25,8 +25,7 @@ static void follow_identity(ph_hub *h) {
   ph_session *s = h->session;
   if (s->identity == s->db->identity) return;
   s->identity = s->db->identity;
-  h->durable.founding.greets = PH_GREET_OUTSIDERS;
-  ph__kick(h);
+  ph__greet_outsiders(h);
 }
 
 void ph__contact_regain(ph_hub *h) {

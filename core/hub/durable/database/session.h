@@ -159,6 +159,7 @@ bool ph__watch_suspects(const ph_hub *h);   /* Is some session about to be close
 bool ph__watch_frees_rows(const ph_hub *h); /* of a closed session, page by page */
 void ph__marks_look(ph_hub *h);             /* a stop may have marked a row that this hub holds */
 void ph__session_ended(ph_hub *h, const ph_member *m); /* its hub or its OS process has */
+void ph__session_view_agreed(ph_hub *h);               /* the next survey is due at once */
 void ph__session_report_loss(ph_hub *h);
 ph_on_message ph__on_session;
 

@@ -272,3 +272,7 @@ void ph__watch_end(ph_hub *h) {
   for (other *o; (o = PH_FIRST(other, &w->all, all));) forget(h, o);
   ph_index_deinit(&w->others);
 }
+
+void ph__session_view_agreed(ph_hub *h) {
+  h->session->watch.survey_at = 0;
+}

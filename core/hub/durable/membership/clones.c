@@ -26,13 +26,13 @@ static bool has_copy(const ph_hub *h, const ph_member *twin, uint64_t flags) {
 }
 
 static void mark_as_copy(ph_hub *h, const ph_member *original) {
-  if (h->durable.peers.is_clone) return;
+  if (h->durable.identity.is_clone) return;
   ph_logf(
       h->env, PH_LOG_ERROR,
       "hub %s ends: its storage is a copy of that of %s, which is running. Start this node with "
       "an empty storage directory",
       h->id, original->node->name);
-  h->durable.peers.is_clone = true;
+  h->durable.identity.is_clone = true;
   h->cfg.store->mark_copy(h->cfg.store, original->node->name);
   ph__kick(h);
 }

@@ -60,7 +60,7 @@ void ph__import_all(ph_hub *h, ph_copy_kind kind) {
 
 void ph__cluster_enter(ph_hub *h, uint64_t id, uint64_t founded) {
   ph_founding *c = &h->durable.founding;
-  h->durable.cluster.id = id;
+  ph__cluster_adopt(h, id);
   c->at = founded;
   c->flags = c->wanted_at = c->grows_at = c->choose_at = 0;
   c->was_chosen = c->is_undecided = false;
@@ -182,7 +182,8 @@ static void found_again(ph_hub *h) {
   ph_founding *c = &h->durable.founding;
   bool can_merge = !h->cfg.store && !ph__quorum_size(h);
   if (h->durable.cluster.used && !can_merge) ph__report_lost(h, NULL);
-  h->durable.cluster.used = c->previous_lost = false;
+  ph__cluster_forget_use(h);
+  c->previous_lost = false;
   c->previous = ph__restore_leave_cluster(h);
   found(h, 0);
   c->grown |= c->restore.step == PH_RESTORE_PENDING; /* restored states never give way */
@@ -190,7 +191,7 @@ static void found_again(ph_hub *h) {
 }
 
 void ph__founding_look(ph_hub *h) {
-  ph_cluster_state *cluster = &h->durable.cluster;
+  const ph_cluster_state *cluster = &h->durable.cluster;
   ph_founding *c = &h->durable.founding;
   if (cluster->id && !h->durable.roster.number &&
       ph_now(h->env) >= c->greeted_at + PH_MS(ROSTER_MS)) {
@@ -222,6 +223,7 @@ uint64_t ph__founding_delay(const ph_hub *h, uint64_t began) {
 }
 
 void ph_hub_want_cluster(ph_hub *h) {
-  h->durable.founding.is_wanted = h->durable.peers.is_review_due = true;
+  h->durable.founding.is_wanted = true;
+  ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__kick(h);
 }

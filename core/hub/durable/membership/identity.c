@@ -22,7 +22,7 @@ static bool is_named(const ph_peer *p, const char *name, size_t n) {
 }
 
 void ph__peers_sweep(ph_hub *h) {
-  ph_peers *all = &h->durable.peers;
+  const ph_peers *all = &h->durable.peers;
   size_t absent = 0, forgotten = 0;
   PH_EACH(const ph_peer, p, &all->all, all) {
     absent += !p->member;
@@ -30,28 +30,18 @@ void ph__peers_sweep(ph_hub *h) {
   }
   if (absent == 0 || !h->durable.roster.number || ph__is_behind(h)) return;
   bool keeps_importers = h->durable.writers.claiming > 0 || h->company.missed > 0;
-  PH_EACH(ph_peer, p, &all->all, all)
-    p->named = p->member || p->voter || (keeps_importers && p->status.flags & PH_HAS_IMPORTS) ||
-               ph__claims_naming(h, p->status.id) > 0;
   uint64_t now = ph_now(h->env);
+  PH_EACH(ph_peer, p, &all->all, all) {
+    bool is_needed = p->member || p->voter || (keeps_importers && p->status.flags & PH_HAS_IMPORTS);
+    ph__peer_swept(p, is_needed || ph__claims_naming(h, p->status.id) > 0, now);
+  }
   PH_EACH_SAFE(ph_peer, p, &all->all, all) {
-    if (p->named) p->named_at = now;
     if (p->life == PH_PEER_FORGOTTEN && forgotten-- <= FORGOTTEN_MOST) continue;
     if (now - p->named_at >= PH_MS(UNNAMED_MS) && !h->durable.writers.claiming) ph__peer_drop(h, p);
   }
 }
 
 /* ---- Identities and deaths */
-
-void ph__peer_bury(ph_hub *h, ph_peer *p, ph_peer_life life) {
-  PH_ASSERT(p != h->durable.peers.self);
-  if (life <= p->life) return;
-  p->life = (uint8_t)life;
-  if (life == PH_PEER_FORGOTTEN) ph__company_forget_storage(h, p->status.id);
-  h->durable.peers.announces = true;
-  ph__cluster_unstored(h);
-  ph__membership_changed(h);
-}
 
 /* The others have gone on without this member's claims and votes. With a roster, they have all
  * that was acknowledged, or have reported its loss. Without one, a running node that was only
@@ -128,13 +118,8 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
   if (is_new && h->durable.peers.slots >= LISTED_MOST) return 0;
   ph_peer *p = ph__peer_get(h, id, name, n);
   if (!p) return PH_ENOMEM;
-  if (is_new && flags & LISTED_IMPORTS) p->status.flags = PH_HAS_IMPORTS;
-  if (is_new) p->named |= !h->durable.roster.number; /* until the table is here, and is swept */
-  if (ph__zone_in(flags) && !p->member && !p->status.zone) {
-    p->status.zone = ph__zone_in(flags);
-    ph__cluster_unstored(h);
-    ph__membership_changed(h);
-  }
+  if (is_new) ph__peer_introduced(h, p, flags & LISTED_IMPORTS);
+  ph__peer_learn_zone(h, p, ph__zone_in(flags));
   if (flags & LISTED_DEAD && !PH_BROKEN(FORGET))
     ph__peer_bury(h, p, flags & LISTED_FORGOTTEN ? PH_PEER_FORGOTTEN : PH_PEER_DEAD);
   /* A node that was away may have reported this storage as missed after its successor had come. */
@@ -186,8 +171,7 @@ static int become_new_member(ph_hub *h) {
   /* The record of the cluster is lost. A node without a roster joins any cluster that has one. */
   if (!d->cluster.id && d->registers.count)
     ph__cluster_enter(h, ph_random64(h->env) | 1, ph_wall(h->env));
-  d->cluster.used = d->cluster.id != 0;
-  d->cluster.was_closed = false;
+  ph__cluster_loaded(h, d->cluster.id != 0, false);
   for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) ph__fragments_tidy(h, reg);
   if (ph__roster_size(h) || !d->roster.number) ph__import_all(h, PH_COPY_IMPORTED);
   return 0;

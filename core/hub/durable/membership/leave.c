@@ -114,8 +114,3 @@ bool ph__durable_is_drained(const ph_hub *h) {
     if (will_move_copy(h, reg)) return false;
   return true;
 }
-
-void ph__durable_closes(ph_hub *h) {
-  h->durable.cluster.is_closed = true;
-  ph__cluster_unstored(h);
-}

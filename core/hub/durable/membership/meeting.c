@@ -184,7 +184,7 @@ static ph_admission stay_out(ph_hub *h, ph_member *m, const ph_status *theirs, u
   ph_founding *c = &h->durable.founding;
   m->foreign = (ph_foreign){theirs->cluster, ph_now(h->env), evidence};
   if (!c->choose_at) c->greet_at = c->choose_at = ph_due(h->env, CHOICE_MS);
-  h->durable.peers.is_review_due = true;
+  ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__kick(h);
   return PH_REFUSE;
 }
@@ -344,4 +344,9 @@ bool ph__is_refused(const ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all)
     if (m->refuses_for_good) return true;
   return false;
+}
+
+void ph__greet_outsiders(ph_hub *h) {
+  h->durable.founding.greets = PH_GREET_OUTSIDERS;
+  ph__kick(h);
 }

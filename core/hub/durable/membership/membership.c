@@ -16,7 +16,7 @@ static bool is_under_way(const ph_hub *h) {
 static void poll(ph_hub *h) {
   ph_durable *d = &h->durable;
   d->round.poll_at = 0;
-  d->peers.is_review_due = true;
+  ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__claims_poll(h);
 }
 
@@ -27,8 +27,7 @@ uint64_t ph__membership_run(ph_hub *h) {
   PH_ASSERT((d->transfer.source == 0) == (d->roster.transfer == PH_TRANSFER_NONE));
   if (d->round.poll_at && ph_now(h->env) >= d->round.poll_at) poll(h);
   uint64_t next = ph__purge_look(h);
-  if (d->peers.is_review_due) {
-    d->peers.is_review_due = false;
+  if (ph__peers_take_signal(h, PH_SIGNAL_REVIEW)) {
     if (d->founding.former_id) ph__former_id_look(h);
     ph__founding_look(h);
     ph__status_announce(h); /* peers answer only a member of their cluster */
@@ -53,15 +52,14 @@ static void look_at_unattended(ph_hub *h) {
 
 /* A message may have been lost without a greeting to follow: tables are compared now and then. */
 void ph__durable_tick(ph_hub *h) {
-  ph_peers *all = &h->durable.peers;
+  const ph_peers *all = &h->durable.peers;
   look_at_unattended(h);
   if (!h->durable.roster.number || h->self.leaving) return;
   ph__peers_sweep(h);
   uint32_t slot = (uint32_t)(ph_random64(h->env) % all->slots);
   PH_EACH(ph_peer, p, &all->all, all) {
     if (p->slot != slot || p == all->self) continue;
-    p->pull_due = true;
-    p->status.digest = ~h->durable.registers.top; /* the last one that it has sent is old */
+    ph__peer_expire_digest(p, h->durable.registers.top);
   }
   ph__membership_changed(h);
 }
@@ -83,8 +81,8 @@ void ph__membership_view(ph_hub *h) {
 void ph__durable_reset(ph_hub *h) {
   ph__store_clear(h);
   ph__import_all(h, PH_COPY_IMPORTED);
-  h->durable.cluster.id = 0;
-  h->durable.cluster.used = false;
+  ph__cluster_adopt(h, 0);
+  ph__cluster_forget_use(h);
   h->durable.founding = (ph_founding){0};
   if (ph__identity_new(h, 0)) ph__oom(h); /* else the others will say that it is dead */
 }

@@ -32,6 +32,11 @@ typedef struct ph_restore {
   uint64_t stalls_at, log_at; /* ns */
 } ph_restore;
 
+typedef struct ph_own_identity {
+  bool is_clone;          /* this node's storage is marked as a copy, and the hub is about to end */
+  uint64_t status_serial; /* of the last status that was announced */
+} ph_own_identity;
+
 typedef struct ph_founding {
   ph_restore restore;
   uint64_t former_id;    /* of a renamed storage, while the original may yet appear; 0: none */
@@ -153,6 +158,7 @@ bool ph__lacks_founders(const ph_hub *h); /* see ph_hub_config.founding_size */
 uint64_t ph__founding_delay(const ph_hub *h, uint64_t began);
 
 /* ---- meeting.c */
+void ph__greet_outsiders(ph_hub *h);       /* the reason to turn them away may be gone */
 ph_greeting ph__durable_greets(ph_hub *h); /* once */
 bool ph__is_outsider(const ph_hub *h, const ph_member *m);
 /* Decides on a member that greets with this field. */
@@ -179,7 +185,6 @@ uint64_t ph__catch_up_run(ph_hub *h);
 bool ph__durable_is_drained(const ph_hub *h); /* No copy is left here that other nodes can take. */
 /* A leaving hub without children. True once no register needs this node, or waiting is futile. */
 bool ph__durable_handed_over(ph_hub *h);
-void ph__durable_closes(ph_hub *h); /* the leaving hub writes to its storage for the last time */
 
 /* ---- certainty.c */
 ph_certainty ph__certainty(const ph_hub *h);

@@ -22,7 +22,6 @@ void ph__status_announce(ph_hub *h);                                     /* if i
 
 /* ---- identity.c */
 void ph__peers_sweep(ph_hub *h); /* forgets absent peers that nothing names */
-void ph__peer_bury(ph_hub *h, ph_peer *p, ph_peer_life life);
 void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored);
 int ph__r_peers(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
 /* Once all is read. Does nothing unless the storage is salvaged or incomplete. PH_ENOMEM */

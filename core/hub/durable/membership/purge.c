@@ -25,7 +25,7 @@ static void enter(ph_hub *h, ph_purge_step step) {
   p->due = step == PH_PURGE_IDLE ? 0 : ph_due(h->env, STEP_MS);
   for (ph_reg *reg; step == PH_PURGE_IDLE && (reg = PH_FIRST(ph_reg, batch(h), list));)
     ph__register_list(h, reg, PH_TOMBSTONES);
-  h->durable.peers.is_review_due = true;
+  ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__kick(h);
 }
 
@@ -47,8 +47,8 @@ static void spread(ph_hub *h) {
   purge->token++;
   purge->counter = h->durable.registers.counter;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
-    p->has_tombstones = false;
-    p->barrier_generation = p->generation;
+    p->membership.has_tombstones = false;
+    p->membership.barrier_generation = p->generation;
     ph_batch *b = is_other(h, p) ? ph__register_row(h, p, PH_R_BARRIER, (ph_key){"-", 1}) : NULL;
     if (b) ph_w_uint(&b->body, purge->roster);
     if (b) ph_w_uint(&b->body, purge->token);
@@ -60,7 +60,7 @@ static void spread(ph_hub *h) {
 static bool majority_has_them(const ph_hub *h) {
   size_t votes = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    votes += p->voter && (p->has_tombstones || p == h->durable.peers.self);
+    votes += p->voter && (p->membership.has_tombstones || p == h->durable.peers.self);
   return 2 * votes > ph__roster_size(h) && !h->turns.lossy;
 }
 
@@ -73,8 +73,9 @@ int ph__on_stored(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
     return 0;
   }
   if (!from || roster != p->roster || token != p->token) return 0;
-  from->has_tombstones = from->generation == from->barrier_generation; /* else rows may be lost */
-  h->durable.peers.is_review_due = true;
+  from->membership.has_tombstones =
+      from->generation == from->membership.barrier_generation; /* else rows may be lost */
+  ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__kick(h);
   return 0;
 }

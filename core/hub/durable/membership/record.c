@@ -45,16 +45,13 @@ static int read_required_release(ph_hub *h, ph_reader *r) {
 
 /* Of several storages, the roster of the first that has the highest one counts. */
 static int read_further_cluster(ph_hub *h, ph_reader *r) {
-  ph_roster *roster = &h->durable.roster;
-  uint64_t id, number;
+  uint64_t id;
   if (ph_r_uint(r, &id)) return PH_EMALFORMED;
   if (id != h->durable.cluster.id) return PH_ECONFLICT;
   int err = 0;
   for (int i = 0; i < 4 && !err; i++) err = ph_r_skip(r);
-  if (err || ph_r_uint(r, &number) || ph_r_skip(r)) return PH_EMALFORMED;
-  if (number > roster->number) ph_buf_reset(&roster->members);
-  err = number > roster->number ? ph__r_ids(r, &roster->members) : ph_r_skip(r);
-  if (number > roster->number) roster->number = number;
+  if (err) return PH_EMALFORMED;
+  err = ph__r_later_roster(h, r);
   for (int i = 0; i < PH_VOTE_FIELDS && !err; i++) err = ph_r_skip(r);
   if (!err) err = ph__r_peers(h, r);
   return err ? err : read_required_release(h, r);
@@ -62,22 +59,24 @@ static int read_further_cluster(ph_hub *h, ph_reader *r) {
 
 static int read_cluster(ph_hub *h, ph_reader *r) {
   ph_durable *d = &h->durable;
-  ph_cluster_state *cluster = &d->cluster;
+  const ph_cluster_state *cluster = &d->cluster;
   ph_founding *c = &d->founding;
-  uint64_t flags, counter;
+  uint64_t id, flags, counter;
   if (cluster->id && h->cfg.store->next) return read_further_cluster(h, r);
-  if (cluster->id || ph_r_uint(r, &cluster->id) || !cluster->id || ph_r_uint(r, &c->at) ||
-      ph_r_uint(r, &c->previous) || ph_r_uint(r, &flags) || ph__r_counter(h, r, &counter) ||
-      ph_r_uint(r, &d->roster.number) || ph_r_uint(r, &d->roster.refounded))
+  if (cluster->id || ph_r_uint(r, &id) || !id) return PH_EMALFORMED;
+  ph__cluster_adopt(h, id);
+  if (ph_r_uint(r, &c->at) || ph_r_uint(r, &c->previous) || ph_r_uint(r, &flags) ||
+      ph__r_counter(h, r, &counter))
     return PH_EMALFORMED;
   c->previous_lost = flags & PREVIOUS_LOST;
-  cluster->used |= (flags & USED) != 0;
   c->grown = flags & GROWN;
   c->hasty = flags & HASTY;
   c->restore.step = (ph_restore_step)(flags >> RESTORE_SHIFT & RESTORE_MASK);
-  d->cluster.was_closed = flags & CLOSED;
-  int err = ph__r_ids(r, &d->roster.members);
-  if (!err) err = ph__r_vote(h, r, &d->roster.promised, &d->round.accepted, &d->round.value);
+  ph__cluster_loaded(h, cluster->used || flags & USED, flags & CLOSED);
+  ph_ballot promised = {0};
+  int err = ph__r_stored_roster(h, r);
+  if (!err) err = ph__r_vote(h, r, &promised, &d->round.accepted, &d->round.value);
+  ph__roster_promise(h, promised);
   if (!err) err = ph__r_peers(h, r);
   c->is_newcomer =
       flags & NEWCOMER; /* after the peers, since this node may have another name now */
@@ -98,12 +97,7 @@ int ph__durable_loaded(ph_hub *h) {
   if (ph__is_renamed(h)) h->durable.founding.is_newcomer = false;
   ph__caches_loaded(h);
   if (ph__damage_recover(h)) return PH_ENOMEM;
-  ph__roster_mark_voters(h);
-  PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
-    p->named = true;
-    p->lost = !p->member && !ph__is_dead(p);
-    h->durable.peers.may_be_split |= p->lost;
-  }
+  ph__peers_loaded(h);
   if (ph__store_loaded(h)) return PH_EDAMAGED;
   ph__restore_recognise(h);
   h->durable.round.promised_at = ph_now(h->env);

@@ -156,15 +156,14 @@ static const ph_claim *claim_in_one_zone(const ph_hub *h, const ph_reg *reg) {
 }
 
 size_t ph__same_zone_states(ph_hub *h) {
-  ph_zones *z = &h->durable.zones;
+  const ph_zones *z = &h->durable.zones;
   if (!z->needs_count || !can_have_replicas(h)) return 0;
   if (z->same_zone_states && ph_now(h->env) < z->count_at) return z->same_zone_states;
-  z->same_zone_states = 0;
+  size_t count = 0;
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
-    z->same_zone_states += claim_in_one_zone(h, reg) != NULL;
-  z->needs_count = z->same_zone_states > 0;
-  z->count_at = after_count(h);
-  return z->same_zone_states;
+    count += claim_in_one_zone(h, reg) != NULL;
+  ph__zones_counted(h, count, after_count(h));
+  return count;
 }
 
 static bool awaits_zone_repair(ph_hub *h) {

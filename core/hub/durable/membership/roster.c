@@ -26,22 +26,19 @@ static bool are_equal(const ph_buf *a, const ph_buf *b) {
 /* ---- The installed roster */
 
 void ph__roster_install(ph_hub *h, uint64_t number, uint64_t refounded, ph_buf *members) {
-  ph_roster *roster = &h->durable.roster;
+  const ph_roster *roster = &h->durable.roster;
   ph_roster_round *r = &h->durable.round;
   if (roster->number && refounded > roster->refounded) ph__report_lost(h, NULL);
   if (roster->number && refounded > roster->refounded && !PH_BROKEN(AFTER_LOSS))
     ph__writers_fence(h);
   if (!roster->number && !h->durable.founding.greets)
     h->durable.founding.greets = PH_GREET_OUTSIDERS;
-  roster->number = number;
-  roster->refounded = refounded;
-  ph_buf_swap(&roster->members, members);
-  roster->promised = r->accepted = (ph_ballot){0};
+  ph__roster_replace(h, number, refounded, members);
+  r->accepted = (ph_ballot){0};
   r->step = PH_PAXOS_IDLE;
   r->dead_since = 0;
   ph__fence_end(&r->stored);
   ph__transfer_enter(h, PH_TRANSFER_NONE, NULL);
-  ph__roster_mark_voters(h);
   if (h->durable.peers.self->voter) h->durable.founding.is_newcomer = false;
   ph__cluster_unstored(h);
   ph__membership_changed(h);
@@ -214,7 +211,7 @@ static void vote_is_stored(ph_hub *h, ph_fence *f) {
 
 /* value NULL: the ballot asks for a promise. */
 static int take_ballot(ph_hub *h, ph_peer *from, ph_ballot ballot, const ph_proposal *value) {
-  ph_roster *roster = &h->durable.roster;
+  const ph_roster *roster = &h->durable.roster;
   ph_roster_round *r = &h->durable.round;
   if (compare(ballot, roster->promised) < 0) {
     send_vote(h, from); /* so that it gives up */
@@ -224,7 +221,7 @@ static int take_ballot(ph_hub *h, ph_peer *from, ph_ballot ballot, const ph_prop
       compare(ballot, roster->promised) > 0 || (value && compare(ballot, r->accepted) > 0);
   if (value && assign(&r->value, value)) return PH_ENOMEM;
   if (value) r->accepted = ballot;
-  roster->promised = ballot;
+  ph__roster_promise(h, ballot);
   r->promised_at = ph_now(h->env);
   if (from != h->durable.peers.self) r->step = PH_PAXOS_IDLE;
   if (is_new) ph__cluster_unstored(h);
@@ -275,21 +272,21 @@ static void begin_step(ph_hub *h, ph_paxos_step step) {
   PH_ASSERT(step == h->durable.round.step + 1);
   h->durable.round.step = step;
   h->durable.round.progress = ph_now(h->env);
-  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->vote = PH_NO_VOTE;
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->membership.vote = PH_NO_VOTE;
   ask(h);
 }
 
 static bool has_quorum(const ph_hub *h) {
   size_t votes = 0, missing = 0;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    votes += p->voter && p->vote == PH_COUNTED;
-    missing += is_asked(h, p) && p->vote != PH_COUNTED;
+    votes += p->voter && p->membership.vote == PH_COUNTED;
+    missing += is_asked(h, p) && p->membership.vote != PH_COUNTED;
   }
   return h->durable.round.unanimous ? missing == 0 : 2 * votes > ph__roster_size(h);
 }
 
 static void advance(ph_hub *h) {
-  ph_roster *roster = &h->durable.roster;
+  const ph_roster *roster = &h->durable.roster;
   ph_roster_round *r = &h->durable.round;
   if (r->step == PH_PAXOS_IDLE || !has_quorum(h)) return;
   if (r->step == PH_PAXOS_PREPARES)
@@ -301,14 +298,15 @@ static void advance(ph_hub *h) {
 }
 
 void ph__table_merged(ph_hub *h, ph_peer *from) {
-  if (h->durable.round.step != PH_PAXOS_PREPARES || from->vote != PH_PROMISED) return;
-  from->vote = PH_COUNTED;
+  if (h->durable.round.step != PH_PAXOS_PREPARES || from->membership.vote != PH_PROMISED) return;
+  from->membership.vote = PH_COUNTED;
   advance(h);
 }
 
 static void count_vote(ph_hub *h, ph_peer *from, const vote *v) {
   ph_roster_round *r = &h->durable.round;
-  if (r->step == PH_PAXOS_IDLE || v->roster != h->durable.roster.number || from->vote != PH_NO_VOTE)
+  if (r->step == PH_PAXOS_IDLE || v->roster != h->durable.roster.number ||
+      from->membership.vote != PH_NO_VOTE)
     return;
   if (compare(v->promised, r->ballot) > 0) r->step = PH_PAXOS_IDLE;
   if (compare(r->step == PH_PAXOS_ACCEPTS ? v->accepted : v->promised, r->ballot) != 0) return;
@@ -317,9 +315,9 @@ static void count_vote(ph_hub *h, ph_peer *from, const vote *v) {
     r->highest = v->accepted;
   }
   bool has_table = r->step == PH_PAXOS_ACCEPTS || v->digest == h->durable.registers.top;
-  from->vote = has_table || PH_BROKEN(TABLE) ? PH_COUNTED : PH_PROMISED;
+  from->membership.vote = has_table || PH_BROKEN(TABLE) ? PH_COUNTED : PH_PROMISED;
   r->progress = ph_now(h->env);
-  h->durable.peers.is_review_due = true;
+  ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__kick(h);
   advance(h);
 }

@@ -43,7 +43,7 @@ void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b) {
   ph_w_array(b, STATUS_FIELDS);
   for (size_t i = 0; i < STATUS_FIELDS - 1; i++) ph_w_uint(b, fields[i]);
   ph__w_peers(h, b, false);
-  to->status_serial = h->durable.peers.serial;
+  to->status_serial = h->durable.identity.status_serial;
 }
 
 int ph__r_status(ph_hub *h, ph_reader *r, ph_status *s) {
@@ -68,26 +68,16 @@ static void send_status(ph_hub *h, ph_member *to) {
 }
 
 void ph__status_announce(ph_hub *h) {
-  ph_peers *all = &h->durable.peers;
-  ph_status now = ph__own_status(h, NULL), *last = &all->self->status;
-  bool changed = now.cluster != last->cluster || now.roster != last->roster ||
-                 now.flags != last->flags || now.zone != last->zone;
-  if ((!changed && !all->announces) || ph__observes(h)) return;
-  *last = now;
-  if (changed) ph__membership_changed(h);
-  all->announces = false;
-  all->serial++;
+  ph_status now = ph__own_status(h, NULL);
+  if (ph__observes(h) || !ph__self_take_status(h, &now)) return;
+  h->durable.identity.status_serial++;
   PH_EACH(ph_member, m, &h->members.all, all)
     if (ph__hears(m)) send_status(h, m);
 }
 
 static void detach(ph_hub *h, ph_member *m) {
   ph_peer *p = m->peer;
-  m->peer = NULL;
-  p->member = NULL;
-  p->last_release = m->release;
-  p->run++;
-  p->named_at = ph_now(h->env);
+  ph__peer_detach(h, m);
   ph__paxos_drop_peer(h, p);
   ph__membership_changed(h);
   /* A node that was kept out may have the same storage. */
@@ -99,8 +89,7 @@ void ph__durable_gone(ph_hub *h, ph_member *m, bool ended) {
   ph_peer *p = m->peer;
   ph__membership_changed(h);
   if (!p) return;
-  p->lost = !ended && !m->leaving;
-  h->durable.peers.may_be_split |= p->lost;
+  ph__peer_departs(h, p, !ended && !m->leaving);
   detach(h, m);
   if (!h->durable.cluster.id && p->life != PH_PEER_FORGOTTEN)
     ph__peer_drop(h, p);
@@ -118,12 +107,6 @@ static void bury_predecessors(ph_hub *h, const ph_peer *p, bool is_new) {
       ph__peer_bury(h, old, PH_PEER_DEAD);
 }
 
-static bool has_lost_peer(const ph_hub *h) {
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->lost && !p->member && !ph__is_dead(p)) return true;
-  return false;
-}
-
 static int attach(ph_hub *h, ph_member *m, const ph_status *s) {
   uint64_t id = s->id;
   const ph_nodeent *node = m->node;
@@ -137,19 +120,14 @@ static int attach(ph_hub *h, ph_member *m, const ph_status *s) {
   if (p->member) detach(h, p->member);
   ph_key last_name = {p->name, strlen(p->name)};
   if (!ph__member_named(h, p->name, last_name.n)) ph__forget_vote(h, last_name); /* it is renamed */
-  ph_free(h->env, p->name);
-  p->name = name;
-  p->member = m;
-  p->named = true;
-  m->peer = p;
+  ph__peer_attach(h, p, m, name);
   if (ph__is_dead(p)) m->status_serial = UINT64_MAX; /* it has yet to hear of that */
   bury_predecessors(h, p, !known && (!(s->flags & PH_IS_STRICT) || PH_BROKEN(RENAMED)));
-  h->durable.peers.may_be_split = has_lost_peer(h);
+  ph__peers_review_split(h);
   ph__cluster_unstored(h);
   return 0;
 }
 
-/* After a greeting, or with another roster, the peer may lack what it was sent or has ignored. */
 static int take_status(ph_hub *h, ph_member *m, const ph_status *s, bool greets) {
   ph_durable *d = &h->durable;
   if (!s->id) return 0;
@@ -157,18 +135,11 @@ static int take_status(ph_hub *h, ph_member *m, const ph_status *s, bool greets)
   int err = attach(h, m, s);
   if (err) return err;
   ph_peer *p = m->peer;
-  bool is_other = p != before || s->cluster != p->status.cluster;
-  if (greets || is_other || s->roster != p->status.roster) p->generation = ++d->peers.generation;
-  if (greets || is_other) p->pull_due = true;
-  if ((s->flags ^ p->status.flags) & PH_HAS_IMPORTS) ph__cluster_unstored(h);
-  if (s->zone != p->status.zone) ph__cluster_unstored(h);
-  if (p->status.flags & ~s->flags & PH_IS_CATCHING_UP) h->reconcile.all_due = true;
-  p->status = *s;
-  bool is_used = d->cluster.used || s->flags & PH_IS_USED;
-  bool has_grown = d->founding.grown || !(s->flags & PH_IS_SOLO);
-  if (ph__peer_of(h, m) && (has_grown != d->founding.grown || is_used != d->cluster.used)) {
-    d->founding.grown = has_grown;
-    d->cluster.used = is_used;
+  ph__peer_take_status(h, p, s, greets || p != before);
+  bool is_same_cluster = ph__peer_of(h, m) != NULL;
+  if (is_same_cluster && s->flags & PH_IS_USED) ph__cluster_use(h);
+  if (is_same_cluster && !d->founding.grown && !(s->flags & PH_IS_SOLO)) {
+    d->founding.grown = true;
     ph__cluster_unstored(h);
   }
   ph__membership_changed(h);
@@ -181,7 +152,7 @@ int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
   int err = ph__r_status(h, r, &s);
   if (!err) err = take_status(h, m, &s, true);
   if (!err) err = ph__r_peers(h, r);
-  bool is_outdated = m->status_serial != h->durable.peers.serial;
+  bool is_outdated = m->status_serial != h->durable.identity.status_serial;
   if (!err && (is_outdated || ph__has_had_losses(h))) send_status(h, m);
   return err;
 }

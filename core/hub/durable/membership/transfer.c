@@ -87,8 +87,8 @@ static void ask(ph_hub *h, const ph_peer *source) {
 
 void ph__transfer_enter(ph_hub *h, ph_transfer_kind kind, const ph_peer *source) {
   ph_transfer *t = &h->durable.transfer;
-  PH_ASSERT(source ? kind > h->durable.roster.transfer : kind == PH_TRANSFER_NONE);
-  h->durable.roster.transfer = kind;
+  PH_ASSERT((source == NULL) == (kind == PH_TRANSFER_NONE));
+  ph__roster_enter_transfer(h, kind);
   t->source = source ? source->status.id : 0;
   t->roster = source ? source->status.roster : 0;
   t->bucket = 0;
@@ -114,7 +114,8 @@ static ph_transfer_kind urgency(const ph_hub *h, const ph_peer *p) {
   if (!can_serve(h, p) || p->status.roster < d->roster.number || !p->status.roster)
     return PH_TRANSFER_NONE;
   if (p->status.roster > d->roster.number) return PH_TRANSFER_CATCH_UP;
-  if (d->round.step == PH_PAXOS_PREPARES && p->vote == PH_PROMISED) return PH_TRANSFER_VOTE;
+  if (d->round.step == PH_PAXOS_PREPARES && p->membership.vote == PH_PROMISED)
+    return PH_TRANSFER_VOTE;
   return p->pull_due ? PH_TRANSFER_SYNC : PH_TRANSFER_NONE;
 }
 
@@ -124,7 +125,7 @@ static void begin(ph_hub *h, ph_peer *source) {
   if (kind == PH_TRANSFER_CATCH_UP && is_strict && !PH_BROKEN(PURGE)) kind = PH_TRANSFER_REPLACE;
   ph__transfer_enter(h, kind, source);
   if (ph__is_behind(h)) h->durable.round.step = PH_PAXOS_IDLE;
-  source->pull_due = false;
+  ph__peer_settle_pull(source);
   ask(h, source);
 }
 
@@ -133,12 +134,12 @@ void ph__transfer_look(ph_hub *h) {
   ph_peer *source = t->source ? ph__peer(h, t->source) : NULL, *best = NULL;
   if (t->source && (!can_serve(h, source) || source->status.roster != t->roster)) end(h);
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
-    if (p->status.digest == h->durable.registers.top) p->pull_due = false;
+    if (p->status.digest == h->durable.registers.top) ph__peer_settle_pull(p);
     if (urgency(h, p) > (best ? urgency(h, best) : PH_TRANSFER_NONE)) best = p;
   }
   bool is_late = t->source && ph_now(h->env) - t->asked_at >= PH_MS(ASK_AGAIN_MS);
   if (best && urgency(h, best) > h->durable.roster.transfer) {
-    if (t->source) source->pull_due = true;
+    if (t->source) ph__peer_request_pull(source);
     begin(h, best);
   } else if (is_late || (t->source && source->generation != t->generation)) {
     ask(h, source);
@@ -228,7 +229,7 @@ static void finish(ph_hub *h, ph_peer *source, uint64_t refounded, ph_buf *membe
   ph_transfer_kind kind = h->durable.roster.transfer;
   uint64_t roster = h->durable.transfer.roster;
   end(h);
-  h->durable.peers.is_review_due = true;
+  ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__kick(h);
   if (kind == PH_TRANSFER_VOTE) ph__table_merged(h, source);
   if (kind < PH_TRANSFER_CATCH_UP) return;
@@ -237,7 +238,7 @@ static void finish(ph_hub *h, ph_peer *source, uint64_t refounded, ph_buf *membe
     h->durable.founding.is_newcomer = true;
   }
   ph__roster_install(h, roster, refounded, members);
-  source->pull_due = true; /* claims that were made during the transfer were ignored here */
+  ph__peer_request_pull(source); /* claims that were made during the transfer were ignored here */
   ph__peers_sweep(h);
 }
 

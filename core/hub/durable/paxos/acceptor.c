@@ -6,7 +6,7 @@
 #include "hub/internal.h"
 
 typedef struct response {
-  ph_list list;   /* in ph_peer.responses, in the order of `flush` */
+  ph_list list;   /* in ph_peer_paxos.responses, in the order of `flush` */
   uint64_t flush; /* the disk must have had its turn with this one; 0: it need not */
   ph_register_row kind;
   ph_epoch epoch;
@@ -126,7 +126,7 @@ static void send_response(ph_hub *h, ph_peer *to, const response *x, ph_key id) 
 }
 
 static int respond(ph_hub *h, ph_peer *to, const response *x, ph_key id, ph_sync sync) {
-  if (to->misses_pause) h->durable.writers.pause.is_bypassed = true; /* see ph_hub_resume */
+  if (to->paxos.misses_pause) h->durable.writers.pause.is_bypassed = true; /* see ph_hub_resume */
   bool syncs = ph__must_sync(h, sync);
   if (!syncs && (x->kind != PH_R_GRANT || ph__has_room(h, to))) {
     send_response(h, to, x, id);
@@ -138,7 +138,7 @@ static int respond(ph_hub *h, ph_peer *to, const response *x, ph_key id, ph_sync
   later->flush = syncs ? h->acks.flush : 0;
   later->id_len = id.n;
   memcpy(later->id, id.p, id.n);
-  ph_list_push(&to->responses, &later->list);
+  ph_list_push(&to->paxos.responses, &later->list);
   ph__peer_busy(h, to);
   if (syncs) ph__fence(h, &h->durable.writers.responses_stored, PH_DISK, NULL);
   if (syncs && !x->is_for_sleeper) h->storage.group.waiters++;
@@ -147,7 +147,7 @@ static int respond(ph_hub *h, ph_peer *to, const response *x, ph_key id, ph_sync
 
 static void send_responses(ph_hub *h, ph_peer *p, bool skips_background) {
   uint64_t stored = ph__known(h, PH_DISK);
-  PH_EACH_SAFE(response, x, &p->responses, list) {
+  PH_EACH_SAFE(response, x, &p->paxos.responses, list) {
     if (x->flush > stored) return;
     if (x->wants_size && skips_background) continue;
     if (x->kind == PH_R_GRANT && !ph__has_room(h, p)) return;
@@ -164,7 +164,7 @@ void ph__responses_send(ph_hub *h, ph_peer *p) {
 }
 
 void ph__responses_drop(ph_hub *h, ph_peer *p) {
-  for (response *x; (x = PH_POP(response, &p->responses, list));) ph_free(h->env, x);
+  for (response *x; (x = PH_POP(response, &p->paxos.responses, list));) ph_free(h->env, x);
   ph__shipments_drop(h, p);
   ph__deliveries_drop(h, p);
 }

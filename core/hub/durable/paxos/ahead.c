@@ -214,7 +214,7 @@ static void begin(ph_hub *h, ph_job *job) {
   }
   const ph_peer *to = ph__peer(h, f->peer);
   dequeue(h, f, to);
-  f->token = ++h->durable.pieces.token;
+  f->token = ph__ship_token(h);
   ph__job_hold(h, &f->job, ph__copy_size(f->writer->own));
   enter(h, f, OFFERS);
   send_offer(h, f, to);

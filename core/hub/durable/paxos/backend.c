@@ -129,7 +129,7 @@ static int open_handle(ph_handle *handle) {
   w->round = h->durable.writers.round;
   h->durable.writers.claiming++;
   handle->impl = reg->writer = w;
-  if (!h->durable.cluster.id) h->durable.peers.is_review_due = true;
+  if (!h->durable.cluster.id) ph__peers_signal(h, PH_SIGNAL_REVIEW);
   ph__writer_wake(h, w);
   return 0;
 }

@@ -29,7 +29,7 @@ static void consider(const char **next, const char *prev, const char *name) {
 static const char *next_awaited_peer(const ph_hub *h, const char *prev) {
   const char *next = NULL;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->awaited && h->durable.writers.blocked) consider(&next, prev, p->name);
+    if (p->paxos.awaited && h->durable.writers.blocked) consider(&next, prev, p->name);
   return next;
 }
 

@@ -118,7 +118,7 @@ static void await(choice *x, ph_peer *p) {
   x->waits = true;
   if (p && ph__is_responsive(p)) return;
   x->blocked = true;
-  if (p) p->awaited = true;
+  if (p) p->paxos.awaited = true;
 }
 
 /* Without a roster both sides of a partition go on, unless an absent storage has the state, or the

@@ -40,7 +40,7 @@ static bool lacks_majority(ph_hub *h) {
   if (!ph__is_strict(h) || 2 * present > ph__roster_size(h)) return false;
   bool awaits = false;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all)
-    if (p->voter && !ph__is_dead(p) && !p->member) awaits = p->awaited = true;
+    if (p->voter && !ph__is_dead(p) && !p->member) awaits = p->paxos.awaited = true;
   return awaits;
 }
 
@@ -67,7 +67,7 @@ static bool introduces_start(const ph_hub *h, const ph_writer *w, const ph_membe
 
 static bool can_be_source(const ph_hub *h, const ph_peer *p) {
   if (!p || p == h->durable.peers.self) return false;
-  return ph__is_responsive(p) && ph__is_ready(h, p) && !p->lag.is_slow;
+  return ph__is_responsive(p) && ph__is_ready(h, p) && !p->paxos.lag.is_slow;
 }
 
 /* Both nodes of the last pair would send the same copy. The new second has to answer in any case.
@@ -190,7 +190,7 @@ bool ph__claim_begin(ph_hub *h, ph_writer *w) {
   ph_buf_init(&a->answers, h->env);
   ph_list_push(&h->durable.writers.attempts, &a->list);
   const ph_peer *last = ph__peer(h, w->epoch.second);
-  if (last && last != second && last->lag.is_slow)
+  if (last && last != second && last->paxos.lag.is_slow)
     ph__note(h, "a slow second is replaced", reg->row);
   w->attempt = a;
   w->epoch = claim.epoch;

@@ -252,7 +252,7 @@ int ph__on_wrote(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (!w || !w->awaits_second || w->sent != number || from->status.id != w->epoch.second ||
       from->run != w->second_run)
     return 0;
-  if (disk < 0) from->status.flags |= PH_IS_LAZY | PH_IS_FAILING; /* its status will say so */
+  if (disk < 0) ph__peer_disk_failed(from);
   ph__lag_confirm(from, w->lag.sent);
   w->awaits_second = false;
   w->second_disk = (int16_t)(w->sync == PH_SYNC_NONE ? 0 : disk);

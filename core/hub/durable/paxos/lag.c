@@ -26,12 +26,12 @@ enum {
 void ph__lag_watch(ph_hub *h, ph_writer *w, const ph_peer *second) {
   if (!second || ph__roster_size(h) < 3) return;
   w->lag.tick = h->durable.lags.tick;
-  w->lag.sent = second->lag.sent;
+  w->lag.sent = second->bytes_sent;
   if (ph_list_empty(&w->lag.list)) ph_list_push(&h->durable.lags.watched, &w->lag.list);
 }
 
 void ph__lag_confirm(ph_peer *p, uint64_t sent) {
-  if (sent > p->lag.confirmed && sent <= p->lag.sent) p->lag.confirmed = sent;
+  if (sent > p->paxos.lag.confirmed && sent <= p->bytes_sent) p->paxos.lag.confirmed = sent;
 }
 
 /* NULL: the writer needs no answer from its second. */
@@ -57,7 +57,7 @@ static bool is_copied_in_pieces(const ph_hub *h, const ph_writer *w) {
 
 bool ph__is_held_up(const ph_hub *h, const ph_writer *w) {
   const ph_peer *second = awaited_second(h, w);
-  if (!second || !second->lag.is_slow || is_copied_in_pieces(h, w)) return false;
+  if (!second || !second->paxos.lag.is_slow || is_copied_in_pieces(h, w)) return false;
   return !w->own || ticks_waited(h, w) >= ph__copy_size(w->own) / COPY_BYTES;
 }
 
@@ -91,18 +91,18 @@ static void begin_round(ph_hub *h) {
     if (!b) continue;
     ph_w_uint(&b->body, h->durable.roster.number);
     ph_w_uint(&b->body, lags->round);
-    p->lag.is_probed = true;
-    p->lag.generation = p->generation;
-    p->lag.before_probe = p->lag.sent;
-    p->lag.allowance = (p->lag.sent - p->lag.confirmed) / LINK_BYTES;
-    if (p->lag.allowance > ALLOWANCE_TICKS) p->lag.allowance = ALLOWANCE_TICKS;
+    p->paxos.lag.is_probed = true;
+    p->paxos.lag.generation = p->generation;
+    p->paxos.lag.before_probe = p->bytes_sent;
+    p->paxos.lag.allowance = (p->bytes_sent - p->paxos.lag.confirmed) / LINK_BYTES;
+    if (p->paxos.lag.allowance > ALLOWANCE_TICKS) p->paxos.lag.allowance = ALLOWANCE_TICKS;
   }
 }
 
 static void judge(ph_hub *h, ph_peer *p, bool is_slow) {
-  p->lag.is_probed = false;
-  if (is_slow == p->lag.is_slow) return;
-  p->lag.is_slow = is_slow;
+  p->paxos.lag.is_probed = false;
+  if (is_slow == p->paxos.lag.is_slow) return;
+  p->paxos.lag.is_slow = is_slow;
   if (!is_slow) ph__membership_changed(h); /* a drained or failing node may have stood in */
   ph_logf(h->env, PH_LOG_INFO,
           is_slow ? "hub %s: %s answers slowly, so writes use other replicas"
@@ -112,15 +112,15 @@ static void judge(ph_hub *h, ph_peer *p, bool is_slow) {
 
 void ph__lag_answered(ph_hub *h, ph_peer *p, uint64_t token) {
   ph_lags *lags = &h->durable.lags;
-  if (token != lags->round || !p->lag.is_probed) return;
+  if (token != lags->round || !p->paxos.lag.is_probed) return;
   if (lags->fastest == UINT64_MAX) lags->fastest = lags->tick - lags->round;
-  ph__lag_confirm(p, p->lag.before_probe);
+  ph__lag_confirm(p, p->paxos.lag.before_probe);
   judge(h, p, false);
 }
 
 static bool is_late(const ph_lags *lags, const ph_peer *p) {
   uint64_t age = lags->tick - lags->round;
-  return age >= SLOW_TICKS + p->lag.allowance && age / SLOW_FACTOR >= lags->fastest;
+  return age >= SLOW_TICKS + p->paxos.lag.allowance && age / SLOW_FACTOR >= lags->fastest;
 }
 
 /* Returns true while the round lasts. */
@@ -128,10 +128,10 @@ static bool check_probes(ph_hub *h) {
   const ph_lags *lags = &h->durable.lags;
   bool lasts = false, is_given_up = lags->tick - lags->round >= ROUND_TICKS;
   PH_EACH(ph_peer, p, &h->durable.peers.all, all) {
-    bool may_be_lost = !is_candidate(h, p) || p->generation != p->lag.generation;
-    if (may_be_lost || is_given_up) p->lag.is_probed = false;
-    if (p->lag.is_probed && is_late(lags, p)) judge(h, p, true);
-    lasts |= p->lag.is_probed;
+    bool may_be_lost = !is_candidate(h, p) || p->generation != p->paxos.lag.generation;
+    if (may_be_lost || is_given_up) p->paxos.lag.is_probed = false;
+    if (p->paxos.lag.is_probed && is_late(lags, p)) judge(h, p, true);
+    lasts |= p->paxos.lag.is_probed;
   }
   return lasts;
 }
@@ -140,7 +140,7 @@ static bool is_round_due(const ph_hub *h, bool is_overdue) {
   uint64_t age = h->durable.lags.tick - h->durable.lags.round;
   if (is_overdue) return age >= OVERDUE_TICKS;
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
-    if (p->lag.is_slow && is_candidate(h, p)) return age >= RECOVERY_TICKS;
+    if (p->paxos.lag.is_slow && is_candidate(h, p)) return age >= RECOVERY_TICKS;
   return false;
 }
 

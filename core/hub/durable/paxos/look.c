@@ -46,7 +46,7 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   ph_reg *reg = r->reg;
   if (!reg) return;
   if (PH_CHECKED) ph__register_check(reg);
-  if (ph__is_known_ruined(r)) reg->was_ruined = true;
+  ph__register_note_ruin(reg);
   ph__copies_drop_damaged(h, reg);
   ph_writer *w = reg->writer;
   ph__copies_tidy(h, reg, w && !w->handle->removes ? w->own : NULL);

@@ -26,7 +26,7 @@ static int prompt_fitness(const ph_hub *h, const ph_peer *p) {
 static int fitness(const ph_hub *h, const ph_peer *p) {
   if (!p || p == h->durable.peers.self) return UNFIT;
   int prompt = prompt_fitness(h, p);
-  return p->lag.is_slow && prompt > SLOW && ph__is_strict(h) ? SLOW : prompt;
+  return p->paxos.lag.is_slow && prompt > SLOW && ph__is_strict(h) ? SLOW : prompt;
 }
 
 bool ph__has_two_fit_zones(const ph_hub *h) {
@@ -98,7 +98,7 @@ bool ph__has_better_pair(ph_hub *h, const ph_writer *w) {
 const ph_peer *ph__planned_second(ph_hub *h, const ph_writer *w) {
   const ph_peer *second = w->epoch.second ? ph__peer(h, w->epoch.second) : NULL;
   if (fitness(h, second) == UNFIT || w->lazy != ph__lazy_flags(h, second)) return NULL;
-  if (second->lag.is_slow || ph__partitioned(second->member)) return NULL;
+  if (second->paxos.lag.is_slow || ph__partitioned(second->member)) return NULL;
   return second->status.flags & PH_IS_FAILING ? NULL : ph__best_second(h, w->reg->row);
 }
 

@@ -17,7 +17,7 @@ uint64_t ph_hub_pause(ph_hub *h, uint64_t ms) {
   pause->until = ph_due(h->env, ms);
   pause->generation = h->durable.peers.generation;
   pause->is_bypassed = false;
-  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->misses_pause = ph__may_miss_pause(h, p);
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->paxos.misses_pause = ph__may_miss_pause(h, p);
   ph__kick(h);
   return pause->number = ph_random64(h->env) | 1;
 }
@@ -26,7 +26,7 @@ uint64_t ph_hub_pause(ph_hub *h, uint64_t ms) {
 static void resume(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
   all->pause.until = all->pause.number = 0;
-  h->durable.peers.is_recheck_due |= all->pause.has_held_claim;
+  if (all->pause.has_held_claim) ph__peers_signal(h, PH_SIGNAL_RECHECK);
   all->pause.has_held_claim = false;
   PH_EACH(ph_writer, w, &all->all, all)
     if (w->sent || (w->step == PH_WRITER_WAITS && !ph__is_paced(w))) ph__writer_wake(h, w);

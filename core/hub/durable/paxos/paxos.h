@@ -29,6 +29,7 @@ typedef struct ph_writers {
   ph_list all;
   ph_list attempts;     /* ph_candidacy.list */
   ph_list due, delayed; /* see ph_writer_queue */
+  ph_list busy_peers;   /* ph_peer_paxos.busy */
   ph_job_step *advance; /* the step of their jobs: see turn.c */
   ph_pacing pacing;
   ph_pause pause;

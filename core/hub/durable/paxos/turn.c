@@ -109,9 +109,8 @@ static void advance(ph_hub *h, ph_writer *w) {
 }
 
 static void begin_recheck(ph_hub *h) {
-  h->durable.peers.is_recheck_due = false;
   h->durable.writers.round++;
-  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->awaited = false;
+  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->paxos.awaited = false;
 }
 
 bool ph__writers_are_rechecked(const ph_hub *h) {
@@ -151,12 +150,12 @@ static void release_delayed(ph_hub *h, uint64_t now) {
 }
 
 static void serve_busy_peers(ph_hub *h) {
-  PH_EACH_SAFE(ph_peer, p, &h->durable.peers.busy, busy) {
+  PH_EACH_SAFE(ph_peer, p, &h->durable.writers.busy_peers, paxos.busy) {
     ph__responses_send(h, p);
-    for (ph_writer *w; ph__has_room(h, p) && (w = PH_POP(ph_writer, &p->backlog, job.list));)
+    for (ph_writer *w; ph__has_room(h, p) && (w = PH_POP(ph_writer, &p->paxos.backlog, job.list));)
       advance(h, w);
-    if (ph_list_empty(&p->responses) && ph_list_empty(&p->backlog))
-      ph_list_remove(&p->busy);
+    if (ph_list_empty(&p->paxos.responses) && ph_list_empty(&p->paxos.backlog))
+      ph_list_remove(&p->paxos.busy);
     else if (!ph__has_room(h, p) && !p->member->node->xoff)
       ph__kick(h);
   }
@@ -165,7 +164,7 @@ static void serve_busy_peers(ph_hub *h) {
 uint64_t ph__writers_run(ph_hub *h) {
   ph_writers *all = &h->durable.writers;
   uint64_t now = all->retry_at ? ph_now(h->env) : 0;
-  if (h->durable.peers.is_recheck_due) begin_recheck(h);
+  if (ph__peers_take_signal(h, PH_SIGNAL_RECHECK)) begin_recheck(h);
   recheck_some(h);
   if (all->retry_at && now >= all->retry_at) release_delayed(h, now);
   serve_busy_peers(h);
@@ -201,16 +200,17 @@ void ph__paxos_init(ph_hub *h) {
   ph_list_init(&all->attempts);
   ph_list_init(&all->due);
   ph_list_init(&all->delayed);
+  ph_list_init(&all->busy_peers);
   ph_list_init(&h->durable.lags.watched);
   ph_list_init(&h->durable.feeds.queued);
   ph_list_init(&h->durable.feeds.begun);
 }
 
 void ph__paxos_drop_peer(ph_hub *h, ph_peer *p) {
-  p->lag = (ph_peer_lag){0};
+  p->paxos.lag = (ph_peer_lag){0};
   ph__responses_drop(h, p);
-  PH_EACH_SAFE(ph_writer, w, &p->backlog, job.list) ph__writer_wake(h, w);
-  ph_list_remove(&p->busy);
+  PH_EACH_SAFE(ph_writer, w, &p->paxos.backlog, job.list) ph__writer_wake(h, w);
+  ph_list_remove(&p->paxos.busy);
 }
 
 void ph__paxos_end(ph_hub *h) {

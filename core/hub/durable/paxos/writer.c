@@ -78,7 +78,7 @@ void ph__writer_enqueue(ph_hub *h, ph_writer *w, ph_writer_queue queue) {
   if (queue == PH_QUEUE_DUE)
     append(h, w, &all->due);
   else if (queue == PH_QUEUE_BACKLOG)
-    append(h, w, &ph__peer(h, w->epoch.second)->backlog);
+    append(h, w, &ph__peer(h, w->epoch.second)->paxos.backlog);
   else if (queue == PH_QUEUE_DELAYED)
     append(h, w, &all->delayed);
   else if (queue == PH_QUEUE_UNHURRIED)
@@ -208,4 +208,9 @@ void ph__paxos_check(const ph_hub *h) {
     blocked += w->handle->blocked;
   }
   PH_VERIFY(claiming == all->claiming && writing == all->writing && blocked == all->blocked);
+}
+
+void ph__peer_busy(ph_hub *h, ph_peer *p) {
+  if (ph_list_empty(&p->paxos.busy)) ph_list_push(&h->durable.writers.busy_peers, &p->paxos.busy);
+  ph__kick(h);
 }

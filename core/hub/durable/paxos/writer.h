@@ -136,6 +136,7 @@ static inline bool ph__is_paced(const ph_writer *w) {
 }
 
 /* ---- writer.c */
+void ph__peer_busy(ph_hub *h, ph_peer *p); /* responses or writers wait for it */
 void ph__writer_enter(ph_hub *h, ph_writer *w, ph_writer_step step);
 void ph__writer_end(ph_hub *h, ph_writer *w, ph_handle_state state);
 void ph__writer_wake(ph_hub *h, ph_writer *w);

@@ -51,10 +51,6 @@ bool ph__is_in_roster(const ph_hub *h, uint64_t id) {
   return ph__ids_have(&h->durable.roster.members, id);
 }
 
-void ph__roster_mark_voters(ph_hub *h) {
-  PH_EACH(ph_peer, p, &h->durable.peers.all, all) p->voter = ph__is_in_roster(h, p->status.id);
-}
-
 /* A lease from a member that is not in the roster does not keep a majority of voters from claiming.
  */
 bool ph__holds_leases(const ph_hub *h) {

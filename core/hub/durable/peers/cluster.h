@@ -36,7 +36,6 @@ typedef struct ph_roster {
 size_t ph__quorum_size(const ph_hub *h); /* by the strategy; 0: it is no quorum strategy */
 bool ph__ids_have(const ph_buf *ids, uint64_t id);
 bool ph__is_in_roster(const ph_hub *h, uint64_t id);
-void ph__roster_mark_voters(ph_hub *h);
 void ph__w_ids(ph_buf *b, const ph_buf *ids);
 int ph__r_ids(ph_reader *r, ph_buf *out) PH_MUST_CHECK;
 void ph__cluster_unstored(ph_hub *h);

@@ -23,7 +23,7 @@ static bool has_non_voter(const ph_hub *h) {
 void ph__membership_changed(ph_hub *h) {
   h->durable.peers.has_non_voter = has_non_voter(h);
   ph__zones_update(h);
-  h->durable.peers.is_review_due = h->durable.peers.is_recheck_due = true;
+  h->durable.peers.signals |= PH_SIGNAL_REVIEW | PH_SIGNAL_RECHECK;
   ph__kick(h);
 }
 
@@ -42,9 +42,9 @@ ph_peer *ph__peer_get(ph_hub *h, uint64_t id, const char *name, size_t n) {
   p->named_at = ph_now(h->env);
   p->voter = ph__is_in_roster(h, id);
   p->named = p->voter;
-  ph_list_init(&p->busy);
-  ph_list_init(&p->responses);
-  ph_list_init(&p->backlog);
+  ph_list_init(&p->paxos.busy);
+  ph_list_init(&p->paxos.responses);
+  ph_list_init(&p->paxos.backlog);
   ph_list_push(&all->all, &p->all);
   ph__cluster_unstored(h);
   return p;
@@ -53,9 +53,9 @@ ph_peer *ph__peer_get(ph_hub *h, uint64_t id, const char *name, size_t n) {
 /* Not while a claim is under way: its answers are kept by slot. */
 void ph__peer_drop(ph_hub *h, ph_peer *p) {
   ph_peers *all = &h->durable.peers;
-  PH_ASSERT(ph_list_empty(&p->responses) && ph_list_empty(&p->backlog));
+  PH_ASSERT(ph_list_empty(&p->paxos.responses) && ph_list_empty(&p->paxos.backlog));
   ph_index_remove(&all->by_id, id_hash(h, p->status.id), p);
-  ph_list_remove(&p->busy);
+  ph_list_remove(&p->paxos.busy);
   ph_list_remove(&p->all);
   all->slots--;
   PH_EACH(ph_peer, last, &all->all, all)
@@ -89,12 +89,17 @@ bool ph__has_room(const ph_hub *h, const ph_peer *p) {
 void ph__use_room(const ph_hub *h, ph_peer *p, size_t bytes) {
   p->dose = bytes + (p->dose_turn == h->acks.flush ? p->dose : 0);
   p->dose_turn = h->acks.flush;
-  p->lag.sent += bytes;
+  p->bytes_sent += bytes;
 }
 
-void ph__peer_busy(ph_hub *h, ph_peer *p) {
-  if (ph_list_empty(&p->busy)) ph_list_push(&h->durable.peers.busy, &p->busy);
-  ph__kick(h);
+void ph__peers_signal(ph_hub *h, ph_peers_signal signal) {
+  h->durable.peers.signals |= signal;
+}
+
+bool ph__peers_take_signal(ph_hub *h, ph_peers_signal signal) {
+  if (!(h->durable.peers.signals & signal)) return false;
+  h->durable.peers.signals &= ~(unsigned)signal;
+  return true;
 }
 
 int ph__identity_new(ph_hub *h, uint64_t id) {
@@ -106,7 +111,8 @@ int ph__identity_new(ph_hub *h, uint64_t id) {
   all->self = h->self.peer = p;
   p->member = &h->self;
   p->status.zone = h->node->zone;
-  p->named = all->announces = true;
+  p->named = true;
+  ph__peers_signal(h, PH_SIGNAL_ANNOUNCE);
   return 0;
 }
 
@@ -122,7 +128,6 @@ ph_batch *ph__register_row(ph_hub *h, const ph_peer *to, ph_register_row kind, p
 
 void ph__peers_init(ph_hub *h) {
   ph_list_init(&h->durable.peers.all);
-  ph_list_init(&h->durable.peers.busy);
   ph_index_init(&h->durable.peers.by_id, h->env);
   ph_buf_init(&h->durable.roster.members, h->env);
 }
@@ -141,7 +146,7 @@ void ph__peers_check(const ph_hub *h) {
     PH_VERIFY(ph__peer(h, p->status.id) == p);
     PH_VERIFY(p->slot < all->slots);
     PH_VERIFY(p->voter == ph__is_in_roster(h, p->status.id));
-    PH_VERIFY(p->member ? p->member->peer == p : ph_list_empty(&p->busy));
+    PH_VERIFY(p->member ? p->member->peer == p : ph_list_empty(&p->paxos.busy));
     count++;
   }
   PH_VERIFY(count == all->slots);

@@ -1,7 +1,8 @@
 /* The peers: who is a member of the hub, or was, and what each of them says of itself.
  *
- * This layer only keeps these facts, and the membership layer decides on them. cluster.h has the
- * roster, zones.h the nodes that fail together, and rows.h the messages to a peer. */
+ * This layer only keeps these facts, and the membership layer decides on them (changes.h).
+ * cluster.h has the roster, zones.h the nodes that fail together, and rows.h the messages to a
+ * peer. */
 #ifndef PH_HUB_DURABLE_PEERS_H
 #define PH_HUB_DURABLE_PEERS_H
 
@@ -49,8 +50,8 @@ typedef struct ph_status {
 } ph_status;
 
 typedef struct ph_peer_lag { /* see paxos/lag.c */
-  uint64_t sent, confirmed;  /* bytes of values; the peer is known to have received so many */
-  uint64_t before_probe;     /* `sent` when the peer was last probed */
+  uint64_t confirmed;        /* bytes of values; the peer is known to have received so many */
+  uint64_t before_probe;     /* ph_peer.bytes_sent when the peer was last probed */
   uint64_t allowance;        /* ticks for the bytes that were under way then */
   uint64_t generation;       /* of the peer, then */
   bool is_probed;            /* the current round has no verdict on the peer yet */
@@ -62,6 +63,21 @@ typedef enum ph_ballot_answer {
   PH_PROMISED, /* its table has yet to be merged */
   PH_COUNTED
 } ph_ballot_answer;
+
+typedef struct ph_peer_paxos {
+  ph_list busy;      /* in ph_writers.busy_peers while one of the next two is not empty */
+  ph_list responses; /* see acceptor.c */
+  ph_list backlog;   /* ph_writer.job */
+  ph_peer_lag lag;
+  bool awaited;      /* a claim is blocked for it */
+  bool misses_pause; /* it was stalled when the last pause began, and was not needed */
+} ph_peer_paxos;
+
+typedef struct ph_peer_membership {
+  uint8_t vote;                /* ph_ballot_answer, in this node's round */
+  bool has_tombstones;         /* it has stored those of the purge under way, */
+  uint64_t barrier_generation; /* which were sent in this generation */
+} ph_peer_membership;
 
 /* Only ph__peer_bury changes it, and never backwards. */
 typedef enum ph_peer_life {
@@ -84,35 +100,34 @@ typedef struct ph_peer { /* a member of the hub, present or past; or this node *
   uint8_t life;          /* ph_peer_life */
   bool lost;             /* it is absent, and has not said that it leaves */
   bool voter;            /* it is in the roster */
-  bool awaited;          /* a claim is blocked for it */
-  bool pull_due;
-  bool has_tombstones;         /* it has stored those of the purge under way, */
-  uint64_t barrier_generation; /* which were sent in this generation */
-  uint8_t vote;                /* ph_ballot_answer, in this node's round */
+  bool pull_due;         /* its table may have claims that this node lacks */
 
   /* Values go out in doses, so that the link's queue stays short. */
-  ph_list busy;      /* in ph_peers.busy while one of the next two is not empty */
-  ph_list responses; /* see acceptor.c */
-  ph_list backlog;   /* ph_writer.due */
   uint64_t dose_turn;
   size_t dose;
-  ph_peer_lag lag;
-  bool misses_pause; /* it was stalled when the last pause began, and was not needed */
+  uint64_t bytes_sent; /* of all doses */
+
+  /* Each belongs to the layer of that name. This one only creates and frees them. */
+  ph_peer_paxos paxos;
+  ph_peer_membership membership;
 } ph_peer;
 
+/* Any layer may raise a signal. One layer takes it, when it next runs. */
+typedef enum ph_peers_signal {
+  PH_SIGNAL_ANNOUNCE = 1 << 0, /* membership sends the status, even if it has not changed */
+  PH_SIGNAL_REVIEW = 1 << 1,   /* membership looks at the peers */
+  PH_SIGNAL_RECHECK = 1 << 2   /* paxos looks at all writers */
+} ph_peers_signal;
+
 typedef struct ph_peers {
-  ph_list all, busy;
+  ph_list all;
   ph_index by_id;
   ph_peer *self;
   uint32_t slots;
   uint64_t generation;
-  bool has_non_voter;  /* among the members, this node included */
-  bool may_be_split;   /* a peer was lost, and not all lost ones have returned */
-  bool is_clone;       /* this node's storage is marked as a copy, and the hub is about to end */
-  bool announces;      /* the status is to be sent although it has not changed */
-  bool is_review_due;  /* the membership layer is to look at them in this turn */
-  bool is_recheck_due; /* the members or the roster have changed, so all writers are to look */
-  uint64_t serial;     /* of the last status that was announced */
+  bool has_non_voter; /* among the members, this node included */
+  bool may_be_split;  /* a peer was lost, and not all lost ones have returned */
+  unsigned signals;   /* the pending ph_peers_signal bits */
 } ph_peers;
 
 static inline bool ph__is_dead(const ph_peer *p) {
@@ -126,7 +141,8 @@ bool ph__is_ready(const ph_hub *h, const ph_peer *p);      /* present, and on th
 bool ph__is_responsive(const ph_peer *p);                  /* in the view, and not stalled */
 bool ph__has_room(const ph_hub *h, const ph_peer *p);
 void ph__use_room(const ph_hub *h, ph_peer *p, size_t bytes);
-void ph__peer_busy(ph_hub *h, ph_peer *p);
+void ph__peers_signal(ph_hub *h, ph_peers_signal signal);
+bool ph__peers_take_signal(ph_hub *h, ph_peers_signal signal); /* false: it was not pending */
 void ph__peer_drop(ph_hub *h, ph_peer *p);
 void ph__membership_changed(ph_hub *h);
 int ph__identity_new(ph_hub *h, uint64_t id) PH_MUST_CHECK; /* id 0: a random one */

@@ -79,3 +79,14 @@ bool ph__is_pair_in_one_zone(const ph_hub *h, const ph_epoch *e) {
   if (h->durable.zones.rule == PH_ZONES_IGNORED) return false;
   return ph__is_same_zone(h, ph__peer(h, e->owner), ph__peer(h, e->second));
 }
+
+void ph__zones_note_pair(ph_hub *h, const ph_epoch *e) {
+  if (ph__is_pair_in_one_zone(h, e)) h->durable.zones.needs_count = true;
+}
+
+void ph__zones_counted(ph_hub *h, size_t states, uint64_t next_at) {
+  ph_zones *z = &h->durable.zones;
+  z->same_zone_states = states;
+  z->needs_count = states > 0;
+  z->count_at = next_at;
+}

@@ -29,5 +29,7 @@ void ph__zones_update(ph_hub *h); /* after a change of the peers or the roster *
 bool ph__is_same_zone(const ph_hub *h, const ph_peer *a, const ph_peer *b);
 bool ph__is_pair_in_one_zone(const ph_hub *h, const ph_epoch *e);
 ph_zone_share ph__largest_zone_share(const ph_hub *h, const ph_buf *roster);
+void ph__zones_note_pair(ph_hub *h, const ph_epoch *e);             /* of a claim in the table */
+void ph__zones_counted(ph_hub *h, size_t states, uint64_t next_at); /* see ph_zones */
 
 #endif

@@ -43,6 +43,7 @@ ph_on_register_row ph__on_piece, ph__on_taken, ph__on_inventory;
 
 /* ---- shipment.c */
 void ph__ship_init(ph_hub *h);
+uint64_t ph__ship_token(ph_hub *h); /* a new one, for a shipment or a feed */
 bool ph__fits_one_message(const ph_hub *h, size_t size);
 bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x);
 /* As ph__copy_load, but a large bulk stays in the storage if it can be sent from there. */

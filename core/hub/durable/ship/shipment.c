@@ -135,7 +135,7 @@ ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x) {
   }
   *s = (shipment){.to = x->to,
                   .kind = x->kind,
-                  .token = ++h->durable.pieces.token,
+                  .token = ph__ship_token(h),
                   .counter = x->counter,
                   .generation = x->to->generation,
                   .id_len = x->id.n};
@@ -287,4 +287,8 @@ void ph__ship_init(ph_hub *h) {
   ph_list_init(&all->deliveries);
   ph_list_init(&all->inventories_by_age);
   ph_index_init(&all->inventories, h->env);
+}
+
+uint64_t ph__ship_token(ph_hub *h) {
+  return ++h->durable.pieces.token;
 }

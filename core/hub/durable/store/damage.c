@@ -212,3 +212,15 @@ void ph__fragments_tidy(ph_hub *h, ph_reg *reg) {
     }
   }
 }
+
+void ph__register_note_ruin(ph_reg *reg) {
+  if (ph__is_known_ruined(reg->row)) reg->was_ruined = true;
+}
+
+int ph__r_damage(ph_hub *h, ph_reader *r) {
+  return ph_r_bool(r, &h->durable.damage.is_present) ? PH_EMALFORMED : 0;
+}
+
+void ph__damage_repaired(ph_hub *h) {
+  h->durable.damage.is_present = false;
+}

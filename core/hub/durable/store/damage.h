@@ -41,6 +41,8 @@ typedef struct ph_bad_copies {
 
 /* Like ph_hub_damaged, for damage that writing all records again would not repair. */
 void ph__damage_note(ph_hub *h, const char *why);
+void ph__damage_repaired(ph_hub *h);                     /* all of it */
+int ph__r_damage(ph_hub *h, ph_reader *r) PH_MUST_CHECK; /* the stored `is_present` */
 
 bool ph__may_lack_copies(const ph_hub *h); /* now or soon, because of damage */
 
@@ -53,6 +55,7 @@ void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg);
 bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start);
 bool ph__is_remains(const ph_hub *h, const ph_copy *c);
 bool ph__is_known_ruined(const ph_row *r); /* Its holder, on any node, has announced that. */
+void ph__register_note_ruin(ph_reg *reg);  /* see ph_reg.was_ruined */
 /* True if this node belongs to the last pair that has committed, and does not have its value. */
 bool ph__lacks_copy(const ph_hub *h, const ph_reg *reg);
 ph_bad_copies ph__request_missing_copies(ph_hub *h); /* looks at every register */

@@ -9,7 +9,7 @@ static void store(ph_hub *h) {
 }
 
 static void store_and_announce(ph_hub *h) {
-  h->durable.peers.announces = true;
+  ph__peers_signal(h, PH_SIGNAL_ANNOUNCE);
   store(h);
 }
 
@@ -29,7 +29,7 @@ static bool is_accepted(const ph_losses *all, uint64_t child, uint64_t stamp) {
 static void merge_unnamed(ph_hub *h, uint64_t stamp) {
   ph_losses *all = &h->durable.losses;
   if (stamp <= all->accepted || stamp <= all->unnamed) return;
-  if (!ph_hub_has_unnamed_losses(h)) h->durable.peers.announces = true;
+  if (!ph_hub_has_unnamed_losses(h)) ph__peers_signal(h, PH_SIGNAL_ANNOUNCE);
   all->unnamed = stamp;
   store(h);
 }

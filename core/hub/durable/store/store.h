@@ -16,13 +16,13 @@ typedef void ph_record_fn(void *ctx, ph_record_kind kind, const char *name, size
 typedef struct ph_reg { /* ph_row.reg: freed by ph__durable_look once it is empty */
   ph_list list;         /* in one of the lists of ph_registers, or in none */
   ph_row *row;
-  ph_claim *claims; /* the highest first */
-  ph_copy *copies;  /* each one that is not imported has its claim */
-  ph_writer *writer;
-  uint32_t pulled; /* the last transfer that has named it */
-  uint8_t listed;  /* ph_register_list */
-  uint8_t age;     /* seconds in `unattended`, up to 2 */
-  bool was_ruined; /* a holder has announced that, and no claim has committed since */
+  ph_claim *claims;  /* the highest first */
+  ph_copy *copies;   /* each one that is not imported has its claim */
+  ph_writer *writer; /* belongs to paxos */
+  uint32_t pulled;   /* belongs to membership: the last transfer that has named it */
+  uint8_t listed;    /* ph_register_list */
+  uint8_t age;       /* seconds in `unattended`, up to 2 */
+  bool was_ruined;   /* a holder has announced that, and no claim has committed since */
 } ph_reg;
 
 typedef enum ph_register_list {

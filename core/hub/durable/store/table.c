@@ -172,7 +172,7 @@ static void claims_changed(ph_hub *h, ph_reg *reg) {
 }
 
 int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c) {
-  if (ph__is_pair_in_one_zone(h, &c->epoch)) h->durable.zones.needs_count = true;
+  ph__zones_note_pair(h, &c->epoch);
   ph_claim **at = &reg->claims;
   while (*at && ph__epoch_compare((*at)->epoch, c->epoch) > 0) at = &(*at)->next;
   ph_claim *known = *at && ph__epoch_compare((*at)->epoch, c->epoch) == 0 ? *at : NULL;
@@ -187,10 +187,7 @@ int ph__claim_insert(ph_hub *h, ph_reg *reg, const ph_claim *c) {
   }
   flip(h, reg, known);
   claims_changed(h, reg);
-  if (c->flags & PH_CLAIM_COMMITTED && !h->durable.cluster.used) {
-    h->durable.cluster.used = true;
-    ph__cluster_unstored(h);
-  }
+  if (c->flags & PH_CLAIM_COMMITTED) ph__cluster_use(h);
   return 0;
 }
 
