@@ -19,12 +19,16 @@
 -- 7. The folders of core/hub/durable have the order of DURABLE. A file uses the functions, the headers and the parts of
 --    ph_durable of its own folder and of those before it only. No other folder includes a header in PRIVATE. At most
 --    MOST_IN_CYCLE files call each other in a cycle, and a header has at most MOST_HEADER_LINES lines.
+-- 8. Only its own folder assigns to a part of ph_durable or of ph_peer, or keeps a writable pointer to a part of
+--    ph_durable. Outside core/hub/durable, only tests name these parts or include a header that is not in EXPORTED.
 
 local LAYERS = { "base", "wire", "net", "cluster", "proc", "topic", "hub" }
 local ROOMS = { "base", "registry", "members", "placement", "durable", "find", "mail", "children", "requests",
   "moves", "invariants", "reconcile", "sync", "storage", "quorum", "strategies", "view" } -- and then core/hub itself
 local DURABLE = { "backend", "value", "background", "peers", "store", "ship", "paxos", "membership", "database" }
 local PRIVATE = { ["hub/durable/paxos/writer.h"] = true, ["hub/durable/membership/private.h"] = true }
+local EXPORTED = { ["hub/durable/durable.h"] = true, ["hub/durable/saver.h"] = true,
+  ["hub/durable/database/session.h"] = true, ["hub/durable/value/keyed.h"] = true }
 local MOST_IN_CYCLE = 10
 local MOST_HEADER_LINES = 300
 local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
@@ -158,6 +162,8 @@ local function check_durable_include(path, line, included)
     problem("%s:%d: includes %s, whose folder comes later", path, line, included)
   elseif PRIVATE[included] and from ~= to and not path:find("/test/") then
     problem("%s:%d: includes %s, which is private to its folder", path, line, included)
+  elseif to and not from and not EXPORTED[included] and not path:find("/test/") then
+    problem("%s:%d: includes %s instead of durable.h", path, line, included)
   end
 end
 
@@ -270,6 +276,49 @@ local function check_durable_cycles()
   end
 end
 
+-- The set of the fields after `prefix` that the text assigns to or increments, whole or in part.
+local function assigned_fields(text, prefix)
+  local fields = {}
+  local target = prefix .. "([%w_]+)[%w_.]*"
+  for _, pattern in ipairs({ target .. " [-+|&^]?=%s", target .. "[-+][-+]", "[-+][-+]" .. target }) do
+    for field in text:gmatch(pattern) do
+      fields[field] = true
+    end
+  end
+  return fields
+end
+
+local function check_part_writes(path, text, part_rank)
+  local written = assigned_fields(text, "h%->durable%.")
+  for part in text:gmatch("\n +[%w_]+ %*[%w_]+ = &h%->durable%.([%w_]+)") do
+    written[part] = true
+  end
+  for part in pairs(written) do
+    if part_rank[part] ~= durable_rank(path) then problem("%s: may change durable.%s of another folder", path, part) end
+  end
+end
+
+-- A field of ph_peer belongs to the folder of the same name, or else to peers.
+local function check_peer_writes(path, text)
+  for definition in text:gmatch(".-\n}\n") do
+    for variable in definition:gmatch("ph_peer,? %*?([%w_]+)") do
+      for field in pairs(assigned_fields(definition, "%f[%w_]" .. variable .. "%->")) do
+        local owner = DURABLE_RANK[field] or DURABLE_RANK.peers
+        if owner ~= durable_rank(path) then problem("%s: changes ph_peer.%s of another folder", path, field) end
+      end
+    end
+  end
+end
+
+local function check_outside_durable(path)
+  local file <close> = assert(io.open(path))
+  local text = file:read("a")
+  if text:find("%f[%w_]hu?b?%->durable%.") or text:find("ph_durable %*") then
+    problem("%s: uses a part of ph_durable instead of a function of durable.h", path)
+  end
+  check_peer_writes(path, text)
+end
+
 -- nm does not see fields. A part of ph_durable belongs to the folder that declares its type.
 local function check_durable_state(texts)
   local type_rank, part_rank = {}, {}
@@ -289,6 +338,10 @@ local function check_durable_state(texts)
       local rank = part_rank[part]
       if rank and rank > durable_rank(path) then problem("%s: uses durable.%s of a later folder", path, part) end
     end
+    if not path:find("/test/") then
+      check_part_writes(path, expanded, part_rank)
+      check_peer_writes(path, text)
+    end
   end
 end
 
@@ -302,6 +355,8 @@ local function check_durable(paths)
       if path:find("%.h$") and lines > MOST_HEADER_LINES then problem("%s: has %d lines", path, lines) end
     elseif path:find("^core/hub/durable/") then
       problem("%s: its folder is not in DURABLE", path)
+    elseif path:find("^core/hub/") and not path:find("/test/") then
+      check_outside_durable(path)
     end
   end
   check_order(durable_rank)
