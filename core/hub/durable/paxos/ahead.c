@@ -150,6 +150,12 @@ static void add_feed(ph_hub *h, ph_writer *w, const ph_peer *to) {
   ph__kick(h);
 }
 
+void ph__feeds_promote(ph_hub *h, const ph_writer *w) {
+  for (feed *f = w->feeds; f; f = f->next)
+    if (f->step == QUEUED && ph__job_promote(h, &f->job, PH_JOB_SOUGHT))
+      ph__job_submit(h, &f->job, PH_JOB_COPY, PH_NEEDS_BYTES, begin);
+}
+
 /* The claim would end the feeds of a move too, so it waits for all of them. */
 bool ph__feeds_delay_claim(ph_hub *h, ph_writer *w) {
   const ph_peer *next = is_worth_feeding(h, w) ? ph__planned_second(h, w) : NULL;
@@ -165,6 +171,8 @@ bool ph__durable_delays_move(ph_hub *h, const ph_row *r) {
   if (!owner) return false;
   add_feed(h, w, owner);
   add_feed(h, w, ph__likely_second(h, r, owner));
+  bool is_requested = r->live && ph__pinned(r, member);
+  if (is_requested) ph__writer_promote(h, w, PH_JOB_SOUGHT);
   return has_feed_under_way(w);
 }
 

@@ -98,11 +98,13 @@ static bool has_work(const ph_handle *handle) {
   return handle->state == PH_HANDLE_OPENING || !ph__handle_is_committed(handle);
 }
 
-/* The promotion lasts until the next commit. A handle that is not dormant needs none. */
+/* The promotion lasts until the next commit. A handle that is not dormant needs none, except for
+ * its feeds. Only a move waits for those, so a call, which is AWAITED, leaves them alone. */
 void ph__writer_promote(ph_hub *h, ph_writer *w, ph_job_class cls) {
   bool can_progress = has_work(w->handle) && !w->handle->blocked && w->step != PH_WRITER_DONE;
   bool has_risen = w->handle->dormant && can_progress && ph__job_promote(h, &w->job, cls);
   if (ph__is_scheduled(w) && (has_risen || cls == PH_JOB_AWAITED)) ph__writer_wake(h, w);
+  if (cls == PH_JOB_SOUGHT) ph__feeds_promote(h, w);
 }
 
 void ph__writer_delay(ph_hub *h, ph_writer *w) {

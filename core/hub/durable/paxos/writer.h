@@ -202,6 +202,7 @@ bool ph__is_held_up(const ph_hub *h, const ph_writer *w);
 /* True while the writer's claim for a better pair should wait. Begins a feed if one is needed. When
  * the wait ends, the writer is woken. For moves, see ph__durable_delays_move. */
 bool ph__feeds_delay_claim(ph_hub *h, ph_writer *w);
+void ph__feeds_promote(ph_hub *h, const ph_writer *w);             /* see ph__writer_promote */
 void ph__feeds_add(ph_hub *h, const ph_writer *w, ph_key changes); /* which the owner has applied */
 void ph__feeds_end(ph_hub *h, ph_writer *w);                       /* its claim writes no more */
 

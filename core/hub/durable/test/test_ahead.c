@@ -281,6 +281,29 @@ static void feeds_to_a_late_peer_are_given_up_together(void **state) {
   sc_free(s);
 }
 
+static void pinned(ph_pin *p) {
+  assert_int_equal(p->err, 0);
+}
+
+static void a_requested_move_does_not_wait_for_background_copies(void **state) {
+  (void)state;
+  enum { LESS_THAN_A_STALL_MS = 5000 };
+  sc *s = begin(3, RECORDS);
+  ph_hub *h = s->w->n[0].hub;
+  ph_job copy = {0};
+  ph__job_hold(h, &copy, ph__budget_bytes(h));
+  const ph_row *r = hs_row(s->w, 0, s->id);
+  const ph_nodeent *to = s->w->n[2].hub->self.node;
+  ph_pin pin = {.done = pinned};
+  uint64_t due = ph_due(h->env, SC_PATIENCE_MS);
+  assert_int_equal(ph_hub_pin(h, r->id, r->id_len, to->name, to->name_len, due, &pin), 0);
+  hs_ms(s->w, LESS_THAN_A_STALL_MS);
+  assert_int_equal(s->w->live[2][s->id], 1);
+  assert_int_equal(seen.failed_feeds, 0);
+  ph__job_release(h, &copy);
+  sc_free(s);
+}
+
 /* ---- A returning node */
 
 static bool runs_on_first_node(hs *w, void *s) {
@@ -483,6 +506,7 @@ int main(void) {
       cmocka_unit_test(a_leaving_second_outlasts_a_feed_that_hangs),
       cmocka_unit_test(a_drain_that_times_out_waits_for_no_feed),
       cmocka_unit_test(feeds_to_a_late_peer_are_given_up_together),
+      cmocka_unit_test(a_requested_move_does_not_wait_for_background_copies),
       cmocka_unit_test(the_other_node_sends_the_copy_if_the_source_breaks_off),
       cmocka_unit_test(a_home_that_catches_up_gets_a_child_that_no_other_node_can_take),
   };
