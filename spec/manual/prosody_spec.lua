@@ -55,6 +55,11 @@ local function connect(port)
   end
 end
 
+local function is_idle(pid)
+  local stat <close> = assert(io.open(("/proc/%d/stat"):format(pid)))
+  return stat:read "a":match ".*%) (%a)" == "S"
+end
+
 local STREAM = [[<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'
   to='localhost' version='1.0'>]]
 
@@ -92,7 +97,8 @@ describe("the module for Prosody", function()
     assert.matches("<service-unavailable", say("go", "pass"), 1, true)
 
     assert.same({ name }, c[1]:sees())
-    -- The client stays, because Prosody's shutdown fails if the signal interrupts its handling of a disconnect.
+    -- Prosody handles a signal between any two instructions, and must not be in a write or a disconnect then.
+    eventually(function() return is_idle(prosody.pid) end)
     prosody:signal "term"
     ask("", "</stream:stream>")
     client:close()
