@@ -95,7 +95,7 @@ local function write_point(addition, digests, position, is_base)
   if not writer then return failure end
   local _, problem = backup_file.scan(addition.workspace .. "/backup", function(entries)
     local changed = digests and digests:changed(entries)
-    writer:write(is_base and entries or changed)
+    writer:write(is_base and entries or assert(changed))
   end)
   if digests and digests:has_vanished() then problem = problem or write_vanished(addition, digests, writer, is_base) end
   if problem then return problem end

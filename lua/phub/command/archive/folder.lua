@@ -55,7 +55,7 @@ end
 ---@return string? problem
 function folder.open(path)
   for at in (path .. "/"):gmatch "()[^/]/" do
-    local ok, problem = core.make_directory(path:sub(1, at))
+    local ok, problem = core.make_directory(path:sub(1, at --[[@as integer]]))
     if not ok then return nil, problem end
   end
   if core.real_path(path .. "/hub.db") then return nil, path .. " is the storage of a node" end
@@ -66,7 +66,7 @@ function folder.open(path)
     return nil, ("another archiver is writing to %s"):format(path)
   end
   local absolute = assert(core.real_path(path))
-  return setmetatable({ lock = lock, path = absolute, partial = absolute .. "/.partial" }, Folder)
+  return setmetatable({ lock = lock, path = absolute, partial = absolute .. "/.partial" }, Folder), nil
 end
 
 return folder
