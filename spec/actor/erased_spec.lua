@@ -29,6 +29,7 @@ local function serve(storage)
   function Customer:begin(task) self.task = actor.task(task, self.address) end
   function Customer:cancel() return actor.cancel_task(self.task) end
   function Customer:last_task() return self.task end
+  function Customer.count_ending() return #require "phub.actor.state.records".saved_keys "ending" end
   function Customer.tasks.wait() phub.process.sleep(3600000) end
   function Customer.tasks.persist()
     while true do pcall(phub.process.sleep, 3600000) end
@@ -196,6 +197,35 @@ for kind, new_storage in pairs(STORAGES) do
         assert.is_false(is_stored())
       end)
     end
+
+    it("ends a cancelled task whose node is down at the erasure", function()
+      node:run(call, nil, "move", MARK)
+      local host
+      repeat
+        node:run(call, nil, "begin", "crash")
+        cluster:sleep(3000)
+        assert.is_true(node:run(call, nil, "cancel"))
+        local id = "_task.customer:" .. node:run(call, nil, "last_task")
+        host = node:run(function() return tonumber(phub.get_pid("actors", id).node:match "%d+") end)
+      until host ~= node:run(call, nil, "locate")
+      cluster:sleep(3000)
+      node = cluster[node:run(call, nil, "locate")]
+      cluster[host]:pause()
+      erase()
+      cluster[host]:kill()
+      cluster:sleep(60000)
+      assert.same({}, node:run(hidden_actors.describe))
+    end)
+
+    it("needs a cancelled task's id only until that task has ended", function()
+      for _, task in ipairs { "wait", "persist" } do
+        node:run(call, nil, "begin", task)
+        cluster:sleep(3000)
+        node:run(call, nil, "cancel")
+      end
+      cluster:sleep(30000)
+      assert.equal(1, node:run(call, nil, "count_ending"))
+    end)
 
     it("ends tasks that the owner has lost from its list", function()
       node:run(call, nil, "move", MARK)

@@ -22,6 +22,7 @@ owner.ENDED = "phub.task_ended"
 owner.PROBE = "phub.task_probe"
 
 local TASKS = "tasks" -- the group of records: the name of the function, by id
+local ENDING = "ending" -- the group of cancelled tasks that have not ended, which an erasure must reach too
 local CANCELLED, DONE = { cancelled = true }, {}
 local DROPPED = "%s:%s starts the task %s and deletes its actor, so the task never runs. Delete the actor in a " ..
   "method that the task calls at its end"
@@ -59,7 +60,9 @@ function owner.cancel(id)
   if not id or not records.get(instance, TASKS, id) then return false end
   records.put(instance, TASKS, id, nil)
   local changes = changes_of(instance)
-  if not changes.is_new[id] then table.insert(changes.cancelled, id) end
+  if changes.is_new[id] then return true end
+  records.put(instance, ENDING, id, true)
+  table.insert(changes.cancelled, id)
   return true
 end
 
@@ -90,7 +93,12 @@ end
 ---@param message phub.actor.message
 ---@return table?
 function owner.intercept(instance, message)
-  if not (instance.data and records.get(instance, TASKS, message.task)) then return CANCELLED end
+  if not instance.data then return CANCELLED end
+  if not records.get(instance, TASKS, message.task) then
+    local has_ended = message[1] == owner.ENDED and records.get(instance, ENDING, message.task)
+    if has_ended then records.put(instance, ENDING, message.task, nil) end
+    return CANCELLED
+  end
   if message[1] == owner.PROBE then return DONE end
   if message[1] ~= owner.ENDED then return nil end
   records.put(instance, TASKS, message.task, nil)
@@ -101,8 +109,11 @@ end
 ---@param def phub.actor.definition
 ---@return string[]
 function owner.child_ids(def)
-  local ids = records.saved_keys(TASKS) --[[@as string[] ]]
-  for i, id in ipairs(ids) do ids[i] = jobs.child_id(def.name, id) end
+  local ids = {}
+  for _, group in ipairs { TASKS, ENDING } do
+    local tasks = records.saved_keys(group) --[[@as string[] ]]
+    for _, id in ipairs(tasks) do table.insert(ids, jobs.child_id(def.name, id)) end
+  end
   return ids
 end
 
