@@ -238,6 +238,17 @@ for kind, new_storage in pairs(STORAGES) do
       assert.is_false(is_stored())
     end)
 
+    it("is not needed to end such tasks once the loss is accepted", function()
+      node:run(begin_unlisted, "wait")
+      node:run(call, nil, "begin", "wait")
+      cluster:sleep(3000)
+      for number = 1, 3 do
+        cluster[number]:run(function() require "phub.inspect.verification".here("actors", false, true) end)
+      end
+      cluster:sleep(30000)
+      assert.same({ "_task.customer:" .. node:run(call, nil, "last_task") }, node:run(hidden_actors.ids))
+    end)
+
     it("spares the tasks and items of a later life on a node that learns of it late", function()
       node:run(call, nil, "move", "Walnut Way")
       for _, task in ipairs { "wait", "spread" } do node:run(call, nil, "begin", task) end

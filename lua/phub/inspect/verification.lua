@@ -1,6 +1,7 @@
 -- The nodes' side of `phub verify`. The hub does the work: see core/hub/storage/verify.c.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local once = require "phub.once"
 
 local verification = {}
 
@@ -36,7 +37,10 @@ function verification.here(hub_id, begins, accepts_losses)
   local storages = {}
   for _, hub in ipairs(core.hubs()) do
     local is_wanted = not hub_id or hub.hub_id == hub_id
-    if is_wanted and accepts_losses then core.hub_accept_losses(hub) end
+    if is_wanted and accepts_losses then
+      core.hub_accept_losses(hub)
+      once.cancel_unlisted_tasks(hub.hub_id)
+    end
     local status = is_wanted and core.hub_verification(hub)
     if status then
       status.node = core.node_self()

@@ -181,6 +181,7 @@ once.running = control.running
 once.stuck = control.stuck
 once.tasks = control.tasks
 once.erase_unlisted_tasks = control.erase_unlisted_tasks
+once.cancel_unlisted_tasks = control.cancel_unlisted_tasks
 once.answer = control.answer
 once.envelope = values.envelope
 once.find_start = lives.find_start

@@ -81,15 +81,16 @@ function cancels.unsent(self)
   return ids
 end
 
---- Cancels a task whose owner is erased, unless a later life of the owner lists it. Waits until the task has saved that.
+--- Cancels a task unless its owner lists it. Waits until the task has saved that.
 ---@param self phub.once.instance  of the task, which may move meanwhile
 ---@param task phub.once.task
-function cancels.erase_if_unlisted(self, task)
+---@param cause? "erased"
+function cancels.cancel_if_unlisted(self, task, cause)
   if task.index and not self.is_cancelled then core.sleep(ITEM_DELAY_MS) end
   while core.is_alive(self.hub) and not self.ended do
     local is_unlisted = self.is_cancelled or self.host.is_orphan(self.state)
     if is_unlisted == false then return end
-    if is_unlisted and deliver(self.hub, self.id, ERASED, true) then return end
+    if is_unlisted and deliver(self.hub, self.id, cause, true) then return end
     core.sleep(POLL_MS)
   end
 end
