@@ -10,6 +10,7 @@ local folders = require "spec.support.folders"
 local history = require "spec.support.history"
 local network = require "spec.support.network"
 local os_process = require "spec.support.os_process"
+local pass = require "spec.support.pass"
 local tally = require "spec.support.tally"
 local SLOWER = require "spec.support.slower"
 
@@ -26,14 +27,6 @@ local LOAD = [[
   ledger.load(select(3, ...)) ]]
 
 local function now() return math.tointeger(uv.hrtime() // 1000000) end
-
--- The pipes of the nodes are read meanwhile.
-local function pass(ms)
-  local timer, over = uv.new_timer(), false
-  timer:start(ms, 0, function() over = true end)
-  while not over do uv.run "once" end
-  timer:close()
-end
 
 local function shuffled()
   local hosts = { table.unpack(HOSTS) }

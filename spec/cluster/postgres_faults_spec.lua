@@ -12,6 +12,7 @@ local folders = require "spec.support.folders"
 local history = require "spec.support.history"
 local network = require "spec.support.network"
 local os_process = require "spec.support.os_process"
+local pass = require "spec.support.pass"
 local servers = require "spec.support.servers"
 local tally = require "spec.support.tally"
 local tenants = require "spec.support.tenants"
@@ -29,14 +30,6 @@ local LOAD = [[
   tenants.record(name, function(line) assert(file:write(line) and file:flush()) end,
     function() return math.tointeger(uv.hrtime() // 1000) end)
   tenants.load(3, 40) ]]
-
--- The pipes of the nodes are read meanwhile.
-local function pass(ms)
-  local timer, over = uv.new_timer(), false
-  timer:start(ms, 0, function() over = true end)
-  while not over do uv.run "once" end
-  timer:close()
-end
 
 local function schedule()
   local list = {}
