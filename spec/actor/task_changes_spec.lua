@@ -95,6 +95,17 @@ describe("actor.changed", function()
     assert.matches("if actor%.changed .* then NEW else OLD end", task:journal().error)
   end)
 
+  it("holds an item back in a rollback, although another task has a marker of that name", function()
+    local MEMBERS = 'function Job.tasks.other() actor.changed "x" end ' ..
+      'function Job.tasks.item() sleep(2 * MINUTE) %s end'
+    local code = 'local is_new = actor.changed "x" actor.map("item", { 1 }) if is_new then send "charge" end'
+    local members = MEMBERS:format 'if not actor.changed "x" then send "charge" end'
+    local task <close> = begin(code, { members = members })
+    task:deploy(1, 'actor.map("item", { 1 })', MEMBERS:format 'send "charge"')
+    task:deploy(4, code, members)
+    assert.equal("charge@4", task:effects_at(7))
+  end)
+
   it("works in a method, and is no effect", function()
     local task <close> = begin("send(select(2, job:fail()).rolled_back)",
       { members = 'function Job.fail() if actor.changed "x" then sleep(500) error "as planned" end end' })

@@ -163,6 +163,21 @@ function answers.attach()
   return once.run():attach_answers(core.copy(instance.answers))
 end
 
+-- An unrelated task may have a marker of the same name. So the whole type counts only if no sender is left in it.
+---@param def phub.actor.definition
+---@param received phub.actor.answers
+---@param name string
+---@return boolean
+local function has_marker(def, received, name)
+  local has_sender = false
+  for task in next, received.tasks do
+    local fn = (def.members.tasks or def.tasks)[task]
+    if fn and marker_names.is_in_function(def, fn, name) then return true end
+    has_sender = has_sender or fn ~= nil
+  end
+  return not has_sender and marker_names.is_in_type(def, name)
+end
+
 --- Why this node must not run a method or an item with these answers; nil if it may.
 ---@param def phub.actor.definition
 ---@param received? phub.actor.answers
@@ -170,7 +185,7 @@ end
 function answers.obstacle(def, received)
   if not (received and received.needed) or received.code == code.digest(def) then return nil end
   for name in next, received.needed do
-    if not marker_names.is_in_type(def, name) then return LACKS_MARKER:format(name, core.node_self()) end
+    if not has_marker(def, received, name) then return LACKS_MARKER:format(name, core.node_self()) end
   end
 end
 
