@@ -122,7 +122,7 @@ for _, route in ipairs { "directly", "through PgBouncer" } do
       end)
 
       if point ~= "after COMMIT" then
-        it("has one row after a cut connection " .. point, function() check(point, lock, relay.cut) end)
+        it("has one row after a lost connection " .. point, function() check(point, lock, relay.cut) end)
 
         it("has one row after a crash of the database " .. point, function()
           check(point, lock, function()

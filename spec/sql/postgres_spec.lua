@@ -94,6 +94,22 @@ describe("phub.sql", function()
     assert.equal("0", postgres:sql("show statement_timeout", "postgres port=" .. bouncer.port))
   end)
 
+  it("gives no caller the settings, locks or temporary tables of another", function()
+    local bouncer = servers.pgbouncer(postgres, "phub", "default_pool_size = 1")
+    finally(function() bouncer:stop() end)
+    local TAKE = [["select set_config('app.tenant', 'ann', false), pg_advisory_lock(7)"]]
+    local LEFT = [[return db:read("select concat(current_setting('app.tenant', true), to_regclass('cart'), " ..
+      "(select min(objid) from pg_locks where locktype = 'advisory')) rest")]]
+    for _, url in ipairs { postgres.url, ("postgresql://phub@localhost:%d/postgres"):format(bouncer.port) } do
+      connect(url, { size = 1 })
+      for _, text in ipairs { 'assert(db:once(function(tx) tx:query %s tx:query "create temp table cart ()" end))',
+        'db:once(function(tx) tx:query %s tx:query "table nothing" end)', "assert(db:read %s)" } do
+        call(text:format(TAKE))
+        assert.same({ { rest = "" } }, (call(LEFT)))
+      end
+    end
+  end)
+
   it("commits synchronously, and returns rows and counts", function()
     assert.same({ { { n = 1, mode = "on" } }, 1 }, { call [[return db:once(function(tx)
       return tx:query "insert into orders values (1) returning n, current_setting('synchronous_commit') mode" end)]] })

@@ -37,6 +37,7 @@ local PRUNE_MS = 600000
 local IS_MISSING = { ["42P01"] = true, ["3F000"] = true } -- a table, a schema
 local BEGIN, BEGIN_READ = { text = "begin isolation level read committed" }, { text = "begin read only" }
 local COMMIT, ROLLBACK = { text = "commit" }, { text = "rollback" }
+local DISCARD = { text = "discard all" } -- in the batch of COMMIT or ROLLBACK, before PgBouncer passes the session on
 local CHECK_DEFERRED, RESTORE_ROLE = { text = "set constraints all immediate" }, { text = "set local role to default" }
 local SHOW_TIMEOUT = { text = "select extract(epoch from current_setting('statement_timeout')::interval) * 1000" }
 local CONFIGURE = [[select where concat(set_config('statement_timeout', '%d', true),
@@ -73,7 +74,7 @@ local function run(self, batch, max_size)
   self.lease.connection.timeout = self.timeout or self.driver.settings.timeout
   local results, err = self.lease.connection:run(batch, max_size)
   self.answered_at = core.now()
-  local has_ended = results and (batch[#batch] == COMMIT or batch[#batch] == ROLLBACK)
+  local has_ended = results and batch[#batch] == DISCARD
   self.lease.is_in_transaction = not has_ended
   if err and (err.code == "noconnection" or err.code == "timeout") then self.driver.pool:close_idle() end
   return results, err
@@ -81,7 +82,7 @@ end
 
 --- Makes the connection reusable after a failure. Otherwise it is closed with the session.
 function Session:roll_back()
-  if self.lease.connection.state == "ready" then run(self, { ROLLBACK }) end
+  if self.lease.connection.state == "ready" then run(self, { ROLLBACK, DISCARD }) end
 end
 
 --- A whole transaction that only reads.
@@ -90,7 +91,8 @@ end
 ---@return any count_or_error
 function Session:read(statement)
   local driver = self.driver
-  local results, err = run(self, { BEGIN_READ, driver.configure, statement, ROLLBACK }, driver.settings.max_size)
+  local batch = { BEGIN_READ, driver.configure, statement, ROLLBACK, DISCARD }
+  local results, err = run(self, batch, driver.settings.max_size)
   if results then return rows.decode(self.lease.connection, results[3]) end
   self:roll_back()
   return nil, err
@@ -100,7 +102,7 @@ end
 
 -- Commits one statement, and returns how many rows it has changed.
 local function execute(self, text, ...)
-  local results, err = run(self, { BEGIN, self.driver.configure, statements.new(text, ...), COMMIT })
+  local results, err = run(self, { BEGIN, self.driver.configure, statements.new(text, ...), COMMIT, DISCARD })
   return results and results[3].count, err
 end
 
@@ -168,9 +170,9 @@ end
 function Session:commit(step, outcome)
   local store = { text = claims.STORE, values = { step.id, tostring(step.began), outcome },
     types = { [3] = statements.BYTEA } }
-  local batch = { store, COMMIT }
+  local batch = { store, COMMIT, DISCARD }
   -- The function may have taken a role that cannot store the outcome. Deferred triggers still run in that role.
-  if self.timeout then batch = { CHECK_DEFERRED, RESTORE_ROLE, store, COMMIT } end
+  if self.timeout then batch = { CHECK_DEFERRED, RESTORE_ROLE, store, COMMIT, DISCARD } end
   local results, err = run(self, batch)
   if not results then return nil, err end
   prune_if_due(self.driver)

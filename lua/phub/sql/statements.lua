@@ -170,7 +170,7 @@ local function check_command(text)
   if not command then raise "the statement is empty" end
   if REFUSED[command] then raise(REFUSED[command]) end
   if command == "set" and not IS_LOCAL[next_word(text, after)] then
-    raise "SET would also change later transactions of the pool: write SET LOCAL"
+    raise "a setting lasts for one transaction: write SET LOCAL"
   end
   return command
 end
