@@ -86,7 +86,7 @@ describe("a method", function()
     sleep(20000)
     assert.is_false(saved("puppet", "p"))
     assert.same({ { log = {} }, 101 }, { Puppet "p":get(), Wallet "ann":get() })
-  end, "the timer never fires")
+  end)
 
   on_node("leaves no actor behind if it is the first, and refuses or fails", function()
     assert.is_nil(Wallet "a":charge(1))

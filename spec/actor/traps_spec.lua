@@ -102,12 +102,12 @@ describe("a task", function()
 end)
 
 describe("a timer", function()
-  it("warns once if its method deletes the actor, unless it is postponed, cancelled or a loop", function()
+  it("with arguments warns once if its method deletes the actor, unless postponed, cancelled or a loop", function()
     local cluster <close>, call = start {
-      open = function() actor.after(60000, "tick") end,
+      open = function() actor.after(60000, "tick", 500) end,
       close = function(_, method, cancels)
-        actor.after(60000, method)
-        if cancels then actor.cancel(method) end
+        actor.after(60000, method, 500)
+        if cancels then actor.cancel(method, 500) end
         actor.delete()
       end,
     }

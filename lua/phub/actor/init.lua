@@ -235,7 +235,7 @@ local function set_timer(what, ms, offset, ...)
   if not has_timers() then return end
   note_for_rehearsal(name, what, ms)
   if schedules.is_set(name) then warn_of_ended_schedule(what, (...)) end
-  if not migration.current() then dropped.note_timer(name, (...)) end
+  if not migration.current() then dropped.note_timer(name, ...) end
   local trace = hub.is_traced and once.trace()
   if trace then note = timer_names.add_traceparent(note, trace_headers.traceparent(trace)) end
   core.server_noted_timer(name, math.max(0, math.ceil(ms + 0.0 + offset + ROUNDING_MS)), nil, note)

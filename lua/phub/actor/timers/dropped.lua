@@ -8,11 +8,13 @@ local dropped = {}
 local DROPPED = "%s:%s sets a timer for %s and deletes its actor, so the timer never fires. Delete the actor in the " ..
   "timer's method, or set no timer here"
 
---- Before a timer is set. One that is only postponed, as for an idle timeout, is no new work.
+--- Before a timer is set. One that is only postponed, as for an idle timeout, is no new work. One without arguments
+--- works on the state, and ends with it.
 ---@param name string
 ---@param method string
-function dropped.note_timer(name, method)
-  local instance = context.current()
+---@param ... any  the arguments
+function dropped.note_timer(name, method, ...)
+  local instance = select("#", ...) > 0 and context.current()
   if not instance or core.server_running_timer(name) then return end
   instance.new_timers = instance.new_timers or {}
   instance.new_timers[name] = method
