@@ -20,6 +20,10 @@ describe("a deploy", function()
     ["replaces a draw with one of a similar range"] = { DRAW, "math.random((1 << 30) - 1) local v = 7" },
     ["adds an equal draw and a sleep"] = { "v = math.random(1 << 30)", "sleep(math.random(1 << 30) % 9)" .. DRAW },
     ["adds a sleep and a suffix"] = { DRAW, "sleep(9)" .. DRAW .. "v = v .. math.random(9)" },
+    ["adds a suffix and then a sleep"] = { DRAW, DRAW .. "v = v .. math.random(9)\nsleep(9)" },
+    ["adds both on one line"] = { DRAW, DRAW .. "v = v .. math.random(9) sleep(9)" },
+    ["adds both in a loop"] = { DRAW, DRAW .. "for _ = 1, 3 do v = v .. math.random(9) sleep(9) end" },
+    ["removes a suffix and then a sleep"] = { DRAW .. "v = v .. math.random(9)\nsleep(9)", DRAW },
     ["removes a sleep and a suffix"] = { "sleep(9)" .. DRAW .. "v = v .. math.random(9)", DRAW },
     ["adds a suffix before a loop that polls"] = { DRAW .. POLL, DRAW .. "v = v .. math.random(9)" .. POLL },
     ["changes a range before a loop that polls"] = { DRAW .. POLL, "local v = math.random(1 << 50)" .. POLL },
@@ -124,7 +128,41 @@ describe("a deploy", function()
   end)
 end)
 
+describe("unchanged code is suspended rather than given other numbers", function()
+  for what, code in pairs {
+    ["if one line has equal draws in and after a loop"] =
+      "for _ = 1, os.getenv 'ROUNDS' do local ms = math.random() sleep(ms) end local v = math.random()",
+    ["if a setting changes several ranges of one draw"] =
+      "local v = 0 for n = 1, 2 do v = v + math.random(n * 1000 * os.getenv 'ROUNDS') end",
+    ["after thousands of interleaved draws"] =
+      "local v = 0 for _ = 1, 2100 do for _ = 1, os.getenv 'ROUNDS' do math.random(2) end\nv = v + math.random(99) end",
+  } do
+    it(what, function()
+      local task <close> = begin(code .. USE, { env = { ROUNDS = 3 } })
+      task.env.ROUNDS = 1
+      task:deploy(1)
+      assert.matches("other random numbers", task:journal().error)
+      task.env.ROUNDS = 3
+      task:deploy(2)
+      assert_kept(task)
+    end)
+  end
+end)
+
 describe("unchanged code keeps its numbers", function()
+  for what, loader in pairs { dofile = "dofile(%q)", load = "load(io.open(%q):read 'a')()" } do
+    it("if a cache chooses between functions from " .. what, function()
+      finally(folders.remove)
+      local path = folders.new() .. "/draws.lua"
+      folders.write(path, "return { function() math.random(5) end,\nfunction() math.random(9) end }")
+      local options = { env = { WARM = 1 }, members = "DRAWS = " .. loader:format(path) }
+      local task <close> = begin("DRAWS[os.getenv 'WARM']()" .. DRAW .. USE, options)
+      task.env.WARM = 2
+      task:deploy(1)
+      assert_kept(task)
+    end)
+  end
+
   for what, code in pairs {
     ["before a loop that polls"] = DRAW .. POLL,
     ["after such a loop"] = POLL .. DRAW,
@@ -132,8 +170,8 @@ describe("unchanged code keeps its numbers", function()
     ["between such loops"] = "local v = 0 for _ = 1, 3 do" .. POLL .. "v = v + math.random(1 << 30) end",
     ["between many such loops"] = [[
       local v = 0
-      for _ = 1, 40 do
-        for _ = 1, os.getenv "ROUNDS" % 7 do sleep(math.random(5)) end
+      for _ = 1, 300 do
+        for _ = 1, os.getenv "ROUNDS" % 7 do sleep(math.random(2)) end
         v = v + math.random(1 << 30)
       end]],
     ["in a long loop with two draws"] = POLL .. [[
@@ -148,6 +186,11 @@ describe("unchanged code keeps its numbers", function()
     ["if jitter has their range and their line"] =
       "for _ = 1, os.getenv 'ROUNDS' do sleep(100 * math.random()) end local v = math.random()",
     ["if the range of jitter is a setting"] = "sleep(math.random(10 + 1000 * os.getenv 'ROUNDS'))" .. DRAW,
+    ["if their range is a setting"] = "local v = math.random(1000, 9999 + 100000 * os.getenv 'ROUNDS')",
+    ["if their alphabet is a setting"] =
+      "local v = '' for _ = 1, 9 do v = v .. math.random(9 + 9 * os.getenv 'ROUNDS') end",
+    ["if jitter is in a variable"] =
+      "for _ = 1, os.getenv 'ROUNDS' do local ms = math.random(50) sleep(ms) end local v = math.random(1 << 30)",
     ["if another range is a setting"] = "math.random(10 + 1000 * os.getenv 'ROUNDS')" .. DRAW,
     ["if the number of other draws is a setting"] = "for _ = 0, os.getenv 'ROUNDS' do math.random(9) end" .. DRAW,
     ["if a cache chooses a draw"] = "if os.getenv 'ROUNDS' == 0 then math.random(9) else math.random() end" .. DRAW,

@@ -62,6 +62,11 @@ describe("steps of phub.sql", function()
     assert.matches('"suspended"', why())
   end)
 
+  it("shows the results of other steps as they were returned", function()
+    failure [[actor.step("a", function() return 1, nil, "x" end) actor.step("b", function() end) error "bug"]]
+    assert.matches('a..: 1, nil, .?"x.?"".*b..: done', why())
+  end)
+
   it("suspends after a commit, and shows neither parameters nor rows", function()
     function answers.echo(parameters) return { parameters } end
     assert.is_true(failure [[db:read("echo", 6 * 123456789123)
@@ -148,15 +153,30 @@ describe("steps of phub.sql", function()
   end)
 
   it("does not repeat a transaction that a deploy names, and puts after a new unnamed one", function()
-    local helper = "local function save(text, name) db:once(function(tx) tx:query(text) end, { name = name }) end\n"
-    for _, form in ipairs { 'db:once(function(tx) tx:query %q end, { name = %q })\n', "save(%q, %q)\n" } do
+    local helper = "local function save(text, name) db:once(function(tx) tx:query(text) end, { name = name }) end\n" ..
+      "local function wrap(fn, name) db:once(function(tx) fn(tx) end, { name = name }) end\n"
+    for _, form in ipairs { 'db:once(function(tx) tx:query %q end, { name = %q })\n', "save(%q, %q)\n",
+      "wrap(function(tx) tx:query %q end, %q)\n" } do
       start(1)
       assert.is_true(failure(helper .. form:format("insert", nil) .. 'error "bug"').suspended)
-      deploy(helper .. form:format("audit", nil) .. form:format("insert", "old"))
-      assert.matches("has made sql.once old without a name", why())
-      deploy(helper .. form:format("edited insert", nil) .. form:format("audit", "new"))
+      for _, text in ipairs { "insert", "edited insert" } do
+        deploy(helper .. form:format("audit", nil) .. form:format(text, "old"))
+        assert.matches("sql.once old could repeat it", why())
+      end
+      deploy(helper .. form:format("insert", nil) .. form:format("audit", "new"))
       assert.same({ "insert", "audit" }, seen)
     end
+  end)
+
+  it("continues after an edit of the only transaction, or a new setting in an unnamed one", function()
+    assert.is_true(failure(INSERT .. 'error "bug"').suspended)
+    deploy 'db:once(function(tx) tx:query "edited" end)'
+    deploy(nil)
+    assert.is_true(failure [[local host = HOST or "first" db:once(function(tx) tx:query(host) end)
+      assert(HOST) db:once(function(tx) tx:query "audit" end, { name = "audit" })]].suspended)
+    cluster[1]:run(function() _G.HOST = "second" end)
+    cluster:sleep(40000)
+    assert.same({ "insert", "first", "audit" }, seen)
   end)
 
   it("runs a task's transaction whole and once, wherever its node crashes", function()

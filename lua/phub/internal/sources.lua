@@ -13,6 +13,7 @@ local sources = {}
 ---@field modules string[]  that it requires by a literal name, also inside functions
 
 local REQUIRE = "require[%s(,]*[\"']([%w_./-]+)[\"']"
+local LOAD, IS_LOADER = "%f[%a](%l+file)[%s(,]*[\"']([^\"'\n]+)[\"']", { dofile = true, loadfile = true }
 
 local open = io.open
 local files = {} ---@type table<string, phub.source>  by the name of the chunk
@@ -45,6 +46,11 @@ local function collect(found, chunk)
   for _, name in ipairs(source.modules) do
     local path = package.searchpath(name, package.path)
     if path then collect(found, "@" .. path) end
+  end
+  for loader, path in source.text:gmatch(LOAD) do
+    local loaded = IS_LOADER[loader] and (files["@" .. path] or read(path))
+    local draws = loaded and loaded.text:find("math.random", 1, true) -- other such files are mostly settings
+    if draws then collect(found, "@" .. path) end
   end
 end
 
@@ -89,5 +95,18 @@ end
 ---@param line integer
 ---@return string
 function sources.line(source, line) return lines_of(source)[line] or "" end
+
+--- The lines of a function, and their digest. The text is empty if the function has no file.
+---@param fn function
+---@return string
+---@return integer?
+function sources.text_of(fn)
+  local info = debug.getinfo(fn, "S")
+  local source = sources.read(fn)[info.source]
+  if not source then return "", nil end
+  local lines = lines_of(source)
+  local text = table.concat(lines, "\n", math.max(info.linedefined, 1), math.min(info.lastlinedefined, #lines))
+  return text, hash(text)
+end
 
 return sources

@@ -4,6 +4,7 @@ local core = require "phub.core"
 local due_times = require "phub.once.replay.due_times"
 local entries = require "phub.once.replay.entries"
 local errors = require "phub.internal.error"
+local values = require "phub.once.base.values"
 
 local timeline = {}
 
@@ -25,11 +26,16 @@ local timeline = {}
 ---@field journal phub.once.timeline_item[]  the last 200
 ---@field omitted? integer  earlier items
 
-local MAX_ITEMS = 200
+local MAX_ITEMS, MAX_RESULTS = 200, 20
 local UNITS = { { "d", 86400000 }, { "h", 3600000 }, { "min", 60000 }, { "s", 1000 } }
 
 -- A step whose result must not be shown, as that of phub.http, has a summary in it.
-local function summary_of(results) return results[1].__summary end
+local function summary_of(results)
+  if type(results[1]) == "table" and results[1].__summary then return results[1].__summary end
+  local texts = {}
+  for i = 1, math.min(results.n, MAX_RESULTS) do texts[i] = values.show(results[i]) end
+  return texts[1] and table.concat(texts, ", ") or "done"
+end
 
 -- The results of SQL may hold secrets too.
 local function sql_summary(entry)

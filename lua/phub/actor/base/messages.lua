@@ -1,6 +1,6 @@
 -- The messages and replies of actors. Journals, outboxes and keys store them, so their form must stay readable.
-local core = require "phub.core"
 local errors = require "phub.internal.error"
+local once = require "phub.once"
 
 local messages = { PING = "phub.ping", NO_ACTOR = { reason = "no_actor" } }
 
@@ -57,10 +57,7 @@ function messages.refusal(def, method, reply)
   return errors.new("refused", ("%s:%s has refused the call"):format(def.name, method), reply)
 end
 
--- core.text quotes a string only inside a table.
-local function show(value)
-  return type(value) == "string" and core.text { value }:match "^{(.-)}?$" or core.text(value)
-end
+local show = once.show
 
 --- A message as the call that it stands for, such as `deposit(100)`.
 ---@param message phub.actor.message

@@ -95,7 +95,7 @@ local runs = {}
 ---@field delay? phub.once.delay  before an attempt at its request or step
 ---@field obstacle? string  why its SQL transaction is being repeated
 ---@field unnamed_site? integer  the place of its SQL transactions without a name
----@field edited_transactions? table<integer, phub.once.entry>  unnamed ones whose function has changed, by their `texts`
+---@field edited_transaction? phub.once.entry  an unnamed one that has committed, and whose function has changed
 ---@field timer_changes? table<string, string>  while rehearsals are on: the last change of each timer
 ---@field is_task? true  a cancel may interrupt it, and its sleeps delay no stop
 ---@field is_idle? true  it is in a wait that delays no stop

@@ -124,6 +124,13 @@ function values.result(outcome)
   return (core.once_unpack(outcome.reply))
 end
 
+--- A value as text. core.text quotes a string only inside a table.
+---@param value any
+---@return string
+function values.show(value)
+  return type(value) == "string" and core.text { value }:match "^{(.-)}?$" or core.text(value)
+end
+
 --- An error value that can be saved and sent.
 ---@param err any
 ---@return any

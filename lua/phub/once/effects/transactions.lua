@@ -76,18 +76,19 @@ local function offer(new)
   return self, entry, number
 end
 
--- A deploy may put a new unnamed transaction first, and name the old one. That looks like an edit and an addition.
-local function check_not_renamed(new, fn)
-  local self = core.once_instance(core.self())
+-- A deploy may put a new unnamed transaction first, and name the old one. Nothing tells that from an edit and an
+-- addition, so a run whose unnamed transaction has changed makes no new named one.
+local function check_not_renamed(self, new)
   local run = self.run
-  if not run.edited_transactions or journal.next_required(self, run) then return end
-  local old = run.edited_transactions[call_sites.texts_of(fn)]
-  if old and run.phase == "executing" then divergence.at_renamed(run, old, new) end
+  local old = run.edited_transaction
+  local is_new = old and run.phase == "executing" and not journal.next_required(self, run)
+  if is_new then divergence.at_renamed(run, old, new) end
 end
 
-local function note_edit(run, entry)
-  run.edited_transactions = run.edited_transactions or {}
-  run.edited_transactions[entry.texts] = entry
+-- Strings also differ in unchanged code, if they are settings. Sites depend on the version of Lua.
+local function is_edited(old, new)
+  local has_other_site = old.lua == new.lua and old.site ~= new.site
+  return old.texts ~= new.texts and (old.code ~= new.code or has_other_site)
 end
 
 --- Makes a transaction as a step of the running callback.
@@ -97,16 +98,20 @@ end
 ---@return any ...
 function transactions.make(name, fn, settle)
   local new = { kind = "step", id = values.new_id(), name = "sql.once", sql = "transaction", began = core.wall() }
+  local self = core.once_instance(core.self())
+  local run = self.run
   if name then
     new.name = "sql.once " .. name
-    check_not_renamed(new, fn)
+    check_not_renamed(self, new)
   else
     new.texts = call_sites.texts_of(fn)
+    new.site = run.unnamed_site
+    new.lua = _VERSION
   end
-  local self, entry, number = offer(new)
-  local is_edited = entry.texts and entry.texts ~= new.texts
-  if is_edited and not self.run.rehearses then note_edit(self.run, entry) end
-  if not entry.outcome then settle_entry(self, self.run, number, settle, entry == new) end
+  local _, entry, number = offer(new)
+  if not entry.outcome then settle_entry(self, run, number, settle, entry == new) end
+  local may_be_repeated = not (entry.outcome.is_rolled_back or run.rehearses)
+  if may_be_repeated and is_edited(entry, new) then run.edited_transaction = entry end
   return actions.results_of(entry.outcome)
 end
 

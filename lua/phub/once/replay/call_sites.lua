@@ -7,7 +7,7 @@ local call_sites = {}
 
 local MAX_FRAMES = 8 -- so that recursion does not make each call dearer
 local NEAR_FRAMES = 4
-local MAX_TEXT = 1024
+local MAX_TEXT, MAX_WRAPPERS = 1024, 2
 
 local digests = setmetatable({}, { __mode = "k" }) ---@type table<function, integer>
 local definitions = setmetatable({}, { __mode = "k" }) ---@type table<function, table|false>  false outside the program
@@ -24,17 +24,24 @@ local function digest_of(fn)
 end
 call_sites.digest_of = digest_of
 
---- A digest of the words in a function's constants, and of its upvalues that are strings. It survives a move.
+---@param texts string[]
+---@param fn function
+---@param depth integer
+local function add_texts(texts, fn, depth)
+  for word in string.dump(fn, true):gmatch "[a-zA-Z_][!-~][!-~]+" do table.insert(texts, word) end
+  for i = 1, debug.getinfo(fn, "u").nups do
+    local _, value = debug.getupvalue(fn, i)
+    if type(value) == "string" then table.insert(texts, value:sub(1, MAX_TEXT)) end
+    if depth < MAX_WRAPPERS and program.has_function(value) then add_texts(texts, value, depth + 1) end
+  end
+end
+
+--- A digest of the words in the constants and upvalues of a function, and of those that it wraps. It survives a move.
 ---@param fn function
 ---@return integer
 function call_sites.texts_of(fn)
-  local texts, info = {}, debug.getinfo(fn, "Su")
-  local bytecode = info.what == "C" and "" or string.dump(fn, true)
-  for word in bytecode:gmatch "[a-zA-Z_][!-~][!-~]+" do table.insert(texts, word) end
-  for i = 1, info.nups do
-    local _, value = debug.getupvalue(fn, i)
-    if type(value) == "string" then table.insert(texts, value:sub(1, MAX_TEXT)) end
-  end
+  local texts = {}
+  if program.has_function(fn) then add_texts(texts, fn, 0) end
   return hash(table.concat(texts, " "))
 end
 
@@ -63,24 +70,39 @@ end
 -- Lua gives no columns. The pending operands tell a call in the argument of a sleep from another call on its line.
 ---@param level integer
 ---@return integer
+---@return boolean  one of them is process.sleep
 local function count_operands(level)
-  local count, slot = 0, 0
+  local count, slot, has_sleep = 0, 0, false
   repeat
     slot = slot + 1
-    local name = debug.getlocal(level + 1, slot)
-    if name == "(temporary)" then count = count + 1 end
+    local name, value = debug.getlocal(level + 1, slot)
+    if name == "(temporary)" then
+      count = count + 1
+      has_sleep = has_sleep or rawequal(value, core.program_sleep)
+    end
   until not name
-  return count
+  return count, has_sleep
+end
+
+-- Unless `load` has got a name for a chunk, its source is its text.
+---@param fn function
+---@param source string
+---@return integer
+local function digest_of_chunk(fn, source)
+  local is_text = source ~= "" and load(source, "=source", "t")
+  return is_text and hash(source) or digest_of(fn)
 end
 
 --- A digest of the nearest lines on the stack, up to the first function that is not the program's. Lines of `files`
 --- count by their text, and others by their number and bytecode.
 ---@param first integer  the level of the stack, as the caller counts
 ---@param files table<string, phub.source>  by the name of the chunk
----@param others table<integer, true>  gets the digests of the functions from other files
+---@param others table<integer, true>  gets digests of the code from other files
 ---@return integer
+---@return boolean  the call is in the argument of a sleep
+---@return string  the nearest line of `files`
 function call_sites.near(first, files, others)
-  local site = -1
+  local site, is_in_sleep, nearest = -1, false, nil
   for level = first + 1, first + NEAR_FRAMES do
     local info = debug.getinfo(level, "lf")
     if not info then break end
@@ -89,15 +111,22 @@ function call_sites.near(first, files, others)
     local definition = definitions[fn]
     if not definition then break end
     local file = files[definition.source]
+    local line = file and sources.line(file, info.currentline)
+    nearest = nearest or line
     if file then
       site = call_sites.mix(site, sources.site(file, definition, info.currentline))
-      if sources.line(file, info.currentline):find("sleep", 1, true) then site = site + count_operands(level) end
     else
-      others[digest_of(fn)] = true
+      definition.digest = definition.digest or digest_of_chunk(fn, definition.source)
+      others[definition.digest] = true
       site = call_sites.mix(site, digest_of(fn) + info.currentline)
     end
+    if not line or line:find("sleep", 1, true) then
+      local count, has_sleep = count_operands(level)
+      site = site + count
+      is_in_sleep = is_in_sleep or has_sleep
+    end
   end
-  return site
+  return site, is_in_sleep, nearest or ""
 end
 
 return call_sites

@@ -48,12 +48,12 @@ function divergence.at_entry(self, run, new)
   raise(run, difference, advice, detail)
 end
 
---- Raises, because the run is about to repeat an unnamed transaction, whose outcome another one has taken.
+--- Raises, because the run may be about to repeat an unnamed transaction, whose outcome another one has taken.
 ---@param run phub.once.run
 ---@param old phub.once.entry
 ---@param new phub.once.entry
 function divergence.at_renamed(run, old, new)
-  local difference = ("the run has made %s without a name, and another transaction now has its place"):format(new.name)
+  local difference = ("the run's unnamed transaction has changed, so %s could repeat it"):format(new.name)
   raise(run, difference, RESTORE .. USE_MARKER, { recorded = old, current = new })
 end
 

@@ -1,7 +1,8 @@
 -- Decides whether a replay has drawn the recorded numbers before an action.
 --
--- Unchanged code always passes. In changed code, a series may have more or fewer rounds, or none, where a loop has slept
--- another number of times. All other series must be equal, and no series may take the place of another.
+-- A replay fails if a draw could not find its recorded number. Otherwise unchanged code passes. In changed code, a series
+-- may have more or fewer rounds where a loop has slept another number of times, but only jitter may be new. All other
+-- series must be equal, and no series may take the place of another.
 local core = require "phub.core"
 
 local draw_checks = {}
@@ -46,7 +47,7 @@ local function may_poll(series) return series.is_jitter or series.rounds > 1 end
 ---@return boolean
 local function may_differ(old, new, pair)
   local was, now = pair.old, pair.new
-  if not was then return may_poll(assert(now)) and sleeps_of(new) > sleeps_of(old) end
+  if not was then return assert(now).is_jitter == true and sleeps_of(new) > sleeps_of(old) end
   if not now then return may_poll(was) and sleeps_of(new) < sleeps_of(old) end
   local has_one_site = was.site and now.site
   local has_other_rounds = was.rounds ~= now.rounds and was.count ~= now.count
@@ -88,14 +89,41 @@ local function is_unchanged(old, new)
   return old.code == new.code and (is_subset(was, now) or is_subset(now, was))
 end
 
+-- True if some draws had no recorded position, or may have taken that of others.
+---@param was phub.once.series
+---@param now phub.once.series
+---@return boolean
+local function may_have_shifted(was, now)
+  return was.is_ambiguous or math.min(was.count, now.count) > was.located
+end
+
+---@param list phub.once.series_pair[]  by site
+---@return boolean
+local function has_lost_numbers(list)
+  local lost, gained = {}, {}
+  for _, pair in ipairs(list) do
+    local series = assert(pair.old or pair.new)
+    if pair.old and pair.new then
+      if not series.is_jitter and may_have_shifted(pair.old, pair.new) then return true end
+    elseif not (series.is_jitter or series.has_literal_range) then
+      local sites = pair.old and lost or gained
+      sites[series.site] = true
+      if lost[series.site] and gained[series.site] then return true end -- its ranges have changed
+    end
+  end
+  return false
+end
+
 --- True if a replay may take the recorded action for the new one, as far as their draws go.
 ---@param old phub.once.entry
 ---@param new phub.once.entry
 ---@return boolean
 function draw_checks.agree(old, new)
   local recorded, made = draws_of(old), draws_of(new)
-  if recorded.digest == made.digest or is_unchanged(old, new) then return true end
-  if has_only_other_rounds(old, new, differences(recorded.by_site, made.by_site)) then return true end
+  if recorded.digest == made.digest then return true end
+  local by_site = differences(recorded.by_site, made.by_site)
+  if has_lost_numbers(by_site) then return false end
+  if is_unchanged(old, new) or has_only_other_rounds(old, new, by_site) then return true end
   return has_only_other_rounds(old, new, differences(recorded.by_range, made.by_range))
 end
 

@@ -19,7 +19,9 @@ local draws = {}
 ---@field rounds integer  groups of draws that sleeps have separated
 ---@field sleeps integer  between the action before and the last draw
 ---@field site integer|false  false if there are several
----@field is_jitter? true  it has made the last draw before a sleep
+---@field is_jitter? true  all its draws are in the argument of a sleep
+---@field is_ambiguous? true  its line has equal draws in different blocks
+---@field has_literal_range? true  so no setting changes it
 
 ---@class phub.once.draws  between two actions
 ---@field position integer  of the generator after them
@@ -27,18 +29,19 @@ local draws = {}
 ---@field functions table<integer, true>  the digests of those that have drawn, unless the code's digest covers their files
 ---@field by_site table<integer, phub.once.series>  by site and range
 ---@field by_range table<integer, phub.once.series>
+---@field bounds? table<integer, integer[]|false>  the arguments of each site that has one draw with one range
 
 ---@class phub.once.drawing  a run's draws since its latest action
 ---@field draws phub.once.draws
 ---@field ahead? phub.once.entry  the recorded action that comes next, unless it is from before 0.6.0
 ---@field ranges table<integer, integer>  the number of series, by site
----@field last_of_site? phub.once.series  of the latest draw
----@field last_of_range? phub.once.series  likewise
+---@field first_ranges table<integer, integer>  by site
 
 local PROGRAM_LEVEL = 3 -- above draws.make and math.random
-local MAX_JUMPS = 256 -- of a series. Its further draws continue from the run's draw before them
+local MAX_JUMPS = 2048 -- of a series. Its further draws continue from the run's draw before them
 local MAX_RANGES = 8 -- of a site. Further ones share a series, since each draw of a shuffle has another range
 local ANY_SITE, FLOATS = 0, 1
+local EQUAL_DRAWS = { "(random%b()).*%Wend%W.*%1", "(random%b()).*%Wuntil%W.*%1" }
 local NO_DRAWS = draw_checks.NO_DRAWS
 
 local mix = call_sites.mix
@@ -60,8 +63,8 @@ end
 ---@param run phub.once.run
 ---@return phub.once.drawing
 local function begin_drawing(self, run)
-  local made = { position = run.generator, digest = 0, functions = {}, by_site = {}, by_range = {} }
-  run.drawing = { draws = made, ahead = action_ahead(self, run), ranges = {} }
+  local made = { position = run.generator, digest = 0, functions = {}, by_site = {}, by_range = {}, bounds = {} }
+  run.drawing = { draws = made, ahead = action_ahead(self, run), ranges = {}, first_ranges = {} }
   return run.drawing
 end
 
@@ -71,6 +74,40 @@ end
 local function range_of(m, n)
   if not m then return FLOATS end
   return mix(mix(0, n and tonumber(m) or 1), tonumber(n or m))
+end
+
+-- Unchanged code keeps the recorded range of a draw, which may come from a setting that has changed.
+---@param self phub.once.instance
+---@param drawing phub.once.drawing
+---@param site integer
+---@param line string
+---@param m integer
+---@param n? integer
+---@return integer
+---@return integer?
+local function settle_bounds(self, drawing, site, line, m, n)
+  local range, bounds, ahead = range_of(m, n), drawing.draws.bounds, drawing.ahead
+  if not drawing.first_ranges[site] then
+    drawing.first_ranges[site] = range
+    bounds[site] = not line:find "random%b().*random%(" and { m, n }
+  elseif drawing.first_ranges[site] ~= range then
+    bounds[site] = false
+  end
+  local recorded = ahead and ahead.code == self.host.code_digest() and (ahead.draws or NO_DRAWS).bounds
+  local kept = recorded and bounds[site] and recorded[site]
+  if kept then return kept[1], kept[2] end
+  return m, n
+end
+
+-- Lua gives no columns, so the draws of one line share their site.
+---@param series phub.once.series
+---@param line string
+local function describe_line(series, line)
+  for _, pattern in ipairs(EQUAL_DRAWS) do
+    if line:find(pattern) then series.is_ambiguous = true end
+  end
+  local is_literal = line:find("random(", 1, true) and not line:find "random%([^)]*%a"
+  series.has_literal_range = is_literal or nil
 end
 
 -- Returns the series for a draw, and the recorded position of that draw.
@@ -108,10 +145,12 @@ end
 ---@param run phub.once.run
 ---@param position integer  before the draw
 ---@param bits integer
-local function add_draw(series, site, run, position, bits)
+---@param is_jitter boolean
+local function add_draw(series, site, run, position, bits, is_jitter)
   local sleeps = run.recent_sleeps or 0
   local count = series.count + 1
   series.count = count
+  series.is_jitter = is_jitter and (count == 1 or series.is_jitter) or nil
   series.digest = mix(series.digest, bits)
   if series.jump_count < MAX_JUMPS then
     series.located = count
@@ -138,7 +177,8 @@ end
 ---@return number
 function draws.make(self, run, files, draw, m, n)
   local drawing = run.drawing or begin_drawing(self, run)
-  local site = call_sites.near(PROGRAM_LEVEL, files, drawing.draws.functions)
+  local site, is_jitter, line = call_sites.near(PROGRAM_LEVEL, files, drawing.draws.functions)
+  if m and not is_jitter then m, n = settle_bounds(self, drawing, site, line, m, n) end
   local range = range_of(m, n)
   local of_site, site_position = find_series(drawing, "by_site", site, range)
   local of_range, range_position = find_series(drawing, "by_range", ANY_SITE, range)
@@ -146,29 +186,22 @@ function draws.make(self, run, files, draw, m, n)
   run.generator = position
   local value = draw(run --[[@as { generator: integer }]], m, n)
   local bits = (m and value or value * 0x1p53) | 0
-  add_draw(of_site, site, run, position, bits)
-  add_draw(of_range, site, run, position, bits)
+  add_draw(of_site, site, run, position, bits, is_jitter)
+  add_draw(of_range, site, run, position, bits, is_jitter)
+  if of_site.count == 1 then describe_line(of_site, line) end
   drawing.draws.digest = mix(mix(drawing.draws.digest, range), bits) -- similar ranges often give the same number
-  drawing.last_of_site = of_site
-  drawing.last_of_range = of_range
   return value
 end
 
 ---@param run phub.once.run
-function draws.note_sleep(run)
-  run.recent_sleeps = (run.recent_sleeps or 0) + 1
-  local drawing = run.drawing
-  if not drawing then return end
-  drawing.last_of_site.is_jitter = true
-  drawing.last_of_range.is_jitter = true
-end
+function draws.note_sleep(run) run.recent_sleeps = (run.recent_sleeps or 0) + 1 end
 
 --- Notes the run's draws in its next action. After a recorded action, the run continues from the recorded position.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param new phub.once.entry
 ---@param old? phub.once.entry  the recorded entry that stands for `new`
----@return boolean  false if changed code has drawn other numbers than those of `old`
+---@return boolean  false if the run may have drawn other numbers than those of `old`
 function draws.conclude(self, run, new, old)
   local made = run.drawing and run.drawing.draws
   new.code = self.host.code_digest()

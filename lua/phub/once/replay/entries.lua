@@ -17,6 +17,8 @@ local entries = {}
 ---@field is_read_only? true  a step of the program with the option read_only, since 0.6.0
 ---@field sql? string  of a step of phub.sql, since 0.6.0: "transaction", or the digest of a read
 ---@field texts? integer  of an unnamed transaction: a digest of the strings in its function
+---@field site? integer  likewise: a digest of its place
+---@field lua? string  likewise: the version of Lua
 ---@field began? integer  of a transaction: the wall time of its first attempt
 ---@field request? phub.once.identity  of a step that is a request to an outside service, since 0.4.0
 ---@field is_unsent? true  a step whose function has not begun: see effects/admission.lua
@@ -26,6 +28,7 @@ local entries = {}
 ---@field sleeps? integer  likewise: the number of sleeps since the action before
 ---@field draws? phub.once.draws  likewise
 ---@field awaits_restore? true  of a call: see phub.once.message
+---@field is_accepted? true  likewise
 ---@field is_provisional? true  of a failed step: only a sleep has saved the failure, so an error may still repeat the step
 ---@field marker? string  of a reading that is a marker: its name
 ---@field is_settled? true  of a marker: a replay may leave it out

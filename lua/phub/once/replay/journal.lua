@@ -27,6 +27,7 @@ local journal = {}
 ---@field sender? { hub: string, id: string }
 ---@field digest? integer  of a message with a key
 ---@field lifetime? integer  of that key, in ms
+---@field wants_ack? true  see phub.once.message
 ---@field timer? string
 ---@field origin? phub.once.origin
 ---@field span? phub.trace.span  which a replay continues
