@@ -217,6 +217,24 @@ for kind, new_storage in pairs(STORAGES) do
       assert.same({}, node:run(hidden_actors.describe))
     end)
 
+    it("ends unlisted tasks whose node is down at the erasure, also after a restart of all nodes", function()
+      node:run(call, nil, "move", MARK)
+      local host
+      repeat
+        node:run(begin_unlisted, "crash")
+        cluster:sleep(3000)
+        local id = "_task.customer:" .. node:run(call, nil, "last_task")
+        host = node:run(function() return tonumber(phub.get_pid("actors", id).node:match "%d+") end)
+      until host ~= node:run(call, nil, "locate")
+      node = cluster[node:run(call, nil, "locate")]
+      cluster[host]:pause()
+      erase()
+      for number = 1, 3 do cluster[number]:kill() end
+      for number = 1, 3 do cluster[number]:start() end
+      cluster:sleep(90000)
+      assert.same({}, node:run(hidden_actors.describe))
+    end)
+
     it("needs a cancelled task's id only until that task has ended", function()
       for _, task in ipairs { "wait", "persist" } do
         node:run(call, nil, "begin", task)

@@ -19,7 +19,8 @@ local sources = require "phub.internal.sources"
 local server = require "phub.actor.server"
 local signature = require "phub.internal.signature"
 local types = require "phub.actor.types"
-require "phub.actor.hidden.lease" -- any node may have to run that hidden type
+require "phub.actor.hidden.erasures"
+require "phub.actor.hidden.lease" -- any node may have to run these hidden types
 require "phub.actor.state.backfill" -- answers phub state migrate
 
 local declare = {}

@@ -333,6 +333,7 @@ function server.module(def)
     is_default = function(instance) return not def.creators and is_default(def, instance.data) end,
     changed_records = changed_records,
     dependants = function() return owner.child_ids(def) end,
+    erasure_notice = function(id) return owner.erasure_notice(def, id) end,
     has_durable_sleeps = true,
     is_rehearsed = true,
     rehearsed_difference = rehearsed_difference,

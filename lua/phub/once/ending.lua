@@ -47,10 +47,18 @@ function ending.report_change(self)
   if not ok then self:log("error", "has failed in state_changed: " .. core.text(err)) end
 end
 
+local function send_erasure_notice(self)
+  local target, message = self.host.erasure_notice(self.id)
+  if not target then return end
+  local body = values.pack(message, "message")
+  outbox.add_cast(self, { kind = "cast", id = values.new_id(), hub = self.hub, to = target, body = body })
+end
+
 -- The host names the children that exist only for this state, such as the tasks of an actor.
 local function cancel_dependants(self, erases)
   if erases then
     for _, id in ipairs(cancels.unsent(self)) do outbox.add_cast(self, cancels.new(self.hub, id, true)) end
+    send_erasure_notice(self)
   end
   if not core.once_saved_record(self.pid, records.INCARNATION) then return end
   for _, id in ipairs(self.host.dependants()) do outbox.add_cast(self, cancels.new(self.hub, id, erases)) end

@@ -1,7 +1,9 @@
 -- The owner's side of tasks: it lists their ids, starts and cancels them with its commits, and checks their messages.
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
+local hidden_specs = require "phub.actor.base.hidden_specs"
 local jobs = require "phub.actor.tasks.jobs"
+local messages = require "phub.actor.base.messages"
 local mistakes = require "phub.actor.base.mistakes"
 local once = require "phub.once"
 local program = require "phub.internal.program"
@@ -20,6 +22,9 @@ owner.ENDED = "phub.task_ended"
 
 --- The method in a message that only tests the fence. 0.5.0 does not know it.
 owner.PROBE = "phub.task_probe"
+
+--- The hidden type of hidden/erasures.lua.
+owner.ERASURES = "_erasures"
 
 local TASKS = "tasks" -- the group of records: the name of the function, by id
 local ENDING = "ending" -- the group of cancelled tasks that have not ended, which an erasure must reach too
@@ -115,6 +120,17 @@ function owner.child_ids(def)
     for _, id in ipairs(tasks) do table.insert(ids, jobs.child_id(def.name, id)) end
   end
   return ids
+end
+
+--- The cast by which an erasure reaches the tasks that the actor does not list.
+---@param def phub.actor.definition
+---@param id string
+---@return phub.hub_child_spec?
+---@return phub.actor.message?
+function owner.erasure_notice(def, id)
+  local has_tasks = not def.is_hidden and (def.members.tasks or core.unordered_next(def.tasks))
+  if not has_tasks then return nil, nil end
+  return hidden_specs.new(owner.ERASURES, def.name), messages.new("add", def.name, id)
 end
 
 return owner

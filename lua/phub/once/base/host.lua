@@ -36,6 +36,10 @@ DEFAULT.state_changed = nothing
 ---@type fun(): string[]
 DEFAULT.dependants = function() return {} end
 
+--- The target and the message of a cast that leaves with the commit of this child's erasure.
+---@type fun(id: string): phub.hub_child_spec?, any
+DEFAULT.erasure_notice = nothing
+
 --- Asks whether the child's owner no longer has it among its dependants. nil: no answer. Runs in another process.
 ---@type fun(state: any): boolean?
 DEFAULT.is_orphan = never

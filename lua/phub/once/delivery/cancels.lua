@@ -95,6 +95,23 @@ function cancels.cancel_if_unlisted(self, task, cause)
   end
 end
 
+--- True if this child runs here, and is no task that has missed the erasure of one of these owners. Cancels one that has.
+---@param hub string
+---@param id string
+---@param owners table<string, true>
+---@return boolean
+function cancels.check_erasure(hub, id, owners)
+  local pid = core.get_pid(hub, id)
+  local self = pid and pid.node == core.node_self() and core.once_instance(pid)
+  if not self or self.phase == "starting" then return false end
+  local task = self.host.describe_task(self.state)
+  if not (task and owners[task.owner]) then return true end
+  if self.is_cancelled == ERASED then return self:checkpoint() end
+  if self.host.is_orphan(self.state) == false then return true end
+  core.spawn(function() cancels.cancel_if_unlisted(self, task, ERASED) end)
+  return false
+end
+
 -- ---- The target
 
 --- True for a suspended callback that nobody needs any more, and that can be discarded without a loss or is erased.
