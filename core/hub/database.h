@@ -82,11 +82,14 @@ typedef enum ph_db_kind {
   PH_DB_RENEW,
   PH_DB_KEEP,       /* a SAVE without `a`: the state stays as it is */
   PH_DB_SET_UPTIME, /* a replaces the stored uptime, unless that has a higher n. Always NO */
+  /* Raises the format to the one that may have segments, if every open session of every hub reads
+   * it. DONE: the database has that format. m = 1: any other outcome rejects the request. */
+  PH_DB_CONVERT,
 
   PH_DB_FIND = 20, /* a row CHILD, if there is such a child */
   /* The same, its row STATE, and rows KEYED, of which one may come twice. Records with binary keys
    * are left out unless m is 1, except for an actor's incarnation "I" and the summary "W" of its
-   * rows. n: 0, or the position from a row MORE. */
+   * rows. A segment comes as its stub. n: 0, or the position from a row MORE. */
   PH_DB_LOAD,
   PH_DB_SESSIONS, /* a row SESSION for each session of the hub */
   PH_DB_MARKS,    /* a row ID for each child of this session that is PH_DB_STOPPED */
@@ -96,8 +99,9 @@ typedef enum ph_db_kind {
   PH_DB_LIST, /* rows ID: a page of all children, in the order of their ids, after this id */
   /* Rows ID: the stopped static children whose last list is below version n. x: that version */
   PH_DB_STOPS,
-  PH_DB_TOKEN, /* a row ID, if there is such a child. x: the token of its start, or -1 for none */
-  PH_DB_UPTIME /* a row STATE, if one is stored */
+  PH_DB_TOKEN,  /* a row ID, if there is such a child. x: the token of its start, or -1 for none */
+  PH_DB_UPTIME, /* a row STATE, if one is stored */
+  PH_DB_SEGMENT /* a row STATE with the body, if there is one. n, m: its ph_segment_name */
 } ph_db_kind;
 
 typedef enum ph_db_row_kind {

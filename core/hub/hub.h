@@ -17,6 +17,8 @@ typedef struct ph_row ph_row;       /* one child id in the registry */
 typedef struct ph_child ph_child;   /* one that is on this node */
 typedef struct ph_member ph_member; /* another node, or this one */
 
+enum { PH_SEGMENTS_FORMAT = 4 }; /* the first format of a store that may have segments */
+
 /* Where a hub keeps what is to outlive all nodes: records, each a key and a value. The host brings
  * it. */
 typedef struct ph_store {
@@ -30,16 +32,17 @@ typedef struct ph_store {
   bool is_damaged; /* the files that a write with `anew` replaces are worth keeping */
   bool verifies;   /* the store first checks all that belongs to no child: PH_EDAMAGED */
   /* The value of the next record, in any order, good until the next call: 1. 0: there is no other.
-   * Or an error, with which ph_hub_new fails. */
+   * Records PH_RECORD_SEGMENT are left out. Or an error, with which ph_hub_new fails. */
   int (*read)(struct ph_store *s, ph_key *value);
   /* All of these changes are to be synced to disk, or none: each a packed bin with the key, and one
    * with the value or nil. anew: all other records go, except those that a key of the kind
-   * PH_RECORD_EVICTED names. The bytes stay until ph_hub_stored is called, which happens later. */
+   * PH_RECORD_EVICTED or PH_RECORD_EVICTED_SEGMENT names. The bytes stay until ph_hub_stored is
+   * called, which happens later. */
   void (*write)(struct ph_store *s, const uint8_t *changes, size_t n, bool anew);
   /* The last changes of a write may be erasures: keys of the kind PH_RECORD_ERASURE, each named
-   * like a mark of loose records. In their order, the store deletes the records with that seed and
-   * id, and then the mark. It stops after about `erase_bytes`, which the hub sets, and sets
-   * `erased` to the number of erasures that are complete. */
+   * like a mark of loose records. In their order, the store deletes the records and segments with
+   * that seed and id, and then the mark. It stops after about `erase_bytes`, which the hub sets,
+   * and sets `erased` to the number of erasures that are complete. */
   size_t erase_bytes, erased;
   /* The value of one record as it was last written, good until the next call: 1. 0: there is none.
    * Or an error. During a write it may be either version. NULL: the hub keeps all in memory. */
@@ -60,7 +63,8 @@ typedef struct ph_store {
   struct ph_hub *hub;
   /* The hub ends, also during a write. Not called if ph_hub_new fails. */
   void (*close)(struct ph_store *s);
-  /* The format that the next write needs, set by the hub: 1 (or 0) to 3. A higher format converts
+  /* The format that the next write needs, set by the hub: 1 (or 0) to 4. The host
+   * sets it to 4 for a storage that has this format. A higher format converts
    * the storage with that write, for good. A key of 'x', 8 bytes of serial and a child's id is no
    * record: its value is a discarded state, which is kept for the operator and never read. */
   unsigned format;
@@ -460,6 +464,7 @@ void ph_hub_expect_durable(ph_hub *h, const char *id, size_t len);
  * packed value. The change is atomic with the next ph_hub_save. An instance gets the state followed
  * by a map of all records. PH_ENOMEM: the process has to end. */
 int ph_hub_record(ph_proc *p, ph_key key, ph_key value) PH_MUST_CHECK;
+int ph_hub_records(ph_proc *p, ph_key changes) PH_MUST_CHECK; /* several; a nil value removes */
 /* The state after a callback, a packed value. The next instance begins with it, on whichever node.
  * PH_ENOMEM: what it has answered goes to nobody. */
 int ph_hub_save(ph_proc *p, const void *state, size_t n) PH_MUST_CHECK;

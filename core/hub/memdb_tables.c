@@ -104,7 +104,8 @@ static ph_memdb_row condition_of(const call *c, ph_key id) {
 
 static bool is_rejected(const call *c, const ph_db_op *op) {
   ph_memdb_row condition = condition_of(c, op->id);
-  if (op->kind == PH_DB_FIND || op->kind == PH_DB_LOAD) return condition == PH_MEMDB_UNREADABLE;
+  bool reads_row = op->kind == PH_DB_FIND || op->kind == PH_DB_LOAD || op->kind == PH_DB_SEGMENT;
+  if (reads_row) return condition == PH_MEMDB_UNREADABLE;
   bool is_save = op->kind == PH_DB_SAVE || op->kind == PH_DB_KEEP;
   if (is_save && condition == PH_MEMDB_UNSAVABLE) return true;
   return op->kind < PH_DB_FIND && condition == PH_MEMDB_FAILING;
@@ -346,6 +347,8 @@ static ph_db_outcome change_child(const call *c, entry *e, const ph_db_op *op) {
     e->uptime_ms = op->n;
     assign(c, &e->uptime, op->a);
     return PH_DB_NO;
+  case PH_DB_CONVERT: /* All sessions belong to this release. */
+    return PH_DB_DONE;
   case PH_DB_UNLIST:
     unlist(e, op->n);
     return PH_DB_NO;
@@ -426,7 +429,10 @@ static void read_records(call *c, const entry *e, const ph_db_op *op) {
     ph_key key = unwrap(x->key, x->key_len), value = ph__record_value(x);
     int64_t position = 1 + (int64_t)(ph_hash(key.p, key.n, 0) >> 8);
     if (position < op->n || position >= end || (op->m != 1 && !is_read_with_state(key))) continue;
-    emit(c, (ph_db_row){.kind = PH_DB_KEYED, .a = key, .b = unwrap(value.p, value.n)});
+    uint8_t stub[PH_SEGMENT_STUB];
+    value = unwrap(value.p, value.n);
+    if (ph_is_segment_key(key)) value = ph_segment_stub(value.n, stub);
+    emit(c, (ph_db_row){.kind = PH_DB_KEYED, .a = key, .b = value});
   }
   c->is_full = end <= last;
   if (c->is_full) emit(c, (ph_db_row){.kind = PH_DB_MORE, .x = end});
@@ -443,6 +449,17 @@ static void read_child(call *c, const ph_db_op *op) {
   if (op->kind != PH_DB_LOAD || !e->state) return;
   if (op->n == 0) emit(c, (ph_db_row){.kind = PH_DB_STATE, .a = key_of(e->state)});
   read_records(c, e, op);
+}
+
+static void read_segment(call *c, const ph_db_op *op) {
+  uint8_t wrapped[2 + PH_SEGMENT_KEY] = {0xc4, PH_SEGMENT_KEY};
+  ph_segment_key((ph_segment_name){(uint64_t)op->n, (uint64_t)op->m}, wrapped + 2);
+  const entry *e = find(c, op->id);
+  const ph_keyed_record *x =
+      e ? ph__keyed_get(&e->records, (ph_key){wrapped, sizeof wrapped}) : NULL;
+  if (!x) return;
+  ph_key value = ph__record_value(x);
+  emit(c, (ph_db_row){.kind = PH_DB_STATE, .a = unwrap(value.p, value.n)});
 }
 
 static int compare_ids(ph_key a, ph_key b) {
@@ -511,6 +528,7 @@ static void execute_read(call *c, ph_reader r, const ph_db_head *head) {
     if (op.kind == PH_DB_STOPS) read_stops(c, &op);
     if (op.kind == PH_DB_SESSIONS) read_sessions(c);
     if (op.kind == PH_DB_UPTIME) read_uptime(c);
+    if (op.kind == PH_DB_SEGMENT) read_segment(c, &op);
     if (op.kind >= PH_DB_MARKS && op.kind <= PH_DB_LIST) read_ids(c, &op);
   }
 }

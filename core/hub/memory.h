@@ -1,5 +1,4 @@
-/* What a node holds in memory of a durable child, as its owner or as a replica. Nothing is counted
- * during a save: the sizes are worked out on request. */
+/* What a node holds in memory of a durable child, as its owner or as a replica. */
 #ifndef PH_HUB_MEMORY_H
 #define PH_HUB_MEMORY_H
 
@@ -9,7 +8,6 @@ typedef struct ph_row_memory { /* approximate bytes */
   size_t state;                /* with timers */
   size_t journal;              /* with the outbox and receipts */
   size_t keys, rows;
-  size_t examined; /* records; of many, only a sample */
 } ph_row_memory;
 
 ph_row_memory ph_row_measure(const ph_row *r);

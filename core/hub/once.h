@@ -40,8 +40,21 @@ bool ph_child_next_message(const ph_child *c, ph_index_iter *it, ph_named *out);
 /* An iteration may go on after a save, but may then miss or repeat keys. */
 bool ph_child_next_key(const ph_child *c, ph_index_iter *it, ph_named *out, uint64_t *hash);
 bool ph_child_find_key(const ph_child *c, uint64_t hash, ph_named *out);
-size_t ph_child_count_keys(const ph_child *c);
-size_t ph_row_count_keys(const ph_row *r); /* in this node's memory, also as a replica */
+size_t ph_row_count_keys(const ph_row *r); /* that take this node's memory, also as a replica */
+
+typedef struct ph_key_counts {
+  size_t unsealed, unsealed_bytes;
+  size_t sealed; /* in segments: see hub/segment.h */
+} ph_key_counts;
+ph_key_counts ph_child_count_keys(const ph_child *c);
+bool ph_child_next_index(const ph_child *c, ph_index_iter *it, ph_named *out);
+/* True if the storage takes segments. Otherwise asks for its conversion, which ends the upgrade
+ * from 0.5.0. */
+bool ph_child_may_seal(const ph_child *c);
+/* The body, owned. PH_EAGAIN: ask again when the waiter is woken. PH_ENOTFOUND: the records lack
+ * that segment. Any other error may pass. */
+int ph_child_read_segment(const ph_child *c, ph_key key, ph_ref waiter,
+                          ph_bytes **body) PH_MUST_CHECK;
 ph_key ph_child_record(const ph_child *c, ph_key key); /* by its packed key; empty: there is none */
 
 /* Each save restarts the idle time of a child with `sleep_after`. Housekeeping undoes that with

@@ -272,8 +272,8 @@ describe("a storage", function()
       refused "storage_damaged"
     end
     folders.write(path .. DATABASE, bytes)
-    folders.patch(path .. DATABASE, 61, "\0\0\0\4")
-    assert.matches("version 4, and this release reads up to 3", refused "storage_version")
+    folders.patch(path .. DATABASE, 61, "\0\0\0\9")
+    assert.matches("version 9, and this release reads up to 4", refused "storage_version")
   end))
 
   it("is refused when it is another hub's, or in use", inside(function()

@@ -2,6 +2,7 @@
 local actor = require "phub.actor"
 local entries = require "spec.year.entries"
 local http = require "phub.http"
+local segments = require "phub.once.delivery.segments"
 
 local application = {}
 
@@ -63,6 +64,7 @@ function application.serve(settings, code, directory)
   for _, entry in ipairs(entries.activities) do
     if entry.declare then entry.declare(app) end
   end
+  segments.least_keys = settings.segment_keys
   local storage = settings.storage == "postgresql" and "postgresql://app@database.test/year" or directory
   local ok, err = pcall(actor.start, { cluster_size = settings.nodes, storage = storage })
   if not ok then return nil, err end

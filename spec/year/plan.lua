@@ -19,6 +19,7 @@ local GAPS = { 0, 0, 2, 2, 20, 200, 1000, 5000, 20000 }
 ---@field heartbeat_timeout integer
 ---@field key_lifetime integer
 ---@field sleep_after integer
+---@field segment_keys integer  so many idempotency keys are sealed together
 ---@field long_faults integer  so many of 6 faults last for minutes
 ---@field has_bug? boolean  in the first release
 ---@field has_sql? boolean
@@ -46,6 +47,7 @@ local function draw_settings(random, seed)
     key_lifetime = random:pick { 130000, 130000, 200000, 520000 }, -- probes are rarer above 128 s and 512 s
     long_faults = random:pick { 0, 1, 2, 5 },
     sleep_after = random:pick { MINUTE, 1000000000000 },
+    segment_keys = random:pick { 1, 2, 4, 64 },
   }
 end
 

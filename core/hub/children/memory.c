@@ -1,36 +1,15 @@
 #include "hub/memory.h"
 #include "hub/internal.h"
 
-enum { SAMPLE = 2048, RECORD_OVERHEAD = 60 };
+enum { RECORD_OVERHEAD = 60 };
 
-/* The bytes of keys and values. The order is that of hashes, so the first records are a sample. */
-static size_t estimate(const ph_keyed *k, ph_section s, ph_row_memory *m) {
-  ph_index_iter it = {0};
-  size_t seen = 0;
-  uint64_t bytes = 0;
-  for (const ph_keyed_record *x; seen < SAMPLE && (x = ph__section_next(k, s, &it)); seen++)
-    bytes += x->key_len + ph__record_value(x).n;
-  m->examined += seen;
-  return seen ? (size_t)(bytes * ph__section_count(k, s) / seen) : 0;
-}
-
-/* The total is exact. The section with the most records gets what the others leave of it. */
 static void add_records(ph_row_memory *m, const ph_keyed *k) {
-  size_t *sums[PH_SECTIONS] = {[PH_SECTION_STATE] = &m->state,
-                               [PH_SECTION_MESSAGES] = &m->journal,
-                               [PH_SECTION_KEYS] = &m->keys,
-                               [PH_SECTION_ROWS] = &m->rows};
-  ph_section longest = PH_SECTION_STATE;
-  size_t rest = k->bytes;
+  size_t *sums[PH_SECTIONS] = {[PH_SECTION_STATE] = &m->state,  [PH_SECTION_MESSAGES] = &m->journal,
+                               [PH_SECTION_KEYS] = &m->keys,    [PH_SECTION_ROWS] = &m->rows,
+                               [PH_SECTION_INDEXES] = &m->keys, [PH_SECTION_SEGMENTS] = &m->keys};
   for (ph_section s = 0; s < PH_SECTIONS; s++)
-    if (ph__section_count(k, s) > ph__section_count(k, longest)) longest = s;
-  for (ph_section s = 0; s < PH_SECTIONS; s++) {
-    size_t bytes = s == longest ? 0 : estimate(k, s, m);
-    if (bytes > rest) bytes = rest;
-    rest -= bytes;
-    *sums[s] += bytes + RECORD_OVERHEAD * ph__section_count(k, s);
-  }
-  *sums[longest] += rest;
+    *sums[s] += ph__section_bytes(k, s) + RECORD_OVERHEAD * ph__section_count(k, s);
+  m->keys -= ph__evicted_body_bytes(k);
 }
 
 /* With a database, only an instance has records. NULL: there is none */

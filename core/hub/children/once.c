@@ -74,15 +74,35 @@ bool ph_child_take_hold_up(const ph_child *c) {
   return was_held_up;
 }
 
-size_t ph_child_count_keys(const ph_child *c) {
-  return ph__section_count(records_of(c), PH_SECTION_KEYS);
+ph_key_counts ph_child_count_keys(const ph_child *c) {
+  const ph_keyed *k = records_of(c);
+  size_t unsealed = ph__section_count(k, PH_SECTION_KEYS);
+  return (ph_key_counts){unsealed, ph__section_bytes(k, PH_SECTION_KEYS),
+                         ph__count_keys(k) - unsealed};
+}
+
+bool ph_child_next_index(const ph_child *c, ph_index_iter *it, ph_named *out) {
+  return next_named(records_of(c), PH_SECTION_INDEXES, it, out);
+}
+
+bool ph_child_may_seal(const ph_child *c) {
+  ph_hub *h = c->hub;
+  if (h->session) return ph__database_takes_segments(h);
+  return h->cfg.store && h->cfg.store->get && ph_hub_require_release(h, PH_RELEASE_0_6);
+}
+
+int ph_child_read_segment(const ph_child *c, ph_key key, ph_ref waiter, ph_bytes **body) {
+  ph_saver *s = ph__saver_of(c);
+  if (!ph_child_has_register(c)) return PH_EEXIT;
+  int err = s->handle.backend->read_segment(&s->handle, key, body);
+  return err == PH_EAGAIN && ph__saver_await_value(s, waiter) ? PH_ENOMEM : err;
 }
 
 /* If the write fails, the next failed start repeats it. */
 void ph__once_note_failed_start(ph_child *c) {
   static const char record[] = {'\xc4', 1, 'F', '\xc3'}; /* a binary key, and true */
   ph_saver *s = ph__saver_of(c);
-  if (!s || !c->spec->sleep_after || s->handle.removes || !ph_child_count_keys(c)) return;
+  if (!s || !c->spec->sleep_after || s->handle.removes || !ph__count_keys(records_of(c))) return;
   if (ph_child_record(c, (ph_key){record, sizeof record - 1}).p) return;
   ph_bytes *value;
   if (ph_child_read(c, &value) || !value) return;
@@ -94,10 +114,10 @@ void ph__once_note_failed_start(ph_child *c) {
 
 size_t ph_row_count_keys(const ph_row *r) {
   if (r->child && r->child->hub->session)
-    return ph__saver_of(r->child) ? ph_child_count_keys(r->child) : 0;
+    return ph__saver_of(r->child) ? ph__count_keys(records_of(r->child)) : 0;
   size_t count = 0;
   for (const ph_copy *c = r->reg ? r->reg->copies : NULL; c; c = c->next)
-    count += ph__section_count(&c->records, PH_SECTION_KEYS);
+    count += ph__count_keys(&c->records);
   return count;
 }
 

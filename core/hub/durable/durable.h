@@ -26,6 +26,7 @@
 #include "hub/durable/store/erasure.h"
 #include "hub/durable/store/format_1.h"
 #include "hub/durable/store/losses.h"
+#include "hub/durable/store/segments.h"
 #include "hub/durable/store/stored.h"
 
 typedef struct ph_durable { /* Each part belongs to the layer that declares its type. */

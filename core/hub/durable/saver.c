@@ -196,6 +196,10 @@ int ph_hub_record(ph_proc *p, ph_key key, ph_key value) {
   return changes->oom ? PH_ENOMEM : 0;
 }
 
+int ph_hub_records(ph_proc *p, ph_key changes) {
+  return ph_buf_append(&saver_of(p)->changes, changes.p, changes.n);
+}
+
 int ph_hub_save(ph_proc *p, const void *state, size_t n) {
   return save(saver_of(p), (ph_key){state, n});
 }

@@ -247,13 +247,16 @@ typedef enum ph_record_kind {
   PH_RECORD_COMPANY = 'n', /* members/company.h */
   /* Since format 2: see durable/store/stored.c */
   PH_RECORD_CLUSTER = 'm',
-  PH_RECORD_CLAIMS = 'r',   /* by id */
-  PH_RECORD_COPIES = 'v',   /* by id */
-  PH_RECORD_KEYED = 'k',    /* one keyed record of a copy */
-  PH_RECORD_EVICTED = 'K',  /* no record: the stored keyed records of this copy are to stay */
-  PH_RECORD_ERASURE = 'E',  /* no record: see ph_store.erase_bytes */
-  PH_RECORD_IDLE = 'I',     /* no record; by id: the store may drop what it caches for writes */
-  PH_RECORD_DISCARDED = 'x' /* a state that has lost a conflict; it is never read */
+  PH_RECORD_CLAIMS = 'r',    /* by id */
+  PH_RECORD_COPIES = 'v',    /* by id */
+  PH_RECORD_KEYED = 'k',     /* one keyed record of a copy */
+  PH_RECORD_EVICTED = 'K',   /* no record: the stored records and segments of this copy stay */
+  PH_RECORD_ERASURE = 'E',   /* no record: see ph_store.erase_bytes */
+  PH_RECORD_IDLE = 'I',      /* no record; by id: the store may drop what it caches for writes */
+  PH_RECORD_DISCARDED = 'x', /* a state that has lost a conflict; it is never read */
+  /* Since format 4: see durable/store/segments.h */
+  PH_RECORD_SEGMENT = 'g',
+  PH_RECORD_EVICTED_SEGMENT = 'G' /* no record: the stored segment of this name is to stay */
 } ph_record_kind;
 
 enum { PH_RECORD_NAME = 16 + PH_MAX_ID }; /* the longest name */

@@ -17,6 +17,7 @@ typedef struct exporter {
   int64_t session, batch;
   ph_buf steps[STEPS], request;
   size_t waiting; /* children in `steps` */
+  bool has_converted;
 } exporter;
 
 typedef struct saved { /* a child as it is to be imported; spec NULL: there is none */
@@ -167,22 +168,33 @@ static bool is_paged(const saved *s) {
   return has_state(s) && s->copy->records.bytes > RECORD_BYTES;
 }
 
+static int add_record(exporter *x, ph_key id, ph_copy *c, const ph_keyed_record *record) {
+  ph_db_op op = {.kind = PH_DB_RECORD, .id = id, .a = {record->key, record->key_len}};
+  ph_bytes *body = NULL;
+  int err = record->section == PH_SECTION_SEGMENTS ? ph__segment_read(x->h, c, op.a, &body) : 0;
+  op.b = body ? key_of(body) : ph__record_value(record);
+  if (!err) ph_db_w_op(&x->steps[SAVES], &op);
+  ph_bytes_unref(x->h->env, body);
+  return err;
+}
+
 static int add_state(exporter *x, ph_key id, const saved *s) {
-  ph_buf all, *saves = &x->steps[SAVES];
+  ph_buf *saves = &x->steps[SAVES];
   ph_db_op save = {
       .kind = PH_DB_SAVE, .id = id, .m = s->spec->exactly_once, .a = key_of(s->copy->state)};
-  ph_buf_init(&all, x->h->env);
-  ph__keyed_write(&s->copy->records, &all);
-  ph_key records = {ph_buf_at(&all), ph_buf_size(&all)};
-  int err = all.oom ? PH_ENOMEM : 0;
-  for (; !err; err = send_page(x)) {
+  ph_index_iter it = {0};
+  const ph_keyed_record *record = ph__keyed_next(&s->copy->records, &it);
+  int err = 0;
+  do {
     ph_db_w_op(saves, &save);
     ph__fields_write(x->h, &save, s->spec, 0, saves);
     size_t limit = is_paged(s) ? ph_buf_size(saves) + RECORD_BYTES : SIZE_MAX;
-    records = ph__records_write(id, records, limit, saves);
-    if (!records.n) break;
-  }
-  ph_buf_deinit(&all);
+    while (record && !err && ph_buf_size(saves) < limit) {
+      err = add_record(x, id, s->copy, record);
+      record = ph__keyed_next(&s->copy->records, &it);
+    }
+    if (record && !err) err = send_page(x);
+  } while (record && !err);
   x->to->states++;
   return err;
 }
@@ -218,9 +230,9 @@ static bool is_replica_of(const ph_copy *c, const ph_copy *other) {
  * replaces a damaged one. */
 static int load_copy(const exporter *x, const ph_row *r, saved *s) {
   const ph_copy *chosen = s->copy;
-  int err = ph__copy_load(x->h, s->copy);
+  int err = ph__copy_check(x->h, s->copy);
   for (ph_copy *c = r->reg->copies; c && err == PH_EDAMAGED; c = c->next)
-    if (is_replica_of(c, chosen)) err = ph__copy_load(x->h, s->copy = c);
+    if (is_replica_of(c, chosen)) err = ph__copy_check(x->h, s->copy = c);
   if (err == PH_EDAMAGED)
     (void)refuse(x, r,
                  "has damaged records, and no intact replica. If `phub status` reports that too, "
@@ -228,8 +240,18 @@ static int load_copy(const exporter *x, const ph_row *r, saved *s) {
   return err;
 }
 
+static int convert(exporter *x) {
+  if (x->has_converted) return 0;
+  x->has_converted = true;
+  int err = send_page(x);
+  ph_db_w_op(&x->steps[0], &(ph_db_op){.kind = PH_DB_CONVERT, .m = 1});
+  return err ? err : send(x, &x->steps[0]);
+}
+
 static int add_child(exporter *x, const ph_row *r, saved *s) {
   int err = has_state(s) ? load_copy(x, r, s) : 0;
+  if (!err && has_state(s) && ph__section_count(&s->copy->records, PH_SECTION_SEGMENTS))
+    err = convert(x);
   if (err) return err;
   const ph_copy *c = has_state(s) ? s->copy : NULL;
   ph_db_op import = {.kind = PH_DB_IMPORT,

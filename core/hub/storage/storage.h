@@ -30,6 +30,7 @@ typedef struct ph_verifier {
   bool is_urgent;
   uint32_t bucket;        /* the pass has finished all before this one; stored */
   ph_buf ids;             /* of the children that remain in that bucket */
+  ph_buf segments;        /* of the first of them: see verify.c */
   uint64_t copies;        /* that the pass has read */
   uint64_t findings;      /* ph_damage.findings when the pass began */
   uint64_t verified_at;   /* when the last pass ended, ms of the wall clock; stored */

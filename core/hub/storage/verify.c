@@ -2,7 +2,7 @@
  *
  * A pass lets the store check its files, and then reads each child's records in the way that a
  * wake-up would. The weekly pass is slow, and its position is stored. A pass is urgent if an
- * operator has asked for it, or if damage is known.
+ * operator has asked for it, or if damage is known. A child's segments follow in further steps.
  *
  * Damage makes the hub write new files (durable/store/damage.h). The storage counts as repaired
  * when a whole pass over these has found nothing, and the node has all of its copies again. */
@@ -38,6 +38,7 @@ static void enter(ph_hub *h, ph_verify_step step) {
   v->due = 0;
   if (step == PH_VERIFY_WAITS) v->copies = 0;
   ph_buf_deinit(&v->ids);
+  ph_buf_deinit(&v->segments);
   ph__kick(h);
 }
 
@@ -74,11 +75,41 @@ static int verify_record(ph_hub *h, const ph_row *r, ph_record_kind kind, size_t
   return 0;
 }
 
+typedef struct pending_segment { /* in ph_verifier.segments */
+  uint64_t seed;
+  uint8_t key[PH_SEGMENT_KEY];
+} pending_segment;
+
+static int verify_keyed(ph_hub *h, const ph_copy *c) {
+  ph_buf keys;
+  ph_buf_init(&keys, h->env);
+  int err = ph__stored_keyed_check(h, c, &keys);
+  for (size_t at = 0; !err && at < ph_buf_size(&keys); at += PH_SEGMENT_KEY) {
+    pending_segment x = {.seed = c->records.seed};
+    memcpy(x.key, ph_buf_at(&keys) + at, sizeof x.key);
+    err = ph_buf_append(&h->storage.verifier.segments, &x, sizeof x);
+  }
+  ph_buf_deinit(&keys);
+  return err;
+}
+
+/* A read reports damage by itself. */
+static int verify_next_segment(ph_hub *h, ph_key id) {
+  ph_buf *segments = &h->storage.verifier.segments;
+  pending_segment x;
+  ph_key body = {0};
+  memcpy(&x, ph_buf_at(segments), sizeof x);
+  int err = ph__segment_recall(h, id, x.seed, (ph_key){x.key, sizeof x.key}, &body);
+  if (err && err != PH_ENOTFOUND && err != PH_EDAMAGED) return err;
+  ph_buf_consume(segments, err == PH_EDAMAGED ? ph_buf_size(segments) : sizeof x);
+  return 0;
+}
+
 static int verify_copy(ph_hub *h, ph_copy *c, size_t *cost) {
   ph_bytes *state = NULL;
   int err = c->is_evicted ? ph__stored_state(h, c, &state) : 0;
   ph_bytes_unref(h->env, state);
-  if (!err && ph__records_size(c)) err = ph__stored_keyed_check(h, c);
+  if (!err && ph__records_size(c)) err = verify_keyed(h, c);
   *cost += ph__records_size(c);
   if (err != PH_EDAMAGED) return err;
   err = ph__copy_load(h, c); /* which succeeds if the damaged part is in memory */
@@ -137,16 +168,19 @@ static int list_bucket(ph_hub *h) {
 }
 
 static int verify_next_child(ph_hub *h, size_t *cost) {
-  ph_buf *ids = &h->storage.verifier.ids;
+  ph_buf *ids = &h->storage.verifier.ids, *segments = &h->storage.verifier.segments;
   ph_reader reader;
   const char *id;
   size_t n;
   ph_reader_init(&reader, ph_buf_at(ids), ph_buf_size(ids));
   int err = ph_r_str(&reader, &id, &n, PH_MAX_ID);
   const ph_row *r = err ? NULL : ph__row_find(h, id, n);
-  if (r) err = verify_child(h, r, cost);
+  bool has_begun = ph_buf_size(segments) > 0;
+  if (r) err = has_begun ? verify_next_segment(h, (ph_key){id, n}) : verify_child(h, r, cost);
   if (r && err) ph__report_unreadable(h, r, err);
-  if (!err) ph_buf_consume(ids, ph_buf_size(ids) - ph_reader_left(&reader));
+  if (!r || (err && !has_begun)) ph_buf_reset(segments);
+  if (!err && !ph_buf_size(segments))
+    ph_buf_consume(ids, ph_buf_size(ids) - ph_reader_left(&reader));
   *cost += CHILD_COST;
   return err;
 }

@@ -29,6 +29,7 @@ enum {
 void ph__storage_begin(ph_hub *h) {
   ph_buf_init(&h->storage.changes, h->env);
   ph_buf_init(&h->storage.verifier.ids, h->env);
+  ph_buf_init(&h->storage.verifier.segments, h->env);
   ph_index_init(&h->storage.keys, h->env);
 }
 
@@ -39,6 +40,7 @@ void ph__storage_end(ph_hub *h) {
   ph__fence_end(&h->storage.whole);
   ph_buf_deinit(&h->storage.changes);
   ph_buf_deinit(&h->storage.verifier.ids);
+  ph_buf_deinit(&h->storage.verifier.segments);
   ph__record_keys_free(&h->storage.keys);
 }
 
@@ -95,6 +97,7 @@ void ph_hub_stored(ph_hub *h, int err, const char *why) {
   s->writing = 0;
   open_group(h);
   ph__erasures_stored(h, err);
+  if (!err) ph__segments_stored(h, s->anew ? NULL : &s->keys);
   if (!err) ph__durable_evict(h, s->anew ? NULL : &s->keys);
   ph__record_keys_free(&s->keys);
   if (!err) ph_buf_reset(&s->changes);

@@ -68,6 +68,24 @@ void hs_disk_lose(hs_disk *d, const char *key) {
   fail();
 }
 
+static bool is_segment(const record *r) {
+  return r->key->data[0] == PH_RECORD_SEGMENT;
+}
+
+static bool has_seed(const record *r) {
+  return r->key->data[0] == PH_RECORD_KEYED || is_segment(r);
+}
+
+void hs_disk_lose_segment(hs_disk *d, ph_key body) {
+  size_t n;
+  for (record *r = records(d, &n); n > 0; n--, r++)
+    if (is_segment(r) && ph_key_is(&body, r->value->data, r->value->len)) {
+      erase(d, r);
+      return;
+    }
+  fail();
+}
+
 /* Deletes records of the seed in `key` while there is room, and their mark last. */
 static void erase_some(hs_disk *d, const uint8_t *key, size_t *room) {
   size_t n;
@@ -75,7 +93,7 @@ static void erase_some(hs_disk *d, const uint8_t *key, size_t *room) {
   for (int marks = 0; marks < 2; marks++)
     for (record *all = records(d, &n); n > 0; n--) {
       record *r = &all[n - 1];
-      if (r->key->data[0] != PH_RECORD_KEYED || memcmp(r->key->data + 1, key + 1, 8) != 0) continue;
+      if (!has_seed(r) || memcmp(r->key->data + 1, key + 1, 8) != 0) continue;
       if (!marks && memcmp(r->key->data + 9, key + 9, 8) == 0) continue;
       if (!marks && *room == 0) return;
       *room -= r->value->len < *room ? r->value->len : *room;
@@ -102,10 +120,12 @@ static void change(hs_disk *d, ph_reader *in, size_t *room) {
 static bool is_carried_over(const hs_disk *d, const record *r) {
   const uint8_t *key;
   size_t n;
-  for (ph_reader in = d->changes; r->key->data[0] == PH_RECORD_KEYED && ph_reader_left(&in);) {
+  for (ph_reader in = d->changes; has_seed(r) && ph_reader_left(&in);) {
     assert_int_equal(ph_r_bin(&in, &key, &n, UINT32_MAX), 0);
     assert_int_equal(ph_r_skip(&in), 0);
     if (key[0] == PH_RECORD_EVICTED && memcmp(key + 1, r->key->data + 1, 8) == 0) return true;
+    bool is_named = ph_same(key + 1, n - 1, r->key->data + 1, r->key->len - 1);
+    if (key[0] == PH_RECORD_EVICTED_SEGMENT && is_named && is_segment(r)) return true;
   }
   return false;
 }
@@ -149,6 +169,7 @@ static int disk_read(ph_store *store, ph_key *value) {
     bool is_second_pass = d->read >= n;
     const record *r = &all[d->read++ % n];
     if (r->key->data[0] == PH_RECORD_DISCARDED || is_read_last(r) != is_second_pass) continue;
+    if (is_segment(r)) continue;
     if (is_second_pass && !store->needs_keyed(store->hub, child_of(r))) continue;
     *value = (ph_key){r->value->data, r->value->len};
     return 1;

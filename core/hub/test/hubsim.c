@@ -198,6 +198,7 @@ static void node_up(hs *s, int i) {
   n->te.env.note = on_note;
   ph_memnet_env(s->net, n->host, &n->te.env, &n->lower);
   n->env = (ph_env){.ctx = n,
+                    .keys = &n->keys,
                     .now = env_now,
                     .wall = env_wall,
                     .random = env_random,

@@ -52,6 +52,7 @@ typedef struct hs_node {
   te te;      /* the cluster machine's */
   te mem;     /* memory of the machine under test: processes and hubs */
   ph_env env; /* of the same */
+  ph_key_totals keys;
   ph_env lower;
   ph_transport *t;
   ph_cluster *c;
@@ -260,6 +261,7 @@ void hs_disk_copy(hs_disk *to, const hs_disk *from);
 const ph_bytes *hs_disk_discarded(const hs_disk *d, size_t i); /* NULL: past the last such state */
 size_t hs_disk_count(const hs_disk *d, ph_record_kind kind);
 void hs_disk_lose(hs_disk *d, const char *key); /* the keyed record with this packed key */
+void hs_disk_lose_segment(hs_disk *d, ph_key body);
 
 /* ---- hubcalls.c */
 typedef struct hs_call { /* the first fields are given, and the others 0 */

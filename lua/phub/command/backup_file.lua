@@ -8,6 +8,7 @@ local BLOCK_BYTES, DIGEST_BYTES = 1 << 20, 32
 local HEADER, TRAILER, GAP = ">i8s4", ">i8i8", ">s4s4"
 local POSITION = ">s4s4i8i8B"
 local ENTRY_HEAD_BYTES, LENGTH_BYTES = 9, 4
+local SEGMENT_PREFIX = "\xc4\x11s" -- of its packed key
 
 backup_file.ENTRY = ">c1i8s4s4s4"
 
@@ -87,13 +88,14 @@ end
 ---@param path string
 ---@param hub string
 ---@param time integer
----@param position? phub.backup.position  without one, the file has format 1
+---@param position? phub.backup.position
+---@param may_have_segments? boolean  without these and a position, the file has format 1, which 0.5.0 reads
 ---@return phub.backup.writer?
 ---@return string? problem
-function backup_file.create(path, hub, time, position)
+function backup_file.create(path, hub, time, position, may_have_segments)
   local file, problem = io.open(path, "wb")
   if not file then return nil, problem end
-  local start = MAGIC .. (">I4"):pack(position and 2 or 1)
+  local start = MAGIC .. (">I4"):pack((position or may_have_segments) and 2 or 1)
   local writer = setmetatable({ file = file, previous = start, bytes = 0 }, Writer)
   writer:put(start)
   local header = HEADER:pack(time, hub)
@@ -306,6 +308,18 @@ function backup_file.visit(entries, visit)
     visit(kind, id, a, b, n)
     at = after
   end
+end
+
+--- True if these whole entries have sealed idempotency keys: see core/hub/segment.h.
+---@param entries string
+---@return boolean
+function backup_file.has_segments(entries)
+  local is_found = false
+  if not entries:find(SEGMENT_PREFIX, 1, true) then return false end
+  backup_file.visit(entries, function(kind, _, key)
+    if kind == "R" and key:sub(1, #SEGMENT_PREFIX) == SEGMENT_PREFIX then is_found = true end
+  end)
+  return is_found
 end
 
 --- True if the file begins like a backup. It reads nothing from a pipe.

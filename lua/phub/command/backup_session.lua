@@ -28,7 +28,9 @@ function Remote:ask(...) return self.link:ask({ "backup", ... }, ANSWER_MS) end
 --- Opens the session on all nodes of the plan. It can be repeated until the first step.
 ---@return true?, phub.error?
 function Remote:open()
-  return self:ask("all", self.plan.nodes, "open", self.id, self.plan.hub, self.plan.piece_bytes)
+  local plan = self.plan
+  local format = (plan.is_converted or plan.has_database) and 2 or 1
+  return self:ask("all", plan.nodes, "open", self.id, plan.hub, plan.piece_bytes, format)
 end
 
 --- Runs a step on the node that has the database.

@@ -43,7 +43,7 @@ end
 ---@param path string
 ---@return string? problem
 function Sorted:save(path)
-  local writer <close>, problem = backup_file.create(path, self.hub, self.time)
+  local writer <close>, problem = backup_file.create(path, self.hub, self.time, nil, true)
   if not writer then return problem end
   for entries in self:batches() do writer:write(entries) end
   writer:finish(self.children, self.states, self.gaps)

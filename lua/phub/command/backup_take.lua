@@ -27,6 +27,7 @@ local IS_TEMPORARY = {
 ---@field may_be_repaired? boolean  a child is left out that the nodes have not given up
 ---@field ruined? string[]  all children that are left out
 ---@field cluster? integer  the id, which a node of 0.5.0 does not tell of its database
+---@field is_converted? boolean  the database may have sealed keys
 ---@field has_slow_disk? boolean
 ---@field plan? phub.backup.plan
 ---@field hub? string
@@ -61,7 +62,9 @@ local function write_file(remote, workspace, pause_ms)
   local opened, err = open_snapshots(remote, pause_ms)
   if not opened then return nil, err end
   local time = core.wall() + 1
-  local writer <close>, problem = backup_file.create(workspace .. "/backup", remote.plan.hub, time // 1000)
+  local is_converted = remote.plan.is_converted or remote.plan.has_database and opened.is_converted
+  local writer <close>, problem =
+    backup_file.create(workspace .. "/backup", remote.plan.hub, time // 1000, nil, is_converted)
   if not writer then return nil, core.error("io", problem) end
   local summary, failure
   if remote.plan.has_database then

@@ -202,7 +202,9 @@ function control.status(pid)
   local self = core.once_instance(pid)
   if not self then return nil end
   local run = self.run
-  local casts, item, keys = {}, run and run.waits_for, core.once_count_keys(pid)
+  local casts, item = {}, run and run.waits_for
+  local unsealed, sealed = core.once_count_keys(pid)
+  local keys = unsealed + sealed
   for i, failed in ipairs(outbox.failures(self)) do casts[i] = failing_cast(self, failed) end
   return {
     suspended = suspension_of(self), failing_casts = casts[1] and casts, ended = self.ended and true or nil,

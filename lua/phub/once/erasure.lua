@@ -1,7 +1,7 @@
 -- Erasure: an end of the state after which the child keeps no earlier reply, and no text of a key.
 --
 -- The commit that ends the state notes the erasure in its `ended` record. Further commits replace the keys by their
--- digests. The server handles no message until the last one, also after a restart, and only then answers.
+-- digests, and remove the replies from segments. The server handles no message until the last one, also after a restart, and only then answers.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
@@ -10,6 +10,7 @@ local instances = require "phub.once.base.instance"
 local keys = require "phub.once.delivery.keys"
 local records = require "phub.once.base.records"
 local release = require "phub.internal.release"
+local segments = require "phub.once.delivery.segments"
 
 local erasure = {}
 
@@ -84,6 +85,7 @@ function erasure.complete(self)
   if not ending.is_needed(self) then return end -- all records end with the register
   records.remove_leftovers(self)
   erase_keys(self)
+  if not segments.erase(self) then return end
   self.ended.erasure = nil
   self:put(instances.ENDED, self.ended)
   self:flush()

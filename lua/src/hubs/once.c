@@ -287,6 +287,13 @@ static int record(lua_State *L) {
   return err == PH_ENOMEM ? lph_raise(L, err, NULL) : lph_raise(L, err, "%s", path);
 }
 
+void lph_once_put(lua_State *L, ph_key changes) {
+  const lph_proc *lp = live_server(L);
+  if (!lp || ph_hub_records(lp->p, changes) == 0) return;
+  kill_server(lp);
+  lph_raise(L, PH_ENOMEM, NULL);
+}
+
 /* pack_state(state) -> string, whether it or a timer has changed; or nil, err */
 static int pack_state(lua_State *L) {
   lph_proc *lp = own_server(L);
@@ -601,6 +608,7 @@ static const luaL_Reg functions[] = {{"once_announce_end", announce_end},
 void lph_once_open(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
   lph_setfuncs(ctx, L, lph_record_functions);
+  lph_setfuncs(ctx, L, lph_segment_functions);
   lph_pairs_open(ctx, L);
   lua_pushlstring(L, LPH_KEYS_TIMER, sizeof LPH_KEYS_TIMER - 1);
   lua_setfield(L, -2, "once_timer");

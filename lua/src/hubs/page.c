@@ -29,7 +29,7 @@ typedef struct page {
   const char *node, *tag; /* wanted are children there, with this tag; NULL: all */
   size_t node_len, tag_len;
   const ph_nodeent *self;
-  size_t work; /* rows and records so far */
+  size_t work; /* rows so far */
   ph_buf rows;
 } page;
 
@@ -79,7 +79,6 @@ static void note_memory(page *p, const ph_row *r) {
   lph_instances_looked(p->hub, &c, &in);
   for (size_t i = 0; i < in.count; i++)
     if (in.at[i].node == p->self) one.pid = in.at[i].pid;
-  p->work += one.memory.examined;
   if (one.pid || one.memory.state) append(p, &one, c.id);
 }
 

@@ -4,6 +4,7 @@
 #include "hub/uptime.h"
 #include "hubs/hubs.h"
 #include "hubs/key_queue.h"
+#include "hubs/key_record.h"
 #include "hubs/once.h"
 #include "proc/pacer.h"
 #include "process/lsched.h"
@@ -45,33 +46,13 @@ static int saved_record(lua_State *L) {
   return 1;
 }
 
+/* count_keys(pid) -> the numbers of the unsealed keys and of the sealed ones */
 static int count_keys(lua_State *L) {
   const ph_child *c = lph_once_child(L);
-  lua_pushinteger(L, c ? (lua_Integer)ph_child_count_keys(c) : 0);
-  return 1;
-}
-
-typedef struct summary {
-  uint64_t expires;
-  bool is_answered;
-} summary;
-
-/* lua/phub/once/delivery/keys.lua writes a key as a list that begins with the expiry, or as a map.
- */
-static summary summarise(ph_key value) {
-  ph_reader r;
-  ph_token head, field;
-  summary s = {0};
-  ph_reader_init(&r, value.p, value.n);
-  if (ph_r_next(&r, &head)) return s;
-  if (head.type == PH_T_ARRAY) s.is_answered = ph_r_uint(&r, &s.expires) == 0;
-  for (size_t i = 0; head.type == PH_T_MAP && i < head.len; i++) {
-    if (ph_r_next(&r, &field) || field.type != PH_T_STR) break;
-    s.is_answered |= ph_same(field.ptr, field.len, "outcome", 7);
-    if (ph_same(field.ptr, field.len, "expires", 7) ? ph_r_uint(&r, &s.expires) : ph_r_skip(&r))
-      break;
-  }
-  return s;
+  ph_key_counts keys = c ? ph_child_count_keys(c) : (ph_key_counts){0};
+  lua_pushinteger(L, (lua_Integer)keys.unsealed);
+  lua_pushinteger(L, (lua_Integer)keys.sealed);
+  return 2;
 }
 
 /* Appends the key to the list on the top, without the first byte of the record's name. */
@@ -87,7 +68,7 @@ static int unanswered_keys(lua_State *L) {
   lua_newtable(L);
   uint64_t hash;
   for (ph_named x; c && ph_child_next_key(c, &it, &x, &hash);)
-    if (!summarise(x.value).is_answered) append_key(L, &x);
+    if (!lph_key_summarise(x.value).is_answered) append_key(L, &x);
   return 1;
 }
 
@@ -107,7 +88,7 @@ static int scan_keys(lua_State *L) {
   ph_index_iter it = {.table = (int)(cursor & 1), .slot = cursor >> 1};
   uint64_t hash;
   for (ph_named x; most > 0 && c && ph_child_next_key(c, &it, &x, &hash); most--) {
-    uint64_t expires = summarise(x.value).expires;
+    uint64_t expires = lph_key_summarise(x.value).expires;
     if (expires <= now) {
       lph_key_queue_push(L, 2, (lph_queued_key){expires, hash});
     } else {
@@ -131,7 +112,7 @@ static int take_keys(lua_State *L) {
   for (lph_queued_key key; most > 0 && lph_key_queue_pop(L, 2, &key); most--) {
     ph_named x;
     bool exists = c && ph_child_find_key(c, key.hash, &x);
-    if (exists && summarise(x.value).expires == key.expires) append_key(L, &x);
+    if (exists && lph_key_summarise(x.value).expires == key.expires) append_key(L, &x);
   }
   lua_pushinteger(L, (lua_Integer)lph_key_queue_count(L, 2));
   return 2;

@@ -35,6 +35,17 @@ static inline bool lph_is_evicted_mark(ph_key key) {
   return key.n > LPH_KEYED_NAME && *(const char *)key.p == 'K';
 }
 
+/* See PH_RECORD_SEGMENT and PH_RECORD_EVICTED_SEGMENT. The rest of these keys is like that too. */
+enum { LPH_SEGMENT = 'g', LPH_EVICTED_SEGMENT = 'G' };
+
+static inline bool lph_has_kind(ph_key key, char kind) {
+  return key.n > LPH_KEYED_NAME && *(const char *)key.p == kind;
+}
+
+static inline bool lph_has_prefix(ph_key key, ph_key prefix) {
+  return key.n >= prefix.n && memcmp(key.p, prefix.p, prefix.n) == 0;
+}
+
 /* See PH_RECORD_ERASURE. */
 static inline bool lph_is_erasure(ph_key key) {
   return key.n > LPH_KEYED_NAME && *(const char *)key.p == 'E';

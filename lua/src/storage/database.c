@@ -17,7 +17,7 @@
 
 enum {
   FIRST_VERSION = 1, /* of a new database, until its hub belongs to a cluster */
-  VERSION = LPH_BUNDLED_FORMAT,
+  VERSION = PH_SEGMENTS_FORMAT,
   NEW_PAGE = 1024,  /* bytes. Most records are small, and the log gets each changed page in full. */
   LOG_HEAD = 32,    /* bytes before the pages of SQLite's log, */
   PAGE_HEAD = 24,   /* and before each of them */
@@ -63,9 +63,9 @@ static int make_tables(lph_db *db, ph_key hub) {
 }
 
 /* The header has no checksum, so no later format gets a number that damage is likely to produce. */
-static bool is_possible_version(uint64_t version) {
+static bool is_possible_version(uint64_t version, bool has_segments) {
   if (version <= VERSION) return true;
-  uint64_t flipped = version ^ VERSION;
+  uint64_t flipped = version ^ (has_segments ? PH_SEGMENTS_FORMAT : LPH_BUNDLED_FORMAT);
   bool is_one_bit_off = (flipped & (flipped - 1)) == 0;
   return version <= UINT16_MAX && !is_one_bit_off;
 }
@@ -75,7 +75,8 @@ static int check_version(lph_db *db) {
   sqlite3_stmt *s = NULL;
   int err =
       lph_sql_prepare(db,
-                      "SELECT application_id, user_version, (SELECT count(*) FROM sqlite_master) "
+                      "SELECT application_id, user_version, (SELECT count(*) FROM sqlite_master), "
+                      "EXISTS (SELECT 1 FROM sqlite_master WHERE name = 'segments') "
                       "FROM pragma_application_id, pragma_user_version",
                       &s);
   if (!err && (err = lph_sql_step(db, s)) > 0) {
@@ -84,7 +85,7 @@ static int check_version(lph_db *db) {
       err = 1;
     else if (application != LPH_APPLICATION || version == 0)
       err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " is no storage of phub's");
-    else if (!is_possible_version(version))
+    else if (!is_possible_version(version, lph_number_at(s, 3)))
       err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE ": the version in its header is damaged");
     else if (version > VERSION)
       err = lph_db_fail(db, PH_ESTORAGENEWER,
@@ -263,11 +264,12 @@ static int prepare_all(lph_db *db) {
   int err = read_page_size(db);
   for (size_t i = 0; !err && i < sizeof all / sizeof *all; i++)
     err = lph_sql_prepare(db, all[i].text, all[i].s);
-  return err || db->version < LPH_BUNDLED_FORMAT ? err : lph_children_prepare(db);
+  if (!err && db->version >= LPH_BUNDLED_FORMAT) err = lph_children_prepare(db);
+  return err || db->version < PH_SEGMENTS_FORMAT ? err : lph_segments_prepare(db);
 }
 
-/* Includes the indexes. The table `parts` is left out, since a node reads only those parts that it
- * needs, and their checksums then show any damage. */
+/* Includes the indexes. The tables `parts` and `segments` are left out, since a node reads only the
+ * rows that it needs, and their checksums then show any damage. */
 static int check_integrity(lph_db *db) {
   if (db->version < LPH_BUNDLED_FORMAT)
     return expect(db, "PRAGMA integrity_check(1)", "ok", PH_EDAMAGED);
@@ -362,6 +364,7 @@ static void disconnect(lph_db *db) {
   lph_files_unwatch(&db->files);
   for (sqlite3_stmt *s; db->sql && (s = sqlite3_next_stmt(db->sql, NULL));) sqlite3_finalize(s);
   memset(db->children.statements, 0, sizeof db->children.statements);
+  db->segments = (lph_segments){0};
   sqlite3_close(db->sql);
   db->sql = NULL;
 }
@@ -654,6 +657,7 @@ bool lph_next_change(ph_key *changes, ph_key *key, ph_key *value) {
 static int route_change(lph_db *db, ph_key key, ph_key value, bool is_converting, uint64_t *sum) {
   lph_entry e = {.value = value};
   ph_key id, none = {0};
+  if (lph_has_kind(key, LPH_SEGMENT)) return lph_segments_write(db, key, value);
   if (!lph_split_key(key, &e.name, &id)) return change(db, key, value, sum);
   bool is_bundled = lph_is_bundled(e);
   if (is_bundled && !is_converting) {
@@ -666,12 +670,19 @@ static int route_change(lph_db *db, ph_key key, ph_key value, bool is_converting
   return change(db, key, is_bundled ? none : value, sum);
 }
 
+static bool begins_bundles(const lph_db *db, unsigned format) {
+  return db->version < LPH_BUNDLED_FORMAT && format >= LPH_BUNDLED_FORMAT;
+}
+
 static int raise_version(lph_db *db, unsigned format) {
-  int err = lph_sql_run(db, "PRAGMA user_version = 2;" CREATE_DISCARDED);
-  if (err || format < LPH_BUNDLED_FORMAT) return err;
-  err = lph_sql_run(db, "PRAGMA user_version = 3");
-  if (!err) err = lph_children_create(db);
-  return err ? err : lph_children_prepare(db);
+  char text[sizeof CREATE_DISCARDED + 40];
+  snprintf(text, sizeof text, "PRAGMA user_version = %u;" CREATE_DISCARDED, format);
+  int err = lph_sql_run(db, text);
+  if (!err && begins_bundles(db, format)) err = lph_children_create(db);
+  if (!err && begins_bundles(db, format)) err = lph_children_prepare(db);
+  if (err || format < PH_SEGMENTS_FORMAT) return err;
+  err = lph_segments_create(db);
+  return err ? err : lph_segments_prepare(db);
 }
 
 typedef struct transaction {
@@ -713,7 +724,8 @@ static int apply_erasures(lph_db *db, ph_key erasures, bool is_converting, uint6
       if (found < 0) return found;
       if (room <= 0) return 0;
     }
-    int complete = lph_children_erase(db, key, &room, sum);
+    int complete = db->version >= PH_SEGMENTS_FORMAT ? lph_segments_erase(db, key, &room) : 1;
+    if (complete > 0) complete = lph_children_erase(db, key, &room, sum);
     if (complete <= 0) return complete;
   }
   return 0;
@@ -721,7 +733,7 @@ static int apply_erasures(lph_db *db, ph_key erasures, bool is_converting, uint6
 
 static int apply_changes(lph_db *db, transaction *t) {
   bool has_bundles = t->format >= LPH_BUNDLED_FORMAT;
-  bool is_converting = db->is_converting || t->format > db->version;
+  bool is_converting = db->is_converting || begins_bundles(db, t->format);
   ph_key rest = t->changes, erasures = rest, key, value;
   int err = 0;
   for (; !err && lph_next_change(&rest, &key, &value) && !lph_is_erasure(key); erasures = rest)
@@ -759,7 +771,7 @@ static int transact(lph_db *db, transaction *t) {
     roll_back(db);
     return err;
   }
-  db->is_converting |= t->format > db->version && t->format >= LPH_BUNDLED_FORMAT;
+  db->is_converting |= begins_bundles(db, t->format);
   db->version = t->format;
   db->sum = t->sum;
   db->writes = t->writes;

@@ -14,6 +14,7 @@
 #include "storage/children.h"
 #include "storage/files.h"
 #include "storage/lookup.h"
+#include "storage/segments.h"
 
 enum { LPH_DB_WHY = LPH_DB_PATH + 400 };
 
@@ -31,6 +32,7 @@ typedef struct lph_db {
   sqlite3_stmt *scan, *find, *insert, *update, *erase, *pages, *count, *begin, *commit;
   ph_env env; /* the real one, which any thread may use */
   lph_children children;
+  lph_segments segments;
   /* The format is 3, but the table `records` may have records that belong in bundles. */
   bool is_converting;
   ph_buf converted;      /* no key up to this one is among them */

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "hub/hub.h"
 #include "storage/bundle.h"
 #include "storage/files.h"
 #include "storage/sql.h"
@@ -45,8 +46,9 @@ void lph_lookup_disconnect(lph_lookup *l) {
   sqlite3_finalize(l->select_range);
   sqlite3_finalize(l->select_head);
   sqlite3_finalize(l->select_parts);
+  sqlite3_finalize(l->select_segments);
   sqlite3_close(l->sql);
-  l->select = l->select_range = l->select_head = l->select_parts = NULL;
+  l->select = l->select_range = l->select_head = l->select_parts = l->select_segments = NULL;
   l->sql = NULL;
   pthread_mutex_unlock(&l->mutex);
 }
@@ -156,7 +158,58 @@ static int select_anywhere(lph_lookup *l, ph_key key, ph_key *value) {
   return found;
 }
 
+/* ---- Segments */
+
+static int search_segments(lph_lookup *l, ph_key prefix, lph_entry_fn *each, void *ctx) {
+  static const char text[] =
+      "SELECT key, sum, value FROM segments WHERE key >= ?1 AND key < ?2 ORDER BY key";
+  char end[LPH_KEYED_NAME + PH_MAX_ID + 1];
+  int code =
+      l->select_segments ? 0 : sqlite3_prepare_v2(l->sql, text, -1, &l->select_segments, NULL);
+  if (code) return code == SQLITE_ERROR ? 0 : error_of(l, code); /* an older format */
+  sqlite3_stmt *s = l->select_segments;
+  memset(end, 0xff, sizeof end);
+  memcpy(end, prefix.p, prefix.n);
+  lph_bind_bytes(s, 1, prefix);
+  lph_bind_bytes(s, 2, (ph_key){end, sizeof end});
+  int result;
+  while ((result = step(l, s)) > 0) {
+    lph_entry e = {lph_bytes_at(s, 0), lph_bytes_at(s, 2)};
+    if (sqlite3_errcode(l->sql) == SQLITE_NOMEM)
+      result = PH_ENOMEM;
+    else
+      result = lph_number_at(s, 1) == lph_record_checksum(e.name, e.value) ? each(ctx, e) : 0;
+    if (result) break;
+  }
+  sqlite3_reset(s);
+  return result;
+}
+
+int lph_lookup_segments(lph_lookup *l, ph_key prefix, lph_entry_fn *each, void *ctx) {
+  pthread_mutex_lock(&l->mutex);
+  errno = 0;
+  int result = l->sql ? search_segments(l, prefix, each, ctx) : PH_ESTORAGE;
+  pthread_mutex_unlock(&l->mutex);
+  return result;
+}
+
+static int copy_segment(void *ctx, lph_entry e) {
+  lph_lookup *l = ctx;
+  ph_buf_reset(&l->value);
+  return ph_buf_append(&l->value, e.value.p, e.value.n) ? PH_ENOMEM : 1;
+}
+
+/* No key is a prefix of another one, since each has a seed and a hash of its own. */
+static int get_segment(lph_lookup *l, ph_key key, ph_key *value) {
+  int found = lph_lookup_segments(l, key, copy_segment, l);
+  if (found > 0) *value = (ph_key){ph_buf_at(&l->value), ph_buf_size(&l->value)};
+  return found;
+}
+
+/* ---- One record */
+
 int lph_lookup_get(lph_lookup *l, ph_key key, ph_key *value) {
+  if (lph_has_kind(key, LPH_SEGMENT)) return get_segment(l, key, value);
   pthread_mutex_lock(&l->mutex);
   errno = 0;                                                        /* for lph_sql_is_read_error */
   int found = l->select_head ? select_from_head(l, key, value) : 0; /* the usual place */
@@ -336,5 +389,7 @@ int lph_lookup_check(lph_lookup *l, const lph_totals *expected) {
   for (const char *kind = "elmn"; *kind && !err; kind++) err = check_records(l, *kind);
   if (err || expected->version < LPH_BUNDLED_FORMAT) return err;
   int code = sqlite3_exec(l->sql, columns, NULL, NULL, NULL);
+  if (!code && expected->version >= PH_SEGMENTS_FORMAT)
+    code = sqlite3_exec(l->sql, "SELECT key, sum, value FROM segments LIMIT 0", NULL, NULL, NULL);
   return code ? error_of(l, code) : 0;
 }

@@ -18,9 +18,10 @@ typedef struct lph_lookup {
   sqlite3 *sql;          /* NULL: not connected */
   sqlite3_stmt *select, *select_range;
   sqlite3_stmt *select_head,
-      *select_parts; /* NULL until a lookup has found the tables of format 3 */
-  ph_buf value;      /* of the last lph_lookup_get */
-  bool is_frozen;    /* nobody writes, so one transaction serves all lookups */
+      *select_parts;             /* NULL until a lookup has found the tables of format 3 */
+  sqlite3_stmt *select_segments; /* likewise, of format 4 */
+  ph_buf value;                  /* of the last lph_lookup_get */
+  bool is_frozen;                /* nobody writes, so one transaction serves all lookups */
   /* The connection has met a damaged page, behind which there may be intact records. */
   atomic_bool is_corrupt;
   atomic_bool has_read_error; /* at the last such page: see lph_sql_is_read_error */
@@ -44,6 +45,9 @@ int lph_lookup_keyed_slice(lph_lookup *l, uint64_t seed, ph_key id, uint64_t *cu
 typedef int lph_entry_fn(void *ctx, lph_entry entry);
 int lph_lookup_entries(lph_lookup *l, uint64_t seed, ph_key id, lph_entry_fn *each,
                        void *ctx) PH_MUST_CHECK;
+
+/* The intact segments whose keys begin with these bytes. An entry's name is the whole key. */
+int lph_lookup_segments(lph_lookup *l, ph_key prefix, lph_entry_fn *each, void *ctx) PH_MUST_CHECK;
 
 typedef struct lph_totals {
   ph_key hub;

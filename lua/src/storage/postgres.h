@@ -11,7 +11,7 @@
 
 #include "hub/database.h"
 
-enum { LPH_PG_FORMAT = 3, LPH_PG_OLDEST = 14, LPH_PG_WHY = PH_DB_WHY, LPH_PG_COLUMNS = 6 };
+enum { LPH_PG_FORMAT = 4, LPH_PG_OLDEST = 14, LPH_PG_WHY = PH_DB_WHY, LPH_PG_COLUMNS = 6 };
 
 typedef struct lph_pg {
   ph_env env;

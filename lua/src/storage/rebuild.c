@@ -107,6 +107,7 @@ static const table RECORDS = {STATEMENTS("records", "CAST(?2 AS BLOB), ?3, ?4"),
 static const table HEADS = {STATEMENTS("children", "?1, CAST(?3 AS BLOB), ?4, ?5, ?6"),
                             is_head_intact};
 static const table PARTS = {STATEMENTS("parts", "?1, ?3, ?4, ?5"), NULL};
+static const table SEGMENTS = {STATEMENTS("segments", "?1, CAST(?3 AS BLOB), ?4, ?5"), NULL};
 static const table DISCARDED = {STATEMENTS("discarded", "?2, ?3, ?4, ?5"), NULL};
 
 static int copy_row(rebuild *x, const table *t, sqlite3_stmt *row, sqlite3_stmt *insert) {
@@ -155,6 +156,8 @@ static int copy_table(rebuild *x, const table *t) {
 /* The version in the file's header has no checksum. */
 static unsigned format_of(lph_db *db) {
   bool has_heads = lph_sql_run(db, "SELECT 1 FROM children LIMIT 0") == 0;
+  bool has_segments = lph_sql_run(db, "SELECT 1 FROM segments LIMIT 0") == 0;
+  if (has_segments || db->version == PH_SEGMENTS_FORMAT) return PH_SEGMENTS_FORMAT;
   return has_heads ? LPH_BUNDLED_FORMAT : db->version;
 }
 
@@ -170,6 +173,7 @@ int lph_db_salvage(lph_db *db) {
   if (!err && format > 1) err = copy_table(&x, &DISCARDED);
   if (!err && format >= LPH_BUNDLED_FORMAT) err = copy_table(&x, &HEADS);
   if (!err && format >= LPH_BUNDLED_FORMAT) err = copy_table(&x, &PARTS);
+  if (!err && format >= PH_SEGMENTS_FORMAT) err = copy_table(&x, &SEGMENTS);
   if (!err && !x.intact && !db->has_read_records)
     err = lph_db_fail(db, PH_EDAMAGED, LPH_DATABASE " has no intact record");
   db->stops_at_read_error = false;
@@ -240,6 +244,22 @@ static int carry_record(void *ctx, lph_entry e) {
   return 0;
 }
 
+static int carry_segment(void *ctx, lph_entry e) {
+  carrier *c = ctx;
+  ph_w_bin(&c->changes, e.name.p, e.name.n);
+  ph_w_bin(&c->changes, e.value.p, e.value.n);
+  return ph_buf_size(&c->changes) >= BATCH_BYTES ? flush(c) : 0;
+}
+
+/* Those whose names begin with the first `n` bytes of the mark's. */
+static int carry_segments(carrier *c, lph_lookup *reader, ph_key mark, size_t n) {
+  char prefix[LPH_KEYED_NAME + PH_MAX_ID];
+  memcpy(prefix, mark.p, n);
+  prefix[0] = LPH_SEGMENT;
+  int err = lph_lookup_segments(reader, (ph_key){prefix, n}, carry_segment, c);
+  return err ? fail_to_read(c->rebuild->old, err) : 0;
+}
+
 static int carry_copy(carrier *c, lph_lookup *reader, ph_key key) {
   const uint8_t *name = key.p;
   uint64_t seed = 0;
@@ -248,7 +268,8 @@ static int carry_copy(carrier *c, lph_lookup *reader, ph_key key) {
   int err = lph_lookup_entries(reader, seed, c->id, carry_record, c);
   bool lacks_some = err == PH_EDAMAGED && !reader->is_corrupt; /* which the hub's digest shows */
   if (err && !lacks_some) return fail_to_read(c->rebuild->old, err);
-  return ph_buf_size(&c->changes) >= BATCH_BYTES ? flush(c) : 0;
+  err = ph_buf_size(&c->changes) >= BATCH_BYTES ? flush(c) : 0;
+  return err ? err : carry_segments(c, reader, key, 1 + LPH_SEED);
 }
 
 static int carry_evicted(rebuild *x, ph_key changes) {
@@ -256,8 +277,10 @@ static int carry_evicted(rebuild *x, ph_key changes) {
   lph_lookup reader;
   ph_buf_init(&c.changes, &x->old->env);
   int err = open_reader(x->old, &reader);
-  for (ph_key key, value; !err && lph_next_change(&changes, &key, &value);)
+  for (ph_key key, value; !err && lph_next_change(&changes, &key, &value);) {
     if (lph_is_evicted_mark(key)) err = carry_copy(&c, &reader, key);
+    if (lph_has_kind(key, LPH_EVICTED_SEGMENT)) err = carry_segments(&c, &reader, key, key.n);
+  }
   if (!err) err = flush(&c);
   lph_lookup_deinit(&reader);
   ph_buf_deinit(&c.changes);

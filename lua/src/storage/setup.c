@@ -1,4 +1,4 @@
-/* Creates the schema phub, or brings an earlier one to format 3. */
+/* Creates the schema phub, or brings an earlier one to format 3. PH_DB_CONVERT does the rest. */
 #include <stdio.h>
 
 #include "storage/libpq.h"
@@ -21,6 +21,7 @@ __asm__(".section .rodata\n"
         ".previous\n");
 __attribute__((visibility("hidden"))) extern const char lph_schema[], lph_functions[];
 
+enum { LEAST_FORMAT = 3 };                           /* on which a node serves */
 enum { CONVERT_ATTEMPTS = 10, SILENT_ATTEMPTS = 8 }; /* half a second apart */
 
 #define HAS_TABLE(name)                                                                            \
@@ -29,7 +30,7 @@ enum { CONVERT_ATTEMPTS = 10, SILENT_ATTEMPTS = 8 }; /* half a second apart */
   "exists (select from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = "     \
   "'phub' and proname = '" name "')"
 #define HAS_USABLE_FUNCTIONS  HAS_FUNCTION("admit")
-#define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("apply_saves")
+#define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("convert_4")
 
 /* The advisory lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the
  * right to create schemas even if the schema exists. lock_timeout leaves autovacuum time to yield.
@@ -105,7 +106,7 @@ static int convert(lph_pg *pg) {
   int err = select_numbers(pg, progress, NULL, 1, &first);
   for (int attempt = 1; !err && attempt <= CONVERT_ATTEMPTS; attempt++) {
     if ((err = lph_pg_command(pg, "select phub.convert()"))) break;
-    if ((err = read_format(pg)) || pg->format == LPH_PG_FORMAT) return err;
+    if ((err = read_format(pg)) || pg->format >= LEAST_FORMAT) return err;
     if ((err = lph_pg_command(pg, "select pg_sleep(0.5)"))) break;
     if ((err = select_numbers(pg, progress, NULL, 1, &latest))) break;
     if (latest > first)
@@ -140,7 +141,7 @@ int lph_pg_set_up(lph_pg *pg) {
     return lph_pg_fail(pg, PH_ESTORAGE,
                        "this user does not own the functions in the schema phub, which are those "
                        "of an earlier release; start one node as their owner");
-  return pg->format == LPH_PG_FORMAT ? 0 : convert(pg);
+  return pg->format >= LEAST_FORMAT ? 0 : convert(pg);
 }
 
 int lph_pg_attach(lph_pg *pg, ph_key hub, bool *is_new) {

@@ -5,7 +5,8 @@
  * dump follows the database's own schema, so it works for every format.
  *
  * The dump leaves out the rows of the table `parts` that cannot be read. The checksums in the heads
- * show which children have lost any, and the other children stay usable. */
+ * show which children have lost any, and the other children stay usable. In the table `segments`,
+ * one row without a checksum stands for such rows. */
 
 #include "hub/backup.h"
 #include "net/tcp/loop.h"
@@ -26,7 +27,8 @@ typedef struct dump { /* either end */
   sqlite3_stmt *schema; /* of a snapshot: the statements that remain */
   sqlite3_stmt *rows;   /* the SELECT of the current table, or its INSERT */
   bool has_ended;
-  bool reads_parts;
+  enum { OTHER_TABLE, PARTS, SEGMENTS } table;
+  bool has_skipped;  /* some of its rows */
   int64_t last_part; /* the highest number that was read or skipped */
   ph_buf part;
 } dump;
@@ -82,9 +84,13 @@ static void pack_row(sqlite3_stmt *s, ph_buf *out) {
 }
 
 static int begin_table(dump *d, const unsigned char *name) {
-  d->reads_parts = strcmp((const char *)name, "parts") == 0;
+  d->table = strcmp((const char *)name, "parts") == 0      ? PARTS
+             : strcmp((const char *)name, "segments") == 0 ? SEGMENTS
+                                                           : OTHER_TABLE;
+  d->has_skipped = false;
+  d->last_part = 0;
   char *select = sqlite3_mprintf("SELECT * FROM \"%w\"%s", name,
-                                 d->reads_parts ? " WHERE rowid > coalesce(?, 0)" : "");
+                                 d->table != OTHER_TABLE ? " WHERE rowid > coalesce(?, 0)" : "");
   int code = select ? sqlite3_prepare_v2(d->sql, select, -1, &d->rows, NULL) : SQLITE_NOMEM;
   sqlite3_free(select);
   if (code) return code;
@@ -105,6 +111,7 @@ static int step_to_part(dump *d) {
   while ((code = sqlite3_step(d->rows)) == SQLITE_CORRUPT || code == SQLITE_IOERR) {
     sqlite3_reset(d->rows);
     if (sqlite3_get_autocommit(d->sql)) return code;
+    d->has_skipped = true;
     if (d->last_part > INT64_MAX / 4) return SQLITE_DONE;
     d->last_part += stride;
     stride *= 2;
@@ -117,7 +124,7 @@ static int step_to_part(dump *d) {
 
 static int step(dump *d) {
   if (!d->rows) return sqlite3_step(d->schema);
-  return d->reads_parts ? step_to_part(d) : sqlite3_step(d->rows);
+  return d->table != OTHER_TABLE ? step_to_part(d) : sqlite3_step(d->rows);
 }
 
 static int read_next(dump *d) {
@@ -126,6 +133,7 @@ static int read_next(dump *d) {
   if (d->rows && code == SQLITE_ROW) {
     pack_row(d->rows, &d->part);
   } else if (d->rows) {
+    if (d->table == SEGMENTS && d->has_skipped) ph_w_array(&d->part, 0);
     sqlite3_finalize(d->rows);
     d->rows = NULL;
   } else if (code == SQLITE_DONE) {
@@ -180,6 +188,7 @@ static int bind(sqlite3_stmt *s, int i, const ph_token *t) {
 static int write_row(const dump *d, ph_reader *r, uint32_t count) {
   int code = SQLITE_OK;
   ph_token t;
+  if (count == 0) sqlite3_clear_bindings(d->rows);
   for (uint32_t i = 1; !code && i <= count; i++)
     code = ph_r_next(r, &t) ? SQLITE_CORRUPT : bind(d->rows, (int)i, &t);
   return code ? code : run(d->rows);
@@ -298,6 +307,7 @@ static int snapshot_check(lua_State *L) {
     err = lph_db_fail(&db, PH_EDAMAGED, LPH_DATABASE " names another hub");
   bool is_open = !err;
   while (is_open && (err = lph_db_read(&db, &all, &value)) > 0) continue;
+  if (!err && db.version >= PH_SEGMENTS_FORMAT) err = lph_segments_check(&db);
   lph_db_close(&db);
   if (is_open)
     lua_pushboolean(L, !err);

@@ -57,4 +57,15 @@ return {
       end)
     end,
   },
+  {
+    name = "sealed keys",
+    draw = function(random, settings)
+      return { wallet = random:between(1, availability.WALLETS), payments = settings.segment_keys + 4,
+        pause = random:around { 1000, settings.key_lifetime // 4, settings.key_lifetime } }
+    end,
+    run = function(event, given)
+      local paying = event:with_actor("wallet:" .. given.wallet)
+      event:in_parallel(given.payments, function(_, key) pay_repeatedly(paying, given, given.wallet, key) end)
+    end,
+  },
 }

@@ -72,6 +72,9 @@ typedef struct ph_backend {
   /* As last written; borrowed. Keys and rows are there only after `load`, but then for as long as
    * the child has a process. */
   const struct ph_keyed *(*records)(ph_handle *handle);
+  /* The body of a segment among these records, owned. It may be PH_LOST_SEGMENT. PH_EAGAIN: ask
+   * again after the next `changed`. PH_ENOTFOUND, PH_ENOMEM, or the error of the storage. */
+  int (*read_segment)(ph_handle *handle, ph_key key, ph_bytes **body);
   /* Atomic. NULL, or an unchanged value, only checks the fence; `written` does not advance if the
    * fence is known to hold. After an error, as of `load`, nothing has changed. */
   int (*write)(ph_handle *handle, const ph_write *w);

@@ -30,6 +30,7 @@ typedef struct claim {
   ph_found found; /* while it holds the row, `spec` is the one to be stored */
   ph_bytes *state;
   ph_keyed records;
+  ph_fetch *fetch;
   ph_buf changes; /* of records, not committed yet */
   size_t sent_changes;
   checkpoint *checkpoints;             /* the oldest first */
@@ -73,6 +74,7 @@ static void drop_checkpoints(const ph_env *env, claim *c, uint64_t up_to) {
 static void drop_value(ph_hub *h, claim *c) {
   drop_checkpoints(h->env, c, UINT64_MAX);
   ph__found_end(h, &c->found);
+  ph__fetch_free(h, &c->fetch);
   ph_bytes_unref(h->env, c->state);
   c->state = NULL;
   ph__keyed_clear(h->env, &c->records);
@@ -82,6 +84,7 @@ static void drop_value(ph_hub *h, claim *c) {
 
 static void end(ph_hub *h, claim *c, ph_handle_state state) {
   ph_hub_query_cancel(h, &c->query);
+  ph__fetch_free(h, &c->fetch);
   c->is_active = false;
   c->may_hold &= state == PH_HANDLE_SUPERSEDED;
   if (state == PH_HANDLE_DELETED && !c->handle->removes) c->handle->cause = PH_CAUSE_UNKNOWN;
@@ -131,20 +134,9 @@ static void advance(ph_hub *h, claim *c) {
     submit(h, c, PH_DB_CHECK);
 }
 
-ph_key ph__records_write(ph_key id, ph_key changes, size_t limit, ph_buf *out) {
-  ph_reader r;
-  const uint8_t *key, *value;
-  ph_db_op op = {.kind = PH_DB_RECORD, .id = id};
-  if (!changes.n) return changes;
-  ph_reader_init(&r, changes.p, changes.n);
-  while (ph_reader_left(&r) && ph_r_value(&r, &key, &op.a.n) == 0) {
-    op.a.p = key;
-    op.b = (ph_key){0};
-    if (!ph_r_is_nil(&r) && ph_r_value(&r, &value, &op.b.n) == 0) op.b.p = value;
-    ph_db_w_op(out, &op);
-    if (ph_buf_size(out) >= limit) return (ph_key){r.p, ph_reader_left(&r)};
-  }
-  return (ph_key){0};
+static void write_records(ph_key id, ph_key changes, ph_buf *out) {
+  for (ph_keyed_change c; ph__keyed_take_change(&changes, &c);)
+    ph_db_w_op(out, &(ph_db_op){.kind = PH_DB_RECORD, .id = id, .a = c.key, .b = c.value});
 }
 
 static ph_key type_of(const ph_spec *spec) {
@@ -179,7 +171,7 @@ static void prepare_save(const ph_hub *h, claim *c, ph_db_op *op, ph_buf *record
   c->sent_changes = k->changes;
   c->sent_fields = ph__fields_write(h, op, c->found.spec, c->stored_fields, records);
   if (op->kind == PH_DB_KEEP) op->a = (ph_key){0};
-  ph__records_write(op->id, (ph_key){ph_buf_at(&c->changes), k->changes}, SIZE_MAX, records);
+  write_records(op->id, (ph_key){ph_buf_at(&c->changes), k->changes}, records);
 }
 
 static void prepare_claim(ph_hub *h, claim *c, ph_db_op *op) {
@@ -287,7 +279,19 @@ static void loaded(ph_hub *h, claim *c, int err) {
     end(h, c, exists ? PH_HANDLE_SUPERSEDED : PH_HANDLE_DELETED);
 }
 
+static void evict_saved_segments(const ph_hub *h, claim *c) {
+  ph_key changes = {ph_buf_at(&c->changes), c->sent_changes};
+  for (ph_keyed_change saved;
+       ph__has_bodies(&c->records) && ph__keyed_take_change(&changes, &saved);) {
+    if (!ph_is_segment_key(saved.key)) continue;
+    const ph_keyed_record *x = ph__keyed_get(&c->records, saved.key);
+    bool is_current = x && ph__record_content(x).n == saved.value.n;
+    if (is_current) ph__segment_set_body(h->env, &c->records, x, NULL);
+  }
+}
+
 static void saved(const ph_hub *h, claim *c) {
+  evict_saved_segments(h, c);
   ph_buf_consume(&c->changes, c->sent_changes);
   drop_checkpoints(h->env, c, c->sent);
   for (checkpoint *k = c->checkpoints; k; k = k->next) k->changes -= c->sent_changes;
@@ -397,6 +401,14 @@ static const ph_keyed *records_of(ph_handle *handle) {
   return &((const claim *)handle->impl)->records;
 }
 
+static int read_segment(ph_handle *handle, ph_key key, ph_bytes **body) {
+  claim *c = handle->impl;
+  const ph_keyed_record *x = ph__keyed_get(&c->records, key);
+  if (!x) return PH_ENOTFOUND;
+  *body = ph_bytes_ref(ph__segment_body(x));
+  return *body ? 0 : ph__fetch_segment(handle, &c->fetch, key, body);
+}
+
 /* 1: the value has changed. PH_ENOMEM: it has not. */
 static int update(const ph_env *env, claim *c, const ph_write *w) {
   bool is_same = c->state && ph_same(c->state->data, c->state->len, w->state.p, w->state.n);
@@ -468,6 +480,7 @@ const ph_backend ph__database_backend = {.excludes = true,
                                          .close = close_handle,
                                          .read = read_value,
                                          .records = records_of,
+                                         .read_segment = read_segment,
                                          .write = write_value,
                                          .hurry = hurry,
                                          .remove = remove_row,

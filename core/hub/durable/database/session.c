@@ -253,6 +253,7 @@ static void end_session(ph_hub *h, bool may_be_applied) {
             "hub %s: its session in the database was closed, so its children here are stopped",
             h->id);
   s->id = s->batch = 0;
+  ph__conversion_doubt(h);
   ph__claims_fence(h);
   recall_queries(h, may_be_applied);
   /* Others may have counted meanwhile. The next session reads before it claims any child. */

@@ -5,15 +5,17 @@
  * number stands for one waking period. A stale registry costs time, and never changes a row.
  *
  * session.c: the hub's session, and its requests. contact.c: outages. setback.c: rows that are
- * locked or fail. claim.c: handles. watch.c: the sessions of other
- * hubs, marks of stops, and nodes that have lost the database. origin.c: from a row to a start.
- * directory.c: the ph_directory, with lookup.c for unknown ids and filing.c for starts and stops.
+ * locked or fail. claim.c: handles. fetch.c and conversion.c: segments. watch.c: the sessions of
+ * other hubs, marks of stops, and nodes that have lost the database. origin.c: from a row to a
+ * start. directory.c: the ph_directory, with lookup.c for unknown ids and filing.c for starts and
+ * stops.
  */
 #ifndef PH_HUB_SESSION_H
 #define PH_HUB_SESSION_H
 
 #include "hub/database.h"
 #include "hub/durable/backend/directory.h"
+#include "hub/segment.h"
 
 enum { PH_SESSION_QUERIES = 1000 }; /* in one request */
 enum { PH_DB_CHECK = 0 };           /* the kind of a query that only checks the session */
@@ -48,6 +50,13 @@ typedef struct ph_wakeups { /* see wakeups.c */
   ph_list waiting, window;
   uint64_t pacer_mark, credit_mark;
 } ph_wakeups;
+
+typedef struct ph_conversion { /* see conversion.c */
+  enum { PH_CONVERSION_WAITS, PH_CONVERSION_ASKS, PH_CONVERSION_DONE } step;
+  ph_query query;
+  uint64_t retry_at; /* ns */
+  unsigned refusals;
+} ph_conversion;
 
 enum { PH_SETBACK_LEVELS = 11 };
 typedef struct ph_setbacks { /* see setback.c */
@@ -100,6 +109,7 @@ typedef struct ph_session {
   ph_watch watch;
   ph_poll poll;
   ph_wakeups wakeups;
+  ph_conversion conversion;
   bool has_freed_rows; /* a session has ended since the last poll began: see lookup.c */
   ph_query close;      /* of this session, by a hub that leaves */
   bool closes, is_closed;
@@ -139,8 +149,6 @@ bool ph__setbacks_are_recent(const ph_hub *h); /* Is some write likely to succee
 /* ---- claim.c */
 extern const ph_backend ph__database_backend;
 bool ph__claims_are_opening(const ph_hub *h); /* and have not been refused for long */
-/* Appends operations PH_DB_RECORD until `out` has `limit` bytes. Returns the other changes. */
-ph_key ph__records_write(ph_key id, ph_key changes, size_t limit, ph_buf *out);
 /* Appends PH_DB_FIELDS, unless the fields have the hash `stored`. Returns their hash; 0: the child
  * has no fields. */
 uint64_t ph__fields_write(const ph_hub *h, const ph_db_op *save, const ph_spec *spec,
@@ -150,6 +158,24 @@ static inline int64_t ph__due_of(uint64_t wake_at) {
 }
 void ph__claims_fence(ph_hub *h);
 void ph__claims_block(ph_hub *h, bool blocked);
+
+/* ---- fetch.c */
+typedef struct ph_fetch {
+  ph_query query;
+  ph_handle *handle;
+  uint8_t key[PH_SEGMENT_KEY];
+  int err; /* PH_EAGAIN until the query is done */
+  ph_bytes *body;
+} ph_fetch;
+
+/* As ph_backend.read_segment. *fetch is the handle's read under way, or NULL. */
+int ph__fetch_segment(ph_handle *handle, ph_fetch **fetch, ph_key key,
+                      ph_bytes **body) PH_MUST_CHECK;
+void ph__fetch_free(ph_hub *h, ph_fetch **fetch);
+
+/* ---- conversion.c */
+bool ph__database_takes_segments(ph_hub *h); /* If it does not, it is asked to. */
+void ph__conversion_doubt(ph_hub *h);        /* the next session may be on another server */
 
 /* ---- watch.c */
 void ph__watch_begin(ph_hub *h);

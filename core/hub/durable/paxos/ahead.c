@@ -230,13 +230,13 @@ static void begin(ph_hub *h, ph_job *job) {
 
 static bool send_copy(ph_hub *h, feed *f, ph_peer *to) {
   const ph_writer *w = f->writer;
-  if (ph__copy_load(h, w->own)) return false;
+  if (ph__cargo_load(h, to, w->own)) return false;
   ph_cargo cargo = {.to = to,
                     .kind = PH_R_FEED,
                     .id = ph__register_id(w->reg),
                     .counter = w->epoch.counter,
                     .size = ph__copy_size(w->own),
-                    .records = w->own->records.bytes};
+                    .records = ph__records_size(w->own)};
   ph_batch *b = ph__cargo_begin(h, &cargo);
   if (!b) return false;
   write_head(b, f, PART_COPY);

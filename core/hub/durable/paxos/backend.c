@@ -164,6 +164,10 @@ static const ph_keyed *records_of(ph_handle *handle) {
   return &((const ph_writer *)handle->impl)->own->records;
 }
 
+static int read_segment(ph_handle *handle, ph_key key, ph_bytes **body) {
+  return ph__segment_read(handle->hub, ((const ph_writer *)handle->impl)->own, key, body);
+}
+
 static void hurry(ph_handle *handle) {
   ph_writer *w = handle->impl;
   if (handle->dormant || ph__is_scheduled(w)) ph__writer_promote(handle->hub, w, PH_JOB_AWAITED);
@@ -252,6 +256,7 @@ const ph_backend ph__register_backend = {.open = open_handle,
                                          .load = load_value,
                                          .read = read_value,
                                          .records = records_of,
+                                         .read_segment = read_segment,
                                          .write = write_value,
                                          .hurry = hurry,
                                          .remove = remove_value,

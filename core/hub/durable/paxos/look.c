@@ -50,6 +50,7 @@ void ph__durable_look(ph_hub *h, ph_row *r) {
   ph__copies_drop_damaged(h, reg);
   ph_writer *w = reg->writer;
   ph__copies_tidy(h, reg, w && !w->handle->removes ? w->own : NULL);
+  for (ph_copy *c = reg->copies; c; c = c->next) ph__segments_evict(h, c);
   ph__copies_evict(h, reg);
   ph__cache_look(h, r);
   ph__due_timers_look(h, reg);

@@ -125,9 +125,6 @@ static inline bool ph__has_answered(const ph_candidacy *a, const ph_peer *p) {
 static inline bool ph__is_outbid(const ph_writer *w) {
   return w->outbid || !w->reg->claims || ph__epoch_compare(w->reg->claims->epoch, w->epoch) != 0;
 }
-static inline ph_key ph__bytes_key(const ph_bytes *b) {
-  return (ph_key){b ? b->data : NULL, b ? b->len : 0};
-}
 static inline bool ph__is_scheduled(const ph_writer *w) {
   return w->queue >= PH_QUEUE_UNHURRIED;
 }

@@ -2,6 +2,7 @@
 #include "hub/internal.h"
 
 enum { SILENCE_MS = 1000 };
+enum { SEGMENT_BUDGETS = 2 }; /* of the next write to the disk, beyond which a sender waits */
 
 typedef struct label { /* of every piece of a shipment */
   ph_peer *from;
@@ -82,22 +83,18 @@ static int take_records(ph_hub *h, delivery *d, ph_rows *in) {
   ph_key changes;
   if (ph__r_bytes(&in->r, &changes) || ph__keyed_check(changes)) return PH_EMALFORMED;
   if (!d->partial && !(d->partial = ph__copy_new(h))) return PH_ENOMEM;
-  return ph__copy_update(h, d->partial, (ph_key){0}, changes) < 0 ? PH_ENOMEM : 0;
+  if (ph__copy_update(h, d->partial, (ph_key){0}, changes) < 0) return PH_ENOMEM;
+  return ph__stage_segments(h, d->label.id, d->partial, changes);
 }
 
 static int take_copy(ph_hub *h, delivery *d, ph_rows *in) {
   ph_copy *c;
   int err = ph__r_copy(h, in, &c);
   if (err) return err;
-  if (d->partial) {
-    ph_keyed none = c->records;
-    c->records = d->partial->records;
-    d->partial->records = none;
-  }
+  if (d->partial) ph__staging_swap(h, d->partial, c);
   c->next = d->complete;
   d->complete = c;
-  ph__stage(h, d->label.id, c);
-  return 0;
+  return ph__stage(h, d->label.id, c);
 }
 
 static bool has_copies(uint64_t kind) {
@@ -160,6 +157,7 @@ int ph__on_piece(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
 /* ---- Turns */
 
 static bool awaits_storage(const ph_hub *h, const delivery *d) {
+  if (d->partial && d->partial->is_loose && !ph__disk_room(h, SEGMENT_BUDGETS)) return true;
   for (const ph_copy *c = d->complete; c; c = c->next)
     if (ph__is_staging(h, c)) return true;
   return false;

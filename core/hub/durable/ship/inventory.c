@@ -133,12 +133,24 @@ int ph__on_inventory(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   return 0;
 }
 
+static size_t size_of_segments_after(const ph_keyed *records, uint64_t number) {
+  size_t bytes = 0;
+  ph_index_iter it = {0};
+  for (const ph_keyed_record *x; (x = ph__section_next(records, PH_SECTION_SEGMENTS, &it));)
+    if (ph_segment_name_of((ph_key){x->key, x->key_len}).number > number)
+      bytes += ph_segment_length(ph__record_value(x));
+  return bytes;
+}
+
 /* If half of the buckets are equal, then fewer records differ than there are buckets. That bounds
  * the receiver's deletions too. */
-static ph_bytes *delta_of(ph_hub *h, const ph_copy *c, const ph_bytes *inventory) {
+static ph_bytes *delta_of(ph_hub *h, ph_copy *c, const ph_bytes *inventory) {
   PH_ASSERT(c->evicted.bytes == 0);
   size_t half = c->records.bytes / 2;
   size_t most = half < MOST_DELTA_BYTES ? half : MOST_DELTA_BYTES;
+  uint64_t newest = ph__inventory_newest_segment(inventory);
+  if (size_of_segments_after(&c->records, newest) > most) return NULL;
+  if (ph__segments_load(h, c, newest)) return NULL;
   ph_bytes *delta = ph__delta_new(h->env, &c->records, inventory, most);
   size_t state = c->state ? c->state->len : 0;
   if (delta && ph__fits_one_message(h, state + delta->len)) return delta;
@@ -149,7 +161,7 @@ static ph_bytes *delta_of(ph_hub *h, const ph_copy *c, const ph_bytes *inventory
 ph_bytes *ph__delta_for(ph_hub *h, const ph_peer *to, ph_key id, size_t records) {
   received *x = find(h, subject_of(to, id));
   if (!x) return NULL;
-  const ph_copy *c = records ? ph__register_find(h, id)->copies : NULL;
+  ph_copy *c = records ? ph__register_find(h, id)->copies : NULL;
   ph_bytes *delta = c && !c->next ? delta_of(h, c, x->inventory) : NULL;
   received_free(h, x);
   return delta;

@@ -46,7 +46,8 @@ void ph__ship_init(ph_hub *h);
 uint64_t ph__ship_token(ph_hub *h); /* a new one, for a shipment or a feed */
 bool ph__fits_one_message(const ph_hub *h, size_t size);
 bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x);
-/* As ph__copy_load, but a large bulk stays in the storage if it can be sent from there. */
+/* As ph__copy_load, with the bodies of the segments. What can be sent from the storage stays there.
+ */
 int ph__cargo_load(ph_hub *h, const ph_peer *to, ph_copy *c) PH_MUST_CHECK;
 /* As ph__register_row, which it is for small copies. Unless NULL, ph__cargo_end must follow. */
 ph_batch *ph__cargo_begin(ph_hub *h, ph_cargo *x);

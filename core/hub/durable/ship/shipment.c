@@ -59,8 +59,10 @@ bool ph__is_being_shipped(const ph_hub *h, const ph_cargo *x) {
 
 /* A delta needs the records in memory. */
 int ph__cargo_load(ph_hub *h, const ph_peer *to, ph_copy *c) {
-  bool streams = ph__can_stream(h, c) && !ph__has_inventory(h, to, ph__register_id(c->reg));
-  return streams ? ph__copy_load_state(h, c) : ph__copy_load(h, c);
+  if (ph__can_stream_bulk(h, c) && !ph__has_inventory(h, to, ph__register_id(c->reg)))
+    return ph__copy_load_state(h, c);
+  int err = ph__copy_load(h, c);
+  return err || ph__can_stream_segments(h, c) ? err : ph__segments_load(h, c, 0);
 }
 
 static ph_batch *begin_numbered(ph_hub *h, shipment *s, ph_piece_part part, uint64_t number) {
@@ -107,11 +109,10 @@ static void pack_records(ph_hub *h, shipment *s, const ph_keyed *records) {
   ph_index_iter it = {0};
   ph_buf_init(&changes, h->env);
   for (const ph_keyed_record *x; !s->lacks_memory && (x = ph__keyed_next(records, &it));) {
-    ph_key value = ph__record_value(x);
-    if (ph_buf_size(&changes) + x->key_len + value.n > h->node->piece_bytes)
-      pack_changes(h, s, &changes);
-    ph_w_raw(&changes, x->key, x->key_len);
-    ph_w_raw(&changes, value.p, value.n);
+    if (x->section == PH_SECTION_SEGMENTS && s->stream.pieces) continue;
+    size_t size = ph__change_size((ph_keyed_change){{x->key, x->key_len}, ph__record_value(x)});
+    if (ph_buf_size(&changes) + size > h->node->piece_bytes) pack_changes(h, s, &changes);
+    ph__record_write(x, &changes);
   }
   pack_changes(h, s, &changes);
   ph_buf_deinit(&changes);
@@ -155,7 +156,7 @@ void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c) {
   if (x->delta) {
     ph_w_bin(&x->row->body, x->delta->data, x->delta->len);
     ph__w_copy(h, x->row, c, false);
-    ph__use_room(h, x->to, x->size); /* all records were read */
+    ph__use_room(h, x->to, x->size - ph__evicted_body_bytes(&c->records)); /* which was read */
     return;
   }
   if (!s) {
@@ -164,9 +165,9 @@ void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c) {
     ph__use_room(h, x->to, ph_buf_size(&x->row->body) - before);
     return;
   }
-  if (c->evicted.bytes) {
+  if (c->evicted.bytes || ph__evicted_body_bytes(&c->records)) {
     PH_ASSERT(s->packed == 0);
-    ph__stream_init(h, &s->stream, c);
+    if (ph__stream_init(h, &s->stream, c)) s->lacks_memory = true;
     s->packed = s->stream.pieces;
   }
   pack_records(h, s, &c->records);

@@ -114,10 +114,14 @@ void ph__cache_drop(ph_hub *h, ph_key id) {
 
 /* ---- The storage */
 
-static void touch(void *ctx, uint64_t hash) {
+static void touch(void *ctx, const ph_keyed_record *record) {
   const cache *x = ctx;
+  ph__record_unstored(x->hub, id_of(x), x->records.seed, record);
+}
+
+static void touch_mark(const cache *x) {
   char name[PH_RECORD_NAME];
-  size_t n = ph__name_keyed(x->records.seed, hash, id_of(x), name);
+  size_t n = ph__name_keyed(x->records.seed, PH_LOOSE_MARK, id_of(x), name);
   ph__unstored(x->hub, PH_RECORD_KEYED, name, n);
 }
 
@@ -127,8 +131,8 @@ static bool is_mark_stored(const ph_hub *h, const cache *x) {
   return ph__is_record_stored(h, ph__record_key(PH_RECORD_KEYED, name, n, key));
 }
 
-const ph_keyed *ph__cached_records(const ph_hub *h, ph_key id, uint64_t seed) {
-  const cache *x = find(h, id);
+ph_keyed *ph__cached_records(const ph_hub *h, ph_key id, uint64_t seed) {
+  cache *x = find(h, id);
   return x && x->records.seed == seed ? &x->records : NULL;
 }
 
@@ -152,8 +156,7 @@ void ph__r_cache_mark(ph_hub *h, ph_key id, uint64_t seed, ph_key fields) {
 /* While the storage is read, a copy without a state stands for each set of loose records. */
 void ph__caches_loaded(ph_hub *h) {
   PH_EACH_SAFE(cache, x, &h->durable.caches.by_age, by_age) {
-    ph_copy *c = ph__register_find(h, id_of(x))->copies;
-    while (c && c->records.seed != x->records.seed) c = c->next;
+    ph_copy *c = ph__copy_by_seed(ph__register_find(h, id_of(x)), x->records.seed);
     if (!c || !c->is_loose) {
       cache_free(h, x);
       continue;
@@ -274,7 +277,7 @@ static cache *take_records(ph_hub *h, ph_copy *c) {
   c->records = (ph_keyed){0};
   c->evicted = (ph_bulk){0};
   c->keeps_summary = false;
-  touch(x, PH_LOOSE_MARK);
+  touch_mark(x);
   return x;
 }
 
@@ -316,7 +319,7 @@ bool ph__cache_update(ph_hub *h, ph_key id, ph_key changes) {
     drop(h, x);
     return false;
   }
-  touch(x, PH_LOOSE_MARK);
+  touch_mark(x);
   renew(h, x);
   return true;
 }
@@ -340,7 +343,7 @@ static int apply_delta(ph_hub *h, cache *x, const ph_bytes *delta) {
   if (result <= 0) return result;
   ph_note(h->env, "a delta changes cached records", x->id, x->id_len);
   enter(h, x, IN_MEMORY);
-  touch(x, PH_LOOSE_MARK);
+  touch_mark(x);
   return 0;
 }
 
@@ -364,7 +367,7 @@ void ph__copy_accept(ph_hub *h, ph_reg *reg, ph_copy *c) {
   ph__note(h, "cached records become a copy", reg->row);
   ph_bytes_unref(h->env, c->delta);
   c->delta = NULL;
-  touch(x, PH_LOOSE_MARK);
+  touch_mark(x);
   c->records = x->records;
   x->records = (ph_keyed){0};
   if (x->state == READ) ph__copy_evict_bulk(h, c);

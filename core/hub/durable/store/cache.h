@@ -52,7 +52,7 @@ void ph__copy_accept(ph_hub *h, ph_reg *reg, ph_copy *c);
 /* In the storage, a cache is loose records whose mark has a further key and value. */
 enum { PH_CACHE_MARK_FIELDS = 2 };
 /* NULL: the child has no cache with this seed. The result is empty unless it is in memory. */
-const ph_keyed *ph__cached_records(const ph_hub *h, ph_key id, uint64_t seed);
+ph_keyed *ph__cached_records(const ph_hub *h, ph_key id, uint64_t seed);
 void ph__w_cache_mark(const ph_hub *h, ph_key id, ph_buf *b);
 void ph__r_cache_mark(ph_hub *h, ph_key id, uint64_t seed, ph_key fields); /* of any loose mark */
 void ph__caches_loaded(ph_hub *h); /* before the other loose records are deleted */

@@ -34,7 +34,7 @@ void ph__copy_records_changed(ph_hub *h, const ph_copy *c) {
   ph_index_iter it = {0};
   if (!c->reg || !h->registry.unstored.noted) return;
   for (const ph_keyed_record *x; (x = ph__keyed_next(&c->records, &it));)
-    ph__record_unstored(h, c, x->hash);
+    ph__record_unstored(h, ph__register_id(c->reg), c->records.seed, x);
 }
 
 void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
@@ -87,6 +87,12 @@ ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e) {
   return c;
 }
 
+ph_copy *ph__copy_by_seed(const ph_reg *reg, uint64_t seed) {
+  ph_copy *c = reg ? reg->copies : NULL;
+  while (c && c->records.seed != seed) c = c->next;
+  return c;
+}
+
 /* ---- Fields */
 
 bool ph__is_actor(const ph_spec *spec) {
@@ -115,9 +121,10 @@ typedef struct touch {
   const ph_copy *copy;
 } touch;
 
-static void touched(void *ctx, uint64_t hash) {
+static void touched(void *ctx, const ph_keyed_record *x) {
   const touch *t = ctx;
-  if (t->copy->reg) ph__record_unstored(t->h, t->copy, hash);
+  const ph_copy *c = t->copy;
+  if (c->reg) ph__record_unstored(t->h, ph__register_id(c->reg), c->records.seed, x);
 }
 
 int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) {
@@ -236,7 +243,7 @@ void ph__w_copy_fields(ph_hub *h, ph_batch *b, const ph_copy *c) {
 }
 
 void ph__w_copy(ph_hub *h, ph_batch *b, const ph_copy *c, bool records) {
-  PH_ASSERT(!records || c->evicted.bytes == 0);
+  PH_ASSERT(!records || (c->evicted.bytes == 0 && ph__evicted_body_bytes(&c->records) == 0));
   ph__w_copy_fields(h, b, c);
   ph_w_map(&b->body, records ? (uint32_t)ph__keyed_count(&c->records) : 0);
   if (records) ph__keyed_write(&c->records, &b->body);

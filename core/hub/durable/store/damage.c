@@ -34,10 +34,11 @@ void ph_hub_damaged(ph_hub *h, const char *why) {
 /* ---- Damaged copies */
 
 void ph__copy_set_health(ph_copy *c, ph_copy_health health) {
-  enum { CONDEMNED = 1 << PH_COPY_TO_DROP | 1 << PH_COPY_TO_SALVAGE };
+  enum { CONDEMNED = 1 << PH_COPY_TO_DROP | 1 << PH_COPY_TO_SALVAGE | 1 << PH_COPY_TO_DEMOTE };
   static const uint8_t permitted[] = {[PH_COPY_INTACT] = CONDEMNED | 1 << PH_COPY_IRREPARABLE |
                                                          1 << PH_COPY_INTACT,
                                       [PH_COPY_TO_DROP] = CONDEMNED | 1 << PH_COPY_INTACT,
+                                      [PH_COPY_TO_DEMOTE] = CONDEMNED | 1 << PH_COPY_INTACT,
                                       [PH_COPY_TO_SALVAGE] = CONDEMNED | 1 << PH_COPY_IRREPARABLE,
                                       [PH_COPY_IRREPARABLE] = CONDEMNED | 1 << PH_COPY_INTACT};
   PH_ASSERT(permitted[c->health] >> health & 1);
@@ -122,21 +123,35 @@ static bool is_covered_by_claims(const ph_copy *c) {
   return !ph__is_import(c) || (c->kind == PH_COPY_IMPORTED && c->epoch.second);
 }
 
+void ph__copy_segment_damaged(ph_hub *h, ph_copy *c) {
+  if (!repairs(h) || c->health != PH_COPY_INTACT) return;
+  ph_hub_damaged(h, "sealed idempotency keys are unreadable");
+  if (c->epoch.second && !ph__is_import(c)) {
+    ph__copy_set_health(c, ph__quorum_size(h) ? PH_COPY_TO_DEMOTE : PH_COPY_TO_DROP);
+    ph__row_dirty(h, c->reg->row);
+    return;
+  }
+  bool may_be_needed = !ph__is_import(c) || !is_covered_by_claims(c);
+  if (ph__segments_give_up(h, c) && may_be_needed) ph__report_lost(h, c->reg->row);
+}
+
 /* An import lasts until another claim than its own is the last committed one. */
-static void keep_remains(ph_hub *h, ph_reg *reg, ph_copy *c) {
+static void keep_as_import(ph_hub *h, ph_reg *reg, ph_copy *c) {
+  bool lacks_only_segments = c->health == PH_COPY_TO_DEMOTE;
   const ph_claim *last = ph__highest_committed(reg);
   if (reg->writer) h->durable.events->copy_dropped(h, reg->writer, c);
   if (last && ph__epoch_compare(last->epoch, c->epoch) < 0) c->epoch = last->epoch;
-  ph__copy_set_health(c, PH_COPY_IRREPARABLE);
+  ph__copy_set_health(c, lacks_only_segments ? PH_COPY_INTACT : PH_COPY_IRREPARABLE);
   ph__copy_set_kind(h, c, PH_COPY_IMPORTED);
+  if (lacks_only_segments) (void)ph__segments_give_up(h, c);
   ph__row_dirty(h, reg->row);
 }
 
 static void drop_damaged(ph_hub *h, ph_reg *reg, ph_copy *c) {
   if (!ph__is_irreparable(c) && !is_covered_by_claims(c)) ph__report_lost(h, reg->row);
   if (!ph__is_import(c)) disown_claims(h, reg, c->epoch);
-  if (ph__is_irreparable(c))
-    keep_remains(h, reg, c);
+  if (c->health != PH_COPY_TO_DROP)
+    keep_as_import(h, reg, c);
   else
     ph__copy_drop(h, c);
   if (reg->writer) h->durable.events->copy_damaged(h, reg->writer);

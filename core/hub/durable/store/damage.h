@@ -7,6 +7,9 @@
  *  - If a copy is unreadable, the node settles none of that child's claims, and asks the owner for
  *    a new copy. With a quorum strategy, it keeps the remains of a copy with a damaged bulk until
  *    then. They are an import that is never used, but keeps the child from starting afresh.
+ *  - With a quorum strategy, a copy that lacks only segments becomes an import instead, in which
+ *    these are marked as lost. So does the only copy stay in use. The keys expire, and a state
+ *    would not.
  *  - Everything else is in memory, and is written again.
  *
  * A child whose copies are all damaged is ruined until it is stopped. Its running fact shows that,
@@ -51,6 +54,7 @@ bool ph__may_lack_copies(const ph_hub *h); /* now or soon, because of damage */
 void ph__copy_set_health(ph_copy *c, ph_copy_health health);
 void ph__copy_state_damaged(ph_hub *h, ph_copy *c);
 void ph__copy_bulk_damaged(ph_hub *h, ph_copy *c);
+void ph__copy_segment_damaged(ph_hub *h, ph_copy *c);
 void ph__copies_drop_damaged(ph_hub *h, ph_reg *reg);
 bool ph__has_remains(const ph_hub *h, const ph_reg *reg, ph_number start);
 bool ph__is_remains(const ph_hub *h, const ph_copy *c);

@@ -63,7 +63,9 @@ int ph__copy_load(ph_hub *h, ph_copy *c) {
 
 bool ph__copy_discard_records(ph_hub *h, ph_copy *c) {
   bool knows_names = !c->evicted.bytes && !c->is_loose;
-  bool needs_erasure = !knows_names || !ph__budget_is_negligible(h, c->records.bytes);
+  bool has_segments = ph__section_count(&c->records, PH_SECTION_SEGMENTS) > 0;
+  bool needs_erasure =
+      !knows_names || has_segments || !ph__budget_is_negligible(h, c->records.bytes);
   if (needs_erasure)
     ph__erase_records(h, ph__register_id(c->reg), c->records.seed);
   else

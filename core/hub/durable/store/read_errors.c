@@ -49,7 +49,7 @@ static bool has_only_copy(const ph_hub *h) {
 static bool has_all_in_memory(const ph_hub *h) {
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
     for (const ph_copy *c = reg->copies; c; c = c->next)
-      if (c->is_evicted || c->evicted.bytes) return false;
+      if (c->is_evicted || c->evicted.bytes || ph__evicted_body_bytes(&c->records)) return false;
   return true;
 }
 

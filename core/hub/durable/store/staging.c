@@ -4,6 +4,8 @@
  * Meanwhile the records are loose: the storage has no copy for them, but a mark. One atomic write
  * replaces the mark with the copy. Loose records that a crash has left are erased (erasure.h).
  *
+ * Segments are stored as they arrive, so that the copy need not fit into memory.
+ *
  * Records are also listed and freed over many turns. A second that stalls as it replaces its copy
  * would be given up, and the next copy would stall it again. */
 #include "hub/internal.h"
@@ -17,9 +19,9 @@ typedef struct garbage {
   ph_index_iter at;
 } garbage;
 
-/* The first two steps are a counting sort by the first bits of the hashes, so that one write
- * touches few pages of the storage's index. */
-typedef enum sweep_step { COUNTS, PLACES, WRITES } sweep_step;
+/* COUNTS and PLACES are a counting sort by the first bits of the hashes, so that one write touches
+ * few pages of the storage's index. */
+typedef enum sweep_step { RECEIVES, COUNTS, PLACES, WRITES } sweep_step;
 
 typedef struct sweep {
   ph_list list; /* in ph_staging.sweeps */
@@ -42,10 +44,13 @@ static bool needs_sweep(const ph_hub *h, const ph_keyed *k) {
   return is_large && h->registry.unstored.noted;
 }
 
-static void touch(ph_hub *h, const sweep *s, uint64_t hash) {
+static ph_key id_of(const sweep *s) {
+  return (ph_key){s->id, s->id_len};
+}
+
+static void touch_mark(ph_hub *h, const sweep *s) {
   char name[PH_RECORD_NAME];
-  ph__unstored(h, PH_RECORD_KEYED, name,
-               ph__name_keyed(s->seed, hash, (ph_key){s->id, s->id_len}, name));
+  ph__unstored(h, PH_RECORD_KEYED, name, ph__name_keyed(s->seed, PH_LOOSE_MARK, id_of(s), name));
 }
 
 static ph_keyed take(ph_keyed *k) {
@@ -98,9 +103,9 @@ static void write_some(ph_hub *h, sweep *s) {
   size_t room = ph__disk_room(h, 1), bytes = 0;
   size_t least = ph__budget_bytes(h) / records_per_write(h); /* that a record counts for */
   for (; s->done < s->count && bytes < room; s->done++) {
-    uint64_t hash = s->hashes[s->done];
-    size_t size = ph__record_value(ph__keyed_by_hash(&s->copy->records, hash)).n;
-    touch(h, s, hash);
+    const ph_keyed_record *x = ph__keyed_by_hash(&s->copy->records, s->hashes[s->done]);
+    size_t size = ph__record_value(x).n;
+    ph__record_unstored(h, id_of(s), s->seed, x);
     bytes += size > least ? size : least;
   }
   ph__disk_spend(h, bytes);
@@ -123,19 +128,16 @@ static void stage_some(ph_hub *h, ph_job *job) {
   ph__job_submit(h, job, PH_JOB_COPY, PH_NEEDS_DISK, stage_some);
 }
 
-static sweep *sweep_new(ph_hub *h, ph_key id, const ph_keyed *k) { /* NULL: no memory */
+static sweep *sweep_new(ph_hub *h, ph_key id, ph_copy *c) { /* NULL: no memory */
   sweep *s = ph_zalloc(h->env, sizeof *s + id.n);
-  if (!s || !(s->hashes = ph_alloc(h->env, (ph__keyed_count(k) + 1) * sizeof *s->hashes))) {
-    ph_free(h->env, s);
-    return NULL;
-  }
-  s->seed = k->seed;
-  s->count = ph__keyed_count(k);
+  if (!s) return NULL;
+  s->copy = c;
+  s->seed = c->records.seed;
   s->id_len = id.n;
   memcpy(s->id, id.p, id.n);
-  ph__job_submit(h, &h->durable.staging.job, PH_JOB_COPY, PH_NEEDS_DISK, stage_some);
   ph_list_push(&h->durable.staging.sweeps, &s->list);
-  touch(h, s, PH_LOOSE_MARK);
+  touch_mark(h, s);
+  c->is_loose = true;
   return s;
 }
 
@@ -146,8 +148,8 @@ static void sweep_free(ph_hub *h, sweep *s) {
 }
 
 static void finish(ph_hub *h, sweep *s) {
-  PH_ASSERT(s->done == s->count);
-  touch(h, s, PH_LOOSE_MARK);
+  PH_ASSERT(s->step == WRITES && s->done == s->count);
+  touch_mark(h, s);
   sweep_free(h, s);
 }
 
@@ -159,10 +161,41 @@ static sweep *find(const ph_hub *h, uint64_t seed) {
 
 /* ---- Copies */
 
-void ph__stage(ph_hub *h, ph_key id, ph_copy *c) {
-  sweep *s = needs_sweep(h, &c->records) ? sweep_new(h, id, &c->records) : NULL;
-  if (s) s->copy = c;
-  c->is_loose = s != NULL;
+static sweep *sweep_for(ph_hub *h, ph_key id, ph_copy *c) { /* NULL: no memory */
+  return c->is_loose ? find(h, c->records.seed) : sweep_new(h, id, c);
+}
+
+int ph__stage_segments(ph_hub *h, ph_key id, ph_copy *partial, ph_key changes) {
+  if (!ph__has_bodies(&partial->records) || !h->registry.unstored.noted) return 0;
+  const sweep *s = sweep_for(h, id, partial);
+  if (!s) return PH_ENOMEM;
+  for (ph_keyed_change change; ph__keyed_take_change(&changes, &change);) {
+    const ph_keyed_record *x = ph__keyed_get(&partial->records, change.key);
+    if (!x || !ph__segment_body(x)) continue;
+    ph__record_unstored(h, id, s->seed, x);
+    ph__disk_spend(h, change.value.n);
+  }
+  return 0;
+}
+
+void ph__staging_swap(ph_hub *h, ph_copy *partial, ph_copy *c) {
+  ph_keyed none = c->records;
+  c->records = partial->records;
+  partial->records = none;
+  c->is_loose = partial->is_loose;
+  partial->is_loose = false;
+  if (c->is_loose) find(h, c->records.seed)->copy = c;
+}
+
+int ph__stage(ph_hub *h, ph_key id, ph_copy *c) {
+  if (!c->is_loose && !needs_sweep(h, &c->records)) return 0;
+  sweep *s = sweep_for(h, id, c);
+  size_t count = ph__keyed_count(&c->records);
+  if (!s || !(s->hashes = ph_alloc(h->env, (count + 1) * sizeof *s->hashes))) return PH_ENOMEM;
+  s->count = count;
+  s->step = count ? COUNTS : WRITES;
+  ph__job_submit(h, &h->durable.staging.job, PH_JOB_COPY, PH_NEEDS_DISK, stage_some);
+  return 0;
 }
 
 bool ph__is_staging(const ph_hub *h, const ph_copy *c) {
@@ -178,13 +211,13 @@ void ph__staging_end(ph_hub *h, ph_copy *c) {
     finish(h, s);
     return;
   }
-  ph__erase_records(h, (ph_key){s->id, s->id_len}, s->seed);
+  ph__erase_records(h, id_of(s), s->seed);
   sweep_free(h, s);
 }
 
 /* ---- The storage */
 
-bool ph__loose_records(const ph_hub *h, uint64_t seed, const ph_keyed **records) {
+bool ph__loose_records(const ph_hub *h, uint64_t seed, ph_keyed **records) {
   const sweep *s = find(h, seed);
   *records = s ? &s->copy->records : NULL;
   return s || ph__is_being_erased(h, seed);
@@ -193,7 +226,8 @@ bool ph__loose_records(const ph_hub *h, uint64_t seed, const ph_keyed **records)
 void ph__loose_each(ph_hub *h, ph_record_fn *each, void *ctx) {
   char name[PH_RECORD_NAME];
   PH_EACH(const sweep, s, &h->durable.staging.sweeps, list) {
-    ph_key id = {s->id, s->id_len};
+    ph_key id = id_of(s);
+    ph__each_segment(&s->copy->records, id, each, ctx);
     each(ctx, PH_RECORD_KEYED, name, ph__name_keyed(s->seed, PH_LOOSE_MARK, id, name));
     for (size_t i = 0; i < s->done; i++)
       each(ctx, PH_RECORD_KEYED, name, ph__name_keyed(s->seed, s->hashes[i], id, name));

@@ -40,6 +40,7 @@ typedef struct ph_registers {
   uint64_t counter; /* the highest of any epoch or ballot */
   uint64_t next_seed;
   bool has_marks;       /* some copy has had a sleep mark */
+  bool has_segments;    /* some segment has been written */
   size_t format_1_rows; /* rows with states that have yet to be imported: see format_1.h */
   uint64_t age_at;      /* of the unattended ones, ns */
   ph_buf scratch;
@@ -110,8 +111,9 @@ void ph__copy_drop(ph_hub *h, ph_copy *c); /* fences the writer whose own copy t
 void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old);
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind);
 void ph__copy_changed(ph_hub *h, const ph_copy *c);
-void ph__copy_records_changed(ph_hub *h, const ph_copy *c); /* all that are in memory */
-ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);      /* never an import */
+void ph__copy_records_changed(ph_hub *h, const ph_copy *c);  /* all that are in memory */
+ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);       /* never an import */
+ph_copy *ph__copy_by_seed(const ph_reg *reg, uint64_t seed); /* reg may be NULL */
 /* Atomic: 1 if something has changed, else 0 or PH_ENOMEM. state.p NULL: the state stays. Changes
  * need the records in memory. */
 int ph__copy_update(ph_hub *h, ph_copy *c, ph_key state, ph_key changes) PH_MUST_CHECK;

@@ -5,7 +5,8 @@
 
 /* States of format 1 stay as they are until the cluster is founded: see format_1.h. */
 unsigned ph__storage_format(const ph_hub *h) {
-  return h->durable.cluster.id ? 3 : 1;
+  if (!h->durable.cluster.id) return 1;
+  return ph_hub_refuses_before(h, PH_RELEASE_0_6) ? PH_SEGMENTS_FORMAT : 3;
 }
 
 /* ---- Names */
@@ -14,16 +15,32 @@ static size_t name_record(const ph_copy *c, uint64_t hash, char out[PH_RECORD_NA
   return ph__name_keyed(c->records.seed, hash, ph__register_id(c->reg), out);
 }
 
-void ph__record_unstored(ph_hub *h, const ph_copy *c, uint64_t hash) {
+/* A node may get a segment before it hears that the upgrade has ended. */
+void ph__record_unstored(ph_hub *h, ph_key id, uint64_t seed, const ph_keyed_record *x) {
   char name[PH_RECORD_NAME];
-  if (h->registry.unstored.noted)
-    ph__unstored(h, PH_RECORD_KEYED, name, name_record(c, hash, name));
+  if (!h->registry.unstored.noted) return;
+  size_t n = ph__name_keyed(seed, x->hash, id, name);
+  ph__unstored(h, PH_RECORD_KEYED, name, n);
+  if (x->section != PH_SECTION_SEGMENTS) return;
+  h->durable.registers.has_segments = true;
+  ph__refuse_before(h, PH_RELEASE_0_6);
+  if (!x->used || ph__segment_body(x)) ph__unstored(h, PH_RECORD_SEGMENT, name, n);
 }
 
-static ph_copy *copy_by_seed(const ph_reg *reg, uint64_t seed) {
-  ph_copy *c = reg ? reg->copies : NULL;
-  while (c && c->records.seed != seed) c = c->next;
-  return c;
+ph_keyed *ph__records_by_seed(ph_hub *h, ph_key id, uint64_t seed) {
+  ph_copy *c = ph__copy_by_seed(ph__register_find(h, id), seed);
+  ph_keyed *records = c ? &c->records : ph__cached_records(h, id, seed);
+  if (!records) (void)ph__loose_records(h, seed, &records);
+  return records;
+}
+
+void ph__each_segment(const ph_keyed *k, ph_key id, ph_record_fn *each, void *ctx) {
+  char name[PH_RECORD_NAME];
+  ph_index_iter it = {0};
+  for (const ph_keyed_record *x; (x = ph__section_next(k, PH_SECTION_SEGMENTS, &it));) {
+    ph_record_kind kind = ph__segment_body(x) ? PH_RECORD_SEGMENT : PH_RECORD_EVICTED_SEGMENT;
+    each(ctx, kind, name, ph__name_keyed(k->seed, x->hash, id, name));
+  }
 }
 
 /* The store carries an evicted bulk over, since all bulks may not fit into memory. It leaves out
@@ -37,6 +54,7 @@ static void each_keyed(ph_copy *c, ph_record_fn *each, void *ctx) {
   }
   for (const ph_keyed_record *x; (x = ph__keyed_next(&c->records, &it));)
     each(ctx, PH_RECORD_KEYED, name, name_record(c, x->hash, name));
+  ph__each_segment(&c->records, ph__register_id(c->reg), each, ctx);
 }
 
 void ph__durable_each_record(ph_hub *h, ph_record_fn *each, void *ctx) {
@@ -163,14 +181,14 @@ static void pack_mark(const ph_hub *h, ph_key id, uint64_t seed, bool is_cache, 
 static void pack_keyed(ph_hub *h, const char *name, size_t n, ph_buf *b) {
   ph_key id = {name + 2 * PH_SERIAL, n - 2 * PH_SERIAL};
   uint64_t seed = ph__named_serial(name), hash = ph__named_serial(name + PH_SERIAL);
-  const ph_copy *c = copy_by_seed(ph__register_find(h, id), seed);
-  const ph_keyed *cached = c ? NULL : ph__cached_records(h, id, seed);
-  const ph_keyed *records = c ? &c->records : cached;
-  bool is_loose = cached || (!c && ph__loose_records(h, seed, &records));
+  const ph_copy *c = ph__copy_by_seed(ph__register_find(h, id), seed);
   if (hash == PH_LOOSE_MARK) {
-    if (is_loose) pack_mark(h, id, seed, cached != NULL, b);
+    bool is_cache = !c && ph__cached_records(h, id, seed);
+    bool is_loose = is_cache || (!c && ph__loose_records(h, seed, &(ph_keyed *){NULL}));
+    if (is_loose) pack_mark(h, id, seed, is_cache, b);
     return;
   }
+  const ph_keyed *records = c ? &c->records : ph__records_by_seed(h, id, seed);
   const ph_keyed_record *x = records ? ph__keyed_by_hash(records, hash) : NULL;
   PH_ASSERT(x || !c || !c->evicted.bytes); /* or this would delete an evicted record */
   if (!x) return;
@@ -188,6 +206,7 @@ void ph__store_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n, 
   if (kind == PH_RECORD_CLAIMS && reg && reg->claims) pack_rows(h, reg, PH_S_CLAIMS, value);
   if (kind == PH_RECORD_COPIES && reg && reg->copies) pack_rows(h, reg, PH_S_COPIES, value);
   if (kind == PH_RECORD_KEYED) pack_keyed(h, name, n, value);
+  if (kind == PH_RECORD_SEGMENT) ph__segment_pack(h, name, n, value);
   if (state) ph_w_raw(value, state->data, state->len);
 }
 
@@ -220,7 +239,7 @@ static int read_copy(ph_hub *h, ph_member *self, ph_rows *in) {
   int err = read_register(h, &in->r, &reg);
   (void)self;
   if (err || (err = ph_r_uint(&in->r, &seed)) || (err = ph__r_copy(h, in, &c))) return err;
-  ph_copy *early = copy_by_seed(reg, seed);
+  ph_copy *early = ph__copy_by_seed(reg, seed);
   if ((err = take_summary(h, c, seed))) {
     ph__copy_free(h, c);
     return err;
@@ -251,7 +270,7 @@ static int read_keyed(ph_hub *h, ph_reader *r, bool is_mark) {
   int err = read_register(h, r, &reg);
   if (err || (err = ph_r_uint(r, &seed))) return err;
   ph_key change = {r->p, ph_reader_left(r)};
-  ph_copy *c = copy_by_seed(reg, seed);
+  ph_copy *c = ph__copy_by_seed(reg, seed);
   if (ph__keyed_check(change)) return PH_EMALFORMED;
   if (!c) {
     if (!(c = ph__copy_new(h))) return PH_ENOMEM;
@@ -326,7 +345,8 @@ typedef struct bulk_reader {
   const ph_env *env;
   uint64_t seed;
   ph_bulk found;
-  ph_keyed *out; /* NULL: the records are only checked */
+  ph_keyed *out;    /* NULL: the records are only checked */
+  ph_buf *segments; /* gets their keys; may be NULL */
 } bulk_reader;
 
 int ph__stored_change(ph_key value, ph_key *change) {
@@ -346,26 +366,28 @@ static int read_into_bulk(void *ctx, ph_key value) {
   if (ph__stored_change(value, &change)) return PH_EDAMAGED;
   if (!ph__is_in_bulk(change)) return 0;
   ph__bulk_add(&x->found, x->seed, change);
+  ph_key key = {change.p, change.n - PH_SEGMENT_STUB};
+  if (x->segments && ph_is_segment_key(key)) return ph_buf_append(x->segments, key.p, key.n);
   if (!x->out) return 0;
   return ph__keyed_apply(x->env, x->out, change, NULL, NULL) < 0 ? PH_ENOMEM : 0;
 }
 
-static int bulk_in(ph_hub *h, ph_store *store, const ph_copy *c, ph_keyed *out) {
-  bulk_reader x = {.env = h->env, .seed = c->records.seed, .out = out};
+static int bulk_in(ph_hub *h, ph_store *store, const ph_copy *c, ph_keyed *out, ph_buf *segments) {
+  bulk_reader x = {.env = h->env, .seed = c->records.seed, .out = out, .segments = segments};
   if (out) ph__release_records(h, out);
   int err = store->get_keyed(store, x.seed, ph__register_id(c->reg), read_into_bulk, &x);
   if (err || !c->evicted.bytes) return err;
   return x.found.bytes == c->evicted.bytes && x.found.digest == c->evicted.digest ? 0 : PH_EDAMAGED;
 }
 
-int ph__stored_keyed_check(ph_hub *h, const ph_copy *c) {
-  return bulk_in(h, h->cfg.store, c, NULL);
+int ph__stored_keyed_check(ph_hub *h, const ph_copy *c, ph_buf *segments) {
+  return bulk_in(h, h->cfg.store, c, NULL, segments);
 }
 
 int ph__stored_bulk(ph_hub *h, const ph_copy *c, ph_keyed *out) {
   int err = h->cfg.store ? PH_EDAMAGED : PH_ENOTALIVE;
   for (ph_store *store = h->cfg.store; store && err == PH_EDAMAGED; store = store->next)
-    err = bulk_in(h, store, c, out);
+    err = bulk_in(h, store, c, out, NULL);
   return err;
 }
 

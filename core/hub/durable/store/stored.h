@@ -26,10 +26,16 @@ typedef struct ph_reports {
 int ph__stored_state(ph_hub *h, const ph_copy *c, ph_bytes **out) PH_MUST_CHECK;
 /* The same for its evicted records, which go into `out`. */
 int ph__stored_bulk(ph_hub *h, const ph_copy *c, ph_keyed *out) PH_MUST_CHECK;
-/* Reads all keyed records of the copy without keeping them, and fails in the same way. */
-int ph__stored_keyed_check(ph_hub *h, const ph_copy *c) PH_MUST_CHECK;
+/* Reads all keyed records of the copy without keeping them, and fails in the same way. Appends the
+ * key of each segment to `segments`. */
+int ph__stored_keyed_check(ph_hub *h, const ph_copy *c, ph_buf *segments) PH_MUST_CHECK;
 int ph__stored_change(ph_key value, ph_key *change) PH_MUST_CHECK; /* in a PH_RECORD_KEYED */
-void ph__record_unstored(ph_hub *h, const ph_copy *c, uint64_t hash);
+/* Of the records with this seed, which belong to that child. x may have been removed. */
+void ph__record_unstored(ph_hub *h, ph_key id, uint64_t seed, const ph_keyed_record *x);
+/* Those of a copy, of a cache, or of a copy that is being staged. NULL: there are none. */
+ph_keyed *ph__records_by_seed(ph_hub *h, ph_key id, uint64_t seed);
+/* Names all segments for a rewrite, without their stubs. */
+void ph__each_segment(const ph_keyed *k, ph_key id, ph_record_fn *each, void *ctx);
 void ph__stored_head(const ph_hub *h, ph_buf *b, uint64_t type, uint32_t fields);
 /* As ph__durable_pack, ph__durable_read and ph__durable_loaded, without the cluster's record. */
 void ph__store_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n, ph_buf *value);
@@ -46,11 +52,14 @@ size_t ph__name_keyed(uint64_t seed, uint64_t hash, ph_key id, char out[PH_RECOR
 
 /* ---- staging.c */
 /* Begins to store the records of a copy that is not kept yet, if they are many. */
-void ph__stage(ph_hub *h, ph_key id, ph_copy *c);
+int ph__stage(ph_hub *h, ph_key id, ph_copy *c) PH_MUST_CHECK; /* PH_ENOMEM */
+/* Stores the segments among these changes, which a copy has got that is still arriving. */
+int ph__stage_segments(ph_hub *h, ph_key id, ph_copy *partial, ph_key changes) PH_MUST_CHECK;
+void ph__staging_swap(ph_hub *h, ph_copy *partial, ph_copy *c); /* their records */
 bool ph__is_staging(const ph_hub *h, const ph_copy *c);
 void ph__staging_end(ph_hub *h, ph_copy *c); /* The loose copy is kept now, or about to be freed. */
 /* False: the seed has no loose records. *records is NULL if they are being deleted. */
-bool ph__loose_records(const ph_hub *h, uint64_t seed, const ph_keyed **records);
+bool ph__loose_records(const ph_hub *h, uint64_t seed, ph_keyed **records);
 void ph__loose_each(ph_hub *h, ph_record_fn *each, void *ctx);
 void ph__release_records(ph_hub *h, ph_keyed *k); /* as ph__keyed_clear; many are freed in turns */
 void ph__sweeps_end(ph_hub *h);

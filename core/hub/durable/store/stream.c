@@ -2,22 +2,39 @@
 
 #include "hub/internal.h"
 
-bool ph__can_stream(const ph_hub *h, const ph_copy *c) {
+/* The pieces of a stream are the first ones of their shipment. */
+static bool is_only_copy(const ph_copy *c) {
+  return c->reg->copies == c && !c->next;
+}
+
+bool ph__can_stream_bulk(const ph_hub *h, const ph_copy *c) {
   bool is_large = c->evicted.bytes > h->node->piece_bytes;
-  bool is_only_copy = c->reg->copies == c && !c->next;
-  if (!is_large || !is_only_copy || c->health != PH_COPY_INTACT) return false;
+  if (!is_large || !is_only_copy(c) || c->health != PH_COPY_INTACT) return false;
   return h->cfg.store && h->cfg.store->get_keyed_slice;
 }
 
-void ph__stream_init(ph_hub *h, ph_bulk_stream *s, const ph_copy *c) {
+bool ph__can_stream_segments(const ph_hub *h, const ph_copy *c) {
+  return c->records.bytes > h->node->piece_bytes && is_only_copy(c);
+}
+
+int ph__stream_init(ph_hub *h, ph_bulk_stream *s, const ph_copy *c) {
   *s = (ph_bulk_stream){.seed = c->records.seed, .expected = c->evicted};
-  s->piece_bytes = h->node->piece_bytes;
-  s->pieces = (c->evicted.bytes + s->piece_bytes - 1) / s->piece_bytes;
   ph_buf_init(&s->unread, h->env);
+  ph_buf_init(&s->piece, h->env);
+  if (!c->evicted.bytes) {
+    ph__section_write(&c->records, PH_SECTION_SEGMENTS, &s->unread);
+    s->expected.bytes = ph__section_bytes(&c->records, PH_SECTION_SEGMENTS);
+    s->is_at_end = true;
+  }
+  s->piece_bytes = h->node->piece_bytes;
+  s->pieces = (s->expected.bytes + s->piece_bytes - 1) / s->piece_bytes;
+  return s->unread.oom ? PH_ENOMEM : 0;
 }
 
 void ph__stream_deinit(ph_bulk_stream *s) {
-  if (s->pieces) ph_buf_deinit(&s->unread);
+  if (!s->pieces) return;
+  ph_buf_deinit(&s->unread);
+  ph_buf_deinit(&s->piece);
 }
 
 static int append_record(void *ctx, ph_key value) {
@@ -41,21 +58,33 @@ static int read_slice(ph_hub *h, ph_bulk_stream *s, ph_key id) {
                                                                                       : PH_EDAMAGED;
 }
 
+static int take_change(ph_hub *h, ph_bulk_stream *s, ph_key id) {
+  ph_key rest = {ph_buf_at(&s->unread), ph_buf_size(&s->unread)};
+  ph_keyed_change change;
+  if (!ph__keyed_take_change(&rest, &change) || !change.value.p) return PH_EDAMAGED;
+  s->position += ph__change_size(change);
+  bool lacks_body = ph_is_segment_key(change.key) && ph_is_segment_stub(change.value);
+  int err = lacks_body ? ph__segment_recall(h, id, s->seed, change.key, &change.value) : 0;
+  if (err) return err;
+  ph_w_raw(&s->piece, change.key.p, change.key.n);
+  ph_w_raw(&s->piece, change.value.p, change.value.n);
+  ph_buf_consume(&s->unread, ph_buf_size(&s->unread) - rest.n);
+  return s->piece.oom ? PH_ENOMEM : 0;
+}
+
 /* Piece n has the records that begin within the n-th `piece_bytes` of the bulk. */
 int ph__stream_next(ph_hub *h, ph_bulk_stream *s, ph_key id, ph_key *changes) {
   PH_ASSERT(s->taken < s->pieces);
   bool is_last = s->taken + 1 == s->pieces;
   uint64_t end = (s->taken + 1) * s->piece_bytes;
   if (!s->is_at_end && (is_last || s->found.bytes < end)) return read_slice(h, s, id);
-  size_t size = ph_buf_size(&s->unread);
-  const void *first = size ? (const void *)ph_buf_at(&s->unread) : "";
-  ph_reader r;
-  ph_reader_init(&r, first, size);
-  while (ph_reader_left(&r) && s->found.bytes - ph_reader_left(&r) < end)
-    for (int field = 0; field < 2; field++)
-      if (ph_r_skip(&r)) return PH_EDAMAGED;
-  *changes = (ph_key){first, size - ph_reader_left(&r)};
-  ph_buf_consume(&s->unread, changes->n);
+  ph_buf_reset(&s->piece);
+  while (ph_buf_size(&s->unread) && s->position < end) {
+    int err = take_change(h, s, id);
+    if (err) return err;
+  }
+  size_t size = ph_buf_size(&s->piece);
+  *changes = (ph_key){size ? (const void *)ph_buf_at(&s->piece) : "", size};
   s->taken++;
   return 1;
 }

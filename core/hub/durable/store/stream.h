@@ -1,5 +1,5 @@
 /* Reads an evicted bulk from the storage piece by piece, so that sending a sleeper neither blocks
- * the node nor brings the sleeper into its memory.
+ * the node nor brings the sleeper into its memory. Of a bulk in memory, it reads the segments.
  *
  * The child may wake and change meanwhile. So the last piece is withheld unless the records have
  * the digest that the copy had when the stream began. */
@@ -13,14 +13,17 @@ typedef struct ph_bulk_stream {
   ph_bulk expected, found;
   uint64_t pieces, taken; /* numbers of pieces */
   size_t piece_bytes;
-  ph_buf unread; /* changes that no piece has taken yet */
+  ph_buf unread;     /* changes that no piece has taken yet, with stubs in place of bodies */
+  uint64_t position; /* of the first of them, in the bytes of the bulk */
+  ph_buf piece;
   bool is_at_end;
 } ph_bulk_stream;
 
-bool ph__can_stream(const ph_hub *h, const ph_copy *c);
-void ph__stream_init(ph_hub *h, ph_bulk_stream *s, const ph_copy *c);
+bool ph__can_stream_bulk(const ph_hub *h, const ph_copy *c);
+bool ph__can_stream_segments(const ph_hub *h, const ph_copy *c);
+int ph__stream_init(ph_hub *h, ph_bulk_stream *s, const ph_copy *c) PH_MUST_CHECK; /* PH_ENOMEM */
 /* 1: *changes is the next piece, which may be empty, and is good until the next call. 0: call
- * again. PH_EDAMAGED: the storage has other records. Or the storage's error. */
+ * again. PH_EDAMAGED, PH_ENOTFOUND: the storage has other records. Or the storage's error. */
 int ph__stream_next(ph_hub *h, ph_bulk_stream *s, ph_key id, ph_key *changes) PH_MUST_CHECK;
 void ph__stream_deinit(ph_bulk_stream *s); /* also of a zeroed one */
 

@@ -34,6 +34,10 @@ static uint64_t hash_of(ph_key bytes, uint64_t seed) {
   return ph_hash(bytes.p, bytes.n, seed);
 }
 
+static uint64_t segment_number(ph_key key) { /* 0 for any other record */
+  return ph_is_segment_key(key) ? ph_segment_name_of(key).number : 0;
+}
+
 static ph_bytes *bytes_of(const ph_env *env, const ph_buf *b) {
   return b->oom ? NULL : ph_bytes_new(env, ph_buf_at(b), ph_buf_size(b));
 }
@@ -57,6 +61,7 @@ ph_digests *ph__digests_new(const ph_env *env, uint64_t seed, uint64_t bytes) {
 void ph__digests_add(ph_digests *d, ph_key key, ph_key value) {
   uint64_t hash = hash_of(key, d->seed);
   d->of[hash & (d->buckets - 1)] += hash_of(value, hash);
+  if (segment_number(key) > d->newest_segment) d->newest_segment = segment_number(key);
 }
 
 static void subtract(ph_digests *d, ph_key key, ph_key value) {
@@ -88,10 +93,20 @@ ph_bytes *ph__inventory_pack(const ph_env *env, const ph_digests *d) {
   ph_buf_init(&b, env);
   ph_w_uint(&b, d->seed);
   ph_w_bin(&b, packed, d->buckets * DIGEST_BYTES);
+  if (d->newest_segment) ph_w_uint(&b, d->newest_segment);
   ph_bytes *inventory = bytes_of(env, &b);
   ph_buf_deinit(&b);
   ph_free(env, packed);
   return inventory;
+}
+
+uint64_t ph__inventory_newest_segment(const ph_bytes *inventory) {
+  ph_reader r;
+  uint64_t number;
+  ph_reader_init(&r, inventory->data, inventory->len);
+  for (int field = 0; field < 2; field++)
+    if (ph_r_skip(&r)) return 0;
+  return ph_r_uint(&r, &number) ? 0 : number;
 }
 
 /* ---- The sender */
@@ -108,13 +123,14 @@ static void compare(const ph_digests *own, const uint8_t *theirs, bucket_set *di
 
 /* False: they have more than `most` bytes. */
 static bool write_buckets(const ph_keyed *records, uint64_t seed, const bucket_set *set,
-                          size_t most, ph_buf *out) {
+                          uint64_t newest_segment, size_t most, ph_buf *out) {
   ph_index_iter it = {0};
   size_t bytes = 0;
   if (is_empty(set)) return true;
   for (const ph_keyed_record *x; (x = ph__keyed_next(records, &it));) {
     if (!has_hash(set, hash_of(key_of(x), seed))) continue;
-    ph_key value = ph__record_value(x);
+    bool needs_body = segment_number(key_of(x)) > newest_segment;
+    ph_key value = needs_body ? ph__record_content(x) : ph__record_value(x);
     bytes += x->key_len + value.n;
     if (bytes > most) return false;
     ph_w_raw(out, x->key, x->key_len);
@@ -144,7 +160,9 @@ ph_bytes *ph__delta_new(const ph_env *env, const ph_keyed *records, const ph_byt
   ph_buf_init(&b, env);
   ph_w_uint(&b, digest);
   ph_w_bin(&b, differing.bits, differing.buckets / 8);
-  ph_bytes *delta = write_buckets(records, seed, &differing, most, &b) ? bytes_of(env, &b) : NULL;
+  bool fits =
+      write_buckets(records, seed, &differing, ph__inventory_newest_segment(inventory), most, &b);
+  ph_bytes *delta = fits ? bytes_of(env, &b) : NULL;
   ph_buf_deinit(&b);
   return delta;
 }
@@ -173,6 +191,10 @@ static int parse(const ph_bytes *delta, parsed_delta *out) {
 
 static int apply_change(const ph_delta_target *t, ph_key key, ph_key change) {
   const ph_keyed_record *before = ph__keyed_get(t->records, key);
+  ph_key value = {(const uint8_t *)change.p + key.n, change.n - key.n};
+  if (ph_is_segment_key(key) && ph_is_segment_stub(value))
+    return before && ph_key_is(&value, ph__record_value(before).p, PH_SEGMENT_STUB) ? 0
+                                                                                    : PH_ECONFLICT;
   if (before) subtract(t->digests, key, ph__record_value(before));
   int result = ph__keyed_apply(t->env, t->records, change, t->touched, t->ctx);
   const ph_keyed_record *after = ph__keyed_get(t->records, key);

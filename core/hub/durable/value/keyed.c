@@ -4,13 +4,13 @@
 #include "wire/reader.h"
 #include "wire/writer.h"
 
-enum { MOST_ROOM = 160, INDEX_TABLES = 2 };
+enum { MOST_ROOM = 160, INDEX_TABLES = 2, BIN_8_HEAD = 2 };
 /* Average bytes that the allocator adds to a block, and that the index takes for a record. */
 enum { BLOCK_OVERHEAD = 16, INDEX_OVERHEAD = 28, HEADER = offsetof(ph_keyed_record, key) };
 
-typedef struct change {
-  ph_key key, value; /* value.p NULL: remove */
-} change;
+enum { SEGMENT_ROOM = PH_SEGMENT_STUB + sizeof(ph_bytes *) }; /* the stub, and then the body */
+
+typedef ph_keyed_change change;
 
 static bool read_value(ph_reader *r, ph_key *out) {
   const uint8_t *p;
@@ -31,6 +31,18 @@ static ph_reader reader_of(ph_key bytes) {
   return r;
 }
 
+bool ph__keyed_take_change(ph_key *changes, ph_keyed_change *out) {
+  if (changes->n == 0) return false;
+  ph_reader r = reader_of(*changes);
+  bool has_change = next_change(&r, out);
+  *changes = (ph_key){r.p, ph_reader_left(&r)};
+  return has_change;
+}
+
+size_t ph__change_size(ph_keyed_change c) {
+  return c.key.n + (ph_is_segment_key(c.key) ? ph_segment_length(c.value) : c.value.n);
+}
+
 int ph__keyed_check(ph_key changes) {
   ph_reader r = reader_of(changes);
   for (change c; ph_reader_left(&r);)
@@ -49,17 +61,21 @@ ph_key ph__record_name(ph_key key) {
   return ph_r_next(&r, &t) == 0 && t.type == PH_T_BIN ? (ph_key){t.ptr, t.len} : (ph_key){0};
 }
 
+/* Further values may follow the key. */
 static ph_section section_of(ph_key key) {
   ph_key name = ph__record_name(key);
   int kind = name.n ? *(const uint8_t *)name.p : 0;
   if (kind == 'k') return PH_SECTION_KEYS;
   if (kind == 'w') return PH_SECTION_ROWS;
+  if (kind == PH_INDEX_LETTER) return PH_SECTION_INDEXES;
+  if (kind == PH_SEGMENT_LETTER && ph_is_segment_key((ph_key){key.p, BIN_8_HEAD + name.n}))
+    return PH_SECTION_SEGMENTS;
   return kind == 'j' || kind == 'o' || kind == 'r' ? PH_SECTION_MESSAGES : PH_SECTION_STATE;
 }
 
 static ph_keyed_record *find(const ph_keyed *k, ph_key key) {
-  const ph_index *index = k->sections[section_of(key)];
-  return index ? ph_index_find(index, ph_hash(key.p, key.n, k->seed), has_key, &key) : NULL;
+  const ph_keyed_section *s = k->sections[section_of(key)];
+  return s ? ph_index_find(&s->records, ph_hash(key.p, key.n, k->seed), has_key, &key) : NULL;
 }
 
 const ph_keyed_record *ph__keyed_get(const ph_keyed *k, ph_key key) {
@@ -69,17 +85,18 @@ const ph_keyed_record *ph__keyed_get(const ph_keyed *k, ph_key key) {
 /* A new record has no value until the changes are applied. NULL: no memory */
 static ph_keyed_record *reserve(const ph_env *env, ph_keyed *k, const change *c) {
   ph_section section = section_of(c->key);
-  ph_index **index = &k->sections[section];
-  if (!*index) {
-    if (!(*index = ph_alloc(env, sizeof **index))) return NULL;
-    ph_index_init(*index, env);
+  if (!k->sections[section]) {
+    if (!(k->sections[section] = ph_zalloc(env, sizeof(ph_keyed_section)))) return NULL;
+    ph_index_init(&k->sections[section]->records, env);
   }
+  ph_index *index = &k->sections[section]->records;
   uint64_t hash = ph_hash(c->key.p, c->key.n, k->seed);
-  ph_keyed_record *x = ph_index_find(*index, hash, has_key, &c->key);
+  ph_keyed_record *x = ph_index_find(index, hash, has_key, &c->key);
   if (x) return x;
   size_t room = c->value.n <= MOST_ROOM ? c->value.n : 0;
   if (room < sizeof(ph_bytes *)) room = sizeof(ph_bytes *);
-  if (!(x = ph_index_new(*index, hash, HEADER + c->key.n + room))) return NULL;
+  if (section == PH_SECTION_SEGMENTS) room = SEGMENT_ROOM;
+  if (!(x = ph_index_new(index, hash, HEADER + c->key.n + room))) return NULL;
   x->hash = hash;
   x->key_len = (uint32_t)c->key.n;
   x->room = (uint8_t)room;
@@ -89,24 +106,71 @@ static ph_keyed_record *reserve(const ph_env *env, ph_keyed *k, const change *c)
 }
 
 static size_t size_of(const ph_keyed_record *x) {
-  size_t n = ph__record_value(x).n;
-  return n ? x->key_len + n : 0;
+  if (!x->used) return 0;
+  ph_key value = ph__record_value(x);
+  return x->key_len + (x->section == PH_SECTION_SEGMENTS ? ph_segment_length(value) : value.n);
+}
+
+/* ---- The node's totals of idempotency keys */
+
+static size_t memory_of_bytes(const ph_bytes *b) {
+  return b ? BLOCK_OVERHEAD + sizeof *b + b->len : 0;
 }
 
 static size_t memory_of(const ph_keyed_record *x) {
-  const ph_bytes *large = ph__record_large(x);
   size_t bytes = INDEX_OVERHEAD + BLOCK_OVERHEAD + HEADER + (size_t)x->key_len + x->room;
-  return large ? bytes + BLOCK_OVERHEAD + sizeof *large + large->len : bytes;
+  return bytes + memory_of_bytes(ph__record_large(x));
 }
 
 static bool is_counted(const ph_env *env, const ph_keyed_record *x) {
-  return x->section == PH_SECTION_KEYS && x->used && env->keys;
+  return x->section >= PH_SECTION_KEYS && x->section != PH_SECTION_ROWS && x->used && env->keys;
 }
+
+static uint32_t keys_in(const ph_keyed_record *x) {
+  if (x->section != PH_SECTION_INDEXES) return x->section == PH_SECTION_KEYS;
+  ph_reader r = reader_of(ph__record_value(x));
+  uint32_t fields, count;
+  return ph_r_array(&r, &fields) || ph_r_u32(&r, &count) ? 0 : count;
+}
+
+size_t ph__count_keys(const ph_keyed *k) {
+  size_t count = ph__section_count(k, PH_SECTION_KEYS);
+  ph_index_iter it = {0};
+  for (const ph_keyed_record *x; (x = ph__section_next(k, PH_SECTION_INDEXES, &it));)
+    count += keys_in(x);
+  return count;
+}
+
+/* ---- The bodies of segments */
+
+ph_bytes *ph__segment_body(const ph_keyed_record *x) {
+  ph_bytes *body = NULL;
+  if (x->section == PH_SECTION_SEGMENTS)
+    memcpy(&body, x->key + x->key_len + PH_SEGMENT_STUB, sizeof(ph_bytes *));
+  return body;
+}
+
+void ph__segment_set_body(const ph_env *env, ph_keyed *k, const ph_keyed_record *x,
+                          ph_bytes *body) {
+  PH_ASSERT(x->section == PH_SECTION_SEGMENTS);
+  ph_bytes *old = ph__segment_body(x);
+  k->sections[PH_SECTION_SEGMENTS]->body_bytes += ph__bytes_key(body).n - ph__bytes_key(old).n;
+  if (env->keys) env->keys->bytes += memory_of_bytes(body) - memory_of_bytes(old);
+  memcpy((uint8_t *)x->key + x->key_len + PH_SEGMENT_STUB, &body, sizeof(ph_bytes *));
+  ph_bytes_unref(env, old);
+}
+
+size_t ph__evicted_body_bytes(const ph_keyed *k) {
+  const ph_keyed_section *s = k->sections[PH_SECTION_SEGMENTS];
+  return s ? s->bytes - s->body_bytes - PH_SEGMENT_KEY * ph_index_count(&s->records) : 0;
+}
+
+/* ---- Changes */
 
 static void drop_value(const ph_env *env, ph_keyed_record *x) {
   if (is_counted(env, x)) {
     PH_ASSERT(env->keys->bytes >= memory_of(x));
-    env->keys->count--;
+    env->keys->count -= keys_in(x);
     env->keys->bytes -= memory_of(x);
   }
   ph_bytes_unref(env, ph__record_large(x));
@@ -120,20 +184,41 @@ static void set_value(const ph_env *env, ph_keyed_record *x, ph_key value, ph_by
   else if (value.n)
     memcpy(x->key + x->key_len, value.p, value.n);
   if (!is_counted(env, x)) return;
-  env->keys->count++;
+  env->keys->count += keys_in(x);
   env->keys->bytes += memory_of(x);
 }
 
 /* Takes over `large`, a copy of a value that does not fit. False: the record had that value. */
-static bool assign(const ph_env *env, ph_keyed *k, ph_keyed_record *x, ph_key value,
-                   ph_bytes *large) {
+static bool assign_value(const ph_env *env, ph_keyed *k, ph_keyed_record *x, ph_key value,
+                         ph_bytes *large) {
   ph_key old = ph__record_value(x);
   bool same = value.n ? ph_same(old.p, old.n, value.p, value.n) : old.n == 0;
-  k->bytes -= size_of(x);
+  size_t before = size_of(x);
   drop_value(env, x);
   set_value(env, x, value, large);
-  k->bytes += size_of(x);
+  size_t growth = size_of(x) - before; /* modulo 2^64 */
+  k->bytes += growth;
+  k->sections[x->section]->bytes += growth;
   return !same;
+}
+
+/* The same for any record. An unchanged segment stays evicted, because no write would follow. */
+static bool assign(const ph_env *env, ph_keyed *k, ph_keyed_record *x, ph_key value,
+                   ph_bytes *large) {
+  ph_bytes *body = NULL;
+  uint8_t stub[PH_SEGMENT_STUB];
+  bool is_segment = x->section == PH_SECTION_SEGMENTS;
+  if (is_segment && large) {
+    body = large;
+    large = NULL;
+    value = ph_segment_stub(body->len, stub);
+  }
+  bool has_changed = assign_value(env, k, x, value, large);
+  if (is_segment && has_changed)
+    ph__segment_set_body(env, k, x, body);
+  else if (body)
+    ph_bytes_unref(env, body);
+  return has_changed;
 }
 
 /* A change with all the memory that it needs. Several may have the same record. */
@@ -155,7 +240,8 @@ static int prepare(const ph_env *env, ph_keyed *k, ph_key changes, ph_buf *steps
     if (!x) continue;
     *s = (step){.record = x, .value = c.value};
     steps->len += sizeof *s;
-    if (c.value.n <= x->room) continue;
+    bool is_body = x->section == PH_SECTION_SEGMENTS && c.value.p && !ph_is_segment_stub(c.value);
+    if (c.value.n <= x->room && !is_body) continue;
     if (!(s->large = ph_bytes_new(env, c.value.p, c.value.n))) return PH_ENOMEM;
   }
   return 0;
@@ -165,7 +251,8 @@ static int prepare(const ph_env *env, ph_keyed *k, ph_key changes, ph_buf *steps
 static void drop_valueless(const ph_env *env, ph_keyed *k, step *steps, size_t count) {
   for (size_t i = 0; i < count; i++) {
     const ph_keyed_record *x = steps[i].record;
-    if (size_of(x) || !ph_index_remove(k->sections[x->section], x->hash, x)) steps[i].record = NULL;
+    if (x->used || !ph_index_remove(&k->sections[x->section]->records, x->hash, x))
+      steps[i].record = NULL;
   }
   for (size_t i = 0; i < count; i++) ph_free(env, steps[i].record);
 }
@@ -184,7 +271,7 @@ int ph__keyed_apply(const ph_env *env, ph_keyed *k, ph_key changes, ph_keyed_tou
       ph_bytes_unref(env, s->large);
     } else if (assign(env, k, s->record, s->value, s->large)) {
       result = 1;
-      if (touched) touched(ctx, s->record->hash);
+      if (touched) touched(ctx, s->record);
     }
   }
   drop_valueless(env, k, steps, count);
@@ -195,12 +282,13 @@ int ph__keyed_apply(const ph_env *env, ph_keyed *k, ph_key changes, ph_keyed_tou
 bool ph__keyed_clear_some(const ph_env *env, ph_keyed *k, ph_index_iter *it, size_t n) {
   for (ph_section s = 0; s < PH_SECTIONS; s++) {
     if (!k->sections[s]) continue;
-    for (ph_keyed_record *x; (x = ph_index_next(k->sections[s], it));) {
+    for (ph_keyed_record *x; (x = ph_index_next(&k->sections[s]->records, it));) {
+      if (s == PH_SECTION_SEGMENTS) ph__segment_set_body(env, k, x, NULL);
       drop_value(env, x);
       ph_free(env, x);
       if (--n == 0) return false;
     }
-    ph_index_deinit(k->sections[s]);
+    ph_index_deinit(&k->sections[s]->records);
     ph_free(env, k->sections[s]);
     k->sections[s] = NULL;
     *it = (ph_index_iter){0};
@@ -214,7 +302,7 @@ void ph__keyed_clear(const ph_env *env, ph_keyed *k) {
 }
 
 const ph_keyed_record *ph__section_next(const ph_keyed *k, ph_section s, ph_index_iter *it) {
-  return k->sections[s] ? ph_index_next(k->sections[s], it) : NULL;
+  return k->sections[s] ? ph_index_next(&k->sections[s]->records, it) : NULL;
 }
 
 /* it->table counts through the tables of all sections. */
@@ -237,21 +325,28 @@ static bool any(const void *item, const void *key) {
 const ph_keyed_record *ph__keyed_by_hash(const ph_keyed *k, uint64_t hash) {
   const ph_keyed_record *x = NULL;
   for (ph_section s = 0; s < PH_SECTIONS && !x; s++)
-    if (k->sections[s]) x = ph_index_find(k->sections[s], hash, any, NULL);
+    if (k->sections[s]) x = ph_index_find(&k->sections[s]->records, hash, any, NULL);
   return x;
 }
 
-static void write_section(const ph_keyed *k, ph_section s, ph_buf *out) {
+ph_key ph__record_content(const ph_keyed_record *x) {
+  const ph_bytes *body = ph__segment_body(x);
+  return body ? ph__bytes_key(body) : ph__record_value(x);
+}
+
+void ph__record_write(const ph_keyed_record *x, ph_buf *out) {
+  ph_key value = ph__record_content(x);
+  ph_w_raw(out, x->key, x->key_len);
+  ph_w_raw(out, value.p, value.n);
+}
+
+void ph__section_write(const ph_keyed *k, ph_section s, ph_buf *out) {
   ph_index_iter it = {0};
-  for (const ph_keyed_record *x; (x = ph__section_next(k, s, &it));) {
-    ph_key value = ph__record_value(x);
-    ph_w_raw(out, x->key, x->key_len);
-    ph_w_raw(out, value.p, value.n);
-  }
+  for (const ph_keyed_record *x; (x = ph__section_next(k, s, &it));) ph__record_write(x, out);
 }
 
 void ph__keyed_write(const ph_keyed *k, ph_buf *out) {
-  for (ph_section s = 0; s < PH_SECTIONS; s++) write_section(k, s, out);
+  for (ph_section s = 0; s < PH_SECTIONS; s++) ph__section_write(k, s, out);
 }
 
 bool ph__is_in_bulk(ph_key key) {
@@ -274,7 +369,7 @@ ph_bulk ph__bulk_of(const ph_keyed *k) {
 void ph__bulk_add(ph_bulk *bulk, uint64_t seed, ph_key changes) {
   ph_reader r = reader_of(changes);
   for (change c; next_change(&r, &c) && c.value.p;) {
-    bulk->bytes += c.key.n + c.value.n;
+    bulk->bytes += ph__change_size(c);
     bulk->digest += ph_hash(c.value.p, c.value.n, ph_hash(c.key.p, c.key.n, seed));
   }
 }
@@ -283,7 +378,7 @@ void ph__bulk_move(ph_keyed *from, ph_keyed *to, size_t bytes) {
   PH_ASSERT(from->seed == to->seed);
   for (ph_section s = PH_SECTION_KEYS; s < PH_SECTIONS; s++) {
     PH_ASSERT(ph__section_count(to, s) == 0);
-    ph_index *empty = to->sections[s];
+    ph_keyed_section *empty = to->sections[s];
     to->sections[s] = from->sections[s];
     from->sections[s] = empty;
   }
@@ -296,7 +391,7 @@ size_t ph__count_without_bulk(const ph_keyed *k) {
 }
 
 void ph__write_without_bulk(const ph_keyed *k, ph_buf *out) {
-  for (ph_section s = 0; s < PH_SECTION_KEYS; s++) write_section(k, s, out);
+  for (ph_section s = 0; s < PH_SECTION_KEYS; s++) ph__section_write(k, s, out);
 }
 
 static ph_bytes *join(const ph_env *env, ph_key state, const ph_keyed *k, bool with_rows) {
@@ -307,8 +402,8 @@ static ph_bytes *join(const ph_env *env, ph_key state, const ph_keyed *k, bool w
   ph_buf_init(&b, env);
   ph_w_raw(&b, state.p, state.n);
   ph_w_map(&b, (uint32_t)count);
-  write_section(k, PH_SECTION_STATE, &b);
-  if (with_rows) write_section(k, PH_SECTION_ROWS, &b);
+  ph__section_write(k, PH_SECTION_STATE, &b);
+  if (with_rows) ph__section_write(k, PH_SECTION_ROWS, &b);
   ph_bytes *joined = b.oom ? NULL : ph_bytes_new(env, ph_buf_at(&b), ph_buf_size(&b));
   ph_buf_deinit(&b);
   return joined;

@@ -2,12 +2,16 @@
  *
  * Changes are a sequence of key and value, in which nil removes the record. So the body of a
  * msgpack map is a valid list of changes. Applying them is atomic, and costs only what they touch.
+ *
+ * The value of a segment (hub/segment.h) is always its stub, so digests do not depend on whether
+ * its body is in memory. Sizes count the body. A change may have the body or the stub.
  */
 #ifndef PH_HUB_KEYED_H
 #define PH_HUB_KEYED_H
 
 #include "base/buf.h"
 #include "base/index.h"
+#include "hub/segment.h"
 
 enum { PH_RECORD_IS_LARGE = 255 }; /* as `used`: the room holds a pointer to the value */
 
@@ -26,17 +30,33 @@ typedef enum ph_section {
   PH_SECTION_MESSAGES, /* entries of the journal, the outbox and receipts */
   PH_SECTION_KEYS,     /* idempotency keys; the bulk begins here */
   PH_SECTION_ROWS,     /* the rows of an actor */
+  PH_SECTION_INDEXES,  /* of the idempotency keys in segments */
+  PH_SECTION_SEGMENTS,
   PH_SECTIONS
 } ph_section;
 
+typedef struct ph_keyed_section {
+  ph_index records;
+  size_t bytes;      /* its share of ph_keyed.bytes */
+  size_t body_bytes; /* of the segments whose bodies are in memory */
+} ph_keyed_section;
+
 typedef struct ph_keyed {
-  ph_index *sections[PH_SECTIONS]; /* NULL: there has never been such a record */
+  ph_keyed_section *sections[PH_SECTIONS]; /* NULL: there has never been such a record */
   uint64_t seed;
   size_t bytes; /* of all keys and values */
 } ph_keyed;
 
-typedef void ph_keyed_touched(void *ctx, uint64_t hash);
+/* The record has no value if it is being removed. */
+typedef void ph_keyed_touched(void *ctx, const ph_keyed_record *x);
 
+typedef struct ph_keyed_change {
+  ph_key key, value; /* value.p NULL: the record is removed */
+} ph_keyed_change;
+
+static inline ph_key ph__bytes_key(const ph_bytes *b) {
+  return (ph_key){b ? b->data : NULL, b ? b->len : 0};
+}
 static inline ph_bytes *ph__record_large(const ph_keyed_record *x) {
   ph_bytes *large = NULL;
   if (x->used == PH_RECORD_IS_LARGE) memcpy(&large, x->key + x->key_len, sizeof(ph_bytes *));
@@ -49,13 +69,19 @@ static inline ph_key ph__record_value(const ph_keyed_record *x) {
 ph_key ph__record_name(ph_key key); /* the bytes of a binary key; empty for any other key */
 
 static inline size_t ph__section_count(const ph_keyed *k, ph_section s) {
-  return k->sections[s] ? ph_index_count(k->sections[s]) : 0;
+  return k->sections[s] ? ph_index_count(&k->sections[s]->records) : 0;
+}
+static inline size_t ph__section_bytes(const ph_keyed *k, ph_section s) {
+  return k->sections[s] ? k->sections[s]->bytes : 0;
 }
 static inline size_t ph__keyed_count(const ph_keyed *k) {
   size_t count = 0;
   for (ph_section s = 0; s < PH_SECTIONS; s++) count += ph__section_count(k, s);
   return count;
 }
+/* Takes the first one off checked changes. False: there is none. */
+bool ph__keyed_take_change(ph_key *changes, ph_keyed_change *out);
+size_t ph__change_size(ph_keyed_change c);         /* as ph_keyed.bytes counts it */
 int ph__keyed_check(ph_key changes) PH_MUST_CHECK; /* PH_EMALFORMED */
 /* Of checked changes. Calls `touched`, if given, for each record that differs afterwards. Returns
  * 1 if any does, else 0. PH_ENOMEM: nothing has changed. */
@@ -68,9 +94,22 @@ const ph_keyed_record *ph__keyed_next(const ph_keyed *k, ph_index_iter *it);
 const ph_keyed_record *ph__section_next(const ph_keyed *k, ph_section s, ph_index_iter *it);
 const ph_keyed_record *ph__keyed_get(const ph_keyed *k, ph_key key);
 const ph_keyed_record *ph__keyed_by_hash(const ph_keyed *k, uint64_t hash);
-void ph__keyed_write(const ph_keyed *k, ph_buf *out); /* all of them, as changes */
+ph_key ph__record_content(const ph_keyed_record *x); /* its value, or its body if in memory */
+/* These write records as changes, with their contents. */
+void ph__record_write(const ph_keyed_record *x, ph_buf *out);
+void ph__section_write(const ph_keyed *k, ph_section s, ph_buf *out);
+void ph__keyed_write(const ph_keyed *k, ph_buf *out);
+size_t ph__count_keys(const ph_keyed *k); /* idempotency keys, with those in segments */
 
-/* The *bulk* is the sections of keys and rows, which leave memory while their child sleeps. */
+ph_bytes *ph__segment_body(const ph_keyed_record *x); /* borrowed; NULL: it is not in memory */
+/* Takes over the body. NULL evicts it. */
+void ph__segment_set_body(const ph_env *env, ph_keyed *k, const ph_keyed_record *x, ph_bytes *body);
+static inline bool ph__has_bodies(const ph_keyed *k) { /* in memory */
+  return k->sections[PH_SECTION_SEGMENTS] && k->sections[PH_SECTION_SEGMENTS]->body_bytes;
+}
+size_t ph__evicted_body_bytes(const ph_keyed *k);
+
+/* The *bulk* is the sections from the keys on, which leave memory while their child sleeps. */
 typedef struct ph_bulk {
   uint64_t bytes;  /* of its keys and values; 0: it has no records */
   uint64_t digest; /* of the same, whatever their order; depends on the seed */

@@ -55,6 +55,7 @@ typedef enum ph_copy_health { /* Has the storage lost an evicted part? See store
                               PH_COPY_INTACT,
                               PH_COPY_TO_DROP,    /* it is dropped when its row is next looked at */
                               PH_COPY_TO_SALVAGE, /* it becomes remains then */
+                              PH_COPY_TO_DEMOTE, /* it becomes an import then, less some segments */
                               PH_COPY_IRREPARABLE /* it is kept with a damaged bulk: as remains, or
                                                      as the only copy */
 } ph_copy_health;
@@ -104,7 +105,7 @@ static inline bool ph__is_import(const ph_copy *c) {
   return c->kind >= PH_COPY_IMPORTED;
 }
 static inline bool ph__is_condemned(const ph_copy *c) {
-  return c->health == PH_COPY_TO_DROP || c->health == PH_COPY_TO_SALVAGE;
+  return c->health != PH_COPY_INTACT && c->health != PH_COPY_IRREPARABLE;
 }
 static inline bool ph__is_irreparable(const ph_copy *c) {
   return c->health == PH_COPY_TO_SALVAGE || c->health == PH_COPY_IRREPARABLE;

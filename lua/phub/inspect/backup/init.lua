@@ -40,8 +40,8 @@ function questions.hubs()
   return all
 end
 
-function questions.open(_, id, hub, piece_bytes)
-  sessions.open(id, hub, piece_bytes)
+function questions.open(_, id, hub, piece_bytes, format)
+  sessions.open(id, hub, piece_bytes, format)
   return true
 end
 

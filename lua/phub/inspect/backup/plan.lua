@@ -14,6 +14,7 @@ local PIECE_BYTES = 1 << 20
 ---@field is_ready boolean
 ---@field is_current? boolean
 ---@field backs_up_unflushed? boolean  see core/hub/backup.h
+---@field is_converted? boolean  it may have sealed keys
 ---@field is_founded boolean
 ---@field is_empty boolean
 ---@field id integer  of this member
@@ -25,6 +26,8 @@ local PIECE_BYTES = 1 << 20
 ---@field nodes string[]  that take part: the members, or one node that has the database
 ---@field has_database boolean
 ---@field is_empty boolean  known only with directories
+---@field is_converted? boolean  likewise: some node's is
+---@field is_upgraded? boolean  no node of the hub runs 0.5.0
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
 ---@field listeners string[]  the nodes of the hub, which take reports
@@ -112,6 +115,8 @@ end
 ---@param status phub.backup.status
 local function add_node(plan, node, status)
   table.insert(plan.listeners, node)
+  plan.is_upgraded = plan.is_upgraded and status.time ~= nil
+  plan.is_converted = plan.is_converted or status.is_converted
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
   if status.has_database and (not plan.has_database or node == core.node_self()) then
     plan.has_database = true
@@ -131,7 +136,7 @@ return function(wanted, is_backup)
   local hub, err = choose_hub(answers, wanted)
   if not hub then return nil, err end
   local plan = { hub = hub, nodes = {}, has_database = false, is_empty = true, members = 0, piece_bytes = PIECE_BYTES,
-    listeners = {}, left_out = {} }
+    listeners = {}, left_out = {}, is_upgraded = true }
   local statuses = {}
   for node, hubs in pairs(answers) do statuses[node] = hubs[hub] end
   for node in pairs(silent) do table.insert(plan.left_out, node .. ": does not answer") end

@@ -76,10 +76,13 @@ end
 postgres.steps = {}
 local steps = postgres.steps
 
---- Returns the numbers of children and of states, and that of the hub.
+--- Returns the numbers of children and of states, that of the hub, and whether there may be sealed keys.
 function steps.begin_backup(session)
   local transaction, err = open(session, "begin isolation level repeatable read read only")
   if not transaction then return nil, err end
+  local converted, failure = transaction:run "select 1 from phub.format where version >= 4"
+  if converted and converted[1] then failure = sessions.require_format_2(session) end
+  if not converted or failure then return nil, failure end
   for _, query in ipairs(QUERIES) do
     for _, size in ipairs(SIZES) do
       local name = "entries_" .. #transaction.fetches
@@ -94,7 +97,7 @@ function steps.begin_backup(session)
     transaction.hub)
   if not rows then return nil, problem end
   return { children = (">i8"):unpack(rows[1][1]), states = (">i8"):unpack(rows[1][2]),
-    cluster = tonumber(transaction.hub) }
+    cluster = tonumber(transaction.hub), is_converted = converted[1] ~= nil }
 end
 
 function steps.begin_restore(session)

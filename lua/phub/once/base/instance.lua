@@ -53,6 +53,7 @@ local values = require "phub.once.base.values"
 ---@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
 ---@field clock? phub.once.clock
 ---@field covered_expiry integer  a key that expires later has to save the clock
+---@field seal_credit integer  the weight of the new keys after which to try sealing
 ---@field ended? phub.once.ended
 ---@field is_cancelled? true|"erased"  see cancels.lua
 ---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state
@@ -187,6 +188,7 @@ function instances.load()
   local self = setmetatable({
     tickets = {}, queues = {}, releases = {}, outbox = { casts = {}, count = 0, bytes = 0, last = 0 },
     phase = "starting", saved_by = "earlier process", ticks = 0, reminders = 0, open_keys = {}, answered_keys = {},
+    seal_credit = 0,
     -- Room for the fields that follow, so that the table is not rehashed.
     pid = nil, hub = nil, id = nil, address = nil, exactly_once = nil, waiters = nil, receipts = nil,
   }, Instance)

@@ -81,7 +81,7 @@ end
 ---@param from phub.once.from
 ---@param outcome phub.once.outcome
 function inbox.resolve(self, from, outcome)
-  local receipt = from.key and select(2, keys.find(self, from.key)) or self.receipts[from.call]
+  local receipt = from.key and select(2, keys.find_unsealed(self, from.key)) or self.receipts[from.call]
   if not receipt or receipt.outcome then return end
   receipt.outcome = outcome
   inbox.keep(self, from, receipt)

@@ -4,6 +4,7 @@
 -- Then the child has to show that it serves too, by handling a timer. A sleeper does so only when its last key has expired.
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
+local segments = require "phub.once.delivery.segments"
 local sweeps = require "phub.once.delivery.sweeps"
 
 local keys = {}
@@ -19,7 +20,8 @@ local keys = {}
 ---@field is_paused? true  the child was awake with its timer overdue, so no sleep has followed this period
 ---@field is_suspended? true  the child was suspended at `now`
 ---@field has_digests? true  an erasure has stored keys under their digests
----@field wall? string  only with digests: see NEEDS_0_6
+---@field has_segments? true  keys have been sealed
+---@field wall? string  only with digests or segments: see NEEDS_0_6
 
 local FAILED_START = "F" -- a record that the hub writes: see ph__once_note_failed_start
 local HOUR = 3600000
@@ -33,8 +35,10 @@ local LATE_WAKE_MS = 5000
 local SLEEP_PER_MARGIN = 64 -- the uptime lags, and each deploy takes a little from it
 
 local DIGEST_PREFIX, DIGEST_BYTES = "\0sha256", 16
--- 0.5.0 would overlook digests, and run their calls again. With this text as its wall time, it cannot start the child.
-local NEEDS_0_6 = "erased keys need phub 0.6.0"
+-- 0.5.0 would overlook digests and segments, and run their calls again. With this text as its wall time, it cannot start
+-- the child.
+local NEEDS_0_6 = "these keys need phub 0.6.0"
+local WEIGHT_BYTES = segments.WEIGHT_BYTES
 
 -- ---- The clock
 
@@ -62,7 +66,7 @@ local function restart_clock(self, since)
   clock.ends = clock.now + clock.period
   clock.is_suspended = nil
   clock.process, clock.at, clock.wall = nil, nil, nil -- by these, 0.5.0 would add time of its own
-  if clock.has_digests then clock.wall = NEEDS_0_6 end
+  if clock.has_digests or clock.has_segments then clock.wall = NEEDS_0_6 end
   self:put(instances.CLOCK, clock)
   demand_uptime(self)
 end
@@ -83,9 +87,11 @@ local function proven_time(self)
   return math.min(math.max(proven, self.clock.now), self.clock.ends)
 end
 
--- The longest period that a key with this lifetime allows.
+-- The longest period that a key with this lifetime allows. A key may outlast its lifetime by two periods.
 local function period_for(self, lifetime)
-  local periods = self.sleep_after and SLEEPER_PERIODS or PERIODS
+  local clock = self.clock
+  local is_busy = clock and clock.has_segments
+  local periods = self.sleep_after and not is_busy and SLEEPER_PERIODS or PERIODS
   if lifetime >= LIFETIME then return LIFETIME // periods end
   return math.max(lifetime // periods, LEAST_PERIOD)
 end
@@ -252,23 +258,56 @@ function keys.expect_digests(self)
   self:put(instances.CLOCK, self.clock)
 end
 
---- Looks a key up. The receipt of an erased key has no `digest`.
+---@param record table
+---@return phub.once.receipt
+local function receipt_of(record)
+  if not record[1] then return record end
+  return { expires = record[1], digest = record[2], outcome = { reply = record[3] } }
+end
+
+--- Looks among the keys that are not sealed, which include all that have no outcome.
 ---@param self phub.once.instance
 ---@param key string
 ---@return "found"|"absent"|"unreadable"  absent: also if it has expired. unreadable: the instance has lost its register
 ---@return phub.once.receipt?  if it was found
-function keys.find(self, key)
+function keys.find_unsealed(self, key)
   local clock = self.clock
   if not clock then return "absent" end
-  local receipt = self.open_keys[key] or core.once_saved_record(self.pid, instances.KEY .. key)
-  if clock.has_digests and receipt == nil then
-    receipt = core.once_saved_record(self.pid, instances.KEY .. keys.digest_of(key))
+  local record = self.open_keys[key] or core.once_saved_record(self.pid, instances.KEY .. key)
+  if clock.has_digests and record == nil then
+    record = core.once_saved_record(self.pid, instances.KEY .. keys.digest_of(key))
   end
-  if not receipt then return receipt == false and "unreadable" or "absent" end
-  if receipt[1] then receipt = { expires = receipt[1], digest = receipt[2], outcome = { reply = receipt[3] } } end
+  if not record then return record == false and "unreadable" or "absent" end
+  local receipt = receipt_of(record)
   if receipt.expires <= proven_time(self) then return "absent" end
   if not receipt.outcome then self.open_keys[key] = receipt end
   return "found", receipt
+end
+
+-- A key that was used again after its expiry has several records, of which the latest counts.
+local function find_sealed(self, key)
+  local now = proven_time(self)
+  local result, records = segments.find(self, key, now)
+  if not records then return result == "read" and "absent" or result end
+  local latest
+  for _, record in ipairs(records) do
+    local receipt = receipt_of(record)
+    if receipt.expires > (latest and latest.expires or now) then latest = receipt end
+  end
+  if latest then return "found", latest end
+  return result == "read" and "absent" or result
+end
+
+--- Looks a key up, and may wait for the storage. The receipt of an erased key has no `digest`.
+---@param self phub.once.instance
+---@param key string
+---@return "found"|"absent"|"unreadable"|"lost"  see segments.find
+---@return phub.once.receipt?  if it was found
+function keys.find(self, key)
+  local result, receipt = keys.find_unsealed(self, key)
+  local clock = self.clock
+  if result == "absent" and clock and clock.has_segments then return find_sealed(self, key) end
+  return result, receipt
 end
 
 --- Keeps the usual receipt, which has a reply, atomically with the next save.
@@ -278,6 +317,7 @@ end
 ---@param digest integer
 ---@param reply string
 function keys.put_reply(self, key, expires, digest, reply)
+  self.seal_credit = self.seal_credit - 1 - #reply // WEIGHT_BYTES
   self:put(instances.KEY .. key, { expires, digest, reply })
 end
 
@@ -294,7 +334,21 @@ function keys.put(self, key, receipt)
     self:put(instances.CLOCK, self.clock)
   end
   if outcome and outcome.reply then return keys.put_reply(self, key, receipt.expires, receipt.digest, outcome.reply) end
+  self.seal_credit = self.seal_credit - 1
   self:put(instances.KEY .. key, receipt)
+end
+
+--- Seals the answered keys and saves that, if there are enough. Only for the server, between two messages.
+---@param self phub.once.instance  with a clock
+function keys.seal(self)
+  local clock = self.clock --[[@as phub.once.clock]]
+  if not segments.seal(self, proven_time(self)) then return end
+  if not clock.has_segments then
+    clock.has_segments = true
+    clock.wall = NEEDS_0_6
+    self:put(instances.CLOCK, clock)
+  end
+  self:flush()
 end
 
 --- The keys that may have no outcome. The caller has to give each one an outcome before the next save.
@@ -346,7 +400,7 @@ function keys.expire(self)
   local sweep = self.sweep or sweeps.new(self)
   local was_scanning = sweep.cursor ~= nil
   sweeps.advance(self, sweep, now)
-  if sweep.left == 0 then return remove_clock(self) end
+  if sweep.left == 0 and sweep.sealed == 0 then return remove_clock(self) end
   if was_scanning and not sweep.cursor then finish_scan(self, sweep, now) end
   if sweep.is_period_over then start_period(self, clock.period) end
   local delay = sweeps.reserve_turn(sweep)

@@ -51,6 +51,8 @@ begin
       end if;
     elsif kinds[i] = 12 then
       outcome := phub.close(h, ns[i], ms[i]);
+    elsif kinds[i] = 19 then
+      outcome := phub.convert_4(ms[i] = 1);
     elsif kinds[i] = 18 then
       perform phub.set_uptime(h, ns[i], a_bytes[i]);
       continue;

@@ -1,26 +1,28 @@
--- The conversion to format 3, which has the tables of format 2. Its records may be ones that 0.3.0
--- would misread, so it begins only when no hub has a session of that release.
+-- The conversions to formats 3 and 4, which have the tables of format 2. Their records may be ones
+-- that 0.3.0 and 0.5.0 would misread, so each begins only when no hub has a session of that release.
 
 -- Release 0.2.0 cannot work beside this one.
 drop function if exists phub.write, phub.read;
 
 -- Refuses a session that has just been inserted, if its node cannot read the format. The insertion
--- has waited for a conversion that was under way.
+-- has waited for a conversion to format 3 that was under way, and the lock waits for a later one.
 create or replace function phub.admit(readable bigint) returns void language plpgsql as $$
 begin
+  perform pg_advisory_xact_lock_shared(1885893987);
   if readable < (select version from phub.format) then
     raise 'the schema phub has format %, which this release of phub cannot read. Upgrade this node',
       (select version from phub.format);
   end if;
 end $$;
 
--- The sessions that keep the schema at format 2.
+-- The sessions that keep the schema at its format.
 create or replace view phub.old_sessions as
   select s.id, encode(name, 'escape') as hub, encode(node, 'escape') as node
   from phub.session s join phub.hub h on h.id = s.hub
-  where s.outcome <> '\x03' and exists (select from phub.batch where session = s.id);
+  where s.outcome < (select case when version < 3 then '\x03'::bytea else '\x04' end from phub.format)
+    and exists (select from phub.batch where session = s.id);
 
--- Raises the format as far as is possible now, and returns it. Rewrites no table.
+-- Raises the format to 3 if that is possible now, and returns it. Rewrites no table.
 create or replace function phub.convert() returns int
 language plpgsql set lock_timeout = '200ms' as $$
 declare
@@ -41,4 +43,47 @@ begin
   return (select version from phub.format);
 exception when lock_not_available or insufficient_privilege then
   return stored;
+end $$;
+
+-- Since when each old session has had this batch. No format needs the table.
+create table if not exists phub.old_batch (
+  session bigint primary key,
+  number bigint not null,
+  since timestamptz not null
+);
+
+-- A node writes a batch each second. Nobody else would close the session of a crashed node if its
+-- whole hub is down.
+create or replace function phub.close_silent_sessions() returns void language plpgsql as $$
+begin
+  insert into phub.old_batch as o
+    select id, phub.last_batch(s), now() from phub.session s
+      where id in (select id from phub.old_sessions)
+    on conflict (session) do update set number = excluded.number, since = excluded.since
+      where o.number <> excluded.number;
+  perform phub.close((select hub from phub.session where id = session), session, number)
+    from phub.old_batch where since < now() - interval '1 min';
+exception when insufficient_privilege then
+end $$;
+
+-- PH_DB_CONVERT. Without `insists` it waits for no lock.
+create or replace function phub.convert_4(insists boolean) returns int language plpgsql as $$
+begin
+  if (select version from phub.format) >= 4 then return 1; end if;
+  if insists then perform pg_advisory_xact_lock(1885893987); end if;
+  if not pg_try_advisory_xact_lock(1885893987) then return 0; end if;
+  perform phub.close_silent_sessions();
+  if exists (select from phub.old_sessions) then
+    if not insists then return 0; end if;
+    raise 'nodes of phub 0.5.0 use this database, and cannot read sealed idempotency keys. '
+      'Upgrade those in the view phub.old_sessions';
+  end if;
+  if exists (select from pg_publication) then -- A publication refuses the update otherwise.
+    alter table phub.format replica identity full;
+  end if;
+  update phub.format set version = 4;
+  return 1;
+exception when lock_not_available or insufficient_privilege then
+  if insists then raise; end if;
+  return 0;
 end $$;

@@ -11,6 +11,7 @@ set plan_cache_mode = force_generic_plan set lock_timeout = '2s' as $$
 declare
   never constant bigint := 9223372036854775807;
   page constant bigint := 4 << 20; -- bytes of loads. A record counts as 800 more than its size.
+  segment_prefix constant bytea := '\xc41173';
   loaded bigint := 0;
   page_end bigint;
   saved bytea;
@@ -56,7 +57,8 @@ begin
       -- The position of a record is 1 + the first seven bytes of its digest.
       low := substr(int8send(greatest(ns[i] - 1, 0)), 2);
       if ms[i] = 1 then
-        open records no scroll for select key, value from phub.record
+        open records no scroll for select key, case when substr(key, 1, 3) = segment_prefix
+            then '\xce' || int4send(octet_length(value)) else value end from phub.record
           where hub = h and id = ids[i] and digest >= low order by digest;
       else
         open records no scroll for select key, value from phub.record
@@ -99,6 +101,9 @@ begin
         where hub = h and id = ids[i] and owner <> -1;
     elsif kinds[i] = 28 and has_table_privilege('phub.uptime', 'select') then -- UPTIME
       return query select op, 2::bigint, x, y, z, value, b from phub.uptime where hub = h;
+    elsif kinds[i] = 29 then -- SEGMENT
+      return query select op, 2::bigint, x, y, z, value, b from phub.record where hub = h
+        and id = ids[i] and digest = sha256(segment_prefix || int8send(ns[i]) || int8send(ms[i]));
     end if;
   end loop;
 end $$;

@@ -1,0 +1,353 @@
+/* Segments in the register: see hub/segment.h and store/segments.h. */
+#include "hub/once.h"
+#include "hub/verify.h"
+#include "scenario.h"
+
+enum {
+  SLEEP_AFTER_MS = 1000,
+  SETTLE_MS = 10000,
+  SEGMENTS = 400,
+  BODY = 10000,
+  MOST = 2 * SEGMENTS
+};
+enum { FIRST = 1, LAST = SEGMENTS };
+
+static bool exists[MOST + 1]; /* by number */
+static size_t received[SC_NODES], most_in_memory[SC_NODES];
+static int count; /* of the counter */
+
+static ph_hub *hub(const sc *s, int node) {
+  return s->w->n[node].hub;
+}
+
+static ph_copy *copy_at(const sc *s, int node) {
+  const ph_reg *reg = ph__register_find(hub(s, node), (ph_key){s->name, strlen(s->name)});
+  return reg ? reg->copies : NULL;
+}
+
+static bool watch_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+  (void)ctx, (void)peer, (void)p;
+  size_t node = (size_t)(n - n->s->n), bytes = n->keys.bytes;
+  received[node] += len;
+  if (bytes > most_in_memory[node]) most_in_memory[node] = bytes;
+  return false;
+}
+
+static ph_key body_of(int number) {
+  static uint8_t bytes[BODY] = {0xc5, (BODY - 3) >> 8, (BODY - 3) & 255};
+  memcpy(bytes + 3, &number, sizeof number);
+  return (ph_key){bytes, sizeof bytes};
+}
+
+static ph_key key_of(int number) {
+  static uint8_t bytes[PH_SEGMENT_KEY];
+  return ph_segment_key(ph_segment_name_for((uint64_t)number, body_of(number)), bytes);
+}
+
+static void increment(sc *s, int node) {
+  sc_count_to(s, node, count, count + 1);
+  count++;
+}
+
+/* Adds or removes these segments through the child, which runs on that node. */
+static void change(sc *s, int node, int first, int last, bool adds) {
+  increment(s, node); /* which wakes it */
+  ph_proc *proc = hs_row(s->w, node, s->id)->child->proc;
+  for (int i = first; i <= last; i++) {
+    assert_int_equal(ph_hub_record(proc, key_of(i), adds ? body_of(i) : (ph_key){0}), 0);
+    exists[i] = adds;
+  }
+  increment(s, node);
+}
+
+static void settle(sc *s) {
+  memset(received, 0, sizeof received);
+  memset(most_in_memory, 0, sizeof most_in_memory);
+  hs_ms(s->w, SETTLE_MS);
+}
+
+static sc *begin(int nodes, const char *strategy, bool sleeps) {
+  sc *s = sc_new(nodes, strategy, SC_ALWAYS);
+  memset(exists, 0, sizeof exists);
+  count = 0;
+  sc_found(s);
+  hs_stop_all(s->w, 0, SC_FOUNDING_CHILD, 1);
+  s->w->sleep_after = sleeps ? SLEEP_AFTER_MS : 0;
+  s->w->hooks.frame = watch_frame;
+  sc_start(s, 0);
+  change(s, 0, FIRST, LAST, true);
+  settle(s);
+  return s;
+}
+
+static size_t on_disk(const sc *s, int node) {
+  return hs_disk_count(&s->w->n[node].disk, PH_RECORD_SEGMENT);
+}
+
+/* Exactly the expected bodies are on the node's disk, and none is in its memory. */
+static void check_copy_but(sc *s, int node, int lost) {
+  ph_copy *c = copy_at(s, node);
+  size_t expected = 0;
+  assert_non_null(c);
+  assert_null(c->next);
+  assert_false(ph__has_bodies(&c->records));
+  assert_int_equal(ph__copy_load(hub(s, node), c), 0);
+  for (int i = FIRST; i <= MOST; i++) {
+    ph_bytes *body = NULL;
+    assert_int_equal(ph__segment_read(hub(s, node), c, key_of(i), &body),
+                     exists[i] ? 0 : PH_ENOTFOUND);
+    ph_key wanted = i == lost ? PH_LOST_SEGMENT : body_of(i);
+    assert_true(!body || ph_key_is(&wanted, body->data, body->len));
+    ph_bytes_unref(hub(s, node)->env, body);
+    expected += exists[i];
+  }
+  assert_int_equal(on_disk(s, node), expected);
+}
+
+static void check_copy(sc *s, int node) {
+  check_copy_but(s, node, 0);
+}
+
+static bool has_stopped(hs *w, void *node) {
+  return w->n[*(int *)node].stopped;
+}
+
+static void leave(sc *s, int node) {
+  hs_leave(s->w, node);
+  assert_true(hs_until(s->w, has_stopped, &node, SC_PATIENCE_MS));
+  hs_crash(s->w, node);
+  settle(s);
+}
+
+static void verify(sc *s, int node) {
+  ph_hub_verify(hub(s, node));
+  settle(s);
+  assert_false(ph_hub_verify_status(hub(s, node)).is_running);
+}
+
+/* ---- Storing */
+
+static void bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all(void **state) {
+  (void)state;
+  for (int sleeps = 0; sleeps < 2; sleeps++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
+    change(s, 0, FIRST, 10, false);
+    settle(s);
+    for (int node = 0; node < 2; node++) check_copy(s, node);
+    sc_crash(s, "012");
+    sc_restart(s, "012");
+    settle(s);
+    increment(s, 0);
+    for (int node = 0; node < 2; node++) check_copy(s, node);
+    assert_int_equal(s->errors, 0);
+    sc_free(s);
+  }
+}
+
+static void a_segment_converts_the_storage_of_every_node(void **state) {
+  (void)state;
+  sc *s = begin(3, SC_TWO_OF_THREE, false);
+  for (int node = 0; node < 3; node++) {
+    assert_true(ph_hub_refuses_before(hub(s, node), PH_RELEASE_0_6));
+    assert_int_equal(s->w->n[node].disk.store.format, PH_SEGMENTS_FORMAT);
+  }
+  sc_free(s);
+}
+
+static void bodies_stay_in_memory_while_the_disk_fails(void **state) {
+  (void)state;
+  sc *s = begin(3, SC_TWO_OF_THREE, false);
+  s->w->n[0].disk.fails = PH_EDISKFULL;
+  change(s, 0, LAST + 1, LAST + 3, true);
+  settle(s);
+  assert_true(ph__has_bodies(&copy_at(s, 0)->records));
+  s->w->n[0].disk.fails = 0;
+  settle(s);
+  check_copy(s, 0);
+  sc_free(s);
+}
+
+static void a_rewrite_keeps_the_segments_and_drops_removed_ones(void **state) {
+  (void)state;
+  for (int sleeps = 0; sleeps < 2; sleeps++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
+    ph__unstored_all(hub(s, 1));
+    settle(s);
+    check_copy(s, 1);
+    s->w->n[0].disk.fails = PH_ESTORAGE;
+    change(s, 0, FIRST, 3, false);
+    change(s, 0, LAST + 1, LAST + 3, true);
+    ph__unstored_all(hub(s, 0));
+    s->w->n[0].disk.fails = 0;
+    settle(s);
+    check_copy(s, 0);
+    sc_free(s);
+  }
+}
+
+static void a_stop_deletes_the_segments(void **state) {
+  (void)state;
+  for (int sleeps = 0; sleeps < 2; sleeps++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
+    hs_stop_all(s->w, 0, s->id, 1);
+    settle(s);
+    for (int node = 0; node < 3; node++) assert_int_equal(on_disk(s, node), 0);
+    sc_free(s);
+  }
+}
+
+/* ---- Copying */
+
+static void a_new_replica_gets_the_segments_without_holding_them_all(void **state) {
+  (void)state;
+  for (int i = 0; i < 4; i++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, i & 1);
+    int survivor = i & 2 ? 0 : 1;
+    change(s, 0, LAST + 1, MOST, true);
+    settle(s);
+    sc_crash(s, survivor ? "0" : "1");
+    settle(s);
+    check_copy(s, survivor);
+    check_copy(s, 2);
+    for (int node = 0; node < 3; node++) assert_in_range(most_in_memory[node], 0, MOST * BODY / 2);
+    increment(s, 2);
+    sc_free(s);
+  }
+}
+
+static bool has_some_on_disk(hs *w, void *s) {
+  (void)w;
+  return on_disk(s, 2) > 0;
+}
+
+static void an_interrupted_copy_leaves_no_segment_behind(void **state) {
+  (void)state;
+  for (int i = 0; i < 2; i++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, false);
+    sc_crash(s, "1");
+    assert_true(hs_until(s->w, has_some_on_disk, s, SC_PATIENCE_MS));
+    assert_in_range(on_disk(s, 2), 1, SEGMENTS - 1);
+    sc_crash(s, i ? "0" : "2");
+    sc_restart(s, i ? "0" : "2");
+    settle(s);
+    check_copy(s, 2);
+    sc_free(s);
+  }
+}
+
+static void a_returning_node_is_sent_only_the_segments_that_it_lacks(void **state) {
+  (void)state;
+  for (int sleeps = 0; sleeps < 2; sleeps++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
+    leave(s, 0);
+    change(s, 1, FIRST, 20, false);
+    change(s, 1, LAST + 1, LAST + 20, true);
+    settle(s);
+    sc_restart(s, "0");
+    settle(s);
+    check_copy(s, 0);
+    assert_in_range(received[0], 20 * BODY, 60 * BODY);
+    sc_free(s);
+  }
+}
+
+static void a_delta_with_the_stub_of_an_unknown_segment_is_refused(void **state) {
+  (void)state;
+  sc *s = begin(3, SC_TWO_OF_THREE, false);
+  change(s, 0, FIRST, FIRST, false);
+  leave(s, 0);
+  change(s, 1, FIRST, FIRST, true); /* with a lower number than the cache has */
+  sc_restart(s, "0");
+  settle(s);
+  settle(s);
+  check_copy(s, 0);
+  sc_free(s);
+}
+
+/* ---- Damage */
+
+static void verification_replaces_a_copy_that_lacks_a_segment(void **state) {
+  (void)state;
+  for (int i = 0; i < 8; i++) {
+    sc *s = begin(3, i & 4 ? SC_NO_QUORUM : SC_TWO_OF_THREE, i & 1);
+    int node = i >> 1 & 1;
+    hs_disk_lose_segment(&s->w->n[node].disk, body_of(7));
+    verify(s, node);
+    settle(s);
+    assert_false(ph_hub_verify_status(hub(s, node)).is_damaged);
+    increment(s, 0);
+    check_copy(s, 0);
+    check_copy(s, 1);
+    assert_int_equal(s->replicas_lost, 0);
+    sc_free(s);
+  }
+}
+
+static void a_move_does_not_spread_a_damaged_segment(void **state) {
+  (void)state;
+  for (int sleeps = 0; sleeps < 2; sleeps++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, sleeps);
+    hs_disk_lose_segment(&s->w->n[0].disk, body_of(7));
+    leave(s, 0);
+    increment(s, 1);
+    settle(s);
+    check_copy(s, 1);
+    check_copy(s, 2);
+    assert_int_equal(s->replicas_lost, 0);
+    sc_free(s);
+  }
+}
+
+static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state(void **state) {
+  (void)state;
+  for (int i = 0; i < 4; i++) {
+    sc *s = begin(3, SC_TWO_OF_THREE, i & 1);
+    for (int node = 0; node < 2; node++) hs_disk_lose_segment(&s->w->n[node].disk, body_of(7));
+    if (i & 2) {
+      sc_crash(s, "1");
+      sc_await_view(s, "02");
+      sc_forget(s, 0, "1");
+    } else {
+      verify(s, 0);
+    }
+    settle(s);
+    settle(s);
+    assert_true(s->replicas_lost > 0);
+    increment(s, 0);
+    settle(s);
+    check_copy_but(s, 0, 7);
+    check_copy_but(s, i & 2 ? 2 : 1, 7);
+    sc_free(s);
+  }
+}
+
+static void a_single_node_marks_a_damaged_segment_as_lost(void **state) {
+  (void)state;
+  sc *s = begin(1, SC_ANY_SIDE, false);
+  hs_disk_lose_segment(&s->w->n[0].disk, body_of(7));
+  verify(s, 0);
+  assert_int_equal(s->replicas_lost, 1);
+  assert_false(ph_hub_verify_status(hub(s, 0)).is_damaged);
+  increment(s, 0);
+  check_copy_but(s, 0, 7);
+  sc_free(s);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all),
+      cmocka_unit_test(a_segment_converts_the_storage_of_every_node),
+      cmocka_unit_test(bodies_stay_in_memory_while_the_disk_fails),
+      cmocka_unit_test(a_rewrite_keeps_the_segments_and_drops_removed_ones),
+      cmocka_unit_test(a_stop_deletes_the_segments),
+      cmocka_unit_test(a_new_replica_gets_the_segments_without_holding_them_all),
+      cmocka_unit_test(an_interrupted_copy_leaves_no_segment_behind),
+      cmocka_unit_test(a_returning_node_is_sent_only_the_segments_that_it_lacks),
+      cmocka_unit_test(a_delta_with_the_stub_of_an_unknown_segment_is_refused),
+      cmocka_unit_test(verification_replaces_a_copy_that_lacks_a_segment),
+      cmocka_unit_test(a_move_does_not_spread_a_damaged_segment),
+      cmocka_unit_test(a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state),
+      cmocka_unit_test(a_single_node_marks_a_damaged_segment_as_lost),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}

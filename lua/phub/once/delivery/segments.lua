@@ -1,0 +1,71 @@
+-- Sealed idempotency keys, which stay in the storage: doc/dev/keys.md. lua/src/hubs/segments.c does the work.
+local core = require "phub.core"
+
+local segments = {}
+
+--- The number of short keys that make a segment. Tests lower it.
+segments.least_keys = 64
+
+--- The bytes of a reply that count as one more key: LPH_WEIGHT_BYTES.
+segments.WEIGHT_BYTES = 256
+
+local RETRY_MS = 500
+
+--- Seals the answered keys, if there are enough. Sets `seal_credit`.
+---@param self phub.once.instance  whose keys and segments are saved
+---@param now integer  by the child's clock
+---@return boolean?  true if the caller has to save
+function segments.seal(self, now)
+  local credit, has_changed = core.once_seal_keys(self.pid, now, segments.least_keys)
+  self.seal_credit = credit
+  return has_changed
+end
+
+--- Looks a key up, and waits for the storage if a segment may have it.
+---@param self phub.once.instance
+---@param key string
+---@param now integer  by the child's clock
+---@return "read"|"unreadable"|"lost"  lost: the key may be in a segment that no copy has any more
+---@return table[]?  if all was read: the key's records, which may have expired
+function segments.find(self, key, now)
+  local names = core.once_find_segments(self.pid, key, now)
+  if not names then return names == false and "unreadable" or "read" end
+  local records, is_lost = {}, false
+  for _, name in ipairs(names) do
+    local body = core.once_read_segment(self.pid, name)
+    if not body then return "unreadable" end
+    local packed = core.once_search_segment(body, key)
+    if packed then table.insert(records, core.once_unpack(packed)) end
+    if packed == false then is_lost = true end
+  end
+  return is_lost and "lost" or "read", records
+end
+
+---@param self phub.once.instance
+---@param names string[]
+---@return string[]?  nil: the instance has ended
+local function read_patiently(self, names)
+  local bodies = {}
+  while #bodies < #names do
+    local body = core.once_read_segment(self.pid, names[#bodies + 1])
+    if not body and not self:is_alive() then return nil end
+    if body then table.insert(bodies, body) else core.sleep(RETRY_MS) end
+  end
+  return bodies
+end
+
+--- Removes all replies from the segments, over several commits.
+---@param self phub.once.instance
+---@return boolean  false: the instance has ended
+function segments.erase(self)
+  while true do
+    local names = core.once_unerased_segments(self.pid)
+    if not names then return names == nil end
+    local bodies = read_patiently(self, names)
+    if not bodies then return false end
+    core.once_erase_segments(self.pid, names, bodies)
+    if not self:checkpoint() then return false end
+  end
+end
+
+return segments

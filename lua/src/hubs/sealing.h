@@ -1,0 +1,46 @@
+/* Works out the changes of records by which idempotency keys are sealed, expire and are erased
+ * (doc/dev/keys.md). The functions read a child's records as last saved, so the caller has to save
+ * the changes before it asks for further ones.
+ *
+ * Errors: PH_ENOMEM, PH_ECRYPTO, and PH_EDAMAGED for a record that is malformed. */
+#ifndef LPH_SEALING_H
+#define LPH_SEALING_H
+
+#include "hub/once.h"
+#include "hubs/key_record.h"
+
+/* 1: *out is the next index. 0: there is no other. */
+int lph_next_index(const ph_child *c, ph_index_iter *it, lph_key_index *out) PH_MUST_CHECK;
+
+/* A key weighs 1, and 1 more for each LPH_WEIGHT_BYTES of its record. */
+enum { LPH_WEIGHT_BYTES = 256 };
+
+typedef struct lph_seal {
+  const ph_env *env;
+  uint64_t now;       /* by the child's clock */
+  size_t least;       /* weight of the answered keys, below which nothing is sealed */
+  size_t index_bytes; /* beyond which indexes are not merged */
+  size_t weight;      /* result: of the answered keys that were looked at */
+} lph_seal;
+
+/* Replaces answered keys by segments, and removes expired ones. Of very many, it takes only some.
+ */
+int lph_keys_seal(const ph_child *c, lph_seal *seal, ph_buf *changes) PH_MUST_CHECK;
+
+/* Removes up to `most` segments of one index whose keys have expired. */
+typedef struct lph_removed {
+  size_t segments, keys;
+} lph_removed;
+int lph_segments_expire(const ph_child *c, uint64_t now, size_t most, lph_removed *out,
+                        ph_buf *changes) PH_MUST_CHECK;
+
+typedef struct lph_segment_body {
+  ph_segment_name name;
+  ph_key body;
+} lph_segment_body;
+
+/* Writes these segments of one index again, with only the digest and the expiry of each key. */
+int lph_segments_erase_replies(const ph_child *c, const lph_segment_body *bodies, size_t count,
+                               ph_buf *changes) PH_MUST_CHECK;
+
+#endif

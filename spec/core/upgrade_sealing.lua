@@ -1,0 +1,151 @@
+-- A rolling upgrade from the previous release under keyed calls, after which the storage is converted for sealed keys.
+-- Every key keeps its first reply, and the previous release refuses what it would misread. `make mixed` runs this.
+--
+--   eval "$(make env)"; lua5.4 spec/core/upgrade_sealing.lua OTHER_TREE
+local cluster = require "spec.support.cluster"
+local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
+local os_process = require "spec.support.os_process"
+local servers = require "spec.support.servers"
+
+local tree = assert(arg[1], "which other tree?")
+local OLD = {
+  LUA_PATH = (("@/lua/?.lua;@/lua/?/init.lua;./?.lua;;"):gsub("@", tree)), LUA_CPATH = tree .. "/build/release/?.so;;",
+}
+local NEW = {}
+local WAIT_MS, BOOTHS, STEP_KEYS = 60000, 6, 100
+
+local START = [[
+  tickets = require "spec.support.tickets"
+  local ok, err = pcall(tickets.start, ...)
+  return ok and "ok" or tostring(err) ]]
+
+local LOAD = [[
+  replies, running = {}, ...
+  for booth = 1, running do
+    replies[booth] = {}
+    phub.process.spawn(function()
+      repeat
+        local number = #replies[booth] + 1
+        local reply = tickets.sell("b" .. booth, "k" .. number)
+        if reply:find "^<" then replies[booth][number] = reply end
+        assert(not replies[booth][number] or reply == ("<k%d is ticket %d>"):format(number, number), reply)
+        phub.process.sleep(2)
+      until stops and replies[booth][number]
+      phub.process.undisturbed(function() running = running - 1 end)
+    end)
+  end ]]
+
+local COUNTS = [[
+  local counts = {}
+  for booth, list in ipairs(replies) do counts[booth] = #list end
+  return counts ]]
+
+local CHECK = [[
+  for booth, count in ipairs(...) do
+    for number, reply in ipairs(tickets.sell_range("b" .. booth, 1, count)) do
+      assert(reply == ("<k%d is ticket %d>"):format(number, number), reply)
+    end
+    assert(tickets.count("b" .. booth) == count)
+  end ]]
+
+local server, c = servers.postgres(), cluster.start(0, { hub = false })
+
+local function boot(storage, env)
+  local node = c:add { env = env }
+  node.storage = storage
+  local result = node:eval_within(WAIT_MS, START, { cluster_size = 3, storage = storage, runs_children = storage ~= nil })
+  if result == "ok" then return node end
+  node:kill()
+  return nil, result
+end
+
+local function command(env, node, ...)
+  env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = node.address, LUA_PATH = env.LUA_PATH, LUA_CPATH = env.LUA_CPATH }
+  local process = os_process.script("lua/bin/phub", { args = { ... }, env = env })
+  return process:wait(WAIT_MS).code, process.errors
+end
+
+local function format_of_file(path) return (">I4"):unpack(folders.read(path), #"phub backup\n" + 1) end
+
+---@param place fun(): string  a storage for a further node
+---@param format_of fun(storage: string): integer
+local function upgrade(place, format_of, has_directories)
+  local nodes, backup = {}, folders.new() .. "/backup"
+  for i = 1, 3 do nodes[i] = assert(boot(place(), OLD)) end
+  local client = c:add {}
+  assert(client:eval_within(WAIT_MS, START,
+    { cluster_size = 3, runs_children = false, storage = not has_directories and place() or nil }) == "ok")
+  local function await_progress()
+    local goal = math.max(table.unpack(client:eval(COUNTS))) + STEP_KEYS
+    eventually(function() return math.min(table.unpack(client:eval(COUNTS))) >= goal end, WAIT_MS)
+  end
+  local function restart(i, how)
+    nodes[i][how](nodes[i], WAIT_MS)
+    nodes[i] = assert(boot(nodes[i].storage))
+    await_progress()
+  end
+  client:eval(LOAD, BOOTHS)
+  restart(1, "stop")
+  restart(2, "kill")
+  for _, node in ipairs(nodes) do assert(format_of(node.storage) == 3) end
+  for _, env in ipairs { OLD, NEW } do
+    assert(command(env, nodes[1], "backup", backup) == 0 and format_of_file(backup) == 1)
+  end
+
+  if has_directories then assert(os_process.sh(("prlimit --pid %d --fsize=1"):format(nodes[1].process.pid)).code == 0) end
+  restart(3, "stop")
+  eventually(function() return format_of(nodes[2].storage) == 4 end, WAIT_MS)
+  assert(not has_directories or format_of(nodes[1].storage) == 3)
+  for i = 1, 3 do restart(i, "kill") end
+  for _, node in ipairs(nodes) do assert(format_of(node.storage) == 4) end
+  client:eval "stops = true"
+  eventually(function() return client:eval "return running" == 0 end, WAIT_MS)
+  local counts = client:eval(COUNTS)
+  client:eval_within(WAIT_MS, CHECK, counts)
+
+  local code, errors = command(OLD, nodes[1], "backup", backup)
+  assert(code ~= 0 and errors:find "use the phub command of 0.6.0", errors)
+  assert(command(NEW, nodes[1], "backup", backup) == 0 and format_of_file(backup) == 2)
+  for _, node in ipairs(c:live()) do node:kill() end
+  local started, problem = boot(nodes[1].storage, OLD)
+  assert(not started and problem:find "[fv]%a+ 4, and this release reads", problem)
+  return backup, counts
+end
+
+local function restore(backup, counts, place)
+  local nodes = { assert(boot(place())), assert(boot(place())), assert(boot(place(), OLD)) }
+  local code, errors = command(NEW, nodes[1], "restore", backup)
+  assert(code ~= 0 and errors:find "sealed idempotency keys", errors)
+  code, errors = command(OLD, nodes[1], "restore", backup)
+  assert(code ~= 0 and errors:find "the backup has format 2", errors)
+  nodes[3]:stop(WAIT_MS)
+  assert(boot(nodes[3].storage))
+  code, errors = command(NEW, nodes[1], "restore", backup)
+  assert(code == 0, errors)
+  nodes[2]:eval_within(WAIT_MS, CHECK, counts)
+  for _, node in ipairs(c:live()) do node:kill() end
+end
+
+local function format_of_directory(path)
+  local _, output = os_process.sh(("sqlite3 -readonly '%s/hub.db' 'PRAGMA user_version'"):format(path))
+  return tonumber(output)
+end
+
+local function format_of_database() return tonumber(server:sql "select version from phub.format") end
+
+-- Each backup is restored into the other kind of storage.
+local ok, err = xpcall(function()
+  local backup, counts = upgrade(folders.new, format_of_directory, true)
+  local url = server:create "restored"
+  restore(backup, counts, function() return url end)
+  backup, counts = upgrade(function() return server.url end, format_of_database)
+  restore(backup, counts, folders.new)
+end, debug.traceback)
+for _, node in ipairs(c:live()) do node:kill() end
+for _, node in ipairs(ok and {} or c) do io.stderr:write(node.name, ":\n", node.process.errors:sub(1, 2000), "\n") end
+server:stop()
+os_process.finish()
+folders.remove()
+assert(ok, err)
+print("ok", "keys keep their replies through an upgrade and the conversion, and the previous release refuses them")

@@ -1,0 +1,235 @@
+-- Sealed idempotency keys (doc/dev/keys.md), on simulated nodes.
+local folders = require "spec.support.folders"
+local operated = require "spec.support.operated"
+local phub = require "phub"
+local testing = require "phub.testing"
+local tickets = require "spec.support.tickets"
+
+local SEED = require "spec.support.seed"
+local LIFETIME, KEYS = 600000, 1000
+
+local function total(cluster, metric)
+  local sum = 0
+  for _, node in ipairs(cluster) do sum = sum + node:run(phub.metrics)[metric] end
+  return sum
+end
+
+local function has_loss(cluster) return operated.problems(cluster[1]).lost_states ~= nil end
+
+local function holder_of(cluster)
+  cluster[1]:run(tickets.count, "a")
+  local name = cluster[1]:run(function() return phub.get_pid("actors", "booth:a").node end)
+  for _, node in ipairs(cluster) do
+    if node.name == name then return node end
+  end
+end
+
+local function sell(node, first, last, options) return node:run(tickets.sell_range, "a", first, last, options) end
+
+-- Asserts that each key returns its first reply, and that none has run again.
+local function check(node, replies, options)
+  local sold = node:run(tickets.count, "a")
+  assert.same(replies, sell(node, 1, #replies, options))
+  assert.equal(sold, node:run(tickets.count, "a"))
+end
+
+local function start(storage, options)
+  options = options or {}
+  local folder, nodes = folders.new(), options.nodes or 3
+  local cluster = testing.cluster { nodes = nodes, seed = options.seed, timeout = 600000, setup = function()
+    if options.least_keys then require "phub.once.delivery.segments".least_keys = options.least_keys end
+    local place = storage == "PostgreSQL" and "postgresql:///keys" or folder .. "/" .. phub.node.self()
+    tickets.start({ cluster_size = nodes, storage = place }, { sleep_after = options.sleep_after })
+  end }
+  return cluster, folder
+end
+
+after_each(folders.remove)
+
+for _, storage in ipairs { "directories", "PostgreSQL" } do
+  local copies = storage == "PostgreSQL" and 1 or 2
+
+  describe("with " .. storage .. ", sealed keys", function()
+    it("take a few bytes of memory each, however large their replies are", function()
+      local cluster <close> = start(storage)
+      local function memory_after(first, last)
+        sell(cluster[1], first, last, { padding = 100 })
+        cluster:sleep(2000)
+        return total(cluster, "key_memory_bytes")
+      end
+      local before = memory_after(1, 2000)
+      local growth = memory_after(2001, 6000) - before
+      assert.equal(6000 * copies, total(cluster, "keys"))
+      assert.is_true(growth / (4000 * copies) < 15, growth)
+    end)
+
+    for _, sleep_after in ipairs { 1000, 1000000000 } do
+      it("return their replies after crashes and moves, with sleep_after = " .. sleep_after, function()
+        local cluster <close> = start(storage, { sleep_after = sleep_after })
+        local replies = sell(cluster[1], 1, KEYS)
+        for _, how in ipairs { "kill", "stop", "kill" } do
+          local node = holder_of(cluster)
+          cluster:sleep(3000)
+          node[how](node)
+          cluster:sleep(20000)
+          check(node == cluster[1] and cluster[2] or cluster[1], replies)
+          node:start()
+          cluster:settle()
+          check(node, replies)
+        end
+        for _, node in ipairs(cluster) do node:kill() end
+        for _, node in ipairs(cluster) do node:start() end
+        cluster:sleep(20000)
+        check(cluster[3], replies)
+      end)
+
+      it("last for their lifetimes and then leave, with sleep_after = " .. sleep_after, function()
+        local cluster <close> = start(storage, { sleep_after = sleep_after })
+        local long, short = { lifetime = 10 * LIFETIME }, { lifetime = LIFETIME }
+        local replies = {}
+        for first = 1, KEYS, 20 do
+          table.move(sell(cluster[1], first, first + 9, long), first, first + 9, first, replies)
+          table.move(sell(cluster[1], first + 10, first + 19, short), first + 10, first + 19, first + 10, replies)
+        end
+        cluster:sleep(LIFETIME - 60000)
+        check(cluster[1], replies)
+        cluster:sleep(2 * LIFETIME)
+        cluster[1]:run(tickets.sell, "a", "k1")
+        cluster:sleep(500)
+        assert.equal(KEYS // 2 * copies, total(cluster, "keys"))
+        local again = sell(cluster[1], 1, KEYS, short)
+        for i = 1, KEYS do assert.equal((i - 1) % 20 < 10, again[i] == replies[i], i) end
+        check(cluster[1], again)
+        cluster:sleep(12 * LIFETIME)
+        cluster[1]:run(tickets.count, "a")
+        cluster:sleep(500)
+        assert.equal(0, total(cluster, "keys"))
+        assert.equal(0, total(cluster, "key_memory_bytes"))
+      end)
+    end
+
+    it("keep refusals, and refuse another message", function()
+      local cluster <close> = start(storage, { least_keys = 1 })
+      sell(cluster[1], 1, 10)
+      assert.equal("sold_out", cluster[1]:run(tickets.sell, "a", "late", { method = "refuse" }))
+      sell(cluster[1], 11, 20)
+      assert.equal("sold_out", cluster[1]:run(tickets.sell, "a", "late", { method = "refuse" }))
+      assert.equal("key_reused", cluster[1]:run(tickets.sell, "a", "late"))
+      assert.equal("key_reused", cluster[1]:run(tickets.sell, "a", "k3", { padding = 1 }))
+    end)
+
+    it("lose their replies in an erasure, and still do not run again", function()
+      local cluster <close>, folder = start(storage, { least_keys = 4 })
+      sell(cluster[1], 1, 300)
+      for round = 1, 2 do
+        assert.is_true(cluster[1]:run(tickets.sell, "a", "erase " .. round, { method = "erase" }))
+        for i, reply in ipairs(sell(cluster[1], 1, 300 * round)) do assert.equal("erased", reply, i) end
+        cluster:sleep(5000)
+        assert.is_false(storage == "PostgreSQL" and cluster.world:database_contains "is ticket")
+        for _, node in ipairs(cluster) do node:stop() end
+        for _, node in ipairs(storage == "directories" and cluster or {}) do
+          assert.is_nil(folders.read(("%s/%s/hub.db"):format(folder, node.name)):find "is ticket")
+        end
+        for _, node in ipairs(cluster) do node:start() end
+        assert.matches("is ticket", sell(cluster[1], 300 * round + 1, 300 * round + 300)[300 * round + 1])
+      end
+    end)
+
+    it("agree with a model under random calls, lifetimes and faults", function()
+      for seed = SEED, SEED + 2 do
+        math.randomseed(seed)
+        local cluster <close> = start(storage, { seed = seed, least_keys = math.random(4), sleep_after = 5000 })
+        local known = {}
+        for _ = 1, 400 do
+          local key, began = "k" .. math.random(120), cluster:now()
+          local lifetime = LIFETIME << math.random(0, 3)
+          local reply = cluster[1]:run(tickets.sell, "a", key, { lifetime = lifetime, timeout = 60000 })
+          local first = known[key]
+          assert.matches("is ticket", reply)
+          if first and cluster:now() < first.lasts_until then assert.equal(first.reply, reply, seed) end
+          if not first or reply ~= first.reply then known[key] = { reply = reply, lasts_until = began + lifetime } end
+          if math.random(20) == 1 then cluster:sleep(math.random(LIFETIME // 2)) end
+          if math.random(60) == 1 then
+            local node = cluster[math.random(3)]
+            node[math.random(2) == 1 and "kill" or "stop"](node)
+            node:start()
+            cluster:settle()
+          end
+        end
+      end
+    end)
+  end)
+end
+
+describe("a sealed key that cannot be read", function()
+  local function spoil(folder, node, reply)
+    local path = ("%s/%s/hub.db"):format(folder, node.name)
+    local bytes, count = folders.read(path):gsub(reply, string.upper)
+    folders.write(path, bytes)
+    return count > 0
+  end
+
+  -- A reply may span two pages, so several are spoilt.
+  local function spoil_everywhere(cluster, folder, replies)
+    for _, node in ipairs(cluster) do node:stop() end
+    for _, node in ipairs(cluster) do
+      for i = 1, 3 do spoil(folder, node, replies[i]) end
+    end
+    for _, node in ipairs(cluster) do node:start() end
+  end
+
+  it("waits while the database refuses the read, and new keys run", function()
+    local cluster <close> = start "PostgreSQL"
+    local replies = sell(cluster[1], 1, KEYS)
+    cluster.database:set_row("booth:a", "unreadable")
+    assert.equal("timeout", cluster[1]:run(tickets.sell, "a", "k1", { timeout = 5000 }))
+    assert.matches("is ticket " .. KEYS + 1, cluster[1]:run(tickets.sell, "a", "new"))
+    cluster.database:set_row("booth:a", "healthy")
+    check(cluster[1], replies)
+  end)
+
+  it("is answered from the other copy", function()
+    local cluster <close>, folder = start "directories"
+    local replies = sell(cluster[1], 1, KEYS)
+    local holder = holder_of(cluster)
+    holder:run(function() require "phub.core".hub_verify "actors" end) -- which empties the log
+    cluster:sleep(5000)
+    assert(spoil(folder, holder, replies[1]) or spoil(folder, holder, replies[2]))
+    assert.matches("is ticket", holder:run(tickets.sell, "a", "new")) -- after a write, no page is cached
+    check(holder, replies)
+    cluster:sleep(30000)
+    assert.matches("sealed idempotency keys are unreadable", cluster:log())
+    assert.is_false(has_loss(cluster))
+  end)
+
+  for _, nodes in ipairs { 1, 3 } do
+    it(("is refused if all copies are damaged, and the other keys work on %d nodes"):format(nodes), function()
+      local cluster <close>, folder = start("directories", { nodes = nodes })
+      local replies = sell(cluster[1], 1, KEYS)
+      spoil_everywhere(cluster, folder, replies)
+      local refused = 0
+      for i, reply in ipairs(sell(cluster[1], 1, KEYS)) do
+        if reply == "storage_damaged" then refused = refused + 1 else assert.equal(replies[i], reply) end
+      end
+      assert.is_true(refused > 0 and refused < KEYS // 4, refused)
+      assert.equal(KEYS, cluster[1]:run(tickets.count, "a"))
+      assert.is_true(has_loss(cluster))
+      assert.matches("is ticket " .. KEYS + 1, cluster[1]:run(tickets.sell, "a", "new"))
+    end)
+  end
+end)
+
+describe("sealed keys in directories", function()
+  it("survive the loss of each disk in turn", function()
+    local cluster <close>, folder = start "directories"
+    local replies = sell(cluster[1], 1, 3 * KEYS, { padding = 100 })
+    for _, node in ipairs(cluster) do
+      node:kill()
+      assert(os.rename(folder .. "/" .. node.name, folder .. "/lost-" .. node.name))
+      node:start()
+      cluster:sleep(30000)
+    end
+    check(cluster[1], replies, { padding = 100 })
+    assert.is_false(has_loss(cluster))
+  end)
+end)
