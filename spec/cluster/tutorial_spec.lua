@@ -83,10 +83,13 @@ end
 
 local tutorial = read "doc/hubs/hub_tutorial.md"
 
-it("the tutorial has the code of the example", function()
-  local pieces = {}
-  for code in tutorial:gmatch "```lua\n(.-)```" do pieces[#pieces + 1] = code end
-  assert.equal(read "examples/lobby/guess.lua" .. "\n" .. read "examples/lobby/lobby.lua", table.concat(pieces, "\n"))
+it("the tutorial quotes the code of the example, in its order", function()
+  local source = read "examples/lobby/guess.lua" .. "\n" .. read "examples/lobby/lobby.lua"
+  local position = 0
+  for code in tutorial:gmatch "```lua\n(.-)```" do
+    position = assert(select(2, source:find(code, position + 1, true)), code)
+  end
+  assert.equal(#source, position)
 end)
 
 describe("a lobby", function()

@@ -9,7 +9,6 @@ local NOT_RUN = {
   ["doc/guide/tutorial.md"] = true, ["doc/guide/testing_actors.md"] = true, ["doc/guide/stuck.md"] = true, -- guide_spec
   ["doc/api/supervisor.md"] = true, -- supervisor_spec
   ["doc/api/lua_client.md"] = true, -- lua_client_spec
-  ["doc/api/test_clusters.md"] = true, -- testing_spec
 }
 
 local function read(path)
