@@ -1,7 +1,6 @@
 -- The list of problems, and the other ways in which a node says what is wrong.
 local phub = require "phub"
 local testing = require "phub.testing"
-local folders = require "spec.support.folders"
 local operated = require "spec.support.operated"
 
 local serve, problems = operated.serve, operated.problems
@@ -82,13 +81,6 @@ describe("the list of problems", function()
     operated.await_success(cluster[3])
     cluster[3]:kill()
     operated.deposit(cluster[1], 1, 1)
-  end)
-
-  it("is described in the manual", function()
-    local page = folders.read "doc/operations/monitoring.md"
-    for _, kind in ipairs((require "phub.inspect.problem_kinds")) do
-      assert.is_truthy(page:find(("\n| `%s` | %s |"):format(kind.name, kind.severity), 1, true), kind.name)
-    end
   end)
 end)
 

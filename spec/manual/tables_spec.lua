@@ -1,0 +1,168 @@
+-- The manual's tables of problems, metrics, commands, flags, limits and hooks agree with the code, in both directions.
+-- timeout: 400
+local command = require "phub.command"
+local hook = require "phub.hook"
+local limit_options = require "phub.gateway.base.limit_options"
+local options = require "phub.command.options"
+local problem_kinds = require "phub.inspect.problem_kinds"
+local folders = require "spec.support.folders"
+local gateway = require "spec.support.gateway"
+
+local MONITORING, GATEWAY = "doc/operations/monitoring.md", "doc/api/gateway.md"
+
+local function section(path, heading)
+  local text = folders.read(path) .. "\n## "
+  return assert(text:match("\n## " .. heading .. "\n(.-)\n## "), heading)
+end
+
+-- Each table is a list of rows without the header, and each row a list of cells.
+local function tables_in(text)
+  local tables, rows = {}, nil
+  for line in text:gmatch "([^\n]*)\n" do
+    if line:find "^| %-%-%-" then
+      rows = {}
+      table.insert(tables, rows)
+    elseif not line:find "^|" then
+      rows = nil
+    elseif rows then
+      local cells = {}
+      for cell in line:sub(2):gmatch " ?(.-) ?|" do table.insert(cells, cell) end
+      table.insert(rows, cells)
+    end
+  end
+  return tables
+end
+
+local function names_in(cell) return cell:gmatch "`([%w_.]+)[^`]*`" end
+
+local function add_names(set, prefix, rows)
+  for _, row in ipairs(rows) do
+    for name in names_in(row[1]) do set[prefix .. name] = true end
+  end
+  return set
+end
+
+describe("the manual", function()
+  after_each(gateway.finish)
+
+  it("lists each problem with its severity, and with whether phub ready ignores it", function()
+    local expected = { silent_node = { "warning", false } } -- no node reports this one about itself
+    for _, kind in ipairs(problem_kinds) do expected[kind.name] = { kind.severity, kind.allows_stop == true } end
+    local listed = {}
+    for group, rows in ipairs(tables_in(section(MONITORING, "Problems"))) do
+      for _, row in ipairs(rows) do listed[names_in(row[1])()] = { row[2], group == 2 } end
+    end
+    assert.same(expected, listed)
+  end)
+
+  it("lists the metrics that a node serves", function()
+    local listed = {}
+    local metrics = section(MONITORING, "Metrics")
+    local of_node, of_hubs, of_actors = table.unpack(tables_in(metrics))
+    add_names(listed, "phub_", of_node)
+    add_names(listed, "phub_hub_", of_hubs)
+    add_names(listed, "phub_actor_", of_actors)
+    local others = section(GATEWAY, "Metrics") .. section("doc/api/limits.md", "Watching") ..
+      section("doc/api/sql.md", "Operation")
+    for name in (metrics .. others):gmatch "`(phub_[%w_]*%w)[`{]" do listed[name] = true end
+
+    local file = folders.new() .. "/app.lua"
+    folders.write(file, [[
+      local actor = require "phub.actor"
+      require "phub.sql"
+      actor.limit("mail", { rate = 1 })
+      local Lamp = actor("lamp", { public = { light = "" } })
+      function Lamp:light() self.is_lit = true end
+    ]])
+    local collector = gateway.serve(file)
+    local node = gateway.serve(file, { within = { "env", "OTEL_EXPORTER_OTLP_ENDPOINT=" .. collector.url } })
+    assert.equal(200, (node:await_ready():post("/lamp/a/light", "{}")))
+    local served = {}
+    for name in node:metrics():gmatch "# TYPE (%S+)" do served[name] = true end
+    assert.same(served, listed)
+  end)
+
+  it("lists the hooks", function()
+    local expected = {}
+    for name, key in pairs(hook) do
+      if type(key) == "string" then expected[name] = true end
+    end
+    assert.same(expected, add_names({}, "", tables_in(section("doc/api/hooks.md", "List of hooks"))[1]))
+  end)
+
+  it("lists the gateway's limits with their defaults", function()
+    local expected, listed = {}, {}
+    for name, option in pairs(limit_options) do expected[name] = option.default end
+    for _, row in ipairs(tables_in(section(GATEWAY, "Limits"))[1]) do
+      local defaults = row[2]:gmatch "(%d+)([^,]*)"
+      for name in names_in(row[1]) do
+        local number, unit = defaults()
+        if not name:find "^budgets%." then listed[name] = tonumber(number) << (unit == " MiB" and 20 or 0) end
+      end
+    end
+    assert.same(expected, listed)
+  end)
+end)
+
+describe("the manual's command lines", function()
+  local pages = { ["README.md"] = folders.read "README.md", ["doc/guarantees.md"] = folders.read "doc/guarantees.md" }
+  for _, folder in ipairs { "doc/guide/", "doc/operations/", "doc/api/", "doc/hubs/" } do
+    for _, name in ipairs(folders.names(folder)) do pages[folder .. name] = folders.read(folder .. name) end
+  end
+
+  local flags_of, all_flags = {}, {}
+  for _, name in ipairs(command.names) do
+    flags_of[name] = {}
+    for option in pairs(command.load(name).options) do
+      flags_of[name][options.written(option)] = true
+      all_flags[options.written(option)] = true
+    end
+  end
+
+  local function flags_in(text) return text:gmatch "%f[%w-](%-%-?%l[%l-]*)" end
+
+  it("name each command on the page about the command", function()
+    for name in pairs(flags_of) do
+      local pattern = "%f[%w-]" .. name:gsub("%-", "%%-") .. "%f[^%w-]"
+      assert.is_truthy(pages["doc/operations/command.md"]:find(pattern), name)
+    end
+  end)
+
+  it("give a command only flags that it has", function()
+    local checked = 0
+    for path, text in pairs(pages) do
+      for name, rest in text:gsub("\\\n", ""):gmatch "%f[%w@/.-]phub ([%l-]+)([^\n`|#>]*)" do
+        for flag in (flags_of[name] and rest or ""):gmatch " (%-%-%l[%l-]*)" do
+          assert(flags_of[name][flag], ("%s: phub %s has no %s"):format(path, name, flag))
+          checked = checked + 1
+        end
+      end
+    end
+    assert.is_true(checked > 100)
+  end)
+
+  it("have only flags of the right command in their tables", function()
+    local command_of = {
+      [GATEWAY] = "serve", ["doc/operations/console.md"] = "console", ["doc/api/observing.md"] = "tail",
+      ["doc/operations/archive.md"] = "backup",
+    }
+    for path, text in pairs(pages) do
+      local known = flags_of[command_of[path]] or all_flags
+      for _, rows in ipairs(tables_in(text)) do
+        for _, row in ipairs(rows) do
+          for flag in flags_in(row[1]:match "^`%-%-.*" or "") do assert(known[flag], path .. ": no " .. flag) end
+        end
+      end
+    end
+  end)
+
+  it("mention each flag", function()
+    local missing = {}
+    for flag in pairs(all_flags) do missing[flag] = true end
+    for name in pairs(limit_options) do missing["--" .. name:gsub("_", "-")] = nil end -- listed as options
+    for _, text in pairs(pages) do
+      for flag in flags_in(text) do missing[flag] = nil end
+    end
+    assert.same({}, missing)
+  end)
+end)
