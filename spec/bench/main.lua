@@ -15,7 +15,7 @@ local SECTIONS = {
   "idle", "sockets", "outer", "offload", "topics", "durable", "once", "postgres", "sleep", "outages", "command",
   "gateway", "events",
   "find", "websockets",
-  "actor", "steady", "served", "rows", "tasks", "failover",
+  "actor", "steady", "keys", "served", "rows", "tasks", "failover",
   "observing", "tracing", "aged", "millions", "sizes",
 }
 local ROUNDS = 3 -- of each section, with AGAINST

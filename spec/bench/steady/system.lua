@@ -55,14 +55,16 @@ local function processes_of(self)
   return pids
 end
 
---- The CPU seconds so far, the bytes of memory and the bytes on disk, of all nodes and servers.
+local function memory_of(pid) return 1024 * tonumber(read_proc(pid, "smaps_rollup"):match "\nPss: *(%d+)" or 0) end
+
+--- The CPU seconds so far, the bytes of memory and the bytes on disk, of all nodes and servers. Also the memory of the
+--- nodes alone.
 function System:usage()
-  local usage = { cpu = 0, memory = 0 }
+  local usage = { cpu = 0, memory = 0, node_memory = 0 }
   local pids = processes_of(self)
   for _, pid in ipairs(pids) do usage.cpu = usage.cpu + cpu_with_children(pid) end
-  for _, pid in ipairs(pids) do
-    usage.memory = usage.memory + 1024 * tonumber(read_proc(pid, "smaps_rollup"):match "\nPss: *(%d+)" or 0)
-  end
+  for _, pid in ipairs(pids) do usage.memory = usage.memory + memory_of(pid) end
+  for _, node in ipairs(self.nodes) do usage.node_memory = usage.node_memory + memory_of(node.process.pid) end
   local _, sizes = os_process.sh(("du -sbc '%s'"):format(table.concat(self.folders, "' '")))
   usage.disk = tonumber(sizes:match "(%d+)%s+%S+%s*$")
   return usage
@@ -72,8 +74,9 @@ end
 
 -- One of two standbys confirms each commit. Autovacuum keeps pace with the shortened lifetime.
 local function start_servers(self, meter, lifetime)
+  local naptime = math.min(lifetime, 60)
   local primary = servers.postgres { within = meter.within, logins = "host replication all samenet trust",
-    settings = { fsync = "on", autovacuum_naptime = tostring(lifetime), max_connections = tostring(CALLERS + 10) } }
+    settings = { fsync = "on", autovacuum_naptime = tostring(naptime), max_connections = tostring(CALLERS + 10) } }
   self.servers = { primary, primary:standby(), primary:standby() }
   for i, server in ipairs(self.servers) do self.folders[i] = server.folder end
   primary:sql "alter system set synchronous_standby_names = 'any 1 (*)'; select pg_reload_conf();"
@@ -111,7 +114,7 @@ local function directory_of(node) return read_proc(node.process.pid, "cmdline"):
 
 -- A key lasts at least as long as its call's timeout.
 local function start_phub(self, meter, url, work, lifetime)
-  local ms = tostring(lifetime * 1000)
+  local ms = tostring(math.min(lifetime, 60) * 1000)
   local headers = ("Phub-Key-Lifetime: %d\r\n"):format(lifetime)
   self.nodes = gateway.cluster(APP, { "--timeout", ms, "--heartbeat-timeout", "20000" }, url, meter.within)
   for i, node in ipairs(url and {} or self.nodes) do self.folders[i] = directory_of(node) end
