@@ -12,7 +12,7 @@ local CREATE, ABANDON, STOP, CLAIM, PROPOSE, SAVE, RECORD, RESPEC, RELEASE, DELE
   1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
 local IMPORT, RENEW, KEEP, TOKEN = 14, 16, 17, 27
 local FIND, LOAD, SESSIONS, MARKS, DUE, LIST, STOPS = 20, 21, 22, 23, 24, 25, 26
-local SET_UPTIME, UPTIME = 18, 28
+local SET_UPTIME, UPTIME, SEGMENT = 18, 28, 29
 local NO, DONE, BUSY, MARKED, ASLEEP, AGAIN = 0, 1, 2, 3, 4, 6
 local NEVER = math.maxinteger
 local SEED = require "spec.support.seed"
@@ -145,6 +145,17 @@ local function examples(connect)
     b:write { CLAIM, "x" }
     b:fill("x", 0)
     assert.equal(1, (b:count_records "x"))
+  end)
+
+  it("loads a stub for a segment, and its body on request", function()
+    local name, body = "\xc4\x11s" .. (">i8i8"):pack(1, -2), "\xc4\x04body"
+    a:start "x"
+    a:write({ SAVE, "x", a = "state" }, { RECORD, "x", a = name, b = body })
+    local values = {}
+    for _, row in ipairs(exchange(db, READ, b.id, b.batch, { { LOAD, "x", m = 1 } })) do values[row[6]] = row[7] end
+    assert.equal("\xce" .. (">I4"):pack(#body), values[name])
+    assert.same({ body }, b:read { SEGMENT, "x", n = 1, m = -2 })
+    assert.same({ {}, {} }, { b:read { SEGMENT, "x", n = 1, m = 2 }, b:read { SEGMENT, "y", n = 1, m = -2 } })
   end)
 
   it("lists children in pages", function()

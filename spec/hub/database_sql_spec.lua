@@ -196,6 +196,39 @@ describe("the schema phub", function()
     a:write { SAVE, id, a = packed }
   end
 
+  describe("beside a session of 0.5.0 in another hub", function()
+    local WRITE, CONVERT, ID = 1, 19, 1000000
+    local other
+
+    local function format() return server:sql "select version from phub.format" end
+    local function pass_a_minute() server:sql "update phub.old_batch set since = since - interval '61 s'" end
+
+    before_each(function()
+      other = assert(core.database_connect(server.url))
+      other:attach "other"
+      database_session.exchange(other, WRITE, ID, 0, {})
+      server:sql("update phub.session set outcome = '\\x03' where id = " .. ID) -- the format that it reads
+    end)
+    after_each(function() other:close() end)
+
+    it("keeps format 3 for as long as that writes", function()
+      for batch = 1, 3 do
+        assert.equal(0, a:write { CONVERT })
+        pass_a_minute()
+        assert.is_table(database_session.exchange(other, WRITE, ID, batch, {})[1])
+      end
+      assert.equal("3", format())
+    end)
+
+    it("closes it after a silent minute, converts, and admits no further one", function()
+      assert.equal(0, a:write { CONVERT })
+      pass_a_minute()
+      assert.same({ DONE, "4" }, { a:write { CONVERT }, format() })
+      assert.same({}, database_session.exchange(other, WRITE, ID, 1, {}))
+      assert.error_matches(function() server:sql "select phub.admit(3)" end, "has format 4")
+    end)
+  end)
+
   it("shows states as `phub state get` does, seed " .. SEED, function()
     math.randomseed(SEED)
     local states = { "\xc0", "\xc7\x03\x03\x7f\x05\x90", "\xca\xbf\xc0\0\0", "\x82\x02\xc3\x01\xc2", "\x80",

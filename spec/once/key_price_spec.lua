@@ -17,6 +17,13 @@ local function declare(code)
   function code.ask() return once.call("a", "add", 1) end
 end
 
+-- Keys stay in memory, as they do beside the previous release.
+local function postpone_sealing(c)
+  for _, node in ipairs(c) do
+    node:run(function() require "phub.once.delivery.segments".least_keys = 100000 end)
+  end
+end
+
 local function total(c, metric)
   local sum = 0
   for _, node in ipairs(c) do sum = sum + node:run(phub.metrics)[metric] end
@@ -198,6 +205,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
     it("removes the oldest keys first, in slices, and spares one that is used again meanwhile", function()
       local c <close> = once.placed(declare, { a = 2 }, once.storages[has_database and storage or "replicas"],
         { sleep_after = 600000, key_lifetime = 90000 })
+      postpone_sealing(c)
       local first_slice, oldest, again = c[2]:run(function()
         for i = 1, 600 do
           add_here(i)
@@ -233,6 +241,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
 
     it("causes a warning, and then the refusal of only new keys from outside", function()
       local c <close> = start()
+      postpone_sealing(c)
       c:place { b = 2 }
       local count, kinds = 0, {}
       while count < LIMIT / 200 and add(c, ("k"):rep(200) .. count) do

@@ -1,0 +1,115 @@
+-- skip: thread valgrind (real nodes and PostgreSQL)
+-- Sealed idempotency keys in real storages, backups and archives. Each stored sample has the booths `kept` and `erased`
+-- of tickets.lua, which have both sold under the keys k1 to k200.
+local cluster = require "spec.support.cluster"
+local folders = require "spec.support.folders"
+local os_process = require "spec.support.os_process"
+local servers = require "spec.support.servers"
+
+local MS, KEYS = 60000, 200
+local DIRECTORY, BACKUP = "spec/support/storage-4", "spec/support/backup-2-keys/tickets.phub"
+
+describe("sealed keys", function()
+  local postgres, databases, c, node = nil, 0, nil, nil
+
+  setup(function() postgres = servers.postgres() end)
+  teardown(function()
+    postgres:stop()
+    os_process.finish()
+    folders.remove()
+  end)
+  before_each(function() c, node = cluster.start(0, { hub = false }), nil end)
+  after_each(function() return node and node:kill() end)
+
+  local function new_database()
+    databases = databases + 1
+    return postgres:create("keys" .. databases), "keys" .. databases
+  end
+
+  local function sample_database()
+    local url, name = new_database()
+    postgres:sql(folders.read "spec/support/storage-postgres-4/phub.sql", name)
+    return url, name
+  end
+
+  local function serve(storage)
+    if node then node:kill() end
+    node = c:add {}
+    node:eval_within(MS, [[ require "spec.support.tickets".start { cluster_size = 1, storage = ... } ]], storage)
+  end
+
+  local function phub(...)
+    local env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = node and node.address }
+    local process = os_process.script("lua/bin/phub", { args = { ... }, env = env })
+    assert.equal(0, process:wait(MS).code, process.errors)
+  end
+
+  local function sell(name, count)
+    return node:eval_within(MS, [[ return require "spec.support.tickets".sell_range(...) ]], name, 1, count)
+  end
+
+  local function check_sample()
+    for i, reply in ipairs(sell("kept", KEYS + 1)) do assert.equal(("<k%d is ticket %d>"):format(i, i), reply) end
+    for _, reply in ipairs(sell("erased", KEYS)) do assert.equal("erased", reply) end
+  end
+
+  it("of directory format 4 open, whole", function()
+    serve(folders.copy(DIRECTORY))
+    check_sample()
+  end)
+
+  it("of PostgreSQL format 4 open, whole", function()
+    serve((sample_database()))
+    check_sample()
+  end)
+
+  it("move from a directory into PostgreSQL", function()
+    local url, name = new_database()
+    phub("import", folders.copy(DIRECTORY), url)
+    assert.equal("4", postgres:sql("select version from phub.format", name))
+    serve(url)
+    check_sample()
+  end)
+
+  for kind, new_storage in pairs { directories = folders.new, PostgreSQL = new_database } do
+    it("of backup format 2 are restored into " .. kind, function()
+      local storage = new_storage()
+      phub("restore", BACKUP, "--storage", storage)
+      serve(storage)
+      check_sample()
+    end)
+
+    it("return from each point of an archive with " .. kind, function()
+      local archive, storage, replies = folders.new() .. "/archive", new_storage(), nil
+      serve((new_storage()))
+      for _, count in ipairs { 10, 300, 900 } do
+        replies = sell("a", count)
+        phub("backup", "--archive", archive)
+      end
+      sell("a", 1200)
+      phub("restore", archive, "--replace", "--yes", "--only", "booth:a")
+      assert.same(replies, sell("a", #replies))
+      phub("restore", archive, "--storage", storage)
+      serve(storage)
+      assert.same(replies, sell("a", #replies))
+      assert.equal("<k901 is ticket 901>", sell("a", 901)[901])
+    end)
+  end
+
+  for fault, statement in pairs {
+    deleted = "delete from phub.record", changed = "update phub.record set value = set_byte(value, 40, 255)",
+  } do
+    it("are refused, and do not run again, if their row was " .. fault, function()
+      local url, name = sample_database()
+      postgres:sql(statement .. [[ where id = 'booth:kept' and key =
+        (select key from phub.record where id = 'booth:kept' and substr(key, 1, 3) = '\xc41173' limit 1)]], name)
+      serve(url)
+      local refused = 0
+      for i, reply in ipairs(sell("kept", KEYS + 1)) do
+        refused = refused + (reply == "storage_damaged" and 1 or 0)
+        assert.is_true(reply == "storage_damaged" or reply == ("<k%d is ticket %d>"):format(i, i), reply)
+      end
+      assert.is_true(refused > 0 and refused < KEYS // 2, refused)
+    end)
+  end
+end)
