@@ -48,6 +48,7 @@ typedef struct ph_key_counts {
 } ph_key_counts;
 ph_key_counts ph_child_count_keys(const ph_child *c);
 bool ph_child_next_index(const ph_child *c, ph_index_iter *it, ph_named *out);
+bool ph_child_next_segment(const ph_child *c, ph_index_iter *it, ph_key *key);
 /* True if the storage takes segments. Otherwise asks for its conversion, which ends the upgrade
  * from 0.5.0. */
 bool ph_child_may_seal(const ph_child *c);

@@ -54,7 +54,7 @@ local server, c = servers.postgres(), cluster.start(0, { hub = false })
 local function boot(storage, env)
   local node = c:add { env = env }
   node.storage = storage
-  local result = node:eval_within(WAIT_MS, START, { cluster_size = 3, storage = storage, runs_children = storage ~= nil })
+  local result = node:eval_within(WAIT_MS, START, { cluster_size = 3, storage = storage })
   if result == "ok" then return node end
   node:kill()
   return nil, result
@@ -93,7 +93,8 @@ local function upgrade(place, format_of, has_directories)
     assert(command(env, nodes[1], "backup", backup) == 0 and format_of_file(backup) == 1)
   end
 
-  if has_directories then assert(os_process.sh(("prlimit --pid %d --fsize=1"):format(nodes[1].process.pid)).code == 0) end
+  local fill_disk = ("prlimit --pid %d --fsize=1"):format(nodes[1].process.pid)
+  if has_directories then assert(os_process.sh(fill_disk).code == 0) end
   restart(3, "stop")
   eventually(function() return format_of(nodes[2].storage) == 4 end, WAIT_MS)
   assert(not has_directories or format_of(nodes[1].storage) == 3)

@@ -201,7 +201,10 @@ describe("the schema phub", function()
     local other
 
     local function format() return server:sql "select version from phub.format" end
-    local function pass_a_minute() server:sql "update phub.old_batch set since = since - interval '61 s'" end
+    local function convert_after(seconds)
+      server:sql(("update phub.old_batch set seen = seen - interval '%d s'"):format(seconds))
+      return a:write { CONVERT }
+    end
 
     before_each(function()
       other = assert(core.database_connect(server.url))
@@ -211,19 +214,17 @@ describe("the schema phub", function()
     end)
     after_each(function() other:close() end)
 
-    it("keeps format 3 for as long as that writes", function()
-      for batch = 1, 3 do
-        assert.equal(0, a:write { CONVERT })
-        pass_a_minute()
+    it("keeps format 3 for as long as that writes, also through outages", function()
+      for batch = 1, 8 do
+        assert.same({ 0, 0 }, { convert_after(4), convert_after(600) })
         assert.is_table(database_session.exchange(other, WRITE, ID, batch, {})[1])
       end
       assert.equal("3", format())
     end)
 
     it("closes it after a silent minute, converts, and admits no further one", function()
-      assert.equal(0, a:write { CONVERT })
-      pass_a_minute()
-      assert.same({ DONE, "4" }, { a:write { CONVERT }, format() })
+      for _ = 1, 12 do assert.equal(0, convert_after(5)) end
+      assert.same({ DONE, "4" }, { convert_after(5), format() })
       assert.same({}, database_session.exchange(other, WRITE, ID, 1, {}))
       assert.error_matches(function() server:sql "select phub.admit(3)" end, "has format 4")
     end)

@@ -38,10 +38,16 @@ describe("sealed keys", function()
     node:eval_within(MS, [[ require "spec.support.tickets".start { cluster_size = 1, storage = ... } ]], storage)
   end
 
-  local function phub(...)
+  local function run(...)
     local env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = node and node.address }
     local process = os_process.script("lua/bin/phub", { args = { ... }, env = env })
-    assert.equal(0, process:wait(MS).code, process.errors)
+    return process:wait(MS).code, process.errors
+  end
+
+  local function phub(...)
+    local code, errors = run(...)
+    assert.equal(0, code, errors)
+    return errors
   end
 
   local function sell(name, count)
@@ -51,6 +57,25 @@ describe("sealed keys", function()
   local function check_sample()
     for i, reply in ipairs(sell("kept", KEYS + 1)) do assert.equal(("<k%d is ticket %d>"):format(i, i), reply) end
     for _, reply in ipairs(sell("erased", KEYS)) do assert.equal("erased", reply) end
+  end
+
+  local function check_damaged_sample()
+    local refused = 0
+    for i, reply in ipairs(sell("kept", KEYS + 1)) do
+      refused = refused + (reply == "storage_damaged" and 1 or 0)
+      assert.is_true(reply == "storage_damaged" or reply == ("<k%d is ticket %d>"):format(i, i), reply)
+    end
+    assert.is_true(refused > 0 and refused < KEYS // 2, refused)
+  end
+
+  local function check_incomplete_backup()
+    local backup, restored = folders.new() .. "/backup", folders.new()
+    local code, errors = run("backup", backup)
+    assert.equal(1, code, errors)
+    assert.matches("booth:kept may have lost", errors)
+    phub("restore", backup .. ".incomplete", "--storage", restored)
+    serve(restored)
+    check_damaged_sample()
   end
 
   it("of directory format 4 open, whole", function()
@@ -104,12 +129,39 @@ describe("sealed keys", function()
       postgres:sql(statement .. [[ where id = 'booth:kept' and key =
         (select key from phub.record where id = 'booth:kept' and substr(key, 1, 3) = '\xc41173' limit 1)]], name)
       serve(url)
-      local refused = 0
-      for i, reply in ipairs(sell("kept", KEYS + 1)) do
-        refused = refused + (reply == "storage_damaged" and 1 or 0)
-        assert.is_true(reply == "storage_damaged" or reply == ("<k%d is ticket %d>"):format(i, i), reply)
+      check_damaged_sample()
+      if fault == "changed" then check_incomplete_backup() end
+    end)
+
+    it("get a new index if its row was " .. fault, function()
+      local url, name = sample_database()
+      postgres:sql(statement .. [[ where substr(key, 1, 3) = '\xc40978']], name)
+      for _ = 1, 2 do
+        serve(url)
+        check_sample()
       end
-      assert.is_true(refused > 0 and refused < KEYS // 2, refused)
+      assert.equal("", node.process.errors)
+    end)
+
+    it("keep their actor from starting if their row and its index were " .. fault, function()
+      local url, name = sample_database()
+      postgres:sql(statement .. [[ where substr(key, 1, 3) = '\xc40978';
+        update phub.record set value = value || value where substr(key, 1, 3) = '\xc41173']], name)
+      serve(url)
+      local reply = node:eval_within(MS, [[ return require "spec.support.tickets".sell("kept", "k1", { timeout = 1000 }) ]])
+      assert.no.matches("ticket", reply)
+      node.process:expect_error("sealed idempotency keys.*damaged", MS)
     end)
   end
+
+  it("are refused, and cost no state, if their only directory is damaged", function()
+    local storage = folders.copy(DIRECTORY)
+    folders.write(storage .. "/hub.db", (folders.read(storage .. "/hub.db"):gsub("<k[123] is ticket", string.upper)))
+    local url = new_database()
+    assert.matches("booth:kept has idempotency keys whose replies are damaged", phub("import", storage, url))
+    serve(storage)
+    check_incomplete_backup()
+    serve(url)
+    check_damaged_sample()
+  end)
 end)

@@ -108,6 +108,37 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       end)
     end
 
+    it("last if a short one follows a change of members, while the count of uptime lags", function()
+      local cluster <close> = start(storage)
+      cluster[1]:run(tickets.sell, "other", "k")
+      cluster:sleep(60000)
+      local replies = sell(cluster[1], 1, 100)
+      cluster[3]:stop()
+      cluster[3]:start()
+      cluster:sleep(1000)
+      local short = cluster[1]:run(tickets.sell, "a", "short", { lifetime = 30000 })
+      cluster:sleep(25000)
+      assert.equal(short, cluster[1]:run(tickets.sell, "a", "short"))
+      cluster:sleep(120000)
+      check(cluster[1], replies)
+    end)
+
+    it("are made of a backlog that has filled max_key_memory", function()
+      local cluster <close> = start(storage, { nodes = 1, least_keys = 1000000 })
+      local node = cluster[1]
+      local replies = sell(node, 1, 3 * KEYS)
+      node:stop()
+      node:start()
+      node:run(function()
+        require "phub.once.delivery.segments".least_keys = 64
+        require "phub.internal.key_memory".limit = 50000
+      end)
+      local refusals = 0
+      while refusals < 20 and node:run(tickets.sell, "a", "new") == "busy" do refusals = refusals + 1 end
+      assert.is_true(refusals > 0 and refusals < 20, refusals)
+      check(node, replies)
+    end)
+
     it("keep refusals, and refuse another message", function()
       local cluster <close> = start(storage, { least_keys = 1 })
       sell(cluster[1], 1, 10)
@@ -184,6 +215,7 @@ describe("a sealed key that cannot be read", function()
     cluster.database:set_row("booth:a", "unreadable")
     assert.equal("timeout", cluster[1]:run(tickets.sell, "a", "k1", { timeout = 5000 }))
     assert.matches("is ticket " .. KEYS + 1, cluster[1]:run(tickets.sell, "a", "new"))
+    assert.equal(1, select(2, cluster:log():gsub("booth:a waits for the database", "")))
     cluster.database:set_row("booth:a", "healthy")
     check(cluster[1], replies)
   end)
@@ -231,5 +263,18 @@ describe("sealed keys in directories", function()
     end
     check(cluster[1], replies, { padding = 100 })
     assert.is_false(has_loss(cluster))
+  end)
+end)
+
+describe("a repetition", function()
+  it("seals nothing, so it works while the database is full", function()
+    local cluster <close> = start("PostgreSQL", { nodes = 1 })
+    local replies = {}
+    for i = 1, 70 do
+      replies[i] = cluster[1]:run(tickets.sell, "a", "k" .. i)
+      cluster.database:fill(true)
+      assert.equal(replies[i], cluster[1]:run(tickets.sell, "a", "k" .. i, { timeout = 500 }))
+      cluster.database:fill(false)
+    end
   end)
 end)

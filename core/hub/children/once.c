@@ -85,6 +85,12 @@ bool ph_child_next_index(const ph_child *c, ph_index_iter *it, ph_named *out) {
   return next_named(records_of(c), PH_SECTION_INDEXES, it, out);
 }
 
+bool ph_child_next_segment(const ph_child *c, ph_index_iter *it, ph_key *key) {
+  const ph_keyed_record *x = ph__section_next(records_of(c), PH_SECTION_SEGMENTS, it);
+  if (x) *key = (ph_key){x->key, x->key_len};
+  return x != NULL;
+}
+
 bool ph_child_may_seal(const ph_child *c) {
   ph_hub *h = c->hub;
   if (h->session) return ph__database_takes_segments(h);

@@ -101,10 +101,12 @@ static bool is_value(ph_key bytes) {
   return bytes.n > 0 && ph_value_check(bytes.p, bytes.n) == 0;
 }
 
+/* A backup of PostgreSQL has its rows as they are, even a damaged segment. */
 static ph_key change_of(loader *x, const entry *e) {
+  ph_key value = ph_is_segment_key(e->a) && !ph_is_body_of(e->a, e->b) ? PH_LOST_SEGMENT : e->b;
   ph_buf_reset(&x->change);
   ph_w_raw(&x->change, e->a.p, e->a.n);
-  ph_w_raw(&x->change, e->b.p, e->b.n);
+  ph_w_raw(&x->change, value.p, value.n);
   return (ph_key){ph_buf_at(&x->change), ph_buf_size(&x->change)};
 }
 

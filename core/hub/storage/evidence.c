@@ -158,7 +158,7 @@ bool ph__evidence_shows_ruin(ph_hub *h, const ph_reg *reg) {
   for (ph_copy *c = reg->copies; c; c = c->next) {
     bool is_retired = last && !ph__is_import(c) && ph__epoch_compare(c->epoch, last->epoch) < 0;
     if (is_retired || ph__is_obsolete(h, reg, c->num)) continue;
-    if (ph__copy_check(h, c) != PH_EDAMAGED) return false;
+    if (ph__copy_load(h, c) != PH_EDAMAGED) return false;
     has_damaged_copy = true;
   }
   return has_damaged_copy;

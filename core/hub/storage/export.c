@@ -168,11 +168,27 @@ static bool is_paged(const saved *s) {
   return has_state(s) && s->copy->records.bytes > RECORD_BYTES;
 }
 
+/* A key names one body, so any copy can give it. */
+static int find_other_body(ph_hub *h, const ph_copy *damaged, ph_key key, ph_key *body) {
+  ph_key id = ph__register_id(damaged->reg);
+  for (const ph_copy *c = damaged->reg->copies; c; c = c->next) {
+    int err = c == damaged ? PH_EDAMAGED : ph__segment_recall(h, id, c->records.seed, key, body);
+    if (err != PH_EDAMAGED && err != PH_ENOTFOUND) return err;
+  }
+  ph_logf(h->env, PH_LOG_WARN,
+          "child %.*s has idempotency keys whose replies are damaged in every copy that was read. "
+          "Their repetitions will fail",
+          (int)id.n, (const char *)id.p);
+  *body = (ph_key){"\xc4\x01?", 3}; /* unlike a lost one, it shows that the loss is new */
+  return 0;
+}
+
 static int add_record(exporter *x, ph_key id, ph_copy *c, const ph_keyed_record *record) {
   ph_db_op op = {.kind = PH_DB_RECORD, .id = id, .a = {record->key, record->key_len}};
   ph_bytes *body = NULL;
   int err = record->section == PH_SECTION_SEGMENTS ? ph__segment_read(x->h, c, op.a, &body) : 0;
   op.b = body ? key_of(body) : ph__record_value(record);
+  if (err == PH_EDAMAGED) err = find_other_body(x->h, c, op.a, &op.b);
   if (!err) ph_db_w_op(&x->steps[SAVES], &op);
   ph_bytes_unref(x->h->env, body);
   return err;
@@ -230,9 +246,9 @@ static bool is_replica_of(const ph_copy *c, const ph_copy *other) {
  * replaces a damaged one. */
 static int load_copy(const exporter *x, const ph_row *r, saved *s) {
   const ph_copy *chosen = s->copy;
-  int err = ph__copy_check(x->h, s->copy);
+  int err = ph__copy_load(x->h, s->copy);
   for (ph_copy *c = r->reg->copies; c && err == PH_EDAMAGED; c = c->next)
-    if (is_replica_of(c, chosen)) err = ph__copy_check(x->h, s->copy = c);
+    if (is_replica_of(c, chosen)) err = ph__copy_load(x->h, s->copy = c);
   if (err == PH_EDAMAGED)
     (void)refuse(x, r,
                  "has damaged records, and no intact replica. If `phub status` reports that too, "

@@ -42,6 +42,8 @@ local function checksum(previous, block) return core.digest("sha256", previous .
 -- ---- writing -------------------------------------------------------------------------------------
 
 ---@class phub.backup.writer
+---@field damaged? table<string, true>  the children with a segment that does not have its checksum
+---@field partial_entry string  at the end of what was checked for that
 ---@field file file*
 ---@field previous string  the last checksum
 ---@field bytes integer  so far
@@ -68,6 +70,10 @@ end
 ---@param entries string
 ---@return boolean  no write has failed
 function Writer:write(entries)
+  if self.damaged then
+    local bytes = self.partial_entry .. entries
+    self.partial_entry = bytes:sub(core.entries_length(bytes, self.damaged) + 1)
+  end
   for at = 1, #entries, BLOCK_BYTES do self:put_block(entries:sub(at, at + BLOCK_BYTES - 1)) end
   return not self.problem
 end
@@ -96,7 +102,8 @@ function backup_file.create(path, hub, time, position, may_have_segments)
   local file, problem = io.open(path, "wb")
   if not file then return nil, problem end
   local start = MAGIC .. (">I4"):pack((position or may_have_segments) and 2 or 1)
-  local writer = setmetatable({ file = file, previous = start, bytes = 0 }, Writer)
+  local writer = setmetatable({ file = file, previous = start, bytes = 0, partial_entry = "" }, Writer)
+  writer.damaged = may_have_segments and {} or nil
   writer:put(start)
   local header = HEADER:pack(time, hub)
   if position then

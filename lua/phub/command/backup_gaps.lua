@@ -71,6 +71,20 @@ function gaps.find(link, hub, summary, ruined)
   return summary
 end
 
+--- Adds the children whose sealed keys are damaged in the file.
+---@param summary phub.backup.summary
+---@param damaged table<string, true>
+function gaps.add_damaged(summary, damaged)
+  local list, ids = {}, {}
+  for _, gap in ipairs(summary.gaps or {}) do
+    local is_named_loss = gap.kind == "lost" and gap.id
+    if is_named_loss then damaged[gap.id] = true else table.insert(list, gap) end
+  end
+  for id in pairs(damaged) do table.insert(ids, id) end
+  add(list, "lost", ids)
+  summary.gaps = list[1] and list
+end
+
 --- Names the gaps on standard error, if there are any.
 ---@param path string
 ---@param list? phub.backup.gap[]

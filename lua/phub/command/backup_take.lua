@@ -2,6 +2,7 @@
 local backup_file = require "phub.command.backup_file"
 local backup_session = require "phub.command.backup_session"
 local core = require "phub.core"
+local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
 local read_directories = require "phub.command.backup_snapshots"
 
@@ -72,6 +73,7 @@ local function write_file(remote, workspace, pause_ms)
   else
     summary, failure = read_directories(remote, writer, workspace)
   end
+  if summary then gaps.add_damaged(summary, writer.damaged or {}) end
   if summary then writer:finish(summary.children, summary.states, summary.gaps) end
   if writer.problem then return nil, core.error("io", "the file cannot be written: " .. writer.problem) end
   if not summary then return nil, failure end

@@ -110,18 +110,18 @@ local function refuse_unknown_key(self, caller, result)
   if result == "unreadable" then
     return core.once_refuse(caller, core.error("busy", "the child's idempotency keys cannot be read at the moment"))
   end
-  local message = "this key was used before, and the storage has lost its reply"
+  local message = "this key may have been used before, and the storage has lost the record of that"
   self:log("error", "refuses a repeated call: " .. message)
   return reply_now(self, caller, { outcome = values.failure("storage_damaged", message) })
 end
 
 function operations.keyed(self, envelope, caller, needs)
   local key, body, ttl = envelope.key, envelope.body, envelope.ttl
-  if self.seal_credit <= 0 and self.clock then keys.seal(self) end
   local result, receipt = keys.find(self, key)
   if receipt then return answer_again(self, envelope, caller, receipt) end
   if result ~= "absent" then return refuse_unknown_key(self, caller, result) end
   if ttl and expiry.drop(caller, ttl) then return nil end
+  if self.seal_credit <= 0 and self.clock then keys.seal(self) end -- a repetition has to work without a write
   if key_memory.limit and lacks_room_for_key(envelope) then return refuse_key(self, caller) end
   if self.ended then
     if asks_for_spec(self, caller, needs) then return nil end

@@ -5,7 +5,7 @@
 #include "wire/reader.h"
 #include "wire/writer.h"
 
-enum { FIELDS = 4, LISTED_NUMBERS = 4 };
+enum { FIELDS = 5, LISTED_NUMBERS = 4 };
 enum { LISTED_BYTES = LISTED_NUMBERS * sizeof(uint64_t) + 1, TAG_BYTES = 4, PAIR_BYTES = 6 };
 
 /* ---- Reading */
@@ -37,9 +37,18 @@ int lph_index_parse(ph_key name, ph_key value, lph_key_index *out) {
   if (ph_r_u32(&r, &count) || ph_r_uint(&r, &out->salt)) return PH_EDAMAGED;
   if (!read_items(&r, LISTED_BYTES, &out->segments)) return PH_EDAMAGED;
   if (!read_items(&r, PAIR_BYTES, &out->pairs)) return PH_EDAMAGED;
+  if (ph_r_uint(&r, &out->checksum)) return PH_EDAMAGED;
   out->number = number_at((const uint8_t *)name.p + 1);
   bool fits = lph_index_count_segments(out) <= LPH_INDEX_SEGMENTS;
   return fits && count == lph_index_count_keys(out) ? 0 : PH_EDAMAGED;
+}
+
+static uint64_t checksum_of(const lph_key_index *x) {
+  return ph_hash(x->pairs.p, x->pairs.n, ph_hash(x->segments.p, x->segments.n, x->salt)) >> 1;
+}
+
+bool lph_index_is_intact(const lph_key_index *x) {
+  return x->checksum == checksum_of(x);
 }
 
 size_t lph_index_count_segments(const lph_key_index *x) {
@@ -106,7 +115,7 @@ void lph_draft_deinit(lph_index_draft *d) {
 }
 
 lph_key_index lph_draft_view(const lph_index_draft *d) {
-  return (lph_key_index){d->number, d->salt, bytes_of(&d->segments), bytes_of(&d->pairs)};
+  return (lph_key_index){d->number, d->salt, bytes_of(&d->segments), bytes_of(&d->pairs), 0};
 }
 
 void lph_draft_add_segment(lph_index_draft *d, lph_listed_segment s) {
@@ -123,17 +132,14 @@ void lph_draft_add_pair(lph_index_draft *d, lph_key_pair pair) {
 }
 
 /* The older segments go to the end of the list. */
-void lph_draft_merge(lph_index_draft *d, const lph_key_index *older) {
+int lph_draft_merge(lph_index_draft *d, const lph_key_index *older) {
   lph_key_index own = lph_draft_view(d);
   size_t shift = lph_index_count_segments(&own), size = own.pairs.n + older->pairs.n;
   const uint8_t *a = own.pairs.p, *a_end = a + own.pairs.n;
   const uint8_t *b = older->pairs.p, *b_end = b + older->pairs.n;
   ph_buf_reset(&d->spare);
   uint8_t *out = ph_buf_reserve(&d->spare, size);
-  if (!out || d->pairs.oom) {
-    d->pairs.oom = true;
-    return;
-  }
+  if (!out || d->pairs.oom) return PH_ENOMEM;
   for (; b < b_end; b += PAIR_BYTES, out += PAIR_BYTES) {
     lph_key_pair pair = pair_at(b);
     for (; a < a_end && pair_at(a).tag < pair.tag; a += PAIR_BYTES, out += PAIR_BYTES)
@@ -146,21 +152,32 @@ void lph_draft_merge(lph_index_draft *d, const lph_key_index *older) {
   ph_buf_swap(&d->pairs, &d->spare);
   ph_w_raw(&d->segments, older->segments.p, older->segments.n);
   d->number = older->number;
+  return 0;
+}
+
+static void pack_name(uint64_t number, ph_buf *changes) {
+  uint8_t name[LPH_INDEX_NAME] = {PH_INDEX_LETTER};
+  memcpy(name + 1, &(uint64_t){htobe64(number)}, sizeof number);
+  ph_w_bin(changes, name, sizeof name);
+}
+
+void lph_index_remove(uint64_t number, ph_buf *changes) {
+  pack_name(number, changes);
+  ph_w_nil(changes);
 }
 
 void lph_draft_pack(const lph_index_draft *d, ph_buf *changes) {
   lph_key_index x = lph_draft_view(d);
-  uint8_t name[LPH_INDEX_NAME] = {PH_INDEX_LETTER};
-  memcpy(name + 1, &(uint64_t){htobe64(x.number)}, sizeof x.number);
-  ph_w_bin(changes, name, sizeof name);
   changes->oom |= d->segments.oom || d->pairs.oom;
   if (x.segments.n == 0) {
-    ph_w_nil(changes);
+    lph_index_remove(x.number, changes);
     return;
   }
+  pack_name(x.number, changes);
   ph_w_array(changes, FIELDS);
   ph_w_uint(changes, lph_index_count_keys(&x));
   ph_w_uint(changes, x.salt);
   ph_w_bin(changes, x.segments.p, x.segments.n);
   ph_w_bin(changes, x.pairs.p, x.pairs.n);
+  ph_w_uint(changes, checksum_of(&x));
 }

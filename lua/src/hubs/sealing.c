@@ -35,11 +35,10 @@ static int by_tag(const void *a, const void *b) {
 }
 
 static size_t choose_keys(const ph_child *c, lph_seal *seal, chosen keys[MOST_KEYS]) {
-  ph_index_iter it = {0};
   size_t count = 0, bytes = 0;
   uint64_t hash;
   ph_named x;
-  while (count < MOST_KEYS && bytes < MOST_BYTES && ph_child_next_key(c, &it, &x, &hash)) {
+  while (count < MOST_KEYS && bytes < MOST_BYTES && ph_child_next_key(c, &seal->next, &x, &hash)) {
     lph_key_summary summary = lph_key_summarise(x.value);
     if (!summary.is_answered) continue;
     keys[count++] = (chosen){x, summary.expires};
@@ -123,14 +122,23 @@ static bool should_merge(const lph_key_index *newer, const lph_key_index *older,
   return lph_index_count_keys(older) < 2 * lph_index_count_keys(newer);
 }
 
-static int merge_indexes(const ph_child *c, lph_index_draft *d, size_t most, ph_buf *changes) {
-  for (bool is_stored = false;; is_stored = true) {
+static int merge_indexes(const ph_child *c, lph_index_draft *d, bool is_stored, size_t most,
+                         ph_buf *changes) {
+  for (;; is_stored = true) {
     lph_key_index newer = lph_draft_view(d), older;
     int found = find_index_before(c, d->number, &older);
     if (found <= 0 || !should_merge(&newer, &older, most)) return found < 0 ? found : 0;
-    if (is_stored) lph_draft_pack(&(lph_index_draft){.number = d->number}, changes);
-    lph_draft_merge(d, &older);
+    if (is_stored) lph_index_remove(d->number, changes);
+    if (lph_draft_merge(d, &older)) return PH_ENOMEM;
   }
+}
+
+static int end_index(const ph_child *c, sealer *s, size_t index_bytes, ph_buf *changes) {
+  qsort(s->pairs, s->pair_count, sizeof *s->pairs, by_tag);
+  for (size_t i = 0; i < s->pair_count; i++) lph_draft_add_pair(&s->index, s->pairs[i]);
+  int err = merge_indexes(c, &s->index, false, index_bytes, changes);
+  lph_draft_pack(&s->index, changes);
+  return err;
 }
 
 static int seal_chosen(const ph_child *c, const lph_seal *seal, sealer *s, size_t count,
@@ -143,30 +151,64 @@ static int seal_chosen(const ph_child *c, const lph_seal *seal, sealer *s, size_
   size_t first = 0;
   while (first < count && s->keys[first].expires <= seal->now) first++;
   if (first == count) return 0;
-  int err = begin_index(c, seal->env, s);
+  int err = begin_index(c, changes->env, s);
   for (size_t similar; !err && first < count; first += similar) {
     similar = count_similar(s->keys + first, count - first, seal->now);
     err = add_segment(s, s->keys + first, similar, changes);
   }
-  qsort(s->pairs, s->pair_count, sizeof *s->pairs, by_tag);
-  for (size_t i = 0; i < s->pair_count; i++) lph_draft_add_pair(&s->index, s->pairs[i]);
-  if (!err) err = merge_indexes(c, &s->index, seal->index_bytes, changes);
-  lph_draft_pack(&s->index, changes);
-  return err;
+  return err ? err : end_index(c, s, seal->index_bytes, changes);
+}
+
+static sealer *sealer_new(const ph_env *env) {
+  sealer *s = ph_alloc(env, sizeof *s);
+  if (!s) return NULL;
+  s->pair_count = 0;
+  lph_draft_init(&s->index, env);
+  ph_buf_init(&s->entries, env);
+  return s;
+}
+
+static int sealer_end(sealer *s, int err, const ph_buf *changes) {
+  lph_draft_deinit(&s->index);
+  ph_buf_deinit(&s->entries);
+  ph_free(changes->env, s);
+  return err ? err : changes->oom ? PH_ENOMEM : 0;
 }
 
 int lph_keys_seal(const ph_child *c, lph_seal *seal, ph_buf *changes) {
-  sealer *s = ph_alloc(seal->env, sizeof *s);
+  sealer *s = sealer_new(changes->env);
   if (!s) return PH_ENOMEM;
-  s->pair_count = 0;
-  lph_draft_init(&s->index, seal->env);
-  ph_buf_init(&s->entries, seal->env);
   size_t count = choose_keys(c, seal, s->keys);
   int err = seal->weight >= seal->least ? seal_chosen(c, seal, s, count, changes) : 0;
-  lph_draft_deinit(&s->index);
-  ph_buf_deinit(&s->entries);
-  ph_free(seal->env, s);
-  return err ? err : changes->oom ? PH_ENOMEM : 0;
+  return sealer_end(s, err, changes);
+}
+
+/* ---- Repairs */
+
+static int add_stored_segment(sealer *s, const lph_segment_body *segment) {
+  lph_listed_segment listed = {.name = segment->name, .earliest = UINT64_MAX};
+  ph_key entries;
+  lph_key_entry e;
+  int more = lph_segment_entries(segment->body, &entries);
+  while (more >= 0 && (more = lph_take_entry(&entries, &e)) > 0) {
+    if (s->pair_count == MOST_KEYS) return PH_EDAMAGED;
+    s->pairs[s->pair_count++] = (lph_key_pair){lph_key_tag(e.digest, s->index.salt), 0};
+    uint64_t expires = lph_key_summarise(e.value).expires;
+    if (expires < listed.earliest) listed.earliest = expires;
+    if (expires > listed.latest) listed.latest = expires;
+  }
+  lph_draft_add_segment(&s->index, listed);
+  return s->pair_count == 0 ? PH_EDAMAGED : more;
+}
+
+int lph_segment_index(const ph_child *c, const lph_segment_body *segment, size_t index_bytes,
+                      ph_buf *changes) {
+  sealer *s = sealer_new(changes->env);
+  if (!s) return PH_ENOMEM;
+  int err = begin_index(c, changes->env, s);
+  if (!err) err = add_stored_segment(s, segment);
+  if (!err) err = end_index(c, s, index_bytes, changes);
+  return sealer_end(s, err, changes);
 }
 
 /* ---- Expiry */
@@ -183,7 +225,8 @@ static bool has_expired_segment(const lph_key_index *x, uint64_t now) {
   return false;
 }
 
-static int remove_expired(const lph_key_index *x, uint64_t now, size_t most, lph_removed *out,
+/* The rest is merged, or a few keys with long lives would keep very many small indexes. */
+static int remove_expired(const ph_child *c, const lph_key_index *x, lph_expiry *out,
                           ph_buf *changes) {
   enum { REMOVED = UINT16_MAX };
   uint16_t positions[LPH_INDEX_SEGMENTS];
@@ -192,7 +235,7 @@ static int remove_expired(const lph_key_index *x, uint64_t now, size_t most, lph
   begin_copy(&rest, changes->env, x);
   for (size_t i = 0; i < count; i++) {
     lph_listed_segment s = lph_index_segment(x, i);
-    bool goes = s.latest <= now && out->segments < most;
+    bool goes = s.latest <= out->now && out->segments < out->most;
     positions[i] = goes ? REMOVED : (uint16_t)(i - out->segments);
     out->segments += goes;
     goes ? lph_segment_remove(s.name, changes) : lph_draft_add_segment(&rest, s);
@@ -207,18 +250,18 @@ static int remove_expired(const lph_key_index *x, uint64_t now, size_t most, lph
     else
       lph_draft_add_pair(&rest, (lph_key_pair){pair.tag, positions[pair.position]});
   }
+  bool is_settled = !err && out->segments < out->most;
+  if (is_settled) err = merge_indexes(c, &rest, true, out->index_bytes, changes);
   lph_draft_pack(&rest, changes);
   lph_draft_deinit(&rest);
   return err ? err : changes->oom ? PH_ENOMEM : 0;
 }
 
-int lph_segments_expire(const ph_child *c, uint64_t now, size_t most, lph_removed *out,
-                        ph_buf *changes) {
+int lph_segments_expire(const ph_child *c, lph_expiry *expiry, ph_buf *changes) {
   ph_index_iter it = {0};
   int more;
-  *out = (lph_removed){0};
   for (lph_key_index x; (more = lph_next_index(c, &it, &x)) > 0;)
-    if (has_expired_segment(&x, now)) return remove_expired(&x, now, most, out, changes);
+    if (has_expired_segment(&x, expiry->now)) return remove_expired(c, &x, expiry, changes);
   return more;
 }
 

@@ -16,10 +16,10 @@ int lph_next_index(const ph_child *c, ph_index_iter *it, lph_key_index *out) PH_
 enum { LPH_WEIGHT_BYTES = 256 };
 
 typedef struct lph_seal {
-  const ph_env *env;
   uint64_t now;       /* by the child's clock */
   size_t least;       /* weight of the answered keys, below which nothing is sealed */
   size_t index_bytes; /* beyond which indexes are not merged */
+  ph_index_iter next; /* in and out: where to look for keys */
   size_t weight;      /* result: of the answered keys that were looked at */
 } lph_seal;
 
@@ -27,17 +27,24 @@ typedef struct lph_seal {
  */
 int lph_keys_seal(const ph_child *c, lph_seal *seal, ph_buf *changes) PH_MUST_CHECK;
 
-/* Removes up to `most` segments of one index whose keys have expired. */
-typedef struct lph_removed {
-  size_t segments, keys;
-} lph_removed;
-int lph_segments_expire(const ph_child *c, uint64_t now, size_t most, lph_removed *out,
-                        ph_buf *changes) PH_MUST_CHECK;
+typedef struct lph_expiry {
+  uint64_t now;
+  size_t most; /* segments */
+  size_t index_bytes;
+  size_t segments, keys; /* results: the numbers of those removed */
+} lph_expiry;
+
+/* Removes segments of one index whose keys have expired. */
+int lph_segments_expire(const ph_child *c, lph_expiry *expiry, ph_buf *changes) PH_MUST_CHECK;
 
 typedef struct lph_segment_body {
   ph_segment_name name;
   ph_key body;
 } lph_segment_body;
+
+/* Adds a segment that no index has. PH_EDAMAGED: also for a lost body. */
+int lph_segment_index(const ph_child *c, const lph_segment_body *segment, size_t index_bytes,
+                      ph_buf *changes) PH_MUST_CHECK;
 
 /* Writes these segments of one index again, with only the digest and the expiry of each key. */
 int lph_segments_erase_replies(const ph_child *c, const lph_segment_body *bodies, size_t count,

@@ -55,28 +55,33 @@ static size_t index_bytes(const lph_ctx *ctx) {
   return bytes < MOST_INDEX_BYTES ? bytes : MOST_INDEX_BYTES;
 }
 
-/* seal_keys(pid, now, least weight) -> the weight of the new keys after which to call again, and
- * whether records have changed */
+/* seal_keys(pid, now, least weight, cursor or nil) -> the weight of the new keys after which to
+ * call again, whether records have changed, and the next cursor */
 static int seal_keys(lua_State *L) {
   const lph_ctx *ctx = lph_get(L);
   uint64_t now = (uint64_t)luaL_checkinteger(L, 2);
   size_t least = (size_t)luaL_checkinteger(L, 3);
+  size_t cursor = (size_t)luaL_optinteger(L, 4, 0);
   const ph_child *c = lph_once_child(L);
   ph_key_counts keys = c ? ph_child_count_keys(c) : (ph_key_counts){0};
   size_t weight = keys.unsealed + keys.unsealed_bytes / LPH_WEIGHT_BYTES;
   size_t due = keys.sealed / SEALED_PER_UNSEALED;
   due = due < least ? least : due > MOST_GROWTH * least ? MOST_GROWTH * least : due;
   if (weight < due || !ph_child_may_seal(c)) {
-    lua_pushinteger(L, weight < due ? (lua_Integer)(due - weight) : 1);
+    lua_pushinteger(L, weight < due ? (lua_Integer)(due - weight) : 0);
     return 1;
   }
   ph_buf *changes = begin_changes(L);
-  lph_seal seal = {ctx->env, now, .least = (due + 1) / 2, .index_bytes = index_bytes(ctx)};
+  lph_seal seal = {now, .least = (due + 1) / 2, .index_bytes = index_bytes(ctx),
+                   .next = {.table = (int)(cursor & 1), .slot = cursor >> 1}};
   put_changes(L, lph_keys_seal(c, &seal, changes), changes);
   bool has_changed = seal.weight >= seal.least;
-  lua_pushinteger(L, has_changed ? 0 : (lua_Integer)seal.least); /* the others await replies */
+  bool others_await_replies = !has_changed && !cursor;
+  lua_pushinteger(L, others_await_replies ? (lua_Integer)seal.least : 0);
   lua_pushboolean(L, has_changed);
-  return 2;
+  if (seal.next.table > 1) return 2;
+  lua_pushinteger(L, (lua_Integer)(seal.next.slot << 1 | (size_t)seal.next.table));
+  return 3;
 }
 
 /* ---- Lookups */
@@ -194,10 +199,10 @@ static int expire_segments(lua_State *L) {
   size_t most = (size_t)luaL_checkinteger(L, 3);
   const ph_child *c = lph_once_child(L);
   ph_buf *changes = begin_changes(L);
-  lph_removed removed = {0};
-  if (c) put_changes(L, lph_segments_expire(c, now, most, &removed, changes), changes);
-  lua_pushinteger(L, (lua_Integer)removed.segments);
-  lua_pushinteger(L, (lua_Integer)removed.keys);
+  lph_expiry expiry = {.now = now, .most = most, .index_bytes = index_bytes(lph_get(L))};
+  if (c) put_changes(L, lph_segments_expire(c, &expiry, changes), changes);
+  lua_pushinteger(L, (lua_Integer)expiry.segments);
+  lua_pushinteger(L, (lua_Integer)expiry.keys);
   return 2;
 }
 
@@ -240,7 +245,63 @@ static int erase_segments(lua_State *L) {
   return 0;
 }
 
-const luaL_Reg lph_segment_functions[] = {{"once_seal_keys", seal_keys},
+/* ---- Repairs. PostgreSQL has no checksums of phub for the other records. */
+
+/* Adds its segments to the set on the top. */
+static void note_listed(lua_State *L, const lph_key_index *x) {
+  uint8_t key[PH_SEGMENT_KEY];
+  for (size_t i = 0; i < lph_index_count_segments(x); i++) {
+    lua_pushlstring(L, ph_segment_key(lph_index_segment(x, i).name, key).p, sizeof key);
+    lua_pushboolean(L, true);
+    lua_rawset(L, -3);
+  }
+}
+
+/* check_indexes(pid) -> a list of the segments that no intact index has; nil if all is well.
+ * Removes the damaged indexes. */
+static int check_indexes(lua_State *L) {
+  const ph_child *c = lph_once_child(L);
+  if (!c) return 0;
+  ph_buf *changes = begin_changes(L);
+  ph_index_iter it = {0};
+  lua_newtable(L); /* listed */
+  for (ph_named record; ph_child_next_index(c, &it, &record);) {
+    lph_key_index x;
+    if (lph_index_parse(record.name, record.value, &x) == 0 && lph_index_is_intact(&x)) {
+      note_listed(L, &x);
+      continue;
+    }
+    ph_w_bin(changes, record.name.p, record.name.n);
+    ph_w_nil(changes);
+  }
+  lua_newtable(L); /* listed, others */
+  it = (ph_index_iter){0};
+  for (ph_key key; ph_child_next_segment(c, &it, &key);) {
+    lua_pushlstring(L, key.p, key.n);
+    bool is_listed = lua_rawget(L, -3) != LUA_TNIL;
+    lua_pop(L, 1);
+    if (!is_listed) append_name(L, ph_segment_name_of(key));
+  }
+  bool has_damage = ph_buf_size(changes) > 0 || lua_rawlen(L, -1) > 0;
+  put_changes(L, changes->oom ? PH_ENOMEM : 0, changes);
+  return has_damage;
+}
+
+/* index_segment(pid, segment, body) */
+static int index_segment(lua_State *L) {
+  const lph_ctx *ctx = lph_get(L);
+  ph_key key = check_bytes(L, 2);
+  luaL_argcheck(L, ph_is_segment_key(key), 2, "a segment expected");
+  lph_segment_body segment = {ph_segment_name_of(key), check_bytes(L, 3)};
+  const ph_child *c = lph_once_child(L);
+  ph_buf *changes = begin_changes(L);
+  if (c) put_changes(L, lph_segment_index(c, &segment, index_bytes(ctx), changes), changes);
+  return 0;
+}
+
+const luaL_Reg lph_segment_functions[] = {{"once_check_indexes", check_indexes},
+                                          {"once_index_segment", index_segment},
+                                          {"once_seal_keys", seal_keys},
                                           {"once_find_segments", find_segments},
                                           {"once_read_segment", read_segment},
                                           {"once_search_segment", search_segment},

@@ -8,6 +8,7 @@
 #include "base/index.h"
 #include "context/context.h"
 #include "hub/backup.h"
+#include "hub/segment.h"
 #include "storage/backup.h"
 #include "storage/sql.h"
 
@@ -19,7 +20,7 @@ enum { LOWER_CASE = 'a' - 'A', BATCH_BYTES = 1 << 20, FIRST_SLOTS = 1024 };
 static const char KINDS[] = "XCSRW"; /* in the order of a restore */
 
 typedef struct entry {
-  ph_key bytes, id, key;
+  ph_key bytes, id, key, value;
   int rank; /* in KINDS */
   bool is_record, is_deletion;
 } entry;
@@ -34,6 +35,7 @@ static bool take(ph_key *in, entry *out) {
   *out = (entry){.bytes = {all.p, all.n - in->n},
                  .id = e.id,
                  .key = {e.a.p, is_record ? e.a.n : 0},
+                 .value = e.b,
                  .rank = kind ? (int)(kind - KINDS) : -1, /* a restore refuses the entry */
                  .is_record = is_record,
                  .is_deletion = kind && is_deletion};
@@ -64,11 +66,18 @@ static void *push_object(lua_State *L, size_t size, const char *type, const luaL
   return object;
 }
 
-/* entries_length(bytes) -> how many of the first bytes are whole entries */
+/* entries_length(bytes[, set]) -> how many of the first bytes are whole entries. The set gets the
+ * ids of the children that have a damaged segment among those. */
 static int entries_length(lua_State *L) {
   ph_key in = check_bytes(L, 1);
   size_t length = 0;
-  for (entry e; take(&in, &e);) length += e.bytes.n;
+  bool checks = lua_istable(L, 2);
+  for (entry e; take(&in, &e); length += e.bytes.n) {
+    if (!checks || !ph_is_segment_key(e.key) || ph_is_body_of(e.key, e.value)) continue;
+    lua_pushlstring(L, e.id.p, e.id.n);
+    lua_pushboolean(L, true);
+    lua_rawset(L, 2);
+  }
   lua_pushinteger(L, (lua_Integer)length);
   return 1;
 }

@@ -333,7 +333,7 @@ static void blame(ph_hub *h, ph_query *q) {
     ph__setback_add(h, q, s->rejection);
     return;
   }
-  if (q->op.kind == PH_DB_FIND || q->op.kind == PH_DB_LOAD)
+  if (q->op.kind == PH_DB_FIND || q->op.kind == PH_DB_LOAD || q->op.kind == PH_DB_SEGMENT)
     ph__setback_note_read(h, q->op.id, s->rejection);
   else
     ph_logf(h->env, PH_LOG_WARN, "hub %s: its database has rejected a request: %s", h->id,

@@ -168,6 +168,7 @@ void ph__cargo_add(ph_hub *h, ph_cargo *x, const ph_copy *c) {
   if (c->evicted.bytes || ph__evicted_body_bytes(&c->records)) {
     PH_ASSERT(s->packed == 0);
     if (ph__stream_init(h, &s->stream, c)) s->lacks_memory = true;
+    s->stream.may_omit = s->kind == PH_R_FEED; /* which only fills a cache, while the child runs */
     s->packed = s->stream.pieces;
   }
   pack_records(h, s, &c->records);

@@ -127,7 +127,7 @@ void ph__copy_segment_damaged(ph_hub *h, ph_copy *c) {
   if (!repairs(h) || c->health != PH_COPY_INTACT) return;
   ph_hub_damaged(h, "sealed idempotency keys are unreadable");
   if (c->epoch.second && !ph__is_import(c)) {
-    ph__copy_set_health(c, ph__quorum_size(h) ? PH_COPY_TO_DEMOTE : PH_COPY_TO_DROP);
+    ph__copy_set_health(c, PH_COPY_TO_DEMOTE);
     ph__row_dirty(h, c->reg->row);
     return;
   }

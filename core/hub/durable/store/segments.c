@@ -62,14 +62,6 @@ int ph__segments_load(ph_hub *h, ph_copy *c, uint64_t after) {
   return 0;
 }
 
-int ph__copy_check(ph_hub *h, ph_copy *c) {
-  ph_index_iter it = {0};
-  int err = ph__copy_load(h, c);
-  for (const ph_keyed_record *x; !err && (x = next_segment(c, &it));)
-    if ((err = borrow_body(h, c, x, &(ph_key){0}))) return fail(h, c, err);
-  return err;
-}
-
 /* A body that is missing is damage only if a copy still has its stub. */
 int ph__segment_recall(ph_hub *h, ph_key id, uint64_t seed, ph_key key, ph_key *body) {
   int err = read_stored(h, id, seed, key, body);

@@ -14,8 +14,6 @@ int ph__segment_read(ph_hub *h, ph_copy *c, ph_key key, ph_bytes **body) PH_MUST
 /* The bodies with a higher number than `after` are in memory until the row is next looked at. */
 int ph__segments_load(ph_hub *h, ph_copy *c, uint64_t after) PH_MUST_CHECK;
 
-/* As ph__copy_load, and reads each body once. */
-int ph__copy_check(ph_hub *h, ph_copy *c) PH_MUST_CHECK;
 /* Replaces the damaged bodies by PH_LOST_SEGMENT. False: there was none. */
 bool ph__segments_give_up(ph_hub *h, ph_copy *c);
 

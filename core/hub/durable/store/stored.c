@@ -366,8 +366,10 @@ static int read_into_bulk(void *ctx, ph_key value) {
   if (ph__stored_change(value, &change)) return PH_EDAMAGED;
   if (!ph__is_in_bulk(change)) return 0;
   ph__bulk_add(&x->found, x->seed, change);
-  ph_key key = {change.p, change.n - PH_SEGMENT_STUB};
-  if (x->segments && ph_is_segment_key(key)) return ph_buf_append(x->segments, key.p, key.n);
+  ph_keyed_change record;
+  if (x->segments && ph__keyed_take_change(&(ph_key){change.p, change.n}, &record) &&
+      ph_is_segment_key(record.key))
+    return ph_buf_append(x->segments, record.key.p, record.key.n);
   if (!x->out) return 0;
   return ph__keyed_apply(x->env, x->out, change, NULL, NULL) < 0 ? PH_ENOMEM : 0;
 }

@@ -65,9 +65,9 @@ static int take_change(ph_hub *h, ph_bulk_stream *s, ph_key id) {
   s->position += ph__change_size(change);
   bool lacks_body = ph_is_segment_key(change.key) && ph_is_segment_stub(change.value);
   int err = lacks_body ? ph__segment_recall(h, id, s->seed, change.key, &change.value) : 0;
-  if (err) return err;
-  ph_w_raw(&s->piece, change.key.p, change.key.n);
-  ph_w_raw(&s->piece, change.value.p, change.value.n);
+  if (err && !s->may_omit) return err;
+  if (!err) ph_w_raw(&s->piece, change.key.p, change.key.n);
+  if (!err) ph_w_raw(&s->piece, change.value.p, change.value.n);
   ph_buf_consume(&s->unread, ph_buf_size(&s->unread) - rest.n);
   return s->piece.oom ? PH_ENOMEM : 0;
 }

@@ -17,6 +17,7 @@ typedef struct ph_bulk_stream {
   uint64_t position; /* of the first of them, in the bytes of the bulk */
   ph_buf piece;
   bool is_at_end;
+  bool may_omit; /* segments that have gone or cannot be read */
 } ph_bulk_stream;
 
 bool ph__can_stream_bulk(const ph_hub *h, const ph_copy *c);

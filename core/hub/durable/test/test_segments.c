@@ -235,6 +235,20 @@ static void an_interrupted_copy_leaves_no_segment_behind(void **state) {
   }
 }
 
+static void a_move_goes_on_when_segments_expire_during_its_feed(void **state) {
+  (void)state;
+  sc *s = begin(3, SC_TWO_OF_THREE, false);
+  hs_leave(s->w, 0);
+  assert_true(hs_until(s->w, has_some_on_disk, s, SC_PATIENCE_MS));
+  assert_in_range(on_disk(s, 2), 1, SEGMENTS - 1);
+  change(s, 0, FIRST, 100, false);
+  assert_true(hs_until(s->w, has_stopped, &(int){0}, 4000)); /* before the feed would be given up */
+  hs_crash(s->w, 0);
+  settle(s);
+  check_copy(s, 2);
+  sc_free(s);
+}
+
 static void a_returning_node_is_sent_only_the_segments_that_it_lacks(void **state) {
   (void)state;
   for (int sleeps = 0; sleeps < 2; sleeps++) {
@@ -300,8 +314,8 @@ static void a_move_does_not_spread_a_damaged_segment(void **state) {
 
 static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state(void **state) {
   (void)state;
-  for (int i = 0; i < 4; i++) {
-    sc *s = begin(3, SC_TWO_OF_THREE, i & 1);
+  for (int i = 0; i < 8; i++) {
+    sc *s = begin(3, i & 4 ? SC_NO_QUORUM : SC_TWO_OF_THREE, i & 1);
     for (int node = 0; node < 2; node++) hs_disk_lose_segment(&s->w->n[node].disk, body_of(7));
     if (i & 2) {
       sc_crash(s, "1");
@@ -342,6 +356,7 @@ int main(void) {
       cmocka_unit_test(a_stop_deletes_the_segments),
       cmocka_unit_test(a_new_replica_gets_the_segments_without_holding_them_all),
       cmocka_unit_test(an_interrupted_copy_leaves_no_segment_behind),
+      cmocka_unit_test(a_move_goes_on_when_segments_expire_during_its_feed),
       cmocka_unit_test(a_returning_node_is_sent_only_the_segments_that_it_lacks),
       cmocka_unit_test(a_delta_with_the_stub_of_an_unknown_segment_is_refused),
       cmocka_unit_test(verification_replaces_a_copy_that_lacks_a_segment),

@@ -54,6 +54,7 @@ local values = require "phub.once.base.values"
 ---@field clock? phub.once.clock
 ---@field covered_expiry integer  a key that expires later has to save the clock
 ---@field seal_credit integer  the weight of the new keys after which to try sealing
+---@field seal_cursor? integer  where to continue, while more keys wait than one write seals
 ---@field ended? phub.once.ended
 ---@field is_cancelled? true|"erased"  see cancels.lua
 ---@field saved_by "earlier process"|"init"|"callback"  what has made the saved state

@@ -72,6 +72,7 @@ local function restart_clock(self, since)
 end
 
 -- The bounds of the clock's time, if it never paused. Keys begin at the latest time, and expire by the proven one.
+-- The clock may have been set to an uptime that the hub has not reached, and then waits for it.
 ---@return integer proven
 ---@return integer latest
 local function read_clock(self)
@@ -79,7 +80,7 @@ local function read_clock(self)
   local era, uptime, lag = core.hub_uptime(self.hub)
   if era ~= clock.era then restart_clock(self) end
   local proven = clock.now + uptime - clock.uptime
-  return proven, proven + lag
+  return proven, math.max(proven + lag, clock.now)
 end
 
 local function proven_time(self)
@@ -139,6 +140,7 @@ function keys.resume(self, records)
   local clock = self.clock
   self.covered_expiry = 0
   if not clock then return end
+  if records and clock.has_segments then segments.repair_indexes(self) end
   local has_failed = records and records[FAILED_START][""]
   if has_failed then self:put(FAILED_START, nil) end
   if core.once_take_hold_up(self.pid) or clock.is_suspended or has_failed then restart_clock(self) end
@@ -286,16 +288,15 @@ end
 
 -- A key that was used again after its expiry has several records, of which the latest counts.
 local function find_sealed(self, key)
-  local now = proven_time(self)
-  local result, records = segments.find(self, key, now)
-  if not records then return result == "read" and "absent" or result end
+  local time = proven_time(self)
+  local otherwise, records = segments.find(self, key, time)
+  if not records then return otherwise end
   local latest
   for _, record in ipairs(records) do
     local receipt = receipt_of(record)
-    if receipt.expires > (latest and latest.expires or now) then latest = receipt end
+    if receipt.expires > (latest and latest.expires or time) then latest = receipt end
   end
-  if latest then return "found", latest end
-  return result == "read" and "absent" or result
+  return latest and "found" or otherwise, latest
 end
 
 --- Looks a key up, and may wait for the storage. The receipt of an erased key has no `digest`.
@@ -334,7 +335,8 @@ function keys.put(self, key, receipt)
     self:put(instances.CLOCK, self.clock)
   end
   if outcome and outcome.reply then return keys.put_reply(self, key, receipt.expires, receipt.digest, outcome.reply) end
-  self.seal_credit = self.seal_credit - 1
+  local message = outcome and type(outcome.error) == "table" and outcome.error.message
+  self.seal_credit = self.seal_credit - 1 - (type(message) == "string" and #message // WEIGHT_BYTES or 0)
   self:put(instances.KEY .. key, receipt)
 end
 

@@ -16,8 +16,8 @@ local RETRY_MS = 500
 ---@param now integer  by the child's clock
 ---@return boolean?  true if the caller has to save
 function segments.seal(self, now)
-  local credit, has_changed = core.once_seal_keys(self.pid, now, segments.least_keys)
-  self.seal_credit = credit
+  local credit, has_changed, cursor = core.once_seal_keys(self.pid, now, segments.least_keys, self.seal_cursor)
+  self.seal_credit, self.seal_cursor = credit, cursor
   return has_changed
 end
 
@@ -25,11 +25,11 @@ end
 ---@param self phub.once.instance
 ---@param key string
 ---@param now integer  by the child's clock
----@return "read"|"unreadable"|"lost"  lost: the key may be in a segment that no copy has any more
----@return table[]?  if all was read: the key's records, which may have expired
+---@return "absent"|"unreadable"|"lost"  unless a record is alive. lost: no copy has a segment that may have the key
+---@return table[]?  the key's records, which may have expired
 function segments.find(self, key, now)
   local names = core.once_find_segments(self.pid, key, now)
-  if not names then return names == false and "unreadable" or "read" end
+  if not names then return names == false and "unreadable" or "absent" end
   local records, is_lost = {}, false
   for _, name in ipairs(names) do
     local body = core.once_read_segment(self.pid, name)
@@ -38,7 +38,7 @@ function segments.find(self, key, now)
     if packed then table.insert(records, core.once_unpack(packed)) end
     if packed == false then is_lost = true end
   end
-  return is_lost and "lost" or "read", records
+  return is_lost and "lost" or "absent", records
 end
 
 ---@param self phub.once.instance
@@ -52,6 +52,20 @@ local function read_patiently(self, names)
     if body then table.insert(bodies, body) else core.sleep(RETRY_MS) end
   end
   return bodies
+end
+
+--- Indexes the segments again whose index is damaged or missing. Raises if the keys of one are unknown.
+---@param self phub.once.instance  that is being loaded
+function segments.repair_indexes(self)
+  local names = core.once_check_indexes(self.pid)
+  if not names or not self:checkpoint() then return end
+  self:log("error", "has a damaged index of its idempotency keys, and rebuilds it")
+  for _, name in ipairs(names) do
+    local bodies = read_patiently(self, { name })
+    if not bodies then return end
+    core.once_index_segment(self.pid, name, bodies[1])
+    if not self:checkpoint() then return end
+  end
 end
 
 --- Removes all replies from the segments, over several commits.

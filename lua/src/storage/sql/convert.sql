@@ -8,7 +8,7 @@ drop function if exists phub.write, phub.read;
 -- has waited for a conversion to format 3 that was under way, and the lock waits for a later one.
 create or replace function phub.admit(readable bigint) returns void language plpgsql as $$
 begin
-  perform pg_advisory_xact_lock_shared(1885893987);
+  if readable < 4 then perform pg_advisory_xact_lock_shared(1885893987); end if;
   if readable < (select version from phub.format) then
     raise 'the schema phub has format %, which this release of phub cannot read. Upgrade this node',
       (select version from phub.format);
@@ -45,24 +45,25 @@ exception when lock_not_available or insufficient_privilege then
   return stored;
 end $$;
 
--- Since when each old session has had this batch. No format needs the table.
+-- For how long each old session has been seen with this batch. No format needs the table.
 create table if not exists phub.old_batch (
   session bigint primary key,
   number bigint not null,
-  since timestamptz not null
+  seen timestamptz not null default now(),
+  silence interval not null default '0'
 );
 
 -- A node writes a batch each second. Nobody else would close the session of a crashed node if its
--- whole hub is down.
+-- whole hub is down. A long time between two looks may have been an outage of the database.
 create or replace function phub.close_silent_sessions() returns void language plpgsql as $$
 begin
   insert into phub.old_batch as o
-    select id, phub.last_batch(s), now() from phub.session s
+    select id, phub.last_batch(s) from phub.session s
       where id in (select id from phub.old_sessions)
-    on conflict (session) do update set number = excluded.number, since = excluded.since
-      where o.number <> excluded.number;
+    on conflict (session) do update set number = excluded.number, seen = now(), silence = case
+      when o.number = excluded.number then o.silence + least(now() - o.seen, '5 s') else '0' end;
   perform phub.close((select hub from phub.session where id = session), session, number)
-    from phub.old_batch where since < now() - interval '1 min';
+    from phub.old_batch where silence >= '1 min';
 exception when insufficient_privilege then
 end $$;
 
@@ -78,7 +79,9 @@ begin
     raise 'nodes of phub 0.5.0 use this database, and cannot read sealed idempotency keys. '
       'Upgrade those in the view phub.old_sessions';
   end if;
-  if exists (select from pg_publication) then -- A publication refuses the update otherwise.
+  if exists (select from pg_publication) -- which refuses the update otherwise
+    and (select relreplident from pg_class where oid = 'phub.format'::regclass) <> 'f' then
+    lock table phub.format nowait;
     alter table phub.format replica identity full;
   end if;
   update phub.format set version = 4;
