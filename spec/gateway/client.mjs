@@ -182,6 +182,20 @@ test("repeats a call with a renewed token, but never as another user", async (t)
   }
 });
 
+test("shows no view of the previous user while the token waits for I/O", async (t) => {
+  const streams = [], show = (response, view) => response.write(`data: ${JSON.stringify({ actor: "a/b", view })}\n\n`);
+  const server = await scripted(t, (response) => show(response.writeHead(200), streams.push(response)));
+  let token = jwt({ sub: "ann" });
+  const client = connect(server.url, { token: () => sleep(20, token) }), seen = [];
+  t.after(() => client.close());
+  client.a("b").watch((view) => seen.push(view));
+  await until(() => seen.length > 0);
+  token = jwt({ sub: "bob" });
+  show(streams[0], "secret");
+  await until(() => seen.length > 1);
+  assert.deepEqual(seen, [1, 2]);
+});
+
 test("waits for a response that keeps arriving", async (t) => {
   const server = await scripted(t, async (response) => {
     for (let i = 0; i < 25; i++) await sleep(100, response.write(" "));

@@ -202,14 +202,48 @@ test("notices a change of user at once after a single slow renewal of the token"
   let token = jwt({ sub: "ann" });
   const { client, accept } = scripted(t, { token: async () => token }), actor = "a/b";
   const [seen] = record(client.a("b")), socket = await accept();
-  token = until(() => seen.length > 0).then(() => sleep(50, jwt({ sub: "ann" })));
+  token = sleep(50, jwt({ sub: "ann" }));
   socket.say({ actor, view: 1 });
-  await token;
-  await sleep(1);
+  await until(() => seen.length > 0);
   token = jwt({ sub: "bob" });
-  socket.say({ actor, view: 2 });
-  await until(() => socket.isClosed || seen.length > 1);
-  assert.deepEqual(seen, [1]);
+  socket.say({});
+  await sleep(0);
+  assert.ok(socket.isClosed);
+});
+
+test("holds views for a token that waits for I/O, and asks once for all that have arrived", async (t) => {
+  let token = jwt({ sub: "ann" }), questions = 0;
+  const { client, accept } = scripted(t, { token: () => sleep(20, token, void questions++) }), actor = "a/b";
+  const [seen] = record(client.a("b")), socket = await accept();
+  for (let view = 1; view <= 100; view++) socket.say({ actor, view });
+  await until(() => seen.length === 100);
+  assert.ok(questions < 10, `${questions} questions`);
+  token = jwt({ sub: "bob" });
+  const [late] = record(client.a("b"));
+  socket.say({ actor, view: "secret" }, { actor, event: "secret" });
+  await until(() => socket.isClosed || seen.length > 100);
+  assert.deepEqual([seen.slice(100), late], [[], []]);
+});
+
+test("seldom asks a token that waits for I/O at heartbeats, and holds no answer for it", async (t) => {
+  let token = Promise.resolve(jwt({ sub: "ann" })), questions = 0;
+  const { client, accept } = scripted(t, { token: () => (questions++, token) });
+  record(client.a("b"));
+  const result = client.a("b").m(), socket = await accept();
+  await socket.take(2);
+  [token, questions] = [new Promise(() => {}), 0];
+  socket.say({}, {}, {}, { id: 1, result: 5 });
+  assert.deepEqual([await result, questions], [5, 1]);
+});
+
+test("gives up its socket, and the views that it holds, if the token does not come", async (t) => {
+  let token = jwt({ sub: "ann" });
+  const { client, accept } = scripted(t, { token: () => token });
+  const [seen] = record(client.a("b")), socket = await accept();
+  token = new Promise(() => {});
+  socket.say({ actor: "a/b", view: 1 });
+  await until(() => socket.isClosed || seen.length > 0 || socket.say({}));
+  assert.deepEqual(seen, []);
 });
 
 test("does not fail the next user's call when the previous token is refused", async (t) => {

@@ -15,8 +15,9 @@ const LONG_SILENCE_MS = 35_000; // for a stream whose gateway names none
 const CATCH_UP_MS = 250; // for the input that has arrived while the page was paused
 const REPORT_MS = 30_000; // a watch that has failed for this long reports that
 const LARGE_BYTES = 16_384; // sending such a body may take longer than an attempt
-const CHECK_FACTOR = 100; // a function `token` that takes time is not asked for messages during so many times as long
-const MAX_CHECK_MS = 10_000;
+const AT_HAND_MS = 1; // a function `token` that takes longer is asked once for all the views that wait
+const POLL_FACTOR = 100; // and is not asked at heartbeats during so many times as long as it takes
+const MAX_CHECK_MS = 10_000; // the limit of that pause, and of a view's wait
 const NO_UPGRADE = "the WebSocket has not opened: the gateway is unreachable, or a proxy does not pass Upgrade";
 const PING_MS = 1500; // an attempt that waits this long pings its gateway, which then has as long again to answer
 const WINDOW = 32; // a socket's unanswered calls to one actor; each counts against the user's budget
@@ -172,13 +173,19 @@ function userOf(token) {
   }
 }
 
+function awaitToken(answer, ms, signal) {
+  const timer = watchdog(ms, signal);
+  const failure = aborted(timer.signal).then(() => Promise.reject(noResponse("the function `token` has not answered")));
+  return Promise.race([answer, failure]).finally(timer.cancel);
+}
+
 // Gets the tokens, and calls `onChange` when their user changes.
 class Login {
   user; // of the latest token
   questions = 0;
   answered = 0; // the latest question that has an answer
-  nextCheck = 0;
-  slowChecks = 0; // in a row. A single one is a renewal, after which the token is at hand again
+  nextPoll = 0;
+  lastCheckMs = 0;
   onChange = () => {};
 
   constructor(options) {
@@ -206,17 +213,14 @@ class Login {
   // Waits for at most `ms`.
   async get(ms, signal) {
     const answer = this.ask();
-    if (!answer.then) return answer;
-    const timer = watchdog(ms, signal);
-    const failure = aborted(timer.signal).then(() => Promise.reject(noResponse("the function `token` has not answered")));
-    return Promise.race([answer, failure]).finally(timer.cancel);
+    return answer.then ? awaitToken(answer, ms, signal) : answer;
   }
 
-  // Looks for a change of user before a message is delivered. May return a promise, which waits only for a token that is at
-  // hand. A failure of `token` is left to the next call or connection, which reports it.
+  // Looks for a change of user, and returns a promise if `token` does. A failure of `token` is left to the next call or
+  // connection, which reports it.
   check() {
+    if (this.user === BACKEND) return;
     const began = performance.now();
-    if (this.user === BACKEND || began < this.nextCheck) return;
     let answer;
     try {
       answer = this.ask();
@@ -224,18 +228,48 @@ class Login {
       return;
     }
     if (!answer.then) return;
-    this.nextCheck = began + MAX_CHECK_MS;
-    return new Promise((resolve) => {
-      let isSlow = false;
-      const timer = setTimeout(() => resolve((isSlow = true)));
-      const finish = () => {
-        clearTimeout(timer);
-        this.slowChecks = isSlow ? this.slowChecks + 1 : 0;
-        this.nextCheck = this.slowChecks > 1 ? began + Math.min((performance.now() - began) * CHECK_FACTOR, MAX_CHECK_MS) : 0;
-        resolve();
-      };
-      answer.then(finish, finish);
-    });
+    this.nextPoll = began + MAX_CHECK_MS;
+    const finish = () => {
+      const ms = performance.now() - began;
+      const usualMs = Math.min(ms, this.lastCheckMs); // a single slow answer is a renewal
+      this.nextPoll = usualMs < AT_HAND_MS ? 0 : began + Math.min(usualMs * POLL_FACTOR, MAX_CHECK_MS);
+      this.lastCheckMs = ms;
+    };
+    return answer.then(finish, finish);
+  }
+
+  // A check for which nothing waits.
+  poll() {
+    if (performance.now() >= this.nextPoll) this.check();
+  }
+}
+
+// Handles the input of a connection in order. A view or an event waits until `token`, asked after its arrival, has named the
+// user. Another user aborts `signal`, and so must `onFailure`.
+class Inbox {
+  items = [];
+
+  constructor(login, signal, onFailure) {
+    Object.assign(this, { login, signal, onFailure });
+  }
+
+  push(handle, isPrivate) {
+    if (this.items.push({ handle, isPrivate }) === 1) this.drained = this.drain();
+  }
+
+  async drain() {
+    const { items, login, signal } = this;
+    for (let checked = 0; items.length > 0 && !signal.aborted; items.shift(), checked--) {
+      const { handle, isPrivate } = items[0], count = items.length, began = performance.now();
+      try {
+        const check = isPrivate && checked <= 0 && login.check();
+        if (check) await awaitToken(check, MAX_CHECK_MS, signal);
+        if (check && performance.now() - began >= AT_HAND_MS) checked = count;
+        if (!signal.aborted) handle();
+      } catch (cause) {
+        this.onFailure(cause);
+      }
+    }
   }
 }
 
@@ -648,19 +682,26 @@ class Streams {
     return this.open(actors, signal, (response) => response.body.cancel());
   }
 
+  async read(messages, timer) {
+    const { login, status } = this.transport, inbox = new Inbox(login, timer.signal, timer.abort);
+    try {
+      for await (const message of messages) {
+        if (timer.signal.aborted) break;
+        status.succeed();
+        if (message.actor) inbox.push(() => this.watches.deliver(message), true);
+        else login.poll();
+      }
+    } finally {
+      await inbox.drained;
+    }
+    throw noResponse("the stream has ended");
+  }
+
   async follow(actors, signal) {
     for (let failures = 0; !signal.aborted; failures++) {
       const began = Date.now();
       for (const actor of actors) this.watches.interrupt(actor);
-      await this.open(actors, signal, async (response, timer, gateway) => {
-        for await (const message of messagesOf(response, timer, gateway, signal)) {
-          await this.transport.login.check();
-          if (signal.aborted) return;
-          this.transport.status.succeed();
-          this.watches.deliver(message);
-        }
-        throw noResponse("the stream has ended");
-      });
+      await this.open(actors, signal, (response, timer, gateway) => this.read(messagesOf(response, timer, gateway, signal), timer));
       if (Date.now() - began > 2000) failures = 0;
       await backOff(failures, signal);
     }
@@ -677,19 +718,19 @@ class Link {
   ready; // the gateway's latest answer to a token
   liveness; // its intervals, once they apply
   parts = ""; // of a long message
-  inbox = []; // functions that handle input, while the first waits for a check of the user
 
   constructor(transport, login, parent, onMessage) {
     const { WebSocket = globalThis.WebSocket } = transport.options;
     Object.assign(this, { transport, user: login.user, onMessage });
     this.socket = new WebSocket(`${transport.urls[transport.current].replace(/^http/, "ws")}/_socket`);
     this.timer = watchdog(transport.patience(SILENCE_MS), parent);
+    this.inbox = new Inbox(transport.login, this.timer.signal, (cause) => this.close(noResponse(cause)));
     this.ended = aborted(this.timer.signal).then(() => this.release());
     this.socket.onopen = () => this.authenticate(login);
     this.socket.onmessage = ({ data }) => this.read(data);
     this.socket.onerror = this.socket.onclose = (event) => {
       const reason = this.sentAt === undefined ? NO_UPGRADE : event?.reason || "the socket has closed";
-      this.enqueue(() => this.close(noResponse(reason)));
+      this.inbox.push(() => this.close(noResponse(reason)));
     };
   }
 
@@ -733,25 +774,16 @@ class Link {
     if (data[0] === "+") return void (this.parts += data.slice(1));
     const text = data[0] === "=" ? this.parts + data.slice(1) : data;
     this.parts = "";
-    this.enqueue(() => this.receive(text));
-  }
-
-  async enqueue(handle) {
-    if (this.inbox.push(handle) > 1) return;
-    for (const next of this.inbox) {
-      const check = this.isOpen && this.views.size > 0 && this.transport.login.check();
-      if (check) await check;
-      try {
-        if (!this.timer.signal.aborted) next();
-      } catch (cause) {
-        this.close(noResponse(cause));
-      }
+    try {
+      const message = parse(text), isPrivate = message.actor !== undefined;
+      if (!isPrivate && this.views.size > 0) this.transport.login.poll();
+      this.inbox.push(() => this.receive(message, text), isPrivate);
+    } catch (cause) {
+      this.close(noResponse(cause));
     }
-    this.inbox = [];
   }
 
-  receive(text) {
-    const message = parse(text);
+  receive(message, text) {
     if (message.liveness === null) this.send('{"liveness":1}');
     if (message.liveness) {
       this.liveness = message.liveness;
@@ -816,10 +848,7 @@ class Socket {
   lanes = new Map(); // by TYPE/NAME
   watches = new Watches((actor) => {
     this.use();
-    queueMicrotask(async () => {
-      if (this.link?.isOpen) await this.transport.login.check();
-      this.follow(actor);
-    });
+    queueMicrotask(() => this.link?.inbox.push(() => this.follow(actor), this.link.views.get(actor) != null));
   });
 
   constructor(transport) {
