@@ -418,9 +418,9 @@ local function drop_ended_link(client)
 end
 
 local function connect(client)
-  if client.connection_state == "idle" then enter(client, "connecting") end
   identify(client)
-  if not client.hello then return end
+  if not client.hello then return enter(client, "idle") end
+  if client.connection_state == "idle" then enter(client, "connecting") end
   local link = {
     session = client.session, inbox = {}, parts = {}, answers = {}, unwatching = {}, last_id = 0, unavailable = 0,
   }

@@ -204,6 +204,15 @@ test("waits for a response that keeps arriving", async (t) => {
   assert.equal(await connect(server.url, { attemptTimeout: 2000, timeout: 30_000 }).a("b").c(), 5);
 });
 
+test("is idle, not offline, while nobody is signed in", async (t) => {
+  const server = await scripted(t, failure(401, "unauthorized")), states = [], errors = [];
+  const client = connect(server.url, { token: () => undefined, onState: (state) => states.push(state) });
+  t.after(() => client.close());
+  client.a("b").watch(() => {}, (error) => errors.push(error));
+  await until(() => errors.length === 3);
+  assert.deepEqual(states, ["connecting", "idle"]);
+});
+
 test("reports its state, and a watch that keeps failing", async (t) => {
   const open = (response) => response.writeHead(200).write('data: {"actor":"a/b","view":1}\n\n');
   const server = await scripted(t, reply(502), reply(502), reply(502), open), states = [], seen = [];

@@ -317,6 +317,20 @@ tests["reports its state and a watch that keeps failing, also if a gateway of 0.
   same({ { "connecting", "offline", "online", "idle" }, { "unreachable", 1 } }, { states, seen })
 end
 
+tests["is idle while nobody is signed in"] = function()
+  local states, token = {}, nil
+  local function note(state) table.insert(states, state) end
+  local world = scripted { token = function() return token end, on_state = note }
+  world.watch "b"
+  world.pass(2)
+  same({}, states)
+  token = "t"
+  world.accept()
+  token = nil
+  for _ = 1, 3 do world.pass(2) end
+  same({ "connecting", "online", "connecting", "idle" }, states)
+end
+
 rawset(math, "random", nil)
 local count = 0
 for name, test in pairs(tests) do

@@ -246,6 +246,18 @@ test("gives up its socket, and the views that it holds, if the token does not co
   assert.deepEqual(seen, []);
 });
 
+test("is idle, not offline, while nobody is signed in", async (t) => {
+  let token;
+  const states = [], { client, open, accept } = scripted(t, { token: () => token, onState: (state) => states.push(state) });
+  const [seen] = record(client.a("b"));
+  for (let i = 0; i < 3; i++) (await open()).say(failure(undefined, 401, "unauthorized"));
+  await until(() => seen.length === 3);
+  token = jwt({ sub: "ann" });
+  await accept();
+  await until(() => states.includes("online"));
+  assert.deepEqual(states, ["connecting", "idle", "online"]);
+});
+
 test("does not fail the next user's call when the previous token is refused", async (t) => {
   let token, signIn;
   const { client, open, accept } = scripted(t, { token: () => token });

@@ -159,11 +159,11 @@ class Ping {
   }
 }
 
-const BACKEND = "backend";
+const BACKEND = "backend", NOBODY = "nobody";
 
 // The issuer and the subject of a JWT. Any other token is a backend's secret, which may be rotated.
 function userOf(token) {
-  if (!token) return "nobody";
+  if (!token) return NOBODY;
   try {
     const bytes = atob(token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"));
     const { iss, sub } = JSON.parse(new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0))));
@@ -286,8 +286,8 @@ class Status {
   failures = 0; // in a row
   isHeld = false;
 
-  constructor(onState, gateways) {
-    Object.assign(this, { onState, gateways });
+  constructor(onState, gateways, login) {
+    Object.assign(this, { onState, gateways, login });
   }
 
   enter(state, error) {
@@ -309,7 +309,10 @@ class Status {
   }
 
   fail(error) {
-    this.enter(++this.failures > this.gateways ? "offline" : "connecting", error);
+    const isSignedOut = error?.status === 401 && this.login.user === NOBODY;
+    this.failures = isSignedOut ? 0 : this.failures + 1;
+    if (isSignedOut) this.enter("idle", error);
+    else this.enter(this.failures > this.gateways ? "offline" : "connecting", error);
   }
 
   noteRequest(error) {
@@ -328,7 +331,7 @@ class Transport {
     }
     this.options = options;
     this.login = new Login(options);
-    this.status = new Status(options.onState, this.urls.length);
+    this.status = new Status(options.onState, this.urls.length, this.login);
     this.silences = 0; // attempts that have timed out since the last response
     this.pings = []; // the latest for each gateway
     this.current = Math.floor(Math.random() * this.urls.length);
