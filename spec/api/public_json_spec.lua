@@ -158,6 +158,12 @@ describe("phub.json", function()
     assert.matches("^too_large", problem(json.decode((" "):rep(8 << 20) .. "1")))
     assert.matches("^too_large", problem(json.decode("123", { max_size = 2 })))
     assert.matches("null is allowed only", problem(json.decode("[null]", { null = false })))
+    for text, path in pairs {
+      ['{"a":[{"b":[1,null]}]}'] = "a[0].b[1]", ['{"a b":[null]}'] = "[...][0]", ["[[],[null]]"] = "[1][0]",
+      [('{"%s":'):format(("x"):rep(60)):rep(9) .. "[null]" .. ("}"):rep(9)] = "xxx",
+    } do
+      assert.matches(path .. ": null is allowed only", problem(json.decode(text, { null = false })), 1, true)
+    end
     assert.same({ b = 1 }, json.decode('{"a":null,"b":1}', { null = false }))
     assert.matches("^invalid_option", problem(json.decode("1", { depth = 1 })))
     assert.error_matches(function() json.decode(1) end, "string expected")

@@ -82,6 +82,8 @@ describe("a gateway with --dev and nested signatures", function()
       local answer = socket:send(('{"id":1,"call":"cart/wrong/%s","args":%s}'):format(case[1], case[2])):next()
       assert.same(expected, { answer.status, answer.error.message })
     end
+    local refusal = select(2, node:post("/cart/wrong/add", '{"items":[{"sku":"a","count":1,"tags":["a",null]}]}'))
+    assert.matches("items[0].tags[1]: null is allowed only", refusal.error.message, 1, true)
     assert.equal(404, (node:get "/cart/wrong"))
   end)
 

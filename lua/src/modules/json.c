@@ -122,7 +122,27 @@ typedef struct decoder {
   lua_State *L;
   bool allows_null;
   const char *problem;
+  bool has_path; /* the problem is reported with `path` */
+  char *path;    /* LPH_PATH bytes: that of the value with the problem, built from its end */
 } decoder;
+
+/* Puts a step before the path: the name, or else the index. A long path loses its end. */
+static bool add_step(decoder *d, const char *name, size_t index) {
+  char rest[LPH_PATH];
+  snprintf(rest, sizeof rest, "%s", d->path);
+  if (!name)
+    snprintf(d->path, LPH_PATH, "[%zu]%.180s", index, rest);
+  else if (lph_is_name(name, strlen(name)))
+    snprintf(d->path, LPH_PATH, ".%.64s%.180s", name, rest);
+  else
+    snprintf(d->path, LPH_PATH, "[...]%.180s", rest);
+  return false;
+}
+
+static const char *describe_problem(const decoder *d) {
+  if (!d->has_path || !d->path[0]) return d->problem;
+  return lua_pushfstring(d->L, "%s: %s", d->path + (d->path[0] == '.'), d->problem);
+}
 
 static bool push_value(decoder *d, json_t *value, lua_Integer levels);
 
@@ -130,7 +150,7 @@ static bool push_array(decoder *d, const json_t *array, lua_Integer levels) {
   size_t n = jansson.array_size(array);
   lua_createtable(d->L, (int)n, 0);
   for (size_t i = 0; i < n; i++) {
-    if (!push_value(d, jansson.array_get(array, i), levels)) return false;
+    if (!push_value(d, jansson.array_get(array, i), levels)) return add_step(d, NULL, i);
     lua_rawseti(d->L, -2, (lua_Integer)i + 1);
   }
   return true;
@@ -142,7 +162,7 @@ static bool push_object(decoder *d, json_t *object, lua_Integer levels) {
   for (void *at = jansson.object_iter(object); at; at = jansson.object_iter_next(object, at)) {
     json_t *value = jansson.object_iter_value(at);
     if (json_is_null(value)) continue;
-    if (!push_value(d, value, levels)) return false;
+    if (!push_value(d, value, levels)) return add_step(d, jansson.object_iter_key(at), 0);
     lua_setfield(d->L, -2, jansson.object_iter_key(at));
     is_empty = false;
   }
@@ -175,8 +195,10 @@ static bool push_value(decoder *d, json_t *value, lua_Integer levels) {
     return true;
   case JSON_NULL:
     lua_pushlightuserdata(L, NULL);
-    if (!d->allows_null) d->problem = "null is allowed only as the value of a name in an object";
-    return d->allows_null;
+    if (d->allows_null) return true;
+    d->problem = "null is allowed only as the value of a name in an object";
+    d->has_path = true;
+    return false;
   default:
     lua_pushboolean(L, json_is_true(value));
     return true;
@@ -206,7 +228,9 @@ static lua_Integer default_max_values(const lph_ctx *ctx, size_t text_size) {
 static int decode(lua_State *L) {
   enum { FLAGS = JSON_DECODE_ANY | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL };
   static const char bom[] = "\xEF\xBB\xBF";
-  decoder d = {.ctx = lph_get(L), .L = L, .allows_null = lua_toboolean(L, 3)};
+  char path[LPH_PATH];
+  path[0] = '\0';
+  decoder d = {.ctx = lph_get(L), .L = L, .allows_null = lua_toboolean(L, 3), .path = path};
   size_t n;
   const char *text = luaL_checklstring(L, 1, &n);
   lua_Integer levels = luaL_checkinteger(L, 2);
@@ -219,7 +243,8 @@ static int decode(lua_State *L) {
   tree *t = push_tree(L);
   json_error_t e;
   t->root = jansson.loadb(text + skipped, n - skipped, FLAGS, &e);
-  if (t->root) return push_value(&d, t->root, levels) ? 1 : fail(L, "invalid_json", d.problem);
+  if (t->root)
+    return push_value(&d, t->root, levels) ? 1 : fail(L, "invalid_json", describe_problem(&d));
   if (!e.text[0] || json_error_code(&e) == json_error_out_of_memory)
     return lph_raise(L, PH_ENOMEM, NULL);
   return fail(L, "invalid_json",
