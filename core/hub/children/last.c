@@ -101,9 +101,21 @@ static bool read_more(ph_hub *h) {
   return any;
 }
 
+static void warn_of_late_successor(ph_hub *h) {
+  if (h->children.count == 0) return;
+  PH_EACH(const ph_member, m, &h->members.all, all) {
+    if (!m->will_return) continue;
+    ph_logf(h->env, PH_LOG_WARN,
+            "hub %s: %s has not taken over in time: the children here end without a handover",
+            h->id, m->node->name);
+    return;
+  }
+}
+
 /* Those that run are held until every member knows (moves/move.c). */
 static void end_all(ph_hub *h) {
   ph_list all; /* each goes into the list of its new state */
+  warn_of_late_successor(h);
   h->children.end = true;
   ph_list_init(&all);
   ph_list_move(&all, &h->children.all);

@@ -226,8 +226,14 @@ static void the_last_hubs_wait_for_all_heirs_that_a_quorum_needs(void **state) {
   }
 }
 
+static void count_warnings_of_heirs(void *count, hs_node *n, int level, const char *line) {
+  (void)n;
+  if (level == PH_LOG_WARN && strstr(line, "has not taken over in time")) ++*(int *)count;
+}
+
 static void the_last_hub_leaves_in_time_if_that_one_stays_busy(void **state) {
   (void)state;
+  int warnings = 0;
   const uint64_t timeout = 3 * PH_ANSWER_MS;
   hs *s = ct_new(1, true);
   s->config.shutdown_timeout = timeout;
@@ -235,8 +241,11 @@ static void the_last_hub_leaves_in_time_if_that_one_stays_busy(void **state) {
   assert_true(hs_until(s, stands_apart, &s->n[1], 20000));
   hs_ms(s, 100);
   hs_away(s, 1, 2 * timeout);
+  s->hooks.log = count_warnings_of_heirs;
+  s->hooks.ctx = &warnings;
   hs_leave(s, 0);
   assert_true(hs_until(s, has_left, &s->n[0], timeout / 2));
+  assert_int_equal(warnings, 1);
   hs_free(s);
 }
 
