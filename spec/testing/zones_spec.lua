@@ -30,7 +30,9 @@ describe("zones", function()
     end
     cluster:settle()
     increment(cluster[1], 2)
-    assert.matches("it needs 4 nodes, and other zones run 2", operated.problems(cluster[1]).zone_needed.text)
+    local text = operated.problems(cluster[1]).zone_needed.text
+    assert.matches("it needs 4 nodes, and other zones run 2", text)
+    assert.matches(("absent: %s, %s"):format(cluster[3].name, cluster[6].name), text, 1, true)
     for _, node in ipairs(cluster:zone "z0") do node:start() end
     operated.await_success(cluster[3])
     increment(cluster[3], 3)

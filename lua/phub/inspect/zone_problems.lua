@@ -1,4 +1,5 @@
 -- The problems of a hub that would not survive the loss of one zone. problem_kinds.lua gives them their order.
+local core = require "phub.core"
 local zone = require "phub.peer.zone"
 
 local zone_problems = {}
@@ -55,8 +56,10 @@ zone_problems.zone_needed = {
     if not zones or not zone.name or is_dominant(zones) or facts.partitioned then return end
     local needed = math.max(zones.majority, zones.quorum)
     if zones.present_elsewhere >= needed then return end
-    report { text = ("would lose its majority with zone %s: it needs %d nodes, and other zones run %d"):format(
-      zone.name, needed, zones.present_elsewhere) }
+    local storage = core.hub_verification(facts.hub)
+    local absent = storage and table.concat(storage.absent_members, ", ") or ""
+    report { text = ("would lose its majority with zone %s: it needs %d nodes, and other zones run %d%s"):format(
+      zone.name, needed, zones.present_elsewhere, absent ~= "" and "; absent: " .. absent or "") }
   end,
 }
 
