@@ -50,7 +50,9 @@ function readiness.refused_copy()
   end
 end
 
-local function is_starting() return core.now() - started_at < STARTUP_MS end
+--- True while the node's hubs may still be meeting the others.
+---@return boolean
+function readiness.is_starting() return core.now() - started_at < STARTUP_MS end
 
 local OBSTACLES = {
   joins = "has not met the other nodes yet",
@@ -75,7 +77,7 @@ function readiness.of_hub(hub)
   if select(2, core.hub_database(hub)) then return "has lost its database" end
   if core.is_partitioned(hub) and state ~= "refused" then return "is partitioned" end
   if state == "repairs" and has_same_zone_states(hub) then return "is moving replicas to other zones" end
-  return OBSTACLES[state] or is_starting() and core.hub_is_joining(hub) and OBSTACLES.joins or nil
+  return OBSTACLES[state] or readiness.is_starting() and core.hub_is_joining(hub) and OBSTACLES.joins or nil
 end
 
 --- Why the node is not ready, whatever the state of its hubs is.
@@ -84,7 +86,7 @@ function readiness.of_node()
   if leaving then return "the node leaves" end
   if is_loading then return "the node has not loaded its program yet" end
   if core.node_joins() then return "the node looks for others" end
-  return is_starting() and not core.hubs()[1] and "the node has no hub yet" or nil
+  return readiness.is_starting() and not core.hubs()[1] and "the node has no hub yet" or nil
 end
 
 --- Why the node is not ready, or nil.

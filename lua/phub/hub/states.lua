@@ -6,12 +6,14 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
+local readiness = require "phub.hub.readiness"
 local rows = require "phub.hub.rows"
 
 local states = {}
 
 local POLL_MS = 10
 local ANSWER_MS = 1000        -- for a holder's answer, after its own timeout
+local LATE_MS = 500           -- of that time, for a read to report its timeout
 local PAGE_MS = 4000          -- for a page of ids
 local WINDOW = 32             -- reads that a holder has under way for one request
 local PIECE_BYTES, PIECES = 16384, 32 -- of a state with its rows: in one string, and in one message
@@ -37,16 +39,30 @@ local function left(deadline) return math.max(deadline - core.now(), 0) end
 ---@return boolean  the node has done nothing, and is not the child's holder now
 local function is_busy(err) return err ~= nil and (err.code == "busy" or err.code == "no_child") end
 
+--- A node that has just started is about to get its quorum, and waits for that. Any other fails at once.
+---@param hub_id string
+---@param deadline number
+---@return phub.error?
+local function await_quorum(hub_id, deadline)
+  while core.is_partitioned(hub_id) do
+    if left(deadline) == 0 or not readiness.is_starting() then
+      return core.error("partitioned", "the hub has no quorum here")
+    end
+    core.sleep(POLL_MS)
+  end
+end
+
 --- The nodes to ask. If no node holds the child, its arbiter may take it.
 ---@param hub_id string
 ---@param id string
 ---@param deadline number
 ---@return string[]?, phub.error?
 local function nodes_for(hub_id, id, deadline)
-  if core.is_partitioned(hub_id) then return nil, core.error("partitioned", "the hub has no quorum here") end
+  local problem = await_quorum(hub_id, deadline)
+  if problem then return nil, problem end
   local holder = core.child_holder(hub_id, id, 1)
   if holder then return { holder } end
-  local problem = existence.await(hub_id, id, deadline)
+  problem = existence.await(hub_id, id, deadline)
   if problem then return nil, problem end
   return core.nodes(hub_id, { include_local = true })
 end
@@ -80,10 +96,12 @@ function states.ids(hub_id, part)
   if rows.exist(hub_id) then return rows.ids(hub_id, part == 0 and "" or part --[[@as string]], PAGE_MS) end
   local nodes, err = core.nodes(hub_id)
   if not nodes then return nil, err end
-  if core.is_partitioned(hub_id) then return nil, core.error("partitioned", "the hub has no quorum here") end
+  local deadline = core.now() + PAGE_MS
+  err = await_quorum(hub_id, deadline)
+  if err then return nil, err end
   local missed = table.concat(existence.missed(hub_id), ", ")
   if missed ~= "" then return nil, core.error("timeout", "the hub waits for the storage of " .. missed) end
-  err = existence.await_all(hub_id, core.now() + PAGE_MS)
+  err = existence.await_all(hub_id, deadline)
   if err then return nil, err end
   local lists, seen, page = {}, {}, { ids = {} }
   page.next = core.children_page(hub_id, part, lists)
@@ -95,22 +113,23 @@ function states.ids(hub_id, part)
   return page
 end
 
---- Reads these children's states concurrently, so that they share round trips and disk reads.
+--- Reads these children's states concurrently, so that they share round trips and disk reads. A read that is late, or
+--- whose process has died, has no entry.
 ---@param hub_id string
 ---@param ids string[]
 ---@param ms number
 ---@return phub.states.entry[]
 local function read_window(hub_id, ids, ms)
-  local entries, me, ref = {}, core.self(), core.new_ref()
-  for _, id in ipairs(ids) do
+  local deadline, reads, entries = core.now() + ms + LATE_MS, {}, {}
+  for i, id in ipairs(ids) do
+    reads[i] = core.future_new()
     core.spawn(function()
       local ok, packed, err = pcall(core.state_read, hub_id, id, ms)
       if not ok then packed, err = nil, core.error("exit", tostring(packed)) end
-      entries[#entries + 1] = not is_busy(err) and { id = id, packed = packed, err = err } or nil
-      core.send(me, ref)
+      reads[i]:resolve(not is_busy(err) and { id = id, packed = packed, err = err })
     end)
   end
-  for _ = 1, #ids do core.receive(function(message) return message == ref end) end
+  for _, read in ipairs(reads) do entries[#entries + 1] = read:await(left(deadline)) or nil end
   return entries
 end
 
