@@ -1,6 +1,7 @@
 -- The phub command with actors, on a real node.
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
+local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 describe("the phub command", function()
@@ -42,6 +43,16 @@ describe("the phub command", function()
     assert.matches("^2 ", phub("call", "puppet:a", "act", "echo", "{a: 1}"))
     assert.equal("0 string\n", phub("call", "wallet:ann", "label", "7"))
     assert.matches("^1 .*text is missing", phub("call", "wallet:ann", "label"))
+  end)
+
+  it("takes malformed JSON for text only where the signature says string", function()
+    local job = folders.new() .. "/job"
+    assert.equal("0 string\n", phub("call", "wallet:ann", "label", "[urgent] call me"))
+    assert.matches("^2 ", phub("call", "--value", "wallet:ann", "label", "[urgent]"))
+    assert.matches("^2 ", phub("call", "wallet:ann", "label", "a", "[urgent]"))
+    assert.matches("^2 ", phub("each", "wallet", "--yes", "--file", job, "--call", "deposit", "{name}"))
+    assert.matches("^0 1 of 1 actor called",
+      phub("each", "wallet", "--yes", "--file", job, "--call", "label", "{name}"))
   end)
 
   it("shows a journal as methods", function()

@@ -7,22 +7,53 @@ local LATE_MS = 10000
 
 --- The arguments of a method: JSON where a word is JSON, and otherwise text.
 ---@param words string[]
----@param needs_json? boolean
----@return any[]?
----@return string? problem
-function method.values(words, needs_json)
+---@return any[]
+function method.values(words)
   local values = {}
   for i, word in ipairs(words) do
     local parsed, problem = value.parse(word)
-    if problem and (needs_json or word:find "^[[{]") then return nil, problem end
     values[i] = problem and word or parsed
   end
   return values
 end
 
+---@param list? { name: string }[]
+---@param name? string
+---@return table  empty if there is no such item
+local function find_named(list, name)
+  for _, item in ipairs(list or {}) do
+    if item.name == name then return item end
+  end
+  return {}
+end
+
+--- Refuses a word that begins like a table and is no JSON, unless the method's signature says that it is text.
+---@param node phub.command.link
+---@param type_name? string
+---@param name string  of the method
+---@param words string[]
+---@return string? problem
+function method.check_words(node, type_name, name, words)
+  for i, word in ipairs(words) do
+    local problem = word:find "^[[{]" and select(2, value.parse(word))
+    if problem then
+      local methods = find_named(node:ask { "overview", "types" }, type_name).methods
+      local param = (find_named(methods, name).params or {})[i]
+      if not (param and param.type == "string") then return problem end
+    end
+  end
+end
+
+local function values_of(given, node, words)
+  if given.value then return value.all(words, 1, true) end
+  local problem = method.check_words(node, given[1]:match "^([^:]*):", given[2], words)
+  if problem then return nil, problem end
+  return method.values(words)
+end
+
 local function ask(given, node, options)
   local words = { table.unpack(given, 3) }
-  local values, problem = method.values(words, given.value)
+  local values, problem = values_of(given, node, words)
   if not values then return nil, problem end
   local answer, err = node:ask({ "call_actor", { id = given[1], hub = given.hub, method = given[2], values = values,
     words = not given.value and words or nil, options = options } }, (options.timeout or 0) + LATE_MS)

@@ -32,7 +32,6 @@ local function check(given)
   if (given.call ~= nil) == (given.delete ~= nil) then return "either --call METHOD or --delete expected" end
   if given.erase and not given.delete then return "--erase needs --delete" end
   if given.file and core.real_path(given.file) then return given.file .. " exists: continue it with --resume" end
-  return given.call and select(2, method.values { table.unpack(given.call, 2) })
 end
 
 -- Lua ignores a surplus argument, so a misplaced condition would call more actors than were meant.
@@ -187,6 +186,8 @@ repeats the calls that have raised an error.]],
     timeout = bulk.TIMEOUT,
   },
   run = function(given, node)
+    local problem = given.call and method.check_words(node, given[1], given.call[1], { table.unpack(given.call, 2) })
+    if problem then return command.misused(problem) end
     local err = bulk.keep_to_cluster(given, node)
     if err then return command.failed(err) end
     local session = { given = given, ms = bulk.timeout_of(given), concurrency = concurrency_of(given) }
