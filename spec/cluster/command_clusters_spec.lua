@@ -158,6 +158,18 @@ describe("a job of phub each", function()
     assert_refused(original:start():await_ready())
   end)
 
+  it("resumes through a member whose disk has been replaced", function()
+    local nodes = gateway.cluster(APP, nil, nil, on_host())
+    local node = nodes[1]
+    leave_unfinished(node)
+    stop(node)
+    for i, word in ipairs(node.args) do
+      if word == "--storage" then node.args[i + 1] = dir .. "/new" end
+    end
+    phub(0, "each --resume DIR/job --yes", node:start():await_ready())
+    assert.equal(1, count("credit=5", node))
+  end)
+
   it("does not continue in a cluster that has taken the name and address of its node", function()
     local node = serve(dir .. "/data")
     phub(0, "call customer:1 sign_up acme")

@@ -25,9 +25,10 @@ end
 
 ---@param node string  that is connected
 ---@param ms number
+---@param with_members? boolean  also asks for `member_locations`
 ---@return phub.cluster_identity?, phub.error?
-function clusters.identify(node, ms)
-  local cluster, err = ask.node(node, { "identity" }, ms)
+function clusters.identify(node, ms, with_members)
+  local cluster, err = ask.node(node, { "identity", false, with_members }, ms)
   if not err or err.code ~= "not_supported" then return cluster, err end
   local status, problem = ask.node(node, { "status" }, ms)
   if not status then return nil, problem end
@@ -58,6 +59,18 @@ local function has_common_node(a, b)
   return false
 end
 
+---@param a phub.cluster_identity
+---@param b phub.cluster_identity
+---@return boolean
+local function has_common_member_location(a, b)
+  for _, location in ipairs(a.member_locations or {}) do
+    for _, other in ipairs(b.member_locations or {}) do
+      if location == other then return true end
+    end
+  end
+  return false
+end
+
 --- A copy of a cluster's files has its id, but another location. Only the members of one cluster differ in that too.
 ---@param expected phub.cluster_identity
 ---@param found phub.cluster_identity
@@ -69,6 +82,7 @@ function clusters.compare(expected, found)
   if expected.id ~= found.id then return "other" end
   local has_locations = expected.location and found.location
   if has_locations and expected.location == found.location then return "same" end
+  if has_common_member_location(expected, found) then return "same" end -- the node has a new disk
   local is_copy = not is_related or has_locations and expected.nodes[1] == found.nodes[1]
   return is_copy and "other" or "same"
 end

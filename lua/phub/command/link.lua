@@ -164,9 +164,10 @@ function link:ask(question, timeout, each)
 end
 
 ---@param node phub.command.link
+---@param with_members? boolean  also asks for `member_locations`
 ---@return phub.cluster_identity?
 ---@return phub.error?
-function link.identify(node) return clusters.identify(node.node, ANSWER_MS) end
+function link.identify(node, with_members) return clusters.identify(node.node, ANSWER_MS, with_members) end
 
 --- Makes `open` refuse the nodes of other clusters from now on.
 ---@param cluster phub.cluster_identity

@@ -220,7 +220,7 @@ end
 
 local questions = {
   status = function(_, timeout, asker) return aliases.apply(inspect.status(timeout), asker) end,
-  identity = function(_, is_forwarded) return require "phub.inspect.identity".read(is_forwarded) end,
+  identity = function(_, ...) return require "phub.inspect.identity".read(...) end,
   problems_here = function(_, asker) return aliases.apply(problems.report(), asker) end,
   suspensions = function(_, node, list) return require "phub.once".receive_suspensions(node, list) end,
   suspended = function(say, filter) return require "phub.inspect.suspended".all(say, filter or {}) end,

@@ -12,6 +12,7 @@ local identity = {}
 ---@field nodes string[]  the answering node, and then the reachable members
 ---@field id? string  nil: no actors are stored, or not yet
 ---@field location? string  a digest of the answering node's directory or database server
+---@field member_locations? string[]  the same for the other members that have answered
 ---@field is_old? boolean  the id is unknown because of 0.5.0
 
 local HUB = catalog.HUB
@@ -35,9 +36,20 @@ local function copy_from_member(own, members)
   end
 end
 
+---@param members string[]
+---@return string[]
+local function locations_of(members)
+  local locations = {}
+  for _, theirs in pairs((ask.some(members, { "identity", true }, MEMBER_MS))) do
+    locations[#locations + 1] = theirs.location
+  end
+  return locations
+end
+
 ---@param is_forwarded? boolean
+---@param with_members? boolean
 ---@return phub.cluster_identity
-function identity.read(is_forwarded)
+function identity.read(is_forwarded, with_members)
   local members = core.is_alive(HUB) and core.nodes(HUB)
   local others = members or core.node_list()
   table.sort(others)
@@ -48,6 +60,7 @@ function identity.read(is_forwarded)
     location = location and digest(location),
   }
   if members and not id and not is_forwarded then copy_from_member(own, members) end
+  if members and with_members then own.member_locations = locations_of(members) end
   return own
 end
 

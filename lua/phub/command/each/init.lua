@@ -93,7 +93,7 @@ end
 local function keep_to_cluster_of(session, job)
   local verdict
   local found, err = bulk.persist(session.given, session.ms, function(node)
-    local cluster, problem = link.identify(node)
+    local cluster, problem = link.identify(node, true)
     verdict = cluster and job.cluster and clusters.compare(job.cluster, cluster)
     if verdict ~= "unknown" then return cluster, problem end
     return nil, core.error("again", ("%s has no stored actors, unlike the cluster of %s"):format(node.node, job.path))
@@ -101,7 +101,7 @@ local function keep_to_cluster_of(session, job)
   if not found then return tostring(err) end
   if verdict == "other" and found.id and found.id == job.cluster.id then
     return ("%s belongs to %s, whose storage was elsewhere, so this seems to be a copy; nothing was changed. Choose " ..
-      "a node with --at, or delete the file's line \"cluster\" if the storage was only moved or replaced")
+      "a node with --at, or delete the file's line \"cluster\" if the storage has only moved")
       :format(job.path, clusters.describe(job.cluster))
   elseif verdict == "other" then
     return ("%s belongs to %s, and this is %s; nothing was changed. Choose a node with --at")

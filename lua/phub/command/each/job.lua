@@ -83,6 +83,7 @@ local function write_plan(target, job, list)
   local lines = { FIRST_LINE .. "\n", line_of("key", job.key, job.time) }
   local cluster = assert(job.cluster)
   table.insert(lines, line_of("cluster", cluster.id or NONE, cluster.location or NONE, table.unpack(cluster.nodes)))
+  table.insert(lines, line_of("locations", table.unpack(cluster.member_locations or {})))
   local deletion = job.erases and "erase" or "delete"
   table.insert(lines, job.call and line_of("call", table.unpack(job.call)) or line_of(deletion))
   job.checksum = 0
@@ -151,10 +152,12 @@ end
 function jobs.open_items(job, file) return read_items(job, file, true) end
 
 ---@param words string[]
+---@param member_locations? string[]
 ---@return phub.cluster_identity
-local function cluster_of(words)
+local function cluster_of(words, member_locations)
   local function optional(word) return word ~= NONE and word or nil end
-  return { id = optional(words[1]), location = optional(words[2]), nodes = { table.unpack(words, 3) } }
+  return { id = optional(words[1]), location = optional(words[2]), nodes = { table.unpack(words, 3) },
+    member_locations = member_locations }
 end
 
 -- Positions do not hold in a list that somebody has edited.
@@ -186,7 +189,7 @@ local function parse(path, file)
   job.time = time
   job.checksum = checksum
   job.erases = plan.erase ~= nil
-  job.cluster = plan.cluster and cluster_of(plan.cluster)
+  job.cluster = plan.cluster and cluster_of(plan.cluster, plan.locations)
   job.progress = outcomes
   for item in read_items(job, file, false) do
     count(job, item.outcome)
