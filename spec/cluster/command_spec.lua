@@ -86,7 +86,7 @@ describe("the command phub", function()
       local out = says("start kitchen spec.told start a 2 --tag=room", 0, "^kitchen runs on (%S+)\n$")
       local where = out:match "on (%S+)":gsub("%p", "%%%0")
       says("ps --hub house", 0, "\nhouse  kitchen  " .. where .. "\n")
-      says("why kitchen", 0, "^hub house: kitchen runs on " .. where .. " since %d+%-%d+%-%d+ [%d:]+\n$")
+      says("why kitchen", 0, "^hub house: kitchen runs on " .. where .. " since %d+%-%d+%-%d+T[%d:]+[Z+-][%d:]*\n$")
       says("call kitchen given", 0, '^{"a", "2"}\n$')
       says("status", 0, "\nhouse  all .* 1 ")
       says("status --json", 0, '"waiting":{}')
@@ -155,7 +155,7 @@ describe("the command phub", function()
       for _, node in ipairs(c) do
         local function why(id) return select(2, phub { "why", id, "--at", node.address }) end
         for id, rest in pairs { cart = waited .. "child stock of hub house on %S+; 3 messages are queued\n$",
-          till = waited .. "<%S+>.* on %S+; 0 messages are queued\n$", stock = ":%d+; 1 message is queued\n$" } do
+          till = waited .. "<%S+>.* on %S+; 0 messages are queued\n$", stock = ":%d+Z?; 1 message is queued\n$" } do
           eventually(function() return why(id):find(rest), why(id) end)
         end
       end

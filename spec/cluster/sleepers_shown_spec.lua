@@ -65,7 +65,8 @@ describe("children that sleep", function()
     assert.matches("\nh +w2 +%(asleep%)\n", phub(0, "ps"))
     assert.matches(("\nh +all +%d +%%-\n.*\n +%%(asleep%%) +%d\n"):format(SLEEPERS + 1, SLEEPERS), phub(0, "status"))
     assert.matches("^hub h: w2 is asleep on %S+ until its next message\n$", phub(0, "why", "w2"))
-    assert.matches("^hub h: w1 is asleep on %S+ until [%d-]+ [%d:]+ or its next message\n$", phub(0, "why", "w1"))
+    assert.matches("^hub h: w1 is asleep on %S+ until [%d-]+T[%d:]+[Z+-][%d:]* or its next message\n$",
+      phub(0, "why", "w1"))
     local due = json.decode(phub(0, "state", "get", "w1")).timers.rent.due
     assert.equal(due // 1000, json.decode(phub(0, "why", "w1", "--json"))[1].nodes[1].wakes)
 

@@ -167,7 +167,8 @@ describe("doc/hubs/hub_tutorial.md", function()
   -- Each command prints what the text shows, apart from times and hashes.
   local function look(text)
     local function plain(out)
-      return (out:gsub("%d+%-%d+%-%d+ [%d:]+", "TIME"):gsub('"revision":"%x+"', "HASH"):gsub('"due":%d+', "TIME"))
+      out = out:gsub("%d+%-%d+%-%d+T[%d:]+[Z+-][%d:]*", "TIME")
+      return (out:gsub('"revision":"%x+"', "HASH"):gsub('"due":%d+', "TIME"))
     end
     for words, expected in text:gmatch "%$ phub ([^\n]+)\n([^$]*)" do
       eventually(function()

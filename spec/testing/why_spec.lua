@@ -142,8 +142,8 @@ describe("why a child does not run", function()
     cluster[1]:run(start, { "dry" })
     cluster[2]:run(hard_times)
     cluster:sleep(500)
-    assert.matches("^runs on n1@%S+ since [%d: -]+; fails on n2@%S+, and waits for its next start: no water on n2@",
-      says(cluster[1], "dry"))
+    assert.matches("^runs on n1@%S+ since [%d-]+T[%d:]+[Z+-][%d:]*; fails on n2@%S+, and waits for its next start: " ..
+      "no water on n2@", says(cluster[1], "dry"))
   end)
 
   it("is the lack of a quorum, where one cannot tell whether there is another child", function()

@@ -6,6 +6,7 @@ local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
 local take = require "phub.command.backup_take"
 local times = require "phub.command.archive.times"
+local timestamp = require "phub.internal.timestamp"
 
 local DEFAULT_TIMEOUT = "30"
 local NO_FILE = "the name of a regular file expected"
@@ -36,7 +37,7 @@ local function show(summary, prints_json)
   if prints_json then
     out.json { hub = summary.hub, file = summary.file, bytes = summary.bytes, children = summary.children,
       states = summary.states, warnings = summary.warnings, missing = summary.gaps,
-      time = os.date("!%Y-%m-%dT%H:%M:%SZ", summary.time // 1000) }
+      time = timestamp.utc(summary.time) }
   else
     out.line(out.plain(("hub %s is backed up to %s: %d children, %d saved states, %s"):format(summary.hub, summary.file,
       summary.children, summary.states, backup_session.size(summary.bytes))))

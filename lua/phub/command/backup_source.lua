@@ -7,6 +7,7 @@ local core = require "phub.core"
 local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
 local times = require "phub.command.archive.times"
+local timestamp = require "phub.internal.timestamp"
 
 local sources = {
   TIME = { value = "TIME", help = 'of an archive: the last point not after 14:04, "10m ago" or 2026-03-02T14:04:00Z' },
@@ -79,7 +80,7 @@ end
 local function scan_file(path, _, each)
   local found, problem = backup_file.scan(path, each) ---@type table?, string?
   if not found then return nil, problem end
-  found.utc = os.date("!%Y-%m-%dT%H:%M:%SZ", found.time)
+  found.utc = timestamp.utc(found.time * 1000)
   found.label = found.utc
   return found
 end

@@ -3,6 +3,7 @@ local command = require "phub.command"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.lines"
 local out = require "phub.command.print"
+local timestamp = require "phub.internal.timestamp"
 
 local TIMEOUT_MS, ANSWER_MS = 10000, 5000
 
@@ -33,7 +34,7 @@ end
 
 local function print_json(entries)
   for _, entry in ipairs(entries) do
-    entry.time = lines.time(entry.time --[[@as integer]])
+    entry.time = timestamp.precise_utc(entry.time --[[@as integer]])
     json.object(entry.changes)
     out.json(entry)
   end
@@ -42,7 +43,7 @@ end
 local function print_text(entries)
   local rows = {}
   for i, entry in ipairs(entries) do
-    rows[i] = { tostring(entry.number), lines.time(entry.time), entry.method, lines.cell(entry.sender),
+    rows[i] = { tostring(entry.number), timestamp.precise_utc(entry.time), entry.method, lines.cell(entry.sender),
       lines.outcome(entry), changes_text(entry) .. (entry.trace_id and "  trace " .. entry.trace_id or "") }
   end
   out.columns(rows)

@@ -1,13 +1,9 @@
 -- The lines of `phub tail` and `phub history`, as plain text.
 local core = require "phub.core"
 local out = require "phub.command.print"
+local timestamp = require "phub.internal.timestamp"
 
 local lines = {}
-
---- In UTC, as in the log.
----@param ms integer
----@return string
-function lines.time(ms) return ("%s.%03dZ"):format(os.date("!%Y-%m-%dT%H:%M:%S", ms // 1000), ms % 1000) end
 
 --- A string is quoted.
 ---@param value any
@@ -42,8 +38,8 @@ function lines.method(line)
     method = ("%s(%s)"):format(method, table.concat(args, ", "))
     if line.outcome == "ok" then outcome = "ok: " .. lines.value(line.result) end
   end
-  return out.plain(table.concat({ lines.time(line.time), lines.cell(line.actor), method, lines.cell(line.sender),
-    outcome, ("%.2f ms"):format(line.ms) }, "  "))
+  return out.plain(table.concat({ timestamp.precise_utc(line.time), lines.cell(line.actor), method,
+    lines.cell(line.sender), outcome, ("%.2f ms"):format(line.ms) }, "  "))
 end
 
 ---@param count integer

@@ -3,6 +3,7 @@ local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
 local release = require "phub.internal.release"
+local timestamp = require "phub.internal.timestamp"
 
 local OTHERS_MS = 3000 -- for the other nodes to report their problems
 
@@ -33,7 +34,7 @@ end
 ---@param errors phub.inspect.recent_error[]
 local function show_errors(errors)
   if errors[1] then out.line "\nERRORS IN THE LAST 15 MINUTES" end
-  for _, group in ipairs(errors) do out.line(out.plain(os.date("%H:%M:%S  ", group.time // 1000) .. group.text)) end
+  for _, group in ipairs(errors) do out.line(out.plain(timestamp.in_zone(group.time) .. "  " .. group.text)) end
 end
 
 ---@param status phub.inspect.status

@@ -3,6 +3,7 @@ local command = require "phub.command"
 local core = require "phub.core"
 local lines = require "phub.command.lines"
 local out = require "phub.command.print"
+local timestamp = require "phub.internal.timestamp"
 
 local LOOK_MS = 100
 
@@ -30,7 +31,8 @@ end
 
 local function show(line, as_json)
   if not as_json then return out.line(lines.method(line)) end
-  line.time, line.number, line.ms = lines.time(line.time --[[@as integer]]), nil, math.floor(line.ms * 1000) / 1000
+  line.time = timestamp.precise_utc(line.time --[[@as integer]])
+  line.number, line.ms = nil, math.floor(line.ms * 1000) / 1000
   out.json(line)
 end
 

@@ -5,6 +5,7 @@ local catalog = require "phub.command.archive.catalog"
 local command = require "phub.command"
 local gaps = require "phub.command.backup_gaps"
 local out = require "phub.command.print"
+local timestamp = require "phub.internal.timestamp"
 
 ---@param path string
 ---@param prints_json? boolean
@@ -17,7 +18,7 @@ return function(path, prints_json)
     out.complain(assert(problem))
     return command.NO
   end
-  local time = os.date("!%Y-%m-%dT%H:%M:%SZ", found.time)
+  local time = timestamp.utc(found.time * 1000)
   if prints_json then
     out.json { file = path, hub = found.hub, time = time, children = found.children, states = found.states,
       missing = found.gaps }

@@ -25,8 +25,9 @@ local function show_journal(status)
   local run = status and not status.suspended and status.run
   if not run or not run.journal[1] then return end
   out.line(run.omitted and ("its journal, after %d earlier entries:"):format(run.omitted) or "its journal:")
+  local row = ("  %%-%ds  %%s"):format(#stuck.time_text(core.wall()))
   for _, item in ipairs(run.journal) do
-    out.line(out.plain(("  %-19s  %s"):format(item.at and stuck.time_text(item.at) or item.state, item.text)))
+    out.line(out.plain(row:format(item.at and stuck.time_text(item.at) or item.state, item.text)))
   end
 end
 

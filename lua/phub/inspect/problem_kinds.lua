@@ -9,6 +9,7 @@ local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
 local readiness = require "phub.hub.readiness"
 local resources = require "phub.inspect.resources"
+local timestamp = require "phub.internal.timestamp"
 local zone_problems = require "phub.inspect.zone_problems"
 
 ---@class phub.problem.facts : phub.hub_stats
@@ -344,7 +345,7 @@ return {
     advice = "Read the log of `phub backup --archive`. If you have stopped it for good, run `phub archive retire`.",
     find = function(facts, report)
       if not facts.missed_point then return end
-      report { text = "its archive is late: a point was due by " .. os.date("!%Y-%m-%dT%H:%M:%SZ", facts.missed_point) }
+      report { text = "its archive is late: a point was due by " .. timestamp.utc(facts.missed_point * 1000) }
     end,
   },
   {

@@ -2,6 +2,7 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local rows = require "phub.hub.rows"
+local timestamp = require "phub.internal.timestamp"
 
 local stuck = {}
 
@@ -88,7 +89,7 @@ end
 ---@return string
 function stuck.time_text(ms)
   if ms >= YEAR_10000_MS then return "further notice" end
-  return os.date("%Y-%m-%d %H:%M:%S", math.floor(ms / 1000)) --[[@as string]]
+  return timestamp.in_zone(ms)
 end
 
 --- What `phub why` adds about an instance.

@@ -7,6 +7,7 @@ local core = require "phub.core"
 local stuck = require "phub.inspect.stuck"
 local rows = require "phub.hub.rows"
 local tasks = require "phub.inspect.tasks"
+local timestamp = require "phub.internal.timestamp"
 
 local why = {}
 
@@ -206,12 +207,12 @@ local function with_reason(text, reason) return reason and ("%s: %s"):format(tex
 ---@return string
 local function sleep_text(sleeper)
   if not sleeper.wakes then return " until its next message" end
-  return os.date(" until %Y-%m-%d %H:%M:%S or its next message", sleeper.wakes) --[[@as string]]
+  return (" until %s or its next message"):format(timestamp.in_zone(sleeper.wakes * 1000))
 end
 
 local function holder_text(holder)
   local text = (holder.reason and AFTER_A_FAILURE[holder.state] or ON_A_NODE[holder.state]):format(holder.node)
-  if holder.started then return text .. os.date(" since %Y-%m-%d %H:%M:%S", holder.started) end
+  if holder.started then return text .. " since " .. timestamp.in_zone(holder.started * 1000) end
   if holder.silent then return text .. ", as that node has last said: it does not answer now" end
   if holder.state == "asleep" then return text .. sleep_text(holder) end
   return with_reason(text, holder.reason)

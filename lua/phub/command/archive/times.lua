@@ -1,5 +1,6 @@
 -- Times and durations, as operators type and read them. All numbers are milliseconds.
 local days_since_1970 = require "phub.http.dates".days_since_1970
+local timestamp = require "phub.internal.timestamp"
 local zones = require "phub.cron.zones"
 
 local times = {}
@@ -33,24 +34,16 @@ end
 
 -- ---- Writing
 
+-- A point's time has its milliseconds, so that `--time` selects exactly that point.
+times.utc = timestamp.precise_utc
+times.label = timestamp.precise_in_zone
+
+-- ---- Reading
+
 ---@param format string
 ---@param time integer
 ---@return string
 local function date(format, time) return os.date(format, time // SECOND) --[[@as string]] end
-
----@param time integer
----@return string  in RFC 3339
-function times.utc(time) return ("%s.%03dZ"):format(date("!%Y-%m-%dT%H:%M:%S", time), time % SECOND) end
-
----@param time integer
----@return string  the same in the local zone
-function times.label(time)
-  local offset = date("%z", time):gsub("%d%d$", ":%0")
-  if offset == "+00:00" then return times.utc(time) end
-  return ("%s.%03d%s"):format(date("%Y-%m-%dT%H:%M:%S", time), time % SECOND, offset)
-end
-
--- ---- Reading
 
 --- The arguments are a date and a time of day in UTC, as digits.
 ---@return integer

@@ -2,6 +2,7 @@
 local findings = require "phub.command.check.findings"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
+local timestamp = require "phub.internal.timestamp"
 
 local report = {}
 
@@ -26,7 +27,7 @@ local THINGS = { "states", "rows", "views", "timers", "schedules", "casts", "tas
 ---@return phub.check.report
 function report.new(found, time, variables, given)
   ---@type table
-  local result = { time = os.date("!%Y-%m-%dT%H:%M:%SZ", time), checked = found.checked, environment = variables }
+  local result = { time = timestamp.utc(time * 1000), checked = found.checked, environment = variables }
   json.object(variables)
   for severity, name in pairs(LISTS) do
     local list = found:list(severity)
