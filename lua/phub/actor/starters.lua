@@ -1,10 +1,12 @@
 -- The functions of actor.on_start. Each runs in a process of its own whenever the hub of actors has started.
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local program = require "phub.internal.program"
 
 local starters = {}
 
-local POLL_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS = 100, 1000, 30000
+local POLL_MS = 100
+local PAUSES = backoff(1000, 30000)
 
 local functions = {} ---@type fun()[]
 local current ---@type phub.hub?
@@ -18,7 +20,7 @@ end
 local function with_traceback(err) return debug.traceback(core.text(err), 2) end
 
 local function run(hub, fn)
-  local pause = FIRST_PAUSE_MS
+  local pause = PAUSES.first
   while true do
     while is_running(hub) and not takes_calls(hub) do core.sleep(POLL_MS) end
     if not is_running(hub) then return end
@@ -27,7 +29,7 @@ local function run(hub, fn)
     core.log("warn", ("%s: the function of actor.on_start has failed, and runs again in %d s: %s")
       :format(program.place_of(fn), pause // 1000, err))
     core.sleep(pause)
-    pause = math.min(2 * pause, MOST_PAUSE_MS)
+    pause = PAUSES:after(pause)
   end
 end
 

@@ -1,10 +1,12 @@
 -- Concurrency and retries for finds. The work runs in processes of its own, so the caller's mailbox stays untouched.
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local future = require "phub.future"
 
 local task = {}
 
-local MOST_PAUSE_MS, SLICE_MS = 250, 1
+local SLICE_MS = 1
+local PAUSES = backoff(1, 250)
 local FINAL = { invalid_argument = true, not_supported = true, older_state = true, ruined = true, too_large = true }
 
 ---@param deadline number
@@ -53,13 +55,13 @@ function task.is_final(err) return FINAL[err.code] or false end
 ---@param attempt fun(): T?, phub.error?
 ---@return T?, phub.error?
 function task.retry(deadline, attempt)
-  local pause, cause = 1, nil
+  local pause, cause = PAUSES.first, nil
   repeat
     local value, err = attempt()
     if not err or task.is_final(err) then return value, err end
     if not cause or task.left(deadline) > 0 then cause = err end
     core.sleep(math.min(pause, task.left(deadline)))
-    pause = math.min(2 * pause, MOST_PAUSE_MS)
+    pause = PAUSES:after(pause)
   until task.left(deadline) == 0
   return nil, cause
 end

@@ -1,4 +1,5 @@
 -- Repeats a request for as long as its option retry_for allows, but not after the first line of a stream.
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local retry_after = require "phub.http.retry_after"
 local transport = require "phub.http.transport"
@@ -14,7 +15,8 @@ local attempts = {}
 ---@type (fun(request: phub.http.prepared, number: integer): phub.http.attempt?)?
 attempts.observe = nil
 
-local FIRST_PAUSE_MS, MAX_PAUSE_MS, MAX_ASKED_MS = 100, 10000, 3600 * 1000
+local MAX_ASKED_MS = 3600 * 1000
+local PAUSES = backoff(100, 10000)
 local MAY_HAVE_ACTED = { noconnection = true, timeout = true, bad_response = true, too_large = true }
 
 local function is_transient(response, code)
@@ -26,7 +28,7 @@ end
 local function next_pause(response, attempt, left)
   local asked = response and retry_after.ms(response.headers, core.wall()) or 0
   if left <= asked then return nil end
-  local longest = math.min(FIRST_PAUSE_MS << math.min(attempt - 1, 10), MAX_PAUSE_MS)
+  local longest = PAUSES:nth(attempt)
   return math.max(math.min(asked, MAX_ASKED_MS), math.min(left, longest - core.once_random() % (longest // 2)))
 end
 

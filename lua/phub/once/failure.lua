@@ -1,6 +1,7 @@
 -- Handles a run that has failed. Without an effect only its message fails, and otherwise the child is suspended.
 --
 -- The callback is rolled back by a restart of its process, which is the path that a crash takes as well.
+local backoff = require "phub.internal.backoff"
 local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
@@ -24,7 +25,7 @@ failure.suspended = setmetatable({}, { __mode = "k" })
 ---@type table<string, phub.once.instance>
 failure.restarting = {}
 
-local FIRST_PAUSE_MS, MOST_PAUSE_MS = 1000, 30000
+local PAUSES = backoff(1000, 30000)
 local ROLLED_BACK = "the callback has failed, and has had no effect"
 local SUSPENDED = "the callback has failed after an effect: it is suspended, and may complete later"
 
@@ -64,7 +65,7 @@ local function suspend(self, run, reason)
     core.once_refuse(run.message.from, exit_error(SUSPENDED, reason, "suspended"))
   end
   self:enter "suspended"
-  core.sleep(math.min(FIRST_PAUSE_MS << math.min(head.attempts - 1, 10), MOST_PAUSE_MS))
+  core.sleep(PAUSES:nth(head.attempts))
   if head.abandoned then self:checkpoint() end -- an earlier exit would leave `phub abandon` in doubt
   failure.restarting[values.address(self.hub, self.id)] = self
   return roll_back(self, reason, true)

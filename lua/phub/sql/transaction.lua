@@ -2,6 +2,7 @@
 --
 -- Each attempt claims the step's id first, and commits the outcome with the claim. A failure is sealed in the same way,
 -- by a further attempt that runs no function. Whichever outcome is committed first holds for all attempts on all nodes.
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local observe = require "phub.sql.observe"
 local once = require "phub.once"
@@ -25,7 +26,8 @@ local transactions = {}
 local Transaction = { __name = "phub.sql.transaction" }
 Transaction.__index = Transaction
 
-local MAX_PAUSE_MS, MAX_STALLS, WARNING_MS = 1000, 3, 10000
+local MAX_STALLS, WARNING_MS = 3, 10000
+local PAUSES = backoff(4, 1000)
 local IS_LOST = { noconnection = true, timeout = true }
 local IS_CONFLICT = { ["40001"] = true, ["40P01"] = true }
 local IS_LOCK_TIMEOUT = { ["57014"] = true, ["55P03"] = true }
@@ -138,8 +140,7 @@ local function back_off(step, number, err)
     warns_at = core.now() + WARNING_MS
     step:warn(("repeats %s until its outcome is known: %s"):format(step.name, err.message))
   end
-  local longest = math.min(2 << math.min(number, 10), MAX_PAUSE_MS)
-  step:pause(1 + core.once_random() % longest, err.message)
+  step:pause(1 + core.once_random() % PAUSES:nth(number), err.message)
 end
 
 --- Raises only if the outcome is unknown.

@@ -3,6 +3,7 @@
 -- The announcement of an erasure misses a task that is moving. So a hidden actor for each type keeps the ids of the
 -- erased owners, until it has examined every task of that type. One search serves all erasures since the last one.
 local ask = require "phub.peer.ask"
+local backoff = require "phub.internal.backoff"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
@@ -16,7 +17,7 @@ local registry = require "phub.actor.base.registry"
 local states = require "phub.hub.states"
 
 local HUB, OWNERS = registry.HUB, "owners" -- the group of records: child ids, by their number
-local FIRST_PAUSE_MS, MAX_PAUSE_MS = 5000, 60000
+local PAUSES = backoff(5000, 60000)
 local ROUNDS, ROUND_MS, ASK_MS = 4, 250, 5000 -- of a search, for tasks that are just starting
 local MAX_OWNERS = 20000 -- of a search
 
@@ -100,7 +101,7 @@ local Erasures = {}
 ---@param type_name string
 ---@param id string  of the erased actor
 function Erasures:add(type_name, id)
-  if not self.count then hidden.after(FIRST_PAUSE_MS, "search", type_name, FIRST_PAUSE_MS) end
+  if not self.count then hidden.after(PAUSES.first, "search", type_name, PAUSES.first) end
   self.count = (self.count or 0) + 1
   records.put(context.expect "delete", OWNERS, self.count, id)
 end
@@ -116,7 +117,7 @@ function Erasures:search(type_name, pause)
     instance.is_deleted = true
     return
   end
-  pause = math.min(2 * pause, MAX_PAUSE_MS)
+  pause = PAUSES:after(pause)
   hidden.after(pause, "search", type_name, pause)
 end
 

@@ -2,6 +2,7 @@
 --
 -- All reports of a gateway go through this outbox, so none can arrive after the withdrawal. A target has at most one
 -- report under way. A newer one waits here and can be replaced, so an actor that is stuck costs no more than one report.
+local backoff = require "phub.internal.backoff"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local hidden = require "phub.actor.hidden"
@@ -20,7 +21,7 @@ local lease = { MS = 10000, MAX_REPORTS = 500 }
 
 local TYPE = "_presence"
 local ACTORS = "actors" -- the group of records, by id: a report that waits, or true if the actor has been sent users
-local FIRST_PAUSE_MS, MOST_PAUSE_MS = 20, 2000
+local PAUSES = backoff(20, 2000)
 local CALL_MS = 3000
 local NOBODY = { incarnation = users.NO_INCARNATION, users = {} }
 
@@ -74,7 +75,7 @@ function Lease:renew(number, reports)
       self.waiting[id] = true
     end
   end
-  if next(reports) and next(self.waiting) then flush_after(self, FIRST_PAUSE_MS) end
+  if next(reports) and next(self.waiting) then flush_after(self, PAUSES.first) end
   return true
 end
 
@@ -87,16 +88,16 @@ function Lease:flush()
       casts = casts + 1
     end
   end
-  local pause = casts > 0 and FIRST_PAUSE_MS or math.min(2 * self.pause, MOST_PAUSE_MS)
+  local pause = casts > 0 and PAUSES.first or PAUSES:after(self.pause)
   if next(self.waiting) then flush_after(self, pause) end
 end
 
 function Lease:expire()
   self.is_over, self.waiting = true, {}
-  if once.is_outbox_full() then return hidden.after(MOST_PAUSE_MS, "expire") end
+  if once.is_outbox_full() then return hidden.after(PAUSES.longest, "expire") end
   local ids = records.saved_keys(ACTORS) --[[@as string[] ]]
   for i = 1, math.min(#ids, lease.MAX_REPORTS) do send(self, ids[i], NOBODY) end
-  if #ids > lease.MAX_REPORTS then return hidden.after(FIRST_PAUSE_MS, "expire") end
+  if #ids > lease.MAX_REPORTS then return hidden.after(PAUSES.first, "expire") end
   context.expect "delete".is_deleted = true
 end
 

@@ -3,6 +3,7 @@
 -- The parent of a method is the task or item that has called it, that of an item is its map, and that of a map is its
 -- task. A parent waits for its child, so its replay stops with the answers that it would have sent.
 local ask = require "phub.peer.ask"
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local jobs = require "phub.actor.tasks.jobs"
 local once = require "phub.once"
@@ -10,7 +11,8 @@ local registry = require "phub.actor.base.registry"
 
 local parents = {}
 
-local ASK_MS, FIRST_PAUSE_MS, MAX_PAUSE_MS, WARN_MS = 5000, 10, 2000, 30000
+local ASK_MS, WARN_MS = 5000, 30000
+local PAUSES = backoff(10, 2000)
 local WAITS = "hub %s: child %s waits for the markers of %s, which has not been replayed: see phub why"
 local LOST = { tasks = {}, are_lost = true }
 
@@ -68,7 +70,7 @@ end
 ---@param id string
 ---@return phub.actor.answers
 local function await(id)
-  local pause, warn_at = FIRST_PAUSE_MS, core.now() + WARN_MS
+  local pause, warn_at = PAUSES.first, core.now() + WARN_MS
   while true do
     local result = once.perform_read(function() return { answers = ask_once(id) } end, math.huge) --[[@as table]]
     if result.answers then return result.answers end
@@ -77,7 +79,7 @@ local function await(id)
       warn_at = math.huge
     end
     core.sleep(pause)
-    pause = math.min(2 * pause, MAX_PAUSE_MS)
+    pause = PAUSES:after(pause)
   end
 end
 

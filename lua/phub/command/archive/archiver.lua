@@ -1,5 +1,6 @@
 -- `phub backup --archive`: takes one point, or one after the other.
 local append = require "phub.command.archive.append"
+local backoff = require "phub.internal.backoff"
 local backup_session = require "phub.command.backup_session"
 local catalog = require "phub.command.archive.catalog"
 local clusters = require "phub.command.clusters"
@@ -212,7 +213,8 @@ end
 function Archiver:repeat_points(every_ms)
   backup_session.shows_progress = false
   self:connect()
-  local deadline, retry_ms = self:deadline_after(every_ms), FIRST_RETRY_MS
+  local retries = backoff(FIRST_RETRY_MS, math.max(every_ms, math.min(8 * every_ms, LAST_RETRY_MS), FIRST_RETRY_MS))
+  local deadline, retry_ms = self:deadline_after(every_ms), retries.first
   self:announce(deadline)
   while true do
     local began = core.now()
@@ -221,7 +223,7 @@ function Archiver:repeat_points(every_ms)
     if summary then
       local period = period_after(every_ms, took_ms, summary)
       deadline = self:deadline_after(period)
-      retry_ms = FIRST_RETRY_MS
+      retry_ms = retries.first
       self:wait(began + period, deadline)
     else
       assert(err)
@@ -230,7 +232,7 @@ function Archiver:repeat_points(every_ms)
       out.complain(("no point was taken: %s; trying again in %d s"):format(err.message, retry_ms // 1000))
       self:switch_node()
       self:wait(core.now() + retry_ms, deadline)
-      retry_ms = math.min(2 * retry_ms, math.max(every_ms, math.min(8 * every_ms, LAST_RETRY_MS), FIRST_RETRY_MS))
+      retry_ms = retries:after(retry_ms)
     end
   end
 end

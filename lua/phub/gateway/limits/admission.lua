@@ -5,6 +5,7 @@
 --   3. `begin_call` and `end_call`, around a call to an actor: `max_calls`, and the user's keys (stored_keys.lua).
 --
 -- A refusal means that the step has not run. What a step takes is in the request's lease, and is released with it.
+local backoff = require "phub.internal.backoff"
 local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local failure = require "phub.gateway.base.failure"
@@ -24,7 +25,8 @@ local MAX_REQUEST_BYTES = 64 << 20      -- any request must fit into an idle gat
 local READ_SLOTS = 8
 local FIND_SLOTS, MAX_FINDS, MAX_FINDS_OF_USER, FIND_WAIT_MS = 4, 256, 32, 1000
 local MAX_HOLD_MS = 60000
-local MAX_PAUSE_MS, STOP_POLL_MS = 100, 50
+local STOP_POLL_MS = 50
+local PAUSES = backoff(1, 100)
 local MIN_QUEUE = overload.MIN_QUEUE
 local OVERLOADED = failure.did_not_run "the service is overloaded"
 
@@ -222,13 +224,13 @@ end
 ---@param deadline number
 ---@return phub.gateway.failure?
 function admission.await_call(lease, id, pid, deadline)
-  local account, pause = lease.account, 1
+  local account, pause = lease.account, PAUSES.first
   local denial = lease:take_call(id, pid)
   while denial do
     if now() + pause >= deadline then return denial end
     if account.budgets.is_stopping and once.suspension_of(registry.HUB, id) then core.kill(pid, "kill") end
     core.sleep(pause)
-    pause = math.min(2 * pause, MAX_PAUSE_MS)
+    pause = PAUSES:after(pause)
     denial = lease:take_call(id, pid)
   end
 end

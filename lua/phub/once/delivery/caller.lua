@@ -1,4 +1,5 @@
 -- Calls with an idempotency key, and late replies to them.
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local origins = require "phub.once.base.origins"
 local schema = require "phub.internal.schema"
@@ -6,7 +7,8 @@ local values = require "phub.once.base.values"
 
 local caller = {}
 
-local TIMEOUT_MS, REPLY_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS = 5000, 60000, 5, 250
+local TIMEOUT_MS, REPLY_MS = 5000, 60000
+local PAUSES = backoff(5, 250)
 local MOST_KEY_BYTES = 255
 local RESEND_MS = 24 * 3600000 -- for a call without a timeout, whose key must not last for ever
 
@@ -41,7 +43,7 @@ end
 
 -- Continues after the first attempt has failed with `err`.
 local function resend(call, hub, target, envelope, began, err)
-  local deadline, ttl, pause = began + envelope.timeout, envelope.ttl, FIRST_PAUSE_MS
+  local deadline, ttl, pause = began + envelope.timeout, envelope.ttl, PAUSES.first
   local doubt -- the error of an attempt that may have run
   while not (doubt and err.code == "timeout") do
     if not RESENT[err.code] then return nil, doubt or err end
@@ -49,7 +51,7 @@ local function resend(call, hub, target, envelope, began, err)
     -- A child without exactly_once ends with its keys, so a resend must not start it again.
     if doubt and type(target) == "table" and not target.exactly_once then target = target.id end
     core.sleep(math.max(0, math.min(pause, deadline - core.now())))
-    pause = math.min(2 * pause, MOST_PAUSE_MS)
+    pause = PAUSES:after(pause)
     local now = core.now()
     if now >= deadline then break end
     envelope.ttl = ttl and math.min(ttl, deadline - now)
@@ -129,7 +131,7 @@ function caller.reply(from, outcome)
       local _, err =
         core.hub_call(from.hub, from.child, values.envelope { op = "reply", from = from, outcome = outcome }, REPLY_MS)
       if not err or not RESENT[err.code] then return end
-      core.sleep(MOST_PAUSE_MS)
+      core.sleep(PAUSES.longest)
     until core.now() > deadline
   end)
 end

@@ -2,6 +2,7 @@
 --
 -- Casts are records of their own. A call is saved in the journal, and only takes its place in the queue, behind the
 -- earlier casts. The courier sends a message again until its outcome is known.
+local backoff = require "phub.internal.backoff"
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
@@ -53,7 +54,8 @@ local outbox = {}
 
 outbox.MOST_CASTS, outbox.MOST_BYTES = 10000, 16 << 20
 
-local ATTEMPT_MS, FIRST_PAUSE_MS, MOST_PAUSE_MS, MOST_FAILURE_PAUSE_MS = 60000, 10, 1000, 30000
+local ATTEMPT_MS, MOST_FAILURE_PAUSE_MS = 60000, 30000
+local PAUSES = backoff(10, 1000)
 
 -- Errors with which a child is not started. They say nothing about an earlier transmission.
 local NOT_STARTED = {
@@ -248,7 +250,7 @@ local function await_target(self, queue, item, ruin)
 end
 
 local function deliver(self, queue, item)
-  local pause = FIRST_PAUSE_MS
+  local pause = PAUSES.first
   while self:is_alive() do
     local result = shutdown.unless_ended(self, transmit, item.message)
     if not self:is_alive() then return end
@@ -260,7 +262,7 @@ local function deliver(self, queue, item)
     if result.awaits_target then await_target(self, queue, item, result.ruin) end
     core.sleep(pause)
     local backs_off = tag == "failed" and not result.awaits_target -- or the next call would wait for the pause
-    pause = backs_off and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or math.min(2 * pause, MOST_PAUSE_MS)
+    pause = backs_off and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or PAUSES:after(pause)
   end
 end
 

@@ -5,12 +5,13 @@
 --
 -- While the reply waits for the reports of other children, the target asks instead whether these still exist.
 local ask = require "phub.peer.ask"
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local values = require "phub.once.base.values"
 
 local reminders = {}
 
-local FIRST_TICKS, MOST_TICKS = 5, 300
+local PAUSES = backoff(5, 300) -- in ticks
 local MOST_UNDER_WAY, ASK_MS = 256, 10000
 
 ---@type table<phub.once.receipt, { since: number, pause: integer }>  in ticks
@@ -89,7 +90,7 @@ local function remind(self, id, receipt, schedule)
     elseif is_unneeded(receipt.sender, id) then
       core.server_cast(self.pid, values.envelope { op = "release", id = id })
     end
-    schedule.pause = math.min(2 * schedule.pause, MOST_TICKS)
+    schedule.pause = PAUSES:after(schedule.pause)
     self.reminders, schedule.since = self.reminders - 1, self.ticks
   end)
 end
@@ -99,7 +100,7 @@ end
 function reminders.tick(self)
   local is_urgent = self.ended and self.ended.stopped
   for id, receipt in next, self.receipts do
-    local schedule = schedules[receipt] or { since = self.ticks, pause = FIRST_TICKS }
+    local schedule = schedules[receipt] or { since = self.ticks, pause = PAUSES.first }
     schedules[receipt] = schedule
     local is_due = schedule.since + (is_urgent and 0 or schedule.pause) <= self.ticks
     if is_due and self.reminders < MOST_UNDER_WAY then remind(self, id, receipt, schedule) end
