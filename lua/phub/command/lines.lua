@@ -1,5 +1,6 @@
 -- The lines of `phub tail` and `phub history`, as plain text.
 local core = require "phub.core"
+local hex = require "phub.internal.hex_escapes"
 local out = require "phub.command.print"
 local timestamp = require "phub.internal.timestamp"
 
@@ -9,8 +10,6 @@ local lines = {}
 ---@param value any
 ---@return string
 function lines.value(value) return value == nil and "nil" or core.whole_text(value) end
-
-local function hex(bytes) return (("\\x%02x"):rep(#bytes):format(bytes:byte(1, -1))) end
 
 local WIDE_BLANKS = { "\xC2\xA0", "\xE2\x80[\x80-\x8A\xAF]", "\xE2\x81\x9F", "\xE3\x80\x80" }
 

@@ -1,11 +1,8 @@
 -- What the command writes. Names of children and nodes are text: whatever they hold, it does nothing to a terminal.
+local hex = require "phub.internal.hex_escapes"
 local json = require "phub.inspect.json"
 
 local out = {}
-
-local function hex(bytes)
-  return (bytes:gsub(".", function(byte) return ("\\x%02x"):format(byte:byte()) end))
-end
 
 --- The text with what would control a terminal made visible.
 ---@param text string

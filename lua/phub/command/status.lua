@@ -3,20 +3,14 @@ local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.print"
 local release = require "phub.internal.release"
+local sorted_keys = require "phub.internal.sorted_keys"
 local timestamp = require "phub.internal.timestamp"
 
 local OTHERS_MS = 3000 -- for the other nodes to report their problems
 
-local function keys(t)
-  local list = {}
-  for key in pairs(t) do list[#list + 1] = key end
-  table.sort(list)
-  return list
-end
-
 local function describe(hub)
   local parts = {}
-  for _, why in ipairs(keys(hub.waiting)) do parts[#parts + 1] = ("%d %s"):format(hub.waiting[why], why) end
+  for _, why in ipairs(sorted_keys(hub.waiting)) do parts[#parts + 1] = ("%d %s"):format(hub.waiting[why], why) end
   return parts[1] and table.concat(parts, ", ") or "-"
 end
 
@@ -47,7 +41,7 @@ local function show_zones(status)
     groups[title] = groups[title] or {}
     table.insert(groups[title], node)
   end
-  for _, title in ipairs(keys(groups)) do
+  for _, title in ipairs(sorted_keys(groups)) do
     out.line(out.plain(("%s: %s"):format(title, table.concat(groups[title], " "))))
   end
 end
@@ -61,7 +55,7 @@ local function show(status)
   local rows = { { "HUB", "NODE", "CHILDREN", "WAITING" } }
   for _, hub in ipairs(status.hubs) do
     rows[#rows + 1] = { hub.id, "all", tostring(hub.children), describe(hub) }
-    for _, node in ipairs(keys(hub.running)) do
+    for _, node in ipairs(sorted_keys(hub.running)) do
       rows[#rows + 1] = { "", node, tostring(hub.running[node]), "" }
     end
     if hub.asleep then rows[#rows + 1] = { "", "(asleep)", tostring(hub.asleep), "" } end

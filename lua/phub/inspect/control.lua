@@ -4,6 +4,7 @@ local existence = require "phub.hub.existence"
 local moves = require "phub.hub.moves"
 local restart = require "phub.hub.restart"
 local rows = require "phub.hub.rows"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local control = {}
 
@@ -174,11 +175,8 @@ function control.restart(child, timeout, hub_id)
   local restarted
   restarted, err = restart.restart_child(hub, child, { timeout = timeout })
   if not restarted then return nil, err end
-  local nodes = {}
   local spec, instances = core.child_lookup(hub, id)
-  for name in pairs(spec and instances or {}) do nodes[#nodes + 1] = name end
-  table.sort(nodes)
-  return nodes
+  return sorted_keys(spec and instances or {})
 end
 
 --- Restarts the instance on this node, for `restart_child` on another node.

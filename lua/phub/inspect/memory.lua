@@ -4,6 +4,7 @@ local catalog = require "phub.find.catalog"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
 local metrics = require "phub.inspect.metrics"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local memory = {}
 
@@ -126,12 +127,10 @@ end
 ---@return { nodes: phub.memory.node[], silent: string[] }
 function memory.all(timeout)
   local answers, failed = require "phub.peer.ask".all({ "memory_here" }, timeout)
-  local nodes, silent = {}, {}
+  local nodes = {}
   for _, answer in pairs(answers) do table.insert(nodes, answer) end
-  for name in pairs(failed) do table.insert(silent, name) end
   table.sort(nodes, function(a, b) return a.node < b.node end)
-  table.sort(silent)
-  return { nodes = nodes, silent = silent }
+  return { nodes = nodes, silent = sorted_keys(failed) }
 end
 
 return memory

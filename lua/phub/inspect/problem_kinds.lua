@@ -9,6 +9,7 @@ local key_holders = require "phub.inspect.key_holders"
 local key_memory = require "phub.internal.key_memory"
 local readiness = require "phub.hub.readiness"
 local resources = require "phub.inspect.resources"
+local sorted_keys = require "phub.internal.sorted_keys"
 local timestamp = require "phub.internal.timestamp"
 local zone_problems = require "phub.inspect.zone_problems"
 
@@ -289,10 +290,8 @@ return {
     name = "undeclared_type", severity = "warning", is_shared = true, allows_stop = true,
     advice = "Deploy code that declares the type. Remove a declaration only after all its actors are deleted.",
     find = function(facts, report)
-      local names = {}
-      for name in pairs(facts.undeclared) do table.insert(names, name) end
+      local names = sorted_keys(facts.undeclared)
       if not names[1] then return end
-      table.sort(names)
       local example = facts.undeclared[names[1]]
       local text = "no node declares the type%s %s, so stored actors such as %s cannot run"
       report { text = text:format(names[2] and "s" or "", table.concat(names, ", "), example), count = #names,

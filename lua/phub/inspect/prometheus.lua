@@ -4,10 +4,12 @@
 local application = require "phub.inspect.application"
 local core = require "phub.core"
 local census = require "phub.inspect.census"
+local hex = require "phub.internal.hex_escapes"
 local last_backup = require "phub.inspect.backup.stamps".last_backup
 local metrics = require "phub.inspect.metrics"
 local problem_kinds = require "phub.inspect.problem_kinds"
 local problems = require "phub.inspect.problems"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local prometheus = {}
 
@@ -29,12 +31,6 @@ local HUB_GAUGES = {
 }
 
 local ESCAPES = { ["\\"] = "\\\\", ['"'] = '\\"', ["\n"] = "\\n" }
-
----@param bytes string
----@return string
-local function hex(bytes)
-  return (bytes:gsub(".", function(byte) return ("\\x%02x"):format(byte:byte()) end))
-end
 
 -- Prometheus rejects the whole answer if one label is not UTF-8.
 ---@param name string
@@ -81,16 +77,6 @@ local function add_histogram(add, labels, histogram)
   end
   add(histogram.sum, labels, "_sum")
   add(count, labels, "_count")
-end
-
----@generic K
----@param counts table<K, any>
----@return K[]
-local function sorted_keys(counts)
-  local keys = {}
-  for key in pairs(counts) do keys[#keys + 1] = key end
-  table.sort(keys)
-  return keys
 end
 
 ---@param waiting table<phub.hub, table<string, integer>>

@@ -6,6 +6,7 @@
 local core = require "phub.core"
 local schema = require "phub.internal.schema"
 local methods = require "phub.strategy.methods"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local builtin = {}
 
@@ -140,9 +141,7 @@ function builtin.kind(kind, described)
       described[definition.name] = builtin.define(definition)
     end
   end
-  local names = {}
-  for name in pairs(described) do names[#names + 1] = name end
-  table.sort(names)
+  local names = sorted_keys(described)
   return setmetatable(described, {
     __index = function(_, name)
       error(("phub.strategy.%s has no %s, only %s"):format(kind, schema.show(name), table.concat(names, ", ")), 2)

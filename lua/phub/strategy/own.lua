@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local process = require "phub.process"
 local schema = require "phub.internal.schema"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local own = {}
 
@@ -78,10 +79,7 @@ local common = { version = schema.integer(1), options = schema.table }
 
 -- The first field in the order of the alphabet that is wrong, and what was expected.
 local function wrong(given, rules, required)
-  local names = {}
-  for field in pairs(rules) do names[#names + 1] = field end
-  table.sort(names)
-  for _, field in ipairs(names) do
+  for _, field in ipairs(sorted_keys(rules)) do
     local value = given[field]
     if value == nil and required then return field, "missing" end
     local wanted = value ~= nil and rules[field](value)

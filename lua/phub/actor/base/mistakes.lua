@@ -1,6 +1,7 @@
 -- Errors for mistakes in a program that uses actors. Each names the program's line, and says what to write.
 local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
+local sorted_keys = require "phub.internal.sorted_keys"
 local spelling = require "phub.internal.spelling"
 
 local mistakes = {}
@@ -17,9 +18,7 @@ end
 function mistakes.raise(format, ...) error(mistakes.place() .. format:format(...), 0) end
 
 local function advice(word, known, plural)
-  local names = {}
-  for name in next, known do names[#names + 1] = name end
-  table.sort(names)
+  local names = sorted_keys(known)
   local closest = type(word) == "string" and spelling.closest(word, known)
   if closest then return ("did you mean %s?"):format(closest) end
   return names[1] and ("the %s are %s"):format(plural, table.concat(names, ", ")) or "there are no " .. plural

@@ -9,6 +9,7 @@ local excerpts = require "phub.actor.observe.excerpts"
 local observers = require "phub.actor.observe.observers"
 local registry = require "phub.actor.base.registry"
 local senders = require "phub.actor.observe.senders"
+local sorted_keys = require "phub.internal.sorted_keys"
 
 local tail = {}
 
@@ -167,10 +168,7 @@ end
 local function poll(say, reader, filter, cursors)
   local answers, failed = ask.all({ "tail", "renew", reader, filter }, ASK_MS)
   if not has_true(answers) then return refuse_target(filter) end
-  local silent = {}
-  for node in pairs(failed) do table.insert(silent, node) end
-  table.sort(silent)
-  return { batches = take_all(say, reader, cursors), silent = silent }
+  return { batches = take_all(say, reader, cursors), silent = sorted_keys(failed) }
 end
 
 local QUESTIONS = {
