@@ -1,9 +1,10 @@
 /* Nodes by name, and what becomes of them. */
 #include <string.h>
 
+#include "base/backoff.h"
 #include "cluster/internal.h"
 
-enum { LASTED = 5000, FLAP_SHIFT = 5 };
+enum { LASTED = 5000 };
 
 /* ---- names ---- */
 
@@ -249,13 +250,9 @@ void ph__member_lost(ph__node *node) {
   if (node->link) return;
   /* At once; but links that break again and again right after they were made wait longer, though
    * not so long that the node is taken for dead. */
-  uint64_t delay = 0, most = c->timeout / PH_MS(1) / 4;
-  if (node->flaps > 1) {
-    uint32_t shift = node->flaps - 2;
-    delay = shift < FLAP_SHIFT ? (uint64_t)PH__REDIAL_MIN << shift : PH__REDIAL_MAX;
-    if (delay > most) delay = most;
-  }
-  ph__redial(node, delay);
+  uint64_t most = c->timeout / PH_MS(1) / 4;
+  if (most > PH__REDIAL_MAX) most = PH__REDIAL_MAX;
+  ph__redial(node, node->flaps > 1 ? ph_backoff(PH__REDIAL_MIN, node->flaps - 2, most) : 0);
 }
 
 static void silent(ph__node *node) {

@@ -33,6 +33,7 @@
 #ifndef PH_HUB_INTERNAL_H
 #define PH_HUB_INTERNAL_H
 
+#include "base/backoff.h"
 #include "hub/base/base.h"
 #include "hub/children/children.h"
 #include "hub/children/handover.h"

@@ -188,10 +188,7 @@ static void back_off(ph_child *c, uint64_t ms, bool defers) {
 
 void ph__child_waits(ph_child *c) {
   ph_extra *t = ph__child_extra(c);
-  uint64_t ms = BACKOFF_MAX_MS;
-  if (t && t->backoffs < 5) ms = (uint64_t)BACKOFF_MS << t->backoffs;
-  if (t) t->backoffs++;
-  back_off(c, ms, false);
+  back_off(c, t ? ph_backoff(BACKOFF_MS, t->backoffs++, BACKOFF_MAX_MS) : BACKOFF_MAX_MS, false);
 }
 
 void ph__child_defers(ph_child *c) {

@@ -165,8 +165,7 @@ bool ph__somebody_has(ph_hub *h, const ph_row *r, ph_entry *e) {
 
 /* a lack: until it is there */
 static void wait(ph_hub *h, ph_able *a) {
-  uint64_t ms = a->looks < 5 ? (uint64_t)LOOK_MS << a->looks : LOOK_MAX_MS;
-  a->looks++;
+  uint64_t ms = ph_backoff(LOOK_MS, a->looks++, LOOK_MAX_MS);
   if (ph_timer_start(&h->sys->timers, &a->timer, ph_due(h->env, ms))) ph__oom(h);
 }
 

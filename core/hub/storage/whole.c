@@ -40,6 +40,6 @@ uint64_t ph__whole_look(ph_hub *h) {
     return PH_NEVER;
   if (ph_now(h->env) < s->look_at) return s->look_at;
   if (!ph__fence_waits(&s->whole) && is_whole(h)) ph__fence(h, &s->whole, PH_DISK, say_so);
-  s->pause = s->pause < PH_MS(LONGEST_MS) / 2 ? 2 * s->pause : PH_MS(LONGEST_MS);
+  s->pause = ph_backoff(s->pause, 1, PH_MS(LONGEST_MS));
   return s->look_at = ph_now(h->env) + s->pause;
 }

@@ -179,9 +179,8 @@ static bool include(ph_hub *h) {
   h->view.include_due = later;
   if (!changed) return false;
   bool again = now < h->view.include_at + h->view.include_wait;
-  h->view.include_wait = again ? 2 * h->view.include_wait : PH_MS(INCLUDE_WAIT);
-  if (h->view.include_wait > PH_MS(INCLUDE_WAIT_MAX))
-    h->view.include_wait = PH_MS(INCLUDE_WAIT_MAX);
+  h->view.include_wait =
+      again ? ph_backoff(h->view.include_wait, 1, PH_MS(INCLUDE_WAIT_MAX)) : PH_MS(INCLUDE_WAIT);
   h->view.include_at = now + h->view.include_wait;
   return true;
 }

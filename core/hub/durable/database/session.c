@@ -14,7 +14,7 @@ enum {
   BEAT_MS = 1000,
   LEAVE_TICKS = 3,
   RETRY_MS = 8,
-  RETRY_DOUBLINGS = 6,
+  RETRY_MAX_MS = 512,
   REQUEST_BYTES = 4 << 20,
   LOOK_NS = 1000,
   MOST_LOADS = 200,
@@ -54,10 +54,10 @@ void ph_hub_query(ph_hub *h, ph_query *q) {
 
 void ph__query_later(ph_hub *h, ph_query *q, uint8_t *tries, uint64_t most_ms) {
   ph_session *s = h->session;
-  uint64_t ms = UINT64_C(2) << *tries;
+  uint64_t ms = ph_backoff(2, *tries, most_ms);
   *tries += ms < most_ms;
   ph_hub_query_cancel(h, q);
-  q->due = ph_due(h->env, earlier(ms, most_ms));
+  q->due = ph_due(h->env, ms);
   ph_list_push(&s->delayed, &q->list);
   s->delayed_at = earlier(s->delayed_at, q->due);
   ph__kick(h);
@@ -374,7 +374,7 @@ static void send_empty(ph_hub *h) {
 static void back_off(ph_hub *h) {
   ph_session *s = h->session;
   s->healthy_since = 0;
-  s->retry_at = ph_due(h->env, (uint64_t)RETRY_MS << earlier(s->failures++, RETRY_DOUBLINGS));
+  s->retry_at = ph_due(h->env, ph_backoff(RETRY_MS, s->failures++, RETRY_MAX_MS));
   s->step = PH_SESSION_RESTS;
 }
 

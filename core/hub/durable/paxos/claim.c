@@ -130,7 +130,7 @@ static void ask(ph_hub *h, ph_writer *w, bool all) {
   a->generation = h->durable.peers.generation;
   if (!all) return;
   a->ask_at = ph_now(h->env) + a->pause;
-  if (a->pause < PH_MS(ASK_AGAIN_MOST_MS)) a->pause *= 2;
+  a->pause = ph_backoff(a->pause, 1, PH_MS(ASK_AGAIN_MOST_MS));
 }
 
 /* Two holders would outbid each other for ever. The one that stays claims when the other has gone.
