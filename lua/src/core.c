@@ -263,6 +263,8 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
   lua_pushliteral(L, PH_VERSION);
   lua_setfield(L, -2, "version");
+  lua_pushboolean(L, ctx->simulated != NULL);
+  lua_setfield(L, -2, "is_simulated");
   push_waiting(L);
   lua_setfield(L, -2, "waiting");
   lph_open_text(ctx, L);

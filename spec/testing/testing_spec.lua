@@ -404,6 +404,7 @@ describe("a simulated node refuses", function()
     ["process.offload"] = function() phub.process.offload("string", "rep", "x", 3) end,
     ["process.wait_fd"] = function() phub.process.wait_fd(0, "r") end,
     ["phub.fd"] = function() phub.fd() end,
+    ["phub.turn"] = function() phub.turn() end,
     ["os_process"] = function() assert(phub.os_process.start_link { id = "x", cmd = { "true" } }) end,
     ["socket.tcp"] = function() require "socket".tcp() end,
     ["luv.new_tcp"] = function() require "luv".new_tcp() end,

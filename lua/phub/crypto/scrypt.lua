@@ -25,11 +25,17 @@ function Job:__close()
   awaited[self] = nil
 end
 
+-- A simulated node has no threads. A hash depends only on its arguments, so a seed still repeats.
+local function hash(...)
+  if core.is_simulated then return core.scrypt(...) end
+  return core.offload("phub.core", "scrypt", ...)
+end
+
 local function work()
   while first <= last do
     local job = jobs[first]
     jobs[first], first = nil, first + 1
-    if job.args then job.done:resolve { pcall(core.offload, "phub.core", "scrypt", table.unpack(job.args)) } end
+    if job.args then job.done:resolve { pcall(hash, table.unpack(job.args)) } end
   end
 end
 

@@ -22,14 +22,10 @@ local function results(what, ok, ...)
   return raised(what, (...))
 end
 
--- In a thread there is no process to end, and the program is not the function's to end.
-local function exit() error("process.exit cannot be called in a function that process.offload runs", 2) end
-
 ---@param module string
 ---@param name string  of a function of it
 ---@return any ...  the function's results, or `nil, err`
 return function(module, name, ...)
-  core.exit = exit
   local ok, found = xpcall(require, describe, module)
   if not ok then
     local missing = ("module '%s' not found:"):format(module)

@@ -1,10 +1,6 @@
 -- What simulated nodes refuse: it would reach the real world, where a seed repeats nothing.
 local core = require "phub.core"
 
-local CORE = {
-  offload = "process.offload", wait_fd = "process.wait_fd", fd = "phub.fd", outer_turn = "phub.turn",
-  adopt_fd = "phub.socket",
-}
 local LIBRARIES = {
   io = { "popen", "tmpfile", "output" },
   os = { "execute", "remove", "rename", "tmpname" },
@@ -87,19 +83,10 @@ local function search(name)
   end
 end
 
---- Before any module of phub's that takes these from the core is loaded.
+--- Before any module keeps these functions in variables. Those of the binding refuse by themselves.
 ---@return fun() allow_files  for tests that run the command `phub` on simulated nodes
 return function()
   local remove, rename = os.remove, os.rename
-  for field, name in pairs(CORE) do core[field] = refusal(name) end
-  local refuse_offload = core.offload
-  function core.offload(module, name, ...) -- phub.crypto's hashes depend only on their arguments
-    if module == "phub.core" and name == "scrypt" then return core.scrypt(...) end
-    return refuse_offload()
-  end
-  function core.program_start() return nil, core.error("not_supported", text "os_process") end
-  function core.curl_open() error("phub.http has no network here: give testing.cluster a function http", 0) end
-  function core.log_to() end -- the node's lines go to the test
   refuse_fields(io, "io")
   restrict_to_reading()
   refuse_fields(os, "os")

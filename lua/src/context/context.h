@@ -243,7 +243,8 @@ struct lph_ctx {
 
   int fork_gen;
   bool closing;
-  bool has_once; /* a child with exactly_once or a reader has been started here */
+  bool is_offloaded; /* the state belongs to a thread of process.offload */
+  bool has_once;     /* a child with exactly_once or a reader has been started here */
   size_t max_message;
   int64_t copied;       /* left of max_message in the copy under way */
   size_t copied_tables; /* estimated memory of the tables of that copy, bytes */

@@ -144,6 +144,10 @@ static bool watch(const client *c, int fd) {
 /* open() -> client, the descriptor to wait for; or nil, err */
 static int client_open(lua_State *L) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
+  if (lph_get(L)->simulated) {
+    lua_pushliteral(L, "phub.http has no network here: give testing.cluster a function http");
+    return lua_error(L);
+  }
   pthread_once(&once, load);
   if (!curl.is_ready) return luaL_error(L, "phub.http needs libcurl (Debian package libcurl4)");
   client *c = lua_newuserdatauv(L, sizeof *c, 0);

@@ -4,6 +4,13 @@
 
 #include "process/lsched.h"
 
+/* A simulated node refuses what would reach the real world, where a seed repeats nothing. */
+#define LPH_NOT_SIMULATED                                                                          \
+  "%s is not simulated: testing.cluster { real = true } runs this test on OS processes"
+static inline void lph_refuse_if_simulated(lua_State *L, const lph_ctx *ctx, const char *what) {
+  if (ctx->simulated) luaL_error(L, LPH_NOT_SIMULATED, what);
+}
+
 /* outer.c */
 void lph_open_outer(lph_ctx *ctx, lua_State *L);
 

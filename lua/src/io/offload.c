@@ -117,6 +117,7 @@ static int call(lua_State *L) {
   }
   luaL_requiref(L, "phub.core", luaopen_phub_core, 0);
   lph_ctx *ctx = lph_of(L);
+  ctx->is_offloaded = true;
   ctx->max_message = j->max_message;
   ph_reader_init(&r, ph_buf_at(&j->data), ph_buf_size(&j->data));
   lua_getglobal(L, LUA_LOADLIBNAME);
@@ -386,6 +387,7 @@ static unsigned most_threads(const lph_ctx *ctx, const lph_pool *p) {
 /* offload(module, function, ...) */
 static int process_offload(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
+  lph_refuse_if_simulated(L, ctx, "process.offload");
   int n = lua_gettop(L);
   luaL_checktype(L, 1, LUA_TSTRING);
   luaL_checktype(L, 2, LUA_TSTRING);

@@ -5,6 +5,7 @@
 
 static int core_fd(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
+  lph_refuse_if_simulated(L, ctx, "phub.fd");
   int fd = ph_rt_fd(ctx->rt);
   if (fd < 0) return lph_error(L, fd, NULL);
   ctx->outer = true;
@@ -24,6 +25,7 @@ static void push_ms(lua_State *L, const lph_ctx *ctx, uint64_t due) {
 static int core_outer_turn(lua_State *L) {
   lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1)); /* not lph_get: this is the turn */
   lph_check_fork(L, ctx);
+  lph_refuse_if_simulated(L, ctx, "phub.turn");
   if (ctx->driving || ctx->cur != &ctx->main_task)
     return luaL_error(L, "phub.turn: phub's loop runs already, and a process cannot turn it");
   ctx->ran = true;

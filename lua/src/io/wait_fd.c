@@ -327,6 +327,7 @@ static uint32_t events_of(const char *mode) {
 /* wait_fd(fd, mode[, timeout]) */
 static int process_wait_fd(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
+  lph_refuse_if_simulated(L, ctx, "process.wait_fd");
   luaL_checktype(L, 2, LUA_TSTRING);
   uint64_t ms = lph_check_ms(L, 3, UINT64_MAX);
   uint32_t asked = events_of(lua_tostring(L, 2));
@@ -357,6 +358,7 @@ static int core_fd_closed(lua_State *L) {
  * that fails after a tick of the kernel. Closed ones are left alone. */
 static int core_adopt_fd(lua_State *L) {
   static const struct timeval no_time = {.tv_usec = 1};
+  lph_refuse_if_simulated(L, lua_touserdata(L, lua_upvalueindex(1)), "phub.socket");
   int fd = (int)luaL_checkinteger(L, 1), flags = fcntl(fd, F_GETFD);
   if (flags >= 0) (void)fcntl(fd, F_SETFD, flags | FD_CLOEXEC);
   if (flags >= 0) (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &no_time, sizeof no_time);

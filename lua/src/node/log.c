@@ -100,6 +100,7 @@ void lph_log_ready(lph_ctx *ctx) {
  * must not wait. log_to(nil): they go to stderr again */
 static int log_to(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
+  if (ctx->simulated) return 0; /* the node's lines go to the test */
   bool on = !lua_isnoneornil(L, 1);
   lua_settop(L, 1);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &reader_key);

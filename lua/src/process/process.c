@@ -152,7 +152,10 @@ static int exit_now(lua_State *L) {
 }
 
 static int process_exit(lua_State *L) {
-  if (lph_is_journalled(lph_get(L)))
+  lph_ctx *ctx = lph_get(L);
+  if (ctx->is_offloaded) /* a thread has no process to end, and must not end the program */
+    return luaL_error(L, "process.exit cannot be called in a function that process.offload runs");
+  if (lph_is_journalled(ctx))
     return lph_raise(L, PH_EINVAL,
                      "a callback of an exactly_once child ends it with gen_server.stopping");
   return exit_now(L);
