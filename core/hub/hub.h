@@ -289,8 +289,6 @@ int ph_row_lacks(ph_hub *h, const ph_row *r);
 bool ph_row_guide(const ph_hub *h, const ph_row *r, ph_reader *in, const char **name, size_t *n);
 /* All live children, while the hub does not change; false: past the last. */
 bool ph_hub_next(ph_hub *h, ph_index_iter *it, ph_looked *out);
-/* those with an instance here; prev NULL: the first */
-ph_row *ph_hub_next_local(ph_hub *h, ph_row *prev);
 /* those whose metadata.tag is this string; prev NULL: the first. Costs what it finds. */
 ph_row *ph_hub_next_tagged(ph_hub *h, const char *tag, size_t len, ph_row *prev);
 size_t ph_hub_tagged(ph_hub *h, const char *tag, size_t len); /* how many there are */

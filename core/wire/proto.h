@@ -29,20 +29,8 @@ enum {
  * All eight bits are taken. What hubs send to each other depends on their releases instead: see
  * hub/release.h. */
 enum {
-  PH_FEATURE_NULL = 1,         /* null among values (PH_EXT_OBJECT) */
-  PH_FEATURE_PERMITS = 2,      /* children run away from their arbiter (hub/moves/permit.h) */
-  PH_FEATURE_HANDOVER = 4,     /* children move with their state (hub/children/handover.h) */
-  PH_FEATURE_STATIC_LISTS = 8, /* versioned lists of static children (hub/requests/statics.h) */
-  PH_FEATURE_RESEND = 16,      /* messages survive a change of route (cluster/kept.c) */
-  /* A hub continues without a stalled member (hub/view/seal.c). Topics, observers, durable
-   * children, drains, pins and hidden nodes came with the same bit. */
-  PH_FEATURE_SEALS = 32,
-  PH_FEATURE_REGISTER = 64, /* saved states are in registers (hub/durable/durable.h) */
-
-  /* The features of PH_RELEASED. A node that lacks one of them is refused. */
-  PH_FEATURES_REQUIRED = PH_FEATURE_NULL | PH_FEATURE_PERMITS | PH_FEATURE_HANDOVER |
-                         PH_FEATURE_STATIC_LISTS | PH_FEATURE_RESEND | PH_FEATURE_SEALS |
-                         PH_FEATURE_REGISTER,
+  /* Every release since 0.2.0 has these seven bits. A node that lacks one of them is refused. */
+  PH_FEATURES_REQUIRED = 127,
   PH_FEATURES_OWN = PH_FEATURES_REQUIRED, /* the features of this release */
 
   PH_HIDDEN = 128,       /* in a HELLO: this node only asks (cluster/hidden.c) */

@@ -34,7 +34,6 @@ void lph_context_end(lph_ctx *ctx);
 /* ---- Context (context/context.c) ----------------------------------------------------------- */
 /* The context of a C function registered by lph_setfuncs; raises in a forked child. */
 lph_ctx *lph_get(lua_State *L);
-ph_rt *lph_rt(lph_ctx *ctx);
 ph_node *lph_node(lph_ctx *ctx);
 ph_sys *lph_sys(lph_ctx *ctx);
 const ph_env *lph_env(lph_ctx *ctx);

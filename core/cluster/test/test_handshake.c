@@ -186,7 +186,7 @@ static void a_node_that_is_too_old_is_refused_and_logged_once(void **state) {
   sim_add(&s);
   raw *r = raw_new(&s, true);
   ph_buf_init(&b, &s.te.env);
-  raw_hello_of(&s.te, &b, "old@sim", 5, PH_FEATURES_REQUIRED & ~PH_FEATURE_SEALS);
+  raw_hello_of(&s.te, &b, "old@sim", 5, PH_FEATURES_REQUIRED & ~32);
   raw_conn *c = raw_dial(r, 0);
   raw_write(c, ph_buf_at(&b), ph_buf_size(&b));
   sim_ms(&s, 10);

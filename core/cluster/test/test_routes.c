@@ -342,7 +342,7 @@ static void a_node_that_is_too_old_gets_no_stream(void **state) {
   sim_ms(&s, 2000);
   ph__node *to = sim_node_at(&s, 0, 2);
   uint64_t epoch = sim_node_at(&s, 2, 0)->theirs;
-  const uint8_t open[26] = {[25] = PH_FEATURES_REQUIRED & ~PH_FEATURE_SEALS};
+  const uint8_t open[26] = {[25] = PH_FEATURES_REQUIRED & ~32};
   inject(to->hop, 8, "n2@sim", 100, "n0@sim", 1, to->mine + 1, to->theirs, 1000);
   inject_bytes(to->hop, 8, "n2@sim", 100, "n0@sim", 1, to->mine + 2, to->theirs, 1000, open,
                sizeof open);

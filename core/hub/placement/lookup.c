@@ -235,8 +235,3 @@ ph_row *ph_hub_next_on(ph_hub *h, const ph_nodeent *node, ph_row *prev, ph_pid *
   }
   return NULL;
 }
-
-ph_row *ph_hub_next_local(ph_hub *h, ph_row *prev) {
-  ph_pid pid;
-  return ph_hub_next_on(h, h->self.node, prev, &pid);
-}

@@ -96,17 +96,4 @@ end
 ---@return string
 function sources.line(source, line) return lines_of(source)[line] or "" end
 
---- The lines of a function, and their digest. The text is empty if the function has no file.
----@param fn function
----@return string
----@return integer?
-function sources.text_of(fn)
-  local info = debug.getinfo(fn, "S")
-  local source = sources.read(fn)[info.source]
-  if not source then return "", nil end
-  local lines = lines_of(source)
-  local text = table.concat(lines, "\n", math.max(info.linedefined, 1), math.min(info.lastlinedefined, #lines))
-  return text, hash(text)
-end
-
 return sources

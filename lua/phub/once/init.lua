@@ -175,7 +175,6 @@ function once.is_dry() return dry.examiner ~= false end
 
 once.due_time = due_times.of
 once.is_unreadable = formats.is_unreadable
-once.marker_of = markers.of_entry
 once.status = control.status
 once.pid_of = control.pid_of
 once.running = control.running

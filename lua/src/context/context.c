@@ -27,10 +27,6 @@ lph_ctx *lph_get(lua_State *L) {
   return ctx;
 }
 
-ph_rt *lph_rt(lph_ctx *ctx) {
-  return ctx->rt;
-}
-
 ph_node *lph_node(lph_ctx *ctx) {
   return ctx->node;
 }

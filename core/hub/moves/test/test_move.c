@@ -152,8 +152,10 @@ static void places_that_change_twice_keep_the_order(void **state) {
 
 static void kill_on(hs *s, int i, int most) {
   ph_sys *sys = &s->n[i].node.sys;
+  ph_hub *h = s->n[i].hub;
+  ph_pid pid;
   int n = 0;
-  for (ph_row *r = NULL; n < most && (r = ph_hub_next_local(s->n[i].hub, r)); n++)
+  for (ph_row *r = NULL; n < most && (r = ph_hub_next_on(h, h->self.node, r, &pid)); n++)
     if (!ph__one_active(s->n[i].hub) || ph__own_fact(r->child)->role)
       assert_int_equal(
           ph_signal(sys, 0, ph_row_pid(s->n[i].hub, r), ph_reason_get(sys, PH_REASON_KILL), true),

@@ -7,14 +7,6 @@ local journal = require "phub.once.replay.journal"
 
 local markers = {}
 
---- The name of a marker, and whether it is settled. nil for other entries.
----@param entry phub.once.entry
----@return string?
----@return boolean?
-function markers.of_entry(entry)
-  if entry.marker then return entry.marker, entry.is_settled == true end
-end
-
 ---@param self phub.once.instance
 ---@param run phub.once.run
 ---@param name string
