@@ -87,6 +87,7 @@ end
 ---@return integer?
 local function settle_bounds(self, drawing, site, line, m, n)
   local range, bounds, ahead = range_of(m, n), drawing.draws.bounds, drawing.ahead
+  ---@cast bounds -nil
   if not drawing.first_ranges[site] then
     drawing.first_ranges[site] = range
     bounds[site] = not line:find "random%b().*random%(" and { m, n }
