@@ -69,7 +69,12 @@ static void send_status(ph_hub *h, ph_member *to) {
 
 void ph__status_announce(ph_hub *h) {
   ph_status now = ph__own_status(h, NULL);
-  if (ph__observes(h) || !ph__self_take_status(h, &now)) return;
+  if (ph__observes(h)) return;
+  uint64_t changed_flags = now.flags ^ h->durable.peers.self->status.flags;
+  if (!ph__self_take_status(h, &now)) return;
+  /* Nodes that are kept out get no status, but decide by these flags which cluster gives way. */
+  if (changed_flags & (PH_IS_USED | PH_IS_SOLO) && !h->durable.founding.greets)
+    ph__greet_outsiders(h);
   h->durable.identity.status_serial++;
   PH_EACH(ph_member, m, &h->members.all, all)
     if (ph__hears(m)) send_status(h, m);

@@ -1,4 +1,5 @@
 /* Founding a cluster, and what happens when two clusters meet. */
+#include "hub/backup.h"
 #include "scenario.h"
 
 enum { FOUNDING_TIMEOUT_MS = 10000 }; /* of hs_init */
@@ -119,6 +120,33 @@ static void two_established_clusters_refuse_each_other(void **state) {
   sc_free(s);
 }
 
+static int frames_before_use[2];
+
+static bool use_at_frame(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+  (void)ctx, (void)peer, (void)p, (void)len;
+  if (frames_before_use[n - n->s->n]-- == 0) ph__cluster_use(n->hub);
+  return false;
+}
+
+/* Each may have decided that the other one gives way. */
+static void two_new_clusters_merge_if_they_are_first_used_while_they_meet(void **state) {
+  (void)state;
+  for (int i = 0; i < 16; i++) {
+    sc *s = sc_apart(2, SC_ANY_SIDE, SC_ALWAYS);
+    forget_join_lists(s);
+    sc_partition(s, "0|1");
+    for (int n = 0; n < 2; n++) ph_hub_want_cluster(s->w->n[n].hub);
+    hs_ms(s->w, 2 * FOUNDING_TIMEOUT_MS);
+    for (int n = 0; n < 2; n++) assert_true(s->w->n[n].hub->durable.roster.number > 0);
+    frames_before_use[0] = i % 4;
+    frames_before_use[1] = i / 4;
+    s->w->hooks.frame = use_at_frame;
+    sc_heal(s);
+    sc_await_view(s, "01");
+    sc_free(s);
+  }
+}
+
 static void a_cluster_with_a_quorum_and_writes_never_gives_way(void **state) {
   (void)state;
   sc *s = sc_new(5, SC_ANY_SIDE, SC_MEMORY);
@@ -225,6 +253,7 @@ int main(void) {
       cmocka_unit_test(an_empty_node_waits_for_the_nodes_that_it_is_to_join),
       cmocka_unit_test(a_cluster_founded_by_timeout_gives_way_and_keeps_its_state),
       cmocka_unit_test(two_established_clusters_refuse_each_other),
+      cmocka_unit_test(two_new_clusters_merge_if_they_are_first_used_while_they_meet),
       cmocka_unit_test(a_cluster_with_a_quorum_and_writes_never_gives_way),
       cmocka_unit_test(a_restarted_node_returns_to_its_own_of_two_clusters),
       cmocka_unit_test(a_new_node_stays_out_until_it_can_tell_its_cluster),
