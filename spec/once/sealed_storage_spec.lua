@@ -148,7 +148,7 @@ describe("sealed keys", function()
       postgres:sql(statement .. [[ where substr(key, 1, 3) = '\xc40978';
         update phub.record set value = value || value where substr(key, 1, 3) = '\xc41173']], name)
       serve(url)
-      local reply = node:eval_within(MS, [[ return require "spec.support.tickets".sell("kept", "k1", { timeout = 1000 }) ]])
+      local reply = node:eval [[ return require "spec.support.tickets".sell("kept", "k1", { timeout = 1000 }) ]]
       assert.no.matches("ticket", reply)
       node.process:expect_error("sealed idempotency keys.*damaged", MS)
     end)
