@@ -13,12 +13,10 @@
 local admission = require "phub.gateway.limits.admission"
 local application = require "phub.inspect.application"
 local core = require "phub.core"
-local form = require "phub.gateway.route.form"
 local leaving = require "phub.internal.leaving"
 local oidc = require "phub.gateway.auth.oidc"
 local once = require "phub.once"
 local patterns = require "phub.gateway.route.patterns"
-local presence = require "phub.gateway.live.presence"
 local router = require "phub.gateway.router"
 local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
@@ -68,6 +66,7 @@ function gateway.start(options)
   local config, err = settings.configure(options or {})
   if not config then return nil, err end
   if oidc.is_trusted() and not config.secrets then return nil, core.error("invalid_argument", TRUST_NEEDS_SECRET) end
+  if config.static then require "phub.gateway.http.static" end -- later, the node may lack a descriptor for that
   local server
   server, err = Server.start(config, router)
   if not server then return nil, err end
@@ -109,7 +108,7 @@ function gateway.form(source, lists)
   local is_source = is_request(source) or type(source) == "string"
   if not is_source then schema.argerror(1, "form", "request or string", source) end
   if lists ~= nil and type(lists) ~= "table" then schema.argerror(2, "form", "list of names", lists) end
-  return form.read(source, lists or {})
+  return require "phub.gateway.route.form".read(source, lists or {})
 end
 
 --- The files of the HTML form in a request's body, by the names of their fields.
@@ -120,7 +119,7 @@ end
 function gateway.uploads(request, lists)
   if not is_request(request) then schema.argerror(1, "uploads", "request", request) end
   if lists ~= nil and type(lists) ~= "table" then schema.argerror(2, "uploads", "list of names", lists) end
-  return form.read_uploads(request, lists or {})
+  return require "phub.gateway.route.form".read_uploads(request, lists or {})
 end
 
 --- Signs a user's token.
@@ -176,7 +175,8 @@ local function stop_all(grace)
     admission.stop(server, running[server], grace or GRACE_MS)
     running[server] = nil
   end
-  presence.flush()
+  local presence = package.loaded["phub.gateway.live.presence"] -- by the first watcher
+  if presence then presence.flush() end
 end
 leaving.register("gateways", stop_all)
 

@@ -8,12 +8,10 @@ local endpoints = require "phub.gateway.http.endpoints"
 local handler = require "phub.gateway.route.handler"
 local hub = require "phub.actor.base.hub"
 local input = require "phub.gateway.http.input"
-local lists = require "phub.gateway.http.lists"
 local patterns = require "phub.gateway.route.patterns"
 local plans = require "phub.gateway.base.plans"
 local registry = require "phub.actor.base.registry"
 local response = require "phub.gateway.http.response"
-local static = require "phub.gateway.http.static"
 
 ---@class phub.gateway.endpoint
 ---@field method "GET"|"POST"
@@ -22,16 +20,25 @@ local static = require "phub.gateway.http.static"
 ---@field is_open? boolean  needs no token
 ---@field reads_url_token? boolean
 
+-- These modules are loaded at their first request. A node spends most of its start compiling Lua, and after a full
+-- outage every call waits for that.
+local function watch(...) return require "phub.gateway.http.stream"(...) end
+local function open_socket(...) return require "phub.gateway.websocket"(...) end
+local function list(...) return require "phub.gateway.http.lists".get(...) end
+local function find(...) return require "phub.gateway.http.lists".find(...) end
+local function describe(...) return require "phub.gateway.http.openapi"(...) end
+local function get_client(...) return require "phub.gateway.http.static".client(...) end
+
 -- By the first segment, which no actor type can have. A handler gets the further segments.
 ---@type table<string, phub.gateway.endpoint>
 local BUILT_IN = {
-  ["_watch"] = { method = "GET", segments = 1, handle = require "phub.gateway.http.stream", reads_url_token = true },
-  ["_socket"] = { method = "GET", segments = 1, handle = require "phub.gateway.websocket", is_open = true },
+  ["_watch"] = { method = "GET", segments = 1, handle = watch, reads_url_token = true },
+  ["_socket"] = { method = "GET", segments = 1, handle = open_socket, is_open = true },
   ["_ack"] = { method = "POST", segments = 2, handle = acks.answer, is_open = true },
-  ["_list"] = { method = "GET", segments = 3, handle = lists.get },
-  ["_find"] = { method = "POST", segments = 2, handle = lists.find },
-  ["_openapi"] = { method = "GET", segments = 1, handle = require "phub.gateway.http.openapi" },
-  ["_client.js"] = { method = "GET", segments = 1, handle = static.client, is_open = true },
+  ["_list"] = { method = "GET", segments = 3, handle = list },
+  ["_find"] = { method = "POST", segments = 2, handle = find },
+  ["_openapi"] = { method = "GET", segments = 1, handle = describe },
+  ["_client.js"] = { method = "GET", segments = 1, handle = get_client, is_open = true },
 }
 
 local STREAMS = { ["_watch"] = true, ["_socket"] = true } -- have no HEAD
@@ -70,7 +77,7 @@ local function serve_other_path(request, config, path)
   local methods = patterns.methods_of(path)
   if config.static and (request.method == "GET" or request.method == "HEAD") then
     request.method_label = "_static"
-    local file = static.get(request, config, path)
+    local file = require "phub.gateway.http.static".get(request, config, path)
     if file.status ~= 404 or not methods then return file end
   end
   return methods and handler.without_cors(response.wrong_method(methods))
@@ -149,7 +156,7 @@ end
 ---@return phub.gateway.response
 local function dispatch(request, config, path)
   local def, endpoint = registry.get(path[1]), BUILT_IN[path[1]]
-  local is_page = config.spa and def and static.is_navigation(request) -- such as /room/42
+  local is_page = config.spa and def and require "phub.gateway.http.static".is_navigation(request) -- /room/42
   if is_page or not (def or endpoint) then
     local reply = serve_other_path(request, config, path)
     if reply then return reply end

@@ -57,6 +57,15 @@ end
 ---@return table<string, string[]>
 function input.tolerant_query(target) return assert(input.query(target:match "%?(.*)$" or "", unescape_tolerantly)) end
 
+--- The first value of each field. So a client cannot give a handler a list where that expects a string.
+---@param fields table<string, string[]>
+---@return table<string, string>
+function input.first_values(fields)
+  local values = {}
+  for name, list in next, fields do values[name] = list[1] end
+  return values
+end
+
 --- The value of a header that is a list, and may therefore be repeated.
 ---@param request phub.gateway.request
 ---@param name string  in lower case

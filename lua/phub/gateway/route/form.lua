@@ -217,20 +217,11 @@ local function parse(source)
   return content, not content and BAD_TEXT or nil
 end
 
---- The first value of each field. So a client cannot give a handler a list where that expects a string.
----@param fields table<string, string[]>
----@return table<string, string>
-function form.first_values(fields)
-  local values = {}
-  for name, list in next, fields do values[name] = list[1] end
-  return values
-end
-
 ---@param all table<string, any[]>
 ---@param lists string[]  the names that keep all their values
 ---@return table<string, any>
 local function select_values(all, lists)
-  local values = form.first_values(all) ---@type table<string, any>
+  local values = input.first_values(all) ---@type table<string, any>
   for _, name in ipairs(lists) do values[name] = all[name] or {} end
   return values
 end

@@ -4,7 +4,7 @@ local core = require "phub.core"
 local entry_points = require "phub.internal.entry_points"
 local errors = require "phub.internal.error"
 local failure = require "phub.gateway.base.failure"
-local form = require "phub.gateway.route.form"
+local input = require "phub.gateway.http.input"
 local load = require "phub.actor.load"
 local new_guard = require "phub.gateway.route.guard"
 local once = require "phub.once"
@@ -128,7 +128,7 @@ local function request_for(route, request, path)
   end
   local sent_path, query_string = request.target:match "^([^?]*)%??(.*)$"
   return {
-    method = request.method, path = sent_path, params = params, query = form.first_values(request.query),
+    method = request.method, path = sent_path, params = params, query = input.first_values(request.query),
     query_string = query_string, headers = headers, address = request.address, body = request.body,
     user = request.user, backend = request.is_backend == true,
   }

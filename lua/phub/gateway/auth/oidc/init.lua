@@ -5,10 +5,9 @@
 --   provider.lua    keeps a provider's keys up to date
 --   discovery.lua   fetches them
 --   key_set.lua     reads them, and verifies signatures
+--
+-- These, and with them phub.http, are loaded only by a program that trusts a provider.
 local jwt = require "phub.gateway.auth.jwt"
-local KeySet = require "phub.gateway.auth.oidc.key_set"
-local Provider = require "phub.gateway.auth.oidc.provider"
-local trust_options = require "phub.gateway.auth.oidc.options"
 
 local oidc = {}
 
@@ -36,6 +35,8 @@ end
 ---@param given phub.gateway.trust_options
 ---@return string? problem
 function oidc.trust(given)
+  local Provider = require "phub.gateway.auth.oidc.provider"
+  local trust_options = require "phub.gateway.auth.oidc.options"
   local options, problem = trust_options.complete(given)
   if not options then return problem end
   local known = providers[options.issuer]
@@ -93,6 +94,7 @@ end
 ---@param now number
 ---@return string? problem
 local function check(header, claims, options, now)
+  local KeySet = require "phub.gateway.auth.oidc.key_set"
   if not KeySet.algorithm_of(header) then return "the token is not signed with HS256, RS256, ES256 or EdDSA" end
   if not is_login_type(header.typ) then return "the token's typ is not that of an ID token or an access token" end
   if not options then return "the token's claim iss differs from every trusted issuer" end
