@@ -3,7 +3,7 @@
  *
  * Group commit: a fast disk would still make many small writes under load. So after a write that
  * many have waited for, the next one waits briefly until there are as many again. The waiters
- * are the saves and claims of children, without sleep marks. */
+ * are the saves and claims of awake children: a call must not wait for a group of repairs. */
 #include "hub/internal.h"
 
 enum {

@@ -14,7 +14,7 @@ typedef struct response {
   ph_epoch have;           /* GRANT: the epoch of the claimant's best copy, */
   uint64_t have_version;   /* and its version */
   bool wants_size;         /* GRANT: see PH_R_SIZE */
-  bool is_for_sleeper;     /* WROTE: no caller waits for it */
+  bool is_for_sleeper;     /* no caller waits for it, so it joins no group commit */
   size_t id_len;
   char id[];
 } response;
@@ -195,6 +195,7 @@ int ph__on_claim(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
     return refuse(h, from, id, claim.epoch);
   if (ph__retire_claimants_copy(h, reg, from, x.have)) return refuse(h, from, id, claim.epoch);
   x.wants_size = claim.flags & PH_CLAIM_SIZE_FIRST;
+  x.is_for_sleeper = x.wants_size; /* or else it is one of the rare claims for a large copy */
   claim.flags &= PH_CLAIM_LAZY_OWNER | PH_CLAIM_LAZY_SECOND;
   /* A second that has restarted is asked under a new epoch, so this one has had no writes yet. */
   if (claim.epoch.second == h->durable.peers.self->status.id) claim.flags |= PH_CLAIM_WITNESSED;
@@ -302,6 +303,7 @@ int ph__on_write(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (err || (err = ph__r_cargo(h, in, &c))) return err;
   ph_reg *reg = ph__register_find(h, id);
   x.epoch = c->epoch;
+  x.is_for_sleeper = c->wake_at != 0;
   bool is_allowed = is_own_pair(h, from, c) && may_write(h, reg, x.epoch);
   if (!is_allowed || !ph__cache_complete(h, reg, c)) {
     ph__copy_free(h, c);
@@ -331,6 +333,7 @@ int ph__on_renew(ph_hub *h, ph_peer *from, ph_key id, ph_rows *in) {
   if (err) return err;
   ph_reg *reg = ph__register_find(h, id);
   x.epoch = c->epoch;
+  x.is_for_sleeper = c->wake_at != 0;
   bool is_allowed = is_own_pair(h, from, c) && may_write(h, reg, x.epoch);
   ph_copy *old = is_allowed ? renewed_copy(reg, base, c) : NULL;
   if (!old) {

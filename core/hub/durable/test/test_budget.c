@@ -87,6 +87,27 @@ static void a_returning_node_fetches_few_sleepers_at_a_time(void **state) {
   sc_free(s);
 }
 
+static bool is_gathering_a_group(hs *w, void *unused) {
+  (void)unused;
+  for (int node = 0; node < w->count; node++) {
+    const ph_hub *h = w->n[node].hub;
+    if (h && h->storage.group.until > ph_now(h->env)) return true;
+  }
+  return false;
+}
+
+/* A call would wait for such a group too. */
+static void repair_opens_no_group_commit(void **state) {
+  (void)state;
+  sc *s = with_sleepers(SLEEPERS, 0, PIECE_BYTES);
+  sc_crash(s, "2");
+  assert_false(hs_until(s->w, is_gathering_a_group, NULL, SC_PATIENCE_MS));
+  assert_int_equal(ph__single_copies(s->w->n[0].hub), 0);
+  sc_restart(s, "2");
+  assert_false(hs_until(s->w, is_gathering_a_group, NULL, SC_PATIENCE_MS));
+  sc_free(s);
+}
+
 static int count_awaiting_room(const hs *w, int node) {
   int count = 0;
   PH_EACH(const ph_writer, x,
@@ -240,6 +261,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(repair_keeps_few_sleepers_in_memory),
       cmocka_unit_test(a_returning_node_fetches_few_sleepers_at_a_time),
+      cmocka_unit_test(repair_opens_no_group_commit),
       cmocka_unit_test(a_call_overtakes_the_copies_that_wait),
       cmocka_unit_test(a_find_pauses_no_repair),
       cmocka_unit_test(an_erasure_continues_after_a_crash),
