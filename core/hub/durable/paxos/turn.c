@@ -2,8 +2,10 @@
 #include "hub/durable/paxos/writer.h"
 #include "hub/internal.h"
 
+/* SLICE bounds a turn, and holds nothing back: the next turn follows at once. The commits of calls
+ * pass through that queue, so it must not share the scheduler's slice with background work. */
 enum {
-  SLICE = 256,
+  SLICE = 256,            /* writers in a turn */
   RECHECKS = SLICE / 2,   /* a turn, which leaves room for writers that have something to write */
   DORMANT_RECHECKS = 4096 /* a turn: they only change their queue */
 };
