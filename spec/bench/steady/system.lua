@@ -20,11 +20,14 @@ local TICKS_PER_SECOND = 100 -- in /proc
 local System = {}
 System.__index = System
 
+local open_systems = 0
+
 function System:__close()
   for _, part in ipairs { self.callers, self.expirer } do local _ <close> = part end
   for _, node in ipairs(self.nodes) do node.process:kill() end
   for _, server in ipairs(self.servers) do server:stop() end
-  gateway.finish()
+  open_systems = open_systems - 1
+  if open_systems == 0 then gateway.finish() end
 end
 
 -- ---- Usage
@@ -134,6 +137,7 @@ end
 ---@return bench.system
 return function(name, work, meter, lifetime)
   local self = setmetatable({ nodes = {}, servers = {}, folders = {} }, System)
+  open_systems = open_systems + 1
   local primary = name ~= "directories" and start_servers(self, meter, lifetime) or nil
   if name == "plain" then
     start_plain(self, primary, work, lifetime)
