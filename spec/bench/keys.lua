@@ -26,11 +26,13 @@ local function fill(b, system, name, keys)
     replies[step] = sample(system, step)
     local elapsed, calls = measure.timed(system.callers.run, system.callers, keys // STEPS // CALLERS, request)
     usages[step] = system:usage()
+    local primary = system.servers[1] -- whose write-ahead log does not depend on the keys
+    if primary then usages[step].disk = tonumber(primary:sql "select pg_database_size(current_database())") end
     b.report:print(("%-12s %9d keys %7.0f/s, nodes %6.1f MB, disk %7.1f MB"):format(name, step * calls, calls / elapsed,
       usages[step].node_memory / 1e6, usages[step].disk / 1e6))
   end
   for step, reply in ipairs(replies) do assert(sample(system, step) == reply, "a key has lost its reply") end
-  for figure, what in pairs { node_memory = "memory of all nodes", disk = "disk space of all nodes or servers" } do
+  for figure, what in pairs { node_memory = "memory of all nodes", disk = "size of all directories, or the database" } do
     b:row { key = ("keys_%s_%s"):format(name, figure), nodes = 3, n = keys, unit = "bytes",
       value = (usages[STEPS][figure] - usages[STEPS // 2][figure]) / (keys // 2),
       what = ("%s: %s for each further key"):format(name, what) }
