@@ -75,25 +75,18 @@ typedef enum ph_stage {
   PH_ENDS    /* it is being freed */
 } ph_stage;
 
-/* What a stopping hub waits for before it counts as the last one. An heir is a member that will
- * take its children. In every state, members with `will_return` get half of the stop's time. */
-typedef enum ph_heirs {
-  PH_HEIRS_UNCALLED, /* it has a successor, or no node is without the hub */
-  PH_HEIRS_CALLED,   /* those nodes were greeted again, and have until answers_due to answer */
-  PH_HEIRS_RETURN    /* one heir has returned, and may need the others for its quorum */
-} ph_heirs;
-
 typedef struct ph_life {
   ph_stage stage; /* see ph__enter */
   bool stops;     /* it was asked to end */
   uint64_t leave_at, leave_asked, stop_deadline;
   uint64_t children_due; /* it leaves: its children are to have gone before that, ns */
   uint64_t answers_due;  /* it leaves: for so long those matter that it has greeted in vain */
-  ph_heirs heirs;
-  bool heir;       /* a member stays that has taken its states, */
-  bool handed_on;  /* ... and has all that it knew */
-  ph_fence stored; /* it goes when its storage has all; flush 0: not waited for yet */
-  ph_fence fence;  /* a leaver goes when others have what it sent; flush 0: not sent yet */
+  bool called_others;    /* it is the last one, and has asked hubs that stand apart */
+  bool has_seen_return;  /* a member with `will_return` has rejoined during this stop */
+  bool heir;             /* a member stays that has taken its states, */
+  bool handed_on;        /* ... and has all that it knew */
+  ph_fence stored;       /* it goes when its storage has all; flush 0: not waited for yet */
+  ph_fence fence;        /* a leaver goes when others have what it sent; flush 0: not sent yet */
   void (*stop_done)(void *ctx);
   void *stop_ctx;
 } ph_life;

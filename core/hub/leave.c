@@ -24,10 +24,10 @@ static bool everyone_knows(ph_hub *h) {
 
 /* Hubs that stand apart are asked to take the children of the last one. */
 static void look_for_heirs(ph_hub *h) {
-  if (!h->life.stops || h->life.heirs != PH_HEIRS_UNCALLED || ph__observes(h)) return;
-  if (!ph__sees_no_successor(h) || !ph__call_others(h, true)) return;
-  h->life.heirs = PH_HEIRS_CALLED;
-  h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
+  if (!h->life.stops || h->life.called_others || ph__observes(h)) return;
+  if (!ph__sees_no_successor(h)) return;
+  h->life.called_others = ph__call_others(h, true);
+  if (h->life.called_others) h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
 }
 
 void ph__leave_begin(ph_hub *h) {
@@ -40,7 +40,7 @@ void ph__leave_begin(ph_hub *h) {
   if (h->life.stop_deadline > h->node->leave_due) h->node->leave_due = h->life.stop_deadline;
   ph__ops_over(h, PH_ENOTALIVE);
   look_for_heirs(h);
-  if (h->life.stage != PH_APART && h->life.heirs == PH_HEIRS_UNCALLED && !ph__observes(h))
+  if (h->life.stage != PH_APART && !h->life.called_others && !ph__observes(h))
     (void)ph__call_others(h, false);
   ph__view_changed(h);
   ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
@@ -89,7 +89,7 @@ static bool has_left(ph_hub *h) {
   if (!ph__is_last(h) && !ph__others_stay(h)) return false; /* all leave but one that comes */
   if (h->members.others == 0) return met;
   const ph_partition_tolerance *t = ph__partition_tolerance(h);
-  bool awaits_heirs = h->life.heirs == PH_HEIRS_RETURN && ph__awaits_return(h);
+  bool awaits_heirs = h->life.has_seen_return && ph__awaits_return(h); /* for their quorum */
   if (awaits_heirs || (t->must_stay && t->must_stay(ph__self(h, PH_PARTITION_TOLERANCE), h)) ||
       (!h->life.leave_at && !ph__durable_handed_over(h))) {
     ask_again(h, now);
