@@ -32,7 +32,7 @@ local function fill(b, system, name, keys)
       usages[step].node_memory / 1e6, usages[step].disk / 1e6))
   end
   for step, reply in ipairs(replies) do assert(sample(system, step) == reply, "a key has lost its reply") end
-  for figure, what in pairs { node_memory = "memory of all nodes", disk = "size of all directories, or the database" } do
+  for figure, what in pairs { node_memory = "memory of all nodes", disk = "size of the storage" } do
     b:row { key = ("keys_%s_%s"):format(name, figure), nodes = 3, n = keys, unit = "bytes",
       value = (usages[STEPS][figure] - usages[STEPS // 2][figure]) / (keys // 2),
       what = ("%s: %s for each further key"):format(name, what) }

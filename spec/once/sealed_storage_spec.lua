@@ -72,7 +72,7 @@ describe("sealed keys", function()
     local backup, restored = folders.new() .. "/backup", folders.new()
     local code, errors = run("backup", backup)
     assert.equal(1, code, errors)
-    assert.matches("booth:kept may have lost", errors)
+    assert.matches("booth:kept has idempotency keys whose replies are damaged. Its state", errors)
     phub("restore", backup .. ".incomplete", "--storage", restored)
     serve(restored)
     check_damaged_sample()
@@ -150,7 +150,7 @@ describe("sealed keys", function()
       serve(url)
       local reply = node:eval [[ return require "spec.support.tickets".sell("kept", "k1", { timeout = 1000 }) ]]
       assert.no.matches("ticket", reply)
-      node.process:expect_error("sealed idempotency keys.*damaged", MS)
+      node.process:expect_error("segment c41173%x+ and their index are both damaged", MS)
     end)
   end
 

@@ -5,7 +5,7 @@ local out = require "phub.command.print"
 local gaps = {}
 
 local SURVEY_MS = 20000
-local MOST_NAMED = 400 -- of each kind, so that the longest ids fit into one block of the file
+local MOST_NAMED = { ruined = 400, lost = 400, keys = 100 } -- so that the longest ids fit into one block of the file
 
 local TEXTS = {
   ruined = {
@@ -20,20 +20,24 @@ local TEXTS = {
     named = "%s may have lost acknowledged writes",
     unnamed = "any child may have lost acknowledged writes",
   },
+  keys = {
+    named = "%s has idempotency keys whose replies are damaged. Its state is intact, and those keys will expire",
+    unnamed = "more children have idempotency keys whose replies are damaged",
+  },
 }
 
 ---@class phub.backup.gap
----@field kind "ruined"|"stale"|"lost"
+---@field kind "ruined"|"stale"|"lost"|"keys"
 ---@field id? string  nil: children that no other gap names
 
 ---@param list phub.backup.gap[]
----@param kind "ruined"|"lost"
+---@param kind "ruined"|"lost"|"keys"
 ---@param ids string[]
 ---@param has_more? boolean
 local function add(list, kind, ids, has_more)
   table.sort(ids)
-  for i = 1, math.min(#ids, MOST_NAMED) do table.insert(list, { kind = kind, id = ids[i] }) end
-  if has_more or #ids > MOST_NAMED then table.insert(list, { kind = kind }) end
+  for i = 1, math.min(#ids, MOST_NAMED[kind]) do table.insert(list, { kind = kind, id = ids[i] }) end
+  if has_more or #ids > MOST_NAMED[kind] then table.insert(list, { kind = kind }) end
 end
 
 ---@param list phub.backup.gap[]
@@ -75,13 +79,9 @@ end
 ---@param summary phub.backup.summary
 ---@param damaged table<string, true>
 function gaps.add_damaged(summary, damaged)
-  local list, ids = {}, {}
-  for _, gap in ipairs(summary.gaps or {}) do
-    local is_named_loss = gap.kind == "lost" and gap.id
-    if is_named_loss then damaged[gap.id] = true else table.insert(list, gap) end
-  end
+  local list, ids = summary.gaps or {}, {}
   for id in pairs(damaged) do table.insert(ids, id) end
-  add(list, "lost", ids)
+  add(list, "keys", ids)
   summary.gaps = list[1] and list
 end
 

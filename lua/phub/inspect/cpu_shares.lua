@@ -30,7 +30,10 @@ end }
 
 --- Calls `switch` when the first measurement begins, and when the last one ends.
 ---@param switch fun(is_on: boolean)
-function cpu_shares.instrument(switch) table.insert(switches, switch) end
+function cpu_shares.instrument(switch)
+  table.insert(switches, switch)
+  if measurements > 0 then switch(true) end
+end
 
 --- A function like fn, whose time counts for an actor.
 ---@generic F: function

@@ -118,7 +118,9 @@ function Archiver:show(point, summary)
   end
   out.flush()
   gaps.warn("the point", summary.gaps)
-  if summary.gaps then out.complain "no point is deleted meanwhile. `phub status` says what to do" end
+  if not summary.gaps then return end
+  local is_known_to_nodes = summary.gaps[1].kind ~= "keys" -- these come last
+  out.complain("no point is deleted meanwhile" .. (is_known_to_nodes and ". `phub status` says what to do" or ""))
 end
 
 ---@param archive phub.archive

@@ -11,6 +11,9 @@ segments.WEIGHT_BYTES = 256
 
 local RETRY_MS = 500
 
+local UNKNOWN_KEYS = "the idempotency keys of segment %s and their index are both damaged. " ..
+  "To let those keys run again, delete the row of phub.record with that `key`. `phub stop` gives up the child"
+
 --- Seals the answered keys, if there are enough. Sets `seal_credit`.
 ---@param self phub.once.instance  whose keys and segments are saved
 ---@param now integer  by the child's clock
@@ -63,6 +66,8 @@ function segments.repair_indexes(self)
   for _, name in ipairs(names) do
     local bodies = read_patiently(self, { name })
     if not bodies then return end
+    local is_lost = core.once_search_segment(bodies[1], "") == false
+    if is_lost then error(UNKNOWN_KEYS:format(("%02x"):rep(#name):format(name:byte(1, -1))), 0) end
     core.once_index_segment(self.pid, name, bodies[1])
     if not self:checkpoint() then return end
   end

@@ -67,6 +67,21 @@ begin
 exception when insufficient_privilege then
 end $$;
 
+-- A publication refuses the update of the format otherwise. This lock is best taken early, because
+-- the transaction of a restore would keep it for long.
+create or replace function phub.identify_format() returns void language plpgsql as $$
+begin
+  if (select relreplident from pg_class where oid = 'phub.format'::regclass) = 'f' then return; end if;
+  lock table phub.format nowait;
+  alter table phub.format replica identity full;
+end $$;
+
+do $$
+begin
+  perform phub.identify_format();
+exception when lock_not_available or insufficient_privilege then
+end $$;
+
 -- PH_DB_CONVERT. Without `insists` it waits for no lock.
 create or replace function phub.convert_4(insists boolean) returns int language plpgsql as $$
 begin
@@ -79,11 +94,7 @@ begin
     raise 'nodes of phub 0.5.0 use this database, and cannot read sealed idempotency keys. '
       'Upgrade those in the view phub.old_sessions';
   end if;
-  if exists (select from pg_publication) -- which refuses the update otherwise
-    and (select relreplident from pg_class where oid = 'phub.format'::regclass) <> 'f' then
-    lock table phub.format nowait;
-    alter table phub.format replica identity full;
-  end if;
+  if exists (select from pg_publication) then perform phub.identify_format(); end if;
   update phub.format set version = 4;
   return 1;
 exception when lock_not_available or insufficient_privilege then
