@@ -300,23 +300,32 @@ for kind, new_storage in pairs(STORAGES) do
       end
     end)
 
-    it("is completed by the next instance after a crash", function()
-      node:run(move_often, 1600)
-      local number = node:run(call, nil, "locate")
-      cluster:slow(5, 10)
-      cluster[number]:run(function()
-        local pid = phub.get_pid("actors", "customer:ann")
-        phub.process.spawn(call, "erase", "close", { erase = true })
-        while core.once_saved_record(pid, "k" .. MARK .. 1) do phub.process.sleep(1) end
-        _G.assert(core.once_saved_record(pid, "E").erasure, "the erasure is complete already")
+    for form, least_keys in pairs { sealed = 4, unsealed = 100000 } do
+      it(("of %s keys is completed by the next instance after a crash"):format(form), function()
+        for _, each in ipairs(cluster) do
+          each:run(function() require "phub.once.delivery.segments".least_keys = least_keys end)
+        end
+        node:run(move_often, 1600)
+        local number = node:run(call, nil, "locate")
+        cluster:slow(5, 10)
+        cluster[number]:run(function()
+          local pid = phub.get_pid("actors", "customer:ann")
+          local function first_reply()
+            return (core.once_unerased_segments(pid) or {})[1] or core.once_saved_record(pid, "k" .. MARK .. 1) ~= nil
+          end
+          local before = _G.assert(first_reply())
+          phub.process.spawn(call, "erase", "close", { erase = true })
+          while first_reply() == before do phub.process.sleep(1) end
+          _G.assert(core.once_saved_record(pid, "E").erasure, "the erasure is complete already")
+        end)
+        cluster[number]:kill()
+        cluster[number]:start()
+        assert.equal("farewell", erase "erase")
+        for i = 1, 1600, 123 do assert.equal("erased", node:run(call, MARK .. i, "move", MARK)) end
+        cluster:sleep(150000) -- the node may have cached its old copy after the erasure
+        assert.is_false(is_stored())
       end)
-      cluster[number]:kill()
-      cluster[number]:start()
-      assert.equal("farewell", erase "erase")
-      for i = 1, 1600, 123 do assert.equal("erased", node:run(call, MARK .. i, "move", MARK)) end
-      cluster:sleep(150000) -- the node may have cached its old copy after the erasure
-      assert.is_false(is_stored())
-    end)
+    end
   end)
 end
 

@@ -8,7 +8,9 @@ describe("--max-key-memory", function()
   it("refuses new keys over HTTP and WebSockets, and names the limit", function()
     local node = gateway.serve(gateway.APP, { secret = gateway.SECRET, args = { "--max-key-memory", "1" } })
     local args = { bytes = 300000 }
-    local function call(key) return node:post("/probe/a/text", args, { ["Idempotency-Key"] = key }) end
+    local function call(key) -- to an actor of its own, because a further key would seal the previous one
+      return node:post(("/probe/%s/text"):format(key or "a"), args, { ["Idempotency-Key"] = key })
+    end
     for key = 1, 4 do assert.equal(200, (call(key))) end
 
     local status, body, headers = call "new"
@@ -18,8 +20,8 @@ describe("--max-key-memory", function()
     assert.equal(200, (call(nil)))
 
     local client = websocket.open(node)
-    assert.same(body.error, client:ask { call = "probe/a/text", args = args, key = "new" }.error)
-    assert.equal(args.bytes, #client:ask { call = "probe/a/text", args = args, key = "1" }.result)
+    assert.same(body.error, client:ask { call = "probe/new/text", args = args, key = "new" }.error)
+    assert.equal(args.bytes, #client:ask { call = "probe/1/text", args = args, key = "1" }.result)
   end)
 
   it("takes only a whole number of MiB", function()

@@ -1,7 +1,8 @@
 -- Erasure: an end of the state after which the child keeps no earlier reply, and no text of a key.
 --
 -- The commit that ends the state notes the erasure in its `ended` record. Further commits replace the keys by their
--- digests, and remove the replies from segments. The server handles no message until the last one, also after a restart, and only then answers.
+-- digests, and remove the replies from segments. The server handles no message until the last one, also after a
+-- restart, and only then answers.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
