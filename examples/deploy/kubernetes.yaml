@@ -5,6 +5,7 @@ metadata:
   name: house
 spec:
   # A headless Service: the name "house" resolves to the addresses of all pods, even before they are ready.
+  # The pods have to join each other in order to become ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: { app: house }
@@ -23,6 +24,7 @@ spec:
     - { name: http, port: 80, targetPort: http }
 ---
 apiVersion: apps/v1
+# Each node keeps its name and its storage.
 kind: StatefulSet
 metadata:
   name: house
@@ -39,6 +41,7 @@ spec:
       labels: { app: house }
     spec:
       # Longer than preStop (5 s), the gateway (11 s), dsup_shutdown_timeout (60 s) and shutdown_timeout (5 s).
+      # The default of 30 s is too short.
       terminationGracePeriodSeconds: 90
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       # Spread the pods over machines, so that the loss of one machine leaves a majority.
@@ -95,6 +98,7 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [sleep, "5"] }
+          # The probes need no token. A rolling update waits until each restarted node is ready.
           livenessProbe:
             httpGet: { path: /health, port: status }
           readinessProbe:
@@ -111,6 +115,7 @@ spec:
           requests: { storage: 1Gi }
 ---
 apiVersion: policy/v1
+# Maintenance must not evict so many pods that the quorum is lost.
 kind: PodDisruptionBudget
 metadata:
   name: house
