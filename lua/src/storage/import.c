@@ -50,7 +50,7 @@ static int begin(import *x) {
   int err = lph_pg_connect(&x->pg);
   x->pg.is_patient = x->has_begun = true;
   if (!err) err = lph_pg_set_up(&x->pg);
-  if (!err) err = lph_pg_command(&x->pg, "begin");
+  if (!err) err = lph_pg_command(&x->pg, "begin; set local statement_timeout = 0");
   if (!err) err = lph_pg_attach(&x->pg, (ph_key){x->hub, x->hub_len}, &is_new);
   if (err) return fail(x, err, x->pg.why);
   return is_new ? 0 : fail(x, PH_ESTORAGEUSED, "the database has a hub of this id already");

@@ -67,6 +67,30 @@ begin
 exception when insufficient_privilege then
 end $$;
 
+-- The same for a restore, whose refusal would roll phub.old_batch back. It waits for the rest of
+-- the minute, takes no lock meanwhile, and gives up as soon as an old session writes.
+create or replace function phub.await_silent_sessions() returns void language plpgsql as $$
+declare
+  watched bigint[];
+  batches bigint[];
+  deadline timestamptz;
+begin
+  select array_agg(id), array_agg(phub.last_batch(s)),
+      clock_timestamp() + '1 min' - min(coalesce((select silence from phub.old_batch
+        where session = s.id and number = phub.last_batch(s)), '0'))
+    into watched, batches, deadline
+    from phub.session s where id in (select id from phub.old_sessions);
+  while clock_timestamp() < deadline and exists (select from phub.old_sessions) loop
+    perform pg_sleep(0.2);
+    perform from phub.session s where id in (select id from phub.old_sessions)
+      and phub.last_batch(s) is distinct from batches[array_position(watched, id)];
+    if found then return; end if;
+  end loop;
+  perform phub.close(hub, id, batches[array_position(watched, id)])
+    from phub.session where id = any (watched);
+exception when insufficient_privilege then
+end $$;
+
 -- A publication refuses the update of the format otherwise. This lock is best taken early, because
 -- the transaction of a restore would keep it for long.
 create or replace function phub.identify_format() returns void language plpgsql as $$
@@ -86,7 +110,10 @@ end $$;
 create or replace function phub.convert_4(insists boolean) returns int language plpgsql as $$
 begin
   if (select version from phub.format) >= 4 then return 1; end if;
-  if insists then perform pg_advisory_xact_lock(1885893987); end if;
+  if insists then
+    perform phub.await_silent_sessions();
+    perform pg_advisory_xact_lock(1885893987);
+  end if;
   if not pg_try_advisory_xact_lock(1885893987) then return 0; end if;
   perform phub.close_silent_sessions();
   if exists (select from phub.old_sessions) then
