@@ -2,12 +2,15 @@
 -- Sealed idempotency keys in real storages, backups and archives. Each stored sample has the booths `kept` and `erased`
 -- of tickets.lua, which have both sold under the keys k1 to k200.
 local cluster = require "spec.support.cluster"
+local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
 local MS, KEYS = 60000, 200
 local DIRECTORY, BACKUP = "spec/support/storage-4", "spec/support/backup-2-keys/tickets.phub"
+local OTHER_CLIENTS = [[ select count(*) from pg_stat_activity
+  where datname = current_database() and backend_type = 'client backend' and pid <> pg_backend_pid() ]]
 
 describe("sealed keys", function()
   local postgres, databases, c, node = nil, 0, nil, nil
@@ -41,7 +44,7 @@ describe("sealed keys", function()
   local function run(...)
     local env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = node and node.address }
     local process = os_process.script("lua/bin/phub", { args = { ... }, env = env })
-    return process:wait(MS).code, process.errors
+    return process:wait(MS).code, process.errors, process.out
   end
 
   local function phub(...)
@@ -76,6 +79,11 @@ describe("sealed keys", function()
     phub("restore", backup .. ".incomplete", "--storage", restored)
     serve(restored)
     check_damaged_sample()
+  end
+
+  local function shows_damage()
+    local _, _, status = run "status"
+    return status:find "damaged idempotency keys, including booth:kept" ~= nil
   end
 
   it("of directory format 4 open, whole", function()
@@ -121,6 +129,26 @@ describe("sealed keys", function()
     end)
   end
 
+  it("are restored beside a session of 0.5.0 in another hub only if that stays silent", function()
+    local url, name = new_database()
+    node = c:add {}
+    node:eval_within(MS, [[ assert(phub.start_link { hub_id = "other", storage = ... }) ]], url)
+    eventually(function() return postgres:sql("select count(*) from phub.batch", name) ~= "0" end, MS)
+    postgres:sql([[ update phub.session set outcome = '\x03' ]], name) -- the format that it reads
+    local code, errors = run("restore", BACKUP, "--storage", url)
+    assert.equal(1, code, errors)
+    assert.matches("nodes of phub 0.5.0 use this database", errors)
+
+    node:kill()
+    node = nil
+    eventually(function() return postgres:sql(OTHER_CLIENTS, name) == "0" end, MS)
+    postgres:sql("insert into phub.old_batch select id, phub.last_batch(s), now(), '53 s' from phub.session s", name)
+    postgres:sql(("alter database %s set statement_timeout = '5 s'"):format(name))
+    phub("restore", BACKUP, "--storage", url)
+    serve(url)
+    check_sample()
+  end)
+
   for fault, statement in pairs {
     deleted = "delete from phub.record", changed = "update phub.record set value = set_byte(value, 40, 255)",
   } do
@@ -130,7 +158,20 @@ describe("sealed keys", function()
         (select key from phub.record where id = 'booth:kept' and substr(key, 1, 3) = '\xc41173' limit 1)]], name)
       serve(url)
       check_damaged_sample()
-      if fault == "changed" then check_incomplete_backup() end
+      assert.is_true(shows_damage())
+      check_incomplete_backup()
+    end)
+
+    it("are a problem from the backup that finds their row " .. fault .. " until a complete one", function()
+      local url, name = sample_database()
+      local backup = folders.new() .. "/backup"
+      postgres:sql(statement .. [[ where id = 'booth:kept' and substr(key, 1, 3) = '\xc41173']], name)
+      serve(url)
+      assert.equal(1, (run("backup", backup)))
+      assert.is_true(shows_damage())
+      node:eval_within(MS, [[ Booth("kept", { timeout = ... }):erase() ]], MS)
+      phub("backup", backup)
+      assert.is_false(shows_damage())
     end)
 
     it("get a new index if its row was " .. fault, function()
@@ -138,6 +179,7 @@ describe("sealed keys", function()
       postgres:sql(statement .. [[ where substr(key, 1, 3) = '\xc40978']], name)
       for _ = 1, 2 do
         serve(url)
+        phub("backup", folders.new() .. "/backup")
         check_sample()
       end
       assert.equal("", node.process.errors)

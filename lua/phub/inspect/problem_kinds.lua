@@ -3,6 +3,7 @@
 local application = require "phub.inspect.application"
 local catalog = require "phub.find.catalog"
 local core = require "phub.core"
+local damaged_keys = require "phub.internal.damaged_keys"
 local existence = require "phub.hub.existence"
 local groups = require "phub.inspect.groups"
 local key_holders = require "phub.inspect.key_holders"
@@ -207,6 +208,17 @@ return {
       local ids = table.concat(status.lost_children, ", ", 1, math.min(#status.lost_children, NAMED_CHILDREN))
       report { count = status.unaccepted_losses,
         text = "children may have lost acknowledged writes" .. (ids ~= "" and ", including " .. ids or "") }
+    end,
+  },
+  {
+    name = "damaged_keys", severity = "warning", allows_stop = true,
+    advice = "Check the database, and who changes phub.record. The states are intact. Until those keys expire, " ..
+      "their repetitions fail: keep any incomplete backups.",
+    find = function(facts, report)
+      local ids = damaged_keys.children(facts.hub.hub_id)
+      if not ids[1] then return end
+      local named = table.concat(ids, ", ", 1, math.min(#ids, NAMED_CHILDREN))
+      report { text = "has found children with damaged idempotency keys, including " .. named, count = #ids }
     end,
   },
   {

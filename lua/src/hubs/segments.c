@@ -2,10 +2,12 @@
  * names a segment by the packed key of its record.
  *
  * A server that has lost its register has no records. Its functions then return false. */
+#include "hub/backup.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
 #include "hubs/sealing.h"
 #include "process/lsched.h"
+#include "wire/reader.h"
 
 enum {
   SEALED_PER_UNSEALED = 64, /* a child with many keys has larger segments, */
@@ -299,7 +301,41 @@ static int index_segment(lua_State *L) {
   return 0;
 }
 
-const luaL_Reg lph_segment_functions[] = {{"once_check_indexes", check_indexes},
+/* 0 unless the record is an intact index. */
+static lua_Integer count_listed(ph_key key, ph_key value) {
+  ph_reader r;
+  const uint8_t *name;
+  size_t length;
+  lph_key_index x;
+  ph_reader_init(&r, key.p, key.n);
+  if (ph_r_bin(&r, &name, &length, LPH_INDEX_NAME)) return 0;
+  if (length != LPH_INDEX_NAME || name[0] != PH_INDEX_LETTER) return 0;
+  if (lph_index_parse((ph_key){name, length}, value, &x) || !lph_index_is_intact(&x)) return 0;
+  return (lua_Integer)lph_index_count_segments(&x);
+}
+
+/* count_missing_segments(entries of a backup, counts by child). An index adds the segments that it
+ * lists, and a segment subtracts one. An incomplete last entry is ignored. */
+static int count_missing_segments(lua_State *L) {
+  ph_key entries = check_bytes(L, 1);
+  luaL_checktype(L, 2, LUA_TTABLE);
+  for (ph_backup_entry e; ph_backup_take_entry(&entries, &e);) {
+    if (e.kind != 'R') continue;
+    lua_Integer change = ph_is_segment_key(e.a) ? -1 : count_listed(e.a, e.b);
+    if (change == 0) continue;
+    lua_pushlstring(L, e.id.p, e.id.n); /* id */
+    lua_pushvalue(L, -1);               /* id, id */
+    lua_rawget(L, 2);                   /* id, count or nil */
+    lua_Integer count = lua_tointeger(L, -1) + change;
+    lua_pop(L, 1);
+    lua_pushinteger(L, count); /* id, count */
+    lua_rawset(L, 2);
+  }
+  return 0;
+}
+
+const luaL_Reg lph_segment_functions[] = {{"count_missing_segments", count_missing_segments},
+                                          {"once_check_indexes", check_indexes},
                                           {"once_index_segment", index_segment},
                                           {"once_seal_keys", seal_keys},
                                           {"once_find_segments", find_segments},

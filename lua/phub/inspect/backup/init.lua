@@ -1,6 +1,7 @@
 -- The node's side of `phub backup` and `phub restore`: the question "backup". doc/dev/backup_design.md has the design.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
+local damaged_keys = require "phub.internal.damaged_keys"
 local directories = require "phub.inspect.backup.directories"
 local make_plan = require "phub.inspect.backup.plan"
 local postgres = require "phub.inspect.backup.postgres"
@@ -73,11 +74,22 @@ function questions.damaged(_, hub, message)
   return true
 end
 
+--- The report that a backup of the database has found damaged segments.
+---@param hub string
+---@param gaps phub.backup.gap[]
+function questions.damaged_keys(_, hub, gaps)
+  for _, gap in ipairs(gaps) do
+    if gap.kind == "keys" and gap.id then damaged_keys.add(hub, gap.id) end
+  end
+  return true
+end
+
 --- The report that a backup has its final name.
 ---@param hub string
 ---@param time integer  of the backup's instant
 ---@param source string  a node from which the backup was read
 function questions.finished(_, hub, time, source)
+  damaged_keys.clear(hub)
   return stamps.last_backup:write(hub, time, source == core.node_self())
 end
 

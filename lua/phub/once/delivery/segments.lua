@@ -1,5 +1,6 @@
 -- Sealed idempotency keys, which stay in the storage: doc/dev/keys.md. lua/src/hubs/segments.c does the work.
 local core = require "phub.core"
+local damaged_keys = require "phub.internal.damaged_keys"
 
 local segments = {}
 
@@ -41,6 +42,7 @@ function segments.find(self, key, now)
     if packed then table.insert(records, core.once_unpack(packed)) end
     if packed == false then is_lost = true end
   end
+  if is_lost then damaged_keys.add(self.hub, self.id) end
   return is_lost and "lost" or "absent", records
 end
 
