@@ -236,6 +236,44 @@ test("seldom asks a token that waits for I/O at heartbeats, and holds no answer 
   assert.deepEqual([await result, questions], [5, 1]);
 });
 
+test("lets replies overtake the views that wait for the token, and shows those to no other user", async (t) => {
+  let token = jwt({ sub: "ann" }), answer;
+  const { client, accept } = scripted(t, { token: () => token }), actor = "a/b", results = [];
+  const [seen] = record(client.a("b")), note = (outcome) => results.push(outcome);
+  for (let i = 0; i < 2; i++) client.a("b").m({}, { timeout: 30_000 }).then(note, note);
+  const socket = await accept();
+  await socket.take(3);
+  token = new Promise((resolve) => (answer = resolve));
+  socket.say({ actor, view: "secret" }, { id: 1, result: 5 }, { actor, event: "secret" }, { id: 2, result: 6 });
+  await until(() => results.length === 2 || socket.isClosed);
+  answer(jwt({ sub: "bob" }));
+  assert.deepEqual(results, [5, 6]);
+  await until(() => socket.isClosed);
+  assert.deepEqual(seen, []);
+});
+
+test("keeps a reply behind a view if the token is at hand", async (t) => {
+  const { client, accept } = scripted(t, { token: async () => jwt({ sub: "ann" }) });
+  const [seen] = record(client.a("b")), result = client.a("b").m(), socket = await accept();
+  await socket.take(2);
+  socket.say({ actor: "a/b", view: 1 }, { actor: "a/b", view: 2 }, { id: 1, result: 5 });
+  assert.deepEqual([await result, seen], [5, [1, 2]]);
+});
+
+test("does not begin a watch with a view of the previous one that has waited for the token", async (t) => {
+  let token = jwt({ sub: "ann" });
+  const { client, accept } = scripted(t, { token: () => token }), actor = "a/b";
+  const stop = client.a("b").watch(() => {}), socket = await accept();
+  await socket.take(1);
+  stop();
+  const [{ id }] = await socket.take(1), [seen] = record(client.a("b"));
+  await socket.take(1);
+  token = sleep(50, token);
+  socket.say({ actor, view: "old" }, { id, result: null }, { actor, view: "new" });
+  await until(() => seen.includes("new"));
+  assert.deepEqual(seen, ["new"]);
+});
+
 test("gives up its socket, and the views that it holds, if the token does not come", async (t) => {
   let token = jwt({ sub: "ann" });
   const { client, accept } = scripted(t, { token: () => token });

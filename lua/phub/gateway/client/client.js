@@ -257,6 +257,23 @@ class Inbox {
     if (this.items.push({ handle, isPrivate }) === 1) this.drained = this.drain();
   }
 
+  // A reply keeps its place if `token` answers at once. Otherwise it overtakes the views that wait.
+  pushReply(handle) {
+    if (this.items.length === 0) return this.push(handle);
+    let isHandled = false;
+    const handleOnce = () => {
+      if (isHandled || this.signal.aborted) return;
+      isHandled = true;
+      try {
+        handle();
+      } catch (cause) {
+        this.onFailure(cause);
+      }
+    };
+    this.push(handleOnce);
+    setTimeout(handleOnce, AT_HAND_MS);
+  }
+
   async drain() {
     const { items, login, signal } = this;
     for (let checked = 0; items.length > 0 && !signal.aborted; items.shift(), checked--) {
@@ -780,10 +797,17 @@ class Link {
     try {
       const message = parse(text), isPrivate = message.actor !== undefined;
       if (!isPrivate && this.views.size > 0) this.transport.login.poll();
-      this.inbox.push(() => this.receive(message, text), isPrivate);
+      const handle = () => this.receive(message, text);
+      if (!isPrivate && this.isReply(message)) this.inbox.pushReply(handle);
+      else this.inbox.push(handle, isPrivate);
     } catch (cause) {
       this.close(noResponse(cause));
     }
+  }
+
+  // The answer to an unwatch does not count, because it must follow the last view of that watch.
+  isReply({ id }) {
+    return this.answers.has(id) && ![...this.unwatching.values()].includes(id);
   }
 
   receive(message, text) {
