@@ -51,7 +51,7 @@ local function ping_all(is_done)
 end
 
 local function warn(problem)
-  core.log("warn", "gateway: events are delayed until all nodes answer: " .. tostring(problem))
+  core.log("warn", "gateway: events are delayed for new watches until all nodes answer: " .. tostring(problem))
 end
 
 --- Returns once every node has answered or is lost.

@@ -25,6 +25,7 @@ local REFRESH_MS = 30000 -- `phub stop` publishes nothing
 local SETTLE_MS = 1000
 local READ_MS, RETRY_MS = 5000, 250
 local BARRIER_MS = 500   -- for which a view waits until all nodes send events here
+local HOLD_MS = 2000     -- for which events wait after that
 local GIVE_UP_MS = 10000 -- of failed reads. The watchers are closed, so that their clients try another node
 local LARGE_BYTES = 16384
 local KEEP_MS = 1000     -- for which slow watchers may keep a large state in memory
@@ -57,7 +58,8 @@ local WEAK = { __mode = "v" }
 ---@field package announced? phub.actor.notice  with a state, which waits for the end of the pause
 ---@field package is_behind boolean  only a read makes sure that the state is as new as the events that have arrived
 ---@field package is_known? true  a barrier has followed the subscription and the last change of the nodes
----@field package barrier? phub.gateway.barrier  that was not passed in time, and for which events wait
+---@field package barrier? phub.gateway.barrier  that was not passed in time
+---@field package heard? table<any, true>  once events no longer wait for that barrier: the nodes that have sent some
 ---@field package relay? phub.gateway.relay  once a watcher has wanted events
 ---@field package paused_until number
 ---@field package due number  the time of the next read
@@ -117,7 +119,13 @@ end
 
 ---@param self phub.gateway.feed
 local function release_events(self)
-  local must_wait = self.is_behind or self.announced or self.barrier and not self.barrier.is_passed
+  if self.barrier and self.barrier.is_passed then
+    if self.heard then self.relay:note_gap() end -- the late node may have lost events since the last report
+    self.barrier = nil
+    self.heard = nil
+  end
+  local awaits_barrier = self.barrier and not self.heard
+  local must_wait = self.is_behind or self.announced or awaits_barrier
   if self.relay and not must_wait then self.relay:release(self.serial, self.incarnation) end
 end
 
@@ -147,7 +155,29 @@ end
 ---@param self phub.gateway.feed
 local function become_known(self)
   self.is_known, self.barrier = true, barrier.await(BARRIER_MS)
-  if self.barrier then self.relay:note_gap() end
+  self.heard = nil
+  if not self.barrier then return end
+  self.relay:note_gap()
+  gen_server.timer("hold", HOLD_MS)
+end
+
+--- A stalled node can stay a member for any time, and must not block the events of the others.
+---@param self phub.gateway.feed
+local function end_hold(self)
+  if self.barrier and not self.barrier.is_passed then self.heard = {} end
+  release_events(self)
+end
+
+--- Before the barrier is passed, only a node's first batch proves that the node knows the subscription.
+---@param self phub.gateway.feed
+---@param sender any  the pid of a batch
+local function note_heard(self, sender)
+  local heard = self.heard
+  if not heard then return end
+  local origin = sender.node or sender
+  if heard[origin] then return end
+  heard[origin] = true
+  self.relay:note_gap()
 end
 
 ---@param self phub.gateway.feed
@@ -189,6 +219,7 @@ end
 ---@param batch phub.actor.batch
 local function handle_batch(self, batch)
   if batch.id ~= self.id or not self.relay then return end
+  if batch.sender then note_heard(self, batch.sender) end
   if self.relay:receive(batch) then catch_up(self) else release_events(self) end
 end
 
@@ -219,6 +250,7 @@ function server.handle_info(self, message)
   if message == "gap" or message[1] == "topic_missed" then return handle_gap(self) end
   if message[1] ~= "timer" then return read_within(self, 0) end
   if message[2] == "announced" then return deliver_announced(self) end
+  if message[2] == "hold" then return end_hold(self) end
   if self.count > 0 and read(self) then return end
   server.terminate(self) -- before another watcher can join
   return gen_server.stopping "normal"
