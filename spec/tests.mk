@@ -262,6 +262,7 @@ mixed: all previous
 	@$(IN_TREE) $(LUA) spec/core/upgrade_postgres.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_sql.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_sealing.lua build/released/$(RELEASED)
+	@$(IN_TREE) $(LUA) spec/core/upgrade_erasure.lua build/released/$(RELEASED)
 build/released/%/build/release/phub/core.so:
 	@mkdir -p build/released/$*
 	@git archive $* | tar -x -C build/released/$*
