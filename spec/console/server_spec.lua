@@ -99,6 +99,22 @@ end)
 describe("a console", function()
   after_each(gateway.finish)
 
+  it("opens and calls each listed actor, whatever the bytes of its name", function()
+    local node = gateway.serve(consoles.APP)
+    local console = consoles.start(node.name, "--write")
+    local names = { "caf\xe8", "caf\xe9", "caf\u{FFFD}", "caf\u{FFFD}{e9}", "caf\u{e9}" }
+    for _, name in ipairs(names) do
+      gateway.phub { "call", "--at", node.name, "archive:" .. name, "put" }
+    end
+    eventually(function() return console:ask("count", { type = "archive", where = {} }) == #names end, MS)
+    for _, row in ipairs(console:ask("find", { type = "archive", where = {}, order = "", after = "" }).items) do
+      local id = "archive:" .. row.name
+      assert.equal(1, console:ask("rows", { id = id, collection = "notes", offset = 0 }).total)
+      console:ask("call", { id = id, method = "put", args = "", key = "k" })
+      assert.equal(2, console:ask("rows", { id = id, collection = "notes", offset = 0 }).total)
+    end
+  end)
+
   it("reads a sleeping actor from PostgreSQL without waking it", function()
     local database = servers.postgres()
     finally(function() database:stop() end)

@@ -2,6 +2,7 @@
 local core = require "phub.core"
 local crypto = require "phub.crypto"
 local json = require "phub.inspect.json"
+local names = require "phub.command.console.names"
 local reads = require "phub.command.console.reads"
 local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
@@ -74,6 +75,7 @@ local function parse(body, fields)
   for name in pairs(fields) do
     if given[name] == nil then return nil, name .. ": missing" end
   end
+  names.restore(given)
   local key, message = schema.check(given, fields)
   if key ~= nil then return nil, ("%s: %s"):format(key, message) end
   return given
@@ -94,7 +96,7 @@ local function serve_api(options, name, body)
   local ok, result, err = pcall(request.run, options.node, given)
   if not ok then return refuse(500, "exit", tostring(result)) end
   if err then return refuse(422, err.code, tostring(err)) end
-  local answer = { result = result, can_write = options.can_write, cluster = options.cluster }
+  local answer = { result = names.escape(result), can_write = options.can_write, cluster = options.cluster }
   return respond(200, "application/json", json.encode(answer))
 end
 
