@@ -291,6 +291,7 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_open_future(ctx, L);
   lph_open_run(ctx, L);
   lph_open_outer(ctx, L);
+  lph_open_sandbox(ctx, L);
   lph_open_log(ctx, L);
   lph_open_status(ctx, L);
   lph_open_gateway(ctx, L);

@@ -60,11 +60,14 @@ describe("phub check", function()
     ]]):format(directory .. "/x", (select(2, server:getsockname())))
     local OFFLOAD = 'offload("os", "execute", "touch " .. path)'
     for _, effect in ipairs { OFFLOAD, 'os.execute("touch " .. path)', 'io.open(path, "w")',
-      'udp:sendto("x", "127.0.0.1", port)' } do
+      'udp:sendto("x", "127.0.0.1", port)', 'require "phub.socket".udp()',
+      'require "phub.core".send_stream({}, "x")', 'require "phub.core".program_start()' } do
       assert.matches("the task trial .* before its journal ends", select(2, check({ ["--effect"] = effect }, top)))
     end
     assert.same({ "", "" }, { check({ ["--effect"] = 'io.open(path, "a"):write "x" log:write "x":flush()' }, top) })
     check({ ["--later"] = OFFLOAD }, top)
+    local HASH = 'assert(offload("phub.core", "scrypt", "password", "salt", 2, 1, 1, 16))'
+    assert.same({ "", "" }, { check({ ["--effect"] = HASH }, top) })
     assert.matches("^view ", select(2, check({ ["--options"] = "view = function() " .. OFFLOAD .. " end" }, top)))
     assert.matches("migrate_state .* changes a file", select(2, check({
       ["--options"] = 'state_version = 2, migrate_state = function() log:write "x" os.execute("touch " .. path) end',

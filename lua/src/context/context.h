@@ -241,6 +241,9 @@ struct lph_ctx {
   unsigned most_threads;
   void (*drop_job)(lph_task *t); /* withdraws t->job from the threads */
 
+  lua_Integer stopped_wall; /* the result of core.wall under phub check; 0: the clock runs */
+  bool forbids_effects;     /* under phub check: see lph_refuse_effect */
+
   int fork_gen;
   bool closing;
   bool is_offloaded; /* the state belongs to a thread of process.offload */

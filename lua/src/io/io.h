@@ -11,6 +11,12 @@ static inline void lph_refuse_if_simulated(lua_State *L, const lph_ctx *ctx, con
   if (ctx->simulated) luaL_error(L, LPH_NOT_SIMULATED, what);
 }
 
+/* sandbox.c */
+void lph_open_sandbox(lph_ctx *ctx, lua_State *L);
+/* While ctx->forbids_effects, a function returns this in place of acting outside the OS process.
+ * May yield or raise. */
+int lph_refuse_effect(lua_State *L);
+
 /* outer.c */
 void lph_open_outer(lph_ctx *ctx, lua_State *L);
 

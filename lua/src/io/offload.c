@@ -384,6 +384,11 @@ static unsigned most_threads(const lph_ctx *ctx, const lph_pool *p) {
   return keeps_default ? LPH_OFFLOAD_THREADS : ctx->most_threads;
 }
 
+/* The hashes of phub.crypto depend only on their arguments. */
+static bool is_hash(lua_State *L) {
+  return strcmp(lua_tostring(L, 1), "phub.core") == 0 && strcmp(lua_tostring(L, 2), "scrypt") == 0;
+}
+
 /* offload(module, function, ...) */
 static int process_offload(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
@@ -391,6 +396,7 @@ static int process_offload(lua_State *L) {
   int n = lua_gettop(L);
   luaL_checktype(L, 1, LUA_TSTRING);
   luaL_checktype(L, 2, LUA_TSTRING);
+  if (ctx->forbids_effects && !is_hash(L)) return lph_refuse_effect(L);
   lph_task *t = lph_wait_begin(L, ctx);
   lph_pool *p = open_pool(ctx, kind_of(lua_tostring(L, 1)));
   lph_job *j = p ? ph_zalloc(ctx->env, sizeof *j) : NULL;

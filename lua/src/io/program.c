@@ -212,6 +212,7 @@ static int program_start(lua_State *L) {
   char signal[12], timeout[12], files[12];
   lph_ctx *ctx = lph_get(L);
   if (ctx->simulated) return lph_error(L, PH_ENOTSUP, LPH_NOT_SIMULATED, "os_process");
+  if (ctx->forbids_effects) return lph_refuse_effect(L);
   luaL_checktype(L, 1, LUA_TTABLE);
   luaL_checktype(L, 2, LUA_TTABLE);
   snprintf(signal, sizeof signal, "%d", signal_number(luaL_checkstring(L, 5)));

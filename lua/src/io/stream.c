@@ -434,6 +434,8 @@ static int send_again(lua_State *L, int status, lua_KContext k) {
 
 /* send(socket, data[, first[, last]]) */
 static int socket_send(lua_State *L) {
+  const lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1));
+  if (ctx->forbids_effects) return lph_refuse_effect(L);
   size_t size;
   luaL_checktype(L, 1, LUA_TTABLE);
   luaL_checklstring(L, 2, &size);

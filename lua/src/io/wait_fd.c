@@ -358,7 +358,9 @@ static int core_fd_closed(lua_State *L) {
  * that fails after a tick of the kernel. Closed ones are left alone. */
 static int core_adopt_fd(lua_State *L) {
   static const struct timeval no_time = {.tv_usec = 1};
-  lph_refuse_if_simulated(L, lua_touserdata(L, lua_upvalueindex(1)), "phub.socket");
+  const lph_ctx *ctx = lua_touserdata(L, lua_upvalueindex(1));
+  lph_refuse_if_simulated(L, ctx, "phub.socket");
+  if (ctx->forbids_effects) return lph_refuse_effect(L);
   int fd = (int)luaL_checkinteger(L, 1), flags = fcntl(fd, F_GETFD);
   if (flags >= 0) (void)fcntl(fd, F_SETFD, flags | FD_CLOEXEC);
   if (flags >= 0) (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &no_time, sizeof no_time);

@@ -450,7 +450,8 @@ static int program_sleep(lua_State *L) {
 
 /* wall() -> ms since 1970 */
 static int process_wall(lua_State *L) {
-  lua_pushinteger(L, (lua_Integer)ph_wall(lph_get(L)->env));
+  lph_ctx *ctx = lph_get(L);
+  lua_pushinteger(L, ctx->stopped_wall ? ctx->stopped_wall : (lua_Integer)ph_wall(ctx->env));
   return 1;
 }
 

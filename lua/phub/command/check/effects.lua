@@ -2,7 +2,6 @@
 -- effect. Other code gets an error: migrations, views, and the to-be-closed variables of a replay that has stopped.
 local core = require "phub.core"
 local once = require "phub.once"
-local process = require "phub.process"
 
 local effects = {}
 
@@ -21,20 +20,14 @@ end
 
 ---@param module table
 ---@param names string[]
----@param before function  gets the arguments of each call
-local function guard(module, names, before)
+local function guard(module, names)
   for _, name in ipairs(names) do
     local act = module[name]
     rawset(module, name, act and function(...)
-      before(...)
+      refuse()
       return act(...)
     end)
   end
-end
-
--- The hashes of phub.crypto depend only on their arguments.
-local function before_offload(module, name)
-  if module ~= "phub.core" or name ~= "scrypt" then refuse() end
 end
 
 -- What the program appends is dropped, so that a line for a log file does not end its check.
@@ -70,22 +63,20 @@ end
 
 --- Before the program is loaded, since it may keep these functions in variables.
 function effects.prepare()
-  guard(core, { "offload" }, before_offload)
-  guard(process, { "offload" }, before_offload)
-  guard(core, { "program_start", "adopt_fd", "send_stream" }, refuse)
-  guard(os, { "execute", "remove", "rename", "tmpname" }, refuse)
+  guard(os, { "execute", "remove", "rename", "tmpname" })
   guard_files()
 end
 
 --- After the top level of the program has run.
 function effects.forbid()
   is_loaded = true
+  core.forbid_effects(refuse)
   pcall(require, "socket.core")
   for _, name in ipairs(SOCKET_CLASSES) do
     local class = debug.getregistry()[name]
-    if class then guard(class.__index, { "connect", "send", "sendto" }, refuse) end
+    if class then guard(class.__index, { "connect", "send", "sendto" }) end
   end
-  if package.loaded["socket.core"] then guard(package.loaded["socket.core"], { "connect" }, refuse) end
+  if package.loaded["socket.core"] then guard(package.loaded["socket.core"], { "connect" }) end
 end
 
 return effects

@@ -83,7 +83,7 @@ end
 
 --- Stops the wall clock that methods, tasks and migrations read.
 ---@param time integer  ms since 1970
-function sandbox.set_clock(time) rawset(core, "wall", function() return time end) end
+function sandbox.set_clock(time) core.stop_wall(time) end
 
 --- Runs the program until it returns, or would start its actors or a gateway. Raises the program's error.
 ---@param program function
