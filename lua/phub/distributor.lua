@@ -1,4 +1,5 @@
 -- The service under the functions of `phub` that start and stop children.
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local process = require "phub.process"
 local schema = require "phub.internal.schema"
@@ -8,6 +9,8 @@ local which = require "phub.hub.which"
 
 ---@class phub.distributor
 local distributor = {}
+
+local PAUSES = backoff(1, 50)
 
 local defaults = {
   timeout = 10000,
@@ -119,11 +122,11 @@ end
 
 -- Until these processes have ended; the reason of each child whose process has not in time.
 local function wait_for_ends(pids, timeout, failed)
-  local due, ms = process.now() + timeout, 1
+  local due, ms = process.now() + timeout, PAUSES.first
   for id, pid in pairs(pids) do
     while process.alive(pid) and process.now() < due do
       process.sleep(ms)
-      ms = math.min(2 * ms, 50)
+      ms = PAUSES:after(ms)
     end
     if process.alive(pid) then failed[id] = "node_receive_timeout" end
   end

@@ -12,6 +12,12 @@ describe("a backoff", function()
     end
   end)
 
+  it("grows by another factor", function()
+    local steep = backoff(10, 30000, 10)
+    assert.same({ 200, 30000 }, { steep:after(20), steep:after(10000) })
+    assert.same({ 10, 1000, 30000 }, { steep:nth(1), steep:nth(3), steep:nth(math.maxinteger) })
+  end)
+
   it("stays at its limit after any number of failures", function()
     for _, failures in ipairs { 32, 64, 65, math.maxinteger } do assert.equal(1000, pauses:nth(failures)) end
   end)

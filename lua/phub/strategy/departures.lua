@@ -2,12 +2,15 @@
 --
 -- The hub names them one by one, and must not be held up. Those for one node go to the strategy together, in a
 -- process of its own.
+local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
 local process = require "phub.process"
 local own = require "phub.strategy.own"
 local schema = require "phub.internal.schema"
 
 local departures = {}
+
+local PAUSES = backoff(1, 50)
 
 -- Of those that are still here: some may have been stopped, or have gone, since the hub has named them.
 local function data_of(hub, ids)
@@ -45,7 +48,7 @@ function departures.by(strategy, hub, children)
   end
   local function moves(id) return core.child_moves(hub, id) end
   for _, is_waited_for in ipairs { has_yet_to_begin, moves } do
-    local left, ms = children, 1
+    local left, ms = children, PAUSES.first
     while true do
       local waits = {}
       for _, child in ipairs(left) do
@@ -54,7 +57,7 @@ function departures.by(strategy, hub, children)
       if #waits == 0 then break end
       left = waits
       process.sleep(ms)
-      ms = math.min(2 * ms, 50)
+      ms = PAUSES:after(ms)
     end
   end
 end
@@ -104,10 +107,10 @@ end
 ---@param id string
 function departures.part(migration, id)
   if not migration.given[id] then return end
-  local pid, ms = core.part_child(migration.hub, id, migration.handover), 1
+  local pid, ms = core.part_child(migration.hub, id, migration.handover), PAUSES.first
   while pid == false do
     process.sleep(ms)
-    ms = math.min(2 * ms, 50)
+    ms = PAUSES:after(ms)
     pid = core.part_child(migration.hub, id, migration.handover)
   end
   if not pid then return end

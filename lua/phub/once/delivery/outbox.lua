@@ -54,8 +54,9 @@ local outbox = {}
 
 outbox.MOST_CASTS, outbox.MOST_BYTES = 10000, 16 << 20
 
-local ATTEMPT_MS, MOST_FAILURE_PAUSE_MS = 60000, 30000
+local ATTEMPT_MS = 60000
 local PAUSES = backoff(10, 1000)
+local FAILURE_PAUSES = backoff(PAUSES.first, 30000, 10)
 
 -- Errors with which a child is not started. They say nothing about an earlier transmission.
 local NOT_STARTED = {
@@ -262,7 +263,7 @@ local function deliver(self, queue, item)
     if result.awaits_target then await_target(self, queue, item, result.ruin) end
     core.sleep(pause)
     local backs_off = tag == "failed" and not result.awaits_target -- or the next call would wait for the pause
-    pause = backs_off and math.min(10 * pause, MOST_FAILURE_PAUSE_MS) or PAUSES:after(pause)
+    pause = backs_off and FAILURE_PAUSES:after(pause) or PAUSES:after(pause)
   end
 end
 
