@@ -12,6 +12,7 @@ typedef struct choice {
   ph_reg *reg;
   bool strict;
   ph_copy *base;      /* NULL: the register is empty */
+  ph_copy *demoted;   /* the base, if that is an import which keeps its lineage */
   ph_lineage lineage; /* of the base; grows by the claims that are settled */
   bool waits, blocked, lost;
 } choice;
@@ -66,6 +67,7 @@ static bool includes(const ph_copy *a, const ph_copy *b) {
 /* Of two copies with the same changes the later one stays, and of two equal ones the first. */
 static bool is_head(const choice *x, const ph_copy *c) {
   if (!is_live_value(x, c)) return false;
+  if (x->demoted && includes(x->demoted, c)) return false;
   bool is_before = true;
   EACH_CANDIDATE(other, x) {
     if (other == c) is_before = false;
@@ -257,6 +259,34 @@ static void prefer_later_import(choice *x) {
   if (!is_accounted_for && ph__copy_compare(import, x->base) > 0) x->base = import;
 }
 
+static void settle(choice *x) {
+  if (x->base && !x->strict) ph__lineage_after(x->base, &x->lineage);
+  ph__lineage_keep_last_change(&x->lineage, x->w->epoch.counter);
+  x->strict ? settle_strict(x) : settle_all(x);
+}
+
+/* True for an import that a pair of this cluster wrote, and that lacks at most some segments. */
+static bool is_demoted(const choice *x, ph_copy *import) {
+  if (import->kind != PH_COPY_IMPORTED || !import->epoch.second) return false;
+  if (!ph__claim_find(x->reg, import->epoch)) return false;
+  if (import->reg) (void)!ph__copy_load_bulk(x->h, import); /* which finds other damage */
+  return import->health == PH_COPY_INTACT;
+}
+
+/* After a loss without a roster, a demoted copy wins against its ancestors. It keeps its lineage,
+ * so an ancestor that returns later is no fork. */
+static void prefer_demoted(choice *x) {
+  ph_copy *import = best_import(x);
+  if (!import || !ph_number_eq(import->num, x->w->handle->num)) return;
+  if (find_tombstone(x, import->num) || !is_demoted(x, import)) return;
+  bool is_latest = !x->base || (ph__copy_compare(import, x->base) > 0 && includes(import, x->base));
+  if (!is_latest) return;
+  await_importers(x, true);
+  x->demoted = import;
+  x->base = import;
+  settle(x);
+}
+
 /* A fresh state would replace the last copy, so that takes the operator's stop of the child. A
  * ruined child stays ruined while a node with its remains is absent. */
 static void protect_remains(choice *x, bool is_deleted) {
@@ -433,9 +463,8 @@ void ph__claim_decide(ph_hub *h, ph_writer *w) {
   choice x = {.h = h, .w = w, .reg = w->reg, .strict = ph__roster_size(h) > 0};
   PH_ASSERT(ph__epoch_compare(w->reg->claims->epoch, w->epoch) == 0);
   x.base = x.strict ? highest(&x) : first_head(&x);
-  if (x.base && !x.strict) ph__lineage_after(x.base, &x.lineage);
-  ph__lineage_keep_last_change(&x.lineage, w->epoch.counter);
-  x.strict ? settle_strict(&x) : settle_all(&x);
+  settle(&x);
+  if (x.lost && !x.strict) prefer_demoted(&x);
   bool removed = !x.strict && w->own && w->own->kind == PH_COPY_TOMBSTONE;
   bool continues = w->own && (x.base == w->own || removed || PH_BROKEN(GO_ON));
   uint64_t cause = continues ? PH_CAUSE_PLAIN : deletion(&x);

@@ -335,6 +335,34 @@ static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_sta
   }
 }
 
+static void an_older_copy_gives_way_to_one_that_lacks_a_segment(void **state) {
+  (void)state;
+  for (int i = 0; i < 4; i++) {
+    bool returns_before_loss = i < 2;
+    sc *s = begin(4, SC_NO_QUORUM, i & 1);
+    sc_crash(s, "1");
+    sc_await_view(s, "023");
+    increment(s, 0);
+    settle(s);
+    hs_disk_lose_segment(&s->w->n[0].disk, body_of(7));
+    sc_crash(s, "2");
+    sc_await_view(s, "03");
+    verify(s, 0);
+    if (returns_before_loss) sc_restart(s, "1");
+    settle(s);
+    sc_forget(s, 0, "2");
+    settle(s);
+    if (!returns_before_loss) sc_restart(s, "1");
+    settle(s);
+    increment(s, 0);
+    settle(s);
+    assert_true(s->replicas_lost > 0);
+    assert_int_equal(s->conflicts, 0);
+    check_copy_but(s, 0, 7);
+    sc_free(s);
+  }
+}
+
 static void a_single_node_marks_a_damaged_segment_as_lost(void **state) {
   (void)state;
   sc *s = begin(1, SC_ANY_SIDE, false);
@@ -362,6 +390,7 @@ int main(void) {
       cmocka_unit_test(verification_replaces_a_copy_that_lacks_a_segment),
       cmocka_unit_test(a_move_does_not_spread_a_damaged_segment),
       cmocka_unit_test(a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state),
+      cmocka_unit_test(an_older_copy_gives_way_to_one_that_lacks_a_segment),
       cmocka_unit_test(a_single_node_marks_a_damaged_segment_as_lost),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
