@@ -1,6 +1,7 @@
 -- The files of a storage while its hub runs: others open, remove or move them, and they shrink.
 local uv = require "luv"
 local phub = require "phub"
+local compile = require "spec.support.compile"
 local folders = require "spec.support.folders"
 local inside = require "spec.support.inside"
 local os_process = require "spec.support.os_process"
@@ -92,6 +93,32 @@ describe("the files of a storage", function()
     assert.equal(5, add(1))
     assert.equal(5, count_after_crash())
   end))
+
+  for _, case in ipairs {
+    { how = "synced", when = "when writes pause", code = "" },
+    { how = "synced", when = "when the hub stops", code = "assert(phub.stop(hub))" },
+    { how = "written back", when = "while writes go on", code = "while true do add() process.sleep(50) end" },
+  } do
+    it(("have their count of writes %s %s"):format(case.how, case.when), function()
+      local shim = compile "sync_log"
+      finally(function() os.remove(shim) end)
+      local preload = ("%s:%s"):format(os.getenv "LD_PRELOAD" or "", shim)
+      local process = os_process.lua(([[
+        local phub = require "phub"
+        local process = require "phub.process"
+        phub.run(function()
+          local hub = assert(phub.start_link { hub_id = "h", storage = %q })
+          local counter = { id = "counter", start = { "spec.support.counter", "start" }, durable = true }
+          local function add() assert(hub:call(counter, "add")) end
+          add()
+          %s
+          process.sleep(3600000)
+        end)
+      ]]):format(path, case.code), { env = { LD_PRELOAD = preload } })
+      process:expect_error(case.how .. " %S+/lock\n", 20000)
+      process:kill()
+    end)
+  end
 
   local function shrinks()
     local ids, megabyte = {}, ("x"):rep(1 << 20)

@@ -1,11 +1,13 @@
 #include "storage/storage.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/thread.h"
 #include "hub/database.h"
@@ -20,6 +22,8 @@ enum { MAINTAIN_REST = 20 }; /* times the duration of failed work, during which 
  * log that has to grow again makes syncs slower. */
 enum { PURGE_IDLE_MS = 5000, PURGE_INTERVAL_MS = 60000 };
 
+enum { FLUSH_COUNT_MS = 1000 };
+
 typedef enum state { IDLE, WRITES, WRITTEN } state;
 
 struct lph_storage {
@@ -32,6 +36,7 @@ struct lph_storage {
   int maintain_err;     /* why not; likewise */
   uint64_t purge_at;    /* 0: no purge is needed; likewise */
   uint64_t purge_by;    /* writes postpone it until then */
+  uint64_t flush_at;    /* of the count of writes; 0: it is synced; the thread's */
   lph_lookup lookup;
   ph_list readers;
   lph_repair_options repairs;
@@ -87,6 +92,19 @@ static void purge_if_due(lph_storage *s) {
   if (!s->purge_at || ph_now(&s->db.env) < s->purge_at) return;
   s->purge_by = lph_db_purge(&s->db) ? 0 : ph_due(&s->db.env, PURGE_IDLE_MS);
   s->purge_at = s->purge_by;
+}
+
+/* A failure is no reason to stop writing: the count only reveals damage to the log. */
+static void sync_count(lph_storage *s) {
+  (void)fdatasync(s->db.lock);
+  s->flush_at = 0;
+}
+
+/* A sync would delay the next commit. That commit's own sync empties the disk's cache. */
+static void flush_count_if_due(lph_storage *s) {
+  if (!s->flush_at || ph_now(&s->db.env) < s->flush_at) return;
+  (void)sync_file_range(s->db.lock, 0, 0, SYNC_FILE_RANGE_WRITE);
+  s->flush_at = ph_due(&s->db.env, FLUSH_COUNT_MS);
 }
 
 static void write_now(lph_storage *s) {
@@ -168,11 +186,15 @@ static void *writer(void *arg) {
   for (job next; (next = await_job(s, needs_maintenance)) != END;) {
     if (next == WRITE) write_now(s);
     if (next == WRITE) schedule_purge(s);
+    if (next == WRITE && !s->flush_at) s->flush_at = ph_due(&s->db.env, FLUSH_COUNT_MS);
     if (next == CHECK) check_now(s);
+    if (next == CHECK && s->flush_at) sync_count(s);
+    flush_count_if_due(s);
     purge_if_due(s);
     if (next != NONE) needs_maintenance = maintain(s);
   }
   if (s->is_read) (void)!lph_db_check_files(&s->db);
+  if (s->flush_at) sync_count(s);
   lph_db_close(&s->db);
   return NULL;
 }
