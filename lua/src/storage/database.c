@@ -414,9 +414,27 @@ static void shrink(lph_db *db) {
   if ((uint64_t)st.st_size > used + used / 2 + SLACK) sqlite3_wal_checkpoint(db->sql, NULL);
 }
 
+static bool is_in_doubt(const lph_db *db) {
+  if (db->is_damaged || db->needs_rewrite || db->cut_off || !db->files.watched) return true;
+  return lph_files_check(&db->files, db->path) != LPH_FILES_INTACT;
+}
+
+void lph_db_request_scrub(lph_db *db) {
+  if (db->scrub == LPH_UNSCRUBBED) db->scrub = LPH_SCRUBBING;
+}
+
+/* True if the next step can follow at once. After an error, the next request begins again. */
+static bool scrub_step(lph_db *db) {
+  if (db->scrub != LPH_SCRUBBING || is_in_doubt(db)) return false;
+  int code = lph_scrub_step(db->sql, (int)db->page_size, &db->scrub_offset);
+  if (code == SQLITE_OK || code == SQLITE_BUSY) return code == SQLITE_OK;
+  db->scrub = code == SQLITE_DONE ? LPH_SCRUBBED : LPH_UNSCRUBBED;
+  db->scrub_offset = 0;
+  return false;
+}
+
 bool lph_db_purge(lph_db *db) {
-  bool is_in_doubt = db->is_damaged || db->needs_rewrite || db->cut_off || !db->files.watched;
-  if (is_in_doubt || lph_files_check(&db->files, db->path) != LPH_FILES_INTACT) return false;
+  if (is_in_doubt(db)) return false;
   sqlite3_busy_timeout(db->sql, PURGE_BUSY_MS);
   int code = sqlite3_wal_checkpoint_v2(db->sql, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
   sqlite3_busy_timeout(db->sql, BUSY_MS);
@@ -462,6 +480,7 @@ int lph_db_install(lph_db *db, bool keeps_old_files) {
   disconnect(db);
   lph_children_rolled_back(&db->children);
   db->log_size = 0;
+  db->scrub_offset = 0; /* the size of a page may change */
   lph_file_name *aside = keeps_old_files ? &db->aside : NULL;
   int err = lph_files_install(db->path, aside) ? lph_db_system_error(db) : connect_to(db);
   if (!err) err = prepare_all(db);
@@ -579,6 +598,7 @@ static bool is_discarded(ph_key key) {
 static int forget_erased(lph_db *db, ph_key id) {
   sqlite3_stmt *s = NULL;
   unlink(lph_file(db->path, LPH_FORMAT_1).text);
+  lph_db_request_scrub(db);
   errno = 0;
   int err = lph_sql_run(db, CREATE_DISCARDED);
   if (!err) err = lph_sql_prepare(db, "DELETE FROM discarded WHERE child = ?", &s);
@@ -874,5 +894,5 @@ int lph_db_maintain(lph_db *db) {
     int err = lph_db_check_files(db);
     return err ? err : lph_db_salvage(db);
   }
-  return db->is_converting && !db->needs_rewrite ? convert_step(db) : 0;
+  return db->is_converting && !db->needs_rewrite ? convert_step(db) : scrub_step(db);
 }

@@ -24,6 +24,8 @@ typedef struct lph_repair_options {
   bool has_replicas;      /* the hub is configured for several nodes */
 } lph_repair_options;
 
+typedef enum lph_scrub_state { LPH_UNSCRUBBED, LPH_SCRUBBING, LPH_SCRUBBED } lph_scrub_state;
+
 typedef struct lph_db {
   int lock; /* -1: it is not open */
   lph_files files;
@@ -33,6 +35,8 @@ typedef struct lph_db {
   ph_env env; /* the real one, which any thread may use */
   lph_children children;
   lph_segments segments;
+  lph_scrub_state scrub;
+  sqlite3_int64 scrub_offset;
   /* The format is 3, but the table `records` may have records that belong in bundles. */
   bool is_converting;
   ph_buf converted;      /* no key up to this one is among them */
@@ -83,7 +87,7 @@ int lph_db_read(lph_db *db, const ph_store *store, ph_key *value) PH_MUST_CHECK;
 int lph_db_write(lph_db *db, const uint8_t *changes, size_t n, bool anew,
                  unsigned format) PH_MUST_CHECK;
 /* Once all is read, between writes: frees caches, salvages the database if the lookup has met
- * a damaged page, and does a step of the conversion to format 3.
+ * a damaged page, and does a step of the conversion to format 3 or of a scrub.
  * 1: there is more to do. After an error nothing has changed, and the database can be used. */
 int lph_db_maintain(lph_db *db) PH_MUST_CHECK;
 /* Once all is read, between writes: empties the log, after which no file has a deleted or replaced
@@ -100,6 +104,9 @@ int lph_db_delete_record(lph_db *db, ph_key key, uint64_t *sum) PH_MUST_CHECK;
 
 /* ---- For rebuild.c */
 
+/* Lets lph_db_maintain scrub all pages, once after each opening: a release before 0.6.0 may have
+ * written some. See scrub.h. */
+void lph_db_request_scrub(lph_db *db);
 /* Takes the first change off those of a write. False: there is none. */
 bool lph_next_change(ph_key *changes, ph_key *key, ph_key *value);
 /* One transaction, after which the database has that format and count of writes. */

@@ -212,6 +212,7 @@ int lph_db_verify(lph_db *db) {
   if (err) return err;
   if (sqlite3_wal_checkpoint(db->sql, NULL) && lph_sql_error(db) == PH_EDAMAGED) return PH_EDAMAGED;
   (void)posix_fadvise(db->files.database, 0, 0, POSIX_FADV_DONTNEED); /* or the cache is verified */
+  lph_db_request_scrub(db); /* this node may have been absent at an erasure */
   /* Other errors, such as a lack of descriptors, must not fail the write. */
   return check_shared_parts(db) == PH_EDAMAGED ? PH_EDAMAGED : 0;
 }

@@ -1,7 +1,6 @@
 #include "storage/scrub.h"
 
 #include <pthread.h>
-#include <sqlite3.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
@@ -47,15 +46,24 @@ static bool has_low_page_numbers(sqlite3_file *file, int page_size) {
   return size / page_size < (TABLE_LEAF << 24) / 2;
 }
 
-/* Returns the page or its scrubbed copy. */
-static const void *scrub(sqlite3_file *file, const uint8_t *page, int n, uint8_t *copy) {
-  if (page[0] != TABLE_LEAF) return page;
+/* Returns the size of the page's unallocated part, which begins at *at. 0: it needs no scrubbing.
+ */
+static size_t find_remains(sqlite3_file *file, const uint8_t *page, int n, size_t *at) {
+  if (page[0] != TABLE_LEAF) return 0;
   size_t from = HEADER + 2 * read_16(page + CELL_COUNT_AT), to = read_16(page + CELLS_AT);
   bool has_remains = from < to && to <= (size_t)n && !is_zero(page + from, to - from);
-  if (!has_remains || !has_all_cells_within(page, to, (size_t)n)) return page;
-  if (!has_low_page_numbers(file, n)) return page;
+  if (!has_remains || !has_all_cells_within(page, to, (size_t)n)) return 0;
+  *at = from;
+  return has_low_page_numbers(file, n) ? to - from : 0;
+}
+
+/* Returns the page or its scrubbed copy. */
+static const void *scrub(sqlite3_file *file, const uint8_t *page, int n, uint8_t *copy) {
+  size_t at = 0;
+  size_t size = find_remains(file, page, n, &at);
+  if (!size) return page;
   memcpy(copy, page, (size_t)n);
-  memset(copy + from, 0, to - from);
+  memset(copy + at, 0, size);
   return copy;
 }
 
@@ -90,4 +98,42 @@ const char *lph_scrubbing_vfs(void) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   pthread_once(&once, register_vfs);
   return vfs.zName;
+}
+
+/* ---- Pages that were written without this VFS */
+
+enum { STEP_PAGES = 256 };
+enum { CHECKPOINT_LOCK = 1 }; /* see "WAL-mode File Format" in SQLite's documentation */
+
+/* Writes only unallocated bytes, so neither a reader nor a crash can meet a torn row. */
+static int scrub_in_place(sqlite3_file *file, int page_size, sqlite3_int64 *offset) {
+  static const uint8_t zeros[MOST_PAGE];
+  const sqlite3_io_methods *io = file->pMethods;
+  bool has_written = false;
+  int code = SQLITE_OK;
+  for (int i = 0; i < STEP_PAGES && !code; i++, *offset += page_size) {
+    uint8_t page[MOST_PAGE];
+    size_t at = 0;
+    code = io->xRead(file, page, page_size, *offset);
+    size_t size = code ? 0 : find_remains(file, page, page_size, &at);
+    if (!size) continue;
+    code = io->xWrite(file, zeros, (int)size, *offset + (sqlite3_int64)at);
+    has_written = true;
+  }
+  if (has_written && io->xSync(file, SQLITE_SYNC_NORMAL)) return SQLITE_IOERR_FSYNC;
+  return code == SQLITE_IOERR_SHORT_READ ? SQLITE_DONE : code;
+}
+
+/* Only a checkpoint writes to the file, but another process may run one. */
+int lph_scrub_step(sqlite3 *sql, int page_size, sqlite3_int64 *offset) {
+  sqlite3_file *file = NULL;
+  if (page_size > MOST_PAGE) return SQLITE_DONE;
+  int code = sqlite3_file_control(sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file);
+  if (code) return code;
+  const sqlite3_io_methods *io = file->pMethods;
+  code = io->xShmLock(file, CHECKPOINT_LOCK, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
+  if (code) return code;
+  code = scrub_in_place(file, page_size, offset);
+  io->xShmLock(file, CHECKPOINT_LOCK, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+  return code;
 }

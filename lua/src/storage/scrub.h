@@ -6,7 +6,13 @@
 #ifndef LPH_SCRUB_H
 #define LPH_SCRUB_H
 
+#include <sqlite3.h>
+
 /* The name for sqlite3_open_v2. The VFS is the default one in all other respects. */
 const char *lph_scrubbing_vfs(void);
+
+/* Scrubs some pages of a database in WAL mode in place, from *offset on, and advances *offset.
+ * SQLITE_OK: there are more. SQLITE_DONE, SQLITE_BUSY during a checkpoint, or the file's error. */
+int lph_scrub_step(sqlite3 *sql, int page_size, sqlite3_int64 *offset);
 
 #endif

@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "storage/database.h"
+#include "storage/rebuild.h"
 
 #define DISCARDED_1 "xAAAAAAA1purse"
 #define DISCARDED_2 "x\377AAAAAA2purse"
@@ -303,6 +304,58 @@ static void no_file_has_a_replaced_record_after_a_purge(void **state) {
   assert_int_equal(reopen(), RECORDS);
 }
 
+static bool has_secret(void) {
+  static char bytes[1 << 20];
+  ssize_t n = pread(db.files.database, bytes, sizeof bytes, 0);
+  assert_in_range(n, 1, sizeof bytes - 1);
+  return memmem(bytes, (size_t)n, "secret", 6) != NULL;
+}
+
+/* The default VFS writes as 0.5.0 did. Rows that grow make SQLite rebalance their pages. */
+static void leave_remains_in_old_pages(void) {
+  static const char script[] =
+      "PRAGMA secure_delete = ON;"
+      "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4000) "
+      "INSERT INTO discarded SELECT i, 'c', 0, printf('%*s', i * i % 61, 'secret') FROM n;"
+      "UPDATE discarded SET state = printf('%*s', serial * serial % 331, state) "
+      "WHERE serial % 3 = 0;"
+      "DELETE FROM discarded WHERE serial % 5 < 2;"
+      "UPDATE discarded SET state = replace(state, 'secret', 'public')";
+  sqlite3 *sql;
+  put(2, "m", "cluster");
+  lph_db_close(&db);
+  assert_int_equal(sqlite3_open(lph_file(folder, LPH_DATABASE).text, &sql), 0);
+  assert_int_equal(sqlite3_exec(sql, script, NULL, NULL, NULL), 0);
+  assert_int_equal(sqlite3_close(sql), 0);
+  assert_int_equal(reopen(), 1);
+  assert_true(has_secret());
+}
+
+static void check_that_remains_go(void) {
+  int more;
+  while ((more = lph_db_maintain(&db)) > 0) put(2, "m", "changed");
+  assert_int_equal(more, 0);
+  assert_true(lph_db_purge(&db));
+  assert_false(has_secret());
+  assert_int_equal(reopen(), 1);
+  assert_int_equal(query(LPH_DATABASE, "SELECT sum(ltrim(state) = 'public') FROM discarded"), 2400);
+}
+
+static void an_erasure_scrubs_the_pages_of_earlier_releases(void **state) {
+  (void)state;
+  static const uint8_t erasure[] = {BIN_8, 10, 'x', 0, 0, 0, 0, 0, 0, 0, 0, 'a', NIL};
+  leave_remains_in_old_pages();
+  assert_int_equal(lph_db_write(&db, erasure, sizeof erasure, false, 2), 0);
+  check_that_remains_go();
+}
+
+static void a_verification_scrubs_the_pages_of_earlier_releases(void **state) {
+  (void)state;
+  leave_remains_in_old_pages();
+  assert_int_equal(lph_db_verify(&db), 0);
+  check_that_remains_go();
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -316,6 +369,8 @@ int main(void) {
       TEST(rewrites_and_backups_keep_format_2),
       TEST(a_wrong_checksum_names_the_child),
       TEST(no_file_has_a_replaced_record_after_a_purge),
+      TEST(an_erasure_scrubs_the_pages_of_earlier_releases),
+      TEST(a_verification_scrubs_the_pages_of_earlier_releases),
       TEST(a_forked_process_keeps_no_lock_of_a_closed_database),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
