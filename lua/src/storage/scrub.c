@@ -46,8 +46,8 @@ static bool has_low_page_numbers(sqlite3_file *file, int page_size) {
   return size / page_size < (TABLE_LEAF << 24) / 2;
 }
 
-/* Returns the size of the page's unallocated part, which begins at *at. 0: it needs no scrubbing.
- */
+/* Returns the size of the page's unallocated part, which begins at *at.
+ * 0: the page needs no scrubbing. */
 static size_t find_remains(sqlite3_file *file, const uint8_t *page, int n, size_t *at) {
   if (page[0] != TABLE_LEAF) return 0;
   size_t from = HEADER + 2 * read_16(page + CELL_COUNT_AT), to = read_16(page + CELLS_AT);
