@@ -1,6 +1,7 @@
 /* Whom to dial and when; requests to connect. */
 #include <string.h>
 
+#include "base/backoff.h"
 #include "cluster/internal.h"
 
 enum { HEARD_TRIES = 6, DIALS_FULL = 50, DYING_DELAY = 10, DYING_TRIES = 6, LASTING_TRIES = 4 };
@@ -190,8 +191,8 @@ static void wait_longer(ph__target *t, int err) {
   ph_cluster *c = t->c;
   if (err == PH_ECOOKIE || err == PH_EVERSION) t->delay = PH__REDIAL_MAX;
   uint64_t delay = PH_MS(t->delay);
-  if (!(t->why & PH__JOIN) || t->fails > JOIN_TRIES) t->delay = t->delay * 7 / 4;
-  if (t->delay > PH__REDIAL_MAX) t->delay = PH__REDIAL_MAX;
+  if (!(t->why & PH__JOIN) || t->fails > JOIN_TRIES)
+    t->delay = ph_backoff_slowly(t->delay, PH__REDIAL_MAX);
   t->due = c->seen + delay + ph_random64(&c->env) % (delay / 4);
   ph__want(c, t->due);
 }
@@ -269,7 +270,7 @@ void ph__target_failed(ph__target *t, int err) {
   if (t->why == 0 || vain) {
     ph__target_drop(t, err);
   } else if (is_dying(t, err)) {
-    t->due = c->seen + (PH_MS(DYING_DELAY) << (t->fails - 1));
+    t->due = c->seen + PH_MS(ph_backoff(DYING_DELAY, t->fails - 1, PH__REDIAL_MAX));
     ph__want(c, t->due);
   } else if (!look_up_name(t)) {
     wait_longer(t, err);

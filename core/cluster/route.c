@@ -20,6 +20,7 @@
  * piece and says FAIL. Pieces do not count as heard on the direct link of their two ends. */
 #include <string.h>
 
+#include "base/backoff.h"
 #include "cluster/internal.h"
 
 enum { FIELDS = 10, OPEN = 1, DATA, FAIL };
@@ -29,7 +30,7 @@ enum {
   HOPS_MAX = 255,
   OPEN_BYTES = 26,
   ASK_AGAIN = 100, /* ms, then longer */
-  ASK_SHIFT = 5,
+  ASK_AGAIN_MAX = 3200,
   LASTED = 5000
 };
 
@@ -115,10 +116,8 @@ void ph__stream_reset(ph__node *node) {
   ph__stream_end(node);
   node->mine = ++c->epoch;
   uint64_t delay = 0;
-  if (node->stream_flaps > 1) {
-    uint32_t shift = node->stream_flaps - 2;
-    delay = PH_MS(ASK_AGAIN) << (shift < ASK_SHIFT ? shift : ASK_SHIFT);
-  }
+  if (node->stream_flaps > 1)
+    delay = PH_MS(ph_backoff(ASK_AGAIN, node->stream_flaps - 2, ASK_AGAIN_MAX));
   node->open_due = c->seen + delay;
   node->open_tries = 0;
   ph__want(c, node->open_due);
@@ -181,8 +180,9 @@ void ph__stream_scan(ph_cluster *c, uint64_t now) {
     if (now >= node->open_due) {
       choose_epoch(node);
       open(node, true);
-      uint32_t shift = node->open_tries < ASK_SHIFT ? node->open_tries++ : ASK_SHIFT;
-      node->open_due = now + (PH_MS(ASK_AGAIN) << shift);
+      uint64_t ms = ph_backoff(ASK_AGAIN, node->open_tries, ASK_AGAIN_MAX);
+      node->open_tries += ms < ASK_AGAIN_MAX;
+      node->open_due = now + PH_MS(ms);
     }
     ph__want(c, node->open_due);
   }

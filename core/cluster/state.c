@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "cluster/internal.h"
 
 enum {
@@ -116,7 +117,7 @@ void ph__state_flush(ph_cluster *c) {
   uint32_t more = c->tells < AT_ONCE ? 0 : c->tells - AT_ONCE;
   c->tells++;
   uint64_t gather = PH_MS(GATHER + c->members / GATHER_PART);
-  c->tell_due = c->seen + (gather << (more < GATHER_SHIFT ? more : GATHER_SHIFT));
+  c->tell_due = c->seen + ph_backoff(gather, more, gather << GATHER_SHIFT);
   c->own_dirty = c->own_urgent = c->own_whole = false;
 }
 

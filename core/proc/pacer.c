@@ -1,5 +1,6 @@
 #include "proc/pacer.h"
 
+#include "base/backoff.h"
 #include "base/invariant.h"
 
 enum {
@@ -43,7 +44,7 @@ static size_t queue_length(const ph_pacer *x) {
 
 static size_t window_of(const ph_pacer *x, uint64_t now) {
   uint64_t doublings = queue_length(x) ? (now - x->backlog_since) / PH_MS(DOUBLING_MS) : 0;
-  return doublings < MOST_DOUBLINGS ? (size_t)WINDOW << doublings : MOST_WINDOW;
+  return (size_t)ph_backoff(WINDOW, doublings, MOST_WINDOW);
 }
 
 /* For how long the process keeps its place, in ms; 0: it has finished. If all commits are slow,

@@ -126,7 +126,7 @@ void ph__move_timer(ph_move *m, uint64_t ms) {
   if (ph_timer_start(&m->hub->sys->timers, &m->timer, ph_due(m->hub->env, ms))) on_timer(&m->timer);
 }
 
-enum { REST_MS = 100, REST_DOUBLED = 7, LEAVING_DOUBLED = 3 };
+enum { REST_MS = 100, REST_MAX_MS = 12800, LEAVING_MAX_MS = 800 };
 
 void ph__move_end(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
@@ -136,9 +136,9 @@ void ph__move_end(ph_hub *h, ph_move *m) {
 }
 
 void ph__move_rests(ph_move *m) {
-  int most = m->hub->self.leaving ? LEAVING_DOUBLED : REST_DOUBLED;
+  uint64_t most = m->hub->self.leaving ? LEAVING_MAX_MS : REST_MAX_MS;
   ph__move_enters(m, ph__is_local(m) ? m->failed_kind : m->kind, PH_AWAITS_RETRY);
-  ph__move_timer(m, (uint64_t)REST_MS << (m->tries < most ? m->tries : most));
+  ph__move_timer(m, ph_backoff(REST_MS, m->tries, most));
 }
 
 static void logs(const ph_move *m, int level, const char *what, const char *why) {

@@ -204,7 +204,7 @@ static void watch(ph_hub *h, bool some_went) {
   if (none)
     h->moves.hold_until = PH_NEVER;
   else if (late || some_went || h->moves.hold_until == PH_NEVER)
-    h->moves.hold_until = now + (PH_MS(HOLD_MS) << h->moves.called_off);
+    h->moves.hold_until = now + ph_backoff(PH_MS(HOLD_MS), h->moves.called_off, PH_NEVER / 2);
 }
 
 /* Children that hold have no fence each: they wait for an agreed view, too, and for no longer than

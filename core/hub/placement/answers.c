@@ -18,7 +18,7 @@
 #include "hub/internal.h"
 
 enum { AT_ONCE = 64, SPARE = 1024, WRONG_MS = 1000, PATIENCE = 10 };
-enum { DOUBT_MS = 1000, DOUBTS = 4, SLICE = 2048 };
+enum { DOUBT_MS = 1000, DOUBTS = 4, DOUBT_MAX_MS = DOUBT_MS << DOUBTS, SLICE = 2048 };
 
 typedef struct answer {
   uint64_t id;    /* hash of the child's id */
@@ -206,7 +206,7 @@ static bool is_fresh(const ph_hub *h, const ph_row *r) {
 
 static void doubt(ph_hub *h, const ph_row *r) {
   if (h->placement.doubt_at != PH_NEVER) return;
-  h->placement.doubt_at = ph_due(h->env, (uint64_t)DOUBT_MS << h->placement.doubts);
+  h->placement.doubt_at = ph_due(h->env, ph_backoff(DOUBT_MS, h->placement.doubts, DOUBT_MAX_MS));
   bool others_cannot = r->passes || r->live->spec->entry->lacking; /* it may be here for that */
   if (others_cannot || h->placement.doubts == DOUBTS || ++h->placement.doubts < DOUBTS) return;
   ph_logf(h->env, PH_LOG_WARN,

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/ioctl.h>
 
+#include "base/backoff.h"
 #include "net/tcp/loop.h"
 
 enum { SLICE_MS = 250, MOST_DOUBLINGS = 4 };
@@ -104,13 +105,17 @@ static void receive_answer(lph_patience *w) {
 
 /* ---- The wait */
 
+static uint64_t extend_limit(const lph_pg *pg, uint64_t slices) {
+  return ph_backoff(slices, pg->timeouts, slices << MOST_DOUBLINGS);
+}
+
 /* A hub repeats its request in any case, so only other clients stop waiting for a standby. */
 static int judge(lph_patience *w) {
   const lph_pg *pg = w->pg;
   size_t transit = (w->bytes < MOST_BUFFERED ? w->bytes : MOST_BUFFERED) / SLOWEST_LINK;
-  if (w->absent >= (ABSENT_LIMIT + transit) << pg->timeouts)
+  if (w->absent >= extend_limit(pg, ABSENT_LIMIT + transit))
     return give_up(w, PH_ESTORAGE, "the connection has gone silent");
-  if (w->unheard >= (unsigned)SILENCE_LIMIT << pg->timeouts)
+  if (w->unheard >= extend_limit(pg, SILENCE_LIMIT))
     return give_up(w, PH_ESTORAGE, "the server does not answer");
   if (pg->waits && w->busy >= BUSY_LIMIT)
     return give_up(w, PH_EREFUSED, "the statement has run for 30 s");

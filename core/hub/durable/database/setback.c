@@ -6,7 +6,7 @@
 #include "hub/internal.h"
 
 enum { LASTING = 8, SLOWEST = 9, READS = PH_SETBACK_LEVELS - 1 }; /* levels */
-enum { READ_REASON_MS = 5000, LOG_MS = 1000 };
+enum { RETRY_MS = 2, RETRY_MAX_MS = RETRY_MS << SLOWEST, READ_REASON_MS = 5000, LOG_MS = 1000 };
 
 typedef struct setback {
   ph_list list;   /* of its level, which is in the order of `due` */
@@ -53,7 +53,8 @@ static void setback_free(ph_hub *h, setback *x) {
 }
 
 static void schedule(ph_hub *h, setback *x) {
-  x->due = ph_due(h->env, x->level == READS ? READ_REASON_MS : UINT64_C(2) << x->level);
+  uint64_t ms = x->level == READS ? READ_REASON_MS : ph_backoff(RETRY_MS, x->level, RETRY_MAX_MS);
+  x->due = ph_due(h->env, ms);
   ph_list_remove(&x->list);
   ph_list_push(&h->session->setbacks.levels[x->level], &x->list);
 }

@@ -2,7 +2,7 @@
 #include "hub/durable/paxos/writer.h"
 #include "hub/internal.h"
 
-enum { RETRY_DOUBLINGS = 7 };
+enum { RETRY_MAX_MS = 1280 };
 
 static void end_attempt(ph_hub *h, ph_writer *w) {
   ph_candidacy *a = w->attempt;
@@ -111,8 +111,8 @@ void ph__writer_delay(ph_hub *h, ph_writer *w) {
   ph_writers *all = &h->durable.writers;
   ph__writer_enter(h, w, PH_WRITER_WAITS);
   ph__writer_enqueue(h, w, PH_QUEUE_DELAYED);
-  uint64_t ms = (uint64_t)PH_WRITER_RETRY_MS << w->retries;
-  w->retries += w->retries < RETRY_DOUBLINGS;
+  uint64_t ms = ph_backoff(PH_WRITER_RETRY_MS, w->retries, RETRY_MAX_MS);
+  w->retries += ms < RETRY_MAX_MS;
   w->retry_at = ph_due(h->env, ms) + ph_random64(h->env) % PH_MS(ms);
   if (!all->retry_at || w->retry_at < all->retry_at) all->retry_at = w->retry_at;
 }
