@@ -75,14 +75,31 @@ typedef enum ph_stage {
   PH_ENDS    /* it is being freed */
 } ph_stage;
 
+/* A stopping hub's search for successors. A call greets the nodes without the hub again, which have
+ * until `answers_due` to answer. Members with `will_return` have half of the stop's time. */
+typedef enum ph_search {
+  PH_SEARCH_IDLE,     /* calls when it sees no successor */
+  PH_SEARCH_CALLED,   /* calls no more */
+  PH_SEARCH_RETURNED, /* as IDLE, but stays for the rest of a returned member's quorum */
+  PH_SEARCH_RECALLED, /* stays likewise, but has lost that successor and called */
+  PH_SEARCH_STATES
+} ph_search;
+
+typedef enum ph_search_event {
+  PH_ON_CALL,
+  PH_ON_RETURN, /* a member with `will_return` takes children again */
+  PH_ON_RESUME, /* this hub no longer lacks a strategy */
+  PH_SEARCH_EVENTS
+} ph_search_event;
+
 typedef struct ph_life {
   ph_stage stage; /* see ph__enter */
   bool stops;     /* it was asked to end */
   uint64_t leave_at, leave_asked, stop_deadline;
   uint64_t children_due; /* it leaves: its children are to have gone before that, ns */
   uint64_t answers_due;  /* it leaves: for so long those matter that it has greeted in vain */
-  bool called_others;    /* it is the last one, and has asked hubs that stand apart */
-  bool has_seen_return;  /* a member with `will_return` has rejoined during this stop */
+  ph_search search;      /* see ph__search_advance */
+  size_t dropped_states; /* of children that it has ended for lack of a successor */
   bool heir;             /* a member stays that has taken its states, */
   bool handed_on;        /* ... and has all that it knew */
   ph_fence stored;       /* it goes when its storage has all; flush 0: not waited for yet */
@@ -167,6 +184,17 @@ static inline bool ph__is_unstored(const ph_hub *h) { /* Has something changed s
 static inline void ph__enter(ph_hub *h, ph_stage stage) {
   h->life.stage = stage;
   h->self.leaving = stage == PH_LEAVES || stage == PH_CLOSED;
+}
+
+/* A return permits another call, because the member may leave again. */
+static inline void ph__search_advance(ph_hub *h, ph_search_event event) {
+  static const ph_search next[PH_SEARCH_STATES][PH_SEARCH_EVENTS] = {
+      /* after a call, a return, a resumption */
+      [PH_SEARCH_IDLE] = {PH_SEARCH_CALLED, PH_SEARCH_RETURNED, PH_SEARCH_IDLE},
+      [PH_SEARCH_CALLED] = {PH_SEARCH_CALLED, PH_SEARCH_RETURNED, PH_SEARCH_IDLE},
+      [PH_SEARCH_RETURNED] = {PH_SEARCH_RECALLED, PH_SEARCH_RETURNED, PH_SEARCH_RETURNED},
+      [PH_SEARCH_RECALLED] = {PH_SEARCH_RECALLED, PH_SEARCH_RETURNED, PH_SEARCH_RETURNED}};
+  if (h->life.stops) h->life.search = next[h->life.search][event];
 }
 
 /* It lacks a strategy, and takes children again when the hubs that have it leave. */

@@ -22,12 +22,20 @@ static bool everyone_knows(ph_hub *h) {
   return sent && known && (kept || !lacks);
 }
 
+static bool has_called(const ph_hub *h) {
+  return h->life.search == PH_SEARCH_CALLED || h->life.search == PH_SEARCH_RECALLED;
+}
+
+static bool has_seen_return(const ph_hub *h) {
+  return h->life.search == PH_SEARCH_RETURNED || h->life.search == PH_SEARCH_RECALLED;
+}
+
 /* Hubs that stand apart are asked to take the children of the last one. */
 static void look_for_heirs(ph_hub *h) {
-  if (!h->life.stops || h->life.called_others || ph__observes(h)) return;
-  if (!ph__sees_no_successor(h)) return;
-  h->life.called_others = ph__call_others(h, true);
-  if (h->life.called_others) h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
+  if (!h->life.stops || has_called(h) || ph__observes(h)) return;
+  if (!ph__sees_no_successor(h) || !ph__call_others(h, true)) return;
+  ph__search_advance(h, PH_ON_CALL);
+  h->life.answers_due = ph_due(h->env, PH_ANSWER_MS);
 }
 
 void ph__leave_begin(ph_hub *h) {
@@ -40,7 +48,7 @@ void ph__leave_begin(ph_hub *h) {
   if (h->life.stop_deadline > h->node->leave_due) h->node->leave_due = h->life.stop_deadline;
   ph__ops_over(h, PH_ENOTALIVE);
   look_for_heirs(h);
-  if (h->life.stage != PH_APART && !h->life.called_others && !ph__observes(h))
+  if (h->life.stage != PH_APART && !has_called(h) && !ph__observes(h))
     (void)ph__call_others(h, false);
   ph__view_changed(h);
   ph__arm(h, &h->turns.interval, ph_due(h->env, ASK_MS));
@@ -89,7 +97,7 @@ static bool has_left(ph_hub *h) {
   if (!ph__is_last(h) && !ph__others_stay(h)) return false; /* all leave but one that comes */
   if (h->members.others == 0) return met;
   const ph_partition_tolerance *t = ph__partition_tolerance(h);
-  bool awaits_heirs = h->life.has_seen_return && ph__awaits_return(h); /* for their quorum */
+  bool awaits_heirs = has_seen_return(h) && ph__awaits_return(h); /* for their quorum */
   if (awaits_heirs || (t->must_stay && t->must_stay(ph__self(h, PH_PARTITION_TOLERANCE), h)) ||
       (!h->life.leave_at && !ph__durable_handed_over(h))) {
     ask_again(h, now);
@@ -118,8 +126,19 @@ static bool is_stored(ph_hub *h) {
   return !ph__fence_waits(f);
 }
 
+/* If no member stays, the whole hub stops, and nobody expects the states to last. */
+static void warn_of_dropped_states(ph_hub *h) {
+  size_t count = h->life.dropped_states;
+  h->life.dropped_states = 0;
+  if (count == 0 || !ph__others_stay(h)) return;
+  ph_logf(h->env, PH_LOG_WARN,
+          "hub %s: no node was ready to take over: %zu child%s ended without a handover", h->id,
+          count, count == 1 ? " has" : "ren have");
+}
+
 bool ph__leave_done(ph_hub *h) {
   if (!has_left(h) || !is_stored(h) || (h->life.stops && !ph__durable_leaves(h))) return false;
   h->life.stored.flush = 0;
+  warn_of_dropped_states(h);
   return true;
 }

@@ -166,7 +166,7 @@ void ph__work_again(ph_hub *h) {
   ph_logf(h->env, PH_LOG_WARN, "hub %s runs children again: no node needs what this one lacks",
           h->id);
   h->rules.mismatch = false;
-  h->life.called_others = false;
+  ph__search_advance(h, PH_ON_RESUME);
   ph__enter(h, h->life.stops ? PH_LEAVES : PH_WORKS);
   h->life.leave_at = 0;
   ph__fence_end(&h->life.fence);

@@ -83,7 +83,7 @@ static void note_returns(ph_hub *h) {
     bool takes_children = m->phase == PH_INCLUDED && !m->leaving && !ph__partitioned(m);
     if (!m->will_return || !takes_children) continue;
     m->will_return = false;
-    h->life.has_seen_return = h->life.stops;
+    ph__search_advance(h, PH_ON_RETURN);
   }
 }
 

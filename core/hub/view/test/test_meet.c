@@ -226,6 +226,63 @@ static void the_last_hubs_wait_for_all_heirs_that_a_quorum_needs(void **state) {
   }
 }
 
+static bool has_seen_return(hs *s, void *arg) {
+  (void)s;
+  return ((hs_node *)arg)->hub->life.search == PH_SEARCH_RETURNED;
+}
+
+/* Only a call makes the last hub wait for node 2, which is too busy to announce its new hub. */
+static void the_last_hub_calls_again_when_a_returned_heir_leaves(void **state) {
+  (void)state;
+  for (uint64_t seed = 0; seed < 8; seed++) {
+    hs *s = ct_new(seed, true);
+    add_counters_and_heirs(s, 1, 1);
+    hs_join(s, ct_add(s), 0);
+    hs_hub_free(s, 2);
+    hs_ms(s, 3 * PH_ANSWER_MS);
+    hs_away(s, 1, 2 * PH_ANSWER_MS); /* outlasts the first call */
+    hs_leave(s, 0);
+    assert_true(hs_until(s, has_seen_return, &s->n[0], 10000));
+    hs_hub_free(s, 1);
+    hs_away(s, 2, PH_ANSWER_MS / 2);
+    hs_hub(s, 2);
+    assert_true(hs_until(s, has_left, &s->n[0], 10000));
+    hs_ms(s, 1000);
+    ct_expect(s, 1, 1);
+    hs_free(s);
+  }
+}
+
+static void count_warnings_of_states(void *count, hs_node *n, int level, const char *line) {
+  (void)n;
+  if (level == PH_LOG_WARN && strstr(line, "60 children have ended without a handover"))
+    ++*(int *)count;
+}
+
+static bool ends_children(hs *s, void *arg) {
+  (void)s;
+  return ((hs_node *)arg)->hub->children.end;
+}
+
+static void the_last_hub_warns_of_lost_states_if_a_node_joins_too_late(void **state) {
+  (void)state;
+  for (int newcomers = 0; newcomers < 2; newcomers++) {
+    int warnings = 0;
+    ct.exit_work = 20;
+    hs *s = ct_world(1, 1, true);
+    s->n[0].slowness = PH_MS(1);
+    s->hooks.log = count_warnings_of_states;
+    s->hooks.ctx = &warnings;
+    hs_leave(s, 0);
+    assert_true(hs_until(s, ends_children, &s->n[0], 10000));
+    if (newcomers) hs_join(s, ct_add(s), 0);
+    assert_true(hs_until(s, has_left, &s->n[0], 10000));
+    ct.exit_work = 0;
+    assert_int_equal(warnings, newcomers);
+    hs_free(s);
+  }
+}
+
 static void count_warnings_of_heirs(void *count, hs_node *n, int level, const char *line) {
   (void)n;
   if (level == PH_LOG_WARN && strstr(line, "has not taken over in time")) ++*(int *)count;
@@ -788,6 +845,8 @@ int main(void) {
       cmocka_unit_test(states_outlive_the_last_hub_while_another_steps_aside),
       cmocka_unit_test(the_last_hub_waits_for_a_busy_one_that_stands_apart),
       cmocka_unit_test(the_last_hubs_wait_for_all_heirs_that_a_quorum_needs),
+      cmocka_unit_test(the_last_hub_calls_again_when_a_returned_heir_leaves),
+      cmocka_unit_test(the_last_hub_warns_of_lost_states_if_a_node_joins_too_late),
       cmocka_unit_test(the_last_hub_leaves_in_time_if_that_one_stays_busy),
       cmocka_unit_test(one_that_stands_apart_leads_nobody_with_the_strategy),
       cmocka_unit_test(hubs_work_again_without_the_one_whose_strategy_they_lack),
