@@ -45,12 +45,19 @@ static int fail(import *x, int err, const char *why) {
   return err;
 }
 
+/* A user who does not own the schema may find the functions of the previous release. */
+static const char CLOSE_CRASHED_SESSIONS[] =
+    "begin; set local statement_timeout = 0;"
+    "do 'begin perform phub.await_silent_sessions(); exception when undefined_function then end';"
+    "commit";
+
 static int begin(import *x) {
   bool is_new = false;
   int err = lph_pg_connect(&x->pg);
   x->pg.is_patient = x->has_begun = true;
   if (!err) err = lph_pg_set_up(&x->pg);
-  if (!err) err = lph_pg_command(&x->pg, "begin; set local statement_timeout = 0");
+  if (!err) err = lph_pg_command(&x->pg, CLOSE_CRASHED_SESSIONS);
+  if (!err) err = lph_pg_command(&x->pg, "begin");
   if (!err) err = lph_pg_attach(&x->pg, (ph_key){x->hub, x->hub_len}, &is_new);
   if (err) return fail(x, err, x->pg.why);
   return is_new ? 0 : fail(x, PH_ESTORAGEUSED, "the database has a hub of this id already");

@@ -30,7 +30,7 @@ enum { CONVERT_ATTEMPTS = 10, SILENT_ATTEMPTS = 8 }; /* half a second apart */
   "exists (select from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = "     \
   "'phub' and proname = '" name "')"
 #define HAS_USABLE_FUNCTIONS  HAS_FUNCTION("admit")
-#define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("convert_4")
+#define HAS_CURRENT_FUNCTIONS HAS_FUNCTION("await_silent_sessions")
 
 /* The advisory lock orders nodes that start together. CREATE SCHEMA IF NOT EXISTS would need the
  * right to create schemas even if the schema exists. lock_timeout leaves autovacuum time to yield.

@@ -27,6 +27,10 @@ local QUERIES = {
 local CURSOR = "declare %s no scroll cursor for select '%s'::bytea || int8send(n::bigint) || " ..
   "int4send(length(id)) || id || int4send(length(a)) || a || int4send(length(b)) || b " ..
   "from (%s) entry(n, id, a, b) where length(a) + length(b) %s %d"
+local NO_TIMEOUT = "set local statement_timeout = 0"
+-- A user who does not own the schema may find the functions of the previous release.
+local CLOSE_CRASHED_SESSIONS =
+  "do 'begin perform phub.await_silent_sessions(); exception when undefined_function then end'"
 
 ---@class phub.backup.transaction
 ---@field connection phub.find.connection
@@ -63,7 +67,7 @@ local function open(session, begin)
   local transaction = setmetatable({ connection = connection.new(session.hub, math.maxinteger), hub = tostring(hub),
     fetches = {} }, Transaction)
   session.resource = transaction
-  for _, statement in ipairs { begin, "set local statement_timeout = 0" } do
+  for _, statement in ipairs { begin, NO_TIMEOUT } do
     local ok, err = transaction:run(statement)
     if not ok then return nil, err end
   end
@@ -103,6 +107,10 @@ end
 function steps.begin_restore(session)
   local transaction, err = open(session, "begin isolation level read committed")
   if not transaction then return nil, err end
+  for _, statement in ipairs { CLOSE_CRASHED_SESSIONS, "commit and chain", NO_TIMEOUT } do
+    local ok, problem = transaction:run(statement)
+    if not ok then return nil, problem end
+  end
   local rows, problem = transaction:run("select pg_try_advisory_xact_lock($1)::int", transaction.hub)
   if not rows then return nil, problem end
   if (">i4"):unpack(rows[1][1]) == 0 then return nil, core.error("busy", "another restore is under way") end

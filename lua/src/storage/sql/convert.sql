@@ -69,6 +69,7 @@ end $$;
 
 -- The same for a restore, whose refusal would roll phub.old_batch back. It waits for the rest of
 -- the minute, takes no lock meanwhile, and gives up as soon as an old session writes.
+-- It needs a transaction of its own, or the closed sessions would stay locked during the restore.
 create or replace function phub.await_silent_sessions() returns void language plpgsql as $$
 declare
   watched bigint[];
@@ -110,10 +111,7 @@ end $$;
 create or replace function phub.convert_4(insists boolean) returns int language plpgsql as $$
 begin
   if (select version from phub.format) >= 4 then return 1; end if;
-  if insists then
-    perform phub.await_silent_sessions();
-    perform pg_advisory_xact_lock(1885893987);
-  end if;
+  if insists then perform pg_advisory_xact_lock(1885893987); end if;
   if not pg_try_advisory_xact_lock(1885893987) then return 0; end if;
   perform phub.close_silent_sessions();
   if exists (select from phub.old_sessions) then
