@@ -15,6 +15,7 @@ typedef struct choice {
   ph_copy *demoted;   /* the base, if that is an import which keeps its lineage */
   ph_lineage lineage; /* of the base; grows by the claims that are settled */
   bool waits, blocked, lost;
+  bool has_read_error; /* which may pass, so the claim is repeated */
 } choice;
 
 static ph_copy *next_candidate(const choice *x, const ph_copy *prev) {
@@ -266,11 +267,12 @@ static void settle(choice *x) {
 }
 
 /* True for an import that a pair of this cluster wrote, and that lacks at most some segments. */
-static bool is_demoted(const choice *x, ph_copy *import) {
+static bool is_demoted(choice *x, ph_copy *import) {
   if (import->kind != PH_COPY_IMPORTED || !import->epoch.second) return false;
   if (!ph__claim_find(x->reg, import->epoch)) return false;
-  if (import->reg) (void)!ph__copy_load_bulk(x->h, import); /* which finds other damage */
-  return import->health == PH_COPY_INTACT;
+  int err = import->reg ? ph__copy_load_bulk(x->h, import) : 0; /* which finds other damage */
+  x->has_read_error = err && err != PH_EDAMAGED;
+  return !err && import->health == PH_COPY_INTACT;
 }
 
 /* After a loss without a roster, a demoted copy wins against its ancestors. It keeps its lineage,
@@ -491,7 +493,7 @@ void ph__claim_decide(ph_hub *h, ph_writer *w) {
     ph__writer_end(h, w, PH_HANDLE_FENCED);
   } else if (belongs_to_other_start(&x)) {
     ph__writer_end(h, w, PH_HANDLE_SUPERSEDED);
-  } else if (!complete_offers(&x) || take_over(&x)) {
+  } else if (x.has_read_error || !complete_offers(&x) || take_over(&x)) {
     ph__writer_delay(h, w);
   } else {
     if (x.lost && !w->handle->removes) ph__report_lost(h, w->reg->row);
