@@ -423,14 +423,14 @@ void lph_db_request_scrub(lph_db *db) {
   if (db->scrub == LPH_UNSCRUBBED) db->scrub = LPH_SCRUBBING;
 }
 
-/* True if the next step can follow at once. After an error, the next request begins again. */
-static bool scrub_step(lph_db *db) {
-  if (db->scrub != LPH_SCRUBBING || is_in_doubt(db)) return false;
-  int code = lph_scrub_step(db->sql, (int)db->page_size, &db->scrub_offset);
-  if (code == SQLITE_OK || code == SQLITE_BUSY) return code == SQLITE_OK;
-  db->scrub = code == SQLITE_DONE ? LPH_SCRUBBED : LPH_UNSCRUBBED;
-  db->scrub_offset = 0;
-  return false;
+/* 1: the next step can follow at once. A step that has failed is repeated later. */
+static int scrub_step(lph_db *db) {
+  if (db->scrub != LPH_SCRUBBING || is_in_doubt(db)) return 0;
+  sqlite3_int64 offset = db->scrub_offset;
+  int code = lph_scrub_step(db->sql, (int)db->page_size, &offset);
+  if (code == SQLITE_DONE) db->scrub = LPH_SCRUBBED;
+  if (code == SQLITE_OK) db->scrub_offset = offset;
+  return code == SQLITE_OK;
 }
 
 bool lph_db_purge(lph_db *db) {

@@ -105,23 +105,26 @@ const char *lph_scrubbing_vfs(void) {
 enum { STEP_PAGES = 256 };
 enum { CHECKPOINT_LOCK = 1 }; /* see "WAL-mode File Format" in SQLite's documentation */
 
-/* Writes only unallocated bytes, so neither a reader nor a crash can meet a torn row. */
+/* Writes only unallocated bytes, so neither a reader nor a crash can meet a torn row.
+ * Skips unreadable pages, which are the verification's job. */
 static int scrub_in_place(sqlite3_file *file, int page_size, sqlite3_int64 *offset) {
   static const uint8_t zeros[MOST_PAGE];
   const sqlite3_io_methods *io = file->pMethods;
   bool has_written = false;
-  int code = SQLITE_OK;
+  sqlite3_int64 end = 0;
+  int code = io->xFileSize(file, &end);
   for (int i = 0; i < STEP_PAGES && !code; i++, *offset += page_size) {
     uint8_t page[MOST_PAGE];
     size_t at = 0;
-    code = io->xRead(file, page, page_size, *offset);
-    size_t size = code ? 0 : find_remains(file, page, page_size, &at);
+    int unread = io->xRead(file, page, page_size, *offset);
+    if (*offset >= end) code = SQLITE_DONE;
+    size_t size = unread || code ? 0 : find_remains(file, page, page_size, &at);
     if (!size) continue;
     code = io->xWrite(file, zeros, (int)size, *offset + (sqlite3_int64)at);
     has_written = true;
   }
   if (has_written && io->xSync(file, SQLITE_SYNC_NORMAL)) return SQLITE_IOERR_FSYNC;
-  return code == SQLITE_IOERR_SHORT_READ ? SQLITE_DONE : code;
+  return code;
 }
 
 /* Only a checkpoint writes to the file, but another process may run one. */
