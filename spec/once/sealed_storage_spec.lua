@@ -196,6 +196,17 @@ describe("sealed keys", function()
     end)
   end
 
+  it("make a backup incomplete if their row was deleted, also beside a segment that no index lists", function()
+    local url, name = sample_database()
+    local first = [[ where (id, key) =
+      (select id, key from phub.record where id = '%s' and substr(key, 1, 3) = '\xc41173' limit 1)]]
+    postgres:sql("delete from phub.record" .. first:format "booth:kept", name)
+    postgres:sql("update phub.record set id = 'booth:kept'" .. first:format "booth:erased", name)
+    serve(url)
+    assert.equal(1, (run("backup", folders.new() .. "/backup")))
+    assert.matches("including booth:erased, booth:kept", (select(3, run "status")))
+  end)
+
   it("are refused, and cost no state, if their only directory is damaged", function()
     local storage = folders.copy(DIRECTORY)
     folders.write(storage .. "/hub.db", (folders.read(storage .. "/hub.db"):gsub("<k[123] is ticket", string.upper)))

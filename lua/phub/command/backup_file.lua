@@ -44,7 +44,7 @@ local function checksum(previous, block) return core.digest("sha256", previous .
 ---@class phub.backup.writer
 ---@field damaged? table<string, true>  the children with a segment that does not have its checksum
 ---@field partial_entry string  at the end of what was checked for that
----@field missing_segments? table<string, integer>  by child: how many more its indexes list than were written
+---@field unmatched_segments? table<string, string|false>  the child of each missing segment; false: no index lists it
 ---@field file file*
 ---@field previous string  the last checksum
 ---@field bytes integer  so far
@@ -74,7 +74,7 @@ function Writer:write(entries)
   if self.damaged then
     local bytes = self.partial_entry .. entries
     self.partial_entry = bytes:sub(core.entries_length(bytes, self.damaged) + 1)
-    if self.missing_segments then core.count_missing_segments(bytes, self.missing_segments) end
+    if self.unmatched_segments then core.match_segments(bytes, self.unmatched_segments) end
   end
   for at = 1, #entries, BLOCK_BYTES do self:put_block(entries:sub(at, at + BLOCK_BYTES - 1)) end
   return not self.problem

@@ -42,10 +42,10 @@ local IS_TEMPORARY = {
 ---@return phub.backup.summary?, phub.error?
 local function read_database(remote, writer, summary)
   local node = remote.plan.nodes[1]
-  writer.missing_segments = {}
+  writer.unmatched_segments = {}
   local ok, problem = remote:download(node, function(entries) return writer:write(entries) end)
-  for id, count in pairs(writer.missing_segments) do
-    if count > 0 then writer.damaged[id] = true end
+  for _, id in pairs(writer.unmatched_segments) do
+    if id then writer.damaged[id] = true end
   end
   if ok then return summary end
   return nil, problem and backup_session.error_at(node, problem)
@@ -82,7 +82,7 @@ local function write_file(remote, workspace, pause_ms)
   if writer.problem then return nil, core.error("io", "the file cannot be written: " .. writer.problem) end
   if not summary then return nil, failure end
   if summary.gaps and remote.plan.has_database then
-    remote:ask("all", remote.plan.nodes, "damaged_keys", remote.plan.hub, summary.gaps)
+    remote:ask("all", remote.plan.listeners, "damaged_keys", remote.plan.hub, summary.gaps)
   end
   summary.hub = remote.plan.hub
   summary.plan = remote.plan

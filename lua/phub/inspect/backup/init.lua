@@ -89,7 +89,7 @@ end
 ---@param time integer  of the backup's instant
 ---@param source string  a node from which the backup was read
 function questions.finished(_, hub, time, source)
-  damaged_keys.clear(hub)
+  damaged_keys.clear(hub, time)
   return stamps.last_backup:write(hub, time, source == core.node_self())
 end
 
