@@ -235,6 +235,23 @@ describe("an event of a method", function()
     assert.equal("three", heard(cluster, late, 60000))
   end)
 
+  it("goes on while a member is silent and other nodes keep joining", function()
+    local cluster <close> = testing.cluster { actors = APP }
+    call(cluster[1], "set", "ann", true, "first")
+    local home, silent = places(cluster, "room:")
+    silent:run(function()
+      require "phub.peer.ask".handle(require "phub.actor.events".PING, function() core.future_new():await(60000) end)
+    end)
+    local ann = watching(home, "ann")
+    call(home, "say", "held")
+    local received = ""
+    for _ = 1, 5 do
+      cluster:add()
+      received = received .. heard(cluster, ann, 1000)
+    end
+    assert.matches("held", received)
+  end)
+
   it("raises for a mistake", function()
     local cluster <close> = testing.cluster { nodes = 1, actors = APP }
     local function expect(text, ...)

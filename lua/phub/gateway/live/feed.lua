@@ -154,11 +154,13 @@ end
 --- A watcher gets the events that follow its view or a report of a gap, so neither may come before all nodes send them.
 ---@param self phub.gateway.feed
 local function become_known(self)
+  local was_late = self.barrier and not self.barrier.is_passed
   self.is_known, self.barrier = true, barrier.await(BARRIER_MS)
-  self.heard = nil
+  local is_hold_over = was_late and self.barrier and self.heard
+  self.heard = is_hold_over and {} or nil
   if not self.barrier then return end
   self.relay:note_gap()
-  gen_server.timer("hold", HOLD_MS)
+  if not was_late then gen_server.timer("hold", HOLD_MS) end -- a node that flaps must not prolong it
 end
 
 --- A stalled node can stay a member for any time, and must not block the events of the others.
