@@ -277,5 +277,7 @@ void ph__end_cold(ph_hub *h, ph_child *c);    /* the next or other instance read
 void ph__move_fence(ph_hub *h, ph_child *c);  /* HOLDING: until every member knows all of this */
 void ph__move_resume(ph_hub *h, ph_child *c); /* it works on, or starts again here */
 void ph__move_cancel(ph_hub *h, ph_child *c); /* HOLDING: the same */
+/* True if only a handover would keep the child's state. */
+bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c);
 
 #endif

@@ -112,10 +112,6 @@ static void warn_of_late_successor(ph_hub *h) {
   }
 }
 
-static bool has_unsaved_state(ph_hub *h, const ph_child *c) {
-  return ph__keeps_state(h) && !c->spec->durable && c->proc->handover != PH_HANDS_NOTHING;
-}
-
 /* Those that run are held until every member knows (moves/move.c). */
 static void end_all(ph_hub *h) {
   ph_list all; /* each goes into the list of its new state */
@@ -129,7 +125,7 @@ static void end_all(ph_hub *h) {
     ph_child *c = PH_CONTAINER(l, ph_child, list);
     ph_list_push(&h->children.all, l);
     if (c->state == PH_CH_RUNNING) {
-      h->life.dropped_states += has_unsaved_state(h, c);
+      h->life.dropped_states += ph__has_unsaved_state(h, c);
       ph__child_becomes(c, PH_CH_HOLDING);
       ph__move_fence(h, c);
     } else {

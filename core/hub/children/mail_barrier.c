@@ -46,7 +46,14 @@ void ph__move_resume(ph_hub *h, ph_child *c) {
   ph__child_runs(h, c);
 }
 
+bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c) {
+  if (!ph__keeps_state(h) || c->spec->durable) return false;
+  return c->proc && c->proc->handover != PH_HANDS_NOTHING;
+}
+
 void ph__move_cancel(ph_hub *h, ph_child *c) {
+  bool was_to_end = h->life.dropped_states > 0 && !ph__move_of(c); /* see last.c */
+  if (was_to_end) h->life.dropped_states -= ph__has_unsaved_state(h, c);
   ph__note(h, "a move is called off", c->row);
   ph__move_resume(h, c);
 }

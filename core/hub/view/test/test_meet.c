@@ -255,8 +255,7 @@ static void the_last_hub_calls_again_when_a_returned_heir_leaves(void **state) {
 
 static void count_warnings_of_states(void *count, hs_node *n, int level, const char *line) {
   (void)n;
-  if (level == PH_LOG_WARN && strstr(line, "60 children have ended without a handover"))
-    ++*(int *)count;
+  if (level == PH_LOG_WARN && strstr(line, "ended without a handover")) ++*(int *)count;
 }
 
 static bool ends_children(hs *s, void *arg) {
@@ -264,21 +263,31 @@ static bool ends_children(hs *s, void *arg) {
   return ((hs_node *)arg)->hub->children.end;
 }
 
+static bool holds_no_child(hs *s, void *arg) {
+  (void)s;
+  return ph_list_empty(&((hs_node *)arg)->hub->moves.holding);
+}
+
 static void the_last_hub_warns_of_lost_states_if_a_node_joins_too_late(void **state) {
   (void)state;
-  for (int newcomers = 0; newcomers < 2; newcomers++) {
+  enum { NEVER, IN_TIME, TOO_LATE };
+  for (int joins = NEVER; joins <= TOO_LATE; joins++) {
     int warnings = 0;
     ct.exit_work = 20;
     hs *s = ct_world(1, 1, true);
+    ct_all_send(s, 1, 0);
     s->n[0].slowness = PH_MS(1);
     s->hooks.log = count_warnings_of_states;
     s->hooks.ctx = &warnings;
     hs_leave(s, 0);
     assert_true(hs_until(s, ends_children, &s->n[0], 10000));
-    if (newcomers) hs_join(s, ct_add(s), 0);
+    if (joins == TOO_LATE) assert_true(hs_until(s, holds_no_child, &s->n[0], 10000));
+    if (joins != NEVER) hs_join(s, ct_add(s), 0);
     assert_true(hs_until(s, has_left, &s->n[0], 10000));
     ct.exit_work = 0;
-    assert_int_equal(warnings, newcomers);
+    hs_ms(s, 1000);
+    if (joins != NEVER) ct_expect(s, 1, joins == IN_TIME);
+    assert_int_equal(warnings, joins == TOO_LATE);
     hs_free(s);
   }
 }
