@@ -69,6 +69,10 @@ describe("phub check", function()
     local HASH = 'assert(offload("phub.core", "scrypt", "password", "salt", 2, 1, 1, 16))'
     assert.same({ "", "" }, { check({ ["--effect"] = HASH }, top) })
     assert.matches("^view ", select(2, check({ ["--options"] = "view = function() " .. OFFLOAD .. " end" }, top)))
+    for _, view in ipairs { 'error(select(2, pcall(os.tmpname)) .. "!")', "return (pcall(os.tmpname))" } do
+      local edits = { ["--options"] = "view = function() " .. view .. " end" }
+      assert.matches("^view offloads", select(2, check(edits, top)))
+    end
     assert.matches("migrate_state .* changes a file", select(2, check({
       ["--options"] = 'state_version = 2, migrate_state = function() log:write "x" os.execute("touch " .. path) end',
       ["--effect"] = 'local _ <close> = setmetatable({}, { __close = function() os.remove(path .. ".log") end })',

@@ -2,6 +2,7 @@
 -- effect. Other code gets an error: migrations, views, and the to-be-closed variables of a replay that has stopped.
 local core = require "phub.core"
 local once = require "phub.once"
+local refusals = require "phub.command.check.refusals"
 
 local effects = {}
 
@@ -15,7 +16,7 @@ local function refuse()
   local pid = core.self()
   local instance = pid and once.instance_of(pid)
   if instance then once.stop_dry(instance, "spawn") end
-  error(effects.REFUSED, 0)
+  refusals.raise(effects.REFUSED)
 end
 
 ---@param module table

@@ -6,6 +6,7 @@ local core = require "phub.core"
 local declare = require "phub.actor.declare"
 local gateway = require "phub.gateway"
 local phub = require "phub"
+local refusals = require "phub.command.check.refusals"
 local sources = require "phub.command.check.sources"
 local transport = require "phub.http.transport"
 
@@ -23,7 +24,7 @@ sandbox.start_hub = phub.start_link
 
 local function do_nothing() return true end
 
-local function refuse() error(sandbox.NO_REQUESTS, 0) end
+local function refuse() refusals.raise(sandbox.NO_REQUESTS) end
 
 local function cut_off()
   package.loaded["phub.sql.postgres"] = { new = function() return { session = refuse } end }

@@ -5,6 +5,7 @@ local core = require "phub.core"
 local effects = require "phub.command.check.effects"
 local json = require "phub.json"
 local program = require "phub.internal.program"
+local refusals = require "phub.command.check.refusals"
 local sandbox = require "phub.command.check.sandbox"
 local sources = require "phub.command.check.sources"
 local transactions = require "phub.rows.transaction"
@@ -22,6 +23,16 @@ local NONE = {}
 ---@return phub.check.failure
 local function capture(raised)
   return { raised = raised, place = causes.place_of(raised) or sources.place_in(program.place()) }
+end
+
+--- After a refusal, the program has not run as it will in production. So that is a failure in any case.
+---@param fn function
+---@return boolean ok
+---@return any  the result, or a phub.check.failure
+local function attempt(fn, ...)
+  local ok, result, refusal = refusals.watch(fn, capture, ...)
+  if not refusal then return ok, result end
+  return false, { raised = refusal, place = not ok and result.place or nil }
 end
 
 ---@param def phub.actor.definition
@@ -91,7 +102,7 @@ function states.load(def, name, saved)
   if saved.version == def.state_version then return actor_states.adopt(def, saved.state) end
   local finding = states.check_version(def, saved.version)
   if finding then return nil, finding end
-  local ok, result = xpcall(migrate, capture, def, name, saved)
+  local ok, result = attempt(migrate, def, name, saved)
   if ok then return result end
   return nil, failing(def, "migrate_state", result, "Handle such states in migrate_state. Their actors cannot start.")
 end
@@ -141,12 +152,10 @@ end
 -- A view gets no user, as for a backend. One that needs a user gets a made-up one, whose failure proves nothing.
 local function check_view(found, def, id, name, state)
   found:tally "views"
-  local ok, failure = xpcall(render, capture, def, state)
+  local ok, failure = attempt(render, def, state)
   if ok then return end
-  local works_for_user, user_failure = xpcall(render, capture, def, state, { sub = name })
+  local works_for_user, user_failure = attempt(render, def, state, { sub = name })
   if works_for_user then return end
-  ---@cast failure any
-  ---@cast user_failure any
   local finding = failing(def, "view", user_failure, "Handle such states in the view.")
   if core.text(failure.raised) ~= core.text(user_failure.raised) then
     finding.severity = "unchecked"
@@ -188,7 +197,7 @@ function states.check_row(found, def, id, collection, record)
   end
   local needs_migration = def.migrate_row and record[1] < def.state_version
   if not needs_migration then return end
-  local ok, failure = xpcall(transactions.decode, capture, def, collection, record)
+  local ok, failure = attempt(transactions.decode, def, collection, record)
   if not ok then found:add(id, failing(def, "migrate_row", failure, "Handle such rows in migrate_row.")) end
 end
 
