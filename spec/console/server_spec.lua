@@ -107,7 +107,9 @@ describe("a console", function()
       gateway.phub { "call", "--at", node.name, "archive:" .. name, "put" }
     end
     eventually(function() return console:ask("count", { type = "archive", where = {} }) == #names end, MS)
-    for _, row in ipairs(console:ask("find", { type = "archive", where = {}, order = "", after = "" }).items) do
+    local items = console:ask("find", { type = "archive", where = {}, order = "", after = "" }).items
+    assert.equal(#names, #items)
+    for _, row in ipairs(items) do
       local id = "archive:" .. row.name
       assert.equal(1, console:ask("rows", { id = id, collection = "notes", offset = 0 }).total)
       console:ask("call", { id = id, method = "put", args = "", key = "k" })
