@@ -129,25 +129,37 @@ describe("sealed keys", function()
     end)
   end
 
-  it("are restored beside a session of 0.5.0 in another hub only if that stays silent", function()
-    local url, name = new_database()
-    node = c:add {}
-    node:eval_within(MS, [[ assert(phub.start_link { hub_id = "other", storage = ... }) ]], url)
-    eventually(function() return postgres:sql("select count(*) from phub.batch", name) ~= "0" end, MS)
-    postgres:sql([[ update phub.session set outcome = '\x03' ]], name) -- the format that it reads
-    local code, errors = run("restore", BACKUP, "--storage", url)
-    assert.equal(1, code, errors)
-    assert.matches("nodes of phub 0.5.0 use this database", errors)
+  for _, target in ipairs { "a database", "a running node" } do
+    it("are restored into " .. target .. " beside a session of 0.5.0 only if that stays silent", function()
+      local url, name = new_database()
+      local function restore()
+        if node then return run("restore", BACKUP) end
+        return run("restore", BACKUP, "--storage", url)
+      end
+      local old = c:add {}
+      old:eval_within(MS, [[ assert(phub.start_link { hub_id = "other", storage = ... }) ]], url)
+      eventually(function() return postgres:sql("select count(*) from phub.batch", name) ~= "0" end, MS)
+      postgres:sql([[ update phub.session set outcome = '\x03' ]], name) -- the format that it reads
+      local code, errors = restore()
+      old:kill()
+      assert.equal(1, code, errors)
+      assert.matches("nodes of phub 0.5.0 use this database", errors)
 
-    node:kill()
-    node = nil
-    eventually(function() return postgres:sql(OTHER_CLIENTS, name) == "0" end, MS)
-    postgres:sql("insert into phub.old_batch select id, phub.last_batch(s), now(), '53 s' from phub.session s", name)
-    postgres:sql(("alter database %s set statement_timeout = '5 s'"):format(name))
-    phub("restore", BACKUP, "--storage", url)
-    serve(url)
-    check_sample()
-  end)
+      eventually(function() return postgres:sql(OTHER_CLIENTS, name) == "0" end, MS)
+      postgres:sql("insert into phub.old_batch select id, phub.last_batch(s), now(), '53 s' from phub.session s", name)
+      postgres:sql(("alter database %s set statement_timeout = '5 s'"):format(name))
+      postgres:sql("alter table phub.record add constraint refuse check (false)", name)
+      if target == "a running node" then serve(url) end
+      -- The session is closed in a transaction of its own, so that its hub need not wait for the restore.
+      assert.equal(1, (restore()))
+      assert.equal("0", postgres:sql("select count(*) from phub.old_sessions", name))
+      postgres:sql("set statement_timeout = 0; alter table phub.record drop constraint refuse", name)
+      code, errors = restore()
+      assert.equal(0, code, errors)
+      serve(url)
+      check_sample()
+    end)
+  end
 
   for fault, statement in pairs {
     deleted = "delete from phub.record", changed = "update phub.record set value = set_byte(value, 40, 255)",

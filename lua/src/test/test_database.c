@@ -349,6 +349,36 @@ static void an_erasure_scrubs_the_pages_of_earlier_releases(void **state) {
   check_that_remains_go();
 }
 
+static const sqlite3_io_methods *working_disk;
+static int refused_writes;
+
+static int read_but_second_page(sqlite3_file *file, void *to, int n, sqlite3_int64 offset) {
+  return offset == n ? SQLITE_IOERR_READ : working_disk->xRead(file, to, n, offset);
+}
+
+static int refuse_first_write(sqlite3_file *file, const void *from, int n, sqlite3_int64 offset) {
+  if (refused_writes > 0) return working_disk->xWrite(file, from, n, offset);
+  refused_writes++;
+  return SQLITE_IOERR_WRITE;
+}
+
+static void a_scrub_outlasts_an_unreadable_page_and_a_failed_write(void **state) {
+  (void)state;
+  sqlite3_file *file = NULL;
+  leave_remains_in_old_pages();
+  assert_int_equal(sqlite3_file_control(db.sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file), 0);
+  working_disk = file->pMethods;
+  sqlite3_io_methods failing_disk = *working_disk;
+  failing_disk.xRead = read_but_second_page;
+  failing_disk.xWrite = refuse_first_write;
+  file->pMethods = &failing_disk;
+  lph_db_request_scrub(&db);
+  for (int step = 0; step < 100; step++) (void)!lph_db_maintain(&db);
+  file->pMethods = working_disk;
+  assert_int_equal(refused_writes, 1);
+  assert_false(has_secret());
+}
+
 static void a_verification_scrubs_the_pages_of_earlier_releases(void **state) {
   (void)state;
   leave_remains_in_old_pages();
@@ -370,6 +400,7 @@ int main(void) {
       TEST(a_wrong_checksum_names_the_child),
       TEST(no_file_has_a_replaced_record_after_a_purge),
       TEST(an_erasure_scrubs_the_pages_of_earlier_releases),
+      TEST(a_scrub_outlasts_an_unreadable_page_and_a_failed_write),
       TEST(a_verification_scrubs_the_pages_of_earlier_releases),
       TEST(a_forked_process_keeps_no_lock_of_a_closed_database),
   };

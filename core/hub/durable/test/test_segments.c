@@ -337,8 +337,8 @@ static void a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_sta
 
 static void an_older_copy_gives_way_to_one_that_lacks_a_segment(void **state) {
   (void)state;
-  for (int i = 0; i < 4; i++) {
-    bool returns_before_loss = i < 2;
+  for (int i = 0; i < 8; i++) {
+    bool returns_before_loss = i & 2;
     sc *s = begin(4, SC_NO_QUORUM, i & 1);
     sc_crash(s, "1");
     sc_await_view(s, "023");
@@ -350,7 +350,10 @@ static void an_older_copy_gives_way_to_one_that_lacks_a_segment(void **state) {
     verify(s, 0);
     if (returns_before_loss) sc_restart(s, "1");
     settle(s);
+    s->w->n[0].disk.unreadable = i & 4;
     sc_forget(s, 0, "2");
+    hs_ms(s->w, 1000);
+    s->w->n[0].disk.unreadable = false;
     settle(s);
     if (!returns_before_loss) sc_restart(s, "1");
     settle(s);
