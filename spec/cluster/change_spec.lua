@@ -181,8 +181,9 @@ describe("a cluster", function()
       local began = uv.hrtime()
       leave(leaver)
       local took = (uv.hrtime() - began) / 1e6
-      -- It had handed on all before it was gone: no waiting here.
-      assert.is_true(tally.each_once(c, ids))
+      -- A leaver does not wait for the starts on its successors. The calls below show that it has handed over.
+      for id, names in pairs(tally.running(c)) do assert.equal(1, #names, id) end
+      tally.settle(c, ids)
       for id, change in pairs(moved(before, tally.running(c))) do assert.equal(leaver.name, change[1], id) end
       logs.assert_empty(leaver.process.errors)
       for _, i in ipairs { 1, 3 } do

@@ -199,7 +199,7 @@ describe("static children of a cluster", function()
     c:launch()
     c:launch()
     for i = 2, 3 do c[i]:ready() end
-    c:settle()
+    require "spec.support.tally".hubs(c)
     assert.is_truthy(first)
     for _, node in ipairs(c) do
       eventually(function()
@@ -208,15 +208,20 @@ describe("static children of a cluster", function()
         return n == 20
       end)
     end
-    local total = 0
-    for _, node in ipairs(c) do
-      total = total + node:eval [[
-        local n = 0
-        for _ in pairs(hub:process_list "local") do n = n + 1 end
-        return n
-      ]]
-    end
-    assert.equal(20, total)
+    eventually(function() -- children may still be moving to the new nodes
+      local copies = {}
+      for _, node in ipairs(c) do
+        for _, id in ipairs(node:eval [[
+          local ids = {}
+          for id in pairs(hub:process_list "local") do table.insert(ids, id) end
+          return ids
+        ]]) do copies[id] = (copies[id] or 0) + 1 end
+      end
+      for i = 1, 20 do
+        if copies["s" .. i] ~= 1 then return nil, ("s%d has %d instances"):format(i, copies["s" .. i] or 0) end
+      end
+      return true
+    end)
   end)
 end)
 
