@@ -53,6 +53,12 @@
     "a child begins before all act on one view") \
   X(ENDED, "a number that has ended may live again", "a stopped child lives") \
   X(TWO_STARTS, "of two live starts the smaller one ends at once", "no rest after a heal") \
+  X(SWEEP_FIRST, "a start may join a row that is yet to be compared with new ranges", \
+    "a child that was stopped and started again is gone") \
+  X(RANGES_FIRST, "changes may overtake the ranges of their sender", \
+    "a child that was stopped and started again is gone") \
+  X(PREVIOUS_END, "a start is sent without the end of the previous one", \
+    "a child that was stopped and started again is gone") \
   X(SETTLED, "a requester denies a start that it has answered, when the child fails", \
     "a started child is gone") \
   X(BACKOFF, "a first start that failed waits for its requester, though that has gone", \

@@ -35,10 +35,11 @@ static const handler handlers[] = {
     [PH_H_HEARSAY] = {.read = ph__on_hearsay},
 
     /* what should run, what runs where, what has ended */
-    [PH_H_CHANGES] = {.row = ph__on_change},
+    [PH_H_CHANGES] = {.read = ph__on_changes},
     [PH_H_FACTS] = {.row = ph__on_fact},
     [PH_H_PASSED] = {.row = ph__on_pass},
     [PH_H_ENDED] = {.read = ph__on_ended},
+    [PH_H_RANGES_SENT] = {.read = ph__on_ranges_sent},
     [PH_H_LIST] = {.read = ph__on_list},
     [PH_H_STATICS] = {.row = ph__on_static},
     [PH_H_SNAP] = {.read = ph__on_snap},
@@ -139,7 +140,7 @@ static int on_relayed(ph_hub *h, ph_member *m, ph_reader *r) {
   (void)m;
   int err = ph__relayed_read(h, r, &x);
   if (err) return err;
-  if (ph__relayed_is_new(&x)) err = ph__rows_each(h, x.by, ph__on_change, &x.rows);
+  if (ph__relayed_is_new(&x)) err = ph__on_changes(h, x.by, &x.rows);
   if (!err) err = ph__relayed_taken(h, &x);
   if (x.by) go_on(h, x.by);
   return err;

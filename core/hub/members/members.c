@@ -73,6 +73,7 @@ ph_member *ph__member_new(ph_hub *h, ph_nodeent *n) {
   ph_list_init(&m->told.held);
   ph_list_init(&m->told.waiting);
   ph_ranges_init(&m->told.here, h->env);
+  ph_buf_init(&m->early_changes, h->env);
   ph_list_push(place_for(h, n->name), &m->all);
   return m;
 }

@@ -267,20 +267,21 @@ int ph__ended_learn(ph_hub *h, const char *name, size_t n, uint64_t incarnation,
   return err;
 }
 
-static bool row_sweep(ph_hub *h, ph_row *r) { /* false: no memory */
+int ph__row_sweep(ph_hub *h, ph_row *r) {
+  if (h->registry.sweep == PH_BUCKETS) return 0;
   for (ph_intent *in = r->live, *next; in; in = next) {
     next = in->next;
     uint64_t cause = in->spec->durable || r->reg ? PH_CAUSE_UNKNOWN : PH_CAUSE_PLAIN;
-    if (ph__is_ended(h, in->num) && ph__ended_add(h, r, in->num, cause) < 0) return false;
+    if (ph__is_ended(h, in->num) && ph__ended_add(h, r, in->num, cause) < 0) return PH_ENOMEM;
   }
-  return true;
+  return 0;
 }
 
 bool ph__ended_sweep(ph_hub *h) {
   for (size_t rows = 0; h->registry.sweep < PH_BUCKETS && rows < SLICE; h->registry.sweep++)
     PH_EACH(ph_row, r, &h->registry.buckets[h->registry.sweep], bucket) {
       rows++;
-      if (row_sweep(h, r)) continue;
+      if (ph__row_sweep(h, r) == 0) continue;
       ph__oom(h); /* its turn comes again when there is memory */
       return false;
     }

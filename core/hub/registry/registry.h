@@ -367,6 +367,8 @@ ph_ended *ph__ended_find(const ph_row *r, ph_number num); /* NULL: it has no tom
  * live here, some rows at a time. True: there are more rows. */
 int ph__ended_learn(ph_hub *h, const char *name, size_t n, uint64_t incarnation, ph_range r);
 bool ph__ended_sweep(ph_hub *h);
+/* Sweeps one row ahead of its turn, so that no new start meets an ended one as its rival. */
+int ph__row_sweep(ph_hub *h, ph_row *r) PH_MUST_CHECK;
 ph_requester *ph__requester_after(const ph_hub *h, const ph_requester *q); /* NULL: the first */
 /* Forgets what that node has asked for, in its incarnations up to this one */
 int ph__ended_forget(ph_hub *h, const char *name, size_t n, uint64_t incarnation) PH_MUST_CHECK;

@@ -79,6 +79,7 @@ static bool rows_slice(ph_hub *h, ph_member *m) {
   ph_batch *b = NULL;
   size_t bytes = 0;
   bool whole = true;
+  if (m->sync.bucket_at == 0) ph__send_ranges_sent(h, m);
   for (; whole && m->sync.bucket_at < PH_BUCKETS && bytes < SLICE_BYTES; m->sync.bucket_at++) {
     uint32_t i = m->sync.bucket_at;
     bool differs = m->sync.buckets[i / 8] & (1u << (i % 8));

@@ -31,6 +31,7 @@ void ph__exchange_end(ph_hub *h, ph_member *m) {
     m->out[i] = NULL;
   }
   ph__statics_drop(m->sync.list_in);
+  ph_buf_deinit(&m->early_changes);
   ph__cursor_end(&m->sync.snap);
   m->sync =
       (ph_exchange){.round = m->sync.round, .round_at = m->sync.round_at, .vain = m->sync.vain};
@@ -174,11 +175,18 @@ int ph__on_change(ph_hub *h, ph_member *m, ph_rows *in) {
   ph_row *row = ph__row_get(h, id, n);
   if (!row) return PH_ENOMEM;
   ph__row_dirty(h, row); /* so that it is looked at, and released if nothing comes of it */
+  if (!PH_BROKEN(SWEEP_FIRST)) err = ph__row_sweep(h, row);
   while (err >= 0 && count-- > 0) err = intent_in(h, m, row, in);
   if (err >= 0 && ph_r_u32(&in->r, &count)) err = PH_EMALFORMED;
   while (err >= 0 && count-- > 0) err = ended_in(h, row, in);
   if (err >= 0) err = stopped_in(h, row, in);
   return err < 0 ? err : 0;
+}
+
+static int rows_arrived(ph_hub *h, ph_member *m) {
+  int err = ph__ranges_arrived(h, m);
+  m->rows_ok = err == 0;
+  return err;
 }
 
 static void round_answered(ph_hub *h, ph_member *m) {
@@ -196,7 +204,8 @@ int ph__on_snap(ph_hub *h, ph_member *m, ph_reader *r) {
   if (begin) {
     m->gen++;
     m->sync.spoke = true;
-    if (empty) m->rows_ok = true; /* what it learns from now on it tells this hub too */
+    int err = empty ? rows_arrived(h, m) : 0; /* what it learns from now on it tells this hub too */
+    if (err) return err;
     if (m->sync.comparing <= PH_ROUND_SNAP) m->sync.comparing = PH_ROUND_DUE;
     if (empty && m->sync.comparing == PH_ROUND_DUE) round_answered(h, m);
     ph__kick(h);
@@ -259,7 +268,8 @@ int ph__on_digest(ph_hub *h, ph_member *m, ph_reader *r) {
   m->sync.vain = 0;
   if (was_behind) ph__include_check(h);
   if (!asked) return 0;
-  m->rows_ok = true;
+  int err = rows_arrived(h, m);
+  if (err) return err;
   round_answered(h, m);
   ph__include_check(h);
   return 0;
@@ -269,7 +279,8 @@ int ph__on_synced(ph_hub *h, ph_member *m, ph_reader *r) {
   uint64_t round;
   bool asks;
   if (ph_r_uint(r, &round) || ph_r_bool(r, &asks)) return PH_EMALFORMED;
-  m->rows_ok = true;
+  int err = rows_arrived(h, m);
+  if (err) return err;
   if (round == m->sync.round && m->sync.comparing == PH_ROUND_OPEN) round_answered(h, m);
   if (round == m->sync.round && (m->sync.rows_wanted || asks))
     m->sync.round_over = true;

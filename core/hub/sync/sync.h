@@ -1,7 +1,8 @@
 /* How two hubs come to know the same.
  *
  * sync.c: snapshots of running facts, digests, rows that differ. slice.c: what is sent of them each
- * turn. ended.c: ended numbers. forget.c: nodes that have gone for good. */
+ * turn. ended.c: ended numbers. early.c: changes that wait for those. forget.c: nodes that have
+ * gone for good. */
 #ifndef PH_HUB_SYNC_H
 #define PH_HUB_SYNC_H
 
@@ -18,6 +19,11 @@ bool ph__ended_tell(ph_hub *h, ph_member *m); /* tells what differs; true: there
 /* Begins `b` with the message ENDED. */
 void ph__w_ranges(ph_hub *h, ph_buf *b, const ph_requester *q, const ph_buf *ranges);
 ph_on_message ph__on_ended;
+
+/* ---- early.c */
+void ph__send_ranges_sent(ph_hub *h, const ph_member *to);
+int ph__ranges_arrived(ph_hub *h, ph_member *m) PH_MUST_CHECK; /* applies the held changes */
+ph_on_message ph__on_changes, ph__on_ranges_sent;
 
 /* ---- sync.c */
 void ph__exchange(ph_hub *h, ph_member *m); /* sends all that the member may lack, in slices */

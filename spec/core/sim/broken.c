@@ -19,6 +19,7 @@
 #define STORAGE  "core/hub/storage/test/test_storage"
 #define RESTARTS "core/hub/quorum/test/test_restarts"
 #define OPS      "core/hub/requests/test/test_ops"
+#define ENDS     "core/hub/sync/test/test_ends_first"
 #define CACHE    "core/hub/durable/test/test_cache"
 #define ORDER    "core/hub/mail/test/test_order"
 #define ROUTE    "core/hub/mail/test/test_route"
@@ -161,6 +162,9 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
         TEST(STORAGE, a_new_member_is_on_the_disks_of_others_before_it_works),
     [PH_BREAK_OLD_HUB] = TEST(OPS, a_failed_start_is_repeated_once_its_requester_has_ended),
     [PH_BREAK_TWO_STARTS] = TEST(OPS, a_withdrawn_start_leaves_the_acknowledged_one),
+    [PH_BREAK_SWEEP_FIRST] = TEST(ENDS, new_ranges_apply_to_a_row_before_it_gets_another_start),
+    [PH_BREAK_RANGES_FIRST] = TEST(ENDS, a_start_waits_for_the_ranges_of_its_sender),
+    [PH_BREAK_PREVIOUS_END] = TEST(ENDS, a_start_is_sent_with_the_end_of_its_predecessor),
     [PH_BREAK_AGAIN] = TEST(ORDER, a_stop_of_an_earlier_view_ends_nothing),
     [PH_BREAK_TOMBSTONE] = TEST(ORDER, a_stop_of_an_earlier_view_ends_nothing),
     [PH_BREAK_ASK] = TEST(ROUTE, an_unknown_id_is_asked_of_its_arbiter),
