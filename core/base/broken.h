@@ -57,7 +57,7 @@
     "a child that was stopped and started again is gone") \
   X(RANGES_FIRST, "changes may overtake the ranges of their sender", \
     "a child that was stopped and started again is gone") \
-  X(PREVIOUS_END, "a start is sent without the end of the previous one", \
+  X(PREVIOUS_END, "a start is sent without the ends of the previous ones", \
     "a child that was stopped and started again is gone") \
   X(SETTLED, "a requester denies a start that it has answered, when the child fails", \
     "a started child is gone") \

@@ -407,7 +407,7 @@ int ph__ask_answer(ph_hub *h, ph_member *m, const char *id, size_t n, uint64_t q
     return 0;
   }
   ph_batch *changes = row ? ph__out(h, m, PH_OUT_CHANGES) : NULL;
-  if (changes) ph__w_row(h, changes, row, true, false);
+  if (changes) ph__w_starts(h, changes, row);
   if (changes) ph__flush(h); /* the row goes first */
   ph__head(h, &b, PH_H_ASKED, 4);
   ph_w_str(&b, id, n);

@@ -1,8 +1,9 @@
 /* Fences: what waits until others have what this hub has told them.
  *
- * Flushes are numbered. A member that acknowledges one has all that was told up to its end. Whoever
- * must not go on before that sets a fence. Fences fire in the order in which they were set, so
- * neither setting nor firing one takes a search. */
+ * Flushes are numbered. A member that acknowledges one has all that was told up to its end, though
+ * one that is not ready may still hold the changes (sync/early.c). Whoever must not go on before
+ * that sets a fence. Fences fire in the order in which they were set, so neither setting nor firing
+ * one takes a search. */
 #ifndef PH_HUB_ACK_H
 #define PH_HUB_ACK_H
 

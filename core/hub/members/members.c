@@ -83,6 +83,7 @@ void ph__member_free(ph_hub *h, ph_member *m) {
   ph_list_remove(&m->all);
   ph__fence_end(&m->second);
   ph_ranges_deinit(&m->told.here);
+  ph_buf_deinit(&m->early_changes);
   ph_free(h->env, m);
 }
 

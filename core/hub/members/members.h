@@ -64,7 +64,6 @@ typedef struct ph_exchange { /* two hubs come to know the same: see sync.c */
   uint64_t their_round;
   ph_round comparing;
   bool spoke;      /* since the link was last made it has said whether its registry is empty */
-  bool has_ranges; /* its ended numbers have arrived since then: see early.c */
   bool differs;    /* a digest that differed came meanwhile: to be asked for again */
   bool is_behind;  /* its last digest differed, and what differs has not arrived yet */
   uint32_t vain;   /* rounds that this has begun since both were last the same */
@@ -181,7 +180,9 @@ typedef struct ph_member {
   ph_twin twin;
   ph_foreign foreign;
   ph_exchange sync;
-  ph_buf early_changes; /* messages that wait for sync.has_ranges, each as a binary */
+  /* See sync/early.c. A seal keeps both, because it loses no frames. */
+  bool has_ranges;      /* its ended numbers have arrived since the link was last made */
+  ph_buf early_changes; /* messages that wait for them, each as a binary */
   ph_told told;
   ph_batch *out[PH_OUT_COUNT]; /* NULL: nothing */
 } ph_member;

@@ -100,16 +100,10 @@ static ph_batch *changes(ph_hub *h, const ph_row *r) {
   return ph__batch(h, &h->members.changes, PH_H_CHANGES);
 }
 
-/* The last start that has ended goes with the row. This hub may have learnt that end from a node
- * that a member does not hear, and the member would then take the two starts for rivals. */
 void ph__tell_row(ph_hub *h, const ph_row *r) {
   ph_batch *b = changes(h, r);
-  if (!b) return;
-  const ph_ended *previous = r->ended;
-  while (previous && !previous->lived) previous = previous->next;
-  if (previous && !PH_BROKEN(PREVIOUS_END)) ph__w_ended(b, r, previous->num, false);
-  h->members.changes_add = true;
-  ph__w_row(h, b, r, true, false);
+  if (b) h->members.changes_add = true;
+  if (b) ph__w_starts(h, b, r);
 }
 
 void ph__tell_stopped(ph_hub *h, const ph_row *r) {

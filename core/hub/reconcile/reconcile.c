@@ -46,7 +46,7 @@ static void resolve(ph_hub *h, ph_row *r) {
   for (const ph_fact *f = r->facts; f; f = f->next) {
     bool shares_view = f->owner != &h->self && f->owner->phase == PH_INCLUDED;
     ph_batch *b = shares_view ? ph__out(h, f->owner, PH_OUT_CHANGES) : NULL;
-    if (b) ph__w_row(h, b, r, true, false);
+    if (b) ph__w_starts(h, b, r);
   }
 }
 

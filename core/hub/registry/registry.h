@@ -367,7 +367,7 @@ ph_ended *ph__ended_find(const ph_row *r, ph_number num); /* NULL: it has no tom
  * live here, some rows at a time. True: there are more rows. */
 int ph__ended_learn(ph_hub *h, const char *name, size_t n, uint64_t incarnation, ph_range r);
 bool ph__ended_sweep(ph_hub *h);
-/* Sweeps one row ahead of its turn, so that no new start meets an ended one as its rival. */
+/* The same for one row. Call it before the row gets a start, which must meet no ended rival. */
 int ph__row_sweep(ph_hub *h, ph_row *r) PH_MUST_CHECK;
 ph_requester *ph__requester_after(const ph_hub *h, const ph_requester *q); /* NULL: the first */
 /* Forgets what that node has asked for, in its incarnations up to this one */

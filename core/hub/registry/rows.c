@@ -173,20 +173,33 @@ int ph__r_stopped(ph_rows *in, ph_stopped *out) {
   return 1;
 }
 
-void ph__w_row(ph_hub *h, ph_batch *b, const ph_row *r, bool live, bool tombs) {
-  const ph_intent *first = live ? r->live : NULL;
-  const ph_ended *ended = tombs ? r->ended : NULL;
+static void w_intents(ph_hub *h, ph_batch *b, const ph_row *r, const ph_intent *first) {
   uint32_t n = 0;
   b->rows++;
   w_id(b, r->id, r->id_len);
   for (const ph_intent *in = first; in; in = in->next) n++;
   ph_w_uint(&b->body, n);
   for (const ph_intent *in = first; in; in = in->next) w_intent(h, b, in);
-  n = 0;
-  for (const ph_ended *e = ended; e; e = e->next) n++;
+}
+
+void ph__w_row(ph_hub *h, ph_batch *b, const ph_row *r, bool live) {
+  uint32_t n = 0;
+  w_intents(h, b, r, live ? r->live : NULL);
+  for (const ph_ended *e = r->ended; e; e = e->next) n++;
   ph_w_uint(&b->body, n);
-  for (const ph_ended *e = ended; e; e = e->next) w_ended(b, e->num, e->cause);
-  if (tombs) w_stopped(b, r);
+  for (const ph_ended *e = r->ended; e; e = e->next) w_ended(b, e->num, e->cause);
+  w_stopped(b, r);
+}
+
+void ph__w_starts(ph_hub *h, ph_batch *b, const ph_row *r) {
+  enum { MOST_ENDS = 8 }; /* a busy id may have thousands of tombstones */
+  const ph_ended *ends[MOST_ENDS];
+  uint32_t n = 0;
+  w_intents(h, b, r, r->live);
+  for (const ph_ended *e = r->ended; e && n < MOST_ENDS; e = e->next)
+    if (e->lived && !PH_BROKEN(PREVIOUS_END)) ends[n++] = e;
+  ph_w_uint(&b->body, n);
+  while (n-- > 0) w_ended(b, ends[n]->num, ends[n]->cause); /* the oldest first */
 }
 
 void ph__w_ended(ph_batch *b, const ph_row *r, ph_number num, bool is_durable) {

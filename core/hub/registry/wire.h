@@ -90,7 +90,7 @@ enum {
   PH_H_WAKE = 119,       /* child id: to the node where it sleeps or is queued */
   PH_H_UPTIME = 124,     /* see view/probe.c */
   PH_H_SESSION = 125,    /* see durable/database/watch.c */
-  PH_H_RANGES_SENT = 126 /* every ENDED for that BUCKETS came before: see sync/early.c */
+  PH_H_RANGES_SENT = 126 /* after all ENDED that answer a BUCKETS: see sync/early.c */
 };
 
 /* ---- wire.c */
@@ -201,7 +201,10 @@ int ph__r_meta(ph_hub *h, ph_reader *r, ph_bytes **out) PH_MUST_CHECK; /* with a
 void ph__w_fact(ph_batch *b, const ph_fact *f);
 int ph__r_fact(ph_rows *in, const char **id, size_t *n, ph_fact *out) PH_MUST_CHECK;
 
-void ph__w_row(ph_hub *h, ph_batch *b, const ph_row *r, bool live, bool tombs);
+void ph__w_row(ph_hub *h, ph_batch *b, const ph_row *r, bool live); /* with all tombstones */
+/* The live starts, and the last ones that have ended. The receiver may have missed such an end, and
+ * would take that start for a rival of its successor. */
+void ph__w_starts(ph_hub *h, ph_batch *b, const ph_row *r);
 /* A row with that number alone. `is_durable`: the start is known to have had a durable spec. */
 void ph__w_ended(ph_batch *b, const ph_row *r, ph_number num, bool is_durable);
 /* A row of CHANGES: its id, a count and so many intents, a count and so many ended numbers, and

@@ -95,7 +95,7 @@ static void stop(ph_hub *h, const ph_request *q) {
   ph_number claimed;
   if (r && r->live && ph__has_register(h, r)) {
     ph_batch *b = q->from == &h->self ? NULL : ph__out(h, q->from, PH_OUT_CHANGES);
-    if (b) ph__w_row(h, b, r, true, false);
+    if (b) ph__w_starts(h, b, r);
     if (b) ph__flush(h); /* the row goes first */
     a.code = PH_NEEDS_TOMBSTONE;
   } else if (a.code == 0 && r && ph__has_register(h, r)) {

@@ -107,7 +107,7 @@ static void send(ph_hub *h, ph_req *q) {
   if (!to) return;
   bool tells_ends = q->state != PH_STOP_ASKING && to != &h->self;
   ph_batch *b = tells_ends ? ph__out(h, to, PH_OUT_CHANGES) : NULL;
-  if (b) ph__w_row(h, b, q->row, false, true);
+  if (b) ph__w_row(h, b, q->row, false);
   if (b) ph__flush(h);
   if (!q->sent_to && q->row->live) q->seen = PH_SEEN_HERE;
   ph__req_send(h, q, to, clock_of(q));

@@ -35,7 +35,7 @@ static void append_rows(packer *p) {
 
 static void pack_child(packer *p, const ph_row *r) {
   ph_batch *b = r && (r->live || r->stopped) ? rows(p, PH_H_CHANGES) : NULL;
-  if (b) ph__w_row(p->h, b, r, true, true);
+  if (b) ph__w_row(p->h, b, r, true);
 }
 
 static void pack_states(packer *p, const ph_row *r) {

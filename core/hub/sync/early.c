@@ -5,20 +5,21 @@
  * receiver would take the two for rivals, and might end the only one that is left.
  *
  * So early changes are held until the sender says RANGES_SENT, or has no ranges to send. If the
- * exchange ends first, they are dropped, and the next exchange brings them. */
+ * link or the sender is lost first, they are dropped, and the next exchange brings them. */
 #include "hub/internal.h"
 
 enum { HELD_MAX = 64 * 1024 * 1024 }; /* bytes for one member */
 
-static bool sends_mark(const ph_member *m) {
+static bool knows_ranges_sent(const ph_member *m) {
   return !ph__runs_before(m, PH_RELEASE_0_6);
 }
 
-/* A member of the view has sent its ranges before. Two observers exchange none. */
+/* The changes of a member of the view never wait, because its answers rest on them. Two observers
+ * exchange no ranges. */
 static bool awaits_ranges(const ph_hub *h, const ph_member *m) {
-  if (m->phase == PH_INCLUDED || m->rows_ok || m->sync.has_ranges) return false;
+  if (m->phase == PH_INCLUDED || m->has_ranges) return false;
   if (m->phase == PH_OBSERVES && ph__observes(h)) return false;
-  return sends_mark(m) && !PH_BROKEN(RANGES_FIRST);
+  return knows_ranges_sent(m) && !PH_BROKEN(RANGES_FIRST);
 }
 
 int ph__on_changes(ph_hub *h, ph_member *m, ph_reader *r) {
@@ -33,8 +34,8 @@ int ph__ranges_arrived(ph_hub *h, ph_member *m) {
   ph_reader all, message;
   const uint8_t *p;
   size_t n;
-  int err = 0;
-  m->sync.has_ranges = true;
+  int err = held.oom ? PH_ENOMEM : 0;
+  m->has_ranges = true;
   ph_buf_init(&m->early_changes, h->env);
   ph_reader_init(&all, ph_buf_at(&held), ph_buf_size(&held));
   while (!err && ph_reader_left(&all) && ph_r_bin(&all, &p, &n, UINT32_MAX) == 0) {
@@ -45,6 +46,11 @@ int ph__ranges_arrived(ph_hub *h, ph_member *m) {
   return err;
 }
 
+void ph__await_ranges(ph_member *m) {
+  m->has_ranges = false;
+  ph_buf_deinit(&m->early_changes);
+}
+
 int ph__on_ranges_sent(ph_hub *h, ph_member *m, ph_reader *r) {
   (void)r;
   return ph__ranges_arrived(h, m);
@@ -52,7 +58,7 @@ int ph__on_ranges_sent(ph_hub *h, ph_member *m, ph_reader *r) {
 
 void ph__send_ranges_sent(ph_hub *h, const ph_member *to) {
   ph_buf b;
-  if (!sends_mark(to)) return;
+  if (!knows_ranges_sent(to)) return;
   ph__head(h, &b, PH_H_RANGES_SENT, 0);
   if (ph__send(h, to, &b)) ph__oom(h);
 }

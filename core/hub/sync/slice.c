@@ -49,7 +49,7 @@ static bool bucket_rows(ph_hub *h, ph_member *to, ph_batch **b, uint32_t i, bool
     ph_batch *x = ph__batch(h, b, PH_H_CHANGES);
     if (!x) return false;
     size_t before = ph__batch_size(x);
-    ph__w_row(h, x, r, live, true);
+    ph__w_row(h, x, r, live);
     *bytes += 32 + ph__batch_size(x) - before;
     if (to && ph__batch_size(x) > SLICE_BYTES && ph__batch_send(h, b, to)) return false;
   }
@@ -128,8 +128,12 @@ bool ph__sync_slice(ph_hub *h) {
     if (m->node->xoff) continue; /* XON kicks the hub */
     if (m->sync.snapping && snap_slice(h, m)) more = true;
     if (m->sync.snapping) continue;
-    if (ph__statics_send(h, m) || ph__ended_tell(h, m) || (m->sync.rows_wanted && rows_slice(h, m)))
+    if (ph__statics_send(h, m) || ph__ended_tell(h, m)) {
       more = true;
+      continue;
+    }
+    /* If ranges were lost for lack of memory, no rows may follow. The link is about to be reset. */
+    if (m->sync.rows_wanted && !h->turns.lossy && rows_slice(h, m)) more = true;
   }
   return more;
 }

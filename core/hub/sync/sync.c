@@ -31,7 +31,6 @@ void ph__exchange_end(ph_hub *h, ph_member *m) {
     m->out[i] = NULL;
   }
   ph__statics_drop(m->sync.list_in);
-  ph_buf_deinit(&m->early_changes);
   ph__cursor_end(&m->sync.snap);
   m->sync =
       (ph_exchange){.round = m->sync.round, .round_at = m->sync.round_at, .vain = m->sync.vain};

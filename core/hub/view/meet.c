@@ -80,6 +80,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   m->view = m->promised = m->drains = m->partitions = m->leases_over = m->owes_since = 0;
   ph__fence_end(&m->second);
   ph__company_gone(h, m, handed_on);
+  ph__await_ranges(m);
   ph__exchange_end(h, m);
   ph__facts_drop_all(h, m);
   ph__able_forget(h, m);
@@ -158,6 +159,7 @@ void ph__node_reset(ph_hub *h, ph_nodeent *n) {
     return;
   }
   m->gap = true;
+  ph__await_ranges(m);
   if (ph__runs_hub(m)) ph__mail_pin(h);
   ph__meet_again(h, m);
 }

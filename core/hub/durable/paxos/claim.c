@@ -119,7 +119,7 @@ static void ask(ph_hub *h, ph_writer *w, bool all) {
     if (wants_only_size(a, p)) claim.flags |= PH_CLAIM_SIZE_FIRST;
     bool introduces = !all || introduces_start(h, w, p->member);
     ph_batch *b = introduces && w->reg->row->live ? ph__out(h, p->member, PH_OUT_CHANGES) : NULL;
-    if (b) ph__w_row(h, b, w->reg->row, true, true);
+    if (b) ph__w_row(h, b, w->reg->row, true);
     ph__inventory_send_to_voter(h, w->reg, p, &claim);
     if (!(b = ph__register_row(h, p, PH_R_CLAIM, ph__register_id(w->reg)))) continue;
     ph_w_uint(&b->body, a->roster);

@@ -9,14 +9,17 @@ enum { FEW = 50, MEETING_MS = 2000, RESTARTER = 1 };
 
 /* By receiver, a bit for each sender of which only greetings arrive. So their meeting lasts. */
 static unsigned muted[SC_NODES];
+static uint64_t dropped_type;  /* no message of this type arrives; 0: all do */
+static int ignores_ready = -1; /* this node lets nobody into its view */
 
-static bool drop_exchange(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
+static bool drop_frames(void *ctx, hs_node *n, uint64_t peer, const uint8_t *p, size_t len) {
   ph_reader r;
   uint32_t fields;
   uint64_t type;
   (void)ctx;
   ph_reader_init(&r, p, len);
   if (ph_r_array(&r, &fields) || ph_r_uint(&r, &type) || type <= PH_H_HELLO) return false;
+  if (type == dropped_type || (type == PH_H_READY && n->host == ignores_ready)) return true;
   for (int i = 0; i < n->s->count; i++) {
     const char *name = n->s->n[i].name;
     const ph_nodeent *sender = ph_sys_node_named(&n->node.sys, name, strlen(name));
@@ -31,7 +34,7 @@ static sc *begin(bool is_durable) {
   sc_restart(s, "2");
   sc_await_view(s, "012");
   s->w->durable = is_durable;
-  s->w->hooks.frame = drop_exchange;
+  s->w->hooks.frame = drop_frames;
   memset(muted, 0, sizeof muted);
   return s;
 }
@@ -102,10 +105,9 @@ static void a_durable_start_waits_for_the_ranges_of_its_sender(void **state) {
   start_during_a_short_meeting(true);
 }
 
-/* Only the arbiter meets the node that has stopped the child. It accepts the second start, tells it
- * to the other member of its view, and crashes. */
-static void a_start_is_sent_with_the_end_of_its_predecessor(void **state) {
-  (void)state;
+/* Only the arbiter meets the node that has stopped the child. It accepts the next start, tells it
+ * to the other member of its view, and crashes. That member may have missed further starts. */
+static void start_at_the_only_node_that_knows_the_end(int missed_starts) {
   sc *s = begin(false);
   start_first(s, s->id, 1);
   sc_partition(s, "02|1");
@@ -117,6 +119,12 @@ static void a_start_is_sent_with_the_end_of_its_predecessor(void **state) {
   sc_heal(s);
   hs_ms(s->w, MEETING_MS);
   assert_null(hs_row(s->w, 0, s->id)->live);
+  dropped_type = PH_H_CHANGES;
+  for (int i = 0; i < missed_starts; i++) {
+    sc_start(s, 0);
+    hs_stop_all(s->w, 0, s->id, 1);
+  }
+  dropped_type = 0;
   sc_start(s, 0);
   sc_crash(s, "0");
   sc_partition(s, "2|1");
@@ -126,12 +134,39 @@ static void a_start_is_sent_with_the_end_of_its_predecessor(void **state) {
   sc_free(s);
 }
 
+static void a_start_is_sent_with_the_ends_of_its_predecessors(void **state) {
+  (void)state;
+  start_at_the_only_node_that_knows_the_end(0);
+  start_at_the_only_node_that_knows_the_end(2);
+}
+
+/* Node 1 has the ranges of node 0, and stalls before it has let that node into its view. Its
+ * standby thread acknowledges starts, which must therefore not wait for ranges again. */
+static void a_seal_does_not_make_changes_wait_for_ranges(void **state) {
+  (void)state;
+  hs *s = hs_world(1, 1);
+  s->hooks.frame = drop_frames;
+  memset(muted, 0, sizeof muted);
+  ignores_ready = hs_add(s);
+  hs_ms(s, MEETING_MS);
+  assert_int_equal(s->n[0].hub->members.others, 1);
+  assert_int_equal(s->n[1].hub->members.others, 0);
+  hs_away(s, 1, SC_SILENCE_MS);
+  hs_start_all(s, 0, 0, FEW, "ok");
+  hs_crash(s, 0);
+  hs_ms(s, SC_SILENCE_MS);
+  hs_rest(s, FEW);
+  ignores_ready = -1;
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(new_ranges_apply_to_a_row_before_it_gets_another_start),
       cmocka_unit_test(a_start_waits_for_the_ranges_of_its_sender),
       cmocka_unit_test(a_durable_start_waits_for_the_ranges_of_its_sender),
-      cmocka_unit_test(a_start_is_sent_with_the_end_of_its_predecessor),
+      cmocka_unit_test(a_start_is_sent_with_the_ends_of_its_predecessors),
+      cmocka_unit_test(a_seal_does_not_make_changes_wait_for_ranges),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
