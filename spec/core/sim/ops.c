@@ -16,8 +16,16 @@ sim_num *sim_num_of(const sim *s, const hs_node *n, int id, ph_number num) {
   return x;
 }
 
-/* the order of live starts, as of ph__row_compare */
+static bool follows(const sim_num *later, const sim_num *earlier) {
+  for (int k = 0; k < SIM_KNOWN; k++)
+    if (later->follows[k] == earlier) return !earlier->lost;
+  return false;
+}
+
+/* The order of live starts, as of ph__row_compare. A start that has ended is no rival of the starts
+ * that follow it, even if it still lives behind a partition. */
 bool sim_displaces(const sim *s, const sim_num *a, const sim_num *b) {
+  if (follows(b, a)) return false;
   if (s->weather & SIM_DURABLE) { /* the lower number stays */
     const sim_num *first = a;
     a = b;
@@ -80,6 +88,15 @@ static void may_end(sim_num *x, const sim_act *a) {
   x->may_end = true;
 }
 
+/* Any member of that hub's view may be the arbiter of the next start. */
+static bool has_ended_in_view(const sim *s, ph_hub *h, const sim_num *x) {
+  for (int i = 0; i < s->w->count; i++) {
+    ph_hub *other = sim_hub(s, i);
+    if (other && other->view.hash == h->view.hash && !sim_holds(other, x, true)) return false;
+  }
+  return sim_holds(h, x, true);
+}
+
 static sim_num *num_new(sim *s, int id, int host, uint64_t counter, char kind) {
   sim_num *x = calloc(1, sizeof *x);
   const hs_node *n = &s->w->n[host];
@@ -92,6 +109,9 @@ static sim_num *num_new(sim *s, int id, int host, uint64_t counter, char kind) {
                  .kind = kind};
   snprintf(x->name, sizeof x->name, "%s", n->name);
   s->nums[id] = x;
+  int k = 0;
+  for (const sim_num *y = x->next; y && k < SIM_KNOWN; y = y->next)
+    if (y->ran && has_ended_in_view(s, n->hub, y)) x->follows[k++] = y;
   for (const sim_act *a = s->acts; a; a = a->next)
     if (a->kind == PH_OP_STOP && id >= a->from && id < a->from + a->n) may_end(x, NULL);
   /* with clocks that differ a late stop may be younger than what was asked for after it */
@@ -104,6 +124,9 @@ void sim_num_free(sim *s, sim_num *x) {
   sim_num **at = &s->nums[x->id];
   while (*at != x) at = &(*at)->next;
   *at = x->next;
+  for (sim_num *y = s->nums[x->id]; y; y = y->next)
+    for (int k = 0; k < SIM_KNOWN; k++)
+      if (y->follows[k] == x) y->follows[k] = NULL;
   free(x);
 }
 

@@ -89,6 +89,8 @@ typedef struct sim_num { /* one start of one id */
   bool has_ended;              /* one of its instances has ended with it */
   bool must_end;               /* has ended it: it never lives again */
   bool lost;                   /* all that knew what became of it crashed: either is right */
+  /* Starts of the id that had ended in the requester's view when it asked for this one. */
+  const struct sim_num *follows[SIM_KNOWN];
 } sim_num;
 
 typedef struct sim_act { /* a start or a stop of ids [from, from + n), under way */
