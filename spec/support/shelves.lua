@@ -6,7 +6,7 @@ local Shelf = actor("shelf", {
   rows = { items = {}, log = { keep = 100000 }, short = { keep = 10 } },
   sleep_after = tonumber(os.getenv "SHELF_SLEEP_AFTER"),
   public = { fill = "name: string, count: integer, bytes: integer", put = "key: any, value: any?",
-    newest = "name: string", sum = "name: string", close = "", aging = "" },
+    newest = "name: string", sum = "name: string", close = "", erase = "", aging = "" },
 })
 
 function Shelf.fill(_, name, count, bytes)
@@ -41,3 +41,5 @@ function Shelf.aging()
 end
 
 function Shelf.close() actor.delete() end
+
+function Shelf.erase() actor.delete { erase = true } end

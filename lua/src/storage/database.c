@@ -427,7 +427,9 @@ void lph_db_request_scrub(lph_db *db) {
 static int scrub_step(lph_db *db) {
   if (db->scrub != LPH_SCRUBBING || is_in_doubt(db)) return 0;
   sqlite3_int64 offset = db->scrub_offset;
-  int code = lph_scrub_step(db->sql, (int)db->page_size, &offset);
+  int code = lph_scrub_step(db->sql, (int)db->page_size, &offset, &db->scrub_error);
+  bool has_failed = code != SQLITE_OK && code != SQLITE_DONE && code != SQLITE_BUSY;
+  if (has_failed) db->scrub_error = code;
   if (code == SQLITE_DONE) db->scrub = LPH_SCRUBBED;
   if (code == SQLITE_OK) db->scrub_offset = offset;
   return code == SQLITE_OK;

@@ -37,6 +37,7 @@ typedef struct lph_db {
   lph_segments segments;
   lph_scrub_state scrub;
   sqlite3_int64 scrub_offset;
+  int scrub_error; /* SQLite's code for the last page that could not be scrubbed; 0: none */
   /* The format is 3, but the table `records` may have records that belong in bundles. */
   bool is_converting;
   ph_buf converted;      /* no key up to this one is among them */

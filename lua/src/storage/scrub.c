@@ -107,7 +107,8 @@ enum { CHECKPOINT_LOCK = 1 }; /* see "WAL-mode File Format" in SQLite's document
 
 /* Writes only unallocated bytes, so neither a reader nor a crash can meet a torn row.
  * Skips unreadable pages, which are the verification's job. */
-static int scrub_in_place(sqlite3_file *file, int page_size, sqlite3_int64 *offset) {
+static int scrub_in_place(sqlite3_file *file, int page_size, sqlite3_int64 *offset,
+                          int *read_error) {
   static const uint8_t zeros[MOST_PAGE];
   const sqlite3_io_methods *io = file->pMethods;
   bool has_written = false;
@@ -118,6 +119,7 @@ static int scrub_in_place(sqlite3_file *file, int page_size, sqlite3_int64 *offs
     size_t at = 0;
     int unread = io->xRead(file, page, page_size, *offset);
     if (*offset >= end) code = SQLITE_DONE;
+    if (unread && !code) *read_error = unread;
     size_t size = unread || code ? 0 : find_remains(file, page, page_size, &at);
     if (!size) continue;
     code = io->xWrite(file, zeros, (int)size, *offset + (sqlite3_int64)at);
@@ -128,7 +130,7 @@ static int scrub_in_place(sqlite3_file *file, int page_size, sqlite3_int64 *offs
 }
 
 /* Only a checkpoint writes to the file, but another process may run one. */
-int lph_scrub_step(sqlite3 *sql, int page_size, sqlite3_int64 *offset) {
+int lph_scrub_step(sqlite3 *sql, int page_size, sqlite3_int64 *offset, int *read_error) {
   sqlite3_file *file = NULL;
   if (page_size > MOST_PAGE) return SQLITE_DONE;
   int code = sqlite3_file_control(sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file);
@@ -136,7 +138,7 @@ int lph_scrub_step(sqlite3 *sql, int page_size, sqlite3_int64 *offset) {
   const sqlite3_io_methods *io = file->pMethods;
   code = io->xShmLock(file, CHECKPOINT_LOCK, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
   if (code) return code;
-  code = scrub_in_place(file, page_size, offset);
+  code = scrub_in_place(file, page_size, offset, read_error);
   io->xShmLock(file, CHECKPOINT_LOCK, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
   return code;
 }

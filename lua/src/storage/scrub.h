@@ -12,7 +12,8 @@
 const char *lph_scrubbing_vfs(void);
 
 /* Scrubs some pages of a database in WAL mode in place, from *offset on, and advances *offset.
- * SQLITE_OK: there are more. SQLITE_DONE, SQLITE_BUSY during a checkpoint, or the file's error. */
-int lph_scrub_step(sqlite3 *sql, int page_size, sqlite3_int64 *offset);
+ * SQLITE_OK: there are more. SQLITE_DONE, SQLITE_BUSY during a checkpoint, or the file's error.
+ * An unreadable page is skipped, and sets *read_error. */
+int lph_scrub_step(sqlite3 *sql, int page_size, sqlite3_int64 *offset, int *read_error);
 
 #endif

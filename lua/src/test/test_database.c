@@ -376,6 +376,7 @@ static void a_scrub_outlasts_an_unreadable_page_and_a_failed_write(void **state)
   for (int step = 0; step < 100; step++) (void)!lph_db_maintain(&db);
   file->pMethods = working_disk;
   assert_int_equal(refused_writes, 1);
+  assert_int_equal(db.scrub_error & 0xff, SQLITE_IOERR);
   assert_false(has_secret());
 }
 
