@@ -83,6 +83,11 @@ describe("phub check", function()
     server:close()
   end)
 
+  it("does not take a view for checked that catches the refusal of its request", function()
+    local view = 'view = function() return (pcall(require "phub.http".request, { url = "http://127.0.0.1:1/" })) end'
+    assert.matches("^view .*request", select(2, check { ["--options"] = view }))
+  end)
+
   it("compares stored arguments with the parameters", function()
     local warnings, unchecked = check { invoice = "to, invoice", cents = "to, cents", days = "plan, days",
       page = "book, page" }
