@@ -57,13 +57,16 @@ describe("a bad disk", function()
   end
 
   -- Returns the file whose removal ends the fault. The link keeps the inode from being reused.
-  local function refuse_reads(node, name)
-    local offset = first_page(node, name or "storage")
-    if not name then offset = 0 end
+  local function refuse_page(node, offset)
     local fault = ("%s/%d"):format(faults, uv.fs_stat(node.database).ino)
     assert(uv.fs_link(node.database, fault .. ".link"))
     folders.write(fault, ("%d %d"):format(offset, offset + damaged.PAGE))
     return fault
+  end
+
+  local function refuse_reads(node, name)
+    local offset = first_page(node, name or "storage")
+    return refuse_page(node, name and offset or 0)
   end
 
   local function assert_whole()
@@ -105,7 +108,8 @@ describe("a bad disk", function()
   it("is reported if it keeps an erasure from clearing a page", function()
     serve(1)
     assert.equal(200, (nodes[1]:post("/shelf/guest/put", { key = 1, value = 1 })))
-    refuse_reads(nodes[1], "parts")
+    local among_other_rows = first_page(nodes[1], "parts") + SHELVES * ROWS // 20 * damaged.PAGE
+    refuse_page(nodes[1], among_other_rows)
     assert.equal(200, (nodes[1]:post("/shelf/guest/erase", {})))
     nodes[1].process:expect_error("may keep remains of deleted data", MS)
   end)
