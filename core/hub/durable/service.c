@@ -51,7 +51,8 @@ static void pack_count(ph_hub *h, ph_query *q, ph_buf *records) {
   ph__uptime_write(h, value);
   records->oom |= value->oom;
   q->op.n = (int64_t)h->uptime.count.ms;
-  q->op.a = value->oom ? (ph_key){0} : (ph_key){ph_buf_at(value), ph_buf_size(value)};
+  q->op.a = (ph_key){ph_buf_at(value), ph_buf_size(value)};
+  if (value->oom) q->op.a = (ph_key){0};
 }
 
 void ph__durable_store_uptime(ph_hub *h) {

@@ -121,8 +121,9 @@ lph_key_index lph_draft_view(const lph_index_draft *d) {
 void lph_draft_add_segment(lph_index_draft *d, lph_listed_segment s) {
   const uint64_t numbers[LISTED_NUMBERS] = {htobe64(s.name.number), htobe64(s.name.checksum),
                                             htobe64(s.earliest), htobe64(s.latest)};
+  const uint8_t is_erased = s.is_erased;
   ph_w_raw(&d->segments, numbers, sizeof numbers);
-  ph_w_raw(&d->segments, &(uint8_t){s.is_erased}, 1);
+  ph_w_raw(&d->segments, &is_erased, 1);
 }
 
 void lph_draft_add_pair(lph_index_draft *d, lph_key_pair pair) {

@@ -74,6 +74,7 @@ static time_zone *find_zone(const char *directory, const char *wanted) {
   char path[PATH_MAX], name[NAME_BYTES];
   snprintf(name, sizeof name, "%s", wanted);
   for (int links = 0; links <= MAX_LINKS; links++) {
+    /* cppcheck-suppress returnDanglingLifetime ; GLib copies the path */
     if (join_path(path, directory, name) && is_zone_file(path)) return glib.new_identifier(path);
     if (!follow_link(directory, name)) break;
   }
