@@ -21,9 +21,17 @@ static bool may_abandon(const ph_child *c, const ph_spec *spec) {
          !ph__is_ending(c) && !ph__is_over(c);
 }
 
+/* Of two starts one is about to end, unless nobody is left who could confirm the other. Then only a
+ * linearizable register decides: see `resolve` in reconcile.c. */
+static bool awaits_merge(ph_hub *h, const ph_row *r) {
+  if (!r->live->next) return false;
+  if (r->live->confirmed || !ph__requester_gone(h, r->live->num)) return true;
+  return ph__has_register(h, r) && ph__is_linearizable(h);
+}
+
 static int check(ph_hub *h, const ph_row *r, const ph_spec *spec) {
   if (ph__partitioned(&h->self)) return PH_EPARTITIONED;
-  if (!r || h->life.stage != PH_WORKS || !h->view.agreed || r->live->next) return PH_EAGAIN;
+  if (!r || h->life.stage != PH_WORKS || !h->view.agreed || awaits_merge(h, r)) return PH_EAGAIN;
   return (r->child ? is_settled(r->child) || may_abandon(r->child, spec) : !r->facts) ? 0
                                                                                       : PH_EAGAIN;
 }

@@ -282,6 +282,33 @@ static void a_withdrawn_start_leaves_the_acknowledged_one(void **state) {
   }
 }
 
+/* Only the crashed node could confirm the start that wins, so both starts stay. */
+static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
+  (void)state;
+  for (int is_durable = 0; is_durable < 2; is_durable++) {
+    hs *s = hs_new(8);
+    int winner = is_durable ? 0 : 2, loser = 2 - winner;
+    s->durable = is_durable;
+    for (int i = 0; i < 3; i++) hs_add_alone(s);
+    hs_join(s, 1, winner);
+    hs_ms(s, 1000);
+    hs_start_all(s, winner, 0, 1, "ok");
+    hs_start_all(s, loser, 0, 1, "ok");
+    hs_crash(s, winner);
+    hs_join(s, 1, loser);
+    hs_ms(s, 30000);
+    hs_rest(s, 1);
+    int holder = s->live[1][0] ? 1 : loser;
+    uint32_t starts = s->starts[0];
+    assert_non_null(hs_row(s, holder, 0)->live->next);
+    assert_int_equal(ph_hub_restart(s->n[holder].hub, "c0", 2), 0);
+    hs_ms(s, 1000);
+    hs_rest(s, 1);
+    assert_int_equal(s->starts[0], starts + 1);
+    hs_free(s);
+  }
+}
+
 /* nobody wants the answer: it goes on, and frees itself */
 static void an_operation_may_be_left_alone(void **state) {
   (void)state;
@@ -347,6 +374,7 @@ int main(void) {
       cmocka_unit_test(operations_outlive_their_hub),
       cmocka_unit_test(a_failed_start_is_repeated_once_its_requester_has_ended),
       cmocka_unit_test(a_withdrawn_start_leaves_the_acknowledged_one),
+      cmocka_unit_test(a_child_with_two_lasting_starts_can_be_restarted),
       cmocka_unit_test(an_operation_may_be_left_alone),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
