@@ -420,7 +420,11 @@ static bool is_in_doubt(const lph_db *db) {
 }
 
 void lph_db_request_scrub(lph_db *db) {
-  if (db->scrub == LPH_UNSCRUBBED) db->scrub = LPH_SCRUBBING;
+  bool is_complete = db->scrub == LPH_SCRUBBED && !db->scrub_error;
+  if (is_complete || db->scrub == LPH_SCRUBBING) return;
+  db->scrub = LPH_SCRUBBING;
+  db->scrub_offset = 0;
+  db->scrub_error = 0;
 }
 
 /* 1: the next step can follow at once. A step that has failed is repeated later. */

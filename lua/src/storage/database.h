@@ -106,7 +106,7 @@ int lph_db_delete_record(lph_db *db, ph_key key, uint64_t *sum) PH_MUST_CHECK;
 /* ---- For rebuild.c */
 
 /* Lets lph_db_maintain scrub all pages, once after each opening: a release before 0.6.0 may have
- * written some. See scrub.h. */
+ * written some. A pass that has had an error is repeated on the next request. See scrub.h. */
 void lph_db_request_scrub(lph_db *db);
 /* Takes the first change off those of a write. False: there is none. */
 bool lph_next_change(ph_key *changes, ph_key *key, ph_key *value);

@@ -43,7 +43,6 @@ struct lph_storage {
   lph_file_name salvaged; /* where the files have gone that were salvaged at the opening */
   uint64_t logged_rewrites;
   bool logged_format_1;
-  bool logged_scrub_error;
   bool has_thread;
   pthread_t thread;
   pthread_mutex_t mutex; /* for the rest */
@@ -59,9 +58,9 @@ struct lph_storage {
   bool check_failed; /* the log has yet to say so */
   uint64_t rewrites;
   bool kept_format_1;
-  int scrub_error;
   lph_file_name aside; /* damaged files that the log has yet to name; empty: none */
   /* The hub's thread has yet to hear of these. */
+  int scrub_error; /* the first of a pass */
   bool has_deleted_files;
   bool has_read_error; /* which has stopped a salvage */
   bool needs_rewrite;  /* after a salvage that a read error has caused */
@@ -140,12 +139,12 @@ static void check_now(lph_storage *s) {
 
 static int maintain_now(lph_storage *s) {
   bool had_read_error = s->lookup.has_read_error;
-  int old_scrub_error = s->db.scrub_error;
+  bool had_scrub_error = s->db.scrub_error != 0;
   int more = lph_db_maintain(&s->db);
-  bool is_news = had_read_error || more == PH_EIO || s->db.scrub_error != old_scrub_error;
-  if (!is_news) return more;
+  int scrub_error = had_scrub_error ? 0 : s->db.scrub_error;
+  if (!had_read_error && more != PH_EIO && !scrub_error) return more;
   pthread_mutex_lock(&s->mutex);
-  s->scrub_error = s->db.scrub_error;
+  if (scrub_error) s->scrub_error = scrub_error;
   s->has_read_error |= more == PH_EIO;
   s->needs_rewrite |= s->db.needs_rewrite;
   pthread_mutex_unlock(&s->mutex);
@@ -307,7 +306,8 @@ static void report(lph_storage *s, ph_hub *h) {
   bool written = s->state == WRITTEN, check_failed = s->check_failed;
   bool rewritten = s->logged_rewrites != s->rewrites;
   bool converted = s->kept_format_1 && !s->logged_format_1;
-  int scrub_error = s->logged_scrub_error ? 0 : s->scrub_error;
+  int scrub_error = s->scrub_error;
+  s->scrub_error = 0;
   int err = s->err;
   memcpy(why, s->why, strlen(s->why) + 1);
   if (written) s->state = IDLE;
@@ -337,13 +337,11 @@ static void report(lph_storage *s, ph_hub *h) {
             "hub %s: its storage has a new format. %s/" LPH_FORMAT_1
             " is a copy in format 1, which can be removed",
             s->hub->id, s->db.path);
-  if (scrub_error) {
-    s->logged_scrub_error = true;
+  if (scrub_error)
     ph_logf(&s->env, PH_LOG_WARN,
             "hub %s: %s/%s may keep remains of deleted data, because a page could not be cleared: "
             "%s. Run `phub verify`",
             s->hub->id, s->db.path, LPH_DATABASE, sqlite3_errstr(scrub_error));
-  }
   if (written)
     ph_hub_stored(h, err, why);
   else if (check_failed)

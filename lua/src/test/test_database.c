@@ -376,7 +376,36 @@ static void a_scrub_outlasts_an_unreadable_page_and_a_failed_write(void **state)
   for (int step = 0; step < 100; step++) (void)!lph_db_maintain(&db);
   file->pMethods = working_disk;
   assert_int_equal(refused_writes, 1);
-  assert_int_equal(db.scrub_error & 0xff, SQLITE_IOERR);
+  assert_false(has_secret());
+}
+
+static int refuse_read(sqlite3_file *file, void *to, int n, sqlite3_int64 offset) {
+  (void)file, (void)to, (void)n, (void)offset;
+  return SQLITE_IOERR_READ;
+}
+
+static void a_scrub_notes_its_errors_and_is_repeated_on_request(void **state) {
+  (void)state;
+  sqlite3_file *file = NULL;
+  leave_remains_in_old_pages();
+  assert_int_equal(sqlite3_file_control(db.sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file), 0);
+  working_disk = file->pMethods;
+  sqlite3_io_methods failing_disk = *working_disk;
+  file->pMethods = &failing_disk;
+
+  failing_disk.xRead = refuse_read;
+  lph_db_request_scrub(&db);
+  while (lph_db_maintain(&db) > 0) continue;
+  assert_int_equal(db.scrub_error, SQLITE_IOERR_READ);
+  assert_true(has_secret());
+
+  failing_disk.xRead = working_disk->xRead;
+  failing_disk.xWrite = refuse_first_write;
+  refused_writes = 0;
+  lph_db_request_scrub(&db);
+  for (int step = 0; step < 100; step++) (void)!lph_db_maintain(&db);
+  file->pMethods = working_disk;
+  assert_int_equal(db.scrub_error, SQLITE_IOERR_WRITE);
   assert_false(has_secret());
 }
 
@@ -402,6 +431,7 @@ int main(void) {
       TEST(no_file_has_a_replaced_record_after_a_purge),
       TEST(an_erasure_scrubs_the_pages_of_earlier_releases),
       TEST(a_scrub_outlasts_an_unreadable_page_and_a_failed_write),
+      TEST(a_scrub_notes_its_errors_and_is_repeated_on_request),
       TEST(a_verification_scrubs_the_pages_of_earlier_releases),
       TEST(a_forked_process_keeps_no_lock_of_a_closed_database),
   };
