@@ -133,7 +133,8 @@ bool ph__sync_slice(ph_hub *h) {
       continue;
     }
     /* If ranges were lost for lack of memory, no rows may follow. The link is about to be reset. */
-    if (m->sync.rows_wanted && !h->turns.lossy && rows_slice(h, m)) more = true;
+    if (h->turns.lossy) m->sync.rows_wanted = false;
+    if (m->sync.rows_wanted && rows_slice(h, m)) more = true;
   }
   return more;
 }
