@@ -21,12 +21,13 @@ static bool may_abandon(const ph_child *c, const ph_spec *spec) {
          !ph__is_ending(c) && !ph__is_over(c);
 }
 
-/* Of two starts one is about to end, unless nobody is left who could confirm the other. Then only a
- * linearizable register decides: see `resolve` in reconcile.c. */
+/* Of two starts one ends soon, unless the winner's requester is out of view. Both may then stay for
+ * ever: see `resolve` in reconcile.c. A state is not used while its register still has to decide.
+ */
 static bool awaits_merge(ph_hub *h, const ph_row *r) {
   if (!r->live->next) return false;
-  if (r->live->confirmed || !ph__requester_gone(h, r->live->num)) return true;
-  return ph__has_register(h, r) && ph__is_linearizable(h);
+  if (!ph__requester_gone(h, r->live->num)) return true;
+  return ph__has_register(h, r) && (r->live->confirmed || ph__is_linearizable(h));
 }
 
 static int check(ph_hub *h, const ph_row *r, const ph_spec *spec) {
@@ -80,16 +81,24 @@ static const char *spec_refusal(const ph_intent *in, const ph_spec *spec) {
 }
 
 /* The clock rises by one only: a stop that was asked for since the start still ends the child. */
-int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) {
-  const ph_intent *old = r->live;
+static int change_intent(ph_hub *h, ph_row *r, const ph_intent *old, ph_spec *spec) {
   ph_intent in = {.num = old->num,
                   .clock = old->clock + 1,
                   .writer = PH_SELF,
                   .confirmed = old->confirmed,
                   .spec = spec,
                   .meta = old->meta};
+  return ph__intent_add(h, r, &in) < 0 ? PH_ENOMEM : 0;
+}
+
+/* Other starts get the spec too, because they take over if the first one was withdrawn. */
+int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) {
   ph__able_look(h, spec->entry);
-  if (ph__intent_add(h, r, &in) < 0) return PH_ENOMEM;
+  for (const ph_intent *in = r->live->next, *next; in; in = next) {
+    next = in->next;
+    if (!spec_refusal(in, spec) && change_intent(h, r, in, spec)) return PH_ENOMEM;
+  }
+  if (change_intent(h, r, r->live, spec)) return PH_ENOMEM;
   if (r->child) ph__saved_respec(r->child);
   ph__tell_row(h, r);
   return 0;

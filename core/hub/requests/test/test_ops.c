@@ -305,6 +305,13 @@ static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
     hs_ms(s, 1000);
     hs_rest(s, 1);
     assert_int_equal(s->starts[0], starts + 1);
+
+    ph_hub *h = s->n[holder].hub;
+    ph_spec *spec = hs_spec(s, h, "slow", "permanent");
+    assert_int_equal(ph__change_spec(h, hs_row(s, holder, 0), spec), 0);
+    assert_ptr_equal(hs_row(s, holder, 0)->live->spec, spec);
+    assert_ptr_equal(hs_row(s, holder, 0)->live->next->spec, spec);
+    ph_spec_unref(&h->specs, spec);
     hs_free(s);
   }
 }
