@@ -6,6 +6,7 @@ local os_process = require "spec.support.os_process"
 local counters = {}
 
 local LIMIT_MS = 600000
+local IDLE_LIMIT_MS = 3000000 -- CI counts at idle priority, and its tests may leave almost no CPU time for long
 local HTTP_RUNS, HTTP_ACTORS = 5, 20
 -- The C library chooses memcpy and its relatives by the CPU's features. These settings leave the SSE2 versions.
 local SAME_ON_EVERY_CPU = "glibc.cpu.hwcaps=-AVX512VL,-AVX512F,-AVX2,-AVX,-AVX_Fast_Unaligned_Load,-SSSE3,-SSE4_1,"
@@ -29,7 +30,7 @@ function counters.function_call(operation, folder)
     env = { GLIBC_TUNABLES = SAME_ON_EVERY_CPU, LC_ALL = "C", LD_PRELOAD = folder .. "/strcmp.so" },
     within = callgrind(profile, "--dump-before=difftime"),
   })
-  assert(program:wait(LIMIT_MS).code == 0, program.errors)
+  assert(program:wait(IDLE_LIMIT_MS).code == 0, program.errors)
   -- Part 1 ends at the first mark, part 2 at the second, and the file without a number at the end of the program.
   assert(os.remove(profile .. ".1"))
   assert(not os.remove(profile .. ".3"), "difftime was called outside the two marks")
@@ -50,7 +51,7 @@ end
 function counters.request(operation, folder)
   local args = { "spec/instructions/simulate.lua", operation.name, tostring(operation.count) }
   local program = interpret(operation, folder, args)
-  assert(program:wait(LIMIT_MS).code == 0, program.errors)
+  assert(program:wait(IDLE_LIMIT_MS).code == 0, program.errors)
   return read_part(operation, profile_of(operation, folder), 1)
 end
 
