@@ -15,6 +15,7 @@ Conn.__index = Conn
 local CONTROL, DATA = 0, 1
 local HELLO, PROOF, WELCOME, HEARTBEAT, PROBE, PROBE_ACK, GRANT, KEPT, FIRST_DATA, HUB_HELLO =
   1, 2, 3, 5, 9, 10, 7, 16, 32, 64
+local HUB_RANGES_SENT = 126
 local FEATURES = 127 -- PH_FEATURES_REQUIRED
 
 -- ---- msgpack -----------------------------------------------------------------------------------
@@ -247,7 +248,11 @@ local function with_other_id(hello)
   return (hello:gsub("(\xc2[\x99-\x9f]\xcf)(.)", function(head, byte) return head .. string.char(byte:byte() ~ 1) end))
 end
 
-answers[HUB_HELLO] = function(self, payload) self:send(with_other_id(payload), HUB_HELLO) end
+-- Without RANGES_SENT the hub would hold this peer's changes, and never read them.
+answers[HUB_HELLO] = function(self, payload)
+  self:send(with_other_id(payload), HUB_HELLO)
+  self:send(pack.array(pack.uint(HUB_RANGES_SENT), pack.str "h"), HUB_RANGES_SENT)
+end
 
 function Conn:received(kind, payload)
   self.count = self.count + 1
