@@ -79,12 +79,14 @@ static void talk_for(chaos *x, uint64_t ms) {
 
 static bool together(const chaos *x, int a, int b) {
   bool in[SIM_NODES] = {false};
+  int reached[SIM_NODES] = {a}, count = 1;
   in[a] = true;
-  for (int round = 0; round < x->nodes; round++) {
-    for (int i = 0; i < x->nodes; i++) {
-      for (int k = 0; k < x->nodes; k++) {
-        if (in[i] && i != k && !x->cut[i][k] && !x->cut[k][i]) in[k] = true;
-      }
+  for (int at = 0; at < count && !in[b]; at++) {
+    int i = reached[at];
+    for (int k = 0; k < x->nodes; k++) {
+      if (in[k] || x->cut[i][k] || x->cut[k][i]) continue;
+      in[k] = true;
+      reached[count++] = k;
     }
   }
   return in[b];

@@ -4,6 +4,7 @@
 
 typedef struct record {
   ph_bytes *key, *value;
+  uint64_t hash; /* of the key; memcmp is slow under the sanitizers and valgrind */
 } record;
 
 static hs_disk *of(ph_store *store) {
@@ -17,6 +18,14 @@ static const ph_env *env_of(const hs_disk *d) {
 static record *records(const hs_disk *d, size_t *n) {
   *n = ph_buf_size(&d->records) / sizeof(record);
   return (record *)(void *)ph_buf_at(&d->records);
+}
+
+static record *find(const hs_disk *d, const void *key, size_t len) {
+  uint64_t hash = ph_hash(key, len, 0);
+  size_t n;
+  for (record *r = records(d, &n); n > 0; n--, r++)
+    if (r->hash == hash && ph_same(r->key->data, r->key->len, key, len)) return r;
+  return NULL;
 }
 
 static void erase(hs_disk *d, record *r) {
@@ -39,7 +48,7 @@ void hs_disk_copy(hs_disk *to, const hs_disk *from) {
   hs_disk_wipe(to);
   to->records.env = env_of(to);
   for (const record *r = records(from, &n); n > 0; n--, r++) {
-    record copy = {ph_bytes_ref(r->key), ph_bytes_ref(r->value)};
+    record copy = {ph_bytes_ref(r->key), ph_bytes_ref(r->value), r->hash};
     assert_int_equal(ph_buf_append(&to->records, &copy, sizeof copy), 0);
   }
 }
@@ -104,15 +113,15 @@ static void erase_some(hs_disk *d, const uint8_t *key, size_t *room) {
 
 static void change(hs_disk *d, ph_reader *in, size_t *room) {
   const uint8_t *key, *value;
-  size_t key_len, len, n;
-  record *all = records(d, &n);
+  size_t key_len, len;
   assert_int_equal(ph_r_bin(in, &key, &key_len, UINT32_MAX), 0);
-  while (n > 0 && !ph_same(all[n - 1].key->data, all[n - 1].key->len, key, key_len)) n--;
-  if (n > 0) erase(d, &all[n - 1]);
+  record *old = find(d, key, key_len);
+  if (old) erase(d, old);
   if (key[0] == PH_RECORD_ERASURE) erase_some(d, key, room);
   if (ph_r_is_nil(in)) return;
   assert_int_equal(ph_r_bin(in, &value, &len, UINT32_MAX), 0);
-  record r = {ph_bytes_new(env_of(d), key, key_len), ph_bytes_new(env_of(d), value, len)};
+  record r = {ph_bytes_new(env_of(d), key, key_len), ph_bytes_new(env_of(d), value, len),
+              ph_hash(key, key_len, 0)};
   d->records.env = env_of(d);
   assert_int_equal(ph_buf_append(&d->records, &r, sizeof r), 0);
 }
@@ -124,8 +133,8 @@ static bool is_carried_over(const hs_disk *d, const record *r) {
     assert_int_equal(ph_r_bin(&in, &key, &n, UINT32_MAX), 0);
     assert_int_equal(ph_r_skip(&in), 0);
     if (key[0] == PH_RECORD_EVICTED && memcmp(key + 1, r->key->data + 1, 8) == 0) return true;
-    bool is_named = ph_same(key + 1, n - 1, r->key->data + 1, r->key->len - 1);
-    if (key[0] == PH_RECORD_EVICTED_SEGMENT && is_named && is_segment(r)) return true;
+    if (key[0] != PH_RECORD_EVICTED_SEGMENT || !is_segment(r)) continue;
+    if (ph_same(key + 1, n - 1, r->key->data + 1, r->key->len - 1)) return true;
   }
   return false;
 }
@@ -213,14 +222,10 @@ static int disk_get_keyed_slice(ph_store *store, uint64_t seed, ph_key id, uint6
 }
 
 static int disk_get(ph_store *store, ph_key key, ph_key *value) {
-  size_t n;
   if (of(store)->unreadable) return PH_ESTORAGE;
-  for (const record *r = records(of(store), &n); n > 0; n--, r++) {
-    if (!ph_key_is(&key, r->key->data, r->key->len)) continue;
-    *value = (ph_key){r->value->data, r->value->len};
-    return 1;
-  }
-  return 0;
+  const record *r = find(of(store), key.p, key.n);
+  if (r) *value = (ph_key){r->value->data, r->value->len};
+  return r != NULL;
 }
 
 static void disk_write(ph_store *store, const uint8_t *changes, size_t size, bool anew) {
