@@ -420,8 +420,9 @@ static bool is_in_doubt(const lph_db *db) {
 }
 
 void lph_db_request_scrub(lph_db *db) {
-  bool is_complete = db->scrub == LPH_SCRUBBED && !db->scrub_error;
-  if (is_complete || db->scrub == LPH_SCRUBBING) return;
+  if (db->scrub != LPH_UNSCRUBBED && !db->scrub_error) return;
+  db->repeats_scrub = db->scrub == LPH_SCRUBBING;
+  if (db->repeats_scrub) return;
   db->scrub = LPH_SCRUBBING;
   db->scrub_offset = 0;
   db->scrub_error = 0;
@@ -436,7 +437,9 @@ static int scrub_step(lph_db *db) {
   if (has_failed) db->scrub_error = code;
   if (code == SQLITE_DONE) db->scrub = LPH_SCRUBBED;
   if (code == SQLITE_OK) db->scrub_offset = offset;
-  return code == SQLITE_OK;
+  bool repeats = code == SQLITE_DONE && db->repeats_scrub;
+  if (repeats) lph_db_request_scrub(db);
+  return code == SQLITE_OK || repeats;
 }
 
 bool lph_db_purge(lph_db *db) {

@@ -36,6 +36,7 @@ typedef struct lph_db {
   lph_children children;
   lph_segments segments;
   lph_scrub_state scrub;
+  bool repeats_scrub; /* after this pass, so that frequent requests cannot keep it from ending */
   sqlite3_int64 scrub_offset;
   int scrub_error; /* SQLite's code for the last page that could not be scrubbed; 0: none */
   /* The format is 3, but the table `records` may have records that belong in bundles. */

@@ -409,6 +409,24 @@ static void a_scrub_notes_its_errors_and_is_repeated_on_request(void **state) {
   assert_false(has_secret());
 }
 
+static void a_request_during_a_scrub_with_errors_repeats_it(void **state) {
+  (void)state;
+  sqlite3_file *file = NULL;
+  leave_remains_in_old_pages();
+  assert_int_equal(sqlite3_file_control(db.sql, NULL, SQLITE_FCNTL_FILE_POINTER, &file), 0);
+  sqlite3_io_methods failing_disk = *(working_disk = file->pMethods);
+  failing_disk.xRead = refuse_read;
+  file->pMethods = &failing_disk;
+  lph_db_request_scrub(&db);
+  assert_int_equal(lph_db_maintain(&db), 1);
+  file->pMethods = working_disk;
+
+  lph_db_request_scrub(&db);
+  while (lph_db_maintain(&db) > 0) continue;
+  assert_int_equal(db.scrub_error, 0);
+  assert_false(has_secret());
+}
+
 static void a_verification_scrubs_the_pages_of_earlier_releases(void **state) {
   (void)state;
   leave_remains_in_old_pages();
@@ -432,6 +450,7 @@ int main(void) {
       TEST(an_erasure_scrubs_the_pages_of_earlier_releases),
       TEST(a_scrub_outlasts_an_unreadable_page_and_a_failed_write),
       TEST(a_scrub_notes_its_errors_and_is_repeated_on_request),
+      TEST(a_request_during_a_scrub_with_errors_repeats_it),
       TEST(a_verification_scrubs_the_pages_of_earlier_releases),
       TEST(a_forked_process_keeps_no_lock_of_a_closed_database),
   };
