@@ -298,6 +298,49 @@ describe("a hub with a database", function()
   end)
 end)
 
+describe("a child that both sides of a partition know by different starts", function()
+  for requester = 1, 3, 2 do
+    it("restarts and sleeps after its requester has crashed, which is node " .. requester, function()
+      local cluster <close> = cluster_of(3)
+      local other = 4 - requester
+      cluster:cut({ requester, 2 }, { other })
+      cluster:sleep(30000)
+      for _, child in ipairs { spec("durable", { sleep_after = 300000 }), spec("plain", { durable = false }) } do
+        assert.equal("ok", cluster[requester]:run(start, child))
+        cluster[other]:run(call, child.id, "get", 200)
+      end
+      cluster[requester]:kill()
+      cluster:sleep(20000)
+      cluster:heal()
+      cluster:sleep(60000)
+      for _, id in ipairs { "durable", "plain" } do
+        assert(cluster[2]:run(function() return phub.restart_child("h", id) end))
+      end
+      cluster:sleep(400000)
+      assert.same({ "plain" }, cluster[2]:run(listed))
+    end)
+  end
+
+  it("takes a corrected spec while it cannot start", function()
+    local cluster <close> = cluster_of(3)
+    for _, node in ipairs(cluster) do
+      node:run(function() package.loaded.alarm.start_once = package.loaded.alarm.start end)
+    end
+    cluster:cut({ 1, 2 }, { 3 })
+    cluster:sleep(30000)
+    assert.equal("ok", cluster[1]:run(start, spec("a", { start = { "alarm", "start_once" } })))
+    cluster[1]:run(move_here, "a")
+    cluster[3]:run(call, "a", "get", 200)
+    for _, node in ipairs(cluster) do
+      node:run(function() package.loaded.alarm.start_once = package.loaded.alarm.start_badly end)
+    end
+    cluster[1]:kill()
+    cluster:heal()
+    cluster:sleep(60000)
+    assert(cluster[2]:run(function() return phub.restart_child("h", spec "a") end))
+  end)
+end)
+
 describe("a sleeper in a database", function()
   local function asleep(nodes)
     local cluster = cluster_of(nodes)

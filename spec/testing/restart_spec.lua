@@ -11,7 +11,9 @@ local function setup(replicas)
     return phub.gen_server.start_link(wallet, currency)
   end
   function wallet.init(currency) return { sum = 0, currency = currency } end
-  function wallet.alter_handover_state(state, saved) return { sum = saved.sum, currency = state.currency } end
+  function wallet.alter_handover_state(state, saved)
+    return { sum = math.max(saved.sum, state.sum), currency = state.currency }
+  end
   function wallet.handle_call(state, amount)
     state.sum = state.sum + amount
     return state
@@ -23,6 +25,7 @@ local function setup(replicas)
   assert(phub.start_link {
     hub_id = "h",
     redundancy_strategy = replicas and phub.strategy.redundancy.replication { replication_factor = replicas } or nil,
+    migration_strategy = replicas == 1 and phub.strategy.migration.hot_swap { handover = true } or nil,
     child_specs = { { id = "static", start = { "wallet", "start", { "EUR" } } } },
   })
 end
@@ -170,6 +173,43 @@ describe("restart_child", function()
       end
       return changed
     end))
+  end)
+
+  for kind, replicas in pairs { durable = false, plain = 1, replicated = 3 } do
+    it("gives its spec to a " .. kind .. " child behind a partition, after the heal", function()
+      for side = 1, 3 do
+        local cluster <close> = new_cluster(replicas, FIRST_SEED)
+        cluster[1]:run(open)
+        cluster:settle()
+        cluster:cut({ side }, { side % 3 + 1, (side + 1) % 3 + 1 })
+        cluster:sleep(60000)
+        assert(cluster[side]:run(restart, "CHF"))
+        local sum = cluster[side % 3 + 1]:run(function() return assert(phub.call("h", "w", 500)).sum end)
+        cluster:heal()
+        cluster:sleep(60000)
+        assert.equal(("CHF"):rep(replicas or 1), cluster[1]:run(function()
+          local currencies = ""
+          for _, pid in pairs(instances()) do currencies = currencies .. phub.gen_server.call(pid, 0).currency end
+          return currencies
+        end))
+        if replicas ~= 3 then assert.equal(sum, cluster[1]:run(balance).sum) end
+      end
+    end)
+  end
+
+  it("restarts an instance that has missed its spec, if no other instance is left after the heal", function()
+    local cluster <close> = new_cluster(nil, FIRST_SEED)
+    cluster[1]:run(open)
+    cluster:add():run(function() assert(phub.start_link { hub_id = "h" }) end) -- lacks the module, and knows the spec
+    cluster:settle()
+    cluster:cut({ 1, 2 }, { 3, 4 })
+    cluster:sleep(60000)
+    assert(cluster[3]:run(restart, "CHF"))
+    cluster:sleep(1000)
+    cluster[3]:kill()
+    cluster:heal()
+    cluster:sleep(60000)
+    assert.same({ sum = 100, currency = "CHF" }, cluster[1]:run(balance))
   end)
 
   it("refuses a spec that would change a static child, or whether a child is durable", function()

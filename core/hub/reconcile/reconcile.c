@@ -18,9 +18,11 @@ enum { SLICE = 256, MOVES = 1000 };
 enum { SLEEPERS = 64 }; /* rows in a slice: few enough that the start queue stays short */
 
 /* With a roster, a durable start whose child has run has taken effect, and only a tombstone ends
- * it. Its requester may never return: the start may come from a storage of an earlier cluster. */
+ * it. Its requester may never return: the start may come from a storage of an earlier cluster.
+ * With a database, the child's row decides whether it exists, whichever of its starts ends. */
 static bool needs_no_requester(ph_hub *h, const ph_row *r) {
   const ph_intent *in = r->live;
+  if (h->session) return ph__has_register(h, r) && ph__requester_gone(h, in->num);
   if (!in->spec->durable || ph__roster_size(h) == 0) return false;
   for (const ph_fact *f = r->facts; f; f = f->next)
     if (ph__has_run(f) && ph_number_eq(f->num, in->num)) return ph__requester_gone(h, in->num);
@@ -66,7 +68,7 @@ static void keep_static_stopped(ph_hub *h, ph_row *r) {
 static void belongs_here(ph_hub *h, ph_child *c) {
   if (c->state == PH_CH_HOLDING) ph__move_cancel(h, c);
   ph__child_end_deferral(c);
-  ph__child_belongs(c);
+  if (!ph__restart_outdated(h, c)) ph__child_belongs(c);
 }
 
 static void held_here(ph_hub *h, ph_row *r) {
@@ -90,6 +92,11 @@ static void held_here(ph_hub *h, ph_row *r) {
     return;
   }
   if (other) {
+    /* A restart ends first, because that passes the unread messages on. */
+    if (c->state == PH_CH_STOPPING && c->then == PH_THEN_HERE) return;
+    /* The other one may yet learn that its spec is outdated: see `yield_if_outdated` in sync.c. */
+    bool hands_state = c->state == PH_CH_RUNNING && !c->spec->durable && ph__keeps_state(h);
+    if (hands_state && other->phase == PH_MEETING && !h->self.leaving) return;
     if (c->state != PH_CH_STOPPING && c->state != PH_CH_HOLDING && c->then != PH_THEN_NONE)
       ph__note(h, "holders of one start merge after a heal", r);
     if (ph__migration(h)->give_way && !c->spec->durable)

@@ -51,6 +51,7 @@ typedef struct ph_intent {
   uint32_t tried_stand_in : 1; /* since it last ran: see ph__choose_holder */
   uint32_t
       is_new : 1; /* it arrived unconfirmed: a request creates its child, and no sleeper wakes */
+  uint32_t is_late : 1; /* it arrived while its writer was out of view */
   /* When its arbiter accepted the start; nothing raises it later, for a stop ends no younger start.
    * 0 if it is proposed: other nodes know it by that. */
   uint64_t clock;

@@ -32,7 +32,10 @@ static bool awaits_merge(ph_hub *h, const ph_row *r) {
 
 static int check(ph_hub *h, const ph_row *r, const ph_spec *spec) {
   if (ph__partitioned(&h->self)) return PH_EPARTITIONED;
-  if (!r || h->life.stage != PH_WORKS || !h->view.agreed || awaits_merge(h, r)) return PH_EAGAIN;
+  if (!r || h->life.stage != PH_WORKS || !h->view.agreed) return PH_EAGAIN;
+  /* Only a running instance merges, and it may need another spec to run. */
+  bool may_correct = spec && !(r->child && r->child->state == PH_CH_RUNNING);
+  if (!may_correct && awaits_merge(h, r)) return PH_EAGAIN;
   return (r->child ? is_settled(r->child) || may_abandon(r->child, spec) : !r->facts) ? 0
                                                                                       : PH_EAGAIN;
 }
@@ -61,6 +64,19 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
   else if (!runs)
     ph__child_again(c);
   ph_spec_unref(&h->specs, old);
+}
+
+/* A requester restarts the replicas in its view one by one. Two single instances merge first. */
+bool ph__restart_outdated(ph_hub *h, ph_child *c) {
+  const ph_intent *in = c->row->live;
+  if (!in || c->spec == in->spec || in->proposed) return false;
+  bool is_taken_care_of =
+      h->placement.copies > 1 ? !in->is_late : c->row->facts && c->row->facts->next;
+  if (is_taken_care_of || ph__spec_hash(c->spec) == ph__spec_hash(in->spec)) return false;
+  if (check(h, c->row, NULL)) return false;
+  ph__saved_respec(c);
+  ph__restart_here(h, c);
+  return true;
 }
 
 int ph_hub_restart(ph_hub *h, const char *id, size_t len) {
@@ -104,11 +120,17 @@ int ph__change_spec(ph_hub *h, ph_row *r, ph_spec *spec) {
   return 0;
 }
 
+static bool changes_spec(const ph_row *r, const ph_spec *spec) {
+  for (const ph_intent *in = r->live->next; in; in = in->next)
+    if (in->spec != spec && !spec_refusal(in, spec) && !r->live->proposed) return true;
+  return r->live->spec != spec;
+}
+
 static int restart_as(ph_hub *h, const ph_req *q, const char **why) {
   ph_row *r = ph_hub_find(h, q->id, q->id_len);
   int err = check(h, r, q->spec);
   if (r) ph__sleeper_awaited(h, r);
-  if (!err && q->spec != r->live->spec) {
+  if (!err && changes_spec(r, q->spec)) {
     *why = spec_refusal(r->live, q->spec);
     if (*why) return PH_ESPEC;
     err = r->child ? ph__change_spec(h, r, q->spec) : h->directory->respec(h, r, q->spec);

@@ -293,7 +293,7 @@ static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
     hs_join(s, 1, winner);
     hs_ms(s, 1000);
     hs_start_all(s, winner, 0, 1, "ok");
-    hs_start_all(s, loser, 0, 1, "ok");
+    hs_start_all(s, loser, 0, 1, "slow");
     hs_crash(s, winner);
     hs_join(s, 1, loser);
     hs_ms(s, 30000);
@@ -307,6 +307,14 @@ static void a_child_with_two_lasting_starts_can_be_restarted(void **state) {
     assert_int_equal(s->starts[0], starts + 1);
 
     ph_hub *h = s->n[holder].hub;
+    const ph_row *r = hs_row(s, holder, 0);
+    const char *why;
+    ph_op *op = ph_op_new(h, PH_OP_START, 1);
+    assert_int_equal(ph_op_add(op, "c0", 2, ph_spec_ref(r->live->spec), NULL), 0);
+    assert_ptr_not_equal(r->live->next->spec, r->live->spec);
+    assert_int_equal(ph_hub_restart_as(op, &why), 0);
+    assert_ptr_equal(r->live->next->spec, r->live->spec);
+
     ph_spec *spec = hs_spec(s, h, "slow", "permanent");
     assert_int_equal(ph__change_spec(h, hs_row(s, holder, 0), spec), 0);
     assert_ptr_equal(hs_row(s, holder, 0)->live->spec, spec);
