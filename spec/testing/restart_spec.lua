@@ -212,6 +212,31 @@ describe("restart_child", function()
     assert.same({ sum = 100, currency = "CHF" }, cluster[1]:run(balance))
   end)
 
+  it("leaves unread calls to the other side's instance, if a partition heals during the restart", function()
+    local cluster <close> = new_cluster(1, FIRST_SEED)
+    cluster[1]:run(open)
+    cluster:settle()
+    cluster:cut({ 1 }, { 2, 3 })
+    cluster:sleep(60000)
+    cluster[1]:run(function()
+      local wallet = package.loaded.wallet
+      local add = wallet.handle_call
+      function wallet.handle_call(state, amount)
+        if amount ~= "hang" then return add(state, amount) end
+        phub.process.trap_exit(true)
+        phub.process.sleep(60000)
+      end
+      phub.process.spawn(phub.call, "h", "w", "hang")
+      phub.process.spawn(function() wallet.error = select(2, phub.call("h", "w", 1, 30000)) or false end)
+      phub.process.sleep(100)
+      phub.process.spawn(restart)
+    end)
+    cluster:sleep(100)
+    cluster:heal()
+    cluster:sleep(60000)
+    assert.is_false(cluster[1]:run(function() return package.loaded.wallet.error end))
+  end)
+
   it("refuses a spec that would change a static child, or whether a child is durable", function()
     local cluster <close> = new_cluster()
     cluster[1]:run(open)
