@@ -126,24 +126,6 @@ describe("a route", function()
     check(MANY:format(1, 9000), 500)
   end)
 
-  it("fails only its request if the handler raises, exits or returns nonsense, and logs the reason", function()
-    for _, code in ipairs {
-      "error 'a confidential error'", "error {}", "error(nil)", "phub.process.exit()", "phub.process.exit 'why'",
-      "phub.process.kill(phub.process.self(), 'kill') phub.process.sleep(1000)",
-      "phub.process.spawn_link(error, 'linked') phub.process.sleep(1000)",
-      "local function f() return 1 + f() end f()", "error(setmetatable({}, { __tostring = error }))",
-      "return", "return 'text'", "return 200", "return { 200 }", "return { stauts = 200 }", "return { body = 5 }",
-      "return { body = 'a', json = 1 }", "return { json = print }", "return { headers = 'a' }",
-      "return { headers = { 'a' } }", "return { headers = { a = true } }", "return { headers = { a = { b = 'c' } } }",
-      "return { file = '/etc/passwd' }", "return { stream = print }", "assert(json.decode('1', { max_size = 0 }))",
-    } do
-      local status, body = run(node, code)
-      assert.same({ 500, "route_failed" }, { status, body.error.code }, code)
-      assert.is_nil(body.error.message:find "confidential")
-    end
-    eventually(function() return node.process.errors:find "POST /run has failed: body:1: a confidential error" end)
-  end)
-
   it("gives a raised phub error its usual status", function()
     local status, body = run(node, "assert(Account 'a':paid(-1))")
     assert.same({ 422, "negative" }, { status, body.error.reason })
@@ -211,6 +193,25 @@ describe("routes", function()
   local function await_waiting(node, count)
     eventually(function() return select(2, run(node, "return { json = gate.waiting }", {})) == count end, gateway.MS)
   end
+
+  it("fail only the request whose handler raises, exits or returns nonsense, and log the reason", function()
+    local node = start "timeout = 60000" -- under valgrind, the stack overflow can outlast the default
+    for _, code in ipairs {
+      "error 'a confidential error'", "error {}", "error(nil)", "phub.process.exit()", "phub.process.exit 'why'",
+      "phub.process.kill(phub.process.self(), 'kill') phub.process.sleep(1000)",
+      "phub.process.spawn_link(error, 'linked') phub.process.sleep(1000)",
+      "local function f() return 1 + f() end f()", "error(setmetatable({}, { __tostring = error }))",
+      "return", "return 'text'", "return 200", "return { 200 }", "return { stauts = 200 }", "return { body = 5 }",
+      "return { body = 'a', json = 1 }", "return { json = print }", "return { headers = 'a' }",
+      "return { headers = { 'a' } }", "return { headers = { a = true } }", "return { headers = { a = { b = 'c' } } }",
+      "return { file = '/etc/passwd' }", "return { stream = print }", "assert(json.decode('1', { max_size = 0 }))",
+    } do
+      local status, body = run(node, code)
+      assert.same({ 500, "route_failed" }, { status, body.error.code }, code)
+      assert.is_nil(body.error.message:find "confidential")
+    end
+    eventually(function() return node.process.errors:find "POST /run has failed: body:1: a confidential error" end)
+  end)
 
   it("end a handler that hangs or computes for ever", function()
     local node = start "timeout = 500"
