@@ -34,6 +34,8 @@ local function open(restart) return assert(phub.call("h", package.loaded.wallet.
 
 local function balance() return assert(phub.call("h", "w", 0, 30000)) end
 
+local function deposit() return assert(phub.call("h", "w", 500)).sum end
+
 local function instances() return (select(2, phub.child_lookup("h", "w"))) end
 
 local function restart(currency, timeout)
@@ -44,6 +46,16 @@ local function new_cluster(replicas, seed)
   local cluster = testing.cluster { nodes = 0, seed = seed }
   for _ = 1, 3 do cluster:add():run(setup, replicas) end
   cluster:settle()
+  return cluster
+end
+
+-- A cluster in which the child runs on node `side`, and on the other side of a partition too.
+local function partition(replicas, side)
+  local cluster = new_cluster(replicas, FIRST_SEED)
+  cluster[1]:run(open)
+  cluster:settle()
+  cluster:cut({ side }, { side % 3 + 1, (side + 1) % 3 + 1 })
+  cluster:sleep(60000)
   return cluster
 end
 
@@ -178,13 +190,9 @@ describe("restart_child", function()
   for kind, replicas in pairs { durable = false, plain = 1, replicated = 3 } do
     it("gives its spec to a " .. kind .. " child behind a partition, after the heal", function()
       for side = 1, 3 do
-        local cluster <close> = new_cluster(replicas, FIRST_SEED)
-        cluster[1]:run(open)
-        cluster:settle()
-        cluster:cut({ side }, { side % 3 + 1, (side + 1) % 3 + 1 })
-        cluster:sleep(60000)
+        local cluster <close> = partition(replicas, side)
         assert(cluster[side]:run(restart, "CHF"))
-        local sum = cluster[side % 3 + 1]:run(function() return assert(phub.call("h", "w", 500)).sum end)
+        local sum = cluster[side % 3 + 1]:run(deposit)
         cluster:heal()
         cluster:sleep(60000)
         assert.equal(("CHF"):rep(replicas or 1), cluster[1]:run(function()
@@ -197,27 +205,52 @@ describe("restart_child", function()
     end)
   end
 
-  it("restarts an instance that has missed its spec, if no other instance is left after the heal", function()
-    local cluster <close> = new_cluster(nil, FIRST_SEED)
-    cluster[1]:run(open)
-    cluster:add():run(function() assert(phub.start_link { hub_id = "h" }) end) -- lacks the module, and knows the spec
-    cluster:settle()
-    cluster:cut({ 1, 2 }, { 3, 4 })
-    cluster:sleep(60000)
-    assert(cluster[3]:run(restart, "CHF"))
-    cluster:sleep(1000)
-    cluster[3]:kill()
-    cluster:heal()
-    cluster:sleep(60000)
-    assert.same({ sum = 100, currency = "CHF" }, cluster[1]:run(balance))
-  end)
+  local function restart_with_new_code()
+    package.loaded.wallet2 = package.loaded.wallet
+    return phub.restart_child("h", { id = "w", start = { "wallet2", "start", { "CHF" } } })
+  end
+
+  for case, restart_on in pairs {
+    ["the other side's clock lags"] = function(node)
+      node:set_time(node:run(function() return os.time() end) * 1000 + 3600000)
+      return node:run(restart, "CHF")
+    end,
+    ["the other side lacks the new code"] = function(node) return node:run(restart_with_new_code) end,
+  } do
+    it("keeps the state of both sides of a partition, if " .. case, function()
+      for side = 1, 3 do
+        for _, writer in ipairs { side, side % 3 + 1 } do
+          local cluster <close> = partition(1, side)
+          assert(restart_on(cluster[side]))
+          local sum = cluster[writer]:run(deposit)
+          cluster:heal()
+          cluster:sleep(60000)
+          assert.same({ sum = sum, currency = "CHF" }, cluster[1]:run(balance))
+        end
+      end
+    end)
+  end
+
+  for kind, replicas in pairs { durable = false, plain = 1 } do
+    it("restarts a " .. kind .. " child that has missed its spec, if no other instance is left", function()
+      local cluster <close> = new_cluster(replicas, FIRST_SEED)
+      cluster[1]:run(open)
+      cluster:add():run(function() assert(phub.start_link { hub_id = "h" }) end) -- lacks the module, and knows the spec
+      cluster:settle()
+      cluster:cut({ 1, 2 }, { 3, 4 })
+      cluster:sleep(60000)
+      assert(cluster[3]:run(restart, "CHF"))
+      local sum = cluster[1]:run(deposit)
+      cluster:sleep(1000)
+      cluster[3]:kill()
+      cluster:heal()
+      cluster:sleep(60000)
+      assert.same({ sum = sum, currency = "CHF" }, cluster[1]:run(balance))
+    end)
+  end
 
   it("leaves unread calls to the other side's instance, if a partition heals during the restart", function()
-    local cluster <close> = new_cluster(1, FIRST_SEED)
-    cluster[1]:run(open)
-    cluster:settle()
-    cluster:cut({ 1 }, { 2, 3 })
-    cluster:sleep(60000)
+    local cluster <close> = partition(1, 1)
     cluster[1]:run(function()
       local wallet = package.loaded.wallet
       local add = wallet.handle_call

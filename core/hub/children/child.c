@@ -418,11 +418,13 @@ void ph_hub_lacks(ph_hub *h, uint64_t token, int err, const char *why) {
   ph_bytes_unref(h->env, reason);
   int told = ph__lacks_here(h, c->row, c->spec->entry, err, why);
   if (told) ph__oom(h);
+  const ph_move *m = ph__move_of(c);
+  bool holds_only_state = m && m->kind == PH_MV_RESTART && m->state; /* reconcile.c moves it */
   if (!wanted)
     given_up(h, c);
   else if (ph__is_secret(c) && waits_for_move(c, NULL))
     return; /* the old place keeps it */
-  else if (!told)
+  else if (!told && !holds_only_state)
     gone(c);
   else
     ph__child_waits(c);

@@ -105,7 +105,7 @@ void ph__move_free(ph_move *m) {
 
 ph_member *ph__move_peer(const ph_move *m) {
   ph_member *p = m->peer ? ph__member(m->hub, m->peer) : NULL;
-  return p && p->phase == PH_INCLUDED ? p : NULL;
+  return p && p != &m->hub->self && p->phase == PH_INCLUDED ? p : NULL;
 }
 
 void ph__moves_avoid(ph_hub *h, const ph_nodeent *node) {

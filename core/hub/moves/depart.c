@@ -13,6 +13,12 @@ static bool is_merge(const ph_move *m) {
   return m->kind == PH_MV_MERGE;
 }
 
+/* An instance with an outdated spec gives way to the next one on this node. The move finds no peer,
+ * and so the child restarts here with its state. */
+static bool is_in_place(const ph_move *m) {
+  return m->peer == m->hub->self.node;
+}
+
 /* ---- Where to
  *
  * After a cut two nodes may have a child that is to run once. They merge before the one that stays
@@ -247,6 +253,15 @@ static void call_off(ph_move *m, const char *why) {
   if (m->tries < UINT8_MAX) m->tries++;
 }
 
+static void adopt_spec(ph_hub *h, ph_move *m) {
+  ph_child *c = m->child;
+  ph_spec *old = c->spec;
+  c->spec = ph_spec_ref(c->row->live->spec);
+  ph_spec_unref(&h->specs, old);
+  ph__saved_respec(c);
+  m->peer = NULL; /* nothing is to be retried */
+}
+
 static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
   ph_child *c = m->child;
   switch (outcome_of(h, m, p)) {
@@ -274,6 +289,7 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
   case BEGINS_AGAIN:
     call_off(m, why);
     ph__child_then(c, PH_THEN_OPEN);
+    if (is_in_place(m)) adopt_spec(h, m);
     ph__move_turns_local(m, PH_AWAITS_START);
     c->blank = m->state != NULL;
     ph__child_again(c);
@@ -347,7 +363,7 @@ static void captured(ph_hub *h, ph_move *m) {
     ph__child_stop(h, c);
     return;
   }
-  if (m->how.hot || is_merge(m)) {
+  if ((m->how.hot || is_merge(m)) && !is_in_place(m)) {
     hand(h, m);
     return;
   }

@@ -94,9 +94,6 @@ static void held_here(ph_hub *h, ph_row *r) {
   if (other) {
     /* A restart ends first, because that passes the unread messages on. */
     if (c->state == PH_CH_STOPPING && c->then == PH_THEN_HERE) return;
-    /* The other one may yet learn that its spec is outdated: see `yield_if_outdated` in sync.c. */
-    bool hands_state = c->state == PH_CH_RUNNING && !c->spec->durable && ph__keeps_state(h);
-    if (hands_state && other->phase == PH_MEETING && !h->self.leaving) return;
     if (c->state != PH_CH_STOPPING && c->state != PH_CH_HOLDING && c->then != PH_THEN_NONE)
       ph__note(h, "holders of one start merge after a heal", r);
     if (ph__migration(h)->give_way && !c->spec->durable)

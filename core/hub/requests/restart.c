@@ -66,7 +66,8 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
   ph_spec_unref(&h->specs, old);
 }
 
-/* A requester restarts the replicas in its view one by one. Two single instances merge first. */
+/* A requester restarts the replicas in its view one by one. Two single instances merge first.
+ * The state may stem from after the requested restart, so it is handed over as in a move. */
 bool ph__restart_outdated(ph_hub *h, ph_child *c) {
   const ph_intent *in = c->row->live;
   if (!in || c->spec == in->spec || in->proposed) return false;
@@ -74,6 +75,10 @@ bool ph__restart_outdated(ph_hub *h, ph_child *c) {
       h->placement.copies > 1 ? !in->is_late : c->row->facts && c->row->facts->next;
   if (is_taken_care_of || ph__spec_hash(c->spec) == ph__spec_hash(in->spec)) return false;
   if (check(h, c->row, NULL)) return false;
+  if (ph__has_unsaved_state(h, c)) {
+    ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, &h->self);
+    return true;
+  }
   ph__saved_respec(c);
   ph__restart_here(h, c);
   return true;

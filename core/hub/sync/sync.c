@@ -138,16 +138,6 @@ int ph__on_pass(ph_hub *h, ph_member *m, ph_rows *in) {
   return fact_in(h, m, in, true);
 }
 
-/* An instance that has missed a new spec counts as restarted now. The other side hears that before
- * both agree on a view, so its instance is the older one, and takes over the state. */
-static void yield_if_outdated(ph_hub *h, ph_child *c, const ph_intent *in) {
-  if (c->state != PH_CH_RUNNING || in->proposed || !ph_number_eq(ph__child_num(c), in->num)) return;
-  if (c->spec->durable || !ph__keeps_state(h)) return; /* a restart loses nothing more */
-  if (ph__spec_hash(c->spec) == ph__spec_hash(in->spec)) return;
-  ph__own_fact(c)->since = ph__clock(h);
-  ph__own_fact_changed(c);
-}
-
 static int intent_in(ph_hub *h, ph_member *m, ph_row *row, ph_rows *in) {
   ph_intent x;
   int err = ph__r_intent(h, in, &x);
@@ -156,7 +146,6 @@ static int intent_in(ph_hub *h, ph_member *m, ph_row *row, ph_rows *in) {
   const ph_member *writer = x.unrun ? m : ph__member(h, h->sys->nodes[x.writer]);
   x.is_late = !writer || writer->phase != PH_INCLUDED || !writer->rows_ok;
   err = ph__intent_add(h, row, &x);
-  if (err > 0 && row->child && row->live->is_late) yield_if_outdated(h, row->child, row->live);
   ph_batch *b = ph__is_ended(h, x.num) && m != &h->self ? ph__out(h, m, PH_OUT_CHANGES) : NULL;
   /* The member may lack ranges, and have forgotten that. */
   if (b) ph__w_ended(b, row, x.num, x.spec->durable);
