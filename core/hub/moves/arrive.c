@@ -37,6 +37,17 @@ static void saved_state_fails(ph_hub *h, ph_move *m) {
   ph__child_ends(h, c);
 }
 
+/* If the old place cannot start the child either, a third node must get its turn. */
+static void pass_over(ph_hub *h, const ph_move *m) {
+  ph_child *c = m->child;
+  const ph_member *from = ph__move_peer(m);
+  const ph_fact *pass = from ? ph__pass_find(c->row, from) : NULL;
+  if (!pass || !pass->serial || !m->state) return;
+  ph_bytes_unref(h->env, c->extra->reason);
+  c->extra->reason = ph_bytes_ref(m->reason);
+  (void)!ph__own_pass(c); /* without memory, the old place asks this one again */
+}
+
 static void refuse(ph_hub *h, ph_move *m) {
   if (m->kind == PH_MV_RESTORE) {
     saved_state_fails(h, m);
@@ -51,6 +62,7 @@ static void refuse(ph_hub *h, ph_move *m) {
     ph__note(h, "a child that was to move here cannot", m->child->row);
     ph__move_says(m, PH_MOVE_REFUSED, m->reason);
     if (m->reason) ph__pin_fails(h, m->child->row, m->reason);
+    if (m->reason) pass_over(h, m);
     ph__child_stop(h, m->child);
   }
 }

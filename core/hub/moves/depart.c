@@ -60,6 +60,16 @@ static bool is_heir(const ph_child *c) {
   return false;
 }
 
+/* Another node whose instance takes messages too, after a partition. NULL: there is none. */
+static ph_member *working_rival(const ph_child *c) {
+  const ph_hub *h = c->hub;
+  for (const ph_fact *f = c->row->facts; f; f = f->next) {
+    bool works = f->state == PH_FACT_RUNNING && (h->placement.copies == 1 || f->role);
+    if (works && f->owner != &h->self && ph_number_eq(f->num, ph__child_num(c))) return f->owner;
+  }
+  return NULL;
+}
+
 /* ---- Words to the new place
  *
  * One that is silent obeys neither COMMIT nor MERGE when it wakes. It does take a STATE, also into
@@ -142,10 +152,25 @@ static bool with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how 
   return true;
 }
 
+/* A standby that is still starting refuses the state, and is asked again. Half of a leaver's time
+ * is kept for the child to end. */
+static ph_member *future_heir(const ph_hub *h, const ph_child *c) {
+  if (ph__leave_left(h) <= h->cfg.shutdown_timeout / 2) return NULL;
+  for (const ph_fact *f = c->row->facts; f; f = f->next) {
+    bool can_take = !f->owner->leaving && !ph__left_out(f->owner);
+    if (f->state == PH_FACT_STARTING && can_take) return f->owner;
+  }
+  return NULL;
+}
+
 void ph__move_with_state(ph_hub *h, ph_child *c, const ph_move_how *how) {
   if (!is_only(c) || is_heir(c)) return;
   ph_member *to = destination(h, c), *next = to ? NULL : heir(h, c);
   bool several = h->placement.copies > 1; /* the others work meanwhile */
+  if (several && !to && !next && ph__own_fact(c)->role) {
+    next = future_heir(h, c);
+    if (!next) ph__state_lost(h, c, "no other node can have it");
+  }
   if (next)
     ph__merge_with_state(h, c, next, how);
   else if ((several && !how->handover) || !with_state(h, c, to, how, PH_MV_DEPARTURE))
@@ -354,7 +379,8 @@ static void captured(ph_hub *h, ph_move *m) {
     return;
   }
   bool leaves = h->self.leaving, early = ph__move_is_early(m) && (!leaves || ph__leave_left(h));
-  if (m->err && (early || (!leaves && !is_merge(m)))) {
+  bool can_wait = !leaves && (!is_merge(m) || (m->err == PH_ETIMEOUT && !working_rival(c)));
+  if (m->err && (early || can_wait)) {
     fails(h, m, GONE, m->err == PH_EAGAIN ? NULL : "its state cannot be handed over");
     return;
   }
@@ -372,7 +398,8 @@ static void captured(ph_hub *h, ph_move *m) {
 
 /* Only its state is left here. */
 static void state_goes_on(ph_hub *h, ph_move *m) {
-  const ph_member *next = heir(h, m->child), *to = next ? next : destination(h, m->child);
+  const ph_member *next = h->placement.copies == 1 ? working_rival(m->child) : heir(h, m->child);
+  const ph_member *to = next ? next : destination(h, m->child);
   if (!to && h->self.leaving && m->tries >= LEAVE_TRIES) {
     ph__state_logs(m, "no other node can have it");
     ph__child_stop(h, m->child);
@@ -514,13 +541,18 @@ void ph__child_over(ph_hub *h, ph_child *c) {
 }
 
 /* The child begins again here, with its state. If it cannot, or this node leaves, its state goes to
- * where it belongs. */
+ * where it belongs, or to an instance that runs. */
 static bool begins_here(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
   const ph_member *home = destination(h, c);
   bool waits = c->state == PH_CH_BACKOFF || (h->self.leaving && c->state == PH_CH_QUEUED);
   if (h->self.leaving && c->state == PH_CH_STARTING) ph__child_hurry(h, c);
-  if (!waits || home == &h->self || (!home && !h->self.leaving)) return true;
+  if (!waits) return true;
+  bool merges = h->placement.copies == 1 && working_rival(c);
+  if (!merges && (home == &h->self || (!home && !h->self.leaving))) {
+    (void)ph__restart_outdated(h, c);
+    return true;
+  }
   if (!m->state || c->spec->durable) {
     ph__move_end(h, m);
     return false;

@@ -167,7 +167,8 @@ static bool goes(ph_hub *h, ph_child *c) {
 /* Nothing has happened to it yet but that its messages wait. Could it work on here? */
 static bool may_stay(ph_hub *h, const ph_child *c) {
   const ph_move *m = ph__move_of(c);
-  if (!c->proc || ph__is_over(c) || (m && m->kind == PH_MV_MERGE)) return false;
+  bool merges_elsewhere = m && m->kind == PH_MV_MERGE && m->peer != h->self.node;
+  if (!c->proc || ph__is_over(c) || merges_elsewhere) return false;
   return h->placement.copies > 1 || (!ph__other_stays(h, c->row) && !ph__is_homeless(h, c->row));
 }
 

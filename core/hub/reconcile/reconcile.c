@@ -75,10 +75,12 @@ static void held_here(ph_hub *h, ph_row *r) {
   ph_child *c = r->child;
   if (!h->view.agreed || c->state == PH_CH_COMMITTING || ph__is_ending(c)) return;
   ph_member *other = h->placement.copies == 1 ? ph__other_stays(h, r) : NULL;
-  /* One that waits gives way, whatever became of its move. */
+  /* One that waits gives way, unless its move has a state to pass on. */
   bool waits = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP ||
                (c->state == PH_CH_QUEUED && ph__waits_for_state(c));
-  bool gives_way = other && waits;
+  const ph_move *m = ph__move_of(c);
+  bool holds_only_state = m && m->kind == PH_MV_RESTART && m->state;
+  bool gives_way = other && waits && !holds_only_state;
   if (!gives_way && (ph__arrival_decides(h, r) || ph__move_decides(h, c))) return;
   if (ph__is_last(h)) { /* children/last.c ends it */
     if (c->state == PH_CH_HOLDING && !h->children.end) ph__move_cancel(h, c);

@@ -66,6 +66,16 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
   ph_spec_unref(&h->specs, old);
 }
 
+/* The node whose instance gets the state of an outdated one. NULL: that one must wait.
+ * A restart ends a replica's role, so the active one needs a successor. Two of them merge first. */
+static ph_member *successor(ph_hub *h, const ph_child *c) {
+  if (h->placement.copies == 1 || !ph__own_fact(c)->role) return &h->self;
+  for (const ph_fact *f = c->row->facts; f; f = f->next)
+    if (f->owner != &h->self && f->role) return NULL;
+  ph_member *const *home;
+  return ph__homes(h, c->row, &home) > 1 ? ph__role_heir(h, c->row) : &h->self;
+}
+
 /* A requester restarts the replicas in its view one by one. Two single instances merge first.
  * The state may stem from after the requested restart, so it is handed over as in a move. */
 bool ph__restart_outdated(ph_hub *h, ph_child *c) {
@@ -75,8 +85,10 @@ bool ph__restart_outdated(ph_hub *h, ph_child *c) {
       h->placement.copies > 1 ? !in->is_late : c->row->facts && c->row->facts->next;
   if (is_taken_care_of || ph__spec_hash(c->spec) == ph__spec_hash(in->spec)) return false;
   if (check(h, c->row, NULL)) return false;
-  if (ph__has_unsaved_state(h, c)) {
-    ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, &h->self);
+  bool stands_by = h->placement.copies > 1 && ph__one_active(h) && !ph__own_fact(c)->role;
+  if (ph__has_unsaved_state(h, c) && !stands_by) {
+    ph_member *to = ph__move_waits(h, c) ? NULL : successor(h, c);
+    if (to) ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, to);
     return true;
   }
   ph__saved_respec(c);

@@ -72,6 +72,20 @@ local function is_replaced(running, old, before)
   return missing <= 0 and next(running) ~= nil
 end
 
+--- An error if one of `nodes` was lost before its restart. Behind a partition, it still runs the old spec.
+---@param nodes string[]
+---@param done table<string, true>
+---@return phub.error?
+local function missed_replica(nodes, done)
+  local is_connected = { [core.node_self()] = true }
+  for _, node in ipairs(core.node_list()) do is_connected[node] = true end
+  for _, node in ipairs(nodes) do
+    if not done[node] and not is_connected[node] then
+      return core.error("noconnection", node .. " was lost before its replica had restarted")
+    end
+  end
+end
+
 ---@param hub_id string
 ---@param id string
 ---@param child string|phub.hub_child_spec
@@ -83,7 +97,8 @@ local function restart_all(hub_id, id, child, deadline)
     local invalid = type(child) == "table" and select(2, core.respec_progress(hub_id, child, ""))
     return nil, invalid or problem
   end
-  local left = math.max(#holders(hub_id, id), 1)
+  local first_holders = holders(hub_id, id)
+  local left = math.max(#first_holders, 1)
   local done = {} ---@type table<string, true>
   while left > 0 do
     local nodes, before = holders(hub_id, id)
@@ -97,7 +112,8 @@ local function restart_all(hub_id, id, child, deadline)
     until not begun or is_replaced(select(2, holders(hub_id, id)), before[node], before)
     if begun then done[node], left = true, left - 1 end
   end
-  return true
+  problem = type(child) == "table" and #first_holders > 1 and missed_replica(first_holders, done) or nil
+  return not problem or nil, problem
 end
 
 ---@param hub phub.hub_or_id
