@@ -16,6 +16,7 @@ local function setup(replicas)
   end
   function tally.alter_handover_state(state, other) return { sum = state.sum + other.sum, version = state.version } end
   function tally.handle_call(state, amount)
+    if tally.call_ms then phub.process.sleep(tally.call_ms) end
     state.sum = state.sum + amount
     return state
   end
@@ -64,6 +65,27 @@ for seed = FIRST_SEED, FIRST_SEED + 4 do
           assert.same({ sum = 111, version = "new" }, cluster[1]:run(add, 0))
         end)
       end
+    end
+
+    for call_ms, sum in pairs { [15000] = 1, [10000000] = 0 } do
+      it("an outdated instance gets a limited time for a callback of " .. call_ms .. " ms", function()
+        local cluster <close> = new_cluster(seed, 2, 1)
+        local holder = cluster[1]:run(function() return (next((select(2, phub.child_lookup("h", "t"))))) end)
+        local old = holder == cluster[1].name and 1 or 2
+        cluster:cut({ 1 }, { 2 })
+        cluster:sleep(30000)
+        assert(cluster[3 - old]:run(upgrade))
+        cluster[old]:run(function()
+          package.loaded.tally.call_ms = call_ms
+          phub.process.spawn(phub.call, "h", "t", 1)
+          phub.process.sleep(100)
+          package.loaded.tally.call_ms = nil
+        end)
+        cluster:heal()
+        cluster:sleep(90000)
+        assert.same({ sum = sum, version = "new" }, cluster[1]:run(add, 0))
+        assert.equal(sum == 0, cluster:log():find "child t loses the state" ~= nil)
+      end)
     end
 
     it("the active replica of a stopping node waits for a node that is joining", function()

@@ -223,6 +223,9 @@ static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
   m->number = x->number;
   m->how.confirm = x->confirm;
   m->how.data_wait = x->data_wait;
+  /* The state may have to go on from here, if the old place is lost and the start fails. */
+  m->how.start_wait = ph__hot_with_state.start_wait;
+  m->how.retention = ph__hot_with_state.retention;
   r->child->blank = x->hands;
   ph__note(h, "a child is on its way here", r);
   return true;

@@ -5,7 +5,7 @@
  * becomes of the child and its state. */
 #include "hub/internal.h"
 
-enum { AGAIN_MS = 1000, LEAVE_TRIES = 3 };
+enum { AGAIN_MS = 1000, LEAVE_TRIES = 3, IN_PLACE_TRIES = 7 };
 
 static const char NOT_READY[] = "the new place is not ready in time";
 
@@ -60,12 +60,12 @@ static bool is_heir(const ph_child *c) {
   return false;
 }
 
-/* Another node whose instance takes messages too, after a partition. NULL: there is none. */
+/* Another node that runs a child with one instance, after a partition. NULL: there is none. */
 static ph_member *working_rival(const ph_child *c) {
   const ph_hub *h = c->hub;
-  for (const ph_fact *f = c->row->facts; f; f = f->next) {
-    bool works = f->state == PH_FACT_RUNNING && (h->placement.copies == 1 || f->role);
-    if (works && f->owner != &h->self && ph_number_eq(f->num, ph__child_num(c))) return f->owner;
+  for (const ph_fact *f = h->placement.copies == 1 ? c->row->facts : NULL; f; f = f->next) {
+    bool runs_elsewhere = f->state == PH_FACT_RUNNING && f->owner != &h->self;
+    if (runs_elsewhere && ph_number_eq(f->num, ph__child_num(c))) return f->owner;
   }
   return NULL;
 }
@@ -379,7 +379,8 @@ static void captured(ph_hub *h, ph_move *m) {
     return;
   }
   bool leaves = h->self.leaving, early = ph__move_is_early(m) && (!leaves || ph__leave_left(h));
-  bool can_wait = !leaves && (!is_merge(m) || (m->err == PH_ETIMEOUT && !working_rival(c)));
+  bool may_be_busy = is_in_place(m) && m->err == PH_ETIMEOUT && m->tries < IN_PLACE_TRIES;
+  bool can_wait = !leaves && (!is_merge(m) || may_be_busy);
   if (m->err && (early || can_wait)) {
     fails(h, m, GONE, m->err == PH_EAGAIN ? NULL : "its state cannot be handed over");
     return;
@@ -548,8 +549,7 @@ static bool begins_here(ph_hub *h, ph_move *m) {
   bool waits = c->state == PH_CH_BACKOFF || (h->self.leaving && c->state == PH_CH_QUEUED);
   if (h->self.leaving && c->state == PH_CH_STARTING) ph__child_hurry(h, c);
   if (!waits) return true;
-  bool merges = h->placement.copies == 1 && working_rival(c);
-  if (!merges && (home == &h->self || (!home && !h->self.leaving))) {
+  if (!working_rival(c) && (home == &h->self || (!home && !h->self.leaving))) {
     (void)ph__restart_outdated(h, c);
     return true;
   }
@@ -577,6 +577,10 @@ static bool tries_again(ph_hub *h, ph_move *m) {
   ph_member *home = destination(h, c);
   bool waits = ph_timer_armed(&m->timer);
   if (!home) return h->placement.copies == 1 ? !h->self.leaving : is_merge(m) && waits;
+  if (is_in_place(m) && !waits && home == &h->self && is_only(c)) {
+    if (!ph__move_waits(h, m->child)) begin(h, m);
+    return true;
+  }
   if (is_merge(m)) return waits;
   if (!has_rival(c) && (!is_only(c) || (waits && home->node == m->peer))) return true;
   if (home == &h->self || !is_only(c) || !can_hand_over(c, home, &m->how)) return false;

@@ -73,7 +73,9 @@ static ph_member *successor(ph_hub *h, const ph_child *c) {
   for (const ph_fact *f = c->row->facts; f; f = f->next)
     if (f->owner != &h->self && f->role) return NULL;
   ph_member *const *home;
-  return ph__homes(h, c->row, &home) > 1 ? ph__role_heir(h, c->row) : &h->self;
+  if (ph__homes(h, c->row, &home) <= 1) return &h->self;
+  ph_member *heir = ph__role_heir(h, c->row);
+  return heir && !ph__left_out(heir) ? heir : NULL;
 }
 
 /* A requester restarts the replicas in its view one by one. Two single instances merge first.
