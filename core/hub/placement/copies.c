@@ -106,7 +106,8 @@ ph_member *ph__copy_target(ph_hub *h, const ph_row *r) {
 bool ph__copy_goes(ph_hub *h, const ph_row *r) {
   ph_member *const *home;
   size_t n = ph__homes(h, r, &home), run = 0;
-  bool goes = (n > 0 || ph__is_homeless(h, r)) && !is_among(&h->self, n, home);
+  /* A leaver without a successor in its view waits for the one that is joining. */
+  bool goes = (n > 0 || (h->self.leaving && ph__others_stay(h))) && !is_among(&h->self, n, home);
   /* A leaver goes however few others run, and one that does not run takes a named node's place. */
   if (h->self.leaving || (r->child && !r->child->proc)) return goes;
   for (const ph_fact *f = r->facts; f; f = f->next) {
