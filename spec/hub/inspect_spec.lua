@@ -61,7 +61,8 @@ describe("phub.inspect", function()
   it("reads many children while others run, and misses none", inside.hub(function(hub)
     local list = {}
     for i = 1, 20000 do list[i] = spec("c" .. i) end
-    start(hub, list)
+    local ms = 60000 * require "spec.support.slower"
+    assert.equal("ok", hub:start_children(list, { awaitable = true, timeout = ms, await_timeout = ms }):await().status)
     local turns, seen = 0, {}
     local other = process.spawn(function()
       while true do

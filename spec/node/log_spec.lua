@@ -90,11 +90,15 @@ describe("the log", function()
       phub.run(function()
         local main = process.self()
         phub.log_to(function(line)
-          if line.message:find "bad" then error "cannot write" end
+          if line.message:find "bad" then
+            process.send(main, process.self())
+            error "cannot write"
+          end
           process.send(main, line.message:match "good")
         end)
         fails "bad"
-        process.sleep(1)
+        process.monitor(process.receive())
+        process.receive() -- the failure has been handled
         fails "good"
         print(process.receive())
       end)

@@ -7,8 +7,18 @@ local scripted = require "spec.sql.scripted"
 local servers = require "spec.support.servers"
 local testing = require "phub.testing"
 
-local MS = 60000
+local MS = 60000 * require "spec.support.slower"
 local INSERT = 'return db:once(function(tx) tx:query "insert into orders values (1)" end)'
+
+-- Real nodes run this process's executable. Under valgrind that is the tool, which only its wrapper can start.
+if os.getenv "VALGRIND_LUA" then
+  local new_world = require "phub.testing.processes"
+  package.loaded["phub.testing.processes"] = function()
+    local world = new_world()
+    world.lua = assert(os.getenv "LUA")
+    return world
+  end
+end
 
 describe("phub.sql", function()
   local postgres, cluster, node
@@ -37,7 +47,7 @@ describe("phub.sql", function()
     postgres:sql [[create table orders (n int); create type mood as enum ('so so', 'NULL'); create domain age as int;
       create table keys (n int constraint one_key unique deferrable initially deferred);
       create user ann superuser password 'right'; create user bob]]
-    cluster = testing.cluster { real = true, nodes = 1, actors = "spec/sql/app.lua", rehearse = true }
+    cluster = testing.cluster { real = true, nodes = 1, actors = "spec/sql/app.lua", rehearse = true, timeout = MS }
     node = cluster[1]
   end)
 

@@ -28,7 +28,7 @@ end
 
 --- On a node: the list of the text's results, or the error of the call.
 function scripted.call(text, name, options)
-  return actor "script"(name or 1, options or { timeout = 50000 }):run(text)
+  return actor "script"(name or 1, options or { timeout = 50000 * require "spec.support.slower" }):run(text)
 end
 
 --- On a node: the status that `phub why` shows, as text.
