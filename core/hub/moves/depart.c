@@ -60,7 +60,7 @@ static bool is_heir(const ph_child *c) {
   return false;
 }
 
-/* Another node that runs a child with one instance, after a partition. NULL: there is none. */
+/* Returns another node that also runs this unreplicated child after a partition, or NULL. */
 static ph_member *working_rival(const ph_child *c) {
   const ph_hub *h = c->hub;
   for (const ph_fact *f = h->placement.copies == 1 ? c->row->facts : NULL; f; f = f->next) {

@@ -108,7 +108,7 @@ bool ph__copy_goes(ph_hub *h, const ph_row *r) {
   size_t n = ph__homes(h, r, &home), run = 0;
   /* A leaver without a successor in its view waits for the one that is joining. */
   bool goes = (n > 0 || (h->self.leaving && ph__others_stay(h))) && !is_among(&h->self, n, home);
-  /* A leaver goes however few others run, and one that does not run takes a named node's place. */
+  /* A replica that is on a leaving node, or has no process, does not wait for others to run. */
   if (h->self.leaving || (r->child && !r->child->proc)) return goes;
   for (const ph_fact *f = r->facts; f; f = f->next) {
     bool before = !is_among(f->owner, n, home) && goes_first(f->owner, &h->self);

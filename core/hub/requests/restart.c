@@ -66,8 +66,9 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
   ph_spec_unref(&h->specs, old);
 }
 
-/* The node whose instance gets the state of an outdated one. NULL: that one must wait.
- * A restart ends a replica's role, so the active one needs a successor. Two of them merge first. */
+/* Returns the node that gets an outdated instance's state, or NULL if the restart must wait.
+ * A replica restarts as a standby, so the active replica hands its state to another node.
+ * Two active replicas merge first. */
 static ph_member *successor(ph_hub *h, const ph_child *c) {
   if (h->placement.copies == 1 || !ph__own_fact(c)->role) return &h->self;
   for (const ph_fact *f = c->row->facts; f; f = f->next)
