@@ -141,9 +141,9 @@ local function replaced(name)
   end
 end
 
-core.node_events(function(event, name)
+core.node_events(function(event, name, has_left)
   if event == "replaced" then return replaced(name) end
-  monitors.notify(event, name)
+  monitors.notify(event, name, has_left)
 end)
 
 --- Calls fn(event, name) for each "nodeup" and "nodedown", in order, in a process of its own.

@@ -2,6 +2,7 @@
 -- restart it (core/hub/requests/restart.c), so replicas are never all down at once.
 local core = require "phub.core"
 local existence = require "phub.hub.existence"
+local monitors = require "phub.peer.monitors"
 local rows = require "phub.hub.rows"
 local schema = require "phub.internal.schema"
 
@@ -57,30 +58,59 @@ local function ask_to_restart(node, hub_id, child, deadline)
   return answers[node], err
 end
 
---- True if `old` has ended, and as many instances run as before.
+--- True if `node` runs a new instance, or its old one has ended and as many instances run as before.
 ---@param running table<string, phub.pid>
----@param old phub.pid?
+---@param node string
 ---@param before table<string, phub.pid>
 ---@return boolean
-local function is_replaced(running, old, before)
+local function is_replaced(running, node, before)
+  if running[node] then return running[node] ~= before[node] end
   local missing = 0
   for _ in pairs(before) do missing = missing + 1 end
-  for _, pid in pairs(running) do
-    if pid == old then return false end
-    missing = missing - 1
-  end
+  for _ in pairs(running) do missing = missing - 1 end
   return missing <= 0 and next(running) ~= nil
+end
+
+--- True if `node` no longer runs the hub, and the remaining instances all run.
+---@param hub_id string
+---@param id string
+---@param node string
+---@return boolean
+local function runs_without(hub_id, id, node)
+  local nodes, running = holders(hub_id, id)
+  for _, holder in ipairs(nodes) do
+    if holder == node or not running[holder] then return false end
+  end
+  for _, member in ipairs(core.nodes(hub_id, { include_local = true }) or {}) do
+    if member == node then return false end
+  end
+  return nodes[1] ~= nil
+end
+
+--- Returns the first of `candidates` that is among `holding`, and whose instance has not been restarted.
+---@param candidates string[]
+---@param holding string[]
+---@param done table<string, true>
+---@return string?
+local function next_turn(candidates, holding, done)
+  local holds = {}
+  for _, node in ipairs(holding) do holds[node] = true end
+  for _, node in ipairs(candidates) do
+    if holds[node] and not done[node] then return node end
+  end
 end
 
 --- An error if one of `nodes` was lost before its restart. Behind a partition, it still runs the old spec.
 ---@param nodes string[]
 ---@param done table<string, true>
+---@param leavers table<string, true>
 ---@return phub.error?
-local function missed_replica(nodes, done)
+local function missed_replica(nodes, done, leavers)
   local is_connected = { [core.node_self()] = true }
   for _, node in ipairs(core.node_list()) do is_connected[node] = true end
   for _, node in ipairs(nodes) do
-    if not done[node] and not is_connected[node] then
+    local is_lost = not is_connected[node] and not leavers[node]
+    if is_lost and not done[node] then
       return core.error("noconnection", node .. " was lost before its replica had restarted")
     end
   end
@@ -98,21 +128,27 @@ local function restart_all(hub_id, id, child, deadline)
     return nil, invalid or problem
   end
   local first_holders = holders(hub_id, id)
+  local candidates = first_holders
+  local leavers = monitors.leavers()
   local left = math.max(#first_holders, 1)
   local done = {} ---@type table<string, true>
-  while left > 0 do
+  while true do
     local nodes, before = holders(hub_id, id)
-    local node = not nodes[1] and core.node_self() or nil -- no node can start it, which a new spec may change
-    for _, name in ipairs(nodes) do node = node or not done[name] and name or nil end
+    local node = next_turn(candidates, nodes, done)
+    if not node and left > 0 then -- an instance has moved, or no node can start it, which a new spec may change
+      candidates = nodes
+      node = not nodes[1] and core.node_self() or next_turn(nodes, nodes, done)
+    end
     if not node then break end
     local begun, err = ask_to_restart(node, hub_id, child, deadline)
+    if err and leavers[node] then err = nil end
     repeat
       err = err or pause(hub_id, id, deadline)
       if err then return nil, err end
-    until not begun or is_replaced(select(2, holders(hub_id, id)), before[node], before)
+    until not begun or is_replaced(select(2, holders(hub_id, id)), node, before) or runs_without(hub_id, id, node)
     if begun then done[node], left = true, left - 1 end
   end
-  problem = type(child) == "table" and #first_holders > 1 and missed_replica(first_holders, done) or nil
+  problem = type(child) == "table" and #first_holders > 1 and missed_replica(first_holders, done, leavers) or nil
   return not problem or nil, problem
 end
 

@@ -10,6 +10,7 @@ local monitors = {}
 ---@field ended? true
 
 local by_ref = {} ---@type table<phub.ref, phub.peer.monitor>
+local leaver_sets = setmetatable({}, { __mode = "k" }) ---@type table<table<string, true>, true>
 
 --- Calls the monitor's function for the queued events. In a process of its own, the function may wait.
 ---@param monitor phub.peer.monitor
@@ -23,7 +24,9 @@ end
 
 ---@param event "nodeup"|"nodedown"
 ---@param name string
-function monitors.notify(event, name)
+---@param has_left? boolean  true if the node has stopped gracefully
+function monitors.notify(event, name, has_left)
+  for leavers in pairs(leaver_sets) do leavers[name] = has_left or nil end
   for _, monitor in pairs(by_ref) do
     table.insert(monitor.queue, { event, name })
     if not monitor.pid or not core.alive(monitor.pid) then
@@ -44,6 +47,15 @@ end
 function monitors.remove(ref)
   if by_ref[ref] then by_ref[ref].ended = true end
   by_ref[ref] = nil
+end
+
+--- Returns a set that gains the name of each node that stops gracefully from now on.
+--- A node that reconnects is removed from it.
+---@return table<string, true>
+function monitors.leavers()
+  local leavers = {}
+  leaver_sets[leavers] = true
+  return leavers
 end
 
 return monitors

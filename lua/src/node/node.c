@@ -278,6 +278,7 @@ typedef struct event {
   const char *kind;
   const char *name;
   size_t n;
+  bool has_left; /* gracefully */
 } event;
 
 static int call_event(lua_State *L) {
@@ -285,14 +286,15 @@ static int call_event(lua_State *L) {
   if (lua_rawgetp(L, LUA_REGISTRYINDEX, &event_key) != LUA_TFUNCTION) return 0;
   lua_pushstring(L, e->kind);
   lua_pushlstring(L, e->name, e->n);
-  lua_call(L, 2, 0);
+  lua_pushboolean(L, e->has_left);
+  lua_call(L, 3, 0);
   return 0;
 }
 
 static void on_node(void *p, bool up, bool left, const char *name, size_t n) {
   lph_ctx *ctx = p;
   lph_history_node(ctx, up ? "nodeup" : left ? "nodeleft" : "nodedown", name, n);
-  event e = {up ? "nodeup" : "nodedown", name, n};
+  event e = {up ? "nodeup" : "nodedown", name, n, !up && left};
   if (ctx->closing) return;
   (void)lph_protected(ctx, call_event, &e); /* a failure is logged */
 }
@@ -300,14 +302,14 @@ static void on_node(void *p, bool up, bool left, const char *name, size_t n) {
 static void on_replaced(void *p, uint64_t incarnation) {
   lph_ctx *ctx = p;
   const ph_nodeent *self = ph_sys_node_at(ctx->sys, PH_SELF);
-  event e = {"replaced", self->name, self->name_len};
+  event e = {"replaced", self->name, self->name_len, false};
   (void)incarnation;
   if (ctx->closing) return;
   (void)lph_protected(ctx, call_event, &e);
 }
 
-/* node_events(fn): fn(event, name) for each nodeup and nodedown, and "replaced" when another
- * process is known by this node's name, from the loop: it must not wait */
+/* node_events(fn): fn(event, name, has_left) for each nodeup and nodedown, and "replaced" when
+ * another process is known by this node's name, from the loop: it must not wait */
 static int node_events(lua_State *L) {
   lph_get(L);
   luaL_checktype(L, 1, LUA_TFUNCTION);
