@@ -200,6 +200,24 @@ static int check_call(const ph_waiter *w, const ph_msg *m) {
   return w->state == PH_W_IDLE && call ? 0 : PH_EINVAL;
 }
 
+/* Moves the unread states of other instances to the front of the mailbox, in their order. */
+static void put_states_first(ph_proc *p) {
+  ph_msg *reversed = NULL, *prev = NULL, *m;
+  while ((m = prev ? prev->next : p->mailbox.head)) {
+    if (m->cls != PH_C_ALTER && m->cls != PH_C_MERGE) {
+      prev = m;
+      continue;
+    }
+    p->taken++;
+    ph_recv_at(p, prev)->next = reversed;
+    reversed = m;
+  }
+  while ((m = reversed)) {
+    reversed = m->next;
+    ph_unrecv(p, m);
+  }
+}
+
 static int call_local(ph_sys *s, ph_pid from, ph_proc *p, ph_msg *m, ph_waiter *w, uint64_t due) {
   if (!p || ph__deaf(p, m->cls)) {
     settle(w, p && p->served && m->needs ? PH_EAGAIN : PH_ENOPROC, NULL, NULL);
@@ -213,6 +231,8 @@ static int call_local(ph_sys *s, ph_pid from, ph_proc *p, ph_msg *m, ph_waiter *
   m->ref = w->obj.ref;
   if (ph_msg_hands_over(m)) {
     ph_unrecv(p, m);
+    /* A capture must include unread states. Only a durable child's register has them too. */
+    if (m->cls == PH_C_CAPTURE && !p->saves) put_states_first(p);
     ph_ready(p);
   } else {
     ph_deliver(p, m);

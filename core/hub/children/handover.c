@@ -266,6 +266,18 @@ static int call(ph_move *m, ph_class cls, const ph_bytes *state) {
   return err;
 }
 
+/* Removes an unread request of an earlier try. The answer to it would count for the new request,
+ * and lack the effects of the messages between the two. */
+static void withdraw_earlier(ph_proc *p, const ph_msg *request) {
+  for (ph_msg *prev = NULL, *x = p->mailbox.head; x; prev = x, x = x->next) {
+    if (!x->holds || x->len != request->len || memcmp(x->data, request->data, x->len) != 0)
+      continue;
+    p->taken++;
+    ph_msg_free(p->sys, ph_recv_at(p, prev));
+    return;
+  }
+}
+
 void ph__state_ask(ph_move *m) {
   ph_hub *h = m->hub;
   const ph_row *r = m->child->row;
@@ -279,7 +291,9 @@ void ph__state_ask(ph_move *m) {
     ph_w_id(h->sys, &b, h->pid);
     ph_w_str(&b, r->id, r->id_len);
     ph_w_map(&b, 0);
-    err = tell(m, w_end(h, &b), true);
+    ph_msg *request = w_end(h, &b);
+    if (request) withdraw_earlier(m->child->proc, request);
+    err = tell(m, request, true);
   }
   if (err) failed(m, err);
 }

@@ -5,7 +5,7 @@
  * becomes of the child and its state. */
 #include "hub/internal.h"
 
-enum { AGAIN_MS = 1000, LEAVE_TRIES = 3, IN_PLACE_TRIES = 7 };
+enum { AGAIN_MS = 1000, LEAVE_TRIES = 3, BUSY_TRIES = 7 };
 
 static const char NOT_READY[] = "the new place is not ready in time";
 
@@ -40,17 +40,34 @@ static ph_member *destination(ph_hub *h, const ph_child *c) {
   return ph__copy_goes(h, c->row) ? ph__copy_target(h, c->row) : &h->self;
 }
 
+static bool is_active_replica(const ph_child *c) {
+  return c->hub->placement.copies > 1 && ph__own_fact(c)->role;
+}
+
 /* The active one of several instances ends, and its state goes to the one that is active next. If
  * Lua stands still there, a new instance elsewhere gets it. */
 static ph_member *heir(ph_hub *h, const ph_child *c) {
-  if (h->placement.copies == 1 || !ph__own_fact(c)->role) return NULL;
+  if (!is_active_replica(c)) return NULL;
   ph_member *next = ph__role_heir(h, c->row);
   return next && ph__left_out(next) && destination(h, c) ? NULL : next;
 }
 
+/* A standby that is still starting refuses the state, and is asked again. Half of a leaver's time
+ * is kept for the child to end. */
+static ph_member *future_heir(const ph_hub *h, const ph_child *c) {
+  if (ph__leave_left(h) <= h->cfg.shutdown_timeout / 2) return NULL;
+  for (const ph_fact *f = c->row->facts; f; f = f->next) {
+    bool can_take = !f->owner->leaving && !ph__left_out(f->owner);
+    if (f->state == PH_FACT_STARTING && can_take) return f->owner;
+  }
+  return NULL;
+}
+
 ph_member *ph__move_goal(ph_hub *h, const ph_child *c) {
   ph_member *to = destination(h, c);
-  return to ? to : heir(h, c);
+  if (to || !is_active_replica(c)) return to;
+  to = heir(h, c);
+  return to ? to : future_heir(h, c);
 }
 
 /* Has it the state of another instance, which may not know that yet? */
@@ -152,25 +169,11 @@ static bool with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how 
   return true;
 }
 
-/* A standby that is still starting refuses the state, and is asked again. Half of a leaver's time
- * is kept for the child to end. */
-static ph_member *future_heir(const ph_hub *h, const ph_child *c) {
-  if (ph__leave_left(h) <= h->cfg.shutdown_timeout / 2) return NULL;
-  for (const ph_fact *f = c->row->facts; f; f = f->next) {
-    bool can_take = !f->owner->leaving && !ph__left_out(f->owner);
-    if (f->state == PH_FACT_STARTING && can_take) return f->owner;
-  }
-  return NULL;
-}
-
 void ph__move_with_state(ph_hub *h, ph_child *c, const ph_move_how *how) {
   if (!is_only(c) || is_heir(c)) return;
-  ph_member *to = destination(h, c), *next = to ? NULL : heir(h, c);
+  ph_member *to = destination(h, c), *next = to ? NULL : ph__move_goal(h, c);
   bool several = h->placement.copies > 1; /* the others work meanwhile */
-  if (several && !to && !next && ph__own_fact(c)->role) {
-    next = future_heir(h, c);
-    if (!next) ph__state_lost(h, c, "no other node can have it");
-  }
+  if (!to && !next && is_active_replica(c)) ph__state_lost(h, c, "no other node can have it");
   if (next)
     ph__merge_with_state(h, c, next, how);
   else if ((several && !how->handover) || !with_state(h, c, to, how, PH_MV_DEPARTURE))
@@ -379,8 +382,9 @@ static void captured(ph_hub *h, ph_move *m) {
     return;
   }
   bool leaves = h->self.leaving, early = ph__move_is_early(m) && (!leaves || ph__leave_left(h));
-  bool may_be_busy = is_in_place(m) && m->err == PH_ETIMEOUT && m->tries < IN_PLACE_TRIES;
-  bool can_wait = !leaves && (!is_merge(m) || may_be_busy);
+  bool ignores_request = c->proc->handover == PH_HANDS_MESSAGES && c->proc->held;
+  bool may_be_busy = m->err == PH_ETIMEOUT && (!ignores_request || is_in_place(m));
+  bool can_wait = !leaves && (!is_merge(m) || (may_be_busy && m->tries < BUSY_TRIES));
   if (m->err && (early || can_wait)) {
     fails(h, m, GONE, m->err == PH_EAGAIN ? NULL : "its state cannot be handed over");
     return;
@@ -570,17 +574,32 @@ static bool has_rival(const ph_child *c) {
   return false;
 }
 
+/* True if the instance that was to get the state of this merge can still have it. */
+static bool can_merge_again(ph_hub *h, const ph_move *m) {
+  const ph_child *c = m->child;
+  const ph_member *to = is_merge(m) && !h->self.leaving ? ph__move_peer(m) : NULL;
+  if (!to) return false;
+  if (h->placement.copies == 1) return to == ph__other_stays(h, c->row);
+  const ph_fact *f = ph__fact_find(c->row, to);
+  if (!f || f->state != PH_FACT_RUNNING || to->leaving || ph__left_out(to)) return false;
+  for (const ph_fact *x = f->role ? NULL : c->row->facts; x; x = x->next)
+    if (x->role && x->owner != &h->self) return false; /* a third replica has become active */
+  return true;
+}
+
 /* The child works, and its move has failed before. Does the move wait, or begin again? False: it
  * ends, and reconcile.c decides anew. */
 static bool tries_again(ph_hub *h, ph_move *m) {
   const ph_child *c = m->child;
   ph_member *home = destination(h, c);
   bool waits = ph_timer_armed(&m->timer);
-  if (!home) return h->placement.copies == 1 ? !h->self.leaving : is_merge(m) && waits;
-  if (is_in_place(m) && !waits && home == &h->self && is_only(c)) {
-    if (!ph__move_waits(h, m->child)) begin(h, m);
+  bool restarts_here = is_in_place(m) && home == &h->self && is_only(c);
+  bool was_busy = m->err == PH_ETIMEOUT && can_merge_again(h, m);
+  if (!waits && (restarts_here || was_busy)) { /* the same move goes on, and counts its tries */
+    if (was_busy || !ph__move_waits(h, m->child)) begin(h, m);
     return true;
   }
+  if (!home) return h->placement.copies == 1 ? !h->self.leaving : is_merge(m) && waits;
   if (is_merge(m)) return waits;
   if (!has_rival(c) && (!is_only(c) || (waits && home->node == m->peer))) return true;
   if (home == &h->self || !is_only(c) || !can_hand_over(c, home, &m->how)) return false;

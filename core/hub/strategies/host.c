@@ -12,6 +12,7 @@ static bool one_active(void *self) {
 static void move(void *self, ph_hub *h, ph_child *c) {
   const ph_member *to = ph__move_goal(h, c);
   int err = to ? ph__migration(h)->depart(self, h, c->row, to->node) : 0;
+  if (!to && ph__own_fact(c)->role) ph__state_lost(h, c, "no other node can have it");
   if (!to || (err && h->life.stops))
     ph__move_cold(h, c);
   else if (err)
