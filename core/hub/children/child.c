@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "hub/children/runs.h"
 #include "hub/internal.h"
 #include "hub/once.h"
 
@@ -597,6 +598,7 @@ static void child_exit(ph_proc *p, void *owner, ph_bytes *reason) {
     stopped(h, c, p);
     return;
   }
+  if (h->life.stage != PH_ENDS) ph__report_run(h, c, p->pid);
   bool again =
       !has_ended_itself && (ph__restarts(c->spec, reason) || ph__is_fenced(c) || p->exactly_once);
   if (has_ended_itself) ph__child_then(c, PH_THEN_OPEN);

@@ -1,21 +1,12 @@
 /* Starts and stops of several instances. A start is answered when each node that is to have one
- * runs it or has failed. If only some run, the child stays, and the others are tried again. */
+ * has run it or has failed. If only some run, the child stays, and the others are tried again. */
+#include "hub/children/runs.h"
 #include "hub/internal.h"
 
 static ph_instance *instance_of(const ph_req *q, const ph_nodeent *node) {
   ph_instance *p = q->instances;
   while (p && p->node != node) p = p->next;
   return p;
-}
-
-static ph_instance *add(ph_hub *h, ph_req *q, ph_nodeent *node) { /* NULL: no memory */
-  ph_instance *p = instance_of(q, node), **at = &q->instances;
-  if (p) return p;
-  p = ph_zalloc(h->env, sizeof *p);
-  if (!p) return NULL;
-  p->node = node;
-  while (*at) at = &(*at)->next;
-  return *at = p;
 }
 
 void ph__instances_free(const ph_env *env, ph_req *q) {
@@ -28,8 +19,9 @@ void ph__instances_free(const ph_env *env, ph_req *q) {
 }
 
 int ph__instance_failed(ph_hub *h, ph_req *q, ph_nodeent *node, int err, ph_bytes *reason) {
-  ph_instance *p = add(h, q, node);
+  ph_instance *p = ph__instance_get(h, q, node);
   if (!p) return PH_ENOMEM;
+  if (p->pid) return 0; /* the report of a later run has overtaken this failure */
   ph_bytes_unref(h->env, p->reason);
   p->err = err;
   p->reason = ph_bytes_ref(reason);
@@ -51,32 +43,35 @@ int ph__instances_check(ph_hub *h, ph_req *q, bool late) {
   size_t n = ph__homes(h, q->row, &home), run = 0, failed = 0;
   for (const ph_fact *f = q->row->facts; f; f = f->next)
     run += f->state == PH_FACT_RUNNING && ph_number_eq(f->num, num);
-  for (size_t i = 0; i < n; i++)
-    failed += !runs_at(q->row, home[i], num) && instance_of(q, home[i]->node);
+  size_t ran_at_home = 0;
+  for (size_t i = 0; i < n; i++) {
+    const ph_instance *p = instance_of(q, home[i]->node);
+    bool has_run = runs_at(q->row, home[i], num) || (p && p->pid);
+    ran_at_home += has_run;
+    failed += p && !has_run;
+  }
+  if (ran_at_home > run) run = ran_at_home;
   size_t missing = run + failed < n ? n - run - failed : 0;
   if (n == 0 || (missing && !late)) return PH_EAGAIN;
   if (run == 0) return PH_ENOTFOUND;
   for (const ph_fact *f = q->row->facts; f; f = f->next) {
     if (f->state != PH_FACT_RUNNING || !ph_number_eq(f->num, num)) continue;
-    ph_instance *p = add(h, q, f->owner->node);
-    if (!p) return PH_ENOMEM;
-    ph_bytes_unref(h->env, p->reason); /* it may have failed before */
-    p->reason = NULL;
-    p->err = 0;
-    p->pid = ph_pid_make(f->owner->node->index, f->serial);
+    ph_nodeent *node = f->owner->node;
+    if (ph__instance_ran(h, q, node, ph_pid_make(node->index, f->serial))) return PH_ENOMEM;
   }
   for (size_t i = 0; i < n; i++) {
     if (runs_at(q->row, home[i], num)) continue;
-    ph_instance *p = missing ? add(h, q, home[i]->node) : instance_of(q, home[i]->node);
+    ph_instance *p =
+        missing ? ph__instance_get(h, q, home[i]->node) : instance_of(q, home[i]->node);
     if (!p && missing) return PH_ENOMEM;
-    if (p && !p->reason && !p->err) p->err = PH_ENODETIMEOUT;
+    if (p && !p->pid && !p->reason && !p->err) p->err = PH_ENODETIMEOUT;
   }
   return 0;
 }
 
 int ph__instances_where(ph_hub *h, ph_req *q) {
   for (const ph_fact *f = q->row->facts; f; f = f->next)
-    if (!add(h, q, f->owner->node)) return PH_ENOMEM;
+    if (!ph__instance_get(h, q, f->owner->node)) return PH_ENOMEM;
   return 0;
 }
 

@@ -47,7 +47,16 @@ static void detach(ph_hub *h, ph_req *q) {
   if (r != h->requests.looked || r->reqs) ph__row_dirty(h, r); /* others may have waited for it */
 }
 
+/* Only the result of a successful start of replicas lists the instances that have run. */
+static void drop_reported_runs(const ph_hub *h, ph_req *q, ph_op_status status) {
+  if (q->op->kind != PH_OP_START || (status == PH_ROW_DONE && h->placement.copies > 1)) return;
+  const ph_instance *p = q->instances;
+  while (p && !p->pid) p = p->next;
+  if (p) ph__instances_free(h->env, q);
+}
+
 void ph__req_end(ph_hub *h, ph_req *q, ph_op_status status) {
+  drop_reported_runs(h, q, status);
   if (status == PH_ROW_ERROR) q->node = ph__req_node(h, q);
   if (q->row)
     detach(h, q);

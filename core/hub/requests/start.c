@@ -1,9 +1,10 @@
 /* The state machine of a start, at the node that asks.
  *
- * A start succeeds when its intent is here, and a running fact that serves its number. A start that
- * fails is withdrawn before its result is reported, so that its child never runs later. The
+ * A start succeeds when its intent is here, and an instance runs or has run for its number. A start
+ * that fails is withdrawn before its result is reported, so that its child never runs later. The
  * exception is a start whose child may have acknowledged writes: see must_stay. No result goes out
  * before a second node has what it says (ph__op_rests). */
+#include "hub/children/runs.h"
 #include "hub/internal.h"
 
 #define TO(state) (1u << PH_START_##state)
@@ -149,24 +150,33 @@ static bool needs_barrier(const ph_hub *h, const ph_req *q, const ph_intent *in)
   return in->writer == PH_SELF || ph__observes(h) || h->cfg.store;
 }
 
-/* Ends the request if its child is seen to run. */
+/* Returns an instance that its node has reported as run, or NULL. */
+static const ph_instance *reported_run(const ph_req *q) {
+  const ph_instance *p = q->state == PH_START_ASKING ? q->instances : NULL;
+  while (p && !p->pid) p = p->next;
+  return p;
+}
+
+/* Ends the request if its child is seen to run, or is reported to have run. */
 static bool succeed_if_running(ph_hub *h, ph_req *q) {
   ph_row *r = q->row;
   ph_intent *in = own_intent(q);
-  const ph_fact *f = in ? r->facts : NULL;
+  if (!in) return false;
+  const ph_fact *f = r->facts;
   while (f && (f->state != PH_FACT_RUNNING || !ph_number_eq(f->num, in->num))) f = f->next;
-  if (!f) return false;
+  const ph_instance *ran = reported_run(q);
+  if (!f && !ran) return false;
   ph__intent_confirm(h, r, in);
   if (r->live->next)
     ph__tell_row(h, r); /* other nodes wait for one of two starts to be confirmed */
   bool is_in_doubt = may_be_deleted(h, q);
   forget_failure(h, q);
   q->outcome = is_in_doubt ? PH_START_STAYS : PH_START_RAN;
-  q->node = f->owner->node;
+  q->node = f ? f->owner->node : ran->node;
   if (is_in_doubt)
     q->err = PH_ENODETIMEOUT; /* the error that says that a durable child may exist */
   else
-    q->pid = ph_pid_make(f->owner->node->index, f->serial);
+    q->pid = f ? ph_pid_make(f->owner->node->index, f->serial) : ran->pid;
   if (needs_barrier(h, q, in)) ph__op_rests(q->op);
   ph__req_settle(h, q, is_in_doubt ? PH_ROW_ERROR : PH_ROW_DONE);
   return true;
@@ -299,10 +309,23 @@ static void repeat(ph_hub *h, ph_req *q) {
   }
 }
 
-/* Another start has the register, or this one was deleted before it was seen to run. */
+/* True if the child has ended by itself or by a stop, and not by losing against another start. */
+static bool has_taken_effect(const ph_req *q, const ph_ended *e) {
+  if (!e) return !q->spec->durable;
+  return e->cause == PH_CAUSE_PLAIN || e->cause == PH_CAUSE_UNASKED || e->cause >= PH_CAUSE_STOP;
+}
+
+/* The start has ended before its child was seen to run: it was short, deleted or superseded. */
 static void look_at_ended(ph_hub *h, ph_req *q) {
   const ph_ended *e = ph__ended_find(q->row, ph__req_number(q));
-  if (!e || e->cause != PH_CAUSE_SUPERSEDED) {
+  const ph_instance *ran = reported_run(q);
+  if (ran && has_taken_effect(q, e)) {
+    q->outcome = PH_START_RAN;
+    q->node = ran->node;
+    q->pid = ran->pid;
+    ph__op_rests(q->op);
+    ph__req_settle(h, q, PH_ROW_DONE);
+  } else if (!e || e->cause != PH_CAUSE_SUPERSEDED) {
     q->state == PH_START_FAILING ? fail_as_reported(h, q) : fail(h, q, PH_ENOTFOUND);
   } else if (q->row->live && q->has_row) {
     meet(h, q, 0);
@@ -316,6 +339,7 @@ static void look_at_instances(ph_hub *h, ph_req *q) {
   int some = has_several_instances(h, q) ? ph__instances_check(h, q, false) : 0;
   if (some == PH_ENOTFOUND) {
     const ph_instance *p = q->instances;
+    while (p->pid && p->next) p = p->next; /* skips a run on a node that is no longer to have one */
     int err = p->err;
     q->node = p->node;
     q->reason = ph_bytes_ref(p->reason);
@@ -421,8 +445,10 @@ static void failure_reported(ph_hub *h, ph_req *q, const ph_answer *a) {
 
 static void answered(ph_hub *h, ph_req *q, const ph_answer *a) {
   bool is_decided = q->state == PH_START_WITHDRAWING || q->state == PH_START_OVERTAKEN;
-  if (is_decided || !q->sent_to || a->code >= 0) return;
-  if (q->state == PH_START_PROPOSING) {
+  if (is_decided || !q->sent_to || a->code > 0) return;
+  if (a->code == 0) {
+    ph__run_reported(h, q, a->where, a->pid);
+  } else if (q->state == PH_START_PROPOSING) {
     ph__req_settle(h, q, PH_ROW_DONE);
   } else if (a->code == PH_ENOTFOUND && q->state == PH_START_FAILING) { /* it has been deleted */
     fail_as_reported(h, q);
