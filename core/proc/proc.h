@@ -540,7 +540,8 @@ int ph_wait_room_named(ph_waiter *w, const char *name, size_t n, ph_nodeent *nod
 /* Calls: m is a CALL or STOP message, or to a process of this node CAPTURE or ALTER, which go to
  * the front of the mailbox; sets its from and ref, monitors the target, waits for the reply. A dead
  * target gives PH_ENOPROC, one that ends PH_EEXIT, a lost node PH_ENOCONN, all by `done`. On an
- * error result m is still the caller's and nothing waits. */
+ * error result m is still the caller's and nothing waits.
+ * Unread states go ahead of a CAPTURE, unless the process saves its state. */
 int ph_call(ph_sys *s, ph_pid from, ph_pid to, ph_msg *m, ph_waiter *w, uint64_t due) PH_MUST_CHECK;
 int ph_call_named(ph_sys *s, ph_pid from, const char *name, size_t n, ph_nodeent *node, ph_msg *m,
                   ph_waiter *w, uint64_t due) PH_MUST_CHECK;
