@@ -231,7 +231,8 @@ static int call_local(ph_sys *s, ph_pid from, ph_proc *p, ph_msg *m, ph_waiter *
   m->ref = w->obj.ref;
   if (ph_msg_hands_over(m)) {
     ph_unrecv(p, m);
-    /* A capture must include unread states. Only a durable child's register has them too. */
+    /* A capture must include unread states, which exist nowhere else.
+     * A durable child's next instance gets them from the register instead. */
     if (m->cls == PH_C_CAPTURE && !p->saves) put_states_first(p);
     ph_ready(p);
   } else {
