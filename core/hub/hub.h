@@ -357,6 +357,8 @@ bool ph_op_has(const ph_op *op, const char *id, size_t len); /* Was it added? */
 /* The child added last is to run on these nodes, a packed array of names: for a strategy that
  * ph_hub_is_guided. */
 int ph_op_place(ph_op *op, const void *nodes, size_t n) PH_MUST_CHECK;
+/* The start that was added last only waits for an existing child, and fails if there is none. */
+void ph_op_follow(ph_op *op);
 /* With check_existing: looks up the next n ids, which ph_op_submit would otherwise do all at once.
  * True: more remain. */
 bool ph_op_look_up(ph_op *op, size_t n);

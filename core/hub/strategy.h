@@ -156,8 +156,10 @@ int ph_hub_partition(ph_hub *h, bool partitioned) PH_MUST_CHECK;
 int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n) PH_MUST_CHECK;
 bool ph_hub_moves(ph_hub *h, const char *id, size_t len); /* Is it on its way from here? */
 /* Such a child ends here now, and begins nowhere before ph_hub_move is called for it. Its messages
- * wait. handover: so does its state. *pid: its process; 0: it stays, as with ph_hub_move. */
-int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pid) PH_MUST_CHECK;
+ * wait. handover: so does its state. *pid: its process; 0: it stays, as with ph_hub_move.
+ * A replica moves on without that call. */
+int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pid,
+                bool *is_replica) PH_MUST_CHECK;
 
 /* To its like on another node, a packed value. PH_ENOCONN: that node does not run the hub. */
 int ph_hub_sync_send(ph_hub *h, const char *node, size_t len, const void *value,

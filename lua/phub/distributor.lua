@@ -72,8 +72,9 @@ distributor.stop_children = renamed("stop_children", core.stop_children)
 --- go is the distribution strategy's word. A child that runs already counts as started.
 ---@type fun(hub: phub.hub_or_id, node: string, children_data: { spec: phub.hub_child_spec, metadata?: phub.metadata }[], options?: phub.start_options): "redistribution_initiated"|"no_children_to_redistribute"|phub.start_future|nil, phub.error?
 function distributor.children_redist_init(hub, node, children_data, options)
-  local future, err = core.children_redist(hub, node, children_data, options)
   local migration = departures.current(hub)
+  if migration and type(children_data) == "table" then children_data = departures.mark(migration, children_data) end
+  local future, err = core.children_redist(hub, node, children_data, options)
   if not migration or not (future or err.code == "not_alive") then return future, err end
   local ids = {}
   for i, child in ipairs(children_data) do ids[i] = child.spec.id end
@@ -153,20 +154,26 @@ function distributor.children_terminate(hub, child_ids, sync_strategy, stop_opts
     if err then return nil, err end
   end
   core.check_wait()
-  local here, held, ending = {}, {}, {}
+  local timeout = stop_opts and stop_opts.timeout or defaults.timeout
+  local here, held, ending, late = {}, {}, {}, {}
+  -- On a leaving node, an unmoved child would lose its state.
+  if migration then ending, late = departures.part(migration, child_ids, alive and timeout or math.huge) end
   for _, id in ipairs(child_ids) do
     if not held[id] then
-      ending[id] = core.instance_end(hub, id) or (migration and departures.part(migration, id))
+      local departs = migration and migration.given[id]
+      if not departs then ending[id] = core.instance_end(hub, id) end
       held[id] = ending[id] or core.child_is_here(hub, id)
-      if held[id] and not ending[id] then here[#here + 1] = id end
+      if held[id] and not ending[id] and not departs then here[#here + 1] = id end
     end
   end
   local failed = {} ---@type any
   if here[1] then
     failed, err = stop_here(hub, here, stop_opts or {})
     if not failed then return nil, err end
+    departures.release(hub, here)
   end
-  wait_for_ends(ending, stop_opts and stop_opts.timeout or defaults.timeout, failed)
+  for id in pairs(late) do failed[id] = "node_receive_timeout" end
+  wait_for_ends(ending, timeout, failed)
   local results, node = {}, core.node_self()
   for i, id in ipairs(child_ids) do
     results[i] = { id = id, result = failed[id] or (held[id] and "ok" or "not_found"), node = node }

@@ -293,6 +293,20 @@ describe("phub.os_process", function()
     os.remove(path)
   end))
 
+  it("reports the start of a program that always exits within one turn of a busy node", inside(function()
+    local blocker = process.spawn(function()
+      while true do
+        os.execute "sleep 0.02"
+        process.sleep(0)
+      end
+    end)
+    local spec = programs.spec { id = "a", cmd = { "sh", "-c", "exit 1" } }
+    local result = assert(hub:start_child(spec, { awaitable = true })):await()
+    process.kill(blocker, "kill")
+    assert.equal("ok", result.status)
+    stop "a"
+  end))
+
   it("begins only after the end of a program whose process was killed", inside(function()
     local path = os.tmpname()
     local script = "flock -n %s.lock sh -c 'sleep 1000; # %s' || echo busy >> %s"

@@ -5,11 +5,12 @@ local phub = require "phub"
 local FIRST_SEED = require "spec.support.seed"
 local CHILDREN = 12
 
-local function setup(replicas)
+local function setup(replicas, synchronization)
   package.loaded.job = { start = function(reason) return phub.process.spawn_link(phub.process.exit, reason) end }
   assert(phub.start_link {
     hub_id = "h",
     redundancy_strategy = phub.strategy.redundancy.replication { replication_factor = replicas },
+    synchronization_strategy = phub.strategy.synchronization[synchronization or "pubsub"] {},
   })
 end
 
@@ -32,6 +33,19 @@ for seed = FIRST_SEED, FIRST_SEED + 2 do
           assert.same({ {}, CHILDREN }, { cluster[1]:run(start_jobs, CHILDREN, reason) })
           cluster:sleep(20000)
           assert.equal(stays, cluster[2]:run(function() return phub.child_lookup("h", "j1") ~= nil end))
+        end)
+      end
+
+      for _, synchronization in ipairs { "pubsub", "gossip" } do
+        it(("if other nodes relay its end first: %s, factor %d"):format(synchronization, replicas), function()
+          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+          for _ = 1, 6 do cluster:add():run(setup, replicas, synchronization) end
+          cluster:settle()
+          cluster:slow(1, 200)
+          for _, node in ipairs(cluster) do
+            assert.same({ {}, CHILDREN }, { node:run(start_jobs, CHILDREN, "normal") })
+            cluster:sleep(5000)
+          end
         end)
       end
     end

@@ -23,7 +23,7 @@ int ph__instance_ran(ph_hub *h, ph_req *q, ph_nodeent *node, ph_pid pid) {
 
 /* A start on demand ignores the report: its messages fail after three exits in a row. */
 void ph__run_reported(ph_hub *h, ph_req *q, ph_nodeent *node, ph_pid pid) {
-  if (!pid || q->state != PH_START_ASKING || q->op->for_messages) return;
+  if (!pid || !ph__start_accepts_runs(q) || q->op->for_messages) return;
   if (ph__instance_ran(h, q, node, pid)) ph__oom(h);
   ph__row_dirty(h, q->row);
 }

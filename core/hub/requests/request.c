@@ -38,6 +38,7 @@ static void detach(ph_hub *h, ph_req *q) {
   ph_row *r = q->row;
   ph_filing *filing = q->filing;
   q->filing = NULL;
+  ph__fence_end(&q->reports);
   if (filing) h->directory->forget(h, filing, (ph_start_outcome)q->outcome);
   ph_req **at = &r->reqs;
   while (*at != q) at = &(*at)->next_of_row;

@@ -23,6 +23,7 @@ typedef enum ph_start_state {
   PH_START_ASKING,                      /* goes to the arbiter, until its child runs */
   PH_START_MEETING,                     /* waits for another start of the id to run, or to end */
   PH_START_OVERTAKEN,  /* a later stop of this node has gone ahead, and its result decides */
+  PH_START_ENDED,      /* its number has ended, and the report of a run may still be under way */
   PH_START_FAILING,    /* its holder has reported a failure, and is to write the tombstone */
   PH_START_WITHDRAWING /* it has its error, which is reported once its child cannot run any more */
 } ph_start_state;
@@ -61,6 +62,7 @@ typedef struct ph_req { /* one id of an operation */
   const ph_nodeent *sent_to;
   ph_instance *instances; /* NULL: there is one */
   ph_filing *filing;      /* NULL: the directory stores nothing for this request */
+  ph_fence reports;       /* a start: see PH_START_ENDED */
   uint64_t tag;           /* a stop: see ph_op_bind; 0: it ends any start */
   ph_number target;       /* a stop that is bound: the start that it is to end */
   int err;
@@ -73,7 +75,12 @@ typedef struct ph_req { /* one id of an operation */
   bool is_repeated; /* it was sent more than once */
   bool has_row;     /* a start: the directory has stored its child */
   bool is_in_doubt; /* a start: an earlier holder may have deleted it behind a partition */
+  bool follows;     /* a start: see ph_op_follow */
 } ph_req;
+
+static inline bool ph__start_accepts_runs(const ph_req *q) {
+  return q->state == PH_START_ASKING || q->state == PH_START_ENDED;
+}
 
 typedef struct ph_req_state {
   const char *name;

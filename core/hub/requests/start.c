@@ -11,14 +11,17 @@
 #define FAILS     (TO(WITHDRAWING) | 1u << PH_REQ_DONE)
 
 static const ph_req_state states[] = {
-    [PH_REQ_NEW] = {"new", TO(PROPOSING) | TO(QUEUED) | TO(FILING) | TO(ASKING) | FAILS},
+    [PH_REQ_NEW] = {"new",
+                    TO(PROPOSING) | TO(QUEUED) | TO(FILING) | TO(ASKING) | TO(MEETING) | FAILS},
     [PH_START_PROPOSING] = {"proposing", FAILS},
     [PH_START_QUEUED] = {"queued", TO(FILING) | TO(ASKING) | FAILS},
     [PH_START_FILING] = {"filing", TO(QUEUED) | TO(ASKING) | TO(MEETING) | FAILS},
-    [PH_START_ASKING] = {"asking", TO(QUEUED) | TO(MEETING) | TO(OVERTAKEN) | TO(FAILING) | FAILS},
+    [PH_START_ASKING] = {"asking", TO(QUEUED) | TO(MEETING) | TO(OVERTAKEN) | TO(ENDED) |
+                                       TO(FAILING) | FAILS},
     [PH_START_MEETING] = {"meeting", TO(QUEUED) | TO(FILING) | TO(ASKING) | TO(OVERTAKEN) |
                                          TO(FAILING) | FAILS},
     [PH_START_OVERTAKEN] = {"overtaken", 1u << PH_REQ_DONE},
+    [PH_START_ENDED] = {"ended", TO(MEETING) | FAILS},
     [PH_START_FAILING] = {"failing", FAILS},
     [PH_START_WITHDRAWING] = {"withdrawing", 1u << PH_REQ_DONE},
     [PH_REQ_DONE] = {"done", 0},
@@ -152,7 +155,7 @@ static bool needs_barrier(const ph_hub *h, const ph_req *q, const ph_intent *in)
 
 /* Returns an instance that its node has reported as run, or NULL. */
 static const ph_instance *reported_run(const ph_req *q) {
-  const ph_instance *p = q->state == PH_START_ASKING ? q->instances : NULL;
+  const ph_instance *p = ph__start_accepts_runs(q) ? q->instances : NULL;
   while (p && !p->pid) p = p->next;
   return p;
 }
@@ -254,8 +257,15 @@ static void send(ph_hub *h, ph_req *q) {
   if (to) ph__req_send(h, q, to, 0);
 }
 
+void ph_op_follow(ph_op *op) {
+  op->rows[op->count - 1].follows = true;
+}
+
 static void ask(ph_hub *h, ph_req *q) {
-  if (!q->sent_to && !q->filing && has_earlier_stop(q)) {
+  if (q->follows) {
+    ph__req_enter(q, PH_START_MEETING);
+    q->row->live ? meet(h, q, 0) : fail(h, q, PH_ENOTFOUND);
+  } else if (!q->sent_to && !q->filing && has_earlier_stop(q)) {
     ph__req_enter(q, PH_START_QUEUED);
   } else if (!q->has_row && ph__req_file(h, q, ph__req_number(q).counter)) {
     ph__req_enter(q, PH_START_FILING);
@@ -295,6 +305,7 @@ static void repeat(ph_hub *h, ph_req *q) {
     withdraw(h, q);
     return;
   case PH_START_OVERTAKEN:
+  case PH_START_ENDED:
     return;
   default:
     break;
@@ -302,7 +313,7 @@ static void repeat(ph_hub *h, ph_req *q) {
   if (!q->op->proposal && !ph__is_linearizable(h) && q->row->live && !own_intent(q)) {
     q->is_repeated = true; /* The arbiter may still accept this start, so it is withdrawn. */
     meet(h, q, 0);
-  } else if (q->state == PH_START_ASKING) {
+  } else if (q->state == PH_START_ASKING || q->follows) {
     ask(h, q);
   } else if (!q->filing || q->has_row) {
     send(h, q);
@@ -313,6 +324,19 @@ static void repeat(ph_hub *h, ph_req *q) {
 static bool has_taken_effect(const ph_req *q, const ph_ended *e) {
   if (!e) return !q->spec->durable;
   return e->cause == PH_CAUSE_PLAIN || e->cause == PH_CAUSE_UNASKED || e->cause >= PH_CAUSE_STOP;
+}
+
+static void reports_arrived(ph_hub *h, ph_fence *f) {
+  ph__row_dirty(h, PH_CONTAINER(f, ph_req, reports)->row);
+}
+
+/* Other nodes can relay the end faster than the instance's node reports the run. Links keep their
+ * order, so that report arrives before the node's answer to the fence. */
+static bool await_reports(ph_hub *h, ph_req *q) {
+  if (q->state != PH_START_ASKING || q->op->for_messages) return false;
+  ph__req_enter(q, PH_START_ENDED);
+  ph__fence(h, &q->reports, PH_ALL_SOON, reports_arrived);
+  return true;
 }
 
 /* The start has ended before its child was seen to run: it was short, deleted or superseded. */
@@ -326,6 +350,7 @@ static void look_at_ended(ph_hub *h, ph_req *q) {
     ph__op_rests(q->op);
     ph__req_settle(h, q, PH_ROW_DONE);
   } else if (!e || e->cause != PH_CAUSE_SUPERSEDED) {
+    if (ph__fence_waits(&q->reports) || (has_taken_effect(q, e) && await_reports(h, q))) return;
     q->state == PH_START_FAILING ? fail_as_reported(h, q) : fail(h, q, PH_ENOTFOUND);
   } else if (q->row->live && q->has_row) {
     meet(h, q, 0);
@@ -359,6 +384,8 @@ static void look(ph_hub *h, ph_req *q) {
     if (q->err) ph__req_settle(h, q, PH_ROW_ERROR);
   } else if (ph__is_ended(h, ph__req_number(q))) {
     look_at_ended(h, q);
+  } else if (q->state == PH_START_ENDED) { /* only the arbiter has said so, without the cause */
+    if (!ph__fence_waits(&q->reports)) look_at_ended(h, q);
   } else if (q->state == PH_START_QUEUED) {
     ask(h, q);
   } else if (q->state == PH_START_MEETING && !own_intent(q)) {
@@ -381,6 +408,9 @@ static void expire(ph_hub *h, ph_req *q) {
   bool has_waited = is_timeout && q->state == PH_START_MEETING && q->row->live && !q->has_row;
   if (q->state == PH_START_WITHDRAWING) {
     expire_withdrawal(h, q);
+  } else if (q->state == PH_START_ENDED) {
+    ph__fence_end(&q->reports);
+    look_at_ended(h, q);
   } else if (has_waited && !ph__is_undecided(h, q->row)) {
     refuse(h, q);
   } else if (is_timeout && has_several_instances(h, q) && !ph__instances_check(h, q, true) &&
@@ -446,8 +476,11 @@ static void failure_reported(ph_hub *h, ph_req *q, const ph_answer *a) {
 static void answered(ph_hub *h, ph_req *q, const ph_answer *a) {
   bool is_decided = q->state == PH_START_WITHDRAWING || q->state == PH_START_OVERTAKEN;
   if (is_decided || !q->sent_to || a->code > 0) return;
+  bool has_ended = a->code == PH_ENOTFOUND && !a->failed;
   if (a->code == 0) {
     ph__run_reported(h, q, a->where, a->pid);
+  } else if (q->state == PH_START_ENDED || (has_ended && await_reports(h, q))) {
+    return;
   } else if (q->state == PH_START_PROPOSING) {
     ph__req_settle(h, q, PH_ROW_DONE);
   } else if (a->code == PH_ENOTFOUND && q->state == PH_START_FAILING) { /* it has been deleted */

@@ -147,6 +147,7 @@ static bool is_earlier_start(const ph_req *q, const ph_req *stop) {
 static bool could_overtake(const ph_hub *h, const ph_req *start) {
   ph_row *r = start->row;
   if (start->state == PH_START_OVERTAKEN) return false;
+  if (start->state == PH_START_ENDED && !start->filing) return false;
   if (start->state == PH_START_QUEUED || start->state == PH_START_WITHDRAWING) return true;
   bool is_decided = start->state == PH_START_MEETING || ph__intent_find(r, ph__req_number(start));
   return !r->live || (!is_decided && ph__has_register(h, r));

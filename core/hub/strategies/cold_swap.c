@@ -43,7 +43,7 @@ static void give_way(void *self, ph_hub *h, ph_child *c, ph_member *to) {
 void ph__cold_swap_parts(ph_hub *h, ph_child *c, bool handover) {
   ph_move_how x = how;
   x.handover = handover;
-  x.parts = true;
+  x.parts = h->placement.copies == 1;
   ph__move_with_state(h, c, &x);
 }
 

@@ -262,14 +262,18 @@ int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n
   return works(r) && is_undecided(h, r) ? PH_EAGAIN : 0;
 }
 
-int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pid) {
+int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pid,
+                bool *is_replica) {
   ph_row *r = ph_hub_find(h, id, len);
   *pid = 0;
-  if (h->placement.copies > 1 || !works(r)) return 0;
+  *is_replica = h->placement.copies > 1;
+  if (!works(r)) return 0;
   if (!may_move(h, r)) return is_undecided(h, r) ? PH_EAGAIN : 0;
-  *pid = r->child->proc->pid;
+  ph_pid ending = r->child->proc->pid;
   ph__cold_swap_parts(h, r->child, handover);
   ph__kick(h);
+  if (works(ph_hub_find(h, id, len))) return PH_EAGAIN; /* it waits for another instance */
+  *pid = ending;
   return 0;
 }
 

@@ -33,6 +33,24 @@ local function check_children(children)
   end
 end
 
+--- Calls `is_pending` for the items in turn, until it has returned false for each.
+---@generic T
+---@param items T[]
+---@param is_pending fun(item: T): boolean
+local function poll(items, is_pending)
+  local ms = PAUSES.first
+  while true do
+    local pending = {}
+    for _, item in ipairs(items) do
+      if is_pending(item) then pending[#pending + 1] = item end
+    end
+    if #pending == 0 then return end
+    items = pending
+    process.sleep(ms)
+    ms = PAUSES:after(ms)
+  end
+end
+
 --- Moves children of this node as a strategy of phub's does it, and waits until they have gone. One whose move fails
 --- stays, and is tried again later.
 ---@param strategy phub.strategy
@@ -41,25 +59,13 @@ end
 function departures.by(strategy, hub, children)
   check_children(children)
   local how = assert(core.strategies_pack { strategy.name, strategy.version, strategy.options })
-  local function has_yet_to_begin(id)
-    local begun, err = core.move_child(hub, id, how)
+  local function has_yet_to_begin(child)
+    local begun, err = core.move_child(hub, child.spec.id, how)
     if begun == nil and err.code ~= "not_alive" then error(err) end -- else the hub has ended meanwhile
     return begun == false
   end
-  local function moves(id) return core.child_moves(hub, id) end
-  for _, is_waited_for in ipairs { has_yet_to_begin, moves } do
-    local left, ms = children, PAUSES.first
-    while true do
-      local waits = {}
-      for _, child in ipairs(left) do
-        if is_waited_for(child.spec.id) then waits[#waits + 1] = child end
-      end
-      if #waits == 0 then break end
-      left = waits
-      process.sleep(ms)
-      ms = PAUSES:after(ms)
-    end
-  end
+  poll(children, has_yet_to_begin)
+  poll(children, function(child) return core.child_moves(hub, child.spec.id) end)
 end
 
 -- ---- phub.distributor inside handle_migration ---------------------------------------------------
@@ -81,8 +87,9 @@ local under_way = {} ---@type table<phub.pid, phub.migration_under_way>  by the 
 ---@return phub.migration_under_way?
 function departures.current(hub)
   local migration = under_way[core.self()]
+  if not migration then return nil end
   local id = type(hub) == "string" and hub or hub.hub_id
-  return migration and migration.hub == id and migration or nil
+  return migration.hub == id and migration or nil
 end
 
 --- Those among them that it has got are to begin elsewhere. Are they all?
@@ -102,24 +109,61 @@ function departures.begin(migration, ids)
   return all
 end
 
---- Ends a child here, so that it can begin elsewhere. The pid of its process; nil: it does not move.
+--- Takes children out of all migrations, because a strategy's worker process may stop them for a later start.
+---@param hub phub.hub_or_id
+---@param ids string[]
+function departures.release(hub, ids)
+  local hub_id = type(hub) == "string" and hub or hub.hub_id
+  for _, migration in pairs(under_way) do
+    if migration.hub == hub_id then
+      for _, id in ipairs(ids) do migration.given[id] = nil end
+    end
+  end
+end
+
+local MOVES = { __moves = true } -- read by core.children_redist
+
+--- Marks the entries that the strategy has got, so that they cannot start a child that has ended meanwhile.
 ---@param migration phub.migration_under_way
----@param id string
-function departures.part(migration, id)
-  if not migration.given[id] then return end
-  local pid, ms = core.part_child(migration.hub, id, migration.handover), PAUSES.first
-  while pid == false do
-    process.sleep(ms)
-    ms = PAUSES:after(ms)
-    pid = core.part_child(migration.hub, id, migration.handover)
+---@param children table  not validated yet
+---@return table copy
+function departures.mark(migration, children)
+  local marked = {}
+  for i, child in next, children do
+    marked[i] = child
+    local id = type(child) == "table" and type(child.spec) == "table" and child.spec.id
+    if migration.given[id] then
+      marked[i] = setmetatable({}, MOVES)
+      for key, value in next, child do marked[i][key] = value end
+    end
   end
-  if not pid then return end
-  if migration.begins[id] then
-    core.move_child(migration.hub, id)
-  else
-    migration.parted[id] = true
-  end
-  return pid
+  return marked
+end
+
+--- Ends those of the children that the strategy has got, so that they can begin elsewhere.
+--- A child that cannot move stays, until `finish` knows whether the strategy meant to stop it.
+---@param migration phub.migration_under_way
+---@param ids string[]
+---@param timeout number  ms
+---@return table<string, phub.pid> ending  by id
+---@return table<string, true> late  by id: it could not begin to move in time
+function departures.part(migration, ids, timeout)
+  local ending, late, deadline = {}, {}, process.now() + timeout
+  poll(ids, function(id)
+    if not migration.given[id] or ending[id] then return false end
+    local pid, is_replica = core.part_child(migration.hub, id, migration.handover)
+    late[id] = pid == false or nil
+    if late[id] then return process.now() < deadline end
+    ending[id] = pid
+    if is_replica or not (pid or core.child_is_here(migration.hub, id)) then return false end
+    if migration.begins[id] then
+      core.move_child(migration.hub, id)
+    else
+      migration.parted[id] = true
+    end
+    return false
+  end)
+  return ending, late
 end
 
 -- Those that it has ended, and that are to begin nowhere, have ended for good. A node that leaves can stop nothing.

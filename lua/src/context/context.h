@@ -155,6 +155,7 @@ struct lph_proc {
   bool is_reader : 1;    /* it runs a reader of an actor, and has an lph_rare */
   bool has_records : 1;  /* gen_server: lph_rare.instance is set */
   bool ended : 1;        /* gen_server with exactly_once: its state has ended, with `terminate` */
+  bool sent_stops : 1;   /* it has asked a hub to stop children */
   ph_pid parent;         /* who started it */
 };
 

@@ -530,6 +530,12 @@ static int entry_metadata(lua_State *L, call *c, size_t index) {
   return refused;
 }
 
+/* See departures.mark. A strategy that stops children by itself needs real starts. */
+static bool only_moves(lua_State *L, const call *c) {
+  const lph_proc *caller = c->ctx->cur->proc;
+  return caller && !caller->sent_stops && luaL_getmetafield(L, A_ENTRY, "__moves") != LUA_TNIL;
+}
+
 static int read_entry(lua_State *L, call *c, size_t index) {
   lua_settop(L, A_TOP);
   if (lua_rawgeti(L, A_WHAT, (lua_Integer)index) != LUA_TTABLE)
@@ -542,8 +548,10 @@ static int read_entry(lua_State *L, call *c, size_t index) {
   lua_pushliteral(L, "spec");
   lua_rawget(L, A_ENTRY);
   refused = add_spec(L, c, index);
-  if (!refused) lua_settop(L, A_TOP);
-  return refused;
+  if (refused) return refused;
+  if (only_moves(L, c)) ph_op_follow(c->op);
+  lua_settop(L, A_TOP);
+  return 0;
 }
 
 /* children_redist(hub, node, children_data, options). Whatever node is named, the distribution
@@ -621,6 +629,7 @@ static int stop(lua_State *L, bool single) {
   int err = single ? 0 : lph_list_length(L, A_WHAT, &n);
   if (err) return lph_error(L, err, NULL);
   call *c = call_begin(L, hub, single ? ONE_STOP : STOPS, PH_OP_STOP, n);
+  if (c->ctx->cur->proc) c->ctx->cur->proc->sent_stops = true;
   return call_run(L, c, PH_OP_STOP, read_id);
 }
 

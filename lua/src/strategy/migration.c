@@ -79,21 +79,24 @@ static int child_moves(lua_State *L) {
 }
 
 /* part_child(hub, id, handover) -> the pid of its process, which ends; false: it has to be tried
- * again; nil: it stays. move_child lets it go on to another node. */
+ * again; nil: it stays. move_child lets it go on to another node.
+ * A second result is true for a replica, which goes on by itself. */
 static int part_child(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   size_t len;
   const char *id = lph_id_arg(L, 2, &len);
   ph_pid pid = 0;
   if (!hub) return lph_no_hub(L);
-  int err = ph_hub_part(hub->h, id, len, lua_toboolean(L, 3), &pid);
+  bool is_replica;
+  int err = ph_hub_part(hub->h, id, len, lua_toboolean(L, 3), &pid, &is_replica);
   if (err)
     lua_pushboolean(L, 0);
   else if (pid)
     lph_push_pid(L, pid);
   else
     lua_pushnil(L);
-  return 1;
+  lua_pushboolean(L, is_replica);
+  return 2;
 }
 
 const luaL_Reg lph_migration_functions[] = {{"move_child", move_child},
