@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "hub/children/runs.h"
+#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 #include "hub/once.h"
 
@@ -268,7 +269,10 @@ int ph__child_merges(ph_child *c, const ph_nodeent *from, uint64_t number, const
     return err;
   }
   ph_deliver(c->proc, x);
-  if (takes_over) ph__role_claim(c->hub, c->row);
+  if (takes_over)
+    ph__role_claim(c->hub, c->row);
+  else if (c->hub->placement.copies == 1 && ph__has_only_stood_by(c))
+    ph__role_end(c); /* it has a state now */
   return 0;
 }
 

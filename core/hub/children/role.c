@@ -8,6 +8,7 @@
  * active one. It stays so until it ends, unless the strategy names another one. */
 #include <string.h>
 
+#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 
 static ph_role *find(const ph_child *c) { /* NULL: it has claimed nothing, and was told nothing */
@@ -146,7 +147,7 @@ static void tell(ph_hub *h, ph_row *r, bool active) {
 static void say(ph_child *c, ph_fact_role role) {
   ph__own_fact(c)->role = role;
   ph__own_fact_changed(c);
-  if (role == PH_ACTS) ph__mail_read(c->hub, c);
+  if (role == PH_ACTS && ph__own_fact(c)->state == PH_FACT_RUNNING) ph__mail_read(c->hub, c);
 }
 
 /* The instance here has the state that is to go on. */
@@ -155,14 +156,35 @@ static void inherits(ph_hub *h, ph_row *r) {
   if (x) x->heir = ph_id_serial(r->child->proc->pid);
 }
 
+/* A standby keeps its record under a strategy without roles, for as long as this holds. */
+bool ph__has_only_stood_by(const ph_child *c) {
+  const ph_role *x = find(c);
+  const ph_fact *own = ph__own_fact(c);
+  return x && !x->active && !x->heir && !own->role && other_is_active(c->row, own);
+}
+
+/* True if this instance has the child's state. During a move, both ends can have it. */
+static bool has_worked(const ph_hub *h, const ph_fact *f) {
+  const ph_child *c = f->row->child;
+  bool is_moving = f->state == PH_FACT_STOPPING && ph__move_of(c);
+  if (f->state != PH_FACT_RUNNING && !is_moving) return false;
+  return h->placement.copies == 1 ? !ph__has_only_stood_by(c) : !f->row->facts->next;
+}
+
 /* The others hear of it before they agree on the view and start further instances. A hub that lacks
- * their strategy does not know whether they go by it. */
+ * their strategy does not know whether they go by it. `copies` is not updated yet. */
 void ph__roles_begin(ph_hub *h) {
-  if (!ph__one_active(h) && !h->rules.mismatch) return;
+  bool has_roles = ph__one_active(h) || h->rules.mismatch;
+  if (!has_roles && h->placement.copies == 1) return;
   PH_EACH(const ph_fact, f, &h->self.facts, in_owner) {
-    if (f->state != PH_FACT_RUNNING || f->role == PH_CLAIMS || f->row->facts->next) continue;
-    if (!f->role) say(f->row->child, PH_ACTS); /* else it has acted since an earlier strategy */
-    inherits(h, f->row);
+    ph_child *c = f->row->child;
+    if (!c) continue;
+    if (!has_roles) {
+      if (!f->role && other_is_active(f->row, f) && !role_of(c)) ph__oom(h);
+    } else if (has_worked(h, f)) {
+      if (!f->role) say(c, PH_ACTS); /* else it has acted since an earlier strategy */
+      if (c->proc) inherits(h, f->row);
+    }
   }
 }
 
@@ -270,11 +292,13 @@ void ph__role_look(ph_hub *h, ph_row *r) {
   if (c && c->then == PH_THEN_THERE && ph__move_of(c)) return;
   bool runs = c && c->proc && (c->state == PH_CH_RUNNING || c->state == PH_CH_HOLDING);
   void *self = ph__self(h, PH_REDUNDANCY);
+  if (!s->signals && ph__has_only_stood_by(c)) return;
   if (!runs || !s->signals) {
     if (known && s->signals && s->one_active(self) && has_left(h, c)) yield(h, r);
     if (known) ph__role_end(c);
   } else if (!s->one_active(self)) {
-    if (s->signals(self, true)) tell(h, r, true);
+    /* A role can be left from an earlier strategy. This instance is no standby beside it. */
+    if (s->signals(self, true) || other_is_active(r, ph__own_fact(c))) tell(h, r, true);
   } else if (c->state != PH_CH_HOLDING && h->view.agreed &&
              (h->placement.copies > 1 || !r->facts->next)) { /* else all but one end first */
     const ph_fact *own = ph__own_fact(c);

@@ -71,7 +71,13 @@ static void refuse(ph_hub *h, ph_move *m) {
 static bool was_active(const ph_move *m) {
   const ph_member *from = ph__move_peer(m);
   const ph_fact *f = from ? ph__fact_find(m->child->row, from) : NULL;
-  return f && f->role;
+  if (f && f->role) return true;
+  if (m->hub->placement.copies == 1 || !ph__one_active(m->hub) || m->kind == PH_MV_RESTORE)
+    return false;
+  /* The only instance has no role if its move began before the hub had replicas. */
+  for (const ph_fact *x = m->child->row->facts; x; x = x->next)
+    if (x != f && x->owner != &m->hub->self) return false;
+  return true;
 }
 
 static void taken(ph_hub *h, ph_fence *f) {
@@ -212,12 +218,24 @@ static void make_room(ph_hub *h, ph_child *c) {
   if (f && (f->state == PH_FACT_RUNNING || f->serial == PH_GIVES_BACK)) ph__child_stop(h, c);
 }
 
+/* Replication has ended during the move of a standby. Only its old place knows that it is one. */
+static bool is_surplus(const ph_hub *h, const ph_row *r, const ph_member *from) {
+  if (h->placement.copies > 1 || ph__one_active(h)) return false;
+  if (from->leaving) return false; /* it may keep its own factor, and would ask in vain */
+  if (ph__fact_find(r, from)->role) return false;
+  for (const ph_fact *f = r->facts; f; f = f->next) {
+    bool answers = f->owner->phase == PH_INCLUDED && !ph__is_silent(f->owner);
+    if (f->role && answers && ph_number_eq(f->num, r->live->num)) return true;
+  }
+  return false;
+}
+
 /* false: it cannot come here now */
 static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
   if (!ph__takes_children(h, &h->self) || !r || !r->live) return false;
   if (!ph_number_eq(r->live->num, x->num) || !ph__fact_find(r, from)) return false;
   if (r->child && from->leaving) make_room(h, r->child);
-  if (r->child || ph__declines(h, r)) return false;
+  if (r->child || ph__declines(h, r) || is_surplus(h, r, from)) return false;
   ph_move *m = ph__child_arrives(h, r, from->node);
   if (!m) return false;
   m->number = x->number;

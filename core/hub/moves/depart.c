@@ -3,6 +3,7 @@
  *
  * A move that fails ends in `fails`, whatever the step. `outcome_of` alone decides what then
  * becomes of the child and its state. */
+#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 
 enum { AGAIN_MS = 1000, LEAVE_TRIES = 3, BUSY_TRIES = 7 };
@@ -235,6 +236,15 @@ static bool has_other_place(ph_hub *h, const ph_move *m) {
   return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
 }
 
+/* A restart gives the role up, and a faster standby would take it with a blank state. */
+static bool awaits_standby(ph_hub *h, const ph_move *m, problem p) {
+  const ph_child *c = m->child;
+  if (!m->state || !is_active_replica(c) || is_in_place(m)) return false;
+  for (const ph_fact *f = c->row->facts; f; f = f->next)
+    if (f->state == PH_FACT_STARTING && !ph__left_out(f->owner)) return m->tries < BUSY_TRIES;
+  return p == GONE && ph__copy_lacks(h, c->row) && m->tries < LEAVE_TRIES;
+}
+
 static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   const ph_child *c = m->child;
   bool hands = m->step == PH_AWAITS_PREPARED;
@@ -247,7 +257,7 @@ static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   if (ends && m->state && heir(h, c)) return STATE_STAYS; /* for that one */
   if (hands && gives_up(m, p) && (p == REFUSES || is_bound_there(h, m))) return GOES_AHEAD;
   if (c->proc) return WORKS_ON;
-  if (!h->self.leaving) return BEGINS_AGAIN;
+  if (!h->self.leaving) return awaits_standby(h, m, p) ? STATE_STAYS : BEGINS_AGAIN;
   return m->state ? STATE_STAYS : GOES_AHEAD;
 }
 
@@ -333,8 +343,10 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
 
 /* The new place hears the state; one that was only to begin may run at once. */
 static void hand(ph_hub *h, ph_move *m) {
-  if (!m->how.hot && !is_merge(m) && !m->state)
-    ph__child_stop(h, m->child); /* it has parted, and begins anew */
+  bool has_parted = !m->how.hot && !is_merge(m) && !m->state; /* it begins anew */
+  bool is_needless = h->placement.copies == 1 && ph__has_only_stood_by(m->child);
+  if (has_parted || is_needless)
+    ph__child_stop(h, m->child);
   else if (!ph__move_peer(m) || has_other_heir(h, m))
     fails(h, m, GONE, NULL);
   else if (m->how.hot && !is_merge(m) && !m->state)

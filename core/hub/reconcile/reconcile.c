@@ -11,6 +11,7 @@
  *    is agreed on. So no child runs twice in one view. */
 #include "hub/reconcile/reconcile.h"
 
+#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
 
@@ -98,7 +99,7 @@ static void held_here(ph_hub *h, ph_row *r) {
     if (c->state == PH_CH_STOPPING && c->then == PH_THEN_HERE) return;
     if (c->state != PH_CH_STOPPING && c->state != PH_CH_HOLDING && c->then != PH_THEN_NONE)
       ph__note(h, "holders of one start merge after a heal", r);
-    if (ph__migration(h)->give_way && !c->spec->durable)
+    if (ph__migration(h)->give_way && !c->spec->durable && !ph__has_only_stood_by(c))
       ph__migration(h)->give_way(ph__self(h, PH_MIGRATION), h, c, other);
     else
       ph__end_cold(h, c);

@@ -1,0 +1,73 @@
+-- A rolling restart that changes the replication factor keeps all states, also those that are on the move.
+local testing = require "phub.testing"
+local phub = require "phub"
+
+local FIRST_SEED = require "spec.support.seed"
+local CHILDREN = 20
+local LATENCY = 20
+
+local function setup(factor, migration, replaces)
+  local tally = {}
+  function tally.start(init_ms) return phub.gen_server.start_link(tally, init_ms) end
+  function tally.init(init_ms)
+    phub.process.sleep(math.random(0, init_ms))
+    return { count = 0 }
+  end
+  function tally.handle_call(state)
+    state.count = state.count + 1
+    return state.count
+  end
+  if replaces then
+    function tally.alter_handover_state(_, given) return given end
+  end
+  package.loaded.tally = tally
+  local options = { replication_factor = factor, replication_model = "active_passive" }
+  assert(phub.start_link {
+    hub_id = "h",
+    migration_strategy = phub.strategy.migration[migration] { handover = true },
+    redundancy_strategy = factor > 1 and phub.strategy.redundancy.replication(options) or nil,
+  })
+end
+
+local function await_peers(count)
+  while #phub.nodes "h" ~= count do phub.process.sleep(1) end
+end
+
+local function increment_all(count)
+  local sum = 0
+  for i = 1, count do
+    sum = sum + assert(phub.call("h", { id = "t" .. i, start = { "tally", "start", { i % 2 * 40 } } }, "add"))
+  end
+  return sum
+end
+
+for seed = FIRST_SEED, FIRST_SEED + 7 do
+  for _, migration in ipairs { "hot_swap", "cold_swap" } do
+    for _, factors in ipairs { { 1, 2 }, { 2, 1, 2 }, { 3, 2, 1 } } do
+      it(("with seed %d, %s keeps states through the factors %s"):format(seed, migration, table.concat(factors, ", ")),
+        function()
+          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+          local oldest = 1
+          local function add(factor)
+            local node = cluster:add()
+            cluster:sleep(50)
+            cluster:slow(0, LATENCY)
+            node:run(setup, factor, migration, seed % 2 == 0)
+            for i = oldest, #cluster do cluster[i]:run(await_peers, #cluster - oldest) end
+          end
+          for _ = 1, 2 do add(factors[1]) end
+          assert.equal(CHILDREN, cluster[1]:run(increment_all, CHILDREN))
+          for step = 2, #factors do
+            for _ = 1, 2 do
+              add(factors[step])
+              cluster:sleep(seed * 11 % (4 * LATENCY))
+              cluster[oldest]:stop()
+              oldest = oldest + 1
+            end
+          end
+          cluster:sleep(15000)
+          assert.equal(2 * CHILDREN, cluster[oldest]:run(increment_all, CHILDREN))
+        end)
+    end
+  end
+end
