@@ -10,7 +10,7 @@ local function setup(factor, migration, replaces)
   local tally = {}
   function tally.start(init_ms) return phub.gen_server.start_link(tally, init_ms) end
   function tally.init(init_ms)
-    phub.process.sleep(math.random(0, init_ms))
+    phub.process.sleep(tally.init_ms or math.random(0, init_ms))
     return { count = 0 }
   end
   function tally.handle_call(state)
@@ -43,6 +43,21 @@ end
 
 for seed = FIRST_SEED, FIRST_SEED + 7 do
   for _, migration in ipairs { "hot_swap", "cold_swap" } do
+    for init_ms, keeps in pairs { [20000] = true, [100000] = false } do
+      it(("with seed %d, %s waits a limited time for starts of %d ms"):format(seed, migration, init_ms), function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        for _, factor in ipairs { 1, 2, 2 } do cluster:add():run(setup, factor, migration) end
+        cluster:settle()
+        cluster[1]:run(increment_all, CHILDREN)
+        for _, node in ipairs(cluster) do node:run(function(ms) package.loaded.tally.init_ms = ms end, init_ms) end
+        cluster[1]:stop()
+        cluster:sleep(300000)
+        local lost = 2 * CHILDREN - cluster[2]:run(increment_all, CHILDREN)
+        local _, logged = cluster:log():gsub("loses its state", "")
+        assert.is_true(lost <= (keeps and 0 or logged))
+      end)
+    end
+
     for _, factors in ipairs { { 1, 2 }, { 2, 1, 2 }, { 3, 2, 1 } } do
       it(("with seed %d, %s keeps states through the factors %s"):format(seed, migration, table.concat(factors, ", ")),
         function()

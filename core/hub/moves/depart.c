@@ -7,8 +7,10 @@
 #include "hub/internal.h"
 
 enum { AGAIN_MS = 1000, LEAVE_TRIES = 3, BUSY_TRIES = 7 };
+enum { STANDBY_TRIES = 11 }; /* their pauses add up to the minute that a start may take in a move */
 
 static const char NOT_READY[] = "the new place is not ready in time";
+static const char SLOW_STANDBY[] = "a standby that is still starting can become active without it";
 
 static bool is_merge(const ph_move *m) {
   return m->kind == PH_MV_MERGE;
@@ -236,13 +238,20 @@ static bool has_other_place(ph_hub *h, const ph_move *m) {
   return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
 }
 
+/* True if a standby is starting, which takes the role if this instance gives it up now. */
+static bool races_standby(const ph_move *m) {
+  if (!m->state || !is_active_replica(m->child)) return false;
+  for (const ph_fact *f = m->child->row->facts; f; f = f->next)
+    if (f->state == PH_FACT_STARTING && !ph__left_out(f->owner)) return true;
+  return false;
+}
+
 /* A restart gives the role up, and a faster standby would take it with a blank state. */
 static bool awaits_standby(ph_hub *h, const ph_move *m, problem p) {
   const ph_child *c = m->child;
   if (!m->state || !is_active_replica(c) || is_in_place(m)) return false;
-  for (const ph_fact *f = c->row->facts; f; f = f->next)
-    if (f->state == PH_FACT_STARTING && !ph__left_out(f->owner)) return m->tries < BUSY_TRIES;
-  return p == GONE && ph__copy_lacks(h, c->row) && m->tries < LEAVE_TRIES;
+  if (races_standby(m)) return m->tries < STANDBY_TRIES;
+  return p != REFUSES && ph__copy_lacks(h, c->row) && m->tries < LEAVE_TRIES;
 }
 
 static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
@@ -255,6 +264,8 @@ static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   if (m->step == PH_AWAITS_READY) return gives_up(m, p) ? ENDS_FIRST : WORKS_ON;
   bool ends = h->self.leaving || !c->proc;
   if (ends && m->state && heir(h, c)) return STATE_STAYS; /* for that one */
+  bool is_slow = hands && p == LATE && !ph__is_silent(ph__move_peer(m));
+  if (is_slow && h->self.leaving && races_standby(m) && future_heir(h, c)) return ASKED_AGAIN;
   if (hands && gives_up(m, p) && (p == REFUSES || is_bound_there(h, m))) return GOES_AHEAD;
   if (c->proc) return WORKS_ON;
   if (!h->self.leaving) return awaits_standby(h, m, p) ? STATE_STAYS : BEGINS_AGAIN;
@@ -307,7 +318,10 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
     speak(m, m->step);
     return;
   case GOES_AHEAD:
-    if (p == REFUSES && m->state) ph__state_logs(m, why);
+    if (p == REFUSES && m->state)
+      ph__state_logs(m, why);
+    else if (races_standby(m))
+      ph__state_logs(m, SLOW_STANDBY);
     ph__child_stop(h, c);
     return;
   case OVER:
@@ -325,6 +339,7 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
     ph__move_rests(m);
     return;
   case BEGINS_AGAIN:
+    if (races_standby(m)) ph__state_logs(m, SLOW_STANDBY);
     call_off(m, why);
     ph__child_then(c, PH_THEN_OPEN);
     if (is_in_place(m)) adopt_spec(h, m);
