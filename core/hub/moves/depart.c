@@ -358,7 +358,7 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
 
 /* The new place hears the state; one that was only to begin may run at once. */
 static void hand(ph_hub *h, ph_move *m) {
-  bool has_parted = !m->how.hot && !is_merge(m) && !m->state; /* it begins anew */
+  bool has_parted = !m->how.hot && !is_merge(m) && !m->state; /* it restarts without a state */
   bool is_needless = h->placement.copies == 1 && ph__has_only_stood_by(m->child);
   if (has_parted || is_needless)
     ph__child_stop(h, m->child);
