@@ -357,7 +357,8 @@ static void nobody_wakes_while_the_interpreter_rests(void **state) {
   assert_true(atomic_load(&w.turns) - turns < 20);
   /* and leaving wakes the standby up again */
   client *c = client_start(1000);
-  busy(300 * (uint64_t)te_slower());
+  uint64_t start = ne_now(NULL);
+  while (atomic_load(&w.other_thread) <= 10 && ms_since(start) < HANG_MS) usleep(1000);
   assert_true(atomic_load(&w.other_thread) > 10);
   client_stop(c);
   end();
