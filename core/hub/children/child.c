@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "hub/children/runs.h"
-#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 #include "hub/once.h"
 
@@ -118,6 +117,23 @@ static int kill_process(ph_hub *h, const ph_child *c) {
   return ph_signal(h->sys, h->pid, c->proc->pid, ph_reason_get(h->sys, PH_REASON_KILL), true);
 }
 
+static void abandon_start(ph_hub *h, ph_child *c) {
+  if (c->then == PH_THEN_NONE) return;
+  ph__child_then(c, PH_THEN_NONE);
+  h->node->hub_host.abandon(h->node->hub_host.ctx, h, c->token);
+}
+
+/* A state outlives the start that it waited for, and goes to another node. */
+static void abandon_late_start(ph_hub *h, ph_child *c) {
+  if (!h->self.leaving && !ph__delays_replica(c)) return;
+  if (h->self.leaving) ph__note(h, "a leaver gives up a start", c->row);
+  if (ph__is_secret(c)) ph__move_says(ph__move_of(c), PH_MOVE_REFUSED, NULL);
+  if (ph__holds_only_state(ph__move_of(c)))
+    abandon_start(h, c);
+  else
+    ph__child_stop(h, c);
+}
+
 static void timer(ph_timer *t) {
   ph_child *c = PH_CONTAINER(t, ph_extra, timer)->child;
   ph_hub *h = c->hub;
@@ -131,9 +147,7 @@ static void timer(ph_timer *t) {
     ph__child_again(c);
     return;
   case PH_CH_STARTING:
-    if (!h->self.leaving) return;
-    ph__note(h, "a leaver gives up a start", c->row);
-    ph__child_stop(h, c);
+    abandon_late_start(h, c);
     return;
   case PH_CH_STOPPING: /* its shutdown time is over */
     if (!c->proc || !kill_process(h, c)) return;
@@ -206,6 +220,7 @@ void ph__child_end_deferral(ph_child *c) {
 
 void ph__child_hurry(ph_hub *h, ph_child *c) {
   uint64_t ms = c->spec->shutdown;
+  if (ms == PH_SHUTDOWN_INFINITY && !h->self.leaving) ms = ph__move_of(c)->how.start_wait;
   if (ms == PH_SHUTDOWN_INFINITY || (c->extra && ph_timer_armed(&c->extra->timer))) return;
   if (timer_start(c, ms == PH_SHUTDOWN_BRUTAL ? 0 : ms)) ph__oom(h);
 }
@@ -260,7 +275,8 @@ int ph__child_merges(ph_child *c, const ph_nodeent *from, uint64_t number, const
   ph_extra *t = ph__child_extra(c);
   if (!t) return PH_ENOMEM;
   const ph_fact *given = ph__fact_find(c->row, ph__member(c->hub, from));
-  bool takes_over = given && given->role && !ph__own_fact(c)->role;
+  bool is_blank = !ph__own_fact(c)->role || ph__has_only_claimed(c);
+  bool takes_over = given && given->role && is_blank;
   ph_msg *x = ph__merge_message(c, takes_over, state, n);
   uint64_t move = ph_hash64(number + ph_hash64(from->index)) >> 1; /* UINT64_MAX is not allowed */
   int err = x ? ph_ranges_add(&t->merged, (ph_range){move, move}, NULL, NULL) : PH_ENOMEM;
@@ -349,7 +365,8 @@ void ph__children_mend(ph_hub *h) {
  * child ends. */
 static void given_up(ph_hub *h, ph_child *c) {
   ph__child_then(c, PH_THEN_OPEN);
-  if (c->ran && h->placement.copies == 1 && !ph__partitioned(&h->self))
+  bool may_have_mail = c->ran && h->placement.copies == 1 && !ph__partitioned(&h->self);
+  if (may_have_mail || ph__holds_only_state(ph__move_of(c)))
     ph__child_waits(c);
   else
     gone(c);
@@ -423,13 +440,11 @@ void ph_hub_lacks(ph_hub *h, uint64_t token, int err, const char *why) {
   ph_bytes_unref(h->env, reason);
   int told = ph__lacks_here(h, c->row, c->spec->entry, err, why);
   if (told) ph__oom(h);
-  const ph_move *m = ph__move_of(c);
-  bool holds_only_state = m && m->kind == PH_MV_RESTART && m->state; /* reconcile.c moves it */
   if (!wanted)
     given_up(h, c);
   else if (ph__is_secret(c) && waits_for_move(c, NULL))
-    return; /* the old place keeps it */
-  else if (!told && !holds_only_state)
+    return;                                                /* the old place keeps it */
+  else if (!told && !ph__holds_only_state(ph__move_of(c))) /* reconcile.c moves a state */
     gone(c);
   else
     ph__child_waits(c);
@@ -731,9 +746,7 @@ void ph__child_stop(ph_hub *h, ph_child *c) {
     if (c->proc && has_lapsed(h) && kill_process(h, c)) (void)!timer_start(c, VERDICT_MS);
     return;
   case PH_CH_STARTING:
-    if (c->then == PH_THEN_NONE) return;
-    ph__child_then(c, PH_THEN_NONE);
-    h->node->hub_host.abandon(h->node->hub_host.ctx, h, c->token);
+    abandon_start(h, c);
     return;
   case PH_CH_QUEUED:
   case PH_CH_BACKOFF:

@@ -29,7 +29,10 @@ void ph__child_tell(ph_child *c) {
   if (state == PH_FACT_BACKOFF) serial = ph__waits_for_state(c) ? PH_STUCK : 0;
   if (state == PH_FACT_BACKOFF && ph__is_ruined(c->row->reg)) serial = PH_RUINED;
   if (c->state == PH_CH_ASLEEP) serial = PH_ASLEEP;
-  ph__fact_update(ph__own_fact(c), state, serial);
+  ph_fact *own = ph__own_fact(c);
+  ph_fact_role role = own->role;
+  ph__fact_update(own, state, serial);
+  if (ph__holds_only_state(ph__move_of(c))) own->role = role; /* the role stays with the state */
   ph__own_fact_changed(c);
   ph__row_dirty(c->hub, c->row);
 }

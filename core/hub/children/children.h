@@ -153,7 +153,7 @@ void ph__child_ends(ph_hub *h, ph_child *c); /* PARKED: its process is stopped, 
 void ph__child_again(ph_child *c);           /* it is to start here: it is queued, or sleeps */
 /* Tells hooks that it is about to start, once. True: they have yet to run. */
 bool ph__child_announce(ph_child *c);
-/* STARTING, and this node leaves: it has as long as for its shutdown. */
+/* Limits a start to the child's shutdown time, because this node leaves or a replica waits. */
 void ph__child_hurry(ph_hub *h, ph_child *c);
 void ph__child_waits(ph_child *c); /* alone, and then starts again */
 /* Backs off without having failed, so that reconcile.c can decide where the child belongs. */

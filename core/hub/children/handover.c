@@ -182,6 +182,11 @@ ph_bytes *ph__moved_state(const ph_hub *h, const ph_moving *x) {
   return state;
 }
 
+static bool is_standby(const ph_child *c) {
+  if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
+  return ph__one_active(c->hub) && !ph__own_fact(c)->role;
+}
+
 void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value) {
   ph_hub *h = m->hub;
   const ph_row *r = m->child->row;
@@ -200,6 +205,8 @@ void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value) {
                  .since = ph__own_fact(m->child)->since,
                  .value = value ? value->data : NULL,
                  .len = value ? value->len : 0};
+  if (value && ph__is_outgoing(m) && !ph__runs_before(to, PH_RELEASE_0_6))
+    x.stands_by = is_standby(m->child);
   ph_reader rest = first_value(&x.value, &x.len);
   x.timers_len = ph_reader_left(&rest);
   if (x.timers_len) x.timers = rest.p;
@@ -209,6 +216,7 @@ void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value) {
 void ph__move_answer(ph_hub *h, ph_member *to, const ph_moving *x, uint8_t word) {
   ph_moving y = *x;
   y.word = word;
+  y.stands_by = false;
   y.value = y.timers = NULL;
   y.len = y.timers_len = 0;
   say(h, to, &y);

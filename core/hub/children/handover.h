@@ -26,8 +26,8 @@ typedef enum ph_move_word {
   PH_MOVE_READY,     /* new: it has started */
   PH_MOVE_STATE,     /* old: its state; starts the child if there was no BEGIN */
   PH_MOVE_PREPARED,  /* new: it has taken the state in */
-  PH_MOVE_COMMIT,    /* old: it is yours */
-  PH_MOVE_TAKEN,     /* new: it runs, and every member knows */
+  PH_MOVE_COMMIT,    /* old: it is yours; a leaving node may say so before PREPARED */
+  PH_MOVE_TAKEN,     /* new: it is here, and every member knows */
   PH_MOVE_ABORT,     /* old: it stays here */
   PH_MOVE_REFUSED,   /* new: it cannot come here now, for this reason */
   PH_MOVE_MERGE      /* of two holders after a heal: the state of the one that gives way */
@@ -59,11 +59,15 @@ typedef struct ph_move {
   ph_bytes *state;  /* a packed value, maybe with that of its timers behind it; NULL: none */
   ph_bytes *reason; /* why it fails */
   uint64_t said;    /* the flush that tells the new place its last word */
-  ph_fence fence;   /* AWAITS_ACKS; AWAITS_PREPARED: has the peer received the state? */
+  ph_fence fence;   /* before TAKEN is sent; AWAITS_PREPARED: has the peer received the state? */
   uint8_t tries;
-  bool answered; /* the process that was asked has answered, or failed to: see err */
-  bool late;     /* the timer has fired */
-  bool insists;  /* a merge has sent its state as STATE, because the peer is stalled */
+  uint8_t failed_starts; /* at new places, since this node began to leave */
+  bool committed_early;  /* in this view, so that no answer to it can have been lost */
+  bool answered;         /* the process that was asked has answered, or failed to: see err */
+  bool late;             /* the timer has fired */
+  bool insists;          /* a merge has sent its state as STATE, because the peer is stalled */
+  /* Of an arrival: what the old place was when it sent the state. */
+  bool from_active, from_standby, from_leaver;
   int err;
 } ph_move;
 
@@ -74,9 +78,17 @@ static inline bool ph__is_outgoing(const ph_move *m) {
 static inline bool ph__is_departing(const ph_move *m) {
   return ph__is_outgoing(m) && m->step != PH_AWAITS_RETRY;
 }
-/* True if the child starts on this node with its state, and no other node takes part. */
+/* True if the child starts on this node with its state, and no other node decides any more. */
 static inline bool ph__is_local(const ph_move *m) {
   return m->kind == PH_MV_RESTART || m->kind == PH_MV_RESTORE;
+}
+/* True after an early COMMIT, until the old place has its answer. */
+static inline bool ph__is_adopting(const ph_move *m) {
+  return ph__is_local(m) && ph__fence_waits(&m->fence);
+}
+/* True if the child is to start on this node with a state that no other node has. */
+static inline bool ph__holds_only_state(const ph_move *m) {
+  return m && m->kind == PH_MV_RESTART && m->state;
 }
 /* Is the child on its way here, or about to begin again with its state? */
 static inline bool ph__arrives(const ph_move *m) {

@@ -94,9 +94,10 @@ uint64_t ph__children_look_at(const ph_hub *h) {
   return full && h->proc && h->node->hub_host.waiting ? h->children.look_at : PH_NEVER;
 }
 
-/* It has run here, or its old place has it yet: the state is not to be lost. */
+/* True if the child's move carries a state that must not be lost. */
 static bool keeps_state(const ph_child *c) {
-  return ph__move_of(c) && (c->ran || ph__is_secret(c));
+  const ph_move *m = ph__move_of(c);
+  return m && (c->ran || ph__is_secret(c) || ph__holds_only_state(m));
 }
 
 bool ph__children_slice(ph_hub *h) {

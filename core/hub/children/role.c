@@ -5,10 +5,12 @@
  * once every member has acknowledged that, and no other says the same. Of two that do, the one
  * named first stays: the other one steps back, and only then the first goes on. So no two are
  * active in one view. Messages to the child wait until the instance has been told that it is the
- * active one. It stays so until it ends, unless the strategy names another one. */
+ * active one. It stays so until it ends, unless the strategy names another one.
+ *
+ * The role stays with the state: a node that holds the active state for an instance that has yet to
+ * start keeps the role, so that no standby claims it with a blank state. */
 #include <string.h>
 
-#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 
 static ph_role *find(const ph_child *c) { /* NULL: it has claimed nothing, and was told nothing */
@@ -104,7 +106,7 @@ ph_member *ph__role_heir(ph_hub *h, const ph_row *r) {
 
 static bool other_is_active(const ph_row *r, const ph_fact *own) {
   for (const ph_fact *f = r->facts; f; f = f->next)
-    if (f != own && f->owner->phase == PH_INCLUDED && is_active(f)) return true;
+    if (f != own && f->owner->phase == PH_INCLUDED && f->role) return true;
   return false;
 }
 
@@ -163,10 +165,28 @@ bool ph__has_only_stood_by(const ph_child *c) {
   return x && !x->active && !x->heir && !own->role && other_is_active(c->row, own);
 }
 
+void ph__role_mark_standby(ph_child *c) {
+  if (!role_of(c)) ph__oom(c->hub);
+}
+
+bool ph__delays_replica(const ph_child *c) {
+  bool is_surplus = c->hub->placement.copies == 1 && ph__has_only_stood_by(c);
+  if (!ph__own_fact(c)->role && !is_surplus) return false;
+  for (const ph_fact *f = c->row->facts; f; f = f->next)
+    if (can_act(f, ph__own_fact(c)) && !ph__left_out(f->owner)) return true;
+  return false;
+}
+
+bool ph__has_only_claimed(const ph_child *c) {
+  const ph_role *x = find(c);
+  return x && !x->active && !x->heir && ph__own_fact(c)->role == PH_CLAIMS;
+}
+
 /* True if this instance has the child's state. During a move, both ends can have it. */
 static bool has_worked(const ph_hub *h, const ph_fact *f) {
   const ph_child *c = f->row->child;
-  bool is_moving = f->state == PH_FACT_STOPPING && ph__move_of(c);
+  const ph_move *m = ph__move_of(c);
+  bool is_moving = (f->state == PH_FACT_STOPPING && m) || ph__holds_only_state(m);
   if (f->state != PH_FACT_RUNNING && !is_moving) return false;
   return h->placement.copies == 1 ? !ph__has_only_stood_by(c) : !f->row->facts->next;
 }
@@ -180,7 +200,7 @@ void ph__roles_begin(ph_hub *h) {
     ph_child *c = f->row->child;
     if (!c) continue;
     if (!has_roles) {
-      if (!f->role && other_is_active(f->row, f) && !role_of(c)) ph__oom(h);
+      if (!f->role && other_is_active(f->row, f)) ph__role_mark_standby(c);
     } else if (has_worked(h, f)) {
       if (!f->role) say(c, PH_ACTS); /* else it has acted since an earlier strategy */
       if (c->proc) inherits(h, f->row);
@@ -203,10 +223,18 @@ static void claim(ph_hub *h, ph_row *r) {
   ph__fence(h, &x->claim, PH_ALL_SOON, claimed);
 }
 
+/* A partition can cause this. So can a node of 0.5.0, which ignores the role of a starting
+ * instance. */
+static bool has_running_rival(const ph_hub *h, const ph_row *r) {
+  for (const ph_fact *f = h->placement.copies > 1 ? r->facts : NULL; f; f = f->next)
+    if (f->role && can_act(f, ph__own_fact(r->child))) return true;
+  return false;
+}
+
 void ph__role_comes(ph_hub *h, ph_row *r) {
   const ph_redundancy *s = ph__redundancy(h);
   bool told = s->signals && s->signals(ph__self(h, PH_REDUNDANCY), true); /* before it acts */
-  ph__own_fact(r->child)->role = told ? PH_CLAIMS : PH_ACTS;
+  ph__own_fact(r->child)->role = told || has_running_rival(h, r) ? PH_CLAIMS : PH_ACTS;
   inherits(h, r);
 }
 

@@ -73,7 +73,7 @@ static void check_move(const ph_row *r, const ph_move *m) {
   CHECK(r, m->child == c && m->hub == c->hub);
   PH_VERIFYF(fits(m->step, c->state), "child %.*s: move step %d in child state %d", r->id_len,
              r->id, m->step, c->state);
-  CHECK(r, m->step == PH_AWAITS_RETRY || ph__is_local(m) == !m->peer);
+  CHECK(r, m->step == PH_AWAITS_RETRY || (ph__is_local(m) && !ph__is_adopting(m)) == !m->peer);
   CHECK(r, !ph__is_departing(m) || c->then == PH_THEN_THERE);
 }
 

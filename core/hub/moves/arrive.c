@@ -3,14 +3,16 @@
  * The child is started here while the old place still has it. Nobody is told of this instance: it
  * gets no messages by id, and takes no part in merges. It waits for the word COMMIT. When the old
  * place no longer has the child without having said so, it has crashed. Then this instance runs, if
- * the child belongs here, and otherwise ends. */
+ * the child belongs here, and otherwise ends.
+ *
+ * A leaving node does not wait for a slow start. It commits early, and this node then has the child
+ * as if it restarted here with its state. */
 #include "hub/internal.h"
 
-/* Holds this node the child for that start, and not only on its way in? */
+/* True if this node owns the child for start `num`, even while it is starting. */
 static bool has(const ph_row *r, ph_number num) {
   const ph_child *c = r ? r->child : NULL;
-  const ph_move *m = c ? ph__move_of(c) : NULL;
-  return c && ph_number_eq(ph__child_num(c), num) && !(m && ph__arrives(m));
+  return c && ph_number_eq(ph__child_num(c), num) && !ph__is_secret(c);
 }
 
 /* The child is this node's own. A place that has not taken it is tried again later. */
@@ -37,12 +39,14 @@ static void saved_state_fails(ph_hub *h, ph_move *m) {
   ph__child_ends(h, c);
 }
 
-/* If the old place cannot start the child either, a third node must get its turn. */
+/* If the old place leaves, or cannot start the child either, a third node must get its turn. */
 static void pass_over(ph_hub *h, const ph_move *m) {
   ph_child *c = m->child;
   const ph_member *from = ph__move_peer(m);
   const ph_fact *pass = from ? ph__pass_find(c->row, from) : NULL;
-  if (!pass || !pass->serial || !m->state) return;
+  bool fails_there = pass && pass->serial;
+  bool fails_leaver = from && from->leaving && m->step == PH_AWAITS_START;
+  if (!m->state || !(fails_there || fails_leaver)) return;
   ph_bytes_unref(h->env, c->extra->reason);
   c->extra->reason = ph_bytes_ref(m->reason);
   (void)!ph__own_pass(c); /* without memory, the old place asks this one again */
@@ -72,6 +76,7 @@ static bool was_active(const ph_move *m) {
   const ph_member *from = ph__move_peer(m);
   const ph_fact *f = from ? ph__fact_find(m->child->row, from) : NULL;
   if (f && f->role) return true;
+  if (m->from_standby) return false;
   if (m->hub->placement.copies == 1 || !ph__one_active(m->hub) || m->kind == PH_MV_RESTORE)
     return false;
   /* The only instance has no role if its move began before the hub had replicas. */
@@ -98,11 +103,32 @@ static void run(ph_hub *h, ph_move *m) {
   if (!m->state || m->err) ph__own_fact(c)->since = ph__clock(h);
   ph__move_state(m, NULL);
   ph_hold(c->proc, false);
-  ph__own_fact(c)->role = PH_STANDS_BY;
-  if (was_active(m)) ph__role_comes(h, c->row);
+  if (ph__own_fact(c)->role || was_active(m))
+    ph__role_comes(h, c->row);
+  else if (m->from_standby)
+    ph__role_mark_standby(c);
   ph__event_started(c, NULL);
   ph__child_runs(h, c);
   ph__is_local(m) ? keep(h, m) : takes(h, m);
+}
+
+static void adopted(ph_hub *h, ph_fence *f) {
+  ph_move *m = PH_CONTAINER(f, ph_move, fence);
+  ph__move_says(m, PH_MOVE_TAKEN, NULL);
+  m->peer = NULL;
+  ph__move_wake(m);
+  ph__row_dirty(h, m->child->row);
+}
+
+/* An early COMMIT. The move pauses until every member knows, and the old place has its answer. */
+static void adopt(ph_hub *h, ph_move *m) {
+  if (was_active(m))
+    ph__own_fact(m->child)->role = PH_CLAIMS;
+  else if (m->from_standby)
+    ph__role_mark_standby(m->child);
+  ph__move_enters(m, PH_MV_RESTART, m->step);
+  ph__child_tell(m->child);
+  ph__fence(h, &m->fence, PH_ACTORS, adopted);
 }
 
 static void alter(ph_move *m) {
@@ -150,6 +176,7 @@ static void altered(ph_hub *h, ph_move *m) {
 void ph__arrival_look(ph_hub *h, ph_move *m) {
   const ph_child *c = m->child;
   if (c->state != PH_CH_PARKED) return; /* its start is under way */
+  if (ph__is_adopting(m)) return;
   if (!c->proc) {
     refuse(h, m);
     return;
@@ -181,23 +208,48 @@ static bool belongs_here(ph_hub *h, const ph_row *r) {
   return !r->facts->next && ph__home_of(h, r) == &h->self;
 }
 
+static bool has_active_instance(const ph_row *r) {
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->role) return true;
+  return false;
+}
+
+/* A node leaves without COMMIT if this one is stalled, or if it runs 0.5.0. */
+static void log_unused_state(const ph_move *m) {
+  bool was_needed = m->from_active || (m->hub->placement.copies == 1 && !m->from_standby);
+  if (m->from_leaver && was_needed)
+    ph__state_logs(m, "its old node has left, and this node is not the successor any more");
+}
+
 bool ph__arrival_decides(ph_hub *h, ph_row *r) {
   ph_move *m = ph__move_of(r->child);
   if (!m || !ph__arrives(m)) return false;
+  if (ph__is_adopting(m)) return true;
   if (ph__is_local(m)) return m->step != PH_AWAITS_START; /* it is this node's own */
   const ph_member *from = ph__move_peer(m);
   if (from && ph__fact_find(r, from)) { /* the old place has it, */
     bool in_vain = h->self.leaving && from->standing == PH_SEALED;
-    if (in_vain) ph__child_stop(h, r->child); /* and will go on with it when it is back */
+    if (in_vain)
+      ph__child_stop(h, r->child); /* and will go on with it when it is back */
+    else if (h->self.leaving && r->child->state == PH_CH_STARTING)
+      ph__child_hurry(h, r->child);
     return true;
   }
   if (!belongs_here(h, r)) {
+    log_unused_state(m);
     ph__child_stop(h, r->child);
     return true;
   }
   if (!ph__may_begin(h, false) || (h->placement.copies == 1 && !ph__permitted(h, r)))
     return true; /* looked at again later */
   ph__note(h, "a child on its way runs, as its old place has gone", r);
+  bool inherits_role = m->from_active && !has_active_instance(r);
+  if (inherits_role || was_active(m))
+    ph__own_fact(r->child)->role = PH_CLAIMS;
+  else if (m->from_standby)
+    ph__role_mark_standby(r->child);
+  else if (h->placement.copies > 1)
+    log_unused_state(m);
   ph__move_turns_local(m, m->step);
   ph__child_tell(r->child);
   ph__move_wake(m);
@@ -211,31 +263,23 @@ void ph__arrival_says(ph_move *m) {
 
 /* ---- Words of the old place */
 
-/* An instance gives way to that of a leaver if its old place is silent and still has the child. */
-static void make_room(ph_hub *h, ph_child *c) {
+/* An instance gives way to that of a leaver if its old place is silent and still has the child.
+ * A standby that is still starting gives way to a leaver's active instance. */
+static void make_room(ph_hub *h, ph_child *c, const ph_fact *leaver) {
   const ph_member *old = ph__is_secret(c) ? ph__move_peer(ph__move_of(c)) : NULL;
-  const ph_fact *f = ph__is_silent(old) ? ph__fact_find(c->row, old) : NULL;
-  if (f && (f->state == PH_FACT_RUNNING || f->serial == PH_GIVES_BACK)) ph__child_stop(h, c);
-}
-
-/* Replication has ended during the move of a standby. Only its old place knows that it is one. */
-static bool is_surplus(const ph_hub *h, const ph_row *r, const ph_member *from) {
-  if (h->placement.copies > 1 || ph__one_active(h)) return false;
-  if (from->leaving) return false; /* it may keep its own factor, and would ask in vain */
-  if (ph__fact_find(r, from)->role) return false;
-  for (const ph_fact *f = r->facts; f; f = f->next) {
-    bool answers = f->owner->phase == PH_INCLUDED && !ph__is_silent(f->owner);
-    if (f->role && answers && ph_number_eq(f->num, r->live->num)) return true;
-  }
-  return false;
+  const ph_fact *f = old ? ph__fact_find(c->row, old) : NULL;
+  if (!f || (f->state != PH_FACT_RUNNING && f->serial != PH_GIVES_BACK)) return;
+  bool delays_active = leaver->role && !f->role && c->state == PH_CH_STARTING;
+  if (delays_active) ph__move_says(ph__move_of(c), PH_MOVE_REFUSED, NULL);
+  if (delays_active || ph__is_silent(old)) ph__child_stop(h, c);
 }
 
 /* false: it cannot come here now */
 static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
   if (!ph__takes_children(h, &h->self) || !r || !r->live) return false;
   if (!ph_number_eq(r->live->num, x->num) || !ph__fact_find(r, from)) return false;
-  if (r->child && from->leaving) make_room(h, r->child);
-  if (r->child || ph__declines(h, r) || is_surplus(h, r, from)) return false;
+  if (r->child && from->leaving) make_room(h, r->child, ph__fact_find(r, from));
+  if (r->child || ph__declines(h, r)) return false;
   ph_move *m = ph__child_arrives(h, r, from->node);
   if (!m) return false;
   m->number = x->number;
@@ -250,11 +294,15 @@ static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
 }
 
 /* 0, or an error: there is no memory for it */
-static int take_state(ph_hub *h, ph_move *m, const ph_moving *x) {
+static int take_state(ph_hub *h, const ph_member *from, ph_move *m, const ph_moving *x) {
+  m->from_leaver = from->leaving;
   if (m->state) return 0;
   m->state = ph__moved_state(h, x);
   if (!m->state) return PH_ENOMEM;
   ph__own_fact(m->child)->since = x->since;
+  const ph_fact *given = ph__fact_find(m->child->row, from);
+  m->from_active = given && given->role;
+  m->from_standby = x->stands_by;
   ph__move_wake(m);
   return 0;
 }
@@ -271,7 +319,7 @@ static bool give(ph_hub *h, const ph_member *from, ph_child *c, const ph_moving 
 static void merge(ph_hub *h, ph_member *from, const ph_row *r, const ph_moving *x) {
   ph_child *c = has(r, x->num) && r->child->state == PH_CH_RUNNING ? r->child : NULL;
   const ph_fact *given = c ? ph__fact_find(r, from) : NULL;
-  bool stood_by = given && !given->role && ph__one_active(h);
+  bool stood_by = x->stands_by || (given && !given->role && ph__one_active(h));
   bool active = c && ph__own_fact(c)->role;
   bool done = c && (stood_by || give(h, from, c, x));
   bool takes_over = done && !active && ph__own_fact(c)->role;
@@ -282,6 +330,16 @@ static void merge(ph_hub *h, ph_member *from, const ph_row *r, const ph_moving *
   } else {
     ph__move_answer(h, from, x, done ? PH_MOVE_TAKEN : PH_MOVE_REFUSED);
   }
+}
+
+static void commit(ph_hub *h, ph_move *m) {
+  const ph_child *c = m->child;
+  bool is_parked = c->state == PH_CH_PARKED;
+  if (!ph__is_secret(c) || (is_parked && !c->proc)) return; /* TAKEN or REFUSED follows */
+  if (m->state && m->step != PH_AWAITS_COMMIT)
+    adopt(h, m);
+  else if (is_parked)
+    run(h, m);
 }
 
 int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
@@ -306,12 +364,12 @@ int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
       return 0;
     }
     if (m) ph__arrival_says(m);
-    return x->word == PH_MOVE_STATE ? take_state(h, ph__move_of(r->child), x) : 0;
+    return x->word == PH_MOVE_STATE ? take_state(h, from, ph__move_of(r->child), x) : 0;
   case PH_MOVE_COMMIT:
     if (!m)
       ph__move_answer(h, from, x, has(r, x->num) ? PH_MOVE_TAKEN : PH_MOVE_REFUSED);
-    else if (m->child->proc && m->child->state == PH_CH_PARKED && holds)
-      run(h, m);
+    else if (holds)
+      commit(h, m);
     return 0;
   case PH_MOVE_ABORT:
     if (m && ph__arrives(m)) ph__child_stop(h, m->child);

@@ -3,14 +3,11 @@
  *
  * A move that fails ends in `fails`, whatever the step. `outcome_of` alone decides what then
  * becomes of the child and its state. */
-#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 
 enum { AGAIN_MS = 1000, LEAVE_TRIES = 3, BUSY_TRIES = 7 };
-enum { STANDBY_TRIES = 11 }; /* their pauses add up to the minute that a start may take in a move */
 
 static const char NOT_READY[] = "the new place is not ready in time";
-static const char SLOW_STANDBY[] = "a standby that is still starting can become active without it";
 
 static bool is_merge(const ph_move *m) {
   return m->kind == PH_MV_MERGE;
@@ -198,6 +195,7 @@ typedef enum problem {
 
 typedef enum outcome {
   ASKED_AGAIN,  /* the new place may have taken it: only its answer ends this */
+  COMMITS,      /* the new place takes the child over while it is still starting */
   GOES_AHEAD,   /* the child ends here; its state waits at the new place, or is of no use there */
   OVER,         /* its start has ended */
   ENDS_FIRST,   /* it ends here, and only then begins there */
@@ -210,7 +208,8 @@ typedef enum outcome {
  * tries an instance again that refuses the state. It tries a few times where a start fails. */
 static bool gives_up(const ph_move *m, problem p) {
   if (!m->hub->self.leaving || p == GONE) return false;
-  return p == LATE || (m->how.hot && m->step == PH_AWAITS_PREPARED) || m->tries >= LEAVE_TRIES;
+  return p == LATE || (m->how.hot && m->step == PH_AWAITS_PREPARED) ||
+         m->failed_starts > LEAVE_TRIES;
 }
 
 /* Has the new place what it was told last? */
@@ -238,20 +237,18 @@ static bool has_other_place(ph_hub *h, const ph_move *m) {
   return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
 }
 
-/* True if a standby is starting, which takes the role if this instance gives it up now. */
-static bool races_standby(const ph_move *m) {
-  if (!m->state || !is_active_replica(m->child)) return false;
-  for (const ph_fact *f = m->child->row->facts; f; f = f->next)
-    if (f->state == PH_FACT_STARTING && !ph__left_out(f->owner)) return true;
-  return false;
+/* True if the state of this active replica can wait for a standby that is starting. */
+static bool has_starting_successor(const ph_move *m) {
+  return m->state && is_active_replica(m->child) && future_heir(m->hub, m->child);
 }
 
-/* A restart gives the role up, and a faster standby would take it with a blank state. */
-static bool awaits_standby(ph_hub *h, const ph_move *m, problem p) {
-  const ph_child *c = m->child;
-  if (!m->state || !is_active_replica(c) || is_in_place(m)) return false;
-  if (races_standby(m)) return m->tries < STANDBY_TRIES;
-  return p != REFUSES && ph__copy_lacks(h, c->row) && m->tries < LEAVE_TRIES;
+/* The new place has the state, and this leaving node does not wait for the start there. */
+static outcome outcome_of_slow_start(const ph_move *m) {
+  const ph_member *to = ph__move_peer(m);
+  bool answers = to && !ph__is_silent(to);
+  if (answers && !is_merge(m) && !ph__runs_before(to, PH_RELEASE_0_6)) return COMMITS;
+  if (!has_starting_successor(m)) return GOES_AHEAD;
+  return answers ? ASKED_AGAIN : STATE_STAYS;
 }
 
 static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
@@ -264,11 +261,11 @@ static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   if (m->step == PH_AWAITS_READY) return gives_up(m, p) ? ENDS_FIRST : WORKS_ON;
   bool ends = h->self.leaving || !c->proc;
   if (ends && m->state && heir(h, c)) return STATE_STAYS; /* for that one */
-  bool is_slow = hands && p == LATE && !ph__is_silent(ph__move_peer(m));
-  if (is_slow && h->self.leaving && races_standby(m) && future_heir(h, c)) return ASKED_AGAIN;
-  if (hands && gives_up(m, p) && (p == REFUSES || is_bound_there(h, m))) return GOES_AHEAD;
+  if (hands && gives_up(m, p) && p == REFUSES)
+    return has_starting_successor(m) ? STATE_STAYS : GOES_AHEAD;
+  if (hands && gives_up(m, p) && is_bound_there(h, m)) return outcome_of_slow_start(m);
   if (c->proc) return WORKS_ON;
-  if (!h->self.leaving) return awaits_standby(h, m, p) ? STATE_STAYS : BEGINS_AGAIN;
+  if (!h->self.leaving) return BEGINS_AGAIN;
   return m->state ? STATE_STAYS : GOES_AHEAD;
 }
 
@@ -299,6 +296,7 @@ static void call_off(ph_move *m, const char *why) {
   if (why) ph__move_logs(m, why);
   ph__move_says(m, PH_MOVE_ABORT, NULL);
   ph__state_cancel(m);
+  m->committed_early = false;
   if (m->tries < UINT8_MAX) m->tries++;
 }
 
@@ -317,11 +315,12 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
   case ASKED_AGAIN:
     speak(m, m->step);
     return;
+  case COMMITS:
+    m->committed_early = true;
+    speak(m, PH_AWAITS_TAKEN);
+    return;
   case GOES_AHEAD:
-    if (p == REFUSES && m->state)
-      ph__state_logs(m, why);
-    else if (races_standby(m))
-      ph__state_logs(m, SLOW_STANDBY);
+    if (p == REFUSES && m->state) ph__state_logs(m, why);
     ph__child_stop(h, c);
     return;
   case OVER:
@@ -339,7 +338,6 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
     ph__move_rests(m);
     return;
   case BEGINS_AGAIN:
-    if (races_standby(m)) ph__state_logs(m, SLOW_STANDBY);
     call_off(m, why);
     ph__child_then(c, PH_THEN_OPEN);
     if (is_in_place(m)) adopt_spec(h, m);
@@ -432,7 +430,7 @@ static void captured(ph_hub *h, ph_move *m) {
 static void state_goes_on(ph_hub *h, ph_move *m) {
   const ph_member *next = h->placement.copies == 1 ? working_rival(m->child) : heir(h, m->child);
   const ph_member *to = next ? next : destination(h, m->child);
-  if (!to && h->self.leaving && m->tries >= LEAVE_TRIES) {
+  if (!to && h->self.leaving && m->tries >= LEAVE_TRIES && !has_starting_successor(m)) {
     ph__state_logs(m, "no other node can have it");
     ph__child_stop(h, m->child);
     return;
@@ -577,10 +575,13 @@ void ph__child_over(ph_hub *h, ph_child *c) {
 static bool begins_here(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
   const ph_member *home = destination(h, c);
-  bool waits = c->state == PH_CH_BACKOFF || (h->self.leaving && c->state == PH_CH_QUEUED);
-  if (h->self.leaving && c->state == PH_CH_STARTING) ph__child_hurry(h, c);
+  bool has_heir = heir(h, c) != NULL;
+  bool is_urgent = h->self.leaving || ph__delays_replica(c);
+  bool waits = c->state == PH_CH_BACKOFF || (is_urgent && c->state == PH_CH_QUEUED);
+  if (is_urgent && c->state == PH_CH_STARTING) ph__child_hurry(h, c);
   if (!waits) return true;
-  if (!working_rival(c) && (home == &h->self || (!home && !h->self.leaving))) {
+  bool stays = home == &h->self || (!home && !h->self.leaving);
+  if (stays && !has_heir && !working_rival(c)) {
     (void)ph__restart_outdated(h, c);
     return true;
   }
@@ -686,10 +687,12 @@ bool ph__move_decides(ph_hub *h, ph_child *c) {
 
 static void refused(ph_hub *h, ph_move *m, const ph_moving *x) {
   if (m->step == PH_AWAITS_EXIT) return; /* the peer has not been asked anything yet */
-  if (m->step == PH_AWAITS_TAKEN && !is_only(m->child)) {
+  bool may_have_run = m->step == PH_AWAITS_TAKEN && !x->value && !m->committed_early;
+  if (may_have_run && !is_only(m->child)) {
     ph__child_stop(h, m->child); /* it has run there, and goes on elsewhere */
     return;
   }
+  if (x->value && h->self.leaving && m->failed_starts < UINT8_MAX) m->failed_starts++;
   ph__move_reason(m, x->value ? ph_bytes_new(h->env, x->value, x->len) : NULL);
   fails(h, m, x->value ? REFUSES : GONE, x->value ? "it could not start at its new place" : NULL);
 }
@@ -743,6 +746,7 @@ int ph__on_move(ph_hub *h, ph_member *from, ph_rows *in) {
 void ph__departure_says(ph_hub *h, ph_move *m) {
   bool waits =
       m->step == PH_AWAITS_READY || m->step == PH_AWAITS_PREPARED || m->step == PH_AWAITS_TAKEN;
+  m->committed_early = false;
   if (m->step == PH_AWAITS_RETRY && h->self.leaving)
     ph__move_timer(m, 0); /* it may have failed for long, and has to go */
   else if (waits && ph__move_peer(m) && !has_other_heir(h, m))

@@ -11,7 +11,6 @@
  *    is agreed on. So no child runs twice in one view. */
 #include "hub/reconcile/reconcile.h"
 
-#include "hub/children/stood_by.h"
 #include "hub/internal.h"
 #include "hub/invariants/invariants.h"
 
@@ -79,9 +78,7 @@ static void held_here(ph_hub *h, ph_row *r) {
   /* One that waits gives way, unless its move has a state to pass on. */
   bool waits = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP ||
                (c->state == PH_CH_QUEUED && ph__waits_for_state(c));
-  const ph_move *m = ph__move_of(c);
-  bool holds_only_state = m && m->kind == PH_MV_RESTART && m->state;
-  bool gives_way = other && waits && !holds_only_state;
+  bool gives_way = other && waits && !ph__holds_only_state(ph__move_of(c));
   if (!gives_way && (ph__arrival_decides(h, r) || ph__move_decides(h, c))) return;
   if (ph__is_last(h)) { /* children/last.c ends it */
     if (c->state == PH_CH_HOLDING && !h->children.end) ph__move_cancel(h, c);

@@ -354,7 +354,8 @@ int ph__r_letter(ph_hub *h, ph_rows *in, ph_letter *out) {
 }
 
 /* ---- MOVE: id, word, number, number of the move, data_wait, confirm, value or nil, and in `more`
- * whether a state will follow; of one that is there ph_moving.since and its timers */
+ * whether a state will follow; of one that is there ph_moving.since, its timers or nil, and
+ * whether it is that of a standby */
 
 void ph__w_moving(ph_batch *b, const ph_moving *x) {
   b->rows++;
@@ -365,11 +366,13 @@ void ph__w_moving(ph_batch *b, const ph_moving *x) {
   ph_w_uint(&b->body, x->data_wait);
   ph_w_bool(&b->body, x->confirm);
   ph__w_bytes(&b->body, x->value, x->len);
-  if (x->word != PH_MOVE_BEGIN && x->word != PH_MOVE_STATE && !x->timers) return;
-  ph_buf *more = ph__batch_more(b, x->timers ? 3 : 2);
+  bool writes_timers = x->timers || x->stands_by;
+  if (x->word != PH_MOVE_BEGIN && x->word != PH_MOVE_STATE && !writes_timers) return;
+  ph_buf *more = ph__batch_more(b, 2u + writes_timers + x->stands_by);
   ph_w_bool(more, x->hands);
   ph_w_uint(more, x->since);
-  if (x->timers) ph_w_bin(more, x->timers, x->timers_len);
+  if (writes_timers) ph__w_bytes(more, x->timers, x->timers_len);
+  if (x->stands_by) ph_w_bool(more, true);
 }
 
 static int r_timers(ph_rows *in, ph_moving *out) {
@@ -377,9 +380,7 @@ static int r_timers(ph_rows *in, ph_moving *out) {
   out->timers_len = 0;
   if (in->more_fields == 0) return 0;
   in->more_fields--;
-  return ph_r_bin(&in->more, &out->timers, &out->timers_len, UINT32_MAX)
-             ? PH_EMALFORMED
-             : ph_value_check(out->timers, out->timers_len);
+  return r_value(&in->more, &out->timers, &out->timers_len);
 }
 
 int ph__r_moving(ph_rows *in, ph_moving *out) {
@@ -394,5 +395,9 @@ int ph__r_moving(ph_rows *in, ph_moving *out) {
   out->since = 0;
   if (in->more_fields > 0 && ph_r_uint(&in->more, &out->since)) return PH_EMALFORMED;
   in->more_fields -= in->more_fields > 0;
-  return r_timers(in, out) ? PH_EMALFORMED : r_value(r, &out->value, &out->len);
+  if (r_timers(in, out)) return PH_EMALFORMED;
+  out->stands_by = false;
+  if (in->more_fields > 0 && ph_r_bool(&in->more, &out->stands_by)) return PH_EMALFORMED;
+  in->more_fields -= in->more_fields > 0;
+  return r_value(r, &out->value, &out->len);
 }
