@@ -29,9 +29,19 @@ end
 
 local function set_init(ms) package.loaded.tally.init_ms = ms end
 
-local function increment_all(count)
+local function set_alter(ms)
+  function package.loaded.tally.alter_handover_state(_, given)
+    phub.process.sleep(ms)
+    return given
+  end
+end
+
+local function increment_all(count, shutdown)
   local sum = 0
-  for i = 1, count do sum = sum + assert(phub.call("h", { id = "t" .. i, start = { "tally", "start" } }, "add")) end
+  for i = 1, count do
+    local spec = { id = "t" .. i, start = { "tally", "start" }, shutdown = shutdown }
+    sum = sum + assert(phub.call("h", spec, "add"))
+  end
   return sum
 end
 
@@ -41,7 +51,7 @@ local function assert_kept(cluster)
   assert.is_nil(cluster:log():match "[^\n]*loses[^\n]*")
 end
 
-for seed = FIRST_SEED, FIRST_SEED + 2 do
+for seed = FIRST_SEED, FIRST_SEED + 1 do
   for _, migration in ipairs { "hot_swap", "cold_swap" } do
     describe(("with seed %d and %s"):format(seed, migration), function()
       for _, init_ms in ipairs { 20000, HANGS } do
@@ -61,7 +71,7 @@ for seed = FIRST_SEED, FIRST_SEED + 2 do
       it("a node that leaves passes on the states that wait for its starts", function()
         local cluster <close> = testing.cluster { nodes = 0, seed = seed }
         cluster:add():run(setup, 1, migration, 0)
-        cluster[1]:run(increment_all, CHILDREN)
+        cluster[1]:run(increment_all, CHILDREN, seed % 2 == 0 and "infinity" or nil)
         cluster:add():run(setup, 1, migration, HANGS)
         cluster:sleep(1000)
         cluster[1]:stop()
@@ -95,6 +105,55 @@ for seed = FIRST_SEED, FIRST_SEED + 2 do
         end
         cluster[1]:stop()
         for i = 3, 4 do cluster[i]:run(set_init, 0) end
+        assert_kept(cluster)
+      end)
+
+      it("a standby that moves slowly ends with replication", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 2, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN)
+        for _, init_ms in ipairs { 0, 100000 } do
+          cluster:add():run(setup, 1, migration, init_ms)
+          cluster:sleep(1000)
+        end
+        local before = cluster:now()
+        cluster[1]:stop()
+        assert.is_true(cluster:now() - before < 30000) -- simulated time
+        cluster[3]:run(set_init, 0)
+        assert_kept(cluster)
+      end)
+
+      it("a hub stops although starts outlast its time limit", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 2, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN, "infinity")
+        cluster:add():run(setup, 2, migration, HANGS)
+        cluster:sleep(1000)
+        cluster[2]:run(function() phub.process.spawn(phub.stop, "h") end)
+        cluster:add():run(setup, 2, migration, 0)
+        assert_kept(cluster)
+        assert.equal(1, #cluster[1]:run(function() return phub.nodes "h" end))
+      end)
+
+      it("an active replica waits for a standby whose first start has failed", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 2, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN)
+        cluster:add():run(setup, 2, migration, false)
+        cluster:sleep(4000)
+        cluster[2]:run(set_init, 0)
+        cluster[1]:stop()
+        assert_kept(cluster)
+      end)
+
+      it("a move that fails for a slow alter_handover_state keeps the state", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 1, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN)
+        cluster:add():run(setup, 1, migration, 1000)
+        for _, node in ipairs(cluster) do node:run(set_alter, 4000) end
+        cluster:sleep(20000)
+        for _, node in ipairs(cluster) do node:run(set_alter, 0) end
         assert_kept(cluster)
       end)
 

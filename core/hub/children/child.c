@@ -219,10 +219,14 @@ void ph__child_end_deferral(ph_child *c) {
 }
 
 void ph__child_hurry(ph_hub *h, ph_child *c) {
+  const ph_move *m = ph__move_of(c);
   uint64_t ms = c->spec->shutdown;
-  if (ms == PH_SHUTDOWN_INFINITY && !h->self.leaving) ms = ph__move_of(c)->how.start_wait;
+  if (m && !c->spec->durable) { /* its state needs time to reach another node */
+    uint64_t most = h->self.leaving ? ph__leave_left(h) / 4 : m->how.start_wait;
+    if (ms > most) ms = most;
+  }
   if (ms == PH_SHUTDOWN_INFINITY || (c->extra && ph_timer_armed(&c->extra->timer))) return;
-  if (timer_start(c, ms == PH_SHUTDOWN_BRUTAL ? 0 : ms)) ph__oom(h);
+  if (timer_start(c, ms)) ph__oom(h);
 }
 
 /* A child that this node has passed over before waits first, and no shorter than it did then. */
@@ -287,7 +291,7 @@ int ph__child_merges(ph_child *c, const ph_nodeent *from, uint64_t number, const
   ph_deliver(c->proc, x);
   if (takes_over)
     ph__role_claim(c->hub, c->row);
-  else if (c->hub->placement.copies == 1 && ph__has_only_stood_by(c))
+  else if (ph__is_surplus(c))
     ph__role_end(c); /* it has a state now */
   return 0;
 }
@@ -796,8 +800,9 @@ void ph__children_kill(ph_hub *h) {
   ph_list_move(&h->children.all, &h->moves.holding);
   for (ph_child *c; (c = PH_FIRST(ph_child, &h->children.all, list));) {
     if (c->state == PH_CH_STARTING) {
-      h->node->hub_host.abandon(h->node->hub_host.ctx, h, c->token);
+      /* The host may report the failed start at once, and must not find the child then. */
       ph_index_remove(&h->children.tokens, ph_hash64(c->token), c);
+      h->node->hub_host.abandon(h->node->hub_host.ctx, h, c->token);
     }
     if (c->proc) {
       if (h->self.leaving) ph__mail_unread(h, c->proc);

@@ -154,9 +154,16 @@ void ph__move_logs(const ph_move *m, const char *why) {
   logs(m, level, "does not move", why);
 }
 
+static bool is_standby(const ph_child *c) {
+  if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
+  return ph__one_active(c->hub) && !ph__own_fact(c)->role;
+}
+
 void ph__state_logs(const ph_move *m, const char *why) {
-  logs(m, PH_LOG_WARN,
-       m->kind == PH_MV_MERGE ? "loses the state that it had here" : "loses its state", why);
+  const char *what =
+      m->kind == PH_MV_MERGE ? "loses the state that it had here" : "loses its state";
+  if (!ph__is_secret(m->child) && is_standby(m->child)) what = "loses the state of a standby";
+  logs(m, PH_LOG_WARN, what, why);
 }
 
 static void say(ph_hub *h, ph_member *to, const ph_moving *x) {
@@ -180,11 +187,6 @@ ph_bytes *ph__moved_state(const ph_hub *h, const ph_moving *x) {
   ph_bytes *state = b.oom ? NULL : ph_bytes_new(h->env, ph_buf_at(&b), ph_buf_size(&b));
   ph_buf_deinit(&b);
   return state;
-}
-
-static bool is_standby(const ph_child *c) {
-  if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
-  return ph__one_active(c->hub) && !ph__own_fact(c)->role;
 }
 
 void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value) {
@@ -241,9 +243,13 @@ static ph_msg *w_end(ph_hub *h, ph_buf *b) { /* NULL: no memory */
   return m;
 }
 
+/* A server that installs the only copy of its state gets the time of a start, too. */
 static int wait_for_answer(ph_move *m) {
   const ph_hub *h = m->hub;
-  return ph_timer_start(&h->sys->timers, &m->patience, ph_due(h->env, m->how.data_wait));
+  bool has_no_retry = ph__holds_only_state(m) && m->child->proc->handover == PH_HANDS_CALLS;
+  uint64_t ms = m->how.data_wait;
+  if (has_no_retry && ms < m->how.start_wait) ms = m->how.start_wait;
+  return ph_timer_start(&h->sys->timers, &m->patience, ph_due(h->env, ms));
 }
 
 /* Ends a message to a process that is no gen_server. If it is to be answered it holds the process,

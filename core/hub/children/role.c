@@ -169,9 +169,12 @@ void ph__role_mark_standby(ph_child *c) {
   if (!role_of(c)) ph__oom(c->hub);
 }
 
+bool ph__is_surplus(const ph_child *c) {
+  return c->hub->placement.copies == 1 && ph__has_only_stood_by(c);
+}
+
 bool ph__delays_replica(const ph_child *c) {
-  bool is_surplus = c->hub->placement.copies == 1 && ph__has_only_stood_by(c);
-  if (!ph__own_fact(c)->role && !is_surplus) return false;
+  if (!ph__own_fact(c)->role && !ph__is_surplus(c)) return false;
   for (const ph_fact *f = c->row->facts; f; f = f->next)
     if (can_act(f, ph__own_fact(c)) && !ph__left_out(f->owner)) return true;
   return false;

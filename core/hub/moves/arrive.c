@@ -12,7 +12,7 @@
 /* True if this node owns the child for start `num`, even while it is starting. */
 static bool has(const ph_row *r, ph_number num) {
   const ph_child *c = r ? r->child : NULL;
-  return c && ph_number_eq(ph__child_num(c), num) && !ph__is_secret(c);
+  return c && ph_number_eq(ph__child_num(c), num) && ph__own_fact(c)->state != PH_FACT_ARRIVING;
 }
 
 /* The child is this node's own. A place that has not taken it is tried again later. */
@@ -107,6 +107,7 @@ static void run(ph_hub *h, ph_move *m) {
     ph__role_comes(h, c->row);
   else if (m->from_standby)
     ph__role_mark_standby(c);
+  m->from_standby = false; /* the record may serve further moves */
   ph__event_started(c, NULL);
   ph__child_runs(h, c);
   ph__is_local(m) ? keep(h, m) : takes(h, m);

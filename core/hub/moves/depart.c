@@ -58,7 +58,8 @@ static ph_member *future_heir(const ph_hub *h, const ph_child *c) {
   if (ph__leave_left(h) <= h->cfg.shutdown_timeout / 2) return NULL;
   for (const ph_fact *f = c->row->facts; f; f = f->next) {
     bool can_take = !f->owner->leaving && !ph__left_out(f->owner);
-    if (f->state == PH_FACT_STARTING && can_take) return f->owner;
+    bool will_start = f->state == PH_FACT_STARTING || f->state == PH_FACT_BACKOFF;
+    if (will_start && can_take) return f->owner;
   }
   return NULL;
 }
@@ -357,8 +358,7 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
 /* The new place hears the state; one that was only to begin may run at once. */
 static void hand(ph_hub *h, ph_move *m) {
   bool has_parted = !m->how.hot && !is_merge(m) && !m->state; /* it restarts without a state */
-  bool is_needless = h->placement.copies == 1 && ph__has_only_stood_by(m->child);
-  if (has_parted || is_needless)
+  if (has_parted || ph__is_surplus(m->child))
     ph__child_stop(h, m->child);
   else if (!ph__move_peer(m) || has_other_heir(h, m))
     fails(h, m, GONE, NULL);
@@ -664,6 +664,11 @@ bool ph__move_decides(ph_hub *h, ph_child *c) {
   case PH_AWAITS_READY:
   case PH_AWAITS_BARRIER:
     if (!is_merge(m) && (!is_bound_there(h, m) || ph__child_stays(h, c))) fails(h, m, GONE, NULL);
+    return true;
+  case PH_AWAITS_PREPARED:
+    if (!ph__is_surplus(c)) return true;
+    call_off(m, NULL); /* the active instance cannot move while this one exists */
+    ph__child_stop(h, c);
     return true;
   case PH_AWAITS_TAKEN:
     let_read(c, m);
