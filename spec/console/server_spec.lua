@@ -104,7 +104,8 @@ describe("a console", function()
     local console = consoles.start(node.name, "--write")
     local names = { "caf\xe8", "caf\xe9", "caf\u{FFFD}", "caf\u{FFFD}{e9}", "caf\u{e9}" }
     for _, name in ipairs(names) do
-      gateway.phub { "call", "--at", node.name, "archive:" .. name, "put" }
+      local call = gateway.phub { "call", "--at", node.name, "archive:" .. name, "put" }
+      assert.equal(0, call:wait(MS).code, call.errors)
     end
     eventually(function() return console:ask("count", { type = "archive", where = {} }) == #names end, MS)
     local items = console:ask("find", { type = "archive", where = {}, order = "", after = "" }).items
