@@ -128,7 +128,9 @@ describe("the files of a storage", function()
       assert(assert(hub:start_child(spec, { awaitable = true })):await():format())
     end
     assert.is_true(size_of "hub.db" > 24 << 20)
-    assert(hub:stop_children(ids, { awaitable = true })):await()
+    assert(hub:stop_children(ids, { awaitable = true, timeout = 60000 })):await()
+    -- One write deletes them all. Under Valgrind that can take so long that the disk counts as hanging.
+    inside.soon(function() return not is_logged "the disk does not answer" or is_logged "storage is written again" end)
     add(2)
     assert.is_true(size_of "hub.db" < 8 << 20)
     assert.is_true(size_of "hub.db-wal" < 33 << 20)
