@@ -51,7 +51,63 @@ local function assert_kept(cluster)
   assert.is_nil(cluster:log():match "[^\n]*loses[^\n]*")
 end
 
+-- The first starts on the second node hang, so that hot_swap sends the states ahead of their starts, too.
+local function leave_to_slow_node(cluster, migration, init_ms, alter_ms, factor)
+  cluster:add():run(setup, 1, migration, 0)
+  cluster[1]:run(increment_all, CHILDREN)
+  local is_hot = migration == "hot_swap"
+  cluster:add():run(setup, factor or 1, migration, is_hot and HANGS or init_ms)
+  cluster[2]:run(set_alter, alter_ms)
+  cluster:sleep(200)
+  cluster[2]:run(function(ms)
+    phub.process.spawn(function()
+      phub.process.sleep(1000)
+      package.loaded.tally.init_ms = ms
+    end)
+  end, init_ms)
+  cluster[1]:stop()
+end
+
+-- A plain process that exits before it confirms a handover.
+local function setup_unconfirmed()
+  local process = phub.process
+  local plain = {}
+  function plain.start()
+    return process.spawn_link(function()
+      local request = process.receive()
+      while request[2] ~= "handover" do
+        process.send(request[3], { "process_hub", "handover", request[4], { state = 1 } })
+        request = process.receive()
+      end
+      process.sleep(6200)
+      error "cannot load"
+    end)
+  end
+  package.loaded.plain = plain
+  local options = { handover = true, confirm_handover = true, handover_data_wait = 6500 }
+  assert(phub.start_link { hub_id = "h", migration_strategy = phub.strategy.migration.hot_swap(options) })
+end
+
 for seed = FIRST_SEED, FIRST_SEED + 1 do
+  it(("with seed %d, a node survives a child that exits while an early commit waits for a member"):format(seed), function()
+    local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+    for _ = 1, 3 do cluster:add():run(setup_unconfirmed) end
+    cluster:settle()
+    local function start_all()
+      for i = 1, 36 do assert(phub.start_child("h", { id = "p" .. i, start = { "plain", "start" } })) end
+    end
+    cluster[1]:run(start_all)
+    cluster:sleep(1000)
+    cluster[1]:run(function() phub.process.spawn(phub.stop, "h") end)
+    cluster:sleep(5900)
+    cluster[3]:pause(3000)
+    cluster:sleep(20000)
+    assert.truthy(cluster:log():find "loses its state: its process has ended")
+    cluster[2]:run(function()
+      for i = 1, 36 do assert(phub.get_pid("h", "p" .. i)) end
+    end)
+  end)
+
   for _, migration in ipairs { "hot_swap", "cold_swap" } do
     describe(("with seed %d and %s"):format(seed, migration), function()
       for _, init_ms in ipairs { 20000, HANGS } do
@@ -154,6 +210,34 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         for _, node in ipairs(cluster) do node:run(set_alter, 4000) end
         cluster:sleep(20000)
         for _, node in ipairs(cluster) do node:run(set_alter, 0) end
+        assert_kept(cluster)
+      end)
+
+      for _, init_ms in ipairs { 4000, 7000 } do
+        for _, alter_ms in ipairs { 4000, 12000 } do
+          it(("a leaver's state survives a start of %d ms and a handover of %d ms"):format(init_ms, alter_ms), function()
+            local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+            leave_to_slow_node(cluster, migration, init_ms, alter_ms)
+            assert_kept(cluster)
+          end)
+        end
+      end
+
+      it("a node that leaves passes on the states that it is still installing", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        leave_to_slow_node(cluster, migration, 7000, HANGS)
+        cluster:add():run(setup, 1, migration, 0)
+        cluster:sleep(4000)
+        local before = cluster:now()
+        cluster[2]:stop()
+        assert.is_true(cluster:now() - before < 30000) -- simulated time
+        assert_kept(cluster)
+      end)
+
+      it("a standby gets the state that the active replica cannot install in time", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        leave_to_slow_node(cluster, migration, 7000, HANGS, 2)
+        cluster:add():run(setup, 2, migration, 0)
         assert_kept(cluster)
       end)
 

@@ -52,11 +52,22 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   ph__move_wake(m);
 }
 
+/* Nobody could try again with the only copy of a state. So a server has more time to install it,
+ * unless the state is needed elsewhere. */
+static bool has_time_to_install(const ph_move *m) {
+  enum { INSTALL_MS = 60000 };
+  const ph_hub *h = m->hub;
+  if (!ph__installs_only_state(m) || h->self.leaving || ph__delays_replica(m->child)) return false;
+  return ph_now(h->env) - m->asked_at < PH_MS(INSTALL_MS);
+}
+
 /* Where a node leaves, a state is lost that comes too late. So nobody is hurried who still finishes
  * a callback, or has to share the CPU with many others. */
 static bool may_go_on(const ph_move *m) {
   const ph_proc *p = m->child->proc;
   const ph_member *from = ph__move_peer(m);
+  if (!p) return false; /* a plain process has exited, which does not answer the request */
+  if (has_time_to_install(m)) return true;
   if (m->step == PH_AWAITS_ALTER) return ph_wants_turn(p) && (!from || from->leaving);
   return ph__leave_left(m->hub) && (ph_wants_turn(p) || !p->held || p->handover == PH_HANDS_CALLS);
 }
@@ -166,6 +177,16 @@ void ph__state_logs(const ph_move *m, const char *why) {
   logs(m, PH_LOG_WARN, what, why);
 }
 
+void ph__state_log_risk(const ph_move *m, const char *why) {
+  logs(m, PH_LOG_WARN, "may lose its state", why);
+}
+
+bool ph__installs_only_state(const ph_move *m) {
+  const ph_proc *p = m->child->proc;
+  bool is_server = p && p->handover == PH_HANDS_CALLS;
+  return is_server && m->step == PH_AWAITS_ALTER && ph__holds_only_state(m);
+}
+
 static void say(ph_hub *h, ph_member *to, const ph_moving *x) {
   ph_batch *b = ph__out(h, to, PH_OUT_MOVE);
   if (b) ph__w_moving(b, x);
@@ -243,13 +264,10 @@ static ph_msg *w_end(ph_hub *h, ph_buf *b) { /* NULL: no memory */
   return m;
 }
 
-/* A server that installs the only copy of its state gets the time of a start, too. */
 static int wait_for_answer(ph_move *m) {
   const ph_hub *h = m->hub;
-  bool has_no_retry = ph__holds_only_state(m) && m->child->proc->handover == PH_HANDS_CALLS;
-  uint64_t ms = m->how.data_wait;
-  if (has_no_retry && ms < m->how.start_wait) ms = m->how.start_wait;
-  return ph_timer_start(&h->sys->timers, &m->patience, ph_due(h->env, ms));
+  m->asked_at = ph_now(h->env);
+  return ph_timer_start(&h->sys->timers, &m->patience, ph_due(h->env, m->how.data_wait));
 }
 
 /* Ends a message to a process that is no gen_server. If it is to be answered it holds the process,

@@ -55,6 +55,7 @@ typedef struct ph_move {
   ph_move_how how;
   ph_waiter ask;     /* a process that is asked for its state, or to take one in */
   ph_timer patience; /* the time that it has for that */
+  uint64_t asked_at;
   ph_timer timer;
   ph_bytes *state;  /* a packed value, maybe with that of its timers behind it; NULL: none */
   ph_bytes *reason; /* why it fails */
@@ -106,6 +107,10 @@ void ph__move_reason(ph_move *m, ph_bytes *reason);     /* why it fails; takes t
 void ph__move_logs(const ph_move *m, const char *why);  /* why the child stays */
 void ph__state_logs(const ph_move *m, const char *why); /* why its state is lost */
 ph_member *ph__move_peer(const ph_move *m);             /* NULL: it is not in the view */
+/* Logs why the state may be lost, if the move ends before the outcome is known. */
+void ph__state_log_risk(const ph_move *m, const char *why);
+/* True if the child's gen_server was given a state that no other node has, and does not run yet. */
+bool ph__installs_only_state(const ph_move *m);
 /* That node does not answer: moves there are given up, unless the child may run there already. */
 void ph__moves_avoid(ph_hub *h, const ph_nodeent *node);
 void ph__move_wake(ph_move *m);                                      /* the next turn looks at it */

@@ -28,7 +28,7 @@ static const struct {
 
     [PH_AWAITS_START] = {"start", STEP(STATE) | RUNS},
     [PH_AWAITS_STATE] = {"state", STEP(ALTER) | RUNS},
-    [PH_AWAITS_ALTER] = {"alter", STEP(COMMIT) | RUNS},
+    [PH_AWAITS_ALTER] = {"alter", STEP(COMMIT) | STEP(START) | RUNS},
     [PH_AWAITS_COMMIT] = {"commit", RUNS},
     [PH_AWAITS_ACKS] = {"acks", 0},
 };

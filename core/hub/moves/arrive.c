@@ -155,6 +155,19 @@ static void started(ph_hub *h, ph_move *m) {
     run(h, m);
 }
 
+static bool is_needed_elsewhere(ph_hub *h, const ph_child *c) {
+  return ph__delays_replica(c) || (h->self.leaving && ph__move_goal(h, c));
+}
+
+/* The process is killed. Its state goes to another node, as after a late start. */
+static void abandon_install(ph_hub *h, ph_move *m) {
+  m->err = 0;
+  ph__move_reason(m, NULL);
+  ph__move_awaits(m, PH_AWAITS_START);
+  ph__child_then(m->child, PH_THEN_NONE);
+  ph__child_ends(h, m->child);
+}
+
 /* A child that begins again here does so without its state if it must. */
 static void altered(ph_hub *h, ph_move *m) {
   if (m->err && m->kind == PH_MV_ARRIVAL) {
@@ -166,7 +179,15 @@ static void altered(ph_hub *h, ph_move *m) {
     saved_state_fails(h, m);
     return;
   }
-  if (m->err) ph__state_logs(m, "it cannot take it over");
+  bool is_late = m->err == PH_ETIMEOUT || m->err == PH_EAGAIN;
+  if (is_late && ph__installs_only_state(m) && is_needed_elsewhere(h, m->child)) {
+    abandon_install(h, m);
+    return;
+  }
+  if (is_late)
+    ph__state_log_risk(m, "it has not finished taking it over");
+  else if (m->err)
+    ph__state_logs(m, "it cannot take it over");
   ph__move_awaits(m, PH_AWAITS_COMMIT);
   if (m->kind == PH_MV_ARRIVAL)
     ph__move_says(m, PH_MOVE_PREPARED, NULL);
