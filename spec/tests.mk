@@ -255,6 +255,7 @@ mixed: all previous
 	@$(IN_TREE) $(LUA) spec/core/upgrade_tasks.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/upgrade_zones.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_members.lua build/released/$(RELEASED)
+	@$(IN_TREE) $(LUA) spec/core/old_standbys.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_commands.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_ready.lua build/released/$(RELEASED)
 	@$(IN_TREE) $(LUA) spec/core/old_clients.lua build/released/$(RELEASED)

@@ -135,6 +135,8 @@ ph_list *ph__child_list(ph_hub *h, ph_child_state state); /* where children in t
 void ph__child_then(ph_child *c, ph_child_then then);     /* and counts it in moves.count */
 void ph__child_tell(ph_child *c);                         /* renews its running fact */
 bool ph__is_secret(const ph_child *c); /* on its way from another node, which has it yet */
+/* After a view change: renews the running facts that have another form beside members of 0.5.0. */
+void ph__children_tell_old_members(ph_hub *h);
 
 /* ---- child.c */
 void ph__children_begin(ph_hub *h);
