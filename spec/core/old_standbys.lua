@@ -10,7 +10,7 @@ local OLD = {
   LUA_CPATH = other .. "/build/release/?.so;;",
 }
 local WAIT_MS = 60000
-local CHILDREN = 24
+local CHILDREN = 48
 local OUTLASTS_EARLY_COMMIT_MS = 7000
 
 -- The argument says what `init` does: "works", "waits" or "fails".
@@ -28,16 +28,19 @@ local SETUP = [[
     return state.count
   end
   package.loaded.tally = tally
+  local replicas = { replication_factor = 2, replication_model = "active_passive" }
   assert(phub.start_link {
     hub_id = "h",
     migration_strategy = phub.strategy.migration.cold_swap { handover = true },
-    redundancy_strategy = phub.strategy.redundancy.replication { replication_factor = 2, replication_model = "active_passive" },
+    redundancy_strategy = phub.strategy.redundancy.replication(replicas),
   }) ]]
 local SET_INIT = "package.loaded.tally.mode = ..."
 local STARTS = "return package.loaded.tally.starts"
 local INCREMENT_ALL = [[
   local sum = 0
-  for i = 1, ... do sum = sum + assert(phub.call("h", { id = "t" .. i, start = { "tally", "start" } }, "add", 40000)) end
+  for i = 1, ... do
+    sum = sum + assert(phub.call("h", { id = "t" .. i, start = { "tally", "start" } }, "add", 40000))
+  end
   return sum ]]
 
 local function add(c, init, env)

@@ -89,7 +89,7 @@ local function setup_unconfirmed()
 end
 
 for seed = FIRST_SEED, FIRST_SEED + 1 do
-  it(("with seed %d, a node survives a child that exits while an early commit waits for a member"):format(seed), function()
+  it(("with seed %d, a node survives a child that exits during an early commit"):format(seed), function()
     local cluster <close> = testing.cluster { nodes = 0, seed = seed }
     for _ = 1, 3 do cluster:add():run(setup_unconfirmed) end
     cluster:settle()
@@ -100,7 +100,9 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
     cluster:sleep(1000)
     cluster[1]:run(function() phub.process.spawn(phub.stop, "h") end)
     cluster:sleep(5900)
-    cluster[3]:pause(3000)
+    cluster[3]:pause()
+    cluster:sleep(3000)
+    cluster[3]:resume()
     cluster:sleep(20000)
     assert.truthy(cluster:log():find "loses its state: its process has ended")
     cluster[2]:run(function()
@@ -179,6 +181,20 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         assert_kept(cluster)
       end)
 
+      it("an active replica keeps its state if a standby that is starting leaves too", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 2, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN)
+        for _, init_ms in ipairs { HANGS, 0 } do
+          cluster:add():run(setup, 2, migration, init_ms)
+          cluster:sleep(1000)
+        end
+        cluster[2]:run(function() phub.process.spawn(phub.stop, "h") end)
+        cluster:sleep(100)
+        cluster[1]:stop()
+        assert_kept(cluster)
+      end)
+
       it("a hub stops although starts outlast its time limit", function()
         local cluster <close> = testing.cluster { nodes = 0, seed = seed }
         cluster:add():run(setup, 2, migration, 0)
@@ -215,7 +231,7 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
 
       for _, init_ms in ipairs { 4000, 7000 } do
         for _, alter_ms in ipairs { 4000, 12000 } do
-          it(("a leaver's state survives a start of %d ms and a handover of %d ms"):format(init_ms, alter_ms), function()
+          it(("a state survives a start of %d ms and a handover of %d ms"):format(init_ms, alter_ms), function()
             local cluster <close> = testing.cluster { nodes = 0, seed = seed }
             leave_to_slow_node(cluster, migration, init_ms, alter_ms)
             assert_kept(cluster)

@@ -387,7 +387,8 @@ static void failed(ph_hub *h, ph_child *c, ph_bytes *reason) {
   if (ph__is_secret(c) && waits_for_move(c, reason)) return;
   ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
   keep_reason(c, reason);
-  if (c->ran || !in || in->confirmed || ph__has_saved_state(c)) {
+  bool has_run = c->ran || ph__holds_only_state(ph__move_of(c));
+  if (has_run || !in || in->confirmed || ph__has_saved_state(c)) {
     char why[PH_REASON_TEXT];
     ph_logf(h->env, PH_LOG_WARN, "hub %s: child %.*s could not be started, it is tried again: %s",
             h->id, (int)c->row->id_len, c->row->id, ph_reason_show(h->sys, reason, why));
