@@ -229,7 +229,7 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         assert_kept(cluster)
       end)
 
-      for _, init_ms in ipairs { 4000, 7000 } do
+      for _, init_ms in ipairs { 100, 4000, 7000 } do
         for _, alter_ms in ipairs { 4000, 12000 } do
           it(("a state survives a start of %d ms and a handover of %d ms"):format(init_ms, alter_ms), function()
             local cluster <close> = testing.cluster { nodes = 0, seed = seed }
@@ -238,6 +238,51 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
           end)
         end
       end
+
+      it("a rolling restart keeps states that every node is slow to install", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 1, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN)
+        for i = 1, 3 do
+          cluster:add():run(setup, 1, migration, 100)
+          cluster[i + 1]:run(set_alter, 8000)
+          cluster:sleep(1000)
+          cluster[i]:stop()
+        end
+        assert_kept(cluster)
+      end)
+
+      for refusals = 3, 4 do
+        it(("a leaving node offers a state four times, with %d refusals"):format(refusals), function()
+          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+          for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0) end
+          cluster:settle()
+          cluster[1]:run(increment_all, 1)
+          local runs_on_first = cluster[1]:run(function() return phub.get_pid("h", "t1").node end) == cluster[1].name
+          local leaver, successor = cluster[runs_on_first and 1 or 2], cluster[runs_on_first and 2 or 1]
+          successor:run(function(left)
+            function package.loaded.tally.alter_handover_state(_, given)
+              left = left - 1
+              return assert(left < 0 and given)
+            end
+          end, refusals)
+          leaver:stop()
+          local is_lost = refusals == 4
+          assert.equal(is_lost and 1 or 2, successor:run(increment_all, 1))
+          assert.equal(is_lost, cluster:log():find "loses its state" ~= nil)
+        end)
+      end
+
+      it("the log names each child whose standby refuses the state", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 2, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN)
+        cluster:add():run(setup, 2, migration, 0)
+        cluster[2]:run(function() package.loaded.tally.alter_handover_state = function() error "refused" end end)
+        cluster:sleep(2000)
+        cluster[1]:stop()
+        assert.equal(CHILDREN, select(2, cluster:log():gsub("child t%d+ loses its state: its standby", "")))
+      end)
 
       it("a node that leaves passes on the states that it is still installing", function()
         local cluster <close> = testing.cluster { nodes = 0, seed = seed }
@@ -248,6 +293,13 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         cluster[2]:stop()
         assert.is_true(cluster:now() - before < 30000) -- simulated time
         assert_kept(cluster)
+      end)
+
+      it("a state that is installed after a minute is logged as at risk, and kept", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        leave_to_slow_node(cluster, migration, 100, 70000)
+        assert_kept(cluster)
+        assert.truthy(cluster:log():find "may lose its state")
       end)
 
       it("a standby gets the state that the active replica cannot install in time", function()

@@ -52,12 +52,15 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   ph__move_wake(m);
 }
 
-/* Nobody could try again with the only copy of a state. So a server has more time to install it,
- * unless the state is needed elsewhere. */
+/* A server has more time to install a state that no other node can keep, unless the state is needed
+ * elsewhere. */
 static bool has_time_to_install(const ph_move *m) {
   enum { INSTALL_MS = 60000 };
   const ph_hub *h = m->hub;
-  if (!ph__installs_only_state(m) || h->self.leaving || ph__delays_replica(m->child)) return false;
+  const ph_member *from = m->kind == PH_MV_ARRIVAL ? ph__move_peer(m) : NULL;
+  bool is_last_chance = ph__holds_only_state(m) || (from && from->leaving);
+  if (!ph__is_installing(m) || !is_last_chance) return false;
+  if (h->self.leaving || ph__delays_replica(m->child)) return false;
   return ph_now(h->env) - m->asked_at < PH_MS(INSTALL_MS);
 }
 
@@ -181,10 +184,10 @@ void ph__state_log_risk(const ph_move *m, const char *why) {
   logs(m, PH_LOG_WARN, "may lose its state", why);
 }
 
-bool ph__installs_only_state(const ph_move *m) {
+bool ph__is_installing(const ph_move *m) {
   const ph_proc *p = m->child->proc;
   bool is_server = p && p->handover == PH_HANDS_CALLS;
-  return is_server && m->step == PH_AWAITS_ALTER && ph__holds_only_state(m);
+  return is_server && m->step == PH_AWAITS_ALTER;
 }
 
 static void say(ph_hub *h, ph_member *to, const ph_moving *x) {

@@ -109,8 +109,8 @@ void ph__state_logs(const ph_move *m, const char *why); /* why its state is lost
 ph_member *ph__move_peer(const ph_move *m);             /* NULL: it is not in the view */
 /* Logs why the state may be lost, if the move ends before the outcome is known. */
 void ph__state_log_risk(const ph_move *m, const char *why);
-/* True if the child's gen_server was given a state that no other node has, and does not run yet. */
-bool ph__installs_only_state(const ph_move *m);
+/* True if the child's gen_server was given its state, and does not run yet. */
+bool ph__is_installing(const ph_move *m);
 /* That node does not answer: moves there are given up, unless the child may run there already. */
 void ph__moves_avoid(ph_hub *h, const ph_nodeent *node);
 void ph__move_wake(ph_move *m);                                      /* the next turn looks at it */

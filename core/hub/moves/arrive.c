@@ -180,7 +180,7 @@ static void altered(ph_hub *h, ph_move *m) {
     return;
   }
   bool is_late = m->err == PH_ETIMEOUT || m->err == PH_EAGAIN;
-  if (is_late && ph__installs_only_state(m) && is_needed_elsewhere(h, m->child)) {
+  if (is_late && ph__is_installing(m) && is_needed_elsewhere(h, m->child)) {
     abandon_install(h, m);
     return;
   }

@@ -205,12 +205,11 @@ typedef enum outcome {
   STATE_STAYS   /* here, without the child, until another node takes it */
 } outcome;
 
-/* A node that leaves does not wait for a place that is late, for that one goes on without it, nor
- * tries an instance again that refuses the state. It tries a few times where a start fails. */
+/* A node that leaves does not wait for a place that is late, for that one goes on without it.
+ * It tries a few times if the new instance fails to start, or to take the state. */
 static bool gives_up(const ph_move *m, problem p) {
   if (!m->hub->self.leaving || p == GONE) return false;
-  return p == LATE || (m->how.hot && m->step == PH_AWAITS_PREPARED) ||
-         m->failed_starts > LEAVE_TRIES;
+  return p == LATE || m->failed_starts > LEAVE_TRIES;
 }
 
 /* Has the new place what it was told last? */

@@ -13,6 +13,15 @@ void lph_handover_failed(lph_ctx *ctx, ph_ref from, ph_bytes *why) {
   ph_bytes_unref(ctx->env, why);
 }
 
+void lph_log_failed_takeover(const lph_proc *lp, const ph_msg *m) {
+  ph_child_name name;
+  bool is_takeover = m->cls == PH_C_ALTER && !m->ref && !lp->p->saves;
+  if (!is_takeover || !ph_child_name_of(lp->p, &name)) return;
+  ph_logf(lph_proc_ctx(lp)->env, PH_LOG_WARN,
+          "hub %.*s: child %.*s loses its state: its standby cannot take it over",
+          (int)name.hub_len, name.hub, (int)name.id_len, name.id);
+}
+
 static void answer(lph_ctx *ctx, ph_ref from, ph_msg *m) {
   if (m && ph_reply(ctx->sys, 0, from, m) == 0) return;
   ph_msg_free(ctx->sys, m);

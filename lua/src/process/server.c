@@ -316,6 +316,7 @@ static void handover_raised(lua_State *L, lph_task *t, int status) {
   if (needs_other_code)
     ph_hub_cannot_migrate(t->proc->p, reason, lph_is_state_newer(t->proc, t->request));
   lph_handover_failed(t->ctx, from, reason);
+  lph_log_failed_takeover(t->proc, t->request);
 }
 
 /* true: the next message; false: the turn is over (then *out is what the body returns) */
