@@ -226,7 +226,7 @@ static void claim(ph_hub *h, ph_row *r) {
   ph__fence(h, &x->claim, PH_ALL_SOON, claimed);
 }
 
-/* A partition can cause this. */
+/* True if another replica is active too, as after a partition. */
 static bool has_running_rival(const ph_hub *h, const ph_row *r) {
   for (const ph_fact *f = h->placement.copies > 1 ? r->facts : NULL; f; f = f->next)
     if (f->role && can_act(f, ph__own_fact(r->child))) return true;
