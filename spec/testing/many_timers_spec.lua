@@ -1,4 +1,5 @@
 -- The timers of a durable server are saved one by one, as they change.
+local cost_ratio = require "spec.support.cost_ratio"
 local testing = require "phub.testing"
 local phub = require "phub"
 
@@ -49,8 +50,7 @@ describe("a durable server with many timers", function()
       assert.equal(count, cluster[1]:run(call, {}))
       return os.clock() - before
     end
-    local few, many = 0, cost(8000)
-    for _ = 1, 10 do few = few + cost(800) / 10 end -- a single one takes milliseconds, and varies by a factor of two
-    assert.is_true(many < 30 * few, ("%.3f s and %.3f s"):format(few, many))
+    local ratio, ratios = cost_ratio(cost, 800, 8000)
+    assert.is_true(ratio < 30, ratios)
   end)
 end)
