@@ -311,8 +311,9 @@ static bool saves(lua_State *L, lph_task *t, int *status) {
 static void handover_raised(lua_State *L, lph_task *t, int status) {
   ph_ref from = t->request->ref; /* 0: no caller waits, as in a merge after a partition */
   bool needs_other_code = t->proc->p->saves && lph_needs_migration(t->proc, t->request);
+  bool is_awaited = from && ph_is_awaited(t->ctx->sys, from);
   lph_failure(L, status);
-  ph_bytes *reason = lph_error_reason(t->ctx, L, 0, from || needs_other_code);
+  ph_bytes *reason = lph_error_reason(t->ctx, L, 0, is_awaited || needs_other_code);
   if (needs_other_code)
     ph_hub_cannot_migrate(t->proc->p, reason, lph_is_state_newer(t->proc, t->request));
   lph_handover_failed(t->ctx, from, reason);
