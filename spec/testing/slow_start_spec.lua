@@ -6,7 +6,7 @@ local FIRST_SEED = require "spec.support.seed"
 local CHILDREN = 12
 local HANGS = 1e9
 
-local function setup(factor, migration, init_ms)
+local function setup(factor, migration, init_ms, stop_ms, retention)
   local tally = { init_ms = init_ms }
   function tally.start() return phub.gen_server.start_link(tally) end
   function tally.init()
@@ -22,16 +22,18 @@ local function setup(factor, migration, init_ms)
   local options = { replication_factor = factor, replication_model = "active_passive" }
   assert(phub.start_link {
     hub_id = "h",
-    migration_strategy = phub.strategy.migration[migration] { handover = true },
+    migration_strategy = phub.strategy.migration[migration] { handover = true, retention = retention },
+    dsup_shutdown_timeout = stop_ms,
     redundancy_strategy = factor > 1 and phub.strategy.redundancy.replication(options) or nil,
   })
 end
 
 local function set_init(ms) package.loaded.tally.init_ms = ms end
 
-local function set_alter(ms)
+local function set_alter(ms, failure)
   function package.loaded.tally.alter_handover_state(_, given)
     phub.process.sleep(ms)
+    if failure then error(failure) end
     return given
   end
 end
@@ -108,6 +110,17 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
     cluster[2]:run(function()
       for i = 1, 36 do assert(phub.get_pid("h", "p" .. i)) end
     end)
+  end)
+
+  it(("with seed %d, a long retention keeps a state that takes over a minute to install"):format(seed), function()
+    local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+    for _ = 1, 2 do cluster:add():run(setup, 1, "hot_swap", 0, 350000, 70000) end
+    cluster:settle()
+    cluster[1]:run(increment_all, CHILDREN)
+    cluster[2]:run(set_alter, 65000)
+    cluster[1]:run(function() phub.process.spawn(phub.stop, "h") end)
+    cluster:sleep(200000)
+    assert_kept(cluster)
   end)
 
   for _, migration in ipairs { "hot_swap", "cold_swap" } do
@@ -300,6 +313,123 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         leave_to_slow_node(cluster, migration, 100, 70000)
         assert_kept(cluster)
         assert.truthy(cluster:log():find "may lose its state")
+      end)
+
+      it("a refusal of a state after a minute is logged as an error", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 1, migration, 0)
+        cluster[1]:run(increment_all, CHILDREN)
+        cluster:add():run(setup, 1, migration, 100)
+        cluster[2]:run(set_alter, 70000, "refused late")
+        cluster:sleep(200)
+        cluster[1]:stop()
+        cluster:sleep(100000)
+        assert.truthy(cluster:log():find "%d +error: [^\n]*refused late")
+      end)
+
+      for _, gap_ms in ipairs { 1000, 7000, 20000 } do
+        it(("a standby's slow state does not block the active one that follows in %d ms"):format(gap_ms), function()
+          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+          cluster:add():run(setup, 2, migration, 0)
+          cluster[1]:run(increment_all, CHILDREN)
+          cluster:add():run(setup, 2, migration, 0)
+          cluster:sleep(2000)
+          cluster:add():run(setup, 2, migration, 100)
+          cluster[3]:run(set_alter, 55000)
+          cluster:sleep(1000)
+          cluster[2]:run(function() phub.process.spawn(phub.stop, "h") end)
+          cluster:sleep(gap_ms)
+          cluster[1]:stop()
+          cluster:sleep(200000)
+          assert.equal(2 * CHILDREN, cluster[3]:run(increment_all, CHILDREN))
+          assert.is_nil(cluster:log():match "[^\n]*loses? its state[^\n]*")
+        end)
+      end
+
+      local function leave_while_busy(cluster, busy_ms)
+        cluster:add():run(setup, 1, migration, 0, 30000)
+        cluster[1]:run(increment_all, CHILDREN)
+        cluster[1]:run(function(ms)
+          function package.loaded.tally.handle_cast() phub.process.sleep(ms) end
+          for id in pairs(phub.process_list("h", "local")) do assert(phub.cast("h", id, "work")) end
+        end, busy_ms)
+        cluster:add():run(setup, 1, migration, 0)
+        cluster[2]:run(set_alter, 8000)
+        cluster:sleep(200)
+        cluster[1]:stop()
+      end
+
+      for _, busy_ms in ipairs { 27000, 29700 } do
+        it(("a state that is handed over after %d of a stop's 30000 ms is kept"):format(busy_ms), function()
+          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+          leave_while_busy(cluster, busy_ms)
+          assert_kept(cluster)
+          assert.is_nil(cluster:log():find "not everything could be handed over")
+        end)
+      end
+
+      it("the log names each child that is still busy at the deadline of a stop", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        leave_while_busy(cluster, HANGS)
+        assert.equal(CHILDREN, select(2, cluster:log():gsub("child t%d+ [may ]*loses? its state", "")))
+      end)
+
+      it("a state survives a start that outlasts the whole stop", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0, 5000) end
+        cluster:settle()
+        cluster[1]:run(increment_all, CHILDREN)
+        cluster[2]:run(set_init, 7000)
+        cluster[1]:stop()
+        assert_kept(cluster)
+      end)
+
+      it("the active state avoids a standby whose node leaves too", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        for _ = 1, 4 do cluster:add():run(setup, 2, migration, 0, 20000) end
+        cluster:settle()
+        cluster[1]:run(increment_all, 5 * CHILDREN)
+        for i = 1, 4 do cluster[i]:run(set_alter, 25000) end
+        cluster[1]:run(function() phub.process.spawn(phub.stop, "h") end)
+        cluster:sleep(1000)
+        cluster[2]:stop()
+        cluster:sleep(200000)
+        assert.equal(10 * CHILDREN, cluster[4]:run(increment_all, 5 * CHILDREN))
+      end)
+
+      it("a durable child comes back although it is slow to install its saved state", function()
+        local function increment(children)
+          local sum = 0
+          for i = 1, children do
+            sum = sum + assert(phub.call("h", { id = "d" .. i, start = { "tally", "start" }, durable = true }, "add"))
+          end
+          return sum
+        end
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0) end
+        cluster:settle()
+        cluster[1]:run(increment, CHILDREN)
+        cluster[2]:run(set_alter, 8000)
+        cluster[1]:kill()
+        cluster:sleep(30000)
+        assert.equal(2 * CHILDREN, cluster[2]:run(increment, CHILDREN))
+      end)
+
+      it("an unconfirmed start that holds the only state is tried again", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0) end
+        cluster:settle()
+        cluster[1]:run(increment_all, CHILDREN) -- only this node can confirm the starts
+        cluster[2]:run(function()
+          function package.loaded.tally.init()
+            phub.process.sleep(15000)
+            error "cannot start yet"
+          end
+        end)
+        cluster[1]:stop()
+        cluster[2]:run(function() package.loaded.tally.init = function() return { count = 0 } end end)
+        assert_kept(cluster)
+        assert.truthy(cluster:log():find "it is tried again: [^\n]*cannot start yet")
       end)
 
       it("a standby gets the state that the active replica cannot install in time", function()

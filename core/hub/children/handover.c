@@ -52,16 +52,32 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   ph__move_wake(m);
 }
 
+static bool is_standby(const ph_child *c) {
+  if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
+  return ph__one_active(c->hub) && !ph__own_fact(c)->role;
+}
+
+static bool has_standby_state(const ph_move *m) {
+  return ph__is_secret(m->child) ? m->from_standby : is_standby(m->child);
+}
+
+bool ph__delays_active(const ph_move *m) {
+  if (!has_standby_state(m)) return false;
+  for (const ph_fact *f = m->child->row->facts; f; f = f->next)
+    if (f->role && f->owner->leaving) return true;
+  return false;
+}
+
 /* A server has more time to install a state that no other node can keep, unless the state is needed
- * elsewhere. */
+ * elsewhere, or its place is needed for the active state. */
 static bool has_time_to_install(const ph_move *m) {
   enum { INSTALL_MS = 60000 };
   const ph_hub *h = m->hub;
   const ph_member *from = m->kind == PH_MV_ARRIVAL ? ph__move_peer(m) : NULL;
-  bool is_last_chance = ph__holds_only_state(m) || (from && from->leaving);
-  if (!ph__is_installing(m) || !is_last_chance) return false;
+  if (!ph__is_installing(m) || ph__delays_active(m)) return false;
   if (h->self.leaving || ph__delays_replica(m->child)) return false;
-  return ph_now(h->env) - m->asked_at < PH_MS(INSTALL_MS);
+  if (from && from->leaving) return true; /* until that node commits early, or has left */
+  return ph__is_local(m) && ph_now(h->env) - m->asked_at < PH_MS(INSTALL_MS);
 }
 
 /* Where a node leaves, a state is lost that comes too late. So nobody is hurried who still finishes
@@ -168,20 +184,17 @@ void ph__move_logs(const ph_move *m, const char *why) {
   logs(m, level, "does not move", why);
 }
 
-static bool is_standby(const ph_child *c) {
-  if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
-  return ph__one_active(c->hub) && !ph__own_fact(c)->role;
-}
-
 void ph__state_logs(const ph_move *m, const char *why) {
   const char *what =
       m->kind == PH_MV_MERGE ? "loses the state that it had here" : "loses its state";
-  if (!ph__is_secret(m->child) && is_standby(m->child)) what = "loses the state of a standby";
+  if (has_standby_state(m)) what = "loses the state of a standby";
   logs(m, PH_LOG_WARN, what, why);
 }
 
 void ph__state_log_risk(const ph_move *m, const char *why) {
-  logs(m, PH_LOG_WARN, "may lose its state", why);
+  const char *what =
+      has_standby_state(m) ? "may lose the state of a standby" : "may lose its state";
+  logs(m, PH_LOG_WARN, what, why);
 }
 
 bool ph__is_installing(const ph_move *m) {

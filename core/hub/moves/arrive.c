@@ -155,12 +155,18 @@ static void started(ph_hub *h, ph_move *m) {
     run(h, m);
 }
 
-static bool is_needed_elsewhere(ph_hub *h, const ph_child *c) {
-  return ph__delays_replica(c) || (h->self.leaving && ph__move_goal(h, c));
+static bool must_give_way(ph_hub *h, const ph_move *m) {
+  const ph_child *c = m->child;
+  return ph__delays_replica(c) || ph__delays_active(m) || (h->self.leaving && ph__move_goal(h, c));
 }
 
-/* The process is killed. Its state goes to another node, as after a late start. */
+/* The process is killed. Its state goes to another node, as after a late start.
+ * A standby restarts without its state instead, so that it is free to take the active one. */
 static void abandon_install(ph_hub *h, ph_move *m) {
+  if (ph__delays_active(m)) {
+    ph__state_logs(m, "the active replica leaves");
+    ph__move_state(m, NULL);
+  }
   m->err = 0;
   ph__move_reason(m, NULL);
   ph__move_awaits(m, PH_AWAITS_START);
@@ -180,7 +186,7 @@ static void altered(ph_hub *h, ph_move *m) {
     return;
   }
   bool is_late = m->err == PH_ETIMEOUT || m->err == PH_EAGAIN;
-  if (is_late && ph__is_installing(m) && is_needed_elsewhere(h, m->child)) {
+  if (is_late && ph__is_installing(m) && must_give_way(h, m)) {
     abandon_install(h, m);
     return;
   }

@@ -45,11 +45,12 @@ static bool is_active_replica(const ph_child *c) {
 }
 
 /* The active one of several instances ends, and its state goes to the one that is active next. If
- * Lua stands still there, a new instance elsewhere gets it. */
+ * that node is stalled or leaves too, a new instance elsewhere gets it. */
 static ph_member *heir(ph_hub *h, const ph_child *c) {
   if (!is_active_replica(c)) return NULL;
   ph_member *next = ph__role_heir(h, c->row);
-  return next && ph__left_out(next) && destination(h, c) ? NULL : next;
+  bool is_unfit = next && (ph__left_out(next) || next->leaving);
+  return is_unfit && destination(h, c) ? NULL : next;
 }
 
 /* A standby that is still starting refuses the state, and is asked again. Half of a leaver's time
@@ -93,13 +94,32 @@ static ph_member *working_rival(const ph_child *c) {
  * One that is silent obeys neither COMMIT nor MERGE when it wakes. It does take a STATE, also into
  * an instance that runs. */
 
+static bool can_commit_early(const ph_move *m) {
+  const ph_member *to = ph__move_peer(m);
+  return to && !ph__is_silent(to) && !is_merge(m) && !ph__runs_before(to, PH_RELEASE_0_6);
+}
+
+/* This node has no time left to wait, or to try a better place. */
+static bool must_commit(const ph_move *m) {
+  return m->hub->self.leaving && !ph__leave_left(m->hub) && can_commit_early(m);
+}
+
+/* A leaving node keeps half of its time to capture the state, and the end of it to commit early. */
+static uint64_t time_to_spare(const ph_move *m) {
+  uint64_t left = ph__leave_left(m->hub);
+  if (!m->hub->self.leaving) return UINT64_MAX;
+  if (m->step == PH_AWAITS_READY) return left / 2;
+  return can_commit_early(m) ? left + 1 : UINT64_MAX;
+}
+
 /* How long the new place may take. With the state it can go on alone when this node leaves. */
 static uint64_t patience(const ph_move *m) {
   bool silent = ph__is_silent(ph__move_peer(m));
   if (m->step == PH_AWAITS_TAKEN) return silent && m->hub->view.agreed ? 0 : AGAIN_MS;
   if (silent && (m->hub->self.leaving || !is_merge(m))) return 0;
   bool brief = m->step == PH_AWAITS_PREPARED && (m->how.hot || m->hub->self.leaving);
-  return brief ? m->how.retention : m->how.start_wait;
+  uint64_t ms = brief ? m->how.retention : m->how.start_wait, most = time_to_spare(m);
+  return ms < most ? ms : most;
 }
 
 /* That time began when the new place was ready. A node that leaves gives it all of it again. */
@@ -246,7 +266,7 @@ static bool has_starting_successor(const ph_move *m) {
 static outcome outcome_of_slow_start(const ph_move *m) {
   const ph_member *to = ph__move_peer(m);
   bool answers = to && !ph__is_silent(to);
-  if (answers && !is_merge(m) && !ph__runs_before(to, PH_RELEASE_0_6)) return COMMITS;
+  if (can_commit_early(m)) return COMMITS;
   if (!has_starting_successor(m)) return GOES_AHEAD;
   return answers ? ASKED_AGAIN : STATE_STAYS;
 }
@@ -259,6 +279,7 @@ static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
     return h->self.leaving && m->insists ? GOES_AHEAD : ASKED_AGAIN;
   if (ph__is_over(c)) return OVER;
   if (m->step == PH_AWAITS_READY) return gives_up(m, p) ? ENDS_FIRST : WORKS_ON;
+  if (p == LATE && hands && must_commit(m)) return COMMITS;
   bool ends = h->self.leaving || !c->proc;
   if (ends && m->state && heir(h, c)) return STATE_STAYS; /* for that one */
   if (hands && gives_up(m, p) && p == REFUSES)
@@ -479,7 +500,7 @@ static void late(ph_hub *h, ph_move *m) {
     h->self.leaving ? ph__move_wake(m) : times_out(h, m, NOT_READY);
     return;
   case PH_AWAITS_PREPARED:
-    if (h->self.leaving && !has_heard(m) && !has_other_place(h, m)) {
+    if (h->self.leaving && !has_heard(m) && !has_other_place(h, m) && !must_commit(m)) {
       ph__fence(h, &m->fence, PH_ALL, heard);
       ph__move_timer(m, AGAIN_MS);
     } else {

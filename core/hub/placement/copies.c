@@ -91,11 +91,14 @@ static bool keeps(const ph_row *r, const ph_member *m) {
   return f && f->state != PH_FACT_STOPPING;
 }
 
-/* A standby that does not run must not take the place that the active state needs. */
-static bool competes_for_node(const ph_fact *f, const ph_fact *own) {
-  if (f == own || f->state == PH_FACT_STOPPING) return false;
-  bool is_active_leaver = own && own->role && own->owner->leaving;
-  return !is_active_leaver || f->state == PH_FACT_RUNNING;
+static bool is_active_leaver(const ph_fact *f) {
+  return f && f->role && f->owner->leaving;
+}
+
+/* A standby must not take the place that the active state needs. */
+static bool chooses_first(const ph_hub *h, const ph_fact *f, const ph_fact *own) {
+  if (f == own || f->state == PH_FACT_STOPPING || is_active_leaver(own)) return false;
+  return is_active_leaver(f) || goes_first(f->owner, &h->self);
 }
 
 /* Those that go first take the first nodes that lack one. */
@@ -104,8 +107,7 @@ ph_member *ph__copy_target(ph_hub *h, const ph_row *r) {
   size_t n = ph__homes(h, r, &home), before = 0;
   const ph_fact *own = ph__fact_find(r, &h->self);
   for (const ph_fact *f = r->facts; f; f = f->next)
-    before +=
-        competes_for_node(f, own) && !is_among(f->owner, n, home) && goes_first(f->owner, &h->self);
+    before += chooses_first(h, f, own) && !is_among(f->owner, n, home);
   for (size_t i = 0; i < n; i++)
     if (!keeps(r, home[i]) && before-- == 0) return home[i];
   return NULL;
