@@ -54,6 +54,8 @@ void ph_memnet_heal(ph_memnet *m, int from, int to);
 /* Both ways are cut, as by a firewall that rejects what `from` sends: to it `to` has ended, while
  * `to` hears nothing. */
 void ph_memnet_reject(ph_memnet *m, int from, int to);
+/* True if a connection of this host is open, although its other end is gone. */
+bool ph_memnet_has_half_open(const ph_memnet *m, int host_no);
 void ph_memnet_break(ph_memnet *m, int a, int b); /* resets the connections between a and b now */
 void ph_memnet_pause(ph_memnet *m, int host, bool paused);
 uint64_t ph_memnet_wall(const ph_memnet *m);                  /* of a host without skew, ms */

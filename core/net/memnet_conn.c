@@ -481,6 +481,12 @@ void ph__mem_reject(host *h, int other) {
   }
 }
 
+bool ph_memnet_has_half_open(const ph_memnet *m, int host_no) {
+  PH_EACH(const ph_conn, c, &m->hosts[host_no]->ends, link)
+    if (c->state == END_OPEN && !c->peer) return true;
+  return false;
+}
+
 void ph__mem_break(host *h, int other) {
   PH_EACH(ph_conn, c, &h->ends, link) {
     ph_conn *peer = c->peer;

@@ -231,6 +231,7 @@ static bool looks_quiet(sim *s) {
     if (!h) continue;
     if (!ph_hub_rests(h, &rest) || rest.others != others_of(s, h)) return false;
     if (!knows_all_observers(s, h)) return false;
+    if (ph_memnet_has_half_open(s->w->net, i)) return false; /* a fault is still in effect */
     if (!any) first = rest;
     if (memcmp(rest.seen, first.seen, sizeof rest.seen) != 0) return false;
     any = true;
