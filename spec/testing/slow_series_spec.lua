@@ -6,6 +6,7 @@ local phub = require "phub"
 local FIRST_SEED = require "spec.support.seed"
 local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 40
 local CHILDREN, STEPS = 12, 7
+local STOP_MS = 62000 -- dsup_shutdown_timeout, and the time to close the links
 
 local function setup(factor, migration, delays)
   local tally = { delays = delays }
@@ -53,7 +54,7 @@ for seed = FIRST_SEED, FIRST_SEED + SEEDS - 1 do
     math.randomseed(seed)
     local old_factor, new_factor = table.unpack(pick { { 1, 1 }, { 2, 2 }, { 2, 2 }, { 3, 3 }, { 1, 2 }, { 2, 1 } })
     local migration, latency_ms = pick { "hot_swap", "cold_swap" }, pick { 2, 30, 200 }
-    local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+    local cluster <close> = testing.cluster { nodes = 0, seed = seed, timeout = STOP_MS }
     local members, alter_ms = {}, pick { 2500, 9000, 55000, 55000 }
     local function random_delays() return { init = pick { 0, 50, 3000, 8000 }, alter = alter_ms } end
     local function join(factor, delays)

@@ -77,7 +77,9 @@ static bool has_time_to_install(const ph_move *m) {
   if (!ph__is_installing(m) || ph__delays_active(m)) return false;
   if (h->self.leaving || ph__delays_replica(m->child)) return false;
   if (from && from->leaving) return true; /* until that node commits early, or has left */
-  return ph__is_local(m) && ph_now(h->env) - m->asked_at < PH_MS(INSTALL_MS);
+  bool retries_restore = m->kind == PH_MV_RESTORE && m->child->extra->restore_failed;
+  bool has_no_alternative = ph__holds_only_state(m) || retries_restore;
+  return has_no_alternative && ph_now(h->env) - m->asked_at < PH_MS(INSTALL_MS);
 }
 
 /* Where a node leaves, a state is lost that comes too late. So nobody is hurried who still finishes

@@ -104,12 +104,13 @@ static bool must_commit(const ph_move *m) {
   return m->hub->self.leaving && !ph__leave_left(m->hub) && can_commit_early(m);
 }
 
-/* A leaving node keeps half of its time to capture the state, and the end of it to commit early. */
+/* A leaving node keeps time to capture the state, and to commit early. */
 static uint64_t time_to_spare(const ph_move *m) {
   uint64_t left = ph__leave_left(m->hub);
   if (!m->hub->self.leaving) return UINT64_MAX;
-  if (m->step == PH_AWAITS_READY) return left / 2;
-  return can_commit_early(m) ? left + 1 : UINT64_MAX;
+  if (m->step != PH_AWAITS_READY) return can_commit_early(m) ? left + 1 : UINT64_MAX;
+  if (!m->how.handover) return UINT64_MAX;
+  return left / 2 > m->how.data_wait ? left - m->how.data_wait : left / 2;
 }
 
 /* How long the new place may take. With the state it can go on alone when this node leaves. */
