@@ -11,6 +11,9 @@ local ANSWERER = [[
     handle_call = function(state, by) return state + by end })
   assert(phub.process.register("answerer", pid))
 ]]
+-- Before it preempts a process, phub's second thread briefly opens a file.
+-- That descriptor could be counted, or become free after EXHAUST.
+local NO_PREEMPTION = { hub = false, node = "{ time_slice = math.huge }" }
 -- Opens files until there is room for no more, but for `...` of them.
 local EXHAUST = [[
   held = {}
@@ -30,7 +33,7 @@ describe("a node at its limit of open files", function()
 
   -- Two nodes that know each other, the first of them at its limit.
   local function at_the_limit(spare)
-    c = cluster.start(2, { hub = false })
+    c = cluster.start(2, NO_PREEMPTION)
     c:settle()
     for i = 1, 2 do c[i]:eval(ANSWERER) end
     local prlimit = os_process.start("prlimit", {
@@ -142,12 +145,12 @@ describe("a node that comes and goes", function()
   end)
 
   it("leaves no file, socket or thread behind, ten times", function()
-    c = cluster.start(2, { hub = false })
+    c = cluster.start(2, NO_PREEMPTION)
     c[2]:eval [[ assert(phub.node.stop()) ]]
     local round = [[
       local name, peer, join, threads = ...
       local uv, node = require "luv", phub.node
-      assert(node.start { name = name, cookie = os.getenv "SPEC_COOKIE" })
+      assert(node.start { name = name, cookie = os.getenv "SPEC_COOKIE", time_slice = math.huge })
       assert(node.connect(join, 5000))
       assert(phub.start_link { hub_id = "h" })
       assert(#node.list() == 1)
