@@ -220,7 +220,7 @@ describe("the distributor on three nodes", function()
 
   it("is not held up by a silent node, and names it", function()
     c[2]:pause()
-    local seen = c[1]:eval(global, { timeout = 300 })
+    local seen = c[1]:eval(global, { timeout = 2000 }) -- the third node has to answer in this time
     c[2]:resume()
     assert.same({ node = c[2].name, error = "timeout" }, seen[2])
     assert.is_true(seen[1].n > 0 and seen[3].n > 0)

@@ -31,6 +31,17 @@ describe("a hub", function()
     return assert(future:await())
   end
 
+  -- Returns a spec whose start function waits, and the function that lets it continue.
+  local function held_spec(id)
+    local is_released = false
+    package.loaded["spec.held"] = { start = function()
+      eventually(function() return is_released end)
+      return children.start()
+    end }
+    return { id = id, start = { "spec.held", "start" } }, function() is_released = true end
+  end
+  after_each(function() package.loaded["spec.held"] = nil end)
+
   describe("object", function()
     it("has its id and its supervisor's pid", test(function()
       assert.equal("h", hub.hub_id)
@@ -302,10 +313,11 @@ describe("a hub", function()
         assert.same({ [id] = { [node.self()] = hub:get_pid(id) } }, hub:tag_query(tag))
       end
       assert.same({}, hub:tag_query "a")
-      phub.start_child(hub, { id = "slow", start = { "spec.support.children", "slow", { 50 } } },
-        { metadata = { tag = "slow" } })
+      local spec, release = held_spec "slow"
+      phub.start_child(hub, spec, { metadata = { tag = "slow" } })
       eventually(function() return phub.child_lookup(hub, "slow") end)
       assert.same({ slow = {} }, hub:tag_query "slow")
+      release()
       eventually(function() return next(hub:tag_query("slow").slow) end)
     end))
 
@@ -503,11 +515,12 @@ describe("a hub", function()
     end))
 
     it("wait while the child is being started, in the sender's order", test(function()
-      assert.equal("start_initiated", phub.start_child(hub,
-        { id = "a", start = { "spec.support.children", "slow", { 50 } } }))
+      local spec, release = held_spec "a"
+      assert.equal("start_initiated", phub.start_child(hub, spec))
       eventually(function() return phub.child_lookup(hub, "a") end)
       assert.is_nil(phub.get_pid(hub, "a"))
       for i = 1, 20 do assert.is_true(phub.cast(hub, "a", i)) end
+      release()
       local seen = phub.call(hub, "a", "seen")
       assert.equal(20, #seen)
       for i = 1, 20 do assert.equal(i, seen[i]) end
@@ -558,11 +571,13 @@ describe("a hub", function()
     end))
 
     it("of a caller that is killed while it waits leave nothing behind", test(function()
-      phub.start_child(hub, { id = "a", start = { "spec.support.children", "slow", { 100 } } })
+      local spec, release = held_spec "a"
+      phub.start_child(hub, spec)
       eventually(function() return phub.child_lookup(hub, "a") end)
       local caller = process.spawn(function() phub.call(hub, "a", { "add", "killed" }) end)
       process.sleep(10)
       process.kill(caller, "kill")
+      release()
       assert.same({}, phub.call(hub, "a", "seen"))
     end))
 

@@ -6,7 +6,7 @@ local process = require "phub.process"
 
 local started = 0
 
--- "end": it ends by itself; "sleep": 50 ms pass. It answers anything else by its argument.
+-- "end": it ends by itself; "hold": it waits for the message "go". It answers anything else by its argument.
 local Server = {}
 function Server.init(arg)
   started = started + 1
@@ -16,7 +16,7 @@ end
 
 function Server.handle_call(state, msg)
   if msg == "end" then return gen_server.stopping("normal", "ended") end
-  if msg == "sleep" then process.sleep(50) end
+  if msg == "hold" then process.receive(function(m) return m == "go" end) end
   return msg == "heard" and state.heard or state.arg
 end
 
@@ -34,6 +34,12 @@ local functions = {
 
 local function room(arg, fn)
   return { id = "room", start = { "spec.needed", fn or "start", { arg } }, restart = "transient" }
+end
+
+-- Returns once the new process waits, so its call is ahead of later messages.
+local function spawn_caller(fn)
+  local pid = process.spawn(fn)
+  inside.soon(function() return process.info(pid).state == "waiting" end)
 end
 
 describe("a message with a child spec", function()
@@ -81,13 +87,11 @@ describe("a message with a child spec", function()
   it("begins a child anew that ends before it has read it", inside.hub(function(hub)
     hub:call(room "a", "hello")
     local me, others = process.self(), 5
-    process.spawn(function() hub:call("room", "sleep") end)
-    process.sleep(1)
-    process.spawn(function() process.send(me, hub:call("room", "end")) end)
-    process.sleep(1)
-    for i = 1, others do process.spawn(function() process.send(me, hub:call(room "b", i)) end) end
-    process.sleep(1)
+    spawn_caller(function() hub:call("room", "hold") end)
+    spawn_caller(function() process.send(me, hub:call("room", "end")) end)
+    for i = 1, others do spawn_caller(function() process.send(me, hub:call(room "b", i)) end) end
     assert.is_true(hub:cast(room "b", 1))
+    process.send(hub:get_pid "room", "go")
     assert.equal("ended", process.receive())
     for _ = 1, others do assert.equal("a", process.receive(5000)) end
     assert.same({ { "cast", 1 } }, hub:call("room", "heard"))
@@ -115,10 +119,8 @@ describe("a message with a child spec", function()
   it("gets no_child if the child is stopped before it has read it", inside.hub(function(hub)
     hub:call(room "a", "hello")
     local me = process.self()
-    process.spawn(function() hub:call("room", "sleep") end)
-    process.sleep(1)
-    for _ = 1, 3 do process.spawn(function() process.send(me, inside.code(hub:call(room "a", "hello"))) end) end
-    process.sleep(1)
+    spawn_caller(function() hub:call("room", "hold") end)
+    for _ = 1, 3 do spawn_caller(function() process.send(me, inside.code(hub:call(room "a", "hello"))) end) end
     hub:stop_child("room", { awaitable = true }):await()
     for _ = 1, 3 do assert.equal("no_child", process.receive(5000)) end
     assert.equal(1, started)

@@ -149,7 +149,7 @@ describe("phub.os_process", function()
     local path = os.tmpname()
     start {
       id = "a", cwd = "/proc", output = path, stop_signal = "USR1", env = { NAME = "a b", HOME = false },
-      cmd = { "sh", "-c", [[pwd; echo "$NAME" "${HOME-none}" "$0" "$1" >&2; trap 'echo over; exit 3' USR1
+      cmd = { "sh", "-c", [[trap 'echo over; exit 3' USR1; pwd; echo "$NAME" "${HOME-none}" "$0" "$1" >&2
         while :; do sleep 0.01; done]], "x y", "" },
     }
     inside.soon(function() return read(path):find "x y" end)

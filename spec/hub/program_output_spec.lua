@@ -94,7 +94,7 @@ describe("the output of a program", function()
         assert(assert(hub:start_child(spec, { awaitable = true })):await():format())
         phub.process.sleep(math.huge)
       end)]], { args = { path } })
-    eventually(function() return read(path) ~= "" end)
+    eventually(function() return read(path .. ".seen") ~= "" end)
     p:kill()
     eventually(function() -- tee has written each line to the log first
       local last = read(path .. ".seen"):match "%d+\n$"

@@ -207,7 +207,7 @@ describe("between two nodes", function()
     c[2]:eval [[
       local M = { init = function() return 0 end }
       function M.handle_call(n, m, from)
-        if m == "slow" then phub.process.sleep(60) return "late" end
+        if m == "slow" then phub.process.receive(function(msg) return msg == "go" end) return "late" end
         if m == "defer" then
           phub.process.send_after(5, phub.process.self(), from)
           return phub.gen_server.noreply
@@ -222,6 +222,7 @@ describe("between two nodes", function()
       local function name(i) return { "server" .. i, there } end
       local out = {}
       out[1] = select(2, gs.call(name(1), "slow", 5)).code
+      process.send(name(1), "go")
       out[2] = gs.call(name(1), "x")[1]
       out[3] = gs.call(name(1), "defer")
       out[4] = gs.call(name(1), "y")[2]
