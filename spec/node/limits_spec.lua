@@ -2,7 +2,8 @@
 local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
--- `rest(n)` waits until the process has no more than what it had, or raises with what is left.
+-- `same(before)` waits until the process has no more than what it had, or returns what is left.
+-- `held()` omits threads that are exiting, and one descriptor of the file that preemption opens for a moment.
 local HELD = [[
   local phub = require "phub"
   local process, node = phub.process, phub.node
@@ -12,18 +13,33 @@ local HELD = [[
     for name in uv.fs_scandir_next, dir do list[#list + 1] = name end
     return list
   end
+  local PF_EXITING = 4
+  local function is_alive(thread)
+    local file <close> = io.open("/proc/self/task/" .. thread .. "/stat")
+    local stat = file and file:read "a"
+    if not stat then return false end
+    local flags = stat:match ".*%) %S+ %S+ %S+ %S+ %S+ %S+ (%d+)"
+    return tonumber(flags) & PF_EXITING == 0
+  end
   local function held()
-    local files = {}
+    local files, threads, has_stat = {}, 0, false
+    for _, thread in ipairs(entries "/proc/self/task") do
+      if is_alive(thread) then threads = threads + 1 end
+    end
     for _, fd in ipairs(entries "/proc/self/fd") do
       local target = uv.fs_readlink("/proc/self/fd/" .. fd)
-      if target and not target:find "/proc/%d+/fd$" then files[#files + 1] = fd .. " " .. target end
+      if target and not has_stat and target:find "/task/%d+/stat$" then
+        has_stat = true
+      elseif target and not target:find "/proc/%d+/fd$" then
+        files[#files + 1] = fd .. " " .. target
+      end
     end
     table.sort(files)
-    return { threads = #entries "/proc/self/task", files = files }
+    return { threads = threads, files = files }
   end
   local function same(before)
     local now, tries = held(), 0
-    while now.threads > before.threads and tries < 5000 do -- one that was joined is seen a little longer
+    while now.threads > before.threads and tries < 5000 do
       uv.sleep(1)
       now, tries = held(), tries + 1
     end
