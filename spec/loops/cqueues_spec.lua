@@ -18,17 +18,18 @@ describe("phub.cqueues", function()
   after_each(os_process.finish)
 
   it("runs loops while other processes go on, without polling", inside(function()
-    local turns, over = 0, false
+    local turns, over, enough = 0, false, condition.new()
     process.spawn(function()
       while not over do
         turns = turns + 1
+        if turns > 30 then enough:signal() end
         process.sleep(10)
       end
     end)
     local used = os.clock()
-    assert.is_true(run(function() cqueues.sleep(0.3) end))
+    assert.is_true(run(function() cqueues.poll(enough, 60) end))
     over = true
-    assert.is_true(turns > 3)
+    assert.is_true(turns > 30)
     assert.is_true(os.clock() - used < 0.1)
   end))
 
@@ -182,7 +183,7 @@ describe("phub.cqueues", function()
     local order, signal = {}, condition.new()
     for i = 3, 1, -1 do
       process.spawn(function()
-        cqueues.sleep(i * 0.02)
+        cqueues.sleep(i * 0.6) -- far apart, because the machine may stall between two starts
         order[#order + 1] = i
       end)
     end
@@ -333,7 +334,7 @@ describe("phub.cqueues", function()
           local path = assert(stream:get_headers()):get ":path"
           together = together + 1
           most = math.max(most, together)
-          process.sleep(20)
+          repeat process.sleep(20) until most == 5
           together = together - 1
           local answer = headers.new()
           answer:append(":status", "200")

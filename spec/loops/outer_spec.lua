@@ -62,6 +62,7 @@ describe("in the loop of another program", function()
   end)
 
   it("phub is quiet when there is nothing to do, also as a node", function()
+    turn_until(function() return phub.turn() == math.huge end) -- an earlier wait for a socket leaves a timer of 1 s
     assert.is_false(calls(0.1))
     assert(phub.node.start { name = "outer-" .. require "luv".os_getpid() .. "@127.0.0.1" })
     turn_until(function() return not calls(0.1) end) -- so long that the standby thread has the event loop
