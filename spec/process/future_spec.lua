@@ -221,8 +221,10 @@ describe("future.any", function()
 
   it("gives the last error when all are rejected", inside(function()
     local a, b = future.new(), future.new()
-    later(2, function() a:reject({ code = "a" }) end)
-    later(1, function() b:reject({ code = "b" }) end)
+    later(1, function()
+      b:reject({ code = "b" })
+      later(2, function() a:reject({ code = "a" }) end)
+    end)
     assert.same({ code = "a", index = 1 }, select(2, future.any { a, b }))
   end))
 

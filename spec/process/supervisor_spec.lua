@@ -222,7 +222,7 @@ describe("a supervisor's restarts", function()
   it("end it with shutdown when there are too many in its time", inside(function()
     local sup
     process.spawn(function()
-      sup = assert(supervisor.start_link { max_restarts = 2, max_seconds = 0.1, children = specs "ab" })
+      sup = assert(supervisor.start_link { max_restarts = 2, max_seconds = 1.5, children = specs "ab" })
       process.trap_exit(true)
       process.receive()
     end)
@@ -231,7 +231,7 @@ describe("a supervisor's restarts", function()
     said()
     crash(sup, "a")
     crash(sup, "a")
-    process.sleep(150) -- they are forgotten
+    process.sleep(1550) -- they are forgotten
     crash(sup, "a")
     crash(sup, "a")
     assert.is_truthy(pid_of(sup, "a"))
