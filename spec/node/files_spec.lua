@@ -50,19 +50,19 @@ print(math.type(phub.fd()))]]
   end)
 
   -- The node has no time slices. Before it preempts a process, phub's second thread briefly opens a file. If that
-  -- happened during `fill`, one descriptor would be free afterwards.
+  -- happened during `fill`, one descriptor would be free afterwards. So no process runs before the node has started.
   it("node.start, connect and start_link say so", function()
     local result, out = run [[
 local phub = require "phub"
 local name = "files" .. os.time() .. "@127.0.0.1"
+phub.node.list()
+fill()
+show(phub.node.start { name = name })
+free(1)
+show(phub.node.start { name = name })
+free(12)
+show(phub.node.start { name = name, time_slice = math.huge })
 phub.run(function()
-  phub.node.list()
-  fill()
-  show(phub.node.start { name = name })
-  free(1)
-  show(phub.node.start { name = name })
-  free(12)
-  show(phub.node.start { name = name, time_slice = math.huge })
   fill()
   show(phub.node.connect("other@127.0.0.1", 1000))
   show(phub.node.connect("127.0.0.1:1", 1000))
