@@ -31,7 +31,8 @@ describe("a call to a child on another node that waits for the caller", function
       local _, one = next(on)
       local _, other = next(on, next(on))
       return one, other ]]
-    for _, limits in ipairs { { 100, 10000 }, { 10000, 100 } } do
+    -- The first timeout must not expire before the second call has closed the cycle.
+    for _, limits in ipairs { { 2000, 10000 }, { 10000, 100 } } do
       assert.equal("circular_call", c[1]:eval([[
         local one, other, first, second = ...
         return phub.call("h", one, { { other, first }, { one, second } }) ]], one, other, table.unpack(limits)))

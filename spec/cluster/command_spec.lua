@@ -119,10 +119,12 @@ describe("the command phub", function()
       says("start dry spec.told start", 0)
       for _, node in ipairs(c) do node:eval "is_dry = true" end
       says("call dry fail", 1, "^$", "^phub: exit: .*ouch")
-      eventually(function() return (phub { "why", "dry" }) == 1 end)
-      says("why dry", 1, "^hub house: dry fails on %S+, and waits for its next start: no water\n$")
-      says("status", 1, "1 backoff")
-      says("ps", 0, "\nhouse  dry  %(backoff%)\n")
+      -- During each attempt to start it, the child is shown as moving.
+      eventually(function()
+        return says("why dry", 1, "^hub house: dry fails on %S+, and waits for its next start: no water\n$")
+      end)
+      eventually(function() return says("status", 1, "1 backoff") end)
+      eventually(function() return says("ps", 0, "\nhouse  dry  %(backoff%)\n") end)
       says("stop dry", 0)
       for _, node in ipairs(c) do node:eval "is_dry = false" end
       says("start once spec.told start --restart temporary", 0)
@@ -209,17 +211,27 @@ describe("the command phub", function()
       assert.same({ code = 130 }, p:wait())
     end)
 
-    it("says whose log and whose children are missing", function()
+    -- Blocks the node's Lua thread, and returns a function that releases it.
+    local function block(node)
       local path = os.tmpname()
       finally(function() os.remove(path) end)
       os.remove(path)
       assert.same({ code = 0 }, (os_process.sh("mkfifo " .. path, nil, { env = { LD_PRELOAD = false } })))
-      local over = c[2]:send("io.open(...):read()", path)
+      local over = node:send([[
+        local path = ...
+        phub.process.undisturbed(function() io.open(path):read() end) ]], path)
       local writer = eventually(function() return (uv.fs_open(path, WRITE_ONLY | NONBLOCK, 0)) end) -- it reads by now
+      return function()
+        uv.fs_close(writer)
+        over()
+      end
+    end
+
+    it("says whose log and whose children are missing", function()
+      local release = block(c[2])
       says("ps --large", 0, nil, "^phub: " .. c[2].name:gsub("%p", "%%%0") .. " has not answered: its children")
       says("logs", 0, nil, "^phub: " .. c[2].name:gsub("%p", "%%%0") .. " has not answered: its log is not shown\n$")
-      uv.fs_close(writer)
-      over()
+      release()
     end)
 
     it("drains a node, and gives it children again", function()
@@ -270,11 +282,10 @@ describe("the command phub", function()
     end)
 
     it("says that a node does not answer", function()
-      local over = c[2]:send [[ require "luv".sleep(1000) ]]
+      local release = block(c[2])
       assert.equal("node_receive_timeout", c[1]:eval([[
-        phub.process.sleep(100)
         return select(2, require "phub.peer.ask".node(..., { "status" }, 100)).code ]], c[2].name))
-      over()
+      release()
     end)
 
     it("is seen by no node, nor by any program", function()

@@ -84,6 +84,7 @@ describe("hooks", function()
     local expected = { { "pre_cluster_join", two }, { "post_cluster_join", two },
       { "pre_cluster_join", three.name }, { "post_cluster_join", three.name } }
     hears(c[1], expected)
+    eventually(function() return #heard(three, "post_cluster_join") >= 2 end)
     assert.same({ [one] = true, [two] = true }, (function()
       local met = {}
       for _, event in ipairs(nodes(three)) do met[event[2]] = true end

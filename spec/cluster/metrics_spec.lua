@@ -67,7 +67,7 @@ describe("operating a cluster", function()
       assert(phub.gen_server.call({ hub = "h", child = "c1" }, { "sleep", 30 }))
       assert(phub.call("h", children.spec("late", { sleep = 30 }), "args")) -- waits for the start, then for the reply
       assert(phub.cast("h", "c1", "no call"))
-      assert(not phub.call("h", "c2", { "sleep", 200 }, 30))
+      assert(not phub.call("h", "c2", { "sleep", math.huge }, 30))
       assert(not phub.call("h", "nobody", "args"))
       assert(not phub.call("other", children.spec "c3", "crash"))
     ]]

@@ -156,7 +156,8 @@ describe("a strategy of one's own", function()
       local node = c:add { hub = other }
       eventually(function() return node:eval(START, "x", 1) == "strategy_mismatch" end)
       assert.matches("first, version 1", select(2, node:eval(START, "x", 1)))
-      for _, message in ipairs { 'phub.call("h", "c1", "?")', 'phub.cast("h", "c1", "?")', 'phub.send("h", "c1", 1)',
+      -- Until this hub has left, its messages reach the child, so the first one must be harmless.
+      for _, message in ipairs { 'phub.call("h", "c1", "where")', 'phub.cast("h", "c1", 1)', 'phub.send("h", "c1", 1)',
         'phub.gen_server.stop { hub = "h", child = "c1" }' } do
         eventually(function()
           local code, text = node:eval("local _, err = " .. message .. " if err then return err.code, err.message end")
