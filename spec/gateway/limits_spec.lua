@@ -115,7 +115,7 @@ describe("a gateway", function()
   end)
 
   it("limits the calls that wait for a suspended actor", function()
-    local node = gateway.run { gateway = "timeout = 300, max_calls = 2" }
+    local node = gateway.run { gateway = "timeout = 1500, max_calls = 2" } -- the first call must begin in time
     node:post "/probe/stuck/suspend"
     local statuses = {}
     for i = 1, 4 do statuses[i] = node:post "/probe/stuck/who" end

@@ -111,9 +111,11 @@ describe("it is no overload", function()
     local client = websocket.open(node)
     eventually(function() return client:ask { call = "worker/a/compute", args = { ms = 0 } }.result end, gateway.MS)
     local before = eventually(function() return client:ask { call = "worker/a/runs" }.result end, gateway.MS)
-    client:send({ call = "worker/a/wait" }, { call = "worker/a/compute", args = { ms = 0 } })
-    assert.equal(503, client:ask { call = "worker/a/runs" }.status)
-    client:send { call = "worker/control/open" }
+    -- One write, because the last call is refused only if it spends its timeout behind the others.
+    local answer = client:send({ call = "worker/a/wait" }, { call = "worker/a/compute", args = { ms = 0 } },
+      { id = 1001, call = "worker/a/runs" }):next()
+    assert.same({ 1001, 503 }, { answer.id, answer.status })
+    eventually(function() return node:post "/worker/control/open" == 200 end, gateway.MS)
     eventually(function() return client:ask { call = "worker/a/runs" }.result == before + 1 end, gateway.MS)
   end)
 end)
@@ -141,7 +143,7 @@ describe("a socket's call behind calls without an id", function()
     assert.is_true(timeouts < UNANSWERED, timeouts)
 
     compute()
-    client:send { call = "worker/control/open" }
+    eventually(function() return node:post "/worker/control/open" == 200 end, gateway.MS)
     local runs = eventually(function() return client:ask { call = "worker/a/runs" }.result end, gateway.MS)
     assert.equal(before + UNANSWERED + 2, runs)
   end)
