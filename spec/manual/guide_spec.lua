@@ -1,10 +1,10 @@
 -- Follows the README and the guide as a reader would: saves the files, types the commands, and compares their output.
 -- In an output, "..." stands for any text.
 -- timeout: 400
-local socket = require "socket"
 local uv = require "luv"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
+local free_ports = require "spec.support.free_ports"
 local os_process = require "spec.support.os_process"
 
 local MS = 120000
@@ -12,15 +12,11 @@ local MS = 120000
 -- Commands that only read, and whose output may need a moment to become true.
 local OBSERVATIONS = { find = true, status = true, why = true, logs = true }
 
--- The first of three free ports, below those that the system assigns.
+-- The first of three consecutive free ports.
 local function free_range()
   while true do
-    local first, free = math.random(10000, 30000), 0
-    for port = first, first + 2 do
-      local server = socket.bind("127.0.0.1", port)
-      if server and server:close() then free = free + 1 end
-    end
-    if free == 3 then return first end
+    local ports = free_ports(3)
+    if ports[3] == ports[1] + 2 then return ports[1] end
   end
 end
 
