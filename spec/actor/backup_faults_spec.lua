@@ -81,7 +81,8 @@ describe("a backup", function()
   end
 
   local function zero_page(node, table_name, order)
-    sql(node, "PRAGMA wal_checkpoint(TRUNCATE)")
+    -- During the node's own checkpoint, SQLite reports "busy" in the first column at once, despite the timeout.
+    eventually(function() return sql(node, "PRAGMA wal_checkpoint(TRUNCATE)"):find "^0|" end, MS)
     local offset, size = sql(node, ("SELECT pgoffset, pgsize FROM dbstat WHERE name = '%s' AND pagetype = 'leaf' " ..
       "ORDER BY path %s LIMIT 1"):format(table_name, order)):match "(%d+)|(%d+)"
     local database <close> = assert(io.open(node.storage .. "/hub.db", "r+b"))
