@@ -136,11 +136,16 @@ static void warn_of_dropped_states(ph_hub *h) {
           count, count == 1 ? " has" : "ren have");
 }
 
-static void warn_of_unfinished_moves(const ph_hub *h) {
+static void warn_of_remaining_states(ph_hub *h) {
+  const char *why = "dsup_shutdown_timeout has expired";
+  PH_EACH(const ph_child, c, &h->children.all, list) {
+    bool has_state = ph__has_unsaved_state(h, c) && !ph__is_standby(c);
+    if (has_state && !ph__move_of(c)) ph__state_lost(h, c, why);
+  }
   PH_EACH(const ph_move, m, &h->moves.all, all) {
     const ph_child *c = m->child;
     bool has_state = ph__has_unsaved_state(h, c) || (m->state && !c->spec->durable);
-    if (has_state && !ph__is_secret(c)) ph__state_log_risk(m, "dsup_shutdown_timeout has expired");
+    if (has_state && !ph__is_secret(c)) ph__state_log_risk(m, why);
   }
 }
 
@@ -148,6 +153,6 @@ bool ph__leave_done(ph_hub *h) {
   if (!has_left(h) || !is_stored(h) || (h->life.stops && !ph__durable_leaves(h))) return false;
   h->life.stored.flush = 0;
   warn_of_dropped_states(h);
-  warn_of_unfinished_moves(h);
+  warn_of_remaining_states(h);
   return true;
 }

@@ -123,6 +123,50 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
     assert_kept(cluster)
   end)
 
+  for _, times in ipairs { { 5000, 4400 }, { 10000, 7500 }, { 13000, 9500 } } do
+    local stop_ms, init_ms = table.unpack(times)
+    it(("with seed %d, two stops of %d ms outlast starts of %d ms"):format(seed, stop_ms, init_ms), function()
+      local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+      for _ = 1, 3 do cluster:add():run(setup, 2, "hot_swap", 0, stop_ms) end
+      cluster:settle()
+      cluster[1]:run(increment_all, CHILDREN)
+      cluster:sleep(1000)
+      for i = 1, 3 do cluster[i]:run(set_init, init_ms) end
+      cluster[1]:stop()
+      cluster[2]:stop()
+      cluster:sleep(30000)
+      assert.equal(2 * CHILDREN, cluster[3]:run(increment_all, CHILDREN))
+    end)
+  end
+
+  it(("with seed %d, a short stop gives the state to the standby if a start fails"):format(seed), function()
+    local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+    for _ = 1, 3 do cluster:add():run(setup, 2, "hot_swap", 0, 1000) end
+    cluster:settle()
+    cluster[1]:run(increment_all, CHILDREN)
+    cluster:sleep(1000)
+    for i = 2, 3 do cluster[i]:run(set_init, false) end
+    cluster[1]:stop()
+    assert.equal(2 * CHILDREN, cluster[3]:run(increment_all, CHILDREN))
+  end)
+
+  it(("with seed %d, a restore that hangs once is soon tried again"):format(seed), function()
+    local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+    cluster:add():run(setup, 1, "hot_swap", 0)
+    cluster[1]:run(function(ms)
+      local tally = package.loaded.tally
+      assert(phub.call("h", { id = "d", start = { "tally", "start" }, durable = true }, "add") == 1)
+      function tally.alter_handover_state()
+        tally.alter_handover_state = nil
+        phub.process.sleep(ms)
+      end
+      phub.process.spawn(phub.restart_child, "h", "d")
+      phub.process.sleep(15000)
+      assert(not tally.alter_handover_state, "no restore has begun")
+      assert(assert(phub.call("h", "d", "add")) == 2)
+    end, HANGS)
+  end)
+
   for _, migration in ipairs { "hot_swap", "cold_swap" } do
     describe(("with seed %d and %s"):format(seed, migration), function()
       for _, init_ms in ipairs { 20000, HANGS } do
@@ -372,6 +416,60 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         local cluster <close> = testing.cluster { nodes = 0, seed = seed }
         leave_while_busy(cluster, HANGS)
         assert.equal(CHILDREN, select(2, cluster:log():gsub("child t%d+ [may ]*loses? its state", "")))
+      end)
+
+      it("the log names each child that had no place to move to by the deadline of a stop", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0, 1000) end
+        cluster:settle()
+        cluster[1]:run(increment_all, CHILDREN)
+        local children = cluster[1]:run(function() return phub.process_list("h", "local") end)
+        assert.truthy(next(children))
+        cluster[2]:pause()
+        cluster[1]:stop()
+        for id in pairs(children) do assert.matches("child " .. id .. " [may ]*loses? its state", cluster:log()) end
+      end)
+
+      for _, init_ms in ipairs { 25000, HANGS } do
+        it(("an active replica ends in time while its state awaits a start of %d ms"):format(init_ms), function()
+          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+          cluster:add():run(setup, 2, migration, 0, 30000)
+          cluster[1]:run(function()
+            local tally = package.loaded.tally
+            function tally.init()
+              phub.process.trap_exit(true)
+              return { count = 0 }
+            end
+            function tally.terminate()
+              phub.process.sleep(4000)
+              tally.terminated = (tally.terminated or 0) + 1
+            end
+          end)
+          cluster[1]:run(increment_all, CHILDREN)
+          cluster:add():run(setup, 2, migration, init_ms)
+          cluster:sleep(1000)
+          assert.equal(CHILDREN, cluster[1]:run(function()
+            assert(phub.stop "h")
+            return package.loaded.tally.terminated
+          end))
+          assert.is_nil(cluster:log():find "not everything could be handed over")
+          if init_ms == HANGS then
+            assert.equal(CHILDREN, select(2, cluster:log():gsub("loses its state", "")))
+          else
+            assert_kept(cluster)
+          end
+        end)
+      end
+
+      it("a short stop gives up on a hanging standby before its deadline", function()
+        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
+        cluster:add():run(setup, 2, migration, 0, 2000)
+        cluster[1]:run(increment_all, CHILDREN)
+        cluster:add():run(setup, 2, migration, HANGS)
+        cluster:sleep(1000)
+        cluster[1]:stop()
+        assert.is_nil(cluster:log():find "not everything could be handed over")
+        assert.equal(CHILDREN, select(2, cluster:log():gsub("loses its state", "")))
       end)
 
       it("a state survives a start that outlasts the whole stop", function()

@@ -52,19 +52,19 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   ph__move_wake(m);
 }
 
-static bool is_standby(const ph_child *c) {
+bool ph__is_standby(const ph_child *c) {
   if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
   return ph__one_active(c->hub) && !ph__own_fact(c)->role;
 }
 
 static bool has_standby_state(const ph_move *m) {
-  return ph__is_secret(m->child) ? m->from_standby : is_standby(m->child);
+  return ph__is_secret(m->child) ? m->from_standby : ph__is_standby(m->child);
 }
 
 bool ph__delays_active(const ph_move *m) {
   if (!has_standby_state(m)) return false;
   for (const ph_fact *f = m->child->row->facts; f; f = f->next)
-    if (f->role && f->owner->leaving) return true;
+    if (ph__is_active_leaver(f)) return true;
   return false;
 }
 
@@ -169,6 +169,8 @@ void ph__move_end(ph_hub *h, ph_move *m) {
 
 void ph__move_rests(ph_move *m) {
   uint64_t most = m->hub->self.leaving ? LEAVING_MAX_MS : REST_MAX_MS;
+  uint64_t left = ph__leave_left(m->hub);
+  if (left && left < most) most = left + 1; /* the last try must not miss the deadline */
   ph__move_enters(m, ph__is_local(m) ? m->failed_kind : m->kind, PH_AWAITS_RETRY);
   ph__move_timer(m, ph_backoff(REST_MS, m->tries, most));
 }
@@ -247,7 +249,7 @@ void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value) {
                  .value = value ? value->data : NULL,
                  .len = value ? value->len : 0};
   if (value && ph__is_outgoing(m) && !ph__runs_before(to, PH_RELEASE_0_6))
-    x.stands_by = is_standby(m->child);
+    x.stands_by = ph__is_standby(m->child);
   ph_reader rest = first_value(&x.value, &x.len);
   x.timers_len = ph_reader_left(&rest);
   if (x.timers_len) x.timers = rest.p;

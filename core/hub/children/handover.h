@@ -111,6 +111,7 @@ ph_member *ph__move_peer(const ph_move *m);             /* NULL: it is not in th
 void ph__state_log_risk(const ph_move *m, const char *why);
 /* True if the child's gen_server was given its state, and does not run yet. */
 bool ph__is_installing(const ph_move *m);
+bool ph__is_standby(const ph_child *c); /* also after replication has ended */
 /* True if this is the state of a standby, and the node of the active replica leaves. */
 bool ph__delays_active(const ph_move *m);
 /* That node does not answer: moves there are given up, unless the child may run there already. */

@@ -53,10 +53,9 @@ static ph_member *heir(ph_hub *h, const ph_child *c) {
   return is_unfit && destination(h, c) ? NULL : next;
 }
 
-/* A standby that is still starting refuses the state, and is asked again. Half of a leaver's time
- * is kept for the child to end. */
+/* A standby that is still starting refuses the state, and is asked again. */
 static ph_member *future_heir(const ph_hub *h, const ph_child *c) {
-  if (ph__leave_left(h) <= h->cfg.shutdown_timeout / 2) return NULL;
+  if (!ph__leave_left(h)) return NULL;
   for (const ph_fact *f = c->row->facts; f; f = f->next) {
     bool can_take = !f->owner->leaving && !ph__left_out(f->owner);
     bool will_start = f->state == PH_FACT_STARTING || f->state == PH_FACT_BACKOFF;
@@ -230,7 +229,8 @@ typedef enum outcome {
  * It tries a few times if the new instance fails to start, or to take the state. */
 static bool gives_up(const ph_move *m, problem p) {
   if (!m->hub->self.leaving || p == GONE) return false;
-  return p == LATE || m->failed_starts > LEAVE_TRIES;
+  bool retry_is_too_late = m->step == PH_AWAITS_READY && ph__leave_left(m->hub) <= AGAIN_MS;
+  return p == LATE || retry_is_too_late || m->failed_starts > LEAVE_TRIES;
 }
 
 /* Has the new place what it was told last? */
@@ -258,6 +258,11 @@ static bool has_other_place(ph_hub *h, const ph_move *m) {
   return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
 }
 
+/* Half of a leaver's time is kept for the process to end. Only its state can wait longer. */
+static bool must_end(const ph_child *c) {
+  return c->proc && ph__leave_left(c->hub) <= c->hub->cfg.shutdown_timeout / 2;
+}
+
 /* True if the state of this active replica can wait for a standby that is starting. */
 static bool has_starting_successor(const ph_move *m) {
   return m->state && is_active_replica(m->child) && future_heir(m->hub, m->child);
@@ -268,7 +273,7 @@ static outcome outcome_of_slow_start(const ph_move *m) {
   const ph_member *to = ph__move_peer(m);
   bool answers = to && !ph__is_silent(to);
   if (can_commit_early(m)) return COMMITS;
-  if (!has_starting_successor(m)) return GOES_AHEAD;
+  if (!has_starting_successor(m) || must_end(m->child)) return GOES_AHEAD;
   return answers ? ASKED_AGAIN : STATE_STAYS;
 }
 
@@ -284,7 +289,7 @@ static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   bool ends = h->self.leaving || !c->proc;
   if (ends && m->state && heir(h, c)) return STATE_STAYS; /* for that one */
   if (hands && gives_up(m, p) && p == REFUSES)
-    return has_starting_successor(m) ? STATE_STAYS : GOES_AHEAD;
+    return has_starting_successor(m) && !must_end(c) ? STATE_STAYS : GOES_AHEAD;
   if (hands && gives_up(m, p) && is_bound_there(h, m)) return outcome_of_slow_start(m);
   if (c->proc) return WORKS_ON;
   if (!h->self.leaving) return BEGINS_AGAIN;
@@ -440,7 +445,9 @@ static void captured(ph_hub *h, ph_move *m) {
     ph__child_stop(h, c);
     return;
   }
-  if ((m->how.hot || is_merge(m)) && !is_in_place(m)) {
+  bool awaits_standby = is_merge(m) && has_starting_successor(m) && !heir(h, c);
+  bool ends_first = is_in_place(m) || (awaits_standby && must_end(c));
+  if ((m->how.hot || is_merge(m)) && !ends_first) {
     hand(h, m);
     return;
   }
@@ -451,7 +458,8 @@ static void captured(ph_hub *h, ph_move *m) {
 static void state_goes_on(ph_hub *h, ph_move *m) {
   const ph_member *next = h->placement.copies == 1 ? working_rival(m->child) : heir(h, m->child);
   const ph_member *to = next ? next : destination(h, m->child);
-  if (!to && h->self.leaving && m->tries >= LEAVE_TRIES && !has_starting_successor(m)) {
+  bool can_wait = has_starting_successor(m) && !must_end(m->child);
+  if (!to && h->self.leaving && m->tries >= LEAVE_TRIES && !can_wait) {
     ph__state_logs(m, "no other node can have it");
     ph__child_stop(h, m->child);
     return;

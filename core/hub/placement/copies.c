@@ -91,14 +91,14 @@ static bool keeps(const ph_row *r, const ph_member *m) {
   return f && f->state != PH_FACT_STOPPING;
 }
 
-static bool is_active_leaver(const ph_fact *f) {
+bool ph__is_active_leaver(const ph_fact *f) {
   return f && f->role && f->owner->leaving;
 }
 
 /* A standby must not take the place that the active state needs. */
 static bool chooses_first(const ph_hub *h, const ph_fact *f, const ph_fact *own) {
-  if (f == own || f->state == PH_FACT_STOPPING || is_active_leaver(own)) return false;
-  return is_active_leaver(f) || goes_first(f->owner, &h->self);
+  if (f == own || f->state == PH_FACT_STOPPING || ph__is_active_leaver(own)) return false;
+  return ph__is_active_leaver(f) || goes_first(f->owner, &h->self);
 }
 
 /* Those that go first take the first nodes that lack one. */

@@ -87,6 +87,8 @@ bool ph__copy_full(ph_hub *h, const ph_row *r);
 bool ph__copy_fits(ph_hub *h, const ph_row *r);
 /* The one that is here moves. The node that is to have it; NULL: all that are named have one. */
 ph_member *ph__copy_target(ph_hub *h, const ph_row *r);
+/* True if this is the active replica, and its node leaves. f may be NULL. */
+bool ph__is_active_leaver(const ph_fact *f);
 bool ph__copy_lacks(ph_hub *h, const ph_row *r); /* Are there fewer than there should be? */
 
 /* ---- lookup.c */
