@@ -154,7 +154,9 @@ int ph_hub_partition(ph_hub *h, bool partitioned) PH_MUST_CHECK;
  * of phub's does it, packed as in option.h. NULL: by the default one, and only if this hub leaves.
  * PH_EAGAIN: it stays for now, and has to be tried again. */
 int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n) PH_MUST_CHECK;
-bool ph_hub_moves(ph_hub *h, const char *id, size_t len); /* Is it on its way from here? */
+/* Is it on its way from here? A refused state on a leaving node does not count, because it must not
+ * delay the strategy's next batch. */
+bool ph_hub_moves(ph_hub *h, const char *id, size_t len);
 /* Such a child ends here now, and begins nowhere before ph_hub_move is called for it. Its messages
  * wait. handover: so does its state. *pid: its process; 0: it stays, as with ph_hub_move.
  * A replica moves on without that call. */

@@ -156,8 +156,7 @@ function distributor.children_terminate(hub, child_ids, sync_strategy, stop_opts
   core.check_wait()
   local timeout = stop_opts and stop_opts.timeout or defaults.timeout
   local here, held, ending, late = {}, {}, {}, {}
-  -- On a leaving node, an unmoved child would lose its state.
-  if migration then ending, late = departures.part(migration, child_ids, alive and timeout or math.huge) end
+  if migration then ending, late = departures.part(migration, child_ids, timeout) end
   for _, id in ipairs(child_ids) do
     if not held[id] then
       local departs = migration and migration.given[id]

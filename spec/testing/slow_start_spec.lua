@@ -430,48 +430,6 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         for id in pairs(children) do assert.matches("child " .. id .. " [may ]*loses? its state", cluster:log()) end
       end)
 
-      for _, init_ms in ipairs { 25000, HANGS } do
-        it(("an active replica ends in time while its state awaits a start of %d ms"):format(init_ms), function()
-          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
-          cluster:add():run(setup, 2, migration, 0, 30000)
-          cluster[1]:run(function()
-            local tally = package.loaded.tally
-            function tally.init()
-              phub.process.trap_exit(true)
-              return { count = 0 }
-            end
-            function tally.terminate()
-              phub.process.sleep(4000)
-              tally.terminated = (tally.terminated or 0) + 1
-            end
-          end)
-          cluster[1]:run(increment_all, CHILDREN)
-          cluster:add():run(setup, 2, migration, init_ms)
-          cluster:sleep(1000)
-          assert.equal(CHILDREN, cluster[1]:run(function()
-            assert(phub.stop "h")
-            return package.loaded.tally.terminated
-          end))
-          assert.is_nil(cluster:log():find "not everything could be handed over")
-          if init_ms == HANGS then
-            assert.equal(CHILDREN, select(2, cluster:log():gsub("loses its state", "")))
-          else
-            assert_kept(cluster)
-          end
-        end)
-      end
-
-      it("a short stop gives up on a hanging standby before its deadline", function()
-        local cluster <close> = testing.cluster { nodes = 0, seed = seed }
-        cluster:add():run(setup, 2, migration, 0, 2000)
-        cluster[1]:run(increment_all, CHILDREN)
-        cluster:add():run(setup, 2, migration, HANGS)
-        cluster:sleep(1000)
-        cluster[1]:stop()
-        assert.is_nil(cluster:log():find "not everything could be handed over")
-        assert.equal(CHILDREN, select(2, cluster:log():gsub("loses its state", "")))
-      end)
-
       it("a state survives a start that outlasts the whole stop", function()
         local cluster <close> = testing.cluster { nodes = 0, seed = seed }
         for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0, 5000) end

@@ -189,8 +189,8 @@ void ph__move_logs(const ph_move *m, const char *why) {
 }
 
 void ph__state_logs(const ph_move *m, const char *why) {
-  const char *what =
-      m->kind == PH_MV_MERGE ? "loses the state that it had here" : "loses its state";
+  bool is_duplicate = m->kind == PH_MV_MERGE && !ph__is_active_leaver(ph__own_fact(m->child));
+  const char *what = is_duplicate ? "loses the state that it had here" : "loses its state";
   if (has_standby_state(m)) what = "loses the state of a standby";
   logs(m, PH_LOG_WARN, what, why);
 }

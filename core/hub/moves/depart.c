@@ -64,6 +64,19 @@ static ph_member *future_heir(const ph_hub *h, const ph_child *c) {
   return NULL;
 }
 
+static bool awaits_standby(ph_hub *h, const ph_child *c) {
+  return is_active_replica(c) && future_heir(h, c) && !heir(h, c);
+}
+
+/* Half of a leaver's time is kept for the process to end. Only its state can wait longer. */
+static bool must_end(const ph_child *c) {
+  return c->proc && ph__leave_left(c->hub) <= c->hub->cfg.shutdown_timeout / 2;
+}
+
+bool ph__runs_until_standby(ph_hub *h, const ph_child *c) {
+  return awaits_standby(h, c) && !must_end(c) && !destination(h, c);
+}
+
 ph_member *ph__move_goal(ph_hub *h, const ph_child *c) {
   ph_member *to = destination(h, c);
   if (to || !is_active_replica(c)) return to;
@@ -258,14 +271,10 @@ static bool has_other_place(ph_hub *h, const ph_move *m) {
   return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
 }
 
-/* Half of a leaver's time is kept for the process to end. Only its state can wait longer. */
-static bool must_end(const ph_child *c) {
-  return c->proc && ph__leave_left(c->hub) <= c->hub->cfg.shutdown_timeout / 2;
-}
-
 /* True if the state of this active replica can wait for a standby that is starting. */
 static bool has_starting_successor(const ph_move *m) {
-  return m->state && is_active_replica(m->child) && future_heir(m->hub, m->child);
+  const ph_child *c = m->child;
+  return m->state && is_active_replica(c) && future_heir(m->hub, c) && !must_end(c);
 }
 
 /* The new place has the state, and this leaving node does not wait for the start there. */
@@ -273,7 +282,7 @@ static outcome outcome_of_slow_start(const ph_move *m) {
   const ph_member *to = ph__move_peer(m);
   bool answers = to && !ph__is_silent(to);
   if (can_commit_early(m)) return COMMITS;
-  if (!has_starting_successor(m) || must_end(m->child)) return GOES_AHEAD;
+  if (!has_starting_successor(m)) return GOES_AHEAD;
   return answers ? ASKED_AGAIN : STATE_STAYS;
 }
 
@@ -289,7 +298,7 @@ static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
   bool ends = h->self.leaving || !c->proc;
   if (ends && m->state && heir(h, c)) return STATE_STAYS; /* for that one */
   if (hands && gives_up(m, p) && p == REFUSES)
-    return has_starting_successor(m) && !must_end(c) ? STATE_STAYS : GOES_AHEAD;
+    return has_starting_successor(m) ? STATE_STAYS : GOES_AHEAD;
   if (hands && gives_up(m, p) && is_bound_there(h, m)) return outcome_of_slow_start(m);
   if (c->proc) return WORKS_ON;
   if (!h->self.leaving) return BEGINS_AGAIN;
@@ -445,8 +454,8 @@ static void captured(ph_hub *h, ph_move *m) {
     ph__child_stop(h, c);
     return;
   }
-  bool awaits_standby = is_merge(m) && has_starting_successor(m) && !heir(h, c);
-  bool ends_first = is_in_place(m) || (awaits_standby && must_end(c));
+  bool will_be_refused = is_merge(m) && awaits_standby(h, c);
+  bool ends_first = is_in_place(m) || (will_be_refused && must_end(c));
   if ((m->how.hot || is_merge(m)) && !ends_first) {
     hand(h, m);
     return;
@@ -458,8 +467,12 @@ static void captured(ph_hub *h, ph_move *m) {
 static void state_goes_on(ph_hub *h, ph_move *m) {
   const ph_member *next = h->placement.copies == 1 ? working_rival(m->child) : heir(h, m->child);
   const ph_member *to = next ? next : destination(h, m->child);
-  bool can_wait = has_starting_successor(m) && !must_end(m->child);
-  if (!to && h->self.leaving && m->tries >= LEAVE_TRIES && !can_wait) {
+  if (!to && has_starting_successor(m)) {
+    ph__move_rests(m);
+    return;
+  }
+  bool has_tried_enough = m->tries >= LEAVE_TRIES || (is_merge(m) && !ph__leave_left(h));
+  if (!to && h->self.leaving && has_tried_enough) {
     ph__state_logs(m, "no other node can have it");
     ph__child_stop(h, m->child);
     return;

@@ -269,6 +269,8 @@ int ph_hub_part(ph_hub *h, const char *id, size_t len, bool handover, ph_pid *pi
   *is_replica = h->placement.copies > 1;
   if (!works(r)) return 0;
   if (!may_move(h, r)) return is_undecided(h, r) ? PH_EAGAIN : 0;
+  bool has_state = handover && ph__has_unsaved_state(h, r->child);
+  if (has_state && ph__runs_until_standby(h, r->child)) return PH_EAGAIN;
   ph_pid ending = r->child->proc->pid;
   ph__cold_swap_parts(h, r->child, handover);
   ph__kick(h);
@@ -292,7 +294,10 @@ ph_pid ph_hub_end_instance(ph_hub *h, const char *id, size_t len) {
 
 bool ph_hub_moves(ph_hub *h, const char *id, size_t len) {
   const ph_row *r = ph_hub_find(h, id, len);
-  return r && r->child && r->child->then == PH_THEN_THERE;
+  if (!r || !r->child) return false;
+  const ph_move *m = ph__move_of(r->child);
+  bool only_state_waits = h->self.leaving && !r->child->proc && m && m->tries;
+  return r->child->then == PH_THEN_THERE && !only_state_waits;
 }
 
 /* ---- Messages between strategies */

@@ -144,16 +144,16 @@ end
 --- A child that cannot move stays, until `finish` knows whether the strategy meant to stop it.
 ---@param migration phub.migration_under_way
 ---@param ids string[]
----@param timeout number  ms
+---@param timeout number  ms; ignored while the hub stops, because an unmoved child would lose its state
 ---@return table<string, phub.pid> ending  by id
 ---@return table<string, true> late  by id: it could not begin to move in time
 function departures.part(migration, ids, timeout)
   local ending, late, deadline = {}, {}, process.now() + timeout
   poll(ids, function(id)
     if not migration.given[id] or ending[id] then return false end
-    local pid, is_replica = core.part_child(migration.hub, id, migration.handover)
+    local pid, is_replica, is_stopping = core.part_child(migration.hub, id, migration.handover)
     late[id] = pid == false or nil
-    if late[id] then return process.now() < deadline end
+    if late[id] then return is_stopping or process.now() < deadline end
     ending[id] = pid
     if is_replica or not (pid or core.child_is_here(migration.hub, id)) then return false end
     if migration.begins[id] then

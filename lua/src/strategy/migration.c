@@ -80,7 +80,8 @@ static int child_moves(lua_State *L) {
 
 /* part_child(hub, id, handover) -> the pid of its process, which ends; false: it has to be tried
  * again; nil: it stays. move_child lets it go on to another node.
- * A second result is true for a replica, which goes on by itself. */
+ * A second result is true for a replica, which goes on by itself.
+ * A third one is true if the hub is stopping. */
 static int part_child(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   size_t len;
@@ -96,7 +97,8 @@ static int part_child(lua_State *L) {
   else
     lua_pushnil(L);
   lua_pushboolean(L, is_replica);
-  return 2;
+  lua_pushboolean(L, ph_hub_stopping(hub->h));
+  return 3;
 }
 
 const luaL_Reg lph_migration_functions[] = {{"move_child", move_child},
