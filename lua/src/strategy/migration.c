@@ -1,5 +1,6 @@
 /* Migration strategies written in Lua: the children that are to go are gathered, and handed to a
  * process in batches (lua/phub/strategy/departures.lua). */
+#include "hub/once.h"
 #include "strategy/own.h"
 
 typedef struct state {
@@ -81,7 +82,7 @@ static int child_moves(lua_State *L) {
 /* part_child(hub, id, handover) -> the pid of its process, which ends; false: it has to be tried
  * again; nil: it stays. move_child lets it go on to another node.
  * A second result is true for a replica, which goes on by itself.
- * A third one is true if the hub is stopping. */
+ * A third one is true if the hub stops or leaves. */
 static int part_child(lua_State *L) {
   lph_hub *hub = lph_hub_arg(L, lph_get(L), 1);
   size_t len;
@@ -97,7 +98,7 @@ static int part_child(lua_State *L) {
   else
     lua_pushnil(L);
   lua_pushboolean(L, is_replica);
-  lua_pushboolean(L, ph_hub_stopping(hub->h));
+  lua_pushboolean(L, ph_hub_is_stopping(hub->h));
   return 3;
 }
 
