@@ -3,6 +3,7 @@
 local backup_file = require "phub.command.backup_file"
 local phub = require "phub"
 local testing = require "phub.testing"
+local damaged = require "spec.support.damaged"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"
@@ -73,21 +74,10 @@ describe("a backup", function()
     eventually(function() return nodes[1]:metrics():find(all_sleep, 1, true) end, MS)
   end
 
-  local function sql(node, statement)
-    local result, out = os_process.sh(("LD_PRELOAD= sqlite3 -cmd '.timeout 20000' %s/hub.db %q"):format(node.storage,
-      statement))
-    assert.equal(0, result.code)
-    return out
-  end
-
   local function zero_page(node, table_name, order)
-    -- During the node's own checkpoint, SQLite reports "busy" in the first column at once, despite the timeout.
-    eventually(function() return sql(node, "PRAGMA wal_checkpoint(TRUNCATE)"):find "^0|" end, MS)
-    local offset, size = sql(node, ("SELECT pgoffset, pgsize FROM dbstat WHERE name = '%s' AND pagetype = 'leaf' " ..
-      "ORDER BY path %s LIMIT 1"):format(table_name, order)):match "(%d+)|(%d+)"
-    local database <close> = assert(io.open(node.storage .. "/hub.db", "r+b"))
-    database:seek("set", tonumber(offset))
-    database:write(("\0"):rep(tonumber(size)))
+    local path = node.storage .. "/hub.db"
+    local offset = damaged.leaf(path, table_name, ("ORDER BY path %s LIMIT 1"):format(order))
+    damaged.overwrite(path, offset, ("\0"):rep(damaged.PAGE))
   end
 
   local function back_up(node, fills)
@@ -113,7 +103,7 @@ describe("a backup", function()
   for what, table_name in pairs { heads = "children", ["rows of actors that are awake"] = "parts" } do
     it("is complete with a bad page among the " .. what, function()
       serve(3, 600000)
-      local has_rows = sql(nodes[1], "SELECT count(*) FROM parts") ~= "0\n"
+      local has_rows = damaged.query(nodes[1].storage .. "/hub.db", "SELECT count(*) FROM parts") ~= "0\n"
       local node = has_rows and nodes[1] or nodes[2]
       back_up(node, 1) -- Afterwards no write is pending that could replace the page.
       zero_page(node, table_name, "ASC")

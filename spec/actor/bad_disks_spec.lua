@@ -51,14 +51,7 @@ describe("a bad disk", function()
     eventually(function() return nodes[1]:metrics():find(all_sleep, 1, true) end, MS)
   end
 
-  local function sql(node, statement) return shell("sqlite3 -cmd '.timeout 20000' %s %q", node.database, statement) end
-
-  local function first_page(node, name)
-    -- During the node's own checkpoint, SQLite reports "busy" in the first column at once, despite the timeout.
-    eventually(function() return sql(node, "PRAGMA wal_checkpoint(TRUNCATE)"):find "^0|" end, MS)
-    local query = "SELECT pgoffset FROM dbstat WHERE name = '%s' AND pagetype = 'leaf' ORDER BY path LIMIT 1"
-    return tonumber(sql(node, query:format(name)))
-  end
+  local function first_page(node, name) return damaged.leaf(node.database, name, "ORDER BY path LIMIT 1") end
 
   -- Returns the file whose removal ends the fault. The link keeps the inode from being reused.
   local function refuse_page(node, offset)

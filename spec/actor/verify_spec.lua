@@ -42,9 +42,7 @@ local function run(node, ...)
 end
 
 local function zero_rows(node)
-  local out = shell("sqlite3 -cmd '.timeout 20000' %s 'PRAGMA wal_checkpoint(TRUNCATE)' %q", node.database,
-    "SELECT pgoffset FROM dbstat WHERE name = 'parts' AND pagetype = 'leaf' LIMIT 1 OFFSET 9")
-  damaged.overwrite(node.database, tonumber(out:match "(%d+)%s*$"), ("\0"):rep(damaged.PAGE))
+  damaged.overwrite(node.database, damaged.leaf(node.database, "parts", "LIMIT 1 OFFSET 9"), ("\0"):rep(damaged.PAGE))
 end
 
 -- A backup leaves the file alone, and all commands that read the incomplete one give the warning.

@@ -4,6 +4,7 @@
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
+local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
@@ -194,7 +195,7 @@ describe("sealed keys", function()
         phub("backup", folders.new() .. "/backup")
         check_sample()
       end
-      assert.equal("", node.process.errors)
+      logs.assert_empty(node.process.errors)
     end)
 
     it("keep their actor from starting if their row and its index were " .. fault, function()

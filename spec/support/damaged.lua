@@ -3,6 +3,7 @@ local actor = require "phub.actor"
 local phub = require "phub"
 local testing = require "phub.testing"
 local uv = require "luv"
+local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local operated = require "spec.support.operated"
 local os_process = require "spec.support.os_process"
@@ -125,11 +126,20 @@ function damaged.truncate(path, size)
   assert(uv.fs_close(fd))
 end
 
-function damaged:sql(node, statement)
-  local result, out = os_process.sh(("LD_PRELOAD= sqlite3 -cmd '.timeout 20000' %s %q"):format(self:path(node),
-    statement))
+function damaged.query(path, statement)
+  local result, out = os_process.sh(("LD_PRELOAD= sqlite3 -cmd '.timeout 20000' %s %q"):format(path, statement))
   assert(result.code == 0, statement)
   return out
+end
+
+function damaged:sql(node, statement) return damaged.query(self:path(node), statement) end
+
+--- Empties the write-ahead log of a running node. Returns the offset of the table's leaf that `clause` selects.
+function damaged.leaf(path, table_name, clause)
+  -- During the node's own checkpoint, SQLite reports "busy" in the first column at once, despite the timeout.
+  eventually(function() return damaged.query(path, "PRAGMA wal_checkpoint(TRUNCATE)"):find "^0|" end, 60000)
+  local query = "SELECT pgoffset FROM dbstat WHERE name = '%s' AND pagetype = 'leaf' %s"
+  return tonumber(damaged.query(path, query:format(table_name, clause)))
 end
 
 function damaged:status(node)
