@@ -283,7 +283,9 @@ static outcome outcome_of_slow_start(const ph_move *m) {
   bool answers = to && !ph__is_silent(to);
   if (can_commit_early(m)) return COMMITS;
   if (!has_starting_successor(m)) return GOES_AHEAD;
-  return answers ? ASKED_AGAIN : STATE_STAYS;
+  if (!answers) return STATE_STAYS;
+  bool has_time_to_ask = ph__leave_left(m->hub) > m->how.retention + AGAIN_MS;
+  return has_time_to_ask ? ASKED_AGAIN : GOES_AHEAD;
 }
 
 static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
