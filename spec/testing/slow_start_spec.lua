@@ -146,6 +146,12 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
     cluster[1]:run(increment_all, CHILDREN)
     cluster:sleep(1000)
     for i = 2, 3 do cluster[i]:run(set_init, false) end
+    cluster[1]:run(function()
+      function package.loaded.tally.prepare_handover_state(state)
+        phub.process.sleep(200)
+        return state
+      end
+    end)
     cluster[1]:stop()
     assert.equal(2 * CHILDREN, cluster[3]:run(increment_all, CHILDREN))
   end)

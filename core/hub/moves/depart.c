@@ -243,7 +243,9 @@ typedef enum outcome {
 static bool gives_up(const ph_move *m, problem p) {
   if (!m->hub->self.leaving || p == GONE) return false;
   bool retry_is_too_late = m->step == PH_AWAITS_READY && ph__leave_left(m->hub) <= AGAIN_MS;
-  return p == LATE || retry_is_too_late || m->failed_starts > LEAVE_TRIES;
+  bool needs_new_instance = !heir(m->hub, m->child) && !ph__is_standby(m->child);
+  if (retry_is_too_late && !needs_new_instance) return true;
+  return p == LATE || m->failed_starts > LEAVE_TRIES;
 }
 
 /* Has the new place what it was told last? */
