@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "testing/bytecode.h"
 #include "testing/trace.h"
 
 static const char inside_key = 0;
@@ -110,10 +111,11 @@ static void make_libraries_objects(lua_State *L) {
   lua_pop(L, 1);
 }
 
-/* (node, package.path, package.cpath), as pointers */
+/* (node, package.path, package.cpath, cache of bytecode), as pointers */
 static int begin(lua_State *L) {
   lph_sim_node *n = lua_touserdata(L, 1);
   luaL_openlibs(L);
+  lph_bytecode_use(lua_touserdata(L, 4), L);
   lua_pushlightuserdata(L, &n->at);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &lph_simulated_key);
   lua_getglobal(L, LUA_LOADLIBNAME);
@@ -166,6 +168,7 @@ static void push_path(lua_State *to, lua_State *from, const char *field) {
 
 int lph_sim_begin(lph_sim_node *n, lua_State *L) {
   const char *why;
+  lph_bytecode *cache = lph_bytecode_of(L);
   ph_env_real(&n->env);
   n->env.ctx = n;
   n->env.log = write_log;
@@ -188,7 +191,8 @@ int lph_sim_begin(lph_sim_node *n, lua_State *L) {
   lua_pushlightuserdata(n->L, n);
   push_path(n->L, L, "path");
   push_path(n->L, L, "cpath");
-  if (lua_pcall(n->L, 3, 0, 0) == LUA_OK) return 0;
+  lua_pushlightuserdata(n->L, cache);
+  if (lua_pcall(n->L, 4, 0, 0) == LUA_OK) return 0;
   lph_text(n->L, -1, n->why, sizeof n->why);
   lph_sim_kill(n);
   return PH_EINVAL;
