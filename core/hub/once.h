@@ -49,8 +49,7 @@ typedef struct ph_key_counts {
 ph_key_counts ph_child_count_keys(const ph_child *c);
 bool ph_child_next_index(const ph_child *c, ph_index_iter *it, ph_named *out);
 bool ph_child_next_segment(const ph_child *c, ph_index_iter *it, ph_key *key);
-/* True if the storage takes segments. Otherwise asks for its conversion, which ends the upgrade
- * from 0.5.0. */
+/* True if the storage takes segments. Otherwise asks for its conversion. */
 bool ph_child_may_seal(const ph_child *c);
 /* The body, owned. PH_EAGAIN: ask again when the waiter is woken. PH_ENOTFOUND: the records lack
  * that segment. Any other error may pass. */

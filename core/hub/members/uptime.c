@@ -160,7 +160,6 @@ void ph__uptime_init(ph_hub *h) {
 }
 
 void ph__uptime_end(ph_hub *h) {
-  ph__fence_end(&h->uptime.probe.old_members);
   ph__fence_end(&h->uptime.proof.stored);
   ph_free(h->env, h->uptime.types.all);
   ph_free(h->env, h->uptime.own_types.all);

@@ -19,8 +19,7 @@ typedef struct ph_uptime_count {
 
 typedef struct ph_probe { /* at the member that probes */
   uint64_t number;
-  size_t awaited; /* answers, and 1 for this node; 0: no probe is under way */
-  ph_fence old_members;
+  size_t awaited;        /* answers, and 1 for this node; 0: no probe is under way */
   int64_t due, began_at; /* due INT64_MAX: none is planned */
   int64_t last_delay;    /* from `due` to the last answer */
   uint64_t base;         /* the count when it began */

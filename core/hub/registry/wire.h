@@ -184,7 +184,7 @@ typedef struct ph_moving { /* a row of MOVE */
   uint64_t data_wait;   /* ms that the new instance has to take its state in */
   bool confirm;         /* it is to confirm that */
   bool hands;           /* BEGIN: a state will follow; true if the old place does not say */
-  bool stands_by;       /* the sender is a standby; never sent to or by 0.5.0 */
+  bool stands_by;       /* the sender is a standby */
   uint64_t since;       /* STATE: see ph_fact */
   const uint8_t *value; /* a packed state or reason; NULL: none */
   size_t len;

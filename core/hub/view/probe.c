@@ -23,14 +23,10 @@ static bool serves(const ph_member *m) {
   return !m->leaving && !ph__partitioned(m);
 }
 
-static bool knows_probes(const ph_member *m) {
-  return m->phase == PH_INCLUDED && m->release >= PH_RELEASE_0_6;
-}
-
 /* The first member by name. NULL: this node. */
 static const ph_member *prober(const ph_hub *h) {
   PH_EACH(const ph_member, m, &h->members.all, all)
-    if (knows_probes(m) && serves(m))
+    if (m->phase == PH_INCLUDED && serves(m))
       return strcmp(m->node->name, h->self.node->name) < 0 ? m : NULL;
   return NULL;
 }
@@ -48,7 +44,7 @@ static void send_to(ph_hub *h, const ph_member *m, kind what, uint64_t number) {
 static void announce(ph_hub *h, uint64_t number) {
   h->uptime.announces = false;
   PH_EACH(const ph_member, m, &h->members.all, all)
-    if (knows_probes(m)) send_to(h, m, COUNT, number);
+    if (m->phase == PH_INCLUDED) send_to(h, m, COUNT, number);
 }
 
 /* ---- Doubt */
@@ -100,7 +96,6 @@ static void take_answer(ph_hub *h, uint64_t number, int64_t doubted_at) {
   p->awaited--;
 }
 
-/* A member of 0.5.0 only shows that it is responsive. */
 static void begin_probe(ph_hub *h, int64_t now) {
   ph_probe *p = &h->uptime.probe;
   p->number++;
@@ -109,17 +104,15 @@ static void begin_probe(ph_hub *h, int64_t now) {
   p->base = h->uptime.count.ms;
   p->counts_from = h->uptime.count.counted_at;
   PH_EACH(const ph_member, m, &h->members.all, all) {
-    if (!knows_probes(m) || !serves(m)) continue;
+    if (m->phase != PH_INCLUDED || !serves(m)) continue;
     send_to(h, m, PROBE, p->number);
     p->awaited++;
   }
-  if (ph_hub_has_members_before(h, PH_RELEASE_0_6)) ph__fence(h, &p->old_members, PH_ALL, NULL);
   begin_proof(h, p->number);
 }
 
 static bool is_answered(const ph_uptime *u) {
-  if (u->probe.awaited > 1 || ph__fence_waits(&u->probe.old_members)) return false;
-  return u->proof.step == PH_PROOF_WRITTEN;
+  return u->probe.awaited <= 1 && u->proof.step == PH_PROOF_WRITTEN;
 }
 
 /* The intervals double after a doubt, so that the time between frequent faults counts too. */

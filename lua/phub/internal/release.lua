@@ -8,6 +8,7 @@ local release = {}
 --- The first release after commit de6f298e.
 ---@type phub.release
 release.V0_6 = 6
+release.V0_7 = 7
 
 --- True if a reachable member or observer of the hub runs a release before `since`. Such a node may still join later.
 ---@type fun(hub: string, since: phub.release): boolean
