@@ -76,6 +76,25 @@ describe("an application with phub.sql", function()
     assert.equal("", postgres:sql "table orders")
   end)
 
+  it("passes phub check with another text for a read that is open or has failed", function()
+    local text = APP:gsub("local ok.*",
+      'actor.step("pay", print) assert(sql.pool(url, { timeout = 600000 }):read "%%s") end')
+    local node = gateway.serve(checked.program(text:format "select typo from orders")):await_ready()
+    local backup = folders.new() .. "/backup.phub"
+    phub(node, "call", "--timeout", "1", "order:1", "place", postgres.url)
+    eventually(function() return phub(node, "why", "order:1"):find "is suspended" end, MS)
+    local url = postgres:create "locked"
+    postgres:sql("create table orders (n int)", "locked")
+    local _ <close> = postgres:hold("lock orders", "locked")
+    phub(node, "call", "--timeout", "1", "order:2", "place", url)
+    eventually(function() return postgres:sql "select 1 from pg_locks where not granted" ~= "" end, MS)
+    phub(node, "backup", backup)
+    node.process:kill()
+    local report = checked.report(checked.program(text:format "select n from orders"), backup)
+    assert.equal(0, report.code, report.text)
+    assert.matches("would repeat its last call or step", report.text)
+  end)
+
   it("writes the shop's paid orders to a table", function()
     local file = "examples/shop/shop.lua"
     postgres:sql(folders.read(file):match "create table [^\n]*")

@@ -88,6 +88,8 @@ local runs = {}
 ---@field reason? any  of that stop or end
 ---@field erasure? phub.once.erasure  if that end is one
 ---@field records? phub.once.records  the host's changes
+---@field reads? integer  how many of its entries are SQL reads or finds
+---@field last_read? integer  the number of the latest one
 ---@field has_spawned? true  or has signalled a process, which a rehearsal could not mute
 ---@field set_in_step? string  while rehearsals are on: a variable that the function of a step has set
 ---@field interruption? phub.interruption  by a cancel, until it has happened

@@ -10,6 +10,7 @@ local inbox = require "phub.once.delivery.inbox"
 local journal = require "phub.once.replay.journal"
 local outbox = require "phub.once.delivery.outbox"
 local passive = require "phub.once.base.passive"
+local reads = require "phub.once.replay.reads"
 local rehearsal = require "phub.once.replay.rehearsal"
 local succession = require "phub.once.delivery.succession"
 local values = require "phub.once.base.values"
@@ -223,6 +224,7 @@ function intercept.effect(act, ...)
     if dry.examiner then dry.stop(self, "spawn") end
     if run.rehearses then rehearsal.stop(run, { text = "it spawns or signals a process" }) end
     run.has_acted, run.has_spawned = true, true
+    reads.keep(self, run)
     if coroutine.isyieldable() then actions.commit_journal(self, run) end
   end
   return act(...)
@@ -293,6 +295,7 @@ function intercept.sleep(sleep, ms)
       error(run.divergence, 0)
     end
   end
+  reads.keep(self, run)
   return sleep(run.rehearses and 0 or ms)
 end
 

@@ -14,6 +14,7 @@ local entries = {}
 ---@field name? string  of a step; "" if it has none. Steps that 0.2.0 has recorded lack the field
 ---@field is_reading? true  a step that reads the clock or draws a random number
 ---@field is_query? true  a step that waits but only reads, as `find` does
+---@field is_kept? true  of an SQL read or a find, since 0.7.0: see reads.keep
 ---@field is_read_only? true  a step of the program with the option read_only, since 0.6.0
 ---@field sql? string  of a step of phub.sql, since 0.6.0: "transaction", or the digest of a read
 ---@field texts? integer  of an unnamed transaction: a digest of the strings in its function

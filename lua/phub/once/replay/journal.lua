@@ -13,6 +13,7 @@ local due_times = require "phub.once.replay.due_times"
 local entries = require "phub.once.replay.entries"
 local formats = require "phub.once.replay.formats"
 local instances = require "phub.once.base.instance"
+local reads = require "phub.once.replay.reads"
 local rehearsal = require "phub.once.replay.rehearsal"
 local retries = require "phub.once.replay.retries"
 local sleep_log = require "phub.once.replay.sleep_log"
@@ -40,8 +41,10 @@ local journal = {}
 ---@field place? string  the program's line of the last error, since 0.5.0
 ---@field attempts? integer
 ---@field failed_after? integer  of a task: how many entries and sleeps it had made at that error
+---@field failed_reads? integer  how many of those were SQL reads or finds, since 0.7.0
 ---@field has_diverged? true  that error is a divergence
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
+---@field rereads_at? integer  since 0.7.0: the next attempt forgets the trailing reads, if the journal still has this length
 ---@field abandoned? true  the next instance discards the journal
 ---@field refusal? phub.error  that the callback of a timer has raised, and for which it is discarded
 
@@ -242,8 +245,10 @@ local function find(self, run, new)
     return nil
   end
   old = skip_optional(list, run, new)
-  if old and not entries.match(old, new) then divergence.at_entry(self, run, new) end
-  return old
+  if not old or entries.match(old, new) then return old end
+  if not reads.may_replace(list, old, new) then divergence.at_entry(self, run, new) end
+  run.consumed = run.consumed + 1
+  return nil
 end
 
 -- A rehearsal has to repeat every entry of the first run, since the code has not changed.
@@ -297,6 +302,10 @@ function journal.next_entry(self, run, new)
     run.owes_write = true
   end
   local entry, number = add(self, run, old or new)
+  if entry.is_query and reads.is_read(entry) then
+    run.reads = (run.reads or 0) + 1
+    run.last_read = number
+  end
   if run.is_task then retries.check_recovery(self, run, entries.is_wait(entry) and not entry.outcome) end
   return entry, number
 end

@@ -1,6 +1,7 @@
 -- What the next attempt of a suspended callback makes again, and when a task counts as recovered.
 local entries = require "phub.once.replay.entries"
 local instances = require "phub.once.base.instance"
+local reads = require "phub.once.replay.reads"
 local sleep_log = require "phub.once.replay.sleep_log"
 
 local retries = {}
@@ -11,12 +12,22 @@ local retries = {}
 ---@return integer
 local function progress(run) return #run.entries + (run.sleeps or 0) end
 
+-- With other rows, a retry may need fewer reads to get further.
+---@param head phub.once.head
+---@param run phub.once.run
+---@return boolean
+local function has_come_further(head, run)
+  local saved_reads = math.max((head.failed_reads or 0) - (run.reads or 0), 0)
+  return progress(run) + saved_reads > head.failed_after
+end
+
 --- Notes where a task has failed, for check_recovery.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 function retries.mark_failure(self, run)
   local head = self.journal.head
   head.failed_after = run.is_task and progress(run) or nil
+  head.failed_reads = run.is_task and run.reads or nil
   head.has_diverged = run.divergence ~= nil or nil
 end
 
@@ -30,11 +41,12 @@ function retries.check_recovery(self, run, is_at_end)
   local head = self.journal and self.journal.head
   if not (head and head.failed_after) then return end
   local has_passed = is_at_end
-  if not head.has_diverged then has_passed = progress(run) > head.failed_after end
+  if not head.has_diverged then has_passed = has_come_further(head, run) end
   if not has_passed then return end
   head.error = nil
   head.attempts = nil
   head.failed_after = nil
+  head.failed_reads = nil
   head.has_diverged = nil
   self:or_crash(self.put, self, instances.JOURNAL, head)
   self:log("info", "has passed the error that had suspended it")
@@ -76,16 +88,18 @@ local function reopen_step(self, number)
   entries.put(self, number, entry)
 end
 
---- Has the next attempt make the journal's last action again, if that has failed. The callback has raised an error
---- after it, and would get the same failure for ever.
+--- Has the next attempt make the journal's last action again, if that has failed, and its trailing reads. The callback
+--- has raised an error after them, and would get the same results for ever.
 ---@param self phub.once.instance
 ---@param run phub.once.run
 function retries.mark_retry(self, run)
   local head, list = self.journal.head, self.journal.entries
   local number = last_waited(list)
   head.retries_call = nil
+  head.rereads_at = nil
   local has_raised_after = number > 0 and not run.divergence and run.consumed >= number
   if not has_raised_after then return end
+  if reads.first_trailing(self.journal) then head.rereads_at = #list end
   if list[number].is_provisional then
     reopen_step(self, number)
   elseif entries.has_failed(list[number]) then
@@ -93,10 +107,24 @@ function retries.mark_retry(self, run)
   end
 end
 
---- Removes the failure of such a call, start or stop. A stop stays bound to its start.
+-- A node of 0.6.0 ignores the mark, and may have continued the journal.
+---@param self phub.once.instance
+local function forget_reads(self)
+  local head = self.journal.head
+  local first = head.rereads_at == #self.journal.entries and reads.first_trailing(self.journal)
+  if first then
+    entries.truncate(self, first - 1)
+    head.retries_call = nil
+  end
+  head.rereads_at = nil
+  self:put(instances.JOURNAL, head)
+end
+
+--- Removes such reads, or the failure of such a call, start or stop. A stop stays bound to its start.
 ---@param self phub.once.instance
 function retries.forget_failure(self)
   local head, list = self.journal.head, self.journal.entries
+  if head.rereads_at then forget_reads(self) end
   if not head.retries_call then return end
   local number = last_waited(list)
   local entry = list[number]
