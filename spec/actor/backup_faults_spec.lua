@@ -1,6 +1,6 @@
 -- skip: thread valgrind (real nodes)
 -- Backups while disks are bad or nodes are away. core/hub/durable/test/test_backup.c has the races.
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local phub = require "phub"
 local testing = require "phub.testing"
 local damaged = require "spec.support.damaged"

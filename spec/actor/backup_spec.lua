@@ -1,6 +1,6 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
 -- `phub backup` and `phub restore`, on real nodes with each storage.
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local dkjson = require "dkjson"
 local uv = require "luv"
 local eventually = require "spec.support.eventually"

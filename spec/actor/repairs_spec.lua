@@ -1,9 +1,9 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
 -- Grouped problems, `phub abandon`, `phub each` and `phub restore --only`, on real nodes with each storage.
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
 local dkjson = require "dkjson"
-local entries = require "phub.command.check.entries"
+local entries = require "phub.backup.format.entries"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

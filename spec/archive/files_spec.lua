@@ -1,6 +1,6 @@
 -- The files of an archive, without nodes: differences, the choice of a point, damage and retention.
 local append = require "phub.command.archive.append"
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local catalog = require "phub.command.archive.catalog"
 local choose = require "phub.command.archive.choose"
 local core = require "phub.core"

@@ -1,6 +1,6 @@
 -- For the specs of `phub check`: programs in files, backups of simulated clusters, and the command's reports.
 local dkjson = require "dkjson"
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

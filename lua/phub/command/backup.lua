@@ -2,7 +2,7 @@
 local backup_session = require "phub.command.backup_session"
 local command = require "phub.command"
 local core = require "phub.core"
-local gaps = require "phub.command.backup_gaps"
+local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
 local take = require "phub.command.backup_take"
 local times = require "phub.command.archive.times"

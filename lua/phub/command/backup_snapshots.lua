@@ -2,7 +2,7 @@
 -- Any snapshot may be left out here, because the export refuses a set that may lack an acknowledged write.
 local backup_session = require "phub.command.backup_session"
 local core = require "phub.core"
-local gaps = require "phub.command.backup_gaps"
+local gaps = require "phub.backup.format.gaps"
 
 local IS_DAMAGE = { storage_damaged = true, storage_failed = true, storage_version = true }
 

@@ -1,8 +1,8 @@
 -- Writes one hub, as it is at one instant, to a file. The file gets its name only when it is written.
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.command.backup_session"
 local core = require "phub.core"
-local gaps = require "phub.command.backup_gaps"
+local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
 local read_directories = require "phub.command.backup_snapshots"
 

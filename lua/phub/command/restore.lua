@@ -1,5 +1,5 @@
 -- `phub restore`: fills an empty cluster, or the storage of one that is yet to start, from a backup.
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.command.backup_session"
 local bulk = require "phub.command.bulk"
 local command = require "phub.command"

@@ -2,7 +2,7 @@
 local bulk = require "phub.command.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
-local entries = require "phub.command.check.entries"
+local entries = require "phub.backup.format.entries"
 local image = require "phub.actor.image"
 local out = require "phub.command.print"
 local registry = require "phub.actor.base.registry"

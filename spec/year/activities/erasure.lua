@@ -1,6 +1,6 @@
 -- A customer is erased. Her marked data is then in no reply, backup or storage, and none of her requests runs again.
 local actor = require "phub.actor"
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local backups = require "spec.year.checks.backups"
 local folders = require "spec.support.folders"
 local process = require "phub.process"

@@ -1,7 +1,7 @@
 -- A backup has every acknowledged write, or it fails and leaves an older file of its name alone.
 local command = require "spec.year.world.command"
 local folders = require "spec.support.folders"
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 
 local backups = {}
 

@@ -1,5 +1,5 @@
 -- The points of an archive. There is no index: the names of the files order them, and each names the one before it.
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
 local out = require "phub.command.print"
 local times = require "phub.command.archive.times"

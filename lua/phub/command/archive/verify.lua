@@ -1,7 +1,7 @@
 -- `phub verify DIR`: checks every file of an archive.
 local backup_session = require "phub.command.backup_session"
 local command = require "phub.command"
-local gaps = require "phub.command.backup_gaps"
+local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
 local survey = require "phub.command.archive.survey"
 local times = require "phub.command.archive.times"

@@ -1,6 +1,6 @@
 -- Sorts the entries of the children that the second pass loads into batches, each of which fills one small hub.
 local core = require "phub.core"
-local entries = require "phub.command.check.entries"
+local entries = require "phub.backup.format.entries"
 local names = require "phub.command.check.names"
 local registry = require "phub.actor.base.registry"
 local states = require "phub.command.check.states"

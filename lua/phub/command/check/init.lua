@@ -83,7 +83,7 @@ end
 local function find_stray_backup(given)
   for i = 2, #given do
     local word = given[i]
-    if word:find "%.phub$" or require "phub.command.backup_file".is_backup(word) then return word end
+    if word:find "%.phub$" or require "phub.backup.format.file".is_backup(word) then return word end
   end
   return nil
 end

@@ -1,10 +1,10 @@
 -- Checks a program against a backup, in two passes (doc/dev/check_design.md).
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local batches = require "phub.command.check.batches"
 local core = require "phub.core"
 local effects = require "phub.command.check.effects"
-local entries = require "phub.command.check.entries"
-local gaps = require "phub.command.backup_gaps"
+local entries = require "phub.backup.format.entries"
+local gaps = require "phub.backup.format.gaps"
 local findings = require "phub.command.check.findings"
 local markers = require "phub.command.check.markers"
 local progresses = require "phub.command.check.progress"

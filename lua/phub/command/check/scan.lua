@@ -1,7 +1,7 @@
 -- The first pass of a check. It judges each entry of the backup alone, because a backup of PostgreSQL is ordered by the
 -- kind of entry. Its memory grows only with the children that it leaves to the second pass.
 local core = require "phub.core"
-local entries = require "phub.command.check.entries"
+local entries = require "phub.backup.format.entries"
 local format = require "phub.rows.format"
 local jobs = require "phub.actor.tasks.jobs"
 local migration = require "phub.actor.state.migration"

@@ -1,5 +1,5 @@
 -- Reads the entries of a backup one at a time (doc/dev/backup_design.md), and tells the kinds of records apart.
-local backup_file = require "phub.command.backup_file"
+local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
 
 local entries = { CHILD = "C", STATE = "S", RECORD = "R", SLEEP = "W" }
