@@ -1,6 +1,6 @@
 -- skip: thread valgrind (real nodes)
 -- A running archiver whose node or directory lets it down.
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 

@@ -1,7 +1,7 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
 -- timeout: 400
 -- The archiver and the commands that read archives, on a real node with each storage.
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local dkjson = require "dkjson"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

@@ -1,15 +1,15 @@
 -- The files of an archive, without nodes: differences, the choice of a point, damage and retention.
-local append = require "phub.command.archive.append"
+local append = require "phub.backup.archive.append"
 local backup_file = require "phub.backup.format.file"
-local catalog = require "phub.command.archive.catalog"
-local choose = require "phub.command.archive.choose"
+local catalog = require "phub.backup.archive.catalog"
+local choose = require "phub.backup.archive.choose"
 local core = require "phub.core"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 local out = require "phub.command.print"
-local retention = require "phub.command.archive.retention"
-local survey = require "phub.command.archive.survey"
-local times = require "phub.command.archive.times"
+local retention = require "phub.backup.archive.retention"
+local survey = require "phub.backup.archive.survey"
+local times = require "phub.backup.archive.times"
 
 describe("an archive", function()
   local complain, dir, complaints = out.complain, nil, nil
@@ -236,7 +236,7 @@ describe("the times of an archive", function()
   local function check_in(zone, cases)
     local script, words = folders.new() .. "/times.lua", {}
     folders.write(script, [[
-      local times = require "phub.command.archive.times"
+      local times = require "phub.backup.archive.times"
       for _, text in ipairs(arg) do
         local time, problem = times.parse(text, times.join(2026, 10, 26, 15, 0, 0, 0))
         print(problem or times.label(time))

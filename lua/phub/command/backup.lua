@@ -5,7 +5,7 @@ local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
 local take = require "phub.command.backup_take"
-local times = require "phub.command.archive.times"
+local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 
 local DEFAULT_TIMEOUT = "30"

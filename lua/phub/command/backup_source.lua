@@ -1,12 +1,12 @@
 -- What a restore reads: a single backup, or a point of an archive. All of it is checked and sorted by child first.
 local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.command.backup_session"
-local catalog = require "phub.command.archive.catalog"
-local choose = require "phub.command.archive.choose"
+local catalog = require "phub.backup.archive.catalog"
+local choose = require "phub.backup.archive.choose"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
-local times = require "phub.command.archive.times"
+local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 
 local sources = {

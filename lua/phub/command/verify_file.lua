@@ -1,7 +1,7 @@
 -- `phub verify FILE`: checks a file of `phub backup`. It needs no node, and little memory.
 local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.command.backup_session"
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local command = require "phub.command"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"

@@ -1,7 +1,7 @@
 -- An archiver that is killed at any moment. Each point that it leaves has all that was acknowledged before its attempt,
 -- and nothing that was requested after its time.
 local backup_file = require "phub.backup.format.file"
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local command = require "spec.year.world.command"
 local core = require "phub.core"
 

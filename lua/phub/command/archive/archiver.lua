@@ -1,20 +1,20 @@
 -- `phub backup --archive`: takes one point, or one after the other.
-local append = require "phub.command.archive.append"
+local append = require "phub.backup.archive.append"
 local backoff = require "phub.internal.backoff"
 local backup_session = require "phub.command.backup_session"
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local clusters = require "phub.command.clusters"
 local command = require "phub.command"
 local core = require "phub.core"
-local folders = require "phub.command.archive.folder"
+local folders = require "phub.backup.archive.folder"
 local gaps = require "phub.backup.format.gaps"
 local links = require "phub.command.link"
 local node_options = require "phub.internal.node_options"
 local out = require "phub.command.print"
-local retention = require "phub.command.archive.retention"
+local retention = require "phub.backup.archive.retention"
 local settings = require "phub.command.settings"
 local take = require "phub.command.backup_take"
-local times = require "phub.command.archive.times"
+local times = require "phub.backup.archive.times"
 
 local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000, 10000
 local SKEW_MS, ROUNDING_MS = 5000, 2

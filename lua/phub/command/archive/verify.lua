@@ -3,8 +3,8 @@ local backup_session = require "phub.command.backup_session"
 local command = require "phub.command"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
-local survey = require "phub.command.archive.survey"
-local times = require "phub.command.archive.times"
+local survey = require "phub.backup.archive.survey"
+local times = require "phub.backup.archive.times"
 
 --- Joins consecutive points with one status.
 ---@param verdicts phub.archive.verdict[]

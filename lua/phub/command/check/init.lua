@@ -1,5 +1,5 @@
 -- `phub check`: what a deploy of a program would do to the actors that exist.
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"

@@ -1,5 +1,5 @@
 -- Finds out which points of an archive can be restored, and which files are to blame for the others.
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local core = require "phub.core"
 local out = require "phub.command.print"
 

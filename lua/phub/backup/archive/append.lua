@@ -3,7 +3,7 @@
 -- There is no cache that could be stale. The backup is compared with the very files that a restore would read, so each
 -- point also verifies all that it builds on.
 local backup_file = require "phub.backup.format.file"
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local core = require "phub.core"
 local out = require "phub.command.print"
 

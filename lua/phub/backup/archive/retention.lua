@@ -1,5 +1,5 @@
 -- Deletes the chains of an archive that no wanted time needs.
-local catalog = require "phub.command.archive.catalog"
+local catalog = require "phub.backup.archive.catalog"
 local out = require "phub.command.print"
 
 local retention = {}

@@ -1,6 +1,6 @@
 -- Finds the point for a time. If another point may be the right one, the operator has to give an exact time.
-local catalog = require "phub.command.archive.catalog"
-local times = require "phub.command.archive.times"
+local catalog = require "phub.backup.archive.catalog"
+local times = require "phub.backup.archive.times"
 
 --- A point that is not later in the archive's order, and yet may be the later one.
 ---@param points phub.archive.point[]

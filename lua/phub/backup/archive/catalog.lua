@@ -2,7 +2,7 @@
 local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
 local out = require "phub.command.print"
-local times = require "phub.command.archive.times"
+local times = require "phub.backup.archive.times"
 
 local catalog = {}
 
