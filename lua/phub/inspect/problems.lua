@@ -2,7 +2,7 @@
 -- rules use. Each node finds its own problems (problem_kinds.lua), and the node that is asked merges those of all nodes.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
-local deadline = require "phub.inspect.backup.deadline"
+local deadline = require "phub.backup.node.deadline"
 local groups = require "phub.inspect.groups"
 local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"

@@ -2,11 +2,11 @@
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
-local directories = require "phub.inspect.backup.directories"
-local make_plan = require "phub.inspect.backup.plan"
-local postgres = require "phub.inspect.backup.postgres"
-local sessions = require "phub.inspect.backup.sessions"
-local stamps = require "phub.inspect.backup.stamps"
+local directories = require "phub.backup.node.directories"
+local make_plan = require "phub.backup.node.plan"
+local postgres = require "phub.backup.node.postgres"
+local sessions = require "phub.backup.node.sessions"
+local stamps = require "phub.backup.node.stamps"
 
 local ANSWER_MS, STEP_MS = 10000, 610000
 

@@ -1,7 +1,7 @@
 -- By when a running archiver has promised its next point.
 local ask = require "phub.peer.ask"
 local core = require "phub.core"
-local stamps = require "phub.inspect.backup.stamps"
+local stamps = require "phub.backup.node.stamps"
 
 local deadline = {}
 

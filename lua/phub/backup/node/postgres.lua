@@ -1,7 +1,7 @@
 -- Backup and restore of a hub in PostgreSQL. Each is one transaction, on a further connection of this node.
 local connection = require "phub.find.connection"
 local core = require "phub.core"
-local sessions = require "phub.inspect.backup.sessions"
+local sessions = require "phub.backup.node.sessions"
 
 local postgres = {}
 

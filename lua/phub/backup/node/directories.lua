@@ -1,6 +1,6 @@
 -- Backup and restore of a hub with directories. The node that the command asks coordinates the members.
 local core = require "phub.core"
-local sessions = require "phub.inspect.backup.sessions"
+local sessions = require "phub.backup.node.sessions"
 
 local directories = {}
 
