@@ -215,7 +215,7 @@ describe("a backup", function()
     local storage = folders.new()
     local cluster <close> = testing.cluster { nodes = 1, timeout = 1000000 }
     local results = cluster[1]:run(function()
-      local ask, backup_session = require "phub.peer.ask", require "phub.command.backup_session"
+      local ask, backup_session = require "phub.peer.ask", require "phub.backup.client.session"
       _G.assert(phub.start_link { hub_id = "h", storage = storage })
       phub.process.sleep(1000)
       local link = { ask = function(_, question, _, each) return ask.answer(question, each) end }

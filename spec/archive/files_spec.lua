@@ -137,7 +137,7 @@ describe("an archive", function()
       assert.equal("", problems())
       assert.matches(name, complaints, 1, true)
       complaints = ""
-      local _ <close> = assert(require "phub.command.backup_source".read(dir, {}))
+      local _ <close> = assert(require "phub.backup.client.source".read(dir, {}))
       assert.matches(name, complaints, 1, true)
       os.remove(dir .. "/" .. name)
     end

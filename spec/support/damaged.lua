@@ -170,11 +170,11 @@ function damaged:back_up(node)
     local link, writer = {}, {}
     function link.ask(_, question, _, each) return require "phub.peer.ask".node(name, question, 10000, each) end
     function writer.write(_, part) return rawset(writer, #writer + 1, part) and true end
-    require "phub.command.backup_session".progress = function() return function() end end
+    require "phub.backup.client.session".progress = function() return function() end end
     phub.node.connect(name)
-    local remote <close> = require "phub.command.backup_session".open(link, "actors")
+    local remote <close> = require "phub.backup.client.session".open(link, "actors")
     local are_open = remote and remote:ask("snapshot", remote.id, remote.plan, nil, remote.plan.unflushed)
-    local summary = are_open and require "phub.command.backup_snapshots"(remote, writer, workspace)
+    local summary = are_open and require "phub.backup.client.snapshots"(remote, writer, workspace)
     if summary then return table.concat(writer), summary.gaps end
   end)
   if not entries then return false end

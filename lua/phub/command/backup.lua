@@ -1,10 +1,10 @@
 -- `phub backup`: writes one hub, as it is at one instant, to a file.
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local command = require "phub.command"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
-local take = require "phub.command.backup_take"
+local take = require "phub.backup.client.take"
 local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 

@@ -1,11 +1,11 @@
 -- `phub restore`: fills an empty cluster, or the storage of one that is yet to start, from a backup.
 local backup_file = require "phub.backup.format.file"
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local bulk = require "phub.command.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"
-local sources = require "phub.command.backup_source"
+local sources = require "phub.backup.client.source"
 
 local READY_MS, RETRY_MS = 15000, 200
 

@@ -7,7 +7,7 @@ local image = require "phub.actor.image"
 local out = require "phub.command.print"
 local registry = require "phub.actor.base.registry"
 local restored = require "phub.actor.timers.restored"
-local sources = require "phub.command.backup_source"
+local sources = require "phub.backup.client.source"
 local stuck = require "phub.inspect.stuck"
 local users = require "phub.actor.presence.users"
 

@@ -1,6 +1,6 @@
 -- `phub verify FILE`: checks a file of `phub backup`. It needs no node, and little memory.
 local backup_file = require "phub.backup.format.file"
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local catalog = require "phub.backup.archive.catalog"
 local command = require "phub.command"
 local gaps = require "phub.backup.format.gaps"

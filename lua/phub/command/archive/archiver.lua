@@ -1,7 +1,7 @@
 -- `phub backup --archive`: takes one point, or one after the other.
 local append = require "phub.backup.archive.append"
 local backoff = require "phub.internal.backoff"
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local catalog = require "phub.backup.archive.catalog"
 local clusters = require "phub.command.clusters"
 local command = require "phub.command"
@@ -13,7 +13,7 @@ local node_options = require "phub.internal.node_options"
 local out = require "phub.command.print"
 local retention = require "phub.backup.archive.retention"
 local settings = require "phub.command.settings"
-local take = require "phub.command.backup_take"
+local take = require "phub.backup.client.take"
 local times = require "phub.backup.archive.times"
 
 local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000, 10000

@@ -1,5 +1,5 @@
 -- `phub archive`: lists the points of an archive, or tells a cluster that its archiver is gone for good.
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"

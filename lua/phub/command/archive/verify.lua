@@ -1,5 +1,5 @@
 -- `phub verify DIR`: checks every file of an archive.
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local command = require "phub.command"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"

@@ -3,7 +3,7 @@ local catalog = require "phub.backup.archive.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.print"
-local sources = require "phub.command.backup_source"
+local sources = require "phub.backup.client.source"
 
 local remove = os.remove -- without the guard of effects.lua
 
@@ -18,7 +18,7 @@ local function take_backup(at, path)
     out.complain(assert(problem))
     return command.UNREACHABLE
   end
-  local _, err = require "phub.command.backup_take".file(link, path, { hub = HUB })
+  local _, err = require "phub.backup.client.take".file(link, path, { hub = HUB })
   if err then return command.failed(err) end
   assert(require "phub.node".stop())
 end

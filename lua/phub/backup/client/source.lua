@@ -1,6 +1,6 @@
 -- What a restore reads: a single backup, or a point of an archive. All of it is checked and sorted by child first.
 local backup_file = require "phub.backup.format.file"
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local catalog = require "phub.backup.archive.catalog"
 local choose = require "phub.backup.archive.choose"
 local core = require "phub.core"

@@ -1,10 +1,10 @@
 -- Writes one hub, as it is at one instant, to a file. The file gets its name only when it is written.
 local backup_file = require "phub.backup.format.file"
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
 local out = require "phub.command.print"
-local read_directories = require "phub.command.backup_snapshots"
+local read_directories = require "phub.backup.client.snapshots"
 
 local take = {}
 

@@ -1,6 +1,6 @@
 -- The backup of a hub with directories: copies the nodes' snapshots, checks them, and merges the usable ones.
 -- Any snapshot may be left out here, because the export refuses a set that may lack an acknowledged write.
-local backup_session = require "phub.command.backup_session"
+local backup_session = require "phub.backup.client.session"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
 
