@@ -1,6 +1,6 @@
 -- Prints phub(1). The commands and their options come from the table that `phub --help` shows.
 local command = require "phub.command"
-local written = require "phub.command.options".written
+local written = require "phub.command.base.options".written
 
 local HEAD = [[
 .TH PHUB 1 "%s" "%s" "User Commands"

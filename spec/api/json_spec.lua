@@ -2,7 +2,7 @@
 local dkjson = require "dkjson"
 local json = require "phub.inspect.json"
 local seed_random = require "spec.support.seed_random"
-local parse = require "phub.command.value".parse
+local parse = require "phub.command.base.value".parse
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 

@@ -1,6 +1,6 @@
 -- skip: thread valgrind (real nodes and PostgreSQL)
 -- A command acts only in the cluster that its user means.
-local clusters = require "phub.command.clusters"
+local clusters = require "phub.command.base.clusters"
 local dkjson = require "dkjson"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

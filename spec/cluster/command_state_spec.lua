@@ -1,7 +1,7 @@
 -- `phub state get`, `set` and `export`.
 local cluster = require "spec.support.cluster"
 local os_process = require "spec.support.os_process"
-local value = require "phub.command.value"
+local value = require "phub.command.base.value"
 
 -- A server whose state is whatever a chunk returns.
 local BOX = [[

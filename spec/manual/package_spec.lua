@@ -2,7 +2,7 @@
 local command = require "phub.command"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
-local written = require "phub.command.options".written
+local written = require "phub.command.base.options".written
 
 local MS = 60000
 
@@ -66,7 +66,7 @@ describe("the Debian package", function()
   it("has a valid unit for the archiver", function()
     local unit, words = folders.read "rockspec/debian/phub-archive@.service", {}
     for word in unit:match "phub backup ([^\n]+) %$PHUB":gmatch "%S+" do table.insert(words, word) end
-    assert(require "phub.command.options".parse(words, command.load "backup"))
+    assert(require "phub.command.base.options".parse(words, command.load "backup"))
     local path = folders.new() .. "/phub-archive@board.service"
     folders.write(path, (unit:gsub("/usr/bin/phub", "/bin/sh")))
     local out, errors = sh("systemd-analyze verify --man=no " .. path)

@@ -3,7 +3,7 @@
 local command = require "phub.command"
 local hook = require "phub.hook"
 local limit_options = require "phub.gateway.base.limit_options"
-local options = require "phub.command.options"
+local options = require "phub.command.base.options"
 local problem_kinds = require "phub.inspect.problem_kinds"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

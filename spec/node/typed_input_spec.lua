@@ -88,7 +88,7 @@ describe("input as people type it:", function()
       local all = { PHUB_COOKIE = false, PHUB_COOKIE_FILE = false }
       for name, value in pairs(env) do all[name] = value end
       local out = run([[
-        local read, problem = require "phub.command.settings".read()
+        local read, problem = require "phub.command.base.settings".read()
         print(require "spec.support.values".line(read or { problem = problem }))]], all)
       return require "spec.support.values".parse(out)
     end
@@ -171,7 +171,7 @@ describe("input as people type it:", function()
     end)
 
     it("takes a negative number for an argument", function()
-      local options = require "phub.command.options"
+      local options = require "phub.command.base.options"
       assert.same({ "a", "-5", "-0.5", value = true },
         options.parse({ "a", "--value", "-5", "-0.5" }, { most = 3, options = { value = {} } }))
     end)

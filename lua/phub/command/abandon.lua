@@ -1,7 +1,7 @@
-local bulk = require "phub.command.bulk"
+local bulk = require "phub.command.base.bulk"
 local causes = require "phub.internal.causes"
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local stuck = require "phub.inspect.stuck"
 local suspended = require "phub.command.suspended"
 

@@ -1,8 +1,8 @@
 local command = require "phub.command"
 local core = require "phub.core"
-local method = require "phub.command.method"
-local out = require "phub.command.print"
-local value = require "phub.command.value"
+local method = require "phub.command.base.method"
+local out = require "phub.command.base.print"
+local value = require "phub.command.base.value"
 
 local LATE_MS = 5000
 

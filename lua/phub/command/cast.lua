@@ -1,8 +1,8 @@
 -- `phub cast`: sends a message that has no reply, for example one that `phub abandon` has discarded.
 local command = require "phub.command"
-local method = require "phub.command.method"
-local out = require "phub.command.print"
-local value = require "phub.command.value"
+local method = require "phub.command.base.method"
+local out = require "phub.command.base.print"
+local value = require "phub.command.base.value"
 
 local function cast_to_child(given, node)
   local message, problem = value.all(given, 2, given.value)

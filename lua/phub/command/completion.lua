@@ -1,5 +1,5 @@
-local out = require "phub.command.print"
-local written = require "phub.command.options".written
+local out = require "phub.command.base.print"
+local written = require "phub.command.base.options".written
 
 -- compgen offers the words that begin like the last one. Where none does, bash completes names of files.
 local SCRIPT = [[

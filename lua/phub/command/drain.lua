@@ -1,5 +1,5 @@
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local LATE_MS = 15000 -- how long a drain may take after its timeout
 

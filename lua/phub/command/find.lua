@@ -1,10 +1,10 @@
 local command = require "phub.command"
-local conditions = require "phub.command.conditions"
-local csv = require "phub.command.csv"
+local conditions = require "phub.command.base.conditions"
+local csv = require "phub.command.base.csv"
 local fields = require "phub.find.fields"
 local json = require "phub.inspect.json"
-local out = require "phub.command.print"
-local pages = require "phub.command.pages"
+local out = require "phub.command.base.print"
+local pages = require "phub.command.base.pages"
 
 local MOST_COLUMNS = 1000
 

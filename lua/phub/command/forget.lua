@@ -1,5 +1,5 @@
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 -- The names that the user may have meant.
 ---@param node phub.command.link

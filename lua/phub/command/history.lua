@@ -1,8 +1,8 @@
 -- `phub history`. The node's side is phub/actor/observe/history.lua.
 local command = require "phub.command"
 local json = require "phub.inspect.json"
-local lines = require "phub.command.lines"
-local out = require "phub.command.print"
+local lines = require "phub.command.base.lines"
+local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
 local TIMEOUT_MS, ANSWER_MS = 10000, 5000

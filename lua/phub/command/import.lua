@@ -1,6 +1,6 @@
 -- `phub import`: moves a hub from SQLite to PostgreSQL (lua/src/storage/import.c).
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local HINTS = {
   storage_incomplete = "give the folders of all nodes: phub import FOLDER... URL. If that is not enough, start all " ..

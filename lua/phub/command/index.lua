@@ -1,5 +1,5 @@
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 return {
   summary = "builds the indexes that the actor types declare, in PostgreSQL",

@@ -1,8 +1,8 @@
 -- The command `phub`: runs nodes, asks one about the cluster, and tells it what to do.
 --
 -- Each command is a module of this folder: a phub.command.
-local options = require "phub.command.options"
-local out = require "phub.command.print"
+local options = require "phub.command.base.options"
+local out = require "phub.command.base.print"
 
 ---@class phub.command : phub.command.declared
 ---@field summary string  for the list of commands
@@ -95,7 +95,7 @@ end
 local function run_asking(name, it, given)
   local phub = require "phub"
   return phub.run(function()
-    local node, problem = require "phub.command.link".open(given.at, { only_reads = is_read_only(name, given) })
+    local node, problem = require "phub.command.base.link".open(given.at, { only_reads = is_read_only(name, given) })
     if node then return it.run(given, node) end
     out.complain(problem)
     return command.UNREACHABLE

@@ -1,6 +1,6 @@
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local LOOK_MS = 1000
 

@@ -1,7 +1,7 @@
 -- For `phub serve --dev`: prints the lines of `phub tail` for this node, without ever blocking the node.
 local core = require "phub.core"
-local lines = require "phub.command.lines"
-local out = require "phub.command.print"
+local lines = require "phub.command.base.lines"
+local out = require "phub.command.base.print"
 local process = require "phub.process"
 local tail = require "phub.actor.observe.tail"
 

@@ -1,7 +1,7 @@
 -- `phub profile`. The nodes' side is phub/inspect/profile.
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local MAX_SECONDS = 3600
 local SHOWN = 20

@@ -1,7 +1,7 @@
 local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local json = require "phub.inspect.json"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local suspended = require "phub.command.suspended"
 
 local MARKS_MS = 1000

@@ -1,8 +1,8 @@
 -- `phub ready`: the gate between two nodes of a rolling restart.
 local command = require "phub.command"
 local core = require "phub.core"
-local links = require "phub.command.link"
-local out = require "phub.command.print"
+local links = require "phub.command.base.link"
+local out = require "phub.command.base.print"
 local release = require "phub.internal.release"
 
 local OTHERS_MS, POLL_MS = 3000, 250

@@ -7,7 +7,7 @@ local core = require "phub.core"
 local file_notes = require "phub.internal.file_notes"
 local leaving = require "phub.internal.leaving"
 local node = require "phub.node"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local readiness = require "phub.hub.readiness"
 
 local reload = {}

@@ -1,6 +1,6 @@
 -- `phub reset-cluster-size`: majority_quorum.reset_cluster_size as a command.
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local MOST = 0x7fffffff
 

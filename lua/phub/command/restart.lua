@@ -1,6 +1,6 @@
 local command = require "phub.command"
-local out = require "phub.command.print"
-local value = require "phub.command.value"
+local out = require "phub.command.base.print"
+local value = require "phub.command.base.value"
 
 local WAIT_MS = 10000
 

@@ -1,10 +1,10 @@
 -- `phub restore`: fills an empty cluster, or the storage of one that is yet to start, from a backup.
 local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.backup.client.session"
-local bulk = require "phub.command.bulk"
+local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local sources = require "phub.backup.client.source"
 
 local READY_MS, RETRY_MS = 15000, 200
@@ -77,7 +77,7 @@ end
 ---@param source phub.backup.sorted
 ---@return true?, phub.error?
 local function fill_cluster(given, source)
-  local link, problem = require "phub.command.link".open(given.at)
+  local link, problem = require "phub.command.base.link".open(given.at)
   if not link then return nil, core.error("noconnection", problem) end
   local deadline = core.now() + READY_MS
   while true do

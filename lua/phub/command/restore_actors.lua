@@ -1,10 +1,10 @@
 -- `phub restore --only`: brings single actors back into a running cluster. phub/once/repairs.lua commits each one.
-local bulk = require "phub.command.bulk"
+local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
 local entries = require "phub.backup.format.entries"
 local image = require "phub.actor.image"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local registry = require "phub.actor.base.registry"
 local restored = require "phub.actor.timers.restored"
 local sources = require "phub.backup.client.source"
@@ -249,7 +249,7 @@ end
 ---@return integer  the exit code
 return function(given)
   local ms = assert(bulk.timeout_of(given))
-  local node, problem = require "phub.command.link".open(given.at)
+  local node, problem = require "phub.command.base.link".open(given.at)
   if not node then return command.failed(core.error("noconnection", problem)) end
   local err = bulk.keep_to_cluster(given, node)
   if err then return command.failed(err) end

@@ -1,5 +1,5 @@
 local command = require "phub.command"
-local settings = require "phub.command.settings"
+local settings = require "phub.command.base.settings"
 
 local STOP_MS = 85000     -- for a node to leave: longer than a graceful shutdown takes by default
 local MOST_PORTS = 65535

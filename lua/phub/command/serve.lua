@@ -3,7 +3,7 @@ local allowed_databases = require "phub.sql.allowed"
 local allowed_hosts = require "phub.http.allowed_hosts"
 local command = require "phub.command"
 local limit_options = require "phub.gateway.base.limit_options"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local run = require "phub.command.run"
 
 local SIZE, HEARTBEAT, REUSE = "cluster-size", "heartbeat-timeout", "reuse-port"

@@ -2,7 +2,7 @@
 local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local ANSWER_MS = 5000 -- for the node's answer, after its own timeout
 local ENDED = "E"      -- the record of a child that stays only for its keys or messages

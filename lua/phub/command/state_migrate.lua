@@ -2,8 +2,8 @@
 -- Afterwards each actor that lacks one of the type's defaults stores it.
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
-local pages = require "phub.command.pages"
+local out = require "phub.command.base.print"
+local pages = require "phub.command.base.pages"
 local query = require "phub.find.query"
 local registry = require "phub.actor.base.registry"
 local task = require "phub.find.task"

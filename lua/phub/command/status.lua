@@ -1,7 +1,7 @@
 local aliases = require "phub.inspect.problem_aliases"
 local command = require "phub.command"
 local json = require "phub.inspect.json"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local release = require "phub.internal.release"
 local sorted_keys = require "phub.internal.sorted_keys"
 local timestamp = require "phub.internal.timestamp"

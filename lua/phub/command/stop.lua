@@ -1,5 +1,5 @@
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local WAIT_MS = 10000
 

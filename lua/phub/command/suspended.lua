@@ -1,7 +1,7 @@
 -- `phub ps --suspended`, whose list `phub abandon --cause` uses too.
 local causes = require "phub.internal.causes"
 local command = require "phub.command"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local suspended = {}
 

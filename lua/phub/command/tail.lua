@@ -1,8 +1,8 @@
 -- `phub tail`. The nodes' side is phub/actor/observe/tail.lua.
 local command = require "phub.command"
 local core = require "phub.core"
-local lines = require "phub.command.lines"
-local out = require "phub.command.print"
+local lines = require "phub.command.base.lines"
+local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
 local LOOK_MS = 100

@@ -1,8 +1,8 @@
 -- `phub verify`: has all nodes verify their directories, and waits for the repairs. With a file, see verify_file.lua.
 local command = require "phub.command"
 local core = require "phub.core"
-local links = require "phub.command.link"
-local out = require "phub.command.print"
+local links = require "phub.command.base.link"
+local out = require "phub.command.base.print"
 
 local POLL_MS, PROGRESS_MS = 100, 1000
 

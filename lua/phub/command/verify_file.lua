@@ -4,7 +4,7 @@ local backup_session = require "phub.backup.client.session"
 local catalog = require "phub.backup.archive.catalog"
 local command = require "phub.command"
 local gaps = require "phub.backup.format.gaps"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
 ---@param path string

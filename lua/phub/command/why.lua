@@ -1,7 +1,7 @@
 local catalog = require "phub.find.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local stuck = require "phub.inspect.stuck"
 local why = require "phub.inspect.why"
 

@@ -5,7 +5,7 @@
 local backup_file = require "phub.backup.format.file"
 local catalog = require "phub.backup.archive.catalog"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 -- A chain ends at the first of these limits, or when its differences outweigh its base and the last number.
 local MAX_CHAIN_POINTS, MAX_CHAIN_MS, SMALL_BYTES = 1440, 7 * 86400000, 64 << 10

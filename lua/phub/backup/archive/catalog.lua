@@ -1,7 +1,7 @@
 -- The points of an archive. There is no index: the names of the files order them, and each names the one before it.
 local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local times = require "phub.backup.archive.times"
 
 local catalog = {}

@@ -1,6 +1,6 @@
 -- Deletes the chains of an archive that no wanted time needs.
 local catalog = require "phub.backup.archive.catalog"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local retention = {}
 

@@ -1,7 +1,7 @@
 -- Finds out which points of an archive can be restored, and which files are to blame for the others.
 local catalog = require "phub.backup.archive.catalog"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 ---@class phub.archive.verdict
 ---@field point phub.archive.point

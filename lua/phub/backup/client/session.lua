@@ -1,6 +1,6 @@
 -- The command's end of a backup or restore. The nodes' end is phub/inspect/backup.
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local backup_session = { shows_progress = true }
 

@@ -5,7 +5,7 @@ local catalog = require "phub.backup.archive.catalog"
 local choose = require "phub.backup.archive.choose"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 

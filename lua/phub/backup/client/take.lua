@@ -3,7 +3,7 @@ local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.backup.client.session"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local read_directories = require "phub.backup.client.snapshots"
 
 local take = {}

@@ -1,6 +1,6 @@
 -- What a backup lacks because its cluster has lost it. A file with any gap is incomplete, and never replaces another.
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local gaps = {}
 

@@ -2,7 +2,7 @@
 local backup_session = require "phub.backup.client.session"
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local survey = require "phub.backup.archive.survey"
 local times = require "phub.backup.archive.times"
 
@@ -52,7 +52,7 @@ end
 ---@param given table
 ---@return integer
 local function retire(given)
-  local link, problem = require "phub.command.link".open(given.at)
+  local link, problem = require "phub.command.base.link".open(given.at)
   if not link then return command.failed(core.error("noconnection", problem)) end
   local _, err = link:ask { "expect_point", given.hub or false, 0 }
   if err and err.code == "not_supported" then

@@ -2,7 +2,7 @@
 local backup_session = require "phub.backup.client.session"
 local command = require "phub.command"
 local gaps = require "phub.backup.format.gaps"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local survey = require "phub.backup.archive.survey"
 local times = require "phub.backup.archive.times"
 

@@ -2,7 +2,7 @@
 local catalog = require "phub.backup.archive.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local sources = require "phub.backup.client.source"
 
 local remove = os.remove -- without the guard of effects.lua
@@ -13,7 +13,7 @@ local HUB = "actors"
 ---@param path string
 ---@return integer? code  of a failure
 local function take_backup(at, path)
-  local link, problem = require "phub.command.link".open(at, { only_reads = true })
+  local link, problem = require "phub.command.base.link".open(at, { only_reads = true })
   if not link then
     out.complain(assert(problem))
     return command.UNREACHABLE

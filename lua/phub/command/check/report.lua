@@ -1,7 +1,7 @@
 -- Prints the result of a check.
 local findings = require "phub.command.check.findings"
 local json = require "phub.inspect.json"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
 local report = {}

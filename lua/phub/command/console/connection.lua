@@ -1,7 +1,7 @@
 -- The console's link to the cluster. It is opened for a question, also after a node has gone, and closed when it is idle,
 -- so that a forgotten console does not even send heartbeats. A question is never repeated, since it may be a write.
 local core = require "phub.core"
-local link = require "phub.command.link"
+local link = require "phub.command.base.link"
 
 local IDLE_MS = 5000
 

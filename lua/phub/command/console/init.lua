@@ -2,10 +2,10 @@
 --
 -- The page (page/) sends requests to server.lua, which checks them and passes them to reads.lua or writes.lua. These ask a
 -- node: through connection.lua, or directly under `phub serve --dev` (dev.lua). Nothing is asked unless the page asks.
-local clusters = require "phub.command.clusters"
+local clusters = require "phub.command.base.clusters"
 local command = require "phub.command"
-local link = require "phub.command.link"
-local out = require "phub.command.print"
+local link = require "phub.command.base.link"
+local out = require "phub.command.base.print"
 
 local MAX_PORT = 65535
 

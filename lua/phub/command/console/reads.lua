@@ -2,12 +2,12 @@
 --
 -- Stored values are sent as text, in the form of `phub state get`, because JavaScript would round large integers.
 local catalog = require "phub.find.catalog"
-local conditions = require "phub.command.conditions"
+local conditions = require "phub.command.base.conditions"
 local core = require "phub.core"
 local find_pages = require "phub.find.pages"
 local format = require "phub.rows.format"
 local json = require "phub.inspect.json"
-local lines = require "phub.command.lines"
+local lines = require "phub.command.base.lines"
 local query = require "phub.find.query"
 local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
@@ -78,7 +78,7 @@ end
 
 -- The cursors are text for the page, since they hold 64-bit integers.
 reads.tail = { fields = { reader = schema.string(64), target = is_text, cursors = is_text }, run = function(node, given)
-  local cursors = require "phub.command.value".parse(given.cursors)
+  local cursors = require "phub.command.base.value".parse(given.cursors)
   if type(cursors) ~= "table" then cursors = {} end
   local filter = { target = given.target ~= "" and given.target or nil }
   local found, answer, err = collect(node, { "tail", "poll", "console " .. given.reader, filter, cursors })

@@ -6,7 +6,7 @@ local names = require "phub.command.console.names"
 local reads = require "phub.command.console.reads"
 local schema = require "phub.internal.schema"
 local Server = require "phub.gateway.server"
-local value = require "phub.command.value"
+local value = require "phub.command.base.value"
 local writes = require "phub.command.console.writes"
 
 local server = {}

@@ -4,7 +4,7 @@ local core = require "phub.core"
 local json = require "phub.inspect.json"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state_json"
-local value = require "phub.command.value"
+local value = require "phub.command.base.value"
 
 local writes = {} ---@type table<string, phub.console.request>
 

@@ -1,5 +1,5 @@
 -- Explains why the conditions of `phub each` may miss actors that the operator means.
-local conditions = require "phub.command.conditions"
+local conditions = require "phub.command.base.conditions"
 local json = require "phub.inspect.json"
 local query = require "phub.find.query"
 

@@ -1,11 +1,11 @@
 -- Lists the actors on which `phub each` is to act, and warns of those that its conditions may miss. Wakes no actor.
-local bulk = require "phub.command.bulk"
+local bulk = require "phub.command.base.bulk"
 local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local find_pages = require "phub.find.pages"
 local misses = require "phub.command.each.misses"
-local out = require "phub.command.print"
-local pages = require "phub.command.pages"
+local out = require "phub.command.base.print"
+local pages = require "phub.command.base.pages"
 local work = require "phub.command.each.work"
 
 local selection = {}

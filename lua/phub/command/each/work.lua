@@ -1,8 +1,8 @@
 -- The requests of `phub each` that act on each actor.
-local bulk = require "phub.command.bulk"
+local bulk = require "phub.command.base.bulk"
 local jobs = require "phub.command.each.job"
-local method = require "phub.command.method"
-local out = require "phub.command.print"
+local method = require "phub.command.base.method"
+local out = require "phub.command.base.print"
 
 local work = {}
 

@@ -2,7 +2,7 @@
 local command = require "phub.command"
 local core = require "phub.core"
 local json = require "phub.json"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local HERE = debug.getinfo(1, "S").source:match "^@?(.-)[^/]*$"
 

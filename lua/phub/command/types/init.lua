@@ -1,7 +1,7 @@
 -- `phub types`: declarations of a program's actors, for TypeScript or LuaLS.
 local command = require "phub.command"
 local core = require "phub.core"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local types = {
   summary = "prints the types of a file of actors, for TypeScript or LuaLS",

@@ -1,6 +1,6 @@
 -- Groups the nodes of this user on this host into clusters, for a command that was not told which node to ask.
 local ask = require "phub.peer.ask"
-local clusters = require "phub.command.clusters"
+local clusters = require "phub.command.base.clusters"
 local core = require "phub.core"
 
 local local_clusters = {}

@@ -1,7 +1,7 @@
 -- The lines of `phub tail` and `phub history`, as plain text.
 local core = require "phub.core"
 local hex = require "phub.internal.hex_escapes"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 local timestamp = require "phub.internal.timestamp"
 
 local lines = {}

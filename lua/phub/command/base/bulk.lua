@@ -1,10 +1,10 @@
 -- What the commands share that act on many children: a confirmation, bounded concurrency with progress, and questions
 -- that outlast the crash of a node.
-local clusters = require "phub.command.clusters"
+local clusters = require "phub.command.base.clusters"
 local core = require "phub.core"
 local future = require "phub.future"
-local link = require "phub.command.link"
-local out = require "phub.command.print"
+local link = require "phub.command.base.link"
+local out = require "phub.command.base.print"
 
 local bulk = {
   CONCURRENCY = 16,

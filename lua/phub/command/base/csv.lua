@@ -1,7 +1,7 @@
 -- CSV (RFC 4180) that is safe to open in a spreadsheet. A spreadsheet runs text that begins like a formula, and turns 007
 -- into a number and "Jan 5" into a date, in spite of quotes. An apostrophe in front marks such a cell as text.
 local json = require "phub.inspect.json"
-local out = require "phub.command.print"
+local out = require "phub.command.base.print"
 
 local csv = {
   --- Without it, spreadsheets read the file in a local encoding.

@@ -1,12 +1,12 @@
 -- The command's way to a node: as a hidden one, which is no member of the cluster.
 local ask = require "phub.peer.ask"
-local clusters = require "phub.command.clusters"
+local clusters = require "phub.command.base.clusters"
 local core = require "phub.core"
-local local_clusters = require "phub.command.local_clusters"
+local local_clusters = require "phub.command.base.local_clusters"
 local node_options = require "phub.internal.node_options"
 local log = require "phub.internal.log"
-local out = require "phub.command.print"
-local settings = require "phub.command.settings"
+local out = require "phub.command.base.print"
+local settings = require "phub.command.base.settings"
 
 local link = {}
 

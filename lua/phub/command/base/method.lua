@@ -1,5 +1,5 @@
 -- `phub call` and `phub cast` for actors: ID METHOD [ARG...]. Only the node knows whether an id is that of an actor.
-local value = require "phub.command.value"
+local value = require "phub.command.base.value"
 
 local method = {}
 
