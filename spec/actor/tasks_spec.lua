@@ -207,7 +207,7 @@ describe("a task", function()
     s:act "put"
     s:act("start", "work")
     local field, changes = s.node:run(function()
-      local state_rows, format = require "phub.command.state_rows", require "phub.rows.format"
+      local state_rows, format = require "phub.command.state.rows", require "phub.rows.format"
       local saved = { summary = { collections = { items = { count = 0, bytes = 0, last = 0 } } },
         rows = { [format.name(format.prefix "" .. "\5tasks", "id")] = "work" } }
       return state_rows.field(saved), (state_rows.changes(saved, {}, 1))

@@ -29,7 +29,7 @@ end
 
 describe("the JSON of the commands", function()
   it("shows the fields of a json.object in a state, and keeps its mark", function()
-    local core, state_json = require "phub.core", require "phub.command.state_json"
+    local core, state_json = require "phub.core", require "phub.command.state.json"
     local object = require "phub.json".object
     local line = state_json.encode("h", "a", core.state_pack { object { ann = object() }, object { [7] = 1 } })
     assert.matches('[{"$object":{"ann":{"$object":{}}}},{"$object":{"$table":[[7,1]]}}]', line, 1, true)

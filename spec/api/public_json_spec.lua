@@ -83,7 +83,7 @@ describe("phub.json", function()
     assert.is_true(json.is_object(json.object(json.decode '{"a": 1}')))
     assert.is_nil(select(2, core.once_check_spec(json.decode '{"id": "a", "start": ["m", "f", [{"x": 1}]]}')))
     assert.matches('"state":{"a":{"b":1}}',
-      require "phub.command.state_json".encode("h", "a", core.state_pack(json.decode '{"a": {"b": 1}}')), 1, true)
+      require "phub.command.state.json".encode("h", "a", core.state_pack(json.decode '{"a": {"b": 1}}')), 1, true)
   end)
 
   it("refuses NUL, and has messages that are UTF-8", function()

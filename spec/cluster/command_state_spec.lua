@@ -113,7 +113,7 @@ describe("the command phub state", function()
   it("converts long strings and keys without a stretch in which Lua cannot yield", function()
     local p = os_process.lua [[
       local phub, core = require "phub", require "phub.core"
-      local state_json = require "phub.command.state_json"
+      local state_json = require "phub.command.state.json"
       phub.run(function()
         assert(phub.node.start { name = "long@127.0.0.1", listen = "127.0.0.1:0", unyieldable_timeout = 2 })
         for _, piece in ipairs { "\xFF", '"\1', "\u{85}\u{2028}" } do

@@ -3,7 +3,7 @@ local core = require "phub.core"
 local database_session = require "spec.support.database_session"
 local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
-local state_json = require "phub.command.state_json"
+local state_json = require "phub.command.state.json"
 
 local CREATE, STOP, CLAIM, PROPOSE, SAVE, RECORD, RELEASE, DELETE, CLOSE, FIELDS = 1, 3, 4, 5, 6, 7, 9, 10, 12, 15
 local ABANDON, RESPEC, UNLIST = 2, 8, 11

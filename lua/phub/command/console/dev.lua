@@ -1,7 +1,7 @@
 -- The console of `phub serve --dev`, which runs in the node. It keeps its address across reloads, so an open page goes on.
 local ask = require "phub.peer.ask"
 local out = require "phub.command.base.print"
-local reload = require "phub.command.reload"
+local reload = require "phub.command.serve.reload"
 local secrets = require "phub.internal.secrets"
 local server = require "phub.command.console.server"
 

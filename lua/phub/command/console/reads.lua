@@ -11,7 +11,7 @@ local lines = require "phub.command.base.lines"
 local query = require "phub.find.query"
 local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
-local state_json = require "phub.command.state_json"
+local state_json = require "phub.command.state.json"
 local why = require "phub.inspect.why"
 
 local reads = {} ---@type table<string, phub.console.request>

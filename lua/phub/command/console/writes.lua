@@ -3,7 +3,7 @@ local catalog = require "phub.find.catalog"
 local core = require "phub.core"
 local json = require "phub.inspect.json"
 local schema = require "phub.internal.schema"
-local state_json = require "phub.command.state_json"
+local state_json = require "phub.command.state.json"
 local value = require "phub.command.base.value"
 
 local writes = {} ---@type table<string, phub.console.request>

@@ -196,7 +196,7 @@ end
 ---@param given table
 ---@return integer
 local function run(given)
-  if given[1] then return require "phub.command.verify_file"(given[1], given.json) end
+  if given[1] then return require "phub.command.verify.file"(given[1], given.json) end
   local seconds = tonumber(given.timeout or "60")
   if not seconds or seconds <= 0 then return command.misused "--timeout: a number of seconds expected" end
   local code = command.NO

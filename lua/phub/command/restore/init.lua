@@ -150,7 +150,7 @@ end
 ---@return integer
 local function run(given)
   local phub = require "phub"
-  if given.only then return phub.run(function() return require "phub.command.restore_actors"(given) end) end
+  if given.only then return phub.run(function() return require "phub.command.restore.actors"(given) end) end
   if given.storage == "" then return command.misused "--storage: a directory or a PostgreSQL URL expected" end
   if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
   local source <close>, problem = read_source(given)

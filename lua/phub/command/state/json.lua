@@ -5,7 +5,7 @@
 local core = require "phub.core"
 local encoding = require "phub.internal.encoding"
 local json = require "phub.inspect.json"
-local state_rows = require "phub.command.state_rows"
+local state_rows = require "phub.command.state.rows"
 local value = require "phub.command.base.value"
 require "phub" -- the metatables of its objects, which states may hold
 

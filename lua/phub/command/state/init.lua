@@ -40,7 +40,7 @@ local function convert(session, entry)
   if is_deleted then return nil, core.error("not_found", "the actor is deleted") end
   if (core.state_unpack(packed) or {}).summary then packed, err = read_whole(session, entry.id) end
   if not packed then return nil, err end
-  return require "phub.command.state_json".encode(session.hub, entry.id, packed)
+  return require "phub.command.state.json".encode(session.hub, entry.id, packed)
 end
 
 --- A state that cannot be converted, for example for lack of memory, must not end an export.
@@ -137,7 +137,7 @@ local function replace_with_rows(session, id, change)
     saved, err = core.state_unpack(packed)
     if not saved then return nil, err end
     local changed, problem
-    change.rows, problem = require "phub.command.state_rows".changes(saved, rows, change.version or saved.version)
+    change.rows, problem = require "phub.command.state.rows".changes(saved, rows, change.version or saved.version)
     if problem then return nil, core.error("invalid_argument", problem) end
     if revision and revision ~= saved.revision and change.rows ~= "" then
       return nil, core.error("state_changed", "the state has changed since that revision was read")
@@ -185,7 +185,7 @@ end
 ---@return integer?
 local function set(session)
   local given, id = session.given, session.given[2]
-  local change, problem = require "phub.command.state_json".decode(given[3] or io.stdin:read "a" or "", id)
+  local change, problem = require "phub.command.state.json".decode(given[3] or io.stdin:read "a" or "", id)
   if not change then return command.misused(problem --[[@as string]]) end
   if given.force then change.revision = nil end
   local ignored = change.timers == nil and {} or differing_timers(session, id, change.timers)
@@ -208,7 +208,7 @@ local ACTIONS = {
   get = { run = get, least = 2, most = 2 },
   set = { run = set, least = 2, most = 3 },
   export = { run = export, least = 1, most = 1 },
-  migrate = { run = require "phub.command.state_migrate", least = 2, most = 2, hub = "actors" },
+  migrate = { run = require "phub.command.state.migrate", least = 2, most = 2, hub = "actors" },
 }
 local ARGUMENTS = "get ID | set ID [JSON] | export | migrate TYPE"
 

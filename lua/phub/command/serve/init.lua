@@ -86,7 +86,7 @@ local function start_serving(given)
   require "phub.hub.readiness".end_loading()
   greet(given[1], gateway.address)
   if given.dev then require "phub.command.console.dev"() end
-  if given.dev then require "phub.command.own_tail"() end
+  if given.dev then require "phub.command.serve.own_tail"() end
 end
 
 -- Serving begins when the program calls phub.run, or else when it returns.
@@ -122,7 +122,7 @@ local function reloading(given)
   local words = run.this_program()
   table.move(arg, 1, #arg, #words + 1, words)
   return function(...)
-    local reload, phub = require "phub.command.reload", require "phub"
+    local reload, phub = require "phub.command.serve.reload", require "phub"
     local run_loop = phub.run
     reload.track()
     reload.on_change(words)

@@ -141,7 +141,7 @@ local function run_several(given, count, launcher)
     specs[i].restart = "transient"
   end
   require "phub.internal.node_options".defaults.shutdown_timeout = math.huge -- each program has a limit of its own
-  return phub.run(function() return require "phub.command.nodes"(specs, given.zone ~= nil) end)
+  return phub.run(function() return require "phub.command.run.nodes"(specs, given.zone ~= nil) end)
 end
 
 return {

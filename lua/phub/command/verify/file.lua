@@ -11,7 +11,7 @@ local timestamp = require "phub.internal.timestamp"
 ---@param prints_json? boolean
 ---@return integer  the exit code
 return function(path, prints_json)
-  if catalog.is_directory(path) then return require "phub.command.archive.verify"(path, prints_json) end
+  if catalog.is_directory(path) then return require "phub.command.verify.archive"(path, prints_json) end
   local progress = backup_session.progress("checking " .. path)
   local found, problem = backup_file.scan(path, function(entries) progress(#entries) end)
   if not found then
