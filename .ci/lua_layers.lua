@@ -18,6 +18,7 @@ local LAYERS = {
   { "limits" },
   { "once" },
   { "http", "find", "crypto", "rows", "cron" },
+  { "backup" },
   { "inspect" },
   { "trace" },
   { "sql" },
@@ -29,10 +30,15 @@ local LAYERS = {
 
 local PARTS = {
   once = { "base", "replay", "delivery", "effects" },
+  backup = { "notices", "format", "archive", "node", "client" },
   actor = { "base", "state", "timers", "observe", "tasks", "presence", "readers", "image", "server",
     "hidden_types", "hidden" },
   gateway = { "base", "limits", "auth", "live", "call", "http", "route", "websocket" },
+  command = { "base" },
 }
+
+-- In these, a folder that is not in PARTS lies on top too.
+local HAS_TOP_FOLDERS = { command = true }
 
 -- Other units may use only the init.lua of these.
 local HAS_ENTRY = { once = true }
@@ -105,7 +111,7 @@ end
 local function check_file(path, name)
   local unit, part, is_folder = name:match "^[^/.]+", name:match "/([^/.]+)", name:find "/.*/" ~= nil
   if not rank[unit] then return problem("%s: %s is not in LAYERS", path, unit) end
-  if is_folder and PARTS[unit] and rank_in(unit, part) == TOP then
+  if is_folder and PARTS[unit] and not HAS_TOP_FOLDERS[unit] and rank_in(unit, part) == TOP then
     return problem("%s: %s/%s is not in PARTS", path, unit, part)
   end
   local tokens = tokens_of(path)

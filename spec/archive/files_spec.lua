@@ -6,20 +6,20 @@ local choose = require "phub.backup.archive.choose"
 local core = require "phub.core"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 local retention = require "phub.backup.archive.retention"
 local survey = require "phub.backup.archive.survey"
 local times = require "phub.backup.archive.times"
 
 describe("an archive", function()
-  local complain, dir, complaints = out.complain, nil, nil
+  local warn, dir, complaints = notices.warn, nil, nil
 
   before_each(function()
     dir, complaints = folders.new(), ""
-    function out.complain(text) complaints = complaints .. text end
+    function notices.warn(text) complaints = complaints .. text end
   end)
   after_each(function()
-    out.complain = complain
+    notices.warn = warn
     folders.remove()
   end)
 

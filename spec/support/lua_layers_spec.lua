@@ -62,6 +62,13 @@ describe("the check of the Lua layers", function()
     assert.equal(0, (check("once/replay/a.lua", 'require "phub.once.base.run"')))
   end)
 
+  it("keeps backups and the shared parts of the command below the subcommands", function()
+    assert_refused("backup uses phub.command.base.print", "backup/client/a.lua", 'require "phub.command.base.print"')
+    assert_refused("backup/format uses phub.backup.archive", "backup/format/a.lua", 'require "phub.backup.archive.a"')
+    assert_refused("command/base uses phub.command.each", "command/base/a.lua", 'require "phub.command.each"')
+    assert.equal(0, (check("command/each/a.lua", 'require "phub.command.base.print"')))
+  end)
+
   it("refuses what it cannot place", function()
     assert_refused("new is not in LAYERS", "new.lua", "")
     assert_refused("phub.new, which is not in LAYERS", "actor.lua", 'require "phub.new"')

@@ -1,6 +1,7 @@
 -- The command `phub`: runs nodes, asks one about the cluster, and tells it what to do.
 --
 -- Each command is a module of this folder: a phub.command.
+local notices = require "phub.backup.notices"
 local options = require "phub.command.base.options"
 local out = require "phub.command.base.print"
 
@@ -154,6 +155,8 @@ function command.main(words)
     explain(name, it)
     return command.DONE
   end
+  notices.warn = out.complain
+  notices.progress = out.progress
   require "phub.core".expect_run() -- programs that the command runs need not call phub.run
   if not it.asks then return it.run(given) end
   local code = run_asking(name, it, given) or command.DONE

@@ -5,7 +5,7 @@
 local backup_file = require "phub.backup.format.file"
 local catalog = require "phub.backup.archive.catalog"
 local core = require "phub.core"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 
 -- A chain ends at the first of these limits, or when its differences outweigh its base and the last number.
 local MAX_CHAIN_POINTS, MAX_CHAIN_MS, SMALL_BYTES = 1440, 7 * 86400000, 64 << 10
@@ -44,7 +44,7 @@ local function load_chain(addition, previous, digests)
     if point.is_base then base_bytes = base_bytes + #entries else other_bytes = other_bytes + #entries end
   end)
   if not base then
-    out.complain(problem .. "; the new point is a base, which does not need that file")
+    notices.warn(problem .. "; the new point is a base, which does not need that file")
     return "broken"
   end
   local is_long = previous.number - base.number + 1 >= MAX_CHAIN_POINTS

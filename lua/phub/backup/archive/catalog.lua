@@ -1,7 +1,7 @@
 -- The points of an archive. There is no index: the names of the files order them, and each names the one before it.
 local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 local times = require "phub.backup.archive.times"
 
 local catalog = {}
@@ -114,7 +114,7 @@ function Archive:warn_of_unfinished_copy()
   for _, name in ipairs(self.other_files) do
     local number = tonumber(name:match "/%.?(%d+)%-[%dT.]+Z%-")
     if number and number > (newest and newest.number or 0) then
-      return out.complain(self:path(name) .. ": a newer point has not been copied completely, and is left out")
+      return notices.warn(self:path(name) .. ": a newer point has not been copied completely, and is left out")
     end
   end
 end

@@ -1,6 +1,6 @@
 -- Deletes the chains of an archive that no wanted time needs.
 local catalog = require "phub.backup.archive.catalog"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 
 local retention = {}
 
@@ -18,7 +18,7 @@ local function trusted_time(points, now)
     local usual = time - points[i - 1].time
     if later - time > math.max(JUMP_MS, JUMP_FACTOR * usual) then
       trusted = math.min(trusted, time)
-      if i == #points then out.complain "points were missed or the clock has jumped, so no more expire for a day" end
+      if i == #points then notices.warn "points were missed or the clock has jumped, so no more expire for a day" end
     end
     later = time
   end
@@ -42,7 +42,7 @@ function retention.first_kept(archive, now, keep_ms)
   for i = #bases, 1, -1 do
     local found, problem = archive:scan(bases[i], function() end)
     if found and not found.gaps then return bases[i].number end
-    if problem then out.complain(problem .. "; the points before it are kept") end
+    if problem then notices.warn(problem .. "; the points before it are kept") end
   end
   return nil
 end
@@ -55,7 +55,7 @@ function retention.delete_before(archive, first_kept)
     local point = archive.points[i]
     if point.number < first_kept then
       local ok, problem = os.remove(archive:path(point.name))
-      if not ok then return out.complain("an expired point cannot be deleted: " .. problem) end
+      if not ok then return notices.warn("an expired point cannot be deleted: " .. problem) end
       if point.is_base then os.remove(archive:path(tostring(point.timeline))) end -- fails unless it is empty
     end
   end

@@ -1,7 +1,7 @@
 -- Finds out which points of an archive can be restored, and which files are to blame for the others.
 local catalog = require "phub.backup.archive.catalog"
 local core = require "phub.core"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 
 ---@class phub.archive.verdict
 ---@field point phub.archive.point
@@ -71,7 +71,7 @@ local function survey(directory, read)
       if lacks_previous and needs_previous then
         problem = describe_missing(archive, i, previous, first_kept)
       elseif lacks_previous and not point.is_base then -- no fault in a copy that was made during the deletion
-        out.complain(archive:path(previous) .. ": the file is missing, and only expired points need it")
+        notices.warn(archive:path(previous) .. ": the file is missing, and only expired points need it")
       end
     end
     problems[#problems + 1] = problem

@@ -1,8 +1,8 @@
--- The command's end of a backup or restore. The nodes' end is phub/inspect/backup.
+-- The command's end of a backup or restore. The nodes' end is phub/backup/node.
 local core = require "phub.core"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 
-local backup_session = { shows_progress = true }
+local backup_session = {}
 
 local ANSWER_MS, CLOSE_MS, PROGRESS_MS = 620000, 2000, 1000
 local KEEP_ALIVE_MS = 10000
@@ -120,14 +120,13 @@ end
 ---@param activity string
 ---@return fun(bytes: integer)  counts more bytes
 function backup_session.progress(activity)
-  if not backup_session.shows_progress then return function() end end
   local total, due = 0, core.now() + PROGRESS_MS
-  io.stderr:write(out.plain(activity), "\n")
+  notices.progress(activity)
   return function(bytes)
     total = total + bytes
     if core.now() < due then return end
     due = core.now() + PROGRESS_MS
-    io.stderr:write(("%s: %s\n"):format(out.plain(activity), backup_session.size(total)))
+    notices.progress(("%s: %s"):format(activity, backup_session.size(total)))
   end
 end
 

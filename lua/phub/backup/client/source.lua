@@ -5,7 +5,7 @@ local catalog = require "phub.backup.archive.catalog"
 local choose = require "phub.backup.archive.choose"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 
@@ -65,7 +65,7 @@ local function scan_point(path, given, each)
   if not point then return nil, objection end
   local label = times.label(point.time)
   local place = point == archive.points[#archive.points] and "the newest" or "number " .. point.number
-  out.complain(("the point is %s, %s of timeline %d"):format(label, place, point.timeline))
+  notices.warn(("the point is %s, %s of timeline %d"):format(label, place, point.timeline))
   local found, failure = archive:scan_chain(point, each) ---@type table?, string?
   if not found then return nil, failure .. ". `phub verify` shows the points that can be restored" end
   found.utc = times.utc(point.time)

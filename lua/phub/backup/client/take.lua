@@ -3,7 +3,7 @@ local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.backup.client.session"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 local read_directories = require "phub.backup.client.snapshots"
 
 local take = {}
@@ -109,7 +109,7 @@ end
 local function attempt(link, options, workspace)
   local summary, failure, reason
   for _, pause_ms in ipairs(PAUSES_MS) do
-    if reason then out.complain(reason .. "; trying again with a longer pause") end
+    if reason then notices.warn(reason .. "; trying again with a longer pause") end
     local remote <close>, err = backup_session.open(link, options.hub, true)
     if not remote then return nil, err end
     summary, failure = write_file(remote, workspace, pause_ms)
@@ -136,7 +136,7 @@ function take.draft(link, options, workspace)
   while reason_to_retry(summary, err) and core.now() < deadline do
     local is_connected = core.node_list()[1] ~= nil
     if not is_connected then break end
-    out.complain(reason_to_retry(summary, err) .. "; trying again")
+    notices.warn(reason_to_retry(summary, err) .. "; trying again")
     core.sleep(RETRY_MS)
     summary, err = attempt(link, options, workspace)
   end
@@ -149,7 +149,7 @@ end
 function take.record(link, summary)
   local plan, time = assert(summary.plan), summary.time // 1000
   local _, err = link:ask({ "backup", "all", plan.listeners, "finished", plan.hub, time, plan.nodes[1] }, RECORD_MS)
-  if err then out.complain("the backup is complete, but its time is not recorded for the metrics: " .. err.message) end
+  if err then notices.warn("the backup is complete, but its time is not recorded for the metrics: " .. err.message) end
 end
 
 ---@param link phub.command.link

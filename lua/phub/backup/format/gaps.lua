@@ -1,6 +1,6 @@
 -- What a backup lacks because its cluster has lost it. A file with any gap is incomplete, and never replaces another.
 local core = require "phub.core"
-local out = require "phub.command.base.print"
+local notices = require "phub.backup.notices"
 
 local gaps = {}
 
@@ -90,10 +90,10 @@ end
 ---@param list? phub.backup.gap[]
 function gaps.warn(path, list)
   if not list then return end
-  out.complain(path .. " is incomplete:")
+  notices.warn(path .. " is incomplete:")
   for _, gap in ipairs(list) do
     local texts = TEXTS[gap.kind] or TEXTS.lost
-    out.complain("  " .. (gap.id and texts.named:format(gap.id) or texts.unnamed))
+    notices.warn("  " .. (gap.id and texts.named:format(gap.id) or texts.unnamed))
   end
 end
 

@@ -10,6 +10,7 @@ local folders = require "phub.backup.archive.folder"
 local gaps = require "phub.backup.format.gaps"
 local links = require "phub.command.base.link"
 local node_options = require "phub.internal.node_options"
+local notices = require "phub.backup.notices"
 local out = require "phub.command.base.print"
 local retention = require "phub.backup.archive.retention"
 local settings = require "phub.command.base.settings"
@@ -213,7 +214,7 @@ end
 ---@param every_ms integer
 ---@return phub.error
 function Archiver:repeat_points(every_ms)
-  backup_session.shows_progress = false
+  notices.progress = function() end
   self:connect()
   local retries = backoff(FIRST_RETRY_MS, math.max(every_ms, math.min(8 * every_ms, LAST_RETRY_MS), FIRST_RETRY_MS))
   local deadline, retry_ms = self:deadline_after(every_ms), retries.first

@@ -65,4 +65,7 @@ end
 ---@param text string
 function out.complain(text) io.stderr:write("phub: ", out.plain(text), "\n") end
 
+---@param text string
+function out.progress(text) io.stderr:write(out.plain(text), "\n") end
+
 return out
