@@ -196,7 +196,10 @@ BINDIR ?= $(PREFIX)/bin
 advise_path = test -n '$(DESTDIR)' || [[ $$($(LUA) -E -e 'print(package.$(1))') == *'$(3)'* ]] || \
   echo "for Lua to find phub there: export $(2)='$(3)$(4);;'"
 
+# A file X.lua of an earlier release would hide X/init.lua.
 install: all
+	@for f in $(patsubst lua/phub/%/init.lua,phub/%.lua,$(filter lua/phub/%/init.lua,$(LUA_FILES))); do \
+	  rm -f '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@for f in $(LUA_FILES:lua/%=%) $(CLIENT_FILES:lua/%=%) $(PAGE_FILES:lua/%=%) $(TEMPLATE_FILES:lua/%=%); do \
 	  install -D -m 644 "lua/$$f" '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@install -D -m 755 $(B)/phub/core.so '$(DESTDIR)$(LIBDIR)/phub/core.so'
