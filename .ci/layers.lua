@@ -10,7 +10,7 @@
 -- 2. Objects outside base and net/tcp import no uv, socket, clock, random or Lua symbol, and hold
 --    no writable global.
 -- 3. The shared object exports luaopen_* alone.
--- 4. The rooms of core/hub have the order of ROOMS. A file calls functions of its own room and of those
+-- 4. The rooms of core/hub have the order of ROOMS. A file uses functions and data of its own room and of those
 --    before it only, and a header includes only headers of these.
 -- 5. The binding uses what is public: of core/hub the headers in PUBLIC, and no function ph__*.
 -- 6. The folders of lua/src have the order of BINDING. A file includes headers and uses symbols of its own folder
@@ -227,7 +227,7 @@ local function note_symbol(path, name, class)
   if class == "U" then
     used_by[name] = used_by[name] or {}
     table.insert(used_by[name], path)
-  elseif class == "T" or (path:find("^lua/") or durable_rank(path)) and class:find("%u") then
+  elseif class:find("%u") then
     defined_in[name] = path
   end
 end

@@ -8,6 +8,7 @@
  * A leaving node does not wait for a slow start. It commits early, and this node then has the child
  * as if it restarted here with its state. */
 #include "hub/internal.h"
+#include "hub/moves/defaults.h"
 
 /* True if this node owns the child for start `num`, even while it is starting. */
 static bool has(const ph_row *r, ph_number num) {
@@ -314,8 +315,8 @@ static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
   m->how.confirm = x->confirm;
   m->how.data_wait = x->data_wait;
   /* The state may have to go on from here, if the old place is lost and the start fails. */
-  m->how.start_wait = ph__hot_with_state.start_wait;
-  m->how.retention = ph__hot_with_state.retention;
+  m->how.start_wait = PH_START_WAIT_MS;
+  m->how.retention = PH_RETENTION_MS;
   r->child->blank = x->hands;
   ph__note(h, "a child is on its way here", r);
   return true;

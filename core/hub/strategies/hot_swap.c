@@ -2,14 +2,13 @@
  * one takes the state over. Then the old one ends. Whatever takes too long, the child stays where
  * it was. */
 #include "hub/internal.h"
-
-enum { RETENTION_MS = 5000, DATA_MS = 3000, START_MS = 10000 };
+#include "hub/moves/defaults.h"
 
 const ph_move_how ph__hot_with_state = {.hot = true,
                                         .handover = true,
-                                        .retention = RETENTION_MS,
-                                        .data_wait = DATA_MS,
-                                        .start_wait = START_MS};
+                                        .retention = PH_RETENTION_MS,
+                                        .data_wait = PH_DATA_WAIT_MS,
+                                        .start_wait = PH_START_WAIT_MS};
 
 typedef struct hot_swap { /* in the order of the options */
   double retention, handover, confirm_handover, handover_data_wait, child_migration_timeout;
@@ -17,11 +16,11 @@ typedef struct hot_swap { /* in the order of the options */
 } hot_swap;
 
 static const ph_option options[] = {
-    {.name = "retention", .type = PH_OPTION_MS, .normal = RETENTION_MS},
+    {.name = "retention", .type = PH_OPTION_MS, .normal = PH_RETENTION_MS},
     {.name = "handover", .type = PH_OPTION_BOOLEAN},
     {.name = "confirm_handover", .type = PH_OPTION_BOOLEAN},
-    {.name = "handover_data_wait", .type = PH_OPTION_MS, .normal = DATA_MS},
-    {.name = "child_migration_timeout", .type = PH_OPTION_MS, .normal = START_MS},
+    {.name = "handover_data_wait", .type = PH_OPTION_MS, .normal = PH_DATA_WAIT_MS},
+    {.name = "child_migration_timeout", .type = PH_OPTION_MS, .normal = PH_START_WAIT_MS},
     {.name = "max_defer_time", .type = PH_OPTION_MS, .normal = 600000},
     {.name = NULL},
 };
