@@ -5,14 +5,14 @@
 #   make env              PATH, LUA_PATH and LUA_CPATH for this tree
 #   make install [PREFIX=...] [DESTDIR=...]
 #   make deb              the Debian package, in build/
-#   make test             all tests; spec/tests.mk has this target and the other checks
+#   make test             the tests for each commit; spec/tests.mk has this target, test-all and the other checks
 #   make deps             installs what all of these need, as root
 #
 # Each target names the packages that it lacks, and installs them with apt-get when root runs it (.ci/deps).
 #
 # Flavours: SAN=address (ASan and UBSan) or SAN=thread, CC=gcc or clang; each builds in a
 # directory of its own under build/.
-# CHECKED=1 asserts the core's invariants (core/base/invariant.h), as the sanitizers, sim and sim-profiles do.
+# CHECKED=1 asserts the core's invariants (core/base/invariant.h), as the sanitizers, the C tests and the simulator do.
 
 ifeq ($(origin CC),default)
 CC := $(shell for name in gcc cc clang gcc; do command -v $$name >/dev/null && break; done; echo $$name)
@@ -33,7 +33,7 @@ endif
 # ---- flavour -------------------------------------------------------------------------------
 
 COMPILER := $(if $(findstring clang,$(notdir $(firstword $(CC))) $(shell $(CC) --version 2>/dev/null)),clang,gcc)
-CHECKED ?= $(if $(SAN)$(filter sim sim-profiles,$(MAKECMDGOALS)),1)
+CHECKED ?= $(if $(SAN)$(filter ctest sim sim-profiles,$(MAKECMDGOALS)),1)
 SAN_NAME_ := $(if $(CHECKED),checked,release)
 SAN_NAME_address := asan
 SAN_NAME_thread := tsan

@@ -3,7 +3,8 @@
 --
 --   lua5.4 .ci/test.lua LOGDIR FILE...        a *_spec.lua goes to busted (BUSTED), anything else is run
 --
--- The files after an argument `--then` run only if those before it have passed, or with SPEC_KEEP_GOING=1.
+-- The longest files start first. Their durations are recorded in LOGDIR/durations.txt, and a new clone has those of
+-- spec/durations.txt. SPEC_FOOTER is a line to print above the sums.
 --
 -- Both kinds speak TAP (cmocka and busted by themselves), and the sums are made of those lines. A
 -- program that prints no plan, fewer results than planned, ends with another code than its results
@@ -14,16 +15,20 @@
 -- after the others with nothing beside it.
 --
 -- Each gets SPEC_TIMEOUT seconds (180); a file may ask for more with a line `-- timeout: 400`.
+-- PHUB_SPEC_FULL=1 selects the long forms of the specs, which get ten times as long.
 -- SAN=address or SAN=thread: core.so of that flavour is loaded into the stock interpreter, with the
 -- compiler's runtime preloaded (and PRELOAD). VALGRIND=1: all runs under memcheck, interpreters that specs start
 -- too. Either way there is more time, and specs wait longer (SPEC_SLOWER) for what they wait for.
+
+local durations = dofile(".ci/durations.lua")
 
 local LUA = os.getenv("LUA") or "lua5.4"
 local BUSTED = os.getenv("BUSTED") or '"$(command -v busted)"'
 local SAN = os.getenv("SAN") or ""
 local CC = os.getenv("CC") or "gcc"
 local IN_CI = os.getenv("CI") == "true"
-local KEEP_GOING = (os.getenv("SPEC_KEEP_GOING") or "") ~= ""
+local FOOTER = os.getenv("SPEC_FOOTER") or ""
+local IS_FULL = os.getenv("PHUB_SPEC_FULL") ~= nil
 local SEED = dofile("spec/support/seed.lua")
 local PRELOAD = os.getenv("PRELOAD") ~= "" and os.getenv("PRELOAD") or nil
 local VALGRIND = (os.getenv("VALGRIND") or "") ~= ""
@@ -154,7 +159,7 @@ end
 ---@field seconds integer  it may take
 ---@field alone boolean  no other file runs beside it
 ---@field place integer  in the order given
----@field is_later boolean  it stands after `--then`
+---@field expected number  seconds; a file without a record counts as the longest
 
 local function new_job(file, logdir, serial)
   local is_spec = file:find("_spec%.lua$") ~= nil
@@ -162,6 +167,7 @@ local function new_job(file, logdir, serial)
   local job = { name = source, logdir = logdir }
   local text = "\n" .. read(source)
   job.seconds = SLOWER * (tonumber(text:match("\n[-/][-*] timeout: (%d+)")) or TIMEOUT)
+  if IS_FULL then job.seconds = 10 * job.seconds end
   job.alone = text:find("\n[-/][-*] alone: ") ~= nil
   job.mark = logdir:match("[^/]+$") .. "." .. serial -- several may run at once on a machine
   job.log = logdir .. "/" .. source:gsub("/", "_") .. ".log"
@@ -258,47 +264,36 @@ assert(os.execute("mkdir -p " .. quote(logs)))
 local logdir = capture(("mktemp -d \"$(cd %s && pwd)\"/%s.XXXX"):format(quote(logs), os.date("%H%M%S")))
 local passed, failed, skipped = 0, 0, {}
 local jobs = {}
-local is_later = false
+local record = logs .. "/durations.txt"
+local known = durations.read("spec/durations.txt", record)
+local measured = {}
 for i = 2, #arg do
-  if arg[i] == "--then" then
-    is_later = true
-  else
-    local job = new_job(arg[i], logdir, i)
-    job.place = i
-    job.is_later = is_later
-    jobs[#jobs + 1] = job
-  end
+  local job = new_job(arg[i], logdir, i)
+  job.place = i
+  job.expected = known[job.name] or math.huge
+  jobs[#jobs + 1] = job
 end
 table.sort(jobs, function(a, b) -- long ones first, so that none of them runs on when all others have ended
-  if a.seconds ~= b.seconds then return a.seconds > b.seconds end
+  if a.expected ~= b.expected then return a.expected > b.expected end
   return a.place < b.place
 end)
 local function count(r)
   show(r)
+  measured[r.name] = r.seconds
   passed = passed + r.passed
   failed = failed + r.failed + #r.problems + (IN_CI and #r.skipped or 0)
   for _, name in ipairs(r.skipped) do
     skipped[#skipped + 1] = ("skipped: %s: %s"):format(r.name, name)
   end
 end
-local function run_group(group)
-  local together, alone = {}, {}
-  for _, job in ipairs(group) do
-    table.insert(job.alone and alone or together, job)
-  end
-  run_all(together, JOBS, logdir, count)
-  run_all(alone, 1, logdir, count)
-end
-local first, later = {}, {}
+local together, alone = {}, {}
 for _, job in ipairs(jobs) do
-  table.insert(job.is_later and later or first, job)
+  table.insert(job.alone and alone or together, job)
 end
-run_group(first)
-if failed == 0 or KEEP_GOING then
-  run_group(later)
-elseif later[1] then
-  print(("%d files were not run after that failure; SPEC_KEEP_GOING=1 runs them"):format(#later))
-end
+run_all(together, JOBS, logdir, count)
+run_all(alone, 1, logdir, count)
+local has_usual_speed = not VALGRIND and not IS_FULL
+if has_usual_speed then durations.update(record, measured) end
 if passed + failed == 0 then
   print("no test ran")
 elseif failed > 0 then
@@ -310,5 +305,6 @@ if skipped[1] then
   print(table.concat(skipped, "\n"))
   print(("%d skipped%s"):format(#skipped, IN_CI and ", which CI counts as failed" or ""))
 end
+if FOOTER ~= "" then print(FOOTER) end
 print(("%d passed, %d failed"):format(passed, failed))
 os.exit(failed == 0 and passed > 0)

@@ -1,6 +1,8 @@
 # The tests and the other checks. The Makefile includes this file; doc/dev/testing.md describes them.
 #
-#   make test [RUN=files]   C tests and specs        make lint     formatting, luacheck, types, layer rules
+#   make test [RUN=files]   C tests and the specs that need no browser and no other server
+#   make test-all           also the other specs     make lint     formatting, luacheck, types, layer rules
+#   make durations          stores the durations of the last runs, by which a new clone orders the files
 #   make test ONLY=actor    the files whose paths contain one of these words
 #   make ctest specs        the two halves of test   make format   clang-format, in place
 #   make cppcheck           static analysis of the C sources
@@ -18,10 +20,10 @@
 # VALGRIND=1 runs the tests of a flavour without SAN under memcheck.
 
 VALGRIND ?=
-.PHONY: test ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
+.PHONY: test test-all durations ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
-DEPS += $(call needed_by,deps test test-programs ctest specs check% bench instructions% year,run cmocka test) \
-  $(call needed_by,objects programs fuzz% sim% shapes,cmocka) $(call needed_by,mixed,run test) \
+DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year,run cmocka test) \
+  $(call needed_by,objects programs fuzz% sim% shapes,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
 
@@ -66,6 +68,9 @@ $(B)/obj/spec/core/%.o: spec/core/%.c $(B)/flags
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(BASE_CFLAGS) $(CORE_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
+# A test's own code takes longer to optimise than to run.
+$(call obj,$(TEST_SRC)): private BASE_CFLAGS += -O0
+
 # One archive a layer, made afresh so that a deleted file leaves it.
 define layer_rules
 $(B)/lib/$(1).a: $(call layer_obj,$(1)) $(call help_obj,$(1))
@@ -106,11 +111,11 @@ RUN_TESTS = $(IN_TREE) PRELOAD='$(addprefix $(CURDIR)/,$(SHIM))' VALGRIND='$(VAL
   LUA='$(LUA)' $(LUA) .ci/test.lua $(B)/log
 
 # The files that run by default. .ci/select lists the parts.
-PART := $(if $(VALGRIND),valgrind,$(or $(SAN),usual))
+PART := $(if $(VALGRIND),valgrind,$(or $(SAN),$(call needed_by,test-all,usual),quick))
 SELECTED := $(shell .ci/select $(PART) $(TEST_SRC) $(SPECS))
 
 # ONLY: an area, such as actor, storage or core/net
-ifneq ($(and $(ONLY),$(filter test specs,$(MAKECMDGOALS))),)
+ifneq ($(and $(ONLY),$(filter test test-all specs,$(MAKECMDGOALS))),)
 with_words = $(strip $(foreach f,$(2),$(if $(strip $(foreach w,$(1),$(findstring $(w),$(f)))),$(f))))
 $(foreach word,$(ONLY),$(if $(call with_words,$(word),$(SELECTED)),,$(error ONLY has '$(word)', but the path of no test \
   $(if $(call with_words,$(word),$(TEST_SRC) $(SPECS)),of this run has that; use RUN='$(call with_words,$(word),$(TEST_SRC) $(SPECS))',has that))))
@@ -121,15 +126,30 @@ endif
 RUN ?= $(SELECTED)
 NOT_TESTS := $(filter-out $(wildcard $(filter %.c %.lua,$(RUN))),$(RUN))
 $(if $(NOT_TESTS),$(error RUN names C tests and specs, but these are no such files: $(NOT_TESTS)))
-.PHONY: test-programs
-test-programs: all $(SHIM) $(call test_bin,$(filter %.c,$(RUN)))
+NOT_QUICK = $(filter-out $(shell .ci/select quick $(RUN) $(SPEC)),$(RUN) $(SPEC))
+DEPS += $(if $(filter test test-all specs,$(GOALS)),$(if $(NOT_QUICK),test-all))
+
+# With LTO, no other program can use the module's objects. The C tests and the linter then share those of the simulator.
+SHARED_B := $(if $(LTO),$(B:build/release%=build/checked%),$(B))
+MAKE_SHARED = $(MAKE) --no-print-directory $(if $(filter-out $(B),$(SHARED_B)),CHECKED=1)
+RUN_PROGRAMS = $(patsubst %.c,$(SHARED_B)/test/%,$(filter %.c,$(RUN)))
+.PHONY: test-programs c-programs
+test-programs: all $(SHIM)
+	+@$(MAKE_SHARED) c-programs RUN='$(RUN)'
+c-programs: $(RUN_PROGRAMS)
 	@:
-runnable = $(call test_bin,$(filter %.c,$(1))) $(filter %.lua,$(1))
-QUICK = $(if $(filter usual,$(PART)),$(shell .ci/select quick $(RUN) </dev/null))
-# Builds on all cores, unless make was given -j. The quick files run first.
+
+FOOTER_quick := make test-all adds the tests with a browser, PostgreSQL or other servers, and the long ones.
+FOOTER_usual := .ci/run adds the linters, the sanitizers and the simulators, and make test PART=slow has the slowest files.
+# Builds on all cores, unless make was given -j.
+test-all: test
 test: deps
 	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) test-programs RUN='$(RUN)'
-	@$(RUN_TESTS) $(call runnable,$(QUICK)) --then $(call runnable,$(filter-out $(QUICK),$(RUN)))
+	@$(if $(filter full,$(PART)),PHUB_SPEC_FULL=1) SPEC_FOOTER='$(if $(filter file,$(origin RUN)),$(FOOTER_$(PART)))' \
+	  $(RUN_TESTS) $(RUN_PROGRAMS) $(filter %.lua,$(RUN))
+
+durations:
+	@cp $(B)/log/durations.txt spec/durations.txt
 
 check: check-asan check-tsan check-valgrind
 check-asan:
@@ -194,8 +214,12 @@ lint: deps
 	@$(MAKE) --no-print-directory lint-types lint-layers
 lint-types:
 	@echo '  lua-language-server'; LUA='$(LUA)' .ci/luals
-lint-layers: all $(CORE_OBJ) $(BIND_OBJ)
-	@echo '  layers'; $(LUA) .ci/layers.lua $(B)/obj $(B)/phub/core.so -- $(C_FILES)
+lint-layers: all
+	+@$(MAKE_SHARED) product-objects
+	@echo '  layers'; $(LUA) .ci/layers.lua $(SHARED_B)/obj $(B)/phub/core.so -- $(C_FILES)
+.PHONY: product-objects
+product-objects: $(CORE_OBJ) $(BIND_OBJ)
+	@:
 
 cppcheck: deps
 	@mkdir -p $(B)/cppcheck; cppcheck --quiet --error-exitcode=1 --std=c11 \

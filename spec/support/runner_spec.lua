@@ -28,6 +28,7 @@ describe("the test runner", function()
 
   local function run_with(env, ...)
     local command = ('"$LUA" .ci/test.lua %s/log %s'):format(dir, table.concat({ ... }, " "))
+    env.SPEC_FOOTER = env.SPEC_FOOTER or false
     env.JOBS, env.LUA = "3", os.getenv "LUA" or "lua5.4"
     local result, out = os_process.sh(command, 60000, { env = env })
     return result.code, out
@@ -71,12 +72,38 @@ describe("the test runner", function()
     end)
   end
 
-  it("runs the later files only if the first have passed, or if told to keep going", function()
-    local good, bad = write("a_spec.lua", PASSES), write("b_spec.lua", [[it("fails", error)]])
-    local function output(keep_going, ...) return (select(2, run_with({ SPEC_KEEP_GOING = keep_going }, ...))) end
-    assert.matches("\n1 passed, 1 failed\n$", output(false, good, "--then", bad))
-    assert.matches("1 files were not run.*\n0 passed, 1 failed\n$", output(false, bad, "--then", good))
-    assert.matches("\n1 passed, 1 failed\n$", output("1", bad, "--then", good))
+  it("starts new files first and then the longest, and records their durations", function()
+    local files = {}
+    for name in ("short long new"):gmatch "%S+" do
+      local text = ('it("notes", function() os.execute "echo %s >>DIR/order" end)'):format(name)
+      table.insert(files, write(name .. "_spec.lua", "-- alone: shows the order\n" .. text))
+    end
+    os_process.sh(("mkdir %s/log"):format(dir))
+    local record = write("log/durations.txt", " 999 DIR/short_spec.lua\n1000 DIR/long_spec.lua\n   7 other_spec.lua\n")
+    assert.equal(0, run(table.unpack(files)))
+    assert.equal("new\nlong\nshort\n", read(dir .. "/order"))
+    local recorded = dofile ".ci/durations.lua".read(record)
+    assert.equal(7, recorded["other_spec.lua"])
+    assert.not_equal(1000, recorded[files[2]])
+    assert.is_number(recorded[files[3]])
+  end)
+
+  it("prints the footer just above the sums", function()
+    local _, out = run_with({ SPEC_FOOTER = "There is more." }, write("a_spec.lua", PASSES))
+    assert.matches("\nThere is more.\n1 passed, 0 failed\n$", out)
+  end)
+
+  it("puts each file into one of the parts quick, extra and slow", function()
+    local REQUIRE = 'local helper = require "spec.support.%s"\n'
+    write("plain", REQUIRE:format "cluster")
+    write("database", REQUIRE:format "servers")
+    write("page", REQUIRE:format "browser")
+    write("marked", "-- extra: needs Node\n")
+    write("slow", "-- slow: takes minutes\n" .. REQUIRE:format "servers")
+    for part, files in pairs { quick = "plain", extra = "database marked page", slow = "slow" } do
+      local _, out = os_process.sh(('select=$PWD/.ci/select; cd %s && "$select" %s * | xargs'):format(dir, part))
+      assert.equal(files .. "\n", out)
+    end
   end)
 
   it("lets every testing.seeds begin with the run's seed", function()
@@ -126,7 +153,7 @@ describe("the test runner", function()
     os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/"):format(dir))
     local fake = '#!/bin/sh\necho "ran $* with seed <$PHUB_SPEC_SEED>"'
     for name in ("make chrt lua5.4"):gmatch "%S+" do write(name, fake) end
-    for name in ("deb debian-13 deps lua55 musl postgres-versions"):gmatch "%S+" do write(".ci/" .. name, fake) end
+    for name in ("deb debian deps lua55 musl postgres-versions"):gmatch "%S+" do write(".ci/" .. name, fake) end
     local command = ("chmod -R +x %s; unset PHUB_SPEC_SEED; PATH=%s:$PATH %s/.ci/run"):format(dir, dir, dir)
     assert.matches("\nran test with seed <>\n", (select(2, os_process.sh(command, 120000))))
     local result, out = os_process.sh(command .. " all", 120000)
@@ -141,7 +168,7 @@ describe("the test runner", function()
     assert.matches("\n" .. count .. " passed, 0 failed\n$", out)
 
     out = select(2, os_process.sh(command .. " quick", 120000))
-    assert.matches(" lint with seed <>\n.*\nran test PART=quick with seed <>\n.*\n3 passed, 0 failed\n$", out)
+    assert.matches(" lint with seed <>\n.*\nran test with seed <>\n.*\n3 passed, 0 failed\n$", out)
     write(".ci/deps", "#!/bin/sh\nexit 1")
     assert.matches("\nlint +not run\n.*\n0 passed, 1 failed\n$", (select(2, os_process.sh(command, 120000))))
     assert.matches("\n" .. count - 1 .. " passed, 1 failed\n$", (select(2, os_process.sh(command .. " all", 120000))))
@@ -166,6 +193,7 @@ describe("the test runner", function()
     assert.same({ 1, "7 passed, 1 failed" }, ci "asan lint")
     assert.same({ 1, "5 passed, 2 failed" }, ci "test asan", "a later stage does not run")
     assert.same({ 1, "0 passed, 1 failed" }, ci "lint asan")
+    assert.same({ 1, "12 passed, 2 failed" }, ci "-k test asan")
     assert.same({ 1, "5 passed, 2 failed" }, ci "tsan+test", "a step beside it is ended")
     assert.same({ 0, "9 passed, 0 failed" }, ci "asan,bench+module")
     assert.same({ 1, "5 passed, 2 failed" }, ci "test,tsan", "a failure ends its lane")
