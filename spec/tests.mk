@@ -23,7 +23,7 @@ VALGRIND ?=
 .PHONY: test test-all durations ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
 DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year,run cmocka test) \
-  $(call needed_by,objects programs fuzz% sim% shapes,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
+  $(call needed_by,objects fuzz% sim% shapes,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
 
@@ -354,6 +354,3 @@ sim-breakages:
 # Compiles everything, tests, fuzzers and simulator too, and links nothing. (Here, since make reads
 # what a target needs at once, and ALL_OBJ is complete only now.)
 objects: $(ALL_OBJ)
-# The same, and links the module, the tests and the simulator. With TSan: only what runs under it.
-.PHONY: programs
-programs: all $(if $(filter thread,$(SAN)),$(call test_bin,$(filter %.c,$(RUN))),objects $(call test_bin,$(TEST_SRC)) $(B)/sim)

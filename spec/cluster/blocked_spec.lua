@@ -7,9 +7,8 @@ local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
 local SLOWER = require "spec.support.slower"
 
-local FULL = os.getenv "PHUB_SPEC_FULL"
-local BLOCK_MS = FULL and 20000 or 4000
-local NODE = not FULL and "{ heartbeat_interval = 200, heartbeat_timeout = 1600 }" or nil
+local BLOCK_MS = 4000
+local NODE = "{ heartbeat_interval = 200, heartbeat_timeout = 1600 }"
 -- The window of the link and what stands behind it, with room to spare; a sanitizer's own on top.
 local GROWTH_MB = SLOWER == 1 and 64 or 400
 
@@ -23,7 +22,7 @@ local WATCH = [[
 -- accepted. It gives way now and then, to be told.
 local FLOOD = [[
   local by, id = ...
-  flood = { accepted = 0, refused = {}, longest = 0 }
+  flood = { accepted = 0, refused = {} }
   local process, cast, pid = phub.process, phub.gen_server.cast, phub.get_pid("h", id)
   local dest = by == "pid" and pid or { hub = "h", child = id }
   process.spawn(function()
@@ -31,9 +30,7 @@ local FLOOD = [[
     while not flood.stop do
       n = n + 1
       if n % 1000 == 0 then process.yield() end
-      local before = process.now()
       local ok, err = cast(dest, n)
-      flood.longest = math.max(flood.longest, process.now() - before)
       if ok then
         flood.accepted, flood.last = flood.accepted + 1, n
       else
@@ -136,9 +133,9 @@ describe("a Lua call that blocks a node for " .. BLOCK_MS / 1000 .. " s", functi
     uv.sleep(200)
     blocked(c[2], function() end)
     c[1]:eval [[ flood.stop = true ]]
-    local accepted, last, refused, longest = c[1]:eval_within(30000, [[
+    local accepted, last, refused = c[1]:eval_within(30000, [[
       while not flood.over do phub.process.sleep(5) end
-      return flood.accepted, flood.last, flood.refused, flood.longest ]])
+      return flood.accepted, flood.last, flood.refused ]])
     local seen
     pcall(eventually, function()
       seen = c[2]:eval_within(60000, [[ return assert(phub.call("h", ..., "seen", 60000)) ]], id)
@@ -147,11 +144,6 @@ describe("a Lua call that blocks a node for " .. BLOCK_MS / 1000 .. " s", functi
     assert.same({ accepted, true, last }, seen)
     local _, sender_most = memory(c[1])
     local _, receiver_most = memory(c[2])
-    if FULL then
-      print(("  by %s: %d casts accepted, refused %s, longest wait %.0f ms; memory: sender +%.0f MB, receiver +%.0f MB")
-        :format(by, accepted, next(refused) and ("%s %d"):format(next(refused)) or "none", longest,
-          sender_most - sender, receiver_most - receiver))
-    end
     for code in pairs(refused) do assert.equal("busy", code) end
     assert.is_true(accepted > 10000, accepted .. " casts accepted")
     assert.is_true(sender_most - sender < GROWTH_MB, ("the sender grew by %.0f MB"):format(sender_most - sender))

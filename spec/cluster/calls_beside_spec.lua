@@ -4,10 +4,9 @@ local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local SLOWER = require "spec.support.slower"
 
-local FULL = os.getenv "PHUB_SPEC_FULL"
 local NODES, CALLERS, CHILDREN = 5, 3, 200
-local BLOCK_S = FULL and 20 or 6 * SLOWER
-local CALLS = FULL and 2000 or 300 -- a second, by all callers
+local BLOCK_S = 6 * SLOWER
+local CALLS = 300 -- a second, by all callers
 local TIMEOUT_MS = 3000 * SLOWER
 
 local START = [[
@@ -29,15 +28,14 @@ local IDS = [[
 local CALL = [[
   local ids, rate = ...
   local process, each_ms = phub.process, 50
-  calls = { answered = 0, failed = {}, longest = 0, began = process.now() }
+  calls = { failed = {} }
   for _ = 1, math.ceil(rate * each_ms / 1000) do
     process.spawn(function()
       while not calls.over do
         local id, began = ids[math.random(#ids)], process.now()
         local answer, err = phub.gen_server.call({ hub = "h", child = id }, "where", 60000)
         local took = process.now() - began
-        if answer then calls.answered = calls.answered + 1 else calls.failed[#calls.failed + 1] = tostring(err) end
-        calls.longest = math.max(calls.longest, took)
+        if not answer then calls.failed[#calls.failed + 1] = tostring(err) end
         process.sleep(math.max(0, each_ms - took))
       end
     end)
@@ -46,7 +44,7 @@ local CALL = [[
 
 local CALLED = [[
   calls.over = true
-  return calls.answered, calls.failed, calls.longest, phub.process.now() - calls.began
+  return calls.failed
 ]]
 
 -- How long it takes until each of them has answered, ms.
@@ -75,15 +73,9 @@ describe("calls by child id", function()
     dies:kill()
     local took = c[1]:eval_within(60000, REACH, theirs)
     if woken then woken(2000 * BLOCK_S) end
-    local rate, longest = 0, 0
     for i = 1, CALLERS do
-      local answered, failed, most, ms = c[i]:eval(CALLED)
+      local failed = c[i]:eval(CALLED)
       assert.same({}, failed)
-      rate, longest = rate + 1000 * answered / ms, math.max(longest, most)
-    end
-    if FULL then
-      print(("  %d children of a dead node are back after %.0f ms%s; %.0f other calls a second take at most %.0f ms")
-        :format(#theirs, took, stands_still and " beside one that stands still" or "", rate, longest))
     end
     return took
   end

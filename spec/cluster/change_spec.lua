@@ -6,8 +6,7 @@ local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
 
-local FULL = os.getenv "PHUB_SPEC_FULL"
-local CHILDREN = FULL and 3000 or 600
+local CHILDREN = 600
 local NODE = "{ heartbeat_interval = 200, heartbeat_timeout = 1600 }"
 local STOPPED_MS = 4000
 
@@ -17,18 +16,16 @@ local START = [[
   local result = assert(phub.start_children("h", specs, { awaitable = true })):await()
   return result.status, #result.started ]]
 
--- Calls children by id, one after the other, and keeps what went wrong and the longest wait.
+-- Calls children by id, one after the other, and keeps what went wrong.
 local CALLS = [[
   local prefix, count = ...
-  calls = { made = 0, longest = 0, errors = {} }
+  calls = { made = 0, errors = {} }
   local process = phub.process
   process.spawn(function()
     while not calls.stop do
       local id = prefix .. math.random(count)
-      local before = process.now()
       local reply, err = phub.call("h", id, "where", 10000)
       calls.made = calls.made + 1
-      calls.longest = math.max(calls.longest, process.now() - before)
       if not reply then
         calls.errors[#calls.errors + 1] = id .. " " .. tostring(err)
         process.sleep(1)
@@ -40,7 +37,7 @@ local CALLS = [[
 local STOP_CALLS = [[
   calls.stop = true
   while not calls.over do phub.process.sleep(2) end
-  return calls.made, calls.errors, calls.longest ]]
+  return calls.made, calls.errors ]]
 
 describe("a cluster", function()
   local c
@@ -59,10 +56,9 @@ describe("a cluster", function()
   end)
 
   local function calls_went_well(node)
-    local made, errors, longest = node:eval(STOP_CALLS)
+    local made, errors = node:eval(STOP_CALLS)
     assert.same({}, errors)
     assert.is_true(made > 10, made .. " calls")
-    if FULL then print(("  %d calls by id meanwhile, the longest %.0f ms"):format(made, longest)) end
   end
 
   local function sleep(ms)
@@ -178,9 +174,7 @@ describe("a cluster", function()
       local leaver = c[2]
       c[1]:eval(CALLS, "c", CHILDREN)
       c[3]:eval(CALLS, "c", CHILDREN)
-      local began = uv.hrtime()
       leave(leaver)
-      local took = (uv.hrtime() - began) / 1e6
       -- A leaver does not wait for the starts on its successors. The calls below show that it has handed over.
       for id, names in pairs(tally.running(c)) do assert.equal(1, #names, id) end
       tally.settle(c, ids)
@@ -190,7 +184,6 @@ describe("a cluster", function()
         assert.same(1, #c[i]:sees())
         calls_went_well(c[i])
       end
-      if FULL then print(("  left in %.0f ms"):format(took)) end
       assert.is_true(tally.registries(c))
     end)
   end

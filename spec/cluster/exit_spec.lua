@@ -4,8 +4,7 @@ local eventually = require "spec.support.eventually"
 local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"
 
-local FULL = os.getenv "PHUB_SPEC_FULL"
-local TIMES = FULL and 20 or 4 -- each of ten ways to end
+local TIMES = 4 -- each of ten ways to end
 
 -- A node with a peer, a hub with children, and messages on their way both ways.
 -- Its timeouts outlast the test, so an exit that waits for one fails.

@@ -6,8 +6,7 @@ local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
 local values = require "spec.support.values"
 
-local FULL = os.getenv "PHUB_SPEC_FULL"
-local TIMES = FULL and 50 or 8
+local TIMES = 8
 local NODES = 3
 local MAX_APART_MS = 50
 local LIMIT_MS = 10000
@@ -34,10 +33,8 @@ describe("three nodes that join each other", function()
       c:launch { node = ("{ listen = '127.0.0.1:%d', join = %s }"):format(ports[i], values.line(join)) }
     end
     for i = 1, NODES do c[i]:ready() end
-    local began = uv.hrtime()
     local ok, err = pcall(tally.hubs, c, LIMIT_MS)
     if not ok then error(("round %d of seed %d: %s"):format(round, seed, err), 0) end
-    local took = (uv.hrtime() - began) / 1e6
     -- One cluster in what it does, too: what one starts, all know.
     local ids = tally.ids("c", 9)
     assert.equal("ok", c[round % NODES + 1]:eval [[
@@ -51,14 +48,11 @@ describe("three nodes that join each other", function()
         return n ]])
     end
     c:stop()
-    return took
   end
 
   local function many(targets)
     math.randomseed(seed)
-    local worst = 0
-    for round = 1, TIMES do worst = math.max(worst, form(round, targets)) end
-    if FULL then print(("  %d of %d, the slowest %.0f ms after the last was ready"):format(TIMES, TIMES, worst)) end
+    for round = 1, TIMES do form(round, targets) end
   end
 
   it("by address form one cluster, every time", function()

@@ -1,5 +1,5 @@
 -- Hubs with a real PostgreSQL: set-up, errors, passwords, poolers, sleepers that are only rows, and the import.
--- PHUB_SPEC_FULL=1: with a million sleepers.
+-- PHUB_SPEC_SLEEPERS=1000000: with so many sleepers.
 -- timeout: 400
 local uv = require "luv"
 local http = require "socket.http"
@@ -14,7 +14,7 @@ local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 local tally = require "spec.support.tally"
 
-local SLEEPERS = os.getenv "PHUB_SPEC_FULL" and 1000000 or 30000
+local SLEEPERS = tonumber(os.getenv "PHUB_SPEC_SLEEPERS") or 30000
 local PASSWORD = "hunter2horse"
 local SAMPLE = "spec/support/storage-postgres-%d/phub.sql"
 local NO_SANITIZER = { LD_PRELOAD = false } -- PostgreSQL's programs hang under a preloaded sanitizer

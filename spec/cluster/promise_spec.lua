@@ -4,9 +4,8 @@ local cluster = require "spec.support.cluster"
 local os_process = require "spec.support.os_process"
 local tally = require "spec.support.tally"
 
-local FULL = os.getenv "PHUB_SPEC_FULL"
 local CHILDREN = 3000
-local ROUNDS = FULL and 10 or 1
+local ROUNDS = 1
 
 -- The requester kills by itself, in the statement after the one that waits for the future.
 local START = [[
@@ -88,12 +87,8 @@ describe("an awaited start of 3,000 children on three nodes", function()
       assert.same({ "ok", CHILDREN, 0, "nil" }, { answer() })
       assert.same({ signal = 9 }, node.process:wait())
     end
-    local killed = uv.hrtime()
     node.dead = true
     tally.settle(c, ids)
-    if FULL then
-      print(("  node %d: each runs once %.0f ms after the kill"):format(victim, (uv.hrtime() - killed) / 1e6))
-    end
     -- What ran on the survivors ran on; what ran on the dead one began once more, once.
     local begun = {}
     for _, survivor in ipairs(c:live()) do

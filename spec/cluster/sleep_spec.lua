@@ -1,14 +1,15 @@
 -- Sleeping and active wallets on three real nodes with storages, through a rolling restart and a kill of all nodes.
--- PHUB_SPEC_FULL=1: 200,000 sleepers and 2,000 active wallets.
+-- PHUB_SPEC_SLEEPERS=200000: with so many sleepers, and a hundredth as many active wallets.
 -- timeout: 1800
 local cluster = require "spec.support.cluster"
 local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 local SLOWER = require "spec.support.slower"
 
-local FULL = os.getenv "PHUB_SPEC_FULL" == "1"
-local SLEEPERS, ACTIVE, CLIENTS = FULL and 200000 or 1500, FULL and 2000 or 50, FULL and 20 or 2
-local LONG_MS = (FULL and 600000 or 60000) * SLOWER
+local SLEEPERS = tonumber(os.getenv "PHUB_SPEC_SLEEPERS") or 1500
+local ACTIVE = math.max(50, SLEEPERS // 100)
+local CLIENTS = math.max(2, ACTIVE // 100)
+local LONG_MS = math.max(60000, 3 * SLEEPERS) * SLOWER
 
 local HUB = [[{ hub_id = "h", storage = %q, partition_tolerance_strategy =
   phub.strategy.partition_tolerance.static_quorum { quorum_size = 2, startup_confirm = true } }]]

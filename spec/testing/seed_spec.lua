@@ -1,7 +1,5 @@
--- A seed repeats a run of a simulated cluster, event by event, in another OS process too. PHUB_SPEC_FULL=1: 100,000
--- events in 20 of them.
-local FULL = os.getenv "PHUB_SPEC_FULL"
-local PROCESSES, MS, EVENTS = FULL and 20 or 4, FULL and 120000 or 5000, FULL and 100000 or 5000
+-- A seed repeats a run of a simulated cluster, event by event, in another OS process too.
+local PROCESSES, MS, EVENTS = 4, 5000, 5000
 local LUA = os.getenv "LUA" or "lua5.4"
 
 local function run(seed)
