@@ -270,24 +270,18 @@ shapes: $(B)/shapes
 
 # Nodes of the last release, built from the history, and of this tree replace one another under load.
 RELEASED := $(shell sed -n 's/.define PH_RELEASED "\(.*\)"/\1/p' core/wire/proto.h)
-.PHONY: mixed previous
+# Each script of spec/upgrade gets that tree as its argument. ONLY: some of the scripts, by name. JOBS of them run at a
+# time, each with its own folder of node names.
+UPGRADES := $(sort $(basename $(notdir $(wildcard spec/upgrade/*.lua))))
+.PHONY: mixed previous $(UPGRADES:%=run-upgrade/%)
 previous: build/released/$(RELEASED)/build/release/phub/core.so
 mixed: all previous
-	@$(IN_TREE) $(LUA) spec/core/mixed.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_actors.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_tasks.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_zones.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/old_members.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/old_standbys.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/old_commands.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/old_ready.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/old_clients.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_sockets.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_postgres.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_sql.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_sealing.lua build/released/$(RELEASED)
-	@$(IN_TREE) $(LUA) spec/core/upgrade_erasure.lua build/released/$(RELEASED)
+	$(foreach name,$(filter-out $(UPGRADES),$(ONLY)),$(error ONLY has '$(name)', but the scripts are: $(UPGRADES)))
+	@$(MAKE) --no-print-directory --keep-going --output-sync $(if $(filter -j%,$(MAKEFLAGS)),,-j$(or $(JOBS),3)) \
+	  $(addprefix run-upgrade/,$(or $(ONLY),$(UPGRADES)))
+$(UPGRADES:%=run-upgrade/%): run-upgrade/%:
+	@export XDG_RUNTIME_DIR="$$(mktemp -d)"; trap 'rm -rf "$$XDG_RUNTIME_DIR"' EXIT; \
+	  $(IN_TREE) $(LUA) spec/upgrade/$*.lua build/released/$(RELEASED) </dev/null
 build/released/%/build/release/phub/core.so:
 	@mkdir -p build/released/$*
 	@git archive $* | tar -x -C build/released/$*

@@ -9,7 +9,7 @@ local free_ports = require "spec.support.free_ports"
 local gateway = require "spec.support.gateway"
 local servers = require "spec.support.servers"
 
-local BANK, SAMPLE, MS = "spec/support/bank.lua", "spec/support/backup-1/bank.phub", gateway.MS
+local BANK, SAMPLE, MS = "spec/support/bank.lua", "spec/samples/backup-1/bank.phub", gateway.MS
 local ACCOUNTS, CLIENTS = 12, 8
 
 describe("phub backup and phub restore", function()
@@ -273,7 +273,7 @@ describe("phub backup and phub restore", function()
       { bytes .. "\n", "damaged" },
       { bytes:sub(1, middle - 1) .. string.char(bytes:byte(middle) ~ 1) .. bytes:sub(middle + 1), "checksum is wrong" },
       { bytes:sub(1, 15) .. "\3" .. bytes:sub(17), "has format 3, and this release reads formats up to 2" },
-      { folders.read "spec/support/storage-3/hub.db", "database of one node" },
+      { folders.read "spec/samples/storage-3/hub.db", "database of one node" },
       { '{"id": "account:a0", "state": {}}', "no file of phub backup" },
     } do
       folders.write(file, case[1])

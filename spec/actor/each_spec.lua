@@ -65,9 +65,9 @@ describe("phub each", function()
 
   -- The sample plans to delete three users, and records cy as done. ann was restored, so she has a record `L`.
   it("resumes a file of format 1 with the directory of 0.5.0 for which it was written", function()
-    assert(os.execute(("install -Dm600 spec/support/each-1/hub.db %q/sample/hub.db"):format(dir)))
+    assert(os.execute(("install -Dm600 spec/samples/each-1/hub.db %q/sample/hub.db"):format(dir)))
     node = gateway.serve(dir .. "/app.lua", { storage = dir .. "/sample" }):await_ready()
-    local unexpired = folders.read "spec/support/each-1/job.txt":gsub("(\nkey %x+) %d+", "%1 " .. os.time())
+    local unexpired = folders.read "spec/samples/each-1/job.txt":gsub("(\nkey %x+) %d+", "%1 " .. os.time())
     folders.write(dir .. "/job", unexpired)
     assert.equal("3\n", phub(0, "find", "user", "--count"))
     assert.matches("does not name its cluster", phub(0, "each", "--resume", dir .. "/job", "--yes"))

@@ -331,7 +331,7 @@ end
 
 describe("the erased keys that 0.6.0 has stored", function()
   it("are refused, except for that of the erasure", function()
-    local SAMPLES = "spec/support/stored-erased/"
+    local SAMPLES = "spec/samples/stored-erased/"
     local cluster <close> =
       testing.cluster { nodes = 1, actors = SAMPLES .. "app.lua", from = SAMPLES .. "backup.phub" }
     assert.equal("erased", cluster[1]:run(call, "move", "move", MARK))

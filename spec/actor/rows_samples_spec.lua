@@ -17,12 +17,12 @@ describe("stored rows", function()
     assert.equal(101, call("fill", { name = "log", count = 1, bytes = 1 }))
   end
 
-  it("of directory format 3 open, whole", function() check(folders.copy "spec/support/storage-3-rows") end)
+  it("of directory format 3 open, whole", function() check(folders.copy "spec/samples/storage-3-rows") end)
 
   it("of PostgreSQL format 3 open, whole", function()
     local server = servers.postgres()
     finally(function() server:stop() end)
-    server:sql(folders.read "spec/support/storage-postgres-3/phub.sql")
+    server:sql(folders.read "spec/samples/storage-postgres-3/phub.sql")
     check(server.url)
   end)
 end)

@@ -8,9 +8,9 @@ describe("a journal of 0.3.0", function()
 
   it("matches requests by method and host, and sorts as Lua does", function()
     local folder = folders.new()
-    assert(os.execute(("install -Dm600 spec/support/storage-actors/0.3.0.db %q/hub.db"):format(folder)))
+    assert(os.execute(("install -Dm600 spec/samples/storage-actors/0.3.0.db %q/hub.db"):format(folder)))
     local p = os_process.lua(([[
-      local sample = require "spec.support.storage-actors"
+      local sample = require "spec.samples.storage-actors"
       sample.is_fixed = true
       require "phub.actor".start { storage = %q }
       local got = assert(sample.pay(60000))

@@ -5,7 +5,7 @@ local gateway = require "spec.support.gateway"
 local json = require "dkjson"
 local servers = require "spec.support.servers"
 
-local SAMPLES = "spec/support/stored-%s/"
+local SAMPLES = "spec/samples/stored-%s/"
 
 local EXPECTED = {
   members = 300,

@@ -26,7 +26,7 @@ local function ended_after(cluster, ms)
 end
 
 describe("the tasks that 0.4.0 has begun keep their due times", function()
-  local SAMPLES = "spec/support/stored-0.4.0/"
+  local SAMPLES = "spec/samples/stored-0.4.0/"
   local TAKEN_AT = 1764021320000 -- by the clock of the node, a few seconds after the sleeps began
   local PAUSE = "process%.sleep%(200%)"
 
@@ -56,7 +56,7 @@ end)
 
 describe("the tasks that 0.5.0 has begun", function()
   it("keep their markers and due times", function()
-    local SAMPLES = "spec/support/stored-0.5.0/"
+    local SAMPLES = "spec/samples/stored-0.5.0/"
     local cluster <close> =
       testing.cluster { nodes = 1, actors = SAMPLES .. "app.lua", from = SAMPLES .. "backup.phub" }
     restart_later(cluster, DAY - 3 * MINUTE)
@@ -67,7 +67,7 @@ describe("the tasks that 0.5.0 has begun", function()
 end)
 
 describe("the maps and calls that 0.5.0 has begun", function()
-  local SAMPLES = "spec/support/stored-maps-0.5.0/"
+  local SAMPLES = "spec/samples/stored-maps-0.5.0/"
   local PRESENT = folders.read(SAMPLES .. "app.lua")
   local MOVED = PRESENT:gsub("if true then", 'if not actor.changed "late" then')
     :gsub("if false then", 'if actor.changed "late" then')
@@ -134,7 +134,7 @@ end)
 
 describe("a stored journal of version 4", function()
   it("keeps its sleeps, times, markers, failures and interruptions", function()
-    local SAMPLES = "spec/support/stored-journal-4/"
+    local SAMPLES = "spec/samples/stored-journal-4/"
     local cluster <close> =
       testing.cluster { nodes = 1, actors = SAMPLES .. "app.lua", from = SAMPLES .. "backup.phub" }
     local function read(name) return cluster[1]:run(function() return actor "diary"(name):read() end) end

@@ -145,7 +145,7 @@ describe("phub backup --archive", function()
 
   it("has a format 2 that is still read", function()
     local storage = folders.new()
-    phub(0, "restore", "spec/support/backup-2", "--storage", storage)
+    phub(0, "restore", "spec/samples/backup-2", "--storage", storage)
     serve(storage)
     assert.same({ 2, 0 }, { rows "a", rows "b" })
   end)

@@ -218,8 +218,8 @@ describe("phub check", function()
   end)
 
   it("checks backups of 0.4.0", function()
-    local app, backup = "spec/support/stored-0.4.0/app.lua", "spec/support/stored-0.4.0/backup.phub"
-    for file, sample in pairs { [app] = backup, ["spec/support/bank.lua"] = "spec/support/backup-1/bank.phub" } do
+    local app, backup = "spec/samples/stored-0.4.0/app.lua", "spec/samples/stored-0.4.0/backup.phub"
+    for file, sample in pairs { [app] = backup, ["spec/support/bank.lua"] = "spec/samples/backup-1/bank.phub" } do
       local report = checked.report(file, sample, "--strict")
       assert.same({ 0, {} }, { report.code, report.unchecked }, report.text)
       assert.is_true(report.checked.journals > 0)

@@ -4,7 +4,7 @@ local checked = require "spec.support.checked"
 local folders = require "spec.support.folders"
 local testing = require "phub.testing"
 
-local SAMPLE = "spec/support/backup-1/bank.phub"
+local SAMPLE = "spec/samples/backup-1/bank.phub"
 
 local function release(number)
   return checked.program(([[

@@ -16,7 +16,7 @@ local tally = require "spec.support.tally"
 
 local SLEEPERS = tonumber(os.getenv "PHUB_SPEC_SLEEPERS") or 30000
 local PASSWORD = "hunter2horse"
-local SAMPLE = "spec/support/storage-postgres-%d/phub.sql"
+local SAMPLE = "spec/samples/storage-postgres-%d/phub.sql"
 local NO_SANITIZER = { LD_PRELOAD = false } -- PostgreSQL's programs hang under a preloaded sanitizer
 
 local START = [[
@@ -336,6 +336,7 @@ describe("PostgreSQL as a storage", function()
   local function check_sample(url, counter, keeper, more_ids)
     local node = c:add()
     local static = { id = "stopped", start = { "spec.support.counter", "start" }, durable = true }
+    node:eval [[ package.loaded["spec.support.storage-once"] = require "spec.samples.storage-once" ]] -- as it is stored
     assert.equal("ok", node:eval(START, { storage = url, child_specs = { static } }))
     assert.equal(counter, node:eval [[ return hub:call("counter", "add") ]])
     assert.equal(keeper, node:eval [[ return hub:call("keeper", "add") ]])
@@ -392,7 +393,7 @@ describe("PostgreSQL as a storage", function()
     do
       local _ <close> = server:repeat_until_closed("update phub.batch set number = number + 1", name)
       assert.matches("nodes of release 0.3.0 use it", refusal_of(url))
-      assert.matches("nodes of release 0.3.0 use it", command(1, "import", folders.copy "spec/support/storage-3", url))
+      assert.matches("nodes of release 0.3.0 use it", command(1, "import", folders.copy "spec/samples/storage-3", url))
       assert.equal("2", server:sql("select * from phub.format", name))
     end
     assert.is_true((open_as_0_3(1)))
@@ -440,10 +441,10 @@ describe("PostgreSQL as a storage", function()
 
   for format = 1, 2 do
     it(("imports a folder of format %d once, and leaves it unchanged"):format(format), function()
-      local url, folder = new_database(), folders.copy("spec/support/storage-" .. format)
+      local url, folder = new_database(), folders.copy("spec/samples/storage-" .. format)
       assert.matches("^hub h is imported: 5 children, %d saved states", command(0, "import", folder, url))
       assert.matches("has a hub of this id already", command(1, "import", folder, url))
-      assert.equal(folders.read(("spec/support/storage-%d/hub.db"):format(format)), folders.read(folder .. "/hub.db"))
+      assert.equal(folders.read(("spec/samples/storage-%d/hub.db"):format(format)), folders.read(folder .. "/hub.db"))
       assert.same({ "hub.db" }, folders.names(folder))
       check_sample(url, 3 + format, 2 + format)
     end)
@@ -451,7 +452,7 @@ describe("PostgreSQL as a storage", function()
 
   it("imports a folder of format 3, with its keys", function()
     local url = new_database()
-    assert.matches("^hub h is imported: 6 children", command(0, "import", folders.copy "spec/support/storage-3", url))
+    assert.matches("^hub h is imported: 6 children", command(0, "import", folders.copy "spec/samples/storage-3", url))
     check_sample(url, 6, 5, " wallet")
     c[1]:eval_within(60000, [[ for i = 1, 40 do assert(hub:call("wallet", 1, { key = "deposit " .. i }) == i) end ]])
   end)

@@ -142,7 +142,7 @@ describe("the files of a storage", function()
   end))
 
   it("shrink too if an earlier release has made them", inside(function()
-    path = folders.copy "spec/support/storage-1"
+    path = folders.copy "spec/samples/storage-1"
     open()
     assert(assert(hub:stop_child("alarm", { awaitable = true })):await():format()) -- its timer would write during the copy
     shrinks()

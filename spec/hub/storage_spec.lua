@@ -6,6 +6,9 @@ local inside = require "spec.support.inside"
 local log_keeper = require "spec.support.log_keeper"
 local os_process = require "spec.support.os_process"
 
+-- The name in the stored child specs of version 3.
+package.preload["spec.support.storage-once"] = function() return require "spec.samples.storage-once" end
+
 local DATABASE, LOG = "/hub.db", "/hub.db-wal"
 local SEED = require "spec.support.seed"
 local random = math.random
@@ -132,7 +135,7 @@ describe("a storage", function()
   end))
 
   it("of version 1 opens, whole", inside(function()
-    assert(open(folders.copy "spec/support/storage-1", { child_specs = { counter "stopped" } }))
+    assert(open(folders.copy "spec/samples/storage-1", { child_specs = { counter "stopped" } }))
     assert.equal(4, hub:call("counter", "add"))
     assert.equal(3, hub:call("keeper", "add"))
     assert.is_number(hub:call("alarm", { "later" }))
@@ -143,7 +146,7 @@ describe("a storage", function()
   end))
 
   it("of version 2 opens, whole", inside(function()
-    assert(open(folders.copy "spec/support/storage-2", { child_specs = { counter "stopped" } }))
+    assert(open(folders.copy "spec/samples/storage-2", { child_specs = { counter "stopped" } }))
     assert.equal(5, hub:call("counter", "add"))
     assert.equal(4, hub:call("keeper", "add"))
     assert.is_number(hub:call("alarm", { "later" }))
@@ -153,7 +156,7 @@ describe("a storage", function()
 
   -- The children of version 2, and a wallet with large metadata, 40 keys of deposits and the key of a long error.
   it("of version 3 opens, whole", inside(function()
-    assert(open(folders.copy "spec/support/storage-3", { child_specs = { counter "stopped" } }))
+    assert(open(folders.copy "spec/samples/storage-3", { child_specs = { counter "stopped" } }))
     assert.equal(6, hub:call("counter", "add"))
     assert.equal(5, hub:call("keeper", "add"))
     assert.is_number(hub:call("alarm", { "later" }))
@@ -171,7 +174,7 @@ describe("a storage", function()
   end
 
   it("of version 2 is converted while its hub is idle, and its backup is of version 3", inside(function()
-    local folder, backup = folders.copy "spec/support/storage-2", folders.new()
+    local folder, backup = folders.copy "spec/samples/storage-2", folders.new()
     local config = { child_specs = { counter "stopped" } }
     assert(open(folder, config))
     inside.soon(function() return select_from(folder, "SELECT count(*) FROM records WHERE key > x'72'") == 0 end)

@@ -1,8 +1,10 @@
 -- What each release has stored for exactly_once children stays valid.
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
-local sample = require "spec.support.storage-once"
+local sample = require "spec.samples.storage-once"
 local phub = require "phub"
+
+package.loaded["spec.support.storage-once"] = sample -- the name in the stored child specs
 
 describe("the keys, the journal and the outbox", function()
   after_each(folders.remove)
@@ -10,7 +12,7 @@ describe("the keys, the journal and the outbox", function()
   for _, release in ipairs { "0.2.0", "0.3.0" } do
     it("of " .. release .. " take effect once", function()
       local folder = folders.new()
-      assert(os.execute(("install -Dm600 spec/support/storage-once/%s.db %q/hub.db"):format(release, folder)))
+      assert(os.execute(("install -Dm600 spec/samples/storage-once/%s.db %q/hub.db"):format(release, folder)))
       sample.is_fixed = true
       local hub = assert(phub.start_link { hub_id = "h", storage = folder })
       finally(function() hub:stop() end)

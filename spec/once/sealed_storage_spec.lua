@@ -9,7 +9,7 @@ local os_process = require "spec.support.os_process"
 local servers = require "spec.support.servers"
 
 local MS, KEYS = 60000, 200
-local DIRECTORY, BACKUP = "spec/support/storage-4", "spec/support/backup-2-keys/tickets.phub"
+local DIRECTORY, BACKUP = "spec/samples/storage-4", "spec/samples/backup-2-keys/tickets.phub"
 local OTHER_CLIENTS = [[ select count(*) from pg_stat_activity
   where datname = current_database() and backend_type = 'client backend' and pid <> pg_backend_pid() ]]
 
@@ -32,7 +32,7 @@ describe("sealed keys", function()
 
   local function sample_database()
     local url, name = new_database()
-    postgres:sql(folders.read "spec/support/storage-postgres-4/phub.sql", name)
+    postgres:sql(folders.read "spec/samples/storage-postgres-4/phub.sql", name)
     return url, name
   end
 

@@ -1,6 +1,6 @@
 -- Clients of earlier releases with this gateway, and these clients with the previous one. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/old_clients.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/old_clients.lua OTHER_TREE
 local assert = require "luassert"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

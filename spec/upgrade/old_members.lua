@@ -1,7 +1,7 @@
 -- A node of the previous release closes the gates of this one, as a member and as an observer. Once it has left and the hub
 -- requires this release, it is refused. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/old_members.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/old_members.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 

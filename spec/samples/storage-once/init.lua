@@ -1,6 +1,6 @@
 -- The program of the samples in this folder. Each is a storage with keys, a suspended callback and a failing cast.
 --
---   lua5.4 -e 'require "spec.support.storage-once".write "FOLDER"'     with the release that is to write one
+--   lua5.4 -e 'require "spec.samples.storage-once".write "FOLDER"'     with the release that is to write one
 local phub = require "phub"
 local gen_server = phub.gen_server
 

@@ -1,6 +1,6 @@
 -- A standby on the previous release does not become active while the state waits for a slow start. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/old_standbys.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/old_standbys.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 

@@ -1,7 +1,7 @@
 -- A new kind of problem that allows a stop holds up no upgrade, whichever release asks and whichever is asked.
 -- `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/old_ready.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/old_ready.lua OTHER_TREE
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local free_ports = require "spec.support.free_ports"

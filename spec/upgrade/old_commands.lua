@@ -1,7 +1,7 @@
 -- Counts, backups and repairs beside a member of the previous release.
 -- `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/old_commands.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/old_commands.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
 local folders = require "spec.support.folders"
 local items = require "spec.support.items"

@@ -4,7 +4,7 @@
 -- Every state stays intact, each payment takes effect once, and the history that the callers saw is linearizable.
 -- `make mixed` runs it with the last release.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade.lua OTHER_TREE [PATTERN]     (only scenarios whose names match)
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade.lua OTHER_TREE [PATTERN]     (only scenarios whose names match)
 local uv = require "luv"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"

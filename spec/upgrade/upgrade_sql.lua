@@ -1,7 +1,7 @@
 -- A node crashes during the COMMIT of a transaction, and is rolled back to 0.5.0 and to code without phub.sql. The
 -- method has to wait for the next upgrade, and then has one row. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_sql.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_sql.lua OTHER_TREE
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

@@ -3,7 +3,7 @@
 -- once, so that each release replays journals of the other. Nothing is lost or doubled. The new nodes trace, and so pass
 -- spans in messages, journals and timers. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_actors.lua OTHER_TREE [directories|PostgreSQL]
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_actors.lua OTHER_TREE [directories|PostgreSQL]
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

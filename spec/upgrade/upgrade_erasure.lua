@@ -1,7 +1,7 @@
 -- After an erasure, the only node is rolled back to 0.5.0, which cannot read erased keys. That release must refuse a
 -- directory, and with PostgreSQL the actor. After the next upgrade the key still holds. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_erasure.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_erasure.lua OTHER_TREE
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

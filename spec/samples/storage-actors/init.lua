@@ -1,6 +1,6 @@
 -- The program of the samples in this folder. Each is a storage with an actor that is suspended after several requests.
 --
---   lua5.4 -e 'require "spec.support.storage-actors".write "FOLDER"'     with the release that is to write one
+--   lua5.4 -e 'require "spec.samples.storage-actors".write "FOLDER"'     with the release that is to write one
 local sample = { is_fixed = false, sent = {} }
 
 package.loaded["phub.http.transport"] = { send = function(request)

@@ -3,7 +3,7 @@
 -- each of them once, and no call fails. Nodes of this tree talk TLS among themselves. `make mixed` runs
 -- it with the last release.
 --
---   eval "$(make env)"; lua5.4 spec/core/mixed.lua OTHER_TREE        (where `make` has run, too)
+--   eval "$(make env)"; lua5.4 spec/upgrade/mixed.lua OTHER_TREE        (where `make` has run, too)
 local certificates = require "spec.support.certificates"
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"

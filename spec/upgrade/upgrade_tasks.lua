@@ -1,7 +1,7 @@
 -- A rolling upgrade from 0.5.0 under tasks that sleep, draw numbers, pass markers, fail steps and run nested maps. The
 -- first node is rolled back once, so each release continues tasks of the other. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_tasks.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_tasks.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

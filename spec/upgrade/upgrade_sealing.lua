@@ -1,7 +1,7 @@
 -- A rolling upgrade from the previous release under keyed calls, after which the storage is converted for sealed keys.
 -- Every key keeps its first reply, and the previous release refuses what it would misread. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_sealing.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_sealing.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

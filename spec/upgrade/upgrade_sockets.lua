@@ -1,7 +1,7 @@
 -- A rolling upgrade of `phub serve` from the previous release, with both storages. That release's clients keep calling
 -- and watching, while tasks that it has put to sleep wake up. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_sockets.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_sockets.lua OTHER_TREE
 local assert = require "luassert"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

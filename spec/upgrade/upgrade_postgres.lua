@@ -1,7 +1,7 @@
 -- A rolling upgrade of a hub in PostgreSQL from the previous release, under keyed calls whose callbacks have journals, casts
 -- and timers. Nothing is lost or doubled, and the old nodes of another hub keep working. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_postgres.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_postgres.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local os_process = require "spec.support.os_process"

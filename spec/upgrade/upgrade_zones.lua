@@ -1,7 +1,7 @@
 -- The procedure of doc/operations/zones.md: three nodes of the previous release get zones, grow to two nodes on each host, and then
 -- lose a host with its disks. No zone ever has a majority. `make mixed` runs this.
 --
---   eval "$(make env)"; lua5.4 spec/core/upgrade_zones.lua OTHER_TREE
+--   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_zones.lua OTHER_TREE
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local Hosts = require "spec.support.hosts"
