@@ -173,23 +173,35 @@ describe("a storage", function()
     return tonumber(out)
   end
 
-  it("of version 2 is converted while its hub is idle, and its backup is of version 3", inside(function()
+  it("of version 2 is converted while its hub is idle, and its backup is of version 4", inside(function()
     local folder, backup = folders.copy "spec/samples/storage-2", folders.new()
     local config = { child_specs = { counter "stopped" } }
     assert(open(folder, config))
     inside.soon(function() return select_from(folder, "SELECT count(*) FROM records WHERE key > x'72'") == 0 end)
     select_from(folder, ("VACUUM INTO '%s'"):format(backup .. DATABASE))
-    assert.equal(3, select_from(backup, "PRAGMA user_version"))
+    assert.equal(4, select_from(backup, "PRAGMA user_version"))
     assert(phub.stop(hub))
     assert(open(backup, config))
     assert.equal(5, hub:call("counter", "add"))
     assert.is_number(hub:call("alarm", { "later" }))
   end))
 
+  it("of version 3 is converted while its hub is idle, and keeps its keys", inside(function()
+    local folder = folders.copy "spec/samples/storage-3"
+    local config = { child_specs = { counter "stopped" } }
+    assert.equal(3, select_from(folder, "PRAGMA user_version"))
+    assert(open(folder, config))
+    inside.soon(function() return select_from(folder, "PRAGMA user_version") == 4 end)
+    assert(phub.stop(hub))
+    assert(open(folder, config))
+    assert.equal(6, hub:call("counter", "add"))
+    for i = 1, 40 do assert.equal(i, hub:call("wallet", 1, { key = "deposit " .. i })) end
+  end))
+
   it("is written anew when a child's row is damaged while its hub runs", inside(function()
     assert(open())
     assert.equal(1, hub:call(counter "a", "add"))
-    inside.soon(function() return select_from(path, "PRAGMA user_version") == 3 end)
+    inside.soon(function() return select_from(path, "PRAGMA user_version") == 4 end)
     assert.equal(2, hub:call("a", "add"))
     select_from(path, "UPDATE children SET bundle = x'00'")
     assert.equal("storage_damaged", select(2, hub:call("a", "add")).code)
