@@ -2,6 +2,7 @@
 -- (processes.lua). Both have the same methods: `world` below.
 local core = require "phub.core"
 local database = require "phub.testing.database"
+local delays = require "phub.testing.delays"
 local faults = require "phub.testing.faults"
 local schema = require "phub.internal.schema"
 local values = require "phub.testing.values"
@@ -228,6 +229,7 @@ function Cluster:add(zone)
   local zones = self.options.zones
   node.zone = zone or zones and zones[(number - 1) % #zones + 1]
   self[number] = node
+  for other = 1, self.delays.network and number - 1 or 0 do delays.set_link(self.world, self.delays, other, number) end
   if self.options.time then node:set_time(self.options.time + self:now()) end
   self:launch(node)
   return node
@@ -311,13 +313,25 @@ function Cluster:slow(least, most)
   self:note(("bytes take %g to %g ms"):format(least, most), 0)
 end
 
---- The network is well again: ends all cuts, and bytes take 0.05 to 0.2 ms.
+--- Replaces the delays of the option `delays`. This also ends `slow`.
+---@param given phub.testing.delays
+function Cluster:set_delays(given)
+  if self.options.real then error("'set_delays': OS processes have real delays; real = false simulates them", 2) end
+  local expected = delays.check(given)
+  if expected then error(("bad argument #1 to 'set_delays' (%s expected)"):format(expected), 2) end
+  self.delays = { network = given.network, sync = given.sync, database = given.database }
+  for a, b in pairs_of(self) do delays.set_link(self.world, given, a, b) end
+  delays.set_storage(self.world, given)
+  self:note(delays.describe(given), 0)
+end
+
+--- The network is well again: ends all cuts, and bytes take their usual time.
 function Cluster:heal()
   check_network(self, "heal")
   self.cuts = {}
   for a, b in pairs_of(self) do
     self.world:link(a, b, true)
-    self.world:delay(a, b, 0.05, 0.2)
+    delays.set_link(self.world, self.delays, a, b)
   end
   for a = 1, #self do self.world:database_link(a, true) end
   self:note("the network is well", 0)
@@ -446,9 +460,11 @@ return function(options, backup)
     options = options, seed = options.seed,
     actors = options.actors and require "phub.testing.actors".new(options.actors, options.nodes),
     cuts = {},
+    delays = {},
     rounds = 0, -- of faults
   }, Cluster)
   cluster.database = database(cluster)
+  if options.delays then cluster:set_delays(options.delays) end
   if backup then cluster.actors:restore(backup, options.nodes) end
   for _ = 1, options.nodes do cluster:add() end
   cluster:settle()

@@ -4,6 +4,7 @@
 --   cluster[1]:run(function(name) return require "myapp".join(name) end, "ann")
 --   cluster[2]:kill()
 --   cluster:settle()
+local delays = require "phub.testing.delays"
 local schema = require "phub.internal.schema"
 local start = require "phub.testing.cluster"
 
@@ -43,6 +44,7 @@ local CHECKS = {
   seed = function(v) return math.type(v) ~= "integer" and "an integer" end,
   node = function(v) return type(v) ~= "table" and "a table of options for node.start" end,
   zones = function(v) return not is_list_of_names(v) and "a list of names" end,
+  delays = delays.check,
   real = function(v) return type(v) ~= "boolean" and "true or false" end,
   rehearse = function(v) return type(v) ~= "boolean" and "true or false" end,
   timeout = function(v) return not (type(v) == "number" and v > 0) and "a number of milliseconds above 0" end,
@@ -70,6 +72,7 @@ local CHECKS = {
 ---@field sql? phub.testing.sql  answers phub.sql instead of a database
 ---@field rehearse? boolean  each method with a journal runs again as a replay, and a difference fails the test
 ---@field time? number  what the wall clocks show at first, in ms since 1970
+---@field delays? phub.testing.delays  how long messages and syncs take
 ---@field node? phub.node.options  more options for node.start
 ---@field timeout? number  ms of the cluster's time that `run`, `settle` and `stop` may take, default 60000
 ---@field real? boolean  the nodes are OS processes, in real time
@@ -83,7 +86,7 @@ local function read_backup(options)
   if type(options.actors) == "table" and options.actors.storage then
     return nil, "a backup of either storage is restored into directories: leave out storage"
   end
-  local backup, problem = require "phub.command.backup_file".read(options.from)
+  local backup, problem = require "phub.backup.format.file".read(options.from)
   if backup and backup.hub ~= "actors" then return nil, ("a backup of hub %s has no actors"):format(backup.hub) end
   return backup, problem
 end
@@ -100,6 +103,7 @@ function testing.cluster(options)
     if expected then fail(key, expected, value) end
     o[key] = value
   end
+  if o.real and o.delays then fail("real", "false with the option delays", o.real) end
   if not o.from then return start(o) end
   local backup, problem = read_backup(o)
   if not backup then error(("bad argument #1 to 'cluster' (from: %s)"):format(problem), 2) end
