@@ -184,11 +184,10 @@ describe("a job of phub each", function()
     assert.equal(1, count "credit=0")
   end)
 
-  it("goes by the names of the nodes where 0.5.0 reports no id", function()
+  it("goes by the names of the nodes where the expected cluster has no id", function()
     local known = { id = "1", nodes = { "a", "b" } }
     for name, verdict in pairs { b = "same", c = "other" } do
-      local old = { is_old = true, nodes = { name } }
-      assert.same({ verdict, verdict }, { clusters.compare(known, old), clusters.compare(old, known) })
+      assert.equal(verdict, clusters.compare({ nodes = { name } }, known))
     end
     assert.equal("unknown", clusters.compare(known, { nodes = { "b" } }))
   end)

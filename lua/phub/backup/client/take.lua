@@ -27,7 +27,7 @@ local IS_TEMPORARY = {
 ---@field gaps? phub.backup.gap[]
 ---@field may_be_repaired? boolean  a child is left out that the nodes have not given up
 ---@field ruined? string[]  all children that are left out
----@field cluster? integer  the id, which a node of 0.5.0 does not tell of its database
+---@field cluster? integer  the id
 ---@field is_converted? boolean  the database may have sealed keys
 ---@field has_slow_disk? boolean
 ---@field plan? phub.backup.plan

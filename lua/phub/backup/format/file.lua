@@ -8,7 +8,6 @@ local BLOCK_BYTES, DIGEST_BYTES = 1 << 20, 32
 local HEADER, TRAILER, GAP = ">i8s4", ">i8i8", ">s4s4"
 local POSITION = ">s4s4i8i8B"
 local ENTRY_HEAD_BYTES, LENGTH_BYTES = 9, 4
-local SEGMENT_PREFIX = "\xc4\x11s" -- of its packed key
 
 backup_file.ENTRY = ">c1i8s4s4s4"
 
@@ -317,18 +316,6 @@ function backup_file.visit(entries, visit)
     visit(kind, id, a, b, n)
     at = after
   end
-end
-
---- True if these whole entries have sealed idempotency keys: see core/hub/segment.h.
----@param entries string
----@return boolean
-function backup_file.has_segments(entries)
-  local is_found = false
-  if not entries:find(SEGMENT_PREFIX, 1, true) then return false end
-  backup_file.visit(entries, function(kind, _, key)
-    if kind == "R" and key:sub(1, #SEGMENT_PREFIX) == SEGMENT_PREFIX then is_found = true end
-  end)
-  return is_found
 end
 
 --- True if the file begins like a backup. It reads nothing from a pipe.

@@ -23,13 +23,12 @@ function deadline.set_here(hub, time, keeps_earlier)
   return true
 end
 
---- The same on all reachable nodes, except those of 0.5.0.
+--- The same on all reachable nodes.
 ---@return true?, phub.error?
 function deadline.set(...)
   local _, errors = ask.all({ "expect_point_here", ... }, ANSWER_MS)
-  for node, err in pairs(errors) do
-    if err.code ~= "not_supported" then return nil, core.error(err.code, ("%s: %s"):format(node, err.message)) end
-  end
+  local node, err = next(errors)
+  if err then return nil, core.error(err.code, ("%s: %s"):format(node, err.message)) end
   return true
 end
 

@@ -33,7 +33,6 @@ function questions.hubs()
     core.backup_seal_stalled(hub)
     local status = core.backup_status(hub)
     if status then
-      status.takes_reports = true
       status.time = core.wall()
     end
     all[hub.hub_id] = status

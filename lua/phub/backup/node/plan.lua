@@ -9,8 +9,7 @@ local PIECE_BYTES = 1 << 20
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
----@field takes_reports? boolean  always true; only 0.5.0 reads it
----@field time? integer  the node's clock; since 0.6.0
+---@field time integer  the node's clock
 ---@field is_ready boolean
 ---@field is_current? boolean
 ---@field backs_up_unflushed? boolean  see core/hub/backup.h
@@ -27,7 +26,7 @@ local PIECE_BYTES = 1 << 20
 ---@field has_database boolean
 ---@field is_empty boolean  known only with directories
 ---@field is_converted? boolean  likewise: some node's is
----@field is_upgraded? boolean  no node of the hub runs 0.5.0
+---@field is_upgraded true  without it, the command of 0.6.0 refuses to restore sealed keys
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
 ---@field listeners string[]  the nodes of the hub, which take reports
@@ -115,7 +114,6 @@ end
 ---@param status phub.backup.status
 local function add_node(plan, node, status)
   table.insert(plan.listeners, node)
-  plan.is_upgraded = plan.is_upgraded and status.time ~= nil
   plan.is_converted = plan.is_converted or status.is_converted
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
   if status.has_database and (not plan.has_database or node == core.node_self()) then

@@ -13,7 +13,7 @@ local IDLE_MS, POLL_MS = 60000, 1000
 ---@class phub.backup.session
 ---@field hub string
 ---@field piece_bytes integer  the longest string that a message may carry
----@field format? integer  the newest that the command is prepared to write; nil for that of 0.5.0
+---@field format integer  the newest that the command is prepared to write
 ---@field uploaded string[]
 ---@field source? phub.backup.source
 ---@field failure? phub.error  why there is no source
@@ -37,7 +37,7 @@ end
 ---@param id string
 ---@param hub string
 ---@param piece_bytes integer
----@param format? integer
+---@param format integer
 function sessions.open(id, hub, piece_bytes, format)
   local session = { hub = hub, piece_bytes = piece_bytes, format = format, uploaded = {}, users = 0,
     used_at = core.now() }
@@ -72,13 +72,12 @@ function sessions.take_upload(session)
   return bytes
 end
 
---- For a storage that may have sealed keys, which 0.5.0 would overlook in a file of format 1.
+--- For a storage that may have sealed keys, which a file of format 1 must not have.
 ---@param session phub.backup.session
 ---@return phub.error?
 function sessions.require_format_2(session)
   if session.format == 1 then return core.error("busy", "the storage has just been converted") end
-  if session.format then return nil end
-  return core.error("not_supported", "the storage has a newer format than this command; use the phub command of 0.6.0")
+  return nil
 end
 
 --- Puts the question "backup" to these nodes at once. The error is that of one node, with its name.

@@ -21,8 +21,6 @@ local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000,
 local SKEW_MS, ROUNDING_MS = 5000, 2
 local SLOW_DISK_FACTOR = 4
 
-local NEEDS_UPGRADE = "%s runs phub 0.5.0, which cannot identify its database: upgrade it, or ask another with --at"
-
 ---@class phub.archive.archiver
 ---@field given table
 ---@field link phub.command.link
@@ -36,7 +34,6 @@ local NEEDS_UPGRADE = "%s runs phub 0.5.0, which cannot identify its database: u
 ---@field switches integer  to another node, so far
 ---@field newest? phub.archive.point  that this archiver has added
 ---@field needs_hub? boolean  several have a storage, and none is chosen
----@field is_unwatched? boolean  the node cannot report a late point
 local Archiver = {}
 Archiver.__index = Archiver
 
@@ -54,13 +51,9 @@ function Archiver:connect()
   self.skew_margin = math.ceil(core.now() - asked) + ROUNDING_MS
   self.skew = 0
   local stored = 0
-  for id, status in pairs(hubs) do
+  for _, status in pairs(hubs) do
     if status.has_database or status.has_directory then stored = stored + 1 end
-    if status.time then
-      self.skew = status.time - core.wall() - 1
-    elseif status.has_database and id == (self.given.hub or id) then
-      return core.error("not_supported", NEEDS_UPGRADE:format(link.node))
-    end
+    self.skew = status.time - core.wall() - 1
   end
   self.needs_hub = stored > 1 and not self.given.hub
   return nil
@@ -132,7 +125,6 @@ function Archiver:add_to(archive)
   local options = { hub = self.given.hub, timeout_ms = self.timeout_ms, pauses_briefly = true }
   local summary, err = take.draft(self.link, options, workspace)
   if not summary then return nil, err end
-  if not summary.cluster then return nil, core.error("not_supported", NEEDS_UPGRADE:format(summary.plan.nodes[1])) end
   if self.skew > 0 then summary.time = summary.time + self.skew + self.skew_margin end
   self:check_clocks()
   local first_kept = not summary.gaps and self:first_kept(archive, summary.time) or nil
@@ -173,12 +165,7 @@ function Archiver:deadline_after(period) return math.ceil((core.wall() + self.sk
 ---@param deadline integer
 function Archiver:announce(deadline)
   if self.needs_hub then return end
-  local _, err = self.link:ask { "expect_point", self.given.hub or false, deadline, not self.newest }
-  local is_unwatched = err and err.code == "not_supported"
-  if is_unwatched and not self.is_unwatched then
-    out.complain(self.link.node .. " runs phub 0.5.0, so `phub status` cannot report late points yet")
-  end
-  self.is_unwatched = is_unwatched
+  self.link:ask { "expect_point", self.given.hub or false, deadline, not self.newest }
 end
 
 --- Repeats the deadline for nodes that were down.

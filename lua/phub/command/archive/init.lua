@@ -55,9 +55,6 @@ local function retire(given)
   local link, problem = require "phub.command.base.link".open(given.at)
   if not link then return command.failed(core.error("noconnection", problem)) end
   local _, err = link:ask { "expect_point", given.hub or false, 0 }
-  if err and err.code == "not_supported" then
-    err = core.error(err.code, link.node .. " runs phub 0.5.0: ask an upgraded node with --at")
-  end
   if err then return command.failed(err) end
   if given.json then out.json { retired = true } else out.line "the reachable nodes expect no further point" end
   return command.DONE

@@ -117,9 +117,6 @@ end
 function bulk.keep_to_cluster(given, node)
   local cluster, err = link.identify(node)
   if not cluster then return err end
-  if cluster.is_old then
-    out.complain "warning: nodes of phub 0.5.0 report no cluster id, so only their names identify the cluster"
-  end
   link.pin(cluster)
   given.cluster = cluster
   given.at = link.fallbacks(cluster, given.at)

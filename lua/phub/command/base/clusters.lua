@@ -28,15 +28,7 @@ end
 ---@param with_members? boolean  also asks for `member_locations`
 ---@return phub.cluster_identity?, phub.error?
 function clusters.identify(node, ms, with_members)
-  local cluster, err = ask.node(node, { "identity", false, with_members }, ms)
-  if not err or err.code ~= "not_supported" then return cluster, err end
-  local status, problem = ask.node(node, { "status" }, ms)
-  if not status then return nil, problem end
-  local nodes = { node }
-  for _, name in ipairs(status.nodes) do
-    if name ~= node then table.insert(nodes, name) end
-  end
-  return { nodes = nodes, is_old = true }
+  return ask.node(node, { "identity", false, with_members }, ms)
 end
 
 ---@param cluster phub.cluster_identity
@@ -77,7 +69,7 @@ end
 ---@return "same"|"other"|"unknown"  unknown: the node may still be starting
 function clusters.compare(expected, found)
   local is_related = has_common_node(expected, found)
-  if not expected.id or found.is_old then return is_related and "same" or "other" end
+  if not expected.id then return is_related and "same" or "other" end
   if not found.id then return is_related and "unknown" or "other" end
   if expected.id ~= found.id then return "other" end
   local has_locations = expected.location and found.location

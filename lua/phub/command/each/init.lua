@@ -111,21 +111,11 @@ local function keep_to_cluster_of(session, job)
   session.given.cluster = found
 end
 
----@param session phub.each.session
----@param job phub.each.job
----@return string? problem
-local function check_erasure(session, job)
-  if not job.erases then return nil end
-  local is_possible, err = bulk.persist(session.given, session.ms, function(node) return node:ask { "can_erase" } end)
-  if err and err.code ~= "not_supported" then return tostring(err) end
-  return not is_possible and "nothing can be erased while a member runs phub 0.5.0; nothing was changed" or nil
-end
-
 local function resume(session)
   local file <close>, unopened = io.open(session.given.resume, "rb")
   if not file then return fail(unopened) end
   local job, problem = jobs.read(session.given.resume, file)
-  if job then problem = work.expiry(job) or keep_to_cluster_of(session, job) or check_erasure(session, job) end
+  if job then problem = work.expiry(job) or keep_to_cluster_of(session, job) end
   if not job or problem then return fail(problem) end
   if not job.cluster then
     out.complain(("warning: %s does not name its cluster, like the files of phub 0.5.0"):format(job.path))
@@ -149,7 +139,7 @@ local function begin(session)
   local job = jobs.new(path, key, given.call, list.count)
   job.erases = given.erase
   if list.count == 0 then return report(given, job, {}) end
-  problem = keep_to_cluster_of(session, job) or check_erasure(session, job)
+  problem = keep_to_cluster_of(session, job)
   if problem then return fail(problem) end
   if not confirm(given, job, list:items()) then return command.NO end
   job.cluster = given.cluster

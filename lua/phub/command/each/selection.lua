@@ -123,11 +123,7 @@ end
 local function select_by_defaults(session, plan, list)
   if not plan.conditions[1] then return nil end
   local is_met, err = ask(session, { "matching_defaults", plan })
-  if err and err.code ~= "not_supported" then return err end
-  if err and ask(session, { "has_defaults", plan.type }) then
-    warn("on phub 0.5.0, conditions miss defaults that are not stored; first run phub state migrate " .. plan.type)
-  end
-  if err or not next(is_met) then return nil end
+  if err or not next(is_met) then return err end
   local wider = core.copy(plan)
   wider.conditions = {}
   for _, condition in ipairs(plan.conditions) do

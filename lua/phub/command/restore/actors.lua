@@ -24,7 +24,6 @@ local users = require "phub.actor.presence.users"
 ---@field counts table<string, integer>  of its records by role, and of "timers" and "schedules"
 ---@field overdue { name: string, due: number }[]
 ---@field exists? boolean  in the cluster
----@field is_compared? boolean  its process has judged the timers
 
 local CONCURRENCY, ANSWER_MS = 4, 5000
 local PIECE_BYTES, LEAST_PIECE_BYTES = 256 << 10, 512
@@ -33,8 +32,6 @@ local RESTORED = { { "rows", "row" }, { "history", "history record" }, { "timers
 local LEFT_OUT = { { "journal", "unfinished method" }, { "casts", "unsent cast" }, { "tasks", "task" } }
 local IS_SENT = { rows = true, summary = true, history = true, users = true }
 local EXISTS = "it exists: add --replace to overwrite it"
-local CANNOT_COMPARE = "its timers cannot be compared while a node runs phub 0.5.0: finish the upgrade, or add " ..
-  "--timers restore to set them as in the backup"
 local HAS_JOURNAL = "it has an open journal: wait for its method, or discard a suspended one with phub abandon"
 
 -- ---- Reading the backup
@@ -117,7 +114,6 @@ local function submit(given, actor, request, records, ms)
   local bytes, was_sent = table.concat(parts), false
   request.replaces = actor.exists
   request.timers = given.timers
-  request.needs_comparison = actor.is_compared
   local result, err = bulk.persist(given, ms, function(node)
     return upload(function(fields)
       was_sent = was_sent or fields == request
@@ -131,14 +127,9 @@ end
 
 -- The commit compares the timers again.
 ---@return string? obstacles  one on each line
-local function compare_timers(given, actor, facts, ms)
+local function compare_timers(given, actor, ms)
   if not actor.timers[1] then return nil end
   table.sort(actor.timers, function(a, b) return a.due < b.due end)
-  if not facts.compares_timers then
-    local sets_all = given.timers == "restore" or not (actor.exists or given.timers)
-    return not sets_all and CANNOT_COMPARE or nil
-  end
-  actor.is_compared = true
   local verdicts, err = submit(given, actor, { op = "compare" }, "", ms)
   if not verdicts then return tostring(err) end
   local objections = {}
@@ -161,7 +152,7 @@ local function obstacle_of(given, actor, ms)
   actor.exists = facts.exists == true
   if actor.exists and not given.replace then return EXISTS end
   if facts.has_journal then return HAS_JOURNAL end
-  return compare_timers(given, actor, facts, ms)
+  return compare_timers(given, actor, ms)
 end
 
 local function listed(actor, nouns, parts)
@@ -179,7 +170,7 @@ local function fate_of(given, actor, timer)
     return timer.verdict == restored.CHANGED and "stays as it is now" or "is left out"
   end
   if timer.is_overdue then return ("is overdue since %s, and fires at once"):format(stuck.time_text(timer.due)) end
-  if actor.exists and actor.is_compared and timer.verdict == restored.ACCEPTED then return nil end
+  if actor.exists and timer.verdict == restored.ACCEPTED then return nil end
   return restored.schedule_of(timer) and "resumes its schedule" or "is set again"
 end
 

@@ -1,5 +1,4 @@
 -- `phub restore`: fills an empty cluster, or the storage of one that is yet to start, from a backup.
-local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.backup.client.session"
 local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
@@ -23,9 +22,6 @@ local HINTS = {
 local function fill_directories(remote, source)
   if not remote.plan.is_empty then return nil, core.error("storage_in_use", "the hub has children") end
   for entries in source:batches "sending the backup to the nodes" do
-    if not remote.plan.is_upgraded and backup_file.has_segments(entries) then
-      return nil, core.error("old_members", "the backup has sealed idempotency keys, which phub 0.5.0 cannot read")
-    end
     local ok, err = remote:upload(entries)
     if not ok then return nil, err end
   end
