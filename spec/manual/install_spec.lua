@@ -150,6 +150,12 @@ describe("phub is installed", function()
     sh [[eval "$(make install PREFIX=$HOME/apart | grep -o 'export .*')" && cd / && $HOME/apart/bin/phub --version]]
   end)
 
+  it("by `make install` over a release in which a folder was one file", function()
+    sh [[mkdir -p $HOME/over/phub/command && touch $HOME/over/phub/command/serve.lua]]
+    sh [[make install PREFIX=$HOME/over LUADIR=$HOME/over]]
+    sh [[cd $HOME/over/phub/command && test -f serve/init.lua && test ! -e serve.lua]]
+  end)
+
   it("by `make install`", function()
     sh "make install PREFIX=/opt/phub DESTDIR=$HOME/staged"
     runs("staged/opt/phub", [[at=~/staged/opt/phub
