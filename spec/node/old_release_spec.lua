@@ -1,11 +1,11 @@
 local testing = require "phub.testing"
 
 describe("phub status", function()
-  it("names a node of 0.4.0 as too old, instead of listing the problems of that node's own cluster", function()
+  it("names a node of 0.5.0 as too old, instead of listing the problems of that node's own cluster", function()
     local cluster <close> = testing.cluster { nodes = 2 }
     cluster[2]:run(function()
       require "phub.inspect.problems".report = function()
-        return { problems = {}, has_hub = true, obstacle = "hub h has no quorum" }
+        return { problems = {}, errors = {}, has_hub = true, obstacle = "hub h has no quorum" }
       end
     end)
     local problems = cluster[1]:run(function() return (require "phub.inspect.problems".all({}, 1000)) end)

@@ -1,4 +1,3 @@
-local aliases = require "phub.inspect.problem_aliases"
 local command = require "phub.command"
 local json = require "phub.inspect.json"
 local out = require "phub.command.base.print"
@@ -85,7 +84,6 @@ return {
       out.complain(("%s runs phub %s, too old for this command"):format(out.plain(status.node), status.version))
       return command.NO
     end
-    aliases.remove(status.problems)
     local cluster = node:ask { "identity" } -- 0.5.0 does not know the question
     status.cluster = cluster and cluster.id
     if given.json then

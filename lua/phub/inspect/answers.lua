@@ -1,7 +1,6 @@
 -- What this node knows of its hubs and their children, for people: the command `phub` and the status page show it.
 --
 -- Nothing here stops the node: children are read page by page, and other processes run in between.
-local aliases = require "phub.inspect.problem_aliases"
 local ask = require "phub.peer.ask"
 local census = require "phub.inspect.census"
 local core = require "phub.core"
@@ -219,9 +218,9 @@ end
 -- ---- questions of other nodes --------------------------------------------------------------------
 
 local questions = {
-  status = function(_, timeout, asker) return aliases.apply(inspect.status(timeout), asker) end,
+  status = function(_, timeout) return inspect.status(timeout) end,
   identity = function(_, ...) return require "phub.inspect.identity".read(...) end,
-  problems_here = function(_, asker) return aliases.apply(problems.report(), asker) end,
+  problems_here = function() return problems.report() end,
   suspensions = function(_, node, list) return require "phub.once".receive_suspensions(node, list) end,
   suspended = function(say, filter) return require "phub.inspect.suspended".all(say, filter or {}) end,
   suspended_here = function(...) return require "phub.inspect.suspended".here(...) end,

@@ -87,9 +87,6 @@ function control.call(id, message, timeout, hub_id, key)
   return core.hub_call(hub, id, message, { timeout = timeout, key = key })
 end
 
---- The command of 0.5.0 uses this name for a call with a key.
-control.keyed_call = control.call
-
 --- A cast to a child.
 ---@param id string
 ---@param message any
@@ -114,9 +111,6 @@ function control.abandon(id, hub_id, cause)
   if not hub then return nil, err end
   return require "phub.inspect.stuck".abandon(hub.hub_id, id, cause)
 end
-
---- The command of 0.5.0 uses this name if it has a cause.
-control.abandon_cause = control.abandon
 
 --- Starts a child, and waits until it runs: where.
 ---@param spec phub.hub_child_spec

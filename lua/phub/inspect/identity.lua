@@ -13,7 +13,6 @@ local identity = {}
 ---@field id? string  nil: no actors are stored, or not yet
 ---@field location? string  a digest of the answering node's directory or database server
 ---@field member_locations? string[]  the same for the other members that have answered
----@field is_old? boolean  the id is unknown because of 0.5.0
 
 local HUB = catalog.HUB
 local MEMBER_MS = 1000
@@ -27,8 +26,7 @@ local function digest(text) return ("%016x"):format(((">i8"):unpack(core.hmac_sh
 ---@param members string[]
 local function copy_from_member(own, members)
   for _, member in ipairs(members) do
-    local theirs, err = ask.node(member, { "identity", true }, MEMBER_MS)
-    own.is_old = err and err.code == "not_supported"
+    local theirs = ask.node(member, { "identity", true }, MEMBER_MS)
     if theirs then
       own.id = theirs.id
       return

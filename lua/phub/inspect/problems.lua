@@ -22,7 +22,6 @@ local problems = {}
 ---@field advice string
 ---@field count integer
 ---@field allows_stop? true  as of its kind, which an older command may not know; since 0.6.0
----@field actual_kind? string  see problem_aliases.lua
 ---@field hub? string  nil: it concerns a node as a whole
 ---@field nodes? string[]  that have the problem; nil: it concerns the whole hub, or the text names the node
 
@@ -202,8 +201,8 @@ function problems.all(hubs, timeout)
   local own = problems.report(waiting)
   local reports, errors = ask.some(core.node_list(), { "problems_here", release.V0_6 }, timeout)
   for name, report in pairs(reports) do
-    local is_before_0_5 = report.errors == nil
-    if is_before_0_5 then
+    local is_too_old = report.is_loading == nil
+    if is_too_old then
       reports[name] = nil
       errors[name] = core.error("not_supported", "the node is too old")
     end

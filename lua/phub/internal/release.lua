@@ -5,9 +5,12 @@ local release = {}
 
 ---@alias phub.release integer
 
---- The first release after commit de6f298e.
+--- Questions about problems name this release, or a node of 0.6.0 answers them as for 0.5.0.
 ---@type phub.release
 release.V0_6 = 6
+
+--- The first release after commit e679ce52.
+---@type phub.release
 release.V0_7 = 7
 
 --- True if a reachable member or observer of the hub runs a release before `since`. Such a node may still join later.
