@@ -38,7 +38,7 @@ local actor = {}
 ask.handle("call_actor", function(_, call) return require "phub.actor.command".call(call) end)
 ask.handle("overview", function(_, name) return require "phub.actor.overview".answer(name) end)
 ask.handle("repair_actor", function(_, ...) return require "phub.actor.repair".answer(...) end)
-ask.handle("can_erase", function() return require "phub.actor.repair".can_erase() end)
+ask.handle("can_erase", function() return true end) -- only the command of 0.6.0 asks
 ask.handle("matching_defaults", function(_, plan) return require "phub.actor.repair".matching_defaults(plan) end)
 ask.handle("tail", function(...) return require "phub.actor.observe.tail".answer(...) end)
 ask.handle("actor_history", function(...) return require "phub.actor.observe.history".answer(...) end)

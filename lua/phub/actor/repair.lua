@@ -7,7 +7,6 @@ local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
 local query = require "phub.find.query"
 local registry = require "phub.actor.base.registry"
-local release = require "phub.internal.release"
 local rows = require "phub.hub.rows"
 local states = require "phub.hub.states"
 
@@ -19,7 +18,7 @@ local repair = {}
 ---@field matches? boolean  the plan
 ---@field start? integer
 ---@field has_journal? boolean
----@field compares_timers? boolean  no member runs 0.5.0, which sets all timers of a backup
+---@field compares_timers true  only the command of 0.6.0 reads it
 
 local HUB = registry.HUB
 local CALL_MS = 5000 -- the default timeout of a call
@@ -68,9 +67,8 @@ function requests.inspect(id, ms, plan, is_decoded)
   if not start then return nil, err end
   local read = rows.exist(HUB) and rows.state_with_records or states.read_one
   local packed, problem = read(HUB, id, ms)
-  local compares_timers = not release.has_members_before(HUB, release.V0_6)
   local is_absent = problem and (problem.code == "no_child" or problem.code == "not_found")
-  if is_absent and not core.once_is_stopping(HUB) then return { compares_timers = compares_timers } end
+  if is_absent and not core.once_is_stopping(HUB) then return { compares_timers = true } end
   if not packed then return nil, problem end
   return {
     life = once.life_of(start, packed),
@@ -78,7 +76,7 @@ function requests.inspect(id, ms, plan, is_decoded)
     exists = select(2, core.state_value(packed)) ~= nil,
     matches = plan and matches(plan, id, is_decoded and as_decoded(id, packed) or packed),
     has_journal = core.state_record(packed, once.JOURNAL) ~= nil,
-    compares_timers = compares_timers,
+    compares_timers = true,
   }
 end
 
@@ -154,17 +152,12 @@ function requests.delete(id, life, ms)
   return send(id, { op = "delete", life = life }, ms)
 end
 
----@return boolean
-function repair.can_erase() return not release.has_members_before(HUB, release.V0_6) end
-
 --- The same as an erasure. The stop of an undeclared actor leaves no key.
 ---@param id string
 ---@param life string
 ---@param ms number
 ---@return "done"|"gone"|"new"|nil, phub.error?
 function requests.erase(id, life, ms)
-  local _, err = once.permit_erasure(HUB)
-  if err then return nil, err end
   if not registry.parse_id(id) and not core.get_pid(HUB, id) then return delete_undeclared(id, life, ms) end
   return send(id, { op = "erase", life = life }, ms)
 end
@@ -177,9 +170,6 @@ end
 function requests.restore(id, fields, ms)
   local def, name = registry.parse_id(id)
   if not def then return nil, unknown_type(id) end
-  if fields.needs_comparison and release.has_members_before(HUB, release.V0_6) then
-    return nil, core.error("not_supported", "a node of phub 0.5.0 has joined, which cannot compare timers")
-  end
   return send(calls.spec(def, name), fields, ms)
 end
 

@@ -177,7 +177,7 @@ local function are_others_intact(hub_id)
     end
   end
   if next(errors) then return false end
-  answers, errors = ask.all({ "lacks_states", hub_id }, PATIENCE_MS) -- 0.5.0 cannot tell, and fails
+  answers, errors = ask.all({ "lacks_states", hub_id }, PATIENCE_MS)
   for _, lacks_states in pairs(answers) do
     if lacks_states then return false end
   end

@@ -8,7 +8,6 @@ local entries = require "phub.once.replay.entries"
 local failure = require "phub.once.failure"
 local instances = require "phub.once.base.instance"
 local outbox = require "phub.once.delivery.outbox"
-local release = require "phub.internal.release"
 local reminders = require "phub.once.delivery.reminders"
 local timeline = require "phub.once.timeline"
 local values = require "phub.once.base.values"
@@ -189,7 +188,6 @@ end
 --- Cancels the tasks on this node that their owners have forgotten in a loss, and so could never cancel.
 ---@param hub string
 function control.cancel_unlisted_tasks(hub)
-  if release.has_members_before(hub, release.V0_6) then return end -- their actors cannot be asked
   each_busy(function(self)
     local task = self.hub == hub and self.host.describe_task(self.state)
     if task then core.spawn(function() cancels.cancel_if_unlisted(self, task) end) end

@@ -10,7 +10,6 @@ local ending = require "phub.once.ending"
 local instances = require "phub.once.base.instance"
 local keys = require "phub.once.delivery.keys"
 local records = require "phub.once.base.records"
-local release = require "phub.internal.release"
 local segments = require "phub.once.delivery.segments"
 
 local erasure = {}
@@ -18,32 +17,13 @@ local erasure = {}
 ---@class phub.once.erasure
 ---@field spares? string  the digest of the erasing call's key, which keeps its reply
 
-local SETTLE_MS, POLL_MS, ASK_MS = 3000, 50, 5000
+local ASK_MS = 5000
 local KEYS_PER_SCAN, KEYS_PER_COMMIT = 4096, 500
 
---- Ends the upgrade from 0.5.0, which cannot read erased keys. Waits briefly for a node that has yet to meet its cluster.
----@param hub string
----@return true?
----@return phub.error?
-function erasure.permit(hub)
-  local deadline = core.now() + SETTLE_MS
-  while not release.require(hub, release.V0_6) do
-    if release.has_members_before(hub, release.V0_6) or core.now() >= deadline then
-      return nil, core.error("old_members", "nothing can be erased until all members are known to run phub 0.6.0")
-    end
-    core.sleep(POLL_MS)
-  end
-  return true
-end
-
---- Makes the end of the state an erasure. Only for a callback that ends it. Raises `old_members`.
+--- Makes the end of the state an erasure. Only for a callback that ends it.
 function erasure.request()
   if dry.examiner then return end
   local self = core.once_instance(core.self())
-  core.once_intercept(false) -- a journal must not record the wait
-  local _, err = erasure.permit(self.hub)
-  core.once_intercept(true)
-  if err then error(err, 0) end
   self.run.erasure = {}
 end
 

@@ -112,7 +112,6 @@ function once.is_marker_undecided(name)
 end
 
 once.erase = erasure.request
-once.permit_erasure = erasure.permit
 
 -- ---- Tasks
 

@@ -70,7 +70,6 @@ end
 ---@param caller phub.ref
 function repairs.erase(self, envelope, caller)
   local life, err = lives.of_instance(self, LOOKUP_MS)
-  if life then err = select(2, erasure.permit(self.hub)) end
   if err then return answer(self, caller, nil, err) end
   if life ~= envelope.life then return answer(self, caller, has_state(self) and "new" or "gone") end
   local ended = self.ended or { reason = "normal" }

@@ -24,7 +24,7 @@ local next = core.unordered_next
 ---@field needed? table<string, true>  the markers that the receiver's code must have
 ---@field computed? string[]  the latest names that are no constants
 ---@field parent? string  the child that has further answers, which 0.5.0 has not passed on
----@field are_lost? true  of a parent that has ended, or runs on 0.5.0
+---@field are_lost? true  of a parent that has ended
 
 local MAX_COMPUTED = 100 -- a loop may make a name in each round, and every call carries the answers
 local LACKS_MARKER = "the task has taken the new branch of the marker %q, which the code on %s lacks. " ..

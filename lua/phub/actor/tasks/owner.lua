@@ -20,7 +20,7 @@ local owner = {}
 --- The method in a task's last message. No program's method has such a name.
 owner.ENDED = "phub.task_ended"
 
---- The method in a message that only tests the fence. 0.5.0 does not know it.
+--- The method in a message that only tests the fence.
 owner.PROBE = "phub.task_probe"
 
 --- The hidden type of hidden/erasures.lua.

@@ -62,8 +62,7 @@ local function ask_once(id)
   if err and err.code == "no_child" and not core.once_is_stopping(registry.HUB) then return LOST end
   local pid = core.get_pid(registry.HUB, id)
   if not pid then return nil end
-  local replies, errors = ask.some({ pid.node }, { "task_answers", id }, ASK_MS)
-  if errors[pid.node] and errors[pid.node].code == "not_supported" then return LOST end
+  local replies = ask.some({ pid.node }, { "task_answers", id }, ASK_MS)
   return replies[pid.node]
 end
 
