@@ -10,16 +10,12 @@
 
 enum { HELD_MAX = 64 * 1024 * 1024 }; /* bytes for one member */
 
-static bool knows_ranges_sent(const ph_member *m) {
-  return !ph__runs_before(m, PH_RELEASE_0_6);
-}
-
 /* The changes of a member of the view never wait, because its answers rest on them. Two observers
  * exchange no ranges. */
 static bool awaits_ranges(const ph_hub *h, const ph_member *m) {
   if (m->phase == PH_INCLUDED || m->has_ranges) return false;
   if (m->phase == PH_OBSERVES && ph__observes(h)) return false;
-  return knows_ranges_sent(m) && !PH_BROKEN(RANGES_FIRST);
+  return !PH_BROKEN(RANGES_FIRST);
 }
 
 int ph__on_changes(ph_hub *h, ph_member *m, ph_reader *r) {
@@ -58,7 +54,6 @@ int ph__on_ranges_sent(ph_hub *h, ph_member *m, ph_reader *r) {
 
 void ph__send_ranges_sent(ph_hub *h, const ph_member *to) {
   ph_buf b;
-  if (!knows_ranges_sent(to)) return;
   ph__head(h, &b, PH_H_RANGES_SENT, 0);
   if (ph__send(h, to, &b)) ph__oom(h);
 }

@@ -319,7 +319,7 @@ int ph__on_hello(ph_hub *h, ph_member *m, ph_reader *r) {
   m->kept_out = false;
   ph__refuse_before(h, required_release);
   if (observes) m->will_return = false;
-  if (!observes) (void)!ph__uptime_merge(h, &additions);     /* the count of 0.5.0 lacks a field */
+  if (!observes) (void)!ph__uptime_merge(h, &additions);     /* the next probe brings it too */
   err = observes ? 0 : ph__keep_strategies(h, m, data, len); /* an observer's never apply */
   if (err) return err;
   bool other_rank = m->phase == PH_INCLUDED && m->since != since;

@@ -30,11 +30,7 @@ static void a_gate_is_closed_only_by_members_before_its_release(void **state) {
   sc_free(s);
 }
 
-static unsigned format_of(sc *s, int node) {
-  return s->w->n[node].disk.store.format;
-}
-
-static void a_required_release_is_stored_in_format_4(void **state) {
+static void a_required_release_is_stored(void **state) {
   (void)state;
   sc *s = sc_new(3, SC_TWO_OF_THREE, SC_ALWAYS);
   restart_behind(s, "2", 1);
@@ -47,7 +43,6 @@ static void a_required_release_is_stored_in_format_4(void **state) {
   hs_ms(s->w, SC_SILENCE_MS);
   assert_true(ph_hub_require_release(hub(s, 0), PH_RELEASE));
   hs_ms(s->w, SC_SILENCE_MS);
-  assert_int_equal(format_of(s, 1), 4);
   sc_crash(s, "01");
   sc_restart(s, "1");
   assert_int_equal(hub(s, 1)->members.required_release, PH_RELEASE);
@@ -154,7 +149,7 @@ static void an_old_node_with_a_new_disk_counts_before_all_have_met_it(void **sta
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_gate_is_closed_only_by_members_before_its_release),
-      cmocka_unit_test(a_required_release_is_stored_in_format_4),
+      cmocka_unit_test(a_required_release_is_stored),
       cmocka_unit_test(an_observer_closes_a_gate),
       cmocka_unit_test(a_node_that_is_two_releases_behind_is_refused),
       cmocka_unit_test(all_nodes_refuse_the_previous_release_once_one_requires_this_one),

@@ -144,7 +144,7 @@ static void bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all(void **
   }
 }
 
-static void a_segment_converts_the_storage_of_every_node(void **state) {
+static void the_storage_of_every_node_takes_segments(void **state) {
   (void)state;
   sc *s = begin(3, SC_TWO_OF_THREE, false);
   for (int node = 0; node < 3; node++) {
@@ -381,7 +381,7 @@ static void a_single_node_marks_a_damaged_segment_as_lost(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all),
-      cmocka_unit_test(a_segment_converts_the_storage_of_every_node),
+      cmocka_unit_test(the_storage_of_every_node_takes_segments),
       cmocka_unit_test(bodies_stay_in_memory_while_the_disk_fails),
       cmocka_unit_test(a_rewrite_keeps_the_segments_and_drops_removed_ones),
       cmocka_unit_test(a_stop_deletes_the_segments),
