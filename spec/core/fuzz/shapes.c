@@ -80,6 +80,7 @@ static bool is_a(const ph_token *t, char letter) {
   case 'A':
   case 'Z':
   case 'T':
+  case 'U':
     return t->type == PH_T_ARRAY;
   default:
     return t->type == PH_T_UINT || letter == 'v';
