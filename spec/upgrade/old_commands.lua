@@ -5,6 +5,7 @@
 local cluster = require "spec.support.cluster"
 local folders = require "spec.support.folders"
 local items = require "spec.support.items"
+local os_process = require "spec.support.os_process"
 
 local other = assert(arg[1], "which other tree?")
 local OLD = {
@@ -12,6 +13,7 @@ local OLD = {
   LUA_CPATH = other .. "/build/release/?.so;;",
 }
 local ACTORS, FROM = 1100, 51 -- more than a page
+local WAIT_MS = 300000
 
 local c = cluster.start(0)
 local member = items.add_node(c, { cluster_size = 2, storage = folders.new() })
@@ -32,28 +34,29 @@ assert(items.names(old:find { order = "-a", limit = 2 }) == "i1100 i1099")
 local folder = folders.new()
 local backup = folder .. "/backup"
 member:phub(0, "call", "item:i2", "run", 'select(2, ...).after(3600000, "remove")')
-for number, node in ipairs { member, old } do
-  node:phub(0, "backup", backup)
-  assert(node:phub(1, "each", "item", "a<9", "--yes", "--delete", "--erase"):find "while a member runs phub 0.5.0")
-  assert(node:phub(0, "ps"):find "item:i1100")
-  node:phub(0, "each", "item", "a<9", "--yes", "--delete", "--file", folder .. "/job" .. number)
-  assert(node:phub(0, "find", "item", "a<9", "--count") == "0\n")
-  node:phub(0, "restore", backup, "--yes", "--only", "item:i1", "item:i2")
-  assert(node:phub(0, "find", "item", "a<9", "--count") == "2\n")
-  node:phub(0, "restore", backup, "--yes", "--replace", "--only", "item:i1")
-  assert(node:phub(1, "restore", backup, "--yes", "--replace", "--only", "item:i2"):find "timers cannot be compared")
-  node:phub(0, "restore", backup, "--yes", "--replace", "--timers", "restore", "--only", "item:i2")
-end
-local ERASE = "if require 'phub'.node.self() == %q then select(2, ...).delete { erase = true } end"
-local refusals = member:eval([[
-  local count = 0
-  for i = 101, 140 do
-    local _, err = Item("i" .. i):run(...)
-    if err and err.reason[2].code == "old_members" then count = count + 1 end
+-- The command of each release asks the node of the other.
+for number, pair in ipairs { { member, OLD }, { old, {} } } do
+  local node, paths = table.unpack(pair)
+  local env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = node.address }
+  for name, path in pairs(paths) do env[name] = path end
+  local function phub(...)
+    local process = os_process.script("lua/bin/phub", { args = { ... }, env = env })
+    assert(process:wait(WAIT_MS).code == 0, process.out .. process.errors)
+    return process.out
   end
-  return count
-]], ERASE:format(member.name))
-assert(refusals > 0 and member:count { where = { a = { from = FROM } }, timeout = 60000 } == expected)
+  phub("ready", "--wait", "60")
+  phub("backup", backup)
+  assert(phub "ps":find "item:i1100")
+  phub("each", "item", "a<5", "--yes", "--delete", "--file", folder .. "/deletion" .. number)
+  phub("each", "item", "a<" .. 10 * number, "--yes", "--delete", "--erase", "--file", folder .. "/erasure" .. number)
+  assert(phub("find", "item", "a<" .. 10 * number, "--count") == "0\n")
+  phub("restore", backup, "--yes", "--only", "item:i1", "item:i2")
+  assert(phub("find", "item", "a<9", "--count") == "2\n")
+  phub("restore", backup, "--yes", "--replace", "--only", "item:i1", "item:i2")
+end
+member:eval_within(WAIT_MS, [[
+  for i = 101, 140 do assert(Item("i" .. i, { timeout = 60000 }):run "select(2, ...).delete { erase = true }") end ]])
+assert(member:count { where = { a = { from = FROM } }, timeout = 60000 } == expected - 40)
 assert(old:logged "error" == 0, old.process.errors)
 c:stop()
 folders.remove()

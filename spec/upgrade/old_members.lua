@@ -16,8 +16,8 @@ local HUB = [[{ hub_id = "h",
 
 local GATES = [[
   local release = require "phub.internal.release"
-  return release.has_members_before("h", release.V0_6), release.has_members_before("h", release.V0_6 - 1) ]]
-local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_6) ]]
+  return release.has_members_before("h", release.V0_7), release.has_members_before("h", release.V0_6) ]]
+local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_7) ]]
 local KEYED_CALL = [[
   local spec = require "spec.support.purse".spec(...)
   spec.exactly_once, spec.key_lifetime = true, 60000

@@ -1,5 +1,5 @@
--- A rolling upgrade from the previous release under keyed calls, after which the storage is converted for sealed keys.
--- Every key keeps its first reply, and the previous release refuses what it would misread. `make mixed` runs this.
+-- A rolling upgrade and a rollback under keyed calls, while both releases seal keys. Every key keeps its first reply,
+-- also in a backup that the command of the other release restores. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_sealing.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -63,14 +63,12 @@ end
 local function command(env, node, ...)
   env = { PHUB_COOKIE = cluster.cookie, PHUB_NODE = node.address, LUA_PATH = env.LUA_PATH, LUA_CPATH = env.LUA_CPATH }
   local process = os_process.script("lua/bin/phub", { args = { ... }, env = env })
-  return process:wait(WAIT_MS).code, process.errors
+  assert(process:wait(WAIT_MS).code == 0, process.errors)
 end
-
-local function format_of_file(path) return (">I4"):unpack(folders.read(path), #"phub backup\n" + 1) end
 
 ---@param place fun(): string  a storage for a further node
 ---@param format_of fun(storage: string): integer
-local function upgrade(place, format_of, has_directories)
+local function upgrade(place, format_of, command_env, has_directories)
   local nodes, backup = {}, folders.new() .. "/backup"
   for i = 1, 3 do nodes[i] = assert(boot(place(), OLD)) end
   local client = c:add {}
@@ -80,50 +78,31 @@ local function upgrade(place, format_of, has_directories)
     local goal = math.max(table.unpack(client:eval(COUNTS))) + STEP_KEYS
     eventually(function() return math.min(table.unpack(client:eval(COUNTS))) >= goal end, WAIT_MS)
   end
-  local function restart(i, how)
+  local function restart(i, how, env)
     nodes[i][how](nodes[i], WAIT_MS)
-    nodes[i] = assert(boot(nodes[i].storage))
+    nodes[i] = assert(boot(nodes[i].storage, env))
     await_progress()
   end
   client:eval(LOAD, BOOTHS)
   restart(1, "stop")
   restart(2, "kill")
-  for _, node in ipairs(nodes) do assert(format_of(node.storage) == 3) end
-  for _, env in ipairs { OLD, NEW } do
-    assert(command(env, nodes[1], "backup", backup) == 0 and format_of_file(backup) == 1)
-  end
-
-  local fill_disk = ("prlimit --pid %d --fsize=1"):format(nodes[1].process.pid)
-  if has_directories then assert(os_process.sh(fill_disk).code == 0) end
+  restart(1, "kill", OLD)
+  restart(1, "kill")
   restart(3, "stop")
-  eventually(function() return format_of(nodes[2].storage) == 4 end, WAIT_MS)
-  assert(not has_directories or format_of(nodes[1].storage) == 3)
-  for i = 1, 3 do restart(i, "kill") end
   for _, node in ipairs(nodes) do assert(format_of(node.storage) == 4) end
   client:eval "stops = true"
   eventually(function() return client:eval "return running" == 0 end, WAIT_MS)
   local counts = client:eval(COUNTS)
   client:eval_within(WAIT_MS, CHECK, counts)
 
-  local code, errors = command(OLD, nodes[1], "backup", backup)
-  assert(code ~= 0 and errors:find "use the phub command of 0.6.0", errors)
-  assert(command(NEW, nodes[1], "backup", backup) == 0 and format_of_file(backup) == 2)
+  command(command_env, nodes[1], "backup", backup)
   for _, node in ipairs(c:live()) do node:kill() end
-  local started, problem = boot(nodes[1].storage, OLD)
-  assert(not started and problem:find "[fv]%a+ 4, and this release reads", problem)
   return backup, counts
 end
 
-local function restore(backup, counts, place)
+local function restore(backup, counts, place, command_env)
   local nodes = { assert(boot(place())), assert(boot(place())), assert(boot(place(), OLD)) }
-  local code, errors = command(NEW, nodes[1], "restore", backup)
-  assert(code ~= 0 and errors:find "sealed idempotency keys", errors)
-  code, errors = command(OLD, nodes[1], "restore", backup)
-  assert(code ~= 0 and errors:find "the backup has format 2", errors)
-  nodes[3]:stop(WAIT_MS)
-  assert(boot(nodes[3].storage))
-  code, errors = command(NEW, nodes[1], "restore", backup)
-  assert(code == 0, errors)
+  command(command_env, nodes[1], "restore", backup)
   nodes[2]:eval_within(WAIT_MS, CHECK, counts)
   for _, node in ipairs(c:live()) do node:kill() end
 end
@@ -137,11 +116,11 @@ local function format_of_database() return tonumber(server:sql "select version f
 
 -- Each backup is restored into the other kind of storage.
 local ok, err = xpcall(function()
-  local backup, counts = upgrade(folders.new, format_of_directory, true)
+  local backup, counts = upgrade(folders.new, format_of_directory, OLD, true)
   local url = server:create "restored"
-  restore(backup, counts, function() return url end)
-  backup, counts = upgrade(function() return server.url end, format_of_database)
-  restore(backup, counts, folders.new)
+  restore(backup, counts, function() return url end, NEW)
+  backup, counts = upgrade(function() return server.url end, format_of_database, NEW)
+  restore(backup, counts, folders.new, OLD)
 end, debug.traceback)
 for _, node in ipairs(c:live()) do node:kill() end
 for _, node in ipairs(ok and {} or c) do io.stderr:write(node.name, ":\n", node.process.errors:sub(1, 2000), "\n") end
@@ -149,4 +128,4 @@ server:stop()
 os_process.finish()
 folders.remove()
 assert(ok, err)
-print("ok", "keys keep their replies through an upgrade and the conversion, and the previous release refuses them")
+print("ok", "keys keep their replies through an upgrade, a rollback, and the backups of both releases")

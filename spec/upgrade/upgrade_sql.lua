@@ -1,5 +1,5 @@
--- A node crashes during the COMMIT of a transaction, and is rolled back to 0.5.0 and to code without phub.sql. The
--- method has to wait for the next upgrade, and then has one row. `make mixed` runs this.
+-- A node crashes during the COMMIT of a transaction, and restarts with the other release. The method continues, and has
+-- one row. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_sql.lua OTHER_TREE
 local eventually = require "spec.support.eventually"
@@ -11,11 +11,10 @@ local tree = assert(arg[1], "which other tree?")
 
 local APP = [[
   local actor = require "phub.actor"
-  local has_sql, sql = pcall(require, "phub.sql")
-  local db = has_sql and sql.pool(%q, { timeout = 600000 })
+  local db = require "phub.sql".pool(%q, { timeout = 600000 })
   local Order = actor("order", {})
   function Order:place()
-    self.id = db and db:once(function(tx) return tx:query "insert into orders default values returning id"[1].id end)
+    self.id = db:once(function(tx) return tx:query "insert into orders default values returning id"[1].id end)
     actor.step("mail", function() end)
   end
   function Order:get() return "row " .. self.id end
@@ -32,30 +31,30 @@ local function await_output(node, pattern, ...)
   end, gateway.MS)
 end
 
+local function crash_in_commit(node, id)
+  local _ <close> = postgres:hold "lock gate"
+  local caller = gateway.phub { "call", "--at", node.name, "--timeout", "600", id, "place" }
+  eventually(function() return postgres:sql "select 1 from pg_locks where not granted" ~= "" end, gateway.MS)
+  caller:kill()
+  node.process:kill()
+end
+
 local ok, err = pcall(function()
   postgres:sql [[create table orders (id serial); create table gate ();
     create function pass() returns trigger language plpgsql as 'begin lock gate; return null; end';
     create constraint trigger pass after insert on orders initially deferred for each row execute function pass()]]
   local file = folders.new() .. "/app.lua"
   folders.write(file, APP:format(postgres.url))
-  local node = gateway.serve(file):await_ready()
-  do
-    local _ <close> = postgres:hold "lock gate"
-    local caller = gateway.phub { "call", "--at", node.name, "--timeout", "600", "order:1", "place" }
-    eventually(function() return postgres:sql "select 1 from pg_locks where not granted" ~= "" end, gateway.MS)
-    caller:kill()
-    node.process:kill()
+  local node = gateway.serve(file, { tree = tree }):await_ready()
+  for number, next_tree in ipairs { false, tree } do
+    crash_in_commit(node, "order:" .. number)
+    node.tree = next_tree
+    node:start()
+    await_output(node, "row " .. number, "call", "order:" .. number, "get")
   end
-  node.tree = tree
-  node:start()
-  await_output(node, "suspended.*sql.once", "why", "order:1")
-  node.process:kill()
-  node.tree = nil
-  node:start()
-  await_output(node, "row 1", "call", "order:1", "get")
-  assert(postgres:sql "table orders" == "1", "the order has not exactly one row")
+  assert(postgres:sql "select id from orders order by id" == "1\n2", "an order has not exactly one row")
 end)
 postgres:stop()
 gateway.finish()
 assert(ok, err)
-print("ok", "a transaction has committed once across a rollback to 0.5.0")
+print("ok", "a transaction has committed once across an upgrade, and across a rollback")

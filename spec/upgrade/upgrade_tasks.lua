@@ -1,4 +1,4 @@
--- A rolling upgrade from 0.5.0 under tasks that sleep, draw numbers, pass markers, fail steps and run nested maps. The
+-- A rolling upgrade under tasks that sleep, draw numbers, pass markers, fail steps and run nested maps. The
 -- first node is rolled back once, so each release continues tasks of the other. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_tasks.lua OTHER_TREE
