@@ -4,6 +4,7 @@ local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local json = require "dkjson"
 local servers = require "spec.support.servers"
+local uv = require "luv"
 
 local SAMPLES = "spec/samples/stored-%s/"
 
@@ -22,8 +23,32 @@ local function phub(...)
   return command.out
 end
 
+local function serve(release, storage)
+  return gateway.serve(SAMPLES:format(release) .. "app.lua", { storage = storage }):await_ready()
+end
+
+local function await_reply(node, expected, ...)
+  local args = { "call", "--json", "--timeout", "60", "--at", node.name, ... }
+  eventually(function() return assert.equal(expected, (json.decode(phub(table.unpack(args))))) end, gateway.MS)
+end
+
+local function await_casts(node, count)
+  local numbers = {}
+  for i = 1, count do numbers[i] = i end
+  for _, inbox in ipairs { "inbox:a", "inbox:b" } do await_reply(node, table.concat(numbers, " "), inbox, "list") end
+end
+
+local function check_casts_and_reads(node)
+  await_casts(node, 30)
+  await_reply(node, 5, "order:empty", "get")
+  await_reply(node, 7, "order:absent", "get")
+  await_reply(node, "1 1", "inbox:payments", "list")
+  phub("call", "--timeout", "60", "--at", node.name, "sender:1", "send", "5")
+  await_casts(node, 35)
+end
+
 local function check(release, storage)
-  local node = gateway.serve(SAMPLES:format(release) .. "app.lua", { storage = storage }):await_ready()
+  local node = serve(release, storage)
   local function call(...)
     return (json.decode(phub("call", "--json", "--timeout", "60", "--at", node.name, "club:chess", ...)))
   end
@@ -33,34 +58,71 @@ local function check(release, storage)
     assert.equal("1\n", phub("call", "--timeout", "60", "--at", node.name, "locker:1", "fill", "--key", "filling"))
     assert.equal("2\n", phub("call", "--timeout", "60", "--at", node.name, "locker:1", "fill"))
   end
+  if release == "0.6.0" then check_casts_and_reads(node) end
   phub("status", "--at", node.name)
   assert.is_true(call "end_long_trial")
   assert.same(EXPECTED, call "report")
+  node.process:kill()
 end
 
-for _, release in ipairs { "0.4.0", "0.5.0" } do
+local function copy_directory(release)
+  local folder = folders.new()
+  folders.write(folder .. "/hub.db", folders.read(SAMPLES:format(release) .. "hub.db"))
+  return folder
+end
+
+local function restore(source, ...)
+  local folder = folders.new()
+  phub("restore", source, "--storage", folder, ...)
+  return folder
+end
+
+local postgres
+
+setup(function()
+  postgres = servers.postgres()
+  postgres:sql "create table empty as select 5 as price; create table absent as select 7 as price"
+  uv.os_setenv("SAMPLE_DATABASE", postgres.url)
+end)
+
+teardown(function()
+  postgres:stop()
+  gateway.finish()
+end)
+
+for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0" } do
   local samples = SAMPLES:format(release)
 
   describe(("rows, keys, schedules and tasks of %s continue"):format(release), function()
-    after_each(gateway.finish)
+    it("from a directory", function() check(release, copy_directory(release)) end)
 
-    it("from a directory", function()
-      local folder = folders.new()
-      folders.write(folder .. "/hub.db", folders.read(samples .. "hub.db"))
-      check(release, folder)
-    end)
-
-    it("from a backup", function()
-      local folder = folders.new()
-      phub("restore", samples .. "backup.phub", "--storage", folder)
-      check(release, folder)
-    end)
+    it("from a backup", function() check(release, restore(samples .. "backup.phub")) end)
 
     it("from PostgreSQL", function()
-      local server = servers.postgres()
-      finally(function() server:stop() end)
-      server:sql(folders.read(samples .. "phub.sql"))
-      check(release, server.url)
+      local name = "sample" .. number
+      local url = postgres:create(name)
+      postgres:sql(folders.read(samples .. "phub.sql"), name)
+      check(release, url)
     end)
   end)
 end
+
+describe("an archive of 0.6.0", function()
+  local ARCHIVE = SAMPLES:format "0.6.0" .. "archive"
+  local BEFORE_ORDERS = "2025-11-25T12:00:11Z"
+
+  it("is restored", function() check("0.6.0", restore(ARCHIVE)) end)
+
+  it("takes further points, and keeps its earlier ones", function()
+    local archive = folders.new() .. "/archive"
+    assert(os.execute(("cp -r %s %q"):format(ARCHIVE, archive)))
+    local node = serve("0.6.0", copy_directory "0.6.0")
+    check_casts_and_reads(node)
+    phub("backup", "--at", node.name, "--archive", archive)
+    await_casts(serve("0.6.0", restore(archive)), 35)
+
+    node = serve("0.6.0", restore(archive, "--time", BEFORE_ORDERS))
+    await_casts(node, 30)
+    await_reply(node, "", "inbox:payments", "list")
+  end)
+end)

@@ -97,6 +97,22 @@ describe("sealed keys", function()
     check_sample()
   end)
 
+  it("convert the PostgreSQL format 3 that 0.6.0 has left", function()
+    local url, name = new_database()
+    local function format() return postgres:sql("select version from phub.format", name) end
+    postgres:sql(folders.read "spec/samples/stored-0.6.0/phub.sql", name)
+    assert.equal("3", format())
+    serve(url)
+    local replies = {}
+    eventually(function()
+      replies = sell("a", #replies + KEYS)
+      return format() == "4"
+    end, MS)
+    replies = sell("a", #replies + KEYS)
+    serve(url)
+    assert.same(replies, sell("a", #replies))
+  end)
+
   it("move from a directory into PostgreSQL", function()
     local url, name = new_database()
     phub("import", folders.copy(DIRECTORY), url)
