@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "base/stdio.h"
 #include "net/transport.h"
 
 enum { PH_AWAY_MS = 50 };
@@ -84,11 +85,6 @@ int ph_loop_watch(ph_loop *l, int fd) PH_MUST_CHECK;
  * `dial` does not. Discovery files live in
  * `$XDG_RUNTIME_DIR/phub`, else `/tmp/phub-<uid>` (0700, owner checked). */
 ph_transport *ph_loop_tcp(ph_loop *l);
-
-/* Between the two no descriptor that is opened becomes 0, 1 or 2: these are the program's, also
- * when it has closed them. Any thread; they nest. */
-void ph_stdio_hold(void);
-void ph_stdio_release(void);
 
 /* SIGTERM, SIGINT, and SIGHUP where its action is the default one: fn(ctx, signum), under the
  * mutex, on whichever thread runs the loop then; the interpreter's poll ends. fn NULL: leave them

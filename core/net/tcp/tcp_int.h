@@ -143,14 +143,11 @@ void ph__watch_close(ph_loop *l);
 void ph__signals_init(ph_loop *l);
 void ph__signals_close(ph_loop *l); /* gives them back, closes the handles */
 
-/* ---- stdio.c ---- */
+/* ---- file_limit.c ---- */
 
 enum { PH__FILES_MOST = 16 };
 /* Can this process open n more files at the moment? 0, or why not. */
 int ph__files_left(int n) PH_MUST_CHECK;
-/* After the first uv_loop_init: handlers run in forked children in the order of their registration,
- * and libuv's must find the descriptors held. */
-void ph__stdio_watch_forks(void);
 
 /* ---- standby.c ---- */
 

@@ -6,11 +6,13 @@
  * Meanwhile the free ones of the three are taken by descriptors of O_PATH. Reading and writing
  * these fails with EBADF, as it does with closed ones, and a program that is started meanwhile does
  * not get them. */
+#include "base/stdio.h"
+
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <stdbool.h>
 #include <unistd.h>
-
-#include "net/tcp/tcp_int.h"
 
 enum { STDIO = 3 };
 
@@ -56,18 +58,6 @@ void ph_stdio_release(void) {
   if (--stdio.holders == 0) give_back();
   pthread_mutex_unlock(&stdio.mutex);
   errno = saved;
-}
-
-/* ---- the limit of open files ---- */
-
-int ph__files_left(int n) {
-  int fd[PH__FILES_MOST], got = 0, err = 0;
-  ph_stdio_hold();
-  while (got < n && (fd[got] = open("/", O_PATH | O_CLOEXEC)) >= 0) got++;
-  if (got < n) err = ph__addr_errno(errno);
-  while (got > 0) close(fd[--got]);
-  ph_stdio_release();
-  return err;
 }
 
 /* ---- forks ---- */
