@@ -6,7 +6,7 @@
 --    what else lies in core/ itself, which ties them together; only that, the binding and net/tcp
 --    itself include net/tcp. Tests may besides include help of their own folder, and those of net
 --    may include net/tcp. lua.h is seen in lua/src alone, uv.h and socket headers in core/base,
---    core/net/tcp and lua/src.
+--    core/net/tcp, the storage engines and lua/src.
 -- 2. Objects outside base and net/tcp import no uv, socket, clock, random or Lua symbol, and hold
 --    no writable global.
 -- 3. The shared object exports luaopen_* alone.
@@ -21,8 +21,11 @@
 --    MOST_IN_CYCLE files call each other in a cycle, and a header has at most MOST_HEADER_LINES lines.
 -- 8. Only its own folder assigns to a part of ph_durable or of ph_peer, or keeps a writable pointer to a part of
 --    ph_durable. Outside core/hub/durable, only tests name these parts or include a header that is not in EXPORTED.
+-- 9. Nothing else in core/ uses core/storage, and its STORAGE_PARTS do not use each other. Like the binding, it uses
+--    only what is public. An engine is exempt from rule 2, except that it uses neither Lua nor net/tcp.
+-- 10. No object of core/ uses a function or data of a later folder, or of the binding.
 
-local LAYERS = { "base", "wire", "net", "cluster", "proc", "topic", "hub" }
+local LAYERS = { "base", "wire", "net", "cluster", "proc", "topic", "hub", "storage" }
 local ROOMS = { "base", "registry", "members", "placement", "durable", "find", "mail", "children", "requests",
   "moves", "invariants", "reconcile", "sync", "storage", "quorum", "strategies", "view" } -- and then core/hub itself
 local DURABLE = { "backend", "value", "background", "peers", "store", "ship", "paxos", "membership", "database" }
@@ -31,6 +34,7 @@ local EXPORTED = { ["hub/durable/durable.h"] = true, ["hub/durable/saver.h"] = t
   ["hub/durable/database/session.h"] = true, ["hub/durable/value/keyed.h"] = true }
 local MOST_IN_CYCLE = 10
 local MOST_HEADER_LINES = 300
+local STORAGE_PARTS = { sqlite = "engine", postgres = "engine", keys = "format" }
 local BINDING = { "context", "values", "preempt", "process", "arguments", "storage", "strategy", "hubs", "modules",
   "find", "io", "gateway", "node", "testing" }
 local ENTRY_POINTS = { luaopen_phub_core = true, lph_context_end = true }
@@ -99,8 +103,25 @@ local function place(path)
   return folder ~= "test" and folder or ""
 end
 
-local function is_outer(where)
-  return where == "base" or where == "net/tcp"
+local function storage_part(path)
+  return path:match("^core/storage/([^/]+)/")
+end
+
+-- May this file of core/ make system calls and have globals?
+local function is_outer(path)
+  local where = place(path)
+  return where == "base" or where == "net/tcp" or STORAGE_PARTS[storage_part(path)] == "engine"
+end
+
+local function is_public_only(where)
+  return where == "lua" or where == "storage"
+end
+
+-- `user` includes the file `used`, or refers to one of its symbols. `what` describes that use.
+local function check_storage_use(user, used, what)
+  local from, to = storage_part(user), storage_part(used)
+  if not to or from == to or from == "test" or place(user) == "lua" then return end
+  problem("%s, but only the binding may use core/storage/%s", what, to)
 end
 
 local function exists(path)
@@ -112,20 +133,28 @@ local function check_own_include(path, line, where, included)
   local folder = path:match("^(.*/test/)")
   if folder and not included:find("/") and exists(folder .. included) then return end
   local to = place("core/" .. included)
-  if where == "lua" and to == "hub" and not PUBLIC[included] then
+  if is_public_only(where) and to == "hub" and not PUBLIC[included] then
     problem("%s:%d: includes %s, which is private to core/hub", path, line, included)
   end
+  check_storage_use(path, "core/" .. included, ("%s:%d: includes %s"):format(path, line, included))
   if where == "" or where == "lua" then return end
   local from_rank, to_rank = RANK[where:match("^[^/]+")], RANK[to:match("^[^/]+")]
   if to == "" then
     problem("%s:%d: includes %s, which lies in no folder", path, line, included)
-  elseif not to_rank then
+  elseif not to_rank or exists("lua/src/" .. included) then
     problem("%s:%d: includes %s, no folder of core", path, line, included)
   elseif from_rank and to_rank > from_rank then
     problem("%s:%d: %s includes %s, which is below it", path, line, where, included)
   elseif to == "net/tcp" and where ~= "net/tcp" and not (folder and where == "net") then
     problem("%s:%d: only net/tcp and the binding include net/tcp", path, line)
   end
+end
+
+-- The number of a file's folder of core/. The files in core/ itself follow all folders, and the binding comes last.
+local function layer_rank(path)
+  local where = place(path)
+  if where == "lua" then return #LAYERS + 2 end
+  return RANK[where:match("^[^/]*")] or #LAYERS + 1
 end
 
 -- Of a file of core/hub: the number of its room. Its public headers come before all rooms.
@@ -193,7 +222,7 @@ local function check_includes(path)
     if own and own:find("^l[ua][ux]") then system = own end
     if system then
       for pattern, kind in pairs(SYSTEM_HEADER) do
-        local allowed = where == "lua" or (kind ~= "lua" and (is_outer(where) or in_test))
+        local allowed = where == "lua" or (kind ~= "lua" and (is_outer(path) or in_test))
         if system:find(pattern) and not allowed then
           problem("%s:%d: includes <%s>", path, number, system)
         end
@@ -238,6 +267,21 @@ local function check_order(rank_of)
     for _, user in ipairs(not ENTRY_POINTS[name] and used_by[name] or {}) do
       local from, to = rank_of(user), rank_of(file)
       if from and to and to > from then problem("%s: uses %s of %s, whose folder comes later", user, name, file) end
+    end
+  end
+end
+
+local function check_symbol_use(user, name, file)
+  local what = ("%s: uses %s of %s"):format(user, name, file)
+  check_storage_use(user, file, what)
+  if is_public_only(place(user)) and name:find("^ph__") then problem("%s, which is private to the core", what) end
+  if place(user) == "storage" and place(file) == "net/tcp" then problem("%s, which belongs to the event loop", what) end
+end
+
+local function check_symbol_uses()
+  for name, file in pairs(defined_in) do
+    for _, user in ipairs(used_by[name] or {}) do
+      check_symbol_use(user, name, file)
     end
   end
 end
@@ -371,8 +415,9 @@ local function check_object(path, object)
     if name then note_symbol(path, name, class) end
     if name and class == "U" then
       local kind = kind_of((name:gsub("@.*", "")))
-      if kind then problem("%s: imports the %s symbol %s", path, kind, name) end
-    elseif name and is_writable(section) then
+      local is_allowed = kind ~= "Lua" and is_outer(path)
+      if kind and not is_allowed then problem("%s: imports the %s symbol %s", path, kind, name) end
+    elseif name and is_writable(section) and not is_outer(path) then
       problem("%s: holds the writable global %s", path, name)
     end
   end
@@ -382,7 +427,6 @@ local function check_binding(path, object)
   for _, line in ipairs(lines_of("nm -g '" .. object .. "'")) do
     local class, name = line:match("(%S) (%S+)$")
     note_symbol(path, name, class)
-    if name:find("^ph__") then problem("%s: uses %s, which is private to the core", path, name) end
   end
 end
 
@@ -405,13 +449,18 @@ for i = 4, #arg do
   if path:find("^core/hub/") and not room_rank(path) then problem("%s: its folder is not in ROOMS", path) end
   if path:find("^lua/src/") and not binding_rank(path) then problem("%s: its folder is not in BINDING", path) end
   local where = place(path)
-  if path:find("%.c$") and not path:find("/test/") and not is_outer(where) then
+  if where == "storage" and not path:find("/test/") and not STORAGE_PARTS[storage_part(path)] then
+    problem("%s: its folder is not in STORAGE_PARTS", path)
+  end
+  if path:find("%.c$") and not path:find("/test/") then
     local check = where == "lua" and check_binding or check_object
     check(path, objdir .. "/" .. path:gsub("%.c$", ".o"))
     objects = objects + 1
   end
   ::continue::
 end
+check_symbol_uses()
+check_order(layer_rank)
 check_order(room_rank)
 check_order(binding_rank)
 check_durable({ table.unpack(arg, 4) })

@@ -30,7 +30,7 @@ DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% ben
 # ---- sources -------------------------------------------------------------------------------
 
 # Top to bottom: each folder may use those before it, and its tests link with no other.
-LAYERS := base wire net cluster proc topic hub
+LAYERS := base wire net cluster proc topic hub storage
 CORE_TEST := $(filter-out $(CORE_SRC),$(CORE_ALL))
 BIND_TEST := $(filter-out $(BIND_SRC),$(BIND_ALL))
 SPECS := $(sort $(shell find spec -name '*_spec.lua'))
@@ -49,8 +49,7 @@ TESTS := $(if $(LAYER),$(filter core/$(LAYER)/%,$(TEST)),$(TEST))
 layer_of = $(word 2,$(subst /, ,$(1)))
 layer_obj = $(call obj,$(filter core/$(1)/%,$(CORE_SRC)))
 help_obj = $(call obj,$(call is_help,$(filter core/$(1)/%,$(CORE_TEST))))
-TOP_OBJ := $(call obj,$(filter-out core/base/% core/wire/% core/net/% core/cluster/% core/proc/% \
-             core/topic/% core/hub/%,$(CORE_SRC)))
+TOP_OBJ := $(call obj,$(filter-out $(LAYERS:%=core/%/%),$(CORE_SRC)))
 
 # ---- linking -------------------------------------------------------------------------------
 
