@@ -13,9 +13,9 @@
 #include "context/context.h"
 #include "hub/backup.h"
 #include "hub/release.h"
-#include "storage/database.h"
 #include "storage/identity.h"
 #include "storage/libpq.h"
+#include "storage/sqlite/database.h"
 #include "storage/storage.h"
 
 static ph_key check_bytes(lua_State *L, int arg) {

@@ -10,7 +10,7 @@
 #include "hub/backup.h"
 #include "hub/segment.h"
 #include "storage/backup.h"
-#include "storage/sql.h"
+#include "storage/sqlite/sql.h"
 
 #define SORTER  "phub.backup.sorter"
 #define DIGESTS "phub.backup.digests"

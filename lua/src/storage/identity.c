@@ -6,8 +6,8 @@
 #include "context/context.h"
 #include "hub/backup.h"
 #include "storage/client.h"
-#include "storage/files.h"
 #include "storage/libpq.h"
+#include "storage/sqlite/files.h"
 #include "storage/storage.h"
 
 /* A copy on another host may have the same path, so the location is the lock file's inode. */

@@ -13,8 +13,8 @@
 #include "hub/backup.h"
 #include "storage/backup.h"
 #include "storage/client.h"
-#include "storage/files.h"
 #include "storage/postgres.h"
+#include "storage/sqlite/files.h"
 #include "storage/storage.h"
 
 typedef struct source {

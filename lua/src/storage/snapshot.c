@@ -11,9 +11,9 @@
 #include "hub/backup.h"
 #include "net/tcp/loop.h"
 #include "storage/backup.h"
-#include "storage/database.h"
-#include "storage/files.h"
-#include "storage/sql.h"
+#include "storage/sqlite/database.h"
+#include "storage/sqlite/files.h"
+#include "storage/sqlite/sql.h"
 #include "storage/storage.h"
 #include "wire/writer.h"
 

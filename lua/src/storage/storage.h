@@ -5,7 +5,7 @@
 #define LPH_STORAGE_H
 
 #include "arguments/arguments.h"
-#include "storage/database.h"
+#include "storage/sqlite/database.h"
 
 typedef struct lph_storage lph_storage;
 

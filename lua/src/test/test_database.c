@@ -14,8 +14,8 @@
 
 #include <cmocka.h>
 
-#include "storage/database.h"
-#include "storage/rebuild.h"
+#include "storage/sqlite/database.h"
+#include "storage/sqlite/rebuild.h"
 
 #define DISCARDED_1 "xAAAAAAA1purse"
 #define DISCARDED_2 "x\377AAAAAA2purse"

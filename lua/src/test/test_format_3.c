@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "storage/database.h"
+#include "storage/sqlite/database.h"
 
 enum {
   CHILDREN = 4,

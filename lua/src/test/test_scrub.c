@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "storage/files.h"
-#include "storage/scrub.h"
+#include "storage/sqlite/files.h"
+#include "storage/sqlite/scrub.h"
 
 enum { SEEDS = 6, ROWS = 400, ROUNDS = 12, COMMITS = 12, CHANGES = 30, LONGEST = 9000, PAGE = 512 };
 

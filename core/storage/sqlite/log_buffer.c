@@ -1,10 +1,10 @@
-#include "storage/log_buffer.h"
+#include "storage/sqlite/log_buffer.h"
 
 #include <pthread.h>
 #include <stdbool.h>
 #include <string.h>
 
-#include "storage/scrub.h"
+#include "storage/sqlite/scrub.h"
 
 enum { CAPACITY = 64 << 10 }; /* The unix VFS takes less than 128 KiB in one write. */
 

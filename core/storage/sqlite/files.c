@@ -1,4 +1,4 @@
-#include "storage/files.h"
+#include "storage/sqlite/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "storage/rebuild.h"
+#include "storage/sqlite/rebuild.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,7 +7,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "net/tcp/loop.h"
+#include "base/stdio.h"
 
 #define WORKSPACE "rebuilding"
 

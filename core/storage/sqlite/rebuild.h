@@ -7,7 +7,7 @@
 #ifndef LPH_REBUILD_H
 #define LPH_REBUILD_H
 
-#include "storage/database.h"
+#include "storage/sqlite/database.h"
 
 /* Copies all readable rows, and builds the indexes again. The sums and the count of writes stay as
  * they are, so whatever is missing can still be detected. The next write has to be a rewrite.

@@ -11,10 +11,10 @@
 #include <sqlite3.h>
 
 #include "hub/hub.h"
-#include "storage/children.h"
-#include "storage/files.h"
-#include "storage/lookup.h"
-#include "storage/segments.h"
+#include "storage/sqlite/children.h"
+#include "storage/sqlite/files.h"
+#include "storage/sqlite/lookup.h"
+#include "storage/sqlite/segments.h"
 
 enum { LPH_DB_WHY = LPH_DB_PATH + 400 };
 

@@ -1,10 +1,10 @@
-#include "storage/sql.h"
+#include "storage/sqlite/sql.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "storage/database.h"
+#include "storage/sqlite/database.h"
 
 /* SQLite's memory statistics take a process-wide lock for each allocation. This has no effect if
  * the program has used SQLite before it loads phub. */

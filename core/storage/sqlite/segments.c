@@ -1,6 +1,6 @@
-#include "storage/segments.h"
+#include "storage/sqlite/segments.h"
 
-#include "storage/database.h"
+#include "storage/sqlite/database.h"
 
 enum { LONGEST_KEY = LPH_KEYED_NAME + PH_MAX_ID };
 

@@ -1,6 +1,6 @@
-#include "storage/locator.h"
+#include "storage/sqlite/locator.h"
 
-#include "storage/bundle.h"
+#include "storage/sqlite/bundle.h"
 
 /* A larger map is kept for longer, so rebuilding maps takes a small share of the time. */
 enum { IDLE_MS = 60000, IDLE_MS_PER_RECORD = 10, EXPIRE_EVERY_MS = 10000 };

@@ -1,4 +1,4 @@
-#include "storage/scrub.h"
+#include "storage/sqlite/scrub.h"
 
 #include <pthread.h>
 #include <stdbool.h>

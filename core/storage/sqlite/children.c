@@ -1,8 +1,8 @@
-#include "storage/children.h"
+#include "storage/sqlite/children.h"
 
 #include <stdlib.h>
 
-#include "storage/database.h"
+#include "storage/sqlite/database.h"
 
 enum { ROW_OVERHEAD = 64 }; /* bytes of a page that SQLite and a row's other columns take */
 

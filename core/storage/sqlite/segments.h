@@ -5,7 +5,7 @@
 #ifndef LPH_STORAGE_SEGMENTS_H
 #define LPH_STORAGE_SEGMENTS_H
 
-#include "storage/sql.h"
+#include "storage/sqlite/sql.h"
 
 typedef struct lph_segments {
   sqlite3_stmt *insert, *erase, *first;

@@ -1,4 +1,4 @@
-#include "storage/heads.h"
+#include "storage/sqlite/heads.h"
 
 #include <string.h>
 

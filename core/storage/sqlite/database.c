@@ -1,4 +1,4 @@
-#include "storage/database.h"
+#include "storage/sqlite/database.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,10 +9,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "net/tcp/loop.h"
-#include "storage/log_buffer.h"
-#include "storage/rebuild.h"
-#include "storage/scrub.h"
+#include "base/stdio.h"
+#include "storage/sqlite/log_buffer.h"
+#include "storage/sqlite/rebuild.h"
+#include "storage/sqlite/scrub.h"
 #include "wire/reader.h"
 
 enum {

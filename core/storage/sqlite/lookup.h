@@ -11,7 +11,7 @@
 #include <stdatomic.h>
 
 #include "base/buf.h"
-#include "storage/bundle.h"
+#include "storage/sqlite/bundle.h"
 
 typedef struct lph_lookup {
   pthread_mutex_t mutex; /* recursive; for the connection */

@@ -12,10 +12,10 @@
 #define LPH_CHILDREN_H
 
 #include "hub/hub.h"
-#include "storage/bundle.h"
-#include "storage/heads.h"
-#include "storage/locator.h"
-#include "storage/sql.h"
+#include "storage/sqlite/bundle.h"
+#include "storage/sqlite/heads.h"
+#include "storage/sqlite/locator.h"
+#include "storage/sqlite/sql.h"
 
 typedef enum lph_children_statement {
   LPH_SCAN_HEADS,

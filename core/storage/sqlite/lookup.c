@@ -1,11 +1,11 @@
-#include "storage/lookup.h"
+#include "storage/sqlite/lookup.h"
 
 #include <errno.h>
 
 #include "hub/hub.h"
-#include "storage/bundle.h"
-#include "storage/files.h"
-#include "storage/sql.h"
+#include "storage/sqlite/bundle.h"
+#include "storage/sqlite/files.h"
+#include "storage/sqlite/sql.h"
 
 enum { BUSY_MS = 2000 };
 
