@@ -166,7 +166,7 @@ PROGRAM_OBJ := $(foreach d,obj lto,$(B)/$(d)/lua/src/io/program.o)
 $(PROGRAM_OBJ): $(B)/keeper
 $(PROGRAM_OBJ): BASE_CFLAGS += -DLPH_KEEPER='"$(B)/keeper"'
 
-$(foreach d,obj lto,$(B)/$(d)/lua/src/storage/setup.o): lua/src/storage/schema.sql $(wildcard lua/src/storage/sql/*.sql)
+$(foreach d,obj lto,$(B)/$(d)/core/storage/postgres/setup.o): $(wildcard $(addprefix core/storage/postgres/,*.sql sql/*.sql))
 
 $(B)/phub/core.so: $(MODULE_OBJ)
 	@mkdir -p $(@D)

@@ -1,8 +1,8 @@
 /* A database that holds the children of a hub, for hosts that bring one.
  *
  * The hub sends one request at a time. Requests and replies are self-contained MessagePack, so an
- * implementation only executes them: lua/src/storage/postgres.c with the SQL of schema.sql, and
- * memdb.c in memory. doc/dev/database.md has the rules.
+ * implementation only executes them: core/storage/postgres/postgres.c with the SQL of schema.sql,
+ * and memdb.c in memory. doc/dev/database.md has the rules.
  *
  * A request is a sequence of values: type, session, batch, node name, start time of the hub, and
  * then six values for each operation: kind, child id, n, m, a, b. A reply is an array of rows, each
@@ -49,7 +49,7 @@ typedef enum ph_db_outcome {
   PH_DB_AGAIN   /* the records of an earlier child of this id are being deleted */
 } ph_db_outcome;
 
-/* The numbers are part of the format: see lua/src/storage/sql. */
+/* The numbers are part of the format: see core/storage/postgres/sql. */
 typedef enum ph_db_kind {
   /* n: a token for this start; a: spec; b: metadata. NO: the child exists. ASLEEP: it exists and
    * sleeps. BUSY: it is being created or stopped. */

@@ -1,5 +1,5 @@
 /* The tables of the simulated database, and the operations of hub/database.h on them. They mirror
- * lua/src/storage/sql, and spec/hub/database_contract_spec.lua compares the two. */
+ * core/storage/postgres/sql, and spec/hub/database_contract_spec.lua compares the two. */
 #ifndef PH_HUB_MEMDB_TABLES_H
 #define PH_HUB_MEMDB_TABLES_H
 

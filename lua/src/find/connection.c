@@ -10,7 +10,7 @@
 #include "net/tcp/loop.h"
 #include "storage/backup.h"
 #include "storage/client.h"
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 #include "wire/writer.h"
 
 #define CONNECTION "phub.find.connection"

@@ -10,7 +10,7 @@
 #include "arguments/arguments.h"
 #include "base/thread.h"
 #include "net/tcp/loop.h"
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 
 #define CONNECTION "phub.sql.connection"
 

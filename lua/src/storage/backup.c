@@ -14,7 +14,7 @@
 #include "hub/backup.h"
 #include "hub/release.h"
 #include "storage/identity.h"
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 #include "storage/sqlite/database.h"
 #include "storage/storage.h"
 

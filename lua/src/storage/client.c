@@ -6,7 +6,7 @@
 #include "base/thread.h"
 #include "hub/memdb.h"
 #include "process/lsched.h"
-#include "storage/postgres.h"
+#include "storage/postgres/postgres.h"
 
 enum { STACK = 1 << 20 };
 

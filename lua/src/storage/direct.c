@@ -3,7 +3,7 @@
 #include "hub/memdb.h"
 #include "storage/client.h"
 #include "storage/import.h"
-#include "storage/postgres.h"
+#include "storage/postgres/postgres.h"
 #include "wire/writer.h"
 
 /* ---- Reads through a hub */

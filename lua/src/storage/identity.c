@@ -6,7 +6,7 @@
 #include "context/context.h"
 #include "hub/backup.h"
 #include "storage/client.h"
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 #include "storage/sqlite/files.h"
 #include "storage/storage.h"
 

@@ -13,7 +13,7 @@
 #include "hub/backup.h"
 #include "storage/backup.h"
 #include "storage/client.h"
-#include "storage/postgres.h"
+#include "storage/postgres/postgres.h"
 #include "storage/sqlite/files.h"
 #include "storage/storage.h"
 

@@ -1,4 +1,4 @@
-#include "storage/patience.h"
+#include "storage/postgres/patience.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
@@ -7,7 +7,7 @@
 #include <sys/ioctl.h>
 
 #include "base/backoff.h"
-#include "net/tcp/loop.h"
+#include "base/stdio.h"
 
 enum { SLICE_MS = 250, MOST_DOUBLINGS = 4 };
 enum { /* in slices */

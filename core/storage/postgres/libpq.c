@@ -1,11 +1,11 @@
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "net/tcp/loop.h"
+#include "base/stdio.h"
 
 struct lph_pq lph_pq;
 static bool is_loaded;

@@ -6,7 +6,7 @@
 #ifndef LPH_PATIENCE_H
 #define LPH_PATIENCE_H
 
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 
 typedef enum lph_probe_step {
   LPH_PROBE_NONE,

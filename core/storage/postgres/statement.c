@@ -1,7 +1,7 @@
 /* Sends statements to PostgreSQL, and judges their results. */
 #include <stdio.h>
 
-#include "storage/patience.h"
+#include "storage/postgres/patience.h"
 #include "wire/writer.h"
 
 ph_key lph_pq_bytes(const PGresult *result, int row, int column) {

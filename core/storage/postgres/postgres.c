@@ -1,6 +1,6 @@
 /* Translates requests and replies. Each field of the operations becomes an array, in PostgreSQL's
  * binary format. */
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 #include "wire/writer.h"
 
 static const bool holds_bytes[LPH_PG_COLUMNS] = {false, true, false, false, true, true};

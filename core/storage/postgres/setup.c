@@ -1,22 +1,22 @@
 /* Creates the schema phub, or brings an earlier one to format 3. PH_DB_CONVERT does the rest. */
 #include <stdio.h>
 
-#include "storage/libpq.h"
+#include "storage/postgres/libpq.h"
 #include "wire/writer.h"
 
 __asm__(".section .rodata\n"
         ".globl lph_schema\n" /* with -flto its user may be in another file */
         ".hidden lph_schema\n"
-        "lph_schema: .incbin \"lua/src/storage/schema.sql\"\n"
-        ".incbin \"lua/src/storage/sql/states.sql\"\n"
+        "lph_schema: .incbin \"core/storage/postgres/schema.sql\"\n"
+        ".incbin \"core/storage/postgres/sql/states.sql\"\n"
         ".byte 0\n"
         ".globl lph_functions\n"
         ".hidden lph_functions\n"
-        "lph_functions: .incbin \"lua/src/storage/sql/write.sql\"\n"
-        ".incbin \"lua/src/storage/sql/uptime.sql\"\n"
-        ".incbin \"lua/src/storage/sql/apply.sql\"\n"
-        ".incbin \"lua/src/storage/sql/read.sql\"\n"
-        ".incbin \"lua/src/storage/sql/convert.sql\"\n"
+        "lph_functions: .incbin \"core/storage/postgres/sql/write.sql\"\n"
+        ".incbin \"core/storage/postgres/sql/uptime.sql\"\n"
+        ".incbin \"core/storage/postgres/sql/apply.sql\"\n"
+        ".incbin \"core/storage/postgres/sql/read.sql\"\n"
+        ".incbin \"core/storage/postgres/sql/convert.sql\"\n"
         ".byte 0\n"
         ".previous\n");
 __attribute__((visibility("hidden"))) extern const char lph_schema[], lph_functions[];

@@ -4,7 +4,7 @@
 
 #include <libpq-fe.h>
 
-#include "storage/postgres.h"
+#include "storage/postgres/postgres.h"
 
 /* clang-format off */
 #define LPH_PQ_FUNCTIONS(X) \
