@@ -4,10 +4,10 @@
 #include "hub/uptime.h"
 #include "hubs/hubs.h"
 #include "hubs/key_queue.h"
-#include "hubs/key_record.h"
 #include "hubs/once.h"
 #include "proc/pacer.h"
 #include "process/lsched.h"
+#include "storage/keys/key_record.h"
 
 static void push_value(lua_State *L, ph_key value) {
   ph_reader r;

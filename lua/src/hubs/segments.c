@@ -5,8 +5,8 @@
 #include "hub/backup.h"
 #include "hubs/hubs.h"
 #include "hubs/once.h"
-#include "hubs/sealing.h"
 #include "process/lsched.h"
+#include "storage/keys/sealing.h"
 #include "wire/reader.h"
 
 enum {

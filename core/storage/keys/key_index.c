@@ -1,4 +1,4 @@
-#include "hubs/key_index.h"
+#include "storage/keys/key_index.h"
 
 #include <endian.h>
 

@@ -1,4 +1,4 @@
-#include "hubs/key_record.h"
+#include "storage/keys/key_record.h"
 
 #include <openssl/sha.h>
 

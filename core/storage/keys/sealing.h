@@ -7,7 +7,7 @@
 #define LPH_SEALING_H
 
 #include "hub/once.h"
-#include "hubs/key_record.h"
+#include "storage/keys/key_record.h"
 
 /* 1: *out is the next index. 0: there is no other. */
 int lph_next_index(const ph_child *c, ph_index_iter *it, lph_key_index *out) PH_MUST_CHECK;

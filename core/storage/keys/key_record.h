@@ -3,7 +3,7 @@
 #ifndef LPH_KEY_RECORD_H
 #define LPH_KEY_RECORD_H
 
-#include "hubs/key_index.h"
+#include "storage/keys/key_index.h"
 
 typedef struct lph_key_summary {
   uint64_t expires;

@@ -1,4 +1,4 @@
-#include "hubs/sealing.h"
+#include "storage/keys/sealing.h"
 
 #include <stdlib.h>
 
