@@ -1,25 +1,11 @@
 -- The rules of doc/dev/once_protocol.md. Each has a scenario, which has to pass, and to fail when the rule is taken out.
 local once = require "spec.support.once"
+local rule = require "spec.support.rule"(it, assert)
 local core = require "phub.core"
 local phub = require "phub"
 local gen_server, process = phub.gen_server, phub.process
 
 local FAILOVER_MS = 20000
-
---- breakages: by name, { module of lua/phub/once, its text, the text that breaks the rule }
-local function rule(title, breakages, scenario)
-  it(title, scenario)
-  for name, breakage in pairs(breakages) do
-    it(("%s: fails with %s"):format(title, name), function()
-      once.check_breakage(breakage)
-      once.breakage = breakage
-      local ok, err = pcall(scenario)
-      once.breakage = nil
-      assert.is_false(ok)
-      assert.matches("Expected", tostring(type(err) == "table" and err.message or err)) -- an assertion, and no accident
-    end)
-  end
-end
 
 -- The callback `transfer` calls b, and then waits for the test.
 local function transfers(code)
@@ -542,7 +528,7 @@ describe("exactly_once", function()
       function code.send()
         once.cast("b", "block")
         once.cast("c", "add", 1, 500)
-        once.cast("c", "get")
+        phub.cast("h", "c", { "get" }) -- without the spec, so that it joins no batch
       end
     end, { a = 2, b = 3, c = 3 })
     c[2]:run(function() -- the first checkpoint, of b's courier, returns after c has answered

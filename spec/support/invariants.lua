@@ -49,14 +49,23 @@ local function trace_releases()
   end
 end
 
+local function ids_of(envelope)
+  if not envelope.casts then return envelope.batch or { envelope.id } end
+  local ids = {}
+  for i, cast in ipairs(core.once_unpack(envelope.casts)) do ids[i] = cast[1] end
+  return ids
+end
+
 local function trace_messages()
   local hub_call = core.hub_call
   function core.hub_call(hub, target, message, options)
     if getmetatable(message) ~= core.once_envelope then return hub_call(hub, target, message, options) end
-    if message.op == "execute" then core.trace("execute", message.id) end
+    local ids = ids_of(message)
+    for i = 1, message.op == "execute" and #ids or 0 do core.trace("execute", ids[i]) end
     local answer, err = hub_call(hub, target, message, options)
     local outcome = type(answer) == "table" and answer.outcome
     if outcome and outcome.reply and answer.holder then core.trace("reply", message.id) end
+    for i = 1, type(answer) == "table" and answer.delivered or 0 do core.trace("reply", ids[i]) end
     return answer, err
   end
 end

@@ -47,10 +47,11 @@ end
 local function outcome_of(run) return run.outcome or run.is_stopping and values.unanswered(run.reason) end
 
 -- A slow read gets a receipt. Its sender may have given up this attempt, and would give up every repetition too.
+-- So does a cast in a batch, whose repetition would come after the next cast.
 local function answer_unchanged(self, run)
   local outcome = { reply = run.outcome.reply, unchanged = true }
   local is_slow = not run.skips_receipt and core.now() - run.began_at >= SLOW_READ_MS
-  if is_slow then
+  if is_slow or self.running_batch then
     inbox.conclude(self, run.message, outcome, run.caller)
   elseif run.caller then
     core.server_reply(run.caller, { outcome = outcome })

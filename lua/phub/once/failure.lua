@@ -2,6 +2,7 @@
 --
 -- The callback is rolled back by a restart of its process, which is the path that a crash takes as well.
 local backoff = require "phub.internal.backoff"
+local batches = require "phub.once.delivery.batches"
 local causes = require "phub.internal.causes"
 local core = require "phub.core"
 local dry = require "phub.once.base.dry"
@@ -107,6 +108,7 @@ local function report_failure(self, run, reason, refusal)
     local for_cast = refusal and { outcome = values.DONE } or { failure = core.text(reason) }
     local answer = message.callback == "handle_cast" and for_cast or { outcome = { error = err } }
     if caller then core.server_reply(caller, answer) end
+    if self.running_batch then batches.finish(self, self.running_batch, answer) end
   elseif type(message.from) == "table" then
     inbox.conclude(self, message, { error = err }, caller)
   elseif message.from and self.exactly_once and (not had_journal or self:checkpoint()) then

@@ -1,4 +1,5 @@
 -- Handles every message of an exactly_once server, and the envelopes that other servers get (doc/dev/once_protocol.md).
+local batches = require "phub.once.delivery.batches"
 local callback = require "phub.once.callback"
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
@@ -51,7 +52,25 @@ end
 
 local operations = {}
 
-function operations.prepare(self, envelope, caller) inbox.prepare(self, envelope.id, caller) end
+function operations.prepare(self, envelope, caller)
+  if envelope.batch then return batches.prepare(self, envelope.batch, caller) end
+  inbox.prepare(self, envelope.id, caller)
+end
+
+local function run_message(self, name, sender, caller, id, body, origin)
+  local from = { hub = self.hub, child = self.id, call = id, exactly_once = true }
+  local message = { callback = name, body = body, from = from, sender = sender, origin = origin }
+  if self.clock then keys.note_pause(self) end
+  return callback.run(self, message, core.once_unpack(body), caller, true)
+end
+
+local function run_next_cast(self, batch)
+  local cast = batch.casts[batch.delivered + 1]
+  self.running_batch = batch
+  local exit = run_message(self, "handle_cast", batch.sender, nil, cast[1], cast[2], cast[3])
+  batches.advance(self, exit ~= nil)
+  return exit
+end
 
 function operations.execute(self, envelope, caller, needs)
   if not inbox.redeem(self, envelope.id, envelope.ticket) then return core.once_answer(caller, false) end
@@ -65,14 +84,25 @@ function operations.execute(self, envelope, caller, needs)
   end
   local obstacle = envelope.origin and self.host.obstacle(self.state, envelope.origin)
   if obstacle then return reply_now(self, caller, { failure = obstacle }) end
-  local from = { hub = self.hub, child = self.id, call = envelope.id, exactly_once = true }
-  local message = { callback = envelope.kind == "call" and "handle_call" or "handle_cast", body = envelope.body,
-    from = from, sender = envelope.sender, origin = envelope.origin }
-  if self.clock then keys.note_pause(self) end
-  return callback.run(self, message, core.once_unpack(envelope.body), caller, true)
+  if envelope.casts then return run_next_cast(self, batches.begin(self, envelope, caller, needs)) end
+  local name = envelope.kind == "call" and "handle_call" or "handle_cast"
+  return run_message(self, name, envelope.sender, caller, envelope.id, envelope.body, envelope.origin)
 end
 
-function operations.release(self, envelope) inbox.release(self, envelope.id) end
+-- A cast that cannot run now gets its answer from the next `execute`.
+function operations.continue(self, envelope)
+  local batch = self.batches[envelope.ticket]
+  local cast = batch.casts[batch.delivered + 1]
+  local id, origin = cast[1], cast[3]
+  local is_blocked = ending.refuses(self, batch.needs) or origin and self.host.obstacle(self.state, origin)
+  if is_blocked or not inbox.redeem(self, id, batch.ticket) then return batches.finish(self, batch) end
+  return run_next_cast(self, batch)
+end
+
+function operations.release(self, envelope)
+  if envelope.batch then return batches.release(self, envelope.batch) end
+  inbox.release(self, envelope.id)
+end
 
 -- No callback runs at this moment, so only the outbox can need a receipt.
 function operations.needs(self, envelope, caller) reply_now(self, caller, self.outbox.casts[envelope.id] ~= nil) end

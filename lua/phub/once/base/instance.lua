@@ -47,10 +47,12 @@ local values = require "phub.once.base.values"
 ---@field answered_keys string[]  those of them that have got a reply since
 ---@field tickets table<string, { value: integer, tick: integer }>  by message id
 ---@field waiters table<phub.once.receipt, phub.ref[]>  callers of calls that have no reply yet
+---@field batches? table<integer, phub.once.batch>  that this process has begun and not answered, by ticket
+---@field running_batch? phub.once.batch  while the callback of one of its casts runs or is committed
 ---@field queues table<string, phub.once.queue>  by target
 ---@field outbox { casts: table<string, phub.once.item>, count: integer, bytes: integer, last: integer }
 ---@field deferred? table<string, phub.once.message[]>  by target: casts that have left the outbox and wait for its stop
----@field releases { pid: phub.pid, id: string }[]  to be sent after the next save
+---@field releases { pid: phub.pid, id: string, batch?: string[] }[]  to be sent after the next save
 ---@field clock? phub.once.clock
 ---@field covered_expiry integer  a key that expires later has to save the clock
 ---@field seal_credit integer  the weight of the new keys after which to try sealing
@@ -221,6 +223,7 @@ function instances.unpark()
   local parking = self:is_alive() and self.parking
   if not parking then return nil end
   self:enter "starting"
+  self.batches = nil -- their senders have seen the exit
   attach(self)
   for _, change in ipairs(parking.changes) do self:put(change.name, change.value) end
   parking.over:resolve(true)
@@ -247,8 +250,9 @@ end
 --- Asks the target of a message to drop its receipt, once the changes so far are committed.
 ---@param result phub.once.result
 ---@param id string
-function Instance:release(result, id)
-  if result.holder then self.releases[#self.releases + 1] = { pid = result.holder, id = id } end
+---@param batch? string[]  all ids, if this is the first of several
+function Instance:release(result, id, batch)
+  if result.holder then self.releases[#self.releases + 1] = { pid = result.holder, id = id, batch = batch } end
 end
 
 -- Takes the releases that this save covers. The result is never the live list: while a checkpoint waits, another courier
@@ -265,7 +269,8 @@ end
 -- A release that is lost is made up for by the target's reminder.
 local function send_releases(releases)
   for i = 1, #releases do
-    core.server_cast(releases[i].pid, values.envelope { op = "release", id = releases[i].id }, 0)
+    local release = releases[i]
+    core.server_cast(release.pid, values.envelope { op = "release", id = release.id, batch = release.batch }, 0)
   end
 end
 

@@ -56,17 +56,17 @@ local function watch_couriers()
   is_watching = false
 end
 
---- Returns fn(self, argument), and kills the calling process if the instance ends meanwhile.
+--- Returns fn(self, ...), and kills the calling process if the instance ends meanwhile.
 ---@generic T
 ---@param self phub.once.instance
----@param fn fun(self: phub.once.instance, argument: any): T
----@param argument any
+---@param fn fun(self: phub.once.instance, ...: any): T
+---@param ... any
 ---@return T
-function shutdown.unless_ended(self, fn, argument)
+function shutdown.unless_ended(self, fn, ...)
   local pid = core.self()
   couriers[pid] = self
   is_watching = is_watching or core.spawn_unheld(watch_couriers) ~= nil
-  local result = fn(self, argument)
+  local result = fn(self, ...)
   couriers[pid] = nil
   return result
 end

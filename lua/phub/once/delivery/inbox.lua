@@ -98,19 +98,29 @@ function inbox.resolve_all(self, outcome)
   end
 end
 
+local function share_ticket(self, ids, ticket)
+  for _, id in ipairs(ids) do
+    if self.receipts[id] then return end
+    self.tickets[id] = ticket
+  end
+end
+
 --- Answers the first half of a transmission. A ticket shows nothing of the state, so it waits for no commit.
 ---@param self phub.once.instance
 ---@param id string
 ---@param caller phub.ref
-function inbox.prepare(self, id, caller)
+---@param batch? string[]  the ids of a batch that begins with this message. Their tickets have the same value
+function inbox.prepare(self, id, caller, batch)
   local receipt = self.receipts[id]
   if receipt then
     inbox.answer(self, receipt, caller)
     self:flush()
   else
     last_ticket = last_ticket + 1
-    self.tickets[id] = { value = last_ticket, tick = self.ticks }
-    core.once_answer(caller, { ticket = last_ticket })
+    local ticket = { value = last_ticket, tick = self.ticks }
+    self.tickets[id] = ticket
+    if batch then share_ticket(self, batch, ticket) end
+    core.once_answer(caller, { ticket = last_ticket, takes_batch = batch and true })
   end
 end
 

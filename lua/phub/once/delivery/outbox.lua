@@ -1,8 +1,9 @@
--- The sending side: a queue for each target, and a courier process that delivers its messages one at a time.
+-- The sending side: a queue for each target, and a courier process that delivers its messages in order.
 --
 -- Casts are records of their own. A call is saved in the journal, and only takes its place in the queue, behind the
 -- earlier casts. The courier sends a message again until its outcome is known.
 local backoff = require "phub.internal.backoff"
+local batches = require "phub.once.delivery.batches"
 local cancels = require "phub.once.delivery.cancels"
 local core = require "phub.core"
 local instances = require "phub.once.base.instance"
@@ -33,14 +34,17 @@ local outbox = {}
 --- What a transmission has achieved:
 ---
 ---   answered   the message has its outcome
+---   batched    the first casts of a batch have run
 ---   plain      the target has no exactly_once, and has not got the message
 ---   stopping   the target is being stopped, and the cast's spec starts a child without exactly_once after it
 ---   failed     the cast has failed without effect, and has to be sent again
 ---   unknown    the message may have run, and has to be sent again
 ---@class phub.once.result
----@field tag "answered"|"plain"|"stopping"|"failed"|"unknown"
+---@field tag "answered"|"batched"|"plain"|"stopping"|"failed"|"unknown"
 ---@field outcome? phub.once.outcome  if answered
----@field holder? phub.pid  if answered: the process that keeps a receipt
+---@field holder? phub.pid  if answered or batched: the process that keeps the receipts
+---@field delivered? integer  if batched: how many
+---@field last? phub.once.result  if batched: of the cast behind those, if it has failed or was refused
 ---@field failure? string  if failed
 ---@field ruin? phub.error  if failed because all copies of the target are damaged
 ---@field awaits_target? true  if failed because the target is ruined, or not restored yet
@@ -50,6 +54,7 @@ local outbox = {}
 ---@field first integer
 ---@field last integer
 ---@field courier? phub.pid
+---@field batch_limit? integer  see batches.adapt
 ---@field [integer] phub.once.item
 
 outbox.MOST_CASTS, outbox.MOST_BYTES = 10000, 16 << 20
@@ -86,6 +91,10 @@ local function failed(failure) return { tag = "failed", failure = failure } end
 local function result_of(answer)
   if not answer then return UNKNOWN end
   if answer.outcome then return outbox.answered(answer.outcome, answer.holder) end
+  if answer.delivered then
+    local last = answer.last and result_of(answer.last)
+    return { tag = "batched", delivered = answer.delivered, holder = answer.holder, last = last }
+  end
   if answer.is_empty then return NOT_RESTORED end
   return answer.failure and failed(answer.failure) or assert(answer.plain and PLAIN, "an answer of no known kind")
 end
@@ -125,8 +134,9 @@ end
 -- The checkpoint lies between the ticket and its use. A later instance of this sender may have delivered the message,
 -- saved the outcome and released the receipt, so that the target issues a ticket again. That instance has also fenced
 -- this one before the ticket was issued, and so the checkpoint fails.
+---@param batch? phub.once.outgoing_batch  that begins with the message. A target of 0.6.0 ignores the offer
 ---@return phub.once.result
-local function transmit(self, message)
+local function transmit(self, message, batch)
   if message.kind == "cancel" then return cancels.transmit(self, message) and outbox.answered {} or UNKNOWN end
   local read = message.kind == "call" and passive.transports[message.hub]
   local outcome = read and read(values.id_of(message.to), message.body, ATTEMPT_MS, self.id, message.origin)
@@ -135,13 +145,14 @@ local function transmit(self, message)
   if not kind then return explain(message, err) end
   if kind ~= "exactly_once" or message.kind == "send" then return PLAIN end
   local answer
-  answer, err = request(message, message.to, { op = "prepare", id = message.id })
+  answer, err = request(message, message.to, { op = "prepare", id = message.id, batch = batch and batch.ids })
   if answer and answer.ticket then
     if not self:checkpoint() then return UNKNOWN end
     message.is_unsent = nil
-    answer, err = request(message, message.to, { op = "execute", id = message.id, ticket = answer.ticket,
-      kind = message.kind, body = message.body, sender = self.address, origin = message.origin,
-      awaits_restore = message.awaits_restore })
+    local envelope = { op = "execute", id = message.id, ticket = answer.ticket, kind = message.kind,
+      sender = self.address, origin = message.origin, awaits_restore = message.awaits_restore }
+    if batch and answer.takes_batch then envelope.casts = batch.casts else envelope.body = message.body end
+    answer, err = request(message, message.to, envelope)
   end
   if err then return explain(message, err) end
   return result_of(answer)
@@ -221,6 +232,19 @@ local function finish(self, queue, item, result)
   if item.done then item.done:resolve(result) else finish_cast(self, item, result) end
 end
 
+local DELIVERED = outbox.answered(values.DONE)
+
+local function finish_batch(self, queue, result)
+  local ids = {}
+  for number = 1, result.delivered do
+    local item = queue[queue.first]
+    ids[number] = item.message.id
+    finish(self, queue, item, DELIVERED)
+  end
+  if ids[1] then self:release(result, ids[1], ids) end
+  batches.adapt(queue, result.delivered)
+end
+
 local function note_failure(self, item, failure)
   if not item.failure then
     local kind = item.record and "cast" or "call"
@@ -250,11 +274,19 @@ local function await_target(self, queue, item, ruin)
   self:checkpoint()
 end
 
+-- Only the first attempt is a batch, so a target in trouble gets one message at a time.
 local function deliver(self, queue, item)
   local pause = PAUSES.first
+  local batch = queue.last > queue.first and batches.gather(queue) or nil
   while self:is_alive() do
-    local result = shutdown.unless_ended(self, transmit, item.message)
+    local result = shutdown.unless_ended(self, transmit, item.message, batch)
     if not self:is_alive() then return end
+    batch = nil
+    if result.tag == "batched" then
+      finish_batch(self, queue, result)
+      if not result.last then return end
+      item, result = queue[queue.first], result.last
+    end
     local tag = result.tag
     if tag == "answered" or tag == "plain" or tag == "stopping" and may_block_stop(self, queue) then
       return finish(self, queue, item, result)
