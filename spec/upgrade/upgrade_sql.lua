@@ -41,7 +41,8 @@ end
 
 local ok, err = pcall(function()
   postgres:sql [[create table orders (id serial); create table gate ();
-    create function pass() returns trigger language plpgsql as 'begin lock gate; return null; end';
+    create function pass() returns trigger language plpgsql set client_connection_check_interval = 0
+      as 'begin lock gate; return null; end';
     create constraint trigger pass after insert on orders initially deferred for each row execute function pass()]]
   local file = folders.new() .. "/app.lua"
   folders.write(file, APP:format(postgres.url))
