@@ -72,8 +72,9 @@ local function upgrade()
   local client = boot(OLD, { runs_children = false })
   local old, neighbour = { boot(OLD), boot(OLD), boot(OLD) }, boot(OLD, { hub_id = "other" })
   local function await_progress()
-    local goal = math.max(table.unpack(client:eval "return counts")) + 5
-    eventually(function() return math.min(table.unpack(client:eval "return counts")) >= goal end, WAIT_MS)
+    for caller, count in ipairs(client:eval "return counts") do
+      eventually(function() return client:eval "return counts"[caller] >= count + 5 end, WAIT_MS)
+    end
   end
   client:eval(LOAD, CALLERS, {})
   await_progress()

@@ -75,8 +75,9 @@ local function upgrade(place, format_of, command_env, has_directories)
   assert(client:eval_within(WAIT_MS, START,
     { cluster_size = 3, runs_children = false, storage = not has_directories and place() or nil }) == "ok")
   local function await_progress()
-    local goal = math.max(table.unpack(client:eval(COUNTS))) + STEP_KEYS
-    eventually(function() return math.min(table.unpack(client:eval(COUNTS))) >= goal end, WAIT_MS)
+    for booth, count in ipairs(client:eval(COUNTS)) do
+      eventually(function() return client:eval(COUNTS)[booth] >= count + STEP_KEYS end, WAIT_MS)
+    end
   end
   local function restart(i, how, env)
     nodes[i][how](nodes[i], WAIT_MS)
