@@ -44,6 +44,22 @@ local function start(storage, options)
   return cluster, folder
 end
 
+local function count_reads()
+  local core = require "phub.core"
+  local read = core.once_read_segment
+  _G.reads = {}
+  function core.once_read_segment(pid, name)
+    _G.reads[name] = (_G.reads[name] or 0) + 1
+    return read(pid, name)
+  end
+end
+
+local function most_reads()
+  local most = 0
+  for _, count in pairs(_G.reads) do most = math.max(most, count) end
+  return most
+end
+
 after_each(folders.remove)
 
 for _, storage in ipairs { "directories", "PostgreSQL" } do
@@ -139,6 +155,24 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
       check(node, replies)
     end)
 
+    it("are read once for a run of repetitions, in any order and with bounded memory", function()
+      local cluster <close> = start(storage, { nodes = 1 })
+      local node, large = cluster[1], { padding = 6000 }
+      node:run(count_reads)
+      local replies = sell(node, 1, 500)
+      for i = 1, 500 do
+        local number = i * 131 % 500 + 1
+        assert.equal(replies[number], node:run(tickets.sell, "a", "k" .. number))
+      end
+      assert.equal(1, node:run(most_reads))
+      node:run(function()
+        for _ = 1, 2 do tickets.sell_range("b", 1, KEYS, large) end
+      end)
+      assert.equal(1, node:run(most_reads))
+      check(node, replies) -- the 6 MB of booth:b have displaced them
+      assert.equal(2, node:run(most_reads))
+    end)
+
     it("keep refusals, and refuse another message", function()
       local cluster <close> = start(storage, { least_keys = 1 })
       sell(cluster[1], 1, 10)
@@ -151,7 +185,7 @@ for _, storage in ipairs { "directories", "PostgreSQL" } do
 
     it("lose their replies in an erasure, and still do not run again", function()
       local cluster <close>, folder = start(storage, { least_keys = 4 })
-      sell(cluster[1], 1, 300)
+      check(cluster[1], sell(cluster[1], 1, 300)) -- which caches the bodies
       for round = 1, 2 do
         assert.is_true(cluster[1]:run(tickets.sell, "a", "erase " .. round, { method = "erase" }))
         for i, reply in ipairs(sell(cluster[1], 1, 300 * round)) do assert.equal("erased", reply, i) end

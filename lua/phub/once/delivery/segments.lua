@@ -1,4 +1,5 @@
 -- Sealed idempotency keys, which stay in the storage: doc/dev/keys.md. lua/src/hubs/segments.c does the work.
+local body_cache = require "phub.once.delivery.body_cache"
 local core = require "phub.core"
 local damaged_keys = require "phub.internal.damaged_keys"
 
@@ -36,11 +37,16 @@ function segments.find(self, key, now)
   if not names then return names == false and "unreadable" or "absent" end
   local records, is_lost = {}, false
   for _, name in ipairs(names) do
-    local body = core.once_read_segment(self.pid, name)
+    local cached = body_cache.get(self, name)
+    local body = cached or core.once_read_segment(self.pid, name)
     if not body then return "unreadable" end
     local packed = core.once_search_segment(body, key)
     if packed then table.insert(records, core.once_unpack(packed)) end
-    if packed == false then is_lost = true end
+    if packed == false then
+      is_lost = true
+    elseif not cached then
+      body_cache.put(self, name, body)
+    end
   end
   if is_lost then damaged_keys.add(self.hub, self.id) end
   return is_lost and "lost" or "absent", records
@@ -79,6 +85,7 @@ end
 ---@param self phub.once.instance
 ---@return boolean  false: the instance has ended
 function segments.erase(self)
+  body_cache.drop(self)
   while true do
     local names = core.once_unerased_segments(self.pid)
     if not names then return names == nil end
