@@ -16,7 +16,9 @@ describe("an archive", function()
 
   before_each(function()
     dir, complaints = folders.new(), ""
-    function notices.warn(text) complaints = complaints .. text end
+    function notices.warn(text)
+      if not text:find "is a new archive" then complaints = complaints .. text end
+    end
   end)
   after_each(function()
     notices.warn = warn
@@ -159,13 +161,52 @@ describe("an archive", function()
     add_all { 10 }
     assert.matches("new%-timeline", select(2, add(20, {}, { cluster = 2 })).message)
     assert.equal(2, add(20, {}, { cluster = 2, starts_timeline = true }).timeline)
-    assert.same({ {}, "10", "10" }, { restore(), restore(19).a.t, restore(nil, 1).a.t })
+    assert.same({ {}, "10", "10" }, { restore(), restore(19, 1).a.t, restore(nil, 1).a.t })
+    assert.matches("between two timelines", restore(19))
+    assert.same({ "10", {}, {} }, { restore(10).a.t, restore(20), restore(21) })
+  end)
+
+  it("refuses a time well in the future, unless a point has exactly that time", function()
+    local now = core.wall()
+    local later = now + 7200000
+    add_all { 10, later }
+    assert.same({ "10", tostring(later) }, { restore(now + 60000).a.t, restore(later).a.t })
+    for _, time in ipairs { later - 1, later + 1 } do assert.matches("in the future", restore(time)) end
+  end)
+
+  it("says how far the point is from the wanted time", function()
+    add_all { 10 }
+    local _ <close> = assert(require "phub.backup.client.source".read(dir, { time = 74 * 3600000 + 5000 }))
+    assert.matches("3 days 2 hours before the wanted time", complaints)
+  end)
+
+  it("never takes an older point for the newest, where a new archive was copied into an old one", function()
+    for count = 1, 6 do
+      dir = folders.new()
+      add_all({ 10, 20, 30, 40 }, 1)
+      add(50, {}, { first_kept = 4 })
+      retention.delete_before(archive(), 4)
+      local bucket = dir
+      dir = folders.new()
+      for i = 1, count do
+        local point = add_all { 100 + 10 * i }[1]
+        folders.write(bucket .. "/" .. point.name, folders.read(path(point)))
+      end
+      dir = bucket
+      local newest = 100 + 10 * count
+      for _, result in ipairs { restore(), restore(newest + 1) } do
+        if count > 5 then assert.equal(tostring(newest), result.a.t) else assert.matches("two archivers", result) end
+      end
+      assert.same({ "40", tostring(newest) }, { restore(40).a.t, restore(newest).a.t })
+      assert.matches("forks", problems())
+    end
   end)
 
   it("needs an exact time where a clock was set back, or where it forks", function()
     add_all { 10, 50, 30 }
     assert.matches("a clock was set back", restore(55))
     assert.same({ "10", "50", "30" }, { restore(20).a.t, restore(50).a.t, restore().a.t })
+    assert.equal("", problems())
     local copy = archive()
     add_all { 60 }
     add(70, {}, { archive = copy })
@@ -266,6 +307,27 @@ describe("the times of an archive", function()
       { "2026-02-30 10:00", "expected" }, { "24:00", "expected" }, { "2026-01-01", "expected" },
       { "14:04 EST", "not the local zone" }, { "10m", "expected" }, { "14:045", "expected" },
     })
+  end)
+
+  it("are read as date, journalctl and the names of files have them", function()
+    local cases = { { "Dec 31 23:00:00", "2025-12-31T23:00" }, { "Oct 27 10:00:00", "2026-10-27T10:00" },
+      { "Mon 14:04", "expected" }, { "Mon 2 pm", "expected" }, { "Feb 30 14:04:00", "expected" } }
+    for _, text in ipairs {
+      "Mon Mar  2 14:04:05 CET 2026", "Mon Mar  2 01:04:05 PM UTC 2026", "Mon 02 Mar 2026 02:04:05 PM CET",
+      "Mon  2 Mar 13:04:05 GMT 2026", "Mon Mar  2 16:04:05 +03 2026", "Mon, 02 Mar 2026 14:04:05 +0100",
+      "Mon Mar  2 14:04:05 2026", "Mar 02 14:04:05", "Mar 02 14:04:05.000999", "Mon 2026-03-02 14:04:05 CET",
+      "2026-03-02T14:04:05+0100", "@1772456645", "1772456645.000123", "20260302T130405.000Z", "20260302T130405Z",
+      "1/0000000007-20260302T130405.000Z-00c1f3a27be04d15.diff",
+    } do
+      table.insert(cases, { text, "2026-03-02T14:04:05.000+01:00" })
+    end
+    check_in("Europe/Berlin", cases)
+  end)
+
+  it("have two readings where an m may mean months", function()
+    assert.same({ "6min", "180d" }, { times.readings "6m" })
+    assert.same({ "1y6min2d", "1y180d2d" }, { times.readings "1y6m2d" })
+    for _, text in ipairs { "6min", "500ms", "1h30m", "1day30m", "5m30s" } do assert.is_nil(times.readings(text)) end
   end)
 
   it("are not read as UTC if TZ names an unknown zone", function()

@@ -12,7 +12,7 @@ local MS, WALLETS = 120000, 12
 local BLOCKS = {}
 do
   local next_block = folders.read "doc/guide/production.md":gmatch "```%w+\n(.-)```"
-  local names = "secrets environment serve await backup nightly restore archive undo recover resume forget " ..
+  local names = "secrets environment serve await backup nightly restore archive find undo recover resume forget " ..
     "serve_pg ready"
   for name in names:gmatch "%S+" do
     BLOCKS[name] = assert(next_block())
@@ -113,20 +113,28 @@ describe("the set-up for production", function()
     deposit(5)
   end)
 
+  local function take_point()
+    local archiver = start(1, "exec " .. BLOCKS.archive)
+    archiver:expect("is archived", MS)
+    archiver:signal "term"
+    assert.same({ code = 143 }, archiver:wait(MS), archiver.errors)
+    return archiver.out:match "archived at (%S+):"
+  end
+
+  local function undo_bad_script()
+    local before = take_point()
+    run(1, "phub call wallet:1 deposit 100; phub call wallet:2 deposit 1; phub stop wallet:3\n" ..
+      "phub each wallet balance=2 --delete --yes; phub call wallet:new deposit 1")
+    run(1, (BLOCKS.find:gsub("14:0%d", { ["14:04"] = before, ["14:07"] = take_point() })))
+    assert.equal("changed wallet:1\ndeleted wallet:2\ndeleted wallet:3\ncreated wallet:new\n",
+      folders.read(dir .. "/victims.txt"))
+    run(1, (BLOCKS.undo:gsub("14:04", before .. " --yes")))
+  end
+
   it("with an archive undoes a bad script, and survives the loss of all nodes", function()
-    local function take_point()
-      local archiver = start(1, "exec " .. BLOCKS.archive)
-      archiver:expect("is archived", MS)
-      archiver:signal "term"
-      assert.same({ code = 143 }, archiver:wait(MS), archiver.errors)
-      return archiver.out:match "archived at (%S+):"
-    end
     serve(1, 2, 3)
     deposit(1)
-    local time = take_point()
-    run(1, "phub call wallet:1 deposit 100; phub stop wallet:2")
-    take_point()
-    run(1, (BLOCKS.undo:gsub("14:04", time .. " --yes")))
+    undo_bad_script()
     deposit(2)
     take_point()
     for host = 1, 3 do nodes[host]:kill() end
@@ -138,11 +146,12 @@ describe("the set-up for production", function()
     take_point()
   end)
 
-  it("with PostgreSQL keeps all states through a deploy and a restore", function()
+  it("with PostgreSQL keeps all states through a bad script, a deploy and a restore", function()
     postgres = servers.postgres()
     url = postgres:create "auction"
     serve(1, 2, 3)
     deposit(1)
+    undo_bad_script()
     deploy()
     run(1, BLOCKS.dump)
     deposit(2)

@@ -79,7 +79,7 @@ local function check(given)
   end
   for _, name in ipairs { "every", "keep" } do
     if given[name] and not times.duration(given[name]) then
-      return ("--%s: a duration such as 30s, 1m, 12h or 30d expected"):format(name)
+      return ("--%s: a duration such as 30s, 10min, 12h or 30d expected"):format(name)
     end
   end
   return nil

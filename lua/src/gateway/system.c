@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <linux/magic.h>
 #include <mimalloc.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +31,30 @@ static int real_path(lua_State *L) {
   lua_pushstring(L, resolved);
   lua_pushstring(L, S_ISDIR(st.st_mode) ? "directory" : "file");
   return 2;
+}
+
+/* file_owner(path) -> the user's id, and the name or else that id as text; or nothing */
+static int file_owner(lua_State *L) {
+  struct stat st;
+  if (stat(luaL_checkstring(L, 1), &st) < 0) return 0;
+  struct passwd user, *found = NULL;
+  char strings[4096];
+  lua_pushinteger(L, st.st_uid);
+  if (getpwuid_r(st.st_uid, &user, strings, sizeof strings, &found) == 0 && found)
+    lua_pushstring(L, found->pw_name);
+  else
+    lua_pushfstring(L, "%I", (lua_Integer)st.st_uid);
+  return 2;
+}
+
+/* read_from_terminal() replaces the exhausted standard input with the terminal, if there is one */
+static int read_from_terminal(lua_State *L) {
+  (void)L;
+  int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC);
+  if (fd <= STDIN_FILENO) return 0;
+  if (dup2(fd, STDIN_FILENO) >= 0) clearerr(stdin);
+  close(fd);
+  return 0;
 }
 
 /* may_be_tmpfs_mount(directory) -> false if it is known not to be the mount point of a tmpfs */
@@ -154,6 +179,8 @@ static int exec(lua_State *L) {
 }
 
 const luaL_Reg lph_system_functions[] = {{"real_path", real_path},
+                                         {"file_owner", file_owner},
+                                         {"read_from_terminal", read_from_terminal},
                                          {"may_be_tmpfs_mount", may_be_tmpfs_mount},
                                          {"open_file", open_file},
                                          {"raise_files_limit", raise_files_limit},

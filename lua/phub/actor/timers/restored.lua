@@ -58,7 +58,11 @@ local function present_timer(name)
   return interval and new_timer(name, interval, note, due)
 end
 
-local function is_same(timer, present)
+--- A schedule's next due time makes no difference.
+---@param timer phub.once.timer
+---@param present phub.once.timer
+---@return boolean
+function restored.is_same(timer, present)
   local schedule = restored.schedule_of(timer)
   if schedule ~= restored.schedule_of(present) then return false end
   if schedule or timer.due == present.due then return true end -- both may be infinite
@@ -76,7 +80,7 @@ function restored.compare(timer, request)
   if not request.replaces and request.timers ~= "skip" then return restored.ACCEPTED end
   local present = present_timer(timer.name)
   if not present then return restored.LOST end
-  return is_same(timer, present) and restored.ACCEPTED or restored.CHANGED
+  return restored.is_same(timer, present) and restored.ACCEPTED or restored.CHANGED
 end
 
 -- A schedule leaves out what it has missed, and an interval keeps its phase.

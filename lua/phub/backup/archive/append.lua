@@ -30,7 +30,7 @@ local function check_cluster(addition, last)
   local cluster = last.position.cluster
   if addition.starts_timeline or cluster == summary.cluster or cluster == 0 then return nil end
   return ("%s is an archive of another cluster. If this one replaces it, as after a restore, stop any archiver " ..
-    "and run once: phub backup --archive %s --new-timeline"):format(directory, directory)
+    "and run once as its user: phub backup --archive %s --new-timeline"):format(directory, directory)
 end
 
 ---@param addition phub.archive.addition
@@ -160,5 +160,9 @@ return function(addition)
   local problem = write_point(addition, chain ~= "broken" and digests or nil, position, point.is_base)
   problem = problem or publish(addition, point)
   if problem then return nil, core.error("io", problem) end
+  if not previous then
+    notices.warn(("%s is a new archive. Do not copy it into an older one: to continue that, put its files here " ..
+      "instead"):format(addition.archive.directory))
+  end
   return point
 end

@@ -69,7 +69,10 @@ function catalog.read(directory)
   for _, folder in ipairs(folders) do
     local names = {}
     if folder:find "^%d+$" then names, problem = core.list_directory(self:path(folder)) end
-    if not names then return nil, ("%s: %s"):format(self:path(folder), problem) end
+    if not names then
+      local _, owner = core.file_owner(self:path(folder))
+      return nil, ("%s: %s%s"):format(self:path(folder), problem, owner and "; its owner is " .. owner or "")
+    end
     for _, name in ipairs(names) do
       local point = catalog.point_of(folder .. "/" .. name)
       if point then

@@ -1,25 +1,53 @@
 -- Finds the point for a time. If another point may be the right one, the operator has to give an exact time.
 local catalog = require "phub.backup.archive.catalog"
+local core = require "phub.core"
+local forks = require "phub.backup.archive.forks"
 local times = require "phub.backup.archive.times"
 
+local FUTURE_MS = 300000 -- clocks differ, and operators round up
+
 --- A point that is not later in the archive's order, and yet may be the later one.
+---@param archive phub.archive
 ---@param points phub.archive.point[]
 ---@param chosen integer
 ---@param is_by_time boolean
 ---@return string? problem
-local function find_rival(points, chosen, is_by_time)
+local function find_rival(archive, points, chosen, is_by_time)
   local point, rival = points[chosen], catalog.twin_of(points, chosen)
   local is_fork = rival ~= nil
+  local is_ancestor = forks.ancestry(archive, point)
   for i = chosen - 1, 1, -1 do
     if rival then break end
-    is_fork = catalog.twin_of(points, i) ~= nil
-    if points[i].time > point.time and (is_by_time or is_fork) then rival = points[i] end
+    if points[i].time > point.time then
+      is_fork = not is_ancestor(points[i])
+      if is_by_time or is_fork then rival = points[i] end
+    end
   end
   if not rival then return nil end
   local cause = is_fork and "two archivers have written to this archive" or "a clock was set back"
   local options = rival.timeline == point.timeline and "" or "--timeline, or "
-  return ("the point is ambiguous, because %s: see %s and %s. Give %sthe exact --time of a point from " ..
-    "`phub archive list`"):format(cause, rival.name, point.name, options)
+  return ("the point is ambiguous, because %s: see %s and %s. Give %sthe exact time of a point from " ..
+    "`phub archive list`, such as %s or %s"):format(cause, rival.name, point.name, options, times.label(rival.time),
+    times.label(point.time))
+end
+
+--- The archive does not tell at which time between two timelines the new cluster has replaced the old one.
+---@param points phub.archive.point[]
+---@param point phub.archive.point  the last before the wanted time
+---@param time integer
+---@return string? problem
+local function find_change_of_timeline(points, point, time)
+  local following
+  for _, other in ipairs(points) do
+    if other.time > time then
+      if other.timeline == point.timeline then return nil end
+      following = following or other
+    end
+  end
+  if not following then return nil end
+  return ("this time is between two timelines: %d ends at %s, and %d follows at %s. Give --timeline %d, or one " ..
+    "of these exact times"):format(point.timeline, times.label(point.time), following.timeline,
+    times.label(following.time), point.timeline)
 end
 
 ---@param archive phub.archive
@@ -58,9 +86,13 @@ local function find_missing(archive, point, time, timeline)
 end
 
 ---@param archive phub.archive
----@param first phub.archive.point
+---@param points phub.archive.point[]
 ---@return string
-local function explain_too_early(archive, first)
+local function explain_too_early(archive, points)
+  local first = points[1]
+  for _, point in ipairs(points) do
+    if point.time < first.time then first = point end
+  end
   local text = ("the archive has no point so early: its first is %s"):format(times.label(first.time))
   local header = archive:header(first)
   local previous = header and header.position.previous or ""
@@ -85,8 +117,14 @@ return function(archive, time, timeline)
   if not points[1] then
     return nil, ("%s has no point of %s"):format(archive.directory, timeline and "that timeline" or "an archive")
   end
-  if not chosen then return nil, explain_too_early(archive, points[1]) end
-  local problem = find_rival(points, chosen, time ~= nil) or find_missing(archive, points[chosen], time, timeline)
+  if time and time > core.wall() + FUTURE_MS then
+    return nil, ("%s is in the future, %s: check its date and zone. The newest point is %s"):format(times.label(time),
+      times.distance(time, core.wall(), "now"), times.label(points[#points].time))
+  end
+  if not chosen then return nil, explain_too_early(archive, points) end
+  local problem = find_rival(archive, points, chosen, time ~= nil)
+    or find_missing(archive, points[chosen], time, timeline)
+    or time and find_change_of_timeline(points, points[chosen], time)
   if problem then return nil, problem end
   return points[chosen]
 end

@@ -1,9 +1,11 @@
 -- An archiver's hold on its directory: the lock, and the place for unfinished files.
 local core = require "phub.core"
+local notices = require "phub.backup.notices"
 
 local folder = {}
 
 local EXDEV = 18
+local ROOT = 0
 
 ---@class phub.archive.folder
 ---@field lock file*
@@ -47,6 +49,22 @@ function Folder:make_workspace()
     problem = failure or ("%s: %s"):format(self.partial, problem)
   end
   return nil, problem
+end
+
+--- Points are private, so the usual archiver could not read one of another user. The workspace shows who would own the
+--- new point: a network file system may give all files one owner.
+---@param archive phub.archive
+---@param workspace string
+---@return string? problem
+function folder.check_owner(archive, workspace)
+  local newest = archive.points[#archive.points]
+  local owner, name = core.file_owner(newest and archive:path(newest.name) or archive.directory)
+  if not owner or owner == ROOT or owner == core.file_owner(workspace) then return nil end
+  local problem = ("%s belongs to the user %s, who cannot read a point that you write. Run this command as that " ..
+    "user, or change the owner with chown -R"):format(archive.directory, name)
+  if newest then return problem end
+  notices.warn(problem)
+  return nil
 end
 
 --- Makes the directory if need be.

@@ -1,6 +1,7 @@
 -- Deletes the chains of an archive that no wanted time needs.
 local catalog = require "phub.backup.archive.catalog"
 local notices = require "phub.backup.notices"
+local times = require "phub.backup.archive.times"
 
 local retention = {}
 
@@ -47,18 +48,37 @@ function retention.first_kept(archive, now, keep_ms)
   return nil
 end
 
+---@param archive phub.archive
+---@param deleted phub.archive.point[]  of one chain, the newest first
+local function report(archive, deleted)
+  local oldest, newest = deleted[#deleted], deleted[1]
+  if not oldest then return end
+  notices.warn(("deleted %d expired point%s, %s to %s, beginning with %s"):format(#deleted, deleted[2] and "s" or "",
+    times.label(oldest.time), times.label(newest.time), archive:path(oldest.name)))
+end
+
 --- Deletes the newest first, so that all points that a crash leaves can be restored.
 ---@param archive phub.archive
 ---@param first_kept integer
 function retention.delete_before(archive, first_kept)
+  local deleted = {}
   for i = #archive.points, 1, -1 do
     local point = archive.points[i]
     if point.number < first_kept then
       local ok, problem = os.remove(archive:path(point.name))
-      if not ok then return notices.warn("an expired point cannot be deleted: " .. problem) end
-      if point.is_base then os.remove(archive:path(tostring(point.timeline))) end -- fails unless it is empty
+      if not ok then
+        notices.warn("an expired point cannot be deleted: " .. problem)
+        break
+      end
+      table.insert(deleted, point)
+      if point.is_base then
+        os.remove(archive:path(tostring(point.timeline))) -- fails unless it is empty
+        report(archive, deleted)
+        deleted = {}
+      end
     end
   end
+  report(archive, deleted)
 end
 
 return retention

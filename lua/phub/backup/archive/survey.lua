@@ -1,6 +1,7 @@
 -- Finds out which points of an archive can be restored, and which files are to blame for the others.
 local catalog = require "phub.backup.archive.catalog"
 local core = require "phub.core"
+local forks = require "phub.backup.archive.forks"
 local notices = require "phub.backup.notices"
 
 ---@class phub.archive.verdict
@@ -34,16 +35,12 @@ local function has_just_expired(archive, point)
   return present ~= nil and not present.by_name[point.name]
 end
 
----@param points phub.archive.point[]
+---@param archive phub.archive
 ---@return string?
-local function find_fork(points)
-  for i, point in ipairs(points) do
-    local twin = catalog.twin_of(points, i)
-    if twin and twin.timeline == point.timeline then
-      return ("the archive forks at %s and %s: two archivers have written to it"):format(point.name, twin.name)
-    end
-  end
-  return nil
+local function find_fork(archive)
+  local one, other = forks.find(archive)
+  if not one or not other then return nil end
+  return ("the archive forks at %s and %s: two archivers have written to it"):format(one.name, other.name)
 end
 
 ---@param directory string
@@ -77,7 +74,7 @@ local function survey(directory, read)
     problems[#problems + 1] = problem
     verdicts[i] = { point = point, status = status }
   end
-  problems[#problems + 1] = find_fork(archive.points)
+  problems[#problems + 1] = find_fork(archive)
   return { archive = archive, hub = last and last.hub, verdicts = verdicts, problems = problems }
 end
 

@@ -12,6 +12,10 @@ local UNITS = {
   h = HOUR, hr = HOUR, hour = HOUR, d = DAY, day = DAY, w = 7 * DAY, week = 7 * DAY, y = 366 * DAY, year = 366 * DAY,
 }
 local DAYS_AGO = { [""] = 0, today = 0, yesterday = 1 }
+local MONTHS = { jan = 1, feb = 2, mar = 3, apr = 4, may = 5, jun = 6, jul = 7, aug = 8, sep = 9, oct = 10, nov = 11,
+  dec = 12 }
+local IS_WEEKDAY = { mon = true, tue = true, wed = true, thu = true, fri = true, sat = true, sun = true }
+local SHOWN_UNITS = { { DAY, "day" }, { HOUR, "hour" }, { MINUTE, "minute" }, { SECOND, "second" } }
 local IS_UTC = { z = true, utc = true, gmt = true }
 local EXPECTED = 'a time such as 14:04, "yesterday 14:04:30", "2026-03-02 14:04", 2026-03-02T14:04:00+01:00 or ' ..
   '"10m ago" expected'
@@ -32,11 +36,40 @@ function times.duration(text)
   return math.floor(total + 0.5)
 end
 
+--- Other programs read the "m" of "6m" or "1y6m" as months, though not that of "1h30m" or "5m30s".
+---@param text string  a duration
+---@return string? as_minutes  nil if the text is clear
+---@return string? as_months
+function times.readings(text)
+  local before, count, after = text:match "^(.-)([%d.]+) *m%f[%L](.*)$"
+  if not count or after:find "[%d. ]m?s" then return nil end
+  if before ~= "" and not before:find "[%d. ]y%l* *$" then return nil end
+  return ("%s%smin%s"):format(before, count, after), ("%s%.0fd%s"):format(before, 30 * tonumber(count), after)
+end
+
 -- ---- Writing
 
 -- A point's time has its milliseconds, so that `--time` selects exactly that point.
 times.utc = timestamp.precise_utc
 times.label = timestamp.precise_in_zone
+
+--- Such as "3 days 2 hours before now".
+---@param time integer
+---@param reference integer
+---@param name string  of the reference
+---@return string
+function times.distance(time, reference, name)
+  if time == reference then return "exactly " .. name end
+  local rest, parts = math.abs(reference - time), {}
+  for _, unit in ipairs(SHOWN_UNITS) do
+    local count, is_last = rest // unit[1], parts[1] ~= nil
+    if count > 0 then table.insert(parts, ("%d %s%s"):format(count, unit[2], count == 1 and "" or "s")) end
+    if is_last then break end
+    rest = rest % unit[1]
+  end
+  local span = parts[1] and table.concat(parts, " ") or "less than a second"
+  return ("%s %s %s"):format(span, time < reference and "before" or "after", name)
+end
 
 -- ---- Reading
 
@@ -135,16 +168,48 @@ local function normalize(text)
   return DAYS_AGO[day] and day .. " " .. clock or text
 end
 
+--- Rewrites the forms of `date` and `journalctl` to begin with the date in digits: "mon mar  2 14:04:00 cet 2026",
+--- "mon, 02 mar 2026 14:04:00 +0100", "mon 2026-03-02 14:04:00 cet" and "mar 02 14:04:00".
+---@param text string
+---@param now integer
+---@return string
+local function with_numeric_date(text, now)
+  local weekday, dated = text:match "^(%l+),? +(%w+[ -].*%d:.*)$"
+  if IS_WEEKDAY[weekday] then text = dated end
+  local name, day, rest = text:gsub("^(%d%d?) +(%l+)", "%2 %1"):match "^(%l+) +(%d%d?),? +(.*)$"
+  local month = MONTHS[name]
+  if not month then return text end
+  local year, clock = rest:gsub("^(.*) (%d%d%d%d)$", "%2 %1"):match "^(%d%d%d%d),? +(.*)$"
+  if not year then -- A date of the next week is a mistake, and a later one is of last year.
+    local limit = now + UNITS.week
+    year = tonumber(date("!%Y", limit))
+    if times.join(year, month, day, 0, 0, 0, 0) > limit then year = year - 1 end
+  end
+  return ("%04d-%02d-%02d %s"):format(year, month, day, clock or rest)
+end
+
+--- Rewrites the time in the name of a point's file, and seconds since 1970, in RFC 3339.
+---@param text string
+---@return string
+local function expand_stamp(text)
+  local fields = { text:match ".*%f[%d](%d%d%d%d)(%d%d)(%d%d)t(%d%d)(%d%d)(%d%d%.?%d*)z" }
+  if fields[1] then return ("%s-%s-%s %s:%s:%sz"):format(table.unpack(fields)) end
+  local seconds, fraction = text:match "^@?([1-9]%d%d%d%d%d%d%d%d%d)%f[%D](%.?%d*)$"
+  return seconds and date("!%Y-%m-%d %H:%M:%S", seconds * SECOND) .. fraction .. "z" or text
+end
+
+--- A time with a date may be in the future, as that of a point from a fast clock is.
 ---@param text string
 ---@param now integer
 ---@return integer?
 ---@return string? problem
 function times.parse(text, now)
-  text = text:match "^ *(.-) *$"
+  text = text:match "^%s*(.-)%s*$"
   if text == "now" then return now end
   local age = times.duration(text:match "^(.*) ago$" or "")
   if age then return now - age end
-  local day, rest = normalize(text):match "^(.-)[t ]*%f[%d](%d%d?:.*)$"
+  text = with_numeric_date(expand_stamp(normalize(text)), now)
+  local day, rest = text:match "^(.-)[t ]*%f[%d](%d%d?:.*)$"
   local clock, zone = read_clock(rest or "")
   if not clock or not zone then return nil, EXPECTED end
   local offset = read_offset(zone)
@@ -152,8 +217,7 @@ function times.parse(text, now)
   if not midnight then return nil, EXPECTED end
   local time, problem
   if offset then time = midnight + clock - offset else time, problem = from_local(midnight + clock, zone) end
-  local is_exact = offset and not DAYS_AGO[day]
-  if time and time > now and not is_exact then
+  if time and time > now and DAYS_AGO[day] then
     return nil, times.label(time) .. " is in the future: give the date and the zone"
   end
   return time, problem

@@ -2,6 +2,7 @@
 local backup_file = require "phub.backup.format.file"
 local backup_session = require "phub.backup.client.session"
 local catalog = require "phub.backup.archive.catalog"
+local children = require "phub.backup.format.entries".children
 local choose = require "phub.backup.archive.choose"
 local core = require "phub.core"
 local gaps = require "phub.backup.format.gaps"
@@ -10,15 +11,27 @@ local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 
 local sources = {
-  TIME = { value = "TIME", help = 'of an archive: the last point not after 14:04, "10m ago" or 2026-03-02T14:04:00Z' },
-  TIMELINE = { value = "NUMBER", help = "of an archive: choose only among the points of this timeline" },
   REPEATS = "the restored state has forgotten all later outside effects, so steps, HTTP requests and transactions " ..
     "of phub.sql may be repeated",
 }
 
+---@alias phub.backup.filter fun(kind: string, id: string, a: string): boolean  must also accept the deletions of what it accepts
+
+---@class phub.backup.observer  sees some entries of each child before the source is used
+---@field keeps phub.backup.filter
+---@field visit fun(self: any, child: phub.backup.child, hub: string)
+
+---@class phub.backup.request
+---@field time? integer  nil: the newest point
+---@field timeline? integer
+---@field keeps? phub.backup.filter  nil: all entries
+---@field observer? phub.backup.observer
+---@field directory? string  for temporary files, instead of TMPDIR
+
 ---@class phub.backup.sorted: phub.backup.description
 ---@field utc string  its time in RFC 3339
 ---@field label string  its time for people
+---@field distance string  from the wanted time, or from now
 ---@field sorter any
 ---@field first? string  the first batch, until it is taken
 local Sorted = {}
@@ -52,24 +65,25 @@ function Sorted:save(path)
 end
 
 ---@param path string
----@param given table
+---@param request phub.backup.request
 ---@param each fun(entries: string)
 ---@return table?
 ---@return string? problem
-local function scan_point(path, given, each)
+local function scan_point(path, request, each)
   local archive, problem = catalog.read(path)
   if not archive then return nil, problem end
   archive:warn_of_unfinished_copy()
-  local time = given.time and assert(times.parse(given.time, core.wall()))
-  local point, objection = choose(archive, time, given.timeline and math.tointeger(given.timeline))
+  local point, objection = choose(archive, request.time, request.timeline)
   if not point then return nil, objection end
   local label = times.label(point.time)
   local place = point == archive.points[#archive.points] and "the newest" or "number " .. point.number
-  notices.warn(("the point is %s, %s of timeline %d"):format(label, place, point.timeline))
+  local distance = times.distance(point.time, request.time or core.wall(), request.time and "the wanted time" or "now")
+  notices.warn(("the point is %s, %s of timeline %d, %s"):format(label, place, point.timeline, distance))
   local found, failure = archive:scan_chain(point, each) ---@type table?, string?
   if not found then return nil, failure .. ". `phub verify` shows the points that can be restored" end
   found.utc = times.utc(point.time)
   found.label = label
+  found.distance = distance
   return found
 end
 
@@ -82,43 +96,57 @@ local function scan_file(path, _, each)
   if not found then return nil, problem end
   found.utc = timestamp.utc(found.time * 1000)
   found.label = found.utc
+  found.distance = times.distance(found.time * 1000, core.wall(), "now")
+  notices.warn(("the backup is from %s, %s"):format(found.label, found.distance))
   return found
 end
 
+---@param sorter any
+---@param entries string
+---@param keeps? phub.backup.filter
+local function add(sorter, entries, keeps)
+  if not keeps then return sorter:add(entries) end
+  backup_file.visit(entries, function(kind, id, a, b, n)
+    if keeps(kind, id, a) then sorter:add(backup_file.ENTRY:pack(kind, n, id, a, b)) end
+  end)
+end
+
+--- An observer has a sorter of its own, since a second pass would sort all entries again.
 ---@param path string
----@param given table
----@param only? table<string, any>
+---@param request phub.backup.request
 ---@param sorter any
 ---@return phub.backup.sorted
-local function read(path, given, only, sorter)
+local function read(path, request, sorter)
   local progress = backup_session.progress("reading " .. path)
-  local function add_if_wanted(kind, id, a, b, n)
-    if only and only[id] then sorter:add(backup_file.ENTRY:pack(kind, n, id, a, b)) end
-  end
+  local observer = request.observer
+  local observed <close> = observer and core.entries_sorter() ---@type any
   local scan = catalog.is_directory(path) and scan_point or scan_file
-  local found, problem = scan(path, given, function(entries)
-    if only then backup_file.visit(entries, add_if_wanted) else sorter:add(entries) end
+  local found, problem = scan(path, request, function(entries)
+    add(sorter, entries, request.keeps)
+    if observer then add(observed, entries, observer.keeps) end
     progress(#entries)
   end)
   if not found then error(problem, 0) end
   gaps.warn(path, found.gaps)
-  if not only then backup_session.progress "sorting the children" end
+  if not request.keeps then backup_session.progress "sorting the children" end
+  if observer then
+    for child in children(function() return observed:read() end) do observer:visit(child, found.hub) end
+    observed:__close()
+  end
   found.sorter = sorter
   found.first = sorter:read() -- The sort blocks, so it must precede any session with the nodes.
   return setmetatable(found, Sorted)
 end
 
 ---@param path string
----@param given table  with --time and --timeline, which are checked
----@param only? table<string, any>  the ids of the wanted children
----@param directory? string  for temporary files, instead of TMPDIR
+---@param request phub.backup.request
 ---@return phub.backup.sorted?
 ---@return string? problem
-function sources.read(path, given, only, directory)
+function sources.read(path, request)
   local sorter
   local ok, result = pcall(function()
-    sorter = core.entries_sorter(directory)
-    return read(path, given, only, sorter)
+    sorter = core.entries_sorter(request.directory)
+    return read(path, request, sorter)
   end)
   if ok then return result end
   if sorter then sorter:__close() end
@@ -131,19 +159,6 @@ end
 ---@return boolean
 function sources.can_sort_elsewhere(path, problem)
   return problem:find "^the temporary files in " ~= nil and core.real_path(path) ~= nil
-end
-
---- Finds mistakes in --time and --timeline.
----@param path? string
----@param given table
----@return string?
-function sources.check(path, given)
-  if not given.time and not given.timeline then return nil end
-  local is_file = not path or core.real_path(path) and not catalog.is_directory(path)
-  if is_file then return "--time and --timeline need the directory of an archive" end
-  if given.timeline and not math.tointeger(given.timeline) then return "--timeline: a number expected" end
-  local problem = given.time and select(2, times.parse(given.time, core.wall()))
-  return problem and "--time: " .. problem
 end
 
 return sources

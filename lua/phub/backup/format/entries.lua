@@ -2,7 +2,7 @@
 local backup_file = require "phub.backup.format.file"
 local core = require "phub.core"
 
-local entries = { CHILD = "C", STATE = "S", RECORD = "R", SLEEP = "W" }
+local entries = { CHILD = "C", STATE = "S", RECORD = "R", SLEEP = "W", DELETED_RECORD = "r" }
 
 ---@alias phub.check.visitor fun(kind: string, id: string, a: string, b: string)
 
@@ -23,6 +23,36 @@ function entries.each(path, visit, count_bytes)
   end)
   if not contents then error(problem, 0) end
   return contents
+end
+
+---@class phub.backup.child  with packed values
+---@field id string
+---@field spec? string
+---@field state? string
+---@field records table<string, string>  by packed key
+
+--- Iterates over the children of sorted entries.
+---@param next_batch fun(): string?
+---@return fun(): phub.backup.child?
+function entries.children(next_batch)
+  local batch, at = next_batch(), 1
+  return function()
+    local child
+    while batch do
+      local kind, _, id, a, b, after = backup_file.ENTRY:unpack(batch, at)
+      if child and id ~= child.id then break end
+      child = child or { id = id, records = {} }
+      if kind == entries.CHILD then child.spec = a end
+      if kind == entries.STATE then child.state = a end
+      if kind == entries.RECORD then child.records[a] = b end
+      at = after
+      if at > #batch then
+        batch = next_batch()
+        at = 1
+      end
+    end
+    return child
+  end
 end
 
 --- An entry of a child that is not static.

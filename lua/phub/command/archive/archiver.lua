@@ -20,6 +20,7 @@ local times = require "phub.backup.archive.times"
 local FIRST_RETRY_MS, LAST_RETRY_MS, REMINDER_MS, GRACE_MS = 1000, 30000, 10000, 10000
 local SKEW_MS, ROUNDING_MS = 5000, 2
 local SLOW_DISK_FACTOR = 4
+local DAY_MS = 86400000
 
 ---@class phub.archive.archiver
 ---@field given table
@@ -27,7 +28,7 @@ local SLOW_DISK_FACTOR = 4
 ---@field members string[]  to ask if that node is gone
 ---@field folder phub.archive.folder
 ---@field timeout_ms number
----@field keep_ms? integer
+---@field keep_ms? integer  nil while nothing may expire
 ---@field starts_timeline? boolean
 ---@field skew integer  by at least this much, the node's clock is ahead of this host's
 ---@field skew_margin integer  and by at most this much more
@@ -81,6 +82,21 @@ function Archiver:check_clocks()
   end
 end
 
+--- An archive that reaches back over a day was not kept for minutes so far, so such a --keep may mean months.
+---@param archive phub.archive
+function Archiver:choose_keep(archive)
+  local text = self.given.keep
+  if not text or not times.readings(text) then return end
+  for _, point in ipairs(archive.points) do
+    if point.time < core.wall() - DAY_MS then
+      self.keep_ms = nil
+      return out.complain(("--keep %s is ignored, and nothing expires, because the archive has a point older " ..
+        "than a day: write %s or %s"):format(text, times.readings(text)))
+    end
+  end
+  self.keep_ms = times.duration(text)
+end
+
 ---@param archive phub.archive
 ---@param time integer  of a complete point
 ---@return integer?
@@ -122,6 +138,8 @@ end
 function Archiver:add_to(archive)
   local workspace, problem = self.folder:make_workspace()
   if not workspace then return nil, core.error("io", problem) end
+  local objection = folders.check_owner(archive, workspace)
+  if objection then return nil, core.error("storage_in_use", objection) end
   local options = { hub = self.given.hub, timeout_ms = self.timeout_ms, pauses_briefly = true }
   local summary, err = take.draft(self.link, options, workspace)
   if not summary then return nil, err end
@@ -149,6 +167,7 @@ function Archiver:take_point()
   local last = archive.points[#archive.points]
   local has_lost_newest = self.newest and self.newest.number > (last and last.number or 0)
   if has_lost_newest then table.insert(archive.points, self.newest) end -- so that the next point names it
+  self:choose_keep(archive)
   local summary, failure = self:add_to(archive)
   self.folder:clear()
   if failure and failure.code == "io" then self:make_room(archive) end
@@ -236,6 +255,10 @@ return function(given, link, timeout_ms)
   if not folder then
     out.complain(assert(problem))
     return command.NO
+  end
+  if given.keep and times.readings(given.keep) then
+    out.complain(("warning: the m of --keep %s means minutes. Write %s for that, or %s for months"):format(given.keep,
+      times.readings(given.keep)))
   end
   local self = setmetatable({
     given = given, link = link, members = {}, folder = folder, timeout_ms = given.every and 0 or timeout_ms,

@@ -3,6 +3,7 @@ local catalog = require "phub.backup.archive.catalog"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.base.print"
+local points = require "phub.command.base.points"
 local sources = require "phub.backup.client.source"
 
 local remove = os.remove -- without the guard of effects.lua
@@ -27,7 +28,7 @@ end
 ---@param path string
 ---@return integer? code  of a failure
 local function extract_point(given, path)
-  local source <close>, problem = sources.read(given.from, given)
+  local source <close>, problem = sources.read(given.from, points.request(given))
   problem = problem or assert(source):save(path)
   if not problem then return nil end
   out.complain(problem)
@@ -111,13 +112,13 @@ nothing. The top level of FILE does run, and needs the environment of production
   arguments = "FILE [ARG...]",
   least = 1,
   most = math.huge,
-  check = function(given) return sources.check(given.from, given) end,
+  check = function(given) return points.check(given.from, given) end,
   asks = false,
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
     from = { value = "BACKUP", help = "check against this file or archive of phub backup instead" },
-    time = sources.TIME,
-    timeline = sources.TIMELINE,
+    time = points.TIME,
+    timeline = points.TIMELINE,
     strict = { help = "exit with 1 for warnings too" },
     values = { help = "show whole errors and the program's output, which may hold stored values" },
     json = { help = "print JSON" },

@@ -1,15 +1,18 @@
 -- `phub restore --only`: brings single actors back into a running cluster. phub/once/repairs.lua commits each one.
+local actor_ids = require "phub.command.base.actor_ids"
 local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
 local entries = require "phub.backup.format.entries"
 local image = require "phub.actor.image"
 local out = require "phub.command.base.print"
-local registry = require "phub.actor.base.registry"
+local points = require "phub.command.base.points"
+local read_wanted = require "phub.command.restore.wanted"
 local restored = require "phub.actor.timers.restored"
+local sorted_keys = require "phub.internal.sorted_keys"
 local sources = require "phub.backup.client.source"
+local stored_actors = require "phub.command.base.stored_actors"
 local stuck = require "phub.inspect.stuck"
-local users = require "phub.actor.presence.users"
 
 ---@class phub.restore.timer: phub.actor.restored_timer
 ---@field part string  of the image
@@ -18,7 +21,7 @@ local users = require "phub.actor.presence.users"
 
 ---@class phub.restore.actor
 ---@field id string
----@field state? string  packed
+---@field state string  packed
 ---@field parts string[]  of its image, for the records
 ---@field timers phub.restore.timer[]  that are sent
 ---@field counts table<string, integer>  of its records by role, and of "timers" and "schedules"
@@ -27,6 +30,7 @@ local users = require "phub.actor.presence.users"
 
 local CONCURRENCY, ANSWER_MS = 4, 5000
 local PIECE_BYTES, LEAST_PIECE_BYTES = 256 << 10, 512
+local GROUP_BYTES = 1 << 20
 local RESTORED = { { "rows", "row" }, { "history", "history record" }, { "timers", "timer" },
   { "schedules", "schedule" } }
 local LEFT_OUT = { { "journal", "unfinished method" }, { "casts", "unsent cast" }, { "tasks", "task" } }
@@ -39,8 +43,8 @@ local HAS_JOURNAL = "it has an open journal: wait for its method, or discard a s
 local function count(actor, what) actor.counts[what] = (actor.counts[what] or 0) + 1 end
 
 local function add_timer(given, actor, key, value)
-  local name, record = entries.timer_of(key, value)
-  if not name or not record or users.is_timer(name) then return end
+  local name, record = stored_actors.timer_of(key, value)
+  if not name or not record then return end
   local timer = restored.timer_of(name, record) --[[@as phub.restore.timer]]
   timer.is_overdue = restored.is_overdue(timer)
   if timer.is_overdue then
@@ -60,27 +64,13 @@ local function add_record(given, actor, key, value)
   if IS_SENT[role] then table.insert(actor.parts, image.part(image.RECORD, name, value)) end
 end
 
--- Checks the whole file, and keeps only the wanted actors in memory. Raises if the file is damaged.
----@return phub.restore.actor[]
----@return string  the time of the backup
-local function read(given)
-  local actors, by_id = {}, {}
-  for _, id in ipairs(given.only) do
-    if not by_id[id] then
-      by_id[id] = { id = id, parts = {}, timers = {}, counts = {}, overdue = {} }
-      table.insert(actors, by_id[id])
-    end
-  end
-  local backup <close>, problem = sources.read(given[1], given, by_id)
-  if not backup then error(problem, 0) end
-  if backup.hub ~= registry.HUB then error(("--only restores actors, and this is hub %s"):format(backup.hub), 0) end
-  for batch in backup:batches() do
-    entries.visit_complete(batch, function(kind, id, a, b)
-      if kind == entries.STATE then by_id[id].state = a end
-      if kind == entries.RECORD then add_record(given, by_id[id], a, b) end
-    end)
-  end
-  return actors, backup.label
+---@param given table
+---@param child phub.backup.child
+---@return phub.restore.actor
+local function new_actor(given, child)
+  local actor = { id = child.id, state = child.state, parts = {}, timers = {}, counts = {}, overdue = {} }
+  for key, value in pairs(child.records) do add_record(given, actor, key, value) end
+  return actor
 end
 
 -- ---- Sending an image
@@ -140,19 +130,98 @@ local function compare_timers(given, actor, ms)
   return objections[1] and table.concat(objections, "\n")
 end
 
-local function obstacle_of(given, actor, ms)
-  local is_in_backup = actor.state and select(2, core.state_value(actor.state)) ~= nil
-  if not is_in_backup then return "the backup has no such actor" end
+---@class phub.restore.plan
+---@field wanted phub.restore.wanted
+---@field actors phub.restore.actor[]  only these stay in memory
+---@field is_found table<string, true>  the wanted ids and types that the backup has
+---@field is_declared table<string, true>  types
+---@field kept table<string, integer>  by type, the actors that exist and are not named by their ids
+---@field has_obstacle? boolean
+
+---@param plan phub.restore.plan
+---@param subject string
+---@param lines string
+local function object(plan, subject, lines)
+  for line in lines:gmatch "[^\n]+" do out.complain(("%s: %s"):format(subject, line)) end
+  plan.has_obstacle = true
+end
+
+---@param given table
+---@param plan phub.restore.plan
+---@param child phub.backup.child
+---@param ms number
+---@return string? obstacles
+---@return boolean? is_hopeless  further actors would fail in the same way
+local function consider(given, plan, child, ms)
+  local type_name, is_named = assert(actor_ids.type_of(child.id)), plan.wanted.has_id[child.id]
+  plan.is_found[type_name] = true
+  plan.is_found[child.id] = is_named
   local facts, err = bulk.persist(given, ms, function(node)
-    local version, problem = node:ask { "actor_version", actor.id:match "^[^:]*" }
-    if not version then return nil, problem end
-    return node:ask({ "repair_actor", "inspect", actor.id, ms }, ms + ANSWER_MS)
+    if not plan.is_declared[type_name] then
+      local version, problem = node:ask { "actor_version", type_name }
+      if not version then return nil, problem end
+      plan.is_declared[type_name] = true
+    end
+    return node:ask({ "repair_actor", "inspect", child.id, ms }, ms + ANSWER_MS)
   end)
-  if not facts then return tostring(err) end
-  actor.exists = facts.exists == true
-  if actor.exists and not given.replace then return EXISTS end
+  if err then return tostring(err), not is_named or bulk.is_cluster_down(err) end
+  if not is_named and (facts.exists or facts.has_journal) then
+    plan.kept[type_name] = (plan.kept[type_name] or 0) + 1
+    return nil
+  end
+  if facts.exists and not given.replace then return EXISTS end
   if facts.has_journal then return HAS_JOURNAL end
-  return compare_timers(given, actor, ms)
+  local actor = new_actor(given, child)
+  actor.exists = facts.exists == true
+  table.insert(plan.actors, actor)
+  return compare_timers(given, actor, ms), bulk.is_disconnected()
+end
+
+--- The next actors that fit into a bounded amount of memory, and at least one unless there is none.
+---@param next_actor fun(): phub.backup.child?
+---@return phub.backup.child[]
+local function take_group(next_actor)
+  local group, bytes = {}, 0
+  for child in next_actor do
+    table.insert(group, child)
+    bytes = bytes + #child.spec + #child.state
+    for key, value in pairs(child.records) do bytes = bytes + #key + #value end
+    if bytes >= GROUP_BYTES then break end
+  end
+  return group
+end
+
+--- Prints each obstacle. Raises if a temporary file fails.
+---@param given table
+---@param wanted phub.restore.wanted
+---@param source phub.backup.sorted
+---@param ms number
+---@return phub.restore.plan
+local function make_plan(given, wanted, source, ms)
+  local plan = { wanted = wanted, actors = {}, is_found = {}, is_declared = {}, kept = {} }
+  local next_actor, report = stored_actors.each(source), bulk.progress()
+  local checked, is_stopped = 0, false
+  repeat
+    local group = take_group(next_actor)
+    bulk.each(nil, group, bulk.CONCURRENCY, function(child)
+      local obstacles, is_hopeless = consider(given, plan, child, ms)
+      checked = checked + 1
+      report("checking: %d", checked)
+      if obstacles then object(plan, child.id, obstacles) end
+      if obstacles and is_hopeless then is_stopped = true end
+      return is_stopped
+    end)
+    if is_stopped then return plan end
+  until not group[1]
+  for _, id in ipairs(wanted.ids) do
+    local hint = id:find "%*$" and ". There are no patterns: give the type alone for its missing actors" or ""
+    if not plan.is_found[id] then object(plan, id, "the backup has no such actor" .. hint) end
+  end
+  for _, type_name in ipairs(sorted_keys(wanted.types)) do
+    if not plan.is_found[type_name] then object(plan, type_name, "the backup has no such actor or type") end
+  end
+  table.sort(plan.actors, function(a, b) return a.id < b.id end)
+  return plan
 end
 
 local function listed(actor, nouns, parts)
@@ -193,6 +262,32 @@ local function describe(given, actor)
   end
 end
 
+---@param given table
+---@param plan phub.restore.plan
+local function describe_plan(given, plan)
+  for _, actor in ipairs(plan.actors) do describe(given, actor) end
+  for _, type_name in ipairs(sorted_keys(plan.kept)) do
+    bulk.note(("%s: leaving alone %s. Only an id or a list overwrites one"):format(type_name,
+      bulk.counted(plan.kept[type_name], "existing actor")))
+  end
+  if not plan.actors[1] then return bulk.note "No actor of the backup is missing, so nothing was changed." end
+  if next(plan.wanted.types) then
+    bulk.note "The missing actors of a type include those that were deleted or erased on purpose."
+  end
+  bulk.note "Journals, unsent casts and tasks are never restored, because they may have had their effects since."
+  bulk.note("Note that " .. sources.REPEATS .. ".")
+end
+
+---@param given table
+---@param actor phub.restore.actor
+local function show_result(given, actor)
+  if given.json then
+    out.json { id = actor.id, replaced = actor.exists, overdue = actor.overdue, dry_run = given["dry-run"] }
+  else
+    out.line(out.plain(actor.id .. (given["dry-run"] and " would be restored" or " is restored")))
+  end
+end
+
 -- ---- Restoring
 
 ---@return string? problem
@@ -214,46 +309,54 @@ local function restore_all(given, actors, ms)
     if problem then
       out.complain(("%s: %s"):format(actor.id, problem))
       code = command.NO
-    elseif given.json then
-      out.json { id = actor.id, replaced = actor.exists, overdue = actor.overdue }
     else
-      out.line(out.plain(actor.id .. " is restored"))
+      show_result(given, actor)
     end
     out.flush()
   end)
   return code
 end
 
-local function find_obstacles(given, actors, ms)
-  local has_obstacle = false
-  bulk.each("checking", actors, bulk.CONCURRENCY, function(actor)
-    local obstacle = obstacle_of(given, actor, ms)
-    if not obstacle then return false end
-    for line in obstacle:gmatch "[^\n]+" do out.complain(("%s: %s"):format(actor.id, line)) end
-    has_obstacle = true
-    return bulk.is_disconnected()
-  end)
-  return has_obstacle
+---@param problem? string
+---@return integer  the exit code
+local function refuse(problem)
+  if problem then out.complain(problem) end
+  out.complain "nothing was changed"
+  return command.NO
 end
 
 ---@param given table
+---@param request phub.backup.request
+---@param wanted phub.restore.wanted
 ---@return integer  the exit code
-return function(given)
+local function run(given, request, wanted)
   local ms = assert(bulk.timeout_of(given))
   local node, problem = require "phub.command.base.link".open(given.at)
   if not node then return command.failed(core.error("noconnection", problem)) end
   local err = bulk.keep_to_cluster(given, node)
   if err then return command.failed(err) end
-  local ok, actors, time = pcall(read, given)
-  if not ok then out.complain(tostring(actors)) end
-  if not ok or find_obstacles(given, actors, ms) then
-    out.complain "nothing was changed"
-    return command.NO
+  local source <close>, failure = stored_actors.open(given[1], request, function(id, type_name)
+    return wanted.has_id[id] or wanted.types[type_name]
+  end)
+  if not source then return refuse(failure) end
+  local ok, plan = pcall(make_plan, given, wanted, source, ms)
+  if not ok then return refuse(tostring(plan)) end
+  if plan.has_obstacle then return refuse() end
+  describe_plan(given, plan)
+  if given["dry-run"] or not plan.actors[1] then
+    for _, actor in ipairs(plan.actors) do show_result(given, actor) end
+    return command.DONE
   end
-  for _, actor in ipairs(actors) do describe(given, actor) end
-  bulk.note "Journals, unsent casts and tasks are never restored, because they may have had their effects since."
-  bulk.note("Note that " .. sources.REPEATS .. ".")
-  local question = ("Restore %s to %s?"):format(bulk.counted(#actors, "actor"), time)
+  local question = ("Restore %s to %s, %s?"):format(bulk.counted(#plan.actors, "actor"), source.label, source.distance)
   if not bulk.confirm(given, question) then return command.NO end
-  return restore_all(given, actors, ms)
+  return restore_all(given, plan.actors, ms)
+end
+
+---@param given table
+---@return integer  the exit code
+return function(given)
+  local request = points.request(given)
+  local wanted, problem = read_wanted(given)
+  if not wanted then return refuse(problem) end
+  return require "phub".run(function() return run(given, request, wanted) end)
 end

@@ -4,6 +4,8 @@ local bulk = require "phub.command.base.bulk"
 local command = require "phub.command"
 local core = require "phub.core"
 local out = require "phub.command.base.print"
+local pending = require "phub.command.restore.pending"
+local points = require "phub.command.base.points"
 local sources = require "phub.backup.client.source"
 
 local READY_MS, RETRY_MS = 15000, 200
@@ -127,33 +129,58 @@ end
 
 --- In a container, the new directory may be on the only volume that has room.
 ---@param given table
+---@param request phub.backup.request  gets the count of pending work as its observer
 ---@return phub.backup.sorted?
 ---@return string? problem
-local function read_source(given)
-  local source, problem = sources.read(given[1], given)
+local function read_source(given, request)
+  request.observer = pending.new()
+  local source, problem = sources.read(given[1], request)
   if not problem or not sources.can_sort_elsewhere(given[1], problem) then return source, problem end
   local checked = { hub_id = "restore", runs_children = true }
   require "phub.hub.storage".configure(checked, given.storage)
-  local path = checked.storage_path
+  local path = not given["dry-run"] and checked.storage_path
   if not path or core.real_path(path .. "/hub.db") or not core.make_storage_directory(path) then
     return nil, problem .. ". Set TMPDIR to a directory with room for three times the backup"
   end
   out.complain(("%s; sorting in %s instead"):format(problem, path))
-  return sources.read(given[1], given, nil, path)
+  request.observer = pending.new()
+  request.directory = path
+  return sources.read(given[1], request)
+end
+
+---@param given table
+---@param source phub.backup.sorted
+---@param work phub.restore.pending
+local function show_result(given, source, work)
+  if given.json then
+    return out.json { hub = source.hub, time = source.utc, children = source.children, states = source.states,
+      missing = source.gaps, pending = work:list(), dry_run = given["dry-run"] }
+  end
+  local function write(line) out.line(out.plain(line)) end
+  if given["dry-run"] then work:show(write) end
+  write(("hub %s %s restored to %s: %d children, %d saved states"):format(source.hub,
+    given["dry-run"] and "would be" or "is", source.label, source.children, source.states))
 end
 
 ---@param given table
 ---@return integer
 local function run(given)
   local phub = require "phub"
-  if given.only then return phub.run(function() return require "phub.command.restore.actors"(given) end) end
+  if given.only then return require "phub.command.restore.actors"(given) end
   if given.storage == "" then return command.misused "--storage: a directory or a PostgreSQL URL expected" end
   if given.storage and given.at then return command.misused "restore: --at does not go with --storage" end
-  local source <close>, problem = read_source(given)
+  local request = points.request(given)
+  local source <close>, problem = read_source(given, request)
   if not source then
     out.complain(assert(problem))
     return command.NO
   end
+  local work = request.observer --[[@as phub.restore.pending]]
+  if given["dry-run"] then
+    show_result(given, source, work)
+    return command.DONE
+  end
+  work:show(bulk.note)
   local ok, err
   if given.storage then
     ok, err = fill_storage(given.storage, source)
@@ -167,13 +194,7 @@ local function run(given)
     return code
   end
   out.complain(sources.REPEATS)
-  if given.json then
-    out.json { hub = source.hub, time = source.utc, children = source.children, states = source.states,
-      missing = source.gaps }
-  else
-    out.line(out.plain(("hub %s is restored to %s: %d children, %d saved states"):format(source.hub, source.label,
-      source.children, source.states)))
-  end
+  show_result(given, source, work)
   return command.DONE
 end
 
@@ -184,7 +205,7 @@ local function check(given)
   end
   local is_choice = given.timers == "restore" or given.timers == "skip"
   if given.timers and not is_choice then return "--timers: restore or skip expected" end
-  return not bulk.timeout_of(given) and bulk.BAD_TIMEOUT or sources.check(given[1], given)
+  return not bulk.timeout_of(given) and bulk.BAD_TIMEOUT or points.check(given[1], given)
 end
 
 return {
@@ -195,6 +216,7 @@ children by itself, use --storage before the nodes start: once for a database, o
 Never run the restored cluster beside the original: both would run the same steps and timers.
 --only restores actors into a cluster in use, without their journals, unsent casts and tasks:
   phub restore monday.phub --only customer:ann customer:bob
+It also takes a type, for its actors that are missing now, and a list of `phub archive changes`, or - for a pipe.
 Of an archive, the command takes the newest point, or the last one that is not after --time:
   phub restore /backup/shop --time 14:04 --replace --only customer:ann]],
   arguments = "FILE|DIR",
@@ -204,12 +226,14 @@ Of an archive, the command takes the newest point, or the last one that is not a
   options = {
     at = { value = "NODE", help = "the name or address of a node (default: PHUB_NODE, or a local node)" },
     storage = { value = "PLACE", help = "fill this directory or PostgreSQL URL, which no node uses yet" },
-    only = { value = "ID", several = true, takes_rest = true, help = "restore only this actor, and those that follow" },
-    replace = { help = "with --only: overwrite actors that exist, and cancel their tasks" },
+    only = { value = "ID|TYPE|LIST", several = true, takes_rest = true,
+      help = "restore only these actors, and those that follow" },
+    ["dry-run"] = { help = "show the point and what would run again, and change nothing" },
+    replace = { help = "with --only: overwrite the named or listed actors that exist, and cancel their tasks" },
     overdue = { help = "with --only: restore overdue timers too, which fire at once" },
     timers = { value = "CHOICE", help = "with --only: restore or skip the timers that have ended or changed since" },
-    time = sources.TIME,
-    timeline = sources.TIMELINE,
+    time = points.TIME,
+    timeline = points.TIMELINE,
     timeout = bulk.TIMEOUT,
     yes = bulk.YES,
     json = { help = "print JSON" },
