@@ -10,6 +10,12 @@ for _, name in ipairs { "users", not os.getenv "REMOVED" and "user" or nil } do
   local User = actor(name, {})
   function User:set(plan) self.plan = plan end
   function User:begin() actor.task "drip" end
+  function User:get() return self.plan end
+  function User:ship(address) actor.task("ship", address) end
+  function User.tasks.ship()
+    actor.step("label", function() return "printed" end)
+    error "a bug"
+  end
   function User.tasks.drip()
     actor.step("mail", function() return "sent" end)
     require "phub.process".sleep(86400000)
@@ -56,6 +62,34 @@ describe("phub each", function()
     phub(0, "each", "user", "--yes", "--file", dir .. "/job", "--call", "set", "--", "a=b")
     assert.equal("1\n", phub(0, "find", "user", "plan=a=b", "--count"))
     phub(0, "each", "user", "--yes", "--file", dir .. "/texts", "--call", "set", "/page?a=b", "YQ==", "<b>")
+  end)
+
+  it("acts on ids, and erases the replies of one actor after its deletion", function()
+    local function backup()
+      phub(0, "backup", dir .. "/backup")
+      return folders.read(dir .. "/backup")
+    end
+    phub(0, "call", "user:bob", "set", "Quincelane")
+    assert.matches("1 of 2 actors called", phub(0, "each", "user:bob", "user:cy", "user:bob", "--yes", "--call", "get"))
+    assert.matches("1 of 2 actors deleted", phub(0, "each", "user:bob", "user:cy", "--yes", "--delete"))
+    assert.truthy(backup():find "Quincelane")
+    assert.matches("no condition", phub(2, "each", "user:ann", "plan=free", "--yes", "--delete"))
+    assert.matches("not_found", phub(1, "each", "usr:bob", "--yes", "--delete", "--erase"))
+    assert.matches("1 of 1 actor erased", phub(0, "each", "user:bob", "--yes", "--delete", "--erase"))
+    assert.is_nil(backup():find "Quincelane")
+    assert.equal("1\n", phub(0, "find", "user", "--count"))
+  end)
+
+  it("erases the suspended task that is all that a deleted actor has left", function()
+    phub(0, "call", "user:bob", "ship", "Quincelane")
+    local task = await("_task%S+", "ps", "--suspended")
+    phub(0, "stop", "user:bob")
+    assert.matches(task, phub(0, "ps", "--suspended"), 1, true)
+    assert.matches("neither a state nor", phub(0, "each", "user:bob", "--yes", "--delete", "--erase"))
+    eventually(function()
+      phub(0, "backup", dir .. "/backup")
+      return not folders.read(dir .. "/backup"):find "Quincelane"
+    end, gateway.MS)
   end)
 
   it("quotes the file in the command that resumes", function()

@@ -5,6 +5,7 @@ local calls = require "phub.actor.calls"
 local core = require "phub.core"
 local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
+local owner = require "phub.actor.tasks.owner"
 local query = require "phub.find.query"
 local registry = require "phub.actor.base.registry"
 local rows = require "phub.hub.rows"
@@ -22,6 +23,7 @@ local repair = {}
 
 local HUB = registry.HUB
 local CALL_MS = 5000 -- the default timeout of a call
+local NO_LIFE = "none" -- of an id that had no child at the listing
 
 local requests = {}
 
@@ -152,12 +154,27 @@ function requests.delete(id, life, ms)
   return send(id, { op = "delete", life = life }, ms)
 end
 
+--- Orders the search for tasks that a deleted actor has left. It spares those of a new actor with that id.
+---@param id string
+---@param ms number
+---@return "done"?, phub.error?
+local function erase_orphans(id, ms)
+  local def = registry.parse_id(id)
+  if not def then return nil, unknown_type(id) end
+  local target, message = owner.erasure_notice(def, id)
+  if not target then return "done" end
+  local _, err = core.hub_call(HUB, target, message, ms)
+  if err then return nil, err end
+  return "done"
+end
+
 --- The same as an erasure. The stop of an undeclared actor leaves no key.
 ---@param id string
 ---@param life string
 ---@param ms number
 ---@return "done"|"gone"|"new"|nil, phub.error?
 function requests.erase(id, life, ms)
+  if life == NO_LIFE then return erase_orphans(id, ms) end
   if not registry.parse_id(id) and not core.get_pid(HUB, id) then return delete_undeclared(id, life, ms) end
   return send(id, { op = "erase", life = life }, ms)
 end

@@ -84,7 +84,7 @@ return {
       out.complain(("%s runs phub %s, too old for this command"):format(out.plain(status.node), status.version))
       return command.NO
     end
-    local cluster = node:ask { "identity" } -- 0.5.0 does not know the question
+    local cluster = node:ask { "identity" }
     status.cluster = cluster and cluster.id
     if given.json then
       for _, hub in ipairs(status.hubs) do

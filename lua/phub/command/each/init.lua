@@ -1,4 +1,5 @@
--- `phub each`: calls a method of the actors that a query finds, or deletes them.
+-- `phub each`: calls a method of the actors that a query finds or that are named, or deletes them.
+local actor_ids = require "phub.command.base.actor_ids"
 local bulk = require "phub.command.base.bulk"
 local clusters = require "phub.command.base.clusters"
 local command = require "phub.command"
@@ -21,6 +22,17 @@ local function concurrency_of(given)
   return count and count >= 1 and count <= MAX_CONCURRENCY and count or nil
 end
 
+---@param given table
+---@return string?
+local function check_ids(given)
+  local type_name = actor_ids.type_of(given[1])
+  for _, word in ipairs(type_name and given or {}) do
+    if actor_ids.type_of(word) ~= type_name then
+      return ("%s: another id of the type %s expected, since ids go with no condition"):format(word, type_name)
+    end
+  end
+end
+
 local function check(given)
   if not concurrency_of(given) then return ("--concurrency: 1 to %d expected"):format(MAX_CONCURRENCY) end
   if not bulk.timeout_of(given) then return bulk.BAD_TIMEOUT end
@@ -32,6 +44,7 @@ local function check(given)
   if (given.call ~= nil) == (given.delete ~= nil) then return "either --call METHOD or --delete expected" end
   if given.erase and not given.delete then return "--erase needs --delete" end
   if given.file and core.real_path(given.file) then return given.file .. " exists: continue it with --resume" end
+  return check_ids(given)
 end
 
 -- Lua ignores a surplus argument, so a misplaced condition would call more actors than were meant.
@@ -124,22 +137,36 @@ local function resume(session)
   return perform(session, job)
 end
 
-local function begin(session)
+---@param session phub.each.session
+---@param list phub.each.list
+---@return integer? code  of a failure
+local function select_actors(session, list)
   local given = session.given
+  local type_name = actor_ids.type_of(given[1])
+  if type_name then
+    local failure = selection.fill_by_ids(session, type_name, given, list)
+    return failure and command.failed(failure)
+  end
   local words = { table.unpack(given, 2) }
   local where, problem = conditions.parse(words)
   if not where then return command.misused(problem --[[@as string]]) end
   local plan, err = require "phub.find.query".plan(given[1], { where = where, select = {} })
   if not plan then return command.misused(assert(err).message) end
+  local failure = selection.fill(session, plan, words, list)
+  return failure and command.failed(failure)
+end
+
+local function begin(session)
+  local given = session.given
   local key = ("%016x"):format(((">i8"):unpack(core.random_bytes(8))))
   local path = given.file or ("phub-each-%s.txt"):format(key)
   local list <close> = lists.new(path)
-  local failure = selection.fill(session, plan, words, list)
-  if failure then return command.failed(failure) end
+  local failure = select_actors(session, list)
+  if failure then return failure end
   local job = jobs.new(path, key, given.call, list.count)
   job.erases = given.erase
   if list.count == 0 then return report(given, job, {}) end
-  problem = keep_to_cluster_of(session, job)
+  local problem = keep_to_cluster_of(session, job)
   if problem then return fail(problem) end
   if not confirm(given, job, list:items()) then return command.NO end
   job.cluster = given.cluster
@@ -158,9 +185,11 @@ return {
 Shows how many actors match, and asks. It creates no actor, and deletes none that was created after the listing.
   phub each customer plan=trial --call extend 14
   phub each customer tenant=acme --delete
+With ids, it acts on just these actors, and --erase also reaches one that is deleted already.
+  phub each customer:ann --delete --erase
 The ids and the progress are saved in a file. For 24 hours, --resume continues from it without a second effect, and
 repeats the calls that have raised an error.]],
-  arguments = "TYPE [FIELD=VALUE ...] (--call METHOD [ARG...] | --delete [--erase])",
+  arguments = "(TYPE [FIELD=VALUE ...] | ID...) (--call METHOD [ARG...] | --delete [--erase])",
   most = math.maxinteger,
   check = check,
   asks = true,
@@ -176,7 +205,8 @@ repeats the calls that have raised an error.]],
     timeout = bulk.TIMEOUT,
   },
   run = function(given, node)
-    local problem = given.call and method.check_words(node, given[1], given.call[1], { table.unpack(given.call, 2) })
+    local type_name = given[1] and given[1]:match "^[^:]*"
+    local problem = given.call and method.check_words(node, type_name, given.call[1], { table.unpack(given.call, 2) })
     if problem then return command.misused(problem) end
     local err = bulk.keep_to_cluster(given, node)
     if err then return command.failed(err) end

@@ -214,4 +214,32 @@ function selection.fill(session, plan, words, list)
   for _, text in ipairs(texts or {}) do warn(text) end
 end
 
+--- An id of which nothing is stored stays in the list, and counts as no longer there.
+---@param session phub.each.session
+---@param type_name string
+---@param ids string[]
+---@param list phub.each.list  empty
+---@return phub.error?
+function selection.fill_by_ids(session, type_name, ids, list)
+  local items, is_listed = {}, {}
+  for _, id in ipairs(ids) do
+    if not is_listed[id] then table.insert(items, { id = id }) end
+    is_listed[id] = true
+  end
+  if session.given.call then
+    local _, err = work.check_call(session, type_name, session.given.call)
+    return err or list:append(items)
+  end
+  local problem = with_lives(session, function(stored)
+    if #stored == #items then return nil end
+    return (select(2, ask(session, { "actor_version", type_name }))) -- the type may be misspelt
+  end)(items)
+  if problem then return problem end
+  for _, item in ipairs(items) do
+    if not item.life then warn(item.id .. " has neither a state nor earlier replies: check its spelling") end
+    item.life = item.life or work.NO_LIFE
+  end
+  return list:append(items)
+end
+
 return selection

@@ -1,10 +1,11 @@
 -- The requests of `phub each` that act on each actor.
 local bulk = require "phub.command.base.bulk"
+local core = require "phub.core"
 local jobs = require "phub.command.each.job"
 local method = require "phub.command.base.method"
 local out = require "phub.command.base.print"
 
-local work = {}
+local work = { NO_LIFE = "none" } -- as in phub.actor.repair
 
 ---@class phub.each.session
 ---@field given table
@@ -47,9 +48,21 @@ function work.expiry(job)
   return ("%s is more than 24 hours old, so %s"):format(job.path, risk)
 end
 
+--- Tasks may outlast all that was stored of their owner. A node of 0.6.0 answers "gone" without a search for them.
+---@param session phub.each.session
+---@param id string
+---@return phub.each.outcome?, phub.error?
+local function erase_orphans(session, id)
+  local outcome, err = work.ask(session, "erase", id, work.NO_LIFE, session.ms)
+  if outcome == "done" then return "gone" end
+  if outcome ~= "gone" then return outcome, err end
+  return nil, core.error("old_members", "phub 0.6.0 cannot erase the tasks that it may have left: ask an upgraded node")
+end
+
 ---@return phub.each.outcome?  nil: it is unknown
 ---@return phub.error?
 local function act(session, job, item)
+  if job.erases and item.life == work.NO_LIFE then return erase_orphans(session, item.id) end
   if not job.call then return work.ask(session, job.erases and "erase" or "delete", item.id, item.life, session.ms) end
   local options = { key = ("each-%s-%d"):format(job.key, item.failures), timeout = session.ms,
     key_lifetime = (LIFETIME_S + MARGIN_S) * 1000 }
