@@ -7,6 +7,7 @@
 #include "hub/internal.h"
 
 enum { RETRY_MS = 1000, PATIENT_TRIES = 8, SAVE_BYTES = 128 << 10, UNKNOWN_FIELDS = 2 };
+enum { UNHURRIED_MS = 50 };
 
 typedef enum step { CLAIMS, LOADS, HOLDS, ENDED, RELEASES, STEPS } step;
 
@@ -23,9 +24,10 @@ typedef struct claim {
   ph_handle *handle; /* NULL: closed */
   ph_query query;
   step step;
-  bool is_active; /* the query was submitted, and has no result yet */
-  bool is_sent;   /* and later writes are not part of it */
-  bool may_hold;  /* a claim was sent, and was not refused */
+  bool is_active;    /* the query was submitted, and has no result yet */
+  bool is_sent;      /* and later writes are not part of it */
+  bool is_unhurried; /* the query has only the initial state, and waits for the next write */
+  bool may_hold;     /* a claim was sent, and was not refused */
   uint8_t tries;
   ph_found found; /* while it holds the row, `spec` is the one to be stored */
   ph_bytes *state;
@@ -107,10 +109,12 @@ static int64_t kind_of_save(const claim *c) {
 }
 
 static void submit(ph_hub *h, claim *c, int64_t kind) {
-  if (c->is_active && (c->is_sent || c->query.op.kind == kind)) return;
+  bool is_queued = c->query.op.kind == kind && !c->is_unhurried;
+  if (c->is_active && (c->is_sent || is_queued)) return;
   c->query.op = (ph_db_op){.kind = kind, .id = c->query.op.id, .m = kind == PH_DB_LOAD};
   c->is_active = true;
   c->is_sent = false;
+  c->is_unhurried = false;
   ph_hub_query(h, &c->query);
 }
 
@@ -191,6 +195,7 @@ static void prepare(ph_hub *h, ph_query *q, ph_buf *records) {
   claim *c = claim_of(q);
   ph_db_op *op = &q->op;
   c->is_sent = true;
+  c->is_unhurried = false;
   if (c->step == CLAIMS) prepare_claim(h, c, op);
   if (c->step == LOADS && op->n == 0) drop_value(h, c);
   if (c->step != HOLDS) return;
@@ -425,6 +430,14 @@ static int update(const ph_env *env, claim *c, const ph_write *w) {
   return touched || !is_same;
 }
 
+/* Nobody has seen the initial state of an exactly_once child. A request of its own would make the
+ * commit of the first message wait, because a session has one request under way. */
+static void delay_initial_save(ph_hub *h, claim *c) {
+  if (c->is_sent || c->query.op.kind != PH_DB_SAVE || !c->found.spec->exactly_once) return;
+  c->is_unhurried = true;
+  ph__query_later(h, &c->query, &(uint8_t){PATIENT_TRIES}, UNHURRIED_MS);
+}
+
 static int write_value(ph_handle *handle, const ph_write *w) {
   claim *c = handle->impl;
   if (w && w->wake_at) {
@@ -433,6 +446,7 @@ static int write_value(ph_handle *handle, const ph_write *w) {
   }
   int changed = w ? update(handle->hub->env, c, w) : 0;
   if (changed < 0) return changed;
+  bool is_initial = changed && !handle->has_state && ph__handle_is_committed(handle);
   handle->written++;
   if (changed) {
     c->changed = handle->written;
@@ -441,11 +455,13 @@ static int write_value(ph_handle *handle, const ph_write *w) {
     handle->wake_at = 0;
   }
   advance(handle->hub, c);
+  if (is_initial) delay_initial_save(handle->hub, c);
   return 0;
 }
 
-static void hurry(ph_handle *handle) { /* Every write goes with the next batch. */
-  (void)handle;
+static void hurry(ph_handle *handle) {
+  claim *c = handle->impl;
+  if (c && c->is_unhurried) advance(handle->hub, c);
 }
 
 static void remove_row(ph_handle *handle) {
