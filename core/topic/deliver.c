@@ -8,7 +8,8 @@
 
 enum {
   PIECE = 1000,
-  AHEAD = 32,     /* unread messages */
+  AHEAD = 32, /* unread messages */
+  AHEAD_BYTES = PH__UNREAD_BYTES / 4,
   WAITING = 1000, /* events of one topic */
   WAITING_BYTES = 16 * 1024 * 1024
 };
@@ -43,6 +44,21 @@ static void miss(ph__own *o, uint64_t n) {
   o->untold = 0;
 }
 
+/* For a message that is about to be delivered. Publishers give way from a mark on, until the
+ * subscriber has had a turn: one run of the scheduler may not reach all subscribers. One that does
+ * not read in its turn delays nobody before the next mark. */
+static void note_backlog(ph__own *o, size_t len) {
+  const ph_proc *p = o->proc;
+  size_t count = p->mailbox.count + 1;
+  size_t bytes = p->mailbox.bytes + len;
+  if (count < AHEAD && 2 * count < o->limit && bytes < AHEAD_BYTES) return;
+  bool passes_count = count == AHEAD || count == (o->limit + 1) / 2;
+  bool passes_mark = passes_count || bytes / AHEAD_BYTES > p->mailbox.bytes / AHEAD_BYTES;
+  bool awaits_turn = p->queued && p->busy == o->behind_at;
+  if (passes_mark) o->behind_at = p->busy;
+  if (passes_mark || awaits_turn) o->m.key.topic->ts->ahead = true;
+}
+
 void ph__deliver_event(ph__own *o, ph_bytes *event, uint64_t missed, ph_ref ref) {
   const ph_msgq *unread = &o->proc->mailbox;
   bool room = unread->count < o->limit && unread->bytes < PH__UNREAD_BYTES;
@@ -50,12 +66,11 @@ void ph__deliver_event(ph__own *o, ph_bytes *event, uint64_t missed, ph_ref ref)
   ph_msg *m = room && event ? ph_msg_shared(o->proc->sys, PH_C_INFO, event) : NULL;
   if (m) {
     m->ref = ref;
+    note_backlog(o, event->len);
     ph_deliver(o->proc, m);
   } else {
     miss(o, missed);
   }
-  if (unread->count == AHEAD || unread->count == (o->limit + 1) / 2)
-    o->m.key.topic->ts->ahead = true;
 }
 
 static void give(ph__own *o, const ph__event *e) {
@@ -81,7 +96,7 @@ static bool has_room_for_batch(const ph__own *o, const ph__event *e) {
   if (!o->proc || o->moving || !e->value) return false;
   const ph_msgq *unread = &o->proc->mailbox;
   return unread->count + 1 < AHEAD && unread->count + 1 < (o->limit + 1) / 2 &&
-         unread->bytes + e->value->len < PH__UNREAD_BYTES / 2;
+         unread->bytes + e->value->len < AHEAD_BYTES;
 }
 
 /* Delivers the events that wait behind `first`, as far as there is room, and returns their number.

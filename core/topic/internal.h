@@ -71,6 +71,7 @@ typedef struct ph__own { /* a subscriber of this node */
   ph_bytes *missed; /* the event that says how many it has missed; it grows while that is unread */
   uint64_t untold;  /* missed as well, but there was no memory to say so */
   uint64_t had;     /* number of the last event that it was given, or that came before it */
+  uint64_t behind_at; /* ph_proc.busy when its unread messages last passed a mark */
   size_t limit;
   bool presence, initial, left;
 } ph__own;

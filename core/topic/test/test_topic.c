@@ -83,6 +83,25 @@ static void subscribers_hear_what_is_published_after_they_came(void **state) {
   town_end(&x);
 }
 
+static void publishers_give_way_until_a_subscriber_has_had_its_turn(void **state) {
+  (void)state;
+  town x;
+  probe a;
+  town_init(&x);
+  assert_true(probe_start(&a, x.sys));
+  assert_int_equal(subscribe(&x, &a, "room", 10, false), 0);
+  for (uint8_t i = 1; i <= 8; i++) {
+    publish(&x, "room", i);
+    assert_int_equal(ph_topics_ahead(&x.topics), i >= 5);
+  }
+  rig_run(&x.r);
+  publish(&x, "room", 9);
+  assert_false(ph_topics_ahead(&x.topics));
+  rig_run(&x.r);
+  probe_clear(&a);
+  town_end(&x);
+}
+
 static void a_process_that_ends_has_left(void **state) {
   (void)state;
   town x;
@@ -372,6 +391,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(subscribers_hear_what_is_published_after_they_came),
       cmocka_unit_test(a_process_that_ends_has_left),
+      cmocka_unit_test(publishers_give_way_until_a_subscriber_has_had_its_turn),
       cmocka_unit_test(subscribing_again_changes_options_and_info),
       cmocka_unit_test(one_that_does_not_read_costs_no_more_than_its_limit),
       cmocka_unit_test(records_of_messages_are_used_again_and_then_freed),

@@ -103,7 +103,10 @@ static int publish(lua_State *L) {
   else
     ph_publish(&ctx->node->topics, name, n, ph_buf_at(b), ph_buf_size(b));
   if (rc) return lph_error(L, rc, NULL);
-  if (ph_topics_ahead(&ctx->node->topics)) lph_lose_slice(ctx, L);
+  if (ph_topics_ahead(&ctx->node->topics)) {
+    ph_yield(ctx->sys); /* a preempted process would go on before all subscribers have read */
+    lph_lose_slice(ctx, L);
+  }
   lua_pushboolean(L, 1);
   return 1;
 }
