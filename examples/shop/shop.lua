@@ -47,10 +47,16 @@ end
 
 local Order = actor("order", {
   state = { status = "new" }, view = everything,
-  public = { place = "customer: string, item: string, quantity: integer", pay = "card: string?" },
+  public = { place = "customer: string, item: string, quantity: integer", pay = "card: string?",
+    quote = "customer: string, item: string" },
 })
 Order.PRICE, Order.HOLD_MS = 10, 15 * 60 * 1000
 function Order:get() return self end
+function Order.quote(_, customer, item) -- how many the customer can get and pay for; asks both actors at once
+  local results, errors = actor.all { { Stock(item), "get" }, { Wallet(customer), "get" } }
+  if errors then return nil, errors[1] or errors[2] end
+  return math.min(results[1].free, results[2].balance // Order.PRICE)
+end
 function Order:place(customer, item, quantity)
   if self.status ~= "new" then return nil, "exists" end
   assert(Stock(item):move(quantity, "free", "held"))

@@ -15,6 +15,14 @@ local function send_customers()
 end
 
 describe("the shop", function()
+  it("quotes what is in stock and affordable", function()
+    local cluster <close> = testing.cluster { actors = "examples/shop/shop.lua" }
+    local function post(path, json) return cluster[1]:request { path = path, json = json, backend = true }.json end
+    post("/stock/tea/add", { quantity = 5 })
+    post("/wallet/ann/deposit", { amount = 35 })
+    assert(post("/order/1/quote", { customer = "ann", item = "tea" }) == 3)
+  end)
+
   it("has exact books after crashes, restarts, pauses and partitions", function()
     testing.seeds(2, function()
       local bank = books.bank()

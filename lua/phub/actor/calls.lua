@@ -43,6 +43,7 @@ local function hub_options(options)
   if not options.key then return options.timeout end
   return { key = options.key, key_lifetime = options.key_lifetime, timeout = options.timeout }
 end
+calls.hub_options = hub_options
 
 ---@return phub.actor.reply?
 ---@return phub.error?

@@ -186,6 +186,12 @@ function actor.cancel_task(id) return owner.cancel(id) end
 ---@return table<integer, phub.error> errors  of those items
 function actor.map(name, items, options) return map.run(name, items, options) end
 
+--- Calls up to 1,000 different actors at once, and waits for all: `actor.all { { Wallet("ann"), "pay", 10 }, ... }`.
+---@param list phub.actor.listed_call[]
+---@return any[] results  in the order of the list; false for a call that was refused or has failed
+---@return table<integer, phub.error>? errors  of those calls; nil if there are none
+function actor.all(list) return require "phub.actor.all"(list) end
+
 -- The timer's name and note. A migration may cancel the timer of a method that no longer exists.
 local function timer_name(what, method, ...)
   local migrating = migration.current()

@@ -9,6 +9,7 @@ local schema = require "phub.internal.schema"
 
 local reference = {}
 
+local NAME = "phub.actor.reference"
 local SPEC, OPTIONS = 1, 2
 local NO_OPTIONS = {}
 local RULES = {
@@ -35,11 +36,18 @@ local function check_options(def, options)
   return { timeout = timeout, key = key, key_lifetime = key_lifetime, cast = cast, caller = options.caller }
 end
 
+--- Raises if a message has failed because the program has not started its actors.
+---@param id string
+---@param err phub.error
+function reference.check_started(id, err)
+  if err.code ~= "not_alive" or hub.has_started then return end
+  mistakes.raise("%s cannot be called yet: call actor.start first, or run this file with phub serve", id)
+end
+
 -- Methods rarely test the result of a cast, and must not commit without it.
 local function check_failure(ref, method, err)
-  if err.code == "not_alive" and not hub.has_started then
-    mistakes.raise("%s cannot be called yet: call actor.start first, or run this file with phub serve", ref[SPEC].id)
-  elseif ref[OPTIONS].cast and context.current() then
+  reference.check_started(ref[SPEC].id, err)
+  if ref[OPTIONS].cast and context.current() then
     mistakes.raise("the cast of %s to %s cannot be sent: %s", method, ref[SPEC].id, err.message)
   end
 end
@@ -58,11 +66,24 @@ local function new_stub(def, metatable, method)
   end
 end
 
+---@param value any
+---@return boolean
+function reference.is(value)
+  local metatable = getmetatable(value)
+  return type(metatable) == "table" and metatable.__name == NAME
+end
+
+---@param ref table
+---@return phub.actor.definition
+---@return phub.hub_child_spec
+---@return phub.actor.call_options
+function reference.parts(ref) return getmetatable(ref).def, ref[SPEC], ref[OPTIONS] end
+
 --- The function that makes the references of a type.
 ---@param def phub.actor.definition
 ---@return fun(name: string|integer, options?: phub.actor.call_options): table
 function reference.maker(def)
-  local metatable = { __name = "phub.actor.reference", __tostring = function(ref) return ref[SPEC].id end }
+  local metatable = { __name = NAME, def = def, __tostring = function(ref) return ref[SPEC].id end }
   metatable.__index = setmetatable({}, { __index = function(stubs, method)
     if not def.methods[method] then mistakes.raise("%s", mistakes.no_method(def, method)) end
     stubs[method] = new_stub(def, metatable, method)

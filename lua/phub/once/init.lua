@@ -14,6 +14,7 @@ local erasure = require "phub.once.erasure"
 local formats = require "phub.once.replay.formats"
 local hosts = require "phub.once.base.host"
 local instances = require "phub.once.base.instance"
+local intercept = require "phub.once.effects.intercept"
 local lives = require "phub.once.base.lives"
 local markers = require "phub.once.replay.markers"
 local journal = require "phub.once.replay.journal"
@@ -77,6 +78,7 @@ once.time = notes.time
 once.seed = notes.seed
 once.draw = notes.draw
 once.note_timer = rehearsal.note_timer
+once.call_all = intercept.call_all
 once.declare_query = actions.declare_query
 
 --- Only for a callback.

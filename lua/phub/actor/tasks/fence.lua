@@ -39,10 +39,35 @@ function fence.call(job, message, options)
   message.task = job.task
   local _ <close> = answers.attach()
   local reply, err = core.hub_call(registry.HUB, jobs.owner_id(job), message, options)
-  if not (reply and reply.cancelled or err and err.code == "no_child") then return reply, err end
+  if fence.has_refused(reply, err) then error(fence.note_refusal(), 0) end
+  return reply, err
+end
+
+--- The same call for once.call_all.
+---@param job phub.actor.job
+---@param message phub.actor.message
+---@return phub.once.listed_call
+function fence.request(job, message)
+  message.task = job.task
+  local _ <close> = answers.attach()
+  return { to = jobs.owner_id(job), message = message, origin = once.run().origin }
+end
+
+--- True if these results of a call say that the owner does not list the task.
+---@param reply? phub.actor.reply
+---@param err? phub.error
+---@return boolean
+function fence.has_refused(reply, err)
+  if reply then return reply.cancelled == true end
+  return err ~= nil and err.code == "no_child"
+end
+
+--- Returns the error that the task has to get then.
+---@return phub.error
+function fence.note_refusal()
   if context.current() then once.note_cancel() end -- a replay skips a step
   once.count_fenced_call()
-  error(once.cancel_error(), 0)
+  return once.cancel_error()
 end
 
 return fence

@@ -55,6 +55,7 @@ local runs = {}
 ---@field last_wait? integer  the result of entries.last_wait
 ---@field searched? integer  how many entries that result covers
 ---@field actions? integer  its calls, steps, starts and stops
+---@field group? phub.once.entry[]  the latest calls that it has made at once
 ---@field markers? table<string, boolean>  the answers of actor.changed
 ---@field waits integer  its calls, and its steps other than readings
 ---@field outcome phub.once.outcome|false  the first reply to the run's own message
@@ -176,6 +177,14 @@ function Run:check_outside_on_line(what)
   if not self:is_in_on_line() then return end
   error(core.error("invalid_argument",
     ("in a method, on_line cannot wait, or make %s: collect the lines, and act after the request"):format(what)), 0)
+end
+
+--- The calls that the run has made at once, if this entry is the last of them.
+---@param entry? phub.once.entry
+---@return phub.once.entry[]?
+function Run:group_ending_with(entry)
+  local group = self.group
+  if group and group[#group] == entry then return group end
 end
 
 --- Appends to one of the run's lists.

@@ -45,7 +45,7 @@ local function entry_for(self, run, message, refusal)
   local entry, number = journal.next_entry(self, run, { kind = message.kind, id = id, hub = message.hub,
     child = values.id_of(message.to), body = message.body, refusal = refusal })
   if entry.refusal then error(core.copy(entry.refusal), 0) end
-  message.id, message.origin = entry.id, run.origin
+  message.id, message.origin = entry.id, message.origin or run.origin
   if message.kind == "call" then
     message.is_unsent = entry.id == id
     message.awaits_restore = entry.awaits_restore
@@ -107,12 +107,14 @@ local function record_ruin(self, run, number)
   self:checkpoint()
 end
 
-local function await(self, run, number, item)
+-- on_check runs once a second.
+local function await(self, run, number, item, on_check)
   local is_checking = false
   run:enter("calling", item)
   local result = item.done:await(CHECK_MS)
   while not result do
     if item.message.awaits_restore then record_ruin(self, run, number) end
+    if on_check then on_check() end
     if not is_checking then
       is_checking = true
       self:spawn(function()
@@ -124,6 +126,15 @@ local function await(self, run, number, item)
   end
   run:resume "executing"
   return result
+end
+
+local function conclude(self, run, number, result)
+  local entry = run.entries[number]
+  entry.outcome = assert(result.outcome)
+  note_time(run, entry)
+  journal.update(self, run, number)
+  self:release(result, entry.id)
+  return entry.outcome
 end
 
 --- The error for a call to a child without exactly_once.
@@ -151,11 +162,57 @@ function actions.call(self, run, message, refusal)
     journal.amend_last(run, "refusal", actions.wrong_target(entry.child))
     error(actions.wrong_target(entry.child), 0)
   end
-  entry.outcome = assert(result.outcome)
-  note_time(run, entry)
-  journal.update(self, run, number)
-  self:release(result, entry.id)
-  return entry.outcome
+  return conclude(self, run, number, result)
+end
+
+-- The run waits for one call at a time, in their order, and that is all that deadlock.lua needs to know. During a long
+-- wait the later outcomes are recorded too, so that operators see them and their targets can drop the receipts.
+---@param items table<integer, phub.once.item>  the open calls, by the numbers of their entries
+local function await_all(self, run, first, last, items)
+  local function settle(number, result)
+    items[number] = nil
+    if result.tag == "plain" then
+      result = outbox.answered { error = actions.wrong_target(run.entries[number].child), unchanged = true }
+    end
+    conclude(self, run, number, result)
+  end
+  local function record_later_calls()
+    for number = first, last do
+      local item = items[number] ~= run.waits_for and items[number]
+      if item and item.message.awaits_restore then record_ruin(self, run, number) end
+      if item and item.done.state then settle(number, item.done:await()) end
+    end
+  end
+  for number = first, last do
+    if items[number] then settle(number, await(self, run, number, items[number], record_later_calls)) end
+  end
+  note_time(run, run.entries[last]) -- the run's time continues from its last entry
+  journal.update(self, run, last)
+end
+
+--- Calls to different children, which all leave before the first is awaited. None leaves if the replay differs.
+---@param self phub.once.instance
+---@param run phub.once.run
+---@param messages phub.once.message[]  without ids
+---@param refusal? phub.error  is raised, unless the journal has the calls
+---@return phub.once.entry[]  with their outcomes
+function actions.call_all(self, run, messages, refusal)
+  local group, numbers, is_open = {}, {}, false
+  for i, message in ipairs(messages) do
+    group[i], numbers[i] = entry_for(self, run, message, i == 1 and refusal or nil)
+    is_open = is_open or not group[i].outcome
+  end
+  run.waits = run.waits + #group
+  run.group = group
+  if not is_open then return group end
+  if dry.examiner then dry.stop(self, "action") end
+  journal.write(self, run)
+  local items = {}
+  for i, entry in ipairs(group) do
+    if not entry.outcome then items[numbers[i]] = self:or_crash(send, self, run, entry, messages[i]) end
+  end
+  await_all(self, run, numbers[1], numbers[#numbers], items)
+  return group
 end
 
 -- ---- Steps

@@ -124,6 +124,35 @@ function intercept.hub_call(call, hub, target, message, options)
   return call(hub, target, message, options)
 end
 
+---@class phub.once.listed_call
+---@field to string|phub.hub_child_spec
+---@field message any
+---@field options? table|number
+---@field origin? phub.once.origin  by default that of the run
+
+--- Calls different children at once, none of which is the caller. Only for a callback, outside of a step.
+---@param hub string
+---@param calls phub.once.listed_call[]
+---@return phub.once.outcome[]
+function intercept.call_all(hub, calls)
+  local self, run = assert(current())
+  local outcomes, messages, positions = {}, {}, {}
+  for position, call in ipairs(calls) do
+    local message, err = prepare("call", hub, call.to, call.message, call.options)
+    if message then
+      message.origin = call.origin
+      table.insert(messages, message)
+      table.insert(positions, position)
+    else
+      outcomes[position] = { error = err }
+    end
+  end
+  for i, entry in ipairs(actions.call_all(self, run, messages, missing_hub(self, hub))) do
+    outcomes[positions[i]] = entry.outcome
+  end
+  return outcomes
+end
+
 intercept.after_stop = succession.call
 
 function intercept.hub_cast(cast, hub, target, message, options)

@@ -86,16 +86,19 @@ function waits.recorded_call(id)
 end
 
 --- The error of the callback's last entry, if that is a call to this child whose method has raised and was rolled back.
+--- Calls that were made at once all count as the last.
 ---@param id string
 ---@return phub.error?
 function waits.last_rollback(id)
   local self, run = current()
   local number = #run.entries
   while number > 0 and run.entries[number].marker do number = number - 1 end
-  local entry = run.entries[number]
-  local is_call = entry and entry.kind == "call" and entry.hub == self.hub and entry.child == id
-  local err = is_call and entry.outcome and entry.outcome.error
-  return err and err.rolled_back and err or nil
+  local last = run.entries[number]
+  for _, entry in ipairs(run:group_ending_with(last) or { last }) do
+    local is_call = entry.kind == "call" and entry.hub == self.hub and entry.child == id
+    local err = is_call and entry.outcome and entry.outcome.error
+    if err and err.rolled_back then return err end
+  end
 end
 
 --- The callback has learnt of its cancel from the outcome of a call, which counts as its interruption.

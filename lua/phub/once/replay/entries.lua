@@ -30,6 +30,7 @@ local entries = {}
 ---@field draws? phub.once.draws  likewise
 ---@field awaits_restore? true  of a call: see phub.once.message
 ---@field is_accepted? true  likewise
+---@field is_void? true  of a failed call among several, since 0.7.0: a replay may replace it or leave it out
 ---@field is_provisional? true  of a failed step: only a sleep has saved the failure, so an error may still repeat the step
 ---@field marker? string  of a reading that is a marker: its name
 ---@field is_settled? true  of a marker: a replay may leave it out
@@ -72,7 +73,9 @@ end
 --- True if a replay may leave the entry out.
 ---@param entry phub.once.entry?
 ---@return boolean
-function entries.is_optional(entry) return entry ~= nil and (entry.is_settled or entries.is_unsent_cast(entry)) end
+function entries.is_optional(entry)
+  return entry ~= nil and (entry.is_settled or entry.is_void or entries.is_unsent_cast(entry))
+end
 
 --- True for a call, step, start or stop. A replay can neither add nor drop these.
 ---@param entry phub.once.entry
@@ -166,6 +169,7 @@ end
 function entries.match(recorded, new)
   if recorded.kind ~= new.kind or recorded.hub ~= new.hub or recorded.child ~= new.child then return false end
   if new.kind == "step" then return is_same_step(recorded, new) end
+  if recorded.is_void then return false end
   return recorded.body == new.body or values.digest(recorded.body) == values.digest(new.body)
 end
 

@@ -44,6 +44,7 @@ local journal = {}
 ---@field failed_reads? integer  how many of those were SQL reads or finds, since 0.7.0
 ---@field has_diverged? true  that error is a divergence
 ---@field retries_call? true  the next attempt makes the last call, start or stop again
+---@field retries_group? { first: integer, last_id: string }  since 0.7.0: the same for the failed ones of these calls
 ---@field rereads_at? integer  since 0.7.0: the next attempt forgets the trailing reads, if the journal still has this length
 ---@field abandoned? true  the next instance discards the journal
 ---@field refusal? phub.error  that the callback of a timer has raised, and for which it is discarded
@@ -199,11 +200,26 @@ local function pass_marker(run, marker)
   run.markers[marker.marker] = true
 end
 
--- Passes the entries that a replay may leave out, up to one that matches `new`. Returns the next entry.
+-- True if the new entry takes the place of the next one, which is void. A call to a child that the journal calls later
+-- has to match that entry instead, or a call that has succeeded would run again.
+local function replaces_void(list, run, new)
+  if not new or new.kind ~= "call" then return false end
+  for number = run.consumed + 2, #list do
+    local entry = list[number]
+    if entry.child == new.child and not entries.is_optional(entry) then return false end
+  end
+  return true
+end
+
+-- Passes the entries that a replay may leave out, up to one that stands for `new`. Returns the next entry.
 local function skip_optional(list, run, new)
   while true do
     local old = list[run.consumed + 1]
     if not entries.is_optional(old) or new and old.marker and entries.match(old, new) then return old end
+    if old.is_void then
+      run.owes_write = true
+      if replaces_void(list, run, new) then return old end
+    end
     if old.marker then pass_marker(run, old) else run.consumed = run.consumed + 1 end
   end
 end
@@ -246,7 +262,7 @@ local function find(self, run, new)
   end
   old = skip_optional(list, run, new)
   if not old or entries.match(old, new) then return old end
-  if not reads.may_replace(list, old, new) then divergence.at_entry(self, run, new) end
+  if not (old.is_void or reads.may_replace(list, old, new)) then divergence.at_entry(self, run, new) end
   run.consumed = run.consumed + 1
   return nil
 end

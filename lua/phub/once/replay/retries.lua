@@ -88,6 +88,18 @@ local function reopen_step(self, number)
   entries.put(self, number, entry)
 end
 
+---@param list phub.once.entry[]
+---@param last integer  the number of the group's last entry
+---@param group phub.once.entry[]
+---@return { first: integer, last_id: string }?
+local function first_failure(list, last, group)
+  local first
+  for number = last, 1, -1 do
+    if entries.has_failed(list[number]) then first = number end
+    if list[number] == group[1] then return first and { first = first, last_id = list[last].id } end
+  end
+end
+
 --- Has the next attempt make the journal's last action again, if that has failed, and its trailing reads. The callback
 --- has raised an error after them, and would get the same results for ever.
 ---@param self phub.once.instance
@@ -96,12 +108,16 @@ function retries.mark_retry(self, run)
   local head, list = self.journal.head, self.journal.entries
   local number = last_waited(list)
   head.retries_call = nil
+  head.retries_group = nil
   head.rereads_at = nil
   local has_raised_after = number > 0 and not run.divergence and run.consumed >= number
   if not has_raised_after then return end
   if reads.first_trailing(self.journal) then head.rereads_at = #list end
+  local group = run:group_ending_with(list[number])
   if list[number].is_provisional then
     reopen_step(self, number)
+  elseif group then
+    head.retries_group = first_failure(list, number, group)
   elseif entries.has_failed(list[number]) then
     head.retries_call = true
   end
@@ -120,11 +136,35 @@ local function forget_reads(self)
   self:put(instances.JOURNAL, head)
 end
 
+-- The calls that have succeeded keep their entries. A failed one before them becomes void.
+---@param self phub.once.instance
+local function forget_failures_of_group(self)
+  local head, list = self.journal.head, self.journal.entries
+  local mark, last = assert(head.retries_group), last_waited(list)
+  head.retries_group = nil
+  self:put(instances.JOURNAL, head)
+  local is_current = head.error and last > 0 and list[last].id == mark.last_id
+  if not is_current then return end
+  while last >= mark.first and entries.has_failed(list[last]) do last = last - 1 end
+  if last < mark.first then return remove_from(self, mark.first) end
+  local kept = list[last]
+  remove_from(self, last) -- for the sleeps that have followed it
+  kept.notes = nil
+  entries.put(self, last, kept)
+  for number = mark.first, last do
+    if entries.has_failed(list[number]) then
+      list[number].is_void = true
+      entries.put(self, number, list[number])
+    end
+  end
+end
+
 --- Removes such reads, or the failure of such a call, start or stop. A stop stays bound to its start.
 ---@param self phub.once.instance
 function retries.forget_failure(self)
   local head, list = self.journal.head, self.journal.entries
   if head.rereads_at then forget_reads(self) end
+  if head.retries_group then forget_failures_of_group(self) end
   if not head.retries_call then return end
   local number = last_waited(list)
   local entry = list[number]
