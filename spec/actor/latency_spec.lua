@@ -1,0 +1,35 @@
+-- Compares the main figures of `make bench ONLY=latency` with a baseline. They are in simulated time.
+--
+-- A figure that improves fails too, because an old baseline would leave room for a regression. If a change is intended,
+-- correct the baseline and the table "What things cost" in doc/guide/actors.md.
+local start = require "spec.bench.latency.system"
+
+local BASELINE = {
+  directories = { write = 5.1, call = 16.1, creation = 12.2, order = 33.8, order_at_once = 23.7, twenty_at_once = 20 },
+  postgres = { write = 5.1, call = 16.1, creation = 20.2, order = 41.8, order_at_once = 31.5, twenty_at_once = 18 },
+}
+local TOLERANCE = 0.05 -- below one more sync or round trip, except for an order
+
+describe("with 1 ms between nodes and 2 ms for a sync", function()
+  for storage, baseline in pairs(BASELINE) do
+    it("actors take the times of the baseline, with " .. storage, function()
+      local system <close> = start(storage, 3)
+      local figures = {
+        write = system:latency { "account", "add" },
+        call = system:latency { "account", "call" },
+        creation = system:latency { "order", "create" },
+        order = system:latency { "order", "place" },
+        order_at_once = system:latency { "order", "all" },
+        twenty_at_once = (system:fan_out "all"),
+      }
+      local differences = {}
+      for name, ms in pairs(figures) do
+        local is_near = math.abs(ms / baseline[name] - 1) <= TOLERANCE
+        if not is_near then differences[name] = ("%.1f ms instead of %s"):format(ms, baseline[name]) end
+      end
+      assert.same({}, differences)
+      local answered, delivered = system:saturate("cast", 120)
+      assert(answered > 10000 and delivered > 10000, ("%.0f casts/s, %.0f delivered"):format(answered, delivered))
+    end)
+  end
+end)
