@@ -13,3 +13,10 @@ describe("phub status", function()
     assert.matches("^n2@%S+ is refused: its release of phub is too old", problems[1].text)
   end)
 end)
+
+describe("a backup of PostgreSQL", function()
+  it("is refused to the command of 0.5.0, which names no format", function()
+    local _, err = require "phub.backup.node.postgres".steps.begin_backup { hub = "actors" }
+    assert.matches("older than 0.6.0", err.message)
+  end)
+end)

@@ -82,6 +82,8 @@ local steps = postgres.steps
 
 --- Returns the numbers of children and of states, that of the hub, and whether there may be sealed keys.
 function steps.begin_backup(session)
+  local is_too_old = session.format == nil -- such a command would put sealed keys into a file of format 1
+  if is_too_old then return nil, core.error("not_supported", "this phub command is older than 0.6.0; upgrade it") end
   local transaction, err = open(session, "begin isolation level repeatable read read only")
   if not transaction then return nil, err end
   local converted, failure = transaction:run "select 1 from phub.format where version >= 4"
