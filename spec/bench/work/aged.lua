@@ -9,6 +9,7 @@ local ROW_BYTES = tonumber(os.getenv "AGED_ROW_BYTES") or 1000
 local ROWS = 1000000 // ROW_BYTES
 local TIMER_STEP = 10 -- every tenth user has a timer
 local KEY_STEP = 10 -- the check repeats every tenth key
+local TILLS, REPLY_BYTES = 200, 1000
 local PATIENT = { timeout = TIMEOUT_MS }
 
 local Counter = actor("counter", { state = { n = 0 }, sleep_after = MONTH_MS, public = { add = "", close = "" } })
@@ -18,9 +19,9 @@ function Counter:add()
   return { n = self.n, node = phub.node.self() }
 end
 
-function Counter:sell(number)
+function Counter:sell(reply)
   if self.is_closed then return nil, "a key is lost" end
-  return number
+  return reply
 end
 
 -- From now on, only repetitions of `sell` succeed.
@@ -71,12 +72,32 @@ function Room.check()
   end
 end
 
-local function sell(number)
+local function sell(counter, number, reply)
   local key = ("%036x"):format(number * 0x9e3779b97f4a7c15) -- as long and as unordered as a UUID
-  return assert(Counter("shop", { key = key, timeout = TIMEOUT_MS }):sell(number))
+  assert(assert(Counter(counter, { key = key, timeout = TIMEOUT_MS }):sell(reply)) == reply, "a key has another reply")
 end
 
-local jobs = { fill_keys = sell }
+-- Different for each number, so that a database cannot compress a segment.
+local function long_reply(number)
+  local words, state = {}, number
+  for i = 1, REPLY_BYTES // 8 do
+    state = (state ~ state >> 31) * 0x9e3779b97f4a7c15 + i
+    words[i] = ("i8"):pack(state)
+  end
+  return table.concat(words)
+end
+
+local function till_of(number) return "till" .. number % TILLS end
+
+local jobs = {}
+
+function jobs.fill_keys(number) sell("shop", number, number) end
+
+function jobs.fill_replies(number) sell("shop", -number, long_reply(number)) end
+
+function jobs.fill_till_keys(number) sell(till_of(number), number, number) end
+
+function jobs.close_till(number) assert(Counter(till_of(number), PATIENT):close()) end
 
 function jobs.fill_awake(number) assert(Counter(number, PATIENT):add()) end
 
@@ -86,9 +107,11 @@ function jobs.renew(number) assert(User(number, PATIENT):renew()) end
 
 function jobs.fill_rooms(number) assert(Room(number, PATIENT):fill()) end
 
-function jobs.check_keys(number)
-  if number % KEY_STEP ~= 0 then return end
-  assert(sell(number) == number, "a key has another reply")
+for _, kind in ipairs { "keys", "replies", "till_keys" } do
+  jobs["check_" .. kind] = function(number)
+    local round = number // TILLS -- which spreads the checks over all tills
+    if (number + round) % KEY_STEP == 0 then jobs["fill_" .. kind](number) end
+  end
 end
 
 function jobs.check_sleepers(number)
