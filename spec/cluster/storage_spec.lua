@@ -180,6 +180,7 @@ describe("hubs with storages", function()
     })
     assert.equal(1, status:wait().code)
     assert.matches("hub h: its storage cannot be written (storage_full)", status.out, 1, true)
+    assert.matches("its largest children are c1 .*phub ps %-%-stored", status.out)
     limit(c[2], 1)
     for _, node in ipairs(c) do
       local called, started, known = node:eval [[

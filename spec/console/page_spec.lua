@@ -68,6 +68,7 @@ describe("the console's page", function()
     see "Busiest"
     see "archive\t"
     see "Memory\tUnread"
+    see "Stored\tReplies"
   end)
 
   it("filters, orders and pages actors, and restores the view from its URL", function()

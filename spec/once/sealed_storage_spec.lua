@@ -129,6 +129,15 @@ describe("sealed keys", function()
       check_sample()
     end)
 
+    it("are listed by phub ps --stored with " .. kind, function()
+      serve((new_storage()))
+      node:eval_within(MS, [[ require "spec.support.tickets".sell_range("large", 1, 64, { padding = 1 << 15 }) ]])
+      sell("small", 1)
+      local code, errors, out = run("ps", "--stored")
+      assert.equal(0, code, errors)
+      assert.matches("^STORED +REPLIES +ROWS[^\n]*\n2.0 MiB +2.0 MiB +%- +actors +booth:large .*booth:small", out)
+    end)
+
     it("return from each point of an archive with " .. kind, function()
       local archive, storage, replies = folders.new() .. "/archive", new_storage(), nil
       serve((new_storage()))

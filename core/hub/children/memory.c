@@ -29,6 +29,47 @@ ph_row_memory ph_row_measure(const ph_row *r) {
   return m;
 }
 
+static void add_stored(ph_row_stored *s, const ph_keyed *k) {
+  size_t state = ph__section_bytes(k, PH_SECTION_STATE) + ph__section_bytes(k, PH_SECTION_MESSAGES);
+  size_t rows = ph__section_bytes(k, PH_SECTION_ROWS);
+  s->state += state;
+  s->rows += rows;
+  s->keys += k->bytes - state - rows;
+}
+
+ph_row_stored ph_row_measure_stored(const ph_row *r) {
+  ph_row_stored s = {0};
+  const ph_keyed *records = database_records(r);
+  if (records) add_stored(&s, records);
+  for (const ph_copy *c = r->reg ? r->reg->copies : NULL; c; c = c->next) {
+    s.state += c->is_evicted ? c->state_len : ph__bytes_key(c->state).n;
+    s.evicted += c->evicted.bytes;
+    add_stored(&s, &c->records);
+  }
+  return s;
+}
+
+static int add_if_row(void *rows, ph_key value) {
+  ph_key packed;
+  ph_keyed_change change;
+  if (ph__stored_change(value, &packed) || !ph__keyed_take_change(&packed, &change))
+    return PH_EDAMAGED;
+  ph_key name = ph__record_name(change.key);
+  bool is_row = name.n > 0 && *(const char *)name.p == 'w'; /* see doc/dev/once_protocol.md */
+  if (is_row) *(size_t *)rows += ph__change_size(change);
+  return 0;
+}
+
+int ph_hub_measure_evicted(ph_hub *h, ph_key id, uint64_t *cursor, size_t *rows) {
+  const ph_reg *reg = ph__register_find(h, id);
+  const ph_copy *c = reg ? reg->copies : NULL;
+  ph_store *store = h->cfg.store;
+  if (!c || c->next || !c->evicted.bytes) return PH_ENOTFOUND;
+  if (!store || !store->get_keyed_slice) return PH_ENOTFOUND;
+  return store->get_keyed_slice(store, c->records.seed, id, cursor, h->node->piece_bytes,
+                                add_if_row, rows);
+}
+
 bool ph_row_has_ended_state(const ph_row *r) {
   static const char name[] = {'\xc4', 1, 'E'}; /* see doc/dev/once_protocol.md */
   const ph_copy *c = r->reg ? r->reg->copies : NULL;

@@ -5,7 +5,7 @@ local out = require "phub.command.base.print"
 local suspended = require "phub.command.suspended"
 
 local MARKS_MS = 1000
-local MEMORY_MS = 30000
+local MEMORY_MS, STORED_MS = 30000, 120000
 
 -- There may be a million children. So a line is made of three strings, of which its part of the answer has two in
 -- common, and lines are sorted as text, which needs no function of Lua's. A part is { ids, place }.
@@ -123,6 +123,25 @@ local function run_memory(given, node)
   if given.json then out.json(shown) else out.columns(lines) end
 end
 
+local function run_stored(given, node)
+  local has_selection = given.busy or given.large or given.memory or given.suspended or given.cause or given.tag
+  if has_selection then return command.misused "--stored can only be narrowed by --hub and --node" end
+  local all, err = node:ask({ "stored", { hub = given.hub, node = given.node }, STORED_MS }, 3 * STORED_MS)
+  if not all then return command.failed(err) end
+  for _, name in ipairs(all.silent) do out.complain(name .. " has not answered, or runs phub 0.6.0") end
+  if given.json then return out.json(all.rows) end
+  local function part(bytes)
+    if not bytes then return "?" end
+    return bytes > 0 and size(bytes) or "-"
+  end
+  local lines = { { "STORED", "REPLIES", "ROWS", "HUB", "ID", "NODES" } }
+  for i, row in ipairs(all.rows) do
+    local place = row.nodes[1] and table.concat(row.nodes, ", ") or "(database)"
+    lines[i + 1] = { size(row.total), part(row.keys), part(row.rows), row.hub, row.id, place }
+  end
+  out.columns(lines)
+end
+
 -- What takes most: { title, value as text }
 local MEASURES = {
   busy = { "BUSY", function(row) return ("%.1f %%"):format(row.busy * 100) end },
@@ -159,11 +178,13 @@ return {
     busy = { help = "list the 20 children in the cluster that currently use the most CPU time" },
     large = { help = "list the 20 children in the cluster that use the most memory" },
     memory = { help = "break each node's memory down by actor type" },
+    stored = { help = "list the 20 children that take the most disk space, with their replies and rows" },
     all = { help = "also list deleted actors that stay for their keys or messages" },
   },
   run = function(given, node)
     local parts, filter = {}, { hub = given.hub, node = given.node, tag = given.tag }
     if command.refuse_node(given.node) then return command.WRONG_USE end
+    if given.stored then return run_stored(given, node) end
     if given.memory then return run_memory(given, node) end
     if given.suspended or given.cause then return suspended.show(given, node) end
     if given.busy and given.large then return command.misused "--busy or --large expected, not both" end

@@ -36,7 +36,23 @@ function census.take(hub)
   return running, waiting
 end
 
----@type table<phub.hub, { waiting?: table<string, integer>, fresh_until: number, counter?: phub.pid }>
+---@param hub phub.hub
+---@return table<string, integer>?  bytes by part; nil without a storage
+local function sum_stored(hub)
+  if not core.storage_directory(hub) and not core.hub_database(hub) then return nil end
+  local sums = {}
+  census.in_pages(function(part)
+    local page = {}
+    local next_part = core.stored_sums_page(hub, part, page)
+    for name, bytes in pairs(page) do sums[name] = (sums[name] or 0) + bytes end
+    return next_part
+  end)
+  return sums
+end
+
+---@alias phub.census.counts table<string, integer>
+
+---@type table<phub.hub, { waiting?: phub.census.counts, stored?: phub.census.counts, fresh_until: number, counter?: phub.pid }>
 local recent = setmetatable({}, { __mode = "k" })
 
 ---@param hub phub.hub
@@ -48,6 +64,7 @@ local function refresh(hub)
   if core.now() < entry.fresh_until then return end
   entry.counter = core.spawn(function()
     entry.waiting = select(2, census.take(hub))
+    entry.stored = sum_stored(hub)
     entry.fresh_until = core.now() + REST * core.busy(core.self())
   end)
   return entry.counter
@@ -70,5 +87,10 @@ function census.recent_waiting(hubs)
   for _, hub in ipairs(hubs) do waiting[hub] = recent[hub].waiting end
   return waiting
 end
+
+--- The stored bytes by part, as the last `recent_waiting` has counted them.
+---@param hub phub.hub
+---@return phub.census.counts
+function census.recent_stored(hub) return recent[hub] and recent[hub].stored or {} end
 
 return census

@@ -46,6 +46,9 @@ local NAMED_CHILDREN, NAMED_CAUSES = 10, 20
 
 local SHORTEN_KEYS = "Have callers send a shorter `Phub-Key-Lifetime` (in Lua: `key_lifetime`). If the node has the " ..
   "memory, restart it with a higher --max-key-memory."
+local FULL_ADVICE = "Enlarge the disk or free some space, because no idempotency key expires meanwhile. " ..
+  "`phub ps --stored` shows what fills it. Against stored replies, return less from keyed calls, or shorten the " ..
+  "keys' lifetime."
 local RESTORE_ALL = "Restore the same file into a new directory on each node, and start all of them."
 
 ---@type table<string, phub.problem.finding>  by core.restore_wait
@@ -174,7 +177,12 @@ return {
       if not code and not has_lost_database(facts) then return end
       local text = has_lost_database(facts) and "has lost its database, which other nodes reach" or
         ("its storage cannot be written (%s)"):format(code)
-      report { text = cause and text .. ": " .. cause or text,
+      if cause then text = text .. ": " .. cause end
+      if code == "storage_full" then
+        local largest = require "phub.inspect.stored".describe(facts.hub)
+        return report { text = largest and text .. "; " .. largest or text, advice = FULL_ADVICE }
+      end
+      report { text = text,
         advice = core.hub_database(facts.hub) and "Check the database, and the node's route and login to it." or nil }
     end,
   },

@@ -122,6 +122,11 @@ local function write_hubs(lines)
   for_hubs("sleeping_children", "gauge", "Children that sleep, on any node in view.", function(add, hub, stats)
     if waiting[stats.hub] then add(waiting[stats.hub].asleep or 0, hub) end
   end)
+  for_hubs("stored_bytes", "gauge", "Stored data of this node's children. The part `keys` includes their replies.",
+    function(add, hub, stats)
+      local sums = census.recent_stored(stats.hub)
+      for _, part in ipairs(sorted_keys(sums)) do add(sums[part], hub .. "," .. label("part", part)) end
+    end)
   for_hubs("verification_age_seconds", "gauge", "Time since this node has last verified its whole storage directory.",
     function(add, hub, stats)
       local status = core.hub_verification(stats.hub)

@@ -19,7 +19,10 @@ typedef struct noted { /* an instance, or a child without one; its id follows */
   const ph_nodeent *node;
   const char *waiting; /* node NULL */
   ph_pid pid;
-  ph_row_memory memory;
+  union {
+    ph_row_memory memory;
+    ph_row_stored stored;
+  };
   size_t id_len;
 } noted;
 
@@ -31,6 +34,7 @@ typedef struct page {
   const ph_nodeent *self;
   size_t work; /* rows so far */
   ph_buf rows;
+  ph_row_stored sums;
 } page;
 
 typedef void noter(page *p, const ph_row *r);
@@ -80,6 +84,24 @@ static void note_memory(page *p, const ph_row *r) {
   for (size_t i = 0; i < in.count; i++)
     if (in.at[i].node == p->self) one.pid = in.at[i].pid;
   if (one.pid || one.memory.state) append(p, &one, c.id);
+}
+
+static size_t total_of(const ph_row_stored *s) {
+  return s->state + s->keys + s->rows + s->evicted;
+}
+
+static void note_stored(page *p, const ph_row *r) {
+  noted one = {.stored = ph_row_measure_stored(r)};
+  const char *id = ph_row_id(r, &one.id_len);
+  if (total_of(&one.stored)) append(p, &one, id);
+}
+
+static void sum_stored(page *p, const ph_row *r) {
+  ph_row_stored s = ph_row_measure_stored(r);
+  p->sums.state += s.state;
+  p->sums.keys += s.keys;
+  p->sums.rows += s.rows;
+  p->sums.evicted += s.evicted;
 }
 
 /* Returns where the next page begins. */
@@ -151,6 +173,21 @@ static void add_memory(lua_State *L, lph_names *names, const noted *one, const u
   lua_rawseti(L, A_INTO, (lua_Integer)lua_rawlen(L, A_INTO) + 1);
 }
 
+static void add_stored(lua_State *L, lph_names *names, const noted *one, const uint8_t *id) {
+  (void)names;
+  lua_createtable(L, 0, 4);
+  lua_pushlstring(L, (const char *)id, one->id_len);
+  lua_setfield(L, -2, "id");
+  set_size(L, "total", total_of(&one->stored));
+  if (one->stored.evicted) {
+    set_size(L, "evicted", one->stored.evicted);
+  } else {
+    set_size(L, "keys", one->stored.keys);
+    set_size(L, "rows", one->stored.rows);
+  }
+  lua_rawseti(L, A_INTO, (lua_Integer)lua_rawlen(L, A_INTO) + 1);
+}
+
 typedef void adder(lua_State *L, lph_names *names, const noted *one, const uint8_t *id);
 
 static int read_page(lua_State *L, bool ids, noter *each, adder *add) {
@@ -212,7 +249,47 @@ static int memory_page(lua_State *L) {
   return read_page(L, true, note_memory, add_memory);
 }
 
-/* All return the part where the next page begins, or nil after the last; the first begins at 0. */
-const luaL_Reg lph_page_functions[] = {
-    {"children_page", children_page}, {"count_page", count_page}, {"ended_page", ended_page},
-    {"memory_page", memory_page},     {"pids_page", pids_page},   {NULL, NULL}};
+/* stored_page(hub, part, list) adds a phub.stored.child for each child that has records here. */
+static int stored_page(lua_State *L) {
+  return read_page(L, true, note_stored, add_stored);
+}
+
+/* stored_sums_page(hub, part, sums) sets the sums of those, by the parts of their metric. */
+static int stored_sums_page(lua_State *L) {
+  int results = read_page(L, false, sum_stored, add_stored);
+  if (results > 1) return results;
+  const page *p = lua_touserdata(L, A_PAGE);
+  lua_pushvalue(L, A_INTO); /* next part, sums */
+  set_size(L, "states", p->sums.state);
+  set_size(L, "keys", p->sums.keys);
+  set_size(L, "rows", p->sums.rows);
+  set_size(L, "sleepers", p->sums.evicted);
+  lua_pop(L, 1);
+  return 1;
+}
+
+/* measure_evicted(hub, id, cursor) -> the bytes of the rows in a slice, and the next cursor unless
+ * that was the last; or nothing */
+static int measure_evicted(lua_State *L) {
+  ph_key id;
+  id.p = luaL_checklstring(L, 2, &id.n);
+  uint64_t cursor = (uint64_t)luaL_checkinteger(L, 3);
+  const lph_hub *hub = lph_hub_arg(L, lph_get(L), A_HUB);
+  size_t rows = 0;
+  int more = hub ? ph_hub_measure_evicted(hub->h, id, &cursor, &rows) : PH_ENOTALIVE;
+  if (more < 0) return 0;
+  lua_pushinteger(L, (lua_Integer)rows);
+  if (more) lua_pushinteger(L, (lua_Integer)cursor);
+  return more ? 2 : 1;
+}
+
+/* Pages return the part where the next one begins, or nil after the last; the first begins at 0. */
+const luaL_Reg lph_page_functions[] = {{"children_page", children_page},
+                                       {"count_page", count_page},
+                                       {"ended_page", ended_page},
+                                       {"memory_page", memory_page},
+                                       {"pids_page", pids_page},
+                                       {"stored_page", stored_page},
+                                       {"stored_sums_page", stored_sums_page},
+                                       {"measure_evicted", measure_evicted},
+                                       {NULL, NULL}};

@@ -55,6 +55,9 @@ end }
 
 reads.busiest = { fields = {}, run = function(node) return node:ask { "measure", "busy", {} } end }
 reads.largest = { fields = {}, run = function(node) return node:ask { "measure", "memory", {} } end }
+reads.stored = { fields = {}, run = function(node)
+  return node:ask({ "stored", {}, MEMORY_MS }, 2 * MEMORY_MS + ANSWER_MS)
+end }
 reads.memory = { fields = {}, run = function(node) return node:ask({ "memory", MEMORY_MS }, MEMORY_MS + ANSWER_MS) end }
 
 reads.suspended = { fields = { cause = is_text, offset = OFFSET }, run = function(node, given)

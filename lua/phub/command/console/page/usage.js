@@ -1,4 +1,4 @@
-// What takes the CPU time and the memory of the nodes.
+// What takes the CPU time, the memory and the disks of the nodes.
 import { ask, live } from './api.js';
 import { card, childLink, heading, muted, notice, number, table } from './dom.js';
 
@@ -23,10 +23,17 @@ function breakdown({ node, total, types, connections, rest }) {
     [...rows, other('connections', connections), other('the rest', rest), other('resident', total)]));
 }
 
+function stored(answer) {
+  const known = bytes => (bytes === undefined ? muted('?') : size(bytes));
+  const rows = answer.rows.map(row => [childLink(row.id, row.hub), size(row.total), known(row.keys), known(row.rows)]);
+  return card('Largest in the storage', silence(answer), table(['Actor', 'Stored', 'Replies', 'Rows'], rows, 'Nothing is stored.'));
+}
+
 export function usage(_, signal) {
   const part = (request, render) => live(signal, async () => render(await ask(request, {}, signal)));
   return [heading('Usage', muted('Reload to measure again')),
     part('busiest', answer => ranking('Busiest', 'CPU', answer, row => `${number(100 * row.busy)} %`)),
     part('memory', answer => [silence(answer), answer.nodes.map(breakdown)]),
-    part('largest', answer => ranking('Largest', 'Memory', answer, row => size(row.memory)))];
+    part('largest', answer => ranking('Largest', 'Memory', answer, row => size(row.memory))),
+    part('stored', stored)];
 }
