@@ -54,6 +54,7 @@ typedef struct ph_backup_entry {
 
 /* Takes the first entry off the bytes. False: they end before it does. */
 bool ph_backup_take_entry(ph_key *in, ph_backup_entry *e);
+void ph_backup_write_entry(ph_buf *out, ph_backup_entry e);
 /* Appends the entries for one request of ph_hub_export. PH_EMALFORMED, PH_ENOMEM */
 int ph_backup_translate(ph_key request, ph_buf *entries) PH_MUST_CHECK;
 
@@ -69,6 +70,31 @@ int ph_hub_restore_batch(ph_hub *h, ph_key entries, uint64_t identity,
 /* For a new hub that gets no turn: passes all records to its store's `write`, as those of a cluster
  * that has lost its founder. The nodes that open such stores found the real cluster. PH_ENOMEM */
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) PH_MUST_CHECK;
+
+/* ---- The bodies of segments: storage/bodies.c
+ *
+ * They may exceed the memory, so a restore loads only their stubs into a hub. */
+
+enum { PH_ENTRY_HAS_STUB = 1 }; /* the `n` of such an entry, which no file has */
+
+typedef struct ph_bodies { /* where the host keeps them meanwhile */
+  int (*put)(struct ph_bodies *b, ph_key id, ph_key key, ph_key body);
+  /* The body is good until the next call. PH_EMALFORMED: there is none. */
+  int (*get)(struct ph_bodies *b, ph_key id, ph_key key, ph_key *body);
+} ph_bodies;
+
+bool ph_backup_has_body(const ph_backup_entry *e); /* It is an intact segment. */
+/* Appends the entries to `rest`, with stubs in place of those bodies. */
+int ph_backup_extract_bodies(ph_key entries, ph_bodies *to, ph_buf *rest) PH_MUST_CHECK;
+/* These two follow ph_hub_restore_batch. `from` may be NULL if the batch had no stubs. The first
+ * completes a request of ph_hub_export, and the second the write of ph_hub_store_restored. */
+int ph_backup_fill_request(ph_key request, ph_bodies *from, ph_buf *out) PH_MUST_CHECK;
+int ph_hub_store_bodies(ph_hub *h, ph_bodies *from) PH_MUST_CHECK;
+/* A running hub with a cluster gets the bodies first, as entries, and keeps them in memory until
+ * they are flushed. They belong to no child until ph_hub_restore, which refuses a stub without its
+ * body. A crash discards them. PH_EMALFORMED, PH_ENOMEM */
+int ph_hub_stage_bodies(ph_hub *h, ph_key entries, uint64_t identity) PH_MUST_CHECK;
+void ph_hub_discard_bodies(ph_hub *h, uint64_t identity); /* those that no child has got */
 
 /* ---- The start from such stores: durable/membership/restored.c */
 

@@ -21,7 +21,7 @@ static void write_number(ph_buf *out, uint64_t x, size_t bytes) {
   ph_w_raw(out, big_endian + NUMBER_BYTES - bytes, bytes);
 }
 
-static void write_entry(ph_buf *out, entry e) {
+void ph_backup_write_entry(ph_buf *out, entry e) {
   const ph_key fields[] = {e.id, e.a, e.b};
   write_number(out, e.kind, 1);
   write_number(out, (uint64_t)e.n, NUMBER_BYTES);
@@ -65,16 +65,16 @@ static void translate(const ph_db_op *op, ph_buf *out) {
   bool is_static = op->kind == PH_DB_DECLARE;
   if (is_static && ph_key_is(&op->a, "\xc0", 1)) { /* no spec: a PH_DB_STOP follows */
     ph__name_serial((uint64_t)op->m, hash);
-    write_entry(out, (entry){STOPPED, op->n, op->id, {hash, sizeof hash}, {0}});
+    ph_backup_write_entry(out, (entry){STOPPED, op->n, op->id, {hash, sizeof hash}, {0}});
   } else if (is_static || op->kind == PH_DB_CREATE || op->kind == PH_DB_IMPORT) {
-    write_entry(out, (entry){CHILD, is_static, op->id, op->a, op->b});
+    ph_backup_write_entry(out, (entry){CHILD, is_static, op->id, op->a, op->b});
   } else if (op->kind == PH_DB_SAVE && op->a.n) {
-    write_entry(out, (entry){STATE, 0, op->id, op->a, {0}});
+    ph_backup_write_entry(out, (entry){STATE, 0, op->id, op->a, {0}});
   } else if (op->kind == PH_DB_RECORD) {
-    write_entry(out, (entry){RECORD, 0, op->id, op->a, op->b});
+    ph_backup_write_entry(out, (entry){RECORD, 0, op->id, op->a, op->b});
   }
   if ((op->kind == PH_DB_IMPORT || op->kind == PH_DB_RELEASE) && op->n > 0)
-    write_entry(out, (entry){.kind = SLEEP, .n = op->n, .id = op->id});
+    ph_backup_write_entry(out, (entry){.kind = SLEEP, .n = op->n, .id = op->id});
 }
 
 int ph_backup_translate(ph_key request, ph_buf *entries) {
@@ -94,6 +94,7 @@ typedef struct loader {
   uint64_t identity;
   ph_number last; /* of the starts so far */
   bool announces;
+  bool is_running; /* the hub has staged the bodies; otherwise they follow */
   ph_buf change;
 } loader;
 
@@ -101,9 +102,19 @@ static bool is_value(ph_key bytes) {
   return bytes.n > 0 && ph_value_check(bytes.p, bytes.n) == 0;
 }
 
+static bool has_stub(const entry *e) {
+  return e->n == PH_ENTRY_HAS_STUB && ph_is_segment_key(e->a) && ph_is_segment_stub(e->b);
+}
+
+static bool is_staged(const loader *x, const entry *e) {
+  const ph_copy *c = ph__restored_copy(x->h, x->identity, e->id);
+  return c && ph__keyed_get(&c->records, e->a);
+}
+
 /* A backup of PostgreSQL has its rows as they are, even a damaged segment. */
 static ph_key change_of(loader *x, const entry *e) {
-  ph_key value = ph_is_segment_key(e->a) && !ph_is_body_of(e->a, e->b) ? PH_LOST_SEGMENT : e->b;
+  bool is_damaged = ph_is_segment_key(e->a) && !has_stub(e) && !ph_is_body_of(e->a, e->b);
+  ph_key value = is_damaged ? PH_LOST_SEGMENT : e->b;
   ph_buf_reset(&x->change);
   ph_w_raw(&x->change, e->a.p, e->a.n);
   ph_w_raw(&x->change, value.p, value.n);
@@ -128,6 +139,7 @@ static int check_entry(loader *x, const entry *e) {
   case STATE:
     return is_value(e->a) ? 0 : PH_EMALFORMED;
   case RECORD: {
+    if (x->is_running && has_stub(e) && !is_staged(x, e)) return PH_EMALFORMED;
     ph_key change = change_of(x, e);
     return x->change.oom ? PH_ENOMEM : ph__keyed_check(change);
   }
@@ -175,7 +187,8 @@ static int find_or_add_copy(const loader *x, ph_row *r, const ph_intent *in, ph_
   if (!reg) return PH_ENOMEM;
   for (*out = reg->copies; *out; *out = (*out)->next)
     if (ph__epoch_compare((*out)->epoch, epoch) == 0) return 0;
-  ph_copy *c = *out = ph__copy_new(x->h);
+  ph_copy *staged = ph__restored_copy(x->h, x->identity, ph__register_id(reg));
+  ph_copy *c = *out = staged ? staged : ph__copy_new(x->h);
   if (!c) return PH_ENOMEM;
   c->kind = PH_COPY_IMPORTED;
   c->epoch = epoch;
@@ -233,14 +246,13 @@ bool ph_hub_is_empty(const ph_hub *h) {
   return h->registry.live_count == 0 && ph__durable_format_1_rows(&h->durable) == 0;
 }
 
-static int restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces, uint64_t *starts) {
+static int restore(loader x, ph_key entries, uint64_t *starts) {
+  ph_hub *h = x.h;
+  uint64_t identity = x.identity;
   const ph_nodeent *requester =
       ph_sys_node(h->sys, REQUESTER, sizeof REQUESTER - 1, identity >> 12 | 1);
   if (!requester) return PH_ENOMEM;
-  loader x = {.h = h,
-              .identity = identity,
-              .last = {(identity >> 24) + *starts, requester->index},
-              .announces = announces};
+  x.last = (ph_number){(identity >> 24) + *starts, requester->index};
   ph_buf_init(&x.change, h->env);
   int err = each_entry(&x, entries, check_entry);
   if (!err) err = each_entry(&x, entries, add_entry);
@@ -253,11 +265,12 @@ static int restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces,
 }
 
 int ph_hub_restore(ph_hub *h, ph_key entries, uint64_t identity, bool announces) {
-  return restore(h, entries, identity, announces, &(uint64_t){0});
+  loader x = {.h = h, .identity = identity, .announces = announces, .is_running = true};
+  return restore(x, entries, &(uint64_t){0});
 }
 
 int ph_hub_restore_batch(ph_hub *h, ph_key entries, uint64_t identity, uint64_t *starts) {
-  return restore(h, entries, identity, false, starts);
+  return restore((loader){.h = h, .identity = identity}, entries, starts);
 }
 
 int ph_hub_store_restored(ph_hub *h, uint64_t identity) {

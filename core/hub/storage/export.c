@@ -17,6 +17,7 @@ typedef struct exporter {
   int64_t session, batch;
   ph_buf steps[STEPS], request;
   size_t waiting; /* children in `steps` */
+  size_t stubbed; /* bytes of the bodies whose stubs are in `steps` */
   bool has_converted;
 } exporter;
 
@@ -144,7 +145,12 @@ static int send_page(exporter *x) {
   for (int i = 0; i < STEPS && !err; i++)
     if (ph_buf_size(&x->steps[i]) || x->steps[i].oom) err = send(x, &x->steps[i]);
   x->waiting = 0;
+  x->stubbed = 0;
   return err;
+}
+
+static size_t size_of_saves(const exporter *x) {
+  return ph_buf_size(&x->steps[SAVES]) + x->stubbed;
 }
 
 static ph_key key_of(const ph_bytes *b) {
@@ -186,7 +192,11 @@ static int find_other_body(ph_hub *h, const ph_copy *damaged, ph_key key, ph_key
 static int add_record(exporter *x, ph_key id, ph_copy *c, const ph_keyed_record *record) {
   ph_db_op op = {.kind = PH_DB_RECORD, .id = id, .a = {record->key, record->key_len}};
   ph_bytes *body = NULL;
-  int err = record->section == PH_SECTION_SEGMENTS ? ph__segment_read(x->h, c, op.a, &body) : 0;
+  bool is_segment = record->section == PH_SECTION_SEGMENTS;
+  /* A restore has no storage to read from, and uses ph_backup_fill_request. */
+  bool keeps_stub = is_segment && !ph__segment_body(record) && !x->h->cfg.store->get;
+  if (keeps_stub) x->stubbed += ph_segment_length(ph__record_value(record));
+  int err = is_segment && !keeps_stub ? ph__segment_read(x->h, c, op.a, &body) : 0;
   op.b = body ? key_of(body) : ph__record_value(record);
   if (err == PH_EDAMAGED) err = find_other_body(x->h, c, op.a, &op.b);
   if (!err) ph_db_w_op(&x->steps[SAVES], &op);
@@ -204,8 +214,8 @@ static int add_state(exporter *x, ph_key id, const saved *s) {
   do {
     ph_db_w_op(saves, &save);
     ph__fields_write(x->h, &save, s->spec, 0, saves);
-    size_t limit = is_paged(s) ? ph_buf_size(saves) + RECORD_BYTES : SIZE_MAX;
-    while (record && !err && ph_buf_size(saves) < limit) {
+    size_t limit = is_paged(s) ? size_of_saves(x) + RECORD_BYTES : SIZE_MAX;
+    while (record && !err && size_of_saves(x) < limit) {
       err = add_record(x, id, s->copy, record);
       record = ph__keyed_next(&s->copy->records, &it);
     }
@@ -296,7 +306,7 @@ static int add_row(exporter *x, const ph_row *r) {
   if (may_omit(x, r, err)) return x->to->omit(x->to, (ph_key){r->id, r->id_len});
   if (!err && s.spec && has_state(&s)) unload_copy(x, s.copy);
   bool is_full = ++x->waiting == PH_DB_PAGE ||
-                 ph_buf_size(&x->steps[SAVES]) + ph_buf_size(&x->steps[CREATES]) >= PAGE_BYTES;
+                 size_of_saves(x) + ph_buf_size(&x->steps[CREATES]) >= PAGE_BYTES;
   return !err && is_full ? send_page(x) : err;
 }
 

@@ -133,6 +133,24 @@ static int restore_hub(lua_State *L) {
   return result(L, ph_hub_restore(h, entries, identity, is_first));
 }
 
+/* restore_stage(hub, entries, identity) -> true, or nil, err */
+static int restore_stage(lua_State *L) {
+  ph_key entries = check_bytes(L, 2);
+  uint64_t identity = (uint64_t)luaL_checkinteger(L, 3);
+  ph_hub *h = hub_with_directory(L);
+  if (!h) return lph_no_hub(L);
+  if (!ph_hub_pause_status(h).is_founded)
+    return lph_error(L, PH_EBUSY, "the node has no cluster yet");
+  return result(L, ph_hub_stage_bodies(h, entries, identity));
+}
+
+/* restore_discard(hub, identity) */
+static int restore_discard(lua_State *L) {
+  ph_hub *h = hub_with_directory(L);
+  if (h) ph_hub_discard_bodies(h, (uint64_t)luaL_checkinteger(L, 2));
+  return 0;
+}
+
 /* restore_wait(hub) -> the name of its ph_restore_wait, or nil */
 static int restore_wait(lua_State *L) {
   static const char *const names[] = {[PH_RESTORE_IS_REFUSED] = "refused",
@@ -189,11 +207,13 @@ int lph_backup_load(lph_ctx *ctx, lph_batches *from, ph_store *store, ph_hub **o
 typedef struct directory {
   ph_store store;
   lph_db db;
-  int err; /* of the write */
+  ph_bodies *bodies;
+  int err; /* of the first write that has failed */
 } directory;
 
 static void write_directory(ph_store *store, const uint8_t *changes, size_t n, bool anew) {
   directory *d = PH_CONTAINER(store, directory, store);
+  if (d->err) return;
   d->err = lph_db_write(&d->db, changes, n, anew && d->db.writes == 0, store->format);
   lph_locator_clear(&d->db.children.locator); /* no child is written twice */
 }
@@ -206,20 +226,22 @@ static int fill_directory(lph_ctx *ctx, directory *d, lph_batches *from) {
   if (err) return err < 0 ? err : PH_ESTORAGEUSED;
   while ((err = lph_backup_load(ctx, from, &d->store, &h)) > 0) {
     err = ph_hub_store_restored(h, from->identity);
+    if (!err && !d->err) err = ph_hub_store_bodies(h, d->bodies);
     ph_hub_free(h);
     if (err || (err = d->err)) break;
   }
   return err;
 }
 
-/* restore_directory(path, hub id, batches, identity) -> true, or nil, err. The directory is new.
- * Afterwards its database has no log, so that the file can be synced and moved alone. */
+/* restore_directory(path, hub id, batches, identity[, bodies]) -> true, or nil, err.
+ * The directory is new. Afterwards its database has no log, so that the file can be synced and
+ * moved alone. */
 static int restore_directory(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   const char *path = luaL_checkstring(L, 1);
   ph_key hub = check_bytes(L, 2);
   lph_batches from = {.L = L, .index = 3, .identity = (uint64_t)luaL_checkinteger(L, 4)};
-  directory d = {.store.write = write_directory};
+  directory d = {.store.write = write_directory, .bodies = lph_opt_bodies(L, 5)};
   int err = lph_db_open(&d.db, path, hub, false);
   if (!err) err = fill_directory(ctx, &d, &from);
   lph_db_close(&d.db);
@@ -349,6 +371,8 @@ const luaL_Reg lph_backup_functions[] = {{"backup_status", backup_status},
                                          {"backup_flush", backup_flush},
                                          {"backup_flushed", backup_flushed},
                                          {"restore_hub", restore_hub},
+                                         {"restore_stage", restore_stage},
+                                         {"restore_discard", restore_discard},
                                          {"restore_wait", restore_wait},
                                          {"restore_directory", restore_directory},
                                          {"make_private_directory", make_private_directory},

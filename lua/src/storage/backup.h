@@ -3,6 +3,7 @@
 #define LPH_BACKUP_H
 
 #include "arguments/arguments.h"
+#include "hub/backup.h"
 #include "storage/postgres/postgres.h"
 
 /* The id of hubs that only hold data and get no turn. A hub greets the nodes that the command is
@@ -12,6 +13,15 @@
 extern const luaL_Reg lph_snapshot_functions[]; /* snapshot.c */
 extern const luaL_Reg lph_backup_functions[];   /* backup.c */
 extern const luaL_Reg lph_entries_functions[];  /* entries.c */
+
+/* A zeroed userdata with these methods [-0, +1] */
+void *lph_push_object(lua_State *L, size_t size, const char *type, const luaL_Reg *methods);
+int lph_raise_temporary_error(lua_State *L, int code); /* of SQLite, in a temporary file */
+
+/* entries_bodies() -> bodies, in the directory of the last sorter. Its methods raise if the disk
+ * fails. */
+int lph_bodies_new(lua_State *L);
+ph_bodies *lph_opt_bodies(lua_State *L, int arg); /* NULL for nil; raises */
 
 /* The children of a backup. The Lua value is a string with all entries, or a function that returns
  * those of the next children, and nil at the end. */

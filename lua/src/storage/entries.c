@@ -55,7 +55,7 @@ static ph_key check_bytes(lua_State *L, int arg) {
   return bytes;
 }
 
-static void *push_object(lua_State *L, size_t size, const char *type, const luaL_Reg *methods) {
+void *lph_push_object(lua_State *L, size_t size, const char *type, const luaL_Reg *methods) {
   void *object = memset(lua_newuserdatauv(L, size, 0), 0, size);
   if (luaL_newmetatable(L, type)) {
     luaL_setfuncs(L, methods, 0);
@@ -108,7 +108,7 @@ static sorter *check_sorter(lua_State *L) {
   return s;
 }
 
-static int raise_sql_error(lua_State *L, int code) {
+int lph_raise_temporary_error(lua_State *L, int code) {
   const char *place =
       sqlite3_temp_directory ? sqlite3_temp_directory : "TMPDIR (default: /var/tmp)";
   lua_pushfstring(L, "the temporary files in %s: %s", place, sqlite3_errstr(code));
@@ -127,7 +127,7 @@ static int sorter_add(lua_State *L) {
     lph_bind_bytes(s->insert, 4, e.bytes);
     sqlite3_step(s->insert);
     int code = sqlite3_reset(s->insert);
-    if (code) return raise_sql_error(L, code);
+    if (code) return lph_raise_temporary_error(L, code);
   }
   return 0;
 }
@@ -149,15 +149,16 @@ static int sorter_read(lua_State *L) {
     ph_key row = lph_bytes_at(s->select, 0);
     ph_key before = {ph_buf_at(&s->last), ph_buf_size(&s->last)};
     entry e, last;
-    if (!take(&row, &e)) return raise_sql_error(L, SQLITE_CORRUPT);
+    if (!take(&row, &e)) return lph_raise_temporary_error(L, SQLITE_CORRUPT);
     bool is_same_child = take(&before, &last) && ph_key_is(&e.id, last.id.p, last.id.n);
     if (!is_same_child && luaL_bufflen(&batch) >= BATCH_BYTES) break;
     if (is_same_child && e.rank == last.rank && has_same_key(L, &e, &last)) continue;
     if (!e.is_deletion) luaL_addlstring(&batch, e.bytes.p, e.bytes.n);
     ph_buf_reset(&s->last);
-    if (ph_buf_append(&s->last, e.bytes.p, e.bytes.n)) return raise_sql_error(L, SQLITE_NOMEM);
+    if (ph_buf_append(&s->last, e.bytes.p, e.bytes.n))
+      return lph_raise_temporary_error(L, SQLITE_NOMEM);
   }
-  if (s->code != SQLITE_ROW && s->code != SQLITE_DONE) return raise_sql_error(L, s->code);
+  if (s->code != SQLITE_ROW && s->code != SQLITE_DONE) return lph_raise_temporary_error(L, s->code);
   luaL_pushresult(&batch);
   return lua_rawlen(L, -1) > 0;
 }
@@ -186,13 +187,13 @@ static int entries_sorter(lua_State *L) {
     sqlite3_free(sqlite3_temp_directory);
     sqlite3_temp_directory = sqlite3_mprintf("%s", directory);
   }
-  sorter *s = push_object(L, sizeof *s, SORTER, methods);
+  sorter *s = lph_push_object(L, sizeof *s, SORTER, methods);
   ph_buf_init(&s->last, lph_env(lph_get(L)));
   int code = sqlite3_open_v2("", &s->sql, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
   if (!code) code = sqlite3_exec(s->sql, create, NULL, NULL, NULL);
   if (!code) code = sqlite3_prepare_v2(s->sql, insert, -1, &s->insert, NULL);
   if (!code) code = sqlite3_prepare_v2(s->sql, select, -1, &s->select, NULL);
-  return code ? raise_sql_error(L, code) : 1;
+  return code ? lph_raise_temporary_error(L, code) : 1;
 }
 
 /* ---- Digests: two hashes for each entry of the previous point. The seed is new each time, so
@@ -317,7 +318,7 @@ static int entries_digests(lua_State *L) {
                                      {"__close", digests_close},
                                      {"__gc", digests_close},
                                      {NULL, NULL}};
-  digests *d = push_object(L, sizeof *d, DIGESTS, methods);
+  digests *d = lph_push_object(L, sizeof *d, DIGESTS, methods);
   d->env = lph_env(lph_get(L));
   d->seed = ph_random64(d->env);
   return 1;
@@ -325,5 +326,6 @@ static int entries_digests(lua_State *L) {
 
 const luaL_Reg lph_entries_functions[] = {{"entries_length", entries_length},
                                           {"entries_sorter", entries_sorter},
+                                          {"entries_bodies", lph_bodies_new},
                                           {"entries_digests", entries_digests},
                                           {NULL, NULL}};

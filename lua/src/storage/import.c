@@ -29,7 +29,8 @@ typedef struct import {
   int function;     /* the index of a Lua function that replaces the database; 0: there is none */
   int first_folder; /* the index of its name */
   lph_pg pg;
-  ph_buf reply;
+  ph_bodies *bodies; /* of a restore; may be NULL */
+  ph_buf filled, reply;
   source *sources;
   size_t count;
   char hub[PH_MAX_ID];
@@ -70,6 +71,13 @@ static int write_batch(ph_export *export, ph_key request) {
   if (err) return err;
   err = lph_pg_import(&x->pg, request, &x->reply);
   return err ? fail(x, err, x->pg.why) : 0;
+}
+
+static int write_with_bodies(ph_export *export, ph_key request) {
+  import *x = PH_CONTAINER(export, import, export);
+  ph_buf_reset(&x->filled);
+  int err = ph_backup_fill_request(request, x->bodies, &x->filled);
+  return err ? err : write_batch(export, (ph_key){ph_buf_at(&x->filled), ph_buf_size(&x->filled)});
 }
 
 /* (function, bytes as a ph_key) */
@@ -218,9 +226,11 @@ static void check_folders(import *x, int first, int last) {
 static int run(import *x, const char *target) {
   lua_State *L = x->L;
   int err = target ? lph_pg_init(&x->pg, target) : 0;
+  ph_buf_init(&x->filled, lph_env(x->ctx));
   ph_buf_init(&x->reply, lph_env(x->ctx));
   err = err ? fail(x, err, x->pg.why) : x->count ? export_folders(x) : export_batches(x);
   if (!err && target && (err = lph_pg_command(&x->pg, "commit"))) fail(x, err, x->pg.why);
+  ph_buf_deinit(&x->filled);
   ph_buf_deinit(&x->reply);
   if (target) lph_pg_deinit(&x->pg);
   if (err) {
@@ -270,6 +280,7 @@ int lph_backup_import(lua_State *L) {
   const char *hub = luaL_checklstring(L, 2, &x.hub_len);
   luaL_argcheck(L, x.hub_len > 0 && x.hub_len <= PH_MAX_ID, 2, "a hub's id expected");
   memcpy(x.hub, hub, x.hub_len);
-  x.export.write = x.function ? pass_bytes : write_batch;
+  x.bodies = lph_opt_bodies(L, 4);
+  x.export.write = x.function ? pass_bytes : write_with_bodies;
   return run(&x, x.function ? NULL : luaL_checkstring(L, 3));
 }

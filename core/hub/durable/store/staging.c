@@ -4,7 +4,8 @@
  * Meanwhile the records are loose: the storage has no copy for them, but a mark. One atomic write
  * replaces the mark with the copy. Loose records that a crash has left are erased (erasure.h).
  *
- * Segments are stored as they arrive, so that the copy need not fit into memory.
+ * Segments are stored as they arrive, so that the copy need not fit into memory. So are those of a
+ * restore, whose partial copies belong to their sweeps until they are kept.
  *
  * Records are also listed and freed over many turns. A second that stalls as it replaces its copy
  * would be given up, and the next copy would stall it again. */
@@ -27,10 +28,11 @@ typedef struct sweep {
   ph_list list; /* in ph_staging.sweeps */
   ph_copy *copy;
   uint64_t seed, *hashes;
+  uint64_t restore; /* its identity with the lowest bit set; 0: the copy comes from a peer */
   size_t count, done;
   sweep_step step;
   ph_index_iter at;
-  uint32_t starts[(1 << ORDER_BITS) + 1];
+  uint32_t *starts; /* of the buckets; behind `hashes`, in their block */
   size_t id_len;
   char id[];
 } sweep;
@@ -148,7 +150,8 @@ static void sweep_free(ph_hub *h, sweep *s) {
 }
 
 static void finish(ph_hub *h, sweep *s) {
-  PH_ASSERT(s->step == WRITES && s->done == s->count);
+  PH_ASSERT(s->restore || (s->step == WRITES && s->done == s->count));
+  if (s->restore) ph__copy_records_changed(h, s->copy); /* a rewrite carries only the bodies over */
   touch_mark(h, s);
   sweep_free(h, s);
 }
@@ -191,7 +194,10 @@ int ph__stage(ph_hub *h, ph_key id, ph_copy *c) {
   if (!c->is_loose && !needs_sweep(h, &c->records)) return 0;
   sweep *s = sweep_for(h, id, c);
   size_t count = ph__keyed_count(&c->records);
-  if (!s || !(s->hashes = ph_alloc(h->env, (count + 1) * sizeof *s->hashes))) return PH_ENOMEM;
+  size_t starts_bytes = ((1 << ORDER_BITS) + 1) * sizeof *s->starts;
+  if (!s || !(s->hashes = ph_alloc(h->env, count * sizeof *s->hashes + starts_bytes)))
+    return PH_ENOMEM;
+  s->starts = memset(s->hashes + count, 0, starts_bytes);
   s->count = count;
   s->step = count ? COUNTS : WRITES;
   ph__job_submit(h, &h->durable.staging.job, PH_JOB_COPY, PH_NEEDS_DISK, stage_some);
@@ -215,6 +221,43 @@ void ph__staging_end(ph_hub *h, ph_copy *c) {
   sweep_free(h, s);
 }
 
+/* ---- Restores */
+
+/* No two nodes may have the same seed, because an export merges their storages. */
+static uint64_t restored_seed(const ph_hub *h, uint64_t identity, ph_key id) {
+  return ph_hash(id.p, id.n, ph_hash64(h->seed) ^ identity);
+}
+
+ph_copy *ph__restored_copy(const ph_hub *h, uint64_t identity, ph_key id) {
+  const sweep *s = find(h, restored_seed(h, identity, id));
+  return s ? s->copy : NULL;
+}
+
+static ph_copy *restored_copy_new(ph_hub *h, uint64_t identity, ph_key id) { /* NULL: no memory */
+  ph_copy *c = ph__copy_new(h);
+  if (!c) return NULL;
+  c->records.seed = restored_seed(h, identity, id);
+  sweep *s = sweep_new(h, id, c);
+  if (!s) {
+    ph__copy_free(h, c);
+    return NULL;
+  }
+  s->restore = identity | 1;
+  return c;
+}
+
+int ph__restored_stage(ph_hub *h, uint64_t identity, ph_key id, ph_key changes) {
+  ph_copy *c = ph__restored_copy(h, identity, id);
+  if (!c) c = restored_copy_new(h, identity, id);
+  if (!c || ph__copy_update(h, c, (ph_key){0}, changes) < 0) return PH_ENOMEM;
+  return ph__stage_segments(h, id, c, changes);
+}
+
+void ph__restored_discard(ph_hub *h, uint64_t identity) {
+  PH_EACH_SAFE(sweep, s, &h->durable.staging.sweeps, list)
+    if (s->restore == (identity | 1)) ph__copy_free(h, s->copy);
+}
+
 /* ---- The storage */
 
 bool ph__loose_records(const ph_hub *h, uint64_t seed, ph_keyed **records) {
@@ -236,6 +279,8 @@ void ph__loose_each(ph_hub *h, ph_record_fn *each, void *ctx) {
 }
 
 void ph__sweeps_end(ph_hub *h) {
+  PH_EACH_SAFE(sweep, s, &h->durable.staging.sweeps, list)
+    if (s->restore) ph__copy_free(h, s->copy);
   for (garbage *g; (g = PH_FIRST(garbage, &h->durable.staging.garbage, list));)
     free_some(h, &g->job);
   PH_EACH_SAFE(sweep, s, &h->durable.staging.sweeps, list) sweep_free(h, s);

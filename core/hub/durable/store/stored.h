@@ -58,6 +58,10 @@ int ph__stage_segments(ph_hub *h, ph_key id, ph_copy *partial, ph_key changes) P
 void ph__staging_swap(ph_hub *h, ph_copy *partial, ph_copy *c); /* their records */
 bool ph__is_staging(const ph_hub *h, const ph_copy *c);
 void ph__staging_end(ph_hub *h, ph_copy *c); /* The loose copy is kept now, or about to be freed. */
+/* Stores segments in a loose copy that a restore is going to keep. PH_ENOMEM */
+int ph__restored_stage(ph_hub *h, uint64_t identity, ph_key id, ph_key changes) PH_MUST_CHECK;
+ph_copy *ph__restored_copy(const ph_hub *h, uint64_t identity, ph_key id); /* NULL: there is none */
+void ph__restored_discard(ph_hub *h, uint64_t identity); /* all that are not kept */
 /* False: the seed has no loose records. *records is NULL if they are being deleted. */
 bool ph__loose_records(const ph_hub *h, uint64_t seed, ph_keyed **records);
 void ph__loose_each(ph_hub *h, ph_record_fn *each, void *ctx);

@@ -1,4 +1,5 @@
 /* Segments in the register: see hub/segment.h and store/segments.h. */
+#include "hub/backup.h"
 #include "hub/once.h"
 #include "hub/verify.h"
 #include "scenario.h"
@@ -378,6 +379,64 @@ static void a_single_node_marks_a_damaged_segment_as_lost(void **state) {
   sc_free(s);
 }
 
+/* ---- Restores */
+
+enum { IDENTITY = 1 << 30 };
+
+static void write_segments(sc *s, bool has_stubs, ph_buf *out) {
+  uint8_t stub[PH_SEGMENT_STUB];
+  for (int i = FIRST; i <= LAST; i++) {
+    ph_backup_entry e = {.kind = 'R', .id = {s->name, strlen(s->name)}, .a = key_of(i)};
+    e.n = has_stubs ? PH_ENTRY_HAS_STUB : 0;
+    e.b = has_stubs ? ph_segment_stub(BODY, stub) : body_of(i);
+    ph_backup_write_entry(out, e);
+  }
+}
+
+static void stage(sc *s, uint64_t identity) {
+  ph_buf bodies;
+  ph_buf_init(&bodies, hub(s, 0)->env);
+  write_segments(s, false, &bodies);
+  ph_key entries = {ph_buf_at(&bodies), ph_buf_size(&bodies)};
+  assert_int_equal(ph_hub_stage_bodies(hub(s, 0), entries, identity), 0);
+  ph_buf_deinit(&bodies);
+  settle(s);
+}
+
+static void a_restore_takes_its_own_staged_bodies_also_after_a_rewrite(void **state) {
+  (void)state;
+  sc *s = begin(1, SC_NO_QUORUM, false);
+  const ph_copy *c = copy_at(s, 0);
+  ph_key id = {s->name, strlen(s->name)}, spec = {c->spec->blob, c->spec->blob_len};
+  ph_buf file;
+  ph_buf_init(&file, hub(s, 0)->env);
+  ph_backup_write_entry(&file, (ph_backup_entry){.kind = 'C', .id = id, .a = spec});
+  ph_backup_write_entry(&file,
+                        (ph_backup_entry){.kind = 'S', .id = id, .a = ph__bytes_key(c->state)});
+  write_segments(s, true, &file);
+  ph_key entries = {ph_buf_at(&file), ph_buf_size(&file)};
+  hs_stop_all(s->w, 0, s->id, 1);
+  hs_ms(s->w, 10 * SC_SILENCE_MS);
+  assert_null(ph__register_find(hub(s, 0), id));
+  stage(s, IDENTITY + 2);
+  assert_int_equal(ph_hub_restore(hub(s, 0), entries, IDENTITY, true), PH_EMALFORMED);
+  stage(s, IDENTITY);
+  assert_true(ph_hub_is_empty(hub(s, 0)));
+  ph_hub_discard_bodies(hub(s, 0), IDENTITY + 2);
+  ph__unstored_all(hub(s, 0));
+  ph__kick(hub(s, 0));
+  settle(s);
+  assert_int_equal(ph_hub_restore(hub(s, 0), entries, IDENTITY, true), 0);
+  ph_buf_deinit(&file);
+  stage(s, IDENTITY + 4); /* which the crash discards */
+  sc_crash(s, "0");
+  sc_restart(s, "0");
+  increment(s, 0);
+  settle(s);
+  check_copy(s, 0);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(bodies_leave_memory_on_both_nodes_and_survive_a_crash_of_all),
@@ -395,6 +454,7 @@ int main(void) {
       cmocka_unit_test(a_segment_that_all_copies_lack_is_a_reported_loss_and_spares_the_state),
       cmocka_unit_test(an_older_copy_gives_way_to_one_that_lacks_a_segment),
       cmocka_unit_test(a_single_node_marks_a_damaged_segment_as_lost),
+      cmocka_unit_test(a_restore_takes_its_own_staged_bodies_also_after_a_rewrite),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

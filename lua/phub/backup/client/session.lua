@@ -80,11 +80,12 @@ end
 
 --- Sends bytes to all nodes of the plan.
 ---@param bytes string
+---@param step? "upload_bodies"
 ---@return true?, phub.error?
-function Remote:upload(bytes)
+function Remote:upload(bytes, step)
   for at = 1, #bytes, self.plan.piece_bytes do
     local piece = bytes:sub(at, at + self.plan.piece_bytes - 1)
-    local ok, err = self:ask("all", self.plan.nodes, "step", self.id, "upload", piece)
+    local ok, err = self:ask("all", self.plan.nodes, "step", self.id, step or "upload", piece)
     if not ok then return nil, err end
   end
   return true

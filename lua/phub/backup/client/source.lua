@@ -10,6 +10,9 @@ local notices = require "phub.backup.notices"
 local times = require "phub.backup.archive.times"
 local timestamp = require "phub.internal.timestamp"
 
+local HAS_STUB = 1 -- PH_ENTRY_HAS_STUB
+local PART_BYTES = 1 << 20
+
 local sources = {
   REPEATS = "the restored state has forgotten all later outside effects, so steps, HTTP requests and transactions " ..
     "of phub.sql may be repeated",
@@ -24,7 +27,7 @@ local sources = {
 ---@class phub.backup.request
 ---@field time? integer  nil: the newest point
 ---@field timeline? integer
----@field keeps? phub.backup.filter  nil: all entries
+---@field keeps? phub.backup.filter  nil: all entries, with stubs for the bodies of segments
 ---@field observer? phub.backup.observer
 ---@field directory? string  for temporary files, instead of TMPDIR
 
@@ -33,11 +36,15 @@ local sources = {
 ---@field label string  its time for people
 ---@field distance string  from the wanted time, or from now
 ---@field sorter any
+---@field bodies any  of the segments, whose entries have stubs: lua/src/storage/bodies.c
 ---@field first? string  the first batch, until it is taken
 local Sorted = {}
 Sorted.__index = Sorted
 
-function Sorted:__close() self.sorter:__close() end
+function Sorted:__close()
+  self.sorter:__close()
+  self.bodies:__close()
+end
 
 --- Iterates over strings with all entries of some children. The iterator raises if a temporary file fails.
 ---@param activity? string  for the progress
@@ -53,13 +60,39 @@ function Sorted:batches(activity)
   end
 end
 
+--- Iterates over parts of a batch of about 1 MB, with bodies in place of the stubs. Raises like `batches`.
+---@param batch string
+---@param wanted "all"|"bodies"  bodies: only the entries that had a stub
+---@return fun(): string?
+function Sorted:with_bodies(batch, wanted)
+  local at = wanted == "bodies" and self.bodies:is_empty() and math.maxinteger or 1
+  return function()
+    local entries, bytes = {}, 0
+    while at <= #batch and bytes < PART_BYTES do
+      local kind, n, id, key, _, after = backup_file.ENTRY:unpack(batch, at)
+      local entry
+      if kind == "R" and n == HAS_STUB then
+        entry = backup_file.ENTRY:pack(kind, 0, id, key, self.bodies:get(id, key))
+      elseif wanted == "all" then
+        entry = batch:sub(at, after - 1)
+      end
+      entries[#entries + 1] = entry
+      bytes = bytes + #(entry or "")
+      at = after
+    end
+    return entries[1] and table.concat(entries)
+  end
+end
+
 --- Writes a single backup.
 ---@param path string
 ---@return string? problem
 function Sorted:save(path)
   local writer <close>, problem = backup_file.create(path, self.hub, self.time, nil, true)
   if not writer then return problem end
-  for entries in self:batches() do writer:write(entries) end
+  for batch in self:batches() do
+    for entries in self:with_bodies(batch, "all") do writer:write(entries) end
+  end
   writer:finish(self.children, self.states, self.gaps)
   return writer.problem and ("%s: %s"):format(path, writer.problem)
 end
@@ -115,14 +148,15 @@ end
 ---@param path string
 ---@param request phub.backup.request
 ---@param sorter any
+---@param bodies any
 ---@return phub.backup.sorted
-local function read(path, request, sorter)
+local function read(path, request, sorter, bodies)
   local progress = backup_session.progress("reading " .. path)
   local observer = request.observer
   local observed <close> = observer and core.entries_sorter() ---@type any
   local scan = catalog.is_directory(path) and scan_point or scan_file
   local found, problem = scan(path, request, function(entries)
-    add(sorter, entries, request.keeps)
+    add(sorter, request.keeps and entries or bodies:extract(entries), request.keeps)
     if observer then add(observed, entries, observer.keeps) end
     progress(#entries)
   end)
@@ -134,6 +168,7 @@ local function read(path, request, sorter)
     observed:__close()
   end
   found.sorter = sorter
+  found.bodies = bodies
   found.first = sorter:read() -- The sort blocks, so it must precede any session with the nodes.
   return setmetatable(found, Sorted)
 end
@@ -143,13 +178,15 @@ end
 ---@return phub.backup.sorted?
 ---@return string? problem
 function sources.read(path, request)
-  local sorter
+  local sorter, bodies
   local ok, result = pcall(function()
     sorter = core.entries_sorter(request.directory)
-    return read(path, request, sorter)
+    bodies = core.entries_bodies()
+    return read(path, request, sorter, bodies)
   end)
   if ok then return result end
   if sorter then sorter:__close() end
+  if bodies then bodies:__close() end
   return nil, tostring(result)
 end
 

@@ -71,6 +71,11 @@ function entries.is_once_record(packed_key)
   return first >= FIRST_BINARY and first <= LAST_BINARY
 end
 
+--- True for a segment of sealed idempotency keys, and for an index of segments.
+---@param packed_key string
+---@return boolean
+function entries.is_sealed(packed_key) return packed_key:find "^\xc4.[sx]" ~= nil end
+
 --- The name and the record of a timer that is set; nil for any other record.
 ---@param key string  packed
 ---@param value string  packed

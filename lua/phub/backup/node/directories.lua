@@ -109,6 +109,22 @@ function steps.found(session)
   return nil, core.error("busy", "the cluster is not founded yet; start all of its nodes")
 end
 
+function steps.upload_bodies(session, bytes)
+  table.insert(session.bodies, bytes)
+  return true
+end
+
+--- Moves the uploaded bodies to the disk. Those that no child gets end with the session.
+function steps.stage(session, identity)
+  local ok, err = steps.found(session)
+  if not ok then return nil, err end
+  session.resource = { close = function() core.restore_discard(session.hub, identity) end }
+  ok, err = core.restore_stage(session.hub, table.concat(session.bodies), identity)
+  session.bodies = {}
+  if not ok then return nil, err end
+  return flush(session.hub, RESTORE_PAUSE_MS)
+end
+
 function steps.hold(session, members) return pause(session, members, RESTORE_PAUSE_MS) end
 
 function steps.load(session, identity, is_first)
@@ -149,6 +165,12 @@ local function load_all(id, nodes, identity)
   if ok then ok, err = on_all({ table.unpack(nodes, 2) }, RESTORE_PAUSE_MS, id, "load", identity, false) end
   return ok, err and core.error("incomplete", err.message)
 end
+
+---@param id string
+---@param nodes string[]
+---@param identity integer
+---@return true?, phub.error?
+function directories.stage(id, nodes, identity) return on_all(nodes, RESTORE_PAUSE_MS, id, "stage", identity) end
 
 --- Loads the entries that each member has been sent. No child opens its register before all members have them.
 ---@param id string

@@ -33,6 +33,7 @@ function questions.hubs()
     core.backup_seal_stalled(hub)
     local status = core.backup_status(hub)
     if status then
+      status.stages_bodies = true
       status.time = core.wall()
     end
     all[hub.hub_id] = status
@@ -109,6 +110,8 @@ function questions.at(say, node, ...)
 end
 
 function questions.snapshot(_, ...) return directories.snapshot(...) end
+
+function questions.stage(_, ...) return directories.stage(...) end
 
 function questions.restore(_, id, plan, identity) return directories.restore(id, plan, identity) end
 

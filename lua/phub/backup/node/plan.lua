@@ -5,10 +5,11 @@ local core = require "phub.core"
 local SURVEY_MS = 2000
 local PIECE_BYTES = 1 << 20
 
----@class phub.backup.status  of a hub on one node. The fields after the first five need a directory
+---@class phub.backup.status  of a hub on one node. The fields after the first six need a directory
 ---@field max_message integer
 ---@field has_database boolean
 ---@field has_directory boolean
+---@field stages_bodies? true  since 0.7.0
 ---@field time integer  the node's clock
 ---@field is_ready boolean
 ---@field is_current? boolean
@@ -26,6 +27,7 @@ local PIECE_BYTES = 1 << 20
 ---@field has_database boolean
 ---@field is_empty boolean  known only with directories
 ---@field is_converted? boolean  likewise: some node's is
+---@field stages_bodies? true  all nodes can store the bodies of segments ahead of a restore
 ---@field is_upgraded true  without it, the command of 0.6.0 refuses to restore sealed keys
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
@@ -114,6 +116,7 @@ end
 ---@param status phub.backup.status
 local function add_node(plan, node, status)
   table.insert(plan.listeners, node)
+  plan.stages_bodies = plan.stages_bodies and status.stages_bodies
   plan.is_converted = plan.is_converted or status.is_converted
   plan.piece_bytes = math.min(plan.piece_bytes, status.max_message // 2)
   if status.has_database and (not plan.has_database or node == core.node_self()) then
@@ -134,7 +137,7 @@ return function(wanted, is_backup)
   local hub, err = choose_hub(answers, wanted)
   if not hub then return nil, err end
   local plan = { hub = hub, nodes = {}, has_database = false, is_empty = true, members = 0, piece_bytes = PIECE_BYTES,
-    listeners = {}, left_out = {}, is_upgraded = true }
+    listeners = {}, left_out = {}, is_upgraded = true, stages_bodies = true }
   local statuses = {}
   for node, hubs in pairs(answers) do statuses[node] = hubs[hub] end
   for node in pairs(silent) do table.insert(plan.left_out, node .. ": does not answer") end

@@ -15,6 +15,7 @@ local IDLE_MS, POLL_MS = 60000, 1000
 ---@field piece_bytes integer  the longest string that a message may carry
 ---@field format integer  the newest that the command is prepared to write
 ---@field uploaded string[]
+---@field bodies string[]  of a restore: the pieces of entries with segments that are not staged yet
 ---@field source? phub.backup.source
 ---@field failure? phub.error  why there is no source
 ---@field failed_write? string  which the snapshot lacks
@@ -30,6 +31,7 @@ function sessions.close(id)
   local session = open[id]
   if not session then return end
   open[id] = nil
+  session.bodies = {} -- nobody would discard what a waiting step stages
   if session.pause then core.backup_resume(session.hub, session.pause) end
   if session.resource then session.resource:close() end
 end
@@ -39,7 +41,7 @@ end
 ---@param piece_bytes integer
 ---@param format integer
 function sessions.open(id, hub, piece_bytes, format)
-  local session = { hub = hub, piece_bytes = piece_bytes, format = format, uploaded = {}, users = 0,
+  local session = { hub = hub, piece_bytes = piece_bytes, format = format, uploaded = {}, bodies = {}, users = 0,
     used_at = core.now() }
   open[id] = session
   core.spawn(function()

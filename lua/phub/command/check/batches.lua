@@ -53,6 +53,7 @@ end
 function Batches:visit(kind, id, a, b)
   local number = self.numbers[id]
   if not number or kind == entries.SLEEP then return end
+  if kind == entries.RECORD and entries.is_sealed(a) then return end -- no replay reads them
   if number == true then
     number = self.children // CHILDREN + 1
     self.numbers[id] = number

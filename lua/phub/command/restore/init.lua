@@ -18,30 +18,64 @@ local HINTS = {
 
 -- ---- into a running cluster ----------------------------------------------------------------------
 
+--- A node of 0.6.0 needs the bodies among the other entries, and holds them all in memory.
+---@param remote phub.backup.remote
+---@param source phub.backup.sorted
+---@param batch string
+---@return true?, phub.error?
+local function send_whole_batch(remote, source, batch)
+  for entries in source:with_bodies(batch, "all") do
+    local ok, err = remote:upload(entries)
+    if not ok then return nil, err end
+  end
+  return true
+end
+
+---@param remote phub.backup.remote
+---@param source phub.backup.sorted
+---@param batch string
+---@param identity integer
+---@param progress fun(bytes: integer)
+---@return true?, phub.error?
+local function send_batch(remote, source, batch, identity, progress)
+  progress(#batch)
+  if not remote.plan.stages_bodies then return send_whole_batch(remote, source, batch) end
+  for entries in source:with_bodies(batch, "bodies") do
+    local ok, err = remote:upload(entries, "upload_bodies")
+    if ok then ok, err = remote:ask("stage", remote.id, remote.plan.nodes, identity) end
+    if not ok then return nil, err end
+    progress(#entries)
+  end
+  return remote:upload(batch)
+end
+
 ---@param remote phub.backup.remote
 ---@param source phub.backup.sorted
 ---@return true?, phub.error?
 local function fill_directories(remote, source)
   if not remote.plan.is_empty then return nil, core.error("storage_in_use", "the hub has children") end
-  for entries in source:batches "sending the backup to the nodes" do
-    local ok, err = remote:upload(entries)
+  -- The starts of an earlier restore of this file may have ended here, so their numbers cannot be used again.
+  local identity = (">i8"):unpack(core.random_bytes(8))
+  local progress = backup_session.progress "sending the backup to the nodes"
+  for batch in source:batches() do
+    local ok, err = send_batch(remote, source, batch, identity, progress)
     if not ok then return nil, err end
   end
-  -- The starts of an earlier restore of this file may have ended here, so their numbers cannot be used again.
-  return remote:ask("restore", remote.id, remote.plan, ((">i8"):unpack(core.random_bytes(8))))
+  return remote:ask("restore", remote.id, remote.plan, identity)
 end
 
 ---@param remote phub.backup.remote
+---@param source phub.backup.sorted
 ---@param entries string
 ---@return true?, phub.error?
-local function write_batch(remote, entries)
+local function write_batch(remote, source, entries)
   local requests = {}
   local ok, err = core.backup_import(entries, remote.plan.hub, function(request)
     table.insert(requests, request)
     return true
   end)
   for _, request in ipairs(requests) do
-    if ok then ok, err = remote:upload(request) end
+    if ok then ok, err = remote:upload(source.bodies:fill_request(request)) end
     if ok then ok, err = remote:step "write" end
   end
   if not ok then return nil, err end
@@ -55,7 +89,7 @@ local function fill_database(remote, source)
   local ok, err = remote:step "begin_restore"
   if not ok then return nil, err end
   for entries in source:batches "writing to the database" do
-    ok, err = write_batch(remote, entries)
+    ok, err = write_batch(remote, source, entries)
     if not ok then return nil, err end
   end
   return remote:step "commit"
@@ -105,7 +139,8 @@ local function fill_directory(path, source)
   local _ <close> = setmetatable({}, { __close = function() core.remove_storage_directory(workspace) end })
   -- 0.5.0 numbers the starts in another order, so its restore of the same file must not pass for this one.
   local identity = ~source.identity
-  local restored, err = core.restore_directory(workspace, source.hub, source:batches("writing to " .. path), identity)
+  local batches = source:batches("writing to " .. path)
+  local restored, err = core.restore_directory(workspace, source.hub, batches, identity, source.bodies)
   if not restored then return nil, err end
   ok, problem = core.publish_file(workspace .. "/hub.db", path .. "/hub.db")
   if not ok then return failed(problem) end
@@ -120,7 +155,8 @@ local function fill_storage(place, source)
   local _, err = require "phub.hub.storage".configure(checked, place)
   if err then return nil, err end
   if not checked.database then return fill_directory(checked.storage_path, source) end
-  local hub, problem = core.backup_import(source:batches "writing to the database", source.hub, checked.database)
+  local batches = source:batches "writing to the database"
+  local hub, problem = core.backup_import(batches, source.hub, checked.database, source.bodies)
   if hub then return true end
   return nil, problem
 end
