@@ -112,7 +112,7 @@ local function run_memory(given, node)
   if has_selection then return command.misused "--memory can only be narrowed by --node" end
   local all, err = node:ask({ "memory", MEMORY_MS }, 2 * MEMORY_MS)
   if not all then return command.failed(err) end
-  for _, name in ipairs(all.silent) do out.complain(name .. " has not answered, or runs phub 0.5.0") end
+  for _, name in ipairs(all.silent) do out.complain(name .. " has not answered") end
   local shown, lines = {}, { { "NODE", "TYPE", "MEMORY", "STATES", "ROWS", "KEYS", "JOURNALS", "TASKS" } }
   for _, usage in ipairs(all.nodes) do
     if usage.node == (given.node or usage.node) then

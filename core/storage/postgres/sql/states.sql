@@ -1,5 +1,5 @@
 -- The view phub.states, which decodes MessagePack into the notation of `phub state get`
--- (lua/phub/command/state_json.lua). Nodes do not use it. Offsets count from 0.
+-- (lua/phub/command/state/json.lua). Nodes do not use it. Offsets count from 0.
 
 -- Null if the bytes are not UTF-8, or contain NUL.
 create function phub.utf8(bytes bytea) returns text language plpgsql stable strict as $$
