@@ -56,16 +56,20 @@ function books.audit(visits, collected)
   return wrong, paid
 end
 
---- A slow bank that loses every third answer. It fails the test if one payment comes with two keys.
+--- A slow bank that loses every third answer. It fails the test if a paid order comes with another key.
 ---@return { collected: integer, answer: function }
 function books.bank()
-  local bank, keys, count = { collected = 0 }, {}, 0
+  local bank, keys, verdicts, count = { collected = 0 }, {}, {}, 0
   function bank.answer(request)
     local payment, key = request.json, assert(request.headers["idempotency-key"])
-    local is_good = payment.card ~= "stolen"
-    if is_good and not keys[payment.reference] then bank.collected = bank.collected + payment.amount end
-    keys[payment.reference], count = keys[payment.reference] or key, count + 1
-    assert(keys[payment.reference] == key, "order " .. payment.reference .. " is charged twice")
+    if verdicts[key] == nil then verdicts[key] = payment.card ~= "stolen" end
+    local is_good = verdicts[key]
+    if is_good and not keys[payment.reference] then
+      bank.collected = bank.collected + payment.amount
+      keys[payment.reference] = key
+    end
+    count = count + 1
+    assert((keys[payment.reference] or key) == key, "order " .. payment.reference .. " is charged twice")
     return { status = count % 3 == 0 and 504 or is_good and 200 or 422, delay = 1500 }
   end
   return bank

@@ -11,6 +11,7 @@
 --
 --   create table paid_orders (id text primary key, customer text, item text, quantity int, paid_at timestamptz)
 local actor = require "phub.actor"
+local crypto = require "phub.crypto"
 local http = require "phub.http"
 local sql = require "phub.sql"
 
@@ -63,13 +64,24 @@ function Order:place(customer, item, quantity)
   self.status, self.customer, self.item, self.quantity = "held", customer, item, quantity
   actor.after(Order.HOLD_MS, "expire")
 end
+-- The key comes from the order and the attempt, so the bank also recognises a payment that a restored shop repeats.
+-- A card may have been charged until the bank says otherwise, so the request never gives up.
+local function charge_card(order, card, amount)
+  local attempt = order.attempt or 1
+  local key = ("order-%s-%d"):format(crypto.hex(crypto.digest("sha256", actor.name())), attempt)
+  local response = assert(http.request { url = BANK .. "/account/shop/collect", retry_for = math.huge,
+    headers = { ["Idempotency-Key"] = key }, json = { card = card, amount = amount, reference = actor.name() } })
+  if response.status == 200 then return true end
+  if response.body:find '"key_reused"' then return nil, "use_earlier_card" end -- that one may have paid
+  order.attempt = attempt + 1
+  return nil, "declined"
+end
 function Order:pay(card)
   if self.status ~= "held" then return nil, "not_payable" end
   local amount = self.quantity * Order.PRICE
-  if card then -- a card may have been charged until the bank says otherwise, so the request never gives up
-    local response = assert(http.request { url = BANK .. "/account/shop/collect", retry_for = math.huge,
-      json = { card = card, amount = amount, reference = actor.name() } })
-    if response.status ~= 200 then return nil, "declined" end
+  if card then
+    local is_paid, reason = charge_card(self, card, amount)
+    if not is_paid then return nil, reason end
   else
     assert(Wallet(self.customer):charge(amount))
   end

@@ -23,6 +23,15 @@ describe("the shop", function()
     assert(post("/order/1/quote", { customer = "ann", item = "tea" }) == 3)
   end)
 
+  it("takes a second card after a decline", function()
+    local bank = books.bank()
+    local cluster <close> = testing.cluster { actors = "examples/shop/shop.lua", http = bank.answer }
+    cluster[1]:run(books.visit, 2)
+    assert(bank.collected == 0)
+    assert(cluster[1]:run(books.insist, "order:2", "pay again", "pay", "visa"))
+    assert(bank.collected == 20)
+  end)
+
   it("has exact books after crashes, restarts, pauses and partitions", function()
     testing.seeds(2, function()
       local bank = books.bank()
