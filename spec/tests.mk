@@ -11,6 +11,7 @@
 #   make sim-profiles [SEEDS=n] [SEED=s]   every profile, with n percent of its share of seeds
 #   make sim-scale [SCALE=10:10000 100:10000]   how costs grow with nodes and children; doc/dev/scale.md
 #   make year [PHUB_SPEC_SEEDS=n] [PHUB_SPEC_SEED=s] [EVENTS=a,b] [TRACE=1] [SHRINK=seconds]   lives of an application
+#   make year-breakages [BREAKAGE=name] [ALL=1]   bugs that those lives have to find
 #   make fuzz SECONDS=n     libFuzzer on what comes from peers (fuzz-smoke, fuzz-corpus)
 #   make shapes mixed       compatibility with the previous release
 #   make bench [N=1000] [AGAINST=revision]   measurements; doc/dev/bench.md
@@ -22,7 +23,7 @@
 VALGRIND ?=
 .PHONY: test test-all durations ctest specs check check-asan check-tsan check-valgrind bench lint lint-types lint-layers cppcheck format objects
 
-DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year,run cmocka test) \
+DEPS += $(call needed_by,deps test test-all test-programs ctest specs check% bench instructions% year%,run cmocka test) \
   $(call needed_by,objects fuzz% sim% shapes,cmocka) $(call needed_by,deps mixed% bench instructions-%,run test test-all) \
   $(call needed_by,bench,bench) $(call needed_by,fuzz%,fuzz) $(call needed_by,lint% cppcheck,run lint) \
   $(call needed_by,format,lint) $(call needed_by,check check-valgrind instructions%,valgrind) $(if $(VALGRIND),valgrind)
@@ -316,10 +317,12 @@ sim-profiles: $(B)/sim
 	@$(B)/sim profiles $(SEED) $(SEEDS)
 
 # Generated lives of an application, on simulated nodes (spec/year).
-.PHONY: year
+.PHONY: year year-breakages
 year: all
 	@$(IN_TREE) $(foreach v,SEED SEEDS,$(if $(filter command line,$(origin $(v))),PHUB_SPEC_$(v)='$($(v))')) \
 	  $(LUA) spec/year/main.lua
+year-breakages: all
+	@$(IN_TREE) $(LUA) spec/year/breakages/main.lua
 
 # What a cluster costs, and how that grows: a row for each NODES:CHILDREN of SCALE (doc/dev/scale.md)
 SCALE ?= 10:10000 100:10000 300:10000 1000:10000 10:1000000

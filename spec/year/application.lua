@@ -2,6 +2,7 @@
 local actor = require "phub.actor"
 local entries = require "spec.year.entries"
 local http = require "phub.http"
+local passes = require "spec.year.world.passes"
 local segments = require "phub.once.delivery.segments"
 
 local application = {}
@@ -9,6 +10,7 @@ local application = {}
 ---@class year.code  a release of the application
 ---@field is_edited? boolean  it has the edits with markers
 ---@field variant integer  each deploy changes it, and with it the code that has no markers
+---@field version integer  each deploy raises it
 ---@field has_bug? boolean
 
 ---@class year.application
@@ -16,9 +18,11 @@ local application = {}
 ---@field code year.code
 ---@field Account table
 ---@field send fun(name: string, options?: table): table  an effect on checks/service.lua
+---@field pass fun(id: string)  marks a place at which faults are aimed. `send` and `Account:note` call it
 
 local function send(name, options)
   options = options or {}
+  passes.note(name)
   return assert(http.request {
     url = "https://service.test/", json = { name = name, failures = options.failures, delay = options.delay },
     retry_for = math.huge, limit = options.limit,
@@ -31,10 +35,12 @@ local function declare_account(settings)
     rows = { papers = {} },
     reads = { "read", "read_papers" },
     view = function(state) return { log = state.log } end,
+    allow = function() return true end,
     sleep_after = settings.sleep_after,
   })
 
   function Account:note(entry)
+    passes.note(entry)
     table.insert(self.log, "<" .. entry .. ">")
     self.length = #self.log
     return self.log
@@ -60,8 +66,9 @@ end
 ---@param directory string
 ---@return true?, phub.error?
 function application.serve(settings, code, directory)
-  local app = { settings = settings, code = code, Account = declare_account(settings), send = send }
-  for _, entry in ipairs(entries.activities) do
+  local app = { settings = settings, code = code, Account = declare_account(settings), send = send, pass = passes.note }
+  passes.start(settings.aimed_at)
+  for _, entry in ipairs(entries.all) do
     if entry.declare then entry.declare(app) end
   end
   segments.least_keys = settings.segment_keys

@@ -9,8 +9,13 @@
 ---@field storage? year.storage  it needs this one
 ---@field rarity? integer  one life in so many enables it; default 2
 ---@field is_exclusive? boolean  it waits for the end of all faults, and later events wait for it
+---@field takes_nodes? boolean  of an incident: it takes down the nodes of its parameter `nodes`
+---@field has_only_actors? boolean  it uses no task or other hidden child, so the loss of one is no excuse
+---@field followed_by? string  the name of an incident that should often follow its events
+---@field passes? integer  about how often its events reach `app.pass`, where faults are aimed; default 1
+---@field loses_replies? boolean  in each event, a node fails once another has passed "ID received" for its "ID sent"
 
-local entries = { all = {} }
+local entries = { all = {}, named = {} }
 
 ---@return year.entry[]
 local function collect(folder, files)
@@ -19,13 +24,16 @@ local function collect(folder, files)
     for _, entry in ipairs((require(("spec.year.%s.%s"):format(folder, file)))) do
       table.insert(list, entry)
       table.insert(entries.all, entry)
+      entries.named[entry.name] = entry
     end
   end
   return list
 end
 
-entries.activities =
-  collect("activities", { "calls", "keys", "data", "timers", "tasks", "code", "edits", "sql", "erasure" })
+entries.activities = collect("activities", {
+  "calls", "relays", "keys", "data", "rows", "watches", "timers", "tasks", "code", "edits", "migrations", "sql",
+  "erasure",
+})
 entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations", "archives" })
 
 return entries

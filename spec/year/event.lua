@@ -16,6 +16,7 @@ local QUIET_MS = 60000
 ---@field number integer
 ---@field entry? year.entry
 ---@field actors table<string, true>  the ids of those that it depends on
+---@field called table<string, true>  and of those that one of its requests has depended on
 ---@field random year.random
 ---@field threads year.thread[]
 ---@field began number
@@ -35,6 +36,7 @@ function Event.new(life, planned)
   return setmetatable({
     life = life, site = life.site, faults = life.faults, settings = life.site.settings, began = life.site:now(),
     number = planned.number, entry = planned.entry, random = Random.new(planned.seed), threads = {}, actors = actors,
+    called = {},
   }, Event)
 end
 
@@ -46,6 +48,7 @@ end
 ---@return year.event
 function Event:with_actor(id)
   local actors = { [id] = true }
+  self.called[id] = true
   for other in pairs(self.actors) do actors[other] = true end
   return setmetatable({ actors = actors }, { __index = self, __newindex = self })
 end
@@ -88,9 +91,13 @@ end
 
 --- Checks something that only a loss can make false. Beyond the promise, that loss is noted and the thread ends.
 ---@param rule string  a format for the further arguments
-function Event:check(condition, rule, ...)
+function Event:check(condition, rule, ...) self:check_of(self.number, condition, rule, ...) end
+
+--- The same, where the loss must have touched this actor, or the event with this number.
+---@param subject string|integer
+function Event:check_of(subject, condition, rule, ...)
   if condition then return end
-  self.life:note_loss(rule, ...)
+  self.life:note_symptom(subject, rule, ...)
   self.site.threads.exit()
 end
 
@@ -117,7 +124,15 @@ function Event:steady_since(time)
 end
 
 --- True if no clock has been wrong, or ahead of the present, since the event began.
-function Event:has_right_clocks() return (self.faults.clocks_right_at or 0) < self.began end
+---@param ended? number  what has begun after this time does not count
+---@param tolerance? number  nor does a clock that is wrong by fewer ms
+function Event:has_right_clocks(ended, tolerance)
+  for _, step in ipairs(self.faults.clock_steps) do
+    local overlaps = step.right_at >= self.began and step.began <= (ended or math.huge)
+    if overlaps and math.abs(step.offset) >= (tolerance or 0) then return false end
+  end
+  return true
+end
 
 --- Like `steady_since`, for what depends on timers, which are stored by the wall clock.
 function Event:punctual_since(time) return self:steady_since(math.max(time, self.faults.clocks_right_at or 0)) end
@@ -131,6 +146,19 @@ function Event:expect(what, ms, condition)
     if left <= 0 then self.life:fail("progress: %s has not happened", what) end
     local function is_news() return condition() or self.faults.changed_at > changed_at end
     self:await(is_news, self:must_serve() and left or nil)
+  end
+end
+
+--- Like `expect`, for what only a request can show. Returns the probe's first true result.
+---@param what string
+function Event:poll(what, probe)
+  local began, pause = self:now(), LONGEST_PAUSE_MS
+  while true do
+    local is_last = self:punctual_since(began) > self:patience()
+    local result = probe()
+    if result then return result end
+    if is_last then self.life:fail("progress: %s has not happened", what) end
+    pause = self:await_change(pause) and LONGEST_PAUSE_MS or 2 * pause
   end
 end
 

@@ -1,9 +1,12 @@
 -- Plays a plan on simulated nodes, and ends it with the checks that need a quiet cluster.
+local aimed = require "spec.year.incidents.aimed"
 local audit = require "spec.year.checks.audit"
 local Event = require "spec.year.event"
 local Faults = require "spec.year.world.faults"
 local leaks = require "spec.year.checks.leaks"
 local Ledger = require "spec.year.checks.ledger"
+local plans = require "spec.year.plan"
+local Random = require "spec.year.random"
 local restarts = require "spec.year.incidents.restarts"
 local Service = require "spec.year.checks.service"
 local Site = require "spec.year.world.site"
@@ -11,6 +14,8 @@ local uv = require "luv"
 local workspace = require "spec.year.world.workspace"
 
 local LOG_TAIL_BYTES = 2000 -- more than a line, so that the tail has a time and is unique
+local REDRAWS = 200
+local LAST_EVENT_MS = 1000 -- for a fault that is aimed at it
 
 ---@class year.failure
 ---@field rule string  the same for failures of one kind
@@ -23,7 +28,12 @@ local LOG_TAIL_BYTES = 2000 -- more than a line, so that the tail has a time and
 ---@field service year.service
 ---@field events year.event[]  that have begun
 ---@field downtime table<integer, number>  by wallet, the ms for which it certainly could not be served, outside outages
----@field loss? string  the first sign of a loss beyond the promise, until an operator accepts it
+---@field numbered table<integer, year.event>  the same and the director, by number
+---@field symptoms year.symptom[]  of a loss beyond the promise, until an operator accepts it
+---@field excused table<integer, true>  the events that an accepted loss can have touched
+---@field version integer  of the newest release
+---@field upgrades integer  how often a deploy has restarted a node
+---@field deploy? year.event  the newest one
 ---@field has_alarm? boolean  `phub status` has shown a loss that is not accepted yet
 ---@field backup? year.backup  the last good one
 ---@field has_deployed? boolean
@@ -37,17 +47,24 @@ function Life:fail(rule, ...)
 end
 
 --- Something is wrong that a loss would explain. That is a failure unless the faults have gone beyond the promise.
-function Life:note_loss(rule, ...)
+---@param subject string|integer  what the loss must have touched: an actor, or the event with this number
+function Life:note_symptom(subject, rule, ...)
+  local event = self.numbered[subject]
+  if self.excused[subject] then return end
   if not self.faults.is_beyond_promise then self:fail(rule, ...) end
-  self.loss = self.loss or rule:format(...)
+  table.insert(self.symptoms, { text = rule:format(...), event = event, id = not event and subject or nil })
 end
+
+--- The same for a message whose first argument is an event's number, or an id that begins with it.
+---@param id string|integer
+function Life:note_loss(rule, id, ...) self:note_symptom(tonumber(tostring(id):match "%d+"), rule, id, ...) end
 
 --- Ends all other events, because the data that they rely on has gone back in time. No fault may be under way.
 ---@param survivor year.event
----@param id? string  only the events that depend on this actor
-function Life:cancel_events(survivor, id)
+---@param is_affected? fun(event: year.event): any  only these
+function Life:cancel_events(survivor, is_affected)
   for _, event in ipairs(self.events) do
-    if event ~= survivor and (not id or event.actors[id]) then
+    if event ~= survivor and (not is_affected or is_affected(event)) then
       for _, thread in ipairs(event.threads) do self.site.threads.cancel(thread) end
       event.ended = event.ended or self.site:now()
     end
@@ -56,33 +73,63 @@ end
 
 local function await_end(director, event) director:await(function() return event.threads[1].is_over end) end
 
-local function await_calm(director) director:await(function() return director.faults:is_calm() end) end
+-- Waits for the end of all faults, and keeps activities from beginning others.
+local function reserve(director)
+  director:sleep(0.001) -- the last event begins
+  director:await(function() return director.faults:is_calm() end)
+  director.faults.is_reserved = true
+end
 
 local function begin_event(life, planned)
   local event = Event.new(life, planned)
   table.insert(life.events, event)
-  life.site.cluster:note(("event %d: %s"):format(planned.number, planned.entry.name), 0)
+  life.numbered[planned.number] = event
+  life.site.cluster:note("event " .. plans.describe_event(planned), 0)
   event:spawn(function()
     local _ <close> = setmetatable({}, { __close = function() event.ended = event.ended or event:now() end })
     planned.entry.run(event, planned.given)
   end)
+  if planned.aim then event:spawn(function() aimed.strike(event, planned.aim) end) end
   return event
 end
 
+-- An incident of a collision has to happen. If it cannot, as when its node is down already, it gets other parameters.
+local function play_event(director, planned)
+  local random = Random.new(planned.seed)
+  for _ = 1, planned.must_happen and REDRAWS or 1 do
+    if planned.entry.is_exclusive then reserve(director) end
+    local event = begin_event(director.life, planned)
+    if planned.entry.is_exclusive then await_end(director, event) end
+    if not planned.must_happen then return end
+    director:sleep(0.001)
+    if not event.is_skipped then return end
+    planned = plans.redraw(planned, random, director.settings)
+  end
+end
+
+-- Earlier faults and bad disks would rule out some incidents.
+local function prepare_collision(director)
+  local faults = director.faults
+  reserve(director)
+  if faults.is_beyond_promise or next(faults.bad_disks) then audit.inspect(director, true) end
+end
+
 local function direct(director, events)
-  local life, at = director.life, 0
+  local life, previous = director.life, { at = 0 }
   director:in_parallel(director.settings.nodes, function(node) assert(life.site:start(node)) end)
   life.ledger:touch_all(director)
   audit.await_ready(director)
   for _, planned in ipairs(events) do
-    director:sleep(planned.at - at)
-    at = planned.at
-    if planned.entry.is_exclusive then await_calm(director) end
-    local event = begin_event(life, planned)
-    if planned.entry.is_exclusive then await_end(director, event) end
+    local continues_collision = planned.collision and planned.collision == previous.collision
+    life.faults.is_reserved = continues_collision
+    director:sleep(planned.at - previous.at)
+    if planned.collision and not continues_collision then prepare_collision(director) end
+    play_event(director, planned)
+    previous = planned
   end
-  director:sleep(1)
-  await_calm(director)
+  life.faults.is_reserved = false
+  director:sleep(LAST_EVENT_MS)
+  reserve(director)
   restarts.catch_up_with_clocks(director)
   audit.inspect(director, true)
   restarts.finish_deploys(director)
@@ -103,6 +150,7 @@ local function run(life, plan, is_traced)
   local site, last, is_complete = life.site, "", false
   local _ <close> = is_traced and setmetatable({}, { __close = function() print_news(site, last) end })
   local director = Event.new(life, { number = math.maxinteger, seed = plan.settings.seed })
+  life.numbered[director.number] = director
   director:spawn(function()
     direct(director, plan.events)
     is_complete = true
@@ -124,7 +172,10 @@ end
 function Life.play(plan, folder, is_traced)
   local root = folder .. "/data"
   assert(uv.fs_mkdir(root, tonumber("700", 8)))
-  local life = setmetatable({ events = {}, downtime = {}, ledger = Ledger.new() }, Life)
+  local life = setmetatable({
+    events = {}, numbered = {}, downtime = {}, symptoms = {}, excused = {}, version = 1, upgrades = 0,
+  }, Life)
+  life.ledger = Ledger.new(life.excused)
   life.service = Service.new(life)
   life.site = Site.new(plan.settings, root, function(request) return life.service:answer(request) end)
   life.faults = Faults.new(life.site)

@@ -1,4 +1,5 @@
 -- `make year`: plays the lives of some seeds, and shrinks those that fail. See doc/dev/testing.md.
+local collisions = require "spec.year.collisions"
 local entries = require "spec.year.entries"
 local first_seed = require "spec.support.seed"
 local Life = require "spec.year.life"
@@ -81,15 +82,20 @@ local function play_all()
     if failure then failed = failed + 1 end
     if failure and SHRINK_SECONDS > 0 then report_shrunk(drawn, failure, folder.path) end
   end
-  return failed, meetings:missing()
+  return failed, meetings
 end
 
 io.stdout:setvbuf "no"
-local failed, missing, pair_count = play_all()
+local failed, meetings = play_all()
 if not IS_REPLAY then
+  local missing, pair_count = meetings:missing()
   print(("pairs of entries that never met: %d"):format(pair_count))
   for _, line in ipairs(SEEDS >= LEAST_SEEDS_FOR_PAIRS and missing or {}) do print("  " .. line) end
 end
+local must_cover = not EVENTS and failed == 0 and SEEDS >= collisions.LIVES
+local uncovered = must_cover and meetings:missing(entries.incidents) or {}
+for _, line in ipairs(uncovered) do print("FAILED: these incidents have to meet: " .. line) end
+if must_cover and not uncovered[1] then print "each pair of incidents has met" end
 print(("%.0f s of CPU time"):format(os.clock()))
 print(("%d passed, %d failed"):format(SEEDS - failed, failed))
-os.exit(failed == 0)
+os.exit(failed == 0 and not uncovered[1])

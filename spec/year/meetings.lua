@@ -30,14 +30,16 @@ function Meetings:add(events)
   end
 end
 
+---@param entries? year.entry[]  only the pairs among these
 ---@return string[]  for each entry, the later ones that it could have met and has not
 ---@return integer pairs
-function Meetings:missing()
+function Meetings:missing(entries)
+  entries = entries or self.entries
   local lines, count = {}, 0
-  for i, a in ipairs(self.entries) do
+  for i, a in ipairs(entries) do
     local names = {}
-    for j = i + 1, #self.entries do
-      local b = self.entries[j]
+    for j = i + 1, #entries do
+      local b = entries[j]
       local can_meet = not a.storage or not b.storage or a.storage == b.storage
       if can_meet and not self.met[a][b] then table.insert(names, b.name) end
     end

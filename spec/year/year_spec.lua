@@ -1,13 +1,17 @@
 -- The parts of `make year` whose mistakes would let it pass in silence.
+local breakages = require "spec.year.breakages"
+local collisions = require "spec.year.collisions"
+local entries = require "spec.year.entries"
 local Ledger = require "spec.year.checks.ledger"
 local Life = require "spec.year.life"
+local losses = require "spec.year.checks.losses"
 local Meetings = require "spec.year.meetings"
 local plan = require "spec.year.plan"
 local seed = require "spec.support.seed"
 local shrink = require "spec.year.shrink"
 local workspace = require "spec.year.world.workspace"
 
-local event = { check = function(_, condition, rule, ...) assert(condition, rule:format(...)) end }
+local event = { check_of = function(_, _, condition, rule, ...) assert(condition, rule:format(...)) end }
 
 local function observe(...)
   local ledger = Ledger.new()
@@ -44,6 +48,47 @@ describe("the generator of lives", function()
     assert.is_nil(ledger:find_imbalance(2))
     table.insert(ledger.logs[2], "<4 begun>")
     assert.matches("begun 4", ledger:find_imbalance(2))
+  end)
+
+  it("forgives only the events that an accepted loss has touched", function()
+    local ledger = Ledger.new { [2] = true }
+    ledger.logs = { { "<2.1 begun>", "<2.2 to 2>" } }
+    assert.is_nil(ledger:find_imbalance(2))
+    table.insert(ledger.logs[1], "<1 begun>")
+    assert.matches("begun 1", ledger:find_imbalance(2))
+  end)
+
+  it("explains by a loss only the lost actors and the events that use them", function()
+    local user = { number = 3, entry = { has_only_actors = true }, actors = { ["account:1"] = true },
+      called = { ["wallet:2"] = true } }
+    local function explains(id, symptom) return losses.explains({ ids = { [id] = true } }, symptom) end
+    for _, id in ipairs { "account:1", "wallet:2", "order:3", "job:3.1" } do
+      assert.is_true(explains(id, { event = user }), id)
+    end
+    for _, id in ipairs { "account:3", "wallet:3", "order:31", "_task.account:3f" } do
+      assert.is_false(explains(id, { event = user }), id)
+    end
+    user.entry = {}
+    assert.is_true(explains("_task.account:3f", { event = user }))
+    assert.is_false(explains("account:1", { id = "account:2" }))
+    assert.is_true(losses.explains({ ids = {}, is_total = true }, { id = "account:2" }))
+  end)
+
+  it("plans a collision for each pair of incidents in any 20 lives in a row", function()
+    local meetings = Meetings.new(entries.incidents)
+    for life = 1, collisions.LIVES do
+      local events = {}
+      for _, planned in ipairs(plan.draw(seed + life).events) do
+        local at = planned.must_happen and planned.at + 60000 * planned.collision
+        if at then table.insert(events, { entry = planned.entry, began = at, ended = at }) end
+      end
+      meetings:add(events)
+    end
+    assert.same({}, (meetings:missing()))
+  end)
+
+  it("has breakages that fit today's source", function()
+    for _, breakage in ipairs(breakages.all) do assert(load(breakages.source_of(breakage))) end
   end)
 
   it("shrinks a list to the elements that a failure needs", function()

@@ -1,6 +1,8 @@
 -- Calls from outside, and messages between actors.
 local actor = require "phub.actor"
 
+local DELIVERY_MS = 500
+
 local function draw_burst(random, settings)
   return { account = random:between(1, settings.accounts), count = random:pick { 1, 2, 5 } }
 end
@@ -11,9 +13,18 @@ local function draw_pair(random, settings)
   return { from = from, to = random:between(from + 1, settings.accounts), count = random:pick { 1, 2, 5 } }
 end
 
+-- The books are balanced at the end of the life too, but a restore or a loss may excuse these messages by then.
 local function send_messages(event, given, kinds)
-  event:in_parallel(given.count, function(_, id)
-    event.life.ledger:call(event, given.from, "transfer", id, given.to, kinds)
+  local ledger = event.life.ledger
+  event:in_parallel(given.count, function(_, id) ledger:call(event, given.from, "transfer", id, given.to, kinds) end)
+  local function list(account, preposition)
+    local ids, pattern = {}, ("^<(%d%%.%%S+) %s "):format(event.number, preposition)
+    for _, entry in ipairs(ledger:call(event, account, "read")) do ids[#ids + 1] = entry:match(pattern) end
+    return table.concat(ids, " ")
+  end
+  event:sleep(DELIVERY_MS)
+  event:poll(("the delivery of the messages of %d in their order"):format(event.number), function()
+    return list(given.from, "to") == list(given.to, "from")
   end)
 end
 
@@ -34,6 +45,7 @@ end
 return {
   {
     name = "keyed calls",
+    has_only_actors = true,
     draw = draw_burst,
     run = function(event, given)
       event:in_parallel(given.count, function(_, id)
@@ -44,6 +56,7 @@ return {
   },
   {
     name = "plain calls",
+    has_only_actors = true,
     draw = draw_burst,
     run = function(event, given)
       event:in_parallel(given.count, function(_, id) call_once(event, given.account, "note", id) end)
@@ -51,6 +64,8 @@ return {
   },
   {
     name = "calls between actors",
+    has_only_actors = true,
+    passes = 3,
     declare = function(app)
       function app.Account:transfer(id, to, kinds)
         for i, kind in ipairs(kinds) do
@@ -67,6 +82,8 @@ return {
   },
   {
     name = "casts",
+    has_only_actors = true,
+    passes = 3,
     draw = function(random, settings)
       local accounts = random:sample(2, settings.accounts)
       return { from = accounts[1], to = accounts[2], count = random:pick { 1, 2, 5 } }
@@ -75,12 +92,14 @@ return {
   },
   {
     name = "failing calls",
+    has_only_actors = true,
     declare = function(app)
       function app.Account:stumble(id)
         self:note(id .. " impossible: the state of a failed method")
         actor.rows "papers":put(1, id)
         actor.after(0, "note", id .. " impossible: the timer of a failed method")
         app.Account(1, { cast = true }):note(id .. " impossible: the cast of a failed method")
+        actor.emit("of a failed method", { id = id })
         error "stumbled"
       end
     end,
@@ -96,6 +115,8 @@ return {
   },
   {
     name = "steps",
+    has_only_actors = true,
+    passes = 3,
     declare = function(app)
       function app.Account:charge(id, options)
         app.send(id, options)

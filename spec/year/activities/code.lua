@@ -17,6 +17,7 @@ local ENDINGS = {
 return {
   {
     name = "work that meets a bug",
+    passes = 3,
     configure = function(settings, random) settings.has_bug = random:one_in(3) end,
     declare = function(app)
       local Order = actor("order", { sleep_after = app.settings.sleep_after })
@@ -53,6 +54,7 @@ return {
   },
   {
     name = "polling",
+    passes = 3,
     declare = function(app)
       function app.Account.tasks.poll(account, id, given)
         while assert(http.request { url = ("https://export%s.test/"):format(id), retry_for = math.huge }).body == "" do

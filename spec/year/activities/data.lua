@@ -1,22 +1,13 @@
--- Rows, the ways to read an actor, and its sleep and deletion.
+-- The ways to read an actor, and its sleep and deletion.
 local actor = require "phub.actor"
+local isolation = require "spec.year.checks.isolation"
 local phub = require "phub"
 local process = require "phub.process"
 local thresholds = require "spec.year.thresholds"
 
-local PAPERS, FALLING_ASLEEP_MS = 40, 2000
+local FALLING_ASLEEP_MS = 2000
 
 local function draw_account(random, settings) return { account = random:between(1, settings.accounts) } end
-
--- incidents/disks.lua finds an account's rows by this text.
-local function paper(size) return ("[paper of %s]"):format(actor.name()) .. ("x"):rep(size) end
-
-local function get_view(account)
-  local response = require "phub.testing.gateway".answer { path = "/account/" .. account, backend = true }
-  if response.status == 404 then return {} end
-  if response.status ~= 200 then return nil, response.body end
-  return { table.unpack(response.json.log) }
-end
 
 local function find_lengths(limit, timeout)
   local lengths, after = {}, nil
@@ -45,53 +36,22 @@ end
 ---@type year.entry[]
 return {
   {
-    name = "rows",
-    declare = function(app)
-      function app.Account:file(id, first, count, size)
-        for key = first, first + count - 1 do
-          self.sizes[key] = size
-          actor.rows "papers":put(key, size and paper(size))
-        end
-        return self:note(id)
-      end
-      function app.Account:read_papers()
-        for key = 1, PAPERS do
-          local expected = self.sizes[key] and paper(self.sizes[key])
-          if actor.rows "papers":get(key) ~= expected then return key end
-        end
-        return "intact"
-      end
-    end,
-    draw = function(random, settings)
-      local size = thresholds.size(random)
-      local count = random:between(1, size > 2048 and 3 or PAPERS)
-      return { account = random:between(1, settings.accounts), first = random:between(1, PAPERS - count + 1),
-        count = count, size = not random:one_in(4) and size or nil }
-    end,
-    run = function(event, given)
-      event.life.ledger:call(event, given.account, "file", tostring(event.number), given.first, given.count, given.size)
-      event:await_change(60000)
-      event.life.ledger.check_rows(event, given.account)
-    end,
-  },
-  {
     name = "readers",
+    has_only_actors = true,
     draw = draw_account,
     run = function(event, given) event.life.ledger:call(event, given.account, "read") end,
   },
   {
     name = "views",
+    has_only_actors = true,
     draw = draw_account,
     run = function(event, given)
-      event:persist("a view", function(node)
-        return event.life.ledger:observe(event, given.account, function()
-          return event:request(node, get_view, given.account)
-        end)
-      end)
+      event:persist("a view", function(node) return isolation.view(event, node, given.account) end)
     end,
   },
   {
     name = "finds",
+    has_only_actors = true,
     draw = function(random) return { limit = random:pick { 2, 100 } } end,
     run = function(event, given)
       event:depend_on_accounts()
@@ -111,6 +71,7 @@ return {
   },
   {
     name = "sleeping",
+    has_only_actors = true,
     configure = function(settings, random) settings.sleep_after = random:pick { 1000, 1000, 5000 } end,
     declare = function(app)
       function app.Account:pad(id, size)
@@ -131,6 +92,7 @@ return {
   },
   {
     name = "deleting",
+    passes = 4,
     declare = function(app)
       local Cart = actor("cart", { rows = { items = {} }, reads = { "size" }, sleep_after = app.settings.sleep_after })
       function Cart:fill(id, ms)

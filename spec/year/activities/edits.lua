@@ -28,9 +28,9 @@ local VERSIONS = {
 
 local function declare(app)
   local tasks = {}
-  for task = 1, app.settings.edits and TASKS or 0 do
-    local edit = edit_of(app.settings, task)
-    for _, form in ipairs(app.settings.edits) do tasks[form .. task] = edit[VERSIONS[form](app.code, task)] end
+  for _, name in ipairs(app.settings.edits or {}) do
+    local form, task = name:match "%a+", tonumber(name:match "%d+")
+    tasks[name] = edit_of(app.settings, task)[VERSIONS[form](app.code, task)]
   end
   assert(load(edited_tasks.program(tasks), "=jobs"))()
 end
@@ -67,7 +67,9 @@ local function await_result(event, id, ms)
 end
 
 local function has_followed(event, job, operations)
-  if event:has_right_clocks() then return edited_tasks.has_followed(job, operations) end
+  local last = job.effects[#job.effects]
+  local ended = last and last.at - event.site.FIRST_TIME
+  if event:has_right_clocks(ended) then return edited_tasks.has_followed(job, operations) end
   return edited_tasks.names_of(job.effects) == edited_tasks.names_of(edited_tasks.schedule(operations))
 end
 
@@ -100,9 +102,14 @@ local function entry_for(form, rarity)
   return {
     name = form .. " edits",
     rarity = rarity,
-    configure = function(settings) settings.edits = { form, table.unpack(settings.edits or {}) } end,
+    followed_by = "deploys",
     declare = form == "marked" and declare or nil,
-    draw = function(random) return { tasks = random:sample(JOBS, TASKS) } end,
+    draw = function(random, settings)
+      local tasks = random:sample(JOBS, TASKS)
+      settings.edits = settings.edits or {}
+      for _, task in ipairs(tasks) do table.insert(settings.edits, form .. task) end
+      return { tasks = tasks }
+    end,
     run = function(event, given)
       event:in_parallel(JOBS, function(i, name) run_job(event, name, form, given.tasks[i]) end)
     end,

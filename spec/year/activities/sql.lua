@@ -60,9 +60,7 @@ end
 -- Other faults rarely fall between a commit and its reply.
 local function lose_reply(event, rows, how)
   local order = event:await(function() return rows.order end, FAULT_MS)
-  if not (order and restarts.take_down(event, order.node, how)) then return end
-  event:sleep(FAULT_MS)
-  restarts.bring_back(event, order.node)
+  if order then restarts.interrupt(event, order.node, how, FAULT_MS) end
 end
 
 ---@type year.entry[]

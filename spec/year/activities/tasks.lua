@@ -56,6 +56,7 @@ end
 return {
   {
     name = "tasks",
+    passes = 5,
     declare = function(app)
       function app.Account:start_task(id, given)
         self["task of " .. id] = actor.task(given.task, id, given)
@@ -74,6 +75,7 @@ return {
   },
   {
     name = "maps",
+    passes = 5,
     declare = function(app)
       function app.Account.tasks.batch(account, id, given)
         local items = {}
@@ -100,6 +102,7 @@ return {
   },
   {
     name = "cancels",
+    passes = 2,
     declare = function(app)
       function app.Account:withdraw(id)
         local has_ended = table.concat(self.log):find("<" .. id .. " ended>", 1, true)
@@ -123,6 +126,7 @@ return {
   },
   {
     name = "limits",
+    passes = 5,
     declare = function(app)
       local Mail = actor.limit("mail", { rate = 1, per = SPACING_MS, concurrent = PERMITS })
       function app.Account.tasks.mail(_, item)

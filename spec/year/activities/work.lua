@@ -25,8 +25,9 @@ function work.await_end(event, id, least, most)
   if not id then return end
   local service = event.life.service
   event:expect(("the end of %s (%s)"):format(id, event.entry.name), most, function() return service:has_done(id) end)
-  local early = event.began + least - service.effects[id].at
-  event:check(early < ROUNDING_MS or not event:has_right_clocks(), "safety: %s is %.0f ms early", id, early)
+  local ended = service.effects[id].at
+  local early = event.began + least - ended
+  event:check(early < ROUNDING_MS or not event:has_right_clocks(ended), "safety: %s is %.0f ms early", id, early)
 end
 
 --- Waits until no deploy can suspend the work any more.

@@ -1,6 +1,7 @@
 -- What an operator checks while no fault is under way: losses are reported until they are accepted, and nothing else is.
 local backups = require "spec.year.checks.backups"
 local json = require "phub.json"
+local losses = require "spec.year.checks.losses"
 local thresholds = require "spec.year.thresholds"
 
 local audit = {}
@@ -57,19 +58,44 @@ local function read_accounts(event)
   return ruined
 end
 
--- From now on, the accounts and the service are judged by what the cluster has at present.
-local function accept_loss(event)
-  local life = event.life
-  life:cancel_events(event)
-  life.ledger.logs = {}
-  life.ledger.first_event = event.number
-  life.service.first_event = event.number
-  for _, child in ipairs(audit.children(event)) do
-    local is_ruined = child.waiting and event:command("why", child.id).text:find "damaged"
-    if is_ruined then audit.succeed(event, "stop", child.id) end
+-- The report has to name what was lost.
+local function check_report(event, loss)
+  local symptoms = { table.unpack(event.life.symptoms) }
+  losses.collect(event, loss)
+  for _, symptom in ipairs(symptoms) do
+    if not losses.explains(loss, symptom) then
+      event.life:fail("silence: a loss is reported only of %s, but %s", losses.describe(loss), symptom.text)
+    end
   end
+end
+
+local function excuse(event, loss)
+  local life = event.life
+  for _, other in ipairs(life.events) do
+    if other ~= event and losses.has_touched(loss, other) then life.excused[other.number] = true end
+  end
+  life:cancel_events(event, function(other) return life.excused[other.number] end)
+  for account = 1, event.settings.accounts do
+    if losses.has_actor(loss, "account:" .. account) then life.ledger.logs[account] = nil end
+  end
+end
+
+-- From now on, what the loss has touched is judged by what the cluster has at present. All else is judged as before.
+local function accept_loss(event)
+  local life, loss, ruined = event.life, { ids = {} }, {}
+  for _, child in ipairs(audit.children(event)) do
+    if child.waiting and event:command("why", child.id).text:find "damaged" then
+      table.insert(ruined, child.id)
+      loss.ids[child.id] = true
+    end
+  end
+  check_report(event, loss)
+  excuse(event, loss)
+  event.site.cluster:note("the operator accepts the loss of " .. losses.describe(loss), 0)
+  for _, id in ipairs(ruined) do audit.succeed(event, "stop", id) end
   audit.succeed(event, "verify", "--accept-loss")
-  life.loss = nil
+  check_report(event, loss)
+  life.symptoms = {}
   life.has_alarm = false
 end
 
@@ -84,27 +110,28 @@ function audit.inspect(event, accepts)
     audit.await_ready(event)
   end
   local ruined = read_accounts(event)
-  local loss = life.loss
+  local symptom = life.symptoms[1]
   local problems = audit.problems(event)
   local alarm = problems.lost_states or problems.damaged_children
   if life.has_alarm and not problems.lost_states then life:fail "silence: an alarm has ended without an operator" end
   if ruined and not problems.damaged_children then life:fail("silence: phub status omits the ruined %s", ruined) end
-  if loss and not problems.lost_states then life:fail("silence: phub status shows no loss, but %s", loss) end
+  if symptom and not problems.lost_states then life:fail("silence: phub status shows no loss, but %s", symptom.text) end
   if alarm then
     if not faults.is_beyond_promise then life:fail("safety: within the promise, %s", alarm) end
     if backups.try(event, 1) then life:fail("silence: a backup succeeds although %s", alarm) end
     life.has_alarm = problems.lost_states ~= nil
-    if not accepts then return end
+    if not accepts then return check_report(event, { ids = {} }) end
     accept_loss(event)
   end
   faults:trust_disks()
+  if alarm then life.ledger:touch_all(event) end -- casts to a stopped account wait until it is created again
 end
 
 --- After the last event: all work ends, and the books balance.
 ---@param event year.event
 function audit.conclude(event)
   local ledger = event.life.ledger
-  local has_unjudged_work = ledger.first_event > 0 or event.life.service.first_event > 0 or next(ledger.restored_by)
+  local has_unjudged_work = next(ledger.excused) or event.life.service.first_event > 0 or next(ledger.restored_by)
   if has_unjudged_work then -- it may still wait for a retry
     ledger:touch_all(event)
     event:sleep(event.PATIENCE)

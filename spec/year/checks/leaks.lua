@@ -1,11 +1,12 @@
 -- Deletes all actors. Once their keys have expired, no child, key, stored copy or process may be left.
 local audit = require "spec.year.checks.audit"
 local json = require "phub.json"
+local losses = require "spec.year.checks.losses"
 local phub = require "phub"
 
 local leaks = {}
 
-local SPARE_PROCESSES = 4 -- a node's own services, and the one that counts
+local SPARE_PROCESSES = 5 -- a node's own services, that of world/passes.lua, and the one that counts
 local POLL_MS, LONGEST_METHOD_MS = 60000, 360000
 local COMMON_LETTER = "e" -- of the field names in states, journals and clocks
 
@@ -20,7 +21,8 @@ local function delete_all(event)
   for _, type in ipairs(event:request(1, list_types)) do
     local file = ("%s/%s.job"):format(event.site.root, type)
     local output = event:command("each", type, "--delete", "--yes", "--file", file)
-    local may_be_busy = type == "job" and event.life.service.first_event > 0 -- nobody has awaited restored jobs
+    local has_unawaited_work = event.life.service.first_event > 0 or next(event.life.excused)
+    local may_be_busy = type == "job" and has_unawaited_work
     if output.code ~= 0 and may_be_busy then
       event:sleep(LONGEST_METHOD_MS)
       output = event:command("each", "--resume", file, "--yes")
@@ -48,12 +50,19 @@ local function find_leak(event)
   end
 end
 
+local function may_miss_data(life, id)
+  for number in pairs(life.excused) do
+    if losses.has_touched({ ids = { [id] = true } }, life.numbered[number]) then return true end
+  end
+  return life.ledger.first_event > 0
+end
+
 ---@param event year.event
 function leaks.check(event)
   for _, child in ipairs(audit.children(event, "--suspended")) do
     local is_edited = (child.owner or child.id):find "^job:" -- activities/edits.lua judges these
-    local may_miss_data = event.life.ledger.first_event > 0
-    if not is_edited and not may_miss_data then event.life:fail("progress: %s stays suspended", child.id) end
+    local is_excused = is_edited or may_miss_data(event.life, child.owner or child.id)
+    if not is_excused then event.life:fail("progress: %s stays suspended", child.id) end
     event:command("abandon", child.id)
   end
   delete_all(event)

@@ -9,15 +9,21 @@
 ---@class year.ledger
 ---@field logs table<integer, string[]>  by account, the longest that a client has seen
 ---@field denied table<string, phub.error>  the entries of calls whose error says that they have not run
----@field first_event integer  entries of earlier events may lack their counterparts, after a loss that was accepted
+---@field first_event integer  entries of earlier events may lack their counterparts, after a doubtful restore
+---@field excused table<integer, true>  the same for single events, after a loss that was accepted
 ---@field restored_by table<integer, integer>  by account: the same for its own work and messages, after its restore
 local Ledger = {}
 Ledger.__index = Ledger
 
+---@param excused? table<integer, true>
 ---@return year.ledger
-function Ledger.new() return setmetatable({ logs = {}, denied = {}, first_event = 0, restored_by = {} }, Ledger) end
+function Ledger.new(excused)
+  return setmetatable({ logs = {}, denied = {}, first_event = 0, excused = excused or {}, restored_by = {} }, Ledger)
+end
 
-function Ledger:is_judged(entry) return tonumber(entry:match "%d+") >= self.first_event end
+local function event_of(entry) return tonumber(entry:match "%d+") end
+
+function Ledger:is_judged(entry) return event_of(entry) >= self.first_event and not self.excused[event_of(entry)] end
 
 ---@return table<integer, string[]>  what clients have seen so far
 function Ledger:snapshot()
@@ -26,19 +32,23 @@ function Ledger:snapshot()
   return logs
 end
 
-local function judge(self, event, account, log, before)
-  local known, is_present = self.logs[account] or {}, {}
-  event:check(#log >= #before, "safety: account %d lacks the acknowledged %s", account, before[#log + 1])
+---@param event year.event
+---@param log string[]
+---@param before string[]  what it has to include
+function Ledger:judge(event, account, log, before)
+  local id, known, is_present = "account:" .. account, self.logs[account] or {}, {}
+  event:check_of(id, #log >= #before, "safety: account %d lacks the acknowledged %s", account, before[#log + 1])
   for i, entry in ipairs(log) do
-    event:check(entry == (known[i] or entry), "safety: account %d has %s in the place of %s", account, entry, known[i])
-    event:check(not self.denied[entry], "safety: %s has run in spite of its error %s", entry, self.denied[entry])
+    local is_same, denial = entry == (known[i] or entry), self.denied[entry]
+    event:check_of(id, is_same, "safety: account %d has %s in the place of %s", account, entry, known[i])
+    event:check_of(id, not denial, "safety: %s has run in spite of its error %s", entry, denial)
     if i > #known and self:is_judged(entry) then
-      event:check(not is_present[entry], "safety: account %d has %s twice", account, entry)
-      event:check(not entry:find "impossible", "safety: account %d has %s", account, entry)
+      event:check_of(event_of(entry), not is_present[entry], "safety: account %d has %s twice", account, entry)
+      event:check_of(event_of(entry), not entry:find "impossible", "safety: account %d has %s", account, entry)
     end
     is_present[entry] = true
   end
-  if #log > #known then self.logs[account] = log end
+  if #log >= #known then self.logs[account] = log end
 end
 
 --- Judges the log that a request returns, if any.
@@ -47,7 +57,7 @@ end
 function Ledger:observe(event, account, request)
   local before = self.logs[account] or {}
   local log, err = request()
-  if log then judge(self, event, account, log, before) end
+  if log then self:judge(event, account, log, before) end
   return log, err
 end
 
@@ -63,9 +73,13 @@ end
 
 --- An account's rows match its state, even after a loss.
 ---@param event year.event
-function Ledger.check_rows(event, account)
-  local row = event:call("account:" .. account, nil, "read_papers")
-  if row ~= "intact" then event.life:fail("safety: row %d of account %d does not match its state", row, account) end
+---@param options? { lists: boolean?, is_slow: boolean? }
+function Ledger:check_rows(event, account, options)
+  self:observe(event, account, function()
+    local reply = event:call("account:" .. account, nil, "read_papers", options or { lists = true })
+    if reply.difference then event.life:fail("safety: a reader of account %d %s", account, reply.difference) end
+    return reply.log
+  end)
 end
 
 --- Reads and changes each account whose row works.
@@ -73,17 +87,17 @@ end
 function Ledger:touch_all(event)
   event:in_parallel(event.settings.accounts, function(account)
     if event.faults:has_failing_row("account:" .. account) then return end
-    self:call(event, account, "read")
-    Ledger.check_rows(event, account)
+    self:check_rows(event, account)
     self:call(event, account, "touch")
   end)
 end
 
 local function ids_with(self, account, suffix, peer)
-  local first = math.max(self.first_event, self.restored_by[account] or 0, self.restored_by[peer] or 0)
+  local first = math.max(self.restored_by[account] or 0, self.restored_by[peer] or 0)
   local ids, pattern = {}, ("^<(%%S+) %s%s>$"):format(suffix, peer or "")
   for _, entry in ipairs(self.logs[account] or {}) do
-    if tonumber(entry:match "%d+") >= first then ids[#ids + 1] = entry:match(pattern) end
+    local id = entry:match(pattern)
+    if id and self:is_judged(id) and event_of(id) >= first then table.insert(ids, id) end
   end
   return ids
 end

@@ -12,7 +12,7 @@ local edited_tasks = require "spec.support.edited_tasks"
 ---@field effects table<string, year.effect>
 ---@field names table<string, string>  by key
 ---@field forbidden table<string, string>  why an effect must not happen any more
----@field first_event integer  earlier events may repeat their effects, after a restore or an accepted loss
+---@field first_event integer  earlier events may repeat their effects, after a restore
 ---@field routes table<string, fun(request: phub.testing.request): phub.testing.response>  other services, by host
 ---@field job_effects table<string, table[]>  those of edited tasks, by job
 local Service = {}

@@ -17,22 +17,26 @@ local function damage(event, node)
   damage_files(event.site, node)
 end
 
--- The promise relies on some node that remembers each actor, so one disk always stays good.
+-- The promise relies on some node that remembers each actor, so one disk always stays good. Returns the
+-- nodes whose disks can be harmed now.
 local function mark_disks(event, given)
   local faults, is_chosen, has_good_disk = event.faults, {}, false
+  local nodes = {}
   for _, node in ipairs(given.nodes) do
     local state = event.site.hosts[node].state
-    if faults.bad_disks[node] or state ~= "up" and state ~= "down" then event:skip() end
-    is_chosen[node] = true
+    is_chosen[node] = not faults.bad_disks[node] and (state == "up" or state == "down")
+    if is_chosen[node] then table.insert(nodes, node) end
   end
+  if not nodes[1] then event:skip() end
   for node = 1, event.settings.nodes do
     if not is_chosen[node] and not faults.bad_disks[node] then has_good_disk = true end
   end
   local is_tolerated = faults:is_one_zone(is_chosen)
   if not has_good_disk or not is_tolerated and not given.is_reckless then event:skip() end
   if not is_tolerated then faults.is_beyond_promise = true end
-  for _, node in ipairs(given.nodes) do faults.bad_disks[node] = event.number end
+  for _, node in ipairs(nodes) do faults.bad_disks[node] = event.number end
   faults:note_change()
+  return nodes
 end
 
 -- The disks count as good once the operator's commands have succeeded. If they fail, the next audit insists on them.
@@ -53,15 +57,14 @@ end
 -- A node that is down already stays so until its own fault ends. Without `how`, a running node keeps running.
 local function harm_disks(harm)
   return function(event, given)
-    mark_disks(event, given)
-    local down = {}
-    for _, node in ipairs(given.nodes) do
+    local nodes, down = mark_disks(event, given), {}
+    for _, node in ipairs(nodes) do
       if given.how and restarts.take_down(event, node, given.how) then table.insert(down, node) end
       harm(event, node)
     end
     if down[1] then availability.endure(event, given.ms) else event:sleep(given.ms) end
     event:in_parallel(#down, function(i) restarts.bring_back(event, down[i]) end)
-    confirm_repair(event, given.nodes, harm == damage)
+    confirm_repair(event, nodes, harm == damage)
   end
 end
 
@@ -80,15 +83,23 @@ end
 
 ---@type year.entry[]
 return {
-  { name = "lost disks", storage = "directories", draw = draw_disk { "crash", "stop" }, run = harm_disks(erase) },
+  {
+    name = "lost disks",
+    takes_nodes = true,
+    storage = "directories",
+    draw = draw_disk { "crash", "stop" },
+    run = harm_disks(erase),
+  },
   {
     name = "damaged disks",
+    takes_nodes = true,
     storage = "directories",
     draw = draw_disk { "crash", "stop", false },
     run = harm_disks(damage),
   },
   {
     name = "lost zones",
+    takes_nodes = true,
     storage = "directories",
     rarity = 10,
     configure = function(settings)
@@ -96,12 +107,14 @@ return {
       settings.zones = { "a", "b", "c" }
     end,
     draw = function(random, settings)
-      return { nodes = random:pick { { 1, 4 }, { 2, 5 } }, how = "crash", ms = thresholds.fault(random, settings) }
+      return { nodes = random:pick { { 1, 4 }, { 2, 5 }, { 1, 4 }, { 2, 5 }, { 3 } }, how = "crash",
+        is_reckless = random:one_in(6), ms = thresholds.fault(random, settings) }
     end,
     run = harm_disks(erase),
   },
   {
     name = "two lost disks",
+    takes_nodes = true,
     storage = "directories",
     rarity = 6,
     draw = function(random, settings)

@@ -1,14 +1,25 @@
--- What happens to the network and to the database.
+-- What happens to the network, to syncs and to the database.
 local availability = require "spec.year.checks.availability"
+local isolation = require "spec.year.checks.isolation"
 local thresholds = require "spec.year.thresholds"
 
--- `switch(true)` begins the fault, and `switch(false)` ends it.
-local function inflict(event, fault, ms, switch)
+-- `switch(true)` begins the fault, and `switch(false)` ends it. The fault may keep `node` from committing.
+local function inflict(event, fault, node, ms, switch)
   if not event.faults:begin(fault) then event:skip() end
   switch(true)
+  isolation.probe(event, node, ms)
   availability.endure(event, ms)
   switch(false)
   event.faults:finish(fault.subject)
+end
+
+local function slow_down(event, fault, ms)
+  local faults = event.faults
+  if not faults:begin(fault) then event:skip() end
+  event.site:set_delays(faults:has "latency", faults:has "sync_ms")
+  availability.endure(event, ms)
+  faults:finish(fault.subject)
+  event.site:set_delays(faults:has "latency", faults:has "sync_ms")
 end
 
 local FAILING_ROWS = { "account:1", "wallet:1" }
@@ -48,7 +59,7 @@ return {
       local sides = {}
       for _, node in ipairs(given.side) do sides[node] = 1 end
       for _, node in ipairs(given.rest) do sides[node] = 2 end
-      inflict(event, { subject = "network", sides = sides }, given.ms, function(is_on)
+      inflict(event, { subject = "network", sides = sides }, given.side[1], given.ms, function(is_on)
         event.site.cluster:note(is_on and "the partition begins" or "the partition ends", 0)
         for _, a in ipairs(given.side) do
           for _, b in ipairs(given.rest) do event.site.cluster.world:link(a, b, not is_on) end
@@ -63,11 +74,17 @@ return {
       return { latency = random:around { 5, 50, 500 }, ms = thresholds.fault(random, settings) }
     end,
     run = function(event, given)
-      local cluster = event.site.cluster
-      local fault = { subject = "latency", latency = given.latency, is_erratic = true }
-      inflict(event, fault, given.ms, function(is_on)
-        if is_on then cluster:slow(given.latency / 4, given.latency) else cluster:slow(0.05, 0.2) end
-      end)
+      slow_down(event, { subject = "latency", latency = given.latency, is_erratic = true }, given.ms)
+    end,
+  },
+  {
+    name = "slow syncs",
+    rarity = 3,
+    draw = function(random, settings)
+      return { sync_ms = random:around { 20, 100, 500 }, ms = thresholds.fault(random, settings) }
+    end,
+    run = function(event, given)
+      slow_down(event, { subject = "syncs", sync_ms = given.sync_ms, is_erratic = true }, given.ms)
     end,
   },
   {
@@ -79,7 +96,7 @@ return {
       return { kind = kind, condition = condition, ms = thresholds.fault(random, settings) }
     end,
     run = function(event, given)
-      inflict(event, database_fault(given.kind), given.ms, function(is_on)
+      inflict(event, database_fault(given.kind), 1, given.ms, function(is_on)
         DATABASE_FAULTS[given.kind](event.site.cluster, is_on, given.condition)
       end)
     end,

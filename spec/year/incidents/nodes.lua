@@ -1,5 +1,6 @@
 -- What happens to processes and hosts.
 local availability = require "spec.year.checks.availability"
+local clocks = require "spec.year.incidents.clocks"
 local restarts = require "spec.year.incidents.restarts"
 local thresholds = require "spec.year.thresholds"
 
@@ -39,11 +40,12 @@ end
 
 ---@type year.entry[]
 return {
-  { name = "crashes", draw = draw_nodes "crash", run = interrupt },
-  { name = "stops", draw = draw_nodes "stop", run = interrupt, rarity = 3 },
-  { name = "pauses", draw = draw_nodes "pause", run = interrupt },
+  { name = "crashes", draw = draw_nodes "crash", run = interrupt, takes_nodes = true },
+  { name = "stops", draw = draw_nodes "stop", run = interrupt, takes_nodes = true, rarity = 3 },
+  { name = "pauses", draw = draw_nodes "pause", run = interrupt, takes_nodes = true },
   {
     name = "outages",
+    takes_nodes = true,
     draw = function(random, settings)
       return { nodes = random:sample(settings.nodes, settings.nodes), how = random:pick { "crash", "crash", "stop" },
         ms = thresholds.fault(random, settings), straggle = thresholds.fault(random, settings) }
@@ -64,6 +66,7 @@ return {
   },
   {
     name = "long absences",
+    takes_nodes = true,
     rarity = 8,
     draw = function(random, settings)
       return { nodes = random:sample(1, settings.nodes), how = random:pick { "crash", "stop", "pause" },
@@ -80,14 +83,7 @@ return {
         ms = thresholds.fault(random, settings) }
     end,
     run = function(event, given)
-      local node, subject = event.site.cluster[given.node], "clock " .. given.node
-      if not event.faults:begin { subject = subject } then event:skip() end
-      local right_at = event:now() + given.ms + math.max(given.offset, 0)
-      event.faults.clocks_right_at = math.max(event.faults.clocks_right_at or 0, right_at)
-      node:set_time(event.site.FIRST_TIME + event:now() + given.offset)
-      event:sleep(given.ms)
-      node:set_time(event.site.FIRST_TIME + event:now())
-      event.faults:finish(subject)
+      if not clocks.step(event, given.node, given.offset, given.ms) then event:skip() end
     end,
   },
 }

@@ -15,7 +15,8 @@ end
 
 local function deploy(event, given)
   local variant = event.site.hosts[given.nodes[1]].installed.variant + (given.is_edited and 1 or -1)
-  local code = { is_edited = given.is_edited, has_bug = given.has_bug, variant = variant }
+  event.life.version = event.life.version + 1
+  local code = { is_edited = given.is_edited, has_bug = given.has_bug, variant = variant, version = event.life.version }
   restarts.deploy(event, given.nodes, code, given.pause)
 end
 
@@ -58,7 +59,7 @@ local function restore_cluster(event, given)
   else
     restore_online(event, given, backup)
   end
-  life.loss = nil
+  life.symptoms = {}
   life.has_alarm = false
   event.faults:trust_disks()
   audit.await_ready(event)
@@ -70,7 +71,7 @@ local function restore_account(event, given)
   local log = backup.logs[given.account]
   if not log or event.faults.is_beyond_promise then event:skip() end
   local id = "account:" .. given.account
-  life:cancel_events(event, id)
+  life:cancel_events(event, function(other) return other.actors[id] or other.called[id] end)
   life.ledger.restored_by[given.account] = event.number
   local function restore() return event:command("restore", backup.path, "--yes", "--replace", "--only", id) end
   if restarts.disturb(event, given, restore).code ~= 0 then
@@ -82,8 +83,8 @@ end
 
 ---@type year.entry[]
 return {
-  { name = "deploys", draw = draw_deploy(true), run = deploy },
-  { name = "rollbacks", draw = draw_deploy(false), run = deploy, rarity = 3 },
+  { name = "deploys", draw = draw_deploy(true), run = deploy, takes_nodes = true },
+  { name = "rollbacks", draw = draw_deploy(false), run = deploy, takes_nodes = true, rarity = 3 },
   {
     name = "inspections",
     is_exclusive = true,

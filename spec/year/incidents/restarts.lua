@@ -37,6 +37,15 @@ function restarts.bring_back(event, node)
   event.faults:finish(node)
 end
 
+--- For an activity: takes a node down for so many ms, if that is possible now.
+---@param event year.event
+---@param how "crash"|"stop"|"pause"
+function restarts.interrupt(event, node, how, ms)
+  if event.faults.is_reserved or not restarts.take_down(event, node, how) then return end
+  event:sleep(ms)
+  restarts.bring_back(event, node)
+end
+
 --- Draws the parameters of `restarts.disturb`.
 ---@param random year.random
 ---@param settings year.settings
@@ -65,19 +74,24 @@ function restarts.disturb(event, given, fn)
 end
 
 --- Restarts nodes one by one with this code. One that has a fault gets the code at its next start.
+--- A later deploy or rollback supersedes this one.
 ---@param event year.event
 ---@param nodes integer[]
 ---@param code year.code
 ---@param pause integer  ms between two nodes
 function restarts.deploy(event, nodes, code, pause)
-  if not event.faults:begin { subject = "deploy" } then event:skip() end
+  local life, subject = event.life, "deploy " .. event.number
+  life.deploy = event
+  event.faults:begin { subject = subject }
   for _, node in ipairs(nodes) do
+    if life.deploy ~= event then break end
     event.site.hosts[node].installed = code
     if restarts.take_down(event, node, "stop") then restarts.bring_back(event, node) end
+    life.upgrades = life.upgrades + 1
     event:sleep(pause)
   end
-  event.life.has_deployed = true
-  event.faults:finish "deploy"
+  life.has_deployed = true
+  event.faults:finish(subject)
 end
 
 --- After any deploy, the last release has the edits and no bug.
@@ -87,9 +101,12 @@ function restarts.finish_deploys(event)
   local needs_release = event.life.has_deployed or event.settings.has_bug
   for node = 1, needs_release and event.settings.nodes or 0 do
     local code = event.site.hosts[node].code
-    if code.has_bug or not code.is_edited or code.variant ~= variant then table.insert(outdated, node) end
+    local lacks_migration = event.settings.has_migrations and code.version < event.life.version
+    local has_other_code = code.has_bug or not code.is_edited or code.variant ~= variant
+    if lacks_migration or has_other_code then table.insert(outdated, node) end
   end
-  if outdated[1] then restarts.deploy(event, outdated, { is_edited = true, variant = variant }, 1000) end
+  local final = { is_edited = true, variant = variant, version = event.life.version }
+  if outdated[1] then restarts.deploy(event, outdated, final, 1000) end
   event.life.is_code_final = true
 end
 

@@ -6,6 +6,7 @@
 ---@field sides? table<integer, integer>  by node. Different sides have no link, and a node without one reaches both
 ---@field rows? table<string, true>  the children whose rows fail
 ---@field latency? integer  the most ms that a message takes
+---@field sync_ms? integer  what a sync takes
 ---@field is_total? boolean  the database is unusable, so no call has to succeed
 ---@field is_outage? boolean  no call can succeed
 ---@field is_erratic? boolean  a failed call says nothing about the one before
@@ -16,6 +17,8 @@
 ---@field bad_disks table<integer, integer>  by node, the event that lost or damaged it, until the repair is confirmed
 ---@field is_beyond_promise boolean  so many disks were bad that writes may be lost, and no operator has dealt with it
 ---@field clocks_right_at? number  after a wrong clock: when the true time passes the latest that it has shown
+---@field clock_steps { began: number, right_at: number, offset: integer }[]
+---@field is_reserved? boolean  activities must not begin faults: an exclusive event or a collision has the cluster
 ---@field changed_at number
 ---@field ended_at number  of the last fault
 ---@field absent table<integer, true>  the nodes that the others have had to do without since `changed_at`
@@ -36,7 +39,7 @@ Faults.PATIENCE = 90000
 function Faults.new(site)
   return setmetatable({
     site = site, active = {}, bad_disks = {}, is_beyond_promise = false, changed_at = 0, outage_ms = 0,
-    ended_at = 0, absent = {}, replaced = {},
+    ended_at = 0, absent = {}, replaced = {}, clock_steps = {},
   }, Faults)
 end
 
@@ -101,8 +104,8 @@ function Faults:has(property)
   return nil
 end
 
---- Extends a time limit by the ms that so many messages in a row take on slow links.
-function Faults:allow(ms, messages) return ms + messages * (self:has "latency" or 0) end
+--- Extends a time limit by the ms that so many messages in a row take with slow links and syncs.
+function Faults:allow(ms, messages) return ms + messages * ((self:has "latency" or 0) + (self:has "sync_ms" or 0)) end
 
 -- The nodes on the smaller side of a partition, unless a node relays between the sides.
 local function cut_off(self)

@@ -3,6 +3,7 @@ local core = require "phub.core"
 local damaged = require "spec.support.damaged"
 local http = require "phub.http"
 local intercepted = require "phub.testing.http"
+local passes = require "spec.year.world.passes"
 local sql = require "phub.testing.sql"
 local testing = require "phub.testing"
 local Threads = require "spec.year.world.threads"
@@ -24,6 +25,7 @@ local POLL_MS, STOP_MS = 50, 120000
 ---@field threads year.threads
 ---@field hosts year.host[]  the nodes, and after them the processes of commands
 ---@field replies (table|false)[]
+---@field passes table<integer, { node: integer, id: string }[]>  by event that a fault is aimed at
 ---@field sql_routes table<string, phub.testing.sql>  by the first parameter of a statement
 ---@field answer fun(request: phub.testing.request): phub.testing.response?
 local Site = { path = damaged.path }
@@ -35,7 +37,13 @@ Site.__index = Site
 ---@return year.site
 function Site.new(settings, root, service)
   local self = setmetatable({ settings = settings, root = root, hosts = {}, replies = {}, sql_routes = {} }, Site)
+  self.passes = {}
+  for _, number in ipairs(settings.aimed_at) do self.passes[number] = {} end
   function self.answer(request)
+    if request.url == passes.URL then
+      table.insert(self.passes[tonumber(request.json.id:match "^%d+")], request.json)
+      return {}
+    end
     if request.url ~= REPLIES then return service(request) end
     local reply = core.from_bytes(request.body)
     self.replies[reply.id] = reply
@@ -48,8 +56,9 @@ function Site.new(settings, root, service)
     node = { heartbeat_timeout = timeout, heartbeat_interval = timeout // 4 },
     sql = settings.has_sql and answer_sql,
   }
+  self:set_delays()
   self.threads = Threads.new(function() return self.cluster:now() end)
-  local code = { variant = 0, has_bug = settings.has_bug }
+  local code = { variant = 0, version = 1, has_bug = settings.has_bug }
   for node = 1, settings.nodes do self.hosts[node] = { state = "starting", ends = 0, installed = code } end
   return self
 end
@@ -57,6 +66,16 @@ end
 Site.FIRST_TIME = 1700000000000
 
 function Site:now() return self.cluster:now() end
+
+--- Sets the delays of a fault, or else the usual ones.
+---@param latency? number  the most ms that a message takes
+---@param sync_ms? number
+function Site:set_delays(latency, sync_ms)
+  local settings = self.settings
+  self.cluster:set_delays { sync = sync_ms or settings.sync_ms, database = settings.database_ms }
+  latency = latency or settings.network_ms
+  self.cluster:slow(latency / 4, latency)
+end
 
 --- Lets time pass until the deadline, or until a node makes a request.
 function Site:advance(deadline)

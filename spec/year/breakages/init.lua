@@ -1,0 +1,64 @@
+-- Bugs that the lives of CI have to find. Each replaces a piece of a module's source for the simulated nodes.
+local folders = require "spec.support.folders"
+local uv = require "luv"
+
+---@class year.breakage
+---@field name string
+---@field file string  below lua/
+---@field right string  occurs once in that file
+---@field wrong string
+---@field entry string  lives without this entry are not tried
+---@field failure string  a pattern
+
+local breakages = {}
+
+---@type year.breakage[]
+breakages.all = {
+  {
+    name = "cast_without_receipt", -- a method that only casts counts as a read
+    file = "phub/once/commit.lua",
+    right = "run.casts[1] or run.held[1]",
+    wrong = "run.held[1]",
+    entry = "relays",
+    failure = "ended> twice",
+  },
+  {
+    name = "reader_lists_uncommitted_rows", -- a method changes the index of the saved rows
+    file = "phub/rows/transaction.lua",
+    right = "c.index:clone()",
+    wrong = "c.index",
+    entry = "readers of rows",
+    failure = "lists",
+  },
+  {
+    name = "cron_repeats_after_clock_step", -- the next time follows from the clock alone
+    file = "phub/actor/timers/schedules.lua",
+    right = "math.max(now, due)",
+    wrong = "now",
+    entry = "cron with clock steps",
+    failure = "the cron job of %S+ has run",
+  },
+}
+
+--- The source with the bug. Raises if the module has changed so that the breakage does not fit.
+---@param breakage year.breakage
+---@return string
+function breakages.source_of(breakage)
+  local pattern = breakage.right:gsub("%p", "%%%0")
+  local source, count = folders.read("lua/" .. breakage.file):gsub(pattern, function() return breakage.wrong end)
+  assert(count == 1, ("%s: lua/%s has %q %d times"):format(breakage.name, breakage.file, breakage.right, count))
+  return source
+end
+
+---@param breakage year.breakage
+---@param folder string  of a workspace
+function breakages.plant(breakage, folder)
+  local path = folder
+  for name in breakage.file:gmatch "([^/]+)/" do
+    path = path .. "/" .. name
+    assert(uv.fs_stat(path) or uv.fs_mkdir(path, tonumber("700", 8)))
+  end
+  folders.write(folder .. "/" .. breakage.file, breakages.source_of(breakage))
+end
+
+return breakages

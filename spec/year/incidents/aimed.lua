@@ -1,0 +1,58 @@
+-- Faults that are aimed at an activity. Others rarely fall into the milliseconds between a method and its commit, or
+-- between that commit and the caller's.
+local restarts = require "spec.year.incidents.restarts"
+
+local aimed = {}
+
+local WAIT_MS = 300000
+
+---@class year.aim
+---@field pass integer  the fault follows when the event's code runs for this time
+---@field commits number  it follows after the time of so many commits
+---@field hits_caller boolean  it hits the node of the pass before
+---@field how "crash"|"stop"|"pause"
+---@field length integer
+
+---@param random year.random
+---@param settings year.settings
+---@param passes integer  about how many the event has
+---@return year.aim
+function aimed.draw(random, settings, passes)
+  local how = random:pick { "crash", "crash", "crash", "stop", "pause" }
+  return {
+    pass = random:between(1, passes),
+    commits = random:pick { 0, 0.3, 0.6, 1, 1.5 },
+    hits_caller = random:one_in(2),
+    how = how,
+    length = how == "pause" and 3 * settings.heartbeat_timeout // 2 or random:around { 2, 1000 },
+  }
+end
+
+local function find_by_count(passes, aim)
+  if not passes[aim.pass] then return nil end
+  return (aim.hits_caller and passes[aim.pass - 1] or passes[aim.pass]).node
+end
+
+-- Only messages between two nodes count.
+local function find_sender(passes, aim)
+  local senders, remote = {}, {}
+  for _, pass in ipairs(passes) do
+    local id, verb = pass.id:match "^(%S+) ?(.*)$"
+    if verb == "sent" then senders[id] = pass.node end
+    if verb == "received" and senders[id] ~= pass.node then remote[#remote + 1] = senders[id] end
+  end
+  return remote[aim.pass]
+end
+
+---@param event year.event
+---@param aim year.aim
+function aimed.strike(event, aim)
+  local passes, settings = event.site.passes[event.number], event.settings
+  local find = event.entry.loses_replies and find_sender or find_by_count
+  local node = event:await(function() return find(passes, aim) end, WAIT_MS)
+  if not node then return end
+  event:sleep(aim.commits * (2 * settings.network_ms + settings.sync_ms))
+  restarts.interrupt(event, node, aim.how, aim.length)
+end
+
+return aimed
