@@ -143,6 +143,23 @@ describe("a batch of casts", function()
     end
   end)
 
+  it("sends each cast with the spec as it was, although the callback reuses its table", function()
+    local c <close> = start()
+    c[2]:run(function()
+      function once.code.reuse()
+        local spec = once.spec "b"
+        for i, id in ipairs { "b", "b", "c", "b" } do
+          spec.id = id
+          phub.cast("h", spec, { "note", i })
+        end
+        spec.id = "d"
+      end
+    end)
+    c:call("a", "reuse")
+    c:sleep(500)
+    assert.same({ { 1, 2, 4 }, { 3 } }, { c:state "b".log, c:state "c".log })
+  end)
+
   it("lets its target move between two casts", function()
     local c <close> = start()
     local casts, log = numbered(100, "slowly", 20)

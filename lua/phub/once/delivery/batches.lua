@@ -42,25 +42,26 @@ end
 
 -- A cast that has failed goes alone. So does one with another spec, which may have to start the next child.
 ---@param item phub.once.item
----@param first phub.once.message
+---@param previous phub.once.message
 ---@return boolean
-local function may_join(item, first)
+local function may_join(item, previous)
   local message = item.message
   if message.kind ~= "cast" or item.failure or message.awaits_restore then return false end
-  return is_same(first.to, message.to) and is_same(first.metadata, message.metadata)
+  return is_same(previous.to, message.to) and is_same(previous.metadata, message.metadata)
 end
 
 ---@param queue phub.once.queue
 ---@param limit integer
 ---@return phub.once.outgoing_batch?
 local function gather(queue, limit)
-  local first = queue[queue.first].message
+  local previous = queue[queue.first].message
   local ids, casts, bytes = {}, {}, 0
   for number = 1, math.min(queue.last - queue.first + 1, limit) do
     local item = queue[queue.first + number - 1]
     local message = item.message
     bytes = bytes + #message.body
-    if bytes > MAX_BYTES or not may_join(item, first) then break end
+    if bytes > MAX_BYTES or not may_join(item, previous) then break end
+    previous = message
     ids[number] = message.id
     casts[number] = { message.id, message.body, message.origin }
   end

@@ -81,12 +81,30 @@ local function prepare(kind, hub, target, message, options)
   return { kind = kind, hub = hub, to = target, body = body, metadata = options.metadata }
 end
 
+---@type table<table, { spec: phub.hub_child_spec, packed: string }>  by the callback's own table
+local spec_copies = setmetatable({}, { __mode = "k" })
+
+-- Casts share the copy for as long as the spec has the same contents.
+local function copy_spec(spec)
+  local known = spec_copies[spec]
+  if known and core.equals_packed(spec, known.packed) then return known.spec end
+  local _, err = core.once_check_spec(spec)
+  if err then return nil, err end
+  local packed, problem = core.once_pack(spec, "cast.to")
+  if not packed then return nil, problem end
+  known = { spec = core.once_unpack(packed), packed = packed }
+  spec_copies[spec] = known
+  return known.spec
+end
+
 -- A cast is sent after its callback has gone on, so its spec is checked and copied at once.
 local function prepare_detached(...)
   local cast, err = prepare(...)
-  if cast and type(cast.to) == "table" then err = select(2, core.once_check_spec(cast.to)) end
+  if not cast then return nil, err end
+  if type(cast.to) == "table" then cast.to, err = copy_spec(cast.to) end
+  if cast.metadata and not err then cast.metadata, err = core.copy(cast.metadata, "cast.metadata") end
   if err then return nil, err end
-  return core.copy(cast, "cast")
+  return cast
 end
 
 -- The hubs of a node that leaves end in any order. The child's next instance then delivers the message.
