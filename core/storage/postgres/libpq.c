@@ -1,6 +1,7 @@
 #include "storage/postgres/libpq.h"
 
 #include <dlfcn.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,7 +73,7 @@ int lph_pg_fail_connection(lph_pg *pg) {
 
 int lph_pg_init(lph_pg *pg, const char *target) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
-  *pg = (lph_pg){.interrupt = -1};
+  *pg = (lph_pg){.interrupt = -1, .connect_seconds = 5};
   ph_env_real(&pg->env);
   snprintf(pg->tag, sizeof pg->tag, "/* %016llx */", (unsigned long long)ph_random64(&pg->env));
   for (int i = 0; i < LPH_PG_COLUMNS; i++) ph_buf_init(&pg->columns[i], &pg->env);
@@ -103,10 +104,12 @@ void lph_pg_deinit(lph_pg *pg) {
 
 /* The warning about a cancelled wait has no code of its own, and its text is translated. */
 static void take_notice(void *arg, const PGresult *notice) {
+  lph_pg *pg = arg;
+  pg->has_notice = true;
   const char *severity = lph_pq.PQresultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
   const char *file = lph_pq.PQresultErrorField(notice, PG_DIAG_SOURCE_FILE);
   bool is_warning = !severity || strcmp(severity, "WARNING") == 0;
-  if (is_warning && (!file || strstr(file, "syncrep"))) ((lph_pg *)arg)->is_unreplicated = true;
+  if (is_warning && (!file || strstr(file, "syncrep"))) pg->is_unreplicated = true;
 }
 
 bool lph_pg_configure(lph_pg *pg, PGconn *conn) {
@@ -133,48 +136,133 @@ PQconninfoOption *lph_pg_options(const lph_pg *pg) {
   return options;
 }
 
-static bool is_chosen(const PQconninfoOption *o, const char *keyword) {
+static const PQconninfoOption *find_option(const PQconninfoOption *o, const char *keyword) {
   while (o && o->keyword && strcmp(o->keyword, keyword) != 0) o++;
-  if (!o || !o->val) return false;
+  return o && o->val ? o : NULL;
+}
+
+static bool is_chosen(const PQconninfoOption *options, const char *keyword) {
+  const PQconninfoOption *o = find_option(options, keyword);
+  if (!o) return false;
   return !o->compiled || strcmp(o->val, o->compiled) != 0 || (o->envvar && getenv(o->envvar));
 }
 
+/* Overrides the connection string, except where a field is NULL or empty. */
+typedef struct server {
+  const char *host, *address, *port, *session_attrs;
+} server;
+
 /* The connection string overrides the values before it, and those after it override the string. */
-static PGconn *open_connection(const lph_pg *pg, const PGconn *beside) {
-  enum { DEFAULTS = 3 };
-  const char *keys[] = {"fallback_application_name",
-                        "connect_timeout",
-                        "target_session_attrs",
-                        "dbname",
-                        "host",
-                        "hostaddr",
-                        "port",
-                        NULL};
-  const char *values[] = {"phub",
-                          "5",
-                          "read-write",
-                          pg->target,
-                          lph_pq.PQhost(beside),
-                          lph_pq.PQhostaddr(beside),
-                          lph_pq.PQport(beside),
-                          NULL};
+static PGconn *open_connection(const lph_pg *pg, server to, bool blocks) {
+  char seconds[16];
+  snprintf(seconds, sizeof seconds, "%d", pg->connect_seconds);
+  const char *const pairs[][2] = {{"fallback_application_name", "phub"},
+                                  {"connect_timeout", seconds},
+                                  {"target_session_attrs", "read-write"},
+                                  {"keepalives_idle", pg->keepalive},
+                                  {"keepalives_interval", pg->keepalive},
+                                  {"dbname", pg->target},
+                                  {"host", to.host},
+                                  {"hostaddr", to.address},
+                                  {"port", to.port},
+                                  {"target_session_attrs", to.session_attrs},
+                                  {NULL, NULL}};
+  enum { DEFAULTS = 5, COUNT = sizeof pairs / sizeof *pairs };
+  const char *keys[COUNT], *values[COUNT];
   ph_stdio_hold();
   PQconninfoOption *options = lph_pg_options(pg);
-  for (int i = 0; i < DEFAULTS; i++)
-    if (is_chosen(options, keys[i])) values[i] = NULL;
+  for (int i = 0; i < COUNT; i++) {
+    keys[i] = pairs[i][0];
+    values[i] = i < DEFAULTS && is_chosen(options, keys[i]) ? NULL : pairs[i][1];
+  }
   lph_pq.PQconninfoFree(options);
-  PGconn *conn = (beside ? lph_pq.PQconnectStartParams : lph_pq.PQconnectdbParams)(keys, values, 1);
+  PGconn *conn = (blocks ? lph_pq.PQconnectdbParams : lph_pq.PQconnectStartParams)(keys, values, 1);
   ph_stdio_release();
   return conn;
 }
 
 PGconn *lph_pg_connect_beside(const lph_pg *pg) {
-  return open_connection(pg, pg->conn);
+  server same = {lph_pq.PQhost(pg->conn), lph_pq.PQhostaddr(pg->conn), lph_pq.PQport(pg->conn),
+                 pg->is_promoted ? "any" : NULL};
+  return open_connection(pg, same, false);
+}
+
+/* ---- Promoted standbys
+ *
+ * libpq judges a server by the parameters of the login. PgBouncer repeats those of its first
+ * connection, also after a promotion. So the hosts that libpq has refused are asked. */
+
+enum { ITEM_SIZE = 256 };
+
+/* A query that has a row on a suitable server. NULL if libpq has refused none as a standby. */
+static const char *question_after(const PGconn *refused) {
+  const char *message = lph_pq.PQerrorMessage(refused);
+  if (strstr(message, "session is read-only"))
+    return "select where current_setting('transaction_read_only') = 'off'";
+  return strstr(message, "is in hot standby mode") ? "select where not pg_is_in_recovery()" : NULL;
+}
+
+static bool await_result(const lph_pg *pg, PGconn *conn) {
+  while (lph_pq.PQisBusy(conn)) {
+    struct pollfd fd = {.fd = lph_pq.PQsocket(conn), .events = POLLIN};
+    if (poll(&fd, 1, pg->connect_seconds * 1000) == 0 || !lph_pq_receive(conn)) return false;
+  }
+  return true;
+}
+
+static bool has_row(const lph_pg *pg, PGconn *conn, const char *question) {
+  if (lph_pq.PQstatus(conn) != CONNECTION_OK || !lph_pq.PQsendQuery(conn, question)) return false;
+  int rows = 0;
+  while (await_result(pg, conn)) {
+    PGresult *result = lph_pq.PQgetResult(conn);
+    if (!result) return rows > 0;
+    rows += lph_pq.PQntuples(result);
+    lph_pq.PQclear(result);
+  }
+  return false;
+}
+
+/* Copies an item of a list with commas. If there is none, `out` stays as it is. */
+static bool copy_item(const PQconninfoOption *list, int index, char out[ITEM_SIZE]) {
+  const char *item = list ? list->val : NULL;
+  for (; item && index > 0; index--) {
+    const char *comma = strchr(item, ',');
+    item = comma ? comma + 1 : NULL;
+  }
+  if (item) snprintf(out, ITEM_SIZE, "%.*s", (int)strcspn(item, ","), item);
+  return item != NULL;
+}
+
+static PGconn *find_promoted(const lph_pg *pg, const char *question) {
+  char host[ITEM_SIZE] = "", address[ITEM_SIZE] = "", port[ITEM_SIZE] = "";
+  PQconninfoOption *options = lph_pq.PQconninfo(pg->conn);
+  PGconn *conn = NULL;
+  for (int i = 0; options; i++) {
+    bool has_host = copy_item(find_option(options, "host"), i, host);
+    bool has_address = copy_item(find_option(options, "hostaddr"), i, address);
+    if (i > 0 && !has_host && !has_address) break;
+    copy_item(find_option(options, "port"), i, port); /* a single port holds for all hosts */
+    conn = open_connection(pg, (server){host, address, *port ? port : "5432", "any"}, true);
+    if (has_row(pg, conn, question)) break;
+    lph_pq.PQfinish(conn);
+    conn = NULL;
+  }
+  lph_pq.PQconninfoFree(options);
+  return conn;
 }
 
 int lph_pg_connect(lph_pg *pg) {
   if (pg->conn) return 0;
-  if (!(pg->conn = open_connection(pg, NULL))) return lph_pg_fail(pg, PH_ENOMEM, "out of memory");
+  pg->conn = open_connection(pg, (server){0}, true);
+  if (!pg->conn) return lph_pg_fail(pg, PH_ENOMEM, "out of memory");
+  const char *question =
+      lph_pq.PQstatus(pg->conn) == CONNECTION_OK ? NULL : question_after(pg->conn);
+  PGconn *promoted = question ? find_promoted(pg, question) : NULL;
+  pg->is_promoted = promoted != NULL;
+  if (promoted) {
+    lph_pq.PQfinish(pg->conn);
+    pg->conn = promoted;
+  }
   bool is_usable = lph_pq.PQstatus(pg->conn) == CONNECTION_OK && lph_pg_configure(pg, pg->conn);
   return is_usable ? 0 : lph_pg_fail_connection(pg);
 }

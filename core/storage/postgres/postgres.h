@@ -17,8 +17,10 @@ typedef struct lph_pg {
   ph_env env;
   char *target; /* the connection string */
   struct pg_conn *conn;
-  int interrupt;   /* a descriptor: a wait fails when it can be read. -1: none */
-  bool is_patient; /* waits have no time limit */
+  int interrupt;         /* a descriptor: a wait fails when it can be read. -1: none */
+  bool is_patient;       /* waits have no time limit */
+  int connect_seconds;   /* the default of connect_timeout */
+  const char *keepalive; /* optional: that of keepalives_idle and keepalives_interval */
   /* Optional: reports on a slow statement, like ph_hub_database_waits. */
   void (*waits)(struct lph_pg *pg, const char *obstacle);
   uint64_t identity, place; /* of the hub, and of its database: see phub.attach */
@@ -29,6 +31,8 @@ typedef struct lph_pg {
   unsigned timeouts;    /* in a row; each one doubles the patience */
   int abandoned;        /* the backend of a connection that was dropped during a statement, or 0 */
   bool is_unreplicated; /* the server has stopped waiting for its standby */
+  bool has_notice;      /* set by each notice */
+  bool is_promoted;     /* a pooler still announces the server as a standby */
   int64_t format;
   ph_buf columns[LPH_PG_COLUMNS];
 } lph_pg;
