@@ -14,8 +14,9 @@ local testing = require "phub.testing"
 
 local MS, ORDERS = 90000, 6
 
+-- Like a COMMIT, the gate does not notice that its client is gone.
 local SCHEMA = [[create table orders (name text);
-  create function gate() returns trigger language plpgsql
+  create function gate() returns trigger language plpgsql set client_connection_check_interval = 0
     as 'begin perform pg_advisory_xact_lock_shared(1); return null; end';
   create constraint trigger gate after insert on orders initially deferred for each row execute function gate()]]
 

@@ -3,6 +3,7 @@
 --   relay.lose = 5      the next write of a hub arrives without so many bytes, and its connection goes silent
 --   relay.pause = 50    ms between two pieces of 8 KB on the way to the server
 --   relay.cut()         closes all connections
+--   relay.forget()      they go silent instead, as behind a firewall. New ones work
 local uv = require "luv"
 
 local PIECE = 8192
@@ -60,6 +61,11 @@ return function(postgres)
   end))
   relay.port = listener:getsockname().port
   function relay.cut() close(table.unpack(handles, 3)) end
+  function relay.forget()
+    for i = 3, #handles do
+      if handles[i]:get_type() == "tcp" and not handles[i]:is_closing() then handles[i]:read_stop() end
+    end
+  end
   function relay.stop() close(table.unpack(handles)) end
   return relay
 end

@@ -203,13 +203,14 @@ end
 ---@param postgres spec.postgres
 ---@param user string
 ---@param more? string  further lines of pgbouncer.ini
+---@param options? string  of its databases, such as a connect_query
 ---@return spec.server
-function servers.pgbouncer(postgres, user, more)
+function servers.pgbouncer(postgres, user, more, options)
   local self = new { signal = "kill" } -- after SIGTERM, newer versions wait for their clients
   local config = self.folder .. "/pgbouncer.ini"
   run("tee", { self.folder .. "/users" }, nil, ('"%s" ""\n'):format(user))
   run("tee", { config }, nil, table.concat({
-    "[databases]", ("* = host=%s port=%d"):format(postgres.host, postgres.port),
+    "[databases]", ("* = host=%s port=%d %s"):format(postgres.host, postgres.port, options or ""),
     "[pgbouncer]", "listen_addr = 127.0.0.1", "listen_port = " .. self.port, "unix_socket_dir =", "auth_type = trust",
     ("auth_file = %s/users"):format(self.folder), "pool_mode = transaction", "default_pool_size = 2",
     "server_round_robin = 1", more or "", "",

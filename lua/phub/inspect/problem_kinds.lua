@@ -298,6 +298,7 @@ return {
   },
   resources.low_memory,
   resources.offload_full,
+  resources.sql_pool_full,
   {
     name = "gateway_full", severity = "critical", allows_stop = true,
     advice = "Raise the gateway's limit, or add nodes.",

@@ -3,11 +3,12 @@ local core = require "phub.core"
 
 --- In a method the spawn is no effect, and the process does not count as one that the method has spawned.
 ---@param fn function
+---@param is_unheld? boolean  the process does not depend on the next commit of a durable server that starts it
 ---@return phub.pid
-return function(fn)
+return function(fn, is_unheld)
   local is_intercepted = core.once_is_intercepted()
   core.once_intercept(false)
-  local ok, pid, err = pcall(core.spawn, fn)
+  local ok, pid, err = pcall(is_unheld and core.spawn_unheld or core.spawn, fn)
   core.once_intercept(is_intercepted)
   if not (ok and pid) then error(err or pid, 0) end
   return pid

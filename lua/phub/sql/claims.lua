@@ -21,17 +21,21 @@ claims.CREATE = [[do $$ begin
 
 --- Waits for a rival with the same id. Returns its outcome, and whether the claim lies within the horizon.
 claims.CLAIM = [[insert into phub_sql.once values ($1, $2) on conflict (id) do update set outcome = once.outcome
-  returning outcome, began >= (select began from phub_sql.horizon)]]
+  returning outcome, began >= (select coalesce(max(began), 0) from phub_sql.horizon)]]
 
 --- Unlike an UPDATE, this takes no predicate lock, by which unrelated serializable transactions would conflict.
 claims.STORE = "insert into phub_sql.once values ($1, $2, $3) on conflict (id) do update set outcome = excluded.outcome"
 
+--- A database that was made from a dump of the schema lacks the row. Without the lock, two nodes could add one each.
+claims.LOCK = "select pg_advisory_xact_lock(1885894002)"
+claims.ADD_HORIZON = "insert into phub_sql.horizon select 0, 0, 'epoch' where not exists (table phub_sql.horizon)"
+
 --- Goes by the earlier of the node's clock ($1) and the server's.
 claims.ADVANCE = [[update phub_sql.horizon set prunable = began, moved_at = now(),
   began = greatest(began, least($1, (extract(epoch from now()) * 1000)::int8) - $2)
-  where moved_at < now() - interval '1 hour']]
+  where moved_at < now() - interval '1 hour' and began = (select max(began) from phub_sql.horizon)]]
 
 claims.PRUNE = [[delete from phub_sql.once where ctid = any(array(select ctid from phub_sql.once
-  where began < (select prunable from phub_sql.horizon) order by began limit 1000 for update skip locked))]]
+  where began < (select max(prunable) from phub_sql.horizon) order by began limit 1000 for update skip locked))]]
 
 return claims

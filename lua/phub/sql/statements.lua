@@ -11,11 +11,15 @@ local statements = {}
 ---@field values? (string|false)[]  false is NULL
 ---@field types? table<integer, integer>  OIDs; the server infers the other types
 ---@field given? any[]  the parameters as the program has passed them
+---@field command? string  the first word, in lower case
 ---@field changes_settings? boolean
+---@field time_arrays? integer[]  the numbers of the parameters that are arrays with sql.time
 
 ---@class phub.sql.value  a parameter whose type Lua cannot express
 ---@field package encoded string
 ---@field package type? integer
+---@field package items? string[]  of an array with times: the encoded elements
+---@field package times? integer[]  likewise: the positions of the times
 ---@field package sql_parameter fun(): any  the plain value. A function, so that JSON refuses the wrapper
 local Value = { __name = "phub.sql.value" }
 
@@ -30,6 +34,8 @@ local REFUSED = {
   savepoint = CONTROL, start = CONTROL, prepare = "PREPARE is not supported", copy = "COPY is not supported",
 }
 local IS_LOCAL = { ["local"] = true, constraints = true, transaction = true } -- after SET
+local MAY_RESET = { reset = true, ["do"] = true }
+local NAME, QUOTED_NAME = "[%w_.\128-\255]+", "'([%w_.$\128-\255]+)'"
 
 statements.BYTEA = BYTEA
 
@@ -117,20 +123,57 @@ function statements.bytes(bytes)
   return wrap(bytes, bytes, BYTEA)
 end
 
+local function array_text(items) return "{" .. table.concat(items, ",") .. "}" end
+
 ---@param list any[]?
 ---@return phub.sql.value?
 function statements.array(list)
   if list == nil then return nil end
   if type(list) ~= "table" then raise("sql.array takes a list, got a %s", type(list)) end
-  local items = {}
+  local items, times = {}, {}
   for _ in core.unordered_next, list do
     local i = #items + 1
     if list[i] == nil then raise "sql.array takes a list without holes or names: write json.null for NULL" end
     local text, oid = encode(list[i], "sql.array: element ", i)
     if text and oid == BYTEA then text = "\\x" .. encodings.hex(text) end
+    if oid == TIMESTAMPTZ then table.insert(times, i) end
     items[i] = text and '"' .. text:gsub('["\\]', "\\%0") .. '"' or "NULL"
   end
-  return wrap(statements.unwrap(list), "{" .. table.concat(items, ",") .. "}")
+  local array = wrap(statements.unwrap(list), array_text(items))
+  if times[1] then
+    array.items = items
+    array.times = times
+  end
+  return array
+end
+
+--- For each of the statement's `time_arrays`, an array of only its times.
+---@param statement phub.sql.statement
+---@return string[]
+function statements.times(statement)
+  local list = {}
+  for i, number in ipairs(statement.time_arrays) do
+    local array, times = statement.given[number], {}
+    for k, position in ipairs(array.times) do times[k] = array.items[position] end
+    list[i] = array_text(times)
+  end
+  return list
+end
+
+--- The statement with another spelling of those times.
+---@param statement phub.sql.statement
+---@param texts string[]  for each array, with commas between the times
+---@return phub.sql.statement
+function statements.with_times(statement, texts)
+  local values = table.move(statement.values, 1, #statement.values, 1, {})
+  for i, number in ipairs(statement.time_arrays) do
+    local array, next_time = statement.given[number], texts[i]:gmatch "[^,]+"
+    local items = table.move(array.items, 1, #array.items, 1, {})
+    for _, position in ipairs(array.times) do items[position] = '"' .. next_time() .. '"' end
+    values[number] = array_text(items)
+  end
+  return { text = statement.text, values = values, types = statement.types,
+    changes_settings = statement.changes_settings }
 end
 
 -- ---- Statements
@@ -182,16 +225,46 @@ end
 function statements.new(text, ...)
   if type(text) ~= "string" then raise("the text of a statement expected, got a %s", type(text)) end
   if text:find("\0", 1, true) then raise "the statement has a NUL byte" end
-  local changes_settings = check_command(text) == "set" or text:lower():find("set_config", 1, true) ~= nil
+  local command = check_command(text)
+  local changes_settings = command == "set" or text:lower():find("set_config", 1, true) ~= nil
   local count = select("#", ...)
   if count > MAX_PARAMETERS then raise("more than %d parameters: use sql.array", MAX_PARAMETERS) end
   local given, values, types, bytes = { ... }, {}, {}, #text
+  local time_arrays = {}
   for i = 1, count do
     values[i], types[i] = encode(given[i], "parameter $", i)
+    if getmetatable(given[i]) == Value and given[i].times then table.insert(time_arrays, i) end
     bytes = bytes + #(values[i] or "")
   end
   if bytes > MAX_BYTES then raise("the statement and its parameters exceed %d MiB", MAX_BYTES >> 20) end
-  return { text = text, values = values, types = types, given = given, changes_settings = changes_settings }
+  return { text = text, values = values, types = types, given = given, command = command,
+    changes_settings = changes_settings, time_arrays = time_arrays[1] and time_arrays }
+end
+
+local function add_dotted_names(names, text, pattern)
+  for word in text:gmatch(pattern) do
+    if word:find "^[^%d.][^.]*%.[^.]" and utf8.len(word) then names[word:lower()] = true end
+  end
+end
+
+--- All that may be the name of a custom setting, which has a dot.
+---@param statement phub.sql.statement
+---@return table<string, true>
+function statements.dotted_names(statement)
+  local names = {}
+  add_dotted_names(names, statement.text, QUOTED_NAME)
+  if not (statement.changes_settings or MAY_RESET[statement.command]) then return names end
+  add_dotted_names(names, statement.text:gsub('"', ""), NAME)
+  for i, value in ipairs(statement.values) do
+    if value and not statement.types[i] then add_dotted_names(names, value, NAME) end
+  end
+  return names
+end
+
+---@param statement phub.sql.statement
+---@return boolean
+function statements.may_reset_all(statement)
+  return MAY_RESET[statement.command] == true and statement.text:lower():find "reset%s+all%f[%W]" ~= nil
 end
 
 --- Journals hold this digest, so neither it nor the encoding of parameters may change.

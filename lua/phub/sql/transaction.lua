@@ -17,7 +17,8 @@ local transactions = {}
 ---@field isolation string
 ---@field progress "unsent"|"uncommitted"|"in_doubt"  of the attempt that has come furthest
 ---@field failure? string  the packed outcome that has to be sealed
----@field stalls integer  attempts that the server has ended as idle
+---@field losses integer  attempts that have lost their connection after the function had begun
+---@field began number
 
 ---@class phub.sql.transaction
 ---@field package session? phub.sql.session  while the function runs
@@ -26,7 +27,7 @@ local transactions = {}
 local Transaction = { __name = "phub.sql.transaction" }
 Transaction.__index = Transaction
 
-local MAX_STALLS, WARNING_MS = 3, 10000
+local MAX_LOSSES, WARNING_MS, QUEUE_MS = 3, 10000, 1000
 local PAUSES = backoff(4, 1000)
 local IS_LOST = { noconnection = true, timeout = true }
 local IS_CONFLICT = { ["40001"] = true, ["40P01"] = true }
@@ -34,6 +35,7 @@ local IS_LOCK_TIMEOUT = { ["57014"] = true, ["55P03"] = true }
 local EXPIRED = "the outcome of %s is unknown, because it is older than phub_sql.horizon, and its claim may have " ..
   "been pruned. Look for its rows in the database, and then use phub abandon"
 local STALLED = "the function of the transaction keeps taking too long between two statements"
+local CUT_OFF = "the transaction was cut off %d times, and has written nothing: %s"
 
 local warns_at = 0
 
@@ -107,23 +109,45 @@ local function complete(work, session, claim)
     err = select(2, session:commit(work.step, outcome))
     if not err then return outcome end
   end
-  if session.has_idled then work.stalls = work.stalls + 1 end
+  local has_idled = session.has_idled
   session:roll_back()
   if work.failure then return nil, err end
+  ---@cast err -nil
+  if IS_LOST[err.code] and not claim.outcome then work.losses = work.losses + 1 end
   if not is_transient(err) then
     work.failure = failed(err)
-  elseif work.stalls >= MAX_STALLS then
-    work.failure = failed(core.error("timeout", STALLED))
+  elseif work.losses >= MAX_LOSSES then
+    local cut_off = core.error(err.code, CUT_OFF:format(work.losses, err.message))
+    work.failure = failed(has_idled and core.error("timeout", STALLED) or cut_off)
   end
   return nil, err
+end
+
+-- Shows why the step waits, and lets a stop or a move go ahead.
+local function pause(work, ms, cause, is_quiet)
+  if not is_quiet and core.now() >= warns_at then
+    warns_at = core.now() + WARNING_MS
+    work.step:warn(("repeats %s until its outcome is known: %s"):format(work.step.name, cause))
+  end
+  work.step:pause(ms, cause)
+end
+
+local function is_recent(work) return core.now() - work.began < WARNING_MS end
+
+local function connect(work, session)
+  while true do
+    local _, err = session:connect(QUEUE_MS)
+    if not err or err.code ~= "timeout" then return err end
+    pause(work, 0, err.message, is_recent(work))
+  end
 end
 
 ---@param work phub.sql.work
 ---@return string? outcome  nil if another attempt has to follow
 ---@return phub.error?
 local function attempt(work)
-  local session <close> = work.driver:session()
-  local _, err = session:connect(math.huge)
+  local session <close> = work.driver:session(function(cause) pause(work, 0, cause) end)
+  local err = connect(work, session)
   if err then return work.progress == "unsent" and failed(err) or nil, err end
   if work.progress == "unsent" then work.progress = "uncommitted" end
   local claim, problem = session:claim(work.step, work.isolation)
@@ -135,12 +159,9 @@ local function attempt(work)
   return complete(work, session, claim)
 end
 
-local function back_off(step, number, err)
-  if not IS_CONFLICT[err.sqlstate] and core.now() >= warns_at then
-    warns_at = core.now() + WARNING_MS
-    step:warn(("repeats %s until its outcome is known: %s"):format(step.name, err.message))
-  end
-  step:pause(1 + core.once_random() % PAUSES:nth(number), err.message)
+local function back_off(work, number, err)
+  local is_ordinary = IS_CONFLICT[err.sqlstate] and is_recent(work)
+  pause(work, 1 + core.once_random() % PAUSES:nth(number), err.message, is_ordinary)
 end
 
 --- Raises only if the outcome is unknown.
@@ -150,7 +171,7 @@ end
 ---@param isolation string
 ---@return phub.once.outcome
 function transactions.settle(driver, step, fn, isolation)
-  local work = { driver = driver, step = step, fn = fn, isolation = isolation, stalls = 0,
+  local work = { driver = driver, step = step, fn = fn, isolation = isolation, losses = 0, began = core.now(),
     progress = step.is_new and "unsent" or "in_doubt" }
   local number = 0
   while true do
@@ -159,7 +180,7 @@ function transactions.settle(driver, step, fn, isolation)
     local outcome, err = observe("once", step.name, attempt, work)
     if outcome then return (assert(core.once_unpack(outcome))) end
     local has_just_failed = work.failure ~= failure
-    if not has_just_failed then back_off(step, number, err) end
+    if not has_just_failed then back_off(work, number, err) end
   end
 end
 

@@ -12,7 +12,8 @@
 #include "net/tcp/loop.h"
 #include "storage/postgres/libpq.h"
 
-#define CONNECTION "phub.sql.connection"
+#define CONNECTION        "phub.sql.connection"
+#define KEEPALIVE_SECONDS "10"
 
 enum { STACK = 1 << 20, ROW_BYTES = 7, VALUE_BYTES = 4 /* of framing */ };
 
@@ -91,10 +92,12 @@ static void *establish(void *arg) {
   return NULL;
 }
 
-/* connect() -> a descriptor that can be read once `socket` has an answer | nil, message */
+/* connect(seconds) -> a descriptor that can be read once `socket` has an answer | nil, message */
 static int connection_connect(lua_State *L) {
   connection *c = check_open(L);
   luaL_argcheck(L, c->done < 0, 1, "the connection has been started");
+  c->pg.connect_seconds = (int)luaL_checkinteger(L, 2);
+  c->pg.keepalive = KEEPALIVE_SECONDS;
   ph_stdio_hold();
   c->done = eventfd(0, EFD_CLOEXEC);
   ph_stdio_release();
@@ -116,6 +119,12 @@ static int connection_socket(lua_State *L) {
   if (c->is_connecting) return fail(L, "no connection to the database in time");
   if (!c->pg.conn) return fail(L, c->pg.why);
   lua_pushinteger(L, lph_pq.PQsocket(c->pg.conn));
+  return 1;
+}
+
+/* pid() -> of the backend, as the peer has sent it at the login */
+static int connection_pid(lua_State *L) {
+  lua_pushinteger(L, lph_pq.PQbackendPID(check_established(L)->pg.conn));
   return 1;
 }
 
@@ -238,8 +247,8 @@ static int push_error(lua_State *L, connection *c) {
   return 2;
 }
 
-/* next() -> "busy" | "row", values, bytes | "done", columns, count | "error", fields | "skipped" |
- * "synced" | nil, message */
+/* next() -> "busy", whether a notice has arrived | "row", values, bytes | "done", columns, count |
+ * "error", fields | "skipped" | "synced" | nil, message */
 static int connection_next(lua_State *L) {
   connection *c = check_established(L);
   PGconn *conn = c->pg.conn;
@@ -248,7 +257,9 @@ static int connection_next(lua_State *L) {
   for (int i = 0; i < 2 && !c->result; i++) { /* one NULL lies between two statements */
     if (lph_pq.PQisBusy(conn)) {
       lua_pushliteral(L, "busy");
-      return 1;
+      lua_pushboolean(L, c->pg.has_notice);
+      c->pg.has_notice = false;
+      return 2;
     }
     c->result = lph_pq.PQgetResult(conn);
     if (!c->result) lph_pq.PQsetSingleRowMode(conn);
@@ -265,13 +276,19 @@ static int connection_next(lua_State *L) {
 
 /* sql_open(target) -> a connection that has not used the network | nil, message */
 static int core_sql_open(lua_State *L) {
-  static const luaL_Reg methods[] = {
-      {"option", connection_option}, {"connect", connection_connect},
-      {"socket", connection_socket}, {"is_stale", connection_is_stale},
-      {"queue", connection_queue},   {"sync", connection_sync},
-      {"flush", connection_flush},   {"receive", connection_receive},
-      {"next", connection_next},     {"close", connection_close},
-      {"__gc", connection_close},    {NULL, NULL}};
+  static const luaL_Reg methods[] = {{"option", connection_option},
+                                     {"connect", connection_connect},
+                                     {"socket", connection_socket},
+                                     {"is_stale", connection_is_stale},
+                                     {"queue", connection_queue},
+                                     {"sync", connection_sync},
+                                     {"flush", connection_flush},
+                                     {"receive", connection_receive},
+                                     {"next", connection_next},
+                                     {"close", connection_close},
+                                     {"pid", connection_pid},
+                                     {"__gc", connection_close},
+                                     {NULL, NULL}};
   const char *target = luaL_checkstring(L, 1);
   connection **box = lua_newuserdatauv(L, sizeof *box, 0);
   *box = NULL;
