@@ -131,7 +131,8 @@ static void stage_some(ph_hub *h, ph_job *job) {
 }
 
 static sweep *sweep_new(ph_hub *h, ph_key id, ph_copy *c) { /* NULL: no memory */
-  sweep *s = ph_zalloc(h->env, sizeof *s + id.n);
+  sweep *s =
+      ph_index_new(&h->durable.staging.by_seed, ph_hash64(c->records.seed), sizeof *s + id.n);
   if (!s) return NULL;
   s->copy = c;
   s->seed = c->records.seed;
@@ -145,6 +146,7 @@ static sweep *sweep_new(ph_hub *h, ph_key id, ph_copy *c) { /* NULL: no memory *
 
 static void sweep_free(ph_hub *h, sweep *s) {
   ph_list_remove(&s->list);
+  ph_index_remove(&h->durable.staging.by_seed, ph_hash64(s->seed), s);
   ph_free(h->env, s->hashes);
   ph_free(h->env, s);
 }
@@ -156,10 +158,12 @@ static void finish(ph_hub *h, sweep *s) {
   sweep_free(h, s);
 }
 
+static bool has_seed(const void *item, const void *seed) {
+  return ((const sweep *)item)->seed == *(const uint64_t *)seed;
+}
+
 static sweep *find(const ph_hub *h, uint64_t seed) {
-  PH_EACH(sweep, s, &h->durable.staging.sweeps, list)
-    if (s->seed == seed) return s;
-  return NULL;
+  return ph_index_find(&h->durable.staging.by_seed, ph_hash64(seed), has_seed, &seed);
 }
 
 /* ---- Copies */

@@ -8,6 +8,7 @@ void ph__store_init(ph_hub *h, const ph_register_events *events) {
   ph_index_init(&table->tallies, h->env);
   ph_buf_init(&table->scratch, h->env);
   ph_list_init(&h->durable.staging.sweeps);
+  ph_index_init(&h->durable.staging.by_seed, h->env);
   ph_list_init(&h->durable.staging.garbage);
   ph_list_init(&h->durable.staging.job.list);
   ph_list_init(&h->durable.reports.discarded);
@@ -31,6 +32,7 @@ void ph__store_end(ph_hub *h) {
   ph__reports_end(h);
   ph__caches_forget(h);
   ph__sweeps_end(h);
+  ph_index_deinit(&h->durable.staging.by_seed);
   ph__erasures_end(h);
   ph__fence_end(&h->durable.damage.announced);
   ph__batch_free(h, h->durable.registers.stored_rows);

@@ -10,6 +10,7 @@ enum { PH_LOOSE_MARK = 0 }; /* in place of the hash in the name of a keyed recor
 
 typedef struct ph_staging {
   ph_list sweeps, garbage;
+  ph_index by_seed; /* the sweeps: a restore has one for each child with segments */
   ph_job job;
 } ph_staging;
 
