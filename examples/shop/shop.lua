@@ -72,6 +72,7 @@ local function charge_card(order, card, amount)
   local response = assert(http.request { url = BANK .. "/account/shop/collect", retry_for = math.huge,
     headers = { ["Idempotency-Key"] = key }, json = { card = card, amount = amount, reference = actor.name() } })
   if response.status == 200 then return true end
+  if response.status ~= 422 then return nil, "unconfirmed" end
   if response.body:find '"key_reused"' then return nil, "use_earlier_card" end -- that one may have paid
   order.attempt = attempt + 1
   return nil, "declined"

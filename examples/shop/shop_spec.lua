@@ -32,6 +32,18 @@ describe("the shop", function()
     assert(bank.collected == 20)
   end)
 
+  it("keeps a payment's key after an answer that is no decline", function()
+    local statuses, keys = { 504, 409, 200 }, {}
+    local function bank(request)
+      table.insert(keys, request.headers["idempotency-key"])
+      return { status = statuses[#keys] }
+    end
+    local cluster <close> = testing.cluster { actors = "examples/shop/shop.lua", http = bank }
+    cluster[1]:run(books.visit, 1)
+    assert(cluster[1]:run(books.insist, "order:1", "pay again", "pay", "visa"))
+    assert(keys[3] == keys[1])
+  end)
+
   it("has exact books after crashes, restarts, pauses and partitions", function()
     testing.seeds(2, function()
       local bank = books.bank()
