@@ -92,6 +92,7 @@ describe("after a mistake", function()
       "changed user:state\nchanged user:timer\n", all)
     assert.equal("user:later\nuser:new\n", changes "--created")
     assert.same({ id = "users:gone", change = "deleted" }, (dkjson.decode(changes("--json", "users"))))
+    assert.matches("--time " .. before, said(0, "archive", "changes", archive, "--since", before), 1, true)
     assert.matches("neither point", said(1, "archive", "changes", archive, "--since", before, "usr"))
     assert.matches("before %-%-since", said(2, "archive", "changes", archive, "--since", after, "--until", before))
 
@@ -107,6 +108,22 @@ describe("after a mistake", function()
     restore("", 0, dir .. "/list")
     take()
     assert.equal("created user:later\ncreated user:new\n", changes())
+  end)
+
+  it("a restore reads a named pipe, and explains a list that is named like an id", function()
+    create "ann"
+    take()
+    call("ann", "close")
+    assert(os.execute(("mkfifo %s/pipe"):format(dir)))
+    local restore = gateway.phub { "restore", archive, "--at", node.name, "--yes", "--only", dir .. "/pipe" }
+    assert(os.execute(("timeout %d sh -c 'echo user:ann > %s/pipe'"):format(MS // 1000, dir)))
+    assert.equal(0, restore:wait(MS).code, restore.errors)
+    assert.equal("paid", call("ann", "get"))
+
+    folders.write(dir .. "/at-14:04", "user:ann")
+    restore = gateway.phub({ "restore", archive, "--at", node.name, "--only", "at-14:04" }, { cwd = dir })
+    assert.equal(1, restore:wait(MS).code)
+    assert.matches("write ./at-14:04", restore.errors, 1, true)
   end)
 
   it("a type brings back its missing actors, and overwrites none", function()
@@ -152,6 +169,8 @@ describe("after a mistake", function()
     assert.is_nil((uv.fs_stat(dir .. "/new")))
     assert.matches("before now.*2 overdue timers: user.set\n.*writing to",
       said(0, "restore", archive, "--storage", dir .. "/new"))
+    assert.matches("2 overdue schedules: club.count\n.*40 unsent casts: inbox.add\n",
+      phub("restore", "spec/samples/stored-0.6.0/archive", "--dry-run"))
   end)
 
   it("--keep 6m expires nothing of an archive with old points, and ends no chain", function()

@@ -322,9 +322,9 @@ end
 ---@param path string
 ---@return boolean
 function backup_file.is_backup(path)
+  if select(2, core.real_path(path)) ~= "file" then return false end -- closing a named pipe would discard its contents
   local file <close> = io.open(path, "rb")
-  if not file or not file:seek "set" then return false end
-  return file:read(#MAGIC) == MAGIC
+  return file ~= nil and file:read(#MAGIC) == MAGIC
 end
 
 --- Reads and checks the whole file.

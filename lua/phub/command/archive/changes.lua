@@ -122,6 +122,8 @@ local function show(given, earlier, later)
     counts.deleted, earlier.label, later.label))
   if earlier.identity == later.identity then
     out.complain "both are the same point. Later changes appear only with the archive's next point"
+  elseif counts.changed + counts.deleted > 0 then
+    bulk.note("To bring actors back, restore with --time " .. earlier.utc)
   end
   return nil
 end

@@ -191,6 +191,14 @@ local function take_group(next_actor)
   return group
 end
 
+---@param word string  an id or a type that the backup lacks
+---@return string
+local function hint_for(word)
+  if word:find "%*$" then return ". There are no patterns: give the type alone for its missing actors" end
+  local is_path = core.file_owner(word) ~= nil
+  return is_path and ". For a list of that name, write ./" .. word or ""
+end
+
 --- Prints each obstacle. Raises if a temporary file fails.
 ---@param given table
 ---@param wanted phub.restore.wanted
@@ -214,11 +222,12 @@ local function make_plan(given, wanted, source, ms)
     if is_stopped then return plan end
   until not group[1]
   for _, id in ipairs(wanted.ids) do
-    local hint = id:find "%*$" and ". There are no patterns: give the type alone for its missing actors" or ""
-    if not plan.is_found[id] then object(plan, id, "the backup has no such actor" .. hint) end
+    if not plan.is_found[id] then object(plan, id, "the backup has no such actor" .. hint_for(id)) end
   end
   for _, type_name in ipairs(sorted_keys(wanted.types)) do
-    if not plan.is_found[type_name] then object(plan, type_name, "the backup has no such actor or type") end
+    if not plan.is_found[type_name] then
+      object(plan, type_name, "the backup has no such actor or type" .. hint_for(type_name))
+    end
   end
   table.sort(plan.actors, function(a, b) return a.id < b.id end)
   return plan
