@@ -37,6 +37,13 @@ local function pay_repeatedly(event, given, wallet, key)
   end
 end
 
+-- During a fault, the command only has to end.
+local function list_stored(event)
+  local output = event:command("ps", "--stored")
+  if not event:is_undisturbed() then return end
+  event:check(output.code == 0 and output.stdout:find "iB ", "progress: phub ps --stored says %s", output.text)
+end
+
 ---@type year.entry[]
 return {
   {
@@ -82,6 +89,7 @@ return {
         if is_repeated then return pay_repeatedly(paying, given, given.wallet, key) end
         paying:call("wallet:" .. given.wallet, key, "pay", key, given.size)
       end)
+      if event.settings.storage == "directories" then list_stored(event) end
     end,
   },
 }
