@@ -85,7 +85,16 @@ function Callers:run(times, request)
   end)
 end
 
---- The same for so many seconds. Returns the seconds of each call, with its repetitions.
+--- Makes the calls request(1) to request(count), each with whichever caller is free. Returns their seconds.
+function Callers:run_each(count, request)
+  local number = 0
+  return converse(self, function()
+    number = number + 1
+    if number <= count then return self.protocol.encode(random_key(), request(number)) end
+  end)
+end
+
+--- Like `run`, for so many seconds. Returns the seconds of each call, with its repetitions.
 function Callers:run_for(seconds, request)
   local deadline = measure.now() + seconds
   return converse(self, function(caller, number)

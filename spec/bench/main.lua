@@ -16,7 +16,7 @@ local SECTIONS = {
   "gateway", "events",
   "find", "websockets",
   "actor", "steady", "keys", "served", "rows", "tasks", "failover",
-  "observing", "tracing", "aged", "millions", "sizes", "latency",
+  "observing", "tracing", "aged", "millions", "sizes", "latency", "casts",
 }
 local ROUNDS = 3 -- of each section, with AGAINST
 

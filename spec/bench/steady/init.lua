@@ -1,5 +1,6 @@
 -- The steady state: 100 callers make keyed writes or orders for several lifetimes of their keys, while keys expire and
--- finished orders fall asleep. phub with each storage and plain PostgreSQL take turns.
+-- finished orders fall asleep. phub with each storage and plain PostgreSQL take turns. Sparse writes go to random
+-- ones of 100,000 accounts, which mostly sleep. Each round ends with a check of all balances.
 --
 -- STEADY=SECONDS,LIFETIMES,ROUNDS sets the lifetime of a key, the length of a round, and the number of rounds.
 local measure = require "spec.bench.measure"
@@ -8,6 +9,7 @@ local new_system = require "spec.bench.steady.system"
 
 local SYSTEMS = { "directories", "postgres", "plain" }
 local WARM_UP = 2 -- lifetimes, which the summary leaves out: the first keys expire in them
+local SPARSE_ACCOUNTS = 100000
 local MOST_EXTRA_LIFETIMES = 60
 local FIGURES = {
   { name = "rate", unit = "/s", what = "per second", heading = "rate/s", scale = 1 },
@@ -41,8 +43,7 @@ end
 local function run_lifetime(system, meter, seconds, cpu_before)
   local latencies, elapsed, client_cpu, usage
   local sample = meter:cost({}, function()
-    client_cpu, elapsed, latencies =
-      measure.by(measure.cpu, measure.timed, system.callers.run_for, system.callers, seconds, system.request)
+    client_cpu, elapsed, latencies = measure.by(measure.cpu, measure.timed, system.run_for, system, seconds)
     usage = system:usage()
     return #latencies
   end)
@@ -61,14 +62,14 @@ local function check_expiry(b, plan, system, label)
   b:check(label .. ": keys expire within the round", has_expired, has_expired and "they do" or "the first key is left")
   while not has_expired do
     assert(extra < MOST_EXTRA_LIFETIMES, label .. ": keys do not expire under load")
-    system.callers:run_for(plan.seconds, system.request)
+    system:run_for(plan.seconds)
     extra, has_expired = extra + 1, system.has_expired_keys()
   end
 end
 
 local function run_round(b, plan, name, work, samples)
   local meter <close> = new_meter()
-  local system <close> = new_system(name, work, meter, plan.seconds)
+  local system <close> = new_system(name, work, meter, plan.seconds, b:at_most(SPARSE_ACCOUNTS))
   local cpu = system:usage().cpu
   for lifetime = 1, plan.lifetimes do
     local sample
@@ -78,6 +79,7 @@ local function run_round(b, plan, name, work, samples)
     if lifetime > WARM_UP then table.insert(samples, sample) end
   end
   check_expiry(b, plan, system, work .. ", " .. name)
+  system.check_balances()
 end
 
 local function column(samples, figure)
@@ -106,10 +108,10 @@ end
 
 return function(b)
   local plan = read_plan(b)
-  for _, work in ipairs { "write", "order" } do
+  for _, work in ipairs { "write", "order", "sparse" } do
     local samples = { directories = {}, postgres = {}, plain = {} }
     print_line(b, "", function(figure) return figure.heading end)
-    for _ = 1, plan.rounds do
+    for _ = 1, work == "sparse" and 1 or plan.rounds do -- creating the accounts takes minutes
       for _, name in ipairs(SYSTEMS) do run_round(b, plan, name, work, samples[name]) end
     end
     for _, name in ipairs(SYSTEMS) do print_range(b, work .. ", " .. name, samples[name]) end

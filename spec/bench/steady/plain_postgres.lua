@@ -6,7 +6,8 @@ plain.SCHEMA = [[
   create table orders (id text primary key, is_paid boolean not null);
   create table keys (key text primary key, reply int, stored timestamptz not null default now());
   create index on keys (stored);
-  insert into accounts select kind || n, 0 from unnest('{stock,wallet}'::text[]) kind, generate_series(1, %d) n;]]
+  insert into accounts select 'stock' || n, 0 from generate_series(1, %d) n;
+  insert into accounts select 'wallet' || n, 0 from generate_series(1, %d) n;]]
 
 plain.EXPIRE = "delete from keys where stored < now() - interval '%d seconds'"
 

@@ -14,7 +14,13 @@ local TICKS_PER_SECOND = 100 -- in /proc
 ---@field servers spec.postgres[]  the primary first
 ---@field folders string[]  with the data of each node or server
 ---@field callers bench.callers
----@field request fun(caller: integer): ...
+---@field work "write"|"order"|"sparse"  "sparse": writes to random accounts, most of which sleep
+---@field accounts integer
+---@field lifetime integer
+---@field request fun(wallet: string, stock: string): ...
+---@field balances table<string, integer>  what the requests so far have added
+---@field late integer  requests that have outlasted their keys, and so may have run twice
+---@field check_balances fun()
 ---@field expirer? table
 ---@field has_expired_keys fun(): boolean
 local System = {}
@@ -28,6 +34,31 @@ function System:__close()
   for _, server in ipairs(self.servers) do server:stop() end
   open_systems = open_systems - 1
   if open_systems == 0 then gateway.finish() end
+end
+
+-- ---- Load
+
+local function credit(self, name) self.balances[name] = (self.balances[name] or 0) + 1 end
+
+local function request_for(self, number)
+  local wallet, stock = "wallet" .. number, "stock" .. number
+  credit(self, wallet)
+  if self.work == "order" then credit(self, stock) end
+  return self.request(wallet, stock)
+end
+
+local function count_late(self, latencies)
+  for _, seconds in ipairs(latencies) do
+    if seconds > self.lifetime then self.late = self.late + 1 end
+  end
+  return latencies
+end
+
+--- Returns the seconds of each call.
+function System:run_for(seconds)
+  return count_late(self, self.callers:run_for(seconds, function(caller)
+    return request_for(self, self.work == "sparse" and math.random(self.accounts) or caller)
+  end))
 end
 
 -- ---- Usage
@@ -86,20 +117,25 @@ local function start_servers(self, meter, lifetime)
   return primary
 end
 
-local function order_of(caller) return ("%016x"):format(math.random(0)), "stock" .. caller, "wallet" .. caller end
+local function order_of(wallet, stock) return ("%016x"):format(math.random(0)), stock, wallet end
 
 local function start_plain(self, primary, work, lifetime)
-  primary:sql(plain.SCHEMA:format(CALLERS))
+  primary:sql(plain.SCHEMA:format(CALLERS, self.accounts))
   self.expirer = primary:repeat_until_closed(plain.EXPIRE:format(lifetime), "postgres")
-  self.callers = new_callers({ primary }, CALLERS, plain.protocol(work))
-  self.request = work == "order" and order_of or function(caller) return "wallet" .. caller end
+  self.callers = new_callers({ primary }, CALLERS, plain.protocol(work == "order" and "order" or "write"))
+  self.request = work == "order" and order_of or function(wallet) return wallet end
+  function self.check_balances()
+    local stored = {}
+    for name, count in primary:sql "select id, count from accounts":gmatch "(%w+)|(%d+)" do stored[name] = count end
+    for name, count in pairs(self.balances) do assert(tonumber(stored[name]) == count, "wrong balance: " .. name) end
+  end
   primary:sql "insert into keys (key) values ('first')"
   function self.has_expired_keys() return primary:sql "select count(*) from keys where key = 'first'" == "0" end
 end
 
 -- Stores a key at an actor like those of the load. Another request with that key is refused until the key has expired.
 local function store_first_key(self, lifetime)
-  local path, body = self.request(1)
+  local path, body = self.request("probe1", "shelf1")
   local headers = { ["Idempotency-Key"] = "first", ["Phub-Key-Lifetime"] = lifetime }
   local function post(text)
     local status
@@ -122,21 +158,34 @@ local function start_phub(self, meter, url, work, lifetime)
   self.nodes = gateway.cluster(APP, { "--timeout", ms, "--heartbeat-timeout", "20000" }, url, meter.within)
   for i, node in ipairs(url and {} or self.nodes) do self.folders[i] = directory_of(node) end
   self.callers = new_callers(self.nodes, CALLERS)
-  function self.request(caller)
-    if work == "write" then return ("/account/wallet%d/add"):format(caller), '{"amount": 1}', headers end
-    local name, stock, wallet = order_of(caller)
-    return ("/order/%s/place"):format(name), ('{"stock": "%s", "wallet": "%s"}'):format(stock, wallet), headers
+  local prefix = work == "sparse" and "/sleeper/" or "/account/"
+  function self.request(wallet, stock)
+    if work ~= "order" then return prefix .. wallet .. "/add", '{"amount": 1}', headers end
+    return ("/order/%s/place"):format((order_of())), ('{"stock": "%s", "wallet": "%s"}'):format(stock, wallet), headers
+  end
+  function self.check_balances()
+    local names = {}
+    for name in pairs(self.balances) do table.insert(names, name) end
+    self.callers:run_each(#names, function(number)
+      local least = self.balances[names[number]]
+      return prefix .. names[number] .. "/audit", ('{"least": %d, "most": %d}'):format(least, least + self.late)
+    end)
+  end
+  if work == "sparse" then
+    count_late(self, self.callers:run_each(self.accounts, function(number) return request_for(self, number) end))
   end
   store_first_key(self, lifetime)
 end
 
 ---@param name "directories"|"postgres"|"plain"
----@param work "write"|"order"
+---@param work "write"|"order"|"sparse"
 ---@param meter bench.meter
 ---@param lifetime integer  of a key, in seconds
+---@param accounts? integer  for "sparse"
 ---@return bench.system
-return function(name, work, meter, lifetime)
-  local self = setmetatable({ nodes = {}, servers = {}, folders = {} }, System)
+return function(name, work, meter, lifetime, accounts)
+  local self = setmetatable({ nodes = {}, servers = {}, folders = {}, work = work, lifetime = lifetime,
+    accounts = work == "sparse" and accounts or CALLERS, balances = {}, late = 0 }, System)
   open_systems = open_systems + 1
   local primary = name ~= "directories" and start_servers(self, meter, lifetime) or nil
   if name == "plain" then

@@ -1,9 +1,11 @@
 -- The actors of spec/bench/served.lua and spec/bench/steady.
 local actor = require "phub.actor"
 
+local PUBLIC = { add = "amount: integer", audit = "least: integer, most: integer" }
+
 local Account = actor("account", {
   state = { n = 0 },
-  public = { add = "amount: integer" },
+  public = PUBLIC,
   view = function(self) return { n = self.n } end,
   allow = function() return true end,
 })
@@ -12,6 +14,14 @@ function Account:add(amount)
   self.n = self.n + amount
   return self.n
 end
+
+function Account:audit(least, most)
+  if self.n < least or self.n > most then return nil, "wrong_balance", { actor.name(), self.n, least } end
+end
+
+local Sleeper = actor("sleeper", { state = { n = 0 }, public = PUBLIC, reads = { "audit" }, sleep_after = 1000 })
+Sleeper.add = Account.add
+Sleeper.audit = Account.audit
 
 local items = {}
 for i = 1, 100 do items[i] = { id = i, name = "item" .. i, price = i } end
