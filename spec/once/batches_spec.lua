@@ -90,6 +90,36 @@ describe("a batch of casts", function()
     end)
   end
 
+  it("is not gathered again for each cast if the target takes single casts, as 0.6.0 does", function()
+    local c <close> = start()
+    c[3]:run(function()
+      require "phub.once.delivery.batches".prepare = function(self, ids, caller)
+        once.node.offered = (once.node.offered or 0) + #ids
+        require "phub.once.delivery.inbox".prepare(self, ids[1], caller)
+      end
+    end)
+    local casts, log = numbered(100)
+    c:call("a", "send", casts)
+    c:sleep(3000)
+    assert.same(log, c:state "b".log)
+    assert.is_true(c[3]:run(function() return once.node.offered end) <= 3 * #casts)
+  end)
+
+  it("goes on in order for two senders if another message restarts its target", function()
+    local c <close> = start()
+    c:place { c = 1 }
+    for _, sender in ipairs { "a", "c" } do c:call(sender, "send", (numbered(20, "slowly", 20))) end
+    c:sleep(100)
+    assert.is_nil((c:call("b", "picky")))
+    c:sleep(2000)
+    local log, seen = c:state "b".log, { [0] = 2 }
+    for _, number in ipairs(log) do
+      seen[number] = (seen[number] or 0) + 1
+      assert.is_true(seen[number] <= seen[number - 1])
+    end
+    assert.equal(40, #log)
+  end)
+
   it("stops at a cast that fails, which the operator sees and can abandon", function()
     local c <close> = start()
     c:call("a", "send", { { "note", 1 }, { "picky", 2 }, { "note", 3 }, { "picky", 4 }, { "note", 5 } })

@@ -26,7 +26,7 @@ local batches = {}
 ---@field deadline number
 ---@field delivered integer  how many casts have run
 
-local MAX_CASTS, MAX_BYTES = 512, 1 << 20
+local MIN_CASTS, MAX_CASTS, MAX_BYTES = 2, 512, 1 << 20
 local GROWTH = 16 -- from the casts that one batch has delivered to the size of the next one
 local ANSWER_MS = 1000 -- after which no further cast begins, so that slow casts leave the outbox too
 
@@ -65,7 +65,7 @@ local function gather(queue, limit)
     ids[number] = message.id
     casts[number] = { message.id, message.body, message.origin }
   end
-  if #ids < 2 then return nil end
+  if #ids < MIN_CASTS then return nil end
   local packed = core.once_pack(casts, "casts")
   if not packed then return gather(queue, #ids // 2) end -- they exceed max_message
   return { ids = ids, casts = packed }
@@ -78,8 +78,10 @@ function batches.gather(queue) return gather(queue, queue.batch_limit or MAX_CAS
 
 --- The rest of a batch is sent again, so batches shrink while the target gets through only a few casts of each.
 ---@param queue phub.once.queue
----@param delivered integer
-function batches.adapt(queue, delivered) queue.batch_limit = math.min(GROWTH * (delivered + 1), MAX_CASTS) end
+---@param delivered? integer  nil: the target has not taken the batch
+function batches.adapt(queue, delivered)
+  queue.batch_limit = delivered and math.min(GROWTH * (delivered + 1), MAX_CASTS) or MIN_CASTS
+end
 
 -- ---- The target
 

@@ -242,7 +242,6 @@ local function finish_batch(self, queue, result)
     finish(self, queue, item, DELIVERED)
   end
   if ids[1] then self:release(result, ids[1], ids) end
-  batches.adapt(queue, result.delivered)
 end
 
 local function note_failure(self, item, failure)
@@ -281,6 +280,7 @@ local function deliver(self, queue, item)
   while self:is_alive() do
     local result = shutdown.unless_ended(self, transmit, item.message, batch)
     if not self:is_alive() then return end
+    if batch then batches.adapt(queue, result.delivered) end
     batch = nil
     if result.tag == "batched" then
       finish_batch(self, queue, result)
