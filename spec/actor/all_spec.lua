@@ -313,6 +313,24 @@ describe("actor.all", function()
     end)
   end
 
+  it("keeps its random numbers if a deploy drops the first call, which has recorded them", function()
+    local scene <close> = start(function(Item)
+      local list = { { Item(1), "flaky" }, { Item(2), "add", math.random(1 << 30) } }
+      if _G.IS_DROPPED then table.remove(list, 1) end
+      local results, errors = all(list)
+      _G.assert(not errors, "a call has failed")
+      return { 0, results[1], (_G.assert(Item(3):flaky())) }
+    end, { nodes = 1 })
+    scene:call "begin"
+    for _, change in ipairs { "IS_DROPPED", "IS_FIXED" } do
+      scene:sleep(5000)
+      scene:set(change, true)
+    end
+    scene:sleep(20000)
+    assert.is_nil(scene:status().suspended)
+    assert.same(scene:counts(3), scene:result())
+  end)
+
   rule("22: sends nothing if a deploy changes a call that has succeeded", {
     ["any call in a failed one's place"] = { "replay.journal", "if entry.child == new.child and", "if false and" },
   }, function()

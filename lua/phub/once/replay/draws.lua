@@ -219,4 +219,19 @@ function draws.conclude(self, run, new, old)
   return draw_checks.agree(old, new)
 end
 
+--- If the run has left out the void call that holds its draws, returns a copy of the next call with these draws.
+---@param self phub.once.instance
+---@param run phub.once.run  that has drawn since its latest action
+---@param old phub.once.entry  the recorded entry that the run has reached
+---@return phub.once.entry?
+function draws.pass_on(self, run, old)
+  local holder = run.drawing.ahead
+  local is_left_out = holder and holder.is_void and entries.is_action(old)
+  if not is_left_out then return nil end
+  local heir = {}
+  for field, value in next, old do heir[field] = value end
+  draws.conclude(self, run, heir)
+  return heir
+end
+
 return draws

@@ -309,7 +309,8 @@ function journal.next_entry(self, run, new)
   check_may_go_on(self, run)
   if run.rehearses then return add(self, run, repeat_entry(self, run, new)) end
   local old = find(self, run, new)
-  local has_other_draws = entries.is_action(new) and not draws.conclude(self, run, new, old)
+  local heir = old and run.drawing and draws.pass_on(self, run, old)
+  local has_other_draws = not heir and entries.is_action(new) and not draws.conclude(self, run, new, old)
   if has_other_draws then divergence.at_draws(self, run, assert(old)) end
   if old then
     consume(run, old)
@@ -317,7 +318,7 @@ function journal.next_entry(self, run, new)
     if self.journal and entries.is_action(new) then journal.wait_until_due(self, run) end
     run.owes_write = true
   end
-  local entry, number = add(self, run, old or new)
+  local entry, number = add(self, run, heir or old or new)
   if entry.is_query and reads.is_read(entry) then
     run.reads = (run.reads or 0) + 1
     run.last_read = number
