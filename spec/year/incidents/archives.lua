@@ -1,5 +1,7 @@
 -- An archiver that is killed at any moment. Each point that it leaves has all that was acknowledged before its attempt,
--- and nothing that was requested after its time.
+-- and nothing that was requested after its time. `phub archive changes` lists each account that has changed.
+local actor = require "phub.actor"
+local audit = require "spec.year.checks.audit"
 local backup_file = require "phub.backup.format.file"
 local catalog = require "phub.backup.archive.catalog"
 local command = require "spec.year.world.command"
@@ -68,6 +70,27 @@ local function write(event, archive, id)
   event.life.ledger:call(event, event.random:between(1, event.settings.accounts), "note", id)
 end
 
+local function check_changes(event, archive)
+  local found = catalog.read(archive.path)
+  if not found or not found.points[1] then return end -- a fault has outlasted all attempts
+  local first, last = found.points[1], found.points[#found.points]
+  local old, new = read_states(event, found, first), read_states(event, found, last)
+  local listing = command(event.site, nil, "archive", "changes", archive.path, "--since", first.name)
+  if listing.code ~= 0 then event.life:fail("progress: the changes are not listed: %s", listing.text) end
+  for account = 1, event.settings.accounts do
+    local id = "account:" .. account
+    local is_listed = listing.stdout:find(" " .. id .. "\n", 1, true)
+    for entry in pairs(archive.requested) do
+      local is_added = (new[id] or ""):find(entry, 1, true) and not (old[id] or ""):find(entry, 1, true)
+      if is_added and not is_listed then event.life:fail("silence: the changes lack %s of %s", entry, id) end
+    end
+  end
+  local trial = command(event.site, nil, "restore", archive.path, "--dry-run")
+  if trial.code ~= 0 or trial.stdout:find "unreadable" then
+    event.life:fail("progress: a dry run cannot count the pending work: %s", trial.text)
+  end
+end
+
 local function run(event, given)
   local archive = { path = ("%s/archive-%d"):format(event.site.root, event.number), keep = given.keep .. "ms",
     acknowledged = {}, requested = {} }
@@ -81,10 +104,45 @@ local function run(event, given)
     end)
     event:sleep(given.pause)
   end
+  check_changes(event, archive)
+end
+
+local function declare_tenant(app)
+  local Tenant = actor("tenant", { sleep_after = app.settings.sleep_after })
+  function Tenant:set(plan) self.plan = plan end
+  function Tenant:get() return self.plan or "nothing" end
+  function Tenant.close() actor.delete() end
+end
+
+-- Of two actors, one is deleted and then erased by its id. A restore of their type brings back only that one.
+local function undo_deletion(event, given)
+  if event.faults.is_beyond_promise then event:skip() end
+  local path = ("%s/archive-%d"):format(event.site.root, event.number)
+  local gone, kept = ("tenant:%d.1"):format(event.number), ("tenant:%d.2"):format(event.number)
+  event:call(gone, "set", "set", "old")
+  event:call(kept, nil, "set", "old")
+  if event:command("backup", "--archive", path).code ~= 0 then event:skip() end -- a loss may be unaccepted
+  event:call(gone, nil, "close")
+  event:call(kept, nil, "set", "new")
+  event:sleep(given.pause)
+  local erasure = event:command("each", gone, "--delete", "--erase", "--yes", "--file", path .. ".job")
+  event:check(erasure.code == 0, "progress: the deleted %s cannot be erased: %s", gone, erasure.text)
+  audit.succeed(event, "restore", path, "--yes", "--replace", "--only", "tenant")
+  event:check(event:call(gone, nil, "get") == "old", "silence: a restore of its type has left out %s", gone)
+  event:check(event:call(kept, nil, "get") == "new", "safety: a restore of its type has overwritten %s", kept)
 end
 
 ---@type year.entry[]
 return {
+  {
+    name = "restores of a type",
+    storage = "directories",
+    rarity = 5,
+    is_exclusive = true,
+    declare = declare_tenant,
+    draw = function(random) return { pause = random:around { 10, 5000 } } end,
+    run = undo_deletion,
+  },
   {
     name = "archives",
     storage = "directories", -- as for backups
