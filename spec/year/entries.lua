@@ -32,7 +32,7 @@ end
 
 entries.activities = collect("activities", {
   "calls", "relays", "keys", "data", "rows", "watches", "timers", "tasks", "code", "edits", "migrations", "sql",
-  "erasure", "streams",
+  "reads", "erasure", "streams",
 })
 entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations", "archives" })
 
