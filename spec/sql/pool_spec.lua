@@ -78,6 +78,24 @@ describe("a pool", function()
       eventually(function() return not full_pool() end, site.MS)
     end)
 
+    it("counts such commits again after the server was unreachable" .. route, function()
+      relay.stop()
+      relay = new_relay { host = "127.0.0.1", port = port() }
+      connect(relay.port, { size = 2 })
+      set_standby "away"
+      local await = begin_many(2, INSERT)
+      await_sql("select count(*) = 2" .. COMMITTING)
+      relay.refuse = true
+      relay.cut()
+      assert.equal("noconnection", select(2, call(INSERT)).code)
+      relay.refuse = nil
+      eventually(full_pool, site.MS)
+      assert.equal("2", sql("select count(*)" .. OURS .. " and wait_event in ('SyncRep', 'transactionid')"))
+      set_standby ""
+      await()
+      assert.equal("2", sql "select count(*) from orders")
+    end)
+
     it("ends the statements of killed readers" .. route, function()
       connect(port(), { size = 2, timeout = 10 * site.MS })
       for round = 1, 3 do
@@ -151,6 +169,22 @@ describe("a pool", function()
     await_sql(("select count(*) = 0 %s and pid = any('%s')"):format(OURS, pids))
   end)
 
+  it("does not count the test of a forgotten connection towards a read's timeout", function()
+    connect(relay.port, { size = 1, timeout = 1200 * require "spec.support.slower" })
+    eventually(function() return call 'return db:read "select"' end, site.MS)
+    relay.forget()
+    assert.equal(1, (call("process.sleep(1100) " .. READ)))
+  end)
+
+  it("ends a forgotten backend although its sessions begin in another role", function()
+    sql "create role clerk role app"
+    connect(site.url(relay.port) .. "?options=-crole%3Dclerk", { size = 1 })
+    local pid = call 'return db:read "select pg_backend_pid() pid"[1].pid'
+    relay.forget()
+    assert.equal(1, (call("process.sleep(1100) " .. READ)))
+    await_sql(("select count(*) = 0 %s and pid = %d"):format(OURS, pid))
+  end)
+
   it("finds the outcome of a COMMIT whose answer is lost without a sign", function()
     connect(relay.port, { timeout = 2000 })
     set_standby "away"
@@ -192,6 +226,12 @@ describe("a pool", function()
     assert.equal(1, (call(READ)))
     connect(url, { timeout = 2500 })
     assert.equal(1, (call(READ)))
+  end)
+
+  it("gives several hosts more time if all are slow", function()
+    relay.delay = 2500
+    connect((site.url(relay.port):gsub("@", ("@127.0.0.1:%d,"):format(relay.port))))
+    assert(call(INSERT))
   end)
 
   it("accepts a standby behind PgBouncer once that is promoted, as a storage does", function()

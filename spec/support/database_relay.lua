@@ -2,6 +2,8 @@
 --
 --   relay.lose = 5      the next write of a hub arrives without so many bytes, and its connection goes silent
 --   relay.pause = 50    ms between two pieces of 8 KB on the way to the server
+--   relay.refuse = true new connections are closed at once
+--   relay.delay = 3000  ms until a new connection is served
 --   relay.cut()         closes all connections
 --   relay.forget()      they go silent instead, as behind a firewall. New ones work
 local uv = require "luv"
@@ -52,11 +54,13 @@ return function(postgres)
     local client, server, timer = uv.new_tcp(), uv.new_tcp(), uv.new_timer()
     table.move({ client, server, timer }, 1, 3, #handles + 1, handles)
     listener:accept(client)
+    if relay.refuse then return close(client, server, timer) end
     server:connect(postgres.host, postgres.port, function(err)
       if err then return close(client, server, timer) end
       client:nodelay(true)
       server:nodelay(true)
-      forward(relay, client, server, timer)
+      if not relay.delay then return forward(relay, client, server, timer) end
+      timer:start(relay.delay, 0, function() forward(relay, client, server, timer) end)
     end)
   end))
   relay.port = listener:getsockname().port

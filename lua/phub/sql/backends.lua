@@ -5,6 +5,8 @@
 -- a wait for a standby would show rows that a failover may lose.
 --
 -- The question goes over a connection of the pool. If none comes free, one further connection is made for it.
+-- Without an answer, a dropped connection gives up its place, so that callers learn of an outage. Its backend is then
+-- unverified: each new connection asks about it first, and a survivor gets its place back.
 local background = require "phub.internal.background"
 local backoff = require "phub.internal.backoff"
 local core = require "phub.core"
@@ -30,6 +32,7 @@ local Watch = {}
 ---@class phub.sql.backends
 ---@field pool phub.sql.pool
 ---@field watches table<phub.sql.watch, true>
+---@field unverified table<phub.sql.backend, true>
 ---@field is_running? true
 local Backends = {}
 Backends.__index = Backends
@@ -39,7 +42,9 @@ backends.CHECK_MS = 100
 
 local PAUSES = backoff(3 * backends.CHECK_MS, 5000)
 local LEASE_MS, ANSWER_MS = 200, 5000
+local VERIFY_MS = 30000 -- for an answer without which a new connection fails
 local SILENT_MS = 20000 -- without news of a COMMIT, before a further connection is justified
+local USE_LOGIN_ROLE = { text = "select set_config('role', 'none', true)" } -- others cannot see its backends
 local ASK = [[select wait_event, case when wait_event_type = 'Client' then pg_terminate_backend(pid) end
   from pg_stat_activity where pid = $1 and (
     extract(epoch from pg_postmaster_start_time()) = $2 and extract(epoch from backend_start) <= $3
@@ -47,26 +52,37 @@ local ASK = [[select wait_event, case when wait_event_type = 'Client' then pg_te
 
 ---@param pool phub.sql.pool
 ---@return phub.sql.backends
-function backends.new(pool) return setmetatable({ pool = pool, watches = {} }, Backends) end
+function backends.new(pool) return setmetatable({ pool = pool, watches = {}, unverified = {} }, Backends) end
 
 function Watch:__close() self.owner.watches[self] = nil end
 
--- Without an answer, a dropped connection gives up its place, and a COMMIT goes on waiting.
+---@param connection? phub.sql.connection
+---@param backend phub.sql.backend
+---@param patience number
+---@return "alive"|"ended"|"refused"|"unreachable"
+---@return string? wait_event
+local function look_up(connection, backend, patience)
+  if not (connection and connection:is_reusable()) then return "unreachable" end
+  local values = { backend.pid, backend.server_started or false, backend.seen or false, backend.xid or false }
+  connection.patience = patience
+  local results = connection:run { USE_LOGIN_ROLE, { text = ASK, values = values } }
+  if not results then return connection:is_reusable() and "refused" or "unreachable" end
+  local row = results[2][1]
+  if not row or row[2] == "t" then return "ended" end
+  return "alive", row[1]
+end
+
+-- Without an answer, a COMMIT goes on waiting.
 ---@param connection? phub.sql.connection
 ---@param watch phub.sql.watch
 local function ask(connection, watch)
-  local backend, results = watch.backend, nil
-  if connection and connection:is_reusable() then
-    local values = { backend.pid, backend.server_started or false, backend.seen or false, backend.xid or false }
-    connection.patience = ANSWER_MS
-    results = connection:run { { text = ASK, values = values } }
-  end
+  local answer, wait_event = look_up(connection, watch.backend, ANSWER_MS)
   watch.checks = watch.checks + 1
   watch.checked_at = core.now()
-  local row = results and results[1][1]
-  local is_alive = row and row[2] ~= "t"
-  watch.wait_event = row and row[1]
-  if not is_alive and (results or watch.is_dropped) then watch.has_ended = true end
+  watch.wait_event = wait_event
+  if answer == "alive" then return end
+  if answer == "ended" or watch.is_dropped then watch.has_ended = true end
+  if answer == "unreachable" and watch.is_dropped then watch.owner.unverified[watch.backend] = true end
 end
 
 local function is_overdue(watch) return watch.is_dropped or core.now() - watch.checked_at >= SILENT_MS end
@@ -106,9 +122,8 @@ local function check(self)
   for i = 1, freed do self.pool:release(i == 1 and further or nil) end
 end
 
-local function add(self, connection, is_dropped)
-  local watch = { owner = self, backend = connection.backend, is_dropped = is_dropped, checks = 0,
-    checked_at = core.now() }
+local function add(self, backend, is_dropped)
+  local watch = { owner = self, backend = backend, is_dropped = is_dropped, checks = 0, checked_at = core.now() }
   self.watches[watch] = true
   if not self.is_running then
     background(function()
@@ -127,12 +142,43 @@ end
 ---@param connection phub.sql.connection
 function Backends:drop(connection)
   connection:close()
-  add(self, connection, true)
+  add(self, connection.backend, true)
 end
 
 --- Follows the backend of a silent connection.
 ---@param connection phub.sql.connection
 ---@return phub.sql.watch
-function Backends:watch(connection) return add(self, connection, false) end
+function Backends:watch(connection) return add(self, connection.backend, false) end
+
+--- Forgets the unverified backends that have ended.
+---@param connection phub.sql.connection  a new one
+---@return phub.sql.connection?  unless it has failed
+---@return phub.error?
+function Backends:verify(connection)
+  local list = {}
+  for backend in core.unordered_next, self.unverified do table.insert(list, backend) end
+  for _, backend in ipairs(list) do
+    local answer = look_up(connection, backend, VERIFY_MS)
+    if answer == "unreachable" then
+      return nil, core.error("noconnection", "the database has accepted the login, but has not answered a statement")
+    end
+    if answer ~= "alive" then self.unverified[backend] = nil end
+  end
+  return connection
+end
+
+--- Watches the others again, as far as the pool has room.
+---@param room integer
+---@return integer  how many places they take
+function Backends:readmit(room)
+  local count = 0
+  for backend in core.unordered_next, self.unverified do
+    if count == room then break end
+    self.unverified[backend] = nil
+    add(self, backend, true)
+    count = count + 1
+  end
+  return count
+end
 
 return backends

@@ -15,6 +15,7 @@ local connections = {}
 ---@field state "connecting"|"ready"|"busy"|"closed"
 ---@field fd integer  to wait for
 ---@field failover_ms number  that libpq may spend on the hosts before the last one
+---@field is_hasty boolean  its hosts get less time than usual
 ---@field patience number  ms for which the server may be silent
 ---@field answered_at number
 ---@field is_dirty? true  it is in a transaction, or its session needs a reset
@@ -45,12 +46,14 @@ function connections.open(url, is_hasty)
   problem = problem or allowed.refusal(native)
   if problem then return nil, core.error("noconnection", problem) end
   local spare_hosts = math.max(count_commas(native:option "host"), count_commas(native:option "hostaddr"))
-  local seconds = is_hasty and spare_hosts > 0 and HASTY_HOST_SECONDS or HOST_SECONDS
-  local failover_ms = spare_hosts * (tonumber(native:option "connect_timeout") or seconds) * 1000
+  local chosen_seconds = tonumber(native:option "connect_timeout")
+  is_hasty = is_hasty and spare_hosts > 0 and not chosen_seconds
+  local seconds = is_hasty and HASTY_HOST_SECONDS or HOST_SECONDS
+  local failover_ms = spare_hosts * (chosen_seconds or seconds) * 1000
   local fd, cause = native:connect(seconds)
   if not fd then return nil, core.error("noconnection", cause) end
   local connection = { native = native, state = "connecting", fd = fd, failover_ms = failover_ms, backend = {},
-    decoders = {} }
+    decoders = {}, is_hasty = is_hasty }
   return (setmetatable(connection, Connection))
 end
 

@@ -36,6 +36,8 @@ Lease.__index = Lease
 
 local REFUSAL_MS = 1000 -- until a further connection is tried again
 local TRUSTED_MS = 1000 -- for which an idle connection needs no ping
+local SLOW_MS = 1000 -- a failure after this time may be a connect_timeout, which libpq counts in whole seconds
+local REPLACEMENT_MS = 2000 -- for a ping to fail, and for its place to come free
 local BUSY = "all connections of the pool have stayed busy"
 
 ---@param url string
@@ -88,23 +90,39 @@ end
 
 -- ---- Places
 
---- Makes a connection, without taking a place. After a failure, a slow host gets more time.
+local function connect(pool, is_hasty)
+  local began = core.now()
+  local attempt, problem = connections.open(pool.url, is_hasty)
+  if not attempt then return nil, problem end
+  pool.failover_ms = attempt.failover_ms
+  local connection, err = attempt:await()
+  local needs_more_time = err and attempt.is_hasty and core.now() - began >= SLOW_MS
+  if needs_more_time then return connect(pool, false) end
+  return connection, err
+end
+
+--- Makes a connection, without taking a place.
 ---@return phub.sql.connection?
 ---@return phub.error?
-function Pool:connect()
-  local connection, err = connections.open(self.url, self.refusal == nil)
-  if not connection then return nil, err end
-  self.failover_ms = connection.failover_ms
-  return connection:await()
+function Pool:connect() return connect(self, self.refusal == nil) end
+
+local function room(pool) return pool.size - pool.held - pool.connecting end
+
+-- Backends that have survived an outage go first.
+local function admit(pool, connection)
+  pool.held = pool.held + pool.backends:readmit(room(pool))
+  if room(pool) == 0 then return connection:close() end
+  pool.held = pool.held + 1
+  table.insert(pool.idle, connection)
 end
 
 local function fill_place(pool)
   local connection, err = pool:connect()
+  if connection then connection, err = pool.backends:verify(connection) end
   pool.connecting = pool.connecting - 1
   pool.refusal = err and err.message
   if connection then
-    pool.held = pool.held + 1
-    table.insert(pool.idle, connection)
+    admit(pool, connection)
   elseif pool.held + pool.connecting == 0 then
     while pool.waiting > 0 do answer_next(pool, nil, core.copy(err)) end
   elseif not pool.is_backing_off then
@@ -159,6 +177,7 @@ end
 -- ---- Leases
 
 -- Takes a dead connection from the lease. A firewall forgets idle connections, and tells neither side.
+---@return true? has_failed_ping
 local function check_connection(lease)
   local pool, connection = lease.pool, lease.connection
   local is_new = connection.is_shared == nil and is_trusted(connection)
@@ -166,7 +185,8 @@ local function check_connection(lease)
   if connection.native:is_stale() then
     connection:close()
     lease.connection = nil
-    return pool:release()
+    pool:release()
+    return
   end
   local err = not is_trusted(connection) and connection:ping()
   if not err then return end
@@ -174,6 +194,7 @@ local function check_connection(lease)
   lease.connection = nil
   pool.backends:drop(connection)
   drop_untrusted(pool)
+  return true
 end
 
 local function timeout_error(pool)
@@ -187,7 +208,7 @@ local function await_answer(lease, deadline)
 end
 
 --- Waits for a working connection. After a timeout, the lease keeps its position in the queue.
----@param ms number  silent hosts before the last one extend this time
+---@param ms number  silent hosts before the last one extend this time, as does a silent idle connection
 ---@return true?
 ---@return phub.error?  `noconnection`, `timeout`
 function Lease:await(ms)
@@ -197,7 +218,7 @@ function Lease:await(ms)
     if pool.connecting > 0 then await_answer(self, deadline + pool.failover_ms) end
     if self.position then return nil, timeout_error(pool) end
     if self.error then return nil, self.error end
-    check_connection(self)
+    if check_connection(self) then deadline = deadline + REPLACEMENT_MS end
     if self.connection then return true end
     enqueue(self, true)
   end
