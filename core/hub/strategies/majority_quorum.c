@@ -149,15 +149,25 @@ static bool has_room(const majority_quorum *s, const ph_member *m) {
          (s->track_max_size != 0 || s->votes.taken < places);
 }
 
+/* A member that has just joined may have a bare quorum of leases. A change of the list could cost
+ * it that quorum, and so its children. */
+static bool are_leases_steady(const ph_hub *h) {
+  PH_EACH(const ph_member, m, &h->members.all, all)
+    if (m->phase == PH_INCLUDED && !m->leaving && !ph__lease_steady(h, m)) return false;
+  return true;
+}
+
 /* The next member that gets a vote, or loses it; NULL: none does. */
 static const ph_member *next_change(majority_quorum *s, ph_hub *h, bool *waits) {
   if (!has_vote(s, &h->self)) return has_room(s, &h->self) ? &h->self : NULL;
   PH_EACH(const ph_member, m, &h->members.all, all) {
     if (m->phase != PH_INCLUDED) continue;
     bool has = has_vote(s, m);
-    if (has && m->leaving && s->forget_leavers != 0 && ph_list_empty(&m->facts)) return m;
-    if (has || m->leaving || !has_room(s, m)) continue;
-    if (ph__lease_steady(h, m)) return m;
+    bool loses_vote = has && m->leaving && s->forget_leavers != 0 && ph_list_empty(&m->facts);
+    bool gets_vote = !has && !m->leaving && has_room(s, m);
+    if (!loses_vote && !gets_vote) continue;
+    bool lowers_quorum = loses_vote && (ph__votes_free(&s->votes) + s->votes.taken) % 2 == 0;
+    if (lowers_quorum || are_leases_steady(h)) return m;
     *waits = true;
   }
   return NULL;
