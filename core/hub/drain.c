@@ -76,7 +76,7 @@ static void completed(ph_hub *h, const ph_drain *d) {
 static void look(ph_hub *h, ph_drain *d) {
   uint64_t now = ph_now(h->env);
   bool late = now >= d->due, last = late && now - d->due >= PH_MS(FORCED_MS);
-  int err = refusal(h);
+  int err = d->lost.oom ? PH_ENOMEM : refusal(h);
   if (err) {
     set_drained(h, false);
     over(d, err);
@@ -97,6 +97,12 @@ static void look(ph_hub *h, ph_drain *d) {
   over(d, 0);
 }
 
+static void finish(ph_drain *d) {
+  ph_buf lost = d->lost; /* `done` may free the drain */
+  d->done(d);
+  ph_buf_deinit(&lost);
+}
+
 static void on_timer(ph_timer *t) {
   ph_drain *d = PH_CONTAINER(t, ph_drain, timer);
   ph_hub *h = d->hub;
@@ -105,7 +111,7 @@ static void on_timer(ph_timer *t) {
     (void)!ph_timer_start(&h->sys->timers, t, ph_due(h->env, LOOK_MS)); /* it has just fired */
   } else if (!ph_timer_armed(t)) {
     ph_list_remove(&d->list);
-    d->done(d);
+    finish(d);
   }
 }
 
@@ -116,6 +122,7 @@ int ph_hub_drain(ph_hub *h, uint64_t due, ph_drain *d) {
   d->due = due;
   d->over = false;
   d->moved = d->forced = d->kept = 0;
+  ph_buf_init(&d->lost, h->env);
   d->left_before = h->moves.left;
   d->forced_before = h->moves.forced;
   ph_timer_init(&d->timer, on_timer);
@@ -135,6 +142,6 @@ void ph__drains_end(ph_hub *h) {
   for (ph_drain *d; (d = PH_POP(ph_drain, &h->moves.drains, list));) {
     ph_timer_stop(&h->sys->timers, &d->timer);
     d->err = PH_ENOTALIVE;
-    d->done(d);
+    finish(d);
   }
 }

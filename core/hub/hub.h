@@ -6,6 +6,7 @@
 #ifndef PH_HUB_HUB_H
 #define PH_HUB_HUB_H
 
+#include "base/buf.h"
 #include "hub/base/spec.h"
 #include "hub/node.h"
 #include "hub/strategies/option.h"
@@ -140,6 +141,7 @@ typedef struct ph_drain {
   uint64_t due;
   size_t left_before, forced_before; /* ph_moves.left and .forced as it began */
   size_t moved, forced, kept; /* kept: no other node can run them; forced: they asked to stay */
+  ph_buf lost; /* in done: the ids of the children that have lost their state, packed one by one */
   bool over;
   int err; /* in done. PH_EUNDRAINED: ph_hub_undrain was called */
   void (*done)(struct ph_drain *d);

@@ -138,15 +138,10 @@ static void warn_of_dropped_states(ph_hub *h) {
 
 static void warn_of_remaining_states(ph_hub *h) {
   const char *why = "dsup_shutdown_timeout has expired";
-  PH_EACH(const ph_child, c, &h->children.all, list) {
-    bool has_state = ph__has_unsaved_state(h, c) && !ph__is_standby(c);
-    if (has_state && !ph__move_of(c)) ph__state_lost(h, c, why);
-  }
-  PH_EACH(const ph_move, m, &h->moves.all, all) {
-    const ph_child *c = m->child;
-    bool has_state = ph__has_unsaved_state(h, c) || (m->state && !c->spec->durable);
-    if (has_state && !ph__is_secret(c)) ph__state_log_risk(m, why);
-  }
+  PH_EACH(const ph_child, c, &h->children.all, list)
+    if (!ph__move_of(c) && !ph__is_standby(c)) ph__state_lost(h, c, why);
+  PH_EACH(const ph_move, m, &h->moves.all, all)
+    if (!ph__is_secret(m->child)) ph__state_lost(h, m->child, why);
 }
 
 bool ph__leave_done(ph_hub *h) {

@@ -10,6 +10,10 @@
  * A state that is newer than the code is usual during a deploy. */
 void ph_hub_cannot_migrate(ph_proc *p, ph_bytes *reason, bool is_newer);
 
+/* An instance that is not durable has refused the state of its PH_C_ALTER. That is a loss if the
+ * instance counts as running already. */
+void ph_hub_state_refused(const ph_proc *p, bool was_standby);
+
 bool ph_hub_is_durable(ph_hub *h, const char *id, size_t len);
 
 /* When a timer wakes the child that sleeps on this node, in ms of the wall clock. 0: none does. */

@@ -11,6 +11,7 @@
 #define PH_HUB_COUNTERS(X)                                                                         \
   X(child_restarts, "Children of this node that have ended and were to start again.")              \
   X(child_moves, "Children that have come to this node after they had run on another one.")        \
+  X(lost_handovers, "States of children that this node has lost in a handover.")                   \
   X(lost_states,                                                                                   \
     "Children that may have lost acknowledged writes, as all their replicas are gone.")            \
   X(dropped_states, "Saved states that this node has dropped in a conflict.")

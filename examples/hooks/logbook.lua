@@ -34,6 +34,8 @@ local lines = {
     return ("%s: also on %s, which is %s"):format(ids(data.children), data.node, data.event)
   end,
   children_migrated = function(data) return ("%s went to %s"):format(ids(data.children), data.node) end,
+  handover_delivered = function(data) return ("%s has the state of %s"):format(data.node, ids(data.children)) end,
+  migration_deferred = function(data) return ids(data.children) .. " will move later" end,
   forwarded_migration = function(list)
     return ("%s will start on %s instead"):format(ids(list[1].children), list[1].node)
   end,

@@ -1,6 +1,7 @@
 local cluster = require "spec.support.cluster"
 local eventually = require "spec.support.eventually"
 local here = require "spec.support.here"
+local os_process = require "spec.support.os_process"
 
 local COUNT = 60
 
@@ -41,6 +42,23 @@ describe("a drained node", function()
       eventually(function() return here(c[2]) >= COUNT // 6 and here(c[1]) + here(c[2]) + here(c[3]) == 2 * COUNT end)
     end)
   end
+
+  it("makes `phub drain` name a lost state, and exit with 1", function()
+    local APPLICATION = "require 'spec.handover.application'."
+    local JOIN = APPLICATION .. "start { migration = 'hot_swap', replicas = 2 }"
+    c = cluster.start(2, { hub = false })
+    c[1]:eval(JOIN)
+    c[1]:eval(APPLICATION .. "open { 'server1' }")
+    c[2]:eval(APPLICATION .. "break_callback('alter', math.huge)")
+    c[2]:eval(JOIN)
+    eventually(function() return c[1]:eval "return #phub.get_pids('h', 'server1')" == 2 end)
+    local command = os_process.script("lua/bin/phub", {
+      args = { "drain", c[1].name, "--at", c[2].address }, env = { PHUB_COOKIE = cluster.cookie },
+    })
+    assert.equal(1, command:wait().code)
+    assert.equal("phub: hub h: child server1 has lost its state\n", command.errors)
+    c[2].process:expect_error "alter is out of order"
+  end)
 
   it("moves children that ask to stay when its time is over, and keeps what no other node can run", function()
     c = cluster.start(2):settle()

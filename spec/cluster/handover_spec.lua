@@ -342,13 +342,13 @@ describe("children that move with their state", function()
     ["that do not confirm"] = PLAIN,
   }
   for what, body in pairs(UNABLE) do
-    it("begin anew when their node leaves: those " .. what, function()
+    it("do not hold up the stop of their node: those " .. what, function()
       c = cluster.start(2, hub_of([[hot_swap {
         handover = true, confirm_handover = true, handover_data_wait = 500 }]], body)):settle()
       begin(c[1], 30)
       assert.is_true(here(c[2]) > 0)
       c[2]:stop(30000) -- dsup_shutdown_timeout is 60 s
-      c[2].process:expect_error "loses its state: it could not start at its new place"
+      c[1]:eval [[ m.alter_handover_state = nil ]]
       eventually(function() return here(c[1]) == 30 end, 30000)
     end)
   end

@@ -208,6 +208,8 @@ describe("hooks", function()
       assert(phub.start_link { hub_id = "plain", hooks = hooks, max_concurrent_starts = 1 })
       assert(phub.start_link { hub_id = "copies", hooks = hooks,
         redundancy_strategy = strategy.redundancy.replication })
+      assert(phub.start_link { hub_id = "h", hooks = hooks,
+        migration_strategy = strategy.migration.cold_swap { handover = true } })
       assert(phub.start_link { hub_id = "balanced", hooks = hooks,
         distribution_strategy = strategy.distribution.centralized_load_balancer { push_interval = 50 } }) ]]
     c[1]:eval(HUBS)
@@ -216,6 +218,8 @@ describe("hooks", function()
       assert(phub.start_children("copies", census.specs("b", 5), { awaitable = true })):await()
       local specs = {}
       for i = 1, 40 do specs[i] = { id = "a" .. i, start = { "held", "start", { "a" .. i } } } end
+      require "spec.handover.application".open { "server1" }
+      assert(phub.send("h", "server1", { stays = true }))
       assert(phub.start_children("plain", specs)) ]]
     c:add():eval(HUBS)
     c[1]:eval [[ phub.call("copies", "b1", "no such message") ]] -- it crashes
@@ -239,6 +243,7 @@ describe("hooks", function()
     local leave = { "pre_cluster_leave", "post_cluster_leave", "coordinator_shutdown", "children_migrated",
       "priority_state_updated" }
     c[1]:eval [[ assert(phub.drain "balanced") ]]
+    c[1]:eval [[ assert(phub.drain("h", { timeout = 1000 })) ]]
     eventually(function() return logged(leave) end)
     c[2]:eval [[ for _, id in ipairs { "plain", "copies", "balanced" } do phub.stop(id) end ]]
     eventually(function() return logged {} end)

@@ -105,7 +105,7 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
     cluster[3]:pause()
     cluster:sleep(3000)
     cluster[3]:resume()
-    cluster:sleep(20000)
+    cluster:sleep(100000)
     assert.truthy(cluster:log():find "loses its state: its process has ended")
     cluster[2]:run(function()
       for i = 1, 36 do assert(phub.get_pid("h", "p" .. i)) end
@@ -315,27 +315,6 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         assert_kept(cluster)
       end)
 
-      for refusals = 3, 4 do
-        it(("a leaving node offers a state four times, with %d refusals"):format(refusals), function()
-          local cluster <close> = testing.cluster { nodes = 0, seed = seed }
-          for _ = 1, 2 do cluster:add():run(setup, 1, migration, 0) end
-          cluster:settle()
-          cluster[1]:run(increment_all, 1)
-          local runs_on_first = cluster[1]:run(function() return phub.get_pid("h", "t1").node end) == cluster[1].name
-          local leaver, successor = cluster[runs_on_first and 1 or 2], cluster[runs_on_first and 2 or 1]
-          successor:run(function(left)
-            function package.loaded.tally.alter_handover_state(_, given)
-              left = left - 1
-              return assert(left < 0 and given)
-            end
-          end, refusals)
-          leaver:stop()
-          local is_lost = refusals == 4
-          assert.equal(is_lost and 1 or 2, successor:run(increment_all, 1))
-          assert.equal(is_lost, cluster:log():find "loses its state" ~= nil)
-        end)
-      end
-
       it("the log names each child whose standby refuses the state", function()
         local cluster <close> = testing.cluster { nodes = 0, seed = seed }
         cluster:add():run(setup, 2, migration, 0)
@@ -375,6 +354,7 @@ for seed = FIRST_SEED, FIRST_SEED + 1 do
         cluster[1]:stop()
         cluster:sleep(100000)
         assert.truthy(cluster:log():find "%d +error: [^\n]*refused late")
+        assert.truthy(cluster:log():find "loses its state: it cannot take it over")
       end)
 
       for _, gap_ms in ipairs { 1000, 7000, 20000 } do

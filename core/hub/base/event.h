@@ -28,6 +28,8 @@
   X(PROCESS_STARTUPS, "process_startups_hook", LIST)                                               \
   X(PID_UPDATE, "child_process_pid_update_hook", VALUE)                                            \
   X(MIGRATED, "children_migrated_hook", CHILDREN)                                                  \
+  X(DELIVERED, "handover_delivered_hook", CHILDREN)                                                \
+  X(DEFERRED, "migration_deferred_hook", CHILDREN)                                                 \
   X(FORWARDED, "forwarded_migration_hook", FORWARDS)                                               \
   X(PRE_REDISTRIBUTION, "pre_nodes_redistribution_hook", VALUE)                                    \
   X(POST_REDISTRIBUTION, "post_nodes_redistribution_hook", VALUE)                                  \
@@ -82,6 +84,8 @@ void ph__event_begins(const ph_child *c); /* it is to start on this node */
 /* Its start function has given a process, or has not, for that reason. */
 void ph__event_started(const ph_child *c, const ph_bytes *reason);
 void ph__event_leaves(const ph_child *c); /* it goes to another node, or is to begin there */
+void ph__event_delivered(const ph_child *c, const ph_nodeent *to); /* that node owns its state */
+void ph__event_deferred(const ph_child *c); /* it is to move, and its process asks to stay */
 /* A child that lives was meant for one node, and has begun on another. */
 void ph__event_forwarded(struct ph_hub *h, const struct ph_row *r, const ph_nodeent *to);
 

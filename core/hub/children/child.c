@@ -164,7 +164,7 @@ static void timer(ph_timer *t) {
   case PH_CH_RUNNING:
   case PH_CH_HOLDING:
   case PH_CH_PARKED:
-    ph__child_urge(c);
+    if (c->proc) ph__child_urge(c); /* else the timer is left from its shutdown */
     return;
   default:
     return;
@@ -370,7 +370,10 @@ void ph__children_mend(ph_hub *h) {
 static void given_up(ph_hub *h, ph_child *c) {
   ph__child_then(c, PH_THEN_OPEN);
   bool may_have_mail = c->ran && h->placement.copies == 1 && !ph__partitioned(&h->self);
-  if (may_have_mail || ph__holds_only_state(ph__move_of(c)))
+  const ph_move *m = ph__move_of(c);
+  if (m && m->install_due)
+    ph__child_failed(h, c); /* another node may accept the state */
+  else if (may_have_mail || ph__holds_only_state(m))
     ph__child_waits(c);
   else
     gone(c);
@@ -768,6 +771,8 @@ void ph__child_stop(ph_hub *h, ph_child *c) {
 }
 
 void ph__children_stop(ph_hub *h) {
+  PH_EACH(const ph_move, m, &h->moves.all, all)
+    if (ph__owns_state(m)) ph__state_lost(h, m->child, "its node may not run children");
   for (ph_child *c; (c = PH_FIRST(ph_child, &h->children.queue, list));) ph__child_stop(h, c);
   ph_list all; /* a stopped one goes to the end of the list */
   ph_list_init(&all);

@@ -1,7 +1,6 @@
 /* The state machine of a child on this node, and the running fact that shows its state to the other
  * members. The state changes only through ph__child_becomes. */
 #include "hub/internal.h"
-#include "hub/release.h"
 
 /* ---- The running fact */
 
@@ -10,16 +9,8 @@ bool ph__is_secret(const ph_child *c) {
   return m && m->kind == PH_MV_ARRIVAL && ph__arrives(m);
 }
 
-/* A standby on 0.5.0 ignores the role of a starting instance, and would become active without the
- * state. It respects the role of a stopping one, so the child is shown as that. */
-static bool needs_old_fact(const ph_child *c) {
-  bool keeps_role = ph__holds_only_state(ph__move_of(c)) && ph__own_fact(c)->role;
-  return keeps_role && ph_hub_has_members_before(c->hub, PH_RELEASE_0_6);
-}
-
 /* as others see it */
 static ph_fact_state fact_state(const ph_child *c) {
-  if (needs_old_fact(c)) return PH_FACT_STOPPING;
   const ph_move *m = ph__move_of(c);
   bool begins = c->state == PH_CH_QUEUED || c->state == PH_CH_STARTING ||
                 (c->state == PH_CH_PARKED && m && ph__arrives(m));
@@ -44,11 +35,6 @@ void ph__child_tell(ph_child *c) {
   if (ph__holds_only_state(ph__move_of(c))) own->role = role; /* the role stays with the state */
   ph__own_fact_changed(c);
   ph__row_dirty(c->hub, c->row);
-}
-
-void ph__children_tell_old_members(ph_hub *h) {
-  PH_EACH(const ph_move, m, &h->moves.all, all)
-    if (needs_old_fact(m->child)) ph__child_tell(m->child);
 }
 
 void ph__child_then(ph_child *c, ph_child_then then) {

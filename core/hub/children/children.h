@@ -135,8 +135,6 @@ ph_list *ph__child_list(ph_hub *h, ph_child_state state); /* where children in t
 void ph__child_then(ph_child *c, ph_child_then then);     /* and counts it in moves.count */
 void ph__child_tell(ph_child *c);                         /* renews its running fact */
 bool ph__is_secret(const ph_child *c); /* on its way from another node, which has it yet */
-/* After a view change: renews the running facts that have another form beside members of 0.5.0. */
-void ph__children_tell_old_members(ph_hub *h);
 
 /* ---- child.c */
 void ph__children_begin(ph_hub *h);
@@ -272,14 +270,10 @@ void ph__unattended_cancel(ph_hub *h, const ph_row *r);
 void ph__unattended_end(ph_hub *h); /* cancels all */
 
 /* ---- mail_barrier.c */
-/* Logs that the child is about to end without handing over the state that it has. */
-void ph__state_lost(ph_hub *h, const ph_child *c, const char *why);
 void ph__move_cold(ph_hub *h, ph_child *c);   /* RUNNING: stopped here, then started there */
 void ph__end_cold(ph_hub *h, ph_child *c);    /* the next or other instance reads what it has not */
 void ph__move_fence(ph_hub *h, ph_child *c);  /* HOLDING: until every member knows all of this */
 void ph__move_resume(ph_hub *h, ph_child *c); /* it works on, or starts again here */
 void ph__move_cancel(ph_hub *h, ph_child *c); /* HOLDING: the same */
-/* True if only a handover would keep the child's state. */
-bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c);
 
 #endif

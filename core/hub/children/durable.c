@@ -99,7 +99,7 @@ int ph__saved_begins(ph_hub *h, ph_child *c) {
   if (s) ph__origin_end(h, &s->handle.successor);
   if (!c->spec->durable || !s || (m && m->kind != PH_MV_RESTORE)) return 0;
   ph_bytes *state = s->handle.has_state ? s->handle.backend->read(&s->handle) : NULL;
-  if (m) ph__move_state(m, NULL); /* of an instance that has failed to start */
+  if (m) ph__state_release(m); /* of an instance that has failed to start */
   if (!s->handle.has_state) return 0;
   if (state && !m && (m = ph__move_new(c, PH_MV_RESTORE, NULL)))
     ph__move_awaits(m, PH_AWAITS_START);

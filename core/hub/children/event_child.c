@@ -88,18 +88,20 @@ static const ph_nodeent *target(const ph_child *c) {
   return NULL;
 }
 
+static void w_child(ph_buf *b, const ph_row *r, const ph_intent *in) {
+  if (!b) return;
+  ph_w_map(b, 2);
+  w_spec(b, r, in->spec);
+  w_metadata(b, in->meta);
+}
+
 static void goes(ph_hub *h, ph_event_type type, const ph_row *r, const ph_intent *in,
                  const ph_nodeent *to) {
   ph_buf fields;
   ph_buf_init(&fields, h->env);
   ph_w_cstr(&fields, "node");
   ph_w_str(&fields, to->name, to->name_len);
-  ph_buf *b = ph__event_add(h, type, &fields, 1);
-  if (b) {
-    ph_w_map(b, 2);
-    w_spec(b, r, in->spec);
-    w_metadata(b, in->meta);
-  }
+  w_child(ph__event_add(h, type, &fields, 1), r, in);
   ph_buf_deinit(&fields);
 }
 
@@ -110,6 +112,15 @@ void ph__event_leaves(const ph_child *c) {
   const ph_intent *in = ph__intent_find(c->row, ph__child_num(c));
   const ph_nodeent *to = in ? target(c) : NULL; /* else it was stopped */
   if (to) goes(h, type, c->row, in, to);
+}
+
+void ph__event_delivered(const ph_child *c, const ph_nodeent *to) {
+  if (!ph__event_wanted(&c->hub->events, PH_E_DELIVERED) || ph__is_over(c)) return;
+  goes(c->hub, PH_E_DELIVERED, c->row, c->row->live, to);
+}
+
+void ph__event_deferred(const ph_child *c) {
+  if (!ph__is_over(c)) w_child(ph__event_add(c->hub, PH_E_DEFERRED, NULL, 0), c->row, c->row->live);
 }
 
 void ph__event_forwarded(ph_hub *h, const ph_row *r, const ph_nodeent *to) {

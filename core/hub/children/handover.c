@@ -13,9 +13,10 @@ static void on_timer(ph_timer *t) {
   ph__move_wake(m);
 }
 
-void ph__move_state(ph_move *m, ph_bytes *state) {
+void ph__state_release(ph_move *m) {
   ph_bytes_unref(m->hub->env, m->state);
-  m->state = state;
+  m->state = NULL;
+  m->install_due = 0;
 }
 
 void ph__move_reason(ph_move *m, ph_bytes *reason) {
@@ -40,7 +41,9 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
   ph_timer_stop(&h->sys->timers, &m->patience);
   if (err == PH_ETIMEOUT && is_in_queue(m)) err = PH_EAGAIN;
   if (!err && msg && m->step == PH_AWAITS_CAPTURE) {
-    ph__move_state(m, ph_bytes_new(h->env, msg->data, msg->len));
+    PH_ASSERT(!m->state);
+    m->state = ph_bytes_new(h->env, msg->data, msg->len);
+    m->is_reported = false;
     if (!m->state) err = PH_ENOMEM;
   }
   m->answered = true;
@@ -53,16 +56,13 @@ static void on_answer(ph_waiter *w, int err, ph_msg *msg, ph_bytes *reason) {
 }
 
 bool ph__is_standby(const ph_child *c) {
+  if (ph__is_secret(c)) return ph__move_of(c)->from_standby;
   if (c->hub->placement.copies == 1) return ph__has_only_stood_by(c);
   return ph__one_active(c->hub) && !ph__own_fact(c)->role;
 }
 
-static bool has_standby_state(const ph_move *m) {
-  return ph__is_secret(m->child) ? m->from_standby : ph__is_standby(m->child);
-}
-
 bool ph__delays_active(const ph_move *m) {
-  if (!has_standby_state(m)) return false;
+  if (!ph__is_standby(m->child)) return false;
   for (const ph_fact *f = m->child->row->facts; f; f = f->next)
     if (ph__is_active_leaver(f)) return true;
   return false;
@@ -71,7 +71,6 @@ bool ph__delays_active(const ph_move *m) {
 /* A server has more time to install a state that no other node can keep, unless the state is needed
  * elsewhere, or its place is needed for the active state. */
 static bool has_time_to_install(const ph_move *m) {
-  enum { INSTALL_MS = 60000 };
   const ph_hub *h = m->hub;
   const ph_member *from = m->kind == PH_MV_ARRIVAL ? ph__move_peer(m) : NULL;
   if (!ph__is_installing(m) || ph__delays_active(m)) return false;
@@ -79,7 +78,7 @@ static bool has_time_to_install(const ph_move *m) {
   if (from && from->leaving) return true; /* until that node commits early, or has left */
   bool retries_restore = m->kind == PH_MV_RESTORE && m->child->extra->restore_failed;
   bool has_no_alternative = ph__holds_only_state(m) || retries_restore;
-  return has_no_alternative && ph_now(h->env) - m->asked_at < PH_MS(INSTALL_MS);
+  return has_no_alternative && ph_now(h->env) - m->asked_at < PH_MS(PH_INSTALL_MS);
 }
 
 /* Where a node leaves, a state is lost that comes too late. So nobody is hurried who still finishes
@@ -122,9 +121,19 @@ ph_move *ph__move_new(ph_child *c, ph_move_kind kind, ph_nodeent *peer) {
   return m;
 }
 
+bool ph__owns_state(const ph_move *m) {
+  if (!m || !m->state || m->is_reported) return false;
+  const ph_child *c = m->child;
+  bool is_kept_elsewhere = m->kind == PH_MV_ARRIVAL || c->spec->durable || ph__is_surplus(c);
+  bool is_stopped = ph__is_over(c) || ph__is_ending(c) || m->hub->life.stage == PH_ENDS;
+  return !is_kept_elsewhere && !is_stopped;
+}
+
 void ph__move_free(ph_move *m) {
   if (!m) return;
   ph_hub *h = m->hub;
+  PH_ASSERTF(!ph__owns_state(m), "child %.*s: an unreported loss in step %d",
+             (int)m->child->row->id_len, m->child->row->id, m->step);
   ph__state_cancel(m);
   ph_timer_stop(&h->sys->timers, &m->timer);
   ph_list_remove(&m->all);
@@ -170,35 +179,18 @@ void ph__move_end(ph_hub *h, ph_move *m) {
 void ph__move_rests(ph_move *m) {
   uint64_t most = m->hub->self.leaving ? LEAVING_MAX_MS : REST_MAX_MS;
   uint64_t left = ph__leave_left(m->hub);
+  if (m->install_due) most = REST_MS;       /* the child is down, and its restart backs off */
   if (left && left < most) most = left + 1; /* the last try must not miss the deadline */
   ph__move_enters(m, ph__is_local(m) ? m->failed_kind : m->kind, PH_AWAITS_RETRY);
   ph__move_timer(m, ph_backoff(REST_MS, m->tries, most));
 }
 
-static void logs(const ph_move *m, int level, const char *what, const char *why) {
-  const ph_hub *h = m->hub;
-  char reason[PH_REASON_TEXT];
-  ph_logf(h->env, level, "hub %s: child %.*s %s: %s%s%s", h->id, (int)m->child->row->id_len,
-          m->child->row->id, what, why, m->reason ? ": " : "",
-          m->reason ? ph_reason_show(h->sys, m->reason, reason) : "");
-}
-
-void ph__move_logs(const ph_move *m, const char *why) {
-  int level = m->tries ? PH_LOG_INFO : PH_LOG_WARN; /* it is tried again and again */
-  logs(m, level, "does not move", why);
-}
-
-void ph__state_logs(const ph_move *m, const char *why) {
-  bool is_duplicate = m->kind == PH_MV_MERGE && !ph__is_active_leaver(ph__own_fact(m->child));
-  const char *what = is_duplicate ? "loses the state that it had here" : "loses its state";
-  if (has_standby_state(m)) what = "loses the state of a standby";
-  logs(m, PH_LOG_WARN, what, why);
-}
-
-void ph__state_log_risk(const ph_move *m, const char *why) {
-  const char *what =
-      has_standby_state(m) ? "may lose the state of a standby" : "may lose its state";
-  logs(m, PH_LOG_WARN, what, why);
+void ph__move_log(const ph_child *c, int level, const char *what, const char *why) {
+  const ph_hub *h = c->hub;
+  const ph_bytes *reason = ph__move_of(c) ? ph__move_of(c)->reason : NULL;
+  char text[PH_REASON_TEXT];
+  ph_logf(h->env, level, "hub %s: child %.*s %s: %s%s%s", h->id, (int)c->row->id_len, c->row->id,
+          what, why, reason ? ": " : "", reason ? ph_reason_show(h->sys, reason, text) : "");
 }
 
 bool ph__is_installing(const ph_move *m) {
@@ -248,8 +240,7 @@ void ph__move_says(ph_move *m, uint8_t word, const ph_bytes *value) {
                  .since = ph__own_fact(m->child)->since,
                  .value = value ? value->data : NULL,
                  .len = value ? value->len : 0};
-  if (value && ph__is_outgoing(m) && !ph__runs_before(to, PH_RELEASE_0_6))
-    x.stands_by = ph__is_standby(m->child);
+  if (value && ph__is_outgoing(m)) x.stands_by = ph__is_standby(m->child);
   ph_reader rest = first_value(&x.value, &x.len);
   x.timers_len = ph_reader_left(&rest);
   if (x.timers_len) x.timers = rest.p;

@@ -4,6 +4,9 @@
  * of ph_move_word. The old place alone decides: until it has said COMMIT the child is its own, and
  * a move that fails leaves the child there. See "Moves with state" in doc/dev/protocol.md.
  *
+ * A captured state has one owner, which keeps it until an instance has installed it or another node
+ * owns it (ph__state_release). Any other end of it is a loss, which ph__state_lost reports.
+ *
  * move_state.h: the kinds and steps of a move. handover.c: the record; the state comes out of one
  * process, and into another. moves/arrive.c: the new place. moves/depart.c: the old one.
  *
@@ -30,8 +33,11 @@ typedef enum ph_move_word {
   PH_MOVE_TAKEN,     /* new: it is here, and every member knows */
   PH_MOVE_ABORT,     /* old: it stays here */
   PH_MOVE_REFUSED,   /* new: it cannot come here now, for this reason */
-  PH_MOVE_MERGE      /* of two holders after a heal: the state of the one that gives way */
+  PH_MOVE_MERGE,     /* of two holders after a heal: the state of the one that gives way */
+  PH_MOVE_LOST /* new, to drained nodes: a running instance has refused the state after TAKEN */
 } ph_move_word;
+
+enum { PH_INSTALL_MS = 60000 }; /* the time that an owner has to install a state */
 
 typedef struct ph_move_how { /* options of the migration strategy; times in ms */
   bool hot;                  /* the new instance starts before the old one ends */
@@ -56,22 +62,27 @@ typedef struct ph_move {
   ph_waiter ask;     /* a process that is asked for its state, or to take one in */
   ph_timer patience; /* the time that it has for that */
   uint64_t asked_at;
+  uint64_t install_due; /* until when a refused state is retried, ns; 0: not refused on this node */
   ph_timer timer;
   ph_bytes *state;  /* a packed value, maybe with that of its timers behind it; NULL: none */
   ph_bytes *reason; /* why it fails */
   uint64_t said;    /* the flush that tells the new place its last word */
   ph_fence fence;   /* before TAKEN is sent; AWAITS_PREPARED: has the peer received the state? */
   uint8_t tries;
-  uint8_t failed_starts; /* at new places, since this node began to leave */
-  bool committed_early;  /* in this view, so that no answer to it can have been lost */
-  bool answered;         /* the process that was asked has answered, or failed to: see err */
-  bool late;             /* the timer has fired */
-  bool insists;          /* a merge has sent its state as STATE, because the peer is stalled */
+  uint8_t refusals;     /* by new places, since this node began to leave */
+  bool is_reported;     /* the state counts as lost */
+  bool committed_early; /* in this view, so that no answer to it can have been lost */
+  bool answered;        /* the process that was asked has answered, or failed to: see err */
+  bool late;            /* the timer has fired */
+  bool insists;         /* a merge has sent its state as STATE, because the peer is stalled */
   /* Of an arrival: what the old place was when it sent the state. */
   bool from_active, from_standby, from_leaver;
   int err;
 } ph_move;
 
+static inline bool ph__is_merge(const ph_move *m) {
+  return m->kind == PH_MV_MERGE;
+}
 static inline bool ph__is_outgoing(const ph_move *m) {
   return m->kind == PH_MV_DEPARTURE || m->kind == PH_MV_MERGE;
 }
@@ -99,16 +110,15 @@ static inline bool ph__arrives(const ph_move *m) {
 /* ---- handover.c */
 /* The child's record of a move. The caller sets its first step. NULL: no memory. */
 ph_move *ph__move_new(ph_child *c, ph_move_kind kind, ph_nodeent *peer);
-void ph__move_free(ph_move *m);                         /* NULL allowed */
-void ph__move_end(ph_hub *h, ph_move *m);               /* it is over: the child is looked at */
-void ph__move_rests(ph_move *m);                        /* it is tried again in a while */
-void ph__move_state(ph_move *m, ph_bytes *state);       /* takes it over; NULL: none */
-void ph__move_reason(ph_move *m, ph_bytes *reason);     /* why it fails; takes the reason over */
-void ph__move_logs(const ph_move *m, const char *why);  /* why the child stays */
-void ph__state_logs(const ph_move *m, const char *why); /* why its state is lost */
-ph_member *ph__move_peer(const ph_move *m);             /* NULL: it is not in the view */
-/* Logs why the state may be lost, if the move ends before the outcome is known. */
-void ph__state_log_risk(const ph_move *m, const char *why);
+void ph__move_free(ph_move *m);                     /* NULL allowed */
+void ph__move_end(ph_hub *h, ph_move *m);           /* it is over: the child is looked at */
+void ph__move_rests(ph_move *m);                    /* it is tried again in a while */
+void ph__state_release(ph_move *m);                 /* a process or another node has it */
+void ph__move_reason(ph_move *m, ph_bytes *reason); /* why it fails; takes the reason over */
+ph_member *ph__move_peer(const ph_move *m);         /* NULL: it is not in the view */
+/* Logs "child ID what: why", and the reason for which the child's move has failed, if any. */
+void ph__move_log(const ph_child *c, int level, const char *what, const char *why);
+bool ph__owns_state(const ph_move *m); /* True if freeing the move would lose a state. */
 /* True if the child's gen_server was given its state, and does not run yet. */
 bool ph__is_installing(const ph_move *m);
 bool ph__is_standby(const ph_child *c); /* also after replication has ended */
@@ -136,5 +146,13 @@ void ph__state_cancel(ph_move *m); /* what it answers comes too late */
 ph_msg *ph__merge_message(const ph_child *c, bool takes_over, const uint8_t *state, size_t n);
 /* a message to the hub's own process: the answer of a process that is no gen_server? */
 void ph__state_message(ph_hub *h, const ph_msg *m);
+
+/* ---- loss.c */
+/* True if only a handover would keep the state of the child's process. */
+bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c);
+/* Reports that the child's state, captured or in its process, is about to be dropped. Does nothing
+ * if the child has no state to lose. */
+void ph__state_lost(ph_hub *h, const ph_child *c, const char *why);
+void ph__drains_add_loss(ph_hub *h, const ph_row *r);
 
 #endif

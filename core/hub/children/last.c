@@ -129,6 +129,7 @@ static void end_all(ph_hub *h) {
       ph__child_becomes(c, PH_CH_HOLDING);
       ph__move_fence(h, c);
     } else {
+      if (ph__owns_state(ph__move_of(c))) ph__state_lost(h, c, "no other node can have it");
       ph__child_stop(h, c);
     }
   }

@@ -28,13 +28,6 @@ void ph__end_cold(ph_hub *h, ph_child *c) {
     ph__child_stop(h, c);
 }
 
-void ph__state_lost(ph_hub *h, const ph_child *c, const char *why) {
-  bool had_state = c->state == PH_CH_RUNNING && c->proc->handover != PH_HANDS_NOTHING;
-  if (!had_state || !ph__keeps_state(h) || ph__is_last(h)) return;
-  ph_logf(h->env, PH_LOG_WARN, "hub %s: child %.*s loses its state: %s", h->id, (int)c->row->id_len,
-          c->row->id, why);
-}
-
 void ph__move_resume(ph_hub *h, ph_child *c) {
   ph__child_then(c, PH_THEN_OPEN);
   if (!c->proc) {
@@ -44,11 +37,6 @@ void ph__move_resume(ph_hub *h, ph_child *c) {
   c->proc->replaced = false;
   ph_hold(c->proc, false);
   ph__child_runs(h, c);
-}
-
-bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c) {
-  if (!ph__keeps_state(h) || c->spec->durable) return false;
-  return c->proc && c->proc->handover != PH_HANDS_NOTHING;
 }
 
 void ph__move_cancel(ph_hub *h, ph_child *c) {

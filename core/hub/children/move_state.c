@@ -26,10 +26,10 @@ static const struct {
     [PH_AWAITS_TAKEN] = {"taken", STEP(TAKEN) | STEP(PREPARED) | FAILS},
     [PH_AWAITS_RETRY] = {"retry", STEP(READY) | STEP(BARRIER) | STEP(PREPARED) | FAILS},
 
-    [PH_AWAITS_START] = {"start", STEP(STATE) | RUNS},
-    [PH_AWAITS_STATE] = {"state", STEP(ALTER) | RUNS},
+    [PH_AWAITS_START] = {"start", STEP(START) | STEP(STATE) | RUNS},
+    [PH_AWAITS_STATE] = {"state", STEP(ALTER) | STEP(START) | RUNS},
     [PH_AWAITS_ALTER] = {"alter", STEP(COMMIT) | STEP(START) | RUNS},
-    [PH_AWAITS_COMMIT] = {"commit", RUNS},
+    [PH_AWAITS_COMMIT] = {"commit", STEP(START) | RUNS},
     [PH_AWAITS_ACKS] = {"acks", 0},
 };
 

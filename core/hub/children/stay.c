@@ -15,7 +15,10 @@ static uint64_t patience(const ph_hub *h) {
 bool ph__child_stays(ph_hub *h, ph_child *c) {
   if (!c->proc || !c->proc->stays || c->urged || h->self.leaving) return false;
   ph_extra *t = ph__child_extra(c);
-  if (t && !ph_timer_armed(&t->timer)) ph__child_timer(c, patience(h));
+  if (t && !ph_timer_armed(&t->timer)) {
+    ph__child_timer(c, patience(h));
+    ph__event_deferred(c);
+  }
   return true;
 }
 

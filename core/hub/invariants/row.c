@@ -93,10 +93,8 @@ static void check_child(const ph_hub *h, const ph_row *r) {
   CHECK(r, c->row == r && c->hub == h && !ph_list_empty(&c->list));
   check_process(r, c);
   CHECK(r, (own->state == PH_FACT_RUNNING) == (c->state == PH_CH_RUNNING));
-  bool keeps_role = own->role && ph__holds_only_state(ph__move_of(c));
-  bool has_old_fact = keeps_role && own->state == PH_FACT_STOPPING; /* see child_state.c */
   bool backs_off = c->state == PH_CH_BACKOFF || c->state == PH_CH_ASLEEP;
-  CHECK(r, (own->state == PH_FACT_BACKOFF) == (backs_off && !has_old_fact));
+  CHECK(r, (own->state == PH_FACT_BACKOFF) == backs_off);
   CHECK(r, ph__is_asleep(own) == (c->state == PH_CH_ASLEEP));
   CHECK(r, c->state != PH_CH_ASLEEP || (c->spec->sleep_after && !ph__move_of(c)));
   CHECK(r, !c->dozes || c->state == PH_CH_STOPPING);

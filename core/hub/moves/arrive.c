@@ -40,6 +40,12 @@ static void saved_state_fails(ph_hub *h, ph_move *m) {
   ph__child_ends(h, c);
 }
 
+static void keep_reason(ph_hub *h, const ph_move *m) {
+  ph_extra *extra = m->child->extra;
+  ph_bytes_unref(h->env, extra->reason);
+  extra->reason = ph_bytes_ref(m->reason);
+}
+
 /* If the old place leaves, or cannot start the child either, a third node must get its turn. */
 static void pass_over(ph_hub *h, const ph_move *m) {
   ph_child *c = m->child;
@@ -48,9 +54,44 @@ static void pass_over(ph_hub *h, const ph_move *m) {
   bool fails_there = pass && pass->serial;
   bool fails_leaver = from && from->leaving && m->step == PH_AWAITS_START;
   if (!m->state || !(fails_there || fails_leaver)) return;
-  ph_bytes_unref(h->env, c->extra->reason);
-  c->extra->reason = ph_bytes_ref(m->reason);
+  keep_reason(h, m);
   (void)!ph__own_pass(c); /* without memory, the old place asks this one again */
+}
+
+/* The process is killed. Its state waits for the next instance, here or on another node.
+ * A standby restarts without its state instead, so that it is free to take the active one. */
+static void abandon_install(ph_hub *h, ph_move *m) {
+  ph_child *c = m->child;
+  if (ph__delays_active(m)) {
+    ph__state_lost(h, c, "the active replica leaves");
+    ph__state_release(m);
+  }
+  m->err = 0;
+  ph__state_cancel(m);
+  ph__move_reason(m, NULL);
+  ph__move_awaits(m, PH_AWAITS_START);
+  if (!c->proc) {
+    ph__child_failed(h, c);
+    return;
+  }
+  ph__child_then(c, PH_THEN_NONE);
+  ph__child_ends(h, c);
+}
+
+/* An instance has refused the state that this node owns. False: the time for retries is over. */
+static bool retry_install(ph_hub *h, ph_move *m) {
+  enum { MOST_BACKOFFS = 1 }; /* the child is down meanwhile, so it pauses for at most 2 s */
+  ph_extra *extra = m->child->extra;
+  if (!m->state) return false;
+  if (!m->install_due) {
+    m->install_due = ph_due(h->env, PH_INSTALL_MS);
+    ph__move_log(m->child, PH_LOG_WARN, "is started again", "it has refused its state");
+  }
+  if (ph_now(h->env) >= m->install_due) return false;
+  if (extra->backoffs > MOST_BACKOFFS) extra->backoffs = MOST_BACKOFFS;
+  keep_reason(h, m);
+  abandon_install(h, m);
+  return true;
 }
 
 static void refuse(ph_hub *h, ph_move *m) {
@@ -58,8 +99,9 @@ static void refuse(ph_hub *h, ph_move *m) {
     saved_state_fails(h, m);
   } else if (m->kind == PH_MV_RESTART) { /* its state may be the reason */
     ph_child *c = m->child;
-    if (m->state) ph__state_logs(m, "its process has ended");
-    ph__move_state(m, NULL);
+    if (retry_install(h, m)) return;
+    ph__state_lost(h, c, "its process has ended");
+    ph__state_release(m);
     c->blank = false;
     keep(h, m);
     ph__child_again(c);
@@ -102,7 +144,7 @@ static void takes(ph_hub *h, ph_move *m) {
 static void run(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
   if (!m->state || m->err) ph__own_fact(c)->since = ph__clock(h);
-  ph__move_state(m, NULL);
+  ph__state_release(m);
   ph_hold(c->proc, false);
   if (ph__own_fact(c)->role || was_active(m))
     ph__role_comes(h, c->row);
@@ -161,20 +203,6 @@ static bool must_give_way(ph_hub *h, const ph_move *m) {
   return ph__delays_replica(c) || ph__delays_active(m) || (h->self.leaving && ph__move_goal(h, c));
 }
 
-/* The process is killed. Its state goes to another node, as after a late start.
- * A standby restarts without its state instead, so that it is free to take the active one. */
-static void abandon_install(ph_hub *h, ph_move *m) {
-  if (ph__delays_active(m)) {
-    ph__state_logs(m, "the active replica leaves");
-    ph__move_state(m, NULL);
-  }
-  m->err = 0;
-  ph__move_reason(m, NULL);
-  ph__move_awaits(m, PH_AWAITS_START);
-  ph__child_then(m->child, PH_THEN_NONE);
-  ph__child_ends(h, m->child);
-}
-
 /* A child that begins again here does so without its state if it must. */
 static void altered(ph_hub *h, ph_move *m) {
   if (m->err && m->kind == PH_MV_ARRIVAL) {
@@ -191,10 +219,12 @@ static void altered(ph_hub *h, ph_move *m) {
     abandon_install(h, m);
     return;
   }
-  if (is_late)
-    ph__state_log_risk(m, "it has not finished taking it over");
-  else if (m->err)
-    ph__state_logs(m, "it cannot take it over");
+  if (m->err && !is_late) {
+    if (retry_install(h, m)) return;
+    ph__state_lost(h, m->child, "it cannot take it over");
+  } else if (is_late && !ph__is_standby(m->child)) {
+    ph__move_log(m->child, PH_LOG_WARN, "may lose its state", "it has not finished taking it over");
+  }
   ph__move_awaits(m, PH_AWAITS_COMMIT);
   if (m->kind == PH_MV_ARRIVAL)
     ph__move_says(m, PH_MOVE_PREPARED, NULL);
@@ -243,11 +273,12 @@ static bool has_active_instance(const ph_row *r) {
   return false;
 }
 
-/* A node leaves without COMMIT if this one is stalled, or if it runs 0.5.0. */
+/* A node leaves without COMMIT if this one is stalled. */
 static void log_unused_state(const ph_move *m) {
   bool was_needed = m->from_active || (m->hub->placement.copies == 1 && !m->from_standby);
   if (m->from_leaver && was_needed)
-    ph__state_logs(m, "its old node has left, and this node is not the successor any more");
+    ph__state_lost(m->hub, m->child,
+                   "its old node has left, and this node is not the successor any more");
 }
 
 bool ph__arrival_decides(ph_hub *h, ph_row *r) {
@@ -325,7 +356,7 @@ static bool begin(ph_hub *h, ph_member *from, ph_row *r, const ph_moving *x) {
 /* 0, or an error: there is no memory for it */
 static int take_state(ph_hub *h, const ph_member *from, ph_move *m, const ph_moving *x) {
   m->from_leaver = from->leaving;
-  if (m->state) return 0;
+  if (m->state || m->step == PH_AWAITS_ACKS) return 0; /* a repetition */
   m->state = ph__moved_state(h, x);
   if (!m->state) return PH_ENOMEM;
   ph__own_fact(m->child)->since = x->since;
@@ -401,7 +432,9 @@ int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) {
       commit(h, m);
     return 0;
   case PH_MOVE_ABORT:
-    if (m && ph__arrives(m)) ph__child_stop(h, m->child);
+    if (!m || !ph__arrives(m)) return 0;
+    ph__state_release(m);
+    ph__child_stop(h, m->child);
     return 0;
   default: /* of a newer release */
     return 0;

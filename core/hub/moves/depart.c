@@ -1,17 +1,16 @@
-/* The old place of a child that moves with its state (handover.h). It keeps the child until the new
- * place is ready to run it.
+/* The steps of a move at the child's old place (handover.h). This node owns the state until the new
+ * place has answered TAKEN.
  *
- * A move that fails ends in `fails`, whatever the step. `outcome_of` alone decides what then
- * becomes of the child and its state. */
+ * A move that fails ends in `fails`, whatever the step, which carries out what failure.c decides.
+ */
 #include "hub/internal.h"
+#include "hub/moves/destination.h"
+#include "hub/moves/failure.h"
 
-enum { AGAIN_MS = 1000, LEAVE_TRIES = 3, BUSY_TRIES = 7 };
+enum { AGAIN_MS = 1000 };
+enum { BUSY_TRIES = 7 }; /* of a merge after a partition */
 
 static const char NOT_READY[] = "the new place is not ready in time";
-
-static bool is_merge(const ph_move *m) {
-  return m->kind == PH_MV_MERGE;
-}
 
 /* An instance with an outdated spec gives way to the next one on this node. The move finds no peer,
  * and so the child restarts here with its state. */
@@ -19,108 +18,16 @@ static bool is_in_place(const ph_move *m) {
   return m->peer == m->hub->self.node;
 }
 
-/* ---- Where to
- *
- * After a cut two nodes may have a child that is to run once. They merge before the one that stays
- * moves on. Where a child has several instances, each moves by itself. */
-
-/* A leaver does not wait for a stalled old place, which reads TAKEN before it acts again. */
-static bool is_only(const ph_child *c) {
-  const ph_hub *h = c->hub;
-  for (const ph_fact *f = h->placement.copies == 1 ? c->row->facts : NULL; f; f = f->next) {
-    bool has_gone = h->self.leaving && f->state == PH_FACT_STOPPING && ph__is_silent(f->owner);
-    if (f->owner != &h->self && !has_gone) return false;
-  }
-  return true;
-}
-
-/* The node that is to have this instance, which may be this one; NULL: there is none. */
-static ph_member *destination(ph_hub *h, const ph_child *c) {
-  if (h->placement.copies == 1) return ph__home_of(h, c->row);
-  return ph__copy_goes(h, c->row) ? ph__copy_target(h, c->row) : &h->self;
-}
-
-static bool is_active_replica(const ph_child *c) {
-  return c->hub->placement.copies > 1 && ph__own_fact(c)->role;
-}
-
-/* The active one of several instances ends, and its state goes to the one that is active next. If
- * that node is stalled or leaves too, a new instance elsewhere gets it. */
-static ph_member *heir(ph_hub *h, const ph_child *c) {
-  if (!is_active_replica(c)) return NULL;
-  ph_member *next = ph__role_heir(h, c->row);
-  bool is_unfit = next && (ph__left_out(next) || next->leaving);
-  return is_unfit && destination(h, c) ? NULL : next;
-}
-
-/* A standby that is still starting refuses the state, and is asked again. */
-static ph_member *future_heir(const ph_hub *h, const ph_child *c) {
-  if (!ph__leave_left(h)) return NULL;
-  for (const ph_fact *f = c->row->facts; f; f = f->next) {
-    bool can_take = !f->owner->leaving && !ph__left_out(f->owner);
-    bool will_start = f->state == PH_FACT_STARTING || f->state == PH_FACT_BACKOFF;
-    if (will_start && can_take) return f->owner;
-  }
-  return NULL;
-}
-
-static bool awaits_standby(ph_hub *h, const ph_child *c) {
-  return is_active_replica(c) && future_heir(h, c) && !heir(h, c);
-}
-
-/* Half of a leaver's time is kept for the process to end. Only its state can wait longer. */
-static bool must_end(const ph_child *c) {
-  return c->proc && ph__leave_left(c->hub) <= c->hub->cfg.shutdown_timeout / 2;
-}
-
-bool ph__runs_until_standby(ph_hub *h, const ph_child *c) {
-  return awaits_standby(h, c) && !must_end(c) && !destination(h, c);
-}
-
-ph_member *ph__move_goal(ph_hub *h, const ph_child *c) {
-  ph_member *to = destination(h, c);
-  if (to || !is_active_replica(c)) return to;
-  to = heir(h, c);
-  return to ? to : future_heir(h, c);
-}
-
-/* Has it the state of another instance, which may not know that yet? */
-static bool is_heir(const ph_child *c) {
-  for (const ph_fact *f = ph__own_fact(c)->role ? c->row->facts : NULL; f; f = f->next)
-    if (f->owner != &c->hub->self && f->role && f->state == PH_FACT_STOPPING) return true;
-  return false;
-}
-
-/* Returns another node that also runs this unreplicated child after a partition, or NULL. */
-static ph_member *working_rival(const ph_child *c) {
-  const ph_hub *h = c->hub;
-  for (const ph_fact *f = h->placement.copies == 1 ? c->row->facts : NULL; f; f = f->next) {
-    bool runs_elsewhere = f->state == PH_FACT_RUNNING && f->owner != &h->self;
-    if (runs_elsewhere && ph_number_eq(f->num, ph__child_num(c))) return f->owner;
-  }
-  return NULL;
-}
-
 /* ---- Words to the new place
  *
  * One that is silent obeys neither COMMIT nor MERGE when it wakes. It does take a STATE, also into
  * an instance that runs. */
 
-static bool can_commit_early(const ph_move *m) {
-  const ph_member *to = ph__move_peer(m);
-  return to && !ph__is_silent(to) && !is_merge(m) && !ph__runs_before(to, PH_RELEASE_0_6);
-}
-
-/* This node has no time left to wait, or to try a better place. */
-static bool must_commit(const ph_move *m) {
-  return m->hub->self.leaving && !ph__leave_left(m->hub) && can_commit_early(m);
-}
-
 /* A leaving node keeps time to capture the state, and to commit early. */
 static uint64_t time_to_spare(const ph_move *m) {
   uint64_t left = ph__leave_left(m->hub);
   if (!m->hub->self.leaving) return UINT64_MAX;
-  if (m->step != PH_AWAITS_READY) return can_commit_early(m) ? left + 1 : UINT64_MAX;
+  if (m->step != PH_AWAITS_READY) return ph__can_commit_early(m) ? left + 1 : UINT64_MAX;
   if (!m->how.handover) return UINT64_MAX;
   return left / 2 > m->how.data_wait ? left - m->how.data_wait : left / 2;
 }
@@ -129,7 +36,7 @@ static uint64_t time_to_spare(const ph_move *m) {
 static uint64_t patience(const ph_move *m) {
   bool silent = ph__is_silent(ph__move_peer(m));
   if (m->step == PH_AWAITS_TAKEN) return silent && m->hub->view.agreed ? 0 : AGAIN_MS;
-  if (silent && (m->hub->self.leaving || !is_merge(m))) return 0;
+  if (silent && (m->hub->self.leaving || !ph__is_merge(m))) return 0;
   bool brief = m->step == PH_AWAITS_PREPARED && (m->how.hot || m->hub->self.leaving);
   uint64_t ms = brief ? m->how.retention : m->how.start_wait, most = time_to_spare(m);
   return ms < most ? ms : most;
@@ -137,7 +44,7 @@ static uint64_t patience(const ph_move *m) {
 
 /* That time began when the new place was ready. A node that leaves gives it all of it again. */
 static bool retains(const ph_move *m) {
-  bool hands = m->step == PH_AWAITS_PREPARED && m->how.hot && !is_merge(m);
+  bool hands = m->step == PH_AWAITS_PREPARED && m->how.hot && !ph__is_merge(m);
   return hands && !m->hub->self.leaving && ph_timer_armed(&m->timer);
 }
 
@@ -158,10 +65,21 @@ static void speak(ph_move *m, ph_move_step step) {
   m->said = m->hub->acks.flush;
   if (!retains(m)) ph__move_timer(m, patience(m));
   if (step == PH_AWAITS_READY) ph__move_says(m, PH_MOVE_BEGIN, NULL);
-  m->insists = is_merge(m) && ph__is_silent(ph__move_peer(m));
-  bool merge = is_merge(m) && !m->insists;
+  m->insists = ph__is_merge(m) && ph__is_silent(ph__move_peer(m));
+  bool merge = ph__is_merge(m) && !m->insists;
   if (step == PH_AWAITS_PREPARED) ph__move_says(m, merge ? PH_MOVE_MERGE : PH_MOVE_STATE, m->state);
   if (step == PH_AWAITS_TAKEN) commit(m);
+}
+
+static void commit_early(ph_move *m) {
+  m->committed_early = true;
+  speak(m, PH_AWAITS_TAKEN);
+}
+
+/* Ends the child here, because another node has its state. */
+static void let_go(ph_hub *h, ph_move *m) {
+  ph__state_release(m);
+  ph__child_stop(h, m->child);
 }
 
 /* ---- It begins */
@@ -169,7 +87,10 @@ static void speak(ph_move *m, ph_move_step step) {
 static void begin(ph_hub *h, ph_move *m) {
   ph__child_then(m->child, PH_THEN_THERE);
   m->number = h->requests.next_other++;
-  if (m->how.hot && !is_merge(m)) {
+  /* An instance that waits for a lost STATE would take the COMMIT behind it for a stateless move.
+   */
+  if (ph__is_commit_immediate(m)) m->how.hot = false;
+  if (m->how.hot && !ph__is_merge(m)) {
     speak(m, PH_AWAITS_READY);
     return;
   }
@@ -204,10 +125,10 @@ static bool with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how 
 }
 
 void ph__move_with_state(ph_hub *h, ph_child *c, const ph_move_how *how) {
-  if (!is_only(c) || is_heir(c)) return;
-  ph_member *to = destination(h, c), *next = to ? NULL : ph__move_goal(h, c);
+  if (!ph__is_only_holder(c) || ph__is_new_successor(c)) return;
+  ph_member *to = ph__destination(h, c), *next = to ? NULL : ph__move_goal(h, c);
   bool several = h->placement.copies > 1; /* the others work meanwhile */
-  if (!to && !next && is_active_replica(c)) ph__state_lost(h, c, "no other node can have it");
+  if (!to && !next && ph__is_active_replica(c)) ph__state_lost(h, c, "no other node can have it");
   if (next)
     ph__merge_with_state(h, c, next, how);
   else if ((several && !how->handover) || !with_state(h, c, to, how, PH_MV_DEPARTURE))
@@ -221,99 +142,11 @@ void ph__merge_with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_h
 
 /* ---- It fails */
 
-typedef enum problem {
-  GONE,    /* the new place is not there, has no room now, or is no longer the right one */
-  REFUSES, /* the child cannot start there, or take its state in */
-  LATE
-} problem;
-
-typedef enum outcome {
-  ASKED_AGAIN,  /* the new place may have taken it: only its answer ends this */
-  COMMITS,      /* the new place takes the child over while it is still starting */
-  GOES_AHEAD,   /* the child ends here; its state waits at the new place, or is of no use there */
-  OVER,         /* its start has ended */
-  ENDS_FIRST,   /* it ends here, and only then begins there */
-  WORKS_ON,     /* this instance does */
-  BEGINS_AGAIN, /* here, with its state */
-  STATE_STAYS   /* here, without the child, until another node takes it */
-} outcome;
-
-/* A node that leaves does not wait for a place that is late, for that one goes on without it.
- * It tries a few times if the new instance fails to start, or to take the state. */
-static bool gives_up(const ph_move *m, problem p) {
-  if (!m->hub->self.leaving || p == GONE) return false;
-  bool retry_is_too_late = m->step == PH_AWAITS_READY && ph__leave_left(m->hub) <= AGAIN_MS;
-  bool needs_new_instance = !heir(m->hub, m->child) && !ph__is_standby(m->child);
-  if (retry_is_too_late && !needs_new_instance) return true;
-  return p == LATE || m->failed_starts > LEAVE_TRIES;
-}
-
-/* Has the new place what it was told last? */
-static bool has_heard(const ph_move *m) {
-  const ph_member *to = ph__move_peer(m);
-  return !to || to->acked >= m->said;
-}
-
-/* Is its new place still the right one? */
-static bool is_bound_there(ph_hub *h, const ph_move *m) {
-  const ph_member *to = destination(h, m->child);
-  return !to || to->node == m->peer;
-}
-
-/* A silent instance was to be the next active one, has not become that, and another one can. */
-static bool has_other_heir(ph_hub *h, const ph_move *m) {
-  const ph_member *to = is_merge(m) && !m->insists ? ph__move_peer(m) : NULL;
-  const ph_fact *f = ph__is_silent(to) ? ph__fact_find(m->child->row, to) : NULL;
-  return f && !f->role && h->placement.copies > 1 && heir(h, m->child) != to;
-}
-
-/* Its new place is silent, and the child or its state can go to another one. */
-static bool has_other_place(ph_hub *h, const ph_move *m) {
-  if (is_merge(m)) return has_other_heir(h, m);
-  return ph__is_silent(ph__move_peer(m)) && !is_bound_there(h, m);
-}
-
-/* True if the state of this active replica can wait for a standby that is starting. */
-static bool has_starting_successor(const ph_move *m) {
-  const ph_child *c = m->child;
-  return m->state && is_active_replica(c) && future_heir(m->hub, c) && !must_end(c);
-}
-
-/* The new place has the state, and this leaving node does not wait for the start there. */
-static outcome outcome_of_slow_start(const ph_move *m) {
-  const ph_member *to = ph__move_peer(m);
-  bool answers = to && !ph__is_silent(to);
-  if (can_commit_early(m)) return COMMITS;
-  if (!has_starting_successor(m)) return GOES_AHEAD;
-  if (!answers) return STATE_STAYS;
-  bool has_time_to_ask = ph__leave_left(m->hub) > m->how.retention + AGAIN_MS;
-  return has_time_to_ask ? ASKED_AGAIN : GOES_AHEAD;
-}
-
-static outcome outcome_of(ph_hub *h, const ph_move *m, problem p) {
-  const ph_child *c = m->child;
-  bool hands = m->step == PH_AWAITS_PREPARED;
-  if (p == LATE && m->step == PH_AWAITS_TAKEN) return ASKED_AGAIN;
-  if (p == LATE && hands && is_merge(m) && !has_other_heir(h, m))
-    return h->self.leaving && m->insists ? GOES_AHEAD : ASKED_AGAIN;
-  if (ph__is_over(c)) return OVER;
-  if (m->step == PH_AWAITS_READY) return gives_up(m, p) ? ENDS_FIRST : WORKS_ON;
-  if (p == LATE && hands && must_commit(m)) return COMMITS;
-  bool ends = h->self.leaving || !c->proc;
-  if (ends && m->state && heir(h, c)) return STATE_STAYS; /* for that one */
-  if (hands && gives_up(m, p) && p == REFUSES)
-    return has_starting_successor(m) ? STATE_STAYS : GOES_AHEAD;
-  if (hands && gives_up(m, p) && is_bound_there(h, m)) return outcome_of_slow_start(m);
-  if (c->proc) return WORKS_ON;
-  if (!h->self.leaving) return BEGINS_AGAIN;
-  return m->state ? STATE_STAYS : GOES_AHEAD;
-}
-
 /* The new place does not start the child while it runs here. */
 static void end_first(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
   ph_move_how how = m->how;
-  ph_member *next = heir(h, c);
+  ph_member *next = ph__successor(h, c);
   how.hot = false;
   ph__child_then(c, PH_THEN_OPEN);
   ph__move_end(h, m);
@@ -324,7 +157,7 @@ static void end_first(ph_hub *h, ph_move *m) {
 }
 
 static void works_on(ph_hub *h, ph_move *m) {
-  ph__move_state(m, NULL);
+  ph__state_release(m);
   if (m->step == PH_AWAITS_READY)
     ph__child_then(m->child, PH_THEN_OPEN);
   else
@@ -333,7 +166,8 @@ static void works_on(ph_hub *h, ph_move *m) {
 
 /* The new place hears that it does not get the child now. */
 static void call_off(ph_move *m, const char *why) {
-  if (why) ph__move_logs(m, why);
+  int level = m->tries ? PH_LOG_INFO : PH_LOG_WARN; /* it is tried again and again */
+  if (why) ph__move_log(m->child, level, "does not move", why);
   ph__move_says(m, PH_MOVE_ABORT, NULL);
   ph__state_cancel(m);
   m->committed_early = false;
@@ -349,19 +183,17 @@ static void adopt_spec(ph_hub *h, ph_move *m) {
   m->peer = NULL; /* nothing is to be retried */
 }
 
-static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
+static void fails(ph_hub *h, ph_move *m, ph_move_problem p, const char *why) {
   ph_child *c = m->child;
-  switch (outcome_of(h, m, p)) {
+  switch (ph__failure_outcome(h, m, p)) {
   case ASKED_AGAIN:
     speak(m, m->step);
     return;
   case COMMITS:
-    m->committed_early = true;
-    speak(m, PH_AWAITS_TAKEN);
+    commit_early(m);
     return;
   case GOES_AHEAD:
-    if (p == REFUSES && m->state) ph__state_logs(m, why);
-    ph__child_stop(h, c);
+    let_go(h, m);
     return;
   case OVER:
     call_off(m, NULL);
@@ -394,17 +226,22 @@ static void fails(ph_hub *h, ph_move *m, problem p, const char *why) {
 
 /* ---- Its steps */
 
+static void send_state(ph_move *m) {
+  speak(m, PH_AWAITS_PREPARED);
+  if (ph__is_commit_immediate(m)) commit_early(m);
+}
+
 /* The new place hears the state; one that was only to begin may run at once. */
 static void hand(ph_hub *h, ph_move *m) {
-  bool has_parted = !m->how.hot && !is_merge(m) && !m->state; /* it restarts without a state */
+  bool has_parted = !m->how.hot && !ph__is_merge(m) && !m->state; /* it restarts without a state */
   if (has_parted || ph__is_surplus(m->child))
     ph__child_stop(h, m->child);
-  else if (!ph__move_peer(m) || has_other_heir(h, m))
+  else if (!ph__move_peer(m) || ph__has_other_successor(h, m))
     fails(h, m, GONE, NULL);
-  else if (m->how.hot && !is_merge(m) && !m->state)
+  else if (m->how.hot && !ph__is_merge(m) && !m->state)
     speak(m, PH_AWAITS_TAKEN);
   else
-    speak(m, PH_AWAITS_PREPARED);
+    send_state(m);
 }
 
 /* Nobody sends to it any more, and it handles nothing. */
@@ -439,28 +276,38 @@ void ph__departure_goes(ph_hub *h, ph_move *m) {
   hand(h, m);
 }
 
+/* A leaving node waits for a callback that fails (PH_EBADRESULT), but not for a state that cannot
+ * be serialised, or for a process that ignores the request. */
+static bool can_capture_again(const ph_hub *h, const ph_move *m) {
+  const ph_child *c = m->child;
+  if (ph__move_is_early(m)) return !h->self.leaving || ph__leave_left(h);
+  if (h->self.leaving) {
+    bool is_needed = ph__is_merge(m) ? ph__is_active_replica(c) : !ph__is_standby(c);
+    return m->err == PH_EBADRESULT && is_needed && !ph__must_end_process(c);
+  }
+  bool ignores_request = c->proc->handover == PH_HANDS_MESSAGES && c->proc->held;
+  bool may_be_busy = m->err == PH_ETIMEOUT && (!ignores_request || is_in_place(m));
+  return !ph__is_merge(m) || (may_be_busy && m->tries < BUSY_TRIES);
+}
+
 static void captured(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
-  if (!is_merge(m) && ph__child_stays(h, c)) { /* as it finished its last callback */
+  if (!ph__is_merge(m) && ph__child_stays(h, c)) { /* as it finished its last callback */
     fails(h, m, GONE, NULL);
     return;
   }
-  bool leaves = h->self.leaving, early = ph__move_is_early(m) && (!leaves || ph__leave_left(h));
-  bool ignores_request = c->proc->handover == PH_HANDS_MESSAGES && c->proc->held;
-  bool may_be_busy = m->err == PH_ETIMEOUT && (!ignores_request || is_in_place(m));
-  bool can_wait = !leaves && (!is_merge(m) || (may_be_busy && m->tries < BUSY_TRIES));
-  if (m->err && (early || can_wait)) {
+  if (m->err && can_capture_again(h, m)) {
     fails(h, m, GONE, m->err == PH_EAGAIN ? NULL : "its state cannot be handed over");
     return;
   }
-  if (m->err) ph__state_logs(m, "it cannot be handed over");
-  if (!m->state && !m->how.parts && (is_merge(m) || !m->how.hot)) { /* as without a state */
+  if (m->err) ph__state_lost(h, c, "it cannot be handed over");
+  if (!m->state && !m->how.parts && (ph__is_merge(m) || !m->how.hot)) { /* as without a state */
     ph__child_stop(h, c);
     return;
   }
-  bool will_be_refused = is_merge(m) && awaits_standby(h, c);
-  bool ends_first = is_in_place(m) || (will_be_refused && must_end(c));
-  if ((m->how.hot || is_merge(m)) && !ends_first) {
+  bool will_be_refused = ph__is_merge(m) && ph__awaits_standby(h, c);
+  bool ends_first = is_in_place(m) || (will_be_refused && ph__must_end_process(c));
+  if ((m->how.hot || ph__is_merge(m)) && !ends_first) {
     hand(h, m);
     return;
   }
@@ -469,15 +316,15 @@ static void captured(ph_hub *h, ph_move *m) {
 
 /* Only its state is left here. */
 static void state_goes_on(ph_hub *h, ph_move *m) {
-  const ph_member *next = h->placement.copies == 1 ? working_rival(m->child) : heir(h, m->child);
-  const ph_member *to = next ? next : destination(h, m->child);
-  if (!to && has_starting_successor(m)) {
+  const ph_member *next =
+      h->placement.copies == 1 ? ph__running_rival(m->child) : ph__successor(h, m->child);
+  const ph_member *to = next ? next : ph__destination(h, m->child);
+  if (!to && ph__has_starting_successor(m)) {
     ph__move_rests(m);
     return;
   }
-  bool has_tried_enough = m->tries >= LEAVE_TRIES || (is_merge(m) && !ph__leave_left(h));
-  if (!to && h->self.leaving && has_tried_enough) {
-    ph__state_logs(m, "no other node can have it");
+  if (!to && h->self.leaving && !ph__can_await_destination(h, m->child)) {
+    ph__state_lost(h, m->child, "no other node can have it");
     ph__child_stop(h, m->child);
     return;
   }
@@ -488,20 +335,27 @@ static void state_goes_on(ph_hub *h, ph_move *m) {
 }
 
 static void taken(ph_hub *h, ph_move *m) {
-  if (!is_merge(m)) m->child->extra->taken_by = m->peer;
-  ph__child_stop(h, m->child);
+  if (!ph__is_merge(m)) m->child->extra->taken_by = m->peer;
+  if (m->state) ph__event_delivered(m->child, m->peer);
+  let_go(h, m);
 }
 
 /* In an agreed view all members have what a silent place has reported. If that is not the child, it
  * has only its state, as before COMMIT. If a third node has the child, the silent place may have
  * run it and passed it on, so that counts as taken, too. */
 static void commit_ends(ph_hub *h, ph_move *m) {
-  if (ph__fact_find(m->child->row, ph__move_peer(m)) || !is_only(m->child)) {
+  if (ph__fact_find(m->child->row, ph__move_peer(m)) || !ph__is_only_holder(m->child)) {
     taken(h, m);
     return;
   }
   ph__move_awaits(m, PH_AWAITS_PREPARED);
   fails(h, m, LATE, NOT_READY);
+}
+
+/* Has the new place what it was told last? */
+static bool has_heard(const ph_move *m) {
+  const ph_member *to = ph__move_peer(m);
+  return !to || to->acked >= m->said;
 }
 
 static void heard(ph_hub *h, ph_fence *f) {
@@ -526,7 +380,7 @@ static void late(ph_hub *h, ph_move *m) {
     h->self.leaving ? ph__move_wake(m) : times_out(h, m, NOT_READY);
     return;
   case PH_AWAITS_PREPARED:
-    if (h->self.leaving && !has_heard(m) && !has_other_place(h, m) && !must_commit(m)) {
+    if (h->self.leaving && !has_heard(m) && !ph__has_other_place(h, m) && !ph__must_commit(m)) {
       ph__fence(h, &m->fence, PH_ALL, heard);
       ph__move_timer(m, AGAIN_MS);
     } else {
@@ -560,7 +414,9 @@ void ph__departure_look(ph_hub *h, ph_move *m) {
     }
     return;
   case PH_AWAITS_CAPTURE:
-    if (!c->proc)
+    if (!c->proc && m->state)
+      hand(h, m); /* the process has exited after its answer */
+    else if (!c->proc)
       ph__child_stop(h, c); /* crashed: the child restarts on its next node */
     else if (m->late)
       late(h, m);
@@ -620,14 +476,14 @@ void ph__child_over(ph_hub *h, ph_child *c) {
  * where it belongs, or to an instance that runs. */
 static bool begins_here(ph_hub *h, ph_move *m) {
   ph_child *c = m->child;
-  const ph_member *home = destination(h, c);
-  bool has_heir = heir(h, c) != NULL;
+  const ph_member *home = ph__destination(h, c);
+  bool has_heir = ph__successor(h, c) != NULL;
   bool is_urgent = h->self.leaving || ph__delays_replica(c);
   bool waits = c->state == PH_CH_BACKOFF || (is_urgent && c->state == PH_CH_QUEUED);
   if (is_urgent && c->state == PH_CH_STARTING) ph__child_hurry(h, c);
   if (!waits) return true;
   bool stays = home == &h->self || (!home && !h->self.leaving);
-  if (stays && !has_heir && !working_rival(c)) {
+  if (stays && !has_heir && !ph__running_rival(c)) {
     (void)ph__restart_outdated(h, c);
     return true;
   }
@@ -641,42 +497,23 @@ static bool begins_here(ph_hub *h, ph_move *m) {
   return true;
 }
 
-/* Does another node have it, too, and not only the rest of an instance that is about to end? */
-static bool has_rival(const ph_child *c) {
-  for (const ph_fact *f = is_only(c) ? NULL : c->row->facts; f; f = f->next)
-    if (f->owner != &c->hub->self && f->state != PH_FACT_STOPPING) return true;
-  return false;
-}
-
-/* True if the instance that was to get the state of this merge can still have it. */
-static bool can_merge_again(ph_hub *h, const ph_move *m) {
-  const ph_child *c = m->child;
-  const ph_member *to = is_merge(m) && !h->self.leaving ? ph__move_peer(m) : NULL;
-  if (!to) return false;
-  if (h->placement.copies == 1) return to == ph__other_stays(h, c->row);
-  const ph_fact *f = ph__fact_find(c->row, to);
-  if (!f || f->state != PH_FACT_RUNNING || to->leaving || ph__left_out(to)) return false;
-  for (const ph_fact *x = f->role ? NULL : c->row->facts; x; x = x->next)
-    if (x->role && x->owner != &h->self) return false; /* a third replica has become active */
-  return true;
-}
-
 /* The child works, and its move has failed before. Does the move wait, or begin again? False: it
  * ends, and reconcile.c decides anew. */
 static bool tries_again(ph_hub *h, ph_move *m) {
   const ph_child *c = m->child;
-  ph_member *home = destination(h, c);
+  ph_member *home = ph__destination(h, c);
   bool waits = ph_timer_armed(&m->timer);
-  bool restarts_here = is_in_place(m) && home == &h->self && is_only(c);
-  bool was_busy = m->err == PH_ETIMEOUT && can_merge_again(h, m);
+  bool restarts_here = is_in_place(m) && home == &h->self && ph__is_only_holder(c);
+  bool was_busy = m->err == PH_ETIMEOUT && ph__can_merge_again(h, m);
   if (!waits && (restarts_here || was_busy)) { /* the same move goes on, and counts its tries */
     if (was_busy || !ph__move_waits(h, m->child)) begin(h, m);
     return true;
   }
-  if (!home) return h->placement.copies == 1 ? !h->self.leaving : is_merge(m) && waits;
-  if (is_merge(m)) return waits;
-  if (!has_rival(c) && (!is_only(c) || (waits && home->node == m->peer))) return true;
-  if (home == &h->self || !is_only(c) || !can_hand_over(c, home, &m->how)) return false;
+  if (!home) return h->placement.copies == 1 ? !h->self.leaving : ph__is_merge(m) && waits;
+  if (ph__is_merge(m)) return waits;
+  if (!ph__has_other_holder(c) && (!ph__is_only_holder(c) || (waits && home->node == m->peer)))
+    return true;
+  if (home == &h->self || !ph__is_only_holder(c) || !can_hand_over(c, home, &m->how)) return false;
   if (!ph__has(h, home, c->row) || ph__move_waits(h, m->child)) return true;
   m->peer = home->node;
   begin(h, m);
@@ -709,7 +546,8 @@ bool ph__move_decides(ph_hub *h, ph_child *c) {
   switch (m->step) {
   case PH_AWAITS_READY:
   case PH_AWAITS_BARRIER:
-    if (!is_merge(m) && (!is_bound_there(h, m) || ph__child_stays(h, c))) fails(h, m, GONE, NULL);
+    if (!ph__is_merge(m) && (!ph__is_peer_destination(h, m) || ph__child_stays(h, c)))
+      fails(h, m, GONE, NULL);
     return true;
   case PH_AWAITS_PREPARED:
     if (!ph__is_surplus(c)) return true;
@@ -739,11 +577,11 @@ bool ph__move_decides(ph_hub *h, ph_child *c) {
 static void refused(ph_hub *h, ph_move *m, const ph_moving *x) {
   if (m->step == PH_AWAITS_EXIT) return; /* the peer has not been asked anything yet */
   bool may_have_run = m->step == PH_AWAITS_TAKEN && !x->value && !m->committed_early;
-  if (may_have_run && !is_only(m->child)) {
-    ph__child_stop(h, m->child); /* it has run there, and goes on elsewhere */
+  if (may_have_run && !ph__is_only_holder(m->child)) {
+    let_go(h, m); /* it has run there, and goes on elsewhere */
     return;
   }
-  if (x->value && h->self.leaving && m->failed_starts < UINT8_MAX) m->failed_starts++;
+  if (x->value && h->self.leaving && m->refusals < UINT8_MAX) m->refusals++;
   ph__move_reason(m, x->value ? ph_bytes_new(h->env, x->value, x->len) : NULL);
   fails(h, m, x->value ? REFUSES : GONE, x->value ? "it could not start at its new place" : NULL);
 }
@@ -781,9 +619,19 @@ static void told(ph_hub *h, ph_member *from, const ph_moving *x) {
   }
 }
 
+static void note_loss(ph_hub *h, const ph_moving *x) {
+  const ph_row *r = ph_hub_find(h, x->id, x->id_len);
+  bool was_here = r && (r->child || r->live->left);
+  if (was_here) ph__drains_add_loss(h, r);
+}
+
 int ph__on_move(ph_hub *h, ph_member *from, ph_rows *in) {
   ph_moving x;
   if (ph__r_moving(in, &x)) return PH_EMALFORMED;
+  if (x.word == PH_MOVE_LOST) {
+    note_loss(h, &x);
+    return 0;
+  }
   if (x.word == PH_MOVE_READY || x.word == PH_MOVE_PREPARED || x.word == PH_MOVE_TAKEN ||
       x.word == PH_MOVE_REFUSED) {
     told(h, from, &x);
@@ -800,7 +648,7 @@ void ph__departure_says(ph_hub *h, ph_move *m) {
   m->committed_early = false;
   if (m->step == PH_AWAITS_RETRY && h->self.leaving)
     ph__move_timer(m, 0); /* it may have failed for long, and has to go */
-  else if (waits && ph__move_peer(m) && !has_other_heir(h, m))
+  else if (waits && ph__move_peer(m) && !ph__has_other_successor(h, m))
     speak(m, m->step);
   else if (waits && (m->step != PH_AWAITS_TAKEN || ph__is_free(h))) /* else it may run there */
     fails(h, m, GONE, NULL);

@@ -42,14 +42,15 @@ void ph__arrival_says(ph_move *m); /* its last word, again */
 bool ph__arrival_decides(ph_hub *h, ph_row *r);
 int ph__arrival_told(ph_hub *h, ph_member *from, const ph_moving *x) PH_MUST_CHECK;
 
-/* ---- depart.c */
-void ph__child_over(ph_hub *h, ph_child *c); /* it is: see ph__is_over */
-
+/* ---- destination.c */
 /* The node that a child which is to move goes to, or that gets its state while it ends. NULL: it
  * only ends. */
 ph_member *ph__move_goal(ph_hub *h, const ph_child *c);
 /* True if this active replica of a leaving node keeps running, because its standby still starts. */
 bool ph__runs_until_standby(ph_hub *h, const ph_child *c);
+
+/* ---- depart.c */
+void ph__child_over(ph_hub *h, ph_child *c); /* it is: see ph__is_over */
 void ph__move_with_state(ph_hub *h, ph_child *c, const ph_move_how *how);
 /* of two holders this one gives way */
 void ph__merge_with_state(ph_hub *h, ph_child *c, ph_member *to, const ph_move_how *how);

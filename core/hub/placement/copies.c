@@ -125,6 +125,10 @@ bool ph__copy_goes(ph_hub *h, const ph_row *r) {
     if (f->owner != &h->self && !before) run += f->state == PH_FACT_RUNNING;
   }
   if (!goes || run + 1 < n) return false;
+  const ph_fact *own = ph__fact_find(r, &h->self);
+  bool has_active_state = own && own->role && ph__keeps_state(h);
+  if (has_active_state && run == 0 && !ph__copy_target(h, r))
+    return false; /* until a standby runs */
   for (size_t i = 0; i < n; i++)
     if (!holds(r, home[i]) && !ph__has(h, home[i], r)) return false;
   return true;

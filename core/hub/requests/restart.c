@@ -59,10 +59,12 @@ void ph__restart_here(ph_hub *h, ph_child *c) {
   }
   ph_spec *old = c->spec;
   c->spec = ph_spec_ref(c->row->live->spec);
-  if (c->state == PH_CH_STARTING)
+  if (c->state == PH_CH_STARTING) {
+    if (ph__move_of(c)) ph__state_release(ph__move_of(c)); /* a restart gives a fresh state */
     ph__child_stop(h, c); /* it is placed again, or backs off; c may be freed */
-  else if (!runs)
+  } else if (!runs) {
     ph__child_again(c);
+  }
   ph_spec_unref(&h->specs, old);
 }
 

@@ -244,6 +244,16 @@ static bool may_move(ph_hub *h, const ph_row *r) {
   return works(r) && h->view.agreed && belongs_elsewhere(h, r) && !ph__move_waits(h, r->child);
 }
 
+/* The host's strategy has not moved this child of a leaving node, or its move has failed. */
+static void move_leftover(ph_hub *h, ph_child *c) {
+  ph_move_how cold = ph__hot_with_state;
+  cold.hot = false;
+  if (ph__has_unsaved_state(h, c))
+    ph__move_with_state(h, c, &cold);
+  else
+    ph__move_cold(h, c);
+}
+
 int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n) {
   ph_acting s;
   int err = ph__strategy_read(h->env, PH_MIGRATION, how, n, &s);
@@ -253,8 +263,10 @@ int ph_hub_move(ph_hub *h, const char *id, size_t len, const void *how, size_t n
   if (m && m->how.parts) {
     ph__departure_lets_go(m);
   } else if ((how || h->self.leaving) && may_move(h, r)) {
-    if (!how) ph__state_lost(h, r->child, "its migration strategy has not moved it");
-    ((const ph_migration *)s.is)->move(s.self, h, r->child);
+    if (how)
+      ((const ph_migration *)s.is)->move(s.self, h, r->child);
+    else
+      move_leftover(h, r->child);
   }
   ph__strategy_free(h->env, &s);
   ph__kick(h);
@@ -287,6 +299,7 @@ ph_pid ph_hub_end_instance(ph_hub *h, const char *id, size_t len) {
     others |= f->owner != &h->self && f->state == PH_FACT_RUNNING;
   if (h->placement.copies == 1 || !others || !c || !c->proc) return 0;
   ph_pid pid = c->proc->pid;
+  if (ph__owns_state(ph__move_of(c))) ph__state_lost(h, c, "a strategy has ended the instance");
   ph__child_stop(h, c);
   ph__kick(h);
   return pid;

@@ -39,7 +39,6 @@ void ph__view_changed(ph_hub *h) {
     ph__oom(h);
   }
   if (changed > 0 || h->rules.mismatch) ph__roles_begin(h);
-  ph__children_tell_old_members(h);
   if (changed > 0) {
     ph__answers_free(h);
     ph__arm(h, &h->turns.interval, 0); /* from now on by their interval */

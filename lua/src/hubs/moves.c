@@ -42,7 +42,20 @@ static void set_count(lua_State *L, const char *name, size_t n) {
   lua_setfield(L, -2, name);
 }
 
-/* { moved=, forced=, kept= }, or nil, err */
+static void set_lost(lua_State *L, const ph_buf *ids) {
+  ph_reader in;
+  const char *id;
+  size_t len;
+  ph_reader_init(&in, ph_buf_at(ids), ph_buf_size(ids));
+  lua_newtable(L);
+  for (lua_Integer i = 1; ph_r_str(&in, &id, &len, PH_MAX_ID) == 0; i++) {
+    lua_pushlstring(L, id, len);
+    lua_rawseti(L, -2, i);
+  }
+  lua_setfield(L, -2, "lost");
+}
+
+/* { moved=, forced=, kept=, lost= }, or nil, err */
 static int make_counts(lua_State *L) {
   const ph_drain *d = &((moving *)lua_touserdata(L, 1))->is.drain;
   if (d->err) return lph_error(L, d->err, NULL);
@@ -50,6 +63,7 @@ static int make_counts(lua_State *L) {
   set_count(L, "moved", d->moved);
   set_count(L, "forced", d->forced);
   set_count(L, "kept", d->kept);
+  if (ph_buf_size(&d->lost) > 0) set_lost(L, &d->lost);
   return 1;
 }
 

@@ -3,23 +3,22 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hub/hub.h"
+#include "hub/state.h"
 #include "process/lsched.h"
 #include "values/versioned.h"
 #include "wire/writer.h"
 
-void lph_handover_failed(lph_ctx *ctx, ph_ref from, ph_bytes *why) {
-  if (from) ph_refuse(ctx->sys, from, PH_ENOTSERIAL, why);
+static void refuse(lph_ctx *ctx, ph_ref from, int err, ph_bytes *why) {
+  if (from) ph_refuse(ctx->sys, from, err, why);
   ph_bytes_unref(ctx->env, why);
 }
 
-void lph_log_failed_takeover(const lph_proc *lp, const ph_msg *m) {
-  ph_child_name name;
-  bool is_takeover = m->cls == PH_C_ALTER && !m->ref && !lp->p->saves;
-  if (!is_takeover || !ph_child_name_of(lp->p, &name)) return;
-  ph_logf(lph_proc_ctx(lp)->env, PH_LOG_WARN,
-          "hub %.*s: child %.*s loses its state: its standby cannot take it over",
-          (int)name.hub_len, name.hub, (int)name.id_len, name.id);
+void lph_handover_failed(lph_ctx *ctx, ph_ref from, ph_bytes *why) {
+  refuse(ctx, from, PH_EBADRESULT, why);
+}
+
+void lph_report_refusal(const lph_proc *lp, const ph_msg *m) {
+  if (m->cls == PH_C_ALTER && !lp->p->saves) ph_hub_state_refused(lp->p, !m->ref);
 }
 
 static void answer(lph_ctx *ctx, ph_ref from, ph_msg *m) {
@@ -116,8 +115,8 @@ void lph_hand_over(lph_proc *lp, lua_State *L, int idx, ph_ref from) {
   }
   if (err == PH_ENOTSERIAL || err == PH_ETOOLARGE) {
     ph_bytes *why = ph_reason_str(ctx->sys, path, strlen(path));
-    lph_handover_failed(ctx, from,
-                        why ? why : ph_bytes_ref(ph_reason_get(ctx->sys, PH_REASON_NOMEM)));
+    refuse(ctx, from, PH_ENOTSERIAL,
+           why ? why : ph_bytes_ref(ph_reason_get(ctx->sys, PH_REASON_NOMEM)));
   } else {
     bool oom = err || b.oom;
     answer(ctx, from,
@@ -128,7 +127,7 @@ void lph_hand_over(lph_proc *lp, lua_State *L, int idx, ph_ref from) {
 
 void lph_handed_over(lph_proc *lp, const ph_msg *m) {
   lph_ctx *ctx = lph_proc_ctx(lp);
-  if (!m->ref) return; /* a merge: this instance has had subscriptions of its own */
-  take_subscriptions(lp, m);
-  answer(ctx, m->ref, ph_msg_bytes(ctx->sys, PH_C_REPLY, NULL, 0));
+  bool is_takeover = m->cls == PH_C_ALTER && !lp->p->saves;
+  if (m->ref || is_takeover) take_subscriptions(lp, m); /* a merge's survivor has its own */
+  if (m->ref) answer(ctx, m->ref, ph_msg_bytes(ctx->sys, PH_C_REPLY, NULL, 0));
 }

@@ -14,7 +14,7 @@ void lph_keep_subscriptions(const lph_proc *lp);
 /* The state that came with m is in place. Takes the subscriptions over, and answers the hub. */
 void lph_handed_over(lph_proc *lp, const ph_msg *m);
 void lph_handover_failed(lph_ctx *ctx, ph_ref from, ph_bytes *why); /* takes the reason */
-/* The callback for m has failed. If m made this standby active, no hub waits to log that loss. */
-void lph_log_failed_takeover(const lph_proc *lp, const ph_msg *m);
+/* The callback for m has failed. Tells the hub, which may not be waiting for the answer. */
+void lph_report_refusal(const lph_proc *lp, const ph_msg *m);
 
 #endif

@@ -205,6 +205,7 @@ static void take_results(lua_State *L, lph_task *t) {
     take_state(L, t, first);
     if (t->stop) {
       lph_handover_failed(t->ctx, t->request->ref, ph_bytes_ref(t->stop));
+      lph_report_refusal(t->proc, t->request);
     } else {
       lph_timers_take(L, t->proc, t->request);
       lph_handed_over(t->proc, t->request);
@@ -317,7 +318,7 @@ static void handover_raised(lua_State *L, lph_task *t, int status) {
   if (needs_other_code)
     ph_hub_cannot_migrate(t->proc->p, reason, lph_is_state_newer(t->proc, t->request));
   lph_handover_failed(t->ctx, from, reason);
-  lph_log_failed_takeover(t->proc, t->request);
+  lph_report_refusal(t->proc, t->request);
 }
 
 /* true: the next message; false: the turn is over (then *out is what the body returns) */

@@ -1,0 +1,56 @@
+/* Reports each state that a handover loses: in the log, in a counter, and to the drains under way.
+ * Durable children have their own reports (durable/store/report.c). */
+#include "hub/internal.h"
+#include "hub/state.h"
+
+bool ph__has_unsaved_state(const ph_hub *h, const ph_child *c) {
+  if (!ph__keeps_state(h) || c->spec->durable) return false;
+  return c->proc && c->proc->handover != PH_HANDS_NOTHING;
+}
+
+void ph__drains_add_loss(ph_hub *h, const ph_row *r) {
+  PH_EACH(ph_drain, d, &h->moves.drains, list) ph_w_str(&d->lost, r->id, r->id_len);
+}
+
+static const char *describe(const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  if (ph__is_standby(c)) return "loses the state of a standby";
+  bool was_sent = m && (m->step == PH_AWAITS_PREPARED || m->step == PH_AWAITS_TAKEN);
+  if (was_sent) return "may lose its state";
+  bool is_duplicate = m && ph__is_merge(m) && !ph__is_active_leaver(ph__own_fact(c));
+  return is_duplicate ? "loses the state that it had here" : "loses its state";
+}
+
+static void report(ph_hub *h, const ph_child *c, const char *why) {
+  ph__move_log(c, PH_LOG_WARN, describe(c), why);
+  if (ph__is_standby(c)) return; /* the active replica has the child's state */
+  h->stats.lost_handovers++;
+  ph__drains_add_loss(h, c->row);
+}
+
+/* Nobody expects the processes of the last node to outlast it. */
+static bool has_state_to_lose(const ph_hub *h, const ph_child *c) {
+  const ph_move *m = ph__move_of(c);
+  if (!m) return c->state == PH_CH_RUNNING && ph__has_unsaved_state(h, c) && !ph__is_last(h);
+  if (m->state) return !m->is_reported && !c->spec->durable;
+  return m->step == PH_AWAITS_CAPTURE || ph__has_unsaved_state(h, c);
+}
+
+void ph__state_lost(ph_hub *h, const ph_child *c, const char *why) {
+  if (!has_state_to_lose(h, c)) return;
+  report(h, c, why);
+  if (ph__move_of(c)) ph__move_of(c)->is_reported = true;
+}
+
+void ph_hub_state_refused(const ph_proc *p, bool was_standby) {
+  const ph_child *c = ph_child_of(p);
+  if (!c || c->blank) return; /* the move still has the state */
+  ph_hub *h = c->hub;
+  report(h, c, was_standby ? "its standby cannot take it over" : "it cannot take it over");
+  ph_moving notice = {.id = c->row->id, .id_len = c->row->id_len, .num = ph__child_num(c)};
+  PH_EACH(ph_member, m, &h->members.all, all) {
+    bool may_be_draining = m->phase == PH_INCLUDED && ph__drained(m);
+    if (may_be_draining && !ph__runs_before(m, PH_RELEASE_0_7))
+      ph__move_answer(h, m, &notice, PH_MOVE_LOST);
+  }
+}
