@@ -1,7 +1,7 @@
 /* The children of a simulated world: small machines in C. */
 #include "hubsim.h"
 
-enum { SLOW_MS = 200, LAZY_MS = 400, BRIEF_MS = 8000 };
+enum { LAZY_MS = 400, BRIEF_MS = 8000 };
 
 /* SIM_ID=n: tells of that child */
 static void trace(const hs_kid *k, const char *what) {
@@ -229,7 +229,8 @@ static void host_start(void *ctx, ph_hub *hub, const char *id, size_t len, const
         .n = n, .hub = hub, .token = token, .spec = spec, .num = num, .id = i, .never = f == 'n'};
     ph_timer_init(&w->timer, slow_ready);
     ph_list_push(&n->slow, &w->list);
-    if (f == 's' && ph_timer_start(&n->node.sys.timers, &w->timer, ph_due(&n->env, SLOW_MS)))
+    if (f == 's' &&
+        ph_timer_start(&n->node.sys.timers, &w->timer, ph_due(&n->env, n->s->slow_start_ms)))
       slow_end(w, 0);
     return;
   }

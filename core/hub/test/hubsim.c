@@ -168,6 +168,7 @@ static void init(hs *s, uint64_t seed, int nodes, int ids, bool large) {
   ph_ring_pool_init(&s->rings, &s->te.env);
   s->net = ph_memnet_new(&s->te.env, seed);
   s->hb_timeout = 8000;
+  s->slow_start_ms = 200;
   for (int k = 0; k < PH_KINDS; k++) ph_buf_init(&s->given[k], &s->te.env);
   ph_buf_init(&s->strategies, &s->te.env);
   ph_buf_init(&s->guide, &s->te.env);

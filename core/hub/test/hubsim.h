@@ -27,9 +27,9 @@
 enum { HS_NODES = 64, HS_IDS = 20000 }; /* of hs_init */
 
 /* What a start function of module "c" does, by its name: ok; fail (a reason); slow (is ready after
- * 200 ms); never (does not answer until abandoned); deaf (traps exits and ignores shutdown); lazy
- * (reads its mailbox every 400 ms); hung (never reads it); brief (ends by itself within 8 s); maybe
- * (one start in three fails). Its first letter is the kind of the child. */
+ * hs.slow_start_ms); never (does not answer until abandoned); deaf (traps exits and ignores
+ * shutdown); lazy (reads its mailbox every 400 ms); hung (never reads it); brief (ends by itself
+ * within 8 s); maybe (one start in three fails). Its first letter is the kind of the child. */
 #define HS_KIND(letter) (UINT32_C(1) << ((letter) - 'a'))
 
 typedef struct hs_disk { /* it stays when its node crashes */
@@ -118,9 +118,10 @@ typedef struct hs {
   int count, nodes, ids;
   hs_hooks hooks;
   uint64_t hb_timeout;
-  size_t window;      /* of links, bytes; 0: the default */
-  size_t queue;       /* what may wait for one node, likewise */
-  bool large;         /* see hs_init_large */
+  uint64_t slow_start_ms; /* 200, unless a test sets it */
+  size_t window;          /* of links, bytes; 0: the default */
+  size_t queue;           /* what may wait for one node, likewise */
+  bool large;             /* see hs_init_large */
   uint64_t step;      /* what happens within so many ns happens at once; 1, a large world's: 1 ms */
   ph_ring_pool rings; /* of all hubs: those that see the same nodes have one */
   uint64_t kids;      /* made so far */

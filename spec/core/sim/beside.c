@@ -28,10 +28,9 @@ static bool goes_on(hs *w, void *arg) {
 
 /* So long the node's slow children queue on one other node, also if no node is stalled. */
 static uint64_t queue_ms(const sim *s, int node) {
-  enum { SLOW_START_MS = 200 };
   uint64_t slow = 0;
   for (int id = 0; id < SIM_IDS; id++) slow += s->w->live[node][id] && sim_is(s, id, 's');
-  return slow / s->w->config.max_concurrent_starts * SLOW_START_MS;
+  return slow / s->w->config.max_concurrent_starts * s->w->slow_start_ms;
 }
 
 static void dies(sim *s, int still, int other) {
@@ -78,6 +77,7 @@ static void leaves_within(sim *s, int still, int other, int steps) {
     if (sim_is(s, id, 'm')) soon = TRIES_MS; /* Its start fails at times, and is tried again. */
   }
   soon += queue_ms(s, other) + LEAVE_HOPS * (uint64_t)s->far_us / 1000;
+  if (s->careful) soon += sim_extra_start_ms(s); /* a move waits for the new instance */
   sim_leave(s, other, sim_below(s, 2));
   if (steps >= 0) {
     (void)sim_until(s, counts_down, &steps, 10);

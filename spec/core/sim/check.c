@@ -367,7 +367,7 @@ static void say_why(sim *s) {
 static void wait_quiet(sim *s, const char *when) {
   uint64_t from = sim_now(s);
   /* surplus instances end one after the other, and some children take 5 s for that */
-  uint64_t rest = REST_MS * (uint64_t)s->copies;
+  uint64_t rest = (REST_MS + sim_extra_start_ms(s)) * (uint64_t)s->copies;
   if (s->weather & SIM_LACKS) rest += SIM_LOOK_MS;
   if (s->careful) rest += TRIES_MS;
   bool quiet = sim_until(s, is_quiet, s, rest);

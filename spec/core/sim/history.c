@@ -2,6 +2,7 @@
 #include "sim.h"
 
 enum { TALK = 40, FAULTS = 200, PART = 25, FORM_MS = 60000, LONG_MS = 80000, MANY = 20 };
+enum { USUAL_START_MS = 200 };
 
 static void draw(sim *s, int round, sim_draws what) {
   te_init(&s->draws, ph_hash64(s->seed << 16 ^ (uint64_t)round << 4 ^ (uint64_t)what));
@@ -10,6 +11,21 @@ static void draw(sim *s, int round, sim_draws what) {
 static bool is_formed(hs *w, void *arg) {
   (void)arg;
   return hs_formed(w, NULL);
+}
+
+/* A slow start may outlast a move's `retention`, and the whole stop. It stays within
+ * `child_migration_timeout`, with its time in the queue, because no hot swap ends otherwise. */
+static void draw_times(sim *s) {
+  static const uint64_t starts[] = {USUAL_START_MS, USUAL_START_MS, 1500, 6000, 9000};
+  static const uint64_t stops[] = {60000, 60000, 25000, 8000};
+  if (sim_roomy(s)) s->w->slow_start_ms = starts[sim_below(s, 5)];
+  s->w->config.shutdown_timeout = stops[sim_below(s, 4)];
+  TELL(s, -1, "a slow start takes %d ms, a stop at most %d ms", (int)s->w->slow_start_ms,
+       (int)s->w->config.shutdown_timeout);
+}
+
+uint64_t sim_extra_start_ms(const sim *s) {
+  return s->w->slow_start_ms - USUAL_START_MS;
 }
 
 static void begin(sim *s) {
@@ -34,6 +50,7 @@ static void begin(sim *s) {
   s->few = sim_below(s, 4) == 0;
   if (s->weather & SIM_OPTIONS) w->mixes = s->seed | 1;
   s->far_us = s->weather & SIM_DELAYS ? distances[sim_below(s, 4)] : distances[0];
+  draw_times(s);
   for (int i = 0; i < s->nodes; i++) {
     hs_add_alone(w);
     sim_process(s, i);

@@ -188,7 +188,7 @@ static void check_sides(sim *s) {
       sim_fail(s, "children go on without a quorum %.1f s after a cut", (double)(now - from) / 1e9);
     int id = lapsed && x.any && sim_roomy(s) && s->copies == 1 ? missing(s, &x) : -1;
     if (lapsed && id < 0) break;
-    if (lapsed && now > lapsed + heard + takeover)
+    if (lapsed && now > lapsed + heard + takeover + PH_MS(sim_extra_start_ms(s)))
       sim_fail(s, "c%d has ended without a quorum, and runs nowhere %.1f s later", id,
                (double)(now - lapsed) / 1e9);
     sim_run(s, STEP_MS);

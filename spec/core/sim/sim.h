@@ -299,8 +299,9 @@ void sim_run(sim *s, uint64_t ms);
 bool sim_until(sim *s, bool (*cond)(hs *w, void *arg), void *arg, uint64_t ms);
 bool sim_calm(sim *s); /* messages must arrive */
 bool sim_is_cut(const sim *s);
-bool sim_whole(const sim *s); /* nothing is cut, paused, away or slow */
-void sim_fault(sim *s);       /* one happens now */
+uint64_t sim_extra_start_ms(const sim *s); /* by which a slow start exceeds the usual 200 ms */
+bool sim_whole(const sim *s);              /* nothing is cut, paused, away or slow */
+void sim_fault(sim *s);                    /* one happens now */
 void sim_crash(sim *s, int i);
 void sim_restart(sim *s, int i, int to);
 int sim_join(sim *s, int to);
