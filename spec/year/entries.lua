@@ -34,6 +34,6 @@ entries.activities = collect("activities", {
   "calls", "relays", "keys", "data", "rows", "watches", "timers", "tasks", "code", "edits", "migrations", "sql",
   "reads", "erasure", "streams",
 })
-entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations", "archives" })
+entries.incidents = collect("incidents", { "nodes", "network", "disks", "operations", "archives", "handovers" })
 
 return entries
