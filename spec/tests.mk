@@ -285,7 +285,7 @@ $(UPGRADES:%=run-upgrade/%): run-upgrade/%:
 build/released/%/build/release/phub/core.so:
 	@mkdir -p build/released/$*
 	@git archive $* | tar -x -C build/released/$*
-	@$(MAKE) --no-print-directory -C build/released/$* B=build/release LTO= all
+	@$(MAKE) --no-print-directory -C build/released/$* B=build/release LTO= CFLAGS=-Og WERROR= all
 
 # ---- simulating ----------------------------------------------------------------------------
 

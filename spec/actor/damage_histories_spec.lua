@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- One node's files are damaged at random, among writes, restarts and backups. DAMAGE_SEEDS=n runs more histories.
 local uv = require "luv"
 local damage_files = require "spec.support.damage_files"

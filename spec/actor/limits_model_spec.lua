@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- A busy limit on three nodes under random faults. The service judges what it sees by the section "Failures" of
 -- doc/api/limits.md, and in the end every permit has to be free.
 --

@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Random methods on the rows of two actors, compared with plain tables. Methods fail, refuse, delete their actor, wait in
 -- steps and calls while nodes crash, and are rehearsed. Actors sleep and move.
 --

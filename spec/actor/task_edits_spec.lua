@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Generated tasks are edited, and then move between nodes with the old and the new code at random moments.
 -- PHUB_SPEC_SEEDS sets the number of clusters.
 local actor = require "phub.actor"

@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Random histories of tasks and maps on three nodes, with crashes, partitions, deploys, cancels, deletes and re-creations.
 -- The invariants of exactly_once are checked throughout (spec/support/invariants.lua), and all code is rehearsed.
 --

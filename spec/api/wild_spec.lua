@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- skip: valgrind (too slow there)
 -- Every public function with values that it does not expect, in every place: whatever comes, it is
 -- an answer, `nil, err` with a code, or a raised error that names the argument or has a code; never

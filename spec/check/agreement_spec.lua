@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- `phub check` agrees with reality: for generated edits of tasks, it reports an error exactly if a deploy at the time of
 -- the backup suspends the run or moves the end of its sleep.
 -- skip: thread valgrind (many runs of the command)

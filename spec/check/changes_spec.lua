@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Each row of the table in doc/guide/changes.md: `phub check` reports the careless change, and passes the careful one,
 -- which then deploys cleanly.
 -- skip: thread valgrind (many runs of the command)

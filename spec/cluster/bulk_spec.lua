@@ -1,3 +1,4 @@
+-- extra: keeps real nodes under heavy load
 -- skip: thread (adds no work for threads)
 -- Bulk starts cost in proportion to their size. The rates themselves: spec/bench/start.lua.
 -- timeout: 300

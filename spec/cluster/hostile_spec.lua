@@ -1,3 +1,4 @@
+-- extra: keeps real nodes under heavy load
 -- skip: thread (adds no work for threads)
 -- Enemies at the wire: strangers that do not know the cookie, and a peer that does and lies. Whatever
 -- they do, a real peer's calls are answered, the node's memory is bounded and returns, and the cluster

@@ -1,3 +1,4 @@
+-- extra: keeps real nodes under heavy load
 -- Messages between two processes: a million in order in bounded memory, a receiver that is stopped, big ones.
 -- alone: big messages must not delay heartbeats beyond a short timeout
 -- timeout: 300

@@ -1,3 +1,4 @@
+-- extra: needs promtool
 -- What Prometheus, an orchestrator and systemd learn about a cluster, in good times and in an outage.
 local http = require "socket.http"
 local unix = require "socket.unix"

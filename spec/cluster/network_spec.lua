@@ -1,3 +1,4 @@
+-- extra: keeps real nodes under heavy load
 -- skip: address thread (mostly waits for timeouts)
 -- Promise 2 over real links: five nodes on hosts of their own, whose network is cut, one way too, goes
 -- down, is slow, or far. Afterwards, and where they stay in one view meanwhile too, all views and

@@ -1,3 +1,4 @@
+-- extra: keeps real nodes under heavy load
 -- skip: thread valgrind (mostly waits for real nodes)
 -- Limits and cancellable requests on real nodes, with a server on the loopback interface.
 local actor = require "phub.actor"

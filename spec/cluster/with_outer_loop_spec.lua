@@ -1,3 +1,4 @@
+-- extra: repeats other specs
 -- skip: thread (repeats other specs)
 -- Some specs of this folder once more, with nodes that are guests in a loop of luasocket's. (All of them:
 -- SPEC_OUTER_LOOP=1 make test RUN="...".)

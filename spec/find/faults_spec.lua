@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Finds beside writes, deletions and faults. An oracle judges each page and count by the states that each actor may
 -- have had during the call. PHUB_SPEC_SEEDS sets the number of histories, and PHUB_SPEC_SEED the first one.
 local folders = require "spec.support.folders"

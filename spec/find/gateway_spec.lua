@@ -1,3 +1,4 @@
+-- extra: needs Node
 -- Lists and queries over HTTP.
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

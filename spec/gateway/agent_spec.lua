@@ -1,3 +1,4 @@
+-- extra: runs whole examples
 -- The rules of examples/agent, on simulated nodes. agent_page_spec.lua tests its page.
 -- timeout: 400
 local crypto = require "phub.crypto"

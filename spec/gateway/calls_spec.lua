@@ -1,3 +1,4 @@
+-- extra: needs promtool
 -- Calls and views over HTTP: arguments, keys, statuses, access, OpenAPI and metrics.
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"

@@ -1,3 +1,4 @@
+-- extra: needs Node
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 

@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Random histories of events and presence on three nodes and an observer, with crashes, pauses, partitions, deploys, and
 -- deletes and re-creations. Users watch through all four nodes. A barred user stays barred for the actor's life.
 --

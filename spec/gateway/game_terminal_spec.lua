@@ -1,3 +1,4 @@
+-- extra: needs LuaJIT
 local gateway = require "spec.support.gateway"
 local logs = require "spec.support.logs"
 local os_process = require "spec.support.os_process"

@@ -1,3 +1,4 @@
+-- extra: keeps real nodes under heavy load
 -- A greedy user of each kind beside an ordinary one, under a cap on memory. The budgets are about a tenth of the defaults.
 local uv = require "luv"
 local eventually = require "spec.support.eventually"

@@ -1,3 +1,4 @@
+-- extra: needs LuaJIT
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"

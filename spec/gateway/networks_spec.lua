@@ -1,3 +1,4 @@
+-- extra: needs Node
 -- timeout: 600
 -- Both clients, on both transports, behind spec/support/faulty_proxy.mjs. PHUB_SPEC_FULL=1 makes the seeded run longer.
 local eventually = require "spec.support.eventually"

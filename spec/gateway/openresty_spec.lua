@@ -1,3 +1,4 @@
+-- extra: needs nginx
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
 local nginx = require "spec.support.nginx"

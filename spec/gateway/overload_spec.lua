@@ -1,3 +1,4 @@
+-- extra: keeps real nodes under heavy load
 -- Admission by queueing delay: what is refused, and what is no overload.
 local uv = require "luv"
 local eventually = require "spec.support.eventually"

@@ -1,3 +1,4 @@
+-- extra: needs Node
 -- The recipes of doc/guide/clients.md print what the page says.
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"

@@ -1,3 +1,4 @@
+-- extra: needs Node
 -- timeout: 600
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"

@@ -1,3 +1,4 @@
+-- extra: needs Python
 -- gateway.trust, with the keys and tokens of another implementation (spec/support/provider.py).
 local certificates = require "spec.support.certificates"
 local eventually = require "spec.support.eventually"

@@ -1,3 +1,4 @@
+-- extra: needs Node
 -- timeout: 600
 -- Three real nodes under load from WebSockets (socket_peer.py), through kills, pauses and a rolling restart.
 local gateway = require "spec.support.gateway"

@@ -1,3 +1,4 @@
+-- extra: needs Python
 -- Python's library websockets as a client of /_socket.
 local gateway = require "spec.support.gateway"
 local nginx = require "spec.support.nginx"

@@ -1,3 +1,4 @@
+-- extra: needs systemd
 -- The deployment files in examples/ are valid, and their commands start a working cluster on loopback addresses.
 local http = require "socket.http"
 local yaml = require "lyaml"

@@ -1,3 +1,4 @@
+-- extra: runs whole examples
 -- timeout: 600
 local uv = require "luv"
 local eventually = require "spec.support.eventually"

@@ -1,3 +1,4 @@
+-- extra: needs systemd
 -- The files of the Debian package agree with the code. .ci/deb builds and installs the package.
 local command = require "phub.command"
 local folders = require "spec.support.folders"

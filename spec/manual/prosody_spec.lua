@@ -1,3 +1,4 @@
+-- extra: needs Prosody
 -- also: thread
 -- examples/prosody: an XMPP server as a node, which lets a client talk with a child of a hub. All is on loopback.
 local socket = require "socket"

@@ -1,3 +1,4 @@
+-- extra: runs whole examples
 -- timeout: 600
 -- What README.md tells people to type works as it stands, and what it shows is true.
 local logs = require "spec.support.logs"

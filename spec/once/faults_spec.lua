@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Accounts that pay each other in many ways, in cycles too, while nodes fail at random and children are stopped. Every
 -- payment has to take effect once, and the messages of each pair have to arrive in order. After the faults nothing may
 -- stay suspended or lingering, and no record may be left. The protocol's invariants are checked at each step.

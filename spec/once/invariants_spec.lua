@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Actors pay several others at a time, by calls and casts, while commits are slow and crashes are aimed at saves. The
 -- protocol's invariants are checked at each step (spec/support/invariants.lua), and the books at the end.
 --

@@ -1,3 +1,4 @@
+-- extra: computes for a long time
 -- skip: valgrind (the tool would distort what is measured)
 -- Debug hooks of the program's: coverage tools, profilers and debuggers see what runs under phub, and preemption
 -- neither hides events from them nor tells them any twice.

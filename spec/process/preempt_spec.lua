@@ -1,3 +1,4 @@
+-- extra: computes for a long time
 -- skip: address valgrind (the tool would distort what is measured); also: thread
 -- Processes that run on and on give way to others; where they cannot, they end.
 -- Upper bounds are in CPU time of this OS process, so the load of the machine does not count.

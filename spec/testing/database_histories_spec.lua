@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Random histories of hubs with the simulated database, while nodes, the network and the database fail. Calls have to be
 -- linearizable under any partition strategy, each timer fires once, no child vanishes, and no stopped one returns.
 --

@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- Durable children in simulated clusters: no answer is ever behind an earlier one, whatever happens to one node at a time.
 -- PHUB_SPEC_FULL=1: with 500 seeds.
 local testing = require "phub.testing"

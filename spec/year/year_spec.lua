@@ -1,3 +1,4 @@
+-- extra: a random suite
 -- The parts of `make year` whose mistakes would let it pass in silence.
 local breakages = require "spec.year.breakages"
 local collisions = require "spec.year.collisions"
