@@ -215,6 +215,13 @@ describe("an archive", function()
     assert.same({ "60", {} }, { restore(60).a.t, restore(70) })
   end)
 
+  it("is verified with ranges that reach its earliest and latest point, whatever their numbers", function()
+    add_all { 20, 10, 50, 30 }
+    local _, printed = os_process.sh(("%s lua/bin/phub verify %s --json"):format(require "luv".exepath(), dir), 60000)
+    local range = require "phub.json".decode(printed:match "%b{}").ranges[1]
+    assert.same({ times.utc(10), times.utc(50), 4 }, { range.from, range.to, range.points })
+  end)
+
   it("expires whole chains before an intact base, and is intact after each deletion", function()
     local points = add_all({ 10, 20, 30, 40, 50, 60, 70, 80 }, 30)
     assert.is_nil(retention.first_kept(archive(), 69, 30))

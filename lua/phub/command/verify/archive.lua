@@ -6,21 +6,24 @@ local out = require "phub.command.base.print"
 local survey = require "phub.backup.archive.survey"
 local times = require "phub.backup.archive.times"
 
---- Joins consecutive points with one status.
+--- Joins consecutive points with one status. In a fork, or after a clock was set back, their times do not ascend.
 ---@param verdicts phub.archive.verdict[]
 ---@param format fun(time: integer): string
 ---@return { timeline: integer, status: string, points: integer, from: string, to: string }[]
 local function ranges_of(verdicts, format)
-  local ranges = {}
+  local ranges, earliest, latest = {}, 0, 0
   for i, verdict in ipairs(verdicts) do
     local range, point = ranges[#ranges], verdict.point
     local is_alike = range and range.status == verdict.status and range.timeline == point.timeline
     if not is_alike or point.number > verdicts[i - 1].point.number + 1 then
-      range = { timeline = point.timeline, status = verdict.status, points = 0, from = format(point.time) }
+      range = { timeline = point.timeline, status = verdict.status, points = 0 }
+      earliest, latest = point.time, point.time
       table.insert(ranges, range)
     end
     range.points = range.points + 1
-    range.to = format(point.time)
+    earliest = math.min(earliest, point.time)
+    latest = math.max(latest, point.time)
+    range.from, range.to = format(earliest), format(latest)
   end
   return ranges
 end
