@@ -106,7 +106,35 @@ describe("a pool", function()
       end
       assert.equal(1, (call(READ)))
     end)
+
+    it("ends the wait for a table's lock under repeatable read when its caller is killed" .. route, function()
+      connect(port(), { size = 1, timeout = 10 * site.MS })
+      do
+        local _ <close> = site.postgres:hold "lock orders"
+        local _, name = begin(site.once({ "lock orders", "insert into orders values (1)" }, "repeatable read"))
+        local waiting = OURS .. " and wait_event_type = 'Lock'"
+        await_sql("select count(*) = 1" .. waiting .. " and query_start < now() - interval '0.3 s'")
+        local pid = sql("select pid" .. waiting)
+        site.eval(('process.kill(phub.get_pid("actors", "script:%s"), "kill")'):format(name))
+        await_sql(("select count(*) = 1 and min(pid) <> %s %s"):format(pid, waiting))
+      end
+      await_sql "select count(*) = 1 from orders"
+    end)
   end
+
+  it("tells a slow deferred check from a wait for a standby", function()
+    sql [[create table audited (); create function audit() returns trigger language plpgsql
+      as $$ begin perform from orders; return null; end $$;
+      create constraint trigger audit after insert on audited initially deferred for each row execute function audit()]]
+    connect()
+    local await, name
+    do
+      local _ <close> = site.postgres:hold "lock orders"
+      await, name = begin(site.once { "insert into audited default values" })
+      site.await_why(name, "waits for a deferred check or the disk")
+    end
+    assert(await())
+  end)
 
   it("lets its node stop while it is full", function()
     connect(nil, { size = 1, timeout = 2000 })

@@ -102,6 +102,15 @@ describe("a transaction", function()
     assert.equal("1", sql "table orders")
   end)
 
+  it("keeps the times of an array under a date style with ambiguous names of zones", function()
+    assert.same({ 1719792000123, 0 }, (call [[return db:once(function(tx)
+      tx:query "set local datestyle = German"
+      tx:query "set local timezone = 'Asia/Kolkata'"
+      return tx:query("select array_agg((extract(epoch from t) * 1000)::int8) ms from unnest($1::timestamptz[]) t",
+        sql.array { sql.time(1719792000123), sql.time(0) })[1].ms
+    end)]]))
+  end)
+
   it("converts the times of an array as it converts a single one", function()
     assert(call [[local summer = sql.time(1719792000000)
       local list = sql.array { summer, json.null, "2020-01-01", sql.time(0) }

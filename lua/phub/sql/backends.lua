@@ -26,6 +26,7 @@ local backends = {}
 ---@field checks integer
 ---@field checked_at number
 ---@field has_ended? true
+---@field is_alive? boolean  the last check has found the backend
 ---@field wait_event? string
 local Watch = {}
 
@@ -80,7 +81,8 @@ local function ask(connection, watch)
   watch.checks = watch.checks + 1
   watch.checked_at = core.now()
   watch.wait_event = wait_event
-  if answer == "alive" then return end
+  watch.is_alive = answer == "alive"
+  if watch.is_alive then return end
   if answer == "ended" or watch.is_dropped then watch.has_ended = true end
   if answer == "unreachable" and watch.is_dropped then watch.owner.unverified[watch.backend] = true end
 end

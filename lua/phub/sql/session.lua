@@ -19,6 +19,7 @@ local sessions = {}
 ---@field has_idled? boolean  for so long that the server ends the transaction
 ---@field found phub.sql.found  once a transaction has begun
 ---@field isolation string  likewise
+---@field check_interval string  likewise: its client_connection_check_interval
 ---@field claiming phub.sql.statement  likewise
 ---@field preamble? phub.sql.statement[]  under snapshot isolation: the statements so far, while none has needed a snapshot
 ---@field watch? phub.sql.watch  of an overdue COMMIT
@@ -41,9 +42,11 @@ local BEGIN_READ, BEGIN_AGAIN = { text = "begin read only" }, { text = "rollback
 local COMMIT, ROLLBACK = { text = "commit" }, { text = "rollback" }
 local CHECK_DEFERRED, CLOSE_CURSORS = { text = "set constraints all immediate" }, { text = "close all" }
 local USE_UTF8 = { text = "set local client_encoding = 'UTF8'" }
-local IDENTIFY = { text = "select pg_backend_pid(), pg_current_xact_id_if_assigned()::xid" }
+local IDENTIFY = { text = [[select pg_backend_pid(), pg_current_xact_id_if_assigned()::xid,
+  current_setting('client_connection_check_interval')]] }
 local SHOW_TIMEOUT = { text = "select extract(epoch from current_setting('statement_timeout')::interval) * 1000" }
-local IN_TIME_ZONE = "select array_to_string($1::timestamptz[], ',')"
+-- JSON has numeric offsets under every date style.
+local IN_TIME_ZONE = [[select translate(to_json($1::timestamptz[])::text, 'T["]', ' ')]]
 -- Servers on some other systems refuse client_connection_check_interval.
 local CONFIGURE = [[select where concat(set_config('statement_timeout', '%d', true),
   set_config('idle_in_transaction_session_timeout', '%d', true), set_config('client_encoding', 'UTF8', true),
@@ -169,16 +172,24 @@ local function begin(self, isolation, list)
   if not results then return nil, err end
   self.isolation = isolation
   self.found = resets.found(results[2][1], custom)
-  connection:note_transaction(results[#results][1])
+  local identity = results[#results][1]
+  connection:note_transaction(identity)
+  self.check_interval = identity[3]
   return results[#results - 1]
+end
+
+---@param watch phub.sql.watch
+local function cause_of_wait(watch)
+  if watch.wait_event == "SyncRep" then return "a synchronous standby" end
+  if watch.is_alive then return "a deferred check or the disk" end
+  return "the database, perhaps for a synchronous standby or a deferred check"
 end
 
 -- No timeout covers a wait for a standby, and another attempt would only wait behind this one.
 local function is_committing(self)
   self.watch = self.watch or self.driver.pool.backends:watch(self.lease.connection)
   if self.watch.has_ended then return false end
-  local doubt = self.watch.wait_event == "SyncRep" and "" or ", perhaps"
-  if self.on_wait then self.on_wait(("its COMMIT waits%s for a synchronous standby"):format(doubt)) end
+  if self.on_wait then self.on_wait("its COMMIT waits for " .. cause_of_wait(self.watch)) end
   return true
 end
 
@@ -242,7 +253,8 @@ local function conflict(message) return errors.new("sql", message, { sqlstate = 
 -- again, with the claim behind the lock. The preamble then runs once more, for its role and settings.
 local function lock_before_claim(self)
   local limit = { text = "set local statement_timeout = " .. self.driver.settings.timeout }
-  local batch = join({ BEGIN_AGAIN, limit, USE_UTF8 }, self.preamble,
+  local check_socket = { text = ("set local client_connection_check_interval = '%s'"):format(self.check_interval) }
+  local batch = join({ BEGIN_AGAIN, limit, check_socket, USE_UTF8 }, self.preamble,
     { resets.role(self.found, true), self.driver.configure, self.claiming, IDENTIFY })
   local results, err = run(self, join(batch, self.preamble))
   if not results then return nil, err end
