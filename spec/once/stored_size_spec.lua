@@ -68,4 +68,25 @@ describe("stored replies", function()
     assert.matches("storage_full.*report:daily %(2.9 MiB, mostly replies%)", problem.text)
     assert.matches("Enlarge the disk", problem.advice)
   end)
+
+  it("do not delay the report of a full storage if their search takes long", function()
+    local cluster <close> = start(1, "postgresql:///reports")
+    cluster.database:fill(true)
+    local waited_ms = cluster[1]:run(function()
+      local core = require "phub.core"
+      local read = core.stored_page
+      function core.stored_page(hub, part, page)
+        if part == 0 then core.sleep(10000) end
+        return read(hub, part, page)
+      end
+      assert(not require "phub.actor" "report"(1):render(1))
+      local began = core.now()
+      require "phub.inspect.problems".report()
+      return core.now() - began
+    end)
+    assert.is_true(waited_ms < 1000, waited_ms)
+    assert.matches("storage_full", operated.problems(cluster[1]).storage_failing.text)
+    cluster:sleep(10000)
+    assert.matches("report:daily", operated.problems(cluster[1]).storage_failing.text)
+  end)
 end)

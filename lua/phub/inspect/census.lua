@@ -50,47 +50,57 @@ local function sum_stored(hub)
   return sums
 end
 
----@alias phub.census.counts table<string, integer>
+---@alias phub.census.recent { result?: any, fresh_until: number, counter?: phub.pid }
 
----@type table<phub.hub, { waiting?: phub.census.counts, stored?: phub.census.counts, fresh_until: number, counter?: phub.pid }>
-local recent = setmetatable({}, { __mode = "k" })
-
+---@param entry phub.census.recent
+---@param count fun(hub: phub.hub): any
 ---@param hub phub.hub
 ---@return phub.pid?  the process that counts; nil: the last count is still fresh
-local function refresh(hub)
-  local entry = recent[hub] or { fresh_until = 0 }
-  recent[hub] = entry
+local function refresh(entry, count, hub)
   if entry.counter and core.alive(entry.counter) then return entry.counter end
   if core.now() < entry.fresh_until then return end
   entry.counter = core.spawn(function()
-    entry.waiting = select(2, census.take(hub))
-    entry.stored = sum_stored(hub)
+    entry.result = count(hub)
     entry.fresh_until = core.now() + REST * core.busy(core.self())
   end)
   return entry.counter
 end
 
---- The waiting children of these hubs, for those who ask regularly. If a count takes long, as with a million children
---- on a busy node, it goes on in the background and the previous one is returned.
----@param hubs phub.hub[]
----@return table<phub.hub, table<string, integer>>  lacks a hub whose first count is not finished
-function census.recent_waiting(hubs)
-  local deadline, monitors, waiting = core.now() + PATIENCE_MS, {}, {}
-  for _, hub in ipairs(hubs) do
-    local counter = refresh(hub)
-    monitors[#monitors + 1] = counter and core.monitor(counter)
+--- Wraps a count for those who ask regularly. If it takes long, as with a million children on a busy node, it goes on
+--- in the background and the previous result is returned.
+---@param count fun(hub: phub.hub): any
+---@param patience_ms number
+---@return fun(hubs: phub.hub[]): table<phub.hub, any>  lacks a hub whose first count is not finished
+function census.cached(count, patience_ms)
+  local recent = setmetatable({}, { __mode = "k" }) ---@type table<phub.hub, phub.census.recent>
+  return function(hubs)
+    local deadline, monitors, results = core.now() + patience_ms, {}, {}
+    for _, hub in ipairs(hubs) do
+      recent[hub] = recent[hub] or { fresh_until = 0 }
+      local counter = refresh(recent[hub], count, hub)
+      monitors[#monitors + 1] = counter and core.monitor(counter)
+    end
+    for _, ref in ipairs(monitors) do
+      core.receive(function(m) return type(m) == "table" and m[2] == ref end, math.max(0, deadline - core.now()))
+      core.demonitor(ref)
+    end
+    for _, hub in ipairs(hubs) do results[hub] = recent[hub].result end
+    return results
   end
-  for _, ref in ipairs(monitors) do
-    core.receive(function(m) return type(m) == "table" and m[2] == ref end, math.max(0, deadline - core.now()))
-    core.demonitor(ref)
-  end
-  for _, hub in ipairs(hubs) do waiting[hub] = recent[hub].waiting end
-  return waiting
 end
+
+local stored = setmetatable({}, { __mode = "k" }) ---@type table<phub.hub, table<string, integer>?>
+
+--- The waiting children of these hubs, by reason.
+---@type fun(hubs: phub.hub[]): table<phub.hub, table<string, integer>>
+census.recent_waiting = census.cached(function(hub)
+  stored[hub] = sum_stored(hub)
+  return (select(2, census.take(hub)))
+end, PATIENCE_MS)
 
 --- The stored bytes by part, as the last `recent_waiting` has counted them.
 ---@param hub phub.hub
----@return phub.census.counts
-function census.recent_stored(hub) return recent[hub] and recent[hub].stored or {} end
+---@return table<string, integer>
+function census.recent_stored(hub) return stored[hub] or {} end
 
 return census

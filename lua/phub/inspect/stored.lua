@@ -8,6 +8,7 @@ local sorted_keys = require "phub.internal.sorted_keys"
 local stored = {}
 
 local LISTED, NAMED = 20, 3
+local PATIENCE_MS = 500 -- a node that reports its problems late counts as silent
 local MIB = 1 << 20
 
 -- A record's kind is the first byte of its binary key, whose header has 2 or 3 bytes. `length` reads no large value.
@@ -146,12 +147,14 @@ function stored.all(filter, ms)
   return { rows = list, silent = sorted_keys(failed) }
 end
 
+local recent_largest = census.cached(function(hub) return largest_known(hub, NAMED) end, PATIENCE_MS)
+
 --- Names the largest children for the text of a problem, and reads no storage.
 ---@param hub phub.hub
----@return string?  nil if this node knows of none
+---@return string?  nil if this node knows of none yet
 function stored.describe(hub)
   local names = {}
-  for i, child in ipairs(largest_known(hub, NAMED)) do
+  for i, child in ipairs(recent_largest({ hub })[hub] or {}) do
     local has_mostly_keys = child.keys and 2 * child.keys > child.total
     names[i] = ("%s (%.1f MiB%s)"):format(child.id, child.total / MIB, has_mostly_keys and ", mostly replies" or "")
   end
