@@ -99,6 +99,9 @@ end
 function backup_session.open(link, hub, is_backup)
   local plan, err = link:ask { "backup", "plan", hub or false, is_backup }
   if not plan then return nil, err end
+  if not is_backup and not plan.is_upgraded then
+    return nil, core.error("old_members", "a node runs a phub older than 0.6.0; upgrade it, or use its own command")
+  end
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
   local ok, problem = remote:open()
   if not ok then return nil, problem end

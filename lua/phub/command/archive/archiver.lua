@@ -53,6 +53,9 @@ function Archiver:connect()
   self.skew = 0
   local stored = 0
   for _, status in pairs(hubs) do
+    if not status.time then
+      return core.error("old_members", link.node .. " runs a phub older than 0.6.0; upgrade it")
+    end
     if status.has_database or status.has_directory then stored = stored + 1 end
     self.skew = status.time - core.wall() - 1
   end
