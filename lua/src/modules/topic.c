@@ -88,6 +88,18 @@ static int topic_unsubscribe(lua_State *L) {
   return 1;
 }
 
+/* The main chunk has no time slice to lose. It queues its process behind the subscribers, and runs
+ * the loop until that has had its turn. Messages may queue it again, so the runs are counted. */
+static void yield_main_chunk(lph_ctx *ctx, lua_State *L) {
+  const lph_proc *own = &ctx->main_proc;
+  if (own->p) ph_ready(own->p);
+  for (size_t runs = ctx->sys->runnable; runs && own->p && own->p->queued; runs--) {
+    ctx->looked = 0; /* lifts the limit of one run in a millisecond */
+    lph_main_turn(ctx, L);
+    if (!ctx->looked) return; /* no process may run here */
+  }
+}
+
 static int publish(lua_State *L) {
   lph_ctx *ctx = lph_get(L);
   size_t n;
@@ -105,7 +117,10 @@ static int publish(lua_State *L) {
   if (rc) return lph_error(L, rc, NULL);
   if (ph_topics_ahead(&ctx->node->topics)) {
     ph_yield(ctx->sys); /* a preempted process would go on before all subscribers have read */
-    lph_lose_slice(ctx, L);
+    if (ctx->cur == &ctx->main_task)
+      yield_main_chunk(ctx, L);
+    else
+      lph_lose_slice(ctx, L);
   }
   lua_pushboolean(L, 1);
   return 1;
