@@ -68,6 +68,17 @@ describe("the delays of a simulated cluster", function()
     assert.near(20, time_of(cluster[1], call, server), 1)
   end)
 
+  it("do not let nodes without a hub settle before they are connected", function()
+    local function count_peers() return #phub.node.list() end
+    for _, network in ipairs { 10, 50, 600 } do
+      local cluster <close> = testing.cluster { nodes = 3, delays = { network = network } }
+      for _, node in ipairs(cluster) do assert.equal(2, node:run(count_peers)) end
+      cluster:add()
+      cluster:settle()
+      for _, node in ipairs(cluster) do assert.equal(3, node:run(count_peers)) end
+    end
+  end)
+
   it("are validated", function()
     local cluster <close> = testing.cluster { nodes = 0 }
     for message, delays in pairs {

@@ -23,6 +23,7 @@ local Cluster = {}
 Cluster.__index = Cluster
 
 local LOOK_MS, QUIET_LOOKS = 10, 10
+local CONNECTING_TRIPS = 16 -- one-way trips within which two nodes connect
 local TOLD = 50 -- lines of the log after an error
 
 -- The time in so many ms. The world counts in ns.
@@ -368,7 +369,7 @@ local function sides(cluster)
   return side
 end
 
--- All hubs rest, and those of one id that are connected agree.
+-- All hubs rest, and those of one id that are connected agree. The second result: there is no hub.
 local function is_quiet(cluster)
   local groups = {} -- by side and id of the hub: how many run children, how many each sees, and what else
   for i, side in pairs(sides(cluster)) do
@@ -385,18 +386,22 @@ local function is_quiet(cluster)
   for _, group in pairs(groups) do
     if group.counted ~= group.members then return false end
   end
-  return true
+  return true, next(groups) == nil
 end
 
 --- Waits until all is quiet: the nodes that are connected see the same, and no child starts, stops or moves.
 function Cluster:settle()
   local deadline, quiet = due(self.world, self.options.timeout), 0
-  while quiet < QUIET_LOOKS do
+  local connected_at = due(self.world, CONNECTING_TRIPS * (self.delays.network or 0))
+  local may_be_connecting = false -- only a hub would show it
+  while quiet < QUIET_LOOKS or may_be_connecting do
     if self.world:now() >= deadline then
       error(("settle: the cluster does not come to rest within %g ms"):format(self.options.timeout), 2)
     end
     self:sleep(LOOK_MS)
-    quiet = is_quiet(self) and quiet + 1 or 0
+    local rests, has_no_hub = is_quiet(self)
+    quiet = rests and quiet + 1 or 0
+    may_be_connecting = has_no_hub == true and self.world:now() < connected_at
   end
 end
 
