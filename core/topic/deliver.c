@@ -10,6 +10,8 @@ enum {
   PIECE = 1000,
   AHEAD = 32, /* unread messages */
   AHEAD_BYTES = PH__UNREAD_BYTES / 4,
+  BURST = 16000, /* these two stay below the sizes at which a mailbox suspends remote senders */
+  BURST_BYTES = 7 * 1024 * 1024,
   WAITING = 1000, /* events of one topic */
   WAITING_BYTES = 16 * 1024 * 1024
 };
@@ -59,9 +61,21 @@ static void note_backlog(ph__own *o, size_t len) {
   if (passes_mark || awaits_turn) o->m.key.topic->ts->ahead = true;
 }
 
+/* A subscriber is not slow if it has waited for any message, and has had no turn since. Its
+ * behaviour says so in ph_proc.waiting_msg. Yielding cannot protect it from many publishers, or
+ * from a commit. A limit that the program has lowered is strict. */
+static bool has_room_for_burst(const ph__own *o) {
+  const ph_proc *p = o->proc;
+  if (!p->waiting_msg || p->held) return false;
+  size_t limit = o->limit;
+  if (limit >= PH_TOPIC_LIMIT && limit < BURST) limit = BURST;
+  return p->mailbox.count < limit && p->mailbox.bytes < BURST_BYTES;
+}
+
 void ph__deliver_event(ph__own *o, ph_bytes *event, uint64_t missed, ph_ref ref) {
   const ph_msgq *unread = &o->proc->mailbox;
-  bool room = unread->count < o->limit && unread->bytes < PH__UNREAD_BYTES;
+  bool is_below_limit = unread->count < o->limit && unread->bytes < PH__UNREAD_BYTES;
+  bool room = is_below_limit || has_room_for_burst(o);
   if (o->untold && room) miss(o, 0);
   ph_msg *m = room && event ? ph_msg_shared(o->proc->sys, PH_C_INFO, event) : NULL;
   if (m) {

@@ -280,8 +280,11 @@ static int receive(lua_State *L, lph_task *t) {
       continue;
     }
     if (t->over) break;
+    const lph_proc *lp = t->proc;
+    if (lp->p && t == lp->task) lp->p->waiting_msg = lua_isnil(L, 1); /* for topic/deliver.c */
     if (t->kind != LPH_T_MAIN) return lph_yield(L, t, receive_goes_on);
     lph_drive(ctx, L, main_received, t);
+    if (lp->p) lp->p->waiting_msg = false;
     if (ctx->main_ended) {
       lph_wait_drop(t);
       t->receiving = false;

@@ -114,6 +114,7 @@ static ph_run plain_run(ph_sys *s, ph_proc *p) {
   if (lp->exit_reason) return end_exit(lp);
   if (lp->listens) lph_tell_listeners(lp);
   if (t->waits && !t->over && !(t->receiving && lph_unseen(lp))) return PH_RUN_WAIT;
+  p->waiting_msg = false;
   if (lph_another_computes(lp)) return PH_RUN_AGAIN;
   int n, nargs = t->nargs;
   t->nargs = 0;

@@ -603,6 +603,7 @@ lph_proc *lph_server_new(lph_ctx *ctx, lua_State *L, ph_pid parent) {
 static void release_task(lph_proc *lp) {
   lph_task *t = lp->task;
   lp->task = NULL;
+  lp->p->waiting_msg = !lp->p->mailbox.head; /* for topic/deliver.c */
   lph_task_put(t, true);
 }
 
@@ -754,6 +755,7 @@ static ph_run resume(lph_proc *lp, int nargs) {
   lph_ctx *ctx = lph_proc_ctx(lp);
   lph_task *t = lp->task;
   int n;
+  lp->p->waiting_msg = false;
   t->until = ctx->sys->began + TURN_US * 1000;
   bool init = lp->phase == LPH_G_INIT;
   int status = lph_resume(t, lph_resumer(ctx), nargs, &n);
