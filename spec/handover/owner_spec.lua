@@ -72,6 +72,8 @@ for _, migration in ipairs { "hot_swap", "cold_swap" } do
         on(cluster[1], "break_callback", "prepare", 20000)
         cluster[1]:stop()
         assert_kept(cluster[2])
+        local _, tries = cluster:log():gsub("server1 does not move", "")
+        assert(tries > 1 and tries < 40, "the retries do not back off")
       end)
     end
 

@@ -497,6 +497,13 @@ static bool begins_here(ph_hub *h, ph_move *m) {
   return true;
 }
 
+/* True if a leaving node has failed to capture the state for a standby that is still next. */
+static bool retries_capture(ph_hub *h, const ph_move *m) {
+  if (!h->self.leaving || !ph__is_merge(m) || m->err != PH_EBADRESULT) return false;
+  const ph_member *next = ph__move_goal(h, m->child);
+  return next && next->node == m->peer;
+}
+
 /* The child works, and its move has failed before. Does the move wait, or begin again? False: it
  * ends, and reconcile.c decides anew. */
 static bool tries_again(ph_hub *h, ph_move *m) {
@@ -505,7 +512,8 @@ static bool tries_again(ph_hub *h, ph_move *m) {
   bool waits = ph_timer_armed(&m->timer);
   bool restarts_here = is_in_place(m) && home == &h->self && ph__is_only_holder(c);
   bool was_busy = m->err == PH_ETIMEOUT && ph__can_merge_again(h, m);
-  if (!waits && (restarts_here || was_busy)) { /* the same move goes on, and counts its tries */
+  bool continues = restarts_here || was_busy || (!home && retries_capture(h, m));
+  if (!waits && continues) { /* the same move goes on, and counts its tries */
     if (was_busy || !ph__move_waits(h, m->child)) begin(h, m);
     return true;
   }
