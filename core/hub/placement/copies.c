@@ -113,11 +113,25 @@ ph_member *ph__copy_target(ph_hub *h, const ph_row *r) {
   return NULL;
 }
 
+static bool has_active_state(const ph_hub *h, const ph_row *r) {
+  const ph_fact *own = ph__fact_find(r, &h->self);
+  return own && own->role && ph__keeps_state(h);
+}
+
+/* True if only stalled nodes could take the active state, and no standby runs to receive it. */
+static bool awaits_stalled_node(const ph_hub *h, const ph_row *r) {
+  if (h->placement.ring.node_count > 0 || !ph__some_sealed(h)) return false;
+  for (const ph_fact *f = r->facts; f; f = f->next)
+    if (f->owner != &h->self && f->state == PH_FACT_RUNNING) return false;
+  return has_active_state(h, r);
+}
+
 bool ph__copy_goes(ph_hub *h, const ph_row *r) {
   ph_member *const *home;
   size_t n = ph__homes(h, r, &home), run = 0;
   /* A leaver without a successor in its view waits for the one that is joining. */
   bool goes = (n > 0 || (h->self.leaving && ph__others_stay(h))) && !is_among(&h->self, n, home);
+  if (goes && awaits_stalled_node(h, r)) return false;
   /* A replica that is on a leaving node, or has no process, does not wait for others to run. */
   if (h->self.leaving || (r->child && !r->child->proc)) return goes;
   for (const ph_fact *f = r->facts; f; f = f->next) {
@@ -125,9 +139,7 @@ bool ph__copy_goes(ph_hub *h, const ph_row *r) {
     if (f->owner != &h->self && !before) run += f->state == PH_FACT_RUNNING;
   }
   if (!goes || run + 1 < n) return false;
-  const ph_fact *own = ph__fact_find(r, &h->self);
-  bool has_active_state = own && own->role && ph__keeps_state(h);
-  if (has_active_state && run == 0 && !ph__copy_target(h, r))
+  if (has_active_state(h, r) && run == 0 && !ph__copy_target(h, r))
     return false; /* until a standby runs */
   for (size_t i = 0; i < n; i++)
     if (!holds(r, home[i]) && !ph__has(h, home[i], r)) return false;

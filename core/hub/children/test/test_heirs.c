@@ -569,6 +569,57 @@ static void holders_without_a_state_merge(void **state) {
   ct.stateless = false;
 }
 
+/* Node 0 has all active replicas. The starts of their standbys on node 1 fail, or stay queued. */
+static hs *without_running_standbys(bool hot, bool starts_fail) {
+  hs *s = ct_new(1400, hot);
+  hs_strategy(s, PH_REDUNDANCY, CT_ACTIVE_PASSIVE);
+  ct_form(s, 1);
+  ct_all_send(s, 1, 0);
+  ct.refusing = ct_add(s);
+  ct.refuses = starts_fail;
+  starts_wait(s, !starts_fail);
+  hs_ms(s, 3000);
+  return s;
+}
+
+static void leave_beside_stall(hs *s, uint64_t after_ms, uint64_t stall_ms) {
+  hs_leave(s, 0);
+  if (after_ms) hs_ms(s, after_ms);
+  hs_away(s, 1, stall_ms);
+  hs_ms(s, stall_ms + 1000);
+  ct.refuses = false;
+  s->n[1].hub->cfg.max_concurrent_starts = 1000;
+  ph__kick(s->n[1].hub);
+  hs_ms(s, 60000);
+  assert_true(s->n[0].stopped);
+  expect_active(1, 1, 1);
+  hs_free(s);
+}
+
+/* After 35 s the processes have ended, and only their states wait. */
+static void a_leaver_waits_for_a_starting_standby_that_stalls(void **state) {
+  (void)state;
+  for (int hot = 0; hot < 2; hot++)
+    for (int starts_fail = 0; starts_fail < 2; starts_fail++) {
+      leave_beside_stall(without_running_standbys(hot, starts_fail), 0, 5000);
+      leave_beside_stall(without_running_standbys(hot, starts_fail), 1100, 40000);
+      leave_beside_stall(without_running_standbys(hot, starts_fail), 35000, 5000);
+    }
+}
+
+static void a_stalled_standby_delays_a_leaver_only_until_its_deadline(void **state) {
+  (void)state;
+  hs *s = without_running_standbys(true, false);
+  s->n[0].hub->cfg.shutdown_timeout = 8000;
+  hs_away(s, 1, 20000);
+  hs_leave(s, 0);
+  hs_ms(s, 6000);
+  assert_int_equal(ct_on_node(0), CT_KIDS);
+  hs_ms(s, 3000);
+  assert_true(s->n[0].stopped);
+  hs_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(standbys_read_nothing_that_comes_back),
@@ -588,6 +639,8 @@ int main(void) {
       cmocka_unit_test(an_heir_that_steps_back_hands_its_state_on),
       cmocka_unit_test(a_state_that_is_taken_late_counts_once),
       cmocka_unit_test(holders_without_a_state_merge),
+      cmocka_unit_test(a_leaver_waits_for_a_starting_standby_that_stalls),
+      cmocka_unit_test(a_stalled_standby_delays_a_leaver_only_until_its_deadline),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
