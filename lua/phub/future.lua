@@ -3,6 +3,7 @@ local core = require "phub.core"
 require "phub.internal.error"
 
 ---@class phub.future.object
+---@field state? "resolved"|"rejected"
 local Future = {}
 Future.__index = Future
 Future.__name = "phub.future"

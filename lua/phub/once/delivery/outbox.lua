@@ -285,7 +285,8 @@ local function deliver(self, queue, item)
     if result.tag == "batched" then
       finish_batch(self, queue, result)
       if not result.last then return end
-      item, result = queue[queue.first], result.last
+      item = queue[queue.first]
+      result = result.last --[[@as phub.once.result]]
     end
     local tag = result.tag
     if tag == "answered" or tag == "plain" or tag == "stopping" and may_block_stop(self, queue) then
