@@ -113,6 +113,7 @@ RUN_TESTS = $(IN_TREE) PRELOAD='$(addprefix $(CURDIR)/,$(SHIM))' VALGRIND='$(VAL
 # The files that run by default. .ci/select lists the parts.
 PART := $(if $(VALGRIND),valgrind,$(or $(SAN),$(call needed_by,test-all,usual),quick))
 SELECTED := $(shell .ci/select $(PART) $(TEST_SRC) $(SPECS))
+$(if $(filter 2,$(.SHELLSTATUS)),$(error PART is '$(PART)', but .ci/select has no such part))
 
 # ONLY: an area, such as actor, storage or core/net
 ifneq ($(and $(ONLY),$(filter test test-all specs,$(MAKECMDGOALS))),)
