@@ -222,7 +222,7 @@ describe("phub.http", function()
     end
     assert(http.request { url = serve(ok) })
     local first, most = sockets(), 0
-    for i = 1, 100 do pids[i] = process.spawn(function() http.request { url = url, timeout = 150000 } end) end
+    for i = 1, 100 do pids[i] = process.spawn(function() http.request { url = url } end) end
     local last = first
     while last < first + 90 do
       process.sleep(1)
