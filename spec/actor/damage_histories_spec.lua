@@ -7,7 +7,7 @@ local folders = require "spec.support.folders"
 local os_process = require "spec.support.os_process"
 
 local FIRST_SEED = require "spec.support.seed"
-local SEEDS = tonumber(os.getenv "DAMAGE_SEEDS") or 6
+local SEEDS = tonumber(os.getenv "DAMAGE_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 20 or 3
 local NODES = 3
 local random = math.random
 

@@ -5,7 +5,7 @@ local run_history = require "spec.handover.history"
 local testing = require "phub.testing"
 
 local FIRST_SEED = require "spec.support.seed"
-local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or 42
+local SEEDS = tonumber(os.getenv "PHUB_SPEC_SEEDS") or os.getenv "PHUB_SPEC_FULL" and 500 or 42
 
 -- The outages are too short for the limit of a minute of refusals.
 local function has_reached_limit(plan, log, id)

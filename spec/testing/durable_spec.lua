@@ -5,7 +5,7 @@ local testing = require "phub.testing"
 local phub = require "phub"
 local folders = require "spec.support.folders"
 
-local SEEDS = os.getenv "PHUB_SPEC_FULL" and 500 or 30
+local SEEDS = os.getenv "PHUB_SPEC_FULL" and 500 or 10
 local PLAYERS = 5
 
 -- Adds points to each player again and again, until `over`. What was answered may never fall back.
