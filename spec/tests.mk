@@ -350,4 +350,4 @@ sim-breakages:
 
 # Compiles everything, tests, fuzzers and simulator too, and links nothing. (Here, since make reads
 # what a target needs at once, and ALL_OBJ is complete only now.)
-objects: $(ALL_OBJ)
+objects: $(filter $(B)/obj/%,$(ALL_OBJ))
