@@ -375,13 +375,17 @@ static bool give(ph_hub *h, const ph_member *from, ph_child *c, const ph_moving 
 }
 
 /* The state of a holder that gives way reaches the instance here. One that only stood by has none.
- * If this one stood by, and the other one was active, it takes over: see `takes`. */
+ * If this one stood by, and the other one was active, it takes over: see `takes`.
+ *
+ * A sender that follows another leader may have a strategy without roles, and so work without one.
+ * It is refused, and offers the state again when it has this hub's strategies. */
 static void merge(ph_hub *h, ph_member *from, const ph_row *r, const ph_moving *x) {
   ph_child *c = has(r, x->num) && r->child->state == PH_CH_RUNNING ? r->child : NULL;
   const ph_fact *given = c ? ph__fact_find(r, from) : NULL;
-  bool stood_by = x->stands_by || (given && !given->role && ph__one_active(h));
+  bool lacks_role = given && !given->role && ph__one_active(h);
+  bool stood_by = x->stands_by || (lacks_role && from->rule == h->rules.leader);
   bool active = c && ph__own_fact(c)->role;
-  bool done = c && (stood_by || give(h, from, c, x));
+  bool done = c && (stood_by || (!lacks_role && give(h, from, c, x)));
   bool takes_over = done && !active && ph__own_fact(c)->role;
   ph_move *m = takes_over && !ph__move_of(c) ? ph__move_new(c, PH_MV_TAKEOVER, from->node) : NULL;
   if (m) {
