@@ -93,6 +93,8 @@ void sim_begins(sim *s, hs_node *n, int id, ph_number num) {
   const ph_hub *h = n->hub;
   TELL(s, n->host, "c%d begins, by %s %llx", id, n->node.sys.nodes[num.node]->name,
        (unsigned long long)num.counter);
+  sim_num *start = sim_num_of(s, n, id, num);
+  if (start) start->called_at = sim_now(s);
   const ph_row *row = hs_row(s->w, n->host, id);
   if (h && s->n[n->host].held && h->members.others == 0)
     sim_fail(s, "c%d begins on node %d, which has not joined yet", id, n->host);

@@ -361,6 +361,16 @@ static bool may_wait(const sim *s, int id) {
   return s->guided /* its node may have left */ || (s->w->durable && sim_replicas_lack_nodes(s));
 }
 
+/* Was a slow start function still at work when the request's time was over? One fits into that
+ * time, but a second may follow it: if the first was withdrawn, or given up by a leaver. */
+static bool still_starting(const sim *s, const sim_act *a, int id) {
+  uint64_t start = PH_MS(s->w->slow_start_ms), timeout = PH_MS(hs_options.timeout);
+  if (2 * start < timeout) return false;
+  for (const sim_num *x = id < SIM_IDS ? s->nums[id] : NULL; x; x = x->next)
+    if (x->kind == 's' && x->called_at + start >= a->at + timeout) return true;
+  return false;
+}
+
 static void check_error(sim *s, const sim_act *a, int id, int err, const sim_num *x) {
   const char *why = NULL;
   if (s->oom) return;
@@ -375,6 +385,7 @@ static void check_error(sim *s, const sim_act *a, int id, int err, const sim_num
     if (x && !x->may_end && !displaced(s, x)) why = "nobody stopped it";
     break;
   case PH_ENODETIMEOUT:
+    if (still_starting(s, a, id)) break;
     if (!may_wait(s, id) && a->calm && a->faults == s->fault_count && sim_roomy(s))
       why = "nothing hindered it";
     break;

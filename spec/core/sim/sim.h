@@ -83,6 +83,7 @@ typedef struct sim_num { /* one start of one id */
   char kind;                      /* the first letter of its start function */
   int8_t guided[SIM_COPIES_MOST]; /* hosts whose nodes its start has named; -1: no further one */
   bool ran;                       /* somewhere, once */
+  uint64_t called_at;             /* when its start function was last called, ns; 0: never */
   uint64_t done_at;               /* when its start was answered, ns */
   bool may_end;                   /* a stop, or its child's own end, may have ended it */
   const struct sim_act *ender; /* the only stop that may, asked for after done_at; NULL: another */
