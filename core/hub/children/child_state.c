@@ -1,5 +1,6 @@
 /* The state machine of a child on this node, and the running fact that shows its state to the other
  * members. The state changes only through ph__child_becomes. */
+#include "hub/children/runs.h"
 #include "hub/internal.h"
 
 /* ---- The running fact */
@@ -20,11 +21,19 @@ static ph_fact_state fact_state(const ph_child *c) {
   return c->state == PH_CH_FAILED ? PH_FACT_FAILED : PH_FACT_STOPPING;
 }
 
+/* A child that moves as soon as it runs never shows as running in other registries. Its requester
+ * would wait for the next instance, and might withdraw a start that has succeeded in time. */
+static void report_unseen_run(ph_child *c) {
+  bool is_unseen = ph__own_fact(c)->state == PH_FACT_RUNNING && !ph_list_empty(&c->to_tell);
+  if (is_unseen && c->proc) ph__report_run(c->hub, c, c->proc->pid);
+}
+
 void ph__child_tell(ph_child *c) {
   ph_fact_state state = fact_state(c);
   if (PH_BROKEN(STARTING) && state == PH_FACT_STARTING) return;
   uint64_t serial = c->proc ? ph_id_serial(c->proc->pid) : 0;
   bool moves = c->state == PH_CH_HOLDING || ph__move_of(c);
+  if (moves && state != PH_FACT_RUNNING) report_unseen_run(c);
   if (state == PH_FACT_STOPPING) serial = moves ? PH_GIVES_BACK : 0;
   if (state == PH_FACT_BACKOFF) serial = ph__waits_for_state(c) ? PH_STUCK : 0;
   if (state == PH_FACT_BACKOFF && ph__is_ruined(c->row->reg)) serial = PH_RUINED;

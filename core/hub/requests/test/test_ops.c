@@ -375,6 +375,30 @@ static void a_long_operation_on_a_busy_node_times_out(void **state) {
   assert_in_range(start_on_a_busy_node(2000), 1, LONG_ROWS - 1);
 }
 
+/* The children that move to the newcomer start twice, and the second start ends too late. */
+static void a_start_succeeds_if_its_child_moves_at_once(void **state) {
+  (void)state;
+  enum { N = 60 };
+  static const char *const swaps[] = {"cold_swap", "cold_swap handover=true", "hot_swap"};
+  for (size_t k = 0; k < sizeof swaps / sizeof *swaps; k++) {
+    hs *s = hs_new(1);
+    hs_strategy(s, PH_MIGRATION, swaps[k]);
+    hs_form(s, 2);
+    hs_start_all(s, 0, N, N, "slow"); /* their moves show that the newcomer has the function */
+    s->slow_start_ms = hs_options.timeout * 2 / 3;
+    hs_op o;
+    assert_int_equal(hs_start(s, 0, &o, 0, N, "slow", "permanent"), 0);
+    hs_ms(s, 100);
+    int newcomer = hs_add(s);
+    hs_op_wait(s, &o, 2 * hs_options.timeout);
+    for (int i = 0; i < N; i++) assert_int_equal(o.ok[i], 1);
+    hs_op_end(&o);
+    hs_rest(s, 2 * N);
+    assert_true(hs_live_on(s, newcomer, N) > 0);
+    hs_free(s);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_requester_becomes_the_arbiter),
@@ -391,6 +415,7 @@ int main(void) {
       cmocka_unit_test(a_withdrawn_start_leaves_the_acknowledged_one),
       cmocka_unit_test(a_child_with_two_lasting_starts_can_be_restarted),
       cmocka_unit_test(an_operation_may_be_left_alone),
+      cmocka_unit_test(a_start_succeeds_if_its_child_moves_at_once),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
