@@ -479,7 +479,8 @@ static bool begins_here(ph_hub *h, ph_move *m) {
   const ph_member *home = ph__destination(h, c);
   bool has_heir = ph__successor(h, c) != NULL;
   bool is_urgent = h->self.leaving || ph__delays_replica(c);
-  bool waits = c->state == PH_CH_BACKOFF || (is_urgent && c->state == PH_CH_QUEUED);
+  bool skips_start = is_urgent || ph__running_rival(c);
+  bool waits = c->state == PH_CH_BACKOFF || (skips_start && c->state == PH_CH_QUEUED);
   if (is_urgent && c->state == PH_CH_STARTING) ph__child_hurry(h, c);
   if (!waits) return true;
   bool stays = home == &h->self || (!home && !h->self.leaving);
