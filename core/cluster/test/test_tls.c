@@ -130,6 +130,17 @@ static void a_cluster_switches_node_by_node(void **state) {
   sim_end(&s);
 }
 
+static void a_partial_hello_does_not_count_as_requiring_tls(void **state) {
+  (void)state;
+  static const uint8_t optional[] = "\26\3\1\0\25\15phub of mem:1\5clear";
+  static const uint8_t required[] = "\26\3\1\0\25\15phub of mem:1\5other";
+  char caller[32];
+  for (size_t n = 1; n <= sizeof optional; n++)
+    assert_true(ph_tls_caller(optional, n, caller, sizeof caller));
+  assert_false(ph_tls_caller(required, sizeof required, caller, sizeof caller));
+  assert_false(ph_tls_caller(required, sizeof required - 1, caller, sizeof caller));
+}
+
 /* ---- a man in the middle ---- */
 
 /* Host 2 passes on what node 0 and node 1 say. With TLS it decrypts: it has a certificate of the
@@ -279,6 +290,7 @@ int main(void) {
       cmocka_unit_test(a_hidden_node_has_the_certificate_of_any_host),
       cmocka_unit_test(both_sides_log_once_why_there_is_no_link),
       cmocka_unit_test(a_cluster_switches_node_by_node),
+      cmocka_unit_test(a_partial_hello_does_not_count_as_requiring_tls),
       cmocka_unit_test(a_proof_cannot_be_passed_on),
       cmocka_unit_test(nobody_can_talk_two_nodes_out_of_tls),
   };

@@ -101,17 +101,24 @@ static void set_hello(ph__tls *t, const char *address) {
   t->hello_n = (unsigned)all;
 }
 
+/* A record has a type, a version and a length before its contents (RFC 8446, section 5.1). */
+static bool is_partial_record(const uint8_t *p, size_t n) {
+  return n < SSL3_RT_HEADER_LENGTH || n - SSL3_RT_HEADER_LENGTH < (size_t)(p[3] << 8 | p[4]);
+}
+
 bool ph_tls_caller(const uint8_t *p, size_t n, char *out, size_t size) {
   const uint8_t *at = memmem(p, n, caller_is, sizeof caller_is - 1), *end = p + n;
-  if (!at || at == p) return false;
+  if (!at || at == p) return is_partial_record(p, n);
   size_t length = at[-1], skip = sizeof caller_is - 1, more = sizeof and_clear - 1;
-  if (length <= skip || length > (size_t)(end - at) || length - skip >= size) return false;
+  if (length <= skip || length - skip >= size) return false;
+  if (length > (size_t)(end - at)) return is_partial_record(p, n);
   for (size_t i = skip; i < length; i++)
     if (at[i] <= ' ' || at[i] > '~') return false;
   memcpy(out, at + skip, length - skip);
   out[length - skip] = '\0';
   at += length;
-  return (size_t)(end - at) >= more && memcmp(at, and_clear, more) == 0;
+  if ((size_t)(end - at) < more) return is_partial_record(p, n);
+  return memcmp(at, and_clear, more) == 0;
 }
 
 /* ---- bytes for OpenSSL ---- */

@@ -46,7 +46,7 @@ static inline bool ph_tls_begins(uint8_t first) {
 
 /* For the log: the address of whoever dialled, from the first bytes of a stream that speaks TLS.
  * They hold it in clear. Left as it is when there is none. True: whoever dialled would also speak
- * in clear, and will come again. */
+ * in clear and will come again, or too few bytes have arrived to tell. */
 bool ph_tls_caller(const uint8_t *p, size_t n, char *out, size_t size);
 
 #endif
