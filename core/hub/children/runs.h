@@ -1,7 +1,7 @@
 /* Which instances of a start have run, for the start's requester.
  *
  * The registry shows only an instance's latest state, so the requester can miss a short run.
- * The instance's node therefore reports the run when the process exits. */
+ * The instance's node therefore reports the run when the process exits or begins to move. */
 #ifndef PH_HUB_RUNS_H
 #define PH_HUB_RUNS_H
 
@@ -14,7 +14,7 @@ struct ph_req;
 struct ph_instance *ph__instance_get(ph_hub *h, struct ph_req *q, ph_nodeent *node);
 /* Records that this instance runs or has run. Returns 0 or PH_ENOMEM. */
 int ph__instance_ran(ph_hub *h, struct ph_req *q, ph_nodeent *node, ph_pid pid) PH_MUST_CHECK;
-/* Reports the run of the child's process `pid`, which has just exited. */
+/* Reports the run of the child's process `pid`, which has just exited or begun to move. */
 void ph__report_run(ph_hub *h, const ph_child *c, ph_pid pid);
 /* Records such a report. The request acts on it when its row is looked at. */
 void ph__run_reported(ph_hub *h, struct ph_req *q, ph_nodeent *node, ph_pid pid);
