@@ -193,6 +193,51 @@ describe("a ruined actor", function()
     assert.same({ [1] = 20, [6] = 1 }, world:call(1, { 1, 6 }, 0))
   end)
 
+  -- The empty nodes know nothing of the actor, so the call starts it a second time.
+  local function call_while_two_disks_are_lost(world, survivor, caller)
+    for node = 1, 3 do world:crash(node) end
+    for node = 1, 3 do
+      if node ~= survivor then
+        empty_disk(world, node)
+        world.cluster[node]:start()
+      end
+    end
+    world.cluster:sleep(2000)
+    assert.is_nil((world.cluster[caller]:run(call)))
+    world.cluster[survivor]:start()
+    world.cluster:sleep(20000)
+  end
+
+  local function nodes_with_rows(world)
+    local nodes = {}
+    for node = 1, 3 do
+      local count = world:sql(node, "SELECT count(*) FROM parts WHERE child IN " ..
+        "(SELECT number FROM children WHERE CAST(id AS TEXT) = 'even:6')")
+      if tonumber(count) > 0 then table.insert(nodes, node) end
+    end
+    return nodes
+  end
+
+  for copy = 1, 2 do
+    for distance = 1, 2 do
+      it(("stays so if empty nodes have started it again (copy %d, caller %d)"):format(copy, distance), function()
+        local world <close> = ruined_world(3)
+        local survivor = nodes_with_rows(world)[copy]
+        call_while_two_disks_are_lost(world, survivor, (survivor + distance - 1) % 3 + 1)
+        for number = 1, 3 do
+          local node = world.cluster[number]
+          assert_refused(node, call)
+          assert_refused(node, function() return actor "even" "6":count() end)
+          assert_refused(node, function() return actor "even".find {} end)
+          assert_refused(node, function() return phub.restart_child("actors", "even:6") end)
+        end
+        give_up(world)
+        restore(world)
+        assert.equal(1, world.cluster[1]:run(call))
+      end)
+    end
+  end
+
   it("fails only the finds that need it", function()
     local world <close> = ruined_world(3)
     for node = 1, 3 do world:verify(node) end

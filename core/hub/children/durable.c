@@ -394,12 +394,22 @@ static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
   }
 }
 
+/* A ruined child never runs, so `resolve` would leave a second start for ever. Its claim has found
+ * no state of that start. */
+static void resolve_ruined(ph_hub *h, const ph_child *c) {
+  ph_row *r = c->row;
+  bool is_preferred = r->live && ph_number_eq(r->live->num, ph__child_num(c));
+  if (is_preferred && !r->facts->next && h->view.agreed && ph__roster_size(h))
+    ph__end_other_starts(h, r);
+}
+
 /* The child backs off, and its claim may have begun or ceased to find only remains. */
 static void look_at_ruin(ph_child *c, ph_saver *s) {
   bool is_ruined = ph__is_ruined(c->row->reg);
   if (is_ruined) {
     set_error(c, ph_err_text(PH_ERUINED));
     ph__saver_fail_readers(s, PH_ERUINED);
+    resolve_ruined(c->hub, c);
   }
   if (is_ruined == ph__shows_ruin(ph__own_fact(c))) return;
   if (!is_ruined) set_reason(c, NULL);
