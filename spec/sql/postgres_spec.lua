@@ -6,19 +6,10 @@ local os_process = require "spec.support.os_process"
 local scripted = require "spec.sql.scripted"
 local servers = require "spec.support.servers"
 local testing = require "phub.testing"
+require "spec.support.valgrind_nodes"
 
 local MS = 60000 * require "spec.support.slower"
 local INSERT = 'return db:once(function(tx) tx:query "insert into orders values (1)" end)'
-
--- Real nodes run this process's executable. Under valgrind that is the tool, which only its wrapper can start.
-if os.getenv "VALGRIND_LUA" then
-  local new_world = require "phub.testing.processes"
-  package.loaded["phub.testing.processes"] = function()
-    local world = new_world()
-    world.lua = assert(os.getenv "LUA")
-    return world
-  end
-end
 
 describe("phub.sql", function()
   local postgres, cluster, node

@@ -1,6 +1,7 @@
 -- Bursts to subscribers that do nothing but read. One run of the scheduler is too short to give all of them a turn.
 local testing = require "phub.testing"
 local phub = require "phub"
+require "spec.support.valgrind_nodes"
 local process, topic = phub.process, phub.topic
 
 local function subscribe(case)
