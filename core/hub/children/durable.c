@@ -394,13 +394,12 @@ static void look_at_open(ph_hub *h, ph_child *c, ph_saver *s) {
   }
 }
 
-/* A ruined child never runs, so `resolve` would leave a second start for ever. Its claim has found
- * no state of that start. */
+/* A ruined child never runs, so `resolve` would leave a second start for ever. */
 static void resolve_ruined(ph_hub *h, const ph_child *c) {
   ph_row *r = c->row;
   bool is_preferred = r->live && ph_number_eq(r->live->num, ph__child_num(c));
-  if (is_preferred && !r->facts->next && h->view.agreed && ph__roster_size(h))
-    ph__end_other_starts(h, r);
+  bool is_sole_holder = !r->facts->next && h->view.agreed;
+  if (is_preferred && is_sole_holder && ph__is_ruin_final(h, r->reg)) ph__end_other_starts(h, r);
 }
 
 /* The child backs off, and its claim may have begun or ceased to find only remains. */

@@ -13,6 +13,18 @@ bool ph__is_ruined(const ph_reg *reg) {
   return w && w->attempt && w->attempt->remains == PH_REMAINS_ONLY;
 }
 
+/* Only imports end with their start. Any other durable copy would be inherited. */
+bool ph__is_ruin_final(const ph_hub *h, const ph_reg *reg) {
+  const ph_writer *w = reg->writer;
+  if (!ph__roster_size(h)) return false;
+  if (w->own) return true;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    bool has_answered = p == h->durable.peers.self || ph__has_answered(w->attempt, p);
+    if (p->status.flags & PH_HAS_IMPORTS && !ph__is_dead(p) && !has_answered) return false;
+  }
+  return true;
+}
+
 size_t ph__count_ruined(const ph_hub *h) {
   size_t count = 0;
   PH_EACH(const ph_candidacy, a, &h->durable.writers.attempts, list)

@@ -136,6 +136,8 @@ uint64_t ph__blocked_run(ph_hub *h);
 /* True if this node's claim has found only remains, or its damaged copy has no replica. `reg` may
  * be NULL. */
 bool ph__is_ruined(const ph_reg *reg);
+/* Of a ruined child: no node that has yet to answer its claim has any import. */
+bool ph__is_ruin_final(const ph_hub *h, const ph_reg *reg);
 size_t ph__count_ruined(const ph_hub *h); /* the claims of this node that have found only remains */
 
 #endif
