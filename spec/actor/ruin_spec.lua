@@ -210,7 +210,7 @@ describe("a ruined actor", function()
 
   local function nodes_with_rows(world)
     local nodes = {}
-    for node = 1, 3 do
+    for node = 1, world.size do
       local count = world:sql(node, "SELECT count(*) FROM parts WHERE child IN " ..
         "(SELECT number FROM children WHERE CAST(id AS TEXT) = 'even:6')")
       if tonumber(count) > 0 then table.insert(nodes, node) end
@@ -237,6 +237,20 @@ describe("a ruined actor", function()
       end)
     end
   end
+
+  it("keeps no new actor waiting while both nodes with its remains are down", function()
+    local world <close> = ruined_world(5)
+    local holders, caller = nodes_with_rows(world), 1
+    for node = 1, 5 do world:verify(node) end
+    assert_refused(world.cluster[1], call)
+    for _, node in ipairs(holders) do
+      world:crash(node)
+      if node == caller then caller = caller + 1 end
+    end
+    world.cluster:sleep(10000)
+    assert.same({ [101] = 1 }, world:call(caller, { 101 }, 1))
+    assert.same({}, world:call(caller, { 6 }, 1))
+  end)
 
   it("fails only the finds that need it", function()
     local world <close> = ruined_world(3)

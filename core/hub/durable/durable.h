@@ -25,6 +25,7 @@
 #include "hub/durable/store/damage.h"
 #include "hub/durable/store/erasure.h"
 #include "hub/durable/store/format_1.h"
+#include "hub/durable/store/imports.h"
 #include "hub/durable/store/losses.h"
 #include "hub/durable/store/segments.h"
 #include "hub/durable/store/stored.h"

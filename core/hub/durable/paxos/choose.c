@@ -234,7 +234,8 @@ static void await_importers(choice *x, bool found) {
     if (!(p->status.flags & PH_HAS_IMPORTS) || ph__is_dead(p) || has_answered(x, p->status.id))
       continue;
     if (ph__is_responsive(p)) await(x, p);
-    absent += !ph__is_responsive(p) && (x->strict || ph__id_has_storage(p->status.id));
+    bool may_return = x->strict || ph__id_has_storage(p->status.id);
+    absent += !ph__is_responsive(p) && may_return && ph__may_hide_import(x->h, p, x->reg->row);
   }
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all)
     if ((absent > 1 || x->lost) && !found && p->status.flags & PH_HAS_IMPORTS)

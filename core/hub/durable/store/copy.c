@@ -41,7 +41,7 @@ void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
   c->reg = reg;
   c->next = reg->copies;
   reg->copies = c;
-  h->durable.registers.imports += ph__is_import(c);
+  if (ph__is_import(c)) ph__import_added(h, c);
   ph__copy_changed(h, c);
   if (c->evicted.bytes) return; /* the storage has all of its records already */
   c->is_loose ? ph__staging_end(h, c) : ph__copy_records_changed(h, c);
@@ -74,10 +74,9 @@ void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old) {
 }
 
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind) {
-  size_t *imports = &h->durable.registers.imports;
-  if (c->reg) *imports -= ph__is_import(c);
+  if (c->reg) h->durable.registers.imports -= ph__is_import(c);
   c->kind = (uint8_t)kind;
-  if (c->reg) *imports += ph__is_import(c);
+  if (c->reg && ph__is_import(c)) ph__import_added(h, c);
   ph__copy_changed(h, c);
 }
 

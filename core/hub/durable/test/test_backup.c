@@ -295,9 +295,13 @@ static bool knows_restored_child(hs *w, void *scenario) {
   return hs_row(w, 2, ((const sc *)scenario)->id) != NULL;
 }
 
-/* The others have claimed the child, and wait for its state. */
-static void restored_states_need_one_of_their_two_nodes(void **state) {
-  (void)state;
+static bool is_flushed(hs *w, void *hub) {
+  (void)w;
+  return ph_hub_flushed(hub) == 0;
+}
+
+/* Five nodes pause while `loaders` store the file. The last of these announces its child. */
+static sc *restored_into(const char *loaders) {
   sc *s = backed_up(SC_TWO_OF_THREE);
   int id = s->id;
   sc_free(s);
@@ -306,14 +310,54 @@ static void restored_states_need_one_of_their_two_nodes(void **state) {
   ph_key entries = {ph_buf_at(&file.entries), ph_buf_size(&file.entries)};
   ph_hub_want_cluster(s->w->n[0].hub);
   hs_ms(s->w, SC_SILENCE_MS);
-  assert_int_equal(ph_hub_restore(s->w->n[3].hub, entries, IDENTITY, false), 0);
-  assert_int_equal(ph_hub_restore(s->w->n[4].hub, entries, IDENTITY, true), 0);
+  uint64_t pauses[5];
+  for (int i = 0; i < 5; i++) pauses[i] = ph_hub_pause(s->w->n[i].hub, SC_PATIENCE_MS);
+  for (; *loaders; loaders++) {
+    ph_hub *h = s->w->n[*loaders - '0'].hub;
+    assert_int_equal(ph_hub_restore(h, entries, IDENTITY, !loaders[1]), 0);
+    ph_hub_flush(h);
+    assert_true(hs_until(s->w, is_flushed, h, SC_PATIENCE_MS));
+  }
   assert_true(hs_until(s->w, knows_restored_child, s, SC_PATIENCE_MS));
+  for (int i = 0; i < 5; i++) assert_true(ph_hub_resume(s->w->n[i].hub, pauses[i]));
+  return s;
+}
+
+/* The others have claimed the child, and wait for its state. */
+static void restored_states_need_one_of_their_two_nodes(void **state) {
+  (void)state;
+  sc *s = restored_into("34");
   sc_crash(s, "34");
   hs_ms(s->w, SC_SILENCE_MS);
   assert_int_equal(back_up(s, "012", 0), PH_ECONFLICT);
   if (!strstr(file.export.why, "some states may be only on")) fail_msg("%s", file.export.why);
   sc_free(s);
+}
+
+/* The two nodes crash at any time until the restored child has its pair. */
+static void only_restored_children_wait_for_absent_importers(void **state) {
+  (void)state;
+  for (uint64_t i = 0; i < SEEDS; i += te_stride()) {
+    sc *s = restored_into(i % 2 ? "34" : "01234");
+    int restored = s->id;
+    hs_ms(s->w, i / 4 * (i / 4));
+    sc_crash(s, "34");
+    hs_ms(s->w, SC_SILENCE_MS);
+    if (i / 2 % 2) {
+      sc_crash(s, "012");
+      sc_restart(s, "012");
+    }
+    sc_await_view(s, "012");
+    int64_t count = sc_call(s, 0, SC_READ, SC_SILENCE_MS);
+    assert_true(count < 0 || count == SAVED);
+    s->id = restored + 1;
+    sc_start(s, 0);
+    sc_count_to(s, 0, 0, 1);
+    s->id = restored;
+    sc_restart(s, "34");
+    assert_int_equal(sc_read(s, 0, SC_PATIENCE_MS), SAVED);
+    sc_free(s);
+  }
 }
 
 static bool has_stored_new_roster(hs *w, void *arg) {
@@ -499,6 +543,7 @@ int main(void) {
       cmocka_unit_test(a_lazy_node_settles_only_what_it_has_witnessed),
       cmocka_unit_test(a_backup_needs_the_node_that_may_have_a_fork),
       cmocka_unit_test(restored_states_need_one_of_their_two_nodes),
+      cmocka_unit_test(only_restored_children_wait_for_absent_importers),
       cmocka_unit_test(an_old_copy_does_not_count_beside_a_later_import),
       cmocka_unit_test(restored_nodes_refuse_a_survivor),
       cmocka_unit_test(a_restored_node_changes_nothing_in_a_working_cluster),
