@@ -73,6 +73,33 @@ describe("a limit", function()
     assert.near(10, workshop.highest_rate(w.requests), 3)
   end)
 
+  for kind, numbers in pairs { rate = { rate = 3 }, concurrency = { concurrent = 1 } } do
+    it(("with a %s grants nothing for a second after a stall of its limiter"):format(kind), function()
+      local w <close> = workshop.new(CODE, function() return { delay = 1000 } end)
+      w.node:run(spawn_posts, numbers, 8, "a")
+      w:sleep(1500)
+      w.node:pause()
+      w:sleep(2000)
+      local before, resumed_at = #w.requests, w.cluster:now()
+      w.node:resume()
+      w:sleep(10000)
+      assert.equal(8, #w.requests)
+      assert.near(1000, w.requests[before + 1].at - resumed_at, 100)
+    end)
+  end
+
+  it("makes progress although its limiter keeps stalling", function()
+    local w <close> = workshop.new(CODE)
+    w.node:run(spawn_posts, { rate = 3 }, 3, "a")
+    for _ = 1, 10 do
+      w:sleep(100)
+      w.node:pause()
+      w:sleep(3000)
+      w.node:resume()
+    end
+    assert.equal(3, #w.requests)
+  end)
+
   it("keeps the permit of a crashed node until the request's timeout", function()
     local w <close> = workshop.new(CODE, function() return { delay = 20000 } end, { nodes = 3 })
     w.node:run(post, { concurrent = 1 }, "first")

@@ -10,6 +10,7 @@ local Reservation = require "phub.limits.reservation"
 local limiter = {}
 
 local GRACE_MS = 1000 -- for the holders of an earlier limiter's permits to report
+local TICK_MS = 500 -- of a limiter with claims, by which it notices a stall
 local UNBOUNDED_LEASE_MS = 60000 -- for a lost permit whose work has no timeout
 local START_MS = 300 -- from a grant until its work has begun
 local UNUSED_MS = 24 * 3600 * 1000 -- after which the child ends
@@ -155,11 +156,20 @@ local function check_use(self)
   send_at(core.now() + UNUSED_MS, { "check_use" })
 end
 
+-- Another limiter may have granted permits during a stall.
+-- A stall within a pause does not count, so that a slow node makes progress.
+local function has_stalled(self)
+  if not self.timer or self.timer_at <= self.paused_until then return false end
+  return core.now() > self.timer_at + GRACE_MS
+end
+
 function server.handle_info(self, message)
   if message[1] == "check_use" then return check_use(self) end
+  if has_stalled(self) then HANDLERS.pause(self, GRACE_MS) end
   local handler = HANDLERS[message[1]]
   if handler then handler(self, table.unpack(message, 2)) end
   grant_due(self)
+  if self.taken > 0 or not self.queue:is_empty() then wake_at(self, core.now() + TICK_MS) end
 end
 
 -- Monitors do not move, so the claims must not either, even if the hub hands states over.
