@@ -74,7 +74,7 @@ typedef struct ph_partition_tolerance { /* what a hub may do while nodes are out
   /* The others may be NULL. When can no node that has gone run children any more? ns */
   uint64_t (*free_at)(void *self, ph_hub *h);
   /* A node is about to come into the view (PH_ENOMEM: not yet). Or one that ran the hub has gone,
-   * which takes no memory. */
+   * which cannot fail. */
   int (*node)(void *self, ph_hub *h, ph_member *m, bool up);
   /* What this member of the view was told may have been lost with its link. */
   void (*again)(void *self, ph_hub *h, ph_member *m);

@@ -37,6 +37,7 @@ end
 local seeds = {
   7000028, -- the list of voters changes while a new node has a bare quorum of leases
   7000262, -- a node leaves just after the first start of the only standby has failed
+  62131870, -- several stops run out of time before their nodes have lost their votes
 }
 for seed = FIRST_SEED, FIRST_SEED + SEEDS - 1 do table.insert(seeds, seed) end
 

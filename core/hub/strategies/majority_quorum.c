@@ -15,7 +15,7 @@ typedef struct majority_quorum {
   double initial_cluster_size, track_max_size, forget_leavers; /* the options */
   ph_leases leases;
   ph_votes votes;
-  ph_votes forgotten; /* a set: the absent voters that the operator has forgotten */
+  ph_votes forgotten; /* a set: the absent voters that are to lose their votes */
   ph_fence told;      /* until all have the last change */
   bool lapsed;        /* another list has replaced it: all children stop */
   bool unkept;        /* there was no memory to keep it with */
@@ -304,11 +304,22 @@ static uint64_t free_at(void *self, ph_hub *h) {
   return ph__leases_over(h, &s->leases, (size_t)ph__votes_needed(&s->votes));
 }
 
+/* Every member takes note, because any of them may be the one that next has a quorum and leads. */
+static void forget(void *self, ph_hub *h, ph_key name) {
+  majority_quorum *s = self;
+  if (!ph__votes_has(&s->votes, name.p, name.n)) return;
+  if (ph__votes_set(&s->forgotten, name.p, name.n, true)) ph__oom(h);
+  ph__kick(h);
+}
+
 static int node(void *self, ph_hub *h, ph_member *m, bool up) {
   majority_quorum *s = self;
   /* A node that has the name now keeps the vote, also if it goes before the list is changed. */
   if (up && ph__votes_set(&s->forgotten, m->node->name, m->node->name_len, false)) return PH_ENOMEM;
   if (up && leads(s, h)) tell(s, h, m);
+  /* A stop may run out of time before the node has lost its vote. */
+  bool has_left = !up && m->leaving;
+  if (has_left && s->forget_leavers != 0) forget(s, h, (ph_key){m->node->name, m->node->name_len});
   return ph__leases_node(h, &s->leases, m, up);
 }
 
@@ -340,14 +351,6 @@ static bool must_stay(void *self, ph_hub *h) {
 
 static size_t quorum(void *self) {
   return (size_t)ph__votes_needed(&((const majority_quorum *)self)->votes);
-}
-
-/* Every member takes note, because any of them may be the one that next has a quorum and leads. */
-static void forget(void *self, ph_hub *h, ph_key name) {
-  majority_quorum *s = self;
-  if (!ph__votes_has(&s->votes, name.p, name.n)) return;
-  if (ph__votes_set(&s->forgotten, name.p, name.n, true)) ph__oom(h);
-  ph__kick(h);
 }
 
 static bool expects_vote(const void *self, const ph_hub *h) {

@@ -75,7 +75,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   if (was) ph__event_gone(h, m);
   m->phase = PH_UNKNOWN;
   m->standing = PH_AWAKE;
-  m->snap_ok = m->rows_ok = m->ready = m->ready_sent = m->leaving = false;
+  m->snap_ok = m->rows_ok = m->ready = m->ready_sent = false;
   m->sent_rows = m->waives_leases = false;
   m->view = m->promised = m->drains = m->partitions = m->leases_over = m->owes_since = 0;
   ph__fence_end(&m->second);
@@ -92,7 +92,8 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
    * long they vouch for it. */
   if (known && !was && m->leased_until && m->age > NEW_MS)
     h->quorum.strays_end = ph_now(h->env) + ph__lease_from(h, &h->self).wait;
-  if (known) (void)!ph__partition_node(h, m, false); /* takes no memory */
+  if (known) (void)!ph__partition_node(h, m, false); /* cannot fail */
+  m->leaving = false;
   h->quorum.lost = m->node;
   if (known && ph__observes(h) && h->members.hellos == 0) forget_children(h);
   /* Its last news may have reached only some of the others. They get the digest before the new

@@ -205,6 +205,31 @@ static void leavers_count_unless_they_are_forgotten(void **state) {
   }
 }
 
+static bool is_known_to_leave(hs *s, void *arg) {
+  (void)arg;
+  PH_EACH(const ph_member, m, &s->n[0].hub->members.all, all)
+    if (m->leaving) return true;
+  return false;
+}
+
+static void a_leaver_that_cannot_finish_loses_its_vote(void **state) {
+  (void)state;
+  for (int is_cut = 0; is_cut < 2; is_cut++) {
+    hs *s = grow(32, 5, "majority_quorum forget_leavers=true");
+    for (int i = 4; i > 1; i--) {
+      hs_leave(s, i);
+      assert_true(hs_until(s, is_known_to_leave, NULL, 5000));
+      for (int other = 0; is_cut && other < i; other++) hs_cut(s, i, other, true);
+      hs_ms(s, is_cut ? 30000 : 0);
+      hs_crash(s, i);
+      hs_ms(s, 30000);
+      sides_expect(s, (1u << i) - 1);
+    }
+    sides_once_at_most(s);
+    end(s);
+  }
+}
+
 static void a_leaver_waits_for_a_vote_that_the_quorum_needs(void **state) {
   (void)state;
   hs *s = grow(36, 2, "majority_quorum");
@@ -662,6 +687,7 @@ int main(void) {
       cmocka_unit_test(a_node_knows_the_others_from_its_file),
       cmocka_unit_test(a_node_that_loses_the_leader_knows_the_others_from_its_file),
       cmocka_unit_test(leavers_count_unless_they_are_forgotten),
+      cmocka_unit_test(a_leaver_that_cannot_finish_loses_its_vote),
       cmocka_unit_test(a_leaver_waits_for_a_vote_that_the_quorum_needs),
       cmocka_unit_test(a_rolling_restart_uses_up_no_votes),
       cmocka_unit_test(a_rolling_restart_under_new_names_costs_no_quorum),
