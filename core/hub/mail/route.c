@@ -201,6 +201,12 @@ static bool awaits_start_in_vain(const ph_hub *h, const ph_pending *p, const ph_
   return p->starts && ph__is_last(h) && !(r && r->facts);
 }
 
+/* The leave would also wait for a start whose child cannot reach its state. */
+static bool delays_leave(const ph_hub *h, const ph_pending *p, const ph_row *r) {
+  const ph_fact *holder = h->life.stops && p->starts && r ? r->facts : NULL;
+  return holder && holder->state == PH_FACT_BACKOFF && holder->serial == PH_STUCK;
+}
+
 /* A child that has just ended may have been started again: its arbiter is asked. */
 static void try_answer(ph_hub *h, ph_pending *p) {
   ph_row *r = ph_hub_find(h, p->id, p->id_len);
@@ -215,6 +221,7 @@ static void try_answer(ph_hub *h, ph_pending *p) {
     answer(h, p, PH_ENOTALIVE, 0);
     return;
   }
+  if (delays_leave(h, p, r) && !answer_some(h, p, has_waiting_sender, PH_ENOTALIVE)) return;
   if (ph__need_holds(p, r) || ph__fence_waits(&p->returned)) return;
   if (may_be_successor(r, pid)) {
     ph__pending_look_later(p);
