@@ -7,6 +7,8 @@
  *          the sender's feature bits
  *   DATA   a piece of a stream of frames as on a link, numbered from 1
  *   FAIL   of a node on the way, in the name of `from`: what had the epoch `target` got lost
+ *   REPLACED  answers an OPEN: the sender has seen incarnation `number` take the name of `to`.
+ *          Nodes of release 0.6.0 relay this kind, and ignore it as receivers.
  *
  * Each side numbers its epochs upwards and begins a new one whenever it finds that pieces may be
  * lost: the way has changed, a number is missing, a node on the way says FAIL, nothing is heard,
@@ -23,7 +25,7 @@
 #include "base/backoff.h"
 #include "cluster/internal.h"
 
-enum { FIELDS = 10, OPEN = 1, DATA, FAIL };
+enum { FIELDS = 10, OPEN = 1, DATA, FAIL, REPLACED };
 enum {
   PIECE = 16 * 1024,
   HOPS = 8,
@@ -311,11 +313,33 @@ static bool is_self(const ph_cluster *c, const relay *m) {
   return m->to_len == c->name_len && memcmp(m->to, c->name, c->name_len) == 0;
 }
 
+/* A replaced process may reach its witness only through relays. Without the refusal that admit.c
+ * would give it, the process would keep this node in its view and never hear from it again. */
+static void refuse_replaced(ph__link *l, const ph__node *node, const relay *m) {
+  ph_cluster *c = l->c;
+  if (c->leaving || !ph__was_replaced(node, m->from_incarnation)) return;
+  relay back = {.hops = hops(c),
+                .kind = REPLACED,
+                .number = node->incarnation,
+                .to = m->from,
+                .to_len = m->from_len,
+                .to_incarnation = m->from_incarnation,
+                .from = c->name,
+                .from_len = c->name_len,
+                .from_incarnation = c->incarnation,
+                .p = (const uint8_t *)""};
+  (void)write_relay(l, &back); /* an OPEN is repeated */
+}
+
 /* A direct link stands above the stream: what arrives beside it is of another epoch. */
-static void receive(ph_cluster *c, const relay *m) {
+static void receive(ph__link *l, const relay *m) {
+  ph_cluster *c = l->c;
   ph__node *node = ph__node_find(c, m->from, m->from_len);
-  if (!node || node->incarnation != m->from_incarnation || m->to_incarnation != c->incarnation)
+  if (!node || m->to_incarnation != c->incarnation) return;
+  if (node->incarnation != m->from_incarnation) {
+    if (m->kind == OPEN) refuse_replaced(l, node, m);
     return;
+  }
   ph__view_now(c);
   if (!node->in_view || node->link || (c->leaving && !node->stream)) return;
   if (m->kind == OPEN) {
@@ -324,6 +348,8 @@ static void receive(ph_cluster *c, const relay *m) {
     on_piece(node, m);
   } else if (m->kind == FAIL && m->target == node->mine) {
     ph__stream_reset(node);
+  } else if (m->kind == REPLACED && m->number > c->incarnation) {
+    ph__replaced(c, m->number);
   }
 }
 
@@ -332,7 +358,7 @@ int ph__relay_receive(ph__link *l, ph_reader *r, uint32_t fields) {
   int err = read_relay(&m, r, fields);
   if (err < 0) return err;
   if (is_self(l->c, &m)) {
-    receive(l->c, &m);
+    receive(l, &m);
   } else {
     send_on(l, &m);
   }

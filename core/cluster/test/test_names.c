@@ -408,6 +408,28 @@ static void a_report_of_a_third_process_does_not_undo_a_replacement(void **state
   replaced_node_stays_out(false, true);
 }
 
+/* n0 admits a namesake because its link to n1 has just been cut. n2 still links the former n1,
+ * which can learn of its replacement only through that relay. */
+static void a_replaced_node_is_notified_by_relay(void **state) {
+  (void)state;
+  sim s;
+  sim_world(&s, 14, 3);
+  sim_ms(&s, 2000);
+  sim_cut(&s, 0, 1, true);
+  int successor = sim_host(&s);
+  assert_int_equal(sim_start(&s, successor, "n1@sim", 200, NULL), 0);
+  sim_join(&s, successor, 0);
+  sim_ms(&s, 1500);
+  assert_int_equal(sim_peer_of(&s, 0, "n1@sim")->incarnation, 200);
+  assert_int_equal(sim_peer_of(&s, 2, "n1@sim")->incarnation, BEFORE);
+  sim_ms(&s, 20000);
+  assert_int_equal(sim_told(&s, 1, PH_EV_REPLACED, NULL), 1);
+  assert_int_equal(sim_ups(&s, 1), 0);
+  assert_int_equal(sim_ups(&s, successor), 2);
+  assert_int_equal(sim_peer_of(&s, 2, "n1@sim")->incarnation, 200);
+  sim_end(&s);
+}
+
 enum { NODES = 4, STEPS = 30 };
 
 static void restart_with_any_clock(sim *s, int i, int step) {
@@ -463,6 +485,7 @@ int main(void) {
       cmocka_unit_test(a_report_does_not_bring_back_a_replaced_node),
       cmocka_unit_test(a_successor_that_answers_by_relay_replaces_a_node),
       cmocka_unit_test(a_report_of_a_third_process_does_not_undo_a_replacement),
+      cmocka_unit_test(a_replaced_node_is_notified_by_relay),
       cmocka_unit_test(restarts_with_random_clocks_replace_nobody),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
