@@ -1,32 +1,12 @@
 #include "hub/durable/store/imports.h"
 
-#include <string.h>
-
 #include "hub/internal.h"
-
-bool ph__is_restored_start(const ph_hub *h, ph_number start) {
-  return strcmp(h->sys->nodes[start.node]->name, PH_RESTORER) == 0;
-}
-
-static bool is_known(const ph_hub *h, const ph_copy *import) {
-  const ph_claim *last = ph__roster_size(h) ? ph__highest_committed(import->reg) : NULL;
-  if (last && ph_number_eq(last->num, import->num)) return true;
-  return import->kind == PH_COPY_IMPORTED && ph__is_restored_start(h, import->num);
-}
 
 static bool are_all_known(const ph_hub *h) {
   for (const ph_reg *reg = NULL; (reg = ph__register_next(h, reg));)
     for (const ph_copy *c = reg->copies; c; c = c->next)
-      if (ph__is_import(c) && !is_known(h, c)) return false;
+      if (ph__is_import(c) && !ph__is_known_import(h, c)) return false;
   return true;
-}
-
-void ph__import_added(ph_hub *h, const ph_copy *import) {
-  ph_registers *table = &h->durable.registers;
-  if (table->imports++ == 0)
-    table->import_review =
-        (ph_import_review){.roster = h->durable.roster.number, .are_all_known = true};
-  table->import_review.is_due |= !is_known(h, import);
 }
 
 /* Only a new import, or the table of another roster, can make an import unknown. */

@@ -10,8 +10,11 @@
 
 #define PH_RESTORER "restore@backup" /* the node to which the numbers of restored starts belong */
 
+/* ---- copy.c */
 bool ph__is_restored_start(const ph_hub *h, ph_number start);
-void ph__import_added(ph_hub *h, const ph_copy *import); /* to its register */
+bool ph__is_known_import(const ph_hub *h, const ph_copy *import);
+
+/* ---- imports.c */
 /* PH_HAS_IMPORTS and PH_IMPORTS_ARE_KNOWN, for the status of this node. */
 uint64_t ph__import_flags(ph_hub *h);
 /* True if `p` may have an import of the child that no claim would show. */
