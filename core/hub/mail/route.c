@@ -201,7 +201,7 @@ static bool awaits_start_in_vain(const ph_hub *h, const ph_pending *p, const ph_
   return p->starts && ph__is_last(h) && !(r && r->facts);
 }
 
-/* The leave would also wait for a start whose child cannot reach its state. */
+/* True if this node is leaving, and waits for the start of a child that cannot get its state. */
 static bool delays_leave(const ph_hub *h, const ph_pending *p, const ph_row *r) {
   const ph_fact *holder = h->life.stops && p->starts && r ? r->facts : NULL;
   return holder && holder->state == PH_FACT_BACKOFF && holder->serial == PH_STUCK;

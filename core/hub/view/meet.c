@@ -93,6 +93,7 @@ static void hub_gone(ph_hub *h, ph_member *m, bool handed_on) {
   if (known && !was && m->leased_until && m->age > NEW_MS)
     h->quorum.strays_end = ph_now(h->env) + ph__lease_from(h, &h->self).wait;
   if (known) (void)!ph__partition_node(h, m, false); /* cannot fail */
+  /* The strategy reads this flag in the call above, so it is cleared last. */
   m->leaving = false;
   h->quorum.lost = m->node;
   if (known && ph__observes(h) && h->members.hellos == 0) forget_children(h);

@@ -10,7 +10,7 @@ local Reservation = require "phub.limits.reservation"
 local limiter = {}
 
 local GRACE_MS = 1000 -- for the holders of an earlier limiter's permits to report
-local TICK_MS = 500 -- of a limiter with claims, by which it notices a stall
+local TICK_MS = 500 -- a limiter in use wakes this often, so that a late timer reveals a stall
 local UNBOUNDED_LEASE_MS = 60000 -- for a lost permit whose work has no timeout
 local START_MS = 300 -- from a grant until its work has begun
 local UNUSED_MS = 24 * 3600 * 1000 -- after which the child ends
@@ -157,7 +157,7 @@ local function check_use(self)
 end
 
 -- Another limiter may have granted permits during a stall.
--- A stall within a pause does not count, so that a slow node makes progress.
+-- A stall does not count while grants are suspended, so that a slow node makes progress.
 local function has_stalled(self)
   if not self.timer or self.timer_at <= self.paused_until then return false end
   return core.now() > self.timer_at + GRACE_MS

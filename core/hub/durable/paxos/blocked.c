@@ -13,7 +13,7 @@ bool ph__is_ruined(const ph_reg *reg) {
   return w && w->attempt && w->attempt->remains == PH_REMAINS_ONLY;
 }
 
-/* Only imports end with their start. Any other durable copy would be inherited. */
+/* Ending a start drops its imports, so every node with imports must have answered first. */
 bool ph__is_ruin_final(const ph_hub *h, const ph_reg *reg) {
   const ph_writer *w = reg->writer;
   if (!ph__roster_size(h)) return false;

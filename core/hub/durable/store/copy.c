@@ -1,7 +1,7 @@
 /* Copies of a register's value: how they change, and how they are sent. */
-#include "hub/fields.h"
 #include <string.h>
 
+#include "hub/fields.h"
 #include "hub/internal.h"
 
 uint64_t ph__next_seed(ph_hub *h) {
