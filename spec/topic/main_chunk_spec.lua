@@ -5,12 +5,17 @@ local process, topic = phub.process, phub.topic
 describe("a burst from the main chunk", function()
   local pids, got
 
+  -- A process that is preempted in the middle of an addition would overwrite those of the others.
+  local function add(kind, count)
+    process.undisturbed(function() got[kind] = got[kind] + count end)
+  end
+
   local function subscribe(count, handle)
     local ready = 0
     for _ = 1, count do
       table.insert(pids, (process.spawn(function()
         topic.subscribe "burst"
-        ready = ready + 1
+        process.undisturbed(function() ready = ready + 1 end)
         while true do handle(process.receive()) end
       end)))
     end
@@ -19,7 +24,7 @@ describe("a burst from the main chunk", function()
 
   local function count(message)
     local kind = message[1]
-    got[kind] = got[kind] + (kind == "topic" and 1 or message[3])
+    add(kind, kind == "topic" and 1 or message[3])
   end
 
   local function publish(messages, bytes)
