@@ -133,7 +133,7 @@ describe("a topic on several nodes", function()
           local left = 1500
           while left > 0 do
             local message = phub.process.receive()
-            heard[message[1]] = (heard[message[1]] or 0) + 1
+            phub.process.undisturbed(function() heard[message[1]] = (heard[message[1]] or 0) + 1 end)
             left = left - (message[1] == "topic" and 1 or message[3])
           end
           phub.process.send(me, "done")
