@@ -199,6 +199,10 @@
   X(NEW_ID, "a storage that lacks synced writes keeps its id", "an acknowledged write is lost") \
   X(LAST_RESORT, "an import is dropped for a claim whose nodes are gone", \
     "the only copy of a state is thrown away") \
+  X(NEW_CHILD, "a new child waits for absent nodes with imports", \
+    "no child can be created, although a majority is up") \
+  X(LOST_CLAIMS, "a child without a claim counts as new, although claims were lost", \
+    "a child starts without its state") \
   X(LATER_IMPORT, "after a loss, an old copy wins against a later import", \
     "a child continues from an old state") \
   X(CLAIM_AGAIN, "a claim goes on after its node has dropped a damaged copy", \

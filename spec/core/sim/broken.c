@@ -10,6 +10,7 @@
 #define FOUNDING "core/hub/durable/test/test_founding"
 #define OPERATOR "core/hub/durable/test/test_operator"
 #define BACKUP   "core/hub/durable/test/test_backup"
+#define IMPORTS  "core/hub/durable/test/test_imports"
 #define LOSSES   "core/hub/durable/test/test_losses"
 #define FORKS    "core/hub/durable/test/test_forks"
 #define SLEEP    "core/hub/durable/test/test_sleep"
@@ -77,6 +78,8 @@ const sim_breakage sim_breakages[PH_BREAK_COUNT] = {
     [PH_BREAK_FORK_WAKES] = TEST(SLEEP, a_fork_wakes_a_sleeper),
     [PH_BREAK_NEW_ID] = TEST(DISKS, a_node_with_a_short_log_settles_no_claim),
     [PH_BREAK_LAST_RESORT] = TEST(DISKS, copies_from_before_a_lost_claim_are_kept),
+    [PH_BREAK_NEW_CHILD] = TEST(IMPORTS, a_new_child_waits_for_no_importer),
+    [PH_BREAK_LOST_CLAIMS] = TEST(IMPORTS, an_old_child_waits_although_its_claims_are_lost),
     [PH_BREAK_LATER_IMPORT] = TEST(DISKS, short_logs_win_against_a_node_that_was_away),
     [PH_BREAK_CLAIM_AGAIN] = TEST(DISKS, a_claim_begins_again_when_its_copy_is_damaged),
     [PH_BREAK_COPY_AGAIN] = TEST(DISKS, a_damaged_copy_is_replaced_while_its_child_sleeps),

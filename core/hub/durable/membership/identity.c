@@ -15,7 +15,7 @@ enum {
   FORGOTTEN_MOST = 256,
   LISTED_MOST = 1 << 16
 };
-enum { LISTED_DEAD = 1, LISTED_FORGOTTEN = 2, LISTED_IMPORTS = 4, LISTED_KNOWN_IMPORTS = 8 };
+enum { LISTED_DEAD = 1, LISTED_FORGOTTEN = 2, LISTED_IMPORTS = 4 };
 
 static bool is_named(const ph_peer *p, const char *name, size_t n) {
   return ph_same(p->name, strlen(p->name), name, n);
@@ -97,8 +97,7 @@ void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
     ph_w_cstr(b, p->name);
     uint64_t flags = (ph__is_dead(p) ? LISTED_DEAD : 0) |
                      (p->life == PH_PEER_FORGOTTEN ? LISTED_FORGOTTEN : 0) |
-                     (p->status.flags & PH_HAS_IMPORTS ? LISTED_IMPORTS : 0) |
-                     (p->status.flags & PH_IMPORTS_ARE_KNOWN ? LISTED_KNOWN_IMPORTS : 0);
+                     (p->status.flags & PH_HAS_IMPORTS ? LISTED_IMPORTS : 0);
     ph_w_uint(b, ph__with_zone(flags, p->status.zone));
   }
 }
@@ -119,9 +118,7 @@ static int learn_peer(ph_hub *h, uint64_t id, const char *name, size_t n, uint64
   if (is_new && h->durable.peers.slots >= LISTED_MOST) return 0;
   ph_peer *p = ph__peer_get(h, id, name, n);
   if (!p) return PH_ENOMEM;
-  uint64_t import_flags = (flags & LISTED_IMPORTS ? PH_HAS_IMPORTS : 0) |
-                          (flags & LISTED_KNOWN_IMPORTS ? PH_IMPORTS_ARE_KNOWN : 0);
-  if (is_new) ph__peer_introduced(h, p, import_flags);
+  if (is_new) ph__peer_introduced(h, p, flags & LISTED_IMPORTS);
   ph__peer_learn_zone(h, p, ph__zone_in(flags));
   if (flags & LISTED_DEAD && !PH_BROKEN(FORGET))
     ph__peer_bury(h, p, flags & LISTED_FORGOTTEN ? PH_PEER_FORGOTTEN : PH_PEER_DEAD);

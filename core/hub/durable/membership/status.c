@@ -20,7 +20,7 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
                  .roster = d->roster.number,
                  .counter = d->registers.counter,
                  .digest = d->registers.top,
-                 .flags = d->founding.flags | ph__restore_flags(h) | ph__import_flags(h),
+                 .flags = d->founding.flags | ph__restore_flags(h),
                  .zone = h->node->zone};
   if (ph__roster_size(h)) s.flags |= PH_IS_STRICT;
   if (is_catching_up(h)) s.flags |= PH_IS_CATCHING_UP;
@@ -30,6 +30,7 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
   if (h->cfg.store && !h->cfg.store->always) s.flags |= PH_IS_LAZY;
   if (ph__disk(h) < 0) s.flags |= PH_IS_LAZY | PH_IS_FAILING;
   if (d->damage.is_present && ph__may_lack_copies(h)) s.flags |= PH_MAY_LACK_COPIES;
+  if (d->registers.imports || d->registers.format_1_rows) s.flags |= PH_HAS_IMPORTS;
   if (to) s.flags |= ph__flags_for(h, to) | ph__clone_flags(h, to);
   return s;
 }

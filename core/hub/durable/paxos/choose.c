@@ -234,12 +234,12 @@ static void await_importers(choice *x, bool found) {
     if (!(p->status.flags & PH_HAS_IMPORTS) || ph__is_dead(p) || has_answered(x, p->status.id))
       continue;
     if (ph__is_responsive(p)) await(x, p);
-    bool may_return = x->strict || ph__id_has_storage(p->status.id);
-    absent += !ph__is_responsive(p) && may_return && ph__may_hide_import(x->h, p, x->reg->row);
+    absent += !ph__is_responsive(p) && (x->strict || ph__id_has_storage(p->status.id));
   }
+  bool may_miss_import = x->lost || (absent > 1 && ph__may_have_import(x->h, x->reg));
+  if (found || !may_miss_import) return;
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all)
-    if ((absent > 1 || x->lost) && !found && p->status.flags & PH_HAS_IMPORTS)
-      (void)awaits_node(x, p->status.id);
+    if (p->status.flags & PH_HAS_IMPORTS) (void)awaits_node(x, p->status.id);
 }
 
 static bool is_dead(const choice *x, uint64_t id) {
@@ -252,7 +252,8 @@ static bool is_dead(const choice *x, uint64_t id) {
 static void prefer_later_import(choice *x) {
   ph_epoch pair = x->base->epoch;
   bool has_dead_node = is_dead(x, pair.owner) || is_dead(x, pair.second);
-  bool may_lack_claims = x->h->durable.roster.refounded && has_dead_node;
+  bool has_lost_majority = x->h->durable.roster.refounded > 1;
+  bool may_lack_claims = has_lost_majority && has_dead_node;
   if (!x->lost && !may_lack_claims) return;
   await_importers(x, true);
   ph_copy *import = best_import(x);

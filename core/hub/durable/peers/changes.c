@@ -81,15 +81,14 @@ void ph__peer_take_status(ph_hub *h, ph_peer *p, const ph_status *s, bool is_new
   bool starts_over = is_new_contact || s->cluster != p->status.cluster;
   if (starts_over || s->roster != p->status.roster) p->generation = ++h->durable.peers.generation;
   if (starts_over) p->pull_due = true;
-  if ((s->flags ^ p->status.flags) & (PH_HAS_IMPORTS | PH_IMPORTS_ARE_KNOWN))
-    ph__cluster_unstored(h);
+  if ((s->flags ^ p->status.flags) & PH_HAS_IMPORTS) ph__cluster_unstored(h);
   if (s->zone != p->status.zone) ph__cluster_unstored(h);
   if (p->status.flags & ~s->flags & PH_IS_CATCHING_UP) h->reconcile.all_due = true;
   p->status = *s;
 }
 
-void ph__peer_introduced(const ph_hub *h, ph_peer *p, uint64_t import_flags) {
-  p->status.flags = import_flags;
+void ph__peer_introduced(const ph_hub *h, ph_peer *p, bool has_imports) {
+  if (has_imports) p->status.flags = PH_HAS_IMPORTS;
   p->named |= !h->durable.roster.number; /* until the table is here, and is swept */
 }
 

@@ -37,9 +37,8 @@ enum { /* further flags of a status: see ph_restore_step */
        PH_RESTORE_IS_PENDING = 1 << 25
 };
 
-enum { PH_IS_CATCHING_UP = 1 << 26 };    /* likewise: see ph_catch_up */
-enum { PH_MAY_LACK_COPIES = 1 << 27 };   /* likewise: see read_errors.c */
-enum { PH_IMPORTS_ARE_KNOWN = 1 << 28 }; /* likewise, since 0.7.0: see imports.h */
+enum { PH_IS_CATCHING_UP = 1 << 26 };  /* likewise: see ph_catch_up */
+enum { PH_MAY_LACK_COPIES = 1 << 27 }; /* likewise: see read_errors.c */
 
 typedef struct ph_status {
   uint64_t id;

@@ -1,6 +1,4 @@
 /* Copies of a register's value: how they change, and how they are sent. */
-#include <string.h>
-
 #include "hub/fields.h"
 #include "hub/internal.h"
 
@@ -39,29 +37,11 @@ void ph__copy_records_changed(ph_hub *h, const ph_copy *c) {
     ph__record_unstored(h, ph__register_id(c->reg), c->records.seed, x);
 }
 
-bool ph__is_restored_start(const ph_hub *h, ph_number start) {
-  return strcmp(h->sys->nodes[start.node]->name, PH_RESTORER) == 0;
-}
-
-bool ph__is_known_import(const ph_hub *h, const ph_copy *import) {
-  const ph_claim *last = ph__roster_size(h) ? ph__highest_committed(import->reg) : NULL;
-  if (last && ph_number_eq(last->num, import->num)) return true;
-  return import->kind == PH_COPY_IMPORTED && ph__is_restored_start(h, import->num);
-}
-
-static void count_import(ph_hub *h, const ph_copy *import) {
-  ph_registers *table = &h->durable.registers;
-  if (table->imports++ == 0)
-    table->import_review =
-        (ph_import_review){.roster = h->durable.roster.number, .are_all_known = true};
-  table->import_review.is_due |= !ph__is_known_import(h, import);
-}
-
 void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
   c->reg = reg;
   c->next = reg->copies;
   reg->copies = c;
-  if (ph__is_import(c)) count_import(h, c);
+  h->durable.registers.imports += ph__is_import(c);
   ph__copy_changed(h, c);
   if (c->evicted.bytes) return; /* the storage has all of its records already */
   c->is_loose ? ph__staging_end(h, c) : ph__copy_records_changed(h, c);
@@ -94,9 +74,10 @@ void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old) {
 }
 
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind) {
-  if (c->reg) h->durable.registers.imports -= ph__is_import(c);
+  size_t *imports = &h->durable.registers.imports;
+  if (c->reg) *imports -= ph__is_import(c);
   c->kind = (uint8_t)kind;
-  if (c->reg && ph__is_import(c)) count_import(h, c);
+  if (c->reg) *imports += ph__is_import(c);
   ph__copy_changed(h, c);
 }
 

@@ -32,17 +32,10 @@ typedef enum ph_register_list {
   PH_PURGING
 } ph_register_list;
 
-typedef struct ph_import_review { /* see imports.h */
-  uint64_t roster;                /* its number at the last review */
-  bool is_due;                    /* an import has come since then that may be unknown */
-  bool are_all_known;
-} ph_import_review;
-
 typedef struct ph_registers {
   uint64_t digest[PH_BUCKETS], top;
   ph_list lists[PH_PURGING + 1];
   size_t count, claims, tombstones, imports;
-  ph_import_review import_review;
   ph_index tallies; /* for each member id that claims name: their number */
   uint64_t counter; /* the highest of any epoch or ballot */
   uint64_t next_seed;
