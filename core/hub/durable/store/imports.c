@@ -8,9 +8,20 @@ bool ph__is_restored_start(const ph_hub *h, ph_number start) {
   return strcmp(h->sys->nodes[start.node]->name, PH_RESTORER) == 0;
 }
 
-/* Without a founding size, a provisional cluster may have brought states without their claims. */
+static bool has_importer_from_other_cluster(const ph_hub *h) {
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
+    bool is_importer = p->status.flags & PH_HAS_IMPORTS && !ph__is_dead(p);
+    if (is_importer && p->status.flags & PH_PREVIOUS_LOST) return true;
+  }
+  return false;
+}
+
+/* Without a founding size, a provisional cluster may have brought states without their claims.
+ * Founders beside 0.6.0 do not record such states. */
 static bool has_claims_of_all_states(const ph_hub *h) {
-  return h->cfg.founding_size > 1 && (!h->durable.roster.refounded || PH_BROKEN(LOST_CLAIMS));
+  if (h->cfg.founding_size <= 1 || ph_hub_has_members_before(h, PH_RELEASE_0_7)) return false;
+  if (h->durable.roster.refounded && !PH_BROKEN(LOST_CLAIMS)) return false;
+  return !has_importer_from_other_cluster(h);
 }
 
 /* A static child inherits the state of an earlier start. */

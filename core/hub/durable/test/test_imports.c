@@ -1,4 +1,5 @@
 /* Which children wait for two absent nodes with imports: those that had a state, and no others. */
+#include "hub/backup.h"
 #include "scenario.h"
 
 enum { SAVED = 3, MOMENTS = 12 };
@@ -13,23 +14,32 @@ static void restart(const char *nodes) {
   for (; *nodes; nodes++) run.s->w->n[*nodes - '0'].hub->cfg.founding_size = run.founding_size;
 }
 
-/* Nodes 0 and 1 have the counter's copies. */
-static sc *counting(uint32_t founding_size) {
+static sc *founded(uint32_t founding_size) {
   sc *s = run.s = sc_new(5, SC_THREE_OF_FIVE, SC_ALWAYS);
   run.founding_size = founding_size;
   sc_found(s);
+  for (int i = 0; i < 5; i++) s->w->n[i].hub->cfg.founding_size = founding_size;
+  return s;
+}
+
+/* Nodes 0 and 1 have the counter's copies. */
+static sc *counting(uint32_t founding_size) {
+  sc *s = founded(founding_size);
   sc_start(s, 0);
   sc_count_to(s, 0, 0, SAVED);
-  for (int i = 0; i < 5; i++) s->w->n[i].hub->cfg.founding_size = founding_size;
   hs_ms(s->w, 2000); /* all disks have the start */
   return s;
 }
 
 /* The nodes return under new ids, and their copies become imports. */
-static void damage(const char *nodes) {
-  sc_crash(run.s, nodes);
+static void restart_damaged(const char *nodes) {
   for (const char *n = nodes; *n; n++) run.s->w->n[*n - '0'].disk.store.is_incomplete = true;
   restart(nodes);
+}
+
+static void damage(const char *nodes) {
+  sc_crash(run.s, nodes);
+  restart_damaged(nodes);
 }
 
 static void crash_pair_after(uint64_t ms) {
@@ -113,11 +123,55 @@ static void an_old_child_waits_although_its_claims_are_lost(void **state) {
   }
 }
 
+/* Nodes 2 and 3 see the counter's start accepted, and are cut off before its claim. */
+static void a_lost_majority_may_have_run_an_accepted_start(void **state) {
+  (void)state;
+  sc *s = founded(5);
+  hs_op op;
+  uint64_t pause = ph_hub_pause(s->w->n[0].hub, SC_PATIENCE_MS);
+  assert_int_equal(hs_start(s->w, 0, &op, s->id, 1, "ok", "transient"), 0);
+  hs_ms(s->w, 100);
+  sc_partition(s, "014|23");
+  assert_true(ph_hub_resume(s->w->n[0].hub, pause));
+  hs_op_wait(s->w, &op, SC_PATIENCE_MS);
+  hs_op_end(&op);
+  sc_count_to(s, 0, 0, SAVED);
+  sc_crash(s, "014");
+  sc_heal(s);
+  restart_damaged("014");
+  assert_true(hs_until(s->w, have_roster, NULL, SC_PATIENCE_MS));
+  crash_pair_after(0);
+  assert_only_counter_waits(start_at, 2);
+}
+
+static bool knows_counter(hs *w, void *arg) {
+  (void)arg;
+  const ph_row *r = hs_row(w, 2, run.s->id);
+  return r && r->live;
+}
+
+/* Emptied nodes have founded another cluster by the time that the pair returns. */
+static void an_old_child_waits_for_importers_from_another_cluster(void **state) {
+  (void)state;
+  sc *s = counting(3);
+  sc_crash(s, "01234");
+  for (int i = 2; i < 5; i++) hs_disk_wipe(&s->w->n[i].disk);
+  restart("234");
+  for (int i = 2; i < 5; i++) s->w->n[i].hub->cfg.founding_timeout = 0;
+  assert_true(hs_until(s->w, have_roster, NULL, SC_PATIENCE_MS));
+  restart_damaged("01");
+  assert_true(hs_until(s->w, knows_counter, NULL, SC_PATIENCE_MS));
+  crash_pair_after(1);
+  assert_only_counter_waits(start_at, 2);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_new_child_waits_for_no_importer),
       cmocka_unit_test(an_interrupted_start_waits_for_no_importer),
       cmocka_unit_test(an_old_child_waits_although_its_claims_are_lost),
+      cmocka_unit_test(a_lost_majority_may_have_run_an_accepted_start),
+      cmocka_unit_test(an_old_child_waits_for_importers_from_another_cluster),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
