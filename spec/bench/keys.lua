@@ -1,5 +1,5 @@
 -- Keys that last: 100 callers make keyed writes to 200 awake actors, and no key expires. What does a further key cost,
--- and how does the rate compare with that of a fresh cluster?
+-- and how does the rate compare with that of a fresh cluster? What does a key cost in actors that have too few to seal?
 --
 -- KEYS=COUNT sets the number of keys.
 local measure = require "spec.bench.measure"
@@ -8,6 +8,8 @@ local new_system = require "spec.bench.steady.system"
 
 local ACTORS, CALLERS, STEPS, DAY_SECONDS = 200, 100, 10, 86400
 local TURNS, BODY = 5, '{"amount": 1}'
+
+local FEW_KEYS, MOST_UNSEALED_KEYS = 10, 60
 
 local function path_of(actor) return ("/account/wallet%d/add"):format(actor) end
 
@@ -52,10 +54,29 @@ local function compare_rates(b, aged, fresh, name, keys)
     what = name .. ": keyed writes", limit = { what = "a fresh cluster", value = fresh_rate } }
 end
 
+local function measure_unsealed(b, name, actors)
+  local meter <close> = new_meter()
+  local system <close> = new_system(name, "write", meter, DAY_SECONDS)
+  local calls = 0
+  local function next_request()
+    calls = calls + 1
+    return path_of(calls % actors), BODY
+  end
+  local function memory_with(keys_of_each)
+    system.callers:run((actors * keys_of_each - calls) // CALLERS, next_request)
+    return system:usage().node_memory, calls
+  end
+  local memory_before, calls_before = memory_with(FEW_KEYS)
+  local growth = memory_with(MOST_UNSEALED_KEYS) - memory_before
+  b:row { key = ("keys_%s_unsealed"):format(name), nodes = 3, n = calls, unit = "bytes",
+    value = growth / (calls - calls_before), what = name .. ": memory of all nodes for a key that is not sealed" }
+end
+
 return function(b)
   local keys = math.tointeger(tonumber(os.getenv "KEYS" or b.full and 2000000 or 20000))
   assert(keys and keys >= STEPS * CALLERS, "KEYS is a number of at least 1000")
   for _, name in ipairs { "directories", "postgres" } do
+    measure_unsealed(b, name, b.full and 2000 or CALLERS)
     local meter <close> = new_meter()
     local aged <close> = new_system(name, "write", meter, DAY_SECONDS)
     fill(b, aged, name, keys)
