@@ -48,6 +48,12 @@ static void crash_pair_after(uint64_t ms) {
   hs_ms(run.s->w, SC_SILENCE_MS);
 }
 
+static void restart_others(void) {
+  sc_crash(run.s, "234");
+  restart("234");
+  hs_ms(run.s->w, SC_SILENCE_MS); /* for the view and the leases */
+}
+
 /* The counter keeps its state, although a new child starts without its pair. */
 static void assert_only_counter_waits(void (*start)(uint64_t), uint64_t arg) {
   sc *s = run.s;
@@ -74,9 +80,7 @@ static void start_with_outage_after(uint64_t ms) {
   assert_int_equal(hs_start(s->w, 2, &op, s->id, 1, "ok", "transient"), 0);
   hs_ms(s->w, ms);
   hs_op_end(&op);
-  sc_crash(s, "234");
-  restart("234");
-  hs_ms(s->w, SC_SILENCE_MS); /* for the view and the leases */
+  restart_others();
   int err = hs_start(s->w, 2, &op, s->id, 1, "ok", "transient");
   assert_true(err == 0 || err == PH_EALREADY);
   if (!err) hs_op_wait(s->w, &op, SC_PATIENCE_MS);
@@ -114,11 +118,12 @@ static bool have_roster(hs *w, void *arg) {
 /* No claim shows that the counter had a state. */
 static void an_old_child_waits_although_its_claims_are_lost(void **state) {
   (void)state;
-  for (uint64_t i = 0; i < MOMENTS; i += te_stride()) {
+  for (uint64_t i = 0; i < 2 * MOMENTS; i += te_stride()) {
     sc *s = counting(5);
     damage("01234");
     assert_true(hs_until(s->w, have_roster, NULL, SC_PATIENCE_MS));
-    crash_pair_after(i * i);
+    crash_pair_after(i / 2 * (i / 2));
+    if (i % 2) restart_others(); /* they forget which cluster the importers came from */
     assert_only_counter_waits(start_at, 2);
   }
 }
