@@ -136,7 +136,7 @@ static bool may_found(const ph_hub *h) {
   return true;
 }
 
-/* Restored states need no claims, because the numbers of their starts reveal them. */
+/* States from a backup do not count, because ph__is_restored_start recognises their children. */
 static bool has_states_without_claims(const ph_hub *h) {
   if (!ph__quorum_size(h) || h->durable.founding.restore.step == PH_RESTORE_PENDING) return false;
   return h->durable.registers.imports > 0 || has_states_to_import(h);

@@ -17,7 +17,7 @@ static bool has_importer_from_other_cluster(const ph_hub *h) {
 }
 
 /* Without a founding size, a provisional cluster may have brought states without their claims.
- * Founders beside 0.6.0 do not record such states. */
+ * While a member runs 0.6.0, a founder with imports does not set `refounded`. */
 static bool has_claims_of_all_states(const ph_hub *h) {
   if (h->cfg.founding_size <= 1 || ph_hub_has_members_before(h, PH_RELEASE_0_7)) return false;
   if (h->durable.roster.refounded && !PH_BROKEN(LOST_CLAIMS)) return false;

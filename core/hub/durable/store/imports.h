@@ -1,7 +1,7 @@
 /* Which children may have an import on an absent node.
  *
  * An import is the state of a start that has run before, here or in another cluster. So a child
- * needs no importer if this node can prove that it is new. doc/dev/register.md has the rule. */
+ * that counts as new does not wait for one. doc/dev/register.md has the rule and its limits. */
 #ifndef PH_HUB_IMPORTS_H
 #define PH_HUB_IMPORTS_H
 
@@ -10,7 +10,7 @@
 #define PH_RESTORER "restore@backup" /* the node to which the numbers of restored starts belong */
 
 bool ph__is_restored_start(const ph_hub *h, ph_number start);
-/* For a claim that a majority has granted, and that has found neither a value nor a loss. */
+/* False if the child counts as new. Call it only after a majority has granted the claim. */
 bool ph__may_have_import(const ph_hub *h, const ph_reg *reg);
 
 #endif
