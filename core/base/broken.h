@@ -203,6 +203,8 @@
     "no child can be created, although a majority is up") \
   X(LOST_CLAIMS, "a child without a claim counts as new, although claims were lost", \
     "a child starts without its state") \
+  X(NAME_IMPORTERS, "a node hears of a death, but not of the successor's imports", \
+    "a child starts without its state") \
   X(LATER_IMPORT, "after a loss, an old copy wins against a later import", \
     "a child continues from an old state") \
   X(CLAIM_AGAIN, "a claim goes on after its node has dropped a damaged copy", \

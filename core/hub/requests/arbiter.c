@@ -61,7 +61,7 @@ static void start(ph_hub *h, const ph_request *q) {
     ph__answer(h, q->from, &a);
   } else {
     ph_intent in = {.num = q->num,
-                    .clock = q->proposal ? 0 : ph__clock(h),
+                    .clock = q->proposal ? 0 : ph__start_clock(h, q->spec),
                     .writer = PH_SELF,
                     .fresh = true,
                     .unrun = true,

@@ -9,6 +9,8 @@
 enum { CHILD = 'C', STATE = 'S', RECORD = 'R', SLEEP = 'W', STOPPED = 'X' };
 enum { NUMBER_BYTES = 8, LENGTH_BYTES = 4 };
 
+#define REQUESTER "restore@backup" /* the node to which the numbers of restored starts belong */
+
 typedef ph_backup_entry entry;
 
 /* ---- Encoding */
@@ -233,7 +235,8 @@ static int each_entry(loader *x, ph_key entries, int (*visit)(loader *, const en
 }
 
 bool ph_row_is_requested(const ph_hub *h, const ph_row *r) {
-  return !r->live->proposed && !ph__is_restored_start(h, r->live->num);
+  const ph_nodeent *requester = h->sys->nodes[r->live->num.node];
+  return !r->live->proposed && strcmp(requester->name, REQUESTER) != 0;
 }
 
 bool ph_hub_is_empty(const ph_hub *h) {
@@ -247,7 +250,7 @@ static int restore(loader x, ph_key entries, uint64_t *starts) {
   ph_hub *h = x.h;
   uint64_t identity = x.identity;
   const ph_nodeent *requester =
-      ph_sys_node(h->sys, PH_RESTORER, sizeof PH_RESTORER - 1, identity >> 12 | 1);
+      ph_sys_node(h->sys, REQUESTER, sizeof REQUESTER - 1, identity >> 12 | 1);
   if (!requester) return PH_ENOMEM;
   x.last = (ph_number){(identity >> 24) + *starts, requester->index};
   ph_buf_init(&x.change, h->env);

@@ -267,10 +267,15 @@ static void scalar(maker *m, ph_buf *b, char kind, uint8_t x) {
 
 /* The status of a peer that belongs to no cluster: an id, seven numbers, and no other peers. */
 static void status(ph_buf *b, uint8_t x) {
-  ph_w_array(b, 9);
+  bool has_horizons = x % 2;
+  ph_w_array(b, 9u + has_horizons);
   ph_w_uint(b, 1u + x);
   for (int i = 0; i < 7; i++) ph_w_uint(b, 0);
   ph_w_array(b, 0);
+  if (!has_horizons) return;
+  ph_w_array(b, 2);
+  ph_w_uint(b, 1u + x);
+  ph_w_uint(b, UINT64_MAX >> x / 4);
 }
 
 static void right(maker *m, ph_buf *b, char kind, uint8_t x) {

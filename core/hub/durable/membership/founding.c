@@ -136,12 +136,6 @@ static bool may_found(const ph_hub *h) {
   return true;
 }
 
-/* States from a backup do not count, because ph__is_restored_start recognises their children. */
-static bool has_states_without_claims(const ph_hub *h) {
-  if (!ph__quorum_size(h) || h->durable.founding.restore.step == PH_RESTORE_PENDING) return false;
-  return h->durable.registers.imports > 0 || has_states_to_import(h);
-}
-
 static void found(ph_hub *h, uint64_t flags) {
   ph_buf members;
   ph_buf_init(&members, h->env);
@@ -149,9 +143,7 @@ static void found(ph_hub *h, uint64_t flags) {
     ph__cluster_enter(h, ph_random64(h->env) | 1, ph_wall(h->env));
     h->durable.founding.hasty = flags & PH_GAVE_UP_JOIN;
     h->durable.founding.grown = are_enough(h, h->members.others + 1);
-    bool may_mark = !ph_hub_has_members_before(h, PH_RELEASE_0_7); /* 0.6.0 would misread it */
-    uint64_t refounded = may_mark && has_states_without_claims(h) ? 1 : 0;
-    ph__roster_install(h, 1, refounded, &members);
+    ph__roster_install(h, 1, 0, &members);
     ph_logf(h->env, h->durable.founding.hasty ? PH_LOG_WARN : PH_LOG_INFO,
             "hub %s: a new cluster for saved states is founded%s", h->id,
             h->durable.founding.hasty ? ", although nodes that `join` names have not answered"

@@ -82,17 +82,29 @@ void ph__forget_vote(ph_hub *h, ph_key name) {
 
 /* ---- Lists of peers: id, name, flags */
 
-static bool is_listed(const ph_hub *h, const ph_peer *p, bool stored) {
+/* A dead peer's copies may have become imports under a new id. A node that heard only of the death
+ * would go on without them. */
+bool ph__lists_all_importers(const ph_hub *h) {
+  if (PH_BROKEN(NAME_IMPORTERS)) return false;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (ph__is_dead(p) && p->named) return true;
+  return false;
+}
+
+static bool is_listed(const ph_hub *h, const ph_peer *p, bool stored, bool lists_importers) {
   if (p == h->durable.peers.self) return false;
+  if (lists_importers && p->status.flags & PH_HAS_IMPORTS && !ph__is_dead(p)) return true;
   return stored || ((ph__is_dead(p) || !p->member) && (p->named || p->life == PH_PEER_FORGOTTEN));
 }
 
 void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored) {
+  bool lists_importers = ph__lists_all_importers(h);
   uint32_t count = 0;
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) count += is_listed(h, p, stored);
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    count += is_listed(h, p, stored, lists_importers);
   ph_w_array(b, 3 * count);
   PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    if (!is_listed(h, p, stored)) continue;
+    if (!is_listed(h, p, stored, lists_importers)) continue;
     ph_w_uint(b, p->status.id);
     ph_w_cstr(b, p->name);
     uint64_t flags = (ph__is_dead(p) ? LISTED_DEAD : 0) |

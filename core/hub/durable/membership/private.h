@@ -21,12 +21,18 @@ int ph__r_status(ph_hub *h, ph_reader *r, ph_status *out) PH_MUST_CHECK; /* the 
 void ph__status_announce(ph_hub *h);                                     /* if it has changed */
 
 /* ---- identity.c */
-void ph__peers_sweep(ph_hub *h); /* forgets absent peers that nothing names */
+void ph__peers_sweep(ph_hub *h);               /* forgets absent peers that nothing names */
+bool ph__lists_all_importers(const ph_hub *h); /* in a status; otherwise only absent ones */
 void ph__w_peers(const ph_hub *h, ph_buf *b, bool stored);
 int ph__r_peers(ph_hub *h, ph_reader *r) PH_MUST_CHECK;
 /* Once all is read. Does nothing unless the storage is salvaged or incomplete. PH_ENOMEM */
 int ph__damage_recover(ph_hub *h) PH_MUST_CHECK;
 void ph__former_id_look(ph_hub *h); /* while there is a ph_founding.former_id */
+
+/* ---- horizons.c */
+void ph__w_horizons(const ph_hub *h, ph_buf *b, bool stored);
+/* After the list of peers. `from` is NULL for the stored record. */
+int ph__r_horizons(ph_hub *h, ph_reader *r, const ph_member *from) PH_MUST_CHECK;
 
 /* ---- roster.c */
 int ph__roster_propose(ph_hub *h, ph_buf *members) PH_MUST_CHECK; /* who should be in it now */

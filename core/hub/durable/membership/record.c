@@ -3,6 +3,7 @@
 #include "hub/internal.h"
 
 enum { CLUSTER_FIELDS = 9 + PH_VOTE_FIELDS };
+enum { OPTIONAL_FIELDS = 2 + PH_UPTIME_FIELDS };
 enum { RESTORE_SHIFT = 8, RESTORE_MASK = 3 }; /* the ph_restore_step among these flags: */
 enum { PREVIOUS_LOST = 1, USED = 2, GROWN = 4, HASTY = 8, CLOSED = 16, NEWCOMER = 32 };
 
@@ -12,7 +13,7 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   const ph_founding *c = &d->founding;
   if (!cluster->id) return;
   bool awaits_vote = c->is_newcomer && ph__roster_size(h) > 0;
-  ph__stored_head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + 1 + PH_UPTIME_FIELDS);
+  ph__stored_head(h, b, PH_S_CLUSTER, CLUSTER_FIELDS + OPTIONAL_FIELDS);
   ph_w_uint(b, cluster->id);
   ph_w_uint(b, c->at);
   ph_w_uint(b, c->previous);
@@ -28,19 +29,24 @@ static void pack_cluster(const ph_hub *h, ph_buf *b) {
   ph__w_peers(h, b, true);
   ph_w_uint(b, h->members.required_release);
   ph__uptime_write(h, b);
+  ph__w_horizons(h, b, true);
 }
 
 void ph__durable_pack(ph_hub *h, ph_record_kind kind, const char *name, size_t n, ph_buf *value) {
   kind == PH_RECORD_CLUSTER ? pack_cluster(h, value) : ph__store_pack(h, kind, name, n, value);
 }
 
-/* The last field of the cluster's record, which is optional. */
-static int read_required_release(ph_hub *h, ph_reader *r) {
+/* The record of an earlier release ends before the required release, the uptime or the horizons. */
+static int read_optional_fields(ph_hub *h, ph_reader *r) {
   uint64_t release;
   if (!ph_reader_left(r)) return 0;
   if (ph_r_uint(r, &release)) return PH_EMALFORMED;
   ph__refuse_before(h, release);
-  return ph_reader_left(r) ? ph__uptime_merge(h, r) : 0;
+  if (!ph_reader_left(r)) return 0;
+  ph_reader uptime = *r; /* the merge may leave some of it unread */
+  int err = ph__uptime_merge(h, &uptime);
+  for (int i = 0; i < PH_UPTIME_FIELDS && !err; i++) err = ph_r_skip(r);
+  return err || !ph_reader_left(r) ? err : ph__r_horizons(h, r, NULL);
 }
 
 /* Of several storages, the roster of the first that has the highest one counts. */
@@ -54,7 +60,7 @@ static int read_further_cluster(ph_hub *h, ph_reader *r) {
   err = ph__r_later_roster(h, r);
   for (int i = 0; i < PH_VOTE_FIELDS && !err; i++) err = ph_r_skip(r);
   if (!err) err = ph__r_peers(h, r);
-  return err ? err : read_required_release(h, r);
+  return err ? err : read_optional_fields(h, r);
 }
 
 static int read_cluster(ph_hub *h, ph_reader *r) {
@@ -80,7 +86,7 @@ static int read_cluster(ph_hub *h, ph_reader *r) {
   if (!err) err = ph__r_peers(h, r);
   c->is_newcomer =
       flags & NEWCOMER; /* after the peers, since this node may have another name now */
-  return err ? err : read_required_release(h, r);
+  return err ? err : read_optional_fields(h, r);
 }
 
 int ph__durable_read(ph_hub *h, uint64_t type, ph_reader *r) {

@@ -25,20 +25,12 @@ static bool are_equal(const ph_buf *a, const ph_buf *b) {
 
 /* ---- The installed roster */
 
-/* A lost majority may have run any start without this node's knowledge: see imports.c. */
-static void assume_starts_have_run(ph_hub *h) {
-  for (unsigned part = 0; part < PH_HUB_PARTS; part++)
-    for (ph_row *r = NULL; (r = ph_hub_next_in(h, part, r));)
-      for (ph_intent *in = r->live; in; in = in->next) in->unrun = false;
-}
-
 void ph__roster_install(ph_hub *h, uint64_t number, uint64_t refounded, ph_buf *members) {
   const ph_roster *roster = &h->durable.roster;
   ph_roster_round *r = &h->durable.round;
   if (roster->number && refounded > roster->refounded) ph__report_lost(h, NULL);
   if (roster->number && refounded > roster->refounded && !PH_BROKEN(AFTER_LOSS))
     ph__writers_fence(h);
-  if (refounded > roster->refounded) assume_starts_have_run(h);
   if (!roster->number && !h->durable.founding.greets)
     h->durable.founding.greets = PH_GREET_OUTSIDERS;
   ph__roster_replace(h, number, refounded, members);

@@ -5,7 +5,7 @@
 #include "hub/durable/membership/private.h"
 #include "hub/internal.h"
 
-enum { STATUS_FIELDS = 9 };
+enum { STATUS_FIELDS = 9 }; /* since 0.7.0, the horizons follow */
 
 static bool is_catching_up(const ph_hub *h) {
   return h->durable.repair.step != PH_CATCH_UP_DONE && h->cfg.store;
@@ -21,6 +21,7 @@ ph_status ph__own_status(ph_hub *h, const ph_member *to) {
                  .counter = d->registers.counter,
                  .digest = d->registers.top,
                  .flags = d->founding.flags | ph__restore_flags(h),
+                 .horizon = ph__own_horizon(h),
                  .zone = h->node->zone};
   if (ph__roster_size(h)) s.flags |= PH_IS_STRICT;
   if (is_catching_up(h)) s.flags |= PH_IS_CATCHING_UP;
@@ -40,9 +41,10 @@ void ph__w_status(ph_hub *h, ph_member *to, ph_buf *b) {
   uint64_t flags = ph__with_zone(s.flags, s.zone);
   const uint64_t fields[STATUS_FIELDS - 1] = {s.id,     s.cluster, s.founded, s.previous,
                                               s.roster, s.counter, s.digest,  flags};
-  ph_w_array(b, STATUS_FIELDS);
+  ph_w_array(b, STATUS_FIELDS + 1);
   for (size_t i = 0; i < STATUS_FIELDS - 1; i++) ph_w_uint(b, fields[i]);
   ph__w_peers(h, b, false);
+  ph__w_horizons(h, b, false);
   to->status_serial = h->durable.identity.status_serial;
 }
 
@@ -55,7 +57,17 @@ int ph__r_status(ph_hub *h, ph_reader *r, ph_status *s) {
     return PH_EMALFORMED;
   s->zone = ph__zone_in(s->flags);
   s->flags &= UINT32_MAX;
+  s->horizon = PH_NO_HORIZON; /* until take_horizons */
   return 0;
+}
+
+static int take_horizons(ph_hub *h, const ph_member *from, ph_reader status) {
+  uint32_t fields;
+  if (ph_r_array(&status, &fields)) return PH_EMALFORMED;
+  if (fields == STATUS_FIELDS) return 0;
+  for (int i = 0; i < STATUS_FIELDS; i++)
+    if (ph_r_skip(&status)) return PH_EMALFORMED;
+  return ph__r_horizons(h, &status, from);
 }
 
 static void send_status(ph_hub *h, ph_member *to) {
@@ -153,10 +165,12 @@ static int take_status(ph_hub *h, ph_member *m, const ph_status *s, bool greets)
 
 int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
   ph_status s;
+  const ph_reader whole = *r;
   ph__membership_changed(h);
   int err = ph__r_status(h, r, &s);
   if (!err) err = take_status(h, m, &s, true);
   if (!err) err = ph__r_peers(h, r);
+  if (!err) err = take_horizons(h, m, whole);
   bool is_outdated = m->status_serial != h->durable.identity.status_serial;
   if (!err && (is_outdated || ph__has_had_losses(h))) send_status(h, m);
   return err;
@@ -164,13 +178,15 @@ int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
 
 int ph__on_status(ph_hub *h, ph_member *m, ph_reader *r) {
   ph_status s;
+  const ph_reader whole = *r;
   ph_reader losses = *r;
   if (ph__r_status(h, r, &s) || ph_r_skip(&losses)) return PH_EMALFORMED;
   if (!ph__runs_hub(m)) return 0;
   ph_admission verdict = ph__clusters_meet(h, m, &s);
   if (verdict == PH_REFUSE) ph__link_reset(h, m); /* both decide again by their greetings */
   int err = take_status(h, m, &s, false);
-  if (err || verdict > PH_ADMIT_ANEW) return err;
-  err = ph__r_peers(h, r);
-  return err || !ph__peer_of(h, m) ? err : ph__r_losses(h, &losses);
+  bool is_admitted = verdict <= PH_ADMIT_ANEW;
+  if (!err && is_admitted) err = ph__r_peers(h, r);
+  if (!err) err = take_horizons(h, m, whole);
+  return err || !is_admitted || !ph__peer_of(h, m) ? err : ph__r_losses(h, &losses);
 }

@@ -234,9 +234,10 @@ static void await_importers(choice *x, bool found) {
     if (!(p->status.flags & PH_HAS_IMPORTS) || ph__is_dead(p) || has_answered(x, p->status.id))
       continue;
     if (ph__is_responsive(p)) await(x, p);
-    absent += !ph__is_responsive(p) && (x->strict || ph__id_has_storage(p->status.id));
+    bool may_return = !ph__is_responsive(p) && (x->strict || ph__id_has_storage(p->status.id));
+    absent += may_return && ph__may_have_import(x->h, p, x->reg);
   }
-  bool may_miss_import = x->lost || (absent > 1 && ph__may_have_import(x->h, x->reg));
+  bool may_miss_import = x->lost || absent > 1;
   if (found || !may_miss_import) return;
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all)
     if (p->status.flags & PH_HAS_IMPORTS) (void)awaits_node(x, p->status.id);
@@ -252,7 +253,7 @@ static bool is_dead(const choice *x, uint64_t id) {
 static void prefer_later_import(choice *x) {
   ph_epoch pair = x->base->epoch;
   bool has_dead_node = is_dead(x, pair.owner) || is_dead(x, pair.second);
-  bool has_lost_majority = x->h->durable.roster.refounded > 1;
+  bool has_lost_majority = x->h->durable.roster.refounded > 0;
   bool may_lack_claims = has_lost_majority && has_dead_node;
   if (!x->lost && !may_lack_claims) return;
   await_importers(x, true);

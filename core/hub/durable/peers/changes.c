@@ -24,6 +24,7 @@ void ph__peer_detach(ph_hub *h, ph_member *m) {
 void ph__peer_departs(ph_hub *h, ph_peer *p, bool is_lost) {
   p->lost = is_lost;
   h->durable.peers.may_be_split |= is_lost;
+  if (ph__has_horizon(p)) ph__peers_signal(h, PH_SIGNAL_ANNOUNCE); /* others may not have met it */
 }
 
 static bool has_lost_peer(const ph_hub *h) {
@@ -69,7 +70,8 @@ void ph__peers_loaded(ph_hub *h) {
 bool ph__self_take_status(ph_hub *h, const ph_status *now) {
   ph_status *last = &h->durable.peers.self->status;
   bool changed = now->cluster != last->cluster || now->roster != last->roster ||
-                 now->flags != last->flags || now->zone != last->zone;
+                 now->flags != last->flags || now->zone != last->zone ||
+                 now->horizon != last->horizon;
   bool is_requested = ph__peers_take_signal(h, PH_SIGNAL_ANNOUNCE);
   if (!changed && !is_requested) return false;
   *last = *now;
@@ -82,7 +84,7 @@ void ph__peer_take_status(ph_hub *h, ph_peer *p, const ph_status *s, bool is_new
   if (starts_over || s->roster != p->status.roster) p->generation = ++h->durable.peers.generation;
   if (starts_over) p->pull_due = true;
   if ((s->flags ^ p->status.flags) & PH_HAS_IMPORTS) ph__cluster_unstored(h);
-  if (s->zone != p->status.zone) ph__cluster_unstored(h);
+  if (s->zone != p->status.zone || s->horizon != p->status.horizon) ph__cluster_unstored(h);
   if (p->status.flags & ~s->flags & PH_IS_CATCHING_UP) h->reconcile.all_due = true;
   p->status = *s;
 }
@@ -95,6 +97,13 @@ void ph__peer_introduced(const ph_hub *h, ph_peer *p, bool has_imports) {
 void ph__peer_learn_zone(ph_hub *h, ph_peer *p, uint32_t zone) {
   if (!zone || p->member || p->status.zone) return;
   p->status.zone = zone;
+  ph__cluster_unstored(h);
+  ph__membership_changed(h);
+}
+
+void ph__peer_learn_horizon(ph_hub *h, ph_peer *p, uint64_t horizon) {
+  if (horizon <= p->status.horizon) return;
+  p->status.horizon = horizon;
   ph__cluster_unstored(h);
   ph__membership_changed(h);
 }

@@ -21,9 +21,10 @@ void ph__peers_loaded(ph_hub *h);
 bool ph__self_take_status(ph_hub *h, const ph_status *now);
 /* After a greeting, or with another roster, the peer may lack what it was sent or has ignored. */
 void ph__peer_take_status(ph_hub *h, ph_peer *p, const ph_status *s, bool is_new_contact);
-/* These two take an entry of a list of peers, from another node or from the storage. */
+/* These three take an entry of a list of peers, from another node or from the storage. */
 void ph__peer_introduced(const ph_hub *h, ph_peer *p, bool has_imports);
 void ph__peer_learn_zone(ph_hub *h, ph_peer *p, uint32_t zone);
+void ph__peer_learn_horizon(ph_hub *h, ph_peer *p, uint64_t horizon);
 void ph__peer_disk_failed(ph_peer *p);
 void ph__peer_request_pull(ph_peer *p);
 /* The pull has begun, or the tables are equal. */

@@ -25,10 +25,9 @@ typedef enum ph_transfer_kind {
 } ph_transfer_kind;
 
 typedef struct ph_roster {
-  uint64_t number; /* 0: none is installed, and this node takes no part in claims */
-  /* The number of the last roster that `refounds`. 1: the founders had states without claims. */
-  uint64_t refounded;
-  ph_buf members; /* their ids, each a uint64_t, ascending; empty without a quorum strategy */
+  uint64_t number;    /* 0: none is installed, and this node takes no part in claims */
+  uint64_t refounded; /* the number of the last roster that `refounds` */
+  ph_buf members;     /* their ids, each a uint64_t, ascending; empty without a quorum strategy */
 
   ph_ballot promised; /* from a promise until the next roster is installed, claims are frozen */
   ph_transfer_kind transfer; /* see ph__transfer_enter */

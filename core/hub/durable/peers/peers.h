@@ -40,6 +40,8 @@ enum { /* further flags of a status: see ph_restore_step */
 enum { PH_IS_CATCHING_UP = 1 << 26 };  /* likewise: see ph_catch_up */
 enum { PH_MAY_LACK_COPIES = 1 << 27 }; /* likewise: see read_errors.c */
 
+enum { PH_NO_HORIZON = 0 }; /* it has no imports, or they may belong to any start */
+
 typedef struct ph_status {
   uint64_t id;
   uint64_t cluster, founded; /* 0: none yet; when, by the wall clock */
@@ -47,7 +49,8 @@ typedef struct ph_status {
   uint64_t roster;           /* the number of the roster that it has installed; 0: none */
   uint64_t counter, digest;  /* of its epochs, and of its table */
   uint64_t flags;
-  uint32_t zone; /* see zones.h */
+  uint64_t horizon; /* of its imports: see store/imports.h */
+  uint32_t zone;    /* see zones.h */
 } ph_status;
 
 typedef struct ph_peer_lag { /* see paxos/lag.c */
@@ -136,6 +139,10 @@ typedef struct ph_peers {
 
 static inline bool ph__is_dead(const ph_peer *p) {
   return p->life != PH_PEER_ALIVE;
+}
+
+static inline bool ph__has_horizon(const ph_peer *p) {
+  return p->status.horizon != PH_NO_HORIZON && !ph__is_dead(p);
 }
 
 ph_peer *ph__peer(const ph_hub *h, uint64_t id);

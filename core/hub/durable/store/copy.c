@@ -2,6 +2,8 @@
 #include "hub/fields.h"
 #include "hub/internal.h"
 
+enum { SPEC_CHANGES = 1 << 16 }; /* each adds one to the clock of a start; in all, a millisecond */
+
 uint64_t ph__next_seed(ph_hub *h) {
   return ph_hash64(h->seed + ++h->durable.registers.next_seed);
 }
@@ -37,11 +39,29 @@ void ph__copy_records_changed(ph_hub *h, const ph_copy *c) {
     ph__record_unstored(h, ph__register_id(c->reg), c->records.seed, x);
 }
 
+/* A damaged storage may have lost the start. The present time then stands in for its clock. */
+void ph__horizon_cover(ph_hub *h, const ph_copy *c) {
+  if (!ph__is_import(c)) return;
+  ph_row *r = c->reg->row;
+  uint64_t latest = ph__intent_find(r, c->num) ? 0 : ph__clock(h);
+  for (const ph_intent *in = r->live; in; in = in->next)
+    if (in->clock > latest) latest = in->clock;
+  uint64_t *horizon = &h->durable.registers.horizon;
+  if (latest + SPEC_CHANGES > *horizon) *horizon = latest + SPEC_CHANGES;
+}
+
+static void count_import(ph_hub *h, const ph_copy *c) {
+  if (!ph__is_import(c)) return;
+  ph_registers *table = &h->durable.registers;
+  if (table->imports++ == 0) table->horizon = PH_NO_HORIZON;
+  ph__horizon_cover(h, c);
+}
+
 void ph__copy_keep(ph_hub *h, ph_reg *reg, ph_copy *c) {
   c->reg = reg;
   c->next = reg->copies;
   reg->copies = c;
-  h->durable.registers.imports += ph__is_import(c);
+  count_import(h, c);
   ph__copy_changed(h, c);
   if (c->evicted.bytes) return; /* the storage has all of its records already */
   c->is_loose ? ph__staging_end(h, c) : ph__copy_records_changed(h, c);
@@ -74,10 +94,9 @@ void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old) {
 }
 
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind) {
-  size_t *imports = &h->durable.registers.imports;
-  if (c->reg) *imports -= ph__is_import(c);
+  if (c->reg) h->durable.registers.imports -= ph__is_import(c);
   c->kind = (uint8_t)kind;
-  if (c->reg) *imports += ph__is_import(c);
+  if (c->reg) count_import(h, c);
   ph__copy_changed(h, c);
 }
 

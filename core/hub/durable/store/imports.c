@@ -1,40 +1,36 @@
 #include "hub/durable/store/imports.h"
 
-#include <string.h>
-
 #include "hub/internal.h"
 
-bool ph__is_restored_start(const ph_hub *h, ph_number start) {
-  return strcmp(h->sys->nodes[start.node]->name, PH_RESTORER) == 0;
+uint64_t ph__own_horizon(const ph_hub *h) {
+  const ph_registers *table = &h->durable.registers;
+  bool covers_all = table->imports > 0 && table->format_1_rows == 0;
+  return covers_all ? table->horizon : PH_NO_HORIZON;
 }
 
-static bool has_importer_from_other_cluster(const ph_hub *h) {
-  PH_EACH(const ph_peer, p, &h->durable.peers.all, all) {
-    bool is_importer = p->status.flags & PH_HAS_IMPORTS && !ph__is_dead(p);
-    if (is_importer && p->status.flags & PH_PREVIOUS_LOST) return true;
-  }
-  return false;
+uint64_t ph__start_clock(ph_hub *h, const ph_spec *spec) {
+  uint64_t clock = ph__clock(h);
+  if (!spec->durable) return clock;
+  PH_EACH(const ph_peer, p, &h->durable.peers.all, all)
+    if (ph__has_horizon(p) && p->status.horizon >= clock) clock = p->status.horizon + 1;
+  return clock;
 }
 
-/* Without a founding size, a provisional cluster may have brought states without their claims.
- * While a member runs 0.6.0, a founder with imports does not set `refounded`. */
-static bool has_claims_of_all_states(const ph_hub *h) {
-  if (h->cfg.founding_size <= 1 || ph_hub_has_members_before(h, PH_RELEASE_0_7)) return false;
-  if (h->durable.roster.refounded && !PH_BROKEN(LOST_CLAIMS)) return false;
-  return !has_importer_from_other_cluster(h);
-}
-
-/* A static child inherits the state of an earlier start. */
-static bool is_new_start(const ph_hub *h, const ph_intent *in) {
-  if (in->proposed || ph__is_restored_start(h, in->num)) return false;
-  return in->unrun || has_claims_of_all_states(h);
-}
-
-bool ph__may_have_import(const ph_hub *h, const ph_reg *reg) {
-  if (!ph__roster_size(h) || !reg->row->live || PH_BROKEN(NEW_CHILD)) return true;
+/* A new start may inherit the state that an earlier one has committed. */
+static bool has_committed_state(const ph_reg *reg) {
   const ph_claim *last = ph__highest_committed(reg);
-  if (last && !(last->flags & PH_CLAIM_DELETED)) return true;
-  for (const ph_intent *in = reg->row->live; in; in = in->next)
-    if (!is_new_start(h, in)) return true;
+  return last && !(last->flags & PH_CLAIM_DELETED);
+}
+
+/* A static child's start has the clock 0, so it is within every horizon. */
+static bool has_start_within(const ph_row *r, uint64_t horizon) {
+  for (const ph_intent *in = r->live; in; in = in->next)
+    if (in->clock <= horizon) return true;
   return false;
+}
+
+bool ph__may_have_import(const ph_hub *h, const ph_peer *importer, const ph_reg *reg) {
+  bool can_compare = ph__roster_size(h) && ph__has_horizon(importer) && reg->row->live;
+  if (!can_compare || has_committed_state(reg) || PH_BROKEN(NEW_CHILD)) return true;
+  return has_start_within(reg->row, importer->status.horizon) && !PH_BROKEN(LOST_CLAIMS);
 }

@@ -1,16 +1,15 @@
 /* Which children may have an import on an absent node.
  *
- * An import is the state of a start that has run before, here or in another cluster. So a child
- * that counts as new does not wait for one. doc/dev/register.md has the rule and its limits. */
+ * A node with imports announces its *horizon*: no start of those children has a later clock.
+ * An arbiter gives a new start a clock beyond every horizon, so that child waits for no importer.
+ * Both rules compare the clocks of starts, and hold whatever the wall clocks say. */
 #ifndef PH_HUB_IMPORTS_H
 #define PH_HUB_IMPORTS_H
 
 #include "hub/durable/store/store.h"
 
-#define PH_RESTORER "restore@backup" /* the node to which the numbers of restored starts belong */
-
-bool ph__is_restored_start(const ph_hub *h, ph_number start);
-/* False if the child counts as new. Call it only after a majority has granted the claim. */
-bool ph__may_have_import(const ph_hub *h, const ph_reg *reg);
+uint64_t ph__own_horizon(const ph_hub *h);
+uint64_t ph__start_clock(ph_hub *h, const ph_spec *spec); /* for a start that is accepted now */
+bool ph__may_have_import(const ph_hub *h, const ph_peer *importer, const ph_reg *reg);
 
 #endif

@@ -36,6 +36,7 @@ typedef struct ph_registers {
   uint64_t digest[PH_BUCKETS], top;
   ph_list lists[PH_PURGING + 1];
   size_t count, claims, tombstones, imports;
+  uint64_t horizon; /* while there are imports: see imports.h */
   ph_index tallies; /* for each member id that claims name: their number */
   uint64_t counter; /* the highest of any epoch or ballot */
   uint64_t next_seed;
@@ -112,6 +113,7 @@ void ph__copy_drop(ph_hub *h, ph_copy *c); /* fences the writer whose own copy t
  */
 void ph__copy_succeed(ph_hub *h, ph_copy *c, ph_copy *old);
 void ph__copy_set_kind(ph_hub *h, ph_copy *c, ph_copy_kind kind);
+void ph__horizon_cover(ph_hub *h, const ph_copy *c); /* if the kept copy is an import */
 void ph__copy_changed(ph_hub *h, const ph_copy *c);
 void ph__copy_records_changed(ph_hub *h, const ph_copy *c);  /* all that are in memory */
 ph_copy *ph__copy_find(const ph_reg *reg, ph_epoch e);       /* never an import */

@@ -415,13 +415,17 @@ static void drop_loose(ph_hub *h, const ph_reg *reg) {
 }
 
 int ph__store_loaded(ph_hub *h) {
+  h->durable.registers.horizon = PH_NO_HORIZON; /* copies may have been read before their starts */
   for (ph_reg *reg = NULL; (reg = ph__register_next(h, reg));) {
     if (!h->durable.cluster.id) return PH_EDAMAGED;
     drop_loose(h, reg);
     for (const ph_copy *c = reg->copies; c; c = c->next)
       if (!c->epoch.owner || (!ph__is_import(c) && !ph__claim_find(reg, c->epoch)))
         return PH_EDAMAGED;
-    for (ph_copy *c = reg->copies; c; c = c->next) ph__copy_evict_bulk(h, c);
+    for (ph_copy *c = reg->copies; c; c = c->next) {
+      ph__horizon_cover(h, c);
+      ph__copy_evict_bulk(h, c);
+    }
     if (!h->durable.cluster.was_closed && !h->cfg.store->is_snapshot) forget_witness(h, reg);
   }
   return 0;

@@ -1,34 +1,40 @@
-/* Which children wait for two absent nodes with imports: those that had a state, and no others. */
+/* The rule for two absent nodes with imports, over generated histories:
+ *
+ *  - a child that had a state never starts without it;
+ *  - a child that is created after the two have failed never waits for them.
+ *
+ * SIM_SEED=n draws other histories. */
 #include "hub/backup.h"
 #include "scenario.h"
 
-enum { SAVED = 3, MOMENTS = 12 };
+enum { SAVED = 3, HISTORIES = 24, HOUR_MS = 3600000 };
 
 static struct {
   sc *s;
+  te dice;
   uint32_t founding_size;
 } run;
 
+static uint64_t below(uint64_t n) {
+  return te_below(&run.dice, n);
+}
+
+static ph_hub *hub(int node) {
+  return run.s->w->n[node].hub;
+}
+
+/* ---- Faults */
+
+/* Nodes follow a clock that is an hour ahead, but not one that is a year ahead. */
+static void set_clock(int node) {
+  static const int64_t hours[] = {0, 0, 0, 1, -1, 365 * 24, -365 * 24};
+  ph_memnet_skew(run.s->w->net, node, hours[below(sizeof hours / sizeof *hours)] * HOUR_MS);
+}
+
 static void restart(const char *nodes) {
+  for (const char *n = nodes; *n; n++) set_clock(*n - '0');
   sc_restart(run.s, nodes);
-  for (; *nodes; nodes++) run.s->w->n[*nodes - '0'].hub->cfg.founding_size = run.founding_size;
-}
-
-static sc *founded(uint32_t founding_size) {
-  sc *s = run.s = sc_new(5, SC_THREE_OF_FIVE, SC_ALWAYS);
-  run.founding_size = founding_size;
-  sc_found(s);
-  for (int i = 0; i < 5; i++) s->w->n[i].hub->cfg.founding_size = founding_size;
-  return s;
-}
-
-/* Nodes 0 and 1 have the counter's copies. */
-static sc *counting(uint32_t founding_size) {
-  sc *s = founded(founding_size);
-  sc_start(s, 0);
-  sc_count_to(s, 0, 0, SAVED);
-  hs_ms(s->w, 2000); /* all disks have the start */
-  return s;
+  for (const char *n = nodes; *n; n++) hub(*n - '0')->cfg.founding_size = run.founding_size;
 }
 
 /* The nodes return under new ids, and their copies become imports. */
@@ -42,141 +48,250 @@ static void damage(const char *nodes) {
   restart_damaged(nodes);
 }
 
-static void crash_pair_after(uint64_t ms) {
-  hs_ms(run.s->w, ms);
-  sc_crash(run.s, "01");
-  hs_ms(run.s->w, SC_SILENCE_MS);
-}
-
 static void restart_others(void) {
   sc_crash(run.s, "234");
   restart("234");
   hs_ms(run.s->w, SC_SILENCE_MS); /* for the view and the leases */
 }
 
-/* The counter keeps its state, although a new child starts without its pair. */
-static void assert_only_counter_waits(void (*start)(uint64_t), uint64_t arg) {
-  sc *s = run.s;
-  int64_t count = sc_call(s, 2, SC_READ, SC_SILENCE_MS);
-  assert_true(count < 0 || count == SAVED);
-  s->id++;
-  start(arg);
-  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 0);
-  sc_count_to(s, 2, 0, 1);
-  s->id--;
-  restart("01");
-  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
-  sc_free(s);
+static void await(bool (*condition)(hs *, void *)) {
+  assert_true(hs_until(run.s->w, condition, NULL, SC_PATIENCE_MS));
 }
 
-static void start_at(uint64_t node) {
-  sc_start(run.s, (int)node);
-}
-
-/* The nodes crash during the start, so none remembers that it saw the start accepted. */
-static void start_with_outage_after(uint64_t ms) {
-  sc *s = run.s;
-  hs_op op;
-  assert_int_equal(hs_start(s->w, 2, &op, s->id, 1, "ok", "transient"), 0);
-  hs_ms(s->w, ms);
-  hs_op_end(&op);
-  restart_others();
-  int err = hs_start(s->w, 2, &op, s->id, 1, "ok", "transient");
-  assert_true(err == 0 || err == PH_EALREADY);
-  if (!err) hs_op_wait(s->w, &op, SC_PATIENCE_MS);
-  hs_op_end(&op);
-}
-
-/* The pair crashes at any time from its return until it has no imports. */
-static void a_new_child_waits_for_no_importer(void **state) {
-  (void)state;
-  for (uint64_t i = 0; i < 2 * MOMENTS; i += te_stride()) {
-    counting(i % 2 ? 5 : 0);
-    damage("01");
-    crash_pair_after(i / 2 * (i / 2));
-    assert_only_counter_waits(start_at, 2 + i % 3);
-  }
-}
-
-static void an_interrupted_start_waits_for_no_importer(void **state) {
-  (void)state;
-  for (uint64_t i = 0; i < 3 * MOMENTS; i += te_stride()) {
-    counting(5);
-    damage("01");
-    crash_pair_after(1 + i % 3 * 2);
-    assert_only_counter_waits(start_with_outage_after, i / 3 * 2);
-  }
-}
-
-static bool have_roster(hs *w, void *arg) {
-  (void)arg;
+static bool others_vote(hs *w, void *arg) {
+  (void)w, (void)arg;
   for (int i = 2; i < 5; i++)
-    if (!w->n[i].hub->durable.peers.self->voter) return false;
+    if (!hub(i)->durable.peers.self->voter) return false;
   return true;
 }
 
+/* ---- How nodes 0 and 1 come to have the counter's state as imports */
+
+static void count(void) {
+  sc_start(run.s, 0);
+  sc_count_to(run.s, 0, 0, SAVED);
+  hs_ms(run.s->w, 2000); /* all disks have the start */
+}
+
+static void damage_pair(void) {
+  count();
+  damage("01");
+}
+
+static void damage_pair_long_after_a_loss(void) {
+  damage("01234");
+  hs_ms(run.s->w, SC_PATIENCE_MS);
+  damage_pair();
+}
+
 /* No claim shows that the counter had a state. */
-static void an_old_child_waits_although_its_claims_are_lost(void **state) {
-  (void)state;
-  for (uint64_t i = 0; i < 2 * MOMENTS; i += te_stride()) {
-    sc *s = counting(5);
-    damage("01234");
-    assert_true(hs_until(s->w, have_roster, NULL, SC_PATIENCE_MS));
-    crash_pair_after(i / 2 * (i / 2));
-    if (i % 2) restart_others(); /* they forget which cluster the importers came from */
-    assert_only_counter_waits(start_at, 2);
-  }
+static void damage_all(void) {
+  count();
+  damage("01234");
+  await(others_vote);
 }
 
 /* Nodes 2 and 3 see the counter's start accepted, and are cut off before its claim. */
-static void a_lost_majority_may_have_run_an_accepted_start(void **state) {
-  (void)state;
-  sc *s = founded(5);
+static void damage_majority_that_ran_it(void) {
+  sc *s = run.s;
   hs_op op;
-  uint64_t pause = ph_hub_pause(s->w->n[0].hub, SC_PATIENCE_MS);
+  uint64_t pause = ph_hub_pause(hub(0), SC_PATIENCE_MS);
   assert_int_equal(hs_start(s->w, 0, &op, s->id, 1, "ok", "transient"), 0);
   hs_ms(s->w, 100);
   sc_partition(s, "014|23");
-  assert_true(ph_hub_resume(s->w->n[0].hub, pause));
+  assert_true(ph_hub_resume(hub(0), pause));
   hs_op_wait(s->w, &op, SC_PATIENCE_MS);
   hs_op_end(&op);
   sc_count_to(s, 0, 0, SAVED);
   sc_crash(s, "014");
   sc_heal(s);
   restart_damaged("014");
-  assert_true(hs_until(s->w, have_roster, NULL, SC_PATIENCE_MS));
-  crash_pair_after(0);
-  assert_only_counter_waits(start_at, 2);
+  await(others_vote);
 }
 
-static bool knows_counter(hs *w, void *arg) {
+static bool has_met_pair(hs *w, void *arg) {
   (void)arg;
   const ph_row *r = hs_row(w, 2, run.s->id);
+  for (int i = 0; i < 2; i++)
+    if (!ph__peer(hub(2), hub(i)->durable.peers.self->status.id)) return false;
   return r && r->live;
 }
 
 /* Emptied nodes have founded another cluster by the time that the pair returns. */
-static void an_old_child_waits_for_importers_from_another_cluster(void **state) {
-  (void)state;
-  sc *s = counting(3);
-  sc_crash(s, "01234");
-  for (int i = 2; i < 5; i++) hs_disk_wipe(&s->w->n[i].disk);
+static void join_another_cluster(void) {
+  run.founding_size = 3; /* without one, the registry waits for all members of the older cluster */
+  count();
+  sc_crash(run.s, "01234");
+  for (int i = 2; i < 5; i++) hs_disk_wipe(&run.s->w->n[i].disk);
   restart("234");
-  for (int i = 2; i < 5; i++) s->w->n[i].hub->cfg.founding_timeout = 0;
-  assert_true(hs_until(s->w, have_roster, NULL, SC_PATIENCE_MS));
+  for (int i = 2; i < 5; i++) hub(i)->cfg.founding_timeout = 0;
+  await(others_vote);
   restart_damaged("01");
-  assert_true(hs_until(s->w, knows_counter, NULL, SC_PATIENCE_MS));
-  crash_pair_after(1);
-  assert_only_counter_waits(start_at, 2);
+  await(has_met_pair);
+}
+
+/* Node 2 hears of the imports only from nodes 3 and 4. */
+static void damage_pair_unseen(void) {
+  count();
+  sc_crash(run.s, "2");
+  damage("01");
+}
+
+/* ---- What follows */
+
+static void fail_pair(void) {
+  hs_ms(run.s->w, below(UINT64_C(2) << below(7)));
+  sc_crash(run.s, "01");
+  if (!run.s->w->n[2].up) restart("2");
+  hs_ms(run.s->w, SC_SILENCE_MS);
+}
+
+static void change_spec(void) {
+  ph_row *r = ph_hub_find(hub(2), run.s->name, strlen(run.s->name));
+  assert_int_equal(ph__change_spec(hub(2), r, r->live->spec), 0);
+  hs_ms(run.s->w, 2000);
+}
+
+static void create_across_outage(int node) {
+  sc *s = run.s;
+  hs_op op;
+  assert_int_equal(hs_start(s->w, node, &op, s->id, 1, "ok", "transient"), 0);
+  hs_ms(s->w, below(24));
+  hs_op_end(&op);
+  restart_others();
+  int err = hs_start(s->w, node, &op, s->id, 1, "ok", "transient");
+  assert_true(err == 0 || err == PH_EALREADY);
+  if (!err) hs_op_wait(s->w, &op, SC_PATIENCE_MS);
+  hs_op_end(&op);
+}
+
+static void assert_new_child_runs(void) {
+  sc *s = run.s;
+  int counter = s->id;
+  int node = 2 + (int)below(3);
+  s->id += 1 + (int)below(8); /* for another arbiter */
+  below(3) ? create_across_outage(node) : sc_start(s, node);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), 0);
+  sc_count_to(s, 2, 0, 1);
+  s->id = counter;
+}
+
+/* False if it runs with its state. */
+static bool counter_waits(void) {
+  int64_t answer = sc_read(run.s, 2, SC_SILENCE_MS);
+  if (answer == SAVED) return false;
+  assert_true(answer < 0);
+  assert_true(sc_awaits(run.s, 2, 0) || sc_awaits(run.s, 2, 1));
+  return true;
+}
+
+static void assert_counter_returns(void) {
+  restart("01");
+  assert_int_equal(sc_read(run.s, 2, SC_PATIENCE_MS), SAVED);
+  sc_free(run.s);
+}
+
+static sc *found(void) {
+  sc *s = run.s = sc_new(5, SC_THREE_OF_FIVE, SC_ALWAYS);
+  sc_found(s);
+  run.founding_size = below(3) ? 3 : 0;
+  for (int i = 0; i < 5; i++) hub(i)->cfg.founding_size = run.founding_size;
+  for (int i = 0; i < 5; i++) set_clock(i);
+  return s;
+}
+
+/* True if the counter had to wait for its pair. */
+static bool check_history(void (*make_imports)(void)) {
+  found();
+  make_imports();
+  fail_pair();
+  if (below(3) == 0) change_spec();
+  if (below(2)) restart_others();
+  bool waits = counter_waits();
+  assert_new_child_runs();
+  assert_counter_returns();
+  return waits;
+}
+
+static void check_histories(void (*make_imports)(void)) {
+  const char *seed = getenv("SIM_SEED");
+  int waited = 0;
+  for (uint64_t i = 0; i < HISTORIES; i += te_stride()) {
+    run.dice.seed = (seed ? strtoull(seed, NULL, 10) : 1) * HISTORIES + i;
+    waited += check_history(make_imports);
+  }
+  assert_true(waited > 0);
+}
+
+static void the_pair_is_damaged(void **state) {
+  (void)state;
+  check_histories(damage_pair);
+}
+
+static void the_claiming_node_has_not_met_the_importers(void **state) {
+  (void)state;
+  check_histories(damage_pair_unseen);
+}
+
+static void the_cluster_has_lost_claims_before(void **state) {
+  (void)state;
+  check_histories(damage_pair_long_after_a_loss);
+}
+
+static void all_claims_are_lost(void **state) {
+  (void)state;
+  check_histories(damage_all);
+}
+
+static void a_lost_majority_has_run_an_accepted_start(void **state) {
+  (void)state;
+  check_histories(damage_majority_that_ran_it);
+}
+
+static void the_importers_come_from_another_cluster(void **state) {
+  (void)state;
+  check_histories(join_another_cluster);
+}
+
+/* As with release 0.6.0. */
+static void importers_without_a_horizon_may_have_any_child(void **state) {
+  (void)state;
+  sc *s = found();
+  count();
+  damage("01234");
+  for (int i = 0; i < 2; i++) hub(i)->durable.registers.horizon = PH_NO_HORIZON;
+  await(others_vote);
+  sc_crash(s, "01");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_true(counter_waits());
+  assert_counter_returns();
+}
+
+/* Node 2 claims the counter, and hears from the others that both ids of its pair are dead. */
+static void the_news_of_a_death_names_the_importers(void **state) {
+  (void)state;
+  sc *s = found();
+  count();
+  sc_crash(s, "01");
+  hs_ms(s->w, SC_SILENCE_MS);
+  sc_blackhole(s, "01|2");
+  restart_damaged("01");
+  hs_ms(s->w, 100);
+  sc_heal(s);
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+  sc_free(s);
 }
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_new_child_waits_for_no_importer),
-      cmocka_unit_test(an_interrupted_start_waits_for_no_importer),
-      cmocka_unit_test(an_old_child_waits_although_its_claims_are_lost),
-      cmocka_unit_test(a_lost_majority_may_have_run_an_accepted_start),
-      cmocka_unit_test(an_old_child_waits_for_importers_from_another_cluster),
+      cmocka_unit_test(the_pair_is_damaged),
+      cmocka_unit_test(the_claiming_node_has_not_met_the_importers),
+      cmocka_unit_test(the_cluster_has_lost_claims_before),
+      cmocka_unit_test(all_claims_are_lost),
+      cmocka_unit_test(a_lost_majority_has_run_an_accepted_start),
+      cmocka_unit_test(the_importers_come_from_another_cluster),
+      cmocka_unit_test(importers_without_a_horizon_may_have_any_child),
+      cmocka_unit_test(the_news_of_a_death_names_the_importers),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
