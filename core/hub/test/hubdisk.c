@@ -85,6 +85,17 @@ static bool has_seed(const record *r) {
   return r->key->data[0] == PH_RECORD_KEYED || is_segment(r);
 }
 
+void hs_disk_lose_start(hs_disk *d, const char *id) {
+  size_t n;
+  for (record *r = records(d, &n); n > 0; n--, r++) {
+    const char *key = (const char *)r->key->data;
+    if (key[0] != PH_RECORD_CHILD || !ph_same(key + 1, r->key->len - 1, id, strlen(id))) continue;
+    erase(d, r);
+    return;
+  }
+  fail_msg("the disk has no start of %s", id);
+}
+
 void hs_disk_lose_segment(hs_disk *d, ph_key body) {
   size_t n;
   for (record *r = records(d, &n); n > 0; n--, r++)

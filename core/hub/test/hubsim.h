@@ -263,6 +263,7 @@ void hs_disk_copy(hs_disk *to, const hs_disk *from);
 const ph_bytes *hs_disk_discarded(const hs_disk *d, size_t i); /* NULL: past the last such state */
 size_t hs_disk_count(const hs_disk *d, ph_record_kind kind);
 void hs_disk_lose(hs_disk *d, const char *key); /* the keyed record with this packed key */
+void hs_disk_lose_start(hs_disk *d, const char *id);
 void hs_disk_lose_segment(hs_disk *d, ph_key body);
 
 /* ---- hubcalls.c */

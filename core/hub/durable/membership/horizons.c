@@ -1,7 +1,6 @@
 /* The horizons (store/imports.h) that a node knows, as an array of ids and clocks.
  *
- * It is an optional field of a status and of the cluster's record. So a horizon is passed on and
- * stored together with the flag PH_HAS_IMPORTS. Release 0.6.0 skips the field. */
+ * It is an optional field of a status and of the cluster's record, which release 0.6.0 skips. */
 #include "hub/durable/membership/private.h"
 #include "hub/internal.h"
 
@@ -27,16 +26,16 @@ void ph__w_horizons(const ph_hub *h, ph_buf *b, bool stored) {
   }
 }
 
-int ph__r_horizons(ph_hub *h, ph_reader *r, const ph_member *from) {
+int ph__r_horizons(ph_hub *h, ph_reader *r) {
   uint32_t fields;
   if (ph_r_array(r, &fields) || fields % 2) return PH_EMALFORMED;
   for (; fields > 0; fields -= 2) {
     uint64_t id, horizon;
     if (ph_r_uint(r, &id) || ph_r_uint(r, &horizon)) return PH_EMALFORMED;
     ph_peer *p = ph__peer(h, id);
-    bool is_best_source = p && (!p->member || p->member == from);
-    bool has_later_clocks = horizon < UINT64_MAX;
-    if (is_best_source && has_later_clocks) ph__peer_learn_horizon(h, p, horizon);
+    bool is_other_peer = p && p != h->durable.peers.self;
+    bool has_later_clocks = horizon < INT64_MAX;
+    if (is_other_peer && has_later_clocks) ph__peer_learn_horizon(h, p, horizon);
   }
   return 0;
 }

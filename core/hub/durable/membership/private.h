@@ -31,8 +31,7 @@ void ph__former_id_look(ph_hub *h); /* while there is a ph_founding.former_id */
 
 /* ---- horizons.c */
 void ph__w_horizons(const ph_hub *h, ph_buf *b, bool stored);
-/* After the list of peers. `from` is NULL for the stored record. */
-int ph__r_horizons(ph_hub *h, ph_reader *r, const ph_member *from) PH_MUST_CHECK;
+int ph__r_horizons(ph_hub *h, ph_reader *r) PH_MUST_CHECK; /* after the list of peers */
 
 /* ---- roster.c */
 int ph__roster_propose(ph_hub *h, ph_buf *members) PH_MUST_CHECK; /* who should be in it now */

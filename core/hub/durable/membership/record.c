@@ -46,7 +46,7 @@ static int read_optional_fields(ph_hub *h, ph_reader *r) {
   ph_reader uptime = *r; /* the merge may leave some of it unread */
   int err = ph__uptime_merge(h, &uptime);
   for (int i = 0; i < PH_UPTIME_FIELDS && !err; i++) err = ph_r_skip(r);
-  return err || !ph_reader_left(r) ? err : ph__r_horizons(h, r, NULL);
+  return err || !ph_reader_left(r) ? err : ph__r_horizons(h, r);
 }
 
 /* Of several storages, the roster of the first that has the highest one counts. */

@@ -61,13 +61,13 @@ int ph__r_status(ph_hub *h, ph_reader *r, ph_status *s) {
   return 0;
 }
 
-static int take_horizons(ph_hub *h, const ph_member *from, ph_reader status) {
+static int take_horizons(ph_hub *h, ph_reader status) {
   uint32_t fields;
   if (ph_r_array(&status, &fields)) return PH_EMALFORMED;
   if (fields == STATUS_FIELDS) return 0;
   for (int i = 0; i < STATUS_FIELDS; i++)
     if (ph_r_skip(&status)) return PH_EMALFORMED;
-  return ph__r_horizons(h, &status, from);
+  return ph__r_horizons(h, &status);
 }
 
 static void send_status(ph_hub *h, ph_member *to) {
@@ -170,7 +170,7 @@ int ph__durable_greeted(ph_hub *h, ph_member *m, ph_reader *r) {
   int err = ph__r_status(h, r, &s);
   if (!err) err = take_status(h, m, &s, true);
   if (!err) err = ph__r_peers(h, r);
-  if (!err) err = take_horizons(h, m, whole);
+  if (!err) err = take_horizons(h, whole);
   bool is_outdated = m->status_serial != h->durable.identity.status_serial;
   if (!err && (is_outdated || ph__has_had_losses(h))) send_status(h, m);
   return err;
@@ -187,6 +187,6 @@ int ph__on_status(ph_hub *h, ph_member *m, ph_reader *r) {
   int err = take_status(h, m, &s, false);
   bool is_admitted = verdict <= PH_ADMIT_ANEW;
   if (!err && is_admitted) err = ph__r_peers(h, r);
-  if (!err) err = take_horizons(h, m, whole);
+  if (!err) err = take_horizons(h, whole);
   return err || !is_admitted || !ph__peer_of(h, m) ? err : ph__r_losses(h, &losses);
 }

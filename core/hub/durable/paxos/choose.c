@@ -230,14 +230,16 @@ static ph_copy *best_import(const choice *x) {
  * been lost. */
 static void await_importers(choice *x, bool found) {
   size_t absent = 0;
+  bool is_within_horizon = false;
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all) {
     if (!(p->status.flags & PH_HAS_IMPORTS) || ph__is_dead(p) || has_answered(x, p->status.id))
       continue;
     if (ph__is_responsive(p)) await(x, p);
     bool may_return = !ph__is_responsive(p) && (x->strict || ph__id_has_storage(p->status.id));
-    absent += may_return && ph__may_have_import(x->h, p, x->reg);
+    absent += may_return;
+    is_within_horizon |= may_return && ph__may_have_import(x->h, p, x->reg);
   }
-  bool may_miss_import = x->lost || absent > 1;
+  bool may_miss_import = x->lost || (absent > 1 && is_within_horizon);
   if (found || !may_miss_import) return;
   PH_EACH(ph_peer, p, &x->h->durable.peers.all, all)
     if (p->status.flags & PH_HAS_IMPORTS) (void)awaits_node(x, p->status.id);

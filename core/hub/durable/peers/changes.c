@@ -24,7 +24,8 @@ void ph__peer_detach(ph_hub *h, ph_member *m) {
 void ph__peer_departs(ph_hub *h, ph_peer *p, bool is_lost) {
   p->lost = is_lost;
   h->durable.peers.may_be_split |= is_lost;
-  if (ph__has_horizon(p)) ph__peers_signal(h, PH_SIGNAL_ANNOUNCE); /* others may not have met it */
+  /* An arbiter may have missed its last status. */
+  if (ph__has_horizon(p) && ph__roster_size(h)) ph__peers_signal(h, PH_SIGNAL_ANNOUNCE);
 }
 
 static bool has_lost_peer(const ph_hub *h) {
@@ -105,7 +106,6 @@ void ph__peer_learn_horizon(ph_hub *h, ph_peer *p, uint64_t horizon) {
   if (horizon <= p->status.horizon) return;
   p->status.horizon = horizon;
   ph__cluster_unstored(h);
-  ph__membership_changed(h);
 }
 
 void ph__peer_disk_failed(ph_peer *p) {

@@ -39,7 +39,7 @@ void ph__copy_records_changed(ph_hub *h, const ph_copy *c) {
     ph__record_unstored(h, ph__register_id(c->reg), c->records.seed, x);
 }
 
-/* A damaged storage may have lost the start. The present time then stands in for its clock. */
+/* A damaged storage may have lost the start. Until that returns, the present time stands in. */
 void ph__horizon_cover(ph_hub *h, const ph_copy *c) {
   if (!ph__is_import(c)) return;
   ph_row *r = c->reg->row;

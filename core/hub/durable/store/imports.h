@@ -1,8 +1,8 @@
 /* Which children may have an import on an absent node.
  *
  * A node with imports announces its *horizon*: no start of those children has a later clock.
- * An arbiter gives a new start a clock beyond every horizon, so that child waits for no importer.
- * Both rules compare the clocks of starts, and hold whatever the wall clocks say. */
+ * An arbiter gives a durable start a clock beyond every horizon, so it waits for no importer.
+ * doc/dev/register.md has the limits of this rule. */
 #ifndef PH_HUB_IMPORTS_H
 #define PH_HUB_IMPORTS_H
 

@@ -87,7 +87,10 @@ static void damage_pair_long_after_a_loss(void) {
 /* No claim shows that the counter had a state. */
 static void damage_all(void) {
   count();
-  damage("01234");
+  sc_crash(run.s, "01234");
+  for (int i = 0; i < 2; i++)
+    if (below(2)) hs_disk_lose_start(&run.s->w->n[i].disk, run.s->name);
+  restart_damaged("01234");
   await(others_vote);
 }
 
@@ -282,6 +285,49 @@ static void the_news_of_a_death_names_the_importers(void **state) {
   sc_free(s);
 }
 
+/* Node 0 has the counter's only copy, and node 4 has only older children. */
+static void one_horizon_of_two_is_enough_to_wait(void **state) {
+  (void)state;
+  sc *s = found();
+  for (int i = 0; i < 5; i++) ph_memnet_skew(s->w->net, i, 0);
+  int counter = s->id;
+  for (s->id += 8; s->id > counter; s->id--) count();
+  count();
+  sc_crash(s, "01234");
+  hs_disk_wipe(&s->w->n[1].disk);
+  restart_damaged("0234");
+  restart("1");
+  assert_in_range(ph__own_horizon(hub(4)), 1, ph__own_horizon(hub(0)) - 1);
+  await(others_vote);
+  sc_crash(s, "04");
+  hs_ms(s->w, SC_SILENCE_MS);
+  assert_true(sc_read(s, 2, SC_SILENCE_MS) < 0);
+  restart("0");
+  assert_int_equal(sc_read(s, 2, SC_PATIENCE_MS), SAVED);
+  sc_free(s);
+}
+
+/* The import has no start, so node 0 takes its horizon from its fast clock. */
+static void an_arbiter_learns_a_horizon_that_it_has_missed(void **state) {
+  (void)state;
+  sc *s = found();
+  count();
+  ph_memnet_skew(s->w->net, 0, INT64_C(2) * 365 * 24 * HOUR_MS);
+  uint64_t fast_clock = ph__clock(hub(0));
+  sc_blackhole(s, "0|2");
+  ph_copy *import = ph__copy_new(hub(0));
+  import->kind = PH_COPY_IMPORTED;
+  ph__copy_keep(hub(0), ph__register_get(hub(0), (ph_key){"c2000", 5}), import);
+  ph__membership_changed(hub(0));
+  hs_ms(s->w, 100);
+  const ph_spec *spec = hs_row(s->w, 2, s->id)->live->spec;
+  assert_true(ph__start_clock(hub(2), spec) < fast_clock);
+  sc_crash(s, "0");
+  sc_await_view(s, "1234");
+  assert_true(ph__start_clock(hub(2), spec) > fast_clock);
+  sc_free(s);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(the_pair_is_damaged),
@@ -292,6 +338,8 @@ int main(void) {
       cmocka_unit_test(the_importers_come_from_another_cluster),
       cmocka_unit_test(importers_without_a_horizon_may_have_any_child),
       cmocka_unit_test(the_news_of_a_death_names_the_importers),
+      cmocka_unit_test(one_horizon_of_two_is_enough_to_wait),
+      cmocka_unit_test(an_arbiter_learns_a_horizon_that_it_has_missed),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
