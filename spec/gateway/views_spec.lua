@@ -12,7 +12,10 @@ end
 
 describe("a stream", function()
   local node
-  setup(function() node = gateway.serve(gateway.APP, { secret = gateway.SECRET }) end)
+  setup(function()
+    local keeps_slow_clients = { "--io-timeout", "3600000" }
+    node = gateway.serve(gateway.APP, { secret = gateway.SECRET, args = keeps_slow_clients })
+  end)
   teardown(gateway.finish)
   after_each(function() await_no_streams(node) end)
 
