@@ -368,9 +368,16 @@ static void fact_free(ph_hub *h, ph_row *r, ph_fact *f) {
 /* How certain is it that the child is, or will be, there? 0: it ends. One that is about to move may
  * stay after all: were that less certain, its own move could make room, or take it. */
 static int certainty(const ph_fact *f) {
-  if (f->state == PH_FACT_ARRIVING) return 3;
+  if (f->moves_in) return 3;
   if (f->state == PH_FACT_STOPPING) return f->serial == PH_GIVES_BACK ? 2 : 0;
   return f->state == PH_FACT_RUNNING ? 2 : f->state != 0;
+}
+
+/* The old place keeps its fact for a while after the new process has started. If the child counted
+ * there again, this node would give its room away twice. */
+static bool is_moving_in(const ph_fact *f) {
+  if (f->state == PH_FACT_ARRIVING) return true;
+  return f->moves_in && f->state != PH_FACT_STOPPING && f->row->facts->next;
 }
 
 /* A child counts at one node. After a cut several may have it, and all but one are about to end it.
@@ -381,6 +388,7 @@ static void count(const ph_row *r) {
   for (ph_fact *f = r->facts; f; f = f->next) {
     f->owner->held -= f->held;
     f->held = false;
+    f->moves_in = is_moving_in(f);
     if (certainty(f) > (at ? certainty(at) : 0)) at = f;
   }
   if (!at) return;

@@ -162,9 +162,10 @@ typedef struct ph_fact {
   uint64_t serial : PH_SERIAL_BITS; /* of the pid, 0: none; STOPPING: PH_GIVES_BACK or 0;
                                      PASSED: how many times */
   uint64_t state : 8;               /* ph_fact_state */
-  uint64_t ran : 1;  /* PASSED, this node's own: it has run here, and nowhere else since */
-  uint64_t held : 1; /* it is among owner->held */
-  uint64_t role : 2; /* ph_fact_role */
+  uint64_t ran : 1;      /* PASSED, this node's own: it has run here, and nowhere else since */
+  uint64_t held : 1;     /* it is among owner->held */
+  uint64_t role : 2;     /* ph_fact_role */
+  uint64_t moves_in : 1; /* this node's own, from ARRIVING until it ends or is the only fact */
 } ph_fact;
 
 static inline bool ph__is_asleep(const ph_fact *f) {

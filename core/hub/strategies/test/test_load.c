@@ -82,7 +82,7 @@ static void others_were_not_moved(const hs *s, const uint32_t *starts, int from,
 
 static void no_node_gets_more_than_its_share(void **state) {
   (void)state;
-  for (uint64_t seed = 1; seed <= 9; seed += te_stride()) {
+  for (uint64_t seed = 1; seed <= 60; seed += te_stride()) {
     hs *s = hs_new(seed);
     counts before = {{0}};
     uint32_t starts[KIDS];
