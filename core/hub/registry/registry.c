@@ -382,7 +382,7 @@ static bool is_moving_in(const ph_fact *f) {
 
 /* A child counts at one node. After a cut several may have it, and all but one are about to end it.
  * All nodes go by the facts alone: if they counted differently, each could take another one for the
- * node that has room. */
+ * node that has room. The exception is a child that moves in, which only its new node knows. */
 static void count(const ph_row *r) {
   ph_fact *at = NULL;
   for (ph_fact *f = r->facts; f; f = f->next) {

@@ -2,7 +2,8 @@
 #include "hub/fields.h"
 #include "hub/internal.h"
 
-enum { SPEC_CHANGES = 1 << 16 }; /* each adds one to the clock of a start; in all, a millisecond */
+/* Each change of a spec adds one to its start's clock. A horizon leaves room for this many. */
+enum { SPEC_CHANGES = 1 << 16 };
 
 uint64_t ph__next_seed(ph_hub *h) {
   return ph_hash64(h->seed + ++h->durable.registers.next_seed);
@@ -39,7 +40,8 @@ void ph__copy_records_changed(ph_hub *h, const ph_copy *c) {
     ph__record_unstored(h, ph__register_id(c->reg), c->records.seed, x);
 }
 
-/* A damaged storage may have lost the start. Until that returns, the present time stands in. */
+/* Raises this node's horizon beyond the starts of the import's child.
+ * If a damaged storage has lost the start, the current time is used instead of its clock. */
 void ph__horizon_cover(ph_hub *h, const ph_copy *c) {
   if (!ph__is_import(c)) return;
   ph_row *r = c->reg->row;

@@ -53,7 +53,8 @@ static bool may_be_last_resort(const ph_hub *h, const ph_copy *import) {
 }
 
 static void tidy_import(ph_hub *h, ph_copy *c) {
-  if (ph__intent_find(c->reg->row, c->num)) ph__horizon_cover(h, c); /* it may have been unknown */
+  /* A start that this storage had lost may have arrived from another node. */
+  if (ph__intent_find(c->reg->row, c->num)) ph__horizon_cover(h, c);
   const ph_claim *last = ph__highest_committed(c->reg);
   /* The others may know no later claim than the one under which this node wrote the copy. */
   bool has_lost = last && !(last->flags & PH_CLAIM_DELETED) && !ph__is_ended(h, last->num) &&
