@@ -3,8 +3,8 @@
 --
 --   lua5.4 .ci/test.lua LOGDIR FILE...        a *_spec.lua goes to busted (BUSTED), anything else is run
 --
--- The longest files start first. Their durations are recorded in LOGDIR/durations.txt, and a new clone has those of
--- spec/durations.txt. SPEC_FOOTER is a line to print above the sums.
+-- The longest files start first. Their durations and CPU times are recorded in LOGDIR/durations.txt, and a new clone has
+-- those of spec/durations.txt. SPEC_FOOTER is a line to print above the sums.
 --
 -- Both kinds speak TAP (cmocka and busted by themselves), and the sums are made of those lines. A
 -- program that prints no plan, fewer results than planned, ends with another code than its results
@@ -215,7 +215,7 @@ end
 
 -- Runs a job, and reports its end by a line `number code seconds user-CPU system-CPU`.
 local TIMED = [[
-TIMEFORMAT="%%0R %%0U %%0S"
+TIMEFORMAT="%%1R %%2U %%2S"
 times=$({ time %s; } 2>&1)
 echo "%d $? ${times##*$'\n'}"]]
 
@@ -236,7 +236,8 @@ local function run_all(jobs, most, logdir, fn)
   local pipe <close> = assert(io.popen(("xargs -0 -r -n 1 -P %d bash <%s"):format(most, quote(logdir .. "/jobs"))))
   local told = 0
   for line in pipe:lines() do
-    local i, code, seconds, user, system = line:match("^(%d+) (%d+) (%d+) (%d+) (%d+)$")
+    local with_points = line:gsub(",", ".") -- bash writes the locale's decimal separator
+    local i, code, seconds, user, system = with_points:match("^(%d+) (%d+) (%S+) (%S+) (%S+)$")
     fn(result_of(jobs[tonumber(i)], tonumber(code), tonumber(seconds), tonumber(user) + tonumber(system)))
     told = told + 1
   end
@@ -245,7 +246,7 @@ end
 
 local function show(r)
   local bad = r.failed > 0 or #r.problems > 0 or (IN_CI and #r.skipped > 0)
-  print(("%-6s %-52s %4d passed %3d failed %4d s %4d s CPU")
+  print(("%-6s %-52s %4d passed %3d failed %4.0f s %5.1f s CPU")
     :format(bad and "FAILED" or "ok", r.name, r.passed, r.failed, r.seconds, r.cpu))
   if bad then
     for line in r.text:gmatch("[^\n]+") do
@@ -270,7 +271,7 @@ local measured = {}
 for i = 2, #arg do
   local job = new_job(arg[i], logdir, i)
   job.place = i
-  job.expected = known[job.name] or math.huge
+  job.expected = known[job.name] and known[job.name].seconds or math.huge
   jobs[#jobs + 1] = job
 end
 table.sort(jobs, function(a, b) -- long ones first, so that none of them runs on when all others have ended
@@ -279,7 +280,7 @@ table.sort(jobs, function(a, b) -- long ones first, so that none of them runs on
 end)
 local function count(r)
   show(r)
-  measured[r.name] = r.seconds
+  measured[r.name] = { seconds = r.seconds, cpu = r.cpu }
   passed = passed + r.passed
   failed = failed + r.failed + #r.problems + (IN_CI and #r.skipped or 0)
   for _, name in ipairs(r.skipped) do

@@ -1,5 +1,6 @@
 -- extra: keeps real nodes under heavy load
 -- skip: thread (adds no work for threads)
+-- measures: the memory of a node
 -- Enemies at the wire: strangers that do not know the cookie, and a peer that does and lies. Whatever
 -- they do, a real peer's calls are answered, the node's memory is bounded and returns, and the cluster
 -- works on. PHUB_SPEC_FULL=1: 10,000 connections, longer floods.

@@ -1,6 +1,7 @@
 -- Hubs with a real PostgreSQL: set-up, errors, passwords, poolers, sleepers that are only rows, and the import.
 -- PHUB_SPEC_SLEEPERS=1000000: with so many sleepers.
 -- timeout: 400
+-- measures: the memory of a node
 local uv = require "luv"
 local http = require "socket.http"
 local json = require "dkjson"

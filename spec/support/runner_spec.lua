@@ -79,13 +79,26 @@ describe("the test runner", function()
       table.insert(files, write(name .. "_spec.lua", "-- alone: shows the order\n" .. text))
     end
     os_process.sh(("mkdir %s/log"):format(dir))
-    local record = write("log/durations.txt", " 999 DIR/short_spec.lua\n1000 DIR/long_spec.lua\n   7 other_spec.lua\n")
+    local other = write("other_spec.lua", PASSES)
+    local record = write("log/durations.txt", [[
+      999.0 999.0 DIR/short_spec.lua
+     1000.0   1.0 DIR/long_spec.lua
+        7.0   2.5 DIR/other_spec.lua
+        7.0   2.5 DIR/removed_spec.lua
+    ]])
     assert.equal(0, run(table.unpack(files)))
     assert.equal("new\nlong\nshort\n", read(dir .. "/order"))
     local recorded = dofile ".ci/durations.lua".read(record)
-    assert.equal(7, recorded["other_spec.lua"])
-    assert.not_equal(1000, recorded[files[2]])
-    assert.is_number(recorded[files[3]])
+    assert.same({ seconds = 7, cpu = 2.5 }, recorded[other])
+    assert.is_nil(recorded[dir .. "/removed_spec.lua"])
+    assert.not_equal(1000, recorded[files[2]].seconds)
+    assert.is_number(recorded[files[3]].seconds)
+  end)
+
+  it("records the CPU time of a file", function()
+    local file = write("busy_spec.lua", [[it("computes", function() repeat until os.clock() > 0.3 end)]])
+    assert.equal(0, run(file))
+    assert.is_true(dofile ".ci/durations.lua".read(dir .. "/log/durations.txt")[file].cpu >= 0.3)
   end)
 
   it("prints the footer just above the sums", function()
@@ -149,6 +162,22 @@ describe("the test runner", function()
     end
   end)
 
+  it("leaves a long file that exercises C to ASan, unless it measures memory or time", function()
+    os_process.sh(("mkdir -p %s/spec/hub %s/spec/once"):format(dir, dir))
+    write("spec/hub/quick_spec.lua", "")
+    write("spec/hub/long_spec.lua", "-- extra: long\n")
+    write("spec/hub/memory_spec.lua", "-- extra: long\n-- measures: memory\n")
+    write("spec/hub/skips_spec.lua", "-- extra: long\n-- skip: address (too slow)\n")
+    write("spec/once/lua_spec.lua", "-- extra: long\n")
+    local function selected(part)
+      local command = 'select=$PWD/.ci/select; cd %s && "$select" %s spec/*/* | xargs basename -a -s _spec.lua | xargs'
+      return (select(2, os_process.sh(command:format(dir, part))))
+    end
+    assert.equal("long\n", selected "extra-native")
+    assert.equal("memory skips lua\n", selected "extra-rest")
+    assert.equal("long memory quick\n", selected "native")
+  end)
+
   it("runs each step of CI, prints its time, and draws a seed only for `all`", function()
     os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/"):format(dir))
     local fake = '#!/bin/sh\necho "ran $* with seed <$PHUB_SPEC_SEED>"'
@@ -183,8 +212,9 @@ describe("the test runner", function()
         *check-tsan) exec sleep 600 ;;
         *mixed) exit 2 ;;
       esac]])
+    os_process.sh(("cd %s && mkdir .ci && cp $OLDPWD/.ci/run .ci/ && chmod +x make"):format(dir))
     local function ci(steps)
-      local result, out = os_process.sh(("chmod +x %s/make; PATH=%s:$PATH .ci/run %s"):format(dir, dir, steps))
+      local result, out = os_process.sh(("PATH=%s:$PATH %s/.ci/run %s"):format(dir, dir, steps))
       return { result.code, out:match "([^\n]*)\n$" }
     end
     assert.same({ 0, "8 passed, 0 failed" }, ci "asan bench")
