@@ -8,7 +8,6 @@
  *   DATA   a piece of a stream of frames as on a link, numbered from 1
  *   FAIL   of a node on the way, in the name of `from`: what had the epoch `target` got lost
  *   REPLACED  answers an OPEN: the sender has seen incarnation `number` take the name of `to`.
- *          Nodes of release 0.6.0 relay this kind, and ignore it as receivers.
  *
  * Each side numbers its epochs upwards and begins a new one whenever it finds that pieces may be
  * lost: the way has changed, a number is missing, a node on the way says FAIL, nothing is heard,

@@ -52,7 +52,6 @@ void ph_hub_state_refused(const ph_proc *p, const ph_msg *alter) {
   PH_EACH(ph_member, m, &h->members.all, all) {
     bool may_be_draining = m->phase == PH_INCLUDED && ph__drained(m);
     bool may_be_sender = !was_standby || m->node->index == ph_id_node(alter->from);
-    if (may_be_draining && may_be_sender && !ph__runs_before(m, PH_RELEASE_0_7))
-      ph__move_answer(h, m, &notice, PH_MOVE_LOST);
+    if (may_be_draining && may_be_sender) ph__move_answer(h, m, &notice, PH_MOVE_LOST);
   }
 }

@@ -94,7 +94,7 @@ bool ph_child_next_segment(const ph_child *c, ph_index_iter *it, ph_key *key) {
 bool ph_child_may_seal(const ph_child *c) {
   ph_hub *h = c->hub;
   if (h->session) return ph__database_takes_segments(h);
-  return h->cfg.store && h->cfg.store->get && ph_hub_require_release(h, PH_RELEASE_0_6);
+  return h->cfg.store && h->cfg.store->get;
 }
 
 int ph_child_read_segment(const ph_child *c, ph_key key, ph_ref waiter, ph_bytes **body) {

@@ -12,13 +12,8 @@ bool ph__must_commit(const ph_move *m) {
   return m->hub->self.leaving && !ph__leave_left(m->hub) && ph__can_commit_early(m);
 }
 
-/* A node of 0.6.0 drops a committed state that its instance refuses, so it gets more offers first.
- */
 bool ph__is_commit_immediate(const ph_move *m) {
-  enum { OFFERS = 1, OFFERS_TO_0_6 = 4 };
-  if (!ph__can_commit_early(m)) return false;
-  bool is_old = ph__runs_before(ph__move_peer(m), PH_RELEASE_0_7);
-  return m->refusals >= (is_old ? OFFERS_TO_0_6 : OFFERS);
+  return m->refusals > 0 && ph__can_commit_early(m);
 }
 
 /* The new place has the state, and this leaving node does not wait for the start there. */

@@ -234,7 +234,6 @@ int ph__records_read(ph_hub *h) {
   if (err) return err == PH_EMALFORMED ? PH_EDAMAGED : err;
   /* A lost write may have recorded that this node grants leases. */
   if (h->cfg.store->is_incomplete) h->quorum.waiver.grants = without_record.grants;
-  if (h->cfg.store->format >= PH_SEGMENTS_FORMAT) ph__refuse_before(h, PH_RELEASE_0_6);
   ph__verify_loaded(h);
   go_on_counting(h);
   h->registry.unstored.noted = true;

@@ -13,6 +13,10 @@ release.V0_6 = 6
 ---@type phub.release
 release.V0_7 = 7
 
+--- The first release after commit 72584a6e.
+---@type phub.release
+release.V0_8 = 8
+
 --- True if a reachable member or observer of the hub runs a release before `since`. Such a node may still join later.
 ---@type fun(hub: string, since: phub.release): boolean
 release.has_members_before = core.has_members_before

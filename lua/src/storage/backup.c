@@ -12,7 +12,6 @@
 
 #include "context/context.h"
 #include "hub/backup.h"
-#include "hub/release.h"
 #include "storage/identity.h"
 #include "storage/postgres/libpq.h"
 #include "storage/sqlite/database.h"
@@ -62,7 +61,7 @@ static int backup_status(lua_State *L) {
   set_boolean(L, "is_ready", s.is_ready);
   set_boolean(L, "is_current", s.is_current);
   set_boolean(L, "backs_up_unflushed", ph_hub_backs_up_unflushed(hub->h));
-  set_boolean(L, "is_converted", ph_hub_refuses_before(hub->h, PH_RELEASE_0_6));
+  set_boolean(L, "is_converted", true); /* nodes and commands of 0.7.0 read it */
   set_boolean(L, "is_founded", s.is_founded);
   set_boolean(L, "is_empty", ph_hub_is_empty(hub->h));
   set_integer(L, "id", s.id);

@@ -1,6 +1,6 @@
 /* The horizons (store/imports.h) that a node knows, as an array of ids and clocks.
  *
- * It is an optional field of a status and of the cluster's record, which release 0.6.0 skips. */
+ * It is a field of a status and of the cluster's record. Records from before 0.7.0 lack it. */
 #include "hub/durable/membership/private.h"
 #include "hub/internal.h"
 

@@ -52,8 +52,7 @@ static void add_feed(ph_hub *h, ph_writer *w, const ph_peer *to) {
   ph_feed *f = ph__feed_find(w, to);
   if (f && !ph__feed_is_standing(f)) return;
   if (f) ph__feed_free(h, f);
-  bool can_resume = w->is_large && !ph__runs_before(to->member, PH_RELEASE_0_7);
-  f = ph__feed_new(h, w, to, can_resume ? PH_PART_OFFER_LARGE : PH_PART_OFFER);
+  f = ph__feed_new(h, w, to, w->is_large ? PH_PART_OFFER_LARGE : PH_PART_OFFER);
   if (!f) return;
   ph_list_push(&h->durable.feeds.queued, &f->list);
   ph__job_submit(h, &f->job, PH_JOB_COPY, PH_NEEDS_BYTES, begin);

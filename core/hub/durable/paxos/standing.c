@@ -55,7 +55,7 @@ static bool wants_caches(const ph_hub *h, const ph_writer *w) {
 
 static void add_feed(ph_hub *h, ph_writer *w, ph_peer *to) {
   if (h->self.leaving || ph__feed_find(w, to) || !ph__can_be_fed(h, to)) return;
-  if (!ph__id_has_storage(to->status.id) || ph__runs_before(to->member, PH_RELEASE_0_7)) return;
+  if (!ph__id_has_storage(to->status.id)) return;
   ph_feed *f = ph__feed_new(h, w, to, PH_PART_OFFER_CHECK);
   if (f) ph_list_push(&to->paxos.checks, &f->list);
 }

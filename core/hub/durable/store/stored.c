@@ -5,8 +5,7 @@
 
 /* States of format 1 stay as they are until the cluster is founded: see format_1.h. */
 unsigned ph__storage_format(const ph_hub *h) {
-  if (!h->durable.cluster.id) return 1;
-  return ph_hub_refuses_before(h, PH_RELEASE_0_6) ? PH_SEGMENTS_FORMAT : 3;
+  return h->durable.cluster.id ? PH_SEGMENTS_FORMAT : 1;
 }
 
 /* ---- Names */
@@ -15,7 +14,6 @@ static size_t name_record(const ph_copy *c, uint64_t hash, char out[PH_RECORD_NA
   return ph__name_keyed(c->records.seed, hash, ph__register_id(c->reg), out);
 }
 
-/* A node may get a segment before it hears that the upgrade has ended. */
 void ph__record_unstored(ph_hub *h, ph_key id, uint64_t seed, const ph_keyed_record *x) {
   char name[PH_RECORD_NAME];
   if (!h->registry.unstored.noted) return;
@@ -23,7 +21,6 @@ void ph__record_unstored(ph_hub *h, ph_key id, uint64_t seed, const ph_keyed_rec
   ph__unstored(h, PH_RECORD_KEYED, name, n);
   if (x->section != PH_SECTION_SEGMENTS) return;
   h->durable.registers.has_segments = true;
-  ph__refuse_before(h, PH_RELEASE_0_6);
   if (!x->used || ph__segment_body(x)) ph__unstored(h, PH_RECORD_SEGMENT, name, n);
 }
 

@@ -256,7 +256,7 @@ static void the_importers_come_from_another_cluster(void **state) {
   check_histories(join_another_cluster);
 }
 
-/* As with release 0.6.0. */
+/* As in a record from before 0.7.0. */
 static void importers_without_a_horizon_may_have_any_child(void **state) {
   (void)state;
   sc *s = found();

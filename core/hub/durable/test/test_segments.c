@@ -150,7 +150,6 @@ static void the_storage_of_every_node_takes_segments(void **state) {
   (void)state;
   sc *s = begin(3, SC_TWO_OF_THREE, false);
   for (int node = 0; node < 3; node++) {
-    assert_true(ph_hub_refuses_before(hub(s, node), PH_RELEASE_0_6));
     assert_int_equal(s->w->n[node].disk.store.format, PH_SEGMENTS_FORMAT);
   }
   sc_free(s);

@@ -4,7 +4,7 @@
 local clone = ("").dump(function() end):match "(/%C*)/rockspec/" or ""
 
 package = "phub"
-version = "0.7.0-1"
+version = "0.8.0-1"
 source = {
   url = "git+file://" .. clone .. "/.",
   dir = ".",
