@@ -58,6 +58,15 @@ const ph_nodeent *ph_hub_next_foreign(ph_hub *h, const ph_nodeent *prev) {
   return NULL;
 }
 
+const ph_nodeent *ph_hub_next_outdated(ph_hub *h, const ph_nodeent *prev) {
+  const ph_list *l = prev ? &ph__member(h, prev)->all : &h->members.all;
+  while ((l = l->next) != &h->members.all) {
+    const ph_member *m = PH_CONTAINER(l, ph_member, all);
+    if (m->kept_out && ph__runs_before(m, ph_hub_oldest_admitted(h))) return m->node;
+  }
+  return NULL;
+}
+
 uint32_t ph_hub_founders_needed(const ph_hub *h) {
   return ph__lacks_founders(h) ? h->cfg.founding_size : 0;
 }

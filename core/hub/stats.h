@@ -67,6 +67,8 @@ bool ph_hub_zone_stats(ph_hub *h, ph_zone_stats *out); /* false: there are not s
 uint64_t ph_hub_slow_write(const ph_hub *h);
 /* The next node in view that runs the hub in another cluster; prev NULL: the first. */
 const ph_nodeent *ph_hub_next_foreign(ph_hub *h, const ph_nodeent *prev);
+/* The same for the nodes that the hub refuses because their release is too old. */
+const ph_nodeent *ph_hub_next_outdated(ph_hub *h, const ph_nodeent *prev);
 /* ph_hub_config.founding_size while there is no cluster and too few members for one; else 0. */
 uint32_t ph_hub_founders_needed(const ph_hub *h);
 bool ph_hub_is_drained(ph_hub *h, const ph_nodeent *member);

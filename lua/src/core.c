@@ -23,6 +23,7 @@
 #include "storage/client.h"
 #include "storage/storage.h"
 #include "testing/testing.h"
+#include "wire/proto.h"
 
 static const char service_key = 0;
 
@@ -263,6 +264,8 @@ static void open_parts(lph_ctx *ctx, lua_State *L) {
   lph_setfuncs(ctx, L, functions);
   lua_pushliteral(L, PH_VERSION);
   lua_setfield(L, -2, "version");
+  lua_pushliteral(L, PH_RELEASED_VERSION);
+  lua_setfield(L, -2, "previous_version");
   lua_pushboolean(L, ctx->simulated != NULL);
   lua_setfield(L, -2, "is_simulated");
   push_waiting(L);

@@ -156,6 +156,10 @@ static void set_cluster(lua_State *L, ph_hub *h) {
   for (const ph_nodeent *e = NULL; (e = ph_hub_next_foreign(h, e));)
     append_name(L, e->name, e->name_len);
   lua_setfield(L, -2, "foreign_nodes");
+  lua_newtable(L);
+  for (const ph_nodeent *e = NULL; (e = ph_hub_next_outdated(h, e));)
+    append_name(L, e->name, e->name_len);
+  lua_setfield(L, -2, "outdated_nodes");
   if (!ph_hub_founders_needed(h)) return;
   for (const ph_nodeent *e = NULL; (e = ph_hub_next_member(h, e));) members++;
   lua_createtable(L, 0, 2);

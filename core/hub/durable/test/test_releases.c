@@ -75,8 +75,13 @@ static void a_node_that_is_two_releases_behind_is_refused(void **state) {
   assert_int_equal(hub(s, 0)->members.hellos, 1);
   assert_int_equal(hub(s, 2)->members.hellos, 0);
   assert_int_equal(s->errors, 2);
+  const ph_nodeent *outdated = ph_hub_next_outdated(hub(s, 0), NULL);
+  assert_string_equal(outdated->name, "n2@sim");
+  assert_null(ph_hub_next_outdated(hub(s, 0), outdated));
   sc_start(s, 0);
   sc_count_to(s, 1, 0, 2);
+  restart_behind(s, "2", 1);
+  assert_null(ph_hub_next_outdated(hub(s, 0), NULL));
   sc_free(s);
 }
 
