@@ -90,7 +90,7 @@ describe("a batch of casts", function()
     end)
   end
 
-  it("is not gathered again for each cast if the target takes single casts, as 0.6.0 does", function()
+  it("is not gathered again for each cast if the target takes single casts", function()
     local c <close> = start()
     c[3]:run(function()
       require "phub.once.delivery.batches".prepare = function(self, ids, caller)

@@ -5,7 +5,6 @@ local messages = require "phub.actor.base.messages"
 local once = require "phub.once"
 local readers = require "phub.actor.readers"
 local registry = require "phub.actor.base.registry"
-local release = require "phub.internal.release"
 
 local calls = {}
 
@@ -80,9 +79,6 @@ function calls.call(def, spec, message, options)
 end
 
 local function ask_for_receipt(hub, id, envelope, timeout)
-  if release.has_members_before(hub, release.V0_7) then
-    return nil, core.error("old_members", "a node of 0.6.0 cannot look up a key without running its call")
-  end
   envelope.op = "recall"
   return hub_call(hub, id, envelope, timeout)
 end

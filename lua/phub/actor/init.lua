@@ -39,7 +39,6 @@ ask.handle("read_batch", function(...) return require "phub.actor.read_batches".
 ask.handle("call_actor", function(_, call) return require "phub.actor.command".call(call) end)
 ask.handle("overview", function(_, name) return require "phub.actor.overview".answer(name) end)
 ask.handle("repair_actor", function(_, ...) return require "phub.actor.repair".answer(...) end)
-ask.handle("can_erase", function() return true end) -- only the command of 0.6.0 asks
 ask.handle("matching_defaults", function(_, plan) return require "phub.actor.repair".matching_defaults(plan) end)
 ask.handle("tail", function(...) return require "phub.actor.observe.tail".answer(...) end)
 ask.handle("actor_history", function(...) return require "phub.actor.observe.history".answer(...) end)

@@ -168,7 +168,6 @@ end
 
 -- ---- On the calling node
 
---- A node of 0.6.0 answers `not_supported`.
 ---@param def phub.actor.definition
 ---@param id string
 ---@param ... any  for run_here

@@ -19,7 +19,6 @@ local repair = {}
 ---@field matches? boolean  the plan
 ---@field start? integer
 ---@field has_journal? boolean
----@field compares_timers true  only the command of 0.6.0 reads it
 
 local HUB = registry.HUB
 local CALL_MS = 5000 -- the default timeout of a call
@@ -70,7 +69,7 @@ function requests.inspect(id, ms, plan, is_decoded)
   local read = rows.exist(HUB) and rows.state_with_records or states.read_one
   local packed, problem = read(HUB, id, ms)
   local is_absent = problem and (problem.code == "no_child" or problem.code == "not_found")
-  if is_absent and not core.once_is_stopping(HUB) then return { compares_timers = true } end
+  if is_absent and not core.once_is_stopping(HUB) then return {} end
   if not packed then return nil, problem end
   return {
     life = once.life_of(start, packed),
@@ -78,7 +77,6 @@ function requests.inspect(id, ms, plan, is_decoded)
     exists = select(2, core.state_value(packed)) ~= nil,
     matches = plan and matches(plan, id, is_decoded and as_decoded(id, packed) or packed),
     has_journal = core.state_record(packed, once.JOURNAL) ~= nil,
-    compares_timers = true,
   }
 end
 

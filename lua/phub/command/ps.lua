@@ -128,7 +128,7 @@ local function run_stored(given, node)
   if has_selection then return command.misused "--stored can only be narrowed by --hub and --node" end
   local all, err = node:ask({ "stored", { hub = given.hub, node = given.node }, STORED_MS }, 3 * STORED_MS)
   if not all then return command.failed(err) end
-  for _, name in ipairs(all.silent) do out.complain(name .. " has not answered, or runs phub 0.6.0") end
+  for _, name in ipairs(all.silent) do out.complain(name .. " has not answered") end
   if given.json then return out.json(all.rows) end
   local function part(bytes)
     if not bytes then return "?" end

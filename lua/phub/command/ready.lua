@@ -3,7 +3,6 @@ local command = require "phub.command"
 local core = require "phub.core"
 local links = require "phub.command.base.link"
 local out = require "phub.command.base.print"
-local release = require "phub.internal.release"
 
 local OTHERS_MS, POLL_MS = 3000, 250
 
@@ -51,8 +50,8 @@ end
 local function poll(at)
   local link, problem = links.open(at, { only_reads = true })
   if not link then return command.UNREACHABLE, { problem } end
-  local status, err = link:ask { "status", OTHERS_MS, release.V0_6 }
-  if not status then return command.UNREACHABLE, { tostring(err) } end
+  local status, err = links.read_status(link, OTHERS_MS)
+  if not status then return err.code == "old_members" and command.NO or command.UNREACHABLE, { tostring(err) } end
   local obstacles = obstacles_in(status)
   return obstacles[1] and command.NO or command.DONE, obstacles
 end

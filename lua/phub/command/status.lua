@@ -1,7 +1,7 @@
 local command = require "phub.command"
 local json = require "phub.inspect.json"
+local link = require "phub.command.base.link"
 local out = require "phub.command.base.print"
-local release = require "phub.internal.release"
 local sorted_keys = require "phub.internal.sorted_keys"
 local timestamp = require "phub.internal.timestamp"
 
@@ -78,12 +78,8 @@ return {
   notes = "Exits with 1 if it lists a problem, on any reachable node. In a rolling restart, wait for phub ready.",
   asks = true,
   run = function(given, node)
-    local status, err = node:ask { "status", OTHERS_MS, release.V0_6 }
+    local status, err = link.read_status(node, OTHERS_MS)
     if not status then return command.failed(err) end
-    if not status.problems then
-      out.complain(("%s runs phub %s, too old for this command"):format(out.plain(status.node), status.version))
-      return command.NO
-    end
     local cluster = node:ask { "identity" }
     status.cluster = cluster and cluster.id
     if given.json then

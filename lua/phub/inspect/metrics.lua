@@ -37,6 +37,7 @@ local metrics = {}
 ---@field single_copy_states integer  saved states with only one copy, although the hub has other members
 ---@field missing_voters string[]  nodes that have a vote under majority_quorum and are not in view, in no order
 ---@field foreign_nodes string[]  nodes in view that run the hub in another cluster
+---@field outdated_nodes string[]  nodes in view that the hub refuses because their release is too old
 ---@field isolated boolean  its storage has never met another member, and nodes of `join` have not answered
 ---@field refused boolean  the hub runs nothing on this node, because it does not belong to the cluster that it reaches
 ---@field founding? { needed: integer, present: integer }  while there are too few members to found the cluster

@@ -8,7 +8,6 @@ local kinds = require "phub.inspect.problem_kinds"
 local metrics = require "phub.inspect.metrics"
 local readiness = require "phub.hub.readiness"
 local recent_errors = require "phub.inspect.recent_errors"
-local release = require "phub.internal.release"
 local stuck = require "phub.inspect.stuck"
 local tasks = require "phub.inspect.tasks"
 local undeclared_types = require "phub.inspect.undeclared_types"
@@ -189,6 +188,15 @@ local function precedes(a, b)
   return a.text < b.text
 end
 
+---@return table<string, true>
+local function outdated_nodes()
+  local names = {}
+  for _, stats in ipairs(metrics.of_hubs()) do
+    for _, name in ipairs(stats.outdated_nodes) do names[name] = true end
+  end
+  return names
+end
+
 --- The problems of all nodes in view.
 ---@param hubs phub.inspect.hub[]  of this node
 ---@param timeout number  ms for the answers of the other nodes
@@ -199,9 +207,10 @@ function problems.all(hubs, timeout)
   local waiting = {}
   for _, hub in ipairs(hubs) do waiting[hub.id] = hub.waiting end
   local own = problems.report(waiting)
-  local reports, errors = ask.some(core.node_list(), { "problems_here", release.V0_6 }, timeout)
+  local reports, errors = ask.some(core.node_list(), { "problems_here" }, timeout)
+  local outdated = outdated_nodes()
   for name, report in pairs(reports) do
-    local is_too_old = report.is_loading == nil
+    local is_too_old = outdated[name] or report.is_loading == nil
     if is_too_old then
       reports[name] = nil
       errors[name] = core.error("not_supported", "the node is too old")

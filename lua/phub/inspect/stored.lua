@@ -4,7 +4,6 @@ local census = require "phub.inspect.census"
 local connection = require "phub.find.connection"
 local core = require "phub.core"
 local database_sizes = require "phub.inspect.database_sizes"
-local release = require "phub.internal.release"
 local sorted_keys = require "phub.internal.sorted_keys"
 
 local stored = {}
@@ -177,8 +176,7 @@ end
 
 local recent_largest = census.cached(function(hub)
   if not core.find_database(hub.hub_id) then return largest_known(hub, NAMED) end
-  local may_be_old = release.has_members_before(hub.hub_id, release.V0_7)
-  local node = not may_be_old and scanning_member(hub) or core.node_self()
+  local node = scanning_member(hub) or core.node_self()
   return ask.some({ node }, { "stored_largest", hub.hub_id }, ASK_MS)[node]
 end, PATIENCE_MS)
 

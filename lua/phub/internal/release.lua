@@ -5,14 +5,6 @@ local release = {}
 
 ---@alias phub.release integer
 
---- Questions about problems name this release, or a node of 0.6.0 answers them as for 0.5.0.
----@type phub.release
-release.V0_6 = 6
-
---- The first release after commit e679ce52.
----@type phub.release
-release.V0_7 = 7
-
 --- The first release after commit 72584a6e.
 ---@type phub.release
 release.V0_8 = 8
@@ -26,5 +18,25 @@ release.has_members_before = core.has_members_before
 --- has not met its cluster.
 ---@type fun(hub: string, since: phub.release): boolean
 release.require = core.require_release
+
+---@param version string
+---@return integer  grows with the major and the minor number
+local function rank(version)
+  local major, minor = version:match "^(%d+)%.(%d+)"
+  return tonumber(major) << 32 | tonumber(minor)
+end
+
+--- True if this release does not work with the release of that version.
+---@param version string
+---@return boolean
+function release.is_too_old(version) return rank(version) < rank(core.previous_version) end
+
+--- The error of a command that does not work with a node.
+---@param node string  its name, or a description
+---@return phub.error
+function release.refusal(node)
+  local text = "%s runs a phub older than %s; upgrade it, or use its own command"
+  return core.error("old_members", text:format(node, core.previous_version))
+end
 
 return release

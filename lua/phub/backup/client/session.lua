@@ -1,6 +1,7 @@
 -- The command's end of a backup or restore. The nodes' end is phub/backup/node.
 local core = require "phub.core"
 local notices = require "phub.backup.notices"
+local release = require "phub.internal.release"
 
 local backup_session = {}
 
@@ -99,9 +100,7 @@ end
 function backup_session.open(link, hub, is_backup)
   local plan, err = link:ask { "backup", "plan", hub or false, is_backup }
   if not plan then return nil, err end
-  if not is_backup and not plan.is_upgraded then
-    return nil, core.error("old_members", "a node runs a phub older than 0.6.0; upgrade it, or use its own command")
-  end
+  if not is_backup and not plan.stages_bodies then return nil, release.refusal "a node" end
   local remote = setmetatable({ link = link, plan = plan, id = core.random_bytes(16) }, Remote)
   local ok, problem = remote:open()
   if not ok then return nil, problem end

@@ -28,7 +28,7 @@ local PIECE_BYTES = 1 << 20
 ---@field is_empty boolean  known only with directories
 ---@field is_converted? boolean  likewise: some node's is
 ---@field stages_bodies? true  all nodes can store the bodies of segments ahead of a restore
----@field is_upgraded? boolean  no member is older than 0.6.0, and would overlook sealed keys
+---@field is_upgraded? true  the command of 0.7.0 refuses a restore without it
 ---@field members integer  the sum of their ids
 ---@field piece_bytes integer
 ---@field listeners string[]  the nodes of the hub, which take reports

@@ -6,6 +6,7 @@ local local_clusters = require "phub.command.base.local_clusters"
 local node_options = require "phub.internal.node_options"
 local log = require "phub.internal.log"
 local out = require "phub.command.base.print"
+local release = require "phub.internal.release"
 local settings = require "phub.command.base.settings"
 
 local link = {}
@@ -168,6 +169,18 @@ end
 ---@return phub.cluster_identity?
 ---@return phub.error?
 function link.identify(node, with_members) return clusters.identify(node.node, ANSWER_MS, with_members) end
+
+--- Refuses a node whose release is too old, because that would report other kinds of problems.
+---@param node phub.command.link|phub.console.node
+---@param timeout number  ms for the other nodes to report their problems
+---@return table?
+---@return phub.error?
+function link.read_status(node, timeout)
+  local status, err = node:ask { "status", timeout }
+  if not status then return nil, err end
+  if release.is_too_old(status.version) then return nil, release.refusal(out.plain(status.node)) end
+  return status
+end
 
 --- Makes `open` refuse the nodes of other clusters from now on.
 ---@param cluster phub.cluster_identity

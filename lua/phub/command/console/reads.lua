@@ -8,8 +8,8 @@ local find_pages = require "phub.find.pages"
 local format = require "phub.rows.format"
 local json = require "phub.inspect.json"
 local lines = require "phub.command.base.lines"
+local link = require "phub.command.base.link"
 local query = require "phub.find.query"
-local release = require "phub.internal.release"
 local schema = require "phub.internal.schema"
 local state_json = require "phub.command.state.json"
 local why = require "phub.inspect.why"
@@ -47,7 +47,7 @@ end
 reads.types = { fields = {}, run = function(node) return node:ask { "overview", "types" } end }
 
 reads.overview = { fields = {}, run = function(node)
-  local status, err = node:ask { "status", STATUS_MS, release.V0_6 }
+  local status, err = link.read_status(node, STATUS_MS)
   if not status then return nil, err end
   local counters, problem = node:ask { "overview", "counters" }
   return { status = status, counters = counters }, problem

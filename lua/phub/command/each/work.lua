@@ -1,9 +1,9 @@
 -- The requests of `phub each` that act on each actor.
 local bulk = require "phub.command.base.bulk"
-local core = require "phub.core"
 local jobs = require "phub.command.each.job"
 local method = require "phub.command.base.method"
 local out = require "phub.command.base.print"
+local release = require "phub.internal.release"
 
 local work = { NO_LIFE = "none" } -- as in phub.actor.repair
 
@@ -48,7 +48,7 @@ function work.expiry(job)
   return ("%s is more than 24 hours old, so %s"):format(job.path, risk)
 end
 
---- Tasks may outlast all that was stored of their owner. A node of 0.6.0 answers "gone" without a search for them.
+--- Tasks may outlast all that was stored of their owner. Only a node that is too old to search for them says "gone".
 ---@param session phub.each.session
 ---@param id string
 ---@return phub.each.outcome?, phub.error?
@@ -56,7 +56,7 @@ local function erase_orphans(session, id)
   local outcome, err = work.ask(session, "erase", id, work.NO_LIFE, session.ms)
   if outcome == "done" then return "gone" end
   if outcome ~= "gone" then return outcome, err end
-  return nil, core.error("old_members", "phub 0.6.0 cannot erase the tasks that it may have left: ask an upgraded node")
+  return nil, release.refusal "the node"
 end
 
 ---@return phub.each.outcome?  nil: it is unknown

@@ -18,19 +18,6 @@ local HINTS = {
 
 -- ---- into a running cluster ----------------------------------------------------------------------
 
---- A node of 0.6.0 needs the bodies among the other entries, and holds them all in memory.
----@param remote phub.backup.remote
----@param source phub.backup.sorted
----@param batch string
----@return true?, phub.error?
-local function send_whole_batch(remote, source, batch)
-  for entries in source:with_bodies(batch, "all") do
-    local ok, err = remote:upload(entries)
-    if not ok then return nil, err end
-  end
-  return true
-end
-
 ---@param remote phub.backup.remote
 ---@param source phub.backup.sorted
 ---@param batch string
@@ -39,7 +26,6 @@ end
 ---@return true?, phub.error?
 local function send_batch(remote, source, batch, identity, progress)
   progress(#batch)
-  if not remote.plan.stages_bodies then return send_whole_batch(remote, source, batch) end
   for entries in source:with_bodies(batch, "bodies") do
     local ok, err = remote:upload(entries, "upload_bodies")
     if ok then ok, err = remote:ask("stage", remote.id, remote.plan.nodes, identity) end

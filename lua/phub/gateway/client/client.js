@@ -806,8 +806,7 @@ class Streams {
     }
   }
 
-  // A stream is refused as a whole if no actor is admitted, or by a gateway of 0.6.0 if any is not. Halving the list
-  // finds the actors that are the reason.
+  // A stream is refused as a whole if no actor is admitted. Halving the list finds the reason for each.
   refused(actors, error, signal) {
     if (actors.length > 1 && error.status !== 401) {
       const half = actors.length >> 1;

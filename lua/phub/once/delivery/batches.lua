@@ -1,7 +1,7 @@
 -- Batches: casts to one target that share a `prepare`, a checkpoint, an `execute`, an answer and a release.
 --
 -- A batch exists only in memory. Each of its casts has its own outbox record, ticket and receipt, so after any doubt
--- either side can continue with single casts, as 0.6.0 does.
+-- either side can continue with single casts.
 --
 -- The target runs one cast for each message that it sends to itself. So other messages, moves and stops wait for one
 -- callback, and not for the batch.

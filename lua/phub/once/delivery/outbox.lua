@@ -134,7 +134,7 @@ end
 -- The checkpoint lies between the ticket and its use. A later instance of this sender may have delivered the message,
 -- saved the outcome and released the receipt, so that the target issues a ticket again. That instance has also fenced
 -- this one before the ticket was issued, and so the checkpoint fails.
----@param batch? phub.once.outgoing_batch  that begins with the message. A target of 0.6.0 ignores the offer
+---@param batch? phub.once.outgoing_batch  that begins with the message
 ---@return phub.once.result
 local function transmit(self, message, batch)
   if message.kind == "cancel" then return cancels.transmit(self, message) and outbox.answered {} or UNKNOWN end

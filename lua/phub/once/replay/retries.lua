@@ -123,7 +123,7 @@ function retries.mark_retry(self, run)
   end
 end
 
--- A node of 0.6.0 ignores the mark, and may have continued the journal.
+-- The stored journal may have been continued by a node of 0.6.0, which ignored the mark.
 ---@param self phub.once.instance
 local function forget_reads(self)
   local head = self.journal.head
