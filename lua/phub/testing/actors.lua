@@ -1,5 +1,6 @@
 -- The option `actors` of a cluster: each node loads a file of actor types and calls actor.start, as `phub serve` does.
 local core = require "phub.core"
+local shell = require "phub.testing.shell"
 
 local actors = {}
 actors.__index = actors
@@ -14,10 +15,7 @@ function actors.new(given, size)
   local options = { cluster_size = math.max(size, 1) }
   for key, value in pairs(type(given) == "table" and given or { given }) do options[key] = value end
   local self = setmetatable({ file = table.remove(options, 1), files = {}, options = options }, actors)
-  if options.storage == nil then
-    local pipe <close> = assert(io.popen "mktemp -d /tmp/phub-testing-XXXXXX")
-    self.folder = assert(pipe:read "l")
-  end
+  if options.storage == nil then self.folder = shell.make_folder() end
   return self
 end
 
@@ -50,7 +48,7 @@ end
 
 --- Removes the storages.
 function actors:close()
-  if self.folder then os.execute("rm -r " .. self.folder) end
+  if self.folder then shell.remove_folder(self.folder) end
   self.folder = nil
 end
 actors.__gc = actors.close

@@ -5,6 +5,7 @@ local database = require "phub.testing.database"
 local delays = require "phub.testing.delays"
 local faults = require "phub.testing.faults"
 local schema = require "phub.internal.schema"
+local shell = require "phub.testing.shell"
 local values = require "phub.testing.values"
 
 ---@class phub.testing.node
@@ -148,7 +149,7 @@ function Node:erase()
   if self.cluster.world:is_up(self.number) then error(("'erase': %s still runs"):format(self.name), 2) end
   if not actors or not actors.folder then error("'erase': the cluster needs the option actors, without storage", 2) end
   self.cluster:note("loses its disk", self.number)
-  assert(os.execute(("rm -rf %s/%d"):format(actors.folder, self.number)))
+  assert(shell.remove_folder(actors.folder .. "/" .. self.number))
 end
 
 --- As SIGSTOP: the node does nothing, and nobody is told.

@@ -2,6 +2,7 @@
 -- lua/src/testing/testing.c.
 local process = require "phub.process"
 local program = require "phub.testing.program"
+local shell = require "phub.testing.shell"
 
 ---@class phub.testing.processes
 local Processes = {}
@@ -10,7 +11,7 @@ Processes.__index = Processes
 local POLL_MS = 2
 local MAIN = 'require "phub".run(require "phub.testing.program".serve)'
 
-local function quoted(text) return "'" .. text:gsub("'", "'\\''") .. "'" end
+local quoted = shell.quote
 
 -- What a shell command prints first.
 local function ask(command)
@@ -24,12 +25,13 @@ end
 function Processes:begin(i)
   i = i or #self.nodes + 1
   local requests = ("%s/n%d"):format(self.folder, i)
-  assert(os.execute(("rm -f %s; mkfifo %s"):format(requests, requests))) -- the old one may hold half a request
+  os.remove(requests) -- the old one may hold half a request
+  assert(os.execute("mkfifo " .. quoted(requests)))
   local node = { requests = assert(io.open(requests, "r+")) } -- so it can be written to without a reader
   node.answers = assert(io.popen(table.concat({
     "exec env PHUB_LOG=debug LUA_PATH=" .. quoted(package.path), "LUA_CPATH=" .. quoted(package.cpath),
-    "XDG_RUNTIME_DIR=" .. self.folder, quoted(self.lua), "-e", quoted(MAIN),
-    "<", requests, "3>&1 >&2 2>>", requests .. ".log",
+    "XDG_RUNTIME_DIR=" .. quoted(self.folder), quoted(self.lua), "-e", quoted(MAIN),
+    "<", quoted(requests), "3>&1 >&2 2>>", quoted(requests .. ".log"),
   }, " ")))
   self.nodes[i] = node
   node.pid = self:call(i, "pid")
@@ -111,14 +113,14 @@ function Processes:close()
   for i = 1, #self.nodes do
     if self:is_up(i) then self:kill(i) end
   end
-  if self.folder then os.execute("rm -r " .. quoted(self.folder)) end
+  if self.folder then shell.remove_folder(self.folder) end
   self.folder, self.nodes = nil, {}
 end
 Processes.__gc = Processes.close
 
 return function()
   local self = setmetatable({ nodes = {}, notes = {} }, Processes)
-  self.folder = assert(ask "mktemp -d /tmp/phub-testing-XXXXXX")
+  self.folder = shell.make_folder()
   self.lua = assert(ask "readlink /proc/$PPID/exe")
   return self
 end
