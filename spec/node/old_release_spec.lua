@@ -14,6 +14,59 @@ describe("phub status", function()
     assert.equal(1, #problems)
     assert.matches("^n2@%S+ is refused: its release of phub is too old", problems[1].text)
   end)
+
+  it("names a node that a hub refuses for its release", function()
+    local function setup() assert(require "phub".start_link { hub_id = "h" }) end
+    local cluster <close> = testing.cluster { nodes = 2, setup = setup }
+    local problems = cluster[1]:run(function(old)
+      local core = require "phub.core"
+      local hub_stats = core.hub_stats
+      function core.hub_stats(hub)
+        local stats = hub_stats(hub)
+        table.insert(stats.outdated_nodes, old)
+        return stats
+      end
+      return (require "phub.inspect.problems".all({}, 1000))
+    end, cluster[2].name)
+    assert.equal(1, #problems)
+    assert.matches("^n2@%S+ is refused: its release of phub is too old", problems[1].text)
+  end)
+end)
+
+describe("the command, at a node of 0.6.0,", function()
+  local REFUSAL = " runs a phub older than 0.7.0; upgrade it, or use its own command"
+  local function answering(answer) return { node = "old@host", ask = function() return answer end } end
+
+  it("shows no status, unlike at later releases", function()
+    local complain = stub(require "phub.command.base.print", "complain")
+    finally(function() complain:revert() end)
+    assert.equal(1, require "phub.command.status".run({}, answering { node = "old@host", version = "0.6.0" }))
+    assert.matches("old@host" .. REFUSAL, complain.calls[1].refs[1], 1, true)
+    for _, version in ipairs { "0.7.0", "0.8.0", "0.10.1", "1.0.0" } do
+      assert.truthy(require "phub.command.base.link".read_status(answering { version = version }, 0))
+    end
+  end)
+
+  it("restores nothing, since that node cannot store sealed replies ahead", function()
+    local _, err = require "phub.backup.client.session".open(answering { hub = "actors", is_upgraded = true })
+    assert.matches(REFUSAL, err.message, 1, true)
+  end)
+
+  it("does not count the tasks of an absent actor as erased", function()
+    local work = require "phub.command.each.work"
+    local ask = stub(work, "ask", "gone")
+    local complain = stub(require "phub.command.base.print", "complain")
+    finally(function()
+      ask:revert()
+      complain:revert()
+    end)
+    local items = { { id = "user:ann", life = work.NO_LIFE } }
+    local job = { erases = true, time = os.time(), counts = { open = 1 } }
+    local session = { given = { json = true }, ms = 0, concurrency = 1 }
+    local failures
+    require "phub".run(function() failures = work.perform(session, job, function() return table.remove(items) end) end)
+    assert.matches(REFUSAL, failures[1].error, 1, true)
+  end)
 end)
 
 describe("a backup of PostgreSQL", function()
@@ -30,7 +83,7 @@ describe("the command, at a node of 0.5.0,", function()
 
   it("restores nothing, since that node would overlook sealed keys", function()
     local _, err = require "phub.backup.client.session".open(link)
-    assert.matches("older than 0.6.0", err.message)
+    assert.matches("older than 0.7.0", err.message)
   end)
 
   it("takes no point for an archive, and says why", function()
