@@ -47,6 +47,12 @@ local function check_casts_and_reads(node)
   await_casts(node, 35)
 end
 
+local function check_calls_at_once(node)
+  await_reply(node, true, "tour:1", "get")
+  await_reply(node, "1", "inbox:seats", "list")
+  await_reply(node, "11", "inbox:rooms", "list")
+end
+
 local function check(release, storage)
   local node = serve(release, storage)
   local function call(...)
@@ -58,7 +64,8 @@ local function check(release, storage)
     assert.equal("1\n", phub("call", "--timeout", "60", "--at", node.name, "locker:1", "fill", "--key", "filling"))
     assert.equal("2\n", phub("call", "--timeout", "60", "--at", node.name, "locker:1", "fill"))
   end
-  if release == "0.6.0" then check_casts_and_reads(node) end
+  if release >= "0.6.0" then check_casts_and_reads(node) end
+  if release >= "0.7.0" then check_calls_at_once(node) end
   phub("status", "--at", node.name)
   assert.is_true(call "end_long_trial")
   assert.same(EXPECTED, call "report")
@@ -90,7 +97,7 @@ teardown(function()
   gateway.finish()
 end)
 
-for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0" } do
+for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0", "0.7.0" } do
   local samples = SAMPLES:format(release)
 
   describe(("rows, keys, schedules and tasks of %s continue"):format(release), function()
@@ -107,22 +114,23 @@ for number, release in ipairs { "0.4.0", "0.5.0", "0.6.0" } do
   end)
 end
 
-describe("an archive of 0.6.0", function()
-  local ARCHIVE = SAMPLES:format "0.6.0" .. "archive"
-  local BEFORE_ORDERS = "2025-11-25T12:00:11Z"
+for release, before_orders in pairs { ["0.6.0"] = "2025-11-25T12:00:11Z", ["0.7.0"] = "2025-11-25T12:00:15Z" } do
+  describe("an archive of " .. release, function()
+    local ARCHIVE = SAMPLES:format(release) .. "archive"
 
-  it("is restored", function() check("0.6.0", restore(ARCHIVE)) end)
+    it("is restored", function() check(release, restore(ARCHIVE)) end)
 
-  it("takes further points, and keeps its earlier ones", function()
-    local archive = folders.new() .. "/archive"
-    assert(os.execute(("cp -r %s %q"):format(ARCHIVE, archive)))
-    local node = serve("0.6.0", copy_directory "0.6.0")
-    check_casts_and_reads(node)
-    phub("backup", "--at", node.name, "--archive", archive)
-    await_casts(serve("0.6.0", restore(archive)), 35)
+    it("takes further points, and keeps its earlier ones", function()
+      local archive = folders.new() .. "/archive"
+      assert(os.execute(("cp -r %s %q"):format(ARCHIVE, archive)))
+      local node = serve(release, copy_directory(release))
+      check_casts_and_reads(node)
+      phub("backup", "--at", node.name, "--archive", archive)
+      await_casts(serve(release, restore(archive)), 35)
 
-    node = serve("0.6.0", restore(archive, "--time", BEFORE_ORDERS))
-    await_casts(node, 30)
-    await_reply(node, "", "inbox:payments", "list")
+      node = serve(release, restore(archive, "--time", before_orders))
+      await_casts(node, 30)
+      await_reply(node, "", "inbox:payments", "list")
+    end)
   end)
-end)
+end

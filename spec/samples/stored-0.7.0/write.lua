@@ -1,6 +1,6 @@
 -- Has written the samples in this folder. The clock is set back, so that their timers are due.
 --
---   FAKETIME_DONT_FAKE_MONOTONIC=1 faketime '2025-11-25 12:00' lua5.4 spec/samples/stored-0.6.0/write.lua TREE FOLDER
+--   FAKETIME_DONT_FAKE_MONOTONIC=1 faketime '2025-11-25 12:00' lua5.4 spec/samples/stored-0.7.0/write.lua TREE FOLDER
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
@@ -28,7 +28,7 @@ local function await(pattern, ...)
 end
 
 local function fill(storage, after_step)
-  node = gateway.serve("spec/samples/stored-0.6.0/app.lua", { storage = storage, tree = tree }):await_ready()
+  node = gateway.serve("spec/samples/stored-0.7.0/app.lua", { storage = storage, tree = tree }):await_ready()
   phub("call", "club:chess", "open", "--key", "opening")
   phub("call", "locker:1", "fill", "--key", "filling")
   await("asked = 4", "call", "club:chess", "report")
@@ -41,6 +41,8 @@ local function fill(storage, after_step)
     begin("call", "order:" .. name, "place", ("%q"):format(name))
     await("is suspended", "why", "order:" .. name)
   end
+  begin("call", "tour:1", "book")
+  await("is suspended", "why", "tour:1")
   after_step()
 end
 
