@@ -16,8 +16,9 @@ local HUB = [[{ hub_id = "h",
 
 local GATES = [[
   local release = require "phub.internal.release"
-  return release.has_members_before("h", release.V0_7), release.has_members_before("h", release.V0_6) ]]
-local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_7) ]]
+  return release.has_members_before("h", release.V0_8), release.has_members_before("h", release.V0_8 - 1) ]]
+local REQUIRE = [[ local release = require "phub.internal.release" return release.require("h", release.V0_8) ]]
+local FIRST_PROBLEM = [[ return require "phub.inspect.problems".all({}, 30000)[1].text ]]
 local KEYED_CALL = [[
   local spec = require "spec.support.purse".spec(...)
   spec.exactly_once, spec.key_lifetime = true, 60000
@@ -39,6 +40,7 @@ eventually(function() return new:eval(REQUIRE) end, WAIT_MS)
 local old = c:add { env = OLD }
 eventually(function() return new:logged "is refused: it runs the previous release" == 1 end, WAIT_MS)
 assert(not new:eval(GATES) and #new:eval "return phub.nodes 'h'" == 0)
+assert(new:eval_within(WAIT_MS, FIRST_PROBLEM) == old.name .. " is refused: its release of phub is too old")
 old:kill()
 c:stop()
 print("ok", "nodes of the previous release close the gates, and are refused once the hub requires this release")

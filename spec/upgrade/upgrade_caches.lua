@@ -1,5 +1,5 @@
--- A large actor through an upgrade and a rollback. Nodes of 0.6.0 are sent no standing feed and no difference, and
--- open a directory that has a standing cache. `make mixed` runs this.
+-- A large actor through an upgrade and a rollback. The releases send each other standing feeds and differences, and
+-- open each other's caches. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_caches.lua OTHER_TREE
 local booths = require "spec.support.large_booths"
@@ -27,6 +27,7 @@ end
 local ok, err = xpcall(function()
   for i = 1, 3 do nodes[i] = booths.boot(c, folders.new(), OLD) end
   booths.sell(nodes[1], "main", round)
+  booths.await_cache(nodes)
   for i, how in ipairs { "stop", "kill", "stop" } do restart(i, how) end
   local holder, first = booths.await_cache(nodes), 1
   while nodes[first] ~= holder do first = first + 1 end

@@ -1,5 +1,5 @@
--- A rolling upgrade from 0.6.0 and a rollback under streams of casts, which must arrive once and in order. In between,
--- a sender and a target each move to 0.6.0 in the middle of a batch. `make mixed` runs this.
+-- A rolling upgrade and a rollback under streams of casts, which must arrive once and in order. In between, a sender
+-- and a target each move to the previous release in the middle of a batch. `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_casts.lua OTHER_TREE
 local cluster = require "spec.support.cluster"
@@ -102,7 +102,7 @@ local function move(id, to)
   end, WAIT_MS)
 end
 
--- Only node 3 runs 0.6.0.
+-- Only node 3 runs the previous release.
 local function move_during_batch(side)
   for number, type in ipairs { "source", "sink" } do
     state(type, side)

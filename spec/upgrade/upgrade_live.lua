@@ -1,17 +1,17 @@
--- Watched readers and an `allow` that takes the state, beside nodes of 0.6.0. `make mixed` runs this.
+-- Watched readers and an `allow` that takes the state, beside nodes of the previous release.
+-- `make mixed` runs this.
 --
 --   eval "$(make env)"; lua5.4 spec/upgrade/upgrade_live.lua OTHER_TREE
 local assert = require "luassert"
 local eventually = require "spec.support.eventually"
 local folders = require "spec.support.folders"
 local gateway = require "spec.support.gateway"
-local websocket = require "spec.support.websocket"
 
 local other = arg[1] or error "which other tree?"
 local app = folders.new() .. "/app.lua"
 folders.write(app, [[
   local actor = require "phub.actor"
-  local is_old = not require "phub.internal.release".V0_7
+  local is_old = not require "phub.internal.release".V0_8
   local Board = actor("board", {
     rows = { lines = {} }, reads = { "page" }, public = { post = "text: string", page = "", leave = "" },
     view = function() return "open" end,
@@ -44,24 +44,43 @@ local board = eventually(function()
 end, gateway.MS)
 local page = board .. "/page"
 
-assert.equal(404, (old:get("/_watch?actor=" .. page, gateway.as "ann")))
-assert.equal(404, websocket.open(old, "ann"):send { watch = page }:next().status)
-assert.equal(403, (old:get(page, gateway.as "ann")))
-print("ok", "an old gateway refuses targets, and admits nobody by the state")
+local function await_event(stream, is_wanted)
+  repeat until is_wanted(stream:event() or error "the stream has ended")
+end
 
-assert.equal(200, (new:get(page, gateway.as "ann")))
-assert.equal(200, (new:post(board .. "/leave", {}, gateway.as("ann", "key"))))
-assert.equal(403, (new:post(board .. "/leave", {}, gateway.as "ann")))
-assert.equal("old_members", select(2, new:post(board .. "/leave", {}, gateway.as("ann", "key"))).error.code)
-local stream = new:watch("actor=" .. page, gateway.as "ann")
-assert.equal("forbidden", stream:event().error.code)
-assert.equal(200, (old:post(board .. "/post", { text = "second" })))
-assert.equal("open", new:watch("actor=" .. board:sub(2), gateway.as "ann"):event().view)
-assert.equal("view_failed", stream:event().error.code)
-upgrade(nodes[2])
+local function await_lines(stream, count)
+  await_event(stream, function(event) return event.view and #event.view == count end)
+end
+
+local function await_refusal(stream)
+  await_event(stream, function(event) return event.error and event.error.code == "forbidden" end)
+end
+
+-- The gateway lets the owner leave, and answers the repetition although `allow` denies it by then.
+local lines = 1
+local function leave_and_return(node, streams)
+  local key = "key" .. lines
+  assert.equal(200, (node:post(board .. "/leave", {}, gateway.as("ann", key))))
+  assert.equal(403, (node:post(board .. "/leave", {}, gateway.as "ann")))
+  assert.equal(200, (node:post(board .. "/leave", {}, gateway.as("ann", key))))
+  for _, stream in ipairs(streams) do await_refusal(stream) end
+  assert.equal(200, (node:post(board .. "/post", { text = "next" })))
+  lines = lines + 1
+  for _, stream in ipairs(streams) do await_lines(stream, lines) end
+end
+
+local streams = {}
+for i, node in ipairs { new, old } do
+  assert.equal(200, (node:get(page, gateway.as "ann")))
+  assert.equal(403, (node:get(page, gateway.as "bob")))
+  streams[i] = node:watch("actor=" .. page, gateway.as "ann")
+  assert.same({ "first" }, streams[i]:event().view)
+end
+for _, node in ipairs { new, old } do leave_and_return(node, streams) end
+print("ok", "gateways of both releases watch a reader on an old node, and admit users by its state")
+
 upgrade(nodes[3])
-assert.same({ "first", "second" }, stream:event().view)
-assert.equal(200, (new:post(board .. "/leave", {}, gateway.as "ann")))
-assert.equal("forbidden", stream:event().error.code)
-assert.equal(200, (new:post(board .. "/leave", {}, gateway.as("ann", "key"))))
-print("ok", "a watch of an actor on an old node waits, and resumes by itself")
+leave_and_return(old, streams)
+upgrade(old)
+leave_and_return(new, { streams[1] })
+print("ok", "a watch lasts through the upgrade")
