@@ -1,12 +1,13 @@
 -- Questions that a node answers whatever hubs it has, and whoever asks: another node, or a hidden one that only asks.
 local core = require "phub.core"
+local future = require "phub.future"
 local monitors = require "phub.peer.monitors"
 
 local ask = {}
 
-local ANSWER, DOWN = "phub.answer", "phub.down" -- the first item of what an asking process gets
 local LATE = " has not answered in time; if a call of Lua blocks it, its log says which"
-local waiting = {}                              -- by number: { number =, pid =, node =, parts =, received = }
+-- Askers wait for futures, because a hook's handler, a start function or a coroutine cannot receive messages.
+local waiting = {} -- by number: { number =, node =, parts =, received =, last_part =, is_down =, news = a future }
 local last = 0
 local watches = false
 
@@ -71,10 +72,11 @@ core.on_ask(function(peer, number, more, value)
   local entry = waiting[number]
   if peer then
     core.spawn(function() answer(peer, number, value) end)
-  elseif entry then
+  elseif entry and not entry.is_down then
     entry.received = entry.received + 1
     entry.parts[entry.received] = value
-    core.send(entry.pid, { ANSWER, number, more, entry.received })
+    if not more then entry.last_part = entry.last_part or entry.received end
+    entry.news:resolve()
   end
 end)
 
@@ -84,22 +86,28 @@ local Entry = { __close = function(self) waiting[self.number] = nil end }
 
 local function on_node(event, name)
   if event ~= "nodedown" then return end
-  for number, entry in pairs(waiting) do
-    if entry.node == name then core.send(entry.pid, { DOWN, number }) end
+  for _, entry in pairs(waiting) do
+    if entry.node == name then
+      entry.is_down = true
+      entry.news:resolve()
+    end
   end
 end
 
-local function wait_for(name, number, timeout, each)
-  local function is_mine(message) return type(message) == "table" and message[2] == number end
-  while true do
-    local message = core.receive(is_mine, timeout)
-    if not message then return nil, core.error("node_receive_timeout", name .. LATE) end
-    if message[1] == DOWN then return nil, core.error("noconnection", name .. " has gone") end
-    local parts = waiting[number].parts
-    local said = parts[message[4]]
-    parts[message[4]] = nil
+local function wait_for(entry, timeout, each)
+  for i = 1, math.huge do
+    if i > entry.received and not entry.is_down then
+      if entry.news.state then entry.news = future.new() end
+      entry.news:await(timeout)
+    end
+    if i > entry.received then
+      if entry.is_down then return nil, core.error("noconnection", entry.node .. " has gone") end
+      return nil, core.error("node_receive_timeout", entry.node .. LATE)
+    end
+    local said = entry.parts[i]
+    entry.parts[i] = nil
     if type(said) ~= "table" then return nil, core.error("malformed", "this is no answer") end
-    if not message[3] then return said.value, said.err end
+    if i == entry.last_part then return said.value, said.err end
     if each then each(said.value, said.about) end
   end
 end
@@ -117,11 +125,11 @@ function ask.node(name, question, timeout, each)
   last = last + 1
   local number = last
   local entry <close> =
-    setmetatable({ number = number, pid = core.self(), node = name, parts = {}, received = 0 }, Entry)
+    setmetatable({ number = number, node = name, parts = {}, received = 0, news = future.new() }, Entry)
   waiting[number] = entry
   local ok, err = core.ask(name, number, question)
   if not ok then return nil, err.code == "noconnection" and core.error(err.code, name .. " is not in view") or err end
-  return wait_for(name, number, timeout, each)
+  return wait_for(entry, timeout, each)
 end
 
 --- Puts a question to several nodes at once, of which this one may be one.
@@ -132,21 +140,24 @@ end
 ---@return table<string, any>  answers by node
 ---@return table<string, phub.error>  errors by node, of those that have not answered or could not
 function ask.some(names, question, timeout, each)
-  local answers, failed, me, ref, own = {}, {}, core.self(), core.new_ref(), core.node_self()
-  for _, name in ipairs(names) do
-    core.spawn(function()
+  local answers, failed, own, outcomes = {}, {}, core.node_self(), {}
+  for i, name in ipairs(names) do
+    outcomes[i] = future.new()
+    local pid, problem = core.spawn(function()
       local ok, value, err = pcall(function()
-        if name == own then return ask.answer(question, each) end
-        return ask.node(name, question, timeout, each)
+        if name ~= own then return ask.node(name, question, timeout, each) end
+        local here, failure = ask.answer(question, each)
+        return core.copy(here), failure -- the asker may change it, like that of another node
       end)
       if not ok then value, err = nil, core.error("exit", tostring(value)) end
-      core.send(me, { ref, name, value, err })
+      outcomes[i]:resolve { value = value, err = err }
     end)
+    if not pid then outcomes[i]:resolve { err = problem } end
   end
-  local function is_mine(m) return type(m) == "table" and m[1] == ref end
-  for _ = 1, #names do
-    local message = core.receive(is_mine)
-    answers[message[2]], failed[message[2]] = message[3], message[4]
+  for i, name in ipairs(names) do
+    local outcome = outcomes[i]:await()
+    answers[name] = outcome.value
+    failed[name] = outcome.err
   end
   return answers, failed
 end
