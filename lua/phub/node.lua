@@ -1,5 +1,6 @@
 -- This OS process as a node of a cluster.
 local ask = require "phub.peer.ask"
+local before_stop = require "phub.internal.before_stop"
 local core = require "phub.core"
 require "phub.internal.error"
 local leaving = require "phub.internal.leaving"
@@ -186,11 +187,14 @@ local function await_run()
   core.receive(is_down)
 end
 
-local function leave(ends_program)
+---@param ends_program? boolean
+---@param skips_functions? boolean  a function of before_stop has asked for this stop
+local function leave(ends_program, skips_functions)
   readiness.leave()
   zone.leave()
   if ends_program then systemd.stopping() end
   leaving.run "gateways"
+  if not skips_functions then before_stop.run(in_force.shutdown_timeout) end
   zone.await_leavers()
   leaving.run "hubs"
   if ends_program then await_run() end
@@ -215,19 +219,32 @@ end
 function node.stop()
   core.check_wait()
   if not core.node_started() then return not_started() end
-  local mine = stop
+  local is_nested = before_stop.is_current() -- the stop under way waits for this very process
+  local mine = not is_nested and stop
   if not mine or not core.alive(mine.pid) then
     local err
     mine = {}
     mine.pid, err = core.spawn(function() -- whoever asked may end before: a child of a hub does
-      local ok, left = pcall(leave)
+      local ok, left = pcall(leave, false, is_nested)
       mine.left = ok and left
     end)
     if not mine.pid then return nil, err end
-    stop = mine
+    if not is_nested then stop = mine end
   end
   while core.alive(mine.pid) do core.sleep(LOOK_MS) end
-  return mine.left or leave() -- without memory it may have failed: the caller tries again, and hears why
+  return mine.left or leave(false, is_nested) -- without memory it may have failed: the caller tries again, and hears why
+end
+
+--- Has `fn` run once when the node stops or the program ends, in a process of its own, while the hubs still work.
+--- The function that was registered last runs first. Together they may take `shutdown_timeout`.
+---@param fn fun()
+---@return true
+function node.before_stop(fn)
+  if type(fn) ~= "function" then
+    error(("bad argument #1 to 'before_stop' (function expected, got %s)"):format(type(fn)), 2)
+  end
+  before_stop.add(fn)
+  return true
 end
 
 core.leave_with(function()

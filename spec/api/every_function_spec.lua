@@ -143,6 +143,7 @@ describe("every function:", function()
     ["node.monitor"] = { R("#1 to 'monitor' %(function expected, got nil", nil),
       R("function expected, got string", "x") },
     ["node.demonitor"] = { R("#1 to 'demonitor' %(ref expected, got nil", nil), R("ref expected, got table", {}) },
+    ["node.before_stop"] = { R("#1 to 'before_stop' %(function expected, got nil", nil) },
     ["node.stop"] = { E "node_not_started" },
 
     ["process.spawn"] = { R("#1 to 'spawn' %(function expected, got nil", nil), R("function expected, got table", {}),

@@ -8,7 +8,7 @@ local process = require "phub.process"
 
 -- They end the hub or the program, or change the whole program.
 local LEFT_OUT = { halt = true, run = true, handle_signals = true, turn = true, stop = true, ["node.stop"] = true,
-  ["process.exit"] = true, log_to = true }
+  ["node.before_stop"] = true, ["process.exit"] = true, log_to = true }
 local ELSEWHERE = { strategy = true, hook = true, hook_manager = true }
 
 local function cycle()

@@ -9,7 +9,7 @@ local gateway = require "spec.support.gateway"
 local os_process = require "spec.support.os_process"
 
 local MS = 60000
-local SHUTDOWN_SECONDS = 11 + 60 + 5 -- the gateway, and the defaults of dsup_shutdown_timeout and shutdown_timeout
+local SHUTDOWN_SECONDS = 11 + 5 + 60 + 5 -- the gateway, before_stop, the hubs and the function of phub.run, by default
 
 local nodes = {}
 

@@ -134,9 +134,10 @@ static void shut_down_run(lph_ctx *ctx) {
   (void)!ph_signal(ctx->sys, ctx->main_task.self, ctx->run_proc->p->pid, reason, true);
 }
 
-/* The end of the last hub does it, so that the function gets one signal. */
+/* The end of the last hub or of the last function of node.before_stop does it, whichever is later,
+ * so that the function gets one signal. */
 void lph_run_leave(lph_ctx *ctx) {
-  if (!ph_node_hub_next(ctx->node, NULL)) shut_down_run(ctx);
+  if (!ctx->prepares_stop && !ph_node_hub_next(ctx->node, NULL)) shut_down_run(ctx);
 }
 
 /* node.stop, in a process of its own */
@@ -180,8 +181,8 @@ void lph_drive_turn(lph_ctx *ctx) {
  * So phub makes such an object each time that the loop has run: the children may use all that is
  * older. While it is finalized Lua collects no garbage. */
 
-static bool has_cluster(const lph_ctx *ctx) {
-  return ph_rt_started(ctx->rt) || ph_node_hub_next(ctx->node, NULL);
+static bool needs_leaver(const lph_ctx *ctx) {
+  return ctx->prepares_stop || ph_rt_started(ctx->rt) || ph_node_hub_next(ctx->node, NULL);
 }
 
 /* A script may well end with a hub that it has waited for. */
@@ -209,7 +210,7 @@ static int ending_gc(lua_State *L) {
   bool ends = ctx->ending == ending && !ctx->closing && !ctx->leaves && lph_is_own(ctx);
   /* os.exit in a process has interrupted the loop, which cannot go on. */
   if (ends) say_if_not_run(ctx);
-  if (!ends || ctx->driving || !has_cluster(ctx)) return 0;
+  if (!ends || ctx->driving || !needs_leaver(ctx)) return 0;
   ctx->cur = &ctx->main_task;
   ctx->driving = L;
   leave_program(ctx, 0);
@@ -240,7 +241,7 @@ static int make_ending(lua_State *L) {
 }
 
 void lph_end_later(lph_ctx *ctx) {
-  if (has_cluster(ctx))
+  if (needs_leaver(ctx))
     (void)lph_protected(ctx, make_ending, ctx); /* else the one before does it */
 }
 
@@ -272,6 +273,20 @@ static int core_leave_with(lua_State *L) {
   luaL_checktype(L, 1, LUA_TFUNCTION);
   lua_settop(L, 1);
   lua_rawsetp(L, LUA_REGISTRYINDEX, &leave_key);
+  return 0;
+}
+
+/* prepare_stop(bool): whether functions of node.before_stop have yet to end. Once the program is
+ * ending, run's function may have been told so, and a new one holds back nothing. */
+static int core_prepare_stop(lua_State *L) {
+  lph_ctx *ctx = lph_get(L);
+  bool prepares = lua_toboolean(L, 1);
+  if (prepares == ctx->prepares_stop || (prepares && ctx->leaves)) return 0;
+  ctx->prepares_stop = prepares;
+  if (prepares)
+    lph_end_later(ctx);
+  else
+    lph_run_leave(ctx);
   return 0;
 }
 
@@ -416,6 +431,7 @@ static const luaL_Reg functions[] = {{"run", core_run},
                                      {"handle_signals", core_handle_signals},
                                      {"leave_program", core_leave_program},
                                      {"leave_with", core_leave_with},
+                                     {"prepare_stop", core_prepare_stop},
                                      {"expect_run", expect_run},
                                      {NULL, NULL}};
 
