@@ -62,7 +62,10 @@ end
 
 --- As `phub.start_children`.
 ---@type fun(hub: phub.hub_or_id, specs: phub.hub_child_spec[], options?: phub.start_options): "start_initiated"|phub.start_future|nil, phub.error?
-distributor.init_children = renamed("init_children", core.start_children)
+function distributor.init_children(hub, specs, options)
+  departures.note_start(hub, specs)
+  return schema.relay("init_children", 0, core.start_children, hub, specs, options)
+end
 
 --- As `phub.stop_children`.
 ---@type fun(hub: phub.hub_or_id, ids: string[], options?: phub.stop_options): "stop_initiated"|phub.stop_future|nil, phub.error?
@@ -70,16 +73,15 @@ distributor.stop_children = renamed("stop_children", core.stop_children)
 
 --- Starts children on behalf of a redistribution. `node` is where they are meant to go; where they do
 --- go is the distribution strategy's word. A child that runs already counts as started.
----@type fun(hub: phub.hub_or_id, node: string, children_data: { spec: phub.hub_child_spec, metadata?: phub.metadata }[], options?: phub.start_options): "redistribution_initiated"|"no_children_to_redistribute"|phub.start_future|nil, phub.error?
+---@type fun(hub: phub.hub_or_id, node: string, children_data: ({ spec: phub.hub_child_spec, metadata?: phub.metadata }|[phub.hub_child_spec, phub.metadata?])[], options?: phub.start_options): "redistribution_initiated"|"no_children_to_redistribute"|phub.start_future|nil, phub.error?
 function distributor.children_redist_init(hub, node, children_data, options)
+  children_data = departures.with_named_fields(children_data)
+  departures.note_start(hub, children_data)
   local migration = departures.current(hub)
   if migration and type(children_data) == "table" then children_data = departures.mark(migration, children_data) end
   local future, err = core.children_redist(hub, node, children_data, options)
-  if not migration or not (future or err.code == "not_alive") then return future, err end
-  local ids = {}
-  for i, child in ipairs(children_data) do ids[i] = child.spec.id end
-  local all_move = departures.begin(migration, ids)
-  if future or not all_move or (options and options.awaitable) then return future, err end
+  if future or not migration or err.code ~= "not_alive" then return future, err end
+  if not departures.has_all(migration, children_data) or (options and options.awaitable) then return nil, err end
   return "redistribution_initiated" -- from a node that leaves, too
 end
 

@@ -1,5 +1,6 @@
 -- Moving children on demand: functions that take a hub first, for phub/hub/functions.lua.
 local core = require "phub.core"
+local departures = require "phub.strategy.departures"
 local schema = require "phub.internal.schema"
 
 local moves = {}
@@ -14,6 +15,7 @@ local moves = {}
 ---@field lost? string[]  the ids of the children that have lost their state, if there are any
 
 local TIMEOUT = 60000
+local HELD = "migrate_child would wait for this call of handle_migration, which has to move child %s itself"
 local rules = { timeout = schema.ms }
 
 -- The timeout in the options, which are argument n of the function `name`; or nil and an error.
@@ -45,6 +47,7 @@ function moves.migrate_child(hub, id, node, options)
   if not alive then return nil, err end
   if not timeout then return nil, wrong end
   if node == "" then return nil, core.error("node_not_found", "a node's name is empty") end
+  if departures.holds(hub, id, node) then return nil, core.error("incompatible_strategies", HELD:format(id)) end
   core.check_wait()
   local over
   over, err = core.hub_migrate(hub, id, node, timeout)

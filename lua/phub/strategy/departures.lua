@@ -11,6 +11,9 @@ local schema = require "phub.internal.schema"
 local departures = {}
 
 local PAUSES = backoff(1, 50)
+local REPEAT_PAUSES = backoff(10, 1000) -- between calls that move nothing, and that cause the next call themselves
+local REPEAT_MS = 100                   -- an offer that follows a call within this time counts as caused by it
+local PAIR_FIELDS = { "spec", "metadata" }
 
 -- Of those that are still here: some may have been stopped, or have gone, since the hub has named them.
 local function data_of(hub, ids)
@@ -20,6 +23,22 @@ local function data_of(hub, ids)
     if spec and core.child_is_here(hub, id) then data[#data + 1] = { spec = spec, metadata = metadata } end
   end
   return data
+end
+
+--- A copy of the list in which ProcessHub's pairs `{ spec, metadata }` have named fields. Nothing is validated.
+---@param children any
+---@return any
+function departures.with_named_fields(children)
+  if type(children) ~= "table" then return children end
+  local named = {}
+  for i, child in next, children do
+    named[i] = child
+    if type(child) == "table" and rawget(child, 1) ~= nil and rawget(child, "spec") == nil then
+      named[i] = {}
+      for key, value in next, child do named[i][PAIR_FIELDS[key] or key] = value end
+    end
+  end
+  return named
 end
 
 local function check_children(children)
@@ -57,6 +76,7 @@ end
 ---@param hub phub.hub_or_id
 ---@param children { spec: phub.hub_child_spec }[]
 function departures.by(strategy, hub, children)
+  children = departures.with_named_fields(children)
   check_children(children)
   local how = assert(core.strategies_pack { strategy.name, strategy.version, strategy.options })
   local function has_yet_to_begin(child)
@@ -72,6 +92,9 @@ end
 --
 -- ProcessHub's strategies start children elsewhere with it and end them here, in either order. A child for which both
 -- is asked moves: its messages wait meanwhile, and its state goes along if the strategy says so.
+--
+-- A child is stopped only if the method has ended it, has returned normally, and has not even tried to start it.
+-- Every other child that the method has ended or has tried to start moves when the method ends.
 
 ---@class phub.migration_under_way
 ---@field hub string
@@ -79,6 +102,8 @@ end
 ---@field given table<string, boolean>  by id: the strategy has got these children
 ---@field begins table<string, boolean>  ... and is to have them started elsewhere,
 ---@field parted table<string, boolean>  ... or has ended them here
+---@field has_returned? boolean  the method has ended without an error
+---@field has_unreadable_start? boolean  it has tried to start children whose ids are unknown
 
 local under_way = {} ---@type table<phub.pid, phub.migration_under_way>  by the process of handle_migration
 
@@ -92,21 +117,61 @@ function departures.current(hub)
   return migration.hub == id and migration or nil
 end
 
---- Those among them that it has got are to begin elsewhere. Are they all?
+--- True if this process runs handle_migration, and the child cannot get to `node` before that method has returned.
+---@param hub phub.hub_or_id
+---@param id string
+---@param node? string
+---@return boolean
+function departures.holds(hub, id, node)
+  local migration = departures.current(hub)
+  if not migration or not migration.given[id] then return false end
+  if migration.parted[id] then return true end
+  local is_unmoved = core.child_is_here(hub, id) and not core.child_moves(hub, id)
+  return is_unmoved and node ~= core.node_self()
+end
+
 ---@param migration phub.migration_under_way
----@param ids string[]
-function departures.begin(migration, ids)
-  local all = true
-  for _, id in ipairs(ids) do
-    if migration.given[id] then
-      migration.begins[id] = true
-      if migration.parted[id] then core.move_child(migration.hub, id) end
-      migration.parted[id] = nil
-    else
-      all = false
+---@param id string
+local function begin(migration, id)
+  migration.begins[id] = true
+  if migration.parted[id] then core.move_child(migration.hub, id) end
+  migration.parted[id] = nil
+end
+
+---@param child any  a spec, or an entry with one
+---@return string?
+local function id_of(child)
+  local spec = type(child) == "table" and (child.spec or child)
+  local id = type(spec) == "table" and spec.id
+  return type(id) == "string" and id or nil
+end
+
+--- Notes that children are meant to run, whatever becomes of the request. It may come from a strategy's worker process.
+---@param hub any  not validated yet
+---@param children any  likewise
+function departures.note_start(hub, children)
+  if not next(under_way) then return end
+  local hub_id = core.is_hub(hub) and hub.hub_id or hub
+  local mine = under_way[core.self()]
+  if type(children) ~= "table" then children = { false } end
+  for _, migration in pairs(under_way) do
+    for _, child in next, children do
+      local id = id_of(child)
+      if migration.hub == hub_id and migration.given[id] then begin(migration, id) end
+      if migration == mine and not id then migration.has_unreadable_start = true end
     end
   end
-  return all
+end
+
+--- True if the strategy has got all of these children.
+---@param migration phub.migration_under_way
+---@param children table
+---@return boolean
+function departures.has_all(migration, children)
+  for _, child in ipairs(children) do
+    if not migration.given[id_of(child)] then return false end
+  end
+  return true
 end
 
 --- Takes children out of all migrations, because a strategy's worker process may stop them for a later start.
@@ -166,13 +231,46 @@ function departures.part(migration, ids, timeout)
   return ending, late
 end
 
--- Those that it has ended, and that are to begin nowhere, have ended for good. A node that leaves can stop nothing.
-local function finish(migration)
-  local ids = {}
-  for id in pairs(migration.parted) do ids[#ids + 1] = id end
-  if ids[1] and not core.stop_children(migration.hub, ids) then
-    for _, id in ipairs(ids) do core.move_child(migration.hub, id) end
+-- Settles what the method has left half done. It cannot wait, since the method's process may have been killed.
+---@param migration phub.migration_under_way
+---@param ids string[]
+local function finish(migration, ids)
+  local hub, parted = migration.hub, {}
+  for _, id in ipairs(ids) do
+    if migration.parted[id] then table.insert(parted, id) end
+    if migration.given[id] and migration.begins[id] and core.part_child(hub, id, migration.handover) then
+      core.move_child(hub, id)
+    end
   end
+  local means_stop = migration.has_returned and not migration.has_unreadable_start
+  if parted[1] and means_stop and core.stop_children(hub, parted) then return end -- a node that leaves can stop nothing
+  for _, id in ipairs(parted) do core.move_child(hub, id) end
+end
+
+---@class phub.migration_call
+---@field ids string[]
+---@field repeats integer  how many calls in a row have got all children of the call before
+---@field ended? number
+
+---@param calls table<string, phub.migration_call>
+local function forget_old(calls)
+  for node, call in pairs(calls) do
+    if call.ended and process.now() - call.ended > REPEAT_MS then calls[node] = nil end
+  end
+end
+
+--- A method that moves nothing may cause its own next call, for example by a request about its children.
+---@param last? phub.migration_call  the previous call for the same node
+---@param ids string[]
+---@return integer
+local function count_repeats(last, ids)
+  if not last then return 0 end
+  local is_offered = {}
+  for _, id in ipairs(ids) do is_offered[id] = true end
+  for _, id in ipairs(last.ids) do
+    if not is_offered[id] then return 0 end
+  end
+  return last.repeats + 1
 end
 
 --- A function that hands a child to the strategy: `depart(hub, id, node)`.
@@ -182,9 +280,17 @@ end
 function departures.new(strategy, synchronization)
   local batches = {} -- by node: ids that the strategy has yet to hear of
   local target = {}  -- by id, while it has the child: the node that it has yet to hear of; false: none
+  local calls = {}   -- by node: the last call
   local depart
 
   local function run(hub, node)
+    forget_old(calls)
+    local call = { ids = batches[node], repeats = count_repeats(calls[node], batches[node]) }
+    if call.repeats > 1 then
+      for _, id in ipairs(call.ids) do core.move_child(hub, id) end -- a node that leaves has no time for more calls
+      process.sleep(REPEAT_PAUSES:nth(call.repeats - 1))
+    end
+    calls[node] = call
     local ids = batches[node]
     batches[node] = nil
     for _, id in ipairs(ids) do target[id] = target[id] ~= node and target[id] end
@@ -193,7 +299,7 @@ function departures.new(strategy, synchronization)
     under_way[core.self()] = migration
     local _ <close> = setmetatable({}, { __close = function()
       under_way[core.self()] = nil
-      finish(migration)
+      finish(migration, ids)
       for _, id in ipairs(ids) do
         local now = target[id]
         target[id] = nil
@@ -203,9 +309,11 @@ function departures.new(strategy, synchronization)
           core.move_child(hub, id) -- if it is still here and this node leaves
         end
       end
+      call.ended = process.now()
     end })
     local children = data_of(hub, ids)
-    if children[1] then own.call(strategy, "handle_migration", hub, children, node, synchronization) end
+    if not children[1] then return end
+    migration.has_returned = own.call(strategy, "handle_migration", hub, children, node, synchronization)
   end
 
   function depart(hub, id, node)

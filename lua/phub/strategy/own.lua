@@ -127,9 +127,11 @@ local function describe(err) return ("%s; %s"):format(core.text(err), debug.trac
 ---@param which string
 ---@param hub phub.hub
 ---@param ... any
+---@return boolean has_returned
 function own.call(self, which, hub, ...)
   local ok, why = xpcall(self[which], describe, self, hub, ...)
   if not ok then core.log("error", ("hub %s: %s.%s has failed: %s"):format(hub.hub_id, self.name, which, why)) end
+  return ok
 end
 
 --- A function that hands what the strategy has sent on another node to this node's.
