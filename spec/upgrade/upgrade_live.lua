@@ -48,8 +48,8 @@ local function await_event(stream, is_wanted)
   repeat until is_wanted(stream:event() or error "the stream has ended")
 end
 
-local function await_lines(stream, count)
-  await_event(stream, function(event) return event.view and #event.view == count end)
+local function await_lines(stream, length)
+  await_event(stream, function(event) return event.view and #event.view == length end)
 end
 
 local function await_refusal(stream)
