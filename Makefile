@@ -30,6 +30,14 @@ ifndef PKG_CONFIG
 PKG_CONFIG := $(shell for name in pkg-config pkgconf pkg-config; do command -v $$name >/dev/null && break; done; echo $$name)
 endif
 
+# INCLUDE_DIRS and LIBRARY_DIRS list the folders of libraries that are installed elsewhere. LuaRocks also passes its defaults.
+without_system = $(sort $(filter-out /include /lib% /usr/include /usr/lib% /usr/local/include /usr/local/lib%,$(1)))
+INCLUDES := $(addprefix -isystem ,$(call without_system,$(INCLUDE_DIRS)))
+OWN_LIBRARY_DIRS := $(call without_system,$(LIBRARY_DIRS))
+LIBRARY_FLAGS := $(foreach dir,$(OWN_LIBRARY_DIRS),-L$(dir) -Wl,-rpath,$(dir))
+# The make of Debian 12 does not export variables to $(shell).
+PC_PATH := PKG_CONFIG_PATH='$(subst : ,:,$(addsuffix /pkgconfig:,$(OWN_LIBRARY_DIRS)))$(PKG_CONFIG_PATH)'
+
 # ---- flavour -------------------------------------------------------------------------------
 
 COMPILER := $(if $(findstring clang,$(notdir $(firstword $(CC))) $(shell $(CC) --version 2>/dev/null)),clang,gcc)
@@ -73,11 +81,11 @@ ALL_OBJ := $(CORE_OBJ) $(BIND_OBJ)
 # ---- flags ---------------------------------------------------------------------------------
 
 # Asked of pkg-config only when a recipe needs it: `make clean` works on a bare machine.
-MSGPACK_PC = $(shell $(PKG_CONFIG) --exists msgpack && echo msgpack || echo msgpack-c)
+MSGPACK_PC = $(shell $(PC_PATH) $(PKG_CONFIG) --exists msgpack && echo msgpack || echo msgpack-c)
 CORE_PC = libuv $(MSGPACK_PC) libssl libcrypto libxxhash sqlite3
 once = $(eval $(1) := $(2))$($(1))
-CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PKG_CONFIG) --cflags $(CORE_PC) libpq))
-CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PKG_CONFIG) --libs $(CORE_PC)))
+CORE_CFLAGS = $(call once,CORE_CFLAGS,$(shell $(PC_PATH) $(PKG_CONFIG) --cflags $(CORE_PC) libpq))
+CORE_LIBS = $(call once,CORE_LIBS,$(shell $(PC_PATH) $(PKG_CONFIG) --libs $(CORE_PC)))
 # It has a malloc, too: after libc's, so that only Lua's memory comes from it (lua/src/values/memory.c).
 BIND_LIBS := -lc -lmimalloc
 # Empty for a Lua that was installed from its sources, whose headers the compiler finds by itself.
@@ -85,7 +93,7 @@ LUA_PC = $(call once,LUA_PC,$(shell PKG_CONFIG='$(PKG_CONFIG)' .ci/find-lua modu
 ifdef LUA_INCDIR
 LUA_CFLAGS := -I$(LUA_INCDIR)
 else
-LUA_CFLAGS = $(call once,LUA_CFLAGS,$(if $(LUA_PC),$(shell $(PKG_CONFIG) --cflags $(LUA_PC))))
+LUA_CFLAGS = $(call once,LUA_CFLAGS,$(if $(LUA_PC),$(shell $(PC_PATH) $(PKG_CONFIG) --cflags $(LUA_PC))))
 endif
 
 # The reports of sanitizers need lines and no variables, which compiles faster.
@@ -97,7 +105,7 @@ WERROR ?= $(if $(filter gcc12 clang14,$(COMPILER_VERSION)),-Werror)
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
   $(if $(SAN),$(if $(filter gcc,$(COMPILER)),-Wno-format-truncation -Wno-maybe-uninitialized)) $(WERROR)
 BASE_CFLAGS := -std=c11 -D_GNU_SOURCE -fPIC -fno-plt -fvisibility=hidden -pthread $(WARN) \
-  $(SAN_FLAGS_$(SAN)) $(if $(CHECKED),-DPH_CHECKED=1) -Icore
+  $(SAN_FLAGS_$(SAN)) $(if $(CHECKED),-DPH_CHECKED=1) -Icore$(if $(INCLUDES), $(INCLUDES))
 LINK := $(SAN_LINK_$(SAN)) -pthread $(LDFLAGS)
 # gcc 10 and later optimise the module as a whole, which saves 5 % of a call's instructions; LTO= turns that off. The
 # module then has objects of its own, so that each of the tests still links in a moment.
@@ -115,7 +123,7 @@ SHELL := /bin/bash
 # V=1 shows whole commands.
 say = @$(if $(V),,echo '  $(1)  $(2)';)$(if $(V),set -x;)
 
-.PHONY: all demo install deb env clean deps FORCE
+.PHONY: all parallel demo install deb env clean deps FORCE
 
 # The first line of lua/bin/phub names lua5.4, so another interpreter needs a copy of the command.
 TREE_BIN := $(if $(filter lua5.4,$(notdir $(LUA))),lua/bin,$(B)/bin)
@@ -123,6 +131,10 @@ write_command = install -d '$(1)' && sed "1s|.*|\#!$$(command -v '$(LUA)' || ech
   > '$(1)/phub' && chmod 755 '$(1)/phub'
 
 all: $(B)/phub/core.so $(TREE_BIN)/phub
+
+# On all cores, unless make was given -j.
+parallel: deps
+	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) all
 
 $(B)/bin/phub: FORCE
 	@$(call write_command,$(@D))
@@ -135,7 +147,7 @@ DEPS := $(if $(filter-out clean env format,$(GOALS)),build) $(call needed_by,dem
   $(call needed_by,deb,deb)
 deps:
 	@PHUB_DEPS='$(PHUB_DEPS)' CC='$(CC)' LUA='$(LUA)' LUA_VERSION='$(LUA_VERSION)' LUA_INCDIR='$(LUA_INCDIR)' \
-	  PKG_CONFIG='$(PKG_CONFIG)' .ci/deps $(sort $(DEPS))
+	  CFLAGS='$(CFLAGS) $(INCLUDES)' $(PC_PATH) PKG_CONFIG='$(PKG_CONFIG)' .ci/deps $(sort $(DEPS))
 
 # ---- compiling -----------------------------------------------------------------------------
 
@@ -172,7 +184,7 @@ $(B)/phub/core.so: $(MODULE_OBJ)
 	@mkdir -p $(@D)
 	@test -n '$(BIND_OBJ)' || { echo 'make: no C file in lua/src: nothing to link' >&2; exit 1; }
 	$(call say,LD,$@)$(CC) -shared -Wl,-z,nodelete $(SHARED_SAN_$(COMPILER)) $(LINK) $(LTO) -o $@.new $^ \
-	  $(CORE_LIBS) $(BIND_LIBS)
+	  $(LIBRARY_FLAGS) $(CORE_LIBS) $(BIND_LIBS)
 	@mv $@.new $@  # at once: programs that run now keep the old one
 
 # ---- running -------------------------------------------------------------------------------
@@ -180,6 +192,10 @@ $(B)/phub/core.so: $(MODULE_OBJ)
 TREE_LUA = $(CURDIR)/lua/?.lua;$(CURDIR)/lua/?/init.lua
 TREE_C = $(CURDIR)/$(B)/?.so
 IN_TREE = LUA_PATH='$(TREE_LUA);;' LUA_CPATH='$(TREE_C);;'
+# Lua prefers a variable such as LUA_PATH_5_4 to LUA_PATH.
+VERSION_SUFFIX := _$(subst .,_,$(LUA_VERSION))
+unexport LUA_PATH$(VERSION_SUFFIX) LUA_CPATH$(VERSION_SUFFIX)
+versioned = $(if $(filter environment%,$(origin $(1)$(VERSION_SUFFIX))),$(1)$(VERSION_SUFFIX))
 
 # DIR: the folder whose files are counted.
 # PHUB_LOG keeps the driver's warning about the killed node out of the table on the screen.
@@ -194,7 +210,7 @@ BINDIR ?= $(PREFIX)/bin
 
 # Some distributions' Lua does not search /usr/local.
 advise_path = test -n '$(DESTDIR)' || [[ $$($(LUA) -E -e 'print(package.$(1))') == *'$(3)'* ]] || \
-  echo "for Lua to find phub there: export $(2)='$(3)$(4);;'"
+  echo "for Lua to find phub there: export $(or $(call versioned,$(2)),$(2))='$(3)$(4);;'"
 
 # A file X.lua of an earlier release would hide X/init.lua.
 install: all
@@ -204,18 +220,22 @@ install: all
 	  install -D -m 644 "lua/$$f" '$(DESTDIR)$(LUADIR)'/"$$f" || exit 1; done
 	@install -D -m 755 $(B)/phub/core.so '$(DESTDIR)$(LIBDIR)/phub/core.so'
 	@$(call write_command,$(DESTDIR)$(BINDIR))
+# LuaRocks moves the files afterwards, and says where they are.
+ifndef BY_LUAROCKS
 	@echo 'installed in $(DESTDIR)$(LUADIR)/phub, $(DESTDIR)$(LIBDIR)/phub and $(DESTDIR)$(BINDIR)'
 	@$(call advise_path,path,LUA_PATH,$(LUADIR)/?.lua,;$(LUADIR)/?/init.lua)
 	@$(call advise_path,cpath,LUA_CPATH,$(LIBDIR)/?.so)
+endif
 
 deb: deps
 	@rockspec/debian/build
 
 # For eval in a shell: what is set already stays, the defaults too (a path that ends with ;;).
 path_with = $(subst ','\'',$(if $(findstring $(1),$(2)),$(2),$(1);$(patsubst %;;,%;,$(2:=;));))
+export_path = $(foreach name,$(1) $(call versioned,$(1)),echo 'export $(name)='\''$(call path_with,$(2),$($(name)))'\';)
 env:
-	@echo 'export LUA_PATH='\''$(call path_with,$(TREE_LUA),$(LUA_PATH))'\'
-	@echo 'export LUA_CPATH='\''$(call path_with,$(TREE_C),$(LUA_CPATH))'\'
+	@$(call export_path,LUA_PATH,$(TREE_LUA))
+	@$(call export_path,LUA_CPATH,$(TREE_C))
 	@echo 'export PATH='\''$(subst ','\'',$(if $(findstring $(CURDIR)/$(TREE_BIN):,$(PATH)),,$(CURDIR)/$(TREE_BIN):)$(PATH))'\'
 
 clean:

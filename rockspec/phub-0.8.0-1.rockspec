@@ -3,6 +3,7 @@
 -- rockspec that is published says `source = { url = <address>, tag = <tag> }` instead.
 local clone = ("").dump(function() end):match "(/%C*)/rockspec/" or ""
 
+rockspec_format = "3.0"
 package = "phub"
 version = "0.8.0-1"
 source = {
@@ -23,30 +24,33 @@ supported_platforms = { "linux" }
 dependencies = {
   "lua >= 5.4, < 5.6",
 }
--- Headers only: the build asks pkg-config for the libraries, whose names and folders vary.
--- LuaRocks accepts one path for a header, and libpq-fe.h is in include/postgresql/ on Debian but in include/ on other
--- systems. The folder of curl/curl.h varies too. So make checks for these two before it compiles anything, and names the
--- missing package.
-external_dependencies = {
-  JANSSON = { header = "jansson.h" },
-  MICROHTTPD = { header = "microhttpd.h" },
-  MIMALLOC = { header = "mimalloc.h" },
-  MSGPACK = { header = "msgpack.h" },
-  OPENSSL = { header = "openssl/ssl.h" },
-  SQLITE = { header = "sqlite3.h" },
-  UV = { header = "uv.h" },
-  WSLAY = { header = "wslay/wslay.h" },
-  XXHASH = { header = "xxhash.h" },
-}
+-- These name no files, because LuaRocks would report only the first missing one: make checks for all of them at once.
+-- They are declared so that a variable such as WSLAY_DIR reaches the build.
+external_dependencies = {}
+local include_dirs, library_dirs = "", ""
+for name in ("CURL JANSSON MICROHTTPD MIMALLOC MSGPACK OPENSSL PQ SQLITE UV WSLAY XXHASH"):gmatch "%S+" do
+  external_dependencies[name] = {}
+  include_dirs = include_dirs .. " $(" .. name .. "_INCDIR)"
+  library_dirs = library_dirs .. " $(" .. name .. "_LIBDIR)"
+end
 build = {
   type = "make",
+  build_target = "parallel",
   variables = {
+    BY_LUAROCKS = "1",
     PHUB_DEPS = "check",
     CFLAGS = "$(CFLAGS)",
+    INCLUDE_DIRS = include_dirs,
+    LIBRARY_DIRS = library_dirs,
     LUA = "$(LUA)",
     LUA_INCDIR = "$(LUA_INCDIR)",
     LUADIR = "$(LUADIR)",
     LIBDIR = "$(LIBDIR)",
     BINDIR = "$(BINDIR)",
   },
+  copy_directories = {},
+}
+test = {
+  type = "command",
+  script = "rockspec/test.lua",
 }

@@ -168,22 +168,24 @@ describe("phub is installed", function()
 
   it("by `luarocks make` in a clone of an address, which finds the rockspec, and removed again", function()
     sh("git clone -q file://$HOME/clone phub", "program")
-    luarocks("--tree ~/made make", "program/phub")
+    assert.not_matches("export LUA_", luarocks("--tree ~/made make", "program/phub"))
     runs_from "made"
+    local tested = sh('eval "$(luarocks --lua-version 5.4 --tree ~/made path)"; luarocks --lua-version 5.4 test')
+    assert.matches("[1-9]%d* successes / 0 failures / 0 errors", tested)
     assert.matches("phub\n%s+scm%-1 %(installed%)", luarocks "--tree ~/made list")
     luarocks "--tree ~/made remove phub"
     assert.equal("", sh("find made -name core.so -o -path '*/phub/init.lua'", "."))
   end)
 
-  it("not by `luarocks make` without libpq's headers, which names their package and compiles nothing", function()
+  it("not by `luarocks make` without two libraries, which names both and compiles nothing", function()
     sh "mkdir ~/without && git clone -q . ~/without/phub"
     write("without/dpkg-query", "#!/bin/sh\nexit 1\n")
-    write("without/pkg-config", '#!/bin/sh\ncase "$*" in *libpq*) exit 1 ;; esac\nexec /usr/bin/pkg-config "$@"\n')
+    write("without/pkg-config", '#!/bin/sh\ncase "$*" in *libpq* | *libuv*) exit 1 ;; esac\nexec /usr/bin/pkg-config "$@"\n')
     os_process.sh(("chmod +x %s/without/dpkg-query %s/without/pkg-config"):format(dir, dir))
     local p = start("PATH=~/without:$PATH luarocks --lua-version 5.4 --tree ~/without/tree make", "without/phub")
     p:close_stdin()
     assert.same({ code = 1 }, p:wait(BUILD_MS), p.out .. p.errors)
-    assert.matches("phub: missing: libpq%-dev\n", p.errors)
+    assert.matches("phub: missing: libuv1%-dev libpq%-dev\n", p.errors)
     assert.equal("", sh("find . -name '*.o'", "without"))
   end)
 

@@ -70,7 +70,8 @@ describe("README.md", function()
     assert.same({ "make demo", "make test", "lua5.4 visits.lua one", "lua5.4 visits.lua two" }, commands(readme))
     assert.same({
       "apt-get update && apt-get install -y make", "make install", "make", 'eval "$(make env)"',
-      "luarocks --lua-version 5.4 --local make", 'eval "$(luarocks --lua-version 5.4 path)"', -- install_spec
+      ("luarocks --lua-version 5.4 --local make rockspec/phub-%s-1.rockspec"):format(require "phub.core".version),
+      'eval "$(luarocks --lua-version 5.4 path)"', -- install_spec
     }, commands(folders.read "doc/installation.md"))
   end)
 
