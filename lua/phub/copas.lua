@@ -1,6 +1,7 @@
 -- copas in processes: its loop lets other processes run, and its threads may call functions of phub that wait.
 --
 -- The table is copas' own, with functions around some of its own.
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local select = require "phub.socket.select"
 

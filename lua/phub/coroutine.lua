@@ -1,5 +1,6 @@
 -- Lua's `coroutine` for libraries that drive coroutines of their own and know nothing of phub. When one of these waits,
 -- what has resumed it waits as well, up to the process. So `resume` returns only what the coroutine itself hands over.
+require "phub.internal.lua_version"
 local core = require "phub.core"
 
 core.lua_coroutine = coroutine -- which a program may replace by this module: see copas.lua

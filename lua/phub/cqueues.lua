@@ -1,6 +1,8 @@
 -- cqueues in processes: its loops let other processes run, and its threads may call functions of phub that wait.
 --
 -- The table is cqueues' own, with two functions replaced. So libraries on top of it, such as lua-http, work as well.
+require "phub.internal.lua_version"
+local closing = require "phub.internal.closing"
 local core = require "phub.core"
 local process = require "phub.process"
 
@@ -31,15 +33,15 @@ local function in_thread()
 end
 
 local step
+local function step_once(running) return step(running.loop, 0) end
 step = cqueues.interpose("step", function(self, timeout)
   if in_thread() then return step(self, timeout) end -- the loop of that thread polls this one
   local seconds = self:empty() and 0 or math.min(timeout or math.huge, self:timeout() or math.huge)
   if seconds > 0 then process.wait_fd(self, "r", seconds * 1000) end
   local pid = process.self()
   local due = core.gives_way() and process.now() + SLICE or math.huge
-  local running <close> = setmetatable({ pid = pid, loop = self, due = due }, Step)
-  stepping[pid] = running
-  return step(self, 0)
+  stepping[pid] = setmetatable({ pid = pid, loop = self, due = due }, Step)
+  return closing(stepping[pid], step_once)
 end)
 
 -- Threads of cqueues cannot be preempted. So the loop gives way as a whole, when one of them is about to wait and the

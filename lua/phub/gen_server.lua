@@ -14,6 +14,7 @@
 -- error, other messages are ignored. A new state of nil keeps the old one. Callbacks may wait. The
 -- handover callbacks serve children that move with their state; without them the whole state is
 -- handed over.
+require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
 require "phub.internal.wrapped"

@@ -1,4 +1,5 @@
 -- Hooks of a hub: who is called, and calls of one's own hooks.
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local schema = require "phub.internal.schema"
 local handlers = require "phub.hub.hook_handlers"

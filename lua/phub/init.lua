@@ -2,11 +2,10 @@
 --
 -- A positional argument of a wrong type raises; everything else that goes wrong is `nil, err`. The
 -- functions that take a hub are in hub.lua.
-if _VERSION ~= "Lua 5.4" and _VERSION ~= "Lua 5.5" then
-  error("phub needs Lua 5.4 or 5.5, and this is " .. _VERSION, 0)
-end
+require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
+local closing = require "phub.internal.closing"
 local leaving = require "phub.internal.leaving"
 local schema = require "phub.internal.schema"
 local future = require "phub.future"
@@ -79,11 +78,12 @@ function phub.start_link(given)
   if type(given) ~= "table" then schema.argerror(1, "start_link", "table", given) end
   local checked, specs = config.check(given)
   if not checked then return nil, specs end
-  local _ <close> = storage.connect(checked)
   local function start() return core.hub_start(checked, specs, given.child_metadata) end
-  local hub, err = start()
-  if hub then return hub end
-  return storage.recover(checked, given.partition_tolerance_strategy, err, start)
+  return closing(storage.connect(checked), function()
+    local hub, err = start()
+    if hub then return hub end
+    return storage.recover(checked, given.partition_tolerance_strategy, err, start)
+  end)
 end
 
 --- A child spec that makes a hub the child of a `phub.supervisor`.

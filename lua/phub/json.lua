@@ -1,4 +1,5 @@
 -- JSON (RFC 8259), read and written by jansson (doc/api/json.md).
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local schema = require "phub.internal.schema"
 require "phub.internal.error"
@@ -16,7 +17,7 @@ local json = {
 ---@field max_values? integer  default 1,048,576, or one for each 8 bytes of a longer text
 ---@field null? boolean  false refuses a null that is not the value of a name in an object
 
-local MAX_SIZE, MAX_DEPTH = 8 << 20, 64
+local MAX_SIZE, MAX_DEPTH = 8 * 1024 * 1024, 64
 local DEFAULTS = {}
 local RULES = {
   max_size = schema.integer(1), max_depth = schema.integer(0, 1000), max_values = schema.integer(1),

@@ -1,5 +1,6 @@
 -- luv for processes: the same functions and methods. phub's loop turns luv's when something has happened there, callbacks
 -- run in the name of the process that set them, and `run` waits for what that process has begun.
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local process = require "phub.process"
 local future = require "phub.future"

@@ -1,6 +1,8 @@
 -- This OS process as a node of a cluster.
+require "phub.internal.lua_version"
 local ask = require "phub.peer.ask"
 local before_stop = require "phub.internal.before_stop"
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 require "phub.internal.error"
 local leaving = require "phub.internal.leaving"
@@ -151,7 +153,7 @@ end)
 ---@param fn fun(event: "nodeup"|"nodedown", name: string)
 ---@return phub.ref
 function node.monitor(fn)
-  if type(fn) ~= "function" then
+  if not callable.is(fn) then
     error(("bad argument #1 to 'monitor' (function expected, got %s)"):format(type(fn)), 2)
   end
   return monitors.add(fn)
@@ -240,7 +242,7 @@ end
 ---@param fn fun()
 ---@return true
 function node.before_stop(fn)
-  if type(fn) ~= "function" then
+  if not callable.is(fn) then
     error(("bad argument #1 to 'before_stop' (function expected, got %s)"):format(type(fn)), 2)
   end
   before_stop.add(fn)

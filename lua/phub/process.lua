@@ -1,4 +1,5 @@
 -- Light processes: each has a pid and a mailbox, messages are copied, all share one Lua state.
+require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
 

@@ -1,6 +1,8 @@
 -- luasocket for processes: the same functions and methods, but only the calling process waits.
 --
 -- The sockets inside never block. Where luasocket would wait, process.wait_fd does.
+require "phub.internal.lua_version"
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 local process = require "phub.process"
 local schema = require "phub.internal.schema"
@@ -376,6 +378,7 @@ local BACKLOG = 1024 -- clients that wait in the kernel, which may allow fewer
 ---@return string? err
 function socket.serve(host, port, fn, options)
   check_address("serve", host, port)
+  fn = callable.to_function(fn)
   if type(fn) ~= "function" then schema.argerror(3, "serve", "function", fn) end
   if options ~= nil and type(options) ~= "table" then schema.argerror(4, "serve", "table", options) end
   local key, wrong = schema.check(options or {}, { limit = schema.integer(1) })

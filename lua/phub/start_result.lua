@@ -3,6 +3,7 @@
 -- All of them accept a plain table of the same fields, and pass a `nil, err` through; a field that
 -- is missing or wrong is `nil, { code = "invalid_argument", key = }`. Those whose
 -- name is no field of the result are methods too (`result:pid()`).
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local result = require "phub.hub.result"
 

@@ -2,6 +2,7 @@
 --
 -- All of them accept a plain table of the same fields, and pass a `nil, err` through. Those whose
 -- name is no field of the result are methods too (`result:nodes()`).
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local result = require "phub.hub.result"
 

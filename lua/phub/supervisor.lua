@@ -3,6 +3,8 @@
 --
 -- A supervisor does one thing at a time: a start function that waits, or a child that takes its time
 -- to end, makes the others' requests wait. A supervisor is meant by its pid or registered name.
+require "phub.internal.lua_version"
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 require "phub.internal.error"
 local schema = require "phub.internal.schema"
@@ -61,10 +63,11 @@ end
 
 -- { module =, func =, args = } or { fn =, args = }; nil and what is wrong
 local function read_start(start)
+  start = callable.to_function(start)
   if type(start) == "function" then return { fn = start, args = { n = 0 } } end
   local n = type(start) == "table" and list_length(start)
   if not n or n == 0 then return nil, START .. " expected" end
-  if type(start[1]) == "function" then return { fn = start[1], args = args_of(start, 2, n) } end
+  if callable.is(start[1]) then return { fn = callable.to_function(start[1]), args = args_of(start, 2, n) } end
   local module, func, args = start[1], start[2], start[3]
   local named = not schema.string(ID_BYTES)(module) and not schema.string(ID_BYTES)(func)
   if not named or n > 3 or (args ~= nil and type(args) ~= "table") then return nil, START .. " expected" end

@@ -1,4 +1,5 @@
 -- Topics: a message to all processes that have subscribed to a name, on any node, and who they are.
+require "phub.internal.lua_version"
 local core = require "phub.core"
 require "phub.internal.error"
 

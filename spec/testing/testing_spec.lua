@@ -180,7 +180,7 @@ describe("a simulated cluster", function()
   it("says what did not end in time", function()
     start { nodes = 1, timeout = 500 }
     assert.error_matches(function() cluster[1]:run(function() phub.process.sleep(1000) end) end,
-      "run: not over after 500 ms on n1@seed1")
+      "run: timed out after 500 ms on n1@seed1")
   end)
 
   it("gives the late result of one run to no other", function()

@@ -1,4 +1,5 @@
 -- Declares actor types. A type may be mentioned before its declaration, so that modules can need each other.
+local callable = require "phub.internal.callable"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local defaults = require "phub.actor.state.defaults"
@@ -49,8 +50,6 @@ local UNDECLARED = 'actor type %s is not declared: write actor("%s", { ... }), o
 local MISPLACED = "%s is parameter %d of %s:%s, but parameter %d of its public signature. Arguments are passed by " ..
   "position, so list them in the same order in both"
 
-local function is_function(value) return type(value) ~= "function" and "a function" or nil end
-
 local function is_type(value) return type(value) ~= "string" and 'a string such as "{ balance: integer }"' or nil end
 
 local function is_names(list)
@@ -72,15 +71,15 @@ local RULES = {
   defaults = schema.table,
   sleep_after = schema.number(1000, 1e12, true),
   state_version = schema.integer(1, 0xffffffff),
-  migrate_state = is_function,
+  migrate_state = schema.callable,
   public = schema.table,
-  view = is_function,
+  view = schema.callable,
   view_type = is_type,
-  allow = is_function,
+  allow = schema.callable,
   reads = is_names,
   created_by = is_names,
   rows = schema.table,
-  migrate_row = is_function,
+  migrate_row = schema.callable,
   history = schema.integer(1, history.MAX_ENTRIES),
   presence = schema.table,
   index = schema.table,
@@ -116,7 +115,9 @@ local mentioned = {}
 -- ---- The type's table
 
 local function check_declared(def)
-  if not def.state then mistakes.raise(UNDECLARED, def.name, def.name) end
+  if def.state then return end
+  local advice = program.is_test and not hub.has_started and ". In a test, call actors inside node:run" or ""
+  mistakes.raise(UNDECLARED .. advice, def.name, def.name)
 end
 
 local function refuse_clash(def, key)
@@ -246,12 +247,23 @@ local function check_defaults(what, values)
   end
 end
 
+-- The parameters of a callable table are unknown, so it gets all arguments.
+local function takes_state(allow)
+  if type(allow) ~= "function" then return allow ~= nil end
+  return debug.getinfo(allow, "u").nparams > 3
+end
+
+-- A test may load its file of actors again, as long as no actors run in the test's own Lua state.
+local function is_reloaded(def) return program.is_test and not hub.has_started and def.place == mistakes.place() end
+
 ---@param name string
 ---@param options phub.actor.options
 ---@return table class
 function declare.new(name, options)
   local what, earlier = "actor type " .. tostring(name), registry.get(name)
-  if earlier then
+  if earlier and is_reloaded(earlier) then
+    mentioned[name] = nil
+  elseif earlier then
     mistakes.raise('%s is already declared at %swrite actor("%s") to refer to it', what, earlier.place, name)
   end
   mistakes.check_options(what, options, RULES)
@@ -266,13 +278,13 @@ function declare.new(name, options)
   local default_values = options.defaults and copy_option(what, "defaults", options.defaults)
   if default_values then defaults.fill(default_values, state) end
   local def = mention(name)
-  for option, value in next, options do def[option] = value end
+  for option, value in next, options do def[option] = callable.to_function(value) end
   if def.migrate_row and not def.migrate_state then def.migrate_state = function(saved) return saved end end
   def.state, def.place = state, mistakes.place()
   def.declarer = program.caller()
   def.sources = sources.read(def.declarer)
   def.defaults = default_values
-  def.allow_takes_state = type(def.allow) == "function" and debug.getinfo(def.allow, "u").nparams > 3
+  def.allow_takes_state = takes_state(options.allow)
   def.readers, def.creators = def.reads and set_of(def.reads), def.created_by and set_of(def.created_by)
   def.state_version, def.sleep_after = options.state_version or 1, options.sleep_after or SLEEP_AFTER_MS
   local module = server.module(def)

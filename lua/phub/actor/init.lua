@@ -1,7 +1,9 @@
 -- Actors: durable, exactly-once, sleeping children that are declared by their methods (doc/api/actor.md).
+require "phub.internal.lua_version"
 local phub = require "phub"
 local answers = require "phub.actor.tasks.answers"
 local ask = require "phub.peer.ask"
+local callable = require "phub.internal.callable"
 local context = require "phub.actor.base.context"
 local core = require "phub.core"
 local declare = require "phub.actor.declare"
@@ -68,6 +70,7 @@ end
 --- Runs fn in a process on this node once actors can be called, and again after a pause whenever it raises an error.
 ---@param fn fun()
 function actor.on_start(fn)
+  fn = callable.to_function(fn)
   if type(fn) ~= "function" then mistakes.raise("actor.on_start: a function expected, got %s", schema.show(fn)) end
   if core.once_is_intercepted() or context.reader() then
     mistakes.raise "actor.on_start does not work inside a method: call it when the file loads"
@@ -132,6 +135,7 @@ function actor.rows(name) return rows.collection(name) end
 function actor.step(name, fn, options, ...)
   context.expect "step"
   local has_arguments = select("#", ...) > 0 or options ~= nil and type(options) ~= "table"
+  fn = callable.to_function(fn)
   if schema.string(255)(name) or type(fn) ~= "function" or has_arguments then
     mistakes.raise 'a step takes a name and a function: write actor.step("name", function(key) ... end)'
   end

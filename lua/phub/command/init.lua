@@ -1,6 +1,7 @@
 -- The command `phub`: runs nodes, asks one about the cluster, and tells it what to do.
 --
 -- Each command is a module of this folder: a phub.command.
+require "phub.internal.lua_version"
 local notices = require "phub.backup.notices"
 local options = require "phub.command.base.options"
 local out = require "phub.command.base.print"

@@ -1,4 +1,5 @@
 -- Digests, signatures of webhooks, random bytes and passwords, from OpenSSL (doc/api/crypto.md).
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local encodings = require "phub.crypto.encodings"
 local gen_server = require "phub.gen_server"
@@ -12,7 +13,7 @@ local crypto = {}
 ---@alias phub.crypto.algorithm "sha256"|"sha384"|"sha512"|"sha224"|"sha3-256"|"sha3-512"|"sha1"|"md5"|string
 
 local ALGORITHMS = { "sha256", "sha384", "sha512", "sha224", "sha3-256", "sha3-512", "sha1", "md5" }
-local MAX_RANDOM = 1 << 20
+local MAX_RANDOM = 1024 * 1024
 
 local OPENSSL_NAMES = {} ---@type table<string, string>
 for _, name in ipairs(ALGORITHMS) do

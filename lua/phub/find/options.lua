@@ -1,4 +1,5 @@
 -- Checks the options `index` and `lists` of an actor type.
+local callable = require "phub.internal.callable"
 local fields = require "phub.find.fields"
 local schema = require "phub.internal.schema"
 local shapes = require "phub.internal.shapes"
@@ -19,7 +20,7 @@ local INDEX = 'index: lists of 1 to 4 field names expected, as in index = { { "s
 ---@param list any
 ---@return string? problem
 local function check_list(list)
-  if type(list) ~= "table" or type(list.query) ~= "function" then return "a table with the function query expected" end
+  if type(list) ~= "table" or not callable.is(list.query) then return "a table with the function query expected" end
   for key in pairs(list) do
     if not LIST_KEYS[key] then return "params, count and query expected, got " .. schema.show(key) end
   end

@@ -10,8 +10,10 @@
 --   live/          views, events and presence
 --   auth/          tokens, and `allow`
 --   limits/        admission.lua, with budgets and overload; turns.lua shares the CPU, and reclaim.lua frees memory
+require "phub.internal.lua_version"
 local admission = require "phub.gateway.limits.admission"
 local application = require "phub.inspect.application"
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 local leaving = require "phub.internal.leaving"
 local oidc = require "phub.gateway.auth.oidc"
@@ -89,6 +91,7 @@ end
 ---@param handler phub.gateway.handler
 function gateway.route(pattern, handler)
   if type(pattern) ~= "string" then schema.argerror(1, "route", "string", pattern) end
+  handler = callable.to_function(handler)
   if type(handler) ~= "function" then schema.argerror(2, "route", "function", handler) end
   patterns.add(pattern, handler)
 end

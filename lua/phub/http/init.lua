@@ -1,4 +1,5 @@
 -- An HTTP client that blocks only the calling process (doc/api/http.md).
+require "phub.internal.lua_version"
 local core = require "phub.core"
 local once = require "phub.once"
 local options = require "phub.http.options"

@@ -76,7 +76,7 @@ local RULES = {
   limit = limits.rule,
   cancellable = schema.boolean,
   step = schema.string(MAX_NAME),
-  on_line = function(fn) return type(fn) ~= "function" and "a function" end,
+  on_line = schema.callable,
 }
 
 local function refuse(key, message) return core.refuse("invalid_option", tostring(key), message) end

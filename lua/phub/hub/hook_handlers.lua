@@ -17,10 +17,6 @@ local handlers = {}
 
 local ID_BYTES = 1024
 
-local function is_function(value)
-  if type(value) ~= "function" then return "a function" end
-end
-
 local function is_number(value)
   if type(value) ~= "number" or value ~= value then return "a number" end
 end
@@ -32,7 +28,7 @@ local function is_arguments(value)
 end
 
 local rules = {
-  id = schema.string(ID_BYTES), fn = is_function, m = schema.string(ID_BYTES), f = schema.string(ID_BYTES),
+  id = schema.string(ID_BYTES), fn = schema.callable, m = schema.string(ID_BYTES), f = schema.string(ID_BYTES),
   a = is_arguments, p = is_number,
 }
 

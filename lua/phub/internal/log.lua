@@ -1,4 +1,5 @@
 -- phub.log_to: the log lines of this OS process go to a function of the program's own.
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 
 ---@class phub.log_line  one line of the log, as PHUB_LOG_FORMAT=json writes it
@@ -50,7 +51,7 @@ end
 ---@param fn? fun(line: phub.log_line)
 ---@return true
 function log.to(fn)
-  if fn ~= nil and type(fn) ~= "function" then
+  if fn ~= nil and not callable.is(fn) then
     error(("bad argument #1 to 'log_to' (function or nil expected, got %s)"):format(type(fn)), 2)
   end
   if fn and not receiver then read = core.log_last() end

@@ -1,4 +1,5 @@
 -- What a thread of process.offload does with a call: `phub.process` has the function itself.
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 require "phub.internal.error"
 
@@ -36,7 +37,7 @@ return function(module, name, ...)
     return raised(module, found)
   end
   local fn = type(found) == "table" and found[name]
-  if type(fn) ~= "function" then
+  if not callable.is(fn) then
     return nil, core.error("function_not_found", ("module '%s' has no function '%s'"):format(module, name))
   end
   return results(module .. "." .. name, xpcall(fn, describe, ...))

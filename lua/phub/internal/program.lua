@@ -3,6 +3,9 @@ local core = require "phub.core"
 
 local program = {}
 
+--- True in the Lua state that has loaded phub.testing, as opposed to its nodes.
+program.is_test = false
+
 local PHUB = debug.getinfo(1, "S").source:match "^(.*)internal/program%.lua$" or "=?"
 
 local warned = {} ---@type table<string, true>

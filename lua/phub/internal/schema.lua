@@ -1,6 +1,7 @@
 -- What tables of options may hold: rules by field, checked with the name of the field that is wrong.
 --
 -- A rule is a function that answers nil for a value it accepts, else what it expected.
+local callable = require "phub.internal.callable"
 local core = require "phub.core"
 
 local schema = {}
@@ -17,6 +18,12 @@ end
 ---@type phub.schema.rule
 function schema.boolean(value)
   if type(value) ~= "boolean" then return "a boolean" end
+end
+
+--- A function, or a table that can be called.
+---@type phub.schema.rule
+function schema.callable(value)
+  if not callable.is(value) then return "a function" end
 end
 
 ---@type phub.schema.rule

@@ -3,7 +3,8 @@ local core = require "phub.core"
 
 local wrapped = {}
 
-local names = {} ---@type table<function, string>  of the wrappers, and of the functions that they wrap
+-- Of the wrappers, and of the functions that they wrap. One of those may be the wrapper of an earlier copy of phub.
+local names = setmetatable({}, { __mode = "k" }) ---@type table<function, string>
 local hooks = {} ---@type table<string, function>
 
 local function wrap(library, field, name)

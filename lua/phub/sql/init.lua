@@ -1,4 +1,7 @@
 -- The application's own PostgreSQL tables (doc/api/sql.md).
+require "phub.internal.lua_version"
+local callable = require "phub.internal.callable"
+local closing = require "phub.internal.closing"
 local core = require "phub.core"
 local observe = require "phub.sql.observe"
 local once = require "phub.once"
@@ -36,8 +39,9 @@ local Database = { __name = "phub.sql.database" }
 Database.__index = Database
 
 local DAY_MS = 86400000
+local MIB = 1024 * 1024
 local POOL_RULES = { size = schema.integer(1, 1000), timeout = schema.integer(1, DAY_MS),
-  max_size = schema.integer(1, 32 << 20), keep = schema.integer(1, 1 << 53) }
+  max_size = schema.integer(1, 32 * MIB), keep = schema.integer(1, 0x20000000000000) }
 local ONCE_RULES = { name = schema.string(200),
   isolation = schema.one_of("read committed", "repeatable read", "serializable") }
 
@@ -63,7 +67,7 @@ end
 function sql.pool(url, options)
   local given, db = checked("sql.pool", options, POOL_RULES), setmetatable({}, Database)
   drivers[db] = postgres.new(url, { size = given.size or 10, timeout = given.timeout or 5000,
-    max_size = given.max_size or (1 << 20), keep = given.keep or (7 * DAY_MS) })
+    max_size = given.max_size or MIB, keep = given.keep or (7 * DAY_MS) })
   return db
 end
 
@@ -78,14 +82,15 @@ local function driver_for(db, method)
 end
 
 -- The third result is true if an established connection was lost.
-local function try_read(driver, statement)
-  local session <close> = driver:session()
+local function read_in(session, driver, statement)
   local ok, problem = session:connect(driver.settings.timeout)
   if not ok then return nil, problem end
   local rows, err = session:read(statement)
   if rows then return rows end
   return nil, err, err.code == "noconnection"
 end
+
+local function try_read(driver, statement) return closing(driver:session(), read_in, driver, statement) end
 
 local function read(driver, statement)
   local rows, err, is_lost = try_read(driver, statement)
@@ -118,6 +123,7 @@ end
 ---@return any ...  the results of fn, or true if it has none; or nil and an error as from `read`
 function Database:once(fn, options)
   local driver = driver_for(self, "once")
+  fn = callable.to_function(fn)
   if type(fn) ~= "function" then raise "db:once takes a function: write db:once(function(tx) ... end)" end
   local given = checked("db:once", options, ONCE_RULES)
   if once.request_context() ~= "callback" then

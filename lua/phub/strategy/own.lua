@@ -41,9 +41,7 @@ local own = {}
 ---@field toggle_lock fun(self: self, hub: phub.hub, node: string): boolean  a node has gone: is the hub partitioned now?
 ---@field toggle_unlock fun(self: self, hub: phub.hub, node: string): boolean  a node has come: is it no longer?
 
-local function method(value)
-  if type(value) ~= "function" then return "a function" end
-end
+local method = schema.callable
 
 local function name(value)
   if type(value) ~= "string" or #value > 64 or not value:find "^[%w_.-]+$" then

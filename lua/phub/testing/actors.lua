@@ -31,11 +31,33 @@ function actors:restore(backup, count)
   end
 end
 
-local function serve(file, options, folder)
+local function read(path)
+  local file <close> = io.open(path)
+  return file and file:read "a"
+end
+
+-- The names under which `require` finds the file: "shop" and "app.shop" for app/shop.lua.
+local function module_names(file)
+  local names, name = {}, nil
+  local folders = {}
+  for part in file:gsub("%.lua$", ""):gsub("/init$", ""):gmatch "[^/]+" do table.insert(folders, 1, part) end
+  for _, part in ipairs(folders) do
+    name = name and part .. "." .. name or part
+    local found = package.searchpath(name, package.path)
+    if found and read(found) == read(file) then table.insert(names, name) end
+  end
+  return names
+end
+
+-- The test's functions may also require the file, which must declare its types only once.
+local function serve(file, names, options, folder)
   local beside = file:match "^.*/" or "./"
   package.path = ("%s?.lua;%s?/init.lua;%s"):format(beside, beside, package.path)
   local actor = require "phub.actor"
-  dofile(file)
+  local module
+  for _, name in ipairs(names) do module = module or package.loaded[name] end
+  module = module or dofile(file) or true
+  for _, name in ipairs(names) do package.loaded[name] = module end
   options.storage = options.storage or folder
   actor.start(options)
 end
@@ -43,7 +65,7 @@ end
 ---@param node phub.testing.node
 function actors:start(node)
   local file = self.files[node.number] or self.file
-  node:run(serve, file, self.options, self.folder and self.folder .. "/" .. node.number)
+  node:run(serve, file, module_names(file), self.options, self.folder and self.folder .. "/" .. node.number)
 end
 
 --- Removes the storages.

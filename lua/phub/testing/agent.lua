@@ -1,6 +1,7 @@
 -- What a test calls on a node, simulated or real. None of these waits.
 local core = require "phub.core"
 local phub = require "phub"
+local errors = require "phub.testing.errors"
 local values = require "phub.testing.values"
 
 -- The globals of functions from a spec. Busted gives these luassert in the place of `assert`.
@@ -29,10 +30,14 @@ return function(log, halt)
   local function failed(err)
     local fails = is_assertion()
     log(debug.traceback(core.text(err), 2))
-    return { fails = fails, error = core.copy(err) or tostring(err) }
+    return { fails = fails, error = core.copy(err) or tostring(err), line = errors.outermost_line() }
   end
 
-  function agent.start(options) assert(phub.node.start(options)) end
+  --- Returns what has gone wrong, or nil.
+  function agent.start(options)
+    local ok, err = phub.node.start(options)
+    if not ok then return tostring(err) end
+  end
 
   function agent.intercept_http() require "phub.testing.http".intercept(agent, halt) end
 

@@ -3,6 +3,7 @@
 local core = require "phub.core"
 local database = require "phub.testing.database"
 local delays = require "phub.testing.delays"
+local errors = require "phub.testing.errors"
 local faults = require "phub.testing.faults"
 local schema = require "phub.internal.schema"
 local shell = require "phub.testing.shell"
@@ -34,7 +35,7 @@ local function due(world, ms) return world:now() + math.ceil(math.min(ms, 1e12) 
 local function check_rehearsals(world, number)
   local is_up, is_paused = world:is_up(number)
   local difference = is_up and not is_paused and world:call(number, "take_difference")
-  if difference then error(difference, 0) end
+  if difference then errors.raise { error = difference } end
 end
 
 -- Lets time pass until the deadline, or until a node has something for the test.
@@ -52,15 +53,8 @@ end
 local function check_up(node, method)
   local up, paused = node.cluster.world:is_up(node.number)
   if not up or (paused and method ~= "resume" and method ~= "kill") then
-    error(("'%s': %s %s"):format(method, node.name, up and "is paused" or "does not run"), 3)
+    errors.fail("'%s': %s %s", method, node.name, up and "is paused" or "does not run")
   end
-end
-
--- An assertion that has failed in a node fails here, too, as busted tells failures from errors.
-local function raise(failure)
-  local luassert = failure.fails and package.loaded.luassert
-  if luassert then luassert(false, failure.error, luassert:level(-1)) end
-  error(failure.error, 0)
 end
 
 local function await(node, what)
@@ -68,12 +62,12 @@ local function await(node, what)
   local deadline = due(world, cluster.options.timeout)
   while true do
     advance(cluster, deadline)
-    if not world:is_up(node.number) then error(("%s: %s has ended"):format(what, node.name), 0) end
+    if not world:is_up(node.number) then errors.raise { error = ("%s: %s has ended"):format(what, node.name) } end
     local ok, result = world:call(node.number, "take")
     if ok then return values.unpack(result, _G) end
-    if ok == false then raise(result) end
+    if ok == false then errors.raise(result) end
     if world:now() >= deadline then
-      error(("%s: not over after %g ms on %s"):format(what, cluster.options.timeout, node.name), 0)
+      errors.raise { error = ("%s: timed out after %g ms on %s"):format(what, cluster.options.timeout, node.name) }
     end
   end
 end
@@ -129,7 +123,7 @@ function Node:stop()
   local deadline = due(world, cluster.options.timeout)
   while world:is_up(self.number) do
     if world:now() >= deadline then
-      error(("stop: %s has not ended after %g ms"):format(self.name, cluster.options.timeout), 2)
+      errors.fail("stop: %s has not ended after %g ms", self.name, cluster.options.timeout)
     end
     advance(cluster, due(world, LOOK_MS))
   end
@@ -211,7 +205,8 @@ function Cluster:launch(node)
   if self.options.http then self.world:call(node.number, "intercept_http") end
   if self.options.sql then self.world:call(node.number, "intercept_sql") end
   if self.options.rehearse then self.world:call(node.number, "rehearse") end
-  self.world:call(node.number, "start", options)
+  local problem = self.world:call(node.number, "start", options)
+  if problem then errors.fail("%s cannot start: %s", node.name, problem) end
   local setup = self.options.setup
   if type(setup) == "function" then
     node:run(setup)
@@ -399,7 +394,7 @@ function Cluster:settle()
   local may_be_connecting = false -- only a hub would show it
   while quiet < QUIET_LOOKS or may_be_connecting do
     if self.world:now() >= deadline then
-      error(("settle: the cluster does not come to rest within %g ms"):format(self.options.timeout), 2)
+      errors.fail("settle: the cluster does not come to rest within %g ms", self.options.timeout)
     end
     self:sleep(LOOK_MS)
     local rests, has_no_hub = is_quiet(self)
@@ -459,10 +454,14 @@ function Cluster:__close(err)
   self:close()
 end
 
+errors.require_colon(Node, "cluster[1]")
+errors.require_colon(Cluster, "cluster")
+
 ---@param options phub.testing.options  complete
 ---@param backup? phub.backup.contents
 ---@return phub.testing.cluster
 return function(options, backup)
+  values.forget_modules()
   local cluster = setmetatable({
     world = options.real and require "phub.testing.processes"() or core.simulate(options.seed),
     options = options, seed = options.seed,

@@ -1,4 +1,5 @@
 -- The simulated database of a cluster. Every hub whose `storage` is a PostgreSQL connection string uses it.
+local errors = require "phub.testing.errors"
 
 ---@class phub.testing.database
 ---@field package cluster table  a phub.testing.cluster, with its private fields
@@ -65,6 +66,8 @@ function Database:set_row(id, condition)
   if not self.cluster.world:database_row(id, condition) then error("'set_row': at most 16 rows can be bad", 2) end
   self.cluster:note(("the row of %s is %s"):format(id, condition), 0)
 end
+
+errors.require_colon(Database, "cluster.database")
 
 ---@param cluster phub.testing.cluster
 ---@return phub.testing.database

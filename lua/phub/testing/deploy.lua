@@ -1,4 +1,5 @@
 -- cluster:deploy, a rolling restart with another file of actor types.
+local errors = require "phub.testing.errors"
 local schema = require "phub.internal.schema"
 
 local POLL_MS = 20
@@ -19,7 +20,7 @@ local function restart(cluster, node)
   while true do
     local obstacle = node:run(find_obstacle)
     if not obstacle then return end
-    if cluster:now() >= deadline then error(("deploy: %s is not ready: %s"):format(node.name, obstacle), 0) end
+    if cluster:now() >= deadline then errors.fail("deploy: %s is not ready: %s", node.name, obstacle) end
     cluster:sleep(POLL_MS)
   end
 end

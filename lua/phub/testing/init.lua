@@ -4,12 +4,18 @@
 --   cluster[1]:run(function(name) return require "myapp".join(name) end, "ann")
 --   cluster[2]:kill()
 --   cluster:settle()
+require "phub.internal.lua_version"
+require "phub" -- the errors and results that nodes return need their methods
+local callable = require "phub.internal.callable"
 local delays = require "phub.testing.delays"
+local program = require "phub.internal.program"
 local schema = require "phub.internal.schema"
 local start = require "phub.testing.cluster"
 
 ---@class phub.testing
 local testing = {}
+
+program.is_test = true
 
 ---@param name string  of an environment variable
 ---@return integer?
@@ -48,8 +54,8 @@ local CHECKS = {
   real = function(v) return type(v) ~= "boolean" and "true or false" end,
   rehearse = function(v) return type(v) ~= "boolean" and "true or false" end,
   timeout = function(v) return not (type(v) == "number" and v > 0) and "a number of milliseconds above 0" end,
-  http = function(v) return type(v) ~= "function" and "a function that answers requests" end,
-  sql = function(v) return type(v) ~= "function" and "a function that answers statements" end,
+  http = function(v) return not callable.is(v) and "a function that answers requests" end,
+  sql = function(v) return not callable.is(v) and "a function that answers statements" end,
   actors = function(v)
     return type(type(v) == "table" and v[1] or v) ~= "string" and "a file, or { file, options of actor.start },"
   end,
@@ -126,7 +132,7 @@ end
 ---@param first? integer  default: PHUB_FIRST_SEED in the environment, else 1
 function testing.seeds(n, fn, first)
   if math.type(n) ~= "integer" or n < 1 then schema.argerror(1, "seeds", "integer above 0", n) end
-  if type(fn) ~= "function" then schema.argerror(2, "seeds", "function", fn) end
+  if not callable.is(fn) then schema.argerror(2, "seeds", "function", fn) end
   first = first or default_first
   if math.type(first) ~= "integer" then schema.argerror(3, "seeds", "integer", first) end
   for seed = chosen or first, chosen or first + n - 1 do

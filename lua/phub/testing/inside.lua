@@ -81,9 +81,9 @@ return function(native, seed)
   local start = agent.start
   function agent.start(options)
     for _, name in ipairs { "tls", "status" } do
-      if options[name] then error(name .. " is not simulated: see testing.cluster { real = true }", 0) end
+      if options[name] then return name .. " is not simulated: see testing.cluster { real = true }" end
     end
-    start(options)
+    return start(options)
   end
   return agent
 end

@@ -9,6 +9,8 @@ local Processes = {}
 Processes.__index = Processes
 
 local POLL_MS = 2
+-- Lua would prefer these variables to the plain ones.
+local UNSET_VERSIONED_PATHS = _VERSION:gsub("Lua (%d+)%.(%d+)", "-u LUA_PATH_%1_%2 -u LUA_CPATH_%1_%2")
 local MAIN = 'require "phub".run(require "phub.testing.program".serve)'
 
 local quoted = shell.quote
@@ -29,7 +31,8 @@ function Processes:begin(i)
   assert(os.execute("mkfifo " .. quoted(requests)))
   local node = { requests = assert(io.open(requests, "r+")) } -- so it can be written to without a reader
   node.answers = assert(io.popen(table.concat({
-    "exec env PHUB_LOG=debug LUA_PATH=" .. quoted(package.path), "LUA_CPATH=" .. quoted(package.cpath),
+    "exec env", UNSET_VERSIONED_PATHS,
+    "PHUB_LOG=debug LUA_PATH=" .. quoted(package.path), "LUA_CPATH=" .. quoted(package.cpath),
     "XDG_RUNTIME_DIR=" .. quoted(self.folder), quoted(self.lua), "-e", quoted(MAIN),
     "<", quoted(requests), "3>&1 >&2 2>>", quoted(requests .. ".log"),
   }, " ")))

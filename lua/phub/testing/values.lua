@@ -3,6 +3,7 @@
 -- A function keeps what it sees. Data is copied, loaded modules and their functions become those of the other side, and
 -- other functions go along. Tables are filled in the order of their keys, so that a seed repeats a run exactly.
 local core = require "phub.core"
+local errors = require "phub.testing.errors"
 
 local values = {}
 
@@ -60,20 +61,37 @@ local function find_modules()
   return found
 end
 
-local modules, loaded = nil, 0 -- what was found, and in how many modules
+local modules -- what was found
+local searched, searched_count = {}, 0 -- the contents of package.loaded at that time
+
+local function has_same_modules()
+  local count = 0
+  for name, module in core.unordered_next, package.loaded do
+    if not rawequal(searched[name], module) then return false end
+    count = count + 1
+  end
+  return count == searched_count
+end
 
 local function known_modules()
-  local n = 0
-  for _ in next, package.loaded do n = n + 1 end
-  if n ~= loaded then modules, loaded = find_modules(), n end
+  if modules and has_same_modules() then return modules end
+  modules = find_modules()
+  searched, searched_count = setmetatable({}, { __mode = "v" }), 0
+  for name, module in core.unordered_next, package.loaded do
+    searched[name] = module
+    searched_count = searched_count + 1
+  end
   return modules
 end
+
+--- Searches the modules again at the next `pack`, because an earlier test may have replaced their functions.
+function values.forget_modules() modules = nil end
 
 local Packer = {}
 Packer.__index = Packer
 
 local function refuse(where, what)
-  error(("%s: %s cannot travel between a test and a node"):format(where, what), 0)
+  errors.raise { error = ("%s: %s cannot travel between a test and a node"):format(where, what) }
 end
 
 function Packer:upvalue(fn, i, name, value, where)
@@ -112,11 +130,12 @@ function Packer:value(value, where)
   if kind == "userdata" and not core.copy(value) or kind == "thread" then refuse(where, "a " .. kind) end
   if kind ~= "table" and kind ~= "function" then return value end
   if self.seen[value] then return { "object", self.seen[value] } end
+  local metatable = kind == "table" and debug.getmetatable(value)
+  if metatable and metatable.__name == "phub.actor.type" then return { "actor", tostring(value) } end
   self.modules = self.modules or known_modules()
   local module = self.modules[value]
   if module then return { "module", module[1], module[2] } end
-  if kind == "table" and getmetatable(value) ~= nil then
-    if debug.getmetatable(value).__name == "phub.actor.type" then return { "actor", tostring(value) } end
+  if metatable then
     if not core.copy(value) then refuse(where, "a table with a metatable") end
     return { "copy", value } -- an error of phub's, say
   end

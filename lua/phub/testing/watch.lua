@@ -1,5 +1,6 @@
 -- `node:watch`: a stream of /_watch with events, whose messages wait on the node until the test takes them.
 local core = require "phub.core"
+local errors = require "phub.testing.errors"
 local gateway = require "phub.testing.gateway"
 local json = require "phub.json"
 local schema = require "phub.internal.schema"
@@ -182,5 +183,7 @@ end
 function Watch:__close(err)
   if err == nil then self:close() end
 end
+
+errors.require_colon(Watch, "watch")
 
 return watch
