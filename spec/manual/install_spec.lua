@@ -180,7 +180,8 @@ describe("phub is installed", function()
   it("not by `luarocks make` without two libraries, which names both and compiles nothing", function()
     sh "mkdir ~/without && git clone -q . ~/without/phub"
     write("without/dpkg-query", "#!/bin/sh\nexit 1\n")
-    write("without/pkg-config", '#!/bin/sh\ncase "$*" in *libpq* | *libuv*) exit 1 ;; esac\nexec /usr/bin/pkg-config "$@"\n')
+    write("without/pkg-config",
+      '#!/bin/sh\ncase "$*" in *libpq* | *libuv*) exit 1 ;; esac\nexec /usr/bin/pkg-config "$@"\n')
     os_process.sh(("chmod +x %s/without/dpkg-query %s/without/pkg-config"):format(dir, dir))
     local p = start("PATH=~/without:$PATH luarocks --lua-version 5.4 --tree ~/without/tree make", "without/phub")
     p:close_stdin()
