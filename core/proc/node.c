@@ -90,10 +90,15 @@ static uint32_t take_index(ph_sys *s) {
   return s->next_hole++;
 }
 
-static ph_nodeent *ent_find(ph_sys *s, const char *name, size_t n, uint64_t incarnation) {
+static ph_nodeent *ent_exact(ph_sys *s, const char *name, size_t n, uint64_t incarnation) {
   node_key k = {name, n, incarnation};
-  ph_nodeent *e = ph_index_find(&s->node_ids, node_hash(s, name, n, incarnation), node_eq, &k);
-  return e ? s->nodes[e->index] : NULL; /* an old name of this node leads to nodes[0] */
+  return ph_index_find(&s->node_ids, node_hash(s, name, n, incarnation), node_eq, &k);
+}
+
+/* Every former identity of this node leads to nodes[0], so that its pids stay valid. */
+static ph_nodeent *ent_find(ph_sys *s, const char *name, size_t n, uint64_t incarnation) {
+  const ph_nodeent *e = ent_exact(s, name, n, incarnation);
+  return e ? s->nodes[e->is_retired ? PH_SELF : e->index] : NULL;
 }
 
 static ph_nodeent *ent_get(ph_sys *s, const char *name, size_t n, uint64_t incarnation,
@@ -136,6 +141,11 @@ ph_nodeent *ph_sys_node(ph_sys *s, const char *name, size_t n, uint64_t incarnat
   return ent_get(s, name, n, incarnation, MAX_HEARD);
 }
 
+ph_nodeent *ph_sys_requester(ph_sys *s, const char *name, size_t n, uint64_t incarnation) {
+  const ph_nodeent *e = ent_exact(s, name, n, incarnation);
+  return e ? s->nodes[e->index] : ph_sys_node(s, name, n, incarnation);
+}
+
 int ph__nodes_init(ph_sys *s) {
   static const char name[] = PH_NO_NAME;
   lists_init(&s->nobody);
@@ -171,13 +181,21 @@ int ph_sys_name(ph_sys *s, const char *name, size_t n, uint64_t incarnation) {
   ph_nodeent *past = ent_new(s, self->name, self->name_len, self->incarnation);
   char *copy = ph_strndup(s->env, name, n);
   uint64_t old_hash = node_hash(s, self->name, self->name_len, self->incarnation);
-  if (!past || !copy || ph_index_put(&s->node_ids, old_hash, past)) goto failed;
+  if (!past || !copy || (self->is_retired && !make_room(s))) goto failed;
+  if (ph_index_put(&s->node_ids, old_hash, past)) goto failed;
   if (ph_index_put(&s->node_ids, node_hash(s, name, n, incarnation), self)) {
     ph_index_remove(&s->node_ids, old_hash, past);
     goto failed;
   }
   ph_index_remove(&s->node_ids, old_hash, self);
-  ph_free(s->env, self->name);
+  if (self->is_retired) {
+    past->is_retired = past->known = true;
+    past->index = take_index(s);
+    s->nodes[past->index] = past;
+  }
+  ph_free(s->env, past->name);
+  past->name = self->name; /* hubs still point to this string */
+  self->is_retired = false;
   self->name = copy;
   self->name_len = n;
   self->incarnation = incarnation;

@@ -62,6 +62,7 @@ typedef struct ph_nodeent {
   uint64_t losses;  /* how often it, or a link to it, was lost */
   uint8_t features; /* its feature bits (wire/proto.h) */
   bool xoff;        /* more than a window waits to be sent there */
+  bool is_retired;  /* an identity with which this node has left a cluster: see ph_sys_retire */
   bool known;       /* it was up, or a pid of it was read: its index may be anywhere */
   bool used;        /* see ph_sys_nodes_forget */
   ph_list out;      /* ph_refobj.node of monitors and calls of ours into that node */
@@ -181,6 +182,7 @@ typedef struct ph_parent {
    * child's mailbox. NULL: the parent never sets that flag. */
   void (*late_mail)(void *owner);
   ph_progress (*progress)(const struct ph_proc *p); /* NULL: always PH_PROGRESS_DONE */
+  void (*ending)(void *owner, const ph_bytes *reason, bool is_final); /* ph_ending; may be NULL */
 } ph_parent;
 
 typedef struct ph_ties {          /* what most processes have none of */
@@ -404,6 +406,13 @@ int ph_sys_name(ph_sys *s, const char *name, size_t n, uint64_t incarnation) PH_
  * already that the rest is kept for nodes that come up. This node's own:
  * nodes[0] */
 ph_nodeent *ph_sys_node(ph_sys *s, const char *name, size_t n, uint64_t incarnation);
+/* This node has left its cluster. After the next ph_sys_name, its present identity keeps an entry
+ * of its own, which only ph_sys_requester returns. Otherwise the new identity replaces it. */
+static inline void ph_sys_retire(ph_sys *s) {
+  s->nodes[PH_SELF]->is_retired = true;
+}
+/* As ph_sys_node, for start numbers: a retired identity is another node, as it is for the peers. */
+ph_nodeent *ph_sys_requester(ph_sys *s, const char *name, size_t n, uint64_t incarnation);
 /* Peers may talk of ever more nodes that are not there. Whoever keeps an index of such marks it as
  * `used`; all others are forgotten, and their indices given to others. */
 void ph_sys_nodes_forget(ph_sys *s);
@@ -468,6 +477,12 @@ static inline bool ph_wants_turn(const ph_proc *p) {
 /* The process has taken a MARK out of its mailbox, and is to free it. */
 static inline void ph_marked(const ph_proc *p) {
   if (p->parent && p->parent->marked) p->parent->marked(p->owner);
+}
+/* The process has decided to end, and has yet to clean up. An error meanwhile replaces the reason,
+ * unless the end is final. That is for a process that saves, before its last ph_hub_save: if it is
+ * not restarted for this reason, its replies wait until the end of the child is committed. */
+static inline void ph_ending(const ph_proc *p, const ph_bytes *reason, bool is_final) {
+  if (p->parent && p->parent->ending) p->parent->ending(p->owner, reason, is_final);
 }
 /* A process that is held reads nothing: its messages stay in the mailbox until it may go on.
  * Answers, signals and timers that need no mailbox still reach it. */

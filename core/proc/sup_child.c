@@ -116,7 +116,7 @@ static void show_child(const void *owner, char *out, size_t size) {
     snprintf(out + n, size - (size_t)n, "a supervisor");
 }
 
-const ph_parent ph__sup_parent = {child_ended, pid_of_parent, show_child, NULL, NULL, NULL};
+const ph_parent ph__sup_parent = {.ended = child_ended, .pid = pid_of_parent, .show = show_child};
 
 ph_sup_child *ph_sup_child_of(const ph_proc *p) {
   return p->parent == &ph__sup_parent ? p->owner : NULL;

@@ -145,7 +145,7 @@ static int read_nodes(ph_hub *h, ph_reader *r, ph_rows *t) {
     uint64_t incarnation;
     if (ph_r_str(r, &name, &len, PH_MAX_NAME) || len == 0 || ph_r_uint(r, &incarnation))
       return PH_EMALFORMED;
-    const ph_nodeent *ent = ph_sys_node(h->sys, name, len, incarnation);
+    const ph_nodeent *ent = ph_sys_requester(h->sys, name, len, incarnation);
     if (!ent) return PH_ENOMEM;
     t->nodes[t->node_count++] = ent->index;
   }
